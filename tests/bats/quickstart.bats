@@ -57,10 +57,10 @@ END
 }
 
 @test "deps deb installs what make deb needs, on Debian and its relatives" {
-    printf '%s\n' debhelper bats >absent
+    printf '%s\n' debhelper dh-python bats >absent
     run tree/quickstart deps deb
     [ "$status" -eq 0 ]
-    grep -q 'install .* debhelper$' ran
+    grep -q 'install .* debhelper dh-python$' ran
     printf 'ID=fedora\n' >os-release
     run tree/quickstart deps deb
     [ "$status" -eq 1 ]
@@ -73,6 +73,18 @@ END
     run tree/quickstart deps check
     [ "$status" -eq 0 ]
     grep -q 'install .* clang$' ran
+}
+
+@test "PyTorch is installed on Debian, not on Ubuntu and its relatives" {
+    printf '%s\n' python3-torch mypy >absent
+    tree/quickstart deps check
+    grep -q 'recommends python3-torch mypy$' ran
+    for system in ID=ubuntu 'ID=linuxmint ID_LIKE="ubuntu debian"'; do
+        rm ran
+        echo "$system" >os-release
+        tree/quickstart deps check
+        grep -q 'recommends mypy$' ran
+    done
 }
 
 @test "a relative of Debian is one" {
