@@ -30,12 +30,12 @@ LIBEBSP = libebsp.a $(DNNL_LIBS) $(UV_LIBS) $(JANSSON_LIBS) $(CRYPTO_LIBS) \
 ebsp_SOURCES = src/main.c
 ebsp_LDADD = $(LIBEBSP)
 
-# The only installed header.
+# The installed headers.
 ebspincludedir = $(includedir)/ebsp
-ebspinclude_HEADERS = include/ebsp/policy.h
+ebspinclude_HEADERS = include/ebsp/client.h include/ebsp/policy.h
 
 pkgconfigdir = $(libdir)/pkgconfig
-pkgconfig_DATA = ebsp.pc
+pkgconfig_DATA = ebsp.pc ebsp-client.pc
 
 # A plugin is a program to automake: no libtool, and the file has the same name
 # in the build tree (plugins/bsp.so) and installed.
@@ -64,6 +64,7 @@ include src/table/local.mk
 include src/image/local.mk
 include src/data/local.mk
 include src/wire/local.mk
+include src/client/local.mk
 include src/codec/local.mk
 include src/io/local.mk
 include src/policy/local.mk

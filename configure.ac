@@ -148,7 +148,7 @@ AS_IF([test -z "$POD2MAN"], [EBSP_NEED([pod2man], [perl])])
 AC_CHECK_PROGS([BATS], [bats])
 AM_CONDITIONAL([HAVE_BATS], [test -n "$BATS"])
 
-AC_CONFIG_FILES([Makefile ebsp.pc])
+AC_CONFIG_FILES([Makefile ebsp.pc ebsp-client.pc])
 # A program that is not installed finds what comes with it beside itself
 # (base/installed.c).
 AC_CONFIG_COMMANDS([build-tree], [

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files of the client library share: client.c (errors, waiting),
+ * open.c (joining), exchange.c (pushes, orders, numbers), batch.c (data).
+ *
+ * The library lives in the user's process and needs only libc. */
+#ifndef EBSP_CLIENT_CLIENT_IMPL_H
+#define EBSP_CLIENT_CLIENT_IMPL_H
+
+#include "client/packet.h"
+
+#pragma GCC visibility push(default)
+#include <ebsp/client.h>
+#pragma GCC visibility pop
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <sys/types.h>
+
+/* The size that a struct has in ABI 1.0, whose last field this is. */
+#define SIZE_UP_TO(type, field)                                                \
+    (offsetof(struct type, field) + sizeof(((struct type *)0)->field))
+
+struct ebsp_run {
+    pid_t pid; /* that has opened it */
+    int fd, deal_fd;
+    struct {
+        char *base;
+        size_t n_bytes;
+    } region[PACKET_FD_DEALS];
+    struct packet_open start;
+    uint64_t *offset; /* [start.n_tensors] */
+    uint64_t n_floats;
+
+    bool awaits_order;
+    atomic_bool has_joined, is_over; /* the first, the last order has come */
+    struct packet_order order;       /* the newest */
+    uint64_t n_pushed;               /* mini-batches that pushes stood for */
+    int64_t away_since_ns;           /* 0: it does not evaluate */
+    int64_t away_ns;                 /* since the order */
+    char packet[PACKET_MAX_BYTES];
+
+    /* The rest belongs to ebsp_batch. */
+    struct packet_batch hand[PACKET_MAX_HAND]; /* a ring */
+    uint64_t n_dealt, n_taken;
+    struct packet_ask asked; /* `wants`: the answer is still to come */
+    struct packet_ask told;  /* the last hash of an epoch */
+    char deal[PACKET_MAX_BYTES];
+};
+
+/* Both set the text of ebsp_client_error, and return EBSP_FAILED, EBSP_LOST. */
+int32_t client_fail(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+int32_t client_lose(void);
+/* EBSP_OK if this process may use the run. */
+int32_t client_check(const struct ebsp_run *run);
+/* EBSP_OK if `s`, which begins with its struct_size, has `least` bytes. */
+int32_t client_check_size(const void *s, const char *name, size_t least);
+/* Fills the caller's struct behind its struct_size, with zeros in fields that
+ * this version lacks. */
+void client_fill(void *to, const void *from, size_t size);
+
+int32_t client_send(const struct ebsp_run *run, const struct packet_head *head,
+                    const void *arrays, size_t n_bytes);
+/* Waits for a packet of this type; *n gets its length.  REFUSE is a failure,
+ * another type EBSP_AGAIN.  fds: as for packet_receive. */
+int32_t client_receive(int fd, uint32_t type, int64_t timeout_ms, char *to,
+                       size_t *n, int *fds);
+int64_t client_now_ns(void);
+
+#endif

@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Contributions and numbers out, orders in. */
+#include "client/client_impl.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+_Static_assert(sizeof(struct packet_setting) ==
+                   SIZE_UP_TO(ebsp_setting, reserved),
+               "settings travel as ABI 1.0 has them");
+
+static int32_t
+check_done(const struct ebsp_run *run, const struct ebsp_done *d)
+{
+    uint64_t taken = run->n_taken - run->n_pushed;
+
+    if (client_check_size(d, "ebsp_done", SIZE_UP_TO(ebsp_done, absent)))
+        return EBSP_FAILED;
+    if (run->start.batches > 0 &&
+        (d->batches > taken || (d->batches == 0 && d->samples > 0)))
+        return client_fail("a push for %" PRIu64 " mini-batches, but %" PRIu64
+                           " were taken since the last one",
+                           d->batches, taken);
+    if (d->samples > 0 && run->start.n_groups > 0 &&
+        (!d->setting || d->setting_stride < sizeof(struct packet_setting)))
+        return client_fail("a push without setting or setting_stride");
+    return EBSP_OK;
+}
+
+/* Puts the arrays of PUSH into run->packet; returns their bytes. */
+static size_t
+put_arrays(struct ebsp_run *run, const struct ebsp_done *d)
+{
+    const size_t size = sizeof(struct packet_setting);
+    char *to = run->packet;
+
+    for (size_t g = 0; g < run->start.n_groups; g++, to += size)
+        memcpy(to, (const char *)d->setting + g * d->setting_stride, size);
+    for (size_t i = 0; i < run->start.n_tensors; i++)
+        *to++ = (char)(d->absent && d->absent[i]);
+    return (size_t)(to - run->packet);
+}
+
+int32_t
+ebsp_push(struct ebsp_run *run, const struct ebsp_done *done)
+{
+    struct packet_push p = {.head = {PACKET_PUSH, sizeof p}};
+
+    if (client_check(run))
+        return EBSP_FAILED;
+    if (run->is_over)
+        return EBSP_OK;
+    if (run->awaits_order)
+        return client_fail("two pushes without ebsp_wait between them");
+    if (run->has_joined) {
+        if (check_done(run, done))
+            return EBSP_FAILED;
+        p.batches = run->start.batches > 0 ? done->batches : 0;
+        p.samples = done->samples;
+        p.loss = done->loss;
+        p.has_loss = done->has_loss;
+        p.steps = done->steps;
+        p.data_ns = done->data_ns;
+        p.away_ns = run->away_ns;
+    }
+    run->n_pushed += p.batches;
+    run->away_ns = run->away_since_ns = 0;
+    run->awaits_order = true;
+    return client_send(run, &p.head, run->packet,
+                       p.samples > 0 ? put_arrays(run, done) : 0);
+}
+
+static int32_t
+receive_order(struct ebsp_run *run, int64_t timeout_ms)
+{
+    struct packet_order *p = &run->order;
+    size_t n = 0;
+    int32_t r = client_receive(run->fd, PACKET_ORDER, timeout_ms, run->packet,
+                               &n, NULL);
+
+    if (r != EBSP_OK)
+        return r;
+    (void)packet_read(p, sizeof *p, run->packet, n);
+    if (p->region >= PACKET_FD_DEALS ||
+        p->offset >
+            run->region[p->region].n_bytes - run->n_floats * sizeof(float))
+        return client_fail("an order with parameters outside of the memory");
+    run->awaits_order = false;
+    run->has_joined = true;
+    run->is_over = (p->flags & EBSP_ORDER_OVER) != 0;
+    return EBSP_OK;
+}
+
+int32_t
+ebsp_wait(struct ebsp_run *run, struct ebsp_order *order, int64_t timeout_ms)
+{
+    const struct packet_order *p;
+    struct ebsp_order o;
+    int32_t r;
+
+    if (client_check(run) ||
+        client_check_size(order, "ebsp_order",
+                          SIZE_UP_TO(ebsp_order, limit_ns)))
+        return EBSP_FAILED;
+    if (!run->is_over && !run->awaits_order)
+        return client_fail("no order comes before ebsp_push");
+    r = run->is_over ? EBSP_OK : receive_order(run, timeout_ms);
+    if (r != EBSP_OK)
+        return r;
+    p = &run->order;
+    o = (struct ebsp_order){
+        .flags = p->flags,
+        .steps = p->steps,
+        .params = (const void *)(run->region[p->region].base + p->offset),
+        .lr_factor = p->lr_factor,
+        .version = p->version,
+        .steps_done = p->steps_done,
+        .limit_ns = p->limit_ns};
+    client_fill(order, &o, sizeof o);
+    return EBSP_OK;
+}
+
+int32_t
+ebsp_evaluates(struct ebsp_run *run)
+{
+    if (client_check(run))
+        return EBSP_FAILED;
+    if (run->order.evaluates && run->away_since_ns == 0)
+        run->away_since_ns = client_now_ns();
+    return run->order.evaluates != 0;
+}
+
+int32_t
+ebsp_tell(struct ebsp_run *run, const struct ebsp_number *number, uint64_t n)
+{
+    const struct packet_head head = {PACKET_TELL, sizeof head};
+
+    if (client_check(run))
+        return EBSP_FAILED;
+    if (n > PACKET_MAX_NUMBERS)
+        return client_fail("%" PRIu64 " numbers at once, expected at most %d",
+                           n, PACKET_MAX_NUMBERS);
+    for (uint64_t i = 0; i < n; i++) {
+        struct packet_number p = {.value = number[i].value};
+        const char *name = number[i].name ? number[i].name : "";
+
+        if (!*name || strlen(name) >= sizeof p.name)
+            return client_fail("\"%s\": expected a name of 1 to %zu bytes",
+                               name, sizeof p.name - 1);
+        memcpy(p.name, name, strlen(name) + 1);
+        memcpy(run->packet + i * sizeof p, &p, sizeof p);
+    }
+    return client_send(run, &head, run->packet,
+                       n * sizeof(struct packet_number));
+}
