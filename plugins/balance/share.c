@@ -6,12 +6,6 @@
 #define FIRST_REST 8
 #define MOST_REST  1024
 
-static uint64_t
-get_order(const struct balance *b, const struct worker *w)
-{
-    return w->order ? w->order : b->batch;
-}
-
 static void
 set_orders(struct balance *b, uint32_t n)
 {
@@ -20,7 +14,7 @@ set_orders(struct balance *b, uint32_t n)
         struct worker *w = &b->workers[p->worker];
 
         if (p->samples > 0) {
-            w->order = p->samples == b->batch ? 0 : p->samples;
+            w->order = p->order;
             w->pause = 0;
             continue;
         }
@@ -41,7 +35,8 @@ take_off(struct split_goal *goal, uint64_t samples)
 void
 share_choose(struct balance *b)
 {
-    struct split_goal goal = {.total = b->batch * b->n_most_present,
+    struct split_goal goal = {.batch = (uint32_t)b->batch,
+                              .total = b->batch * b->n_most_present,
                               .least = !b->leaves_out,
                               .most = b->most,
                               .gain = b->gain};
@@ -57,9 +52,8 @@ share_choose(struct balance *b)
             take_off(&goal, b->batch);
             continue;
         }
-        b->parts[n++] = (struct part){.cost = cost_get(&w->cost),
-                                      .worker = i,
-                                      .samples = (uint32_t)get_order(b, w)};
+        b->parts[n++] = (struct part){
+            .cost = cost_get(&w->cost), .worker = i, .order = w->order};
     }
     if (n == 0 || b->batch == 0)
         return;

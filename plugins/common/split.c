@@ -112,7 +112,7 @@ find_parts(struct part *parts, uint32_t n, double total, const struct limits *l)
 
         sum += get_samples(&parts[i], ns, l);
         end = (uint64_t)llround(sum);
-        parts[i].next = (uint32_t)(end - given);
+        parts[i].samples = (uint32_t)(end - given);
         given = end;
     }
 }
@@ -123,27 +123,39 @@ get_part_time(const struct part *p, uint32_t samples)
     return samples > 0 ? cost_time(&p->cost, samples) : 0;
 }
 
+static uint32_t
+get_ordered(const struct part *p, const struct split_goal *goal)
+{
+    return p->order ? p->order : goal->batch;
+}
+
 double
 split(struct part *parts, uint32_t n, const struct split_goal *goal)
 {
     double total = (double)goal->total, before = 0, after = 0;
     struct limits l = {goal->least, goal->most ? goal->most : total};
     uint64_t sum = 0;
-    int is_right = 1;
+    int stays = 1;
 
     join_equals(parts, n, total / n, goal->gain);
     find_parts(parts, n, total, &l);
     for (uint32_t i = 0; i < n; i++) {
         const struct part *p = &parts[i];
+        uint32_t old = get_ordered(p, goal);
 
-        sum += p->samples;
-        is_right &= p->samples >= l.least && p->samples <= l.most;
-        before = fmax(before, get_part_time(p, p->samples));
-        after = fmax(after, get_part_time(p, p->next));
+        sum += old;
+        stays &= old >= l.least && old <= l.most;
+        before = fmax(before, get_part_time(p, old));
+        after = fmax(after, get_part_time(p, p->samples));
     }
-    if (is_right && sum == goal->total && before <= (1 + goal->gain) * after)
-        return before;
-    for (uint32_t i = 0; i < n; i++)
-        parts[i].samples = parts[i].next;
-    return after;
+    stays &= sum == goal->total && before <= (1 + goal->gain) * after;
+    for (uint32_t i = 0; i < n; i++) {
+        struct part *p = &parts[i];
+
+        if (stays)
+            p->samples = get_ordered(p, goal);
+        else if (p->samples > 0)
+            p->order = p->samples == goal->batch ? 0 : p->samples;
+    }
+    return stays ? before : after;
 }

@@ -8,13 +8,15 @@
 struct part {
     struct cost_line cost;
     uint32_t worker;
-    uint32_t samples; /* before the split and after it; 0: this worker costs
-                         more time than it saves */
-    uint32_t next;    /* private */
+    uint32_t order;   /* `batch` of RELEASE, before the split and after it; 0:
+                         the job's mini-batch */
+    uint32_t samples; /* after the split; 0: this worker costs more time than it
+                         saves, and its order stays */
     double ns;        /* private */
 };
 
 struct split_goal {
+    uint32_t batch;       /* the job's mini-batch */
     uint64_t total;       /* the sum of all parts */
     uint32_t least, most; /* for each part, and stronger than the total; most 0:
                              any number */

@@ -18,7 +18,8 @@ sizes_observe(struct elastic *e, uint32_t w, uint64_t samples, int64_t ns)
 void
 sizes_choose(struct elastic *e)
 {
-    struct split_goal goal = {.least = 1, .gain = LEAST_GAIN};
+    struct split_goal goal = {
+        .batch = (uint32_t)e->batch, .least = 1, .gain = LEAST_GAIN};
     uint32_t n = 0;
 
     for (uint32_t w = 0; w < e->n_workers; w++) {
@@ -27,15 +28,12 @@ sizes_choose(struct elastic *e)
         if (x->state != WAITING || !cost_is_known(&x->cost))
             continue;
         e->parts[n++] = (struct part){
-            .cost = cost_get(&x->cost),
-            .worker = w,
-            .samples = (uint32_t)(x->order ? x->order : e->batch)};
+            .cost = cost_get(&x->cost), .worker = w, .order = x->order};
     }
     goal.total = n * e->batch;
     if (n == 0 || e->batch == 0)
         return;
     split(e->parts, n, &goal);
     for (uint32_t i = 0; i < n; i++)
-        e->workers[e->parts[i].worker].order =
-            e->parts[i].samples == e->batch ? 0 : e->parts[i].samples;
+        e->workers[e->parts[i].worker].order = e->parts[i].order;
 }

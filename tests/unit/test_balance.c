@@ -109,7 +109,7 @@ part(uint32_t worker, double fixed, double each, uint32_t samples)
 {
     return (struct part){.cost = {.fixed = fixed, .each = each},
                          .worker = worker,
-                         .samples = samples};
+                         .order = samples};
 }
 
 /* The samples of worker 0, whose part may be anywhere. */
@@ -156,6 +156,20 @@ test_examples(void)
     split(p, 4, &goal);
     ok(p[3].samples < 50 && p[0].samples - p[2].samples <= 1,
        "one that is surely slow gets less, the others stay equal");
+}
+
+static void
+test_orders(void)
+{
+    struct split_goal goal = {.batch = 100, .total = 200};
+    struct part p[] = {part(0, 0, 1, 0), part(1, 0, 3, 0)};
+
+    split(p, 2, &goal);
+    ok(p[0].order == 150 && p[1].order == 50, "orders are the new sizes");
+    p[1].cost.each = 1;
+    split(p, 2, &goal);
+    ok(p[0].order == 0 && p[1].order == 0 && p[1].samples == 100,
+       "the job's mini-batch is ordered as 0");
 }
 
 /* Would the total not fit into a time that is shorter by one sample of the last
@@ -225,6 +239,7 @@ main(void)
     test_fixed_part();
     test_any_times(seed);
     test_examples();
+    test_orders();
     test_any_parts(seed);
     return done();
 }
