@@ -245,7 +245,7 @@ static const struct ebsp_option options[] = {
 static const struct ebsp_policy balance = {
     EBSP_POLICY_HEAD,
     .name = "balance",
-    .version = "1.0",
+    .version = "1.1",
     .summary = "rounds whose mini-batches let all workers finish together",
     .options = options,
     .n_options = sizeof options / sizeof options[0],

@@ -48,8 +48,8 @@ share_choose(struct balance *b)
         if (w->state != WAITING || w->rest > 0)
             continue;
         if (!cost_is_known(&w->cost)) {
-            w->order = 0;
-            take_off(&goal, b->batch);
+            w->order = split_first_order(&goal);
+            take_off(&goal, w->order ? w->order : b->batch);
             continue;
         }
         b->parts[n++] = (struct part){

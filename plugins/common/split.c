@@ -4,8 +4,9 @@
 #include <math.h>
 #include <stdlib.h>
 
-#define HALVINGS 60 /* of the time: below a part in 10^15 */
-#define ERRORS   6  /* that equal workers may differ by */
+#define HALVINGS   60  /* of the time: below a part in 10^15 */
+#define ERRORS     6   /* that equal workers may differ by */
+#define CORRECTION 0.2 /* of the gain */
 
 /* ---- equal workers ------------------------------------------------------- */
 
@@ -58,11 +59,11 @@ struct limits {
     double least, most;
 };
 
-/* Samples that a worker computes within ns. */
+/* Whole samples that a worker computes within ns. */
 static double
 get_samples(const struct part *p, double ns, const struct limits *l)
 {
-    double x = (ns - p->cost.fixed) / p->cost.each;
+    double x = floor((ns - p->cost.fixed) / p->cost.each);
 
     return x < l->least ? l->least : x > l->most ? l->most : x;
 }
@@ -77,8 +78,13 @@ get_sum(const struct part *parts, uint32_t n, double ns, const struct limits *l)
     return sum;
 }
 
-/* The shortest time in which all of them together compute `total`. */
-static double
+/* Two times next to each other: all workers together compute the total in the
+ * second one, but not in the first. */
+struct edge {
+    double low, high;
+};
+
+static struct edge
 find_time(const struct part *parts, uint32_t n, double total,
           const struct limits *l)
 {
@@ -97,24 +103,39 @@ find_time(const struct part *parts, uint32_t n, double total,
         else
             high = middle;
     }
-    return high;
+    return (struct edge){low, high};
 }
 
-/* Rounding the sums keeps the total, and each part within a sample. */
+/* Several workers may finish a sample at the edge, more than are needed. */
 static void
 find_parts(struct part *parts, uint32_t n, double total, const struct limits *l)
 {
-    double ns = find_time(parts, n, total, l), sum = 0;
-    uint64_t given = 0;
+    struct edge ns = find_time(parts, n, total, l);
+    double missing = fmax(0, total - get_sum(parts, n, ns.low, l));
 
     for (uint32_t i = 0; i < n; i++) {
-        uint64_t end;
+        double sure = get_samples(&parts[i], ns.low, l);
+        double more = fmin(missing, get_samples(&parts[i], ns.high, l) - sure);
 
-        sum += get_samples(&parts[i], ns, l);
-        end = (uint64_t)llround(sum);
-        parts[i].samples = (uint32_t)(end - given);
-        given = end;
+        parts[i].samples = (uint32_t)(sure + more);
+        missing -= more;
     }
+}
+
+/* The first sizes are chosen before the fixed times are known, and would stay
+ * wrong by up to `gain`.  So sizes that differ from the job's already are
+ * corrected for less, as far as the times are certain. */
+static double
+get_least_gain(const struct part *parts, uint32_t n, double gain)
+{
+    double error = 0;
+    int is_sized = 0;
+
+    for (uint32_t i = 0; i < n; i++) {
+        error = fmax(error, parts[i].cost.error);
+        is_sized |= parts[i].order > 0;
+    }
+    return is_sized ? fmin(gain, fmax(CORRECTION * gain, 2 * error)) : gain;
 }
 
 static double
@@ -148,7 +169,8 @@ split(struct part *parts, uint32_t n, const struct split_goal *goal)
         before = fmax(before, get_part_time(p, old));
         after = fmax(after, get_part_time(p, p->samples));
     }
-    stays &= sum == goal->total && before <= (1 + goal->gain) * after;
+    stays &= sum == goal->total &&
+             before <= (1 + get_least_gain(parts, n, goal->gain)) * after;
     for (uint32_t i = 0; i < n; i++) {
         struct part *p = &parts[i];
 

@@ -28,4 +28,11 @@ struct split_goal {
  * until the last worker finishes.  n is at least 1. */
 double split(struct part *parts, uint32_t n, const struct split_goal *goal);
 
+/* The order for a worker whose times are not known yet. */
+static inline uint32_t
+split_first_order(const struct split_goal *goal)
+{
+    return goal->most < goal->batch ? goal->most : 0;
+}
+
 #endif

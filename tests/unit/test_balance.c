@@ -170,29 +170,32 @@ test_orders(void)
     split(p, 2, &goal);
     ok(p[0].order == 0 && p[1].order == 0 && p[1].samples == 100,
        "the job's mini-batch is ordered as 0");
+    goal.gain = 0.05;
+    p[0] = part(0, 0, 1, 155);
+    p[1] = part(1, 0, 3, 45);
+    p[1].cost.error = 0.02;
+    split(p, 2, &goal);
+    is_int(p[0].order, 155, "sizes that may be right stay");
+    p[1].cost.error = 0;
+    split(p, 2, &goal);
+    is_int(p[0].order, 150, "wrong ones are corrected for less than the gain");
 }
 
-/* Would the total not fit into a time that is shorter by one sample of the last
- * worker to finish? */
+/* Would the total not fit into any shorter time? */
 static bool
 needs(const struct part *p, uint32_t n, const struct split_goal *goal,
       double ns)
 {
-    double sum = 0, shorter = ns;
+    double sum = 0, shorter = ns * (1 - 1e-9); /* more than rounding */
 
-    for (uint32_t i = 0; i < n; i++)
-        if (p[i].samples > 0 && cost_time(&p[i].cost, p[i].samples) == ns) {
-            if (p[i].samples == goal->least)
-                return true;
-            shorter = ns - p[i].cost.each;
-        }
     for (uint32_t i = 0; i < n; i++) {
-        double x = (shorter - p[i].cost.fixed) / p[i].cost.each;
+        double x = fmax(0, floor((shorter - p[i].cost.fixed) / p[i].cost.each));
 
-        x = fmax(x, goal->least);
+        if (x < goal->least)
+            return true;
         sum += goal->most ? fmin(x, goal->most) : x;
     }
-    return sum <= (double)goal->total * (1 + 1e-9);
+    return sum < (double)goal->total;
 }
 
 /* The sum is exact, limits hold, and no other split ends earlier. */
@@ -227,7 +230,7 @@ test_any_parts(uint64_t seed)
     }
     ok(sums, "the sum is kept");
     ok(limits, "so are the limits");
-    ok(best, "no split ends earlier, but for a sample");
+    ok(best, "no split ends earlier");
 }
 
 int
