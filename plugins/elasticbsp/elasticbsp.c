@@ -64,6 +64,7 @@ take_options(struct elastic *e, const struct ebsp_host *host)
     if (e->max_gap == 0)
         e->max_gap = e->lookahead;
     e->balances = get_option(host, "balance") > 0;
+    e->most = get_option(host, "max");
     e->max_superstep_ns =
         (int64_t)(host->option_number(host->ctx, "max_superstep") * 1e6);
     e->predictor = is_option(host, "predictor", "ewma")     ? PREDICT_EWMA
@@ -223,6 +224,14 @@ static const struct ebsp_option options[] = {
         .type = EBSP_OPTION_INTEGER,
         .minimum = 0,
         .maximum = 1,
+    },
+    {
+        .name = "max",
+        .fallback = "0",
+        .help = "with balance=1: most samples for one worker; 0: any number",
+        .type = EBSP_OPTION_INTEGER,
+        .minimum = 0,
+        .maximum = 1 << 20,
     },
 };
 

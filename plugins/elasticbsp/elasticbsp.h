@@ -16,6 +16,8 @@
 
 /* Pushes of each worker before a plan is made. */
 #define MONITORED 2
+/* Times are relative to the beginning of the superstep.  36 years. */
+#define TIME_MAX (INT64_C(1) << 60)
 
 enum between { BETWEEN_ASYNC, BETWEEN_ACCUMULATE, BETWEEN_LOCAL };
 
@@ -63,6 +65,7 @@ struct elastic {
     uint64_t max_gap;
     int64_t max_superstep_ns; /* 0: any length */
     int balances;             /* chooses the sizes of mini-batches */
+    uint32_t most;            /* samples for one worker; 0: any number */
 
     enum phase phase;
     int is_started;
@@ -114,9 +117,10 @@ count_of(const struct elastic *e, uint32_t w)
 int32_t plan_make(struct elastic *e, int64_t now_ns);
 
 /* sizes.c: learns from an iteration of ns; chooses sizes for the workers that
- * wait for the next superstep. */
+ * wait for the next superstep, and returns 1 unless they are known to wait long
+ * for each other after one iteration. */
 void sizes_observe(struct elastic *e, uint32_t w, uint64_t samples, int64_t ns);
-void sizes_choose(struct elastic *e);
+int sizes_choose(struct elastic *e);
 
 /* superstep.c: everything that is due after an event: begins a superstep,
  * plans, releases members, ends the superstep. */

@@ -16,8 +16,6 @@
 
 #define MS        1e6
 #define ANY_LEVEL UINT64_MAX
-/* Times are relative to the beginning of the superstep.  36 years. */
-#define TIME_MAX (INT64_C(1) << 60)
 
 struct deal {
     const struct elastic *e;

@@ -40,20 +40,23 @@ release(struct elastic *e, uint32_t w, int64_t now_ns, int is_begin)
 static int32_t
 begin(struct elastic *e, int64_t now_ns)
 {
+    /* accumulate and local are chosen for their long supersteps */
+    int is_round =
+        e->balances && sizes_choose(e) && e->between == BETWEEN_ASYNC;
+
     e->phase = IDLE;
-    if (e->balances)
-        sizes_choose(e);
     for (uint32_t w = 0; w < e->n_workers; w++) {
         if (e->workers[w].state != WAITING)
             continue;
         if (e->phase == IDLE) {
-            e->phase = MONITOR;
+            e->phase = is_round ? RUN : MONITOR;
             e->number++;
             e->start_ns = now_ns;
             e->iterations = 0;
             e->waited_ns = 0;
         }
         e->workers[w].has_given = 0;
+        e->workers[w].quota = 1; /* until a plan is made */
         e->n_members++;
         gate_enter(&e->gate, w, 0); /* cannot fail: all start at 0 */
         if (release(e, w, now_ns, 1) != 0)

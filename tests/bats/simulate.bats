@@ -139,3 +139,25 @@ costs() {
         .[1].mean_staleness < .[0].mean_staleness and
         .[1].samples_per_second > 0.95 * .[0].samples_per_second'
 }
+
+@test "elasticbsp:balance=1 meets after each iteration where sizes suffice" {
+    blobs_job j.json
+    expect 0 simulate j.json -n 4 -p balance,elasticbsp:balance=1 \
+        --speeds 'all:100;0:300' --json -q
+    json_true <(echo "$output") '.[1].max_staleness == 0 and
+        .[0].params_hash == .[1].params_hash'
+}
+
+@test "elasticbsp:balance=1 plans for what sizes cannot even out" {
+    expect 0 simulate -n 4 -p asp,balance:max=64,elasticbsp:balance=1,max=64 \
+        --batch 64 --speeds 'all:100;0:300' --json -q
+    json_true <(echo "$output") 'map(.samples_per_second) |
+        .[1] < 0.5 * .[0] and .[2] > 0.95 * .[0]'
+    json_true <(echo "$output") '.[2].superstep_iterations > 8'
+}
+
+@test "a max below the job's mini-batch holds from the second round on" {
+    expect 0 simulate -n 2 -p balance:max=10,elasticbsp:balance=1,max=10 \
+        --batch 100 --iterations 3 --speeds all:100 --json -q
+    json_true <(echo "$output") 'all(.samples == 200 + 20 * (.updates - 1))'
+}
