@@ -17,12 +17,13 @@
 
 #define MAX_WORKERS 10000
 
-enum { OPT_TRACE = 0x100, OPT_DATA_DIR, OPT_JSON, OPT_SCENARIO };
+enum { OPT_TRACE = 0x100, OPT_DATA_DIR, OPT_JSON, OPT_SCENARIO, OPT_FIXED };
 
 struct options {
     struct check_options check;
     const char *trace, *scenario;
     uint64_t workers;
+    double fixed; /* negative: not given */
 };
 
 static const struct argp_option options[] = {
@@ -34,6 +35,10 @@ static const struct argp_option options[] = {
      "times of this run (or its events.jsonl) instead of measuring", 2},
     {"scenario", OPT_SCENARIO, "SCENARIO", 0,
      "machines of this file or installed scenario instead of measuring", 3},
+    {"fixed", OPT_FIXED, "SHARE", 0,
+     "share of an iteration's time that does not depend on its samples; "
+     "default the scenario's, or 0.1",
+     4},
     {"data-dir", OPT_DATA_DIR, "DIR", 0,
      "folder with the data sets; default beside the job", GROUP_JOB},
     {NULL, 0, NULL, 0, "Output:", GROUP_OUTPUT},
@@ -61,6 +66,9 @@ parse(int key, char *arg, struct argp_state *state)
         return 0;
     case OPT_SCENARIO:
         o->scenario = arg;
+        return 0;
+    case OPT_FIXED:
+        cmd_real(state, "fixed", arg, NUMBER_SHARE, 0, 1, &o->fixed);
         return 0;
     case OPT_DATA_DIR:
         c->data_dir = arg;
@@ -177,6 +185,8 @@ advise(struct advise *a, const struct options *o, struct err *err)
         job_set_workers(&a->job, a->profile.n, a->source ? a->source : "hosts",
                         err) != 0)
         return -1;
+    if (o->fixed >= 0)
+        a->profile.fixed = o->fixed;
     if (advice_make(&a->advice, &a->job, &a->profile, err) != 0)
         return -1;
     if (o->check.json)
@@ -189,7 +199,8 @@ static int
 run(int argc, char **argv, struct err *err)
 {
     static const struct watchdog_limits limits = WATCHDOG_LIMITS;
-    struct options o = {.check = {.cluster = CLUSTER_OPTIONS_INIT}};
+    struct options o = {.check = {.cluster = CLUSTER_OPTIONS_INIT},
+                        .fixed = -1};
     struct advise a = {.source = NULL};
     int r = cmd_parse(&argp, argc, argv, &o, err);
 

@@ -21,6 +21,7 @@ struct profile {
     uint32_t n; /* workers */
     struct speeds speeds;
     double unit_ns;        /* of the speeds' numbers */
+    double fixed;          /* share of their time, see speed_size_factor */
     struct sim_net net;    /* without bytes */
     struct sim_path *path; /* [n]; NULL: transfers take no time */
 };

@@ -70,7 +70,7 @@ profile_load(struct profile *p, uint32_t n, const char *path, struct err *err)
     const struct trace_listener listener = {take_push, &ranks};
     int r;
 
-    *p = (struct profile){.unit_ns = 1e6};
+    *p = (struct profile){.unit_ns = 1e6, .fixed = SPEED_FIXED};
     r = speeds_load_trace(&p->speeds, n, path, &listener, err);
     p->n = p->speeds.n;
     if (r == 0)

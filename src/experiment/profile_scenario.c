@@ -17,6 +17,7 @@ profile_take_scenario(struct profile *p, uint32_t n, const struct scenario *s,
     *p = (struct profile){.n = c.n,
                           .speeds = *m.speeds,
                           .unit_ns = c.unit_ns,
+                          .fixed = c.fixed,
                           .net = c.net,
                           .path = m.path};
     mem_free(m.speeds); /* the profile owns what it points to */

@@ -53,7 +53,6 @@ simulate(const struct experiment *s, const struct cell *c,
     struct sim_config config = {.n = job->workers,
                                 .policy = lib,
                                 .batch = job->batch,
-                                .fixed = SPEED_FIXED,
                                 .seed = job->seed,
                                 .on_update = on_update};
     struct evaluations curve = {.points = NULL};

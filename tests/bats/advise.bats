@@ -62,6 +62,17 @@ recording() {
     stderr_has nowhere
 }
 
+@test "where all time is fixed, smaller mini-batches do not help" {
+    local waits='.candidates[] | select(.policy == "balance").waiting_share'
+    echo '{"name": "s", "workers": 4, "slow": "0:3", "fixed": 1}' >s.json
+    expect 0 advise j.json --scenario s.json --json
+    json_true <(echo "$output") "$waits > 0.2"
+    expect 0 advise j.json --scenario s.json --fixed 0 --json
+    json_true <(echo "$output") "$waits < 0.05"
+    expect 2 advise j.json --scenario s.json --fixed 2
+    stderr_has fixed
+}
+
 @test "transfers of a run that computing did not hide are in the profile" {
     recording 100 100 |
         sed 's/}$/,"push":0.06,"pull":0.05,"pull_hidden":0.01}/' >run.jsonl

@@ -47,6 +47,17 @@ bench() {
     [ "$(sed -n 's/,done,.*//p' out/bench.csv | tail -1)" = '"one-3x-slow","job","asp",2' ]
 }
 
+@test "a scenario says how much of an iteration's time is fixed" {
+    blobs_job j.json '.epochs = 5'
+    echo '{"name": "none", "workers": 2, "slow": "0:3", "fixed": 0}' >none.json
+    echo '{"name": "most", "workers": 2, "slow": "0:3", "fixed": 0.9}' >most.json
+    expect 0 bench j.json -p bsp,balance:leave_out=0 --seeds 1 --virtual \
+        -o out -q --scenario none.json,most.json
+    # rounds of 300 ms become 150, or no less than 270
+    json_true out/bench.json '.cells | map(.seconds) |
+        .[0] == .[2] and .[1] < 0.6 * .[0] and .[3] > 0.85 * .[0]'
+}
+
 @test "links and losses take the calculated virtual time" {
     blobs_job j.json '.epochs = 5'
     # 100 ms, and 20 ms there and back: 4 * 20 samples in 140 ms
