@@ -204,7 +204,7 @@ END
     fake_project
     run tree/quickstart train --seed 7
     [ "$status" -eq 0 ]
-    [[ ${lines[-1]} == "run: train models/lenet5-digits.json --workers 4 "*" --seed 7" ]]
+    [[ ${lines[-1]} == "run: train models/lenet5-digits.json --workers 4 --policy balance "*" --seed 7" ]]
 }
 
 @test "check adds up the results of all builds" {
