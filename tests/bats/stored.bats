@@ -24,12 +24,14 @@ recorded() {
 }
 
 # The bits of the parameters are those of the build and processor of then:
-# another one ends with status 1 when only they differ.
+# another one ends with status 1 when only they differ, or, in a run that was
+# killed and has no last parameters, the losses of its pushes.
 @test "runs of every policy replay with every action as recorded" {
     local run
     for run in runs/*; do
         run_ebsp replay "$run" --json --data-dir data
-        [ "$status" -eq 0 ] || [[ $status -eq 1 && $stderr == *"differ"* ]] ||
+        [ "$status" -eq 0 ] ||
+            [[ $status -eq 1 && $stderr == *"(other data, processor, "* ]] ||
             { echo "$run: $status $stderr" && return 1; }
         jq -e --argjson n "$(recorded "$run")" \
             '.alone == null and .actions == $n' <<<"$output" ||
