@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/hint.h"
 
+#include "base/err.h"
+#include "base/mem.h"
 #include "base/str.h"
 #include "base/synonym.h"
 
@@ -69,4 +71,30 @@ hint(char to[HINT_CAP], const char *word, const char *what,
         }
     (void)str_printf(to + strlen(to), 2, ")");
     return to;
+}
+
+static const char *const *
+row_at(const void *rows, size_t i, size_t size)
+{
+    return (const void *)((const char *)rows + i * size);
+}
+
+const void *
+hint_find_row(const char *word, const char *what, const void *rows, size_t n,
+              size_t size, struct err *err)
+{
+    char known[HINT_CAP], plural[40];
+    const char **names;
+
+    for (size_t i = 0; i < n; i++)
+        if (strcmp(*row_at(rows, i, size), word) == 0)
+            return row_at(rows, i, size);
+    names = mem_alloc(n + 1, sizeof *names);
+    for (size_t i = 0; names && i < n; i++)
+        names[i] = *row_at(rows, i, size);
+    (void)str_printf(plural, sizeof plural, "%ss", what);
+    err_set(err, ERR_USAGE, "unknown %s \"%.100s\"%s", what, word,
+            names ? hint(known, word, plural, names) : "");
+    mem_free(names);
+    return NULL;
 }

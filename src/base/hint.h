@@ -3,6 +3,10 @@
 #ifndef EBSP_BASE_HINT_H
 #define EBSP_BASE_HINT_H
 
+#include <stddef.h>
+
+struct err;
+
 #define HINT_CAP 400
 
 /* ", did you mean "dense"?  (layers: add, dense, relu)": without the question
@@ -19,5 +23,11 @@ const char *hint_find(const char *word, const char *const *names);
  * top-level keys first; "" if there is none except `own`. */
 const char *hint_places(char to[HINT_CAP], const char *word, const char *own,
                         const char *const *paths);
+
+/* The row called `word` in a table of n structs of `size` bytes, whose first
+ * member is their name.  Else NULL and ERR_USAGE, with a hint; `what` is what a
+ * row is ("action"). */
+const void *hint_find_row(const char *word, const char *what, const void *rows,
+                          size_t n, size_t size, struct err *err);
 
 #endif

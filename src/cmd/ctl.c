@@ -182,17 +182,8 @@ static const struct verb {
 static const struct verb *
 find_verb(const char *name, struct err *err)
 {
-    const char *names[ARRAY_LEN(verbs) + 1] = {NULL};
-    char known[HINT_CAP];
-
-    for (size_t i = 0; i < ARRAY_LEN(verbs); i++) {
-        if (!strcmp(verbs[i].name, name))
-            return &verbs[i];
-        names[i] = verbs[i].name;
-    }
-    err_set(err, ERR_USAGE, "unknown request \"%.100s\"%s", name,
-            hint(known, name, "requests", names));
-    return NULL;
+    return hint_find_row(name, "request", verbs, ARRAY_LEN(verbs),
+                         sizeof *verbs, err);
 }
 
 /* ---- sending a request --------------------------------------------------- */

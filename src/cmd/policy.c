@@ -110,22 +110,6 @@ static const struct argp argp = {
            "from.",
 };
 
-static const struct action *
-find_action(const char *name, struct err *err)
-{
-    const char *names[ARRAY_LEN(actions) + 1] = {NULL};
-    char known[HINT_CAP];
-
-    for (size_t i = 0; i < ARRAY_LEN(actions); i++) {
-        if (!strcmp(actions[i].name, name))
-            return &actions[i];
-        names[i] = actions[i].name;
-    }
-    err_set(err, ERR_USAGE, "unknown action \"%.100s\"%s", name,
-            hint(known, name, "actions", names));
-    return NULL;
-}
-
 static int
 run(int argc, char **argv, struct err *err)
 {
@@ -137,7 +121,8 @@ run(int argc, char **argv, struct err *err)
         return -1;
     if (!in.args.action)
         return err_set(err, ERR_USAGE, "expected list, show, check or new");
-    action = find_action(in.args.action, err);
+    action = hint_find_row(in.args.action, "action", actions,
+                           ARRAY_LEN(actions), sizeof *actions, err);
     if (!action)
         return -1;
     if (!action->wants != !in.args.name)
