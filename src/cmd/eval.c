@@ -190,11 +190,6 @@ evaluate(const struct options *o, struct model *m, struct err *err)
     struct evaluator *e = NULL;
     int r;
 
-    if (!m->params)
-        return err_set(err, ERR_CONFIG,
-                       "%s: a job has no parameters; expected "
-                       "a run, checkpoint or model file",
-                       o->path);
     r = o->data_dir ? job_take_data_from(&m->job, o->data_dir, err) : 0;
     if (r == 0 && o->data)
         r = job_take_data_at(&m->job, o->data, err);
@@ -220,13 +215,12 @@ evaluate(const struct options *o, struct model *m, struct err *err)
 static int
 run(int argc, char **argv, struct err *err)
 {
-    static const struct overrides none = {NULL, 0};
     struct options o = {.threads = 1};
     struct model m;
     int r;
 
     if (cmd_parse(&argp, argc, argv, &o, err) != 0 ||
-        model_open(&m, o.path, &none, err) != 0)
+        model_open_trained(&m, o.path, err) != 0)
         return -1;
     r = evaluate(&o, &m, err);
     model_release(&m);

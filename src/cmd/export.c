@@ -66,11 +66,6 @@ write_all(const struct options *o, const struct model *m, struct err *err)
     char *encoding;
     int r = 0;
 
-    if (!m->params)
-        return err_set(err, ERR_CONFIG,
-                       "%s: a job has no parameters; expected "
-                       "a run, checkpoint or model file",
-                       o->model);
     if (meaning_read(&meaning, m->file, &m->job, err) != 0)
         return -1;
     encoding = tensors_load_meta(m->file, "ebsp_data", NULL);
@@ -88,13 +83,12 @@ write_all(const struct options *o, const struct model *m, struct err *err)
 static int
 run(int argc, char **argv, struct err *err)
 {
-    static const struct overrides none = {NULL, 0};
     struct options o = {.model = NULL};
     struct model m;
     int r;
 
     if (cmd_parse(&argp, argc, argv, &o, err) != 0 ||
-        model_open(&m, o.model, &none, err) != 0)
+        model_open_trained(&m, o.model, err) != 0)
         return -1;
     r = write_all(&o, &m, err);
     model_release(&m);

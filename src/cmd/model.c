@@ -71,31 +71,55 @@ is_job(const char *path, bool *is, struct err *err)
     return 0;
 }
 
+static int
+open_trained(struct model *m, const char *path, struct err *err)
+{
+    struct log log = {.console = stderr, .console_level = LOG_WARN};
+
+    if (!fs_exists(path))
+        return err_errno(err, "%s", path);
+    m->file = fs_is_dir(path) ? checkpoint_find_model(path, &log, err)
+                              : mem_strdup(path);
+    if (m->file && open_file(m, err) == 0)
+        return 0;
+    model_release(m);
+    return -1;
+}
+
 int
 model_open(struct model *m, const char *path, const struct overrides *o,
            struct err *err)
 {
-    struct log log = {.console = stderr, .console_level = LOG_WARN};
     bool job;
-    int r;
 
     memset(m, 0, sizeof *m);
     if (is_job(path, &job, err) != 0)
         return -1;
     if (job)
         return job_load_named(&m->job, path, o->v, o->n, err);
-    if (!fs_exists(path))
-        return err_errno(err, "%s", path);
-    if (o->n > 0)
+    if (o->n > 0 && fs_exists(path))
         return err_set(err, ERR_USAGE,
                        "%s: %s changes a job file, not what has been trained",
                        path, o->v[0].origin);
-    m->file = fs_is_dir(path) ? checkpoint_find_model(path, &log, err)
-                              : mem_strdup(path);
-    r = m->file ? open_file(m, err) : -1;
-    if (r != 0)
-        model_release(m);
-    return r;
+    return open_trained(m, path, err);
+}
+
+int
+model_open_trained(struct model *m, const char *path, struct err *err)
+{
+    bool job;
+
+    memset(m, 0, sizeof *m);
+    if (is_job(path, &job, err) != 0)
+        return -1;
+    if (!job)
+        return open_trained(m, path, err);
+    return err_set(err, ERR_CONFIG,
+                   "%s: %s; expected a run, checkpoint or model file", path,
+                   ends_with(path, ".json") || !fs_exists(path) ||
+                           fs_is_dir(path)
+                       ? "a job has no parameters"
+                       : "no .safetensors file");
 }
 
 void

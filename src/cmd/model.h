@@ -23,6 +23,8 @@ struct model {
  * no job file: a model keeps the job that it was trained with. */
 int model_open(struct model *m, const char *path, const struct overrides *o,
                struct err *err);
+/* The same where parameters are needed: ERR_CONFIG for a job. */
+int model_open_trained(struct model *m, const char *path, struct err *err);
 void model_release(struct model *m);
 
 /* By enum segment_kind. */

@@ -90,11 +90,6 @@ answer_all(const struct options *o, struct model *m, struct err *err)
                             .ctx = &printer};
     int r;
 
-    if (!m->params)
-        return err_set(err, ERR_CONFIG,
-                       "%s: a job has no parameters; expected "
-                       "a run, checkpoint or model file",
-                       o->model);
     if (meaning_read(&meaning, m->file, &m->job, err) != 0)
         return -1;
     r = printer_init(&printer, &meaning, o->form, o->top, err);
@@ -112,13 +107,12 @@ answer_all(const struct options *o, struct model *m, struct err *err)
 static int
 run(int argc, char **argv, struct err *err)
 {
-    static const struct overrides none = {NULL, 0};
     struct options o = {.threads = machine_count_cpus(), .top = 1};
     struct model m;
     int r;
 
     if (cmd_parse(&argp, argc, argv, &o, err) != 0 ||
-        model_open(&m, o.model, &none, err) != 0)
+        model_open_trained(&m, o.model, err) != 0)
         return -1;
     r = answer_all(&o, &m, err);
     model_release(&m);

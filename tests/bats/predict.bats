@@ -204,3 +204,13 @@ npy() {
     expect 2 predict run
     stderr_has 'expected a model, then photos, tables or arrays'
 }
+
+@test "a job or an input in the place of the model is called so" {
+    expect 3 eval table
+    stderr_has 'table: a job has no parameters; expected a run, '
+    expect 3 export photos --npz m.npz
+    stderr_has 'photos: a job has no parameters; expected a run, '
+    echo a,b >rows.csv
+    expect 3 predict rows.csv rows.csv
+    stderr_has 'rows.csv: no .safetensors file; expected a run, '
+}
