@@ -137,6 +137,23 @@ expand_start(struct expand *e, const char *text, size_t len, struct err *err)
     return 0;
 }
 
+bool
+expand_exceeds(const struct expand *e, uint32_t limit)
+{
+    uint64_t n_names = 1;
+
+    for (size_t i = 0; i < e->n_ranges && n_names <= limit; i++) {
+        struct expand_range r = e->range[i];
+        uint64_t n = 0;
+
+        do
+            n += r.last - r.now + 1;
+        while (has_more(&r) && read_piece(&r));
+        n_names = n > limit ? n : n_names * n;
+    }
+    return n_names > limit;
+}
+
 /* Appends as much as fits; `to` ends with a zero. */
 static size_t
 append(char *to, size_t n, size_t cap, const char *text, const char *end)

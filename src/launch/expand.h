@@ -34,6 +34,8 @@ struct expand {
  * ERR_CONFIG when a range is wrong; nothing is allocated. */
 int expand_start(struct expand *e, const char *text, size_t len,
                  struct err *err);
+/* Before the first expand_next: are there more names than `limit`? */
+bool expand_exceeds(const struct expand *e, uint32_t limit);
 /* Writes the next name, cut if `cap` is too small; false after the last. */
 bool expand_next(struct expand *e, char *name, size_t cap);
 

@@ -161,6 +161,10 @@ hosts_add(struct hosts *h, const char *names, uint32_t slots,
 
     if (expand_start(&e, names, strlen(names), err) != 0)
         return -1;
+    if (expand_exceeds(&e, HOSTS_MAX_SLOTS))
+        return err_set(err, ERR_CONFIG, "%s: more than %d hosts",
+                       str_escape(name, sizeof name, names, strlen(names)),
+                       HOSTS_MAX_SLOTS);
     while (expand_next(&e, name, sizeof name))
         if (add_one(h, name, slots, max_slots ? max_slots : slots, err) != 0)
             return -1;

@@ -91,7 +91,12 @@ test_ranges(void)
            "two ranges, the last fastest, and more behind them");
     is_str(list("ada@10.0.0.[7-8]"), "ada@10.0.0.7 1, ada@10.0.0.8 1",
            "users and addresses");
-    is_str(list("n[1-99999]"),
+    is_str(list("n[1-99999]"), "3 n[1-99999]: more than 65536 hosts",
+           "a range that is too long");
+    is_str(list("r[1-256]n[1-200,301-357]"),
+           "3 r[1-256]n[1-200,301-357]: more than 65536 hosts",
+           "ranges multiply");
+    is_str(list("n[1-65536],n65537"),
            "3 n65537: expected 1 to 65536 slots, of all hosts together, got "
            "65537",
            "too many");
