@@ -147,18 +147,39 @@ are_most(size_t some, size_t all)
     return all > 0 && some >= all - all / 10;
 }
 
+static const struct format *
+get_format(size_t width)
+{
+    return &formats[width == 2 ? 0 : width == 4 ? 1 : 2];
+}
+
+/* Counts nothing without memory. */
+static struct sample_counts
+count_file(const struct format *f, const char *path)
+{
+    unsigned char *sample = mem_alloc(PARTS, PART);
+    struct sample_counts t =
+        count(f, sample, sample ? read_sample(path, sample) : 0);
+
+    mem_free(sample);
+    return t;
+}
+
+bool
+dtype_is_extreme(const char *path, size_t width)
+{
+    struct sample_counts t = count_file(get_format(width), path);
+
+    return 2 * t.n_usual[0] < t.n;
+}
+
 const char *
 dtype_guess(const char *path, size_t width)
 {
-    unsigned char *sample = mem_alloc(PARTS, PART);
-    const struct format *f = &formats[width == 2 ? 0 : width == 4 ? 1 : 2];
-    struct sample_counts t;
+    const struct format *f = get_format(width);
+    struct sample_counts t = count_file(f, path);
     const char *name = NULL;
 
-    if (!sample)
-        return NULL;
-    t = count(f, sample, read_sample(path, sample));
-    mem_free(sample);
     if (are_most(t.n_usual[0], t.n))
         name = f->name[0];
     else if (2 * t.n_usual[0] > t.n)

@@ -33,7 +33,9 @@ looks_plain(const char *path, struct err *err)
         size_t n;
         const char *what;
     } formats[] = {
-        {"\x93NUMPY", 6, "has the header of a NumPy file (.npy)"},
+        {"\x93NUMPY", 6,
+         "has the header of a NumPy file (.npy), which is data of \"type\": "
+         "\"npy\""},
         {"PK\3\4", 4, "is a zip archive, as .npz files are"},
         {"\x1f\x8b\x08\0", 4, "is compressed by gzip"},
         {"\x1f\x8b\x08\x08", 4, "is compressed by gzip"},
@@ -49,7 +51,7 @@ looks_plain(const char *path, struct err *err)
     for (size_t i = 0; r == 0 && i < ARRAY_LEN(formats); i++)
         if (n >= formats[i].n && !memcmp(head, formats[i].magic, formats[i].n))
             r = err_set(err, ERR_CONFIG,
-                        "%s: %s, expected plain numbers, as array.tofile() "
+                        "%s: %s; expected plain numbers, as array.tofile() "
                         "writes them",
                         path, formats[i].what);
     mem_free(head);

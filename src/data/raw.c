@@ -138,7 +138,7 @@ open_file(const struct raw *raw, const struct jcur *split, const char *key,
 }
 
 static int
-open_split(struct raw *raw, const struct dataset *d, const struct jcur *header,
+open_split(struct raw *raw, struct dataset *d, const struct jcur *header,
            int which, struct err *err)
 {
     const char *y_key = d->n_targets ? "targets" : "labels";
@@ -156,6 +156,7 @@ open_split(struct raw *raw, const struct dataset *d, const struct jcur *header,
         return -1;
     if (raw_types_check(d, &raw->type, f->x, f->y, err) != 0)
         return -1;
+    raw_types_warn(d, &raw->type, f->x, f->y);
     size = input_size(f->x);
     if (size == 0 || size % sample != 0)
         return err_set(err, ERR_CONFIG,

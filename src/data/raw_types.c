@@ -5,6 +5,7 @@
 #include "data/raw_types.h"
 
 #include "base/err.h"
+#include "base/str.h"
 #include "data/archive.h"
 #include "data/dtype.h"
 #include "data/kind.h"
@@ -153,4 +154,24 @@ raw_types_check(const struct dataset *d, const struct numtype *said,
     if (check_values(said, x_name, err) != 0)
         return -1;
     return d->n_targets ? check_float32_targets(y_name, err) : 0;
+}
+
+void
+raw_types_warn(struct dataset *d, const struct numtype *said,
+               const struct input *x, const struct input *y)
+{
+    int bits = 8 * (int)said->n_bytes;
+
+    if (said->kind == 'f' && bits > 16 &&
+        dtype_is_extreme(input_name(x), said->n_bytes))
+        (void)str_printf(
+            d->note, sizeof d->note,
+            "as float%d most numbers are below 1e-12 or above 1e12: if they "
+            "are integers, describe them by \"type\": \"int%d\"",
+            bits, bits);
+    else if (d->n_targets && dtype_is_extreme(input_name(y), 4))
+        (void)str_printf(
+            d->note, sizeof d->note,
+            "as float32 most targets are below 1e-12 or above 1e12: if they "
+            "are integers, save them by array.astype(\"float32\").tofile()");
 }

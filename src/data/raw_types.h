@@ -14,4 +14,9 @@ int raw_types_check(const struct dataset *d, const struct numtype *said,
                     const struct input *x, const struct input *y,
                     struct err *err);
 
+/* Sets d->note if reals that have passed this check may be large integers.
+ * The bits cannot decide that, so it is no error. */
+void raw_types_warn(struct dataset *d, const struct numtype *said,
+                    const struct input *x, const struct input *y);
+
 #endif

@@ -16,6 +16,7 @@
 
 static char dir[] = "/tmp/ebsp-test-XXXXXX";
 static uint64_t seed;
+static char note[512]; /* of the data set that was opened last */
 
 /* ---- numbers as programs save them --------------------------------------- */
 
@@ -80,6 +81,10 @@ draw(struct rng *rng, const char *values)
         return v * 1e20;
     case 'b': /* powers of two */
         return ldexp(1, -(int)rng_below(rng, 12));
+    case 'm': /* millions */
+        return (double)rng_below(rng, 500000000);
+    case 's': /* seconds since 1970 */
+        return 1.7e9 + (double)rng_below(rng, 50000000);
     case 'z':
         return 0;
     default:
@@ -136,6 +141,7 @@ open_set(const char *type, bool has_targets)
         json_doc_release(&doc);
     }
     snprintf(shown, sizeof shown, "%s", d ? "" : e.text);
+    snprintf(note, sizeof note, "%s", d ? d->note : "");
     dataset_free(d);
     mem_free(path);
     return shown;
@@ -200,6 +206,24 @@ static const char *const right[] = {"normal", "pixels",   "one",
                                     "whole",  "decimals", "tiny",
                                     "huge",   "binary",   "zero"};
 
+static void
+large_integers(const char *values)
+{
+    put("x", "i4", values, 4 * (size_t)N);
+    put("y", "u1", "labels", N);
+    open_set("float32", false);
+    ok(strstr(note, "\"type\": \"int32\"") != NULL,
+       "%s in int32, described as float32, get a warning", values);
+    ok(!*open_set("int32", false) && !*note,
+       "described as int32 they get none");
+    put("x", "f4", values, 4 * (size_t)N);
+    ok(!*open_set("float32", false) && !*note,
+       "saved as float32 they get none");
+    put("y", "i4", values, 3 * (size_t)N);
+    open_set("float32", true);
+    ok(strstr(note, "most targets") != NULL, "as targets they get one");
+}
+
 int
 main(void)
 {
@@ -240,6 +264,8 @@ main(void)
     put("y", "u1", "alternating", 2 * (size_t)N);
     put("x", "u1", "pixels", 8 * (size_t)N);
     is_str(open_set("uint8", false), "", "every second label is 0");
+    large_integers("millions");
+    large_integers("seconds");
     fs_remove(dir, NULL);
     return done();
 }
