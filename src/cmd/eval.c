@@ -18,18 +18,27 @@
 #include <stdbool.h>
 #include <string.h>
 
-enum { OPT_CLASSES = 0x100, OPT_DATA, OPT_DATA_DIR, OPT_JSON, OPT_THREADS };
+enum {
+    OPT_ALL = 0x100,
+    OPT_CLASSES,
+    OPT_DATA,
+    OPT_DATA_DIR,
+    OPT_JSON,
+    OPT_THREADS
+};
 
 struct options {
     const char *path, *data, *data_dir;
     uint64_t threads;
-    bool json, classes;
+    bool all, json, classes;
 };
 
 static const struct argp_option options[] = {
     {"data", OPT_DATA, "PATH", 0, "file or folder with the data", 1},
     {"data-dir", OPT_DATA_DIR, "DIR", 0,
      "folder with one folder or archive per data set", 1},
+    {"all", OPT_ALL, NULL, 0,
+     "count all photos or rows, not only the test share", 2},
     {"classes", OPT_CLASSES, NULL, 0,
      "print the accuracy of each class, and what it is taken for", 2},
     {"threads", OPT_THREADS, "T", 0, "threads to compute with, default 1", 3},
@@ -43,6 +52,9 @@ parse(int key, char *arg, struct argp_state *state)
     struct options *o = state->input;
 
     switch (key) {
+    case OPT_ALL:
+        o->all = true;
+        return 0;
     case OPT_CLASSES:
         o->classes = true;
         return 0;
@@ -134,8 +146,8 @@ prepare_classes(struct findings *f, const struct model *m,
     return 0;
 }
 
-/* Opens a table as the one that the model has learned, whose means and words
- * its own are not. */
+/* Opens all rows or photos, with the means, words and classes that the model
+ * has learned. */
 static int
 open_other(struct model *m, const json_t *learned, struct dataset **d,
            struct augment_config *augment, struct err *err)
@@ -152,30 +164,61 @@ open_other(struct model *m, const json_t *learned, struct dataset **d,
                        m->file);
     (*d)->shape = *input;
     *augment = m->job.augment;
+    if (*(*d)->note)
+        fprintf(stderr, "ebsp eval: warning: %s\n", (*d)->note);
     return 0;
 }
 
-/* The test samples of the model's data; of another table all rows. */
+static bool
+has_type(const json_t *learned, const char *name)
+{
+    const char *type = json_string_value(json_object_get(learned, "type"));
+
+    return type && strcmp(type, name) == 0;
+}
+
+/* The test samples of the model's data.  Means and words show that a table is
+ * another one, of which all rows count; nothing shows that of photos. */
+static int
+open_test(const struct options *o, struct model *m, const json_t *learned,
+          struct dataset **d, struct augment_config *augment, struct err *err)
+{
+    struct err why = ERR_INIT;
+    int r = cmd_open_data(&m->job, d, augment, &why);
+
+    if (o->data && has_type(learned, "csv") &&
+        (r != 0 || !json_equal(learned, (*d)->encoding)))
+        return open_other(m, learned, d, augment, err);
+    if (o->data && has_type(learned, "images"))
+        fputs("ebsp eval: note: the folder is split as for training; --all "
+              "counts all photos\n",
+              stderr);
+    if (r != 0)
+        return err_set(err, why.code, "%s", why.text);
+    if (learned && (*d)->encoding && !json_equal(learned, (*d)->encoding))
+        return err_set(
+            err, ERR_CONFIG,
+            "%s: columns, words, means or classes are not those that "
+            "this model has learned with",
+            (*d)->source);
+    return 0;
+}
+
 static int
 open_data(const struct options *o, struct model *m, struct dataset **d,
           struct augment_config *augment, struct err *err)
 {
     char *text = tensors_load_meta(m->file, "ebsp_data", NULL);
     json_t *learned = text ? json_loads(text, 0, NULL) : NULL;
-    const char *type = json_string_value(json_object_get(learned, "type"));
-    bool is_table = type && strcmp(type, "csv") == 0;
-    struct err why = ERR_INIT;
-    int r = cmd_open_data(&m->job, d, augment, &why);
+    int r;
 
-    if (is_table && o->data && (r != 0 || !json_equal(learned, (*d)->encoding)))
+    if (!o->all)
+        r = open_test(o, m, learned, d, augment, err);
+    else if (has_type(learned, "csv") || has_type(learned, "images"))
         r = open_other(m, learned, d, augment, err);
-    else if (r != 0)
-        err_set(err, why.code, "%s", why.text);
-    else if (learned && (*d)->encoding && !json_equal(learned, (*d)->encoding))
-        r = err_set(err, ERR_CONFIG,
-                    "%s: columns, words, means or classes are not those that "
-                    "this model has learned with",
-                    (*d)->source);
+    else
+        r = err_set(err, ERR_USAGE,
+                    "--all: expected a model of photos or of a table");
     json_decref(learned);
     mem_free(text);
     return r;

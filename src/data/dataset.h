@@ -61,8 +61,8 @@ struct dataset {
 struct dataset *dataset_open(const struct jcur *data, const char *data_dir,
                              const char *job_dir, uint64_t seed,
                              struct err *err);
-/* Opens another table than the one that a model has learned: `learned` is the
- * encoding of that.  All of its rows are for testing. */
+/* Opens another table or folder of photos than the one that a model has
+ * learned: `learned` is the encoding of that.  All samples are for testing. */
 struct dataset *dataset_open_other(const struct jcur *data,
                                    const char *data_dir, const char *job_dir,
                                    const json_t *learned, struct err *err);

@@ -241,8 +241,7 @@ tell_broken(const struct images *m, size_t n_broken, char *to, size_t cap)
 }
 
 static int
-leave_out_broken(struct images *m, struct dataset *d, struct prepared *p,
-                 struct err *err)
+check_broken(const struct images *m, struct dataset *d, struct err *err)
 {
     size_t n = m->n[0] + m->n[1], n_broken = 0;
     char told[sizeof d->note];
@@ -256,7 +255,7 @@ leave_out_broken(struct images *m, struct dataset *d, struct prepared *p,
         return err_set(err, ERR_CONFIG, "%s: %s; \"broken\" allows %g %%",
                        d->source, told, 100 * m->c.broken);
     (void)str_printf(d->note, sizeof d->note, "%s", told);
-    return prepared_trim(p, d, close_gaps(m, 0), close_gaps(m, 1), err);
+    return 0;
 }
 
 /* ---- the data set -------------------------------------------------------- */
@@ -279,23 +278,30 @@ describe(const struct images *m, struct dataset *d, struct err *err)
     return 0;
 }
 
-static int
-make(struct images *m, struct dataset *d, const struct data_request *r,
-     struct prepared *p, struct err *err)
+static void
+set_shape(struct images *m, struct dataset *d, size_t n_classes)
 {
     const struct image_size *size = &m->c.size;
 
     d->type = DATA_U8;
     d->shape = (struct shape){3, {size->channels, size->height, size->width}};
-    d->n_classes = (int64_t)m->folder.n_classes;
+    d->n_classes = (int64_t)n_classes;
     m->sample_bytes = data_sample_bytes(d);
+}
+
+static int
+make(struct images *m, struct dataset *d, const struct data_request *r,
+     struct prepared *p, struct err *err)
+{
+    set_shape(m, d, m->folder.n_classes);
     /* those beyond a limit are not read */
     memmove(m->sample + data_min(m->n[0], r->limit[0]), m->sample + m->n[0],
             m->n[1] * sizeof *m->sample);
     for (int i = 0; i < 2; i++)
         m->n[i] = data_min(m->n[i], r->limit[i]);
     if (prepared_alloc(p, d, m->n[0], m->n[1], m->to, err) != 0 ||
-        read_all(m, err) != 0 || leave_out_broken(m, d, p, err) != 0 ||
+        read_all(m, err) != 0 || check_broken(m, d, err) != 0 ||
+        prepared_trim(p, d, close_gaps(m, 0), close_gaps(m, 1), err) != 0 ||
         describe(m, d, err) != 0)
         return -1;
     return prepared_finish(p, d, err);
@@ -325,6 +331,51 @@ open_folder(struct images *m, struct dataset *d, const struct data_request *r,
     return result;
 }
 
+/* Returns the number of a class among those of a model, or -1. */
+static int32_t
+find_learned(const json_t *classes, const char *name)
+{
+    json_t *text = json_text(name);
+    int32_t i = (int32_t)json_array_size(classes) - 1;
+
+    while (i >= 0 && !json_equal(json_array_get(classes, (size_t)i), text))
+        i--;
+    json_decref(text);
+    return i;
+}
+
+/* All photos are for testing, with the model's numbers of their classes. */
+static int
+open_other(struct images *m, struct dataset *d, const json_t *learned,
+           struct err *err)
+{
+    const json_t *classes = json_object_get(learned, "classes");
+    char shown[STR_SHOWN];
+
+    if (photo_folder_read(&m->folder, d->source, err) != 0)
+        return -1;
+    for (size_t i = 0; i < m->folder.n; i++) {
+        struct photo_file *f = &m->folder.file[i];
+        const char *class = m->folder.class[f->label];
+
+        f->is_test = true;
+        f->label = find_learned(classes, class);
+        if (f->label < 0)
+            return err_set(err, ERR_CONFIG, "%s: the model has no class \"%s\"",
+                           d->source, str_show(shown, class));
+    }
+    m->folder.has_test = true;
+    d->is_other = true;
+    set_shape(m, d, json_array_size(classes));
+    if (arrange(m, err) != 0 || data_alloc(d, 0, m->n[1], m->to, err) != 0 ||
+        read_all(m, err) != 0 || check_broken(m, d, err) != 0)
+        return -1;
+    d->test.n = close_gaps(m, 1);
+    return d->test.n > 0
+               ? 0
+               : err_set(err, ERR_CONFIG, "%s: %s", d->source, d->note);
+}
+
 static int
 images_open(struct dataset *d, const struct data_request *r, struct err *err)
 {
@@ -336,7 +387,8 @@ images_open(struct dataset *d, const struct data_request *r, struct err *err)
     d->source = data_find(r, m.c.path, err);
     if (!d->source)
         return data_missing(r, "path", m.c.path, err);
-    result = open_folder(&m, d, r, err);
+    result = r->learned ? open_other(&m, d, r->learned, err)
+                        : open_folder(&m, d, r, err);
     for (size_t i = 0; m.sample && i < m.folder.n; i++)
         mem_free(m.sample[i].why);
     mem_free(m.sample);

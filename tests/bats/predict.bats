@@ -65,6 +65,21 @@ learn_shapes() {
     [[ $output == 'stdin: discs '* ]]
 }
 
+@test "eval --all counts every photo of another folder, by the model's classes" {
+    learn_shapes
+    expect 0 eval run --data new
+    stdout_has ' 12 samples'
+    stderr_has '--all counts all photos'
+    rm -r new/discs
+    echo 'not a photo' >new/squares/b.jpg
+    expect 0 eval run --data new --all --classes --json
+    jq -e '[.classes[].samples] == [0, 20, 20] and .test_accuracy > 0.9' <<<"$output"
+    stderr_has '1 of 41 photos cannot be read'
+    mv new/squares new/stars
+    expect 3 eval run --data new --all
+    stderr_has 'the model has no class "stars"'
+}
+
 @test "eval --classes adds up to the accuracy of all" {
     learn_shapes
     expect 0 eval run --classes --json

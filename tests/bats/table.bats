@@ -103,6 +103,8 @@ birds() {
     stdout_has ' 50 samples'
     [[ $output =~ 'test error '([0-9]+), ]]
     ((BASH_REMATCH[1] > 100 && BASH_REMATCH[1] < 9000))
+    expect 0 eval run --all
+    stdout_has ' 500 samples'
     sed -i s/age/height/ next.csv
     expect 3 eval run --data next.csv
     stderr_has age
