@@ -7,8 +7,9 @@ EXTRA_DIST += packaging/bundle
 # RUNPATH, comes before LD_LIBRARY_PATH and holds for libraries of libraries.
 EXTRA_PROGRAMS += packaging/ebsp
 packaging_ebsp_SOURCES = src/main.c
-packaging_ebsp_LDADD = $(LIBEBSP)
-packaging_ebsp_LDFLAGS = $(AM_LDFLAGS) -Wl,--disable-new-dtags \
+# It is linked with libcurl, so that the bundle gets that library, too.
+packaging_ebsp_LDADD = $(LIBEBSP) $(CURL_LIBS)
+packaging_ebsp_LDFLAGS = $(AM_LDFLAGS) -Wl,--no-as-needed -Wl,--disable-new-dtags \
 	'-Wl,-rpath,$$ORIGIN/../lib'
 
 # Made like a release: the same bytes for the same tree and machine.

@@ -14,8 +14,8 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "data/progress.h"
+#include "fetch/libcurl.h"
 
-#include <curl/curl.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -30,6 +30,7 @@
 
 struct transfer {
     const struct http_get *get;
+    const struct libcurl *lib;
     CURL *curl;
     int fd;
     uint64_t had;       /* size of the part before */
@@ -146,7 +147,7 @@ is_web_page(const struct transfer *t, const char *bytes, size_t n)
 
     if (end && begins(end, ".htm"))
         return false;
-    (void)curl_easy_getinfo(t->curl, CURLINFO_CONTENT_TYPE, &type);
+    (void)t->lib->easy_getinfo(t->curl, CURLINFO_CONTENT_TYPE, &type);
     (void)str_printf(head, sizeof head, "%.*s", (int)n, n ? bytes : "");
     return (type && begins(type, "text/html")) ||
            begins(head + strspn(head, " \t\r\n"), "<!doctype html") ||
@@ -175,9 +176,9 @@ begin(struct transfer *t, const char *bytes, size_t n)
     long code = 0;
 
     t->has_begun = true;
-    (void)curl_easy_getinfo(t->curl, CURLINFO_RESPONSE_CODE, &code);
-    (void)curl_easy_getinfo(t->curl, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T,
-                            &length);
+    (void)t->lib->easy_getinfo(t->curl, CURLINFO_RESPONSE_CODE, &code);
+    (void)t->lib->easy_getinfo(t->curl, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T,
+                               &length);
     if (code == 206 && t->range != t->at) {
         t->is_other_part = true;
         return -1;
@@ -229,34 +230,35 @@ check_time(void *ctx, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)
 /* ---- the request --------------------------------------------------------- */
 
 static CURLcode
-set_protocols(CURL *curl, bool plain)
+set_protocols(const struct transfer *t, bool plain)
 {
     CURLcode r;
 
 #if LIBCURL_VERSION_NUM >= 0x075500
     const char *names = plain ? "http,https" : "https";
 
-    r = curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, names);
-    return r ? r : curl_easy_setopt(curl, CURLOPT_REDIR_PROTOCOLS_STR, names);
+    r = t->lib->easy_setopt(t->curl, CURLOPT_PROTOCOLS_STR, names);
+    return r ? r
+             : t->lib->easy_setopt(t->curl, CURLOPT_REDIR_PROTOCOLS_STR, names);
 #else
     long bits = CURLPROTO_HTTPS | (plain ? CURLPROTO_HTTP : 0);
 
-    r = curl_easy_setopt(curl, CURLOPT_PROTOCOLS, bits);
-    return r ? r : curl_easy_setopt(curl, CURLOPT_REDIR_PROTOCOLS, bits);
+    r = t->lib->easy_setopt(t->curl, CURLOPT_PROTOCOLS, bits);
+    return r ? r : t->lib->easy_setopt(t->curl, CURLOPT_REDIR_PROTOCOLS, bits);
 #endif
 }
 
 /* As programs that use OpenSSL itself do.  libcurl has one place built in. */
 static CURLcode
-set_certificates(CURL *curl)
+set_certificates(const struct transfer *t)
 {
     const char *file = getenv("SSL_CERT_FILE"), *dir = getenv("SSL_CERT_DIR");
     CURLcode r = CURLE_OK;
 
     if (file && *file)
-        r = curl_easy_setopt(curl, CURLOPT_CAINFO, file);
+        r = t->lib->easy_setopt(t->curl, CURLOPT_CAINFO, file);
     if (!r && dir && *dir)
-        r = curl_easy_setopt(curl, CURLOPT_CAPATH, dir);
+        r = t->lib->easy_setopt(t->curl, CURLOPT_CAPATH, dir);
     return r;
 }
 
@@ -264,10 +266,10 @@ static CURLcode
 set_options(struct transfer *t, char message[CURL_ERROR_SIZE])
 {
     const struct http_get *get = t->get;
-    CURL *c = t->curl;
     CURLcode r = CURLE_OK;
 
-#define SET(option, value) (r = r ? r : curl_easy_setopt(c, option, value))
+#define SET(option, value)                                                     \
+    (r = r ? r : t->lib->easy_setopt(t->curl, option, value))
     SET(CURLOPT_URL, get->url);
     SET(CURLOPT_USERAGENT, "ebsp/" PACKAGE_VERSION);
     SET(CURLOPT_ERRORBUFFER, message);
@@ -286,8 +288,8 @@ set_options(struct transfer *t, char message[CURL_ERROR_SIZE])
 #undef SET
     /* From https never to http, whether or not the sum is known. */
     r = r ? r
-          : set_protocols(c, get->sum_is_known && begins(get->url, "http:"));
-    return r ? r : set_certificates(c);
+          : set_protocols(t, get->sum_is_known && begins(get->url, "http:"));
+    return r ? r : set_certificates(t);
 }
 
 /* Asks for the rest of the part if it may be continued. */
@@ -302,12 +304,12 @@ ask_for_rest(struct transfer *t, struct curl_slist **headers)
     (void)str_printf(range, sizeof range, "%llu-", (unsigned long long)t->at);
     if (version[0]) {
         (void)str_printf(header, sizeof header, "If-Range: %s", version);
-        *headers = curl_slist_append(NULL, header);
+        *headers = t->lib->slist_append(NULL, header);
         if (!*headers)
             return CURLE_OUT_OF_MEMORY;
-        (void)curl_easy_setopt(t->curl, CURLOPT_HTTPHEADER, *headers);
+        (void)t->lib->easy_setopt(t->curl, CURLOPT_HTTPHEADER, *headers);
     }
-    return curl_easy_setopt(t->curl, CURLOPT_RANGE, range);
+    return t->lib->easy_setopt(t->curl, CURLOPT_RANGE, range);
 }
 
 static enum http_result
@@ -323,7 +325,7 @@ judge(struct transfer *t, CURLcode r, const char *message, struct err *err)
         err_set(err, t->why.code, "%s", t->why.text);
         return HTTP_FAILED;
     }
-    (void)curl_easy_getinfo(t->curl, CURLINFO_RESPONSE_CODE, &code);
+    (void)t->lib->easy_getinfo(t->curl, CURLINFO_RESPONSE_CODE, &code);
     if (r == CURLE_HTTP_RETURNED_ERROR)
         err_set(err, ERR_SYS, "the server answered \"%s\"", t->status);
     else if (r == CURLE_UNSUPPORTED_PROTOCOL && code / 100 == 3)
@@ -332,7 +334,8 @@ judge(struct transfer *t, CURLcode r, const char *message, struct err *err)
     else if (r == CURLE_ABORTED_BY_CALLBACK)
         err_set(err, ERR_SYS, "no answer for %u seconds", t->get->timeout_s);
     else
-        err_set(err, ERR_SYS, "%s", *message ? message : curl_easy_strerror(r));
+        err_set(err, ERR_SYS, "%s",
+                *message ? message : t->lib->easy_strerror(r));
     return t->has_begun && t->at > t->had ? HTTP_CUT : HTTP_FAILED;
 }
 
@@ -348,32 +351,37 @@ request(struct transfer *t, bool *again, struct err *err)
 
     r = set_options(t, message);
     r = r ? r : ask_for_rest(t, &headers);
-    r = r ? r : curl_easy_perform(t->curl);
+    r = r ? r : t->lib->easy_perform(t->curl);
     if (r == CURLE_OK && !t->has_begun && begin(t, "", 0) != 0)
         r = CURLE_WRITE_ERROR; /* an empty file */
-    (void)curl_easy_getinfo(t->curl, CURLINFO_RESPONSE_CODE, &code);
+    (void)t->lib->easy_getinfo(t->curl, CURLINFO_RESPONSE_CODE, &code);
     *again = t->begun > 0 && (code == 416 || t->is_other_part);
     if ((*again || t->is_useless) && ftruncate(t->fd, 0) != 0)
         *again = false;
     if (r != CURLE_OK && !*again)
         result = judge(t, r, message, err);
-    curl_slist_free_all(headers);
+    t->lib->slist_free_all(headers);
     return result;
 }
 
 enum http_result
 http_get(const struct http_get *get, struct err *err)
 {
-    int fd = open(get->part, O_CREAT | O_RDWR | O_CLOEXEC, 0666);
+    struct libcurl lib;
     enum http_result result;
     bool again = false;
+    int fd;
 
+    if (libcurl_load(&lib, err) != 0)
+        return HTTP_FAILED;
+    fd = open(get->part, O_CREAT | O_RDWR | O_CLOEXEC, 0666);
     if (fd < 0) {
         err_errno(err, "%s", get->part);
         return HTTP_FAILED;
     }
     do {
-        struct transfer t = {.get = get, .fd = fd, .curl = curl_easy_init()};
+        struct transfer t = {
+            .get = get, .fd = fd, .lib = &lib, .curl = lib.easy_init()};
         off_t size = lseek(fd, 0, SEEK_END);
 
         t.had = t.begun = t.at = size > 0 ? (uint64_t)size : 0;
@@ -384,7 +392,7 @@ http_get(const struct http_get *get, struct err *err)
             break;
         }
         result = request(&t, &again, err);
-        curl_easy_cleanup(t.curl);
+        lib.easy_cleanup(t.curl);
     } while (again);
     if (result == HTTP_WHOLE && fsync(fd) != 0) {
         err_errno(err, "%s", get->part);

@@ -57,6 +57,7 @@ of_system() {
     local glibc='^(linux-vdso|linux-gate|ld-linux.*|ld64|lib(c|m|mvec|dl|pthread|rt|resolv))\.so'
     bare ldd "$(readlink -f "$EBSP")" >libraries
     grep libdnnl libraries
+    grep libcurl libraries
     run -1 grep -vE "$glibc" <(of_system <libraries)
     # ldd is a script: only the program gets the misleading path
     misled LD_TRACE_LOADED_OBJECTS=1 "$(readlink -f "$EBSP")" >traced

@@ -51,13 +51,13 @@ jansson[.]h                      src/base/json[.]h
 (oneapi/dnnl/)?dnnl[a-z_]*[.]h   src/nn/dnn[_.]
 uv(/.*)?[.]h                     src/io/
 openssl/.*                       src/(io/|fetch/sha256[.]c)
-curl/.*                          src/fetch/http[.]c
+curl/.*                          src/fetch/libcurl[.]h
 (archive|archive_entry|zlib)[.]h src/data/
 (jpeglib|jerror)[.]h             src/image/jpeg[.]c
 png[.]h                          src/image/png[.]c
 webp/.*                          src/image/webp[.]c
 (xxhash|xxh_x86dispatch)[.]h     src/wire/
-dlfcn[.]h                        src/policy/
+dlfcn[.]h                        src/(policy/|fetch/libcurl[.]c)
 microhttpd[.]h                   src/metrics/http[.]c
 n?curses[.]h                     src/cmd/top_screen[.]c
 argp[.]h                         src/(cmd/|main[.]c)
