@@ -14,8 +14,14 @@ setup() {
 # --- photos ----------------------------------------------------------------
 
 # learn_shapes: `run` has learned discs, squares and triangles from `photos`;
-# `new` has 60 others.
+# `new` has 60 others.  It is trained once; each test gets a copy.
 learn_shapes() {
+    local kept=$BATS_FILE_TMPDIR/shapes
+    [ -e "$kept" ] || (mkdir "$kept" && cd "$kept" && train_shapes)
+    cp -a "$kept"/{new,run} .
+}
+
+train_shapes() {
     local kind
     "$EBSP_BUILDDIR/tests/tools/photos" photos 660
     for kind in discs squares triangles; do
@@ -44,8 +50,10 @@ learn_shapes() {
     [ "$output" = "$one" ]
     # a model file alone is enough
     mv run/checkpoint-*/model.safetensors .
-    rm -r photos cache run
+    rm -rf cache run
+    mv "$BATS_FILE_TMPDIR"/{shapes,away}
     expect 0 predict model.safetensors new
+    mv "$BATS_FILE_TMPDIR"/{away,shapes}
     [ "$output" = "$one" ]
 }
 
