@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Makes a training loop on NumPy arrays a worker of `ebsp run`.
+
+    batches = ebsp.join({"w": w, "b": b}, len(x), batch=64, epochs=5)
+    for epoch in range(5):
+        for i in batches:
+            ...  # update w and b in place, from x[i]
+            ebsp.step()
+
+ebsp.torch does the same for PyTorch. The manual is ebsp-python(7).
+"""
+from __future__ import annotations
+
+import os
+from typing import (TYPE_CHECKING, Any, Iterable, Mapping, Protocol, Sized,
+                    TypeVar, overload)
+
+from ._error import Error, Lost
+from ._process import evaluates, over, rank, step, tell, workers
+
+# The functions import NumPy late, because ebsp.torch works without it.
+if TYPE_CHECKING:
+    from ._arrays import Arrays
+
+__all__ = ["Batches", "Error", "Lost", "evaluates", "join", "load", "over",
+           "rank", "step", "tell", "workers"]
+
+_Batch = TypeVar("_Batch")
+
+
+class Batches(Sized, Iterable[Any], Protocol):
+    """An iteration is an epoch, and yields arrays of sample numbers."""
+
+
+@overload
+def join(model: Arrays, samples: int, batch: int,
+         epochs: int | None = None) -> Batches:
+    ...
+
+
+@overload
+def join(model: Arrays, samples: Iterable[_Batch], *,
+         epochs: int | None = None) -> Iterable[_Batch]:
+    ...
+
+
+def join(model: Arrays, samples: int | Iterable[Any], batch: int | None = None,
+         epochs: int | None = None) -> Iterable[Any]:
+    """Joins the run, gives the arrays its values, and returns the mini-batches
+    to loop over.
+
+    `samples` is the size of a data set, which all workers share in shuffled
+    mini-batches of `batch`; or it yields this worker's own mini-batches.
+    """
+    if not isinstance(model, Mapping):
+        raise Error("expected a dictionary of NumPy arrays; for PyTorch, "
+                    "import ebsp.torch as ebsp")
+    from . import _arrays
+    if isinstance(samples, Iterable) and batch is None:
+        return _arrays.join_own(model, samples, epochs)
+    if isinstance(samples, Iterable) or batch is None:
+        raise Error("expected the number of samples with batch=, or "
+                    "mini-batches without it")
+    return _arrays.join_dealt(model, samples, batch, epochs)
+
+
+def load(model: Arrays, run: str | os.PathLike[str]) -> None:
+    """Fills the arrays from a run directory, checkpoint or model file."""
+    from . import _arrays
+    _arrays.load(model, run)

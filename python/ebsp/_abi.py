@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: Apache-2.0
+"""<ebsp/client.h> for ctypes; ebsp-client(3) explains the fields."""
+import os
+from ctypes import (CDLL, POINTER, Structure, c_char_p, c_double, c_int64,
+                    c_uint8, c_uint32, c_uint64, c_void_p)
+
+from ._error import Error
+
+SONAME = "libebsp.so.1"
+
+OK, ALONE, AGAIN, END, FAILED, LOST = 0, 1, 2, 3, -1, -2
+TENSOR_TRAINED, TENSOR_LEVEL = 0, 1
+OPTIMIZER_OWN, OPTIMIZER_SGD, OPTIMIZER_ADAM, OPTIMIZER_ADAMW = 0, 1, 2, 3
+ORDER_KEEP, ORDER_LOCAL, ORDER_OVER, ORDER_FRESH = 1, 2, 4, 8
+
+
+class Tensor(Structure):
+    _fields_ = [("name", c_char_p), ("dim", POINTER(c_int64)),
+                ("n_dims", c_uint32), ("kind", c_uint32),
+                ("group", c_uint32), ("reserved", c_uint32)]
+
+
+class Start(Structure):
+    _fields_ = [("struct_size", c_uint32), ("tensor_stride", c_uint32),
+                ("tensor", POINTER(Tensor)), ("n_tensors", c_uint64),
+                ("constants", c_uint64),
+                ("batches", c_uint64), ("epochs", c_uint64),
+                ("ahead", c_uint32), ("optimizer", c_uint32),
+                ("n_groups", c_uint32), ("reserved", c_uint32),
+                ("samples", c_uint64), ("data", c_uint64)]
+
+
+class Memory(Structure):
+    _fields_ = [("struct_size", c_uint32), ("rank", c_uint32),
+                ("workers", c_uint32), ("reserved", c_uint32),
+                ("push", c_void_p), ("offset", POINTER(c_uint64)),
+                ("n_floats", c_uint64), ("seed", c_uint64)]
+
+
+class Setting(Structure):
+    _fields_ = [("lr", c_double), ("decay", c_double), ("momentum", c_double),
+                ("beta1", c_double), ("beta2", c_double),
+                ("epsilon", c_double),
+                ("nesterov", c_uint32), ("reserved", c_uint32)]
+
+
+class Done(Structure):
+    _fields_ = [("struct_size", c_uint32), ("setting_stride", c_uint32),
+                ("batches", c_uint64), ("samples", c_uint64),
+                ("loss", c_double), ("has_loss", c_uint32),
+                ("steps", c_uint32), ("data_ns", c_int64),
+                ("setting", POINTER(Setting)), ("absent", POINTER(c_uint8))]
+
+
+class Order(Structure):
+    _fields_ = [("struct_size", c_uint32), ("flags", c_uint32),
+                ("steps", c_uint32), ("reserved", c_uint32),
+                ("params", c_void_p), ("lr_factor", c_double),
+                ("version", c_uint64), ("steps_done", c_uint64),
+                ("limit_ns", c_int64)]
+
+
+class Dealt(Structure):
+    _fields_ = [("struct_size", c_uint32), ("reserved", c_uint32),
+                ("epoch", c_uint64), ("order", c_uint64),
+                ("from_", c_uint64), ("index", c_uint64)]
+
+
+class Number(Structure):
+    _fields_ = [("name", c_char_p), ("value", c_double)]
+
+
+def load_library() -> CDLL:
+    """Loads $EBSP_LIBRARY, else the package's library, else the system's."""
+    own = os.path.join(os.path.dirname(__file__), SONAME)
+    try:
+        lib = CDLL(os.environ.get("EBSP_LIBRARY")
+                   or (own if os.path.exists(own) else SONAME))
+    except OSError as reason:
+        raise Error(f"{reason}; install the package with pip, or name "
+                    f"{SONAME} in EBSP_LIBRARY") from None
+    run = c_void_p
+    lib.ebsp_open.argtypes = [POINTER(run), POINTER(Start), POINTER(Memory)]
+    lib.ebsp_push.argtypes = [run, POINTER(Done)]
+    lib.ebsp_wait.argtypes = [run, POINTER(Order), c_int64]
+    lib.ebsp_batch.argtypes = [run, POINTER(Dealt), c_int64]
+    lib.ebsp_evaluates.argtypes = [run]
+    lib.ebsp_tell.argtypes = [run, POINTER(Number), c_uint64]
+    lib.ebsp_client_error.restype = c_char_p
+    return lib

@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A model that is a dictionary of NumPy arrays."""
+from __future__ import annotations
+
+import os
+from functools import lru_cache
+from typing import Any, Iterable, Iterator, Mapping
+
+import numpy as np
+from numpy.typing import NDArray
+
+from . import _checkpoint, _process
+from ._client import Client, Entry
+from ._digest import derive_seed, digest
+from ._error import Error
+from ._loop import Loop
+from ._sources import DealtSource, OwnSource, Plan
+from ._worker import Worker
+
+Arrays = Mapping[str, NDArray[Any]]
+
+_DEFAULT_SEED = 1  # of a run: so a program sees the same order alone
+
+
+class _Replica:
+    """See _worker.Replica. The push itself holds the mark."""
+
+    def __init__(self, client: Client, model: Arrays,
+                 names: list[str]) -> None:
+        self._client = client
+        self._model = model
+        self._names = names
+        # Parameters arrive at a few addresses in turn.
+        self._views = lru_cache(maxsize=None)(self._split)
+
+    def read(self, address: int) -> None:
+        for name, view in self._views(address):
+            np.copyto(self._model[name], view)
+
+    def write_values(self) -> None:
+        for name, view in self._views(self._client.memory.push):
+            np.copyto(view, self._model[name])
+
+    mark = write_values
+
+    def write_movement(self, factor: float) -> None:
+        for name, view in self._views(self._client.memory.push):
+            np.subtract(self._model[name], view, out=view)
+            if factor != 1:
+                view *= factor
+
+    def _split(self, address: int) -> list[tuple[str, NDArray[Any]]]:
+        flat = np.frombuffer(self._client.vector(address), np.float32)
+        return [(name, flat[part].reshape(shape)) for name, (part, shape)
+                in zip(self._names, self._client.layout)]
+
+
+class _Shuffled:
+    """All mini-batches, in another order in each epoch."""
+
+    def __init__(self, samples: int, batch: int) -> None:
+        self.samples = _process.positive("samples", samples)
+        self._batch = _process.positive("batch", batch)
+        self._epoch = 0
+
+    def __len__(self) -> int:
+        return -(-self.samples // self._batch)
+
+    def __iter__(self) -> Iterator[Any]:
+        plan = self.plan(derive_seed(_DEFAULT_SEED, self._epoch), self._epoch)
+        self._epoch += 1
+        return map(plan.indices, range(len(self)))
+
+    def plan(self, seed: int, epoch: int) -> Plan:
+        # RandomState draws the same numbers in all releases of NumPy.
+        order = np.random.RandomState(seed).permutation(self.samples)
+        size = self._batch
+        return Plan(lambda i: order[i * size:(i + 1) * size],
+                    digest([seed, self.samples, size]))
+
+
+def join_dealt(model: Arrays, samples: int, batch: int,
+               epochs: int | None) -> _Shuffled | Loop:
+    batches = _Shuffled(samples, batch)
+    if _process.is_alone():
+        return batches
+    worker = _join(model, epochs, batches=len(batches),
+                   samples=batches.samples)
+    source = DealtSource(worker.client, batches.plan, lambda indices: indices)
+    return _process.enter(Loop(worker, source))
+
+
+def join_own(model: Arrays, batches: Iterable[Any],
+             epochs: int | None) -> Iterable[Any]:
+    if _process.is_alone():
+        return batches
+    worker = _join(model, epochs)
+    return _process.enter(Loop(worker, OwnSource(worker.client, batches)))
+
+
+def _join(model: Arrays, epochs: int | None, **start: int) -> Worker:
+    for name, array in model.items():
+        if not (isinstance(array, np.ndarray) and array.dtype.kind == "f"
+                and array.flags.writeable):
+            raise Error(f'"{name}": expected a writable NumPy array of floats')
+    names = [name for name, array in model.items() if array.size]
+    client = _process.connect(
+        [Entry(name, model[name].shape) for name in names], epochs, **start)
+    return Worker(client, _Replica(client, model, names))
+
+
+def load(model: Arrays, run: str | os.PathLike[str]) -> None:
+    shapes = {name: array.shape for name, array in model.items()}
+    for name, data in _checkpoint.read(run, shapes).items():
+        model[name][...] = np.frombuffer(data, "<f4").reshape(shapes[name])

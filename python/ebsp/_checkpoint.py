@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads the model of a checkpoint: ebsp-run(5), MODEL FILE."""
+from __future__ import annotations
+
+import json
+import os
+from math import prod
+from pathlib import Path
+from typing import Mapping, Sequence
+
+from ._error import Error
+
+_MODEL = "model.safetensors"
+
+
+def read(run: str | os.PathLike[str],
+         shapes: Mapping[str, Sequence[int]]) -> dict[str, memoryview]:
+    """The float32 bytes of each stored tensor, which must be in `shapes`."""
+    path = _find(Path(run))
+    try:
+        tensors = _parse(memoryview(bytearray(path.read_bytes())))
+    except OSError as reason:
+        raise Error(f"{path}: {reason.strerror}") from None
+    except (AttributeError, KeyError, TypeError, ValueError):
+        raise Error(f"{path}: damaged, or not a model of ebsp") from None
+    for name, (shape, _) in tensors.items():
+        if name not in shapes:
+            raise Error(f'{path}: the model has no "{name}"')
+        if shape != list(shapes[name]):
+            raise Error(f'{path}: "{name}" has the shape {shape}, but '
+                        f"{list(shapes[name])} in the model")
+    return {name: data for name, (_, data) in tensors.items()}
+
+
+def _find(path: Path) -> Path:
+    if not path.is_dir():
+        return path
+    # A checkpoint gets its name, of a fixed width, when it is complete.
+    found = [*path.glob(_MODEL), *path.glob(f"checkpoint-*/{_MODEL}")]
+    if not found:
+        raise Error(f"{path}: no checkpoint")
+    return max(found)
+
+
+def _parse(file: memoryview) -> dict[str, tuple[list[int], memoryview]]:
+    header_end = 8 + int.from_bytes(file[:8], "little")
+    header = json.loads(bytes(file[8:header_end]))
+    header.pop("__metadata__", None)
+    tensors = {}
+    for name, about in header.items():
+        begin, end = about["data_offsets"]
+        data = file[header_end:][begin:end]
+        if about["dtype"] != "F32" or len(data) != 4 * prod(about["shape"]):
+            raise ValueError(name)
+        tensors[name] = about["shape"], data
+    return tensors

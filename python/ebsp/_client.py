@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The calls of the client library, with exceptions in place of results."""
+from __future__ import annotations
+
+from ctypes import c_float, c_int64, c_void_p, sizeof
+from math import prod
+from typing import Mapping, NamedTuple, Sequence
+
+from . import _abi
+from ._error import Error, Lost
+
+# Python handles a signal only between two calls of the library.
+_TIMEOUT_MS = 200
+
+
+class Entry(NamedTuple):
+    """Describes a tensor that travels."""
+
+    name: str
+    shape: Sequence[int]
+    kind: int = _abi.TENSOR_TRAINED
+    group: int = 0
+
+    def to_struct(self) -> _abi.Tensor:
+        n = len(self.shape)
+        return _abi.Tensor(self.name.encode(), (c_int64 * n)(*self.shape), n,
+                           self.kind, self.group)
+
+
+class Client:
+    """An open run. It stays open until the process ends, because arrays and
+    tensors refer to its memory."""
+
+    def __init__(self, entries: Sequence[Entry], **start: int) -> None:
+        """`start` has fields of struct ebsp_start."""
+        self._lib = _abi.load_library()
+        self._run = c_void_p()
+        self._dealt = _abi.Dealt(sizeof(_abi.Dealt))
+        n = len(entries)
+        self.start = _abi.Start(
+            sizeof(_abi.Start), sizeof(_abi.Tensor),
+            (_abi.Tensor * n)(*map(Entry.to_struct, entries)), n, **start)
+        self.memory = _abi.Memory(sizeof(_abi.Memory))
+        self.done = _abi.Done(sizeof(_abi.Done), sizeof(_abi.Setting))
+        self.order = _abi.Order(sizeof(_abi.Order))
+        self._check(self._lib.ebsp_open(self._run, self.start, self.memory))
+        # The part of a vector that each tensor takes, and its shape.
+        self.layout = [(slice(at, at + prod(entry.shape)), entry.shape)
+                       for at, entry in zip(self.memory.offset[:n], entries)]
+
+    def vector(self, address: int) -> memoryview:
+        """The floats at `memory.push` or `order.params`; not a copy."""
+        array = c_float * self.memory.n_floats
+        return memoryview(array.from_address(address))
+
+    def push(self) -> None:
+        """Hands over `memory.push` and `done`."""
+        self._check(self._lib.ebsp_push(self._run, self.done))
+
+    def wait(self) -> None:
+        """Fills `order`."""
+        self._call_until_answered("ebsp_wait", self.order)
+
+    def batch(self, epoch: int, digest: int = 0) -> tuple[int, int] | None:
+        """Takes epoch and number of a mini-batch, if `epoch` has one left."""
+        dealt = self._dealt
+        dealt.epoch, dealt.order = epoch, digest
+        if self._call_until_answered("ebsp_batch", dealt) == _abi.END:
+            return None
+        return dealt.from_, dealt.index
+
+    def evaluates(self) -> bool:
+        return bool(self._check(self._lib.ebsp_evaluates(self._run)))
+
+    def tell(self, numbers: Mapping[str, float]) -> None:
+        array = (_abi.Number * len(numbers))(
+            *(_abi.Number(name.encode(), x) for name, x in numbers.items()))
+        self._check(self._lib.ebsp_tell(self._run, array, len(array)))
+
+    def _call_until_answered(self, name: str, answer: object) -> int:
+        function = getattr(self._lib, name)
+        result = _abi.AGAIN
+        while result == _abi.AGAIN:
+            result = function(self._run, answer, _TIMEOUT_MS)
+        return self._check(result)
+
+    def _check(self, result: int) -> int:
+        if result < 0:
+            reason = self._lib.ebsp_client_error().decode(errors="replace")
+            raise Lost(reason) if result == _abi.LOST else Error(reason)
+        return result

@@ -1,0 +1,77 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The loop rules: what an iteration gets, and when an epoch ends."""
+from __future__ import annotations
+
+from time import monotonic_ns
+from typing import Any, Iterator
+
+from ._sources import Source
+from ._worker import Worker
+
+
+class Loop:
+    """An iteration that ends by itself ends an epoch. After one that was left,
+    the next goes on in the same epoch."""
+
+    def __init__(self, worker: Worker, source: Source) -> None:
+        self.worker = worker
+        self._source = source
+        self._epochs: int = worker.client.start.epochs  # 0: unknown
+        self._epoch = 0
+        # It outlives a `break`, and with it what a loader has read ahead.
+        self._stream: Iterator[tuple[Any, int]] | None = None
+        self._turn: object = None  # the iteration that has read last
+        self._evaluated: int = worker.client.order.version
+        self._is_evaluating = False
+
+    def __len__(self) -> int:
+        """The mini-batches of an epoch, of all workers together."""
+        if not self.worker.client.start.batches:
+            raise TypeError("a worker's own data have no length")
+        return int(self.worker.client.start.batches)
+
+    def __iter__(self) -> Iterator[Any]:
+        me, epoch = object(), self._epoch
+        self._is_evaluating = False
+        while self._epoch == epoch:
+            if self._turn is me:
+                self.worker.use_last()
+            elif self.worker.take_back():
+                self._source.put_back()
+                self._stream = None
+            self._turn = me
+
+            if not self.worker.is_over and (item := self._read()):
+                batch, size = item
+                self.worker.deliver(size)
+                yield batch
+            elif not self.worker.is_over and epoch + 1 == self._epochs:
+                # Stay: a worker that fails leaves mini-batches behind.
+                self.worker.push_rest()
+                self.worker.wait()
+            else:
+                self._epoch += 1
+                self._stream = self._turn = None
+
+    def evaluates(self) -> bool:
+        client = self.worker.client
+        # Where the number of epochs is unknown, any may be the last one.
+        is_final = self.worker.is_over and self._epoch >= self._epochs
+        is_due = (is_final or self._is_evaluating
+                  or client.order.version != self._evaluated)
+        if not (is_due and client.evaluates()):
+            return False
+        if self._turn is None:  # between two epochs
+            self._evaluated = client.order.version
+            self._is_evaluating = True
+        return True
+
+    def _read(self) -> tuple[Any, int] | None:
+        began_ns = monotonic_ns()
+        stream = self._stream or self._source.read(self._epoch)
+        self._stream = None  # stays so if the stream ends or raises
+        item = next(stream, None)
+        if item:
+            self._stream = stream
+        self.worker.data_ns += monotonic_ns() - began_ns
+        return item

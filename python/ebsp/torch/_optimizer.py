@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Makes `opt.step()` the exchange."""
+from __future__ import annotations
+
+import warnings
+from types import MethodType
+from typing import Any, Callable, NoReturn
+
+import torch
+from torch.optim import SGD, Adam, AdamW, Optimizer
+
+from .. import _abi
+from .._error import Error
+from .._worker import Worker
+from ._replica import Replica
+
+_KINDS: dict[type, int] = {SGD: _abi.OPTIMIZER_SGD, Adam: _abi.OPTIMIZER_ADAM,
+                           AdamW: _abi.OPTIMIZER_ADAMW}
+_LACKING = ("amsgrad", "dampening", "differentiable", "maximize")
+
+
+def describe(opt: Optimizer) -> dict[str, int]:
+    """The fields of struct ebsp_start that are about the optimizer."""
+    name = type(opt).__name__
+    if type(opt) not in _KINDS:
+        _refuse(name)
+    for option in _LACKING:
+        if any(group.get(option) for group in opt.param_groups):
+            _refuse(f"{name} with {option}")
+    kinds = {_abi.OPTIMIZER_ADAMW if group.get("decoupled_weight_decay")
+             else _KINDS[type(opt)] for group in opt.param_groups}
+    if len(kinds) > 1:
+        _refuse(f"{name} with two kinds of weight decay")
+    if opt.state:
+        warnings.warn("the run does not take over the optimizer's state; "
+                      "ebsp run --resume goes on with its own", stacklevel=3)
+    return {"optimizer": kinds.pop(), "n_groups": len(opt.param_groups)}
+
+
+def _refuse(what: str) -> NoReturn:
+    raise Error(f"the coordinator has torch's SGD, Adam and AdamW, not {what}:"
+                " use ebsp.join(model, None, ...) and call ebsp.step() after "
+                "opt.step(), which averages movements instead of gradients")
+
+
+def take_over(opt: Any, worker: Worker, replica: Replica) -> None:
+    stepper = _Stepper(opt, worker, replica)
+
+    def step(_: Optimizer, closure: Callable[[], Any] | None = None) -> Any:
+        loss = None
+        if closure:
+            with torch.set_grad_enabled(True):
+                loss = closure()
+        stepper.step()
+        return loss
+
+    compiler = getattr(torch, "compiler", None)
+    function = compiler.disable(step) if compiler else step
+    # Schedulers of PyTorch 1 and 2 warn about a step() without their marks.
+    vars(function).update(_with_counter=True, _wrapped_by_lr_sched=True)
+    opt.step = MethodType(function, opt)
+    # GradScaler then unscales the gradients, also for a fused optimizer.
+    opt._step_supports_amp_scaling = False
+
+
+class _Stepper:
+    """Answers an order with gradients, or with steps of the optimizer."""
+
+    def __init__(self, opt: Optimizer, worker: Worker,
+                 replica: Replica) -> None:
+        self._opt = opt
+        self._own_step = opt.step
+        self._worker = worker
+        self._replica = replica
+        array = (_abi.Setting * len(opt.param_groups))()
+        worker.client.done.setting = array
+        self._settings = array[:]
+
+    def step(self) -> None:
+        if self._worker.is_over:
+            return
+        self._write_settings()
+        if self._worker.is_local:
+            self._step_locally()
+            self._worker.count_local_step()
+        else:
+            self._worker.begin_step()
+            self._call_hooks("_optimizer_step_pre_hooks")
+            self._replica.write_gradients()
+            self._worker.exchange()
+            self._call_hooks("_optimizer_step_post_hooks")
+
+    def _write_settings(self) -> None:
+        for setting, group in zip(self._settings, self._opt.param_groups):
+            setting.lr, setting.decay = group["lr"], group["weight_decay"]
+            if "betas" in group:
+                setting.beta1, setting.beta2 = group["betas"]
+                setting.epsilon = group["eps"]
+            else:
+                setting.momentum = group["momentum"]
+                setting.nesterov = group["nesterov"]
+
+    def _step_locally(self) -> None:
+        order = self._worker.client.order
+        if order.flags & _abi.ORDER_FRESH and self._worker.local_steps == 0:
+            self._opt.state.clear()
+        rates = [(group, group["lr"]) for group in self._opt.param_groups]
+        try:
+            for group, rate in rates:
+                group["lr"] = rate * order.lr_factor
+            self._own_step()
+        finally:
+            for group, rate in rates:
+                group["lr"] = rate
+
+    def _call_hooks(self, name: str) -> None:
+        for hook in getattr(self._opt, name, {}).values():
+            hook(self._opt, (self._opt,), {})

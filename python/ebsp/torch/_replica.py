@@ -1,0 +1,76 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Copies between the tensors of a module and the vectors of the run."""
+from __future__ import annotations
+
+from ctypes import c_uint8
+
+import torch
+from torch import Tensor
+
+from .._client import Client
+from ._memory import memory_for
+from ._table import Table
+
+# From PyTorch 2.1 on: one call for all tensors, and on a GPU a fused kernel.
+_foreach_copy = getattr(torch, "_foreach_copy_", None)
+
+
+def _copy(targets: list[Tensor], sources: list[Tensor]) -> None:
+    with torch.no_grad():
+        if _foreach_copy and targets:
+            _foreach_copy(targets, sources)
+        else:
+            for target, source in zip(targets, sources):
+                target.copy_(source)
+
+
+class Replica:
+    """See _worker.Replica. The outgoing vector itself holds the mark."""
+
+    def __init__(self, client: Client, table: Table) -> None:
+        self._table = table
+        self._memory = memory_for(client, table.trained[0].device)
+        self._trained = self._memory.outgoing[:len(table.trained)]
+        self._levels = self._memory.outgoing[len(table.trained):]
+        self._absent = client.done.absent = (c_uint8 * len(table.entries))()
+
+    def read(self, address: int) -> None:
+        _copy(self._table.trained + self._table.levels(),
+              self._memory.receive(address))
+
+    def write_values(self) -> None:
+        self.mark()
+        self._send()
+
+    def mark(self) -> None:
+        _copy(self._trained, self._table.trained)
+
+    def write_movement(self, factor: float) -> None:
+        for i, view in enumerate(self._trained):
+            value = self._table.trained[i].detach().to(view.device)
+            torch.sub(value, view, out=view)
+            if factor != 1:
+                view.mul_(factor)
+            self._absent[i] = False
+        self._send()
+
+    def write_gradients(self) -> None:
+        views, gradients = [], []
+        for i, view in enumerate(self._trained):
+            gradient = self._table.trained[i].grad
+            self._absent[i] = gradient is None
+            if gradient is None:
+                continue
+            if gradient.is_sparse:
+                view.zero_().add_(gradient.detach().to(view))
+            else:
+                views.append(view)
+                gradients.append(gradient)
+        _copy(views, gradients)
+        self._send()
+
+    def _send(self) -> None:
+        self._table.check_step()
+        if self._levels:
+            _copy(self._levels, self._table.levels())
+        self._memory.send()
