@@ -92,6 +92,7 @@ include scenarios/local.mk
 include completions/local.mk
 include man/local.mk
 include docs/local.mk
+include examples/local.mk
 include python/local.mk
 include packaging/local.mk
 include tests/local.mk

@@ -1,0 +1,10 @@
+# SPDX-License-Identifier: Apache-2.0
+# Programs for "ebsp run"; tests/bats/python-examples.bats runs them.
+dist_example_DATA = \
+	examples/classifier.py \
+	examples/linear.c \
+	examples/linear.f90 \
+	examples/softmax.py \
+	examples/transformer.py \
+	examples/with_hf_trainer.py \
+	examples/with_lightning.py
