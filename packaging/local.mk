@@ -20,7 +20,8 @@ deb:
 	mv $(DEBS:%=$(DEB_TMP)/%) .
 	rm -rf $(DEB_TMP)
 	@ls -l $(DEBS)
-DEBS = ebsp_*.deb ebsp-dev_*.deb
+DEBS = ebsp_*.deb ebsp-dev_*.deb libebsp1_*.deb libebsp-dev_*.deb \
+	python3-ebsp_*.deb
 .PHONY: deb
 clean-local:
 	rm -rf $(DEB_TMP) $(DEBS)

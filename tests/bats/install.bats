@@ -21,7 +21,7 @@ prefix() { cd "$root$(build print-prefix)" && pwd; }
     prefix=$(prefix)
     [ -x "$prefix/bin/ebsp" ]
     cmp "$prefix/include/ebsp/policy.h" "$EBSP_SRCDIR/include/ebsp/policy.h"
-    diff <(installed -name '*.so') \
+    diff <(installed -name '*.so' ! -name libebsp.so) \
         <(cd "$EBSP_BUILDDIR/plugins" && printf '%s\n' *.so | sort)
     diff <(installed -path '*/models/*.json') \
         <(cd "$EBSP_SRCDIR/models" && printf '%s\n' *.json | sort)
@@ -30,6 +30,8 @@ prefix() { cd "$root$(build print-prefix)" && pwd; }
     diff <(installed -path '*/man/*') \
         <(cd "$EBSP_SRCDIR/man" && printf '%s\n' *.pod | sed 's/\.pod$//' | sort)
     [ -f "$prefix/lib/pkgconfig/ebsp.pc" ]
+    [ -f "$prefix/lib/pkgconfig/ebsp-client.pc" ]
+    [ "$prefix/lib/libebsp.so" -ef "$prefix/lib/libebsp.so.1" ]
     # where each shell looks
     [ -f "$prefix/share/bash-completion/completions/ebsp" ]
     [ -f "$prefix/share/zsh/site-functions/_ebsp" ]
