@@ -22,6 +22,7 @@
 
 #define MOST           TIMES_MOST
 #define MAX_TRACE_FILE ((size_t)4 << 20)
+#define MAX_STEP_CHARS 32 /* that put_steps appends at once */
 
 struct form {
     const char *name;
@@ -309,9 +310,9 @@ speeds_inline(struct buf *to, const char *spec, const char *dir,
     const char *at = spec, *begin = spec;
     struct ranked entry;
     struct speed one;
-    int r;
+    int r = 0;
 
-    while ((r = next_entry(&x, &at, &entry)) == 1) {
+    while (!to->bad && (r = next_entry(&x, &at, &entry)) == 1) {
         r = read_speed(&x, &entry, &one);
         if (r != 0)
             break;
@@ -322,7 +323,13 @@ speeds_inline(struct buf *to, const char *spec, const char *dir,
         else
             buf_add(to, entry.what, entry.len);
         begin = at;
+        times_release(&x.steps);
     }
     times_release(&x.steps);
-    return r == 0 ? buf_ok(to, err) : -1;
+    if (to->bad && to->max - to->len < strlen(spec) + MAX_STEP_CHARS)
+        return err_set(err, ERR_CONFIG,
+                       "more than %zu bytes with the numbers of its traces: "
+                       "shorten them, or give one to a range of workers",
+                       to->max);
+    return r < 0 ? -1 : buf_ok(to, err);
 }

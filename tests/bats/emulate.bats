@@ -141,3 +141,11 @@ EOF
     json_true run/job.json '.emulate == {slow: "0:1.5;1:3", net: "0:delay=1"} and
         .origin["emulate.slow"] == "--slow=0:1.5 --slow=1:3"'
 }
+
+@test "traces are read no further when a job cannot hold them" {
+    yes 1.23456789 | head -n 32000 >long
+    blobs_job j.json '.workers = 60 | .emulate.slow =
+        ([range(59) | "\(.):trace(long);"] | add) + "59:trace(nowhere)"'
+    expect 3 train j.json --dry-run
+    stderr_has 'emulate.slow: more than 16777216 bytes with the numbers of its traces'
+}
