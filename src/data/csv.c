@@ -188,6 +188,11 @@ tell(struct dataset *d, const struct csv *c, struct buf *note)
 
     if (c->n_unlabeled > 0)
         buf_addf(note, "; rows without a label: %zu", c->n_unlabeled);
+    if (csv_ends_with_sums(c))
+        buf_addf(note,
+                 "; line %u has the sum of the rows above, and counts as a "
+                 "sample: remove it",
+                 c->last_line);
     buf_add(note, "", 0);
     text = note->data ? note->data : "";
     text += strncmp(text, "; ", 2) == 0 ? 2 : 0;

@@ -22,10 +22,18 @@ struct csv_keys {
     struct dialect dialect; /* what the user says */
 };
 
+/* The numbers of a column in all rows, to recognize a last row with sums. */
+struct total {
+    double sum, most; /* of those before the last; most: in magnitude */
+    double last;
+    uint32_t line; /* of the last */
+};
+
 /* What a column has in rows for training, and cells that it must not have. */
 struct scale {
     double first, sum, squares; /* of what is added to the first */
     size_t n;
+    struct total total;
     size_t n_bad;
     uint32_t bad_line;
     char bad[BAD_CHARS];
@@ -53,6 +61,7 @@ struct csv {
     size_t class_cap;
     size_t n[2], limit[2]; /* samples for training, for testing */
     size_t n_unlabeled;
+    uint32_t last_line; /* with a label */
 };
 
 /* ---- csv.c ---- */
@@ -66,6 +75,8 @@ void csv_stop_reading(struct reading *r);
 /* Reads the table: words, means and deviations of its columns, and how many
  * samples it has.  ERR_CONFIG for cells that are no numbers says how many. */
 int csv_survey(struct csv *c, const char *source, struct err *err);
+/* After the survey: has the last sample the sum of a column above it? */
+bool csv_ends_with_sums(const struct csv *c);
 /* For training (0) or testing (1)?  Asked once for each row in order, and again
  * from the first one after csv_restart_split.  The class counts by its name,
  * because its number is known only at the end. */

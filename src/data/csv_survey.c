@@ -10,6 +10,31 @@
 #include <math.h>
 #include <string.h>
 
+#define SUM_ROUNDING 1e-4 /* a spreadsheet adds more digits than it saves */
+#define SUM_TIMES    3    /* the largest number: a smaller sum may be chance */
+
+static void
+add_to_total(struct total *t, double v, uint32_t line)
+{
+    t->sum += t->last;
+    t->most = fabs(t->last) > t->most ? fabs(t->last) : t->most;
+    t->last = v;
+    t->line = line;
+}
+
+bool
+csv_ends_with_sums(const struct csv *c)
+{
+    for (size_t i = 0; i <= c->code.n_columns; i++) {
+        const struct total *t = &c->scale[i].total;
+
+        if (t->line == c->last_line && fabs(t->last) > SUM_TIMES * t->most &&
+            fabs(t->last - t->sum) <= SUM_ROUNDING * fabs(t->sum))
+            return true;
+    }
+    return false;
+}
+
 static void
 add_value(struct scale *s, double v)
 {
@@ -149,6 +174,10 @@ survey_row(struct csv *c, const struct table_cell *row, uint32_t line,
     is_used = split == 0 && c->n[0] < c->limit[0];
     if (split >= 0 && c->n[split] < c->limit[split])
         c->n[split]++;
+    if (split >= 0) {
+        c->last_line = line;
+        add_to_total(&c->scale[c->code.n_columns].total, v, line);
+    }
     if (is_used && c->code.is_target)
         add_value(&c->scale[c->code.n_columns], v);
     for (size_t i = 0; i < c->code.n_columns; i++) {
@@ -161,6 +190,7 @@ survey_row(struct csv *c, const struct table_cell *row, uint32_t line,
                 add_word(c, column, cell, MAX_WORDS, line, err) != 0)
                 return -1;
         } else if (value_read(cell, column->type, c->code.decimal, &v)) {
+            add_to_total(&c->scale[i].total, v, line);
             if (is_used)
                 add_value(&c->scale[i], v);
         } else if (!value_is_absent(cell, true)) {

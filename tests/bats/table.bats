@@ -151,3 +151,18 @@ npy() {
     expect 3 train j.json --set data.decimal=, --set data.label=z
     stderr_has 't.csv has no such column'
 }
+
+@test "a last row with sums is named" {
+    seq 40 | awk 'BEGIN { print "town,size,price" }
+        { print "t" $1 % 3 "," 50 + $1 % 7 "," 1000 + 37 * $1 }' >rows.csv
+    for last in t1,55,70000 Total,2120,; do
+        cat rows.csv - <<<"$last" >t.csv
+        expect 0 data show t.csv
+        [[ $output != *"the sum"* ]]
+    done
+    for last in Total,,70340 Total,2120,1758.5; do
+        cat rows.csv - <<<"$last" >t.csv
+        expect 0 train table --data t.csv --dry-run
+        stderr_has 'line 42 has the sum of the rows above'
+    done
+}
