@@ -66,6 +66,7 @@ BATS_TESTS += tests/bats/table.bats tests/bats/early-stopping.bats
 BATS_TESTS += tests/bats/table.bats tests/bats/data-show.bats
 
 # predictions, exported networks
+UNIT_TESTS += tests/unit/test_predict_print
 BATS_TESTS += tests/bats/predict.bats tests/bats/export.bats
 EXTRA_DIST += tests/tools/export_agrees.py
 

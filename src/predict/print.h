@@ -11,9 +11,12 @@ enum print_form { PRINT_TEXT, PRINT_JSON, PRINT_CSV };
 struct printer {
     const struct meaning *m;
     enum print_form form;
-    size_t top;      /* most probable classes that are named */
-    uint64_t n, bad; /* samples so far; of them, those that were not read */
-    size_t *best;    /* numbers of these classes */
+    size_t top;        /* most probable classes that are named */
+    uint64_t n, bad;   /* samples so far; of them, those that were not read */
+    size_t *best;      /* numbers of these classes */
+    struct buf *class; /* the name of each class, as the form writes it */
+    struct buf file;   /* the name of the previous sample's file */
+    struct buf file_text; /* that name, as the form writes it */
     struct buf text;
 };
 
