@@ -47,13 +47,25 @@ drop(struct shm *m)
 }
 
 int
+shm_reserve(const char *name)
+{
+    return memfd_create(name, MFD_CLOEXEC | MFD_ALLOW_SEALING);
+}
+
+int
 shm_new(struct shm *m, const char *name, size_t n_bytes, enum shm_peers peers,
         struct err *err)
 {
+    return shm_new_in(m, shm_reserve(name), n_bytes, peers, err);
+}
+
+int
+shm_new_in(struct shm *m, int fd, size_t n_bytes, enum shm_peers peers,
+           struct err *err)
+{
     int seals = FIXED | F_SEAL_SEAL;
 
-    *m = (struct shm){.n_bytes = n_bytes};
-    m->fd = memfd_create(name, MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    *m = (struct shm){.fd = fd, .n_bytes = n_bytes};
     if (m->fd < 0 || ftruncate(m->fd, (off_t)n_bytes) != 0 || map(m, true) != 0)
         goto fail;
     if (peers == SHM_PEERS_READ) /* our own mapping stays writable */

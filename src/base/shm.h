@@ -32,6 +32,11 @@ size_t shm_stride(size_t n_bytes);
  * only. */
 int shm_new(struct shm *m, const char *name, size_t n_bytes,
             enum shm_peers peers, struct err *err);
+/* The same in two steps, for memory that a process inherits before its size is
+ * known.  shm_reserve returns a descriptor or -1; shm_new_in takes it over. */
+int shm_reserve(const char *name);
+int shm_new_in(struct shm *m, int fd, size_t n_bytes, enum shm_peers peers,
+               struct err *err);
 /* Maps the memory of another process through an inherited descriptor, and
  * closes the descriptor.  Fails if the size is not fixed. */
 int shm_attach(struct shm *m, int fd, enum shm_peers peers, struct err *err);

@@ -59,7 +59,7 @@ checkpoint_plane_name(const char *plane)
 static int
 copy_planes(struct snapshot *s, const struct job *job, struct store *store)
 {
-    size_t n_bytes = graph_get_segments(job->graph)->n_floats * sizeof(float);
+    size_t n_bytes = job_get_segments(job)->n_floats * sizeof(float);
     struct optim *o = store_get_optim(store);
     int n = optim_planes(o);
 
@@ -141,7 +141,7 @@ int
 snapshot_restore(const struct snapshot *s, const struct job *job,
                  struct store *store, struct assign *assign, struct err *err)
 {
-    size_t n_bytes = graph_get_segments(job->graph)->n_floats * sizeof(float);
+    size_t n_bytes = job_get_segments(job)->n_floats * sizeof(float);
     struct optim *o = store_get_optim(store);
     struct json_doc doc = {0};
     struct jcur cursors;

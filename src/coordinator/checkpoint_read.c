@@ -231,7 +231,7 @@ read_state(const struct json_doc *doc, const struct job *job,
     struct jcur root = jcur_root(doc);
     struct jcur cursors = jcur_key(&root, "assignment");
     int64_t format = 0, version = 0, seed = 0, updates = 0;
-    size_t n_floats = graph_get_segments(job->graph)->n_floats;
+    size_t n_floats = job_get_segments(job)->n_floats;
 
     if (jcur_int(&root, "format", CHECKPOINT_FORMAT, CHECKPOINT_FORMAT, &format,
                  err) != 0 ||
@@ -267,7 +267,7 @@ load_planes(const char *dir, const struct job *job, struct optim *o,
     for (int i = 0; i < optim_planes(o); i++) {
         char *name = checkpoint_plane_name(optim_plane_name(o, i));
         char *path = name ? fs_join(dir, name) : NULL;
-        int r = path ? tensors_load(path, graph_get_segments(job->graph),
+        int r = path ? tensors_load(path, job_get_segments(job),
                                     optim_plane(o, i), err)
                      : err_nomem(err);
 
@@ -291,8 +291,8 @@ checkpoint_load(const char *path, const struct job *job, struct store *store,
 
     if (!model || !state)
         err_nomem(err);
-    else if (tensors_load(model, graph_get_segments(job->graph),
-                          store_edit(store), err) == 0 &&
+    else if (tensors_load(model, job_get_segments(job), store_edit(store),
+                          err) == 0 &&
              load_planes(path, job, store_get_optim(store), err) == 0 &&
              json_doc_load(&doc, state, err) == 0)
         r = read_state(&doc, job, store, assign, st, err);

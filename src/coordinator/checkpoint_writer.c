@@ -169,7 +169,7 @@ checkpoint_writer_new(uv_loop_t *loop, const char *run, const struct job *job,
         .run = run,
         .job_text = k->job_text.data,
         .encoding = k->encoding.data,
-        .t = graph_get_segments(job->graph),
+        .t = job_get_segments(job),
         .keep = job->checkpoint_keep,
     };
     if (resumed && rundir_version_of(resumed, &k->good))

@@ -213,7 +213,7 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
     }
     co->c = *c;
     co->loop = loop;
-    co->t = graph_get_segments(c->job->graph);
+    co->t = job_get_segments(c->job);
     co->n_slots = faults_max_workers(&c->job->faults, c->job->workers);
     co->eval.accuracy = co->eval.best_accuracy = co->eval.loss = NAN;
     co->kept.score = co->kept.test = SCORE_NONE;

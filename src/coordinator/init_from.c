@@ -332,7 +332,7 @@ take(struct start *b, float *params, struct err *err)
 static void
 note_random(const struct job *job, struct buf *to)
 {
-    const struct segtab *t = graph_get_segments(job->graph);
+    const struct segtab *t = job_get_segments(job);
 
     for (size_t i = 0; i < t->n; i++)
         if (t->seg[i].frozen) {
@@ -347,7 +347,7 @@ init_from_read(const struct job *job, float *params, struct init_notes *notes,
                struct err *err)
 {
     struct start b = {.job = job,
-                      .t = graph_get_segments(job->graph),
+                      .t = job_get_segments(job),
                       .anew = BUF_INIT(MAX_NOTES),
                       .left = BUF_INIT(MAX_NOTES)};
     char *file;

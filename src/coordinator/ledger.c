@@ -19,8 +19,7 @@ ledger_init(struct ledger *l, const struct job *job, const struct dataset *data,
     memset(l, 0, sizeof *l);
     l->job = job;
     l->data = data;
-    l->store =
-        store_new(graph_get_segments(job->graph), &job->optim, store, err);
+    l->store = store_new(job_get_segments(job), &job->optim, store, err);
     if (!l->store || shards_init_for(&l->shards, &job->assign, job->workers,
                                      data, job->seed, err) != 0)
         return -1;
@@ -172,7 +171,7 @@ ledger_epochs(const struct ledger *l)
 uint64_t
 ledger_params_hash(const struct ledger *l)
 {
-    size_t n = graph_get_segments(l->job->graph)->n_floats;
+    size_t n = job_get_segments(l->job)->n_floats;
 
     return wire_hash(store_peek(l->store), n * sizeof(float));
 }

@@ -174,12 +174,19 @@ assign_take(struct assign *a, uint32_t worker, uint32_t batch,
     return true;
 }
 
+uint32_t
+assign_peek_epoch(const struct assign *a, uint32_t worker)
+{
+    uint32_t shard = worker % a->n_lanes;
+    const struct data_cursor *back = lowest(&a->back, shard);
+
+    return back ? back->epoch : a->lane[shard].epoch;
+}
+
 bool
 assign_has(const struct assign *a, uint32_t worker)
 {
-    uint32_t shard = worker % a->n_lanes;
-
-    return lowest(&a->back, shard) || a->lane[shard].epoch < a->epochs;
+    return assign_peek_epoch(a, worker) < a->epochs;
 }
 
 /* Was this cursor handed out, with the same count? */

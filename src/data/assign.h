@@ -73,6 +73,8 @@ bool assign_take(struct assign *a, uint32_t worker, uint32_t batch,
                  struct data_cursor *c);
 /* Does assign_take have a mini-batch for the worker? */
 bool assign_has(const struct assign *a, uint32_t worker);
+/* The epoch of that mini-batch. */
+uint32_t assign_peek_epoch(const struct assign *a, uint32_t worker);
 /* The caller ends each cursor taken by exactly one of these two. */
 void assign_done(struct assign *a, const struct data_cursor *c);
 int assign_give_back(struct assign *a, const struct data_cursor *c,

@@ -99,6 +99,12 @@ read_servers(struct job *j, const struct jcur *root, struct err *err)
 
 const char *const lr_progress_names[] = {"samples", "updates", NULL};
 
+static bool
+has_command(const struct job *j)
+{
+    return json_object_get(j->doc.root, "command") != NULL;
+}
+
 /* Comes before any other check, so that an unknown key is the first error. */
 static int
 read_scalars(struct job *j, const struct jcur *root, struct err *err)
@@ -111,7 +117,7 @@ read_scalars(struct job *j, const struct jcur *root, struct err *err)
     j->policy = "bsp";
     j->eval_every = 1;
     j->data_dir = NULL;
-    if (jcur_object(root, job_keys, err) != 0 ||
+    if (jcur_object(root, has_command(j) ? program_keys : job_keys, err) != 0 ||
         jcur_str_or(root, "name", &j->name, err) != 0 ||
         jcur_int_or(root, "epochs", 1, 1 << 24, &epochs, err) != 0 ||
         jcur_int_or(root, "workers", 1, JOB_MAX_WORKERS, &workers, err) != 0 ||
@@ -138,7 +144,17 @@ read_scalars(struct job *j, const struct jcur *root, struct err *err)
     j->seed = (uint64_t)seed;
     j->checkpoint_keep = (uint32_t)keep;
     j->progress = (enum lr_progress)progress;
-    return batch_read(j, root, err);
+    return has_command(j) ? 0 : batch_read(j, root, err);
+}
+
+static bool
+may_have(const struct job *j, const char *key)
+{
+    const char *const *k = program_keys;
+
+    while (*k && strcmp(*k, key) != 0)
+        k++;
+    return *k || !job_is_program(j);
 }
 
 /* Adds a value that was not given, with the origin "default", so that the
@@ -151,7 +167,7 @@ set_default(struct job *j, const char *key, json_t *value, struct err *err)
     struct buf b = BUF_INIT(sizeof text);
     int r = 0;
 
-    if (!json_object_get(j->doc.root, key)) {
+    if (!json_object_get(j->doc.root, key) && may_have(j, key)) {
         if (s)
             buf_adds(&b, s);
         r = value ? 0 : err_nomem(err);
@@ -215,40 +231,67 @@ read_emulate(struct job *j, struct jcur *at, struct err *err)
                           origin ? origin : "traces read in", err);
 }
 
+/* What a program would have itself: network, data and their settings. */
+static int
+read_network(struct job *j, const struct jcur *root, struct err *err)
+{
+    struct jcur optimizer = jcur_key(root, "optimizer");
+    struct jcur assignment = jcur_key(root, "assignment");
+    struct jcur augment = jcur_key(root, "augment");
+    struct jcur data = jcur_key(root, "data");
+
+    j->graph = graph_new(root, err);
+    if (!j->graph || optim_config_parse(&j->optim, &optimizer, err) != 0 ||
+        assign_config_parse(&j->assign, &assignment, err) != 0 ||
+        augment_config_parse(&j->augment, &augment, graph_get_input(j->graph),
+                             err) != 0)
+        return -1;
+    return dataset_check(&data, err);
+}
+
 /* Reads everything from doc; doc and dir are set. */
 static int
 read_job(struct job *j, struct err *err)
 {
     struct jcur root = jcur_root(&j->doc);
-    struct jcur optimizer = jcur_key(&root, "optimizer");
     struct jcur schedule = jcur_key(&root, "schedule");
-    struct jcur assignment = jcur_key(&root, "assignment");
-    struct jcur augment = jcur_key(&root, "augment");
     struct jcur faults = jcur_key(&root, "faults");
     struct jcur emulate = jcur_key(&root, "emulate");
-    struct jcur data = jcur_key(&root, "data");
 
-    j->doc.places = job_key_paths;
+    j->doc.places = has_command(j) ? NULL : job_key_paths;
     if (read_scalars(j, &root, err) != 0 ||
         stopping_read(&j->stopping, &root, err) != 0 ||
         read_servers(j, &root, err) != 0 ||
-        read_compression(j, &root, err) != 0)
-        return -1;
-    j->graph = graph_new(&root, err);
-    if (!j->graph || optim_config_parse(&j->optim, &optimizer, err) != 0 ||
-        schedule_parse(&j->schedule, &schedule, err) != 0 ||
-        assign_config_parse(&j->assign, &assignment, err) != 0 ||
-        augment_config_parse(&j->augment, &augment, graph_get_input(j->graph),
-                             err) != 0 ||
+        read_compression(j, &root, err) != 0 ||
         faults_parse(&j->faults, &faults, err) != 0 ||
-        read_emulate(j, &emulate, err) != 0 || dataset_check(&data, err) != 0)
+        (has_command(j) ? program_read : read_network)(j, &root, err) != 0 ||
+        schedule_parse(&j->schedule, &schedule, err) != 0 ||
+        read_emulate(j, &emulate, err) != 0)
         return -1;
     return fill_defaults(j, err);
+}
+
+/* r: the result of reading the job. */
+static int
+need_graph(struct job *j, int r, struct err *err)
+{
+    if (r != 0 || j->graph)
+        return r;
+    program_refuse(j, err);
+    job_release(j);
+    return -1;
 }
 
 int
 job_parse(struct job *j, const char *name, const char *dir, const char *text,
           size_t len, struct err *err)
+{
+    return need_graph(j, job_parse_any(j, name, dir, text, len, err), err);
+}
+
+int
+job_parse_any(struct job *j, const char *name, const char *dir,
+              const char *text, size_t len, struct err *err)
 {
     memset(j, 0, sizeof *j);
     if (json_doc_parse(&j->doc, name, text, len, err) != 0)
@@ -277,59 +320,81 @@ override(struct job *j, const struct job_override *o, size_t n, struct err *err)
     return 0;
 }
 
-/* dir: folder searched for the job's data. */
+/* Completes what depends on other files.  workers: before the overrides. */
 static int
-load(struct job *j, const char *path, const char *dir,
-     const struct job_override *o, size_t n, struct err *err)
+prepare_network(struct job *j, json_int_t workers, struct err *err)
 {
-    const json_t *workers;
-    struct jcur root;
-    json_int_t given;
+    struct jcur root = jcur_root(&j->doc);
 
-    memset(j, 0, sizeof *j);
-    if (json_doc_load(&j->doc, path, err) != 0)
+    j->doc.places = job_key_paths;
+    if (batch_adapt_global(&j->doc, workers, err) != 0 ||
+        jcur_object(&root, job_keys, err) != 0 || /* before data is read */
+        start_find(&j->doc, j->dir, err) != 0)
         return -1;
+    return fit_to_data(&j->doc, j->dir, err);
+}
+
+/* Makes a job of j->doc, or releases it.  dir: folder searched for its data. */
+static int
+complete(struct job *j, const char *dir, const struct job_override *o, size_t n,
+         struct err *err)
+{
+    const json_t *workers = json_object_get(j->doc.root, "workers");
+    json_int_t given = json_is_integer(workers) ? json_integer_value(workers)
+                                                : JOB_DEFAULT_WORKERS;
+
     /* The origins in a saved job do not apply to this one. */
     if (json_is_object(j->doc.root)) {
         batch_forget_share(j->doc.root);
         json_object_del(j->doc.root, "origin");
     }
-    workers = json_object_get(j->doc.root, "workers");
-    given = json_is_integer(workers) ? json_integer_value(workers)
-                                     : JOB_DEFAULT_WORKERS;
-    if (override(j, o, n, err) != 0 ||
-        batch_adapt_global(&j->doc, given, err) != 0)
-        goto fail;
-    j->doc.places = job_key_paths;
-    root = jcur_root(&j->doc);
-    if (jcur_object(&root, job_keys, err) != 0 || /* before data is read */
-        start_find(&j->doc, dir, err) != 0 ||
-        fit_to_data(&j->doc, dir, err) != 0)
-        goto fail;
     j->dir = mem_strdup(dir);
-    if (!j->dir) {
+    if (!j->dir)
         err_nomem(err);
-        goto fail;
-    }
-    if (read_job(j, err) == 0 && job_find_policy(j, err) == 0)
+    else if (override(j, o, n, err) == 0 &&
+             (has_command(j) || prepare_network(j, given, err) == 0) &&
+             read_job(j, err) == 0 && job_find_policy(j, err) == 0)
         return 0;
-fail:
     job_release(j);
     return -1;
+}
+
+/* An installed job looks for its data in the current folder, others beside
+ * their file. */
+static int
+load(struct job *j, const char *path, bool is_installed,
+     const struct job_override *o, size_t n, struct err *err)
+{
+    const char *slash = is_installed ? NULL : strrchr(path, '/');
+    char *dir = slash ? mem_printf("%.*s", (int)(slash - path) + 1, path)
+                      : mem_strdup(".");
+    int r;
+
+    memset(j, 0, sizeof *j);
+    r = dir ? json_doc_load(&j->doc, path, err) : err_nomem(err);
+    if (r == 0)
+        r = complete(j, dir, o, n, err);
+    mem_free(dir);
+    return r;
 }
 
 int
 job_load(struct job *j, const char *path, const struct job_override *o,
          size_t n, struct err *err)
 {
-    const char *slash = strrchr(path, '/');
-    char *dir = slash ? mem_printf("%.*s", (int)(slash - path) + 1, path)
-                      : mem_strdup(".");
+    return need_graph(j, load(j, path, false, o, n, err), err);
+}
+
+int
+job_load_any(struct job *j, const char *name, const struct job_override *o,
+             size_t n, struct err *err)
+{
+    char *path = installed_resolve(INSTALLED_JOBS, name, err);
     int r;
 
     memset(j, 0, sizeof *j);
-    r = dir ? load(j, path, dir, o, n, err) : err_nomem(err);
-    mem_free(dir);
+    r = path ? load(j, path, strcmp(path, name) != 0, o, n, err) : -1;
+    mem_free(path);
     return r;
 }
 
@@ -337,22 +402,38 @@ int
 job_load_named(struct job *j, const char *name, const struct job_override *o,
                size_t n, struct err *err)
 {
-    char *path = installed_resolve(INSTALLED_JOBS, name, err);
-    int r;
+    return need_graph(j, job_load_any(j, name, o, n, err), err);
+}
 
+int
+job_load_program(struct job *j, const char *path, char *const *argv,
+                 const struct job_override *o, size_t n, struct err *err)
+{
     memset(j, 0, sizeof *j);
-    if (!path)
+    if ((path ? json_doc_load(&j->doc, path, err)
+              : json_doc_parse(&j->doc, "the command line", "{}", 2, err)) != 0)
         return -1;
-    r = strcmp(path, name) == 0 ? job_load(j, path, o, n, err)
-                                : load(j, path, ".", o, n, err);
-    mem_free(path);
-    return r;
+    if (path && !has_command(j))
+        err_set(err, ERR_CONFIG,
+                "%s has a network, not a program: see \"ebsp train --resume\"",
+                path);
+    else if (!argv || program_set_command(j->doc.root, argv, err) == 0)
+        return complete(j, ".", o, n, err);
+    job_release(j);
+    return -1;
+}
+
+const struct segtab *
+job_get_segments(const struct job *j)
+{
+    return j->graph ? graph_get_segments(j->graph) : &j->program.model.t;
 }
 
 void
 job_release(struct job *j)
 {
     graph_free(j->graph);
+    program_release(&j->program);
     emulation_release(&j->emulation);
     json_doc_release(&j->doc);
     mem_free(j->dir);
@@ -415,12 +496,12 @@ job_dump_for_workers(const struct job *j, struct buf *to, struct err *err)
 int
 job_codec(const struct job *j, struct codec **codec, struct err *err)
 {
-    const struct segtab *t = graph_get_segments(j->graph);
+    const struct segtab *t = job_get_segments(j);
     struct codec_part *part;
     size_t n = 0;
 
     *codec = NULL;
-    if (j->compress.kind == CODEC_NONE)
+    if (j->compress.kind == CODEC_NONE || t->n == 0)
         return 0;
     part = mem_alloc(t->n, sizeof *part);
     if (!part)

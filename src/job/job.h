@@ -11,6 +11,7 @@
 #include "data/loader.h"
 #include "job/emulation.h"
 #include "job/faults.h"
+#include "job/program.h"
 #include "job/stopping.h"
 #include "nn/graph.h"
 #include "nn/optim.h"
@@ -45,7 +46,8 @@ struct job {
     const char *policy;    /* spec */
     const char *data_dir;  /* first folder searched for data, or NULL */
     const char *init_from; /* model whose parameters are taken, or NULL */
-    struct graph *graph;
+    struct graph *graph;   /* NULL: a program has the network */
+    struct program program;
     struct optim_config optim;
     struct schedule schedule;
     struct assign_config assign;
@@ -73,7 +75,8 @@ struct job_override {
     char *path, *value, *origin;
 };
 
-/* Reads the job and checks everything that needs no data. */
+/* Reads the job and checks everything that needs no data.  This and the next
+ * two refuse the job of a program. */
 int job_load(struct job *j, const char *path, const struct job_override *o,
              size_t n, struct err *err);
 /* The same for a name from the user: the path of a job file, or an installed
@@ -83,7 +86,25 @@ int job_load_named(struct job *j, const char *name,
 /* Reads the text of an effective job; dir as above. */
 int job_parse(struct job *j, const char *name, const char *dir,
               const char *text, size_t len, struct err *err);
+/* The same for callers that can do without a graph. */
+int job_load_any(struct job *j, const char *name, const struct job_override *o,
+                 size_t n, struct err *err);
+int job_parse_any(struct job *j, const char *name, const char *dir,
+                  const char *text, size_t len, struct err *err);
+/* The job of a program: a new one (path NULL) or a saved one, with this
+ * command, which ends with NULL.  argv NULL: the saved command stays. */
+int job_load_program(struct job *j, const char *path, char *const *argv,
+                     const struct job_override *o, size_t n, struct err *err);
 void job_release(struct job *j);
+
+static inline bool
+job_is_program(const struct job *j)
+{
+    return j->program.argv != NULL;
+}
+
+/* The tensors of the network or the program. */
+const struct segtab *job_get_segments(const struct job *j);
 
 /* Sets a string of the effective job; invalidates strings read before. */
 int job_set_string(struct job *j, const char *key, const char *value,

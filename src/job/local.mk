@@ -14,6 +14,8 @@ libebsp_a_SOURCES += \
 	src/job/job.c src/job/job.h \
 	src/job/key_paths.c src/job/key_paths.h \
 	src/job/plugin.c src/job/plugin.h \
+	src/job/program.c src/job/program.h \
+	src/job/program_model.c \
 	src/job/ranked.c src/job/ranked.h \
 	src/job/run_address.c src/job/run_address.h \
 	src/job/rundir.c src/job/rundir.h \
@@ -22,6 +24,7 @@ libebsp_a_SOURCES += \
 	src/job/speed.c src/job/speed.h \
 	src/job/speed_parse.c \
 	src/job/stopping.c src/job/stopping.h \
+	src/job/surroundings.c src/job/surroundings.h \
 	src/job/times.c src/job/times.h \
 	src/job/times_columns.c src/job/times_columns.h \
 	src/job/times_list.c \

@@ -82,6 +82,8 @@ job_dump_shared(const struct job *j, struct buf *to, struct err *err)
     json_object_del(job, "hosts");
     json_object_del(job, "init_from");
     if (r == 0)
+        r = program_forget_folders(job, err);
+    if (r == 0)
         r = json_dump(job, 2, to, err);
     json_decref(job);
     return r;

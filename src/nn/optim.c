@@ -24,6 +24,10 @@ struct optim {
     float *plane[MAX_PLANES];
     int n_planes;
     uint64_t count; /* updates done */
+    /* Of a program, else NULL. */
+    struct optim_config *group; /* [config.n_groups] */
+    uint64_t *counts;           /* [table.n] */
+    bool *is_pushed;            /* [table.n], for the next update */
 };
 
 /* ---- "optimizer" of a job ---- */
@@ -105,10 +109,22 @@ planes_of(const struct optim_config *c)
     return c->momentum > 0 ? 1 : 0;
 }
 
+static bool
+alloc_groups(struct optim *o)
+{
+    o->group = mem_alloc(o->config.n_groups, sizeof *o->group);
+    o->counts = mem_alloc(o->table.n, sizeof *o->counts);
+    o->is_pushed = mem_alloc(o->table.n, sizeof *o->is_pushed);
+    for (uint32_t g = 0; o->group && g < o->config.n_groups; g++)
+        o->group[g] = o->config;
+    return o->group && o->counts && o->is_pushed;
+}
+
 struct optim *
 optim_new(const struct optim_config *c, const struct segtab *t, struct err *err)
 {
     struct optim *o = mem_alloc(1, sizeof *o);
+    bool ok;
 
     if (!o) {
         err_nomem(err);
@@ -117,15 +133,16 @@ optim_new(const struct optim_config *c, const struct segtab *t, struct err *err)
     o->config = *c;
     o->table = *t;
     o->n_planes = planes_of(c);
-    for (int i = 0; i < o->n_planes; i++) {
+    ok = c->n_groups == 0 || alloc_groups(o);
+    for (int i = 0; ok && i < o->n_planes; i++) {
         o->plane[i] = mem_alloc_aligned(t->n_floats * sizeof(float));
-        if (!o->plane[i]) {
-            err_nomem(err);
-            optim_free(o);
-            return NULL;
-        }
+        ok = o->plane[i];
     }
-    return o;
+    if (ok)
+        return o;
+    err_nomem(err);
+    optim_free(o);
+    return NULL;
 }
 
 void
@@ -135,6 +152,9 @@ optim_free(struct optim *o)
         return;
     for (int i = 0; i < MAX_PLANES; i++)
         mem_free(o->plane[i]);
+    mem_free(o->group);
+    mem_free(o->counts);
+    mem_free(o->is_pushed);
     mem_free(o);
 }
 
@@ -168,6 +188,40 @@ void
 optim_set_count(struct optim *o, uint64_t n_updates)
 {
     o->count = n_updates;
+}
+
+/* ---- of a program ---- */
+
+struct optim_config *
+optim_get_group(struct optim *o, uint32_t group)
+{
+    return &o->group[group];
+}
+
+void
+optim_mark_push(struct optim *o, const uint8_t *absent)
+{
+    for (size_t i = 0; i < o->table.n; i++)
+        o->is_pushed[i] |= !absent[i];
+}
+
+void
+optim_clear_marks(struct optim *o)
+{
+    if (o->is_pushed)
+        memset(o->is_pushed, 0, o->table.n * sizeof *o->is_pushed);
+}
+
+bool
+optim_is_absent(const struct optim *o, const struct segment *seg)
+{
+    return o->is_pushed && !o->is_pushed[seg - o->table.seg];
+}
+
+uint64_t *
+optim_get_counts(struct optim *o)
+{
+    return o->counts;
 }
 
 /* ---- updates ---- */
@@ -219,13 +273,11 @@ optim_clip_value(const struct optim *o, const struct segment *s, float *g,
         kernel_clamp(g, (float)o->config.clip_value, n);
 }
 
-void
-optim_begin(struct optim *o, double lr, double clip_factor,
-            struct optim_step *step)
+/* The factors of update t, from 1. */
+static void
+fill_step(const struct optim_config *c, uint64_t t, double lr,
+          double clip_factor, struct optim_step *step)
 {
-    const struct optim_config *c = &o->config;
-    uint64_t t = ++o->count;
-
     step->lr = lr;
     step->sgd = (struct sgd_factors){.scale = (float)clip_factor,
                                      .lr = (float)lr,
@@ -243,13 +295,23 @@ optim_begin(struct optim *o, double lr, double clip_factor,
     };
 }
 
-static void
-sgd_move(struct optim *o, const struct sgd_factors *f, size_t at, size_t n,
-         float *p, const float *g)
+void
+optim_begin(struct optim *o, double lr, double clip_factor,
+            struct optim_step *step)
 {
-    if (o->n_planes == 0)
+    for (size_t i = 0; o->counts && i < o->table.n; i++)
+        o->counts[i] += o->is_pushed[i];
+    fill_step(&o->config, ++o->count, lr, clip_factor, step);
+}
+
+static void
+sgd_move(struct optim *o, const struct optim_config *c,
+         const struct sgd_factors *f, size_t at, size_t n, float *p,
+         const float *g)
+{
+    if (!(c->momentum > 0))
         kernel_sgd(p, g, f, n);
-    else if (o->config.nesterov)
+    else if (c->nesterov)
         kernel_nesterov(p, g, o->plane[0] + at, f, n);
     else
         kernel_momentum(p, g, o->plane[0] + at, f, n);
@@ -259,10 +321,9 @@ void
 optim_move(struct optim *o, const struct optim_step *step,
            const struct segment *s, size_t first, size_t n, float *p, float *g)
 {
-    const struct optim_config *c = &o->config;
+    const struct optim_config *c = o->group ? &o->group[s->group] : &o->config;
     double decay = s->kind == SEGMENT_WEIGHT ? c->weight_decay : 0;
-    struct sgd_factors sgd = step->sgd;
-    struct adam_factors adam = step->adam;
+    struct optim_step f = *step;
     size_t at = s->offset + first;
 
     if (s->frozen)
@@ -272,13 +333,16 @@ optim_move(struct optim *o, const struct optim_step *step,
         return;
     }
     optim_clip_value(o, s, g, n);
-    sgd.decay = (float)decay;
-    adam.decay = c->kind == OPTIM_ADAM ? (float)decay : 0;
-    adam.keep = c->kind == OPTIM_ADAMW ? (float)(1 - step->lr * decay) : 1;
+    if (o->group)
+        fill_step(c, o->counts[s - o->table.seg], step->lr * c->lr,
+                  (double)step->sgd.scale, &f);
+    f.sgd.decay = (float)decay;
+    f.adam.decay = c->kind == OPTIM_ADAM ? (float)decay : 0;
+    f.adam.keep = c->kind == OPTIM_ADAMW ? (float)(1 - f.lr * decay) : 1;
     if (c->kind == OPTIM_SGD)
-        sgd_move(o, &sgd, at, n, p, g);
+        sgd_move(o, c, &f.sgd, at, n, p, g);
     else
-        kernel_adam(p, g, o->plane[0] + at, o->plane[1] + at, &adam, n);
+        kernel_adam(p, g, o->plane[0] + at, o->plane[1] + at, &f.adam, n);
 }
 
 void

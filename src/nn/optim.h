@@ -26,7 +26,8 @@ struct optim_config {
     double weight_decay;
     double beta1, beta2, epsilon; /* adam, adamw */
     double clip_value;            /* limit of each element; 0: off */
-    double clip_norm; /* limit of the L2 norm, after clip_value; 0: off */
+    double clip_norm;  /* limit of the L2 norm, after clip_value; 0: off */
+    uint32_t n_groups; /* above 0: a program's optimizer, see below */
 };
 int optim_config_parse(struct optim_config *c, const struct jcur *optimizer,
                        struct err *err);
@@ -65,6 +66,18 @@ void optim_move(struct optim *o, const struct optim_step *step,
                 float *g);
 void optim_clip_value(const struct optim *o, const struct segment *seg,
                       float *g, size_t n);
+
+/* The optimizer of a program follows PyTorch's to the letter.  Each group of
+ * segments has settings of its own, which may change between updates; the `lr`
+ * of an update multiplies theirs.  A segment that no push of an update has is
+ * absent: the caller leaves it out, and the update does not count for it. */
+struct optim_config *optim_get_group(struct optim *o, uint32_t group);
+/* absent: [segments] of a push for the next update, not 0: it lacks it. */
+void optim_mark_push(struct optim *o, const uint8_t *absent);
+void optim_clear_marks(struct optim *o);
+bool optim_is_absent(const struct optim *o, const struct segment *seg);
+/* [segments]: their numbers of updates; NULL: not a program's optimizer. */
+uint64_t *optim_get_counts(struct optim *o);
 
 int optim_planes(const struct optim *o);
 /* "momentum"; "first_moment", "second_moment" */

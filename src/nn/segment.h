@@ -13,7 +13,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define SEGMENT_DIMS  4
+#define SEGMENT_DIMS  8
 #define SEGMENT_ALIGN 16 /* floats */
 
 enum segment_kind {
@@ -25,13 +25,17 @@ enum segment_kind {
 };
 
 struct segment {
-    char name[96]; /* "conv1.weight", as in the safetensors file */
+    char name[256]; /* "conv1.weight", as in the safetensors file */
     enum segment_kind kind;
     int n_dims;
     int64_t dim[SEGMENT_DIMS];
     size_t offset, count; /* floats */
     double momentum;      /* SEGMENT_STAT */
     bool frozen;          /* no update changes it; its gradient is zero */
+    /* SEGMENT_STAT of a program: every kind of push holds its value, and an
+     * update takes their mean. */
+    bool is_level;
+    uint32_t group; /* of a program: index of its optimizer's settings */
 };
 
 struct segtab {

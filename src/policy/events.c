@@ -195,6 +195,8 @@ policy_host_push(struct policy_host *h, int64_t now_ns, uint32_t worker,
     e->clock = clock;
     e->base_version = w->base_version;
     e->interval_ns = now_ns - w->released_ns;
+    if (push->away_ns < e->interval_ns)
+        e->interval_ns -= push->away_ns;
     e->compute_ns = push->compute_ns;
     e->samples = push->samples;
     e->loss = push->loss;

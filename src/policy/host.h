@@ -44,6 +44,7 @@ struct policy_host_push {
     uint64_t samples; /* at least 1 */
     uint64_t steps;   /* at least 1 */
     int64_t compute_ns;
+    int64_t away_ns; /* a program has evaluated: no part of the interval */
     double loss;
     double gradient_norm;
 };

@@ -47,7 +47,7 @@ find_obstacle(const struct job *j)
 static size_t
 most_of(const struct job *j)
 {
-    size_t most = range_most(graph_get_segments(j->graph)->n_floats);
+    size_t most = range_most(job_get_segments(j)->n_floats);
 
     return most > JOB_MAX_SERVERS ? JOB_MAX_SERVERS : most;
 }
@@ -56,7 +56,7 @@ most_of(const struct job *j)
 static uint32_t
 choose_auto(const struct cluster *c, const struct job *j)
 {
-    size_t n_floats = graph_get_segments(j->graph)->n_floats;
+    size_t n_floats = job_get_segments(j)->n_floats;
     size_t most = most_of(j);
 
     if (!has_other_hosts(c) || n_floats * sizeof(float) <= SERVERS_WORTH)
@@ -88,8 +88,7 @@ servers_choose(const struct cluster *c, const struct job *j, uint32_t *n,
         return jcur_fail(&at, err,
                          "%d servers, but the %zu numbers of this network can "
                          "be divided among %zu at most",
-                         j->servers, graph_get_segments(j->graph)->n_floats,
-                         most_of(j));
+                         j->servers, job_get_segments(j)->n_floats, most_of(j));
     *n = (uint32_t)j->servers;
     return 0;
 }
@@ -185,7 +184,7 @@ void
 servers_print(FILE *to, const struct cluster *c, const struct job *j,
               uint32_t n)
 {
-    size_t n_floats = graph_get_segments(j->graph)->n_floats;
+    size_t n_floats = job_get_segments(j)->n_floats;
     char bytes[32];
 
     fputs("\nservers     ", to);

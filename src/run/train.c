@@ -301,7 +301,7 @@ find_checkpoint(struct running *r, struct err *err)
 static int
 keep_start(struct running *r, bool resumed, struct err *err)
 {
-    const struct segtab *t = graph_get_segments(r->t->job.graph);
+    const struct segtab *t = job_get_segments(&r->t->job);
     const struct tensors_meta meta = {"format", "pt"};
     char *path;
     int x = 0;
@@ -521,8 +521,7 @@ run_all(struct running *r, struct err *err)
         .log = &r->log,
         .share = share_data(r),
         .servers = r->t->servers,
-        .threads =
-            store_choose_threads(graph_get_segments(r->t->job.graph)->n_floats),
+        .threads = store_choose_threads(job_get_segments(&r->t->job)->n_floats),
         .start_timeout_ms = START_LIMIT_MS,
     };
 

@@ -21,7 +21,7 @@
 struct pass {
     struct store *s;
     const float *from;      /* parameters before the update */
-    float *to;              /* parameters after it; may be the same memory */
+    float *to;              /* after it, maybe the same; NULL: only a sum */
     double weight;          /* of the sum */
     struct optim_step step; /* of gradients */
     size_t n_parts;
@@ -44,8 +44,24 @@ gather(const struct store *s, size_t at, size_t n, float *to)
         vec_axpy(to, s->added[i].weight, s->added[i].push + at, n);
 }
 
+/* The mean of the pushes, for every kind of them. */
+static void
+block_level(const struct pass *p, size_t at, size_t n, float *sum)
+{
+    gather(p->s, at, n, sum);
+    vec_set_scaled(p->to + at, (float)(1 / p->s->weight_sum), sum, n);
+}
+
+static bool
+stays(const struct pass *p, const struct segment *seg)
+{
+    return seg->frozen || (p->to && (optim_is_absent(p->s->optim, seg) ||
+                                     (seg->is_level && p->s->weight_sum == 0)));
+}
+
 /* Handles the blocks of one segment within begin .. end - 1 of the vector.  A
- * frozen one keeps its bits: even a mean of equal numbers is rounded. */
+ * frozen or absent one keeps its bits: even a mean of equal numbers is rounded.
+ */
 static void
 pass_segment(const struct pass *p, const struct segment *seg, size_t begin,
              size_t end)
@@ -56,14 +72,17 @@ pass_segment(const struct pass *p, const struct segment *seg, size_t begin,
         begin = seg->offset;
     if (end > seg->offset + seg->count)
         end = seg->offset + seg->count;
-    if (seg->frozen) {
+    if (stays(p, seg)) {
         if (p->from != p->to)
             memcpy(p->to + begin, p->from + begin, (end - begin) * sizeof *sum);
         return;
     }
     for (size_t at = begin, n; at < end; at += n) {
         n = end - at < BLOCK ? end - at : BLOCK;
-        p->block(p, seg, at, n, sum);
+        if (seg->is_level && p->to)
+            block_level(p, at, n, sum);
+        else
+            p->block(p, seg, at, n, sum);
     }
 }
 

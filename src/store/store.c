@@ -89,8 +89,10 @@ store_new(const struct segtab *t, const struct optim_config *o,
             goto fail;
     }
     if (options->n_slots > 0 &&
-        shm_new(&s->shared, "ebsp-parameters", options->n_slots * stride(s),
-                SHM_PEERS_READ, NULL) == 0)
+        shm_new_in(&s->shared,
+                   options->reserved ? *options->reserved
+                                     : shm_reserve("ebsp-parameters"),
+                   options->n_slots * stride(s), SHM_PEERS_READ, NULL) == 0)
         s->n_slots = options->n_slots;
     s->now = params_new(s);
     if (!s->now) {
@@ -279,6 +281,7 @@ store_discard(struct store *s)
     s->n_added = 0;
     s->is_summed = false;
     s->weight_sum = 0.0;
+    optim_clear_marks(s->optim);
 }
 
 /* ---- remote stores ------------------------------------------------------- */

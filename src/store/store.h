@@ -41,7 +41,8 @@ struct store_options {
      * can read; more are private, as are all where the system has no such
      * memory (store_get_fd).  0: none is shared. */
     uint32_t n_slots;
-    unsigned threads; /* threads of an update; 0 counts as 1 */
+    const int *reserved; /* of shm_reserve, for them, taken over; or NULL */
+    unsigned threads;    /* threads of an update; 0 counts as 1 */
     /* The numbers are in the parameter servers: this store counts updates
      * without computing them, and its own numbers stay as store_edit set
      * them. */

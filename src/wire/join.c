@@ -99,6 +99,17 @@ hex_to_key(uint8_t *key, const char *hex)
     return 0;
 }
 
+static int
+add_program(json_t *v, const struct join *j)
+{
+    if (!j->surroundings)
+        return 0;
+    return json_object_update_new(
+        v, json_pack("{s:s, s:I, s:I}", "surroundings", j->surroundings,
+                     "local_rank", (json_int_t)j->local_rank, "local_workers",
+                     (json_int_t)j->local_workers));
+}
+
 int
 join_encode(const struct join *j, struct buf *to, struct err *err)
 {
@@ -121,7 +132,8 @@ join_encode(const struct join *j, struct buf *to, struct err *err)
         "net", j->net, "data_dir", j->data_dir, "data_hash",
         j->push_data || j->shared ? data : NULL);
     explicit_bzero(hex, sizeof hex);
-    r = v ? json_dump(v, 0, &text, err) : err_nomem(err);
+    r = v && add_program(v, j) == 0 ? json_dump(v, 0, &text, err)
+                                    : err_nomem(err);
     json_decref(v);
     if (r == 0) {
         buf_addf(to, HEAD "%zu\n", text.len);
@@ -191,6 +203,21 @@ read_emulation(struct join *j, const struct jcur *root, struct err *err)
 }
 
 static int
+read_program(struct join *j, const struct jcur *root, struct err *err)
+{
+    int64_t rank = 0, workers = 0;
+
+    if (!jcur_has(root, "surroundings"))
+        return 0;
+    if (jcur_int(root, "local_rank", 0, UINT32_MAX, &rank, err) != 0 ||
+        jcur_int(root, "local_workers", 0, UINT32_MAX, &workers, err) != 0)
+        return -1;
+    j->local_rank = (uint32_t)rank;
+    j->local_workers = (uint32_t)workers;
+    return copy(root, "surroundings", &j->surroundings, err);
+}
+
+static int
 read_fields(struct join *j, const struct jcur *root, struct err *err)
 {
     int64_t port = 0, rank = 0, life = 0, threads = 0;
@@ -214,7 +241,7 @@ read_fields(struct join *j, const struct jcur *root, struct err *err)
         jcur_bool_or(root, "served", &j->served, err) != 0 ||
         read_hash(j, root, err) != 0 ||
         jcur_bool_or(root, "echo", &j->echo, err) != 0 ||
-        read_emulation(j, root, err) != 0)
+        read_emulation(j, root, err) != 0 || read_program(j, root, err) != 0)
         return -1;
     if (hex_to_key(j->key, hex) != 0)
         return err_set(err, ERR_PROTO, "stdin: malformed key");
@@ -254,5 +281,6 @@ join_release(struct join *j)
     mem_free(j->job);
     mem_free(j->slow);
     mem_free(j->net);
+    mem_free(j->surroundings);
     memset(j, 0, sizeof *j);
 }

@@ -40,6 +40,12 @@ enum join_task {
  * 15". */
 #define JOIN_SIGNAL "ebsp-signal "
 
+/* Start of a line on stdout in which an agent says how its program has failed.
+ */
+#define JOIN_FAILED "ebsp-failed "
+/* Seconds from SIGTERM to SIGKILL for the processes of a program. */
+#define JOIN_GRACE_S 5
+
 /* Seconds for which a process waits for a coordinator that is silent or cannot
  * be reached: stopped (SIGSTOP), on a laptop that sleeps, or disconnected.  If
  * the coordinator has ended, stdin ends at once. */
@@ -82,6 +88,10 @@ struct join {
     uint64_t seed;
     /* Time since the start of the run. */
     double age_ms;
+    /* For a job with a command: JSON of job/surroundings.h; else NULL. */
+    char *surroundings;
+    /* It is worker `local_rank` of `local_workers` on its host. */
+    uint32_t local_rank, local_workers;
 };
 
 #define JOIN_VERSION_CAP  32

@@ -3,6 +3,7 @@ libebsp_a_SOURCES += \
 	src/wire/frame.c src/wire/frame.h \
 	src/wire/msg.c src/wire/msg.h \
 	src/wire/msg_emulate.c \
+	src/wire/msg_program.c src/wire/msg_program.h \
 	src/wire/msg_servers.c src/wire/msg_servers.h \
 	src/wire/pieces.c src/wire/pieces.h \
 	src/wire/vector_in.c src/wire/vector_in.h \

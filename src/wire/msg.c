@@ -35,6 +35,13 @@ static const char *const names[] = {
     [MSG_COMMAND] = "COMMAND",
     [MSG_HAVE] = "HAVE",
     [MSG_OPEN] = "OPEN",
+    [MSG_MODEL] = "MODEL",
+    [MSG_ACCEPT] = "ACCEPT",
+    [MSG_INITIAL] = "INITIAL",
+    [MSG_DEAL] = "DEAL",
+    [MSG_ASK] = "ASK",
+    [MSG_USED] = "USED",
+    [MSG_TELL] = "TELL",
 };
 
 const char *

@@ -47,7 +47,14 @@ enum msg_type {
     MSG_COMMAND,
     MSG_HAVE,
     MSG_OPEN,
-    MSG_LAST = MSG_OPEN
+    MSG_MODEL, /* from here on: msg_program.h */
+    MSG_ACCEPT,
+    MSG_INITIAL,
+    MSG_DEAL,
+    MSG_ASK,
+    MSG_USED,
+    MSG_TELL,
+    MSG_LAST = MSG_TELL
 };
 const char *msg_name(uint16_t type); /* "ORDER"; "?" when unknown */
 

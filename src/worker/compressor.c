@@ -13,7 +13,7 @@
 int
 compressor_init(struct compressor *p, const struct job *job, struct err *err)
 {
-    size_t n = graph_get_segments(job->graph)->n_floats;
+    size_t n = job_get_segments(job)->n_floats;
 
     memset(p, 0, sizeof *p);
     p->job = job;

@@ -24,7 +24,7 @@ table       base
 image       base
 data        base nn image table
 policy      base ebsp
-job         base nn codec data policy io/link.h ebsp
+job         base nn codec data policy io/link.h wire/frame.h ebsp
 store       base wire nn
 coordinator base wire io nn codec data policy job store ebsp
 paramserver base wire io nn job store
