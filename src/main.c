@@ -24,8 +24,9 @@ fail(const char *who, const struct err *err)
     char text[4 * sizeof err->text];
 
     fflush(stdout);
-    fprintf(stderr, "%s: %s\n", who,
-            str_escape_lines(text, sizeof text, err->text));
+    if (*err->text) /* else the subcommand has reported it */
+        fprintf(stderr, "%s: %s\n", who,
+                str_escape_lines(text, sizeof text, err->text));
     return err->code ? (int)err->code : ERR_BUG;
 }
 

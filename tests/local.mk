@@ -151,6 +151,11 @@ BATS_TESTS += tests/bats/train.bats tests/bats/resume.bats \
 	tests/bats/reality.bats tests/bats/replay.bats
 EXTRA_DIST += tests/bats/jobs.bash
 
+# programs as workers
+check_PROGRAMS += tests/tools/client
+tests_tools_client_SOURCES = tests/tools/client.c $(libebsp_so_1_SOURCES)
+tests_tools_client_LDADD =
+
 # formats of earlier versions
 BATS_TESTS += tests/bats/stored.bats
 EXTRA_DIST += tests/stored

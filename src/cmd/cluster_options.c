@@ -23,6 +23,12 @@ enum {
 };
 
 static const struct argp_option options[] = {
+    {"remote-data-dir", OPT_REMOTE_DATA_DIR, "DIR", 0,
+     "folder of the data sets on the hosts; default as here", GROUP_MACHINES},
+    {"push-data", OPT_PUSH_DATA, NULL, 0,
+     "send the data set to hosts that do not have it in their cache",
+     GROUP_MACHINES},
+    /* from here on also for a program */
     {"hosts", OPT_HOSTS, "FILE|HOST[:N],...", 0,
      "where workers run, N of them on a host; a file has lines \"HOST "
      "slots=N\"; \"local\" is this machine without ssh (job: hosts)",
@@ -34,11 +40,6 @@ static const struct argp_option options[] = {
      GROUP_MACHINES},
     {"remote-path", OPT_REMOTE_PATH, "PATH", 0,
      "ebsp on the hosts; default ebsp, as found in PATH there", GROUP_MACHINES},
-    {"remote-data-dir", OPT_REMOTE_DATA_DIR, "DIR", 0,
-     "folder of the data sets on the hosts; default as here", GROUP_MACHINES},
-    {"push-data", OPT_PUSH_DATA, NULL, 0,
-     "send the data set to hosts that do not have it in their cache",
-     GROUP_MACHINES},
     {"ssh", OPT_SSH, "COMMAND", 0,
      "how to reach hosts, for example \"ssh -p 2222\"; default ssh",
      GROUP_MACHINES},
@@ -106,6 +107,8 @@ parse(int key, char *arg, struct argp_state *state)
 }
 
 const struct argp cluster_argp = {.options = options, .parser = parse};
+const struct argp program_cluster_argp = {.options = options + 2,
+                                          .parser = parse};
 
 static bool
 has_override(const struct overrides *o, const char *path)

@@ -14,6 +14,7 @@ struct err;
 /* For the `children` of a subcommand's argp; its parser puts a struct
  * cluster_options into state->child_inputs. */
 extern const struct argp cluster_argp;
+extern const struct argp program_cluster_argp; /* without those about data */
 
 /* Turns --hosts into an override of the job's "hosts", so that the job of a
  * run records where it ran, and of "workers", one per slot, unless that is

@@ -14,14 +14,14 @@
 #include <string.h>
 
 #define MAX_COMMANDS 32
-#define MAX_CHILDREN 6 /* of a subcommand's parser */
+#define MAX_CHILDREN 8 /* of a subcommand's parser */
 
 const struct cmd *const cmd_table[] = {
-    &cmd_advise,   &cmd_bench,  &cmd_chaos,   &cmd_check,  &cmd_complete,
-    &cmd_ctl,      &cmd_data,   &cmd_eval,    &cmd_export, &cmd_help,
-    &cmd_inspect,  &cmd_policy, &cmd_predict, &cmd_replay, &cmd_report,
-    &cmd_simulate, &cmd_top,    &cmd_trace,   &cmd_train,  &cmd_worker,
-    &cmd_zipline,  NULL,
+    &cmd_advise,  &cmd_bench,    &cmd_chaos,   &cmd_check,  &cmd_complete,
+    &cmd_ctl,     &cmd_data,     &cmd_eval,    &cmd_export, &cmd_help,
+    &cmd_inspect, &cmd_policy,   &cmd_predict, &cmd_replay, &cmd_report,
+    &cmd_run,     &cmd_simulate, &cmd_top,     &cmd_trace,  &cmd_train,
+    &cmd_worker,  &cmd_zipline,  NULL,
 };
 
 const struct cmd *

@@ -19,7 +19,8 @@ struct cmd {
     const struct cmd
         *inner; /* subcommand whose options this one takes too; or NULL */
     /* argv[0] is "ebsp NAME".  Returns 0, or -1 with err filled: its code is
-     * the exit status, its text is printed behind "ebsp NAME: ". */
+     * the exit status, its text is printed behind "ebsp NAME: ", unless it is
+     * empty. */
     int (*run)(int argc, char **argv, struct err *err);
 };
 
@@ -28,7 +29,8 @@ struct cmd {
  * its own (1, 2 ...), which keeps their order.  The manual pages have the same
  * order. */
 enum {
-    GROUP_JOB = 20,
+    GROUP_PROGRAM = 19,
+    GROUP_JOB,
     GROUP_MACHINES,
     GROUP_FAILURES,
     GROUP_EMULATION,
@@ -68,7 +70,7 @@ void cmd_no_job(const struct argp_state *state, const char *example);
 
 extern const struct cmd cmd_advise, cmd_bench, cmd_chaos, cmd_check,
     cmd_complete, cmd_ctl, cmd_data, cmd_eval, cmd_export, cmd_help,
-    cmd_inspect, cmd_policy, cmd_predict, cmd_replay, cmd_report, cmd_simulate,
-    cmd_top, cmd_trace, cmd_train, cmd_worker, cmd_zipline;
+    cmd_inspect, cmd_policy, cmd_predict, cmd_replay, cmd_report, cmd_run,
+    cmd_simulate, cmd_top, cmd_trace, cmd_train, cmd_worker, cmd_zipline;
 
 #endif

@@ -51,8 +51,11 @@ libebsp_a_SOURCES += \
 	src/cmd/policy_template.c \
 	src/cmd/predict.c \
 	src/cmd/print_json.c src/cmd/print_json.h \
+	src/cmd/program_options.c src/cmd/program_options.h \
 	src/cmd/replay.c \
 	src/cmd/report.c \
+	src/cmd/run.c \
+	src/cmd/session.c src/cmd/session.h \
 	src/cmd/simulate.c src/cmd/simulate.h \
 	src/cmd/simulate_run.c \
 	src/cmd/top.c src/cmd/top.h \

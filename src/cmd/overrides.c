@@ -29,38 +29,40 @@ enum {
 };
 
 static const struct argp_option job_options[] = {
-    {NULL, 0, NULL, 0, "The job:", GROUP_JOB},
     {"data", OPT_DATA, "PATH", 0,
      "file or folder with the data (job: data.path)", GROUP_JOB},
     {"epochs", OPT_EPOCHS, "E", 0,
      "passes over the training data (job: epochs)", GROUP_JOB},
-    {"threads", OPT_THREADS, "T", 0, "threads per worker (job: threads)",
-     GROUP_JOB},
     {"servers", OPT_SERVERS, "K", 0,
      "processes that hold the parameters, a part each: a number, or auto (one "
      "per host when there are other hosts and it is worth it); default auto "
      "(job: servers)",
      GROUP_JOB},
+    /* from here on also for a program */
+    {NULL, 0, NULL, 0, "The job:", GROUP_JOB},
+    {"threads", OPT_THREADS, "T", 0, "threads per worker (job: threads)",
+     GROUP_JOB},
     {"lr-scaling", OPT_LR_SCALING, "none|linear|sqrt", 0,
      "how an update that averages k pushes scales the learning rate",
      GROUP_JOB},
     {"set", OPT_SET, "KEY.PATH=VALUE", 0,
-     "override any value of the job, for example optimizer.lr=0.1; may be "
+     "override any value of the job, for example checkpoint_every=1; may be "
      "repeated",
      GROUP_JOB},
     {NULL, 0, NULL, 0, NULL, 0},
 };
 
 static const struct argp_option run_options[] = {
+    {"init-from", OPT_INIT_FROM, "RUN_OR_MODEL", 0,
+     "begin with the parameters of a trained model: a run, a checkpoint or a "
+     "safetensors file (job: init_from)",
+     GROUP_JOB},
+    /* from here on also for a program */
     {"workers", 'n', "N", 0, "worker processes to start (job: workers)", 1},
     {"policy", 'p', "SPEC", 0,
      "synchronization policy, for example bsp or ssp:staleness=3 (job: policy)",
      2},
     {"seed", 's', "S", 0, "of everything random (job: seed)", GROUP_JOB},
-    {"init-from", OPT_INIT_FROM, "RUN_OR_MODEL", 0,
-     "begin with the parameters of a trained model: a run, a checkpoint or a "
-     "safetensors file (job: init_from)",
-     GROUP_JOB},
     {"max-seconds", OPT_MAX_SECONDS, "T", 0, "stop training after T seconds",
      GROUP_JOB},
     {"target-accuracy", OPT_TARGET, "A", 0,
@@ -122,6 +124,10 @@ parse(int key, char *arg, struct argp_state *state)
 
 const struct argp job_argp = {.options = job_options, .parser = parse};
 const struct argp run_argp = {.options = run_options, .parser = parse};
+const struct argp program_job_argp = {.options = job_options + 3,
+                                      .parser = parse};
+const struct argp program_run_argp = {.options = run_options + 1,
+                                      .parser = parse};
 
 /* ---- the overrides ------------------------------------------------------- */
 

@@ -20,6 +20,8 @@ struct overrides {
  * run_argp: further options, for subcommands that take the job for one run:
  * number of workers, policy, seed, end of the run, lost workers. */
 extern const struct argp job_argp, run_argp;
+/* The same without those that are a program's own business. */
+extern const struct argp program_job_argp, program_run_argp;
 
 /* --FLAG=VALUE sets a key; the value is checked with the job. */
 int overrides_flag(struct overrides *o, const char *key, const char *flag,

@@ -77,6 +77,20 @@ print_scores(const struct train *t, const json_t *summary,
         printf("not evaluated\n");
 }
 
+/* What a program has told of the final parameters. */
+static void
+print_told(const json_t *summary)
+{
+    double accuracy = train_get_number(summary, "test_accuracy");
+    double loss = train_get_number(summary, "test_loss");
+
+    if (isfinite(accuracy))
+        printf("test accuracy %.2f%%%s", 100 * accuracy,
+               isfinite(loss) ? ", " : "\n");
+    if (isfinite(loss))
+        printf("test loss %.4f\n", loss);
+}
+
 static void
 print(const struct train *t, const char *run, const json_t *summary,
       const struct train_session *s)
@@ -106,10 +120,13 @@ print(const struct train *t, const char *run, const json_t *summary,
         printf("%.0f worker%s lost on the way, see %s/log\n", lost,
                lost == 1 ? " was" : "s were", str_show(shown, run));
     print_bsp_cost(t, run, s);
-    print_scores(t, summary, s);
+    if (t->data)
+        print_scores(t, summary, s);
+    else
+        print_told(summary);
     printf("run directory %s\n", str_show(shown, run));
     train_add_command(t, run, summary, &command);
-    if (!command.bad)
+    if (!command.bad && (t->data || *why)) /* a program has its own epochs */
         printf("to go on: %s\n", command.data);
     buf_release(&command);
 }

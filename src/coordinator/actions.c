@@ -43,7 +43,7 @@ driver_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
     events_begin(co->c.events, co->clock.now_ns, "commit");
     events_uint(co->c.events, "version", store_get_version(co->ledger.store));
     events_num(co->c.events, "weight", weight);
-    events_num(co->c.events, "lr", lr);
+    events_num(co->c.events, "lr", coordinator_show_rate(co, lr));
     events_uint(co->c.events, "pushes", pushes);
     events_uint(co->c.events, "samples", samples);
     events_end(co->c.events);
@@ -78,11 +78,28 @@ add_rest(struct buf *b, const struct share *share)
 }
 
 static void
+write_batches(struct events *e, const struct share *s)
+{
+    struct buf rest = BUF_INIT(MAX_REST);
+
+    events_uint(e, "epoch", s->cursor[0].epoch);
+    events_uint(e, "first", s->cursor[0].first);
+    events_uint(e, "count", s->cursor[0].count);
+    if (s->cursor[0].shard)
+        events_uint(e, "shard", s->cursor[0].shard);
+    events_uint(e, "steps", s->n);
+    if (s->n > 1) {
+        add_rest(&rest, s);
+        events_json(e, "rest", rest.bad ? "null" : rest.data);
+    }
+    buf_release(&rest);
+}
+
+static void
 release_event(struct coordinator *co, const struct worker_slot *w,
               const struct policy_host_release *how)
 {
     struct events *e = co->c.events;
-    struct buf rest = BUF_INIT(MAX_REST);
 
     events_begin(e, co->clock.now_ns, "release");
     events_uint(e, "rank", w->rank);
@@ -99,18 +116,11 @@ release_event(struct coordinator *co, const struct worker_slot *w,
         events_uint(e, "batch", how->batch);
         events_uint(e, "of", co->c.job->batch);
     }
-    events_uint(e, "epoch", w->share.cursor[0].epoch);
-    events_uint(e, "first", w->share.cursor[0].first);
-    events_uint(e, "count", w->share.cursor[0].count);
-    if (w->share.cursor[0].shard)
-        events_uint(e, "shard", w->share.cursor[0].shard);
-    events_uint(e, "steps", w->share.n);
-    if (w->share.n > 1) {
-        add_rest(&rest, &w->share);
-        events_json(e, "rest", rest.bad ? "null" : rest.data);
-    }
+    if (coordinator_has_programs(co)) /* its push has the mini-batches */
+        events_uint(e, "steps", w->program.steps);
+    else
+        write_batches(e, &w->share);
     events_end(e);
-    buf_release(&rest);
 }
 
 static int
@@ -121,10 +131,9 @@ driver_release(void *ctx, uint32_t worker,
     struct coordinator *co = ctx;
     struct worker_slot *w = &co->slot[worker];
 
-    if (slot_order(w, how, err) != 0)
+    if (slot_order(w, how, finished, err) != 0)
         return -1;
-    if (w->share.n == 0) {
-        *finished = true;
+    if (*finished) {
         w->state = SLOT_IDLE;
         w->sums.held_ns += co->clock.now_ns - w->held_since_ns;
         events_begin(co->c.events, co->clock.now_ns, "idle");

@@ -107,6 +107,12 @@ coordinator_get_worker_count(const struct coordinator *co)
     return n;
 }
 
+uint32_t
+coordinator_get_lead(const struct coordinator *co)
+{
+    return co->program.lead;
+}
+
 void
 coordinator_get_worker(const struct coordinator *co, uint32_t rank,
                        struct coordinator_worker *to)

@@ -5,6 +5,7 @@
  * push counts against its worker only if another worker succeeded on the same
  * or newer parameters. */
 #include "base/clock.h"
+#include "base/str.h"
 #include "coordinator/coordinator_impl.h"
 
 #include <math.h>
@@ -44,6 +45,9 @@ static void
 fail_diverged(struct coordinator *co, const struct worker_slot *w)
 {
     const struct msg_push *m;
+    double lr = coordinator_show_rate(
+        co, ledger_rate(&co->ledger, assign_get_done(co->ledger.assign), 1));
+    char now[48] = "";
     bool loss;
 
     for (uint32_t i = 0; w->trust.is_finite && i < co->n_slots; i++)
@@ -51,16 +55,16 @@ fail_diverged(struct coordinator *co, const struct worker_slot *w)
             w = &co->slot[i]; /* NaN or infinity: the better explanation */
     m = &w->push_msg;
     loss = !isfinite(m->loss);
-    coordinator_failf(
-        co, ERR_DIVERGED,
-        "diverged: %s is %s in iteration %llu of worker %u (%s), "
-        "epoch %.2f; try a lower learning rate (now %g) or "
-        "gradient clipping",
-        loss ? "training loss" : "gradient norm",
-        isnan(loss ? m->loss : m->norm) ? "NaN" : "infinite",
-        (unsigned long long)m->iteration, w->rank, w->host,
-        ledger_epochs(&co->ledger),
-        ledger_rate(&co->ledger, assign_get_done(co->ledger.assign), 1));
+    if (!isnan(lr))
+        str_printf(now, sizeof now, " (now %g)", lr);
+    coordinator_failf(co, ERR_DIVERGED,
+                      "diverged: %s is %s in iteration %llu of worker %u (%s), "
+                      "epoch %.2f; try a lower learning rate%s or "
+                      "gradient clipping",
+                      loss ? "training loss" : "gradient norm",
+                      isnan(loss ? m->loss : m->norm) ? "NaN" : "infinite",
+                      (unsigned long long)m->iteration, w->rank, w->host,
+                      ledger_epochs(&co->ledger), now);
 }
 
 /* The worker is at fault: it repeats its order or is removed. */
@@ -74,6 +78,10 @@ retry_or_remove(struct coordinator *co, struct worker_slot *w)
         err_set(&co->first_loss, ERR_WORKERS,
                 "worker %u (%s): too many bad pushes", w->rank, w->host);
         coordinator_worker_dismiss(co, w, "too many bad pushes");
+        return;
+    }
+    if (coordinator_has_programs(co)) {
+        program_pass_on(w);
         return;
     }
     events_begin(co->c.events, co->clock.now_ns, "retry");
@@ -151,7 +159,8 @@ coordinator_judge(struct coordinator *co, struct worker_slot *w)
                  "worker %u (%s): push %llu rejected: loss %g, norm %g",
                  w->rank, w->host, (unsigned long long)m->iteration, m->loss,
                  m->norm);
-    decide(co, w);
+    if (!coordinator_has_programs(co) || !program_blame_data(w))
+        decide(co, w);
     return false;
 }
 

@@ -32,6 +32,7 @@ struct snapshot {
     uint64_t seed, updates;
     struct checkpoint_state state;
     struct buf assignment; /* JSON */
+    struct buf program;    /* members of state.json that only a program has */
 };
 
 #define SUM(member) offsetof(struct checkpoint_state, member)
@@ -79,6 +80,25 @@ copy_planes(struct snapshot *s, const struct job *job, struct store *store)
     return 0;
 }
 
+static int
+save_program(struct snapshot *s, const struct segtab *t, struct optim *o,
+             struct err *err)
+{
+    const uint64_t *counts = optim_get_counts(o);
+
+    if (!counts)
+        return 0;
+    s->program.max = JSON_MAX_BYTES;
+    buf_addf(&s->program,
+             " \"samples\": %" PRIu64 ", \"steps\": %" PRIu64
+             ",\n \"tensor_updates\": [",
+             s->state.samples, s->state.steps);
+    for (size_t i = 0; i < t->n; i++)
+        buf_addf(&s->program, "%s%" PRIu64, i ? ", " : "", counts[i]);
+    buf_adds(&s->program, "],\n");
+    return buf_ok(&s->program, err);
+}
+
 struct snapshot *
 snapshot_new(const struct job *job, struct store *store,
              const struct assign *assign, const struct checkpoint_state *state,
@@ -95,7 +115,9 @@ snapshot_new(const struct job *job, struct store *store,
     s->updates = optim_get_count(store_get_optim(store));
     s->state = *state;
     s->assignment.max = JSON_MAX_BYTES / 2; /* leaves room in state.json */
-    if (assign_save(assign, &s->assignment, err) != 0) {
+    if (assign_save(assign, &s->assignment, err) != 0 ||
+        save_program(s, job_get_segments(job), store_get_optim(store), err) !=
+            0) {
         err_wrap(err, "state of the assignment");
         snapshot_free(s);
         return NULL;
@@ -128,6 +150,7 @@ snapshot_free(struct snapshot *s)
         mem_free(s->plane[i].v);
     mem_free(s->plane);
     buf_release(&s->assignment);
+    buf_release(&s->program);
     mem_free(s);
 }
 
@@ -241,6 +264,7 @@ write_state(struct manifest *m, const char *dir, const struct segtab *t,
     buf_addf(&b, " \"data_hash\": \"%016" PRIx64 "\",\n", s->state.data_hash);
     buf_addf(&b, " \"wall_seconds\": %.9f,\n", s->state.wall_seconds);
     add_sums(&b, &s->state);
+    buf_adds(&b, s->program.data ? s->program.data : "");
     buf_addf(&b, " \"assignment\": %s}\n", s->assignment.data);
     r = buf_ok(&b, err);
     if (r == 0) {

@@ -24,6 +24,7 @@ struct checkpoint_state {
     uint64_t max_staleness, sum_staleness; /* of applied pushes */
     uint64_t max_gap;
     uint64_t failed_checkpoints;
+    uint64_t samples, steps;  /* of a program: as in struct ledger */
     double best_accuracy;     /* NaN: none yet */
     struct patience patience; /* best.samples 0: no evaluation yet */
     uint64_t histogram[POLICY_HOST_HISTOGRAM];

@@ -219,8 +219,26 @@ check_epochs(const struct jcur *cursors, const struct job *job, struct err *err)
         return 0;
     return err_set(err, ERR_USAGE,
                    "%" PRId64 " epochs %s, which is more than the %" PRIu32
-                   " asked for; to train on ask for a larger sum with --epochs",
-                   most, within ? "have begun" : "are done", job->epochs);
+                   " asked for; to train on ask for a larger sum %s",
+                   most, within ? "have begun" : "are done", job->epochs,
+                   job_is_program(job) ? "in the program" : "with --epochs");
+}
+
+static int
+read_program(const struct jcur *root, const struct job *job, struct optim *o,
+             struct checkpoint_state *st, struct err *err)
+{
+    int64_t samples = 0, steps = 0;
+
+    if (!job_is_program(job))
+        return 0;
+    if (jcur_int(root, "samples", 0, INT64_MAX, &samples, err) != 0 ||
+        jcur_int(root, "steps", 0, INT64_MAX, &steps, err) != 0)
+        return -1;
+    st->samples = (uint64_t)samples;
+    st->steps = (uint64_t)steps;
+    return jcur_ints_or(root, "tensor_updates", job_get_segments(job)->n, 0,
+                        INT64_MAX, (int64_t *)optim_get_counts(o), err);
 }
 
 static int
@@ -239,7 +257,8 @@ read_state(const struct json_doc *doc, const struct job *job,
         jcur_int(&root, "seed", 0, INT64_MAX, &seed, err) != 0 ||
         jcur_int(&root, "optimizer_updates", 0, INT64_MAX, &updates, err) !=
             0 ||
-        read_sums(&root, st, err) != 0)
+        read_sums(&root, st, err) != 0 ||
+        read_program(&root, job, store_get_optim(store), st, err) != 0)
         return -1;
     if ((uint64_t)seed != job->seed) /* generated data would differ, too */
         return err_set(err, ERR_CONFIG,

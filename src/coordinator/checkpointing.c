@@ -35,6 +35,8 @@ coordinator_get_sums(const struct coordinator *co, struct checkpoint_state *st)
     st->failed_checkpoints += co->saved.n_failed;
     st->best_accuracy = co->eval.best_accuracy;
     st->patience = co->kept.patience;
+    st->samples = co->ledger.samples;
+    st->steps = co->ledger.steps;
     for (int i = 0; i < POLICY_HOST_HISTOGRAM; i++)
         st->histogram[i] += bins[i];
     for (uint32_t k = 0; k < param_servers_get_size(co->servers); k++) {

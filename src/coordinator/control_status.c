@@ -76,9 +76,7 @@ put_run(json_t *v, const struct coordinator *co)
     PUT("seconds", number(st.seconds));
     PUT("samples", integer(st.samples));
     PUT("samples_total", integer(st.samples_total));
-    PUT("epoch", number(st.samples_total ? (double)st.samples * st.epochs /
-                                               (double)st.samples_total
-                                         : 0));
+    PUT("epoch", number(st.epoch));
     PUT("epochs", integer(st.epochs));
     PUT("version", integer(st.updates));
     PUT("samples_per_second", number(st.rate));

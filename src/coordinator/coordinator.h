@@ -44,8 +44,8 @@ struct coordinator_starter {
 };
 
 struct coordinator_config {
-    const struct job *job;
-    const struct dataset *data;
+    struct job *job;            /* that of a program gets its model here */
+    const struct dataset *data; /* NULL for a program */
     const struct augment_config *augment;
     const struct policy_lib *policy;
     const char *run;         /* run directory */
@@ -64,9 +64,9 @@ struct coordinator_config {
     struct log *log;
     bool share; /* share memory with workers on this machine; the data set must
                    then be shared, too (serialized_share) */
-    uint32_t servers;         /* parameter servers; 0: the coordinator holds the
-                                 parameters.  Not with `share`. */
-    unsigned threads;         /* for updates; 0 counts as 1 */
+    uint32_t servers; /* parameter servers; 0: the coordinator holds the
+                         parameters.  Not with `share`. */
+
     int64_t start_timeout_ms; /* for a worker to become ready */
 };
 
@@ -150,7 +150,8 @@ struct coordinator_status {
     uint32_t workers;       /* all that take part or may come back */
     uint32_t workers_lost;  /* so far */
     uint64_t samples, samples_total, samples_session;
-    uint32_t epochs;
+    uint32_t epochs; /* like samples_total 0 if a program does not tell */
+    double epoch;    /* done so far */
     uint64_t updates;
     double seconds;       /* of training, this session */
     double rate;          /* samples per second, over the last seconds */
@@ -179,6 +180,8 @@ struct coordinator_worker {
     double iteration_median_s, iteration_limit_s; /* NaN: no history */
     uint32_t restarts, bad_pushes;
 };
+/* Of programs: the rank that evaluates. */
+uint32_t coordinator_get_lead(const struct coordinator *co);
 /* Workers have ranks 0..count-1; some may be absent. */
 uint32_t coordinator_get_worker_count(const struct coordinator *co);
 void coordinator_get_worker(const struct coordinator *co, uint32_t rank,

@@ -5,6 +5,7 @@
  *   admin.c          requests of ebsp-ctl(1)
  *   emulation.c      what workers emulate, changed on demand
  *   worker_slot.c    frames of one worker
+ *   orders.c         orders to it, memory for its answers
  *   transfer.c       vectors to and from a worker
  *   remote_store.c   parameters that lie with parameter servers
  *   pushes.c         pushes, and what is due after each event
@@ -13,6 +14,7 @@
  *   deadlines.c      deadlines and heartbeats
  *   ending.c         the end of a run, evaluations
  *   checkpointing.c  when checkpoints are taken
+ *   program_*.c      see program.h
  *   summary.c        status and summary.json */
 #ifndef EBSP_COORDINATOR_COORDINATOR_IMPL_H
 #define EBSP_COORDINATOR_COORDINATOR_IMPL_H
@@ -25,6 +27,7 @@
 #include "coordinator/eval_thread.h"
 #include "coordinator/ledger.h"
 #include "coordinator/param_servers.h"
+#include "coordinator/program.h"
 #include "coordinator/push_limits.h"
 #include "job/epoch_timer.h"
 #include "job/events.h"
@@ -105,6 +108,7 @@ struct worker_slot {
         int64_t setup_ns;
         uint64_t bytes_pushed, bytes_pulled; /* over closed connections */
     } sums;
+    struct slot_program program;
     bool sent_error; /* it has sent ERROR with the reason of its failure */
     bool has_bye;
     struct msg_bye bye; /* sum over the rank's processes */
@@ -132,6 +136,7 @@ struct coordinator {
     struct worker_slot *slot;      /* [n_slots], by rank */
     uint32_t n_slots;
     struct push_limits limits;
+    struct run_program program;
 
     enum coordinator_phase phase;
     char stopped[96]; /* why the run was stopped early; "" if it was not */
@@ -203,8 +208,31 @@ coordinator_faults(const struct coordinator *co)
     return &co->c.job->faults;
 }
 
+static inline bool
+coordinator_has_programs(const struct coordinator *co)
+{
+    return job_is_program(co->c.job);
+}
+
+static inline bool
+coordinator_has_validation(const struct coordinator *co)
+{
+    return co->c.data && co->c.data->validation.n > 0;
+}
+
+/* Only when a program's model is known. */
+static inline struct hand *
+slot_get_hand(const struct worker_slot *w)
+{
+    return &w->coordinator->program.dealer.hand[w->rank];
+}
+
 /* coordinator.c: stops accepting connections. */
 void coordinator_close_listeners(struct coordinator *co);
+/* Makes everything anew that depends on the tensors, for those of a program.
+ * After a failure the coordinator has the old ones. */
+int coordinator_take_model(struct coordinator *co, const struct jcur *model,
+                           struct err *err);
 
 /* worker_slot.c */
 extern const struct conn_handlers slot_handlers;
@@ -212,12 +240,19 @@ void slot_attach(struct worker_slot *w, struct conn *c,
                  const struct msg_hello *hello);
 /* Closes the connection; none of its handlers run again. */
 void slot_detach(struct worker_slot *w);
-int slot_order(struct worker_slot *w, const struct policy_host_release *how,
-               struct err *err);
-/* Allocates memory for the rank's next process, shared with it or not. */
-int slot_prepare(struct worker_slot *w, bool share, struct err *err);
+/* Of the frames that the worker may send. */
+void slot_set_limits(const struct worker_slot *w);
 /* Handles the worker's push once all of it has arrived. */
 void slot_complete(struct worker_slot *w);
+
+/* orders.c */
+/* *none: no mini-batch is left for the worker. */
+int slot_order(struct worker_slot *w, const struct policy_host_release *how,
+               bool *none, struct err *err);
+/* Allocates memory for the rank's next process, shared with it or not. */
+int slot_prepare(struct worker_slot *w, bool share, struct err *err);
+/* Its second half, which for a program waits until the model is known. */
+int slot_alloc_push(struct worker_slot *w, struct err *err);
 /* Orders the same mini-batches again, on the newest parameters. */
 int slot_repeat(struct worker_slot *w, struct err *err);
 /* Is a mini-batch left for the worker? */
@@ -239,6 +274,9 @@ int transfer_on_body(struct worker_slot *w, const struct frame_head *h,
                      const void *body, void **bulk, struct err *err);
 int transfer_on_piece(struct worker_slot *w, const struct frame_head *h,
                       const void *body, struct err *err);
+/* The mini-batch that seeds the compression of a contribution; for a program,
+ * whose ORDER has none, one that stands for the order. */
+struct msg_cursor transfer_get_key(const struct worker_slot *w);
 /* Largest bulk that a worker may send, in bytes. */
 uint64_t transfer_max_bulk(const struct coordinator *co);
 /* PUSH: returns the place for its bulk. */
@@ -302,6 +340,11 @@ bool coordinator_has_link(const struct coordinator *co, uint32_t rank);
 void coordinator_send_emulation(struct worker_slot *w);
 
 /* membership.c */
+/* Starts the training if all expected workers are ready. */
+void coordinator_begin_if_complete(struct coordinator *co);
+/* A running worker will not push: it leaves the policy until there is work. */
+void coordinator_worker_pause(struct coordinator *co, struct worker_slot *w,
+                              const char *why);
 void coordinator_worker_ready(struct coordinator *co, struct worker_slot *w);
 /* The worker's connection is lost; it may come back for a while. */
 void coordinator_worker_cut(struct coordinator *co, struct worker_slot *w,
@@ -336,6 +379,13 @@ void coordinator_begin_ending(struct coordinator *co, const char *why);
 void coordinator_take_final_params(struct coordinator *co);
 void coordinator_check_over(struct coordinator *co);
 void coordinator_submit_snapshot(struct coordinator *co, bool final);
+/* The result for this version of the parameters; it may end the run. */
+void coordinator_take_evaluation(struct coordinator *co,
+                                 const struct eval_thread_result *r,
+                                 uint64_t version);
+/* Keeps the first failure: the run ends with it. */
+void coordinator_remember_failure(struct coordinator *co,
+                                  const struct err *why);
 eval_thread_fn coordinator_on_evaluated; /* ctx: the coordinator */
 void coordinator_notify(struct coordinator *co);
 
@@ -351,6 +401,9 @@ extern const struct checkpoint_writer_handlers coordinator_writer_handlers;
 
 /* summary.c: the epoch in which so many samples had been used. */
 double coordinator_epoch_of(const struct coordinator *co, uint64_t samples);
+/* The learning rate to show for a rate of the ledger, which for a program only
+ * multiplies its own. */
+double coordinator_show_rate(const struct coordinator *co, double lr);
 
 /* coordinator.c: logs the number of refused connections that were not logged
  * one by one. */

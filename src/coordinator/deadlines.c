@@ -5,6 +5,7 @@
 #include "coordinator/coordinator_impl.h"
 
 #define STOP_LIMIT_NS (10 * NS_PER_S) /* for BYE, then for the exit */
+#define FINISH_NS     (30 * NS_PER_S) /* of a program after a stop */
 #define EXIT_GRACE_NS (3 * NS_PER_S)  /* until a loss is explained */
 #define QUIET_NS      (10 * NS_PER_S) /* without event: log slow workers */
 #define BEAT_NS       NS_PER_S        /* between heartbeats to the workers */
@@ -16,7 +17,8 @@ seconds(int64_t ns)
     return (double)ns / (double)NS_PER_S;
 }
 
-/* Logs the workers that the policy waits for. */
+/* Logs the workers that the policy waits for.  A long step of a program is no
+ * reason for a warning. */
 static void
 log_running(struct coordinator *co, int64_t now)
 {
@@ -26,7 +28,8 @@ log_running(struct coordinator *co, int64_t now)
         if (!w->conn ||
             policy_host_get_state(co->host, i) != POLICY_HOST_RUNNING)
             continue;
-        log_warn(co->c.log, "server",
+        log_line(co->c.log, coordinator_has_programs(co) ? LOG_INFO : LOG_WARN,
+                 "server",
                  "update %llu: waiting %.1f s for worker %u (%s), last push "
                  "%llu, heartbeat %.1f s ago",
                  (unsigned long long)store_get_version(co->ledger.store),
@@ -48,7 +51,10 @@ log_starting(struct coordinator *co, int64_t now)
         if ((w->state != SLOT_EXPECTED && w->state != SLOT_JOINED) ||
             w->start_at_ns || now - w->since_ns <= QUIET_NS)
             continue;
-        if (w->state == SLOT_JOINED)
+        if (w->state == SLOT_JOINED && coordinator_has_programs(co))
+            str_printf(how, sizeof how, "(%s): `%.200s` has not joined yet",
+                       w->host, co->c.job->program.text);
+        else if (w->state == SLOT_JOINED)
             str_printf(how, sizeof how, "(%s): it reads job and data", w->host);
         else
             co->c.starter->describe(co->c.starter_ctx, i, how, sizeof how);
@@ -131,6 +137,21 @@ is_stuck(struct coordinator *co, struct worker_slot *w, int64_t now)
 }
 
 static void
+check_join(struct coordinator *co, struct worker_slot *w, int64_t now)
+{
+    const struct program *p = &co->c.job->program;
+    char why[320];
+
+    if (seconds(get_elapsed(co, w->since_ns, now)) <= p->join_limit)
+        return;
+    str_printf(why, sizeof why,
+               "`%.200s` has not joined within %g s: does it call `ebsp.join`? "
+               " --join-limit gives it more time",
+               p->text, p->join_limit);
+    coordinator_worker_lost(co, w, ERR_CONFIG, why);
+}
+
+static void
 check_start(struct coordinator *co, struct worker_slot *w, int64_t now)
 {
     int64_t limit = co->c.start_timeout_ms * (NS_PER_S / 1000), iteration;
@@ -142,7 +163,13 @@ check_start(struct coordinator *co, struct worker_slot *w, int64_t now)
             coordinator_worker_start(co, w);
         return;
     }
-    if (reads && w->steps.n > 0) { /* it first finishes its iteration */
+    if (reads && coordinator_has_programs(co) && !w->program.has_trained) {
+        check_join(co, w, now);
+        return;
+    }
+    if (reads &&
+        (w->steps.n > 0 ||
+         w->program.has_trained)) { /* it first finishes its iteration */
         iteration = adaptive_timeout_limit_ns(
             &w->steps, &coordinator_faults(co)->iteration);
         limit = iteration > limit ? iteration : limit;
@@ -167,6 +194,26 @@ check_cut(struct coordinator *co, struct worker_slot *w, int64_t now)
         limit = EXIT_GRACE_NS; /* its end may give a better reason */
     if (get_elapsed(co, w->since_ns, now) > limit)
         coordinator_worker_lost(co, w, ERR_WORKERS, w->why);
+}
+
+/* After the training a program tests and saves, for as long as it likes unless
+ * a user has asked for the end. */
+static void
+check_finishing(struct coordinator *co, struct worker_slot *w, int64_t now)
+{
+    int64_t asked = co->program.stop_asked_ns;
+
+    if (co->hasty) {
+        slot_stop(w);
+    } else if (asked && get_elapsed(co, asked, now) > FINISH_NS) {
+        log_warn(co->c.log, "server",
+                 "worker %u (%s): its program is ended: it still runs %.0f s "
+                 "after the stop",
+                 w->rank, w->host, seconds(FINISH_NS));
+        slot_stop(w);
+    } else if (w->conn && !is_silent(co, w, now) && w->program.is_working) {
+        (void)is_stuck(co, w, now);
+    }
 }
 
 static void
@@ -213,7 +260,7 @@ check_worker(struct coordinator *co, struct worker_slot *w, int64_t now)
         check_cut(co, w, now);
         break;
     case SLOT_STOPPING:
-        check_stopping(co, w, now);
+        (w->program.takes_time ? check_finishing : check_stopping)(co, w, now);
         break;
     }
 }
@@ -241,7 +288,7 @@ tick_training(struct coordinator *co, int64_t now)
     unsigned slot = co->rate.n++ % RATE_SLOTS;
 
     co->rate.past[slot].ns = now;
-    co->rate.past[slot].samples = assign_get_done(co->ledger.assign);
+    co->rate.past[slot].samples = ledger_get_samples(&co->ledger);
     if (co->c.job->max_seconds > 0 &&
         co->before.wall_seconds + seconds(now - co->clock.start_ns) >=
             co->c.job->max_seconds) {

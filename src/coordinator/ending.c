@@ -30,9 +30,8 @@ over(struct coordinator *co)
     uv_stop(co->loop);
 }
 
-/* Keeps the first failure: the run ends with it. */
-static void
-remember_failure(struct coordinator *co, const struct err *why)
+void
+coordinator_remember_failure(struct coordinator *co, const struct err *why)
 {
     if (co->failure.code != ERR_OK)
         return;
@@ -52,7 +51,7 @@ coordinator_give_up(struct coordinator *co, const struct err *why)
         coordinator_fail(co, why);
         return;
     }
-    remember_failure(co, why);
+    coordinator_remember_failure(co, why);
     co->hasty = true;
     coordinator_begin_ending(co, why->text);
 }
@@ -66,7 +65,7 @@ coordinator_fail(struct coordinator *co, const struct err *why)
         coordinator_give_up(co, why);
         return;
     }
-    remember_failure(co, why);
+    coordinator_remember_failure(co, why);
     if (co->phase == COORDINATOR_TRAINING)
         co->clock.end_ns = clock_now_ns();
     for (uint32_t i = 0; i < co->n_slots; i++)
@@ -96,7 +95,8 @@ coordinator_check_over(struct coordinator *co)
 {
     if (co->phase != COORDINATOR_ENDING || !co->concluded ||
         checkpoint_writer_is_busy(co->writer) ||
-        (!co->hasty && eval_thread_get_pending(co->eval_thread) > 0))
+        (!co->hasty && co->eval_thread &&
+         eval_thread_get_pending(co->eval_thread) > 0))
         return;
     for (uint32_t i = 0; i < co->n_slots; i++)
         if (co->slot[i].state != SLOT_ABSENT)
@@ -144,7 +144,7 @@ end_event(struct coordinator *co, int64_t at_ns)
     if (*co->stopped || co->failure.code)
         events_str(co->c.events, "why",
                    *co->stopped ? co->stopped : co->failure.text);
-    events_uint(co->c.events, "samples", assign_get_done(co->ledger.assign));
+    events_uint(co->c.events, "samples", ledger_get_samples(&co->ledger));
     events_uint(co->c.events, "updates", store_get_version(co->ledger.store));
     events_hex(co->c.events, "params_hash", ledger_params_hash(&co->ledger));
     events_end(co->c.events);
@@ -157,13 +157,14 @@ conclude(struct coordinator *co)
 
     co->concluded = true;
     store_discard(co->ledger.store);
-    if (!co->hasty)
+    if (!co->hasty && co->eval_thread)
         coordinator_submit_snapshot(co, true);
     if (!co->hasty && co->kept.best &&
         eval_thread_test_best(co->eval_thread, &err) != 0)
         coordinator_fail(co, &err);
     coordinator_notify(co);
-    if (co->phase == COORDINATOR_ENDING)
+    if (co->phase == COORDINATOR_ENDING &&
+        (!coordinator_has_programs(co) || co->program.has_values))
         coordinator_save_checkpoint(co, true);
     coordinator_check_over(co);
 }
@@ -194,8 +195,11 @@ coordinator_begin_ending(struct coordinator *co, const char *why)
         end_event(co, co->clock.end_ns);
     }
     log_info(co->c.log, "server", "ending: %s", why ? why : "all epochs done");
+    if (coordinator_has_programs(co) && !co->hasty)
+        program_let_finish(co);
     for (uint32_t i = 0; i < co->n_slots; i++)
-        slot_stop(&co->slot[i]);
+        if (!co->slot[i].program.takes_time)
+            slot_stop(&co->slot[i]);
     coordinator_close_listeners(co);
     if (!store_is_remote(co->ledger.store))
         conclude(co);
@@ -206,6 +210,8 @@ coordinator_begin_ending(struct coordinator *co, const char *why)
 void
 coordinator_stop(struct coordinator *co, const char *why)
 {
+    if (co->program.stop_asked_ns == 0)
+        co->program.stop_asked_ns = clock_now_ns();
     if (co->phase == COORDINATOR_STARTING) /* nothing was trained */
         co->hasty = true;
     coordinator_begin_ending(co, why);
@@ -261,29 +267,33 @@ take_best(struct coordinator *co, const struct eval_thread_result *r)
         str_printf(co->stopped, sizeof co->stopped, "%s", why);
 }
 
-static void
-on_measured(struct coordinator *co, const struct eval_thread_result *r,
-            uint64_t version)
+void
+coordinator_take_evaluation(struct coordinator *co,
+                            const struct eval_thread_result *r,
+                            uint64_t version)
 {
     co->eval.accuracy = r->eval.accuracy;
     co->eval.loss = r->eval.loss;
     co->eval.samples = r->samples;
     co->eval.version = version;
-    if (!(co->eval.best_accuracy >= co->eval.accuracy))
-        co->eval.best_accuracy = co->eval.accuracy;
+    co->eval.best_accuracy = fmax(co->eval.best_accuracy, co->eval.accuracy);
     events_begin(co->c.events, clock_now_ns(), "eval");
     events_uint(co->c.events, "samples", r->samples);
     events_seconds(co->c.events, "at", r->taken_ns - co->clock.start_ns);
     events_num(co->c.events, "loss", r->eval.loss);
     events_num(co->c.events, "accuracy", r->eval.accuracy);
     events_seconds(co->c.events, "took", r->cost_ns);
-    if (co->c.data->validation.n)
+    if (coordinator_has_validation(co))
         events_str(co->c.events, "of", "validation");
     events_end(co->c.events);
     log_info(co->c.log, "evaluation",
              "samples=%llu accuracy=%.4f loss=%.4f took=%.3fs",
              (unsigned long long)r->samples, r->eval.accuracy, r->eval.loss,
              (double)r->cost_ns / (double)NS_PER_S);
+    coordinator_notify(co);
+    if (co->phase == COORDINATOR_TRAINING && co->c.job->target_accuracy > 0 &&
+        co->eval.accuracy >= co->c.job->target_accuracy)
+        coordinator_begin_ending(co, "target accuracy reached");
 }
 
 void
@@ -304,11 +314,7 @@ coordinator_on_evaluated(void *ctx, const struct eval_thread_result *r)
     if (!r->params)
         on_tested(co, r);
     else if (!r->is_late)
-        on_measured(co, r, version);
-    coordinator_notify(co);
-    if (co->phase == COORDINATOR_TRAINING && co->c.job->target_accuracy > 0 &&
-        co->eval.accuracy >= co->c.job->target_accuracy)
-        coordinator_begin_ending(co, "target accuracy reached");
+        coordinator_take_evaluation(co, r, version);
     if (co->kept.best && r->params && !r->is_late)
         take_best(co, r);
     coordinator_check_over(co);

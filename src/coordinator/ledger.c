@@ -12,6 +12,16 @@
 #include <math.h>
 #include <string.h>
 
+static int
+assign_batches(struct ledger *l, struct err *err)
+{
+    uint32_t start[] = {0, l->job->program.model.batches};
+
+    l->assign = assign_new(&(struct shards){.n = 1, .start = start}, 1,
+                           l->job->epochs, err);
+    return l->assign ? 0 : -1;
+}
+
 int
 ledger_init(struct ledger *l, const struct job *job, const struct dataset *data,
             const struct store_options *store, struct err *err)
@@ -20,6 +30,8 @@ ledger_init(struct ledger *l, const struct job *job, const struct dataset *data,
     l->job = job;
     l->data = data;
     l->store = store_new(job_get_segments(job), &job->optim, store, err);
+    if (l->store && job_is_program(job))
+        return assign_batches(l, err);
     if (!l->store || shards_init_for(&l->shards, &job->assign, job->workers,
                                      data, job->seed, err) != 0)
         return -1;
@@ -46,18 +58,26 @@ ledger_release(struct ledger *l)
 }
 
 int
-ledger_take(struct ledger *l, struct share *s, uint32_t worker,
-            const struct policy_host_release *how, bool *none, struct err *err)
+share_reserve(struct share *s, uint32_t n, struct err *err)
 {
-    if (how->steps > s->cap) {
+    if (n > s->cap) {
         struct data_cursor *more =
-            mem_resize(s->cursor, s->cap, how->steps, sizeof *more);
+            mem_resize(s->cursor, s->cap, n, sizeof *more);
 
         if (!more)
             return err_nomem(err);
         s->cursor = more;
-        s->cap = how->steps;
+        s->cap = n;
     }
+    return 0;
+}
+
+int
+ledger_take(struct ledger *l, struct share *s, uint32_t worker,
+            const struct policy_host_release *how, bool *none, struct err *err)
+{
+    if (share_reserve(s, how->steps, err) != 0)
+        return -1;
     s->n = 0;
     s->samples = 0;
     s->is_sized = how->batch > 0;
@@ -91,7 +111,8 @@ remember_added(struct ledger *l, const struct share *s, struct err *err)
         l->added = more;
         l->cap_added = cap;
     }
-    memcpy(l->added + l->n_added, s->cursor, s->n * sizeof *s->cursor);
+    if (s->n > 0)
+        memcpy(l->added + l->n_added, s->cursor, s->n * sizeof *s->cursor);
     l->n_added = need;
     return 0;
 }
@@ -107,15 +128,23 @@ int
 ledger_add(struct ledger *l, struct share *s, const float *push, double weight,
            struct err *err)
 {
+    uint32_t kind = s->contribution;
+
     if (remember_added(l, s, err) != 0)
         return -1;
+    if (job_is_program(l->job)) {
+        optim_mark_push(store_get_optim(l->store), s->absent);
+        l->added_samples += s->samples;
+        l->added_steps += s->steps;
+        if (l->job->program.model.optimizer == PROGRAM_OWN)
+            kind = EBSP_PUSH_DELTA; /* whatever was ordered */
+    }
     if (s->is_sized) {
         l->n_sized++;
         l->sized_samples += s->samples;
     }
     s->n = 0;
-    return store_add(l->store, push, s->contribution, share_weight(s, weight),
-                     err);
+    return store_add(l->store, push, kind, share_weight(s, weight), err);
 }
 
 int
@@ -139,6 +168,9 @@ ledger_commit(struct ledger *l, double weight, uint32_t pushes, double *lr,
         assign_done(l->assign, &l->added[i]);
     l->n_added = 0;
     l->n_sized = l->sized_samples = 0;
+    l->samples += l->added_samples;
+    l->steps += l->added_steps;
+    l->added_samples = l->added_steps = 0;
     return 0;
 }
 
@@ -161,9 +193,43 @@ ledger_rate(const struct ledger *l, uint64_t samples, double k)
                              assign_get_total(l->assign), k);
 }
 
+uint64_t
+ledger_get_samples(const struct ledger *l)
+{
+    return job_is_program(l->job) ? l->samples : assign_get_done(l->assign);
+}
+
+uint64_t
+ledger_get_total(const struct ledger *l)
+{
+    const struct program_model *m = &l->job->program.model;
+
+    return job_is_program(l->job) ? m->samples * m->epochs
+                                  : assign_get_total(l->assign);
+}
+
+uint64_t
+ledger_get_per_epoch(const struct ledger *l)
+{
+    return job_is_program(l->job)
+               ? l->job->program.model.samples
+               : assign_get_total(l->assign) / l->job->epochs;
+}
+
+bool
+ledger_is_done(const struct ledger *l)
+{
+    return assign_get_total(l->assign) > 0 &&
+           assign_get_done(l->assign) == assign_get_total(l->assign);
+}
+
 double
 ledger_epochs(const struct ledger *l)
 {
+    uint64_t per_epoch = ledger_get_per_epoch(l);
+
+    if (assign_get_total(l->assign) == 0) /* programs with data of their own */
+        return per_epoch ? (double)l->samples / (double)per_epoch : 0;
     return (double)assign_get_done(l->assign) /
            (double)assign_get_total(l->assign) * l->job->epochs;
 }
@@ -180,5 +246,6 @@ void
 share_release(struct share *s)
 {
     mem_free(s->cursor);
+    mem_free(s->absent);
     memset(s, 0, sizeof *s);
 }

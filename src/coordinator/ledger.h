@@ -26,6 +26,9 @@ struct share {
     uint32_t n, cap;
     uint64_t samples; /* samples in these mini-batches */
     bool is_sized;    /* the policy chose their number */
+    /* Of a program, whose mini-batches are known when it has pushed. */
+    uint32_t steps;
+    uint8_t *absent; /* [segments], as for optim_mark_push */
 };
 
 struct ledger {
@@ -38,9 +41,13 @@ struct ledger {
     size_t n_added, cap_added;
     /* Of these the contributions whose size the policy chose. */
     uint64_t n_sized, sized_samples;
+    /* Of a program, for which `assign` counts mini-batches: what its updates
+     * have used, and what was ADDed since. */
+    uint64_t samples, steps, added_samples, added_steps;
 };
 
-/* Parameters are initialized from the job's seed.  Everything is borrowed. */
+/* Parameters are initialized from the job's seed.  Everything is borrowed.  A
+ * program has no data here, and sends its parameters. */
 int ledger_init(struct ledger *l, const struct job *job,
                 const struct dataset *data, const struct store_options *store,
                 struct err *err);
@@ -71,8 +78,14 @@ int ledger_give_back(struct ledger *l, struct share *s, struct err *err);
 /* Learning rate of the next update if it averages k pushes and `samples` are
  * consumed after it. */
 double ledger_rate(const struct ledger *l, uint64_t samples, double k);
+uint64_t ledger_get_samples(const struct ledger *l); /* consumed so far */
+uint64_t
+ledger_get_total(const struct ledger *l); /* of all epochs; 0: unknown */
+uint64_t ledger_get_per_epoch(const struct ledger *l); /* samples; 0: unknown */
+bool ledger_is_done(const struct ledger *l);  /* all mini-batches are */
 double ledger_epochs(const struct ledger *l); /* epochs consumed so far */
 uint64_t ledger_params_hash(const struct ledger *l);
+int share_reserve(struct share *s, uint32_t n, struct err *err); /* cursors */
 void share_release(struct share *s);
 
 #endif

@@ -16,6 +16,7 @@ libebsp_a_SOURCES += \
 	src/coordinator/coordinator_impl.h \
 	src/coordinator/dataset_sender.c src/coordinator/dataset_sender.h \
 	src/coordinator/deadlines.c \
+	src/coordinator/dealer.c src/coordinator/dealer.h \
 	src/coordinator/emulation.c \
 	src/coordinator/ending.c \
 	src/coordinator/eval_thread.c src/coordinator/eval_thread.h \
@@ -25,9 +26,15 @@ libebsp_a_SOURCES += \
 	src/coordinator/ledger.c src/coordinator/ledger.h \
 	src/coordinator/manifest.c src/coordinator/manifest.h \
 	src/coordinator/membership.c \
+	src/coordinator/orders.c \
 	src/coordinator/param_servers.c src/coordinator/param_servers.h \
 	src/coordinator/param_servers_impl.h \
 	src/coordinator/param_servers_receive.c \
+	src/coordinator/program.h \
+	src/coordinator/program_frames.c \
+	src/coordinator/program_join.c \
+	src/coordinator/program_orders.c \
+	src/coordinator/program_pushes.c \
 	src/coordinator/push_limits.c src/coordinator/push_limits.h \
 	src/coordinator/pushes.c \
 	src/coordinator/remote_store.c \

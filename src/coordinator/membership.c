@@ -36,13 +36,17 @@ coordinator_count_remaining(const struct coordinator *co)
 
 /* ---- joining ------------------------------------------------------------- */
 
-static void
-begin_if_complete(struct coordinator *co)
+void
+coordinator_begin_if_complete(struct coordinator *co)
 {
-    if (co->phase == COORDINATOR_STARTING &&
-        coordinator_count(co, SLOT_READY, SLOT_READY) > 0 &&
-        coordinator_count(co, SLOT_EXPECTED, SLOT_JOINED) == 0 &&
-        coordinator_count(co, SLOT_CUT, SLOT_CUT) == 0)
+    if (co->phase != COORDINATOR_STARTING ||
+        coordinator_count(co, SLOT_READY, SLOT_READY) == 0 ||
+        coordinator_count(co, SLOT_EXPECTED, SLOT_JOINED) > 0 ||
+        coordinator_count(co, SLOT_CUT, SLOT_CUT) > 0)
+        return;
+    if (coordinator_has_programs(co) && !co->program.has_values)
+        program_ask_values(co);
+    else
         coordinator_begin_training(co);
 }
 
@@ -63,7 +67,7 @@ coordinator_worker_ready(struct coordinator *co, struct worker_slot *w)
              w->life, w->host, (unsigned long long)w->pid,
              (double)w->sums.setup_ns / (double)NS_PER_S);
     if (co->phase == COORDINATOR_STARTING)
-        begin_if_complete(co);
+        coordinator_begin_if_complete(co);
     else if (co->phase == COORDINATOR_TRAINING &&
              coordinator_join_policy(co, w) == 0)
         coordinator_settle(co);
@@ -106,6 +110,14 @@ leave_policy(struct coordinator *co, struct worker_slot *w, const char *why)
         coordinator_fail(co, &err);
 }
 
+void
+coordinator_worker_pause(struct coordinator *co, struct worker_slot *w,
+                         const char *why)
+{
+    w->state = SLOT_IDLE;
+    leave_policy(co, w, why);
+}
+
 /* Takes the worker out of connections and policy.  False: the run is ending,
  * and nothing else is to be done. */
 static bool
@@ -113,6 +125,7 @@ take_out(struct coordinator *co, struct worker_slot *w, const char *why)
 {
     slot_detach(w);
     remote_store_forget(w);
+    program_on_cut(w);
     leave_policy(co, w, why);
     if (co->phase < COORDINATOR_ENDING)
         return true;
@@ -148,8 +161,12 @@ static bool
 is_hopeless(const struct coordinator *co, const struct worker_slot *w,
             enum err_code code)
 {
-    return co->phase == COORDINATOR_STARTING && w->life == 0 &&
-           code != ERR_WORKERS && code != ERR_SYS;
+    struct policy_host_stats hs;
+
+    policy_host_get_stats(co->host, &hs);
+    return (co->phase == COORDINATOR_STARTING ||
+            (coordinator_has_programs(co) && hs.pushes == 0)) &&
+           w->life == 0 && code != ERR_WORKERS && code != ERR_SYS;
 }
 
 static void
@@ -236,7 +253,7 @@ drop(struct coordinator *co, struct worker_slot *w, const char *text)
     left = coordinator_count_remaining(co);
     log_warn(co->c.log, "server", "%s\ngoing on with %u worker%s", text, left,
              left == 1 ? "" : "s");
-    begin_if_complete(co);
+    coordinator_begin_if_complete(co);
 }
 
 void
@@ -250,6 +267,7 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
 
     describe(w, why, text, sizeof text);
     coordinator_notice_sleep(co, clock_now_ns());
+    program_forget(w);
     if (!take_out(co, w, why))
         return;
     co->n_lost++;
@@ -307,6 +325,9 @@ coordinator_worker_dismiss(struct coordinator *co, struct worker_slot *w,
     log_warn(co->c.log, "server", "worker %u (%s) is removed: %s", w->rank,
              w->host, why);
     lost_event(co, w, why, "remove");
+    if (co->program.giver == w) /* its values may be arriving in the store */
+        slot_detach(w);
+    program_forget(w);
     leave_policy(co, w, why);
     if (co->phase >= COORDINATOR_ENDING)
         return;
@@ -314,7 +335,7 @@ coordinator_worker_dismiss(struct coordinator *co, struct worker_slot *w,
         co->c.starter->kill(co->c.starter_ctx, w->rank);
     slot_stop(w);
     check_enough(co);
-    begin_if_complete(co);
+    coordinator_begin_if_complete(co);
 }
 
 void
@@ -324,6 +345,10 @@ coordinator_worker_left(struct coordinator *co, struct worker_slot *w)
         return;
     slot_detach(w);
     remote_store_forget(w);
+    if (co->phase == COORDINATOR_TRAINING && w->state != SLOT_STOPPING) {
+        program_forget(w);
+        leave_policy(co, w, "its program has ended");
+    }
     w->state = SLOT_ABSENT;
     w->since_ns = clock_now_ns();
     coordinator_check_over(co);
@@ -353,11 +378,14 @@ coordinator_worker_start(struct coordinator *co, struct worker_slot *w)
     events_uint(co->c.events, "life", w->life);
     events_end(co->c.events);
     if (slot_prepare(w, shares(co, w), &err) == 0) {
-        int shared[JOIN_FDS] = {store_get_fd(co->ledger.store), w->shared.fd,
-                                co->c.data->shared.fd};
+        int params = co->program.reserved_fd >= 0
+                         ? co->program.reserved_fd
+                         : store_get_fd(co->ledger.store);
+        int shared[JOIN_FDS] = {params, w->shared.fd,
+                                co->c.data ? co->c.data->shared.fd : params};
 
         if (co->c.starter->start(co->c.starter_ctx, w->rank, w->life,
-                                 w->shared.base ? shared : NULL, &err) == 0)
+                                 w->shared.fd >= 0 ? shared : NULL, &err) == 0)
             return;
     }
     w->has_process = false;
@@ -383,6 +411,20 @@ coordinator_start_workers(struct coordinator *co)
             coordinator_worker_start(co, &co->slot[i]);
 }
 
+/* A program has failed after the training: it may not have saved its model. */
+static void
+fail_late(struct coordinator *co, const struct worker_slot *w,
+          enum err_code code, const char *how)
+{
+    struct err err = {.code = code};
+
+    describe(w, how, err.text, sizeof err.text);
+    if (code == ERR_FAIL)
+        coordinator_remember_failure(co, &err);
+    else
+        log_warn(co->c.log, "server", "after the training: %s", err.text);
+}
+
 void
 coordinator_worker_exited(struct coordinator *co, uint32_t rank, uint32_t life,
                           enum err_code code, const char *how)
@@ -397,6 +439,8 @@ coordinator_worker_exited(struct coordinator *co, uint32_t rank, uint32_t life,
     if (life != w->life) /* another process has the rank */
         return;
     w->has_process = false;
+    if (w->program.takes_time && !w->has_bye)
+        fail_late(co, w, code, how);
     if (co->phase == COORDINATOR_OVER || w->state == SLOT_ABSENT)
         return;
     if (co->phase == COORDINATOR_ENDING || w->state == SLOT_STOPPING)

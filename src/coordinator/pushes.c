@@ -26,7 +26,8 @@ coordinator_join_policy(struct coordinator *co, struct worker_slot *w)
 }
 
 /* Gives returned mini-batches to idle workers: invites one worker for each, or
- * all of them if no other worker could take the work. */
+ * all of them if no other worker could take the work.  Programs also pause for
+ * other reasons. */
 static void
 invite_idle(struct coordinator *co)
 {
@@ -35,7 +36,7 @@ invite_idle(struct coordinator *co)
 
     co->n_given_back = 0;
     policy_host_get_stats(co->host, &hs);
-    if (hs.running + hs.held == 0)
+    if (hs.running + hs.held == 0 || coordinator_has_programs(co))
         invite = co->n_slots;
     for (uint32_t i = 0; invite > 0 && i < co->n_slots; i++) {
         struct worker_slot *w = &co->slot[i];
@@ -93,11 +94,12 @@ coordinator_settle(struct coordinator *co)
         invite_idle(co);
     if (co->phase != COORDINATOR_TRAINING)
         return;
-    if (assign_get_done(co->ledger.assign) ==
-        assign_get_total(co->ledger.assign)) {
+    if (ledger_is_done(&co->ledger)) {
         coordinator_begin_ending(co, NULL);
         return;
     }
+    if (coordinator_has_programs(co) && program_end_if_done(co))
+        return;
     err_clear(&err);
     if (check_committed(co, &err) != 0)
         coordinator_fail(co, &err);
@@ -124,6 +126,7 @@ void
 coordinator_begin_training(struct coordinator *co)
 {
     uint32_t ready = coordinator_count(co, SLOT_READY, SLOT_READY);
+    struct coordinator_status st;
     struct err err = ERR_INIT;
 
     co->clock.now_ns = co->clock.start_ns = clock_now_ns();
@@ -134,13 +137,18 @@ coordinator_begin_training(struct coordinator *co)
         if (co->slot[i].state == SLOT_READY &&
             coordinator_join_policy(co, &co->slot[i]) != 0)
             return;
+    coordinator_get_status(co, &st);
     events_begin(co->c.events, co->clock.now_ns, "start");
     events_str(co->c.events, "policy", co->c.policy->spec);
     events_uint(co->c.events, "workers", ready);
     events_uint(co->c.events, "version", store_get_version(co->ledger.store));
-    events_uint(co->c.events, "samples", assign_get_done(co->ledger.assign));
-    events_uint(co->c.events, "total", assign_get_total(co->ledger.assign));
-    events_uint(co->c.events, "epochs", co->c.job->epochs);
+    events_uint(co->c.events, "samples", st.samples);
+    events_uint(co->c.events, "total", st.samples_total);
+    if (st.epochs > 0)
+        events_uint(co->c.events, "epochs", st.epochs);
+    if (coordinator_has_programs(co))
+        events_uint(co->c.events, "per_epoch",
+                    ledger_get_per_epoch(&co->ledger));
     events_end(co->c.events);
     log_info(co->c.log, "server", "training workers=%u policy=%s version=%llu",
              ready, co->c.policy->spec,
@@ -153,8 +161,15 @@ coordinator_begin_training(struct coordinator *co)
     coordinator_settle(co);
 }
 
+static bool
+has_loss(const struct worker_slot *w)
+{
+    return !coordinator_has_programs(w->coordinator) ||
+           w->program.used.has_loss;
+}
+
 static void
-push_event(struct coordinator *co, const struct worker_slot *w)
+begin_push_event(struct coordinator *co, const struct worker_slot *w)
 {
     struct events *e = co->c.events;
     const struct msg_push *m = &w->push_msg;
@@ -166,7 +181,8 @@ push_event(struct coordinator *co, const struct worker_slot *w)
     events_uint(e, "base", m->version);
     events_uint(e, "version", store_get_version(co->ledger.store));
     events_uint(e, "samples", m->samples);
-    events_num(e, "loss", m->loss);
+    if (has_loss(w))
+        events_num(e, "loss", m->loss);
     events_num(e, "norm", m->norm);
     events_seconds(e, "data", m->times.data_ns);
     events_seconds(e, "compute", m->times.compute_ns);
@@ -177,7 +193,6 @@ push_event(struct coordinator *co, const struct worker_slot *w)
     if (m->factor &&
         str_printf(factor, sizeof factor, "%.10g", m->factor / 1000.0))
         events_json(e, "factor", factor); /* emulated slowness */
-    events_end(e);
 }
 
 void
@@ -188,15 +203,23 @@ coordinator_accept(struct coordinator *co, struct worker_slot *w)
     struct policy_host_push push = {.samples = m->samples,
                                     .steps = m->n_steps,
                                     .compute_ns = m->times.compute_ns,
+                                    .away_ns = w->program.used.away_ns,
                                     .loss = m->loss,
                                     .gradient_norm = m->norm};
 
     w->held_since_ns = co->clock.now_ns;
-    push_event(co, w);
-    co->loss_sum =
-        EVENT_LOSS_FADE * co->loss_sum + (1 - EVENT_LOSS_FADE) * m->loss;
-    co->loss_weight = EVENT_LOSS_FADE * co->loss_weight + (1 - EVENT_LOSS_FADE);
-    if (policy_host_push(co->host, co->clock.now_ns, w->rank, &push, &err) != 0)
+    begin_push_event(co, w);
+    if (coordinator_has_programs(co))
+        (void)program_accept(w, &err);
+    events_end(co->c.events);
+    if (has_loss(w)) {
+        co->loss_sum =
+            EVENT_LOSS_FADE * co->loss_sum + (1 - EVENT_LOSS_FADE) * m->loss;
+        co->loss_weight =
+            EVENT_LOSS_FADE * co->loss_weight + (1 - EVENT_LOSS_FADE);
+    }
+    if (err.code != ERR_OK ||
+        policy_host_push(co->host, co->clock.now_ns, w->rank, &push, &err) != 0)
         coordinator_fail(co, &err);
 }
 

@@ -68,9 +68,19 @@ recent_rate(const struct coordinator *co, double trained, uint64_t samples)
 double
 coordinator_epoch_of(const struct coordinator *co, uint64_t samples)
 {
-    uint64_t total = assign_get_total(co->ledger.assign);
+    uint64_t per_epoch = ledger_get_per_epoch(&co->ledger);
 
-    return total ? (double)samples / (double)total * co->c.job->epochs : 0;
+    return per_epoch ? (double)samples / (double)per_epoch : 0;
+}
+
+double
+coordinator_show_rate(const struct coordinator *co, double lr)
+{
+    if (!coordinator_has_programs(co))
+        return lr;
+    if (co->c.job->program.model.optimizer == PROGRAM_OWN)
+        return NAN;
+    return lr * optim_get_group(store_get_optim(co->ledger.store), 0)->lr;
 }
 
 void
@@ -94,10 +104,12 @@ coordinator_get_status(const struct coordinator *co,
                       ? coordinator_count_remaining(co)
                       : co->c.job->workers;
     st->workers_lost = co->n_lost;
-    st->samples = assign_get_done(co->ledger.assign);
-    st->samples_total = assign_get_total(co->ledger.assign);
+    st->samples = ledger_get_samples(&co->ledger);
+    st->samples_total = ledger_get_total(&co->ledger);
     st->samples_session = st->samples - co->samples_before;
-    st->epochs = co->c.job->epochs;
+    st->epochs = coordinator_has_programs(co) ? co->c.job->program.model.epochs
+                                              : co->c.job->epochs;
+    st->epoch = ledger_epochs(&co->ledger);
     st->updates = store_get_version(co->ledger.store);
     st->seconds = trained;
     st->rate = recent_rate(co, trained, st->samples_session);
@@ -105,7 +117,7 @@ coordinator_get_status(const struct coordinator *co,
     st->accuracy = co->eval.accuracy;
     st->test_loss = co->eval.loss;
     st->eval_epoch = coordinator_epoch_of(co, co->eval.samples);
-    st->measured = co->c.data->validation.n ? "validation" : "test";
+    st->measured = coordinator_has_validation(co) ? "validation" : "test";
     st->best_accuracy = co->eval.best_accuracy;
     st->max_staleness = hs.max_staleness;
     st->mean_staleness =
@@ -197,7 +209,7 @@ best_json(const struct coordinator *co)
     v = json_pack("{s:f, s:I, s:s}", "epoch",
                   coordinator_epoch_of(co, s->samples), "samples",
                   (json_int_t)s->samples, "of",
-                  co->c.data->validation.n ? "validation" : "test");
+                  coordinator_has_validation(co) ? "validation" : "test");
     json_object_set_new(v, "accuracy", number(s->accuracy));
     json_object_set_new(v, "loss", number(s->loss));
     return v;

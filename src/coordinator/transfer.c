@@ -130,12 +130,22 @@ transfer_on_push(struct worker_slot *w, const struct frame_head *h, void **bulk,
     return 0;
 }
 
+struct msg_cursor
+transfer_get_key(const struct worker_slot *w)
+{
+    const struct data_cursor *at = w->share.cursor;
+
+    if (coordinator_has_programs(w->coordinator))
+        return (struct msg_cursor){0, w->rank, w->share.iteration, 1};
+    return (struct msg_cursor){at->epoch, at->shard, at->first, at->count};
+}
+
 static int
 unpack(struct worker_slot *w, size_t n_bytes, struct err *err)
 {
     const struct coordinator *co = w->coordinator;
-    const struct data_cursor *at = &w->share.cursor[0];
-    uint64_t key = job_codec_key(co->c.job, at->epoch, at->shard, at->first);
+    struct msg_cursor at = transfer_get_key(w);
+    uint64_t key = job_codec_key(co->c.job, at.epoch, at.shard, at.first);
 
     if (codec_decode(co->codec, key, 0, n_floats(w), w->packed, n_bytes,
                      w->push, err) != 0)

@@ -6,10 +6,13 @@
 #include "base/str.h"
 #include "io/loop.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <string.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
 #define LINE_CHARS 500 /* longer lines are cut */
 /* How long to read output after the process has ended: a process that it has
@@ -37,6 +40,7 @@ struct child {
     uv_pipe_t pipe[N_PIPES];
     uv_timer_t timer;
     int n_handles; /* not yet closed */
+    uint64_t linger_ms;
     int pid;
     bool exited, reported;
     bool due;        /* the time of the alarm has passed */
@@ -76,7 +80,8 @@ close_handle(uv_handle_t *handle)
 static void
 close_all(struct child *c)
 {
-    close_handle((uv_handle_t *)&c->process);
+    if (c->process.loop) /* uv_spawn has made it a handle */
+        close_handle((uv_handle_t *)&c->process);
     close_handle((uv_handle_t *)&c->timer);
     for (int i = 0; i < N_PIPES; i++)
         close_handle((uv_handle_t *)&c->pipe[i]);
@@ -153,6 +158,10 @@ on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     struct child *c = stream->data;
     struct line *l = &c->line[(uv_pipe_t *)stream - c->pipe];
 
+    if (n > 0 && c->handlers->on_bytes)
+        c->handlers->on_bytes(c->ctx,
+                              l == &c->line[OUT] ? CHILD_OUT : CHILD_ERR,
+                              buf->base, (size_t)n);
     if (n > 0)
         add_bytes(c, l, buf->base, (size_t)n);
     if (n >= 0)
@@ -183,7 +192,7 @@ on_process_exit(uv_process_t *process, int64_t status, int signal)
     c->exited = true;
     c->status = status;
     c->signal = signal;
-    uv_timer_start(&c->timer, on_drained, DRAIN_MS, 0);
+    uv_timer_start(&c->timer, on_drained, DRAIN_MS + c->linger_ms, 0);
     report_if_done(c);
 }
 
@@ -266,22 +275,35 @@ child_alloc(uv_loop_t *loop, struct err *err)
         uv_pipe_init(loop, &c->pipe[i], 0);
         c->pipe[i].data = c;
     }
-    c->n_handles = 2 + N_PIPES;
+    c->n_handles = 1 + N_PIPES;
     return c;
+}
+
+/* A real pipe: with libuv's sockets a script could not open /dev/stderr. */
+static int
+open_output(uv_pipe_t *ours, uv_stdio_container_t *theirs)
+{
+    int fd[2];
+
+    if (pipe2(fd, O_CLOEXEC) != 0)
+        return uv_translate_sys_error(errno);
+    theirs->flags = UV_INHERIT_FD;
+    theirs->data.fd = fd[1];
+    return uv_pipe_open(ours, fd[0]);
 }
 
 static int
 spawn(struct child *c, uv_loop_t *loop, const char *const *argv, const int *fd,
       int n)
 {
-    uv_stdio_container_t stdio[N_PIPES + CHILD_MAX_FDS];
+    uv_stdio_container_t stdio[N_PIPES + CHILD_MAX_FDS] = {{0}};
     uv_process_options_t o = {0};
+    int rc = 0;
 
-    for (int i = 0; i < N_PIPES; i++) {
-        stdio[i].flags =
-            UV_CREATE_PIPE | (i == IN ? UV_READABLE_PIPE : UV_WRITABLE_PIPE);
-        stdio[i].data.stream = (uv_stream_t *)&c->pipe[i];
-    }
+    stdio[IN].flags = UV_CREATE_PIPE | UV_READABLE_PIPE;
+    stdio[IN].data.stream = (uv_stream_t *)&c->pipe[IN];
+    for (int i = OUT; i <= ERR && rc == 0; i++)
+        rc = open_output(&c->pipe[i], &stdio[i]);
     for (int i = 0; i < n; i++) {
         stdio[N_PIPES + i].flags = UV_INHERIT_FD;
         stdio[N_PIPES + i].data.fd = fd[i];
@@ -293,7 +315,14 @@ spawn(struct child *c, uv_loop_t *loop, const char *const *argv, const int *fd,
     o.exit_cb = on_process_exit;
     /* A session of its own: signals of the terminal reach only this process. */
     o.flags = UV_PROCESS_DETACHED;
-    return uv_spawn(loop, &c->process, &o);
+    if (rc == 0) {
+        c->n_handles++;
+        rc = uv_spawn(loop, &c->process, &o);
+    }
+    for (int i = OUT; i <= ERR; i++)
+        if (stdio[i].flags == UV_INHERIT_FD)
+            close(stdio[i].data.fd);
+    return rc;
 }
 
 /* Names the limit that may have caused the failure. */
@@ -376,6 +405,12 @@ child_set_alarm(struct child *c, uint64_t ms)
     c->due = false;
     if (ms > 0)
         loop_start_timer(&c->timer, on_alarm, (int64_t)ms);
+}
+
+void
+child_linger(struct child *c, uint64_t ms)
+{
+    c->linger_ms = ms;
 }
 
 int

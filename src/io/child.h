@@ -17,6 +17,9 @@ struct child_handlers {
     /* One line of stdout or stderr, without the newline, escaped (str_escape),
      * cut at 500 characters. */
     void (*on_line)(void *ctx, enum child_stream from, const char *line);
+    /* The same output as it comes, before its lines.  May be NULL. */
+    void (*on_bytes)(void *ctx, enum child_stream from, const char *bytes,
+                     size_t n);
     /* The time of child_set_alarm has passed.  May be NULL. */
     void (*on_alarm)(void *ctx);
     /* The process has ended and its output is read to the end.  status: exit
@@ -47,6 +50,8 @@ int child_write(struct child *c, const void *bytes, size_t n, struct err *err);
 /* Calls on_alarm once, after `ms` milliseconds; 0 cancels.  Only while the
  * process runs. */
 void child_set_alarm(struct child *c, uint64_t ms);
+/* After its end, output is read so much longer while others hold the pipes. */
+void child_linger(struct child *c, uint64_t ms);
 /* Closes stdin after the queued bytes. */
 void child_close_stdin(struct child *c);
 int child_kill(struct child *c, int signal);

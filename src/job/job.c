@@ -189,7 +189,8 @@ fill_defaults(struct job *j, struct err *err)
 
     r |= set_default(j, "epochs", json_integer(j->epochs), err);
     r |= set_default(j, "workers", json_integer(j->workers), err);
-    r |= set_default(j, "threads", json_integer(j->threads), err);
+    if (!job_is_program(j)) /* else each host divides its processors */
+        r |= set_default(j, "threads", json_integer(j->threads), err);
     r |= set_default(j, "servers", json_string("auto"), err);
     r |= set_default(j, "policy", json_string(j->policy), err);
     r |= set_default(j, "seed", json_integer((json_int_t)j->seed), err);

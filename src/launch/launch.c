@@ -93,6 +93,13 @@ is_step(const struct process *p)
     return is_remote(p) && p->launcher->options.srun;
 }
 
+static bool
+runs_program(const struct process *p)
+{
+    return p->state == JOINED && p->join.task == JOIN_TRAIN &&
+           p->join.surroundings;
+}
+
 /* Returns the local program that runs a remote process. */
 static const char *
 get_carrier(const struct process *p)
@@ -364,6 +371,8 @@ on_greeting(struct process *p, uint32_t protocol, const char *version)
         return;
     }
     set_state(p, JOINED);
+    if (runs_program(p)) /* its guard holds the pipes until all have ended */
+        child_linger(p->child, (uint64_t)JOIN_GRACE_S * 1000);
     if (send_join(p, &why) != 0)
         refuse(p, &why);
     start_queued(l);
@@ -407,8 +416,19 @@ on_line(void *ctx, enum child_stream from, const char *line)
             refuse(p, &why);
         }
     }
-    if (*line && (from != CHILD_OUT || !take_signal(p, line)))
+    if (*line && (from != CHILD_OUT || !take_signal(p, line)) &&
+        !runs_program(p))
         p->launcher->h.on_line(p->launcher->ctx, p->join.rank, line);
+}
+
+static void
+on_bytes(void *ctx, enum child_stream from, const char *bytes, size_t n)
+{
+    const struct process *p = ctx;
+
+    if (runs_program(p))
+        p->launcher->h.on_output(p->launcher->ctx, p->join.rank,
+                                 from == CHILD_ERR, bytes, n);
 }
 
 static void
@@ -436,8 +456,10 @@ on_alarm(void *ctx)
     refuse(p, &why);
 }
 
-static const struct child_handlers handlers = {
-    .on_line = on_line, .on_alarm = on_alarm, .on_exit = on_exit_of};
+static const struct child_handlers handlers = {.on_line = on_line,
+                                               .on_bytes = on_bytes,
+                                               .on_alarm = on_alarm,
+                                               .on_exit = on_exit_of};
 
 /* Copies the descriptors: a process may be queued for longer than the caller's
  * are open. */

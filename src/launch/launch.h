@@ -31,6 +31,9 @@ struct launch_options {
 struct launch_handlers {
     /* A line that a worker (or ssh) has printed; safe for a terminal. */
     void (*on_line)(void *ctx, uint32_t rank, const char *line);
+    /* Instead of that for an agent: what its program prints, unchanged. */
+    void (*on_output)(void *ctx, uint32_t rank, bool is_stderr,
+                      const char *bytes, size_t n);
     /* A scheduler has sent this signal to a worker: the job will end.  May be
      * NULL. */
     void (*on_signal)(void *ctx, uint32_t rank, int signum);

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
 	src/launch/expand.c src/launch/expand.h \
+	src/launch/guard.c src/launch/guard.h \
 	src/launch/hosts.c src/launch/hosts.h \
 	src/launch/hosts_read.c \
 	src/launch/jump.c src/launch/jump.h \

@@ -10,6 +10,7 @@
 #include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -233,4 +234,30 @@ proc_usage(pid_t pid, uint64_t *memory, uint64_t *files)
     *memory = pages * (uint64_t)sysconf(_SC_PAGESIZE);
     *files = count_files(pid);
     return pages > 0 && *files > 0;
+}
+
+bool
+proc_descends(pid_t pid, pid_t ancestor)
+{
+    struct stat_line s;
+
+    for (; pid > 1 && read_stat(pid, &s); pid = (pid_t)s.parent)
+        if (s.parent == ancestor)
+            return true;
+    return false;
+}
+
+void
+proc_signal_descendants(int signum)
+{
+    DIR *all = opendir("/proc");
+    const struct dirent *e;
+    uint64_t pid;
+
+    if (!all)
+        return;
+    while ((e = readdir(all)))
+        if (str_u64(e->d_name, &pid) && proc_descends((pid_t)pid, getpid()))
+            (void)kill((pid_t)pid, signum);
+    closedir(all);
 }

@@ -21,6 +21,10 @@ int proc_signal(int pidfd, int signum, struct err *err);
 /* Lists the processes that have not ended and have NAME=VALUE in their
  * environment, without this one. */
 size_t proc_marked(const char *marker, pid_t *to, size_t cap);
+/* Is it a child of `ancestor`, or of one of its descendants? */
+bool proc_descends(pid_t pid, pid_t ancestor);
+/* Sends a signal to all descendants of this process. */
+void proc_signal_descendants(int signum);
 /* Resident bytes and open descriptors; false: it has ended. */
 bool proc_usage(pid_t pid, uint64_t *memory, uint64_t *files);
 /* Returns how many bytes a process has sent over TCP, on all its connections,

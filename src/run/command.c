@@ -37,7 +37,7 @@ void
 train_add_command(const struct train *t, const char *run, const json_t *summary,
                   struct buf *to)
 {
-    buf_adds(to, "ebsp train --resume ");
+    buf_addf(to, "%s --resume ", t->options->command);
     shell_add_word(to, run);
     if (summary)
         add_more(&t->job, summary, to);

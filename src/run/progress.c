@@ -45,30 +45,54 @@ progress_clear(void *ctx)
     }
 }
 
+void
+progress_yield(struct progress *p, bool is_bar)
+{
+    progress_clear(p);
+    p->yields = is_bar;
+}
+
+static void
+add_epoch(const struct coordinator_status *st, struct buf *b)
+{
+    char count[32];
+
+    if (st->epoch == 0 && st->samples > 0) /* a program has not told its data */
+        buf_addf(b, "%s samples", str_count(count, (double)st->samples));
+    else if (st->epochs == 0)
+        buf_addf(b, "epoch %.2f", st->epoch);
+    else
+        buf_addf(b, "epoch %.2f/%u", st->epoch, st->epochs);
+}
+
+static void
+add_eta(const struct coordinator_status *st, struct buf *b)
+{
+    double left = (double)st->samples_total - (double)st->samples;
+    char eta[32];
+
+    if (st->phase == COORDINATOR_TRAINING && st->rate > 0 && left >= 0)
+        buf_addf(b, "  ETA %s", str_duration(eta, left / st->rate));
+}
+
 static void
 describe(const struct progress *p, const struct coordinator_status *st,
          struct buf *b)
 {
-    double epoch =
-        st->samples_total
-            ? (double)st->samples / (double)st->samples_total * st->epochs
-            : 0;
-    double left = (double)(st->samples_total - st->samples);
-    char rate[32], eta[32];
+    char rate[32];
 
-    buf_addf(b, "epoch %.2f/%u  %s samples/s", epoch, st->epochs,
-             str_count(rate, st->rate));
+    add_epoch(st, b);
+    buf_addf(b, "  %s samples/s", str_count(rate, st->rate));
     if (!isnan(st->loss))
         buf_addf(b, "  loss %.4f", st->loss);
-    if (!isnan(st->accuracy) && p->data->n_classes)
+    if (!isnan(st->accuracy) && (!p->data || p->data->n_classes))
         buf_addf(b, "  accuracy %.2f%%", 100 * st->accuracy);
     buf_addf(b, "  staleness %.1f (max %llu)  waiting %.0f%%",
              st->mean_staleness, (unsigned long long)st->max_staleness,
              100 * st->waiting_share);
     if (*st->note)
         buf_addf(b, "  %s", st->note);
-    if (st->phase == COORDINATOR_TRAINING && st->rate > 0)
-        buf_addf(b, "  ETA %s", str_duration(eta, left / st->rate));
+    add_eta(st, b);
 }
 
 /* The short form for a narrow terminal, the most important values first: the
@@ -77,16 +101,13 @@ static void
 describe_short(const struct progress *p, const struct coordinator_status *st,
                struct buf *b)
 {
-    double total = (double)st->samples_total, done = (double)st->samples;
-    char rate[32], eta[32];
+    char rate[32];
 
-    buf_addf(b, "epoch %.2f/%u", total > 0 ? done / total * st->epochs : 0,
-             st->epochs);
-    if (st->rate > 0)
-        buf_addf(b, "  ETA %s", str_duration(eta, (total - done) / st->rate));
+    add_epoch(st, b);
+    add_eta(st, b);
     if (!isnan(st->loss))
         buf_addf(b, "  loss %.4f", st->loss);
-    if (!isnan(st->accuracy) && p->data->n_classes)
+    if (!isnan(st->accuracy) && (!p->data || p->data->n_classes))
         buf_addf(b, "  accuracy %.2f%%", 100 * st->accuracy);
     buf_addf(b, "  %s/s  staleness %.1f  waiting %.0f%%",
              str_count(rate, st->rate), st->mean_staleness,
@@ -156,7 +177,7 @@ print_evaluation(struct progress *p, const struct coordinator_status *st)
 void
 progress_tick(struct progress *p, const struct coordinator_status *st)
 {
-    if (!p->to || st->phase == COORDINATOR_OVER)
+    if (!p->to || p->yields || st->phase == COORDINATOR_OVER)
         return;
     if (p->live)
         draw(p, st);
@@ -177,8 +198,8 @@ progress_news(struct progress *p, const struct coordinator_status *st)
         p->shown_ns = clock_now_ns();
     }
     p->phase = (int)st->phase;
-    /* An evaluation gets a permanent line. */
-    if (!isnan(st->accuracy) && !(st->accuracy == p->accuracy))
+    /* An evaluation gets a permanent line; a program prints its own. */
+    if (p->data && !isnan(st->accuracy) && !(st->accuracy == p->accuracy))
         print_evaluation(p, st);
     p->accuracy = st->accuracy;
     if (st->phase == COORDINATOR_OVER)

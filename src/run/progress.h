@@ -12,12 +12,13 @@ struct coordinator_status;
 struct dataset;
 
 struct progress {
-    FILE *to; /* NULL: quiet */
-    const struct dataset *data;
-    bool live;        /* a terminal */
-    bool drawn;       /* a line without newline is on the terminal */
-    int64_t shown_ns; /* when the last plain line was written */
-    double accuracy;  /* last accuracy printed */
+    FILE *to;                   /* NULL: quiet */
+    const struct dataset *data; /* NULL: a program has them */
+    bool yields;                /* a program draws its own line */
+    bool live;                  /* a terminal */
+    bool drawn;                 /* a line without newline is on the terminal */
+    int64_t shown_ns;           /* when the last plain line was written */
+    double accuracy;            /* last accuracy printed */
     int phase;
 };
 
@@ -31,5 +32,7 @@ void progress_tick(struct progress *p, const struct coordinator_status *st);
 void progress_news(struct progress *p, const struct coordinator_status *st);
 /* Removes the live line; call it before other output. */
 void progress_clear(void *ctx);
+/* The same before a line of a program; is_bar: it stays away after it. */
+void progress_yield(struct progress *p, bool is_bar);
 
 #endif

@@ -215,7 +215,7 @@ give_up(const struct parent *p, const char *why, struct err *err)
 {
     char *run = str_quote(p->me->run);
 
-    err_set(err, ERR_SYS, "%s; to go on: ebsp train --resume %s", why,
+    err_set(err, ERR_SYS, "%s; to go on: %s --resume %s", why, p->me->command,
             run ? run : p->me->run);
     mem_free(run);
     return -1;
@@ -257,9 +257,10 @@ handle_end(const struct parent *p, int status, uint32_t restarts,
         return give_up(p, why, err);
     }
     fprintf(stderr,
-            "ebsp train: the coordinator %s: it continues in %u s from the "
+            "%s: the coordinator %s: it continues in %u s from the "
             "newest checkpoint of %s (restart %u of %u)\n",
-            how, backoff(p->n_failed), p->me->run, restarts + 1, max_restarts);
+            p->me->command, how, backoff(p->n_failed), p->me->run, restarts + 1,
+            max_restarts);
     return 0;
 }
 

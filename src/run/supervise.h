@@ -11,8 +11,9 @@ struct err;
 
 /* What the coordinator knows of this parent. */
 struct supervised {
-    int report_fd;      /* pipe to the parent; -1: no parent */
-    char run[PATH_MAX]; /* run directory to resume; "": the first start */
+    const char *command; /* for messages: "ebsp train" or "ebsp run" */
+    int report_fd;       /* pipe to the parent; -1: no parent */
+    char run[PATH_MAX];  /* run directory to resume; "": the first start */
 };
 #define SUPERVISED_INIT                                                        \
     {                                                                          \

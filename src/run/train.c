@@ -19,9 +19,9 @@
 #include "job/start.h"
 #include "job/tuning.h"
 #include "nn/tensors.h"
+#include "run/output.h"
 #include "run/progress.h"
 #include "run/workers.h"
-#include "store/store.h"
 #include "wire/msg_servers.h"
 
 #include <errno.h>
@@ -58,10 +58,12 @@ struct running {
     struct log log;
     FILE *log_file;
     struct progress progress;
+    struct output *output; /* of programs, else NULL */
     uint8_t key[IO_KEY_BYTES];
     int64_t stdin_closed_ns; /* when processes were asked to end; 0: not yet */
     char note[MAX_NOTES][WIRE_TEXT_CAP]; /* notes already shown */
     unsigned n_notes;
+    char told[128]; /* begin of the reason that t->last_lines belong to */
 };
 
 /* Is this a note that was not shown yet?  All workers may send the same one. */
@@ -94,6 +96,45 @@ on_line(void *ctx, uint32_t rank, const char *line)
         log_info(&r->log, "worker", "rank=%u %s", rank, line);
 }
 
+/* After a failure, programs only complain that their run is gone. */
+static void
+on_output(void *ctx, uint32_t rank, bool is_stderr, const char *bytes, size_t n)
+{
+    struct running *r = ctx;
+    bool is_shown =
+        (rank == 0 || rank == coordinator_get_lead(r->coordinator)) &&
+        coordinator_get_failure(r->coordinator)->code == ERR_OK;
+
+    output_add(r->output, rank, is_stderr, is_shown, bytes, n);
+}
+
+/* The last lines of a program follow the message about its end: the warning, or
+ * the failure of the run, which names the first loss. */
+static void
+on_program_exit(struct running *r, uint32_t rank, uint32_t life,
+                enum err_code code, const char *how)
+{
+    const struct err *failure = coordinator_get_failure(r->coordinator);
+    struct buf last = BUF_INIT(1 << 16), *kept = &r->t->last_lines;
+    const char *told = output_end(r->output, rank, &last);
+    bool counts = told && failure->code == ERR_OK;
+
+    coordinator_worker_exited(r->coordinator, rank, life, code,
+                              told ? told : how);
+    if (counts && last.len > 0 && failure->code == ERR_OK) {
+        progress_clear(&r->progress);
+        fputs(last.data, stderr);
+    }
+    if (counts && (kept->len == 0 ||
+                   (failure->code != ERR_OK && failure->code != ERR_WORKERS))) {
+        buf_release(kept);
+        *kept = last;
+        str_printf(r->told, sizeof r->told, "%s", told);
+    } else {
+        buf_release(&last);
+    }
+}
+
 static void
 on_exit_of(void *ctx, uint32_t rank, uint32_t life, enum err_code code,
            const char *how)
@@ -101,10 +142,37 @@ on_exit_of(void *ctx, uint32_t rank, uint32_t life, enum err_code code,
     struct running *r = ctx;
 
     log_debug(&r->log, "launch", "rank=%u life=%u %s", rank, life, how);
-    coordinator_worker_exited(r->coordinator, rank, life, code, how);
+    if (r->output)
+        on_program_exit(r, rank, life, code, how);
+    else
+        coordinator_worker_exited(r->coordinator, rank, life, code, how);
     if (coordinator_is_over(r->coordinator) &&
         launcher_get_running(r->launcher) == 0)
         uv_stop(&r->loop);
+}
+
+static int
+write_in_run(const struct running *r, const char *name, const struct buf *b,
+             struct err *err)
+{
+    char *path = fs_join(r->run, name);
+    int x = path ? fs_write(path, b->data, b->len, err) : err_nomem(err);
+
+    mem_free(path);
+    return x;
+}
+
+/* The job of a program has its tensors by now, which a resume needs. */
+static void
+save_model(struct running *r)
+{
+    struct buf text = BUF_INIT(JSON_MAX_BYTES);
+    struct err err = ERR_INIT;
+
+    if (job_dump(&r->t->job, &text, &err) != 0 ||
+        write_in_run(r, "job.json", &text, &err) != 0)
+        coordinator_fail(r->coordinator, &err);
+    buf_release(&text);
 }
 
 static void
@@ -117,6 +185,8 @@ on_news(void *ctx)
     if (st.phase == COORDINATOR_TRAINING && !r->reported) {
         const struct run_options *o = r->t->options;
 
+        if (r->output)
+            save_model(r);
         if (o->handlers->on_begin)
             o->handlers->on_begin(o->ctx, r->run);
         r->reported = true;
@@ -132,7 +202,8 @@ on_tick(uv_timer_t *t)
 
     if (coordinator_is_over(r->coordinator)) {
         if (r->stdin_closed_ns &&
-            clock_now_ns() - r->stdin_closed_ns > EXIT_LIMIT_NS) {
+            clock_now_ns() - r->stdin_closed_ns >
+                EXIT_LIMIT_NS + (r->output ? JOIN_GRACE_S * NS_PER_S : 0)) {
             log_warn(&r->log, "launch", "%u workers do not end: killed",
                      launcher_get_running(r->launcher));
             launcher_kill(r->launcher, SIGKILL);
@@ -184,7 +255,7 @@ interrupt(struct running *r, int signum, const char *by)
         return;
     progress_clear(&r->progress);
     r->t->signal = signum;
-    fprintf(stderr, "ebsp train: %s%s: saving a checkpoint%s\n",
+    fprintf(stderr, "%s: %s%s: saving a checkpoint%s\n", r->t->options->command,
             strsignal(signum), by,
             r->scheduled && signum != SIGINT ? "" : "; once more to force");
     coordinator_interrupt(r->coordinator, "interrupted");
@@ -228,17 +299,6 @@ watch_signals(struct running *r)
         if (sigaction(signals[i], NULL, &now) == 0 && now.sa_handler != SIG_IGN)
             uv_signal_start(&r->signal[i], on_signal, signals[i]);
     }
-}
-
-static int
-write_in_run(const struct running *r, const char *name, const struct buf *b,
-             struct err *err)
-{
-    char *path = fs_join(r->run, name);
-    int x = path ? fs_write(path, b->data, b->len, err) : err_nomem(err);
-
-    mem_free(path);
-    return x;
 }
 
 /* Writes the address of the run, for commands on other machines and for this
@@ -356,8 +416,10 @@ static const char loopback[] = "127.0.0.1";
 static int
 make_workers(struct running *r, struct err *err)
 {
-    static const struct launch_handlers handlers = {
-        .on_line = on_line, .on_signal = on_signal_of, .on_exit = on_exit_of};
+    static const struct launch_handlers handlers = {.on_line = on_line,
+                                                    .on_output = on_output,
+                                                    .on_signal = on_signal_of,
+                                                    .on_exit = on_exit_of};
     struct workers_config c = {
         .job = &r->t->job,
         .cluster = &r->t->cluster,
@@ -365,12 +427,21 @@ make_workers(struct running *r, struct err *err)
         .local = loopback,
         .local_port = coordinator_get_port(r->coordinator),
         .remote_port = coordinator_get_remote_port(r->coordinator),
-        .data_hash = r->t->data->hash,
+        .data_hash = r->t->data ? r->t->data->hash : 0,
+        .surroundings = r->t->surroundings.data,
         .emulation = &r->t->job.emulation,
         .zero_ns = r->log.start_ns,
         .served = r->t->servers > 0,
         .echo = r->t->options->echo};
 
+    if (job_is_program(c.job)) {
+        r->output =
+            output_new(faults_max_workers(&c.job->faults, c.job->workers),
+                       r->t->options->owns_stdout ? stderr : stdout, &r->log,
+                       &r->progress);
+        if (!r->output)
+            return err_nomem(err);
+    }
     r->workers = workers_new(&r->loop, &c, &handlers, r, err);
     if (!r->workers)
         return -1;
@@ -424,6 +495,8 @@ finish(struct running *r, struct err *err)
         write_in_run(r, "summary.json", &text, &lost) != 0 ||
         lost.code != ERR_OK)
         x = -1;
+    if (!strstr(failure->text, r->told))
+        buf_clear(&r->t->last_lines);
     if (failure->code != ERR_OK) {
         describe_next_steps(r, &way);
         x = err_set(err, failure->code, "%s%s", failure->text,
@@ -491,7 +564,7 @@ share_data(struct running *r)
     if (r->t->servers > 0 || r->t->options->no_sharing ||
         r->t->cluster.options->tls_always)
         return false;
-    if (serialized_share(r->t->data, &err) == 0)
+    if (!r->t->data || serialized_share(r->t->data, &err) == 0)
         return true;
     log_warn(&r->log, "server", "%s; workers here use connections", err.text);
     return false;
@@ -521,7 +594,6 @@ run_all(struct running *r, struct err *err)
         .log = &r->log,
         .share = share_data(r),
         .servers = r->t->servers,
-        .threads = store_choose_threads(job_get_segments(&r->t->job)->n_floats),
         .start_timeout_ms = START_LIMIT_MS,
     };
 
@@ -599,6 +671,7 @@ train_run(struct train *t, struct err *err)
     }
     coordinator_free(r->coordinator);
     workers_free(r->workers);
+    output_free(r->output);
     views_stop(&r->t->views, &r->log);
     if (r->log_file)
         fclose(r->log_file);

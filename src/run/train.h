@@ -3,6 +3,7 @@
 #ifndef EBSP_RUN_TRAIN_H
 #define EBSP_RUN_TRAIN_H
 
+#include "base/buf.h"
 #include "cluster/cluster.h"
 #include "job/job.h"
 #include "policy/lib.h"
@@ -11,7 +12,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct buf;
 struct err;
 
 struct train;
@@ -27,6 +27,8 @@ struct run_handlers {
 
 /* How the caller wants the run. */
 struct run_options {
+    const char *command; /* for messages: "ebsp train" or "ebsp run" */
+    bool owns_stdout;    /* programs print on stderr instead */
     const char *run_dir; /* of a new run; NULL: job and time name it */
     const char *resume;  /* run directory to resume, or NULL */
     struct cluster_options cluster;
@@ -47,9 +49,12 @@ struct train {
     struct cluster cluster;
     uint32_t servers; /* parameter servers; 0: none */
     struct views views;
-    struct dataset *data;
+    struct dataset *data; /* NULL for a program */
     struct augment_config augment;
-    int signal; /* set by train_run: the signal that interrupted it, or 0 */
+    struct buf surroundings; /* of a program: job/surroundings.h */
+    struct buf
+        last_lines; /* set by train_run: of the program that failed first */
+    int signal;     /* set by train_run: the signal that interrupted it, or 0 */
 };
 
 int train_run(struct train *t, struct err *err);

@@ -170,6 +170,17 @@ free_settings(struct settings *t)
     }
 }
 
+/* A program gets its share of the host's processors and GPUs by these. */
+static void
+count_neighbours(const struct workers *w, struct join *j)
+{
+    for (uint32_t i = 0; i < w->n; i++)
+        if (is_same(w->place[i].host, w->place[j->rank].host)) {
+            j->local_rank += i < j->rank;
+            j->local_workers++;
+        }
+}
+
 static int
 start_worker(void *ctx, uint32_t rank, uint32_t life,
              const int shared[JOIN_FDS], struct err *err)
@@ -193,12 +204,16 @@ start_worker(void *ctx, uint32_t rank, uint32_t life,
                      .shared = shared != NULL,
                      .served = w->c.served,
                      .echo = w->c.echo,
+                     .surroundings = w->c.surroundings,
+                     .is_elsewhere = !is_here,
                      .pace_ms = w->c.emulation->pace_ms,
                      .seed = w->c.job->seed};
     int r;
 
     if (!settings)
         return -1;
+    if (j.surroundings)
+        count_neighbours(w, &j);
     j.slow = settings->slow;
     j.net = settings->net;
     j.age_ms = (double)(clock_now_ns() - w->c.zero_ns) / 1e6;

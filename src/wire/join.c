@@ -105,8 +105,9 @@ add_program(json_t *v, const struct join *j)
     if (!j->surroundings)
         return 0;
     return json_object_update_new(
-        v, json_pack("{s:s, s:I, s:I}", "surroundings", j->surroundings,
-                     "local_rank", (json_int_t)j->local_rank, "local_workers",
+        v, json_pack("{s:b, s:s, s:I, s:I}", "elsewhere", (int)j->is_elsewhere,
+                     "surroundings", j->surroundings, "local_rank",
+                     (json_int_t)j->local_rank, "local_workers",
                      (json_int_t)j->local_workers));
 }
 
@@ -209,7 +210,8 @@ read_program(struct join *j, const struct jcur *root, struct err *err)
 
     if (!jcur_has(root, "surroundings"))
         return 0;
-    if (jcur_int(root, "local_rank", 0, UINT32_MAX, &rank, err) != 0 ||
+    if (jcur_bool_or(root, "elsewhere", &j->is_elsewhere, err) != 0 ||
+        jcur_int(root, "local_rank", 0, UINT32_MAX, &rank, err) != 0 ||
         jcur_int(root, "local_workers", 0, UINT32_MAX, &workers, err) != 0)
         return -1;
     j->local_rank = (uint32_t)rank;

@@ -43,6 +43,8 @@ enum join_task {
 /* Start of a line on stdout in which an agent says how its program has failed.
  */
 #define JOIN_FAILED "ebsp-failed "
+/* And of one with a warning. */
+#define JOIN_WARNING "ebsp-warning "
 /* Seconds from SIGTERM to SIGKILL for the processes of a program. */
 #define JOIN_GRACE_S 5
 
@@ -92,6 +94,7 @@ struct join {
     char *surroundings;
     /* It is worker `local_rank` of `local_workers` on its host. */
     uint32_t local_rank, local_workers;
+    bool is_elsewhere; /* its host is not "local" */
 };
 
 #define JOIN_VERSION_CAP  32

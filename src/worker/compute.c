@@ -54,11 +54,11 @@ open_data(struct compute *c, const struct compute_setup *s, struct err *err)
 
 /* Both regions have the size of the coordinator's network.  The worker's own
  * may differ, which the coordinator finds out from READY. */
-static int
-share(struct compute *c, struct err *err)
+int
+compute_attach(struct compute *c, int params_fd, int push_fd, struct err *err)
 {
-    if (shm_attach(&c->published, JOIN_FD_PARAMS, SHM_PEERS_READ, err) != 0 ||
-        shm_attach(&c->contribution, JOIN_FD_PUSH, SHM_PEERS_WRITE, err) != 0)
+    if (shm_attach(&c->published, params_fd, SHM_PEERS_READ, err) != 0 ||
+        shm_attach(&c->contribution, push_fd, SHM_PEERS_WRITE, err) != 0)
         return -1;
     if (c->contribution.n_bytes < c->t->n_floats * sizeof(float))
         return err_set(err, ERR_PROTO, "too little memory is shared");
@@ -91,7 +91,8 @@ compute_init(struct compute *c, const struct compute_setup *setup,
     if (!c->net || gradient_progress_init(&c->progress, c->t, err) != 0 ||
         compressor_init(&c->compressor, &c->job, err) != 0)
         return -1;
-    return setup->shared ? share(c, err) : 0;
+    return setup->shared ? compute_attach(c, JOIN_FD_PARAMS, JOIN_FD_PUSH, err)
+                         : 0;
 }
 
 void

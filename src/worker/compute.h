@@ -69,6 +69,9 @@ struct compute_setup {
 int compute_init(struct compute *c, const struct compute_setup *setup,
                  struct err *err);
 void compute_release(struct compute *c);
+/* Maps the memory of a coordinator on this machine, and closes the two. */
+int compute_attach(struct compute *c, int params_fd, int push_fd,
+                   struct err *err);
 
 /* Returns the memory for parameters that come over a connection; the next order
  * is computed on them.  NULL: out of memory. */

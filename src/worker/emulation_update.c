@@ -55,8 +55,7 @@ worker_on_emulate(struct worker *w, const void *body, size_t n, struct err *err)
     j->pace_ms = m.pace_ms;
     if (j->net && link_parse(&s, j->net, err) != 0)
         return -1;
-    if (w->compute_thread && compute_thread_emulate(w->compute_thread, j->slow,
-                                                    j->pace_ms, err) != 0)
+    if (engine_emulate(w, j->slow, j->pace_ms, err) != 0)
         return -1;
     return set_link(w, &s, err);
 }

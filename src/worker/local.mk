@@ -1,13 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
+	src/worker/agent.c src/worker/agent.h \
+	src/worker/agent_env.c \
+	src/worker/agent_socket.c \
+	src/worker/agent_step.c \
 	src/worker/compressor.c src/worker/compressor.h \
 	src/worker/compute.c src/worker/compute.h \
 	src/worker/compute_thread.c src/worker/compute_thread.h \
 	src/worker/dataset_fetch.c src/worker/dataset_fetch.h \
 	src/worker/emulation_update.c \
 	src/worker/emulator.c src/worker/emulator.h \
+	src/worker/engine.c \
 	src/worker/gradient_progress.c src/worker/gradient_progress.h \
 	src/worker/handshake.c src/worker/handshake.h \
+	src/worker/packet_in.c src/worker/packet_in.h \
 	src/worker/probe.c src/worker/probe.h \
 	src/worker/probe_impl.h \
 	src/worker/probe_link.c \

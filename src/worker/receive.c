@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Handles the frames from the coordinator. */
 #include "wire/vector_in.h"
+#include "worker/agent.h"
 #include "worker/worker_impl.h"
 
 #include "base/clock.h"
@@ -12,7 +13,7 @@ on_piece(struct worker *w, const struct frame_head *h, const void *body,
     if (vector_in_add(&w->coming, w->iteration, h, body, err) != 0)
         return -1;
     w->pulled_ns = clock_now_ns();
-    compute_thread_feed(w->compute_thread, w->coming.done);
+    engine_feed(w, w->coming.done);
     return 0;
 }
 
@@ -30,14 +31,14 @@ on_body(void *ctx, struct conn *c, const struct frame_head *h, const void *body,
                                bulk, err);
     if (h->type != MSG_ORDER)
         return vector_in_refuse(h, err);
-    if (!w->ready || compute_thread_is_busy(w->compute_thread) || w->due)
+    if (!w->ready || engine_is_busy(w) || w->due)
         return err_set(err, ERR_PROTO, "unexpected ORDER");
     if (h->bulk_len != 0 && h->bulk_len != worker_vector_bytes(w))
         return err_set(err, ERR_PROTO, "parameters of %llu bytes, expected %zu",
                        (unsigned long long)h->bulk_len, worker_vector_bytes(w));
     if (h->bulk_len == 0)
         return 0;
-    *bulk = compute_own(compute_thread_get_compute(w->compute_thread), err);
+    *bulk = compute_own(engine_get_compute(w), err);
     return *bulk ? 0 : -1;
 }
 
@@ -49,7 +50,7 @@ choose_params(struct worker *w, const struct frame_head *h,
     bool bulk = o->flags & MSG_ORDER_PARAMS;
     bool pieces = o->flags & MSG_ORDER_PIECES;
     bool served = o->flags & MSG_ORDER_SERVED;
-    struct compute *c = compute_thread_get_compute(w->compute_thread);
+    struct compute *c = engine_get_compute(w);
 
     if (bulk != (h->bulk_len > 0) || bulk + shared + pieces + served > 1 ||
         (w->join.served ? bulk || shared || pieces : served))
@@ -92,7 +93,7 @@ on_order(struct worker *w, struct conn *c, const struct frame_head *h,
     /* A repeated order: its first result was bad, and so may be what local
      * steps have left behind. */
     if (order.iteration == w->iteration)
-        compute_reset(compute_thread_get_compute(w->compute_thread));
+        compute_reset(engine_get_compute(w));
     w->iteration = order.iteration;
     uplink_settle(&w->up);
     /* The worker was idle from the last byte sent to the first one received.
@@ -115,7 +116,7 @@ on_order(struct worker *w, struct conn *c, const struct frame_head *h,
         have = server_links_begin(w, !(order.flags & MSG_ORDER_SERVED));
     else
         have = w->coming.n ? 0 : SIZE_MAX;
-    compute_thread_order(w->compute_thread, &order, have);
+    engine_order(w, &order, have);
     return 0;
 }
 
@@ -137,6 +138,8 @@ on_frame(void *ctx, struct conn *c, const struct frame_head *h,
     struct worker *w = ctx;
 
     (void)bulk;
+    if (w->agent && h->type >= MSG_MODEL)
+        return agent_on_frame(w->agent, h->type, body, h->body_len, err);
     switch (h->type) {
     case MSG_ORDER:
         return on_order(w, c, h, body, err);

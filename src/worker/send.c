@@ -29,14 +29,14 @@ worker_send_ready(struct worker *w)
     struct err err = ERR_INIT;
     struct msg_ready m;
 
-    if (!w->up.conn || w->ready || !w->compute_thread ||
-        compute_thread_is_busy(w->compute_thread) || !server_links_are_ready(w))
+    if (!w->up.conn || w->ready || engine_is_busy(w) ||
+        !server_links_are_ready(w))
         return;
     if (server_links_check(w, &err) != 0) {
         uplink_fail(&w->up, &err);
         return;
     }
-    c = compute_thread_get_compute(w->compute_thread);
+    c = engine_get_compute(w);
     compute_reset(c); /* the last order may be lost, computed or not */
     w->push_sent_ns = clock_now_ns();
     if (w->ready_ns == 0)
@@ -44,7 +44,7 @@ worker_send_ready(struct worker *w)
     m = (struct msg_ready){
         .segments_hash = segtab_fingerprint(c->t),
         .n_floats = c->t->n_floats,
-        .data_hash = c->data->hash,
+        .data_hash = c->data ? c->data->hash : 0,
         .setup_ns = w->ready_ns - w->start_ns,
     };
     conn_set_limits(w->up.conn, FRAME_MAX_BODY, worker_vector_bytes(w));
@@ -160,13 +160,13 @@ account(struct worker *w)
 void
 worker_send_push(struct worker *w)
 {
-    const struct compute *c = compute_thread_get_compute(w->compute_thread);
+    const struct compute *c = engine_get_compute(w);
     /* An emulated link has to carry the contribution itself. */
     bool shared = compute_is_shared(c) && !conn_has_link(w->up.conn);
     size_t n = worker_vector_bytes(w);
     const float *push;
 
-    w->push = *compute_thread_get_result(w->compute_thread, &push);
+    w->push = *engine_get_result(w, &push);
     account(w);
     if (w->join.served) {
         w->push.flags = MSG_PUSH_SERVED;
@@ -196,8 +196,7 @@ worker_send_bye(struct worker *w)
     int64_t now = clock_now_ns();
 
     /* Idle since the last push: there was no work left for it. */
-    if (w->ready && !compute_thread_is_busy(w->compute_thread) &&
-        now > w->push_sent_ns)
+    if (w->ready && !engine_is_busy(w) && now > w->push_sent_ns)
         w->total.times.wait_ns += now - w->push_sent_ns;
     w->total.wall_ns = w->ready_ns ? now - w->ready_ns : 0;
     msg_put_bye(&body, &w->total);

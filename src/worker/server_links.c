@@ -262,12 +262,10 @@ on_open(struct part *p, const void *body, size_t n, struct err *err)
 
     if (msg_get_open(&m, body, n, err) != 0)
         return -1;
-    if (!w->ready || (compute_thread_is_busy(w->compute_thread) &&
-                      m.iteration != w->iteration))
+    if (!w->ready || (engine_is_busy(w) && m.iteration != w->iteration))
         return err_set(err, ERR_PROTO, "unexpected OPEN");
-    if (m.params && !compute_thread_is_busy(w->compute_thread))
-        w->params =
-            compute_own(compute_thread_get_compute(w->compute_thread), err);
+    if (m.params && !engine_is_busy(w))
+        w->params = compute_own(engine_get_compute(w), err);
     if (m.params && !w->params)
         return err_set(err, ERR_PROTO, "OPEN: no parameters were ordered");
     /* The server repeats an iteration before its order comes: the contribution
@@ -305,7 +303,7 @@ on_piece(struct part *p, const struct frame_head *h, const void *body,
         return -1;
     w->pulled_ns = clock_now_ns();
     if (w->links->ordered && is_open(p))
-        compute_thread_feed(w->compute_thread, have(w));
+        engine_feed(w, have(w));
     return 0;
 }
 

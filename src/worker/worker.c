@@ -8,13 +8,16 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "nn/net.h"
 #include "paramserver/param_server.h"
+#include "worker/agent.h"
 #include "worker/handshake.h"
 #include "worker/probe.h"
 #include "worker/worker_impl.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 /* ---- set-up -------------------------------------------------------------- */
 
@@ -121,7 +124,9 @@ on_connected(void *ctx)
 
     w->heard_ns = clock_now_ns();
     worker_set_link(w);
-    if (w->dataset_fetch)
+    if (w->agent)
+        agent_on_connected(w->agent);
+    else if (w->dataset_fetch)
         dataset_fetch_resume(w->dataset_fetch);
     else if (!w->compute_thread)
         set_up(w);
@@ -146,8 +151,7 @@ on_lost(void *ctx)
     w->ready = w->due = false;
     w->coming = (struct pieces){0};
     stop_transfers(w);
-    if (w->compute_thread)
-        compute_thread_end_feed(w->compute_thread);
+    engine_end_feed(w);
 }
 
 static int64_t
@@ -157,9 +161,7 @@ on_beat(void *ctx, int64_t now)
         .k = 10, .least_ns = 5 * NS_PER_S, .most_ns = 30 * NS_PER_S};
     struct worker *w = ctx;
     const struct adaptive_timeout_bounds *b =
-        w->ready
-            ? &compute_thread_get_compute(w->compute_thread)->job.faults.silence
-            : &early;
+        w->ready ? &engine_get_compute(w)->job.faults.silence : &early;
 
     server_links_watch(w, now, b->most_ns);
     return adaptive_timeout_limit_ns(&w->silence, b);
@@ -172,6 +174,8 @@ on_end(void *ctx)
 
     dataset_fetch_close(w->dataset_fetch);
     stop_transfers(w);
+    if (w->agent)
+        agent_close(w->agent);
 }
 
 static int
@@ -187,10 +191,30 @@ train(struct worker *w, bool *computing, struct err *err)
 
     if (uplink_open(&w->up, &w->join, &h, w, err) != 0)
         return -1;
+    if (w->agent && !w->up.ending)
+        agent_open(w->agent);
     r = uplink_run(&w->up, err);
     *computing = w->compute_thread && !compute_thread_stop(w->compute_thread);
     if (!*computing)
         uplink_release(&w->up);
+    return r;
+}
+
+/* Standard error is the program's, so a failure is a marked line on stdout.  It
+ * is no ERROR either: the coordinator would kill the ssh that still carries the
+ * program's traceback. */
+static int
+train_program(struct worker *w, bool *computing, struct err *err)
+{
+    char shown[STR_SHOWN];
+    int r;
+
+    w->agent = agent_new(w, err);
+    r = w->agent ? train(w, computing, err) : -1;
+    agent_free(w->agent);
+    if (r != 0)
+        dprintf(STDOUT_FILENO, JOIN_FAILED "%s\n", str_show(shown, err->text));
+    *err->text = '\0';
     return r;
 }
 
@@ -212,6 +236,7 @@ worker_run(bool *computing, struct err *err)
     w->zero_ns = clock_now_ns() - (int64_t)(w->join.age_ms * 1e6);
     r = w->join.task == JOIN_PROBE   ? probe_run(&w->join, err)
         : w->join.task == JOIN_SERVE ? param_server_run(&w->join, err)
+        : w->join.surroundings       ? train_program(w, computing, err)
                                      : train(w, computing, err);
     if (*computing) /* everything is still in use */
         return r;

@@ -21,6 +21,7 @@ struct worker {
     bool ready;                          /* READY was sent on this connection */
     struct dataset_fetch *dataset_fetch; /* while the data set is received */
     struct compute_thread *compute_thread;
+    struct agent *agent; /* in its place, if a program computes */
 
     int64_t heard_ns; /* last BEAT */
     struct adaptive_timeout silence;
@@ -45,11 +46,21 @@ struct worker {
     struct msg_bye total;
 };
 
+/* engine.c: the calls of compute_thread.h, for that thread or the agent. */
+struct compute *engine_get_compute(const struct worker *w);
+bool engine_is_busy(const struct worker *w);
+void engine_order(struct worker *w, const struct msg_order *o, size_t have);
+void engine_feed(struct worker *w, size_t have);
+void engine_end_feed(struct worker *w);
+int engine_emulate(struct worker *w, const char *slow, double pace_ms,
+                   struct err *err);
+const struct msg_push *engine_get_result(const struct worker *w,
+                                         const float **push);
+
 static inline size_t
 worker_vector_bytes(const struct worker *w)
 {
-    return compute_thread_get_compute(w->compute_thread)->t->n_floats *
-           sizeof(float);
+    return engine_get_compute(w)->t->n_floats * sizeof(float);
 }
 
 /* server_links.c */

@@ -28,7 +28,7 @@ job         base nn codec data policy io/link.h wire/frame.h ebsp
 store       base wire nn
 coordinator base wire io nn codec data policy job store ebsp
 paramserver base wire io nn job store
-worker      base wire io nn codec data job client/packet.h paramserver/param_server.h
+worker      base wire io nn codec data job client/packet.h launch/guard.h launch/proc.h paramserver/param_server.h
 launch      base wire io
 sim         base nn codec data policy job store ebsp wire worker/compute.h coordinator/ledger.h coordinator/checkpoint.h
 experiment  base nn data policy job launch check sim io/link.h ebsp

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The command of a program and the options about it, for the subcommands that
+ * take one. */
+#ifndef EBSP_PROGRAM_OPTIONS_H
+#define EBSP_PROGRAM_OPTIONS_H
+
+#include "cmd/overrides.h"
+
+struct program_options {
+    char **argv; /* ended by NULL; NULL: no command was given */
+    const char *dir, *join_limit;
+    json_t *env; /* list of the words of --env, or NULL */
+};
+
+/* For the `children` of a subcommand's argp; its input is the struct above. */
+extern const struct argp program_argp;
+
+/* Loads the job of a new run (path NULL), or a saved one.  Adds these options
+ * to the overrides. */
+int program_options_load(const struct program_options *o, const char *path,
+                         struct overrides *overrides, struct job *j,
+                         struct err *err);
+void program_options_release(struct program_options *o);
+
+#endif

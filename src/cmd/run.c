@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* ebsp run: the coordinator of a user's own training loop.  See ebsp-run(1). */
+#include "base/err.h"
+#include "base/mem.h"
+#include "base/str.h"
+#include "cmd/cluster_options.h"
+#include "cmd/cmd.h"
+#include "cmd/program_options.h"
+#include "cmd/session.h"
+#include "cmd/views_options.h"
+#include "cmd/words.h"
+#include "job/surroundings.h"
+
+#include <stdio.h>
+#include <string.h>
+
+struct options {
+    struct session_options session;
+    struct program_options program;
+};
+
+static error_t
+parse(int key, char *arg, struct argp_state *state)
+{
+    struct options *o = state->input;
+
+    (void)arg;
+    switch (key) {
+    case ARGP_KEY_INIT:
+        session_set_inputs(&o->session, state);
+        state->child_inputs[SESSION_CHILDREN] = &o->program;
+        return 0;
+    case ARGP_KEY_END:
+        if (!o->program.argv && !o->session.run.resume)
+            argp_error(
+                state,
+                "expected a command, as in: ebsp run -n 2 -- python3 train.py");
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
+static const struct argp_child children[] = {
+    {&program_cluster_argp, 0, NULL, 0}, {&views_argp, 0, NULL, 0},
+    {&program_job_argp, 0, NULL, 0},     {&program_run_argp, 0, NULL, 0},
+    {&emulate_argp, 0, NULL, 0},         {&session_argp, 0, NULL, 0},
+    {&program_argp, 0, NULL, 0},         {NULL, 0, NULL, 0}};
+
+static const struct argp argp = {
+    .parser = parse,
+    .children = children,
+    .args_doc = "-- COMMAND...\n--resume RUN [-- COMMAND...]",
+    .doc = "Train with a program of your own, such as a PyTorch script, as the "
+           "workers."
+           "\vExit status: 1 the program has failed; the others as of ebsp "
+           "train.  See ebsp-run(1), ebsp-python(7), ebsp-client(3).",
+};
+
+/* An option that only "ebsp train" has. */
+static int
+refuse_option(const struct word *w, struct err *err)
+{
+    const struct word_option *known;
+    struct word_table train;
+
+    word_table_init(&train, cmd_train.argp);
+    known = w->is_short ? NULL : word_table_long(&train, w->name, w->name_len);
+    if (!known)
+        return 0;
+    if (!strcmp(known->real->name, "servers"))
+        return err_set(err, ERR_USAGE,
+                       "--servers: the coordinator holds the parameters of a "
+                       "program; --set compress=bf16 halves its pushes");
+    return err_set(err, ERR_USAGE,
+                   "--%s: network, data and epochs are the program's business; "
+                   "its own options stand behind its name",
+                   known->real->name);
+}
+
+/* The first argument begins the command, also without "--". */
+static int
+take_command(struct program_options *o, int *argc, char **argv, struct err *err)
+{
+    struct word_table table;
+    struct words words = WORDS_INIT(&table, *argc, argv);
+    struct word w;
+
+    word_table_init(&table, &argp);
+    while (!o->argv && words_next(&words, &w)) {
+        if (!w.name) {
+            o->argv = argv + w.at;
+            *argc = w.at;
+        } else if (!w.option && refuse_option(&w, err) != 0) {
+            return -1;
+        }
+    }
+    return 0;
+}
+
+static void
+print_plan(const struct train *t)
+{
+    const struct hosts *h = &t->cluster.hosts;
+    char shown[STR_SHOWN];
+
+    printf("command  %s\n", t->job.program.text);
+    printf("folder   %s\n", str_show(shown, t->job.program.dir));
+    printf("policy   %s\n", str_show(shown, t->policy.spec));
+    printf("workers  %u on%s", t->job.workers, h->n ? "" : " this machine");
+    for (size_t i = 0; i < h->n; i++)
+        printf("%s %s", i ? "," : "", str_show(shown, h->v[i].name));
+    putchar('\n');
+}
+
+static int
+load_job(struct options *o, struct job *j, struct err *err)
+{
+    char *path = NULL;
+    int r;
+
+    if (o->session.run.resume && !(path = session_find_job(&o->session, err)))
+        return -1;
+    r = program_options_load(&o->program, path, &o->session.overrides, j, err);
+    mem_free(path);
+    return r;
+}
+
+static int
+run_program(struct options *o, struct train *t, struct err *err)
+{
+    t->surroundings.max = JSON_MAX_BYTES;
+    if (load_job(o, &t->job, err) != 0 ||
+        surroundings_describe(&t->job.program, &t->surroundings, err) != 0 ||
+        session_check(&o->session, t, err) != 0)
+        return -1;
+    if (o->session.dry_run) {
+        print_plan(t);
+        return 0;
+    }
+    session_announce(&o->session, t);
+    return session_train(t, err);
+}
+
+/* The program's traceback ends the message, and is too long for a struct err.
+ */
+static void
+print_failure(const struct train *t, struct err *err)
+{
+    char text[4 * sizeof err->text];
+
+    fprintf(stderr, "ebsp run: %s\n%s",
+            str_escape_lines(text, sizeof text, err->text), t->last_lines.data);
+    *err->text = '\0';
+}
+
+static int
+run(int argc, char **argv, struct err *err)
+{
+    struct options o = {0};
+    struct train t;
+    int r;
+
+    session_init(&o.session, &t, "ebsp run");
+    r = take_command(&o.program, &argc, argv, err);
+    if (r == 0)
+        r = cmd_parse(&argp, argc, argv, &o, err);
+    if (r == 0)
+        r = session_begin(&o.session, err);
+    if (r == 0)
+        r = run_program(&o, &t, err);
+    if (r < 0 && t.last_lines.len > 0)
+        print_failure(&t, err);
+    program_options_release(&o.program);
+    session_end(&o.session, &t);
+    return r > 0 ? 0 : r;
+}
+
+const struct cmd cmd_run = {
+    .name = "run",
+    .args = "[options] -- COMMAND...",
+    .summary = "train with a program of your own as the workers",
+    .argp = &argp,
+    .run = run,
+};

@@ -1,0 +1,338 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cmd/session.h"
+
+#include "base/err.h"
+#include "base/fs.h"
+#include "base/mem.h"
+#include "cmd/cluster_options.h"
+#include "cmd/cmd.h"
+#include "cmd/numbers.h"
+#include "cmd/train_result.h"
+#include "job/plugin.h"
+#include "job/rundir.h"
+#include "policy/watchdog.h"
+#include "run/requeue.h"
+#include "run/servers.h"
+#include "run/workers.h"
+
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define MAX_RESTARTS 1000000
+
+/* ---- options ------------------------------------------------------------- */
+
+enum {
+    OPT_JSON = 0x700, /* apart from the keys of the subcommands */
+    OPT_DRY_RUN,
+    OPT_SUPERVISE,
+    OPT_MAX_COORDINATOR_RESTARTS,
+    OPT_RESUME,
+    OPT_TRANSPORT,
+    OPT_ECHO
+};
+
+static const struct argp_option options[] = {
+    {"run-dir", 'r', "DIR", 0,
+     "what the run leaves behind goes here; default "
+     "runs/NAME-DATE-TIME",
+     4},
+    {"supervise", OPT_SUPERVISE, NULL, 0,
+     "continue by itself when the coordinator crashes", GROUP_FAILURES},
+    {"max-coordinator-restarts", OPT_MAX_COORDINATOR_RESTARTS, "N", 0,
+     "with --supervise: so often at most, default 3", GROUP_FAILURES},
+    {"resume", OPT_RESUME, "RUN", 0,
+     "continue the run in this directory from its newest checkpoint", 5},
+    {"transport", OPT_TRANSPORT, "auto|tcp", 0,
+     "auto (workers on this machine share memory with the coordinator) or tcp; "
+     "default auto, but tcp with --tls=always",
+     GROUP_MACHINES},
+    {"echo", OPT_ECHO, NULL, 0,
+     "measure: workers answer at once with a fraction of the parameters "
+     "instead of a gradient",
+     GROUP_EMULATION},
+    {NULL, 0, NULL, 0, "Output:", GROUP_OUTPUT},
+    {"dry-run", OPT_DRY_RUN, NULL, 0, "print the plan, start nothing",
+     GROUP_OUTPUT},
+    {"json", OPT_JSON, NULL, 0, "print summary.json on standard output",
+     GROUP_OUTPUT},
+    {"quiet", 'q', NULL, 0, "no progress, no result", GROUP_OUTPUT},
+    {"verbose", 'v', NULL, 0, "log on standard error; twice: more",
+     GROUP_OUTPUT},
+    {NULL, 0, NULL, 0, NULL, 0},
+};
+
+static error_t
+parse(int key, char *arg, struct argp_state *state)
+{
+    struct session_options *o = state->input;
+
+    switch (key) {
+    case OPT_TRANSPORT:
+        o->run.no_sharing = strcmp(arg, "tcp") == 0;
+        if (!o->run.no_sharing && strcmp(arg, "auto") != 0)
+            argp_error(state, "--transport: expected auto or tcp, got \"%s\"",
+                       arg);
+        return 0;
+    case OPT_ECHO:
+        o->run.echo = true;
+        return 0;
+    case 'r':
+        o->run.run_dir = arg;
+        return 0;
+    case OPT_RESUME:
+        o->run.resume = arg;
+        return 0;
+    case OPT_SUPERVISE:
+        o->supervise = true;
+        return 0;
+    case OPT_MAX_COORDINATOR_RESTARTS:
+        cmd_count(state, "max-coordinator-restarts", arg, 0, MAX_RESTARTS,
+                  &o->max_coordinator_restarts);
+        return 0;
+    case OPT_DRY_RUN:
+        o->dry_run = true;
+        return 0;
+    case OPT_JSON:
+        o->json = true;
+        return 0;
+    case 'q':
+        o->run.quiet = true;
+        return 0;
+    case 'v':
+        o->run.verbose++;
+        return 0;
+    case ARGP_KEY_END:
+        if (o->run.resume && !*o->run.resume)
+            argp_error(state, "--resume: expected a run directory, got \"\"");
+        if (o->run.resume && o->run.run_dir)
+            argp_error(state, "--resume continues in its own run directory");
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
+const struct argp session_argp = {.options = options, .parser = parse};
+
+void
+session_init(struct session_options *o, struct train *t, const char *command)
+{
+    *o = (struct session_options){.run = {.cluster = CLUSTER_OPTIONS_INIT,
+                                          .handlers = &o->handlers,
+                                          .ctx = o},
+                                  .max_coordinator_restarts = 3,
+                                  .supervised = SUPERVISED_INIT};
+    o->run.command = o->supervised.command = command;
+    *t = (struct train){.options = &o->run, .views = VIEWS_INIT};
+}
+
+void
+session_set_inputs(struct session_options *o, struct argp_state *state)
+{
+    void *input[SESSION_CHILDREN] = {&o->run.cluster, &o->run.views,
+                                     &o->overrides,   &o->overrides,
+                                     &o->emulate,     o};
+
+    memcpy(state->child_inputs, input, sizeof input);
+}
+
+/* ---- a new run, or one that goes on -------------------------------------- */
+
+static int
+print_summary(const char *run, struct err *err)
+{
+    char *path = fs_join(run, "summary.json");
+    struct buf text = BUF_INIT(JSON_MAX_BYTES);
+    int r = path ? fs_read(path, &text, err) : err_nomem(err);
+
+    if (r == 0)
+        fwrite(text.data, 1, text.len, stdout);
+    buf_release(&text);
+    mem_free(path);
+    return r;
+}
+
+/* Resumes the run in a job that Slurm has restarted.  1: the run is
+ * complete. */
+static int
+take_requeued(struct session_options *o, struct err *err)
+{
+    enum requeue found;
+
+    if (o->run.resume || o->dry_run || !slurm_is_restarted(getenv))
+        return 0;
+    if (!o->run.run_dir) {
+        fprintf(stderr,
+                "%s: note: Slurm has started this job again; "
+                "with --run-dir the run would go on\n",
+                o->run.command);
+        return 0;
+    }
+    if (requeue_find(o->run.run_dir, &found, err) != 0)
+        return -1;
+    if (found == REQUEUE_DONE) {
+        fprintf(stderr, "%s: %s is done already\n", o->run.command,
+                o->run.run_dir);
+        return o->json && print_summary(o->run.run_dir, err) != 0 ? -1 : 1;
+    }
+    if (found == REQUEUE_GOES_ON) {
+        fprintf(stderr, "%s: Slurm has started this job again: %s continues\n",
+                o->run.command, o->run.run_dir);
+        o->run.resume = o->run.run_dir;
+        o->run.run_dir = NULL;
+    }
+    return 0;
+}
+
+static void
+on_begin(void *ctx, const char *run)
+{
+    const struct session_options *o = ctx;
+
+    supervised_report_begin(&o->supervised, run);
+}
+
+int
+session_begin(struct session_options *o, struct err *err)
+{
+    int r = cluster_override(&o->run.cluster, &o->overrides, err);
+
+    o->run.owns_stdout = o->json;
+    o->handlers.on_begin = on_begin;
+    if (o->json)
+        o->handlers.on_result = train_print_json;
+    else if (!o->run.quiet)
+        o->handlers.on_result = train_print_result;
+    if (r == 0)
+        r = emulate_override(&o->emulate, &o->overrides, err);
+    if (r == 0)
+        r = take_requeued(o, err);
+    if (r == 0 && o->supervise && !o->dry_run)
+        r = supervise((uint32_t)o->max_coordinator_restarts, &o->supervised,
+                      err);
+    if (r == 0 && *o->supervised.run) { /* restarted by supervise */
+        o->run.resume = o->supervised.run;
+        o->run.run_dir = NULL;
+    }
+    return r;
+}
+
+char *
+session_find_job(const struct session_options *o, struct err *err)
+{
+    char *path;
+
+    if (rundir_check(o->run.resume, err) != 0) {
+        err_wrap(err, "resume");
+        return NULL;
+    }
+    path = fs_join(o->run.resume, "job.json");
+    if (!path)
+        err_nomem(err);
+    return path;
+}
+
+/* ---- before any process -------------------------------------------------- */
+
+static int
+check_enough(const struct job *j, struct err *err)
+{
+    if (j->faults.min_workers <= j->workers)
+        return 0;
+    return err_set(err, ERR_CONFIG,
+                   "at least %u workers are wanted (faults.min_workers), "
+                   "but only %u are started",
+                   j->faults.min_workers, j->workers);
+}
+
+/* Checks the resources that the run needs on this machine. */
+static int
+check_system(struct train *t, struct err *err)
+{
+    const struct job *j = &t->job;
+
+    if (cluster_try_listen(&t->cluster, err) != 0 ||
+        views_listen(&t->views, &t->options->views, err) != 0)
+        return -1;
+    return cluster_make_room(
+        j->workers + t->servers,
+        faults_max_workers(&j->faults, j->workers) + t->servers, err);
+}
+
+/* Without remote workers nothing is encrypted, so --insecure has no effect. */
+static void
+warn_of_no_use(const struct train *t)
+{
+    if (t->options->cluster.insecure && !*t->cluster.remote)
+        fprintf(stderr,
+                "%s: note: --insecure changes nothing: no "
+                "worker is on another machine\n",
+                t->options->command);
+}
+
+/* Supervision without checkpoints restarts from the beginning. */
+static void
+warn_of_loss(const struct session_options *o, const struct job *j)
+{
+    if (o->supervise && !*o->supervised.run && !(j->checkpoint_every > 0))
+        fprintf(stderr,
+                "%s: warning: checkpoint_every is 0: after a "
+                "crash the run begins from the start\n",
+                o->run.command);
+}
+
+int
+session_check(const struct session_options *o, struct train *t, struct err *err)
+{
+    if (cluster_init(&t->cluster, &o->run.cluster, &t->job, err) != 0 ||
+        emulate_check(&o->emulate, t->job.workers, err) != 0 ||
+        check_enough(&t->job, err) != 0 ||
+        servers_choose(&t->cluster, &t->job, &t->servers, err) != 0 ||
+        (!o->dry_run && check_system(t, err) != 0))
+        return -1;
+    workers_share_cpus(&t->cluster, &t->job);
+    return job_open_policy(&t->job, &t->policy, err);
+}
+
+void
+session_announce(const struct session_options *o, const struct train *t)
+{
+    char before[32];
+
+    snprintf(before, sizeof before, "%s: ", o->run.command);
+    if (!o->run.quiet)
+        cluster_print_allocation(stderr, before, &t->cluster, &t->job);
+    warn_of_loss(o, &t->job);
+    warn_of_no_use(t);
+}
+
+/* ---- the run and its end ------------------------------------------------- */
+
+int
+session_train(struct train *t, struct err *err)
+{
+    static const struct watchdog_limits limits = WATCHDOG_LIMITS;
+
+    return watchdog_start(&limits, err) == 0 ? train_run(t, err) : -1;
+}
+
+void
+session_end(struct session_options *o, struct train *t)
+{
+    dataset_free(t->data);
+    policy_lib_close(&t->policy);
+    cluster_release(&t->cluster);
+    views_stop(&t->views, NULL);
+    job_release(&t->job);
+    buf_release(&t->surroundings);
+    buf_release(&t->last_lines);
+    overrides_release(&o->overrides);
+    emulate_release(&o->emulate);
+    if (t->signal) { /* so that the caller sees it */
+        fflush(stdout);
+        signal(t->signal, SIG_DFL);
+        raise(t->signal);
+    }
+}

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What "ebsp train" and "ebsp run" share: the options and the steps of one
+ * session of a run.  The functions stand in the order of their calls. */
+#ifndef EBSP_SESSION_H
+#define EBSP_SESSION_H
+
+#include "cmd/emulate.h"
+#include "cmd/overrides.h"
+#include "run/supervise.h"
+#include "run/train.h"
+
+struct session_options {
+    struct overrides overrides;
+    struct emulate_options emulate;
+    struct run_options run;
+    struct run_handlers handlers;
+    struct supervised supervised;
+    bool json, dry_run, supervise;
+    uint64_t max_coordinator_restarts;
+};
+
+extern const struct argp session_argp;
+
+void session_init(struct session_options *o, struct train *t,
+                  const char *command);
+/* For a parser whose first children are the options of cluster, views, job, run
+ * and emulation, and session_argp. */
+#define SESSION_CHILDREN 6
+void session_set_inputs(struct session_options *o, struct argp_state *state);
+/* Completes the overrides.  After a restart by Slurm or --supervise it sets
+ * run.resume.  1: the run is complete already. */
+int session_begin(struct session_options *o, struct err *err);
+/* The job.json to resume; free it with mem_free. */
+char *session_find_job(const struct session_options *o, struct err *err);
+/* Checks hosts, resources and policy for t->job. */
+int session_check(const struct session_options *o, struct train *t,
+                  struct err *err);
+/* Prints what a user should know before the start. */
+void session_announce(const struct session_options *o, const struct train *t);
+int session_train(struct train *t, struct err *err);
+/* Releases both.  Ends the process by the signal that interrupted the run. */
+void session_end(struct session_options *o, struct train *t);
+
+#endif

@@ -1,0 +1,274 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Orders to a worker, and the memory in which it answers them. */
+#include "base/buf.h"
+#include "base/clock.h"
+#include "base/mem.h"
+#include "coordinator/coordinator_impl.h"
+
+#include <unistd.h>
+
+static uint64_t
+vector_bytes(const struct worker_slot *w)
+{
+    return (uint64_t)w->coordinator->t->n_floats * sizeof(float);
+}
+
+/* Converts mini-batches to the message's form, in `small` if they fit. */
+static struct msg_cursor *
+copy_cursors(const struct share *o, struct msg_cursor *small, size_t n_small,
+             struct err *err)
+{
+    struct msg_cursor *step = small;
+
+    if (o->n > n_small) {
+        step = mem_alloc(o->n, sizeof *step);
+        if (!step) {
+            err_nomem(err);
+            return NULL;
+        }
+    }
+    for (uint32_t i = 0; i < o->n; i++) {
+        const struct data_cursor *c = &o->cursor[i];
+
+        step[i] = (struct msg_cursor){.epoch = c->epoch,
+                                      .shard = c->shard,
+                                      .first = c->first,
+                                      .count = c->count};
+    }
+    return step;
+}
+
+/* Releases the parameters that the worker computes on; until then they do not
+ * change. */
+static void
+release_params(struct worker_slot *w)
+{
+    if (w->pulled)
+        store_unref(w->pulled);
+    w->pulled = NULL;
+}
+
+/* Puts the newest parameters into an order: names their slot if the worker
+ * shares memory, or marks them as sent or as held by parameter servers.  The
+ * reference is kept in w->pulled or, for parameters to be sent, returned. */
+static struct params *
+pull(struct worker_slot *w, struct msg_order *m)
+{
+    struct params *p;
+
+    release_params(w);
+    if (w->coordinator->servers) {
+        m->flags = MSG_ORDER_SERVED;
+        return NULL;
+    }
+    p = store_ref(w->coordinator->ledger.store);
+    if (!w->shared.base || w->has_link || p->slot == STORE_PRIVATE) {
+        m->flags = transfer_flag(w);
+        return p;
+    }
+    m->flags = MSG_ORDER_SHARED;
+    m->slot = p->slot;
+    w->pulled = p;
+    return NULL;
+}
+
+/* Sends the order in w->share. */
+static int
+send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
+           struct err *err)
+{
+    struct buf body = BUF_INIT(FRAME_MAX_BODY);
+    struct err why = ERR_INIT;
+    struct msg_cursor small[16];
+    struct msg_cursor *step =
+        copy_cursors(&w->share, small, ARRAY_LEN(small), err);
+    struct msg_order m = {
+        .iteration = w->share.iteration,
+        .version = w->share.version,
+        .contribution = w->share.contribution,
+        .lr = w->share.lr,
+        .held_ns = held_ns,
+        .n_steps = w->share.n,
+        .step = step,
+    };
+    struct params *sent = NULL;
+    int r;
+
+    if (!step)
+        return -1;
+    if (coordinator_has_programs(w->coordinator)) { /* DEAL has its numbers */
+        *step = transfer_get_key(w);
+        m.n_steps = 1;
+    }
+    if (with_params)
+        sent = pull(w, &m);
+    if (w->share.is_sized)
+        m.flags |= MSG_ORDER_SIZED;
+    msg_put_order(&body, &m);
+    if (step != small)
+        mem_free(step);
+    r = buf_ok(&body, err);
+    w->ordered_ns = clock_now_ns();
+    transfer_expect(w);
+    remote_store_order(w, !with_params);
+    /* A failed send closes the connection: on_closed follows. */
+    if (r != 0 || conn_is_closing(w->conn)) {
+        if (sent)
+            store_unref(sent);
+    } else if ((sent ? transfer_params(w, &body, sent, &why)
+                     : conn_send_body(w->conn, MSG_ORDER, &body, &why)) != 0) {
+        conn_close(w->conn, false);
+    }
+    buf_release(&body);
+    return r;
+}
+
+/* Is there a worker, present or expected, that owns this shard? */
+static bool
+has_owner(const struct coordinator *co, uint32_t shard)
+{
+    for (uint32_t i = shard; i < co->n_slots; i += co->ledger.shards.n)
+        if (co->slot[i].state >= SLOT_EXPECTED && co->slot[i].state <= SLOT_CUT)
+            return true;
+    return false;
+}
+
+/* Returns the rank whose shard the worker takes its next mini-batch from: its
+ * own, or when that is empty the shard of a worker that is gone for good. */
+static uint32_t
+find_work(const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+
+    if (!assign_has(co->ledger.assign, w->rank))
+        for (uint32_t i = 0; i < co->ledger.shards.n; i++)
+            if (assign_has(co->ledger.assign, i) && !has_owner(co, i))
+                return i;
+    return w->rank;
+}
+
+bool
+slot_has_work(const struct worker_slot *w)
+{
+    if (coordinator_has_programs(w->coordinator))
+        return program_has_work(w);
+    return assign_has(w->coordinator->ledger.assign, find_work(w));
+}
+
+int
+slot_order(struct worker_slot *w, const struct policy_host_release *how,
+           bool *none, struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+    int64_t held_ns = co->clock.now_ns > w->held_since_ns
+                          ? co->clock.now_ns - w->held_since_ns
+                          : 0;
+
+    if (how->steps > WIRE_MAX_STEPS)
+        return err_set(err, ERR_POLICY,
+                       "policy \"%s\": %u local steps, at most %d are possible",
+                       policy_host_get_policy(co->host), how->steps,
+                       WIRE_MAX_STEPS);
+    if ((coordinator_has_programs(co)
+             ? program_deal(w, how, none, err)
+             : ledger_take(&co->ledger, &w->share, find_work(w), how, none,
+                           err)) != 0)
+        return -1;
+    if (*none)
+        return 0;
+    /* From here on the worker may write its next contribution. */
+    if (store_flush_push(co->ledger.store, w->push, err) != 0)
+        return -1;
+    w->sums.held_ns += held_ns;
+    return send_order(w, !how->keep, held_ns, err);
+}
+
+int
+slot_repeat(struct worker_slot *w, struct err *err)
+{
+    w->share.version = store_get_version(w->coordinator->ledger.store);
+    return send_order(w, true, 0, err);
+}
+
+void
+slot_stop(struct worker_slot *w)
+{
+    bool reads = w->state == SLOT_JOINED;
+
+    if (!w->conn) {
+        if (w->state == SLOT_CUT && w->coordinator->phase == COORDINATOR_ENDING)
+            coordinator_worker_missed(w->coordinator, w);
+        w->state = SLOT_ABSENT;
+        return;
+    }
+    w->program.takes_time = false;
+    w->state = SLOT_STOPPING;
+    w->since_ns = clock_now_ns();
+    if (reads || conn_send_type(w->conn, MSG_STOP) != 0)
+        conn_close(w->conn, false);
+}
+
+/* It may be only reserved. */
+static void
+release_shared(struct worker_slot *w)
+{
+    if (!w->shared.base && w->shared.fd >= 0)
+        close(w->shared.fd);
+    shm_release(&w->shared);
+    w->shared = SHM_NONE;
+}
+
+/* Frees the memory of contributions; the store first reads an uncommitted
+ * one. */
+static int
+free_push(struct worker_slot *w, struct err *err)
+{
+    if (w->push &&
+        store_flush_push(w->coordinator->ledger.store, w->push, err) != 0)
+        return -1;
+    if (!w->shared.base)
+        mem_free(w->push);
+    release_shared(w);
+    w->push = NULL;
+    return 0;
+}
+
+int
+slot_prepare(struct worker_slot *w, bool share, struct err *err)
+{
+    release_params(w); /* held for the rank's previous process */
+    if (w->coordinator->servers)
+        return 0; /* contributions go to the parameter servers */
+    if (!share && w->push && !w->shared.base)
+        return 0;
+    /* New memory for each process: the previous one may still run and write. */
+    if (free_push(w, err) != 0)
+        return -1;
+    if (share)
+        w->shared.fd = shm_reserve("ebsp-push");
+    return coordinator_has_programs(w->coordinator) ? 0
+                                                    : slot_alloc_push(w, err);
+}
+
+int
+slot_alloc_push(struct worker_slot *w, struct err *err)
+{
+    if (w->coordinator->c.share && w->shared.fd >= 0 &&
+        shm_new_in(&w->shared, w->shared.fd, vector_bytes(w), SHM_PEERS_WRITE,
+                   NULL) == 0)
+        w->push = (float *)(void *)w->shared.base;
+    if (!w->push)
+        w->push = mem_alloc_aligned(vector_bytes(w));
+    return w->push ? 0 : err_nomem(err);
+}
+
+void
+slot_release(struct worker_slot *w)
+{
+    share_release(&w->share);
+    release_params(w);
+    if (!w->shared.base)
+        mem_free(w->push);
+    mem_free(w->packed);
+    release_shared(w);
+}

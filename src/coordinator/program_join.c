@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Programs that come and go.  The first one to join tells the coordinator what
+ * it trains; all others must have the same. */
+#include "base/buf.h"
+#include "base/mem.h"
+#include "base/str.h"
+#include "coordinator/coordinator_impl.h"
+
+#include <string.h>
+
+/* ---- the model ----------------------------------------------------------- */
+
+static int
+compare(const struct worker_slot *w, const struct jcur *root, struct err *err)
+{
+    const struct coordinator *co = w->coordinator;
+    const struct program_model *known = &co->c.job->program.model;
+    char owner[32] = "the checkpoint";
+    struct program_model m;
+    int r = program_model_read(&m, root, err);
+
+    if (co->program.dealer.hand)
+        str_printf(owner, sizeof owner, "worker %u", co->program.owner);
+    else /* a resumed run may have become longer */
+        m.epochs = known->epochs;
+    if (r == 0)
+        r = program_model_compare(&m, known, owner, err);
+    if (r == 0 && m.data != known->data)
+        log_warn(co->c.log, "server",
+                 "worker %u (%s): its samples differ from those of %s: are its "
+                 "files others, or in another order?",
+                 w->rank, w->host, owner);
+    program_model_release(&m);
+    return r;
+}
+
+static int
+take_first(struct worker_slot *w, const struct jcur *root, struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+    struct run_program *p = &co->program;
+
+    if (coordinator_take_model(co, root, err) != 0 ||
+        dealer_init(&p->dealer, co->ledger.assign, co->n_slots, err) != 0) {
+        coordinator_fail(co, err);
+        return -1;
+    }
+    p->owner = w->rank;
+    if (co->c.job->program.model.batches == 0)
+        log_info(co->c.log, "server",
+                 "each program reads data of its own: nothing makes sure that "
+                 "a sample is used once");
+    return 0;
+}
+
+static int
+send_accept(struct worker_slot *w, struct err *err)
+{
+    struct buf body = BUF_INIT(8);
+
+    if (!w->share.absent)
+        w->share.absent = mem_alloc(w->coordinator->t->n, 1);
+    if (!w->share.absent ||
+        (!w->program.is_accepted && slot_alloc_push(w, err) != 0))
+        return err_nomem(err);
+    w->program.is_accepted = true;
+    slot_set_limits(w);
+    buf_u8(&body, w->shared.base != NULL);
+    conn_send_or_close(w->conn, MSG_ACCEPT, &body);
+    buf_release(&body);
+    return 0;
+}
+
+int
+program_on_model(struct worker_slot *w, const void *body, size_t n,
+                 struct err *err)
+{
+    const struct coordinator *co = w->coordinator;
+    bool is_first = !co->program.dealer.hand;
+    struct json_doc doc;
+    struct jcur root;
+    int64_t ahead = 0;
+    int r;
+
+    if (json_doc_parse(&doc, "MODEL", body, n, err) != 0)
+        return -1;
+    root = jcur_root(&doc);
+    r = jcur_int(&root, "ahead", 0, UINT32_MAX, &ahead, err);
+    if (r == 0 && (!is_first || co->c.resume))
+        r = compare(w, &root, err);
+    if (r == 0 && is_first)
+        r = take_first(w, &root, err);
+    json_doc_release(&doc);
+    w->program.ahead = ahead < WIRE_MAX_HAND ? (uint32_t)ahead : WIRE_MAX_HAND;
+    return r == 0 ? send_accept(w, err) : -1;
+}
+
+/* ---- initial values ------------------------------------------------------ */
+
+void
+program_ask_values(struct coordinator *co)
+{
+    const struct worker_slot *w = co->slot;
+
+    if (co->program.giver)
+        return;
+    while (w->state != SLOT_READY)
+        w++;
+    co->program.giver = w;
+    if (conn_send_type(w->conn, MSG_INITIAL) != 0)
+        conn_close(w->conn, false);
+}
+
+void
+program_on_values(struct coordinator *co)
+{
+    float *v = store_edit(co->ledger.store);
+    const struct segtab *t = co->t;
+
+    for (size_t i = 0; i < t->n; i++) { /* gaps are always zero */
+        size_t end = t->seg[i].offset + t->seg[i].count;
+        size_t next = i + 1 < t->n ? t->seg[i + 1].offset : t->n_floats;
+
+        memset(v + end, 0, (next - end) * sizeof *v);
+    }
+    co->program.has_values = true;
+    co->program.giver = NULL;
+    coordinator_begin_if_complete(co);
+}
+
+/* ---- leaving ------------------------------------------------------------- */
+
+void
+program_on_cut(struct worker_slot *w)
+{
+    struct run_program *p = &w->coordinator->program;
+
+    if (!p->dealer.hand)
+        return;
+    if (p->giver == w)
+        p->giver = NULL;
+    slot_get_hand(w)->takes_part = false;
+    w->program.is_working = w->program.has_used = false;
+    w->program.sent = 0;
+}
+
+void
+program_forget(struct worker_slot *w)
+{
+    struct dealer *d = &w->coordinator->program.dealer;
+    struct err err = ERR_INIT;
+    struct hand *h;
+
+    if (!d->hand)
+        return;
+    program_on_cut(w);
+    h = slot_get_hand(w);
+    if (dealer_give_back(d, w->rank, h->n, &err) != 0)
+        coordinator_fail(w->coordinator, &err);
+    *h = (struct hand){.v = h->v, .cap = h->cap};
+    w->program = (struct slot_program){0};
+}

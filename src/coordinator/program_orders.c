@@ -1,0 +1,251 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Orders for programs: their mini-batches, and the last order of a run. */
+#include "base/buf.h"
+#include "coordinator/coordinator_impl.h"
+
+#include <ebsp/policy.h>
+
+static bool
+has_own_data(const struct coordinator *co)
+{
+    return co->c.job->program.model.batches == 0;
+}
+
+/* The lowest rank that trains, or else that is ready.  It stays the lead while
+ * it reconnects, unless the run ends. */
+static void
+choose_lead(struct coordinator *co)
+{
+    bool found = false;
+
+    for (uint32_t i = 0; i < co->n_slots; i++) {
+        const struct worker_slot *w = &co->slot[i];
+        bool is_there = w->state == SLOT_READY || w->state == SLOT_IDLE;
+
+        if (w->program.has_trained &&
+            (is_there || co->phase == COORDINATOR_TRAINING)) {
+            co->program.lead = i;
+            return;
+        }
+        if (is_there && !found)
+            co->program.lead = i;
+        found |= is_there;
+    }
+}
+
+/* Sends the part of the hand that the worker does not know. */
+static void
+send_deal(struct worker_slot *w, uint32_t flags)
+{
+    const struct coordinator *co = w->coordinator;
+    const struct hand *h = slot_get_hand(w);
+    struct slot_program *p = &w->program;
+    uint32_t known = p->sent > h->serial ? (uint32_t)(p->sent - h->serial) : 0;
+    struct buf body = BUF_INIT(FRAME_MAX_BODY);
+    struct msg_deal m = {.flags = flags,
+                         .steps = p->steps,
+                         .steps_done = co->ledger.steps,
+                         .serial = h->serial + known,
+                         .n = h->n - known};
+
+    if (w->rank == co->program.lead)
+        m.flags |= MSG_DEAL_EVALUATES;
+    msg_put_deal(&body, &m);
+    for (uint32_t i = known; i < h->n; i++) {
+        buf_u32(&body, h->v[i].at.epoch);
+        buf_u32(&body, (uint32_t)h->v[i].at.first);
+    }
+    p->sent = h->serial + h->n;
+    conn_send_or_close(w->conn, MSG_DEAL, &body);
+    buf_release(&body);
+}
+
+static void
+begin_order(struct worker_slot *w, uint32_t flags)
+{
+    const struct ledger *l = &w->coordinator->ledger;
+
+    w->share.iteration++;
+    w->share.version = store_get_version(l->store);
+    w->program.samples = ledger_get_samples(l);
+    send_deal(w, flags);
+}
+
+/* ---- while it trains ----------------------------------------------------- */
+
+bool
+program_has_work(const struct worker_slot *w)
+{
+    if (has_own_data(w->coordinator))
+        return !w->program.is_finished;
+    return slot_get_hand(w)->n > 0 ||
+           assign_has(w->coordinator->ledger.assign, 0);
+}
+
+static int
+check_release(const struct coordinator *co,
+              const struct policy_host_release *how, struct err *err)
+{
+    const char *wish = NULL;
+
+    if (how->batch)
+        wish = "chooses the size of mini-batches, but they are the program's";
+    else if (how->contribution == EBSP_PUSH_MODEL)
+        wish = "asks for whole models, but a program pushes what has moved";
+    else if (how->contribution == EBSP_PUSH_GRADIENT && how->steps > 1)
+        wish = "adds up gradients, but a program decides that itself";
+    if (!wish)
+        return 0;
+    return err_set(err, ERR_POLICY,
+                   "policy \"%s\" %s; for unequal machines try -p elasticbsp",
+                   policy_host_get_policy(co->host), wish);
+}
+
+static bool
+has_rounds(const struct coordinator *co)
+{
+    const struct ebsp_bounds *b = policy_host_get_bounds(co->host);
+
+    return (b->flags & EBSP_BOUND_STALENESS) && b->max_staleness == 0 &&
+           (b->flags & EBSP_BOUND_GAP);
+}
+
+/* A round never mixes two epochs, as a mini-batch of one process would not: a
+ * worker for which the epoch has nothing left gets no order.  It leaves the
+ * policy, and is invited back while the others finish the round. */
+static int
+fill_hand(struct worker_slot *w, uint32_t wanted, struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+    struct dealer *d = &co->program.dealer;
+    const struct hand *h = slot_get_hand(w);
+    uint64_t round = store_get_version(co->ledger.store) + 1;
+
+    d->in_turns = has_rounds(co);
+    if (dealer_fill(d, w->rank, wanted, h->epoch, err) != 0)
+        return -1;
+    if (h->n == 0 && d->in_turns && dealer_has_dealt(d) &&
+        w->program.sat_out != round) {
+        w->program.sat_out = round;
+        return 0;
+    }
+    while (h->n == 0 && assign_has(d->assign, 0))
+        if (dealer_fill(d, w->rank, wanted, assign_peek_epoch(d->assign, 0),
+                        err) != 0)
+            return -1;
+    return 0;
+}
+
+int
+program_deal(struct worker_slot *w, const struct policy_host_release *how,
+             bool *none, struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+    const struct hand *h = slot_get_hand(w);
+    struct slot_program *p = &w->program;
+    uint32_t per_step = p->per_step ? p->per_step : 1;
+
+    if (check_release(co, how, err) != 0 ||
+        fill_hand(w, p->ahead + per_step * how->steps, err) != 0)
+        return -1;
+    *none = has_own_data(co) ? p->is_finished : h->n == 0;
+    if (*none)
+        return 0;
+    p->steps = how->steps;
+    if (h->n > 0 && h->n < per_step * how->steps) /* the epoch ends */
+        p->steps = h->n > per_step ? h->n / per_step : 1;
+    p->has_trained = p->is_working = true;
+    w->share.contribution = how->contribution;
+    w->share.factor = how->lr_factor;
+    w->share.lr = how->contribution == EBSP_PUSH_GRADIENT ? 1 : how->lr_factor;
+    choose_lead(co);
+    begin_order(w, p->is_fresh ? MSG_DEAL_FRESH : 0);
+    p->is_fresh = false;
+    return 0;
+}
+
+/* Numbers name the same samples only if all programs shuffle alike. */
+static void
+compare_order(const struct worker_slot *w, const struct msg_ask *m)
+{
+    struct coordinator *co = w->coordinator;
+    struct epoch_order *known =
+        &co->program.order[m->epoch % PROGRAM_EPOCHS_COMPARED];
+
+    if (!known->hash || known->epoch < m->epoch)
+        *known = (struct epoch_order){m->epoch, w->rank, m->order};
+    else if (known->epoch == m->epoch && known->hash != m->order)
+        coordinator_failf(
+            co, ERR_CONFIG,
+            "worker %u (%s) has other mini-batches in epoch %u than worker %u, "
+            "so samples would be used twice: does the sampler draw from a "
+            "random generator of its own?",
+            w->rank, w->host, m->epoch, known->rank);
+}
+
+int
+program_on_ask(struct worker_slot *w, const void *body, size_t n,
+               struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+    const struct hand *h = slot_get_hand(w);
+    struct msg_ask m;
+
+    if (msg_get_ask(&m, body, n, err) != 0)
+        return -1;
+    if (m.order && co->phase == COORDINATOR_TRAINING)
+        compare_order(w, &m);
+    if (!m.wants)
+        return 0;
+    if (w->state != SLOT_STOPPING && m.serial >= h->serial + h->n &&
+        dealer_fill(&co->program.dealer, w->rank, h->n + 1, m.epoch, err) != 0)
+        return -1;
+    send_deal(w, MSG_DEAL_ANSWERS);
+    return 0;
+}
+
+/* ---- the end ------------------------------------------------------------- */
+
+bool
+program_end_if_done(struct coordinator *co)
+{
+    for (uint32_t i = 0; i < co->n_slots; i++) {
+        const struct worker_slot *w = &co->slot[i];
+
+        if (w->state >= SLOT_EXPECTED && w->state <= SLOT_CUT &&
+            !w->program.is_finished)
+            return false;
+    }
+    coordinator_begin_ending(
+        co, co->c.job->epochs == PROGRAM_ENDLESS
+                ? NULL
+                : "the programs have ended before their last epoch");
+    return true;
+}
+
+void
+program_on_answer(struct worker_slot *w)
+{
+    w->program.is_working = false;
+    if (!w->program.takes_time)
+        return;
+    begin_order(w, MSG_DEAL_OVER);
+    if (slot_repeat(w, NULL) != 0)
+        conn_close(w->conn, false);
+}
+
+void
+program_let_finish(struct coordinator *co)
+{
+    choose_lead(co);
+    for (uint32_t i = 0; i < co->n_slots; i++) {
+        struct worker_slot *w = &co->slot[i];
+
+        if (!w->conn || (w->state != SLOT_READY && w->state != SLOT_IDLE))
+            continue;
+        w->state = SLOT_STOPPING;
+        w->program.takes_time = true;
+        if (!w->program.is_working)
+            program_on_answer(w);
+    }
+}

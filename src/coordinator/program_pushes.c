@@ -1,0 +1,213 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the push of a program stands for: its mini-batches, the settings of its
+ * optimizer, the tensors that it lacks. */
+#include "base/buf.h"
+#include "base/clock.h"
+#include "coordinator/coordinator_impl.h"
+
+#include <string.h>
+
+static uint32_t
+count_used(const struct worker_slot *w)
+{
+    return (uint32_t)(w->program.used.serial - slot_get_hand(w)->serial);
+}
+
+/* Adds the oldest n of a hand to the event that is being written. */
+static void
+write_batches(struct events *e, const struct hand *h, uint32_t n)
+{
+    struct buf b = BUF_INIT((size_t)WIRE_MAX_HAND * 32);
+
+    buf_adds(&b, "[");
+    for (uint32_t i = 0; i < n; i++)
+        buf_addf(&b, "%s[%u,%u]", i ? "," : "", h->v[i].at.epoch,
+                 (unsigned)h->v[i].at.first);
+    buf_adds(&b, "]");
+    events_json(e, "batches", b.bad ? "null" : b.data);
+    buf_release(&b);
+}
+
+/* The oldest n of the hand are done without a contribution. */
+static void
+skip(struct worker_slot *w, uint32_t n, const char *why)
+{
+    struct coordinator *co = w->coordinator;
+    struct hand *h = slot_get_hand(w);
+
+    if (n == 0)
+        return;
+    events_begin(co->c.events, clock_now_ns(), "skip");
+    events_uint(co->c.events, "rank", w->rank);
+    write_batches(co->c.events, h, n);
+    events_str(co->c.events, "why", why);
+    events_end(co->c.events);
+    for (uint32_t i = 0; i < n; i++)
+        assign_done(co->ledger.assign, &h->v[i].at);
+    hand_remove(h, n);
+}
+
+/* ---- USED ---------------------------------------------------------------- */
+
+/* The lead's settings count: a scheduler that follows evaluations runs there
+ * alone. */
+static int
+take_settings(const struct worker_slot *w, struct msg_used *m, struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+    struct optim *o = store_get_optim(co->ledger.store);
+    struct msg_setting s;
+
+    if (co->program.has_settings && w->rank != co->program.lead)
+        return 0;
+    for (uint32_t g = 0; g < m->n_groups; g++) {
+        struct optim_config *c = optim_get_group(o, g);
+
+        if (msg_get_setting(&s, &m->settings, err) != 0)
+            return -1;
+        c->lr = s.lr;
+        c->weight_decay = s.decay;
+        c->momentum = s.momentum;
+        c->nesterov = s.nesterov;
+        c->beta1 = s.beta1;
+        c->beta2 = s.beta2;
+        c->epsilon = s.epsilon;
+    }
+    co->program.has_settings = true;
+    return 0;
+}
+
+static int
+on_pushed(struct worker_slot *w, struct msg_used *m, struct err *err)
+{
+    const struct program_model *model = &w->coordinator->c.job->program.model;
+
+    if (m->n_groups != model->n_groups || m->n_tensors != model->t.n ||
+        (model->batches > 0 && count_used(w) == 0))
+        return err_set(err, ERR_PROTO, "USED does not fit its model");
+    memcpy(w->share.absent, m->absent, m->n_tensors);
+    w->program.has_used = true;
+    return take_settings(w, m, err);
+}
+
+static void
+on_skipped(struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+
+    skip(w, count_used(w), "no step");
+    w->program.is_finished = co->c.job->program.model.batches == 0;
+    program_on_answer(w);
+    coordinator_worker_pause(co, w, "its program has pushed nothing");
+    coordinator_settle(co);
+}
+
+int
+program_on_used(struct worker_slot *w, const void *body, size_t n,
+                struct err *err)
+{
+    const struct hand *h = slot_get_hand(w);
+    struct slot_program *p = &w->program;
+    struct msg_used m;
+
+    if (msg_get_used(&m, body, n, err) != 0)
+        return -1;
+    if (w->state == SLOT_STOPPING) {
+        if (m.kind == MSG_USED_SKIPPED)
+            program_on_answer(w);
+        return 0;
+    }
+    if (m.kind == MSG_USED_IN_VAIN ? w->state != SLOT_JOINED
+                                   : !p->is_working || p->has_used)
+        return err_set(err, ERR_PROTO, "unexpected USED");
+    if (m.serial < h->serial || m.serial - h->serial > h->n)
+        return err_set(err, ERR_PROTO,
+                       "USED: mini-batches that it was not dealt");
+    p->used = m;
+    if (m.kind == MSG_USED_PUSHED)
+        return on_pushed(w, &m, err);
+    if (m.kind == MSG_USED_IN_VAIN)
+        return dealer_give_back(&w->coordinator->program.dealer, w->rank,
+                                count_used(w), err);
+    on_skipped(w);
+    return 0;
+}
+
+/* ---- good and bad pushes ------------------------------------------------- */
+
+int
+program_accept(struct worker_slot *w, struct err *err)
+{
+    struct events *e = w->coordinator->c.events;
+    struct hand *h = slot_get_hand(w);
+    struct share *s = &w->share;
+    uint32_t n = count_used(w);
+
+    if (share_reserve(s, n, err) != 0)
+        return -1;
+    for (s->n = 0; s->n < n; s->n++)
+        s->cursor[s->n] = h->v[s->n].at;
+    s->samples = w->push_msg.samples;
+    s->steps = w->push_msg.n_steps;
+    w->program.per_step = n / s->steps;
+    events_uint(e, "steps", s->steps);
+    if (w->program.used.away_ns)
+        events_seconds(e, "away", w->program.used.away_ns);
+    write_batches(e, h, n);
+    hand_remove(h, n);
+    return 0;
+}
+
+static bool
+was_bad_elsewhere(const struct worker_slot *w, const struct dealt *x)
+{
+    return x->bad_on && x->bad_on != w->rank + 1;
+}
+
+static void
+leave_out_oldest(struct worker_slot *w)
+{
+    const struct dealt *x = slot_get_hand(w)->v;
+
+    log_warn(w->coordinator->c.log, "server",
+             "mini-batch %u of epoch %u is left out: it was bad on workers %u "
+             "and %u, so look at its samples",
+             (unsigned)x->at.first, x->at.epoch, x->bad_on - 1, w->rank);
+    skip(w, 1, "bad");
+}
+
+void
+program_pass_on(struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+    struct err err = ERR_INIT;
+
+    while (count_used(w) > 0) {
+        if (was_bad_elsewhere(w, slot_get_hand(w)->v)) {
+            leave_out_oldest(w);
+        } else if (dealer_pass_on(&co->program.dealer, w->rank, &err) != 0) {
+            coordinator_fail(co, &err);
+            return;
+        }
+    }
+    w->program.is_fresh = true;
+    coordinator_worker_pause(co, w, "its push was rejected");
+}
+
+bool
+program_blame_data(struct worker_slot *w)
+{
+    const struct hand *h = slot_get_hand(w);
+
+    for (uint32_t i = 0; i < count_used(w); i++)
+        if (was_bad_elsewhere(w, &h->v[i])) {
+            struct worker_slot *first =
+                &w->coordinator->slot[h->v[i].bad_on - 1];
+
+            first->trust.bad_pushes -= first->trust.bad_pushes > 0;
+            w->trust.bad_pushes--;
+            program_pass_on(w);
+            return true;
+        }
+    return false;
+}
