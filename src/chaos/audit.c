@@ -80,13 +80,14 @@ count_samples(const char *run, uint64_t *n, uint32_t *epochs, struct err *err)
 
     if (!path)
         return err_nomem(err);
-    r = job_load(&job, path, NULL, 0, err);
+    r = job_load_any(&job, path, NULL, 0, err);
     mem_free(path);
     if (r != 0)
         return -1;
-    r = job_open_data(&job, NULL, &data, &augment, err);
+    if (!job_is_program(&job))
+        r = job_open_data(&job, NULL, &data, &augment, err);
     if (r == 0) {
-        *n = data->train.n;
+        *n = data ? data->train.n : job.program.model.batches;
         *epochs = job.epochs;
     }
     dataset_free(data);
@@ -106,10 +107,19 @@ chaos_check_samples(struct chaos_result *r, const char *run,
     size_t applied = 0;
 
     if (why.code == ERR_OK && count_samples(run, &n, &epochs, &why) == 0)
-        (void)sample_audit_check(samples, n, epochs, s->is_done, &applied,
-                                 &why);
+        (void)sample_audit_check(samples, n, epochs,
+                                 s->is_done && epochs != PROGRAM_ENDLESS,
+                                 &applied, &why);
     if (why.code != ERR_OK)
         chaos_judge(r, CHAOS_CHECK_SAMPLES, CHAOS_FAILED, "%s", why.text);
+    else if (n == 0)
+        chaos_judge(r, CHAOS_CHECK_SAMPLES, CHAOS_SKIPPED,
+                    "each program reads data of its own");
+    else if (epochs == PROGRAM_ENDLESS)
+        chaos_judge(r, CHAOS_CHECK_SAMPLES, CHAOS_OK,
+                    "%zu mini-batches, each at most once; the program has not "
+                    "told its epochs",
+                    applied);
     else
         chaos_judge(r, CHAOS_CHECK_SAMPLES, CHAOS_OK,
                     "%zu mini-batches, each sample of %u epoch%s %s once",

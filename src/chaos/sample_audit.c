@@ -26,6 +26,10 @@ struct sample_audit {
     struct batches added;   /* since the last commit */
     struct batches applied; /* by version */
     uint64_t version;
+    /* Programs: pushes name the mini-batches, which count as one sample each.
+     */
+    bool is_program;
+    uint64_t saved; /* version + 1 of the newest checkpoint */
 };
 
 struct sample_audit *
@@ -97,7 +101,7 @@ on_release(struct sample_audit *o, const struct event *e, struct err *err)
     if (!order)
         return -1;
     order->n = 0; /* a push that was not added is dropped */
-    for (uint32_t i = 0; i < e->release.steps; i++)
+    for (uint32_t i = 0; !o->is_program && i < e->release.steps; i++)
         if (event_get_batch(e, i, &c, err) != 0 ||
             append(order,
                    &(struct batch){.epoch = c.epoch,
@@ -110,13 +114,56 @@ on_release(struct sample_audit *o, const struct event *e, struct err *err)
 }
 
 static int
+append_dealt(struct batches *to, const struct event *e, uint64_t version,
+             struct err *err)
+{
+    struct data_cursor c;
+
+    for (size_t i = 0; i < event_count_dealt(e); i++)
+        if (event_get_dealt(e, i, &c, err) != 0 ||
+            append(to, &(struct batch){c.epoch, 0, 1, c.first, version}, 1,
+                   err) != 0)
+            return -1;
+    return 0;
+}
+
+static int
+on_push(struct sample_audit *o, const struct event *e, struct err *err)
+{
+    struct batches *order = get_order(o, e->rank, err);
+
+    return order ? append_dealt(order, e, 0, err) : -1;
+}
+
+/* They count from the next update on, or from a checkpoint before it. */
+static int
+on_skip(struct sample_audit *o, const struct event *e, struct err *err)
+{
+    return append_dealt(&o->applied, e, o->version + 1, err);
+}
+
+/* Of two checkpoints with one version the first stays. */
+static int
+on_snapshot(struct sample_audit *o, const struct event *e, struct err *err)
+{
+    (void)err;
+    if (!e->snapshot.is_checkpoint || o->saved == o->version + 1)
+        return 0;
+    o->saved = o->version + 1;
+    for (size_t i = o->applied.n;
+         i-- > 0 && o->applied.v[i].version > o->version;)
+        o->applied.v[i].version = o->version;
+    return 0;
+}
+
+static int
 on_add(struct sample_audit *o, const struct event *e, struct err *err)
 {
     struct batches *order = get_order(o, e->rank, err);
 
     if (!order)
         return -1;
-    if (order->n == 0)
+    if (order->n == 0 && !o->is_program)
         return jcur_fail(&e->at, err, "added twice, or never given out");
     if (append(&o->added, order->v, order->n, err) != 0)
         return -1;
@@ -151,7 +198,7 @@ on_commit(struct sample_audit *o, const struct event *e, struct err *err)
         o->added.v[i].version = o->version;
         sum += o->added.v[i].count;
     }
-    if (sum != (uint64_t)e->commit.samples)
+    if (!o->is_program && sum != (uint64_t)e->commit.samples)
         return jcur_fail(&e->at, err,
                          "an update of %" PRId64 " samples, but %" PRIu64
                          " were added",
@@ -185,6 +232,8 @@ on_start(struct sample_audit *o, const struct event *e, struct err *err)
                          "continues from update %" PRIu64 ", but the last "
                          "one recorded is %" PRIu64,
                          version, o->version);
+    o->is_program = e->start.is_program;
+    o->saved = version + 1;
     o->version = version;
     while (o->applied.n > 0 &&
            o->applied.v[o->applied.n - 1].version > o->version)
@@ -199,7 +248,8 @@ static take_fn *const takers[EVENT_KINDS] = {
     [EVENT_RELEASE] = on_release, [EVENT_ADD] = on_add,
     [EVENT_COMMIT] = on_commit,   [EVENT_DROP] = on_drop,
     [EVENT_LEAVE] = on_drop,      [EVENT_RUN] = on_run,
-    [EVENT_START] = on_start,
+    [EVENT_START] = on_start,     [EVENT_PUSH] = on_push,
+    [EVENT_SKIP] = on_skip,       [EVENT_SNAPSHOT] = on_snapshot,
 };
 
 int

@@ -70,7 +70,8 @@ static void
 after_machine(struct check_run *r, struct check_node *n)
 {
     if (n->slots > 0)
-        check_run_ask(r, n, "data", 120);
+        check_run_ask(r, n, job_is_program(&r->c->job) ? "program" : "data",
+                      120);
     else
         n->state = CHECK_IDLE;
 }
@@ -107,7 +108,7 @@ static void
 advance(struct check_run *r)
 {
     if (r->phase == FACTS && !is_gathering(r->c))
-        r->phase = COMPUTING;
+        r->phase = job_is_program(&r->c->job) ? LINKS : COMPUTING;
     if (r->phase == COMPUTING && !drive_computing(r))
         r->phase = LINKS;
     if (r->phase == LINKS && !drive_links(r))
@@ -143,8 +144,9 @@ on_failed(struct check_run *r, struct check_node *n, const struct err *why)
                          "--remote-data-dir, or send it with --push-data",
                    "%s", why->text);
     else
-        check_note(&n->findings, CHECK_ERROR, why->code, "computing", "", "%s",
-                   why->text);
+        check_note(&n->findings, CHECK_ERROR, why->code,
+                   job_is_program(&r->c->job) ? "program" : "computing", "",
+                   "%s", why->text);
 }
 
 static void
@@ -270,6 +272,8 @@ start(struct check_run *r, size_t i)
                      .data_hash = c->data_hash,
                      .job_dir = c->job.dir,
                      .job = r->job.data,
+                     .surroundings = c->surroundings.data,
+                     .is_elsewhere = !here,
                      .slow = n->slow_text};
     struct err err = ERR_INIT;
 

@@ -4,6 +4,7 @@
 #ifndef EBSP_CHECK_CHECK_H
 #define EBSP_CHECK_CHECK_H
 
+#include "base/buf.h"
 #include "base/err.h"
 #include "cluster/cluster.h"
 #include "job/job.h"
@@ -44,6 +45,7 @@ void check_findings_release(struct check_findings *f);
 struct check_facts {
     char version[32], kernel[128], machine[64];
     char cpu_model[128], cpu_features[256], data_hash[17], no_speed[256];
+    char other_file[256]; /* that a program's command names */
     double cpus, load, memory_total, memory_available;
     double disk_here, disk_data, disk_cache; /* free bytes */
     double data_cached;                      /* 0: the data set will be sent */
@@ -121,6 +123,7 @@ struct check_link {
 struct check {
     struct job job;
     struct cluster cluster;
+    struct buf surroundings; /* of a program */
     uint64_t data_hash;
     double data_bytes, model_bytes, checkpoint_bytes; /* size of each */
     struct check_node *node;

@@ -215,6 +215,9 @@ judge_data(const struct check *c, struct check_node *n)
              "send it with --push-data",
              "has other data: hash %s, here it is %s", n->facts.data_hash,
              hash);
+    if (*n->facts.other_file)
+        warn(n, "program", "copy it there if the program reads it", "%s",
+             n->facts.other_file);
     if (*n->facts.no_speed)
         warn(n, "computing",
              "it will be known when the data set is there, after a first run",

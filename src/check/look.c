@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "check/check.h"
 #include "job/plugin.h"
+#include "job/surroundings.h"
 #include "launch/hosts.h"
 #include "policy/lib.h"
 
@@ -12,11 +13,16 @@
 static int
 measure_job(struct check *c, struct err *err)
 {
-    const struct segtab *t = graph_get_segments(c->job.graph);
+    const struct segtab *t = job_get_segments(&c->job);
     struct augment_config augment;
     struct dataset *data;
     struct optim *o;
 
+    if (job_is_program(&c->job)) { /* its sizes are not known */
+        c->data_bytes = c->model_bytes = c->checkpoint_bytes = NAN;
+        c->surroundings.max = JSON_MAX_BYTES;
+        return surroundings_describe(&c->job.program, &c->surroundings, err);
+    }
     if (job_open_data(&c->job, NULL, &data, &augment, err) != 0)
         return -1;
     c->data_hash = data->hash;
@@ -115,6 +121,7 @@ check_release(struct check *c)
         check_findings_release(&c->node[i].findings);
     mem_free(c->node);
     mem_free(c->link);
+    buf_release(&c->surroundings);
     cluster_release(&c->cluster);
     job_release(&c->job);
 }

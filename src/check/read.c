@@ -31,7 +31,7 @@ static const struct fact {
     NUMBER(data_cached), NUMBER(setup_s),        NUMBER(steps),
     NUMBER(step_s),      NUMBER(port),           NUMBER(rtt_s),
     NUMBER(rtt_min_s),   NUMBER(up_bytes_per_s), NUMBER(down_bytes_per_s),
-    NUMBER(clock_ns),
+    NUMBER(clock_ns),    TEXT(other_file),
 };
 
 void

@@ -122,7 +122,9 @@ parse(int key, char *arg, struct argp_state *state)
         o->verbose = true;
         return 0;
     case ARGP_KEY_END:
-        if (o->check)
+        if (o->job && o->command)
+            argp_error(state, "expected a job or a command, got both");
+        if (o->check || o->command)
             return 0;
         __attribute__((fallthrough));
     default:
@@ -133,7 +135,7 @@ parse(int key, char *arg, struct argp_state *state)
 static const struct argp argp = {
     .options = options,
     .parser = parse,
-    .args_doc = "JOB [-- TRAIN-OPTION...]\n--check RUN",
+    .args_doc = "JOB [-- TRAIN-OPTION...]\n-- COMMAND...\n--check RUN",
     .doc = "Train a job while its processes are killed, stopped and cut off, "
            "and check that nothing is lost by it."
            "\vOptions of ebsp train are given to it; those that are also named "
@@ -157,7 +159,7 @@ take_train_options(struct chaos_options *o, int *argc, char **argv,
         return err_nomem(err);
     word_table_init(&ours, &argp);
     theirs = ours; /* the options of this command come first */
-    word_table_add(&theirs, cmd_chaos.inner->argp);
+    word_table_add(&theirs, (o->command ? &cmd_run : cmd_chaos.inner)->argp);
     while (words_next(&words, &w)) {
         bool is_theirs = w.option && w.option >= theirs.v + ours.n;
 
@@ -210,7 +212,10 @@ run(int argc, char **argv, struct err *err)
 
     while (mine < argc && strcmp(argv[mine], "--") != 0)
         mine++;
-    if (mine < argc) {
+    if (mine + 1 < argc && argv[mine + 1][0] != '-') {
+        o.command = argv + mine + 1;
+        o.n_command = argc - mine - 1;
+    } else if (mine < argc) {
         o.train = argv + mine + 1;
         o.n_train = argc - mine - 1;
     }

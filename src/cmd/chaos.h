@@ -16,6 +16,8 @@ struct chaos_options {
     bool compare, json, quiet, verbose;
     char **train; /* options for `ebsp train` */
     int n_train;
+    char **command; /* of a program, in the place of the job; or NULL */
+    int n_command;
 };
 
 int chaos_cmd_disturb(const struct chaos_options *o, const char *run,

@@ -34,13 +34,14 @@ train_argv(const struct chaos_options *o, const char *run, bool disturbed)
                                        "--max-coordinator-restarts=1000000",
                                        "--max-restarts=1000000"};
     static const size_t others = 8; /* words added below, and the final NULL */
-    size_t n = 0, cap = (size_t)o->n_train + ARRAY_LEN(ours) + others;
+    size_t n = 0, cap = (size_t)o->n_train + (size_t)o->n_command +
+                        ARRAY_LEN(ours) + others;
     const char **v = mem_alloc(cap, sizeof *v);
 
     if (!v)
         return NULL;
     v[n++] = "ebsp";
-    v[n++] = "train";
+    v[n++] = o->command ? "run" : "train";
     v[n++] = "-q";
     for (size_t i = 0; disturbed && i < ARRAY_LEN(ours); i++)
         v[n++] = ours[i];
@@ -49,6 +50,8 @@ train_argv(const struct chaos_options *o, const char *run, bool disturbed)
     v[n++] = "-r";
     v[n++] = run;
     v[n++] = "--";
+    for (int i = 0; o->command && i < o->n_command; i++)
+        v[n++] = o->command[i];
     v[n] = o->job;
     return v;
 }
@@ -144,7 +147,7 @@ chaos_cmd_check(const struct chaos_options *o, struct err *err)
     struct chaos_result r;
     int x;
 
-    if (o->job || o->schedule || o->mtbf_s > 0)
+    if (o->job || o->command || o->schedule || o->mtbf_s > 0)
         return err_set(err, ERR_USAGE,
                        "--check takes a run that has ended, nothing else");
     x = chaos_check(o->check, &r, err);

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "check/reach.h"
 #include "cmd/cmd.h"
+#include "job/surroundings.h"
 #include "launch/hosts.h"
 #include "run/servers.h"
 
@@ -37,6 +38,7 @@ parse(int key, char *arg, struct argp_state *state)
         state->child_inputs[1] = &o->overrides;
         state->child_inputs[2] = &o->overrides;
         state->child_inputs[3] = &o->emulate;
+        state->child_inputs[4] = &o->program;
         return 0;
     case OPT_DATA_DIR:
         o->data_dir = arg;
@@ -48,21 +50,24 @@ parse(int key, char *arg, struct argp_state *state)
         o->verbose = true;
         return 0;
     default:
+        if (key == ARGP_KEY_END && o->program.argv && o->job)
+            argp_error(state, "expected a job or a command, got both");
+        if (key == ARGP_KEY_END && o->program.argv)
+            return 0;
         return cmd_job(key, arg, state, &o->job, "lenet5-digits");
     }
 }
 
-static const struct argp_child children[] = {{&cluster_argp, 0, NULL, 0},
-                                             {&job_argp, 0, NULL, 0},
-                                             {&run_argp, 0, NULL, 0},
-                                             {&emulate_argp, 0, NULL, 0},
-                                             {NULL, 0, NULL, 0}};
+static const struct argp_child children[] = {
+    {&cluster_argp, 0, NULL, 0}, {&job_argp, 0, NULL, 0},
+    {&run_argp, 0, NULL, 0},     {&emulate_argp, 0, NULL, 0},
+    {&program_argp, 0, NULL, 0}, {NULL, 0, NULL, 0}};
 
 static const struct argp argp = {
     .options = options,
     .parser = parse,
     .children = children,
-    .args_doc = "JOB",
+    .args_doc = "JOB\n-- COMMAND...",
     .doc = "Find out what would be in the way of a run, before it begins: "
            "reach every host, compare versions, data and clocks, look at "
            "processors, memory and disks, measure the network and how fast "
@@ -72,13 +77,23 @@ static const struct argp argp = {
            "6 protocol or authentication.  See ebsp-check(1), ebsp-hosts(5).",
 };
 
+static int
+load_job(const struct check_options *o, struct job *j, struct err *err)
+{
+    const struct overrides *set = &o->overrides;
+
+    if (o->program.argv)
+        return job_load_program(j, NULL, o->program.argv, set->v, set->n, err);
+    if (job_load_named(j, o->job, set->v, set->n, err) != 0)
+        return -1;
+    return job_set_data_dir(j, o->data_dir, err);
+}
+
 int
 check_machines(struct check *c, const struct check_options *o, struct err *err)
 {
     *c = (struct check){0};
-    if (job_load_named(&c->job, o->job, o->overrides.v, o->overrides.n, err) !=
-            0 ||
-        job_set_data_dir(&c->job, o->data_dir, err) != 0 ||
+    if (load_job(o, &c->job, err) != 0 ||
         check_begin(c, &o->cluster, o->verbose, err) != 0 ||
         emulate_check(&o->emulate, c->job.workers, err) != 0)
         return -1;
@@ -158,18 +173,35 @@ check_job(const struct check_options *o, struct err *err)
     return r;
 }
 
+/* A single word behind "--" is a job, unless it can be executed. */
+static bool
+is_command(char **argv)
+{
+    return argv[0] &&
+           (argv[1] || (!strstr(argv[0], ".json") &&
+                        surroundings_find_executable(argv[0], NULL) == 0));
+}
+
 static int
 run(int argc, char **argv, struct err *err)
 {
     struct check_options o = {.cluster = CLUSTER_OPTIONS_INIT};
-    int r = cmd_parse(&argp, argc, argv, &o, err);
+    int mine = 0, r;
 
+    while (mine < argc && strcmp(argv[mine], "--") != 0)
+        mine++;
+    if (mine < argc && is_command(argv + mine + 1))
+        o.program.argv = argv + mine + 1;
+    r = cmd_parse(&argp, o.program.argv ? mine : argc, argv, &o, err);
+    if (r == 0)
+        r = program_options_override(&o.program, &o.overrides, err);
     if (r == 0)
         r = cluster_override(&o.cluster, &o.overrides, err);
     if (r == 0)
         r = emulate_override(&o.emulate, &o.overrides, err);
     if (r == 0)
         r = check_job(&o, err);
+    program_options_release(&o.program);
     overrides_release(&o.overrides);
     emulate_release(&o.emulate);
     return r;

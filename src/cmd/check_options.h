@@ -7,12 +7,14 @@
 #include "cmd/cluster_options.h"
 #include "cmd/emulate.h"
 #include "cmd/overrides.h"
+#include "cmd/program_options.h"
 
 #include <stdio.h>
 
 struct check_options {
     const char *job, *data_dir;
     struct overrides overrides;
+    struct program_options program;
     struct emulate_options emulate;
     struct cluster_options cluster;
     bool json, verbose;

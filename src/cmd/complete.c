@@ -116,7 +116,9 @@ complete_words(struct completion *c, const struct word_table *t,
     while (words_next(&words, &w) && w.at < argc - 1 && w.value_at < argc - 1)
         if (!w.name)
             before[n++] = argv[w.at];
-    if (w.name && w.value_at == argc - 1) {
+    if (words.are_arguments && usage && strstr(usage, "-- COMMAND")) {
+        c->files = "*";
+    } else if (w.name && w.value_at == argc - 1) {
         c->value += w.value_begin;
         if (w.option && w.option->real->arg)
             complete_kind(c, w.option->real->arg);

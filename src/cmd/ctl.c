@@ -213,8 +213,8 @@ not_running(const char *run, int why, struct err *err)
         quoted = str_quote(run);
         err_set(err, ERR_SYS,
                 "%s: this run is not running, its coordinator was killed; to "
-                "go on: ebsp train --resume %s",
-                run, quoted ? quoted : run);
+                "go on: %s --resume %s",
+                run, rundir_get_command(run), quoted ? quoted : run);
         mem_free(quoted);
         return -1;
     case EACCES:

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "cmd/ctl.h"
+#include "run/progress.h"
 
 #include <math.h>
 #include <stdbool.h>
@@ -88,10 +89,11 @@ print_run(FILE *to, const json_t *v)
     print_text(to, "stopped     ", v, "stopped");
     print_text(to, "failure     ", v, "failure");
     fprintf(to,
-            "progress    epoch %s of %llu, %llu of %llu samples, %s "
+            "progress    epoch %s%s, %llu%s samples, %s "
             "samples/s, version %llu\n",
-            decimal(a, v, "epoch", 2, 1, ""), count(v, "epochs"),
-            count(v, "samples"), count(v, "samples_total"),
+            decimal(a, v, "epoch", 2, 1, ""),
+            progress_of(c, count(v, "epochs")), count(v, "samples"),
+            progress_of(d, count(v, "samples_total")),
             str_count(b, fmax(0, number(v, "samples_per_second"))),
             count(v, "version"));
     fprintf(to,

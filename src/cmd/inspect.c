@@ -66,9 +66,11 @@ print(const struct model *m)
            str_show(b, m->job.doc.name));
     if (m->file)
         printf("model  %s\n", str_show(a, m->file));
-    putchar('\n');
-    plan_print_layers(stdout, m->job.graph);
-    if (m->file)
+    if (m->job.graph) {
+        putchar('\n');
+        plan_print_layers(stdout, m->job.graph);
+    }
+    if (m->file || !m->job.graph)
         model_print_tensors(stdout, m);
 }
 

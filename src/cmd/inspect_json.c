@@ -19,7 +19,7 @@ layers_json(const struct graph *g)
 {
     json_t *all = json_array();
 
-    for (size_t i = 0; i < graph_get_layers(g); i++) {
+    for (size_t i = 0; g && i < graph_get_layers(g); i++) {
         struct layer_info l;
 
         graph_get_layer(g, i, &l);
@@ -36,7 +36,7 @@ layers_json(const struct graph *g)
 static json_t *
 tensors_json(const struct model *m)
 {
-    const struct segtab *t = graph_get_segments(m->job.graph);
+    const struct segtab *t = job_get_segments(&m->job);
     json_t *all = json_array();
 
     for (size_t i = 0; i < t->n; i++) {
@@ -44,10 +44,11 @@ tensors_json(const struct model *m)
         struct tensor_range r = model_get_range(m, s);
 
         json_array_append_new(
-            all, json_pack("{s:s, s:s, s:o, s:f, s:f, s:f}", "name", s->name,
+            all, json_pack("{s:s, s:s, s:o, s:o?, s:o?, s:o?}", "name", s->name,
                            "kind", model_kind_names[s->kind], "shape",
-                           shape_json(s->dim, s->n_dims), "norm", r.norm,
-                           "least", r.least, "greatest", r.greatest));
+                           shape_json(s->dim, s->n_dims), "norm",
+                           json_real(r.norm), "least", json_real(r.least),
+                           "greatest", json_real(r.greatest)));
     }
     return all;
 }
@@ -56,13 +57,13 @@ int
 model_print_json(const struct model *m, struct err *err)
 {
     const struct graph *g = m->job.graph;
-    json_t *v = json_pack("{s:s, s:o, s:I, s:f}", "name", m->job.name, "layers",
-                          layers_json(g), "parameters",
-                          (json_int_t)graph_get_segments(g)->n_params, "flop",
-                          graph_get_flop(g));
+    json_t *v = json_pack("{s:s, s:o, s:I, s:o?}", "name", m->job.name,
+                          "layers", layers_json(g), "parameters",
+                          (json_int_t)job_get_segments(&m->job)->n_params,
+                          "flop", g ? json_real(graph_get_flop(g)) : NULL);
 
-    if (v && m->file &&
-        (json_object_set_new(v, "model", json_text(m->file)) != 0 ||
+    if ((m->file && json_object_set_new(v, "model", json_text(m->file)) != 0) ||
+        ((m->file || !g) &&
          json_object_set_new(v, "tensors", tensors_json(m)) != 0)) {
         json_decref(v);
         v = NULL;

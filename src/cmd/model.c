@@ -6,6 +6,7 @@
 #include "base/installed.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "base/vec.h"
 #include "coordinator/checkpoint.h"
 #include "job/share.h"
@@ -31,11 +32,11 @@ open_file(struct model *m, struct err *err)
 
     if (!text)
         return -1;
-    r = job_parse(&m->job, m->file, ".", text, strlen(text), err);
+    r = job_parse_any(&m->job, m->file, ".", text, strlen(text), err);
     mem_free(text);
     if (r != 0 || job_find_data(&m->job, m->file, err) != 0)
         return -1;
-    t = graph_get_segments(m->job.graph);
+    t = job_get_segments(&m->job);
     m->params = mem_alloc_aligned(t->n_floats * sizeof(float));
     if (!m->params)
         return err_nomem(err);
@@ -96,12 +97,22 @@ model_open(struct model *m, const char *path, const struct overrides *o,
     if (is_job(path, &job, err) != 0)
         return -1;
     if (job)
-        return job_load_named(&m->job, path, o->v, o->n, err);
+        return job_load_any(&m->job, path, o->v, o->n, err);
     if (o->n > 0 && fs_exists(path))
         return err_set(err, ERR_USAGE,
                        "%s: %s changes a job file, not what has been trained",
                        path, o->v[0].origin);
     return open_trained(m, path, err);
+}
+
+static int
+need_graph(struct model *m, struct err *err)
+{
+    if (m->job.graph)
+        return 0;
+    program_refuse(&m->job, err);
+    model_release(m);
+    return -1;
 }
 
 int
@@ -113,7 +124,7 @@ model_open_trained(struct model *m, const char *path, struct err *err)
     if (is_job(path, &job, err) != 0)
         return -1;
     if (!job)
-        return open_trained(m, path, err);
+        return open_trained(m, path, err) == 0 ? need_graph(m, err) : -1;
     return err_set(err, ERR_CONFIG,
                    "%s: %s; expected a run, checkpoint or model file", path,
                    ends_with(path, ".json") || !fs_exists(path) ||
@@ -136,8 +147,14 @@ const char *const model_kind_names[] = {"weight", "bias", "statistic"};
 struct tensor_range
 model_get_range(const struct model *m, const struct segment *s)
 {
-    const float *v = m->params + s->offset;
-    struct tensor_range r = {sqrt(vec_sumsq(v, s->count)), INFINITY, -INFINITY};
+    struct tensor_range r = {NAN, NAN, NAN};
+    const float *v;
+
+    if (!m->params)
+        return r;
+    v = m->params + s->offset;
+    r = (struct tensor_range){sqrt(vec_sumsq(v, s->count)), INFINITY,
+                              -INFINITY};
 
     for (size_t k = 0; k < s->count; k++) {
         r.least = v[k] < r.least ? v[k] : r.least;
@@ -149,20 +166,25 @@ model_get_range(const struct model *m, const struct segment *s)
 void
 model_print_tensors(FILE *to, const struct model *m)
 {
-    const struct segtab *t = graph_get_segments(m->job.graph);
+    const struct segtab *t = job_get_segments(&m->job);
 
-    fprintf(to, "\n%-32s %-10s %-18s %12s %12s %12s\n", "tensor", "kind",
-            "shape", "norm", "least", "greatest");
+    fprintf(to, "\n%-32s %-10s %-18s", "tensor", "kind", "shape");
+    if (m->params)
+        fprintf(to, " %12s %12s %12s", "norm", "least", "greatest");
+    fputc('\n', to);
     for (size_t i = 0; i < t->n; i++) {
         const struct segment *s = &t->seg[i];
         struct tensor_range r = model_get_range(m, s);
-        char shape[64] = "";
+        char shape[64] = "", name[STR_SHOWN];
         size_t len = 0;
 
         for (int d = 0; d < s->n_dims; d++)
             len += (size_t)snprintf(shape + len, sizeof shape - len, "%s%lld",
                                     d ? "x" : "", (long long)s->dim[d]);
-        fprintf(to, "%-32s %-10s %-18s %12.5g %12.5g %12.5g\n", s->name,
-                model_kind_names[s->kind], shape, r.norm, r.least, r.greatest);
+        fprintf(to, "%-32s %-10s %-18s", str_show(name, s->name),
+                model_kind_names[s->kind], shape);
+        if (m->params)
+            fprintf(to, " %12.5g %12.5g %12.5g", r.norm, r.least, r.greatest);
+        fputc('\n', to);
     }
 }

@@ -84,9 +84,8 @@ override_env(const json_t *env, struct overrides *to, struct err *err)
 }
 
 int
-program_options_load(const struct program_options *o, const char *path,
-                     struct overrides *overrides, struct job *j,
-                     struct err *err)
+program_options_override(const struct program_options *o,
+                         struct overrides *overrides, struct err *err)
 {
     if (((o->dir || o->argv) && override_dir(o->dir, overrides, err) != 0) ||
         (o->env && override_env(o->env, overrides, err) != 0))
@@ -94,7 +93,7 @@ program_options_load(const struct program_options *o, const char *path,
     if (o->join_limit && overrides_seconds(overrides, "join_limit",
                                            "join-limit", o->join_limit) != 0)
         return err_nomem(err);
-    return job_load_program(j, path, o->argv, overrides->v, overrides->n, err);
+    return 0;
 }
 
 void

@@ -15,11 +15,9 @@ struct program_options {
 /* For the `children` of a subcommand's argp; its input is the struct above. */
 extern const struct argp program_argp;
 
-/* Loads the job of a new run (path NULL), or a saved one.  Adds these options
- * to the overrides. */
-int program_options_load(const struct program_options *o, const char *path,
-                         struct overrides *overrides, struct job *j,
-                         struct err *err);
+/* Turns the options into overrides, for job_load_program. */
+int program_options_override(const struct program_options *o,
+                             struct overrides *overrides, struct err *err);
 void program_options_release(struct program_options *o);
 
 #endif

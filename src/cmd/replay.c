@@ -24,6 +24,7 @@ enum { OPT_DATA_DIR = 0x100, OPT_FOLLOW, OPT_JSON };
 struct options {
     const char *run, *data_dir, *policy;
     bool follow, json;
+    bool is_program; /* of the run */
 };
 
 static const struct argp_option options[] = {
@@ -119,7 +120,7 @@ replay(const struct replay_config *c, struct replay_result *result,
 /* ---- result ---- */
 
 static void
-print_json(const struct replay_result *r)
+print_json(const struct replay_result *r, bool is_program)
 {
     const char *identical = r->differs        ? "false"
                             : r->has_recorded ? "true"
@@ -133,18 +134,25 @@ print_json(const struct replay_result *r)
     if (!alone || json_dump(alone, 0, &b, NULL) != 0)
         buf_adds(&b, "null");
     json_decref(alone);
-    printf("{\"samples\": %" PRIu64 ", \"updates\": %" PRIu64
-           ", \"params_hash\": \"%016" PRIx64
-           "\", \"identical\": %s, \"actions\": %" PRIu64 ", \"alone\": %s, "
-           "\"strange_line\": %s, \"test_accuracy\": %.9g, "
-           "\"test_loss\": %.9g, \"sessions\": %" PRIu32 "}\n",
-           r->samples, r->updates, r->hash, identical, r->actions, b.data, line,
-           r->eval.accuracy, r->eval.loss, r->sessions);
+    if (is_program)
+        printf("{\"samples\": %" PRIu64 ", \"updates\": %" PRIu64
+               ", \"identical\": null, \"actions\": %" PRIu64
+               ", \"alone\": %s, \"sessions\": %" PRIu32 "}\n",
+               r->samples, r->updates, r->actions, b.data, r->sessions);
+    else
+        printf("{\"samples\": %" PRIu64 ", \"updates\": %" PRIu64
+               ", \"params_hash\": \"%016" PRIx64
+               "\", \"identical\": %s, \"actions\": %" PRIu64
+               ", \"alone\": %s, "
+               "\"strange_line\": %s, \"test_accuracy\": %.9g, "
+               "\"test_loss\": %.9g, \"sessions\": %" PRIu32 "}\n",
+               r->samples, r->updates, r->hash, identical, r->actions, b.data,
+               line, r->eval.accuracy, r->eval.loss, r->sessions);
     buf_release(&b);
 }
 
 static void
-print_text(const struct replay_result *r)
+print_text(const struct replay_result *r, bool is_program)
 {
     char why[sizeof r->why_alone];
 
@@ -156,6 +164,13 @@ print_text(const struct replay_result *r)
                r->actions);
     if (r->sessions > 1)
         printf("%" PRIu32 " sessions\n", r->sessions);
+    if (is_program) {
+        printf("%" PRIu64 " samples, %" PRIu64
+               " updates; parameters are not compared: their gradients were a "
+               "program's\n",
+               r->samples, r->updates);
+        return;
+    }
     printf("%" PRIu64 " samples, %" PRIu64 " updates, parameters %016" PRIx64
            "%s\ntest accuracy %.2f%%, test loss %.4f\n",
            r->samples, r->updates, r->hash,
@@ -198,7 +213,7 @@ report(const struct options *o, const struct replay_result *r, struct err *err)
 {
     char why[sizeof r->why_alone], build[4 * sizeof r->other_build];
 
-    (o->json ? print_json : print_text)(r);
+    (o->json ? print_json : print_text)(r, o->is_program);
     if (r->misses_policy) {
         str_escape(why, sizeof why, r->why_alone, strlen(r->why_alone));
         fprintf(stderr, "ebsp replay: warning: no policy took part: %s\n", why);
@@ -240,13 +255,14 @@ run(int argc, char **argv, struct err *err)
     if (rundir_check(o.run, err) != 0)
         return -1;
     path = fs_join(o.run, "job.json");
-    r = path ? job_load(&job, path, NULL, 0, err) : err_nomem(err);
+    r = path ? job_load_any(&job, path, NULL, 0, err) : err_nomem(err);
     mem_free(path);
     if (r != 0)
         return -1;
     config = (struct replay_config){
         .run = o.run, .job = &job, .policy = o.policy, .follow = o.follow};
-    r = job_set_data_dir(&job, o.data_dir, err);
+    o.is_program = job_is_program(&job);
+    r = o.is_program ? 0 : job_set_data_dir(&job, o.data_dir, err);
     if (r == 0)
         r = watchdog_start(&limits, err);
     if (r == 0)

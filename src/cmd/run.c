@@ -116,12 +116,15 @@ print_plan(const struct train *t)
 static int
 load_job(struct options *o, struct job *j, struct err *err)
 {
+    struct overrides *set = &o->session.overrides;
     char *path = NULL;
     int r;
 
     if (o->session.run.resume && !(path = session_find_job(&o->session, err)))
         return -1;
-    r = program_options_load(&o->program, path, &o->session.overrides, j, err);
+    r = program_options_override(&o->program, set, err);
+    if (r == 0)
+        r = job_load_program(j, path, o->program.argv, set->v, set->n, err);
     mem_free(path);
     return r;
 }
@@ -134,6 +137,12 @@ run_program(struct options *o, struct train *t, struct err *err)
         surroundings_describe(&t->job.program, &t->surroundings, err) != 0 ||
         session_check(&o->session, t, err) != 0)
         return -1;
+    if (!program_fits_policy(t->policy.spec))
+        return err_set(
+            err, ERR_POLICY,
+            "policy \"%s\" chooses the size of mini-batches, but they are the "
+            "program's; for unequal machines try -p elasticbsp",
+            t->job.policy);
     if (o->session.dry_run) {
         print_plan(t);
         return 0;

@@ -4,6 +4,8 @@
 #include "base/shell.h"
 #include "base/str.h"
 #include "cmd/top.h"
+#include "job/rundir.h"
+#include "run/progress.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -114,8 +116,9 @@ make_title(struct top_view *v, const struct top_source *s)
         quoted = str_quote(s->run);
         (void)str_printf(v->title, sizeof v->title,
                          "%s: its coordinator was killed; to go on: "
-                         "ebsp train --resume %s",
-                         run, quoted ? quoted : run);
+                         "%s --resume %s",
+                         run, rundir_get_command(s->run),
+                         quoted ? quoted : run);
         mem_free(quoted);
         return;
     case TOP_AWAY:
@@ -152,16 +155,16 @@ make_head(struct top_view *v, const struct top_source *s,
 
     if (t->stale_count > 0)
         mean = (double)t->stale_sum / (double)t->stale_count;
-    (void)str_printf(
-        v->progress, sizeof v->progress,
-        "epoch %s of %llu, %llu of %llu samples, %s samples/s%s, "
-        "%llu updates%s",
-        top_decimal(a, run_stats_epoch(t), 2, 1, ""),
-        (unsigned long long)t->epochs, (unsigned long long)t->samples,
-        (unsigned long long)t->total, isnan(rate) ? "-" : str_count(b, rate),
-        !past && t->samples_before ? " since the resume" : "",
-        (unsigned long long)t->version,
-        s->behind ? " (events are still being read)" : "");
+    (void)str_printf(v->progress, sizeof v->progress,
+                     "epoch %s%s, %llu%s samples, %s samples/s%s, "
+                     "%llu updates%s",
+                     top_decimal(a, run_stats_epoch(t), 2, 1, ""),
+                     progress_of(c, t->epochs), (unsigned long long)t->samples,
+                     progress_of(d, t->total),
+                     isnan(rate) ? "-" : str_count(b, rate),
+                     !past && t->samples_before ? " since the resume" : "",
+                     (unsigned long long)t->version,
+                     s->behind ? " (events are still being read)" : "");
     (void)str_printf(v->training, sizeof v->training,
                      "loss %s, %s accuracy %s, best %s, %s loss %s",
                      top_decimal(a, run_stats_loss(t), 4, 1, ""), t->measured,

@@ -78,28 +78,11 @@ add_rest(struct buf *b, const struct share *share)
 }
 
 static void
-write_batches(struct events *e, const struct share *s)
-{
-    struct buf rest = BUF_INIT(MAX_REST);
-
-    events_uint(e, "epoch", s->cursor[0].epoch);
-    events_uint(e, "first", s->cursor[0].first);
-    events_uint(e, "count", s->cursor[0].count);
-    if (s->cursor[0].shard)
-        events_uint(e, "shard", s->cursor[0].shard);
-    events_uint(e, "steps", s->n);
-    if (s->n > 1) {
-        add_rest(&rest, s);
-        events_json(e, "rest", rest.bad ? "null" : rest.data);
-    }
-    buf_release(&rest);
-}
-
-static void
 release_event(struct coordinator *co, const struct worker_slot *w,
               const struct policy_host_release *how)
 {
     struct events *e = co->c.events;
+    struct buf rest = BUF_INIT(MAX_REST);
 
     events_begin(e, co->clock.now_ns, "release");
     events_uint(e, "rank", w->rank);
@@ -116,11 +99,20 @@ release_event(struct coordinator *co, const struct worker_slot *w,
         events_uint(e, "batch", how->batch);
         events_uint(e, "of", co->c.job->batch);
     }
-    if (coordinator_has_programs(co)) /* its push has the mini-batches */
-        events_uint(e, "steps", w->program.steps);
-    else
-        write_batches(e, &w->share);
+    if (w->share.n > 0) { /* those of a program stand in its push */
+        events_uint(e, "epoch", w->share.cursor[0].epoch);
+        events_uint(e, "first", w->share.cursor[0].first);
+        events_uint(e, "count", w->share.cursor[0].count);
+        if (w->share.cursor[0].shard)
+            events_uint(e, "shard", w->share.cursor[0].shard);
+    }
+    events_uint(e, "steps", w->share.n > 0 ? w->share.n : w->program.steps);
+    if (w->share.n > 1) {
+        add_rest(&rest, &w->share);
+        events_json(e, "rest", rest.bad ? "null" : rest.data);
+    }
     events_end(e);
+    buf_release(&rest);
 }
 
 static int

@@ -82,8 +82,9 @@ void program_on_answer(struct worker_slot *w);
 /* program_pushes.c */
 int program_on_used(struct worker_slot *w, const void *body, size_t n,
                     struct err *err);
-/* Moves the mini-batches of a good push from the hand into w->share, and adds
- * them to the event that is being written. */
+/* The mini-batches of its push as JSON; the caller releases b. */
+const char *program_list_used(const struct worker_slot *w, struct buf *b);
+/* The push is good: moves them from the hand into w->share. */
 int program_accept(struct worker_slot *w, struct err *err);
 /* After a bad push: leaves out mini-batches that were bad on another worker,
  * too.  False: there are none. */

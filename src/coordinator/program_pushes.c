@@ -13,19 +13,23 @@ count_used(const struct worker_slot *w)
     return (uint32_t)(w->program.used.serial - slot_get_hand(w)->serial);
 }
 
-/* Adds the oldest n of a hand to the event that is being written. */
-static void
-write_batches(struct events *e, const struct hand *h, uint32_t n)
+/* The oldest n of a hand as JSON; the caller releases b. */
+static const char *
+list_batches(const struct hand *h, uint32_t n, struct buf *b)
 {
-    struct buf b = BUF_INIT((size_t)WIRE_MAX_HAND * 32);
-
-    buf_adds(&b, "[");
+    *b = (struct buf)BUF_INIT((size_t)WIRE_MAX_HAND * 32);
+    buf_adds(b, "[");
     for (uint32_t i = 0; i < n; i++)
-        buf_addf(&b, "%s[%u,%u]", i ? "," : "", h->v[i].at.epoch,
+        buf_addf(b, "%s[%u,%u]", i ? "," : "", h->v[i].at.epoch,
                  (unsigned)h->v[i].at.first);
-    buf_adds(&b, "]");
-    events_json(e, "batches", b.bad ? "null" : b.data);
-    buf_release(&b);
+    buf_adds(b, "]");
+    return b->bad ? "null" : b->data;
+}
+
+const char *
+program_list_used(const struct worker_slot *w, struct buf *b)
+{
+    return list_batches(slot_get_hand(w), count_used(w), b);
 }
 
 /* The oldest n of the hand are done without a contribution. */
@@ -34,14 +38,16 @@ skip(struct worker_slot *w, uint32_t n, const char *why)
 {
     struct coordinator *co = w->coordinator;
     struct hand *h = slot_get_hand(w);
+    struct buf list;
 
     if (n == 0)
         return;
     events_begin(co->c.events, clock_now_ns(), "skip");
     events_uint(co->c.events, "rank", w->rank);
-    write_batches(co->c.events, h, n);
+    events_json(co->c.events, "batches", list_batches(h, n, &list));
     events_str(co->c.events, "why", why);
     events_end(co->c.events);
+    buf_release(&list);
     for (uint32_t i = 0; i < n; i++)
         assign_done(co->ledger.assign, &h->v[i].at);
     hand_remove(h, n);
@@ -138,7 +144,6 @@ program_on_used(struct worker_slot *w, const void *body, size_t n,
 int
 program_accept(struct worker_slot *w, struct err *err)
 {
-    struct events *e = w->coordinator->c.events;
     struct hand *h = slot_get_hand(w);
     struct share *s = &w->share;
     uint32_t n = count_used(w);
@@ -150,10 +155,6 @@ program_accept(struct worker_slot *w, struct err *err)
     s->samples = w->push_msg.samples;
     s->steps = w->push_msg.n_steps;
     w->program.per_step = n / s->steps;
-    events_uint(e, "steps", s->steps);
-    if (w->program.used.away_ns)
-        events_seconds(e, "away", w->program.used.away_ns);
-    write_batches(e, h, n);
     hand_remove(h, n);
     return 0;
 }

@@ -2,6 +2,7 @@
 /* From the first release to the last push: feeds the policy, and does what is
  * due after each event.  Every call that feeds the policy writes an event, so
  * that a replay can repeat it: join, start, push, leave, wake. */
+#include "base/buf.h"
 #include "base/clock.h"
 #include "base/str.h"
 #include "coordinator/coordinator_impl.h"
@@ -169,7 +170,7 @@ has_loss(const struct worker_slot *w)
 }
 
 static void
-begin_push_event(struct coordinator *co, const struct worker_slot *w)
+push_event(struct coordinator *co, const struct worker_slot *w)
 {
     struct events *e = co->c.events;
     const struct msg_push *m = &w->push_msg;
@@ -193,6 +194,15 @@ begin_push_event(struct coordinator *co, const struct worker_slot *w)
     if (m->factor &&
         str_printf(factor, sizeof factor, "%.10g", m->factor / 1000.0))
         events_json(e, "factor", factor); /* emulated slowness */
+    if (coordinator_has_programs(co)) {
+        struct buf list;
+
+        events_uint(e, "steps", m->n_steps);
+        events_seconds(e, "away", w->program.used.away_ns);
+        events_json(e, "batches", program_list_used(w, &list));
+        buf_release(&list);
+    }
+    events_end(e);
 }
 
 void
@@ -208,17 +218,14 @@ coordinator_accept(struct coordinator *co, struct worker_slot *w)
                                     .gradient_norm = m->norm};
 
     w->held_since_ns = co->clock.now_ns;
-    begin_push_event(co, w);
-    if (coordinator_has_programs(co))
-        (void)program_accept(w, &err);
-    events_end(co->c.events);
+    push_event(co, w);
     if (has_loss(w)) {
         co->loss_sum =
             EVENT_LOSS_FADE * co->loss_sum + (1 - EVENT_LOSS_FADE) * m->loss;
         co->loss_weight =
             EVENT_LOSS_FADE * co->loss_weight + (1 - EVENT_LOSS_FADE);
     }
-    if (err.code != ERR_OK ||
+    if ((coordinator_has_programs(co) && program_accept(w, &err) != 0) ||
         policy_host_push(co->host, co->clock.now_ns, w->rank, &push, &err) != 0)
         coordinator_fail(co, &err);
 }

@@ -103,7 +103,9 @@ read_start(struct event *e, struct err *err)
 {
     struct event_start *v = &e->start;
 
+    v->is_program = jcur_has(&e->at, "per_epoch");
     return get_text(e, "policy", &v->policy, err) != 0 ||
+           get_count(e, "per_epoch", &v->per_epoch, err) != 0 ||
            get_count(e, "version", &v->version, err) != 0 ||
            get_count(e, "samples", &v->samples, err) != 0 ||
            get_count(e, "total", &v->total, err) != 0 ||
@@ -148,11 +150,14 @@ read_push(struct event *e, struct err *err)
     struct event_push *v = &e->push;
 
     v->base = -1;
+    v->steps = 1;
     return get_count(e, "iteration", &v->iteration, err) != 0 ||
            get_count(e, "base", &v->base, err) != 0 ||
            get_count(e, "samples", &v->samples, err) != 0 ||
            get_measure(e, "loss", &v->loss, err) != 0 ||
            get_measure(e, "norm", &v->norm, err) != 0 ||
+           get_u32(e, "steps", 1, EVENT_MAX_STEPS, &v->steps, err) != 0 ||
+           get_seconds(e, "away", &v->away_s, err) != 0 ||
            get_seconds(e, "data", &v->data_s, err) != 0 ||
            get_seconds(e, "compute", &v->compute_s, err) != 0 ||
            get_seconds(e, "push", &v->push_s, err) != 0 ||
@@ -226,6 +231,14 @@ read_eval(struct event *e, struct err *err)
 }
 
 static int
+read_tell(struct event *e, struct err *err)
+{
+    return get_text(e, "name", &e->tell.name, err) != 0 ||
+           get_measure(e, "value", &e->tell.value, err) != 0 ||
+           get_count(e, "samples", &e->tell.samples, err) != 0;
+}
+
+static int
 read_checkpoint(struct event *e, struct err *err)
 {
     return get_seconds(e, "took", &e->checkpoint_took_s, err);
@@ -281,9 +294,11 @@ static const struct kind {
     [EVENT_RELEASE] = {"release", true, read_release},
     [EVENT_RETRY] = {"retry", true, NULL},
     [EVENT_RUN] = {"run", false, read_run},
+    [EVENT_SKIP] = {"skip", true, NULL},
     [EVENT_SNAPSHOT] = {"snapshot", false, read_snapshot},
     [EVENT_SPAWN] = {"spawn", true, NULL},
     [EVENT_START] = {"start", false, read_start},
+    [EVENT_TELL] = {"tell", true, read_tell},
     [EVENT_WAKE] = {"wake", false, NULL},
 };
 
@@ -354,5 +369,26 @@ event_get_batch(const struct event *e, uint32_t i, struct data_cursor *to,
                                .first = (uint64_t)x[1],
                                .count = (uint32_t)x[2],
                                .shard = (uint32_t)x[3]};
+    return 0;
+}
+
+size_t
+event_count_dealt(const struct event *e)
+{
+    return json_array_size(json_object_get(e->at.v, "batches"));
+}
+
+int
+event_get_dealt(const struct event *e, size_t i, struct data_cursor *to,
+                struct err *err)
+{
+    struct jcur all = jcur_key(&e->at, "batches"), at = jcur_at(&all, i);
+    json_int_t epoch, index;
+
+    if (json_unpack(at.v, "[II!]", &epoch, &index) != 0 || epoch < 0 ||
+        epoch > UINT32_MAX || index < 0)
+        return jcur_fail(&at, err, "expected [epoch, number]");
+    *to = (struct data_cursor){
+        .epoch = (uint32_t)epoch, .first = (uint64_t)index, .count = 1};
     return 0;
 }

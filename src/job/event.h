@@ -40,9 +40,11 @@ enum event_kind {
     EVENT_RELEASE,
     EVENT_RETRY,
     EVENT_RUN,
+    EVENT_SKIP,
     EVENT_SNAPSHOT,
     EVENT_SPAWN,
     EVENT_START,
+    EVENT_TELL,
     EVENT_WAKE,
     EVENT_KINDS
 };
@@ -78,6 +80,8 @@ struct event_start {
     int64_t version, samples; /* done before */
     int64_t total;            /* samples of all epochs */
     uint32_t workers, epochs;
+    bool is_program;
+    int64_t per_epoch; /* samples, of a program; total and epochs may be 0 */
 };
 
 struct event_release {
@@ -101,6 +105,8 @@ struct event_push {
     double data_s, compute_s;
     double push_s, pull_s; /* transfer while the worker did nothing else */
     double push_hidden_s, pull_hidden_s; /* transfer while it computed */
+    uint32_t steps;                      /* of a program; absent: 1 */
+    double away_s;                       /* it has evaluated */
 };
 
 struct event_add {
@@ -135,6 +141,12 @@ struct event_eval {
     bool is_validation; /* of validation samples, not of those for testing */
 };
 
+struct event_tell {
+    const char *name;
+    double value;
+    int64_t samples;
+};
+
 struct event {
     enum event_kind kind;
     const char *name; /* of its kind */
@@ -153,6 +165,7 @@ struct event {
         struct event_note note;
         struct event_snapshot snapshot;
         struct event_eval eval;
+        struct event_tell tell;
         double checkpoint_took_s;
         const char *failure;   /* text */
         const char *lost_then; /* "replace", "drop", ... */
@@ -169,6 +182,10 @@ int event_read(struct event *e, const struct json_doc *line, struct err *err);
 enum event_kind event_find_kind(const char *name, size_t len);
 /* Mini-batch i of the release->steps of a release. */
 int event_get_batch(const struct event *e, uint32_t i, struct data_cursor *to,
+                    struct err *err);
+/* The mini-batches of a program's push or skip; `first` is their number. */
+size_t event_count_dealt(const struct event *e);
+int event_get_dealt(const struct event *e, size_t i, struct data_cursor *to,
                     struct err *err);
 
 #endif

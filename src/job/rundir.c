@@ -359,3 +359,16 @@ rundir_reopen(const char *run, struct log *log)
             remove_entry(run, names[i], log);
     fs_names_free(names, n);
 }
+
+const char *
+rundir_get_command(const char *run)
+{
+    char *path = fs_join(run, "job.json");
+    struct json_doc job = {0};
+    bool is_program = path && json_doc_load(&job, path, NULL) == 0 &&
+                      json_object_get(job.root, "command");
+
+    json_doc_release(&job);
+    mem_free(path);
+    return is_program ? "ebsp run" : "ebsp train";
+}

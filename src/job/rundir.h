@@ -35,6 +35,8 @@ int rundir_put_job_aside(const char *run, const char *text, size_t len,
 int rundir_check(const char *run, struct err *err);
 /* A run that has ended, with or without an error, has a summary. */
 bool rundir_has_ended(const char *run);
+/* "ebsp train" or "ebsp run": the command that resumes it. */
+const char *rundir_get_command(const char *run);
 /* Prepares a run directory for a resume: removes the summary, and leftovers of
  * killed processes: drafts, partly removed checkpoints, temporary files.  Only
  * for the process that holds the run's lock (events_open).  Logs warnings about

@@ -116,8 +116,8 @@ is_executable(const char *path)
     return access(path, X_OK) == 0 && !fs_is_dir(path);
 }
 
-static int
-find_executable(const char *name, struct err *err)
+int
+surroundings_find_executable(const char *name, struct err *err)
 {
     const char *dirs = getenv("PATH") ? getenv("PATH") : "/bin:/usr/bin";
     char path[PATH_MAX];
@@ -169,6 +169,8 @@ surroundings_enter(const struct program *p, const char *text, bool compare,
     json_t *v;
     int r;
 
+    if (!p->argv)
+        return err_set(err, ERR_PROTO, "stdin: a job without a command");
     if (json_doc_parse(&doc, "stdin", text, strlen(text), err) != 0)
         return -1;
     r = change_folder(p->dir, err);
@@ -183,5 +185,5 @@ surroundings_enter(const struct program *p, const char *text, bool compare,
             r = compare_file(name, json_integer_value(v), notes, err);
     }
     json_doc_release(&doc);
-    return r == 0 ? find_executable(p->argv[0], err) : -1;
+    return r == 0 ? surroundings_find_executable(p->argv[0], err) : -1;
 }

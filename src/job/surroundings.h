@@ -20,5 +20,7 @@ int surroundings_describe(const struct program *p, struct buf *to,
  * ERR_CONFIG. */
 int surroundings_enter(const struct program *p, const char *text, bool compare,
                        struct buf *notes, struct err *err);
+/* Would execvp start it? */
+int surroundings_find_executable(const char *name, struct err *err);
 
 #endif

@@ -44,7 +44,9 @@ read_events(struct metrics_thread *v)
         r = follow_next(&v->follow, &e, &v->failed);
         if (r == 1 && run_stats_feed(&v->stats, &e, &v->failed) != 0)
             r = -1;
-        if (r == 1 && v->board)
+        if (r == 1 && v->board && e.kind == EVENT_TELL)
+            tensorboard_tell(v->board, &e);
+        else if (r == 1 && v->board)
             tensorboard_follow(v->board, &v->stats, e.kind);
     }
     return r;

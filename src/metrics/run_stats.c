@@ -88,6 +88,8 @@ run_stats_loss(const struct run_stats *t)
 double
 run_stats_epoch(const struct run_stats *t)
 {
+    if (t->per_epoch > 0)
+        return (double)t->samples / (double)t->per_epoch;
     if (t->total == 0)
         return NAN;
     return (double)t->samples * (double)t->epochs / (double)t->total;

@@ -64,6 +64,7 @@ struct run_stats {
     char name[64], policy[256];
     enum run_stats_phase phase;
     uint64_t samples, total, epochs; /* total: of all epochs; 0: not known */
+    uint64_t per_epoch;              /* samples, if a program has told them */
     uint64_t samples_before;         /* `samples` at the session's start */
     uint32_t workers;                /* at the start of this session */
     uint64_t version, updates, pushes, dropped, rejected, lost;

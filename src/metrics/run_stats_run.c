@@ -45,6 +45,7 @@ on_start(struct run_stats *t, const struct event *e)
     t->samples = t->samples_before = (uint64_t)v->samples;
     t->total = (uint64_t)v->total;
     t->epochs = v->epochs;
+    t->per_epoch = (uint64_t)v->per_epoch;
     t->workers = v->workers;
 }
 

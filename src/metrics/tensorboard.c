@@ -252,3 +252,18 @@ tensorboard_follow(struct tensorboard *b, const struct run_stats *t,
         put_training(b, t);
     }
 }
+
+void
+tensorboard_tell(struct tensorboard *b, const struct event *e)
+{
+    struct buf s = BUF_INIT(4096);
+    char tag[2 * MAX_TAG];
+
+    if (e->rank > 0)
+        (void)str_printf(tag, sizeof tag, "program/%s/%u", e->tell.name,
+                         e->rank);
+    else
+        (void)str_printf(tag, sizeof tag, "program/%s", e->tell.name);
+    add(&s, tag, e->tell.value);
+    put(b, e->t_s, (uint64_t)e->tell.samples, &s);
+}

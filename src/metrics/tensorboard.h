@@ -21,6 +21,8 @@ struct tensorboard *tensorboard_new(const char *run, double start_s,
  * Points that cannot be written are kept and tried again. */
 void tensorboard_follow(struct tensorboard *b, const struct run_stats *t,
                         enum event_kind event);
+/* A number that a program has told: a curve for each name and rank. */
+void tensorboard_tell(struct tensorboard *b, const struct event *e);
 /* Writes the waiting points. */
 void tensorboard_flush(struct tensorboard *b);
 /* Writes the waiting points and closes the file; -1 when points are lost.  NULL

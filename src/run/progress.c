@@ -25,6 +25,13 @@ progress_is_live(FILE *to)
     return isatty(fileno(to)) && term && strcmp(term, "dumb") != 0;
 }
 
+const char *
+progress_of(char to[32], uint64_t total)
+{
+    snprintf(to, 32, " of %llu", (unsigned long long)total);
+    return total ? to : "";
+}
+
 void
 progress_init(struct progress *p, const struct dataset *data, FILE *to)
 {

@@ -24,6 +24,8 @@ struct progress {
 
 /* Whether `to` is a terminal on which a line can be drawn again. */
 bool progress_is_live(FILE *to);
+/* " of 12"; "" for 0, a total that a program has not told. */
+const char *progress_of(char to[32], uint64_t total);
 
 void progress_init(struct progress *p, const struct dataset *data, FILE *to);
 /* Call it periodically: redraws the line, or writes a plain one every 10 s. */

@@ -14,7 +14,8 @@
 int
 replay_get_rank(const struct replay *p, uint32_t *rank, struct err *err)
 {
-    uint32_t n = learner_get_workers(p->l);
+    uint32_t n = p->l ? learner_get_workers(p->l)
+                      : faults_max_workers(&p->job->faults, p->job->workers);
 
     *rank = p->e.rank;
     return *rank < n
@@ -142,7 +143,7 @@ on_policy(struct replay *p, struct err *err)
 
     if (p->has_policy)
         return jcur_fail(&p->e.at, err, "a second policy in one session");
-    if (learner_reserve(p->l, hc.max_workers, err) != 0)
+    if (p->l && learner_reserve(p->l, hc.max_workers, err) != 0)
         return -1;
     p->has_policy = true;
     p->now_ns = INT64_MIN;
@@ -174,8 +175,8 @@ on_end(struct replay *p, struct err *err)
         return jcur_fail(&at, err, "expected 16 digits of " HEX_DIGITS);
     p->result->recorded_hash = strtoull(hash, NULL, 16);
     p->result->has_recorded = true;
-    if (ledger_params_hash(learner_get_ledger(p->l)) !=
-        p->result->recorded_hash)
+    if (p->l && ledger_params_hash(learner_get_ledger(p->l)) !=
+                    p->result->recorded_hash)
         p->result->differs = true;
     p->over = true;
     return 0;
@@ -280,7 +281,7 @@ replay_peek(struct replay *p, struct err *err)
 static int
 handle(struct replay *p, handle_fn *fn, struct err *err)
 {
-    if (p->e.kind != EVENT_RUN && !p->l && replay_begin_session(p, err) != 0)
+    if (p->e.kind != EVENT_RUN && !p->now && replay_begin_session(p, err) != 0)
         return -1;
     return p->over && p->e.kind != EVENT_RUN ? 0 : fn(p, err);
 }
@@ -328,11 +329,11 @@ replay_run(const struct replay_config *c, struct replay_result *result,
     memset(result, 0, sizeof *result);
     if (r == 0)
         r = replay_events(&p, path, err);
-    if (r == 0 && !p.l) /* the recording is empty */
+    if (r == 0 && !p.now) /* the recording is empty */
         r = replay_begin_session(&p, err);
-    if (r == 0)
+    if (r == 0 && p.l)
         r = learner_evaluate(p.l, &result->eval, err);
-    if (r == 0) {
+    if (r == 0 && p.l) {
         ledger = learner_get_ledger(p.l);
         result->samples = assign_get_done(ledger->assign);
         result->updates = store_get_version(ledger->store);

@@ -6,7 +6,9 @@
  * carried out and compared with the recorded one; the first difference ends the
  * replay.  Without the plugin the recorded actions are carried out.  A
  * recording is an untrusted file: errors of the host that it causes are
- * ERR_CONFIG, with file:line. */
+ * ERR_CONFIG, with file:line.
+ *
+ * Of a run of programs only the policy is repeated. */
 #ifndef EBSP_SIM_REPLAY_H
 #define EBSP_SIM_REPLAY_H
 

@@ -63,7 +63,6 @@ static int
 drive_add(void *ctx, uint32_t worker, double weight, struct err *err)
 {
     struct replay *p = ctx;
-    uint64_t iteration = learner_get_share(p->l, worker)->iteration;
     const struct event_add *v = &p->e.add;
     bool over;
 
@@ -71,9 +70,12 @@ drive_add(void *ctx, uint32_t worker, double weight, struct err *err)
         return -1;
     if (over)
         return 0;
-    if (compare(p, POLICY, "weight", v->weight, weight, err) != 0 ||
-        compare(p, POLICY, "iteration", (double)v->iteration, (double)iteration,
-                err) != 0)
+    if (compare(p, POLICY, "weight", v->weight, weight, err) != 0)
+        return -1;
+    if (!p->l)
+        return 0;
+    if (compare(p, POLICY, "iteration", (double)v->iteration,
+                (double)learner_get_share(p->l, worker)->iteration, err) != 0)
         return -1;
     return learner_add(p->l, worker, weight, err);
 }
@@ -94,8 +96,11 @@ drive_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
     if (compare(p, POLICY, "weight", v->weight, weight, err) != 0 ||
         compare(p, POLICY, "pushes", v->pushes, pushes, err) != 0 ||
         compare(p, POLICY, "samples", (double)v->samples, (double)samples,
-                err) != 0 ||
-        learner_commit(p->l, weight, pushes, &lr, err) != 0 ||
+                err) != 0)
+        return -1;
+    if (!p->l)
+        return replay_follow(p, err);
+    if (learner_commit(p->l, weight, pushes, &lr, err) != 0 ||
         compare(p, REPLAY, "lr", v->lr, lr, err) != 0)
         return -1;
     return compare(p, REPLAY, "version", (double)v->version,
@@ -111,7 +116,7 @@ drive_drop(void *ctx, uint32_t worker, struct err *err)
 
     if (expect(p, "drop", worker, &over, err) != 0)
         return -1;
-    return over ? 0 : learner_drop(p->l, worker, err);
+    return over || !p->l ? 0 : learner_drop(p->l, worker, err);
 }
 
 /* Compares the worker's order. */
@@ -165,7 +170,7 @@ drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
     if (over)
         return 0;
     if (*finished)
-        return assign_has(learner_get_ledger(p->l)->assign, worker)
+        return p->l && assign_has(learner_get_ledger(p->l)->assign, worker)
                    ? jcur_fail(&p->e.at, err, REPLAY_OTHER_JOB)
                    : 0;
     if (compare(p, POLICY, "keep", v->keep, how->keep, err) != 0 ||
@@ -173,8 +178,11 @@ drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
                 err) != 0 ||
         compare(p, POLICY, "lr_factor", v->lr_factor, how->lr_factor, err) !=
             0 ||
-        compare(p, POLICY, "batch", v->batch, how->batch, err) != 0 ||
-        replay_get_shard(p, &shard, err) != 0 ||
+        compare(p, POLICY, "batch", v->batch, how->batch, err) != 0)
+        return -1;
+    if (!p->l)
+        return 0;
+    if (replay_get_shard(p, &shard, err) != 0 ||
         learner_release(p->l, worker, shard, how, &none, err) != 0)
         return -1;
     if (none)

@@ -32,11 +32,11 @@ struct replay {
     struct replay_result *result;
     const struct job *job; /* of this session */
     struct job *own_job; /* the same, if it differs from the newest session's */
-    struct learner *l;   /* NULL: no session has begun */
+    struct learner *l;   /* NULL for programs, whose gradients are lost */
     struct session *session; /* [n_runs + 1]; 0: before the first "run" */
     uint32_t n_runs;         /* "run" events in the recording */
     uint32_t i_run;          /* those that were passed */
-    struct session *now;     /* the one that `l` replays */
+    struct session *now;     /* the one at hand; NULL: none has begun */
     struct snapshot *kept;   /* that the next session resumes from, or NULL */
     struct policy_lib lib;
     struct policy_host *host; /* NULL: the recorded actions are followed */

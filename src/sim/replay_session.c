@@ -99,7 +99,8 @@ find_job(const struct replay *p, uint32_t number, const struct session *s,
         n = override_job(s, epochs, sizeof epochs, &policy, o);
     if (r == 0 && (there || n > 0)) {
         *job = mem_alloc(1, sizeof **job);
-        r = *job ? job_load(*job, there ? old : now, o, n, err)
+        r = *job ? (job_is_program(p->c->job) ? job_load_any : job_load)(
+                       *job, there ? old : now, o, n, err)
                  : err_nomem(err);
         if (r == 0 && p->c->job->data_dir && fs_is_dir(p->c->job->data_dir))
             r = job_set_data_dir(*job, p->c->job->data_dir, err);
@@ -176,6 +177,18 @@ compare_build(struct replay *p)
     buf_release(&now);
 }
 
+static int
+make_learner(struct replay *p, const struct job *job, const struct session *s,
+             struct learner **l, struct err *err)
+{
+    if (job_is_program(p->c->job))
+        return 0;
+    *l = learner_new(job, err);
+    if (!*l)
+        return -1;
+    return s->version > 0 ? continue_from(p, *l, s->version, err) : 0;
+}
+
 int
 replay_begin_session(struct replay *p, struct err *err)
 {
@@ -190,14 +203,13 @@ replay_begin_session(struct replay *p, struct err *err)
         compare_build(p);
     }
     s = &p->session[p->i_run];
-    if (p->l && !s->is_trained) { /* it ended before it began to train */
+    if (p->now && !s->is_trained) { /* it ended before it began to train */
         p->result->sessions++;
         p->over = true;
         return 0;
     }
-    if (find_job(p, number, s, &own, err) == 0)
-        l = learner_new(own ? own : p->c->job, err);
-    if (!l || (s->version > 0 && continue_from(p, l, s->version, err) != 0)) {
+    if (find_job(p, number, s, &own, err) != 0 ||
+        make_learner(p, own ? own : p->c->job, s, &l, err) != 0) {
         learner_free(l);
         free_job(own);
         return -1;
@@ -210,7 +222,7 @@ replay_begin_session(struct replay *p, struct err *err)
     p->result->sessions++;
     p->result->has_recorded = false;
     /* The session may end before it saves a checkpoint. */
-    return s->version > 0 ? keep_snapshot(p, err) : 0;
+    return l && s->version > 0 ? keep_snapshot(p, err) : 0;
 }
 
 void

@@ -62,6 +62,8 @@ replay_on_start(struct replay *p, struct err *err)
     if (p->is_started)
         return jcur_fail(&p->e.at, err, "a second start");
     p->is_started = true;
+    p->result->samples = (uint64_t)p->e.start.samples;
+    p->result->updates = (uint64_t)p->e.start.version;
     if (!p->has_policy) {
         if (p->c->policy)
             return jcur_fail(&p->e.at, err,
@@ -84,6 +86,21 @@ is_same(double recorded, double computed)
     return recorded == computed || (isnan(recorded) && !isfinite(computed));
 }
 
+/* All of it is the recording's. */
+static int
+push_of_program(struct replay *p, uint32_t rank, struct err *err)
+{
+    const struct event_push *v = &p->e.push;
+    struct policy_host_push push = {.samples = (uint64_t)v->samples,
+                                    .steps = v->steps,
+                                    .compute_ns = llround(v->compute_s * 1e9),
+                                    .away_ns = llround(v->away_s * 1e9),
+                                    .loss = isnan(v->loss) ? 0 : v->loss,
+                                    .gradient_norm = v->norm};
+
+    return p->host ? policy_host_push(p->host, p->now_ns, rank, &push, err) : 0;
+}
+
 int
 replay_on_push(struct replay *p, struct err *err)
 {
@@ -93,6 +110,8 @@ replay_on_push(struct replay *p, struct err *err)
 
     if (take_rank(p, POLICY_HOST_RUNNING, &rank, err) != 0)
         return -1;
+    if (!p->l)
+        return push_of_program(p, rank, err);
     mine = learner_get_push(p->l, rank);
     push = *mine;
     push.loss = p->e.push.loss;
@@ -116,7 +135,7 @@ replay_on_retry(struct replay *p, struct err *err)
 
     if (take_rank(p, POLICY_HOST_RUNNING, &rank, err) != 0)
         return -1;
-    if (learner_get_share(p->l, rank)->n == 0)
+    if (!p->l || learner_get_share(p->l, rank)->n == 0)
         return jcur_fail(&p->e.at, err, "worker %u has no order", rank);
     return learner_retry(p->l, rank, err);
 }
@@ -128,7 +147,7 @@ replay_on_ready(struct replay *p, struct err *err)
 {
     uint32_t rank;
 
-    if (!p->is_started)
+    if (!p->is_started || !p->l)
         return 0;
     if (replay_get_rank(p, &rank, err) != 0)
         return -1;
@@ -146,9 +165,10 @@ replay_on_leave(struct replay *p, struct err *err)
     if (replay_get_rank(p, &rank, err) != 0)
         return -1;
     p->left = rank;
-    learner_reset_worker(p->l, rank);
+    if (p->l)
+        learner_reset_worker(p->l, rank);
     if (!p->host || policy_host_get_state(p->host, rank) == POLICY_HOST_RUNNING)
-        if (learner_drop(p->l, rank, err) != 0)
+        if (p->l && learner_drop(p->l, rank, err) != 0)
             return -1;
     if (!p->host)
         return 0;

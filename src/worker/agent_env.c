@@ -89,8 +89,6 @@ agent_set_environment(const struct job *job, const struct join *j,
                                           "LOCAL_RANK",  "LOCAL_WORLD_SIZE",
                                           "MASTER_ADDR", "MASTER_PORT"};
 
-    if (!job_is_program(job))
-        return err_set(err, ERR_PROTO, "stdin: a job without a command");
     for (size_t i = 0; i < ARRAY_LEN(foreign); i++)
         (void)unsetenv(foreign[i]);
     if (enter(&job->program, j, err) != 0)

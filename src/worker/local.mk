@@ -18,6 +18,7 @@ libebsp_a_SOURCES += \
 	src/worker/probe_impl.h \
 	src/worker/probe_link.c \
 	src/worker/probe_machine.c \
+	src/worker/probe_program.c \
 	src/worker/probe_speed.c \
 	src/worker/receive.c \
 	src/worker/send.c \

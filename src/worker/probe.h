@@ -11,6 +11,7 @@
  *   machine                      processor, memory, disks, load
  *   data                         opens job and data as a worker would
  *   compute                      steps of the network on its mini-batches
+ *   program                      instead of those two: folder, files, library
  *   listen ADDRESS PORT HOW      accepts one other probe; port 0: any
  *   link ADDRESS PORT HOW        delay and bandwidth to a listening probe
  *   reach K ADDRESS PORT HOW     whether a connection is possible

@@ -22,6 +22,10 @@ void probe_failed(const char *question, const struct err *why);
 
 void probe_machine(const struct join *j);
 
+/* ---- probe_program.c ----------------------------------------------------- */
+
+int probe_program(const struct join *j, struct err *err);
+
 /* ---- probe_speed.c: data and computing ----------------------------------- */
 
 struct speed_probe;
