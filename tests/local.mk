@@ -155,6 +155,11 @@ EXTRA_DIST += tests/bats/jobs.bash
 check_PROGRAMS += tests/tools/client
 tests_tools_client_SOURCES = tests/tools/client.c $(libebsp_so_1_SOURCES)
 tests_tools_client_LDADD =
+UNIT_TESTS += tests/unit/test_dealer tests/unit/test_program
+FUZZERS += tests/fuzz/fuzz_program
+BATS_TESTS += tests/bats/program.bats tests/bats/program-faults.bats \
+	tests/bats/program-commands.bats
+EXTRA_DIST += tests/bats/program.bash
 
 # formats of earlier versions
 BATS_TESTS += tests/bats/stored.bats

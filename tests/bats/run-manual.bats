@@ -55,6 +55,7 @@ told() {
     while read -r -a args; do
         run "$EBSP" train -q -r "run-$((++n))" "${args[@]}"
     done <runs
+    ebsp run -q -r run-program -- "$EBSP_BUILDDIR/tests/tools/client" accumulate=4
     # a note carries what its policy wants
     jq -r 'select(.event != "note") | .event as $e | keys[] |
         select(. != "t" and . != "event") | "\($e) \(.)"' run-*/events.jsonl |

@@ -1,0 +1,86 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# The other subcommands with a run of programs; programs on other hosts.
+# shellcheck disable=SC2016,SC2154 # scripts; variables of sshd.bash
+load ebsp
+load program
+load ../tools/sshd
+
+setup() { program_setup; }
+teardown() { sshd_teardown; }
+
+@test "top, trace, report, simulate and inspect read such a run" {
+    expect 0 run -r run -n 2 ./client tell_epochs=0 loss=0
+    expect 0 top run
+    stdout_has "epoch 3.00, 300 samples"
+    expect 0 trace run -o trace.json
+    json_true trace.json '.traceEvents | length > 75'
+    expect 0 report run --csv tables
+    expect 0 simulate --trace run -p bsp,asp
+    expect 0 inspect run
+    stdout_has 1x1x2x1x2
+    for what in run run/job.json; do
+        expect 0 inspect $what --json
+        json_true <(echo "$output") '.parameters == 6 and .tensors[3].name == "mask"'
+    done
+}
+
+@test "commands that need the network say where it is, and start nothing" {
+    local words
+    echo 'echo >>starts; exec ./client' >train.sh
+    expect 0 run -r run -n 1 sh train.sh
+    while read -r -a words; do
+        expect 3 "${words[@]}"
+        stderr_has "the network is in train.sh: evaluate it there, see ebsp.load"
+    done <<'END'
+eval run
+predict run train.sh
+export run --npz x.npz
+bench run/job.json -p bsp
+simulate run/job.json --speeds 10
+train run/job.json
+train --resume run
+END
+    [ "$(wc -l <starts)" -eq 1 ]
+}
+
+@test "check looks for folder and program" {
+    expect 0 check -n 1 -- ./client
+    expect 3 check -n 1 -- ./absent --lr 1
+    stdout_has '"./absent": no such program'
+    printf '#!/bin/sh\necho "No module named ebsp"; exit 1\n' >python3
+    chmod +x python3
+    expect 3 check -n 1 --json -- ./python3 train.py
+    stdout_has "cannot join: No module named ebsp; ebsp-python(7)"
+}
+
+@test "chaos disturbs agents and finds all in order" {
+    printf '%s\n' 'worker:1 computing 5 kill' 'worker:0 computing 20 cut' \
+        'worker:2 computing 30 stop 100ms' >faults
+    expect 0 chaos --schedule faults -r run -n 3 --pace 20 -- \
+        ./client epochs=12 ahead=2 orphan=1
+    stdout_has "exactly once"
+    stdout_has "none is left"
+}
+
+# bats test_tags=heavy
+@test "over ssh: the same bits, variables and traceback; another script is named" {
+    need_sshd
+    start_sshd 127.0.0.1 127.0.0.2
+    local hosts=(--ssh "$sshd_client" --hosts "127.0.0.1,127.0.0.2")
+    echo 'echo "with $TOKEN"; exec ./client "$@"' >train.sh
+    expect 0 run -r here -n 2 sh train.sh
+    TOKEN=hush expect 0 run -r run "${hosts[@]}" --env TOKEN sh train.sh orphan=1
+    stdout_has "with hush"
+    [ "$(result_of run)" = "$(result_of here)" ]
+    is_dead "$(pid_of 1 orphan)"
+    expect 1 run "${hosts[@]}" sh train.sh fail=1
+    [[ $stderr == *'  | Error: as asked' ]]
+    # the hosts share this folder: the script changes when ssh starts
+    printf '#!/bin/sh\necho >>train.sh; exec %s "$@"\n' "$sshd_client" >editing
+    chmod +x editing
+    for command in run check; do
+        expect 3 $command "${hosts[@]}" --ssh ./editing -- sh train.sh
+        stderr_has "train.sh on this host is another one"
+    done
+}

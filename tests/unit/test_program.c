@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What an agent reads and sends: packets of other versions, bytes on the wire;
+ * and what the store makes of a program's pushes. */
+#include "base/buf.h"
+#include "base/err.h"
+#include "job/job.h"
+#include "store/store.h"
+#include "tap.h"
+#include "wire/msg_program.h"
+#include "worker/packet_in.h"
+
+#include <ebsp/policy.h>
+
+#include <math.h>
+
+static void
+test_versions(void)
+{
+    struct {
+        struct packet_open p;
+        uint64_t later;
+    } open = {{.head = {PACKET_OPEN, sizeof open},
+               .major = 1,
+               .minor = 9,
+               .n_tensors = 2},
+              7};
+    struct packet_order old = {.head = {PACKET_ORDER, 16},
+                               .steps = 3,
+                               .version = 5},
+                        now;
+    struct model_in m = {0};
+    struct err e = ERR_INIT;
+
+    ok(packet_in_model(&m, &open, sizeof open, &e) == 0 && m.n_missing == 2,
+       "a later minor version joins");
+    model_in_clear(&m);
+    open.p.major = 2;
+    (void)packet_in_model(&m, &open, sizeof open, &e);
+    is_str(e.text,
+           "its libebsp has ABI 2, but this ebsp has ABI 1: install both from "
+           "the same release",
+           "another major one does not");
+    (void)packet_read(&now, sizeof now, &old, old.head.size);
+    ok(now.steps == 3 && now.version == 0, "what an older one lacks is zero");
+    is_int(packet_get_type(&open, sizeof open - 1), 0, "a cut packet is none");
+}
+
+static void
+test_bytes(void)
+{
+    static const char deal[] = "\2\0\0\0"
+                               "\3\0\0\0"
+                               "\4\0\0\0\0\0\0\0"
+                               "\5\0\0\0\0\0\0\0"
+                               "\1\0\0\0"
+                               "\6\0\0\0\7\0\0\0";
+    struct buf b = BUF_INIT(256);
+    struct err e = ERR_INIT;
+    struct msg_setting s;
+    struct msg_deal m;
+    struct rd r;
+
+    is_int(msg_get_deal(&m, deal, sizeof deal - 2, NULL), -1, "a short DEAL");
+    ok(msg_get_deal(&m, deal, sizeof deal - 1, NULL) == 0 &&
+           m.flags == MSG_DEAL_EVALUATES && m.steps == 3 && m.steps_done == 4 &&
+           m.serial == 5 && rd_u32(&m.batches) == 6,
+       "the fields of DEAL");
+    msg_put_deal(&b, &m);
+    ok(b.len == 28 && !memcmp(b.data, deal, b.len), "and its bytes");
+    buf_clear(&b);
+    msg_put_setting(&b, &(struct msg_setting){.beta2 = 1});
+    rd_init(&r, b.data, b.len);
+    ok(msg_get_setting(&s, &r, &e) != 0 && strstr(e.text, "beta2 is 1"),
+       "an impossible setting is named");
+    buf_release(&b);
+}
+
+/* Adam's first step is its rate, whatever the gradient. */
+static void
+test_store(void)
+{
+    static const char text[] =
+        "{\"command\": [\"x\"], \"loop\": {\"batches\": 1, \"samples\": 1, "
+        "\"epochs\": 1, \"optimizer\": \"adam\", \"groups\": 2}, \"tensors\": "
+        "[{\"name\": \"a\", \"shape\": []}, {\"name\": \"late\", \"shape\": "
+        "[], \"group\": 1}, {\"name\": \"level\", \"shape\": [], \"level\": "
+        "true}]}";
+    const float one[48] = {[0] = 3, [16] = 3, [32] = 2}, two[48] = {[32] = 6};
+    struct store *s;
+    struct optim *o;
+    struct job j;
+
+    if (job_parse_any(&j, "job", ".", text, sizeof text - 1, NULL) != 0 ||
+        !(s = store_new(job_get_segments(&j), &j.optim,
+                        &(struct store_options){0}, NULL)))
+        abort();
+    o = store_get_optim(s);
+    for (uint32_t g = 0; g < 2; g++)
+        *optim_get_group(o, g) = (struct optim_config){.kind = OPTIM_ADAM,
+                                                       .lr = g ? 0.5 : 0.1,
+                                                       .beta1 = 0.9,
+                                                       .beta2 = 0.999};
+    for (int i = 0; i < 10; i++) {
+        optim_mark_push(o, (const uint8_t[]){0, i < 9, 0});
+        (void)store_add(s, one, EBSP_PUSH_GRADIENT, 1, NULL);
+        (void)store_commit(s, 1, 1, NULL);
+    }
+    ok(fabsf(store_peek(s)[0] + 1) < 1e-5f, "ten steps of the first group");
+    ok(fabsf(store_peek(s)[16] + 0.5f) < 1e-5f, "a first one of a late tensor");
+    optim_mark_push(o, (const uint8_t[]){0, 0, 0});
+    (void)store_add(s, one, EBSP_PUSH_DELTA, 1, NULL);
+    (void)store_add(s, two, EBSP_PUSH_DELTA, 3, NULL);
+    (void)store_commit(s, 7, 1, NULL);
+    ok(store_peek(s)[32] == 5, "a level is the mean, also of movements");
+    store_free(s);
+    job_release(&j);
+}
+
+int
+main(void)
+{
+    test_versions();
+    test_bytes();
+    test_store();
+    return done();
+}
