@@ -15,6 +15,7 @@ MAN_PODS = \
 	man/ebsp-predict.1.pod \
 	man/ebsp-replay.1.pod \
 	man/ebsp-report.1.pod \
+	man/ebsp-run.1.pod \
 	man/ebsp-run.5.pod \
 	man/ebsp-simulate.1.pod \
 	man/ebsp-trace.1.pod \
