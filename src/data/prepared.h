@@ -10,7 +10,7 @@
  *
  * Each file appears whole or not at all, and two processes that make the same
  * one write the same, so there are no locks.  Above 32 GiB those that were not
- * used for the longest time are removed; who has one mapped keeps it.
+ * used for the longest time are removed; a mapping stays valid.
  *
  *   p = prepared_new("csv 1", r->data, err);
  *   prepared_add_file(p, "", st.st_size, &st.st_mtim);

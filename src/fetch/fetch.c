@@ -50,7 +50,7 @@ is_lock_of(int fd, const char *path)
            a.st_dev == b.st_dev;
 }
 
-/* A file system without locks: nobody else writes to a folder of one's own. */
+/* A file system without locks: each process writes to a folder of its own. */
 static int
 take_own_part(struct place *p, const char *lock, struct err *err)
 {

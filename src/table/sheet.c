@@ -178,8 +178,8 @@ read_names(struct sheet *s, struct err *err)
 
 /* ---- all ----------------------------------------------------------------- */
 
-/* Who types a row waits for the answer: its dialect is found out from what is
- * there. */
+/* A user who types a row waits for the answer, so the dialect is found from the
+ * text that has come so far. */
 static bool
 has_live_row(const struct sheet *s)
 {
