@@ -63,7 +63,7 @@ FUZZERS += tests/fuzz/fuzz_idx tests/fuzz/fuzz_cifar tests/fuzz/fuzz_raw \
 	tests/fuzz/fuzz_csv tests/fuzz/fuzz_npy
 EXTRA_DIST += tests/fuzz/fuzz_data.h
 BATS_TESTS += tests/bats/table.bats tests/bats/early-stopping.bats
-BATS_TESTS += tests/bats/table.bats tests/bats/data-show.bats
+BATS_TESTS += tests/bats/data-show.bats
 
 # predictions, exported networks
 UNIT_TESTS += tests/unit/test_predict_print
@@ -307,20 +307,24 @@ check-unit:
 	$(MAKE) check TEST_SUITE_LOG=check-unit.log TESTS='$(UNIT_PART)'
 check-quick:
 	$(MAKE) check TEST_SUITE_LOG=check-quick.log \
-		TESTS='$(UNIT_TESTS) $(filter-out \
-		$(LONG_TESTS) $(ALONE_TESTS),$(SYSTEM_TESTS))'
+		TESTS='$(QUICK_TESTS) $(UNIT_TESTS) $(FUZZERS)'
 check-bats:
 	$(MAKE) check TEST_SUITE_LOG=check-bats.log \
 		TESTS='$(LONG_TESTS) $(filter-out $(LONG_TESTS),$(BATS_TESTS))'
-# What takes long begins first, so that it is not what everybody waits for.
+# The main commands on one machine.  Together with the unit tests they must stay
+# below two minutes on two cores.
+QUICK_TESTS = tests/bats/cli.bats tests/bats/train.bats tests/bats/stored.bats \
+	tests/bats/resume.bats tests/bats/predict.bats tests/bats/manual.bats \
+	tests/bats/policy.bats tests/bats/saved.bats tests/bats/simulate.bats \
+	tests/bats/table.bats tests/bats/hosts.bats tests/lint/layers.sh
+# Long tests begin first, so that none of them runs alone at the end.
 LONG_TESTS = tests/bats/chaos.bats tests/bats/ssh.bats tests/bats/torch.bats \
 	tests/bats/job-manual.bats tests/bats/rogue.bats \
 	tests/bats/check.bats tests/bats/faults.bats tests/bats/examples.bats \
 	tests/bats/cuts.bats tests/bats/strangers.bats \
 	tests/bats/rogue-silence.bats
-# What compares times, or builds, has the machine for itself.
-ALONE_TESTS = tests/bats/reality.bats tests/bats/many.bats \
-	tests/bats/quickstart.bats
+# Tests that compare times have the machine for themselves.
+ALONE_TESTS = tests/bats/reality.bats tests/bats/many.bats
 check-system:
 	status=0; \
 	$(MAKE) check TESTS='$(LONG_TESTS) $(filter-out \
@@ -341,7 +345,7 @@ lint-tidy:
 # The same tests on other builds, each in a folder below variants/.
 VARIANT = +MAKE='$(MAKE)' bash $(srcdir)/tests/variant
 check-clang:
-	$(VARIANT) clang check-unit CC=clang
+	$(VARIANT) clang check-unit CC=clang CFLAGS=-O2
 check-asan:
 	$(VARIANT) asan 'check-unit check-bats' CFLAGS='-O1 -g1' \
 		--enable-sanitizers=address,undefined

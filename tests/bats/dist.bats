@@ -4,6 +4,8 @@
 # A release has the same bytes for every user, time and folder.
 load ebsp
 
+export XZ_OPT=-0 # seconds less for each release
+
 quiet() { unset MAKEFLAGS MFLAGS MAKELEVEL MAKEOVERRIDES SOURCE_DATE_EPOCH; }
 
 # release FOLDER: made in a clone of its own.  What autoreconf writes is the same
