@@ -30,12 +30,19 @@ instead_of_ebsp() {
         "$bench/run" --quick --out figures
     [ "$status" -eq 1 ]
     [ "${stderr_lines[-1]}" = "failed: step ddp sync start memory policies \
-growth zipline codecs" ]
+growth zipline codecs own_data" ]
     [ "$(ls figures)" = $'overlap.json\nservers.json\nwire.json' ]
     for part in wire overlap servers; do
         json_true "figures/$part.json" ".benchmark == \"$part\" and
             (.skipped | length > 0)"
     done
+}
+
+@test "--only runs the parts that it names" {
+    instead_of_ebsp 'exit 5'
+    run -1 "$bench/run" --quick --only zipline,sync
+    [ "${lines[-1]}" = "failed: sync zipline" ]
+    run -2 "$bench/run" --only zip
 }
 
 @test "every benchmark lists its options and refuses others" {
