@@ -155,7 +155,7 @@ npy() {
 @test "a last row with sums is named" {
     seq 40 | awk 'BEGIN { print "town,size,price" }
         { print "t" $1 % 3 "," 50 + $1 % 7 "," 1000 + 37 * $1 }' >rows.csv
-    for last in t1,55,70000 Total,2120,; do
+    for last in t1,55,70000 'Total,2120,'; do
         cat rows.csv - <<<"$last" >t.csv
         expect 0 data show t.csv
         [[ $output != *"the sum"* ]]
