@@ -11,18 +11,6 @@ from .._client import Client
 from ._memory import memory_for
 from ._table import Table
 
-# From PyTorch 2.1 on: one call for all tensors, and on a GPU a fused kernel.
-_foreach_copy = getattr(torch, "_foreach_copy_", None)
-
-
-def _copy(targets: list[Tensor], sources: list[Tensor]) -> None:
-    with torch.no_grad():
-        if _foreach_copy and targets:
-            _foreach_copy(targets, sources)
-        else:
-            for target, source in zip(targets, sources):
-                target.copy_(source)
-
 
 class Replica:
     """See _worker.Replica. The outgoing vector itself holds the mark."""
@@ -33,17 +21,21 @@ class Replica:
         self._trained = self._memory.outgoing[:len(table.trained)]
         self._levels = self._memory.outgoing[len(table.trained):]
         self._absent = client.done.absent = (c_uint8 * len(table.entries))()
+        # PyTorch 2 copies a list at once; a fused kernel serves one type.
+        types = {tensor.dtype for tensor in table.trained + table.levels()}
+        self._copy_list = (getattr(torch, "_foreach_copy_", None)
+                           if len(types) == 1 else None)
 
     def read(self, address: int) -> None:
-        _copy(self._table.trained + self._table.levels(),
-              self._memory.receive(address))
+        self._copy(self._table.trained + self._table.levels(),
+                   self._memory.receive(address))
 
     def write_values(self) -> None:
         self.mark()
         self._send()
 
     def mark(self) -> None:
-        _copy(self._trained, self._table.trained)
+        self._copy(self._trained, self._table.trained)
 
     def write_movement(self, factor: float) -> None:
         for i, view in enumerate(self._trained):
@@ -66,11 +58,20 @@ class Replica:
             else:
                 views.append(view)
                 gradients.append(gradient)
-        _copy(views, gradients)
+        self._copy(views, gradients)
         self._send()
 
     def _send(self) -> None:
         self._table.check_step()
-        if self._levels:
-            _copy(self._levels, self._table.levels())
+        self._copy(self._levels, self._table.levels())
         self._memory.send()
+
+    def _copy(self, targets: list[Tensor], sources: list[Tensor]) -> None:
+        if not targets:
+            return
+        with torch.no_grad():
+            if self._copy_list:
+                self._copy_list(targets, sources)
+            else:
+                for target, source in zip(targets, sources):
+                    target.copy_(source)
