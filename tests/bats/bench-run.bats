@@ -26,10 +26,10 @@ instead_of_ebsp() {
     mkdir bin
     printf '%s\n' '#!/bin/sh' 'exit 1' >bin/unshare
     chmod +x bin/unshare
-    PATH=$PWD/bin:$PATH run --separate-stderr -- \
+    PATH=$PWD/bin:$PATH EBSP_TORCH_PYTHON=true run --separate-stderr -- \
         "$bench/run" --quick --out figures
     [ "$status" -eq 1 ]
-    [ "${stderr_lines[-1]}" = "failed: step ddp sync start memory policies \
+    [ "${stderr_lines[-1]}" = "failed: step ddp own sync start memory policies \
 growth zipline codecs own_data" ]
     [ "$(ls figures)" = $'overlap.json\nservers.json\nwire.json' ]
     for part in wire overlap servers; do
