@@ -128,6 +128,9 @@ BATS_TESTS += tests/bats/policy.bats tests/bats/policy-wild.bats \
 	tests/abi/abi.bats
 EXTRA_DIST += tests/abi/layout.h tests/abi/layout.inc \
 	tests/abi/policy-1.0.h tests/abi/plugin.c
+BATS_TESTS += tests/abi/client.bats
+EXTRA_DIST += tests/abi/client_layout.inc tests/abi/client-1.0.h \
+	tests/abi/packet-1.0.h
 UNIT_TESTS += tests/unit/test_elasticbsp
 EXTRA_DIST += tests/unit/plugins.h tests/unit/script.h
 
@@ -161,6 +164,12 @@ FUZZERS += tests/fuzz/fuzz_program
 BATS_TESTS += tests/bats/program.bats tests/bats/program-faults.bats \
 	tests/bats/program-commands.bats
 EXTRA_DIST += tests/bats/program.bash
+
+# the Python package, and the examples for "ebsp run"
+PYTHON_TESTS = tests/bats/python.bats tests/bats/python-faults.bats \
+	tests/bats/python-examples.bats tests/bats/python-package.bats
+BATS_TESTS += $(PYTHON_TESTS)
+EXTRA_DIST += tests/bats/python.bash tests/python
 
 # formats of earlier versions
 BATS_TESTS += tests/bats/stored.bats
@@ -260,7 +269,8 @@ EXTRA_DIST += tests/tools/rogue.bash
 LINT_TESTS = \
 	tests/lint/layers.sh tests/lint/text.sh tests/lint/banned.sh \
 	tests/lint/headers.sh tests/lint/format.sh tests/lint/shell.sh \
-	tests/lint/cppcheck.sh tests/lint/dist.sh tests/lint/selftest.sh
+	tests/lint/cppcheck.sh tests/lint/dist.sh tests/lint/selftest.sh \
+	tests/lint/python.sh
 TIDY_TESTS = tests/lint/tidy.sh
 
 EXTRA_DIST += $(BATS_TESTS) $(LINT_TESTS) $(TIDY_TESTS) \
@@ -325,6 +335,7 @@ LONG_TESTS = tests/bats/chaos.bats tests/bats/ssh.bats tests/bats/torch.bats \
 	tests/bats/check.bats tests/bats/faults.bats tests/bats/examples.bats \
 	tests/bats/cuts.bats tests/bats/strangers.bats \
 	tests/bats/rogue-silence.bats
+LONG_TESTS += $(PYTHON_TESTS)
 # Tests that compare times have the machine for themselves.
 ALONE_TESTS = tests/bats/reality.bats tests/bats/many.bats
 check-system:

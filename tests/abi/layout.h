@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Where the fields of a version of the policy ABI lie, and what its constants
- * are.  layout_1_0.c and layout_now.c make the same table from two headers. */
+/* Where the fields of a version of an ABI lie, and what its constants are.
+ * layout_1_0.c and layout_now.c make the same tables from their headers. */
 #ifndef EBSP_ABI_LAYOUT_H
 #define EBSP_ABI_LAYOUT_H
 
@@ -12,6 +12,17 @@ struct layout {
     size_t size;      /* 0: a constant */
 };
 
+#define FIELD(type, field)                                                     \
+    {                                                                          \
+        #type "." #field, offsetof(struct type, field),                        \
+            sizeof(((struct type *)0)->field)                                  \
+    }
+#define CONSTANT(name)                                                         \
+    {                                                                          \
+        #name, (size_t)(name), 0                                               \
+    }
+
 extern const struct layout layout_1_0[], layout_now[]; /* end: name NULL */
+extern const struct layout client_layout_1_0[], client_layout_now[];
 
 #endif

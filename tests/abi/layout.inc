@@ -2,16 +2,6 @@
 /* Everything that ABI 1.0 has.  Included by a file that defines LAYOUT, after
  * the header that it is about.  A later version appends its new fields here
  * with a copy of this list for its own frozen header. */
-#define FIELD(type, field)                                                     \
-    {                                                                          \
-        #type "." #field, offsetof(struct type, field),                        \
-            sizeof(((struct type *)0)->field)                                  \
-    }
-#define CONSTANT(name)                                                         \
-    {                                                                          \
-        #name, (size_t)(name), 0                                               \
-    }
-
 const struct layout LAYOUT[] = {
     FIELD(ebsp_event, struct_size),
     FIELD(ebsp_event, kind),

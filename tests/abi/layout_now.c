@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include <ebsp/client.h>
 #include <ebsp/policy.h>
 
+#include "client/packet.h"
 #include "layout.h"
 
 #define LAYOUT layout_now
 #include "layout.inc"
+
+#define CLIENT_LAYOUT client_layout_now
+#include "client_layout.inc"

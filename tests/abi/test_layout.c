@@ -1,20 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* No field of the frozen header has moved or changed its size, no constant its
- * value: a plugin built against it finds everything where it was. */
+/* No field of a frozen header has moved or changed its size, no constant its
+ * value: what was built against it finds everything where it was. */
 #include "layout.h"
 
 #include "../unit/tap.h"
 
-int
-main(void)
+static void
+compare(const struct layout *then, const struct layout *now)
 {
-    for (size_t i = 0; layout_1_0[i].name; i++) {
-        const struct layout *then = &layout_1_0[i], *now = &layout_now[i];
-
+    for (; then->name; then++, now++) {
         if (!ok(then->offset == now->offset && then->size == now->size,
                 "%s is as in ABI 1.0", then->name))
             printf("# was %zu (size %zu), is %zu (size %zu)\n", then->offset,
                    then->size, now->offset, now->size);
     }
+}
+
+int
+main(void)
+{
+    compare(layout_1_0, layout_now);
+    compare(client_layout_1_0, client_layout_now);
     return done();
 }

@@ -79,6 +79,18 @@ of_system() {
     [[ $output == *"no violation in "* ]]
 }
 
+@test "programs in C and Python train with its client library" {
+    requires command -v pkg-config
+    local flags examples=unpacked/share/doc/ebsp/examples
+    flags=$(PKG_CONFIG_PATH=$PWD/unpacked/lib/pkgconfig \
+        pkg-config --cflags --libs ebsp-client)
+    eval "cc -o linear $examples/linear.c $flags -Wl,-rpath,unpacked/lib"
+    bare "$EBSP" run -n 1 -r c -- ./linear
+    requires /usr/bin/python3 -c 'import numpy'
+    bare PYTHONPATH=unpacked/lib/python "$EBSP" run -n 1 -r python -- \
+        /usr/bin/python3 -B "$examples/softmax.py"
+}
+
 @test "pkg-config finds the header" {
     requires command -v pkg-config
     local flags

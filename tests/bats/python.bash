@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash
+# For tests of the Python package; their programs are in tests/python.
+# Importing PyTorch takes seconds, so one program checks many things.
+
+setup() {
+    ebsp_setup
+    python=${EBSP_TORCH_PYTHON:-/usr/bin/python3}
+    programs=$EBSP_SRCDIR/tests/python
+    export PYTHONPATH=$EBSP_SRCDIR/python PYTHONDONTWRITEBYTECODE=1 \
+        EBSP_LIBRARY=$EBSP_BUILDDIR/libebsp.so.1 OMP_NUM_THREADS=1
+    requires command -v jq
+    needs numpy
+}
+
+# needs MODULE: skips without it, and does not import it.
+needs() {
+    "$python" -c "import importlib.util as u; assert u.find_spec('$1')" \
+        2>/dev/null || skip "needs: $1 for $python"
+}
+
+# passes WORKERS 'PROGRAM ARG...' OPTION...: runs it into run/, and every worker
+# comes to its end.
+passes() {
+    local program
+    read -ra program <<<"$2"
+    rm -rf run passed-* trained
+    expect 0 run -r run -n "$1" --on-worker-loss abort "${@:3}" -- \
+        "$python" "$programs/${program[0]}" "${program[@]:1}"
+    have_passed "$1"
+}
+
+have_passed() {
+    [ "$(find . -name 'passed-*' | wc -l)" -eq "$1" ] || ! cat run/log
+}
+
+# each_batch_once EPOCHS BATCHES: by the events of run/.
+each_batch_once() {
+    diff <(jq -nc "range($1) as \$e | range($2) | [\$e, .]") <(jq -nc '
+        reduce inputs as $e ({done: []};
+            if $e.event == "push" then .pushed[$e.rank] = $e.batches
+            elif $e.event == "add" then .done += .pushed[$e.rank]
+            elif $e.event == "skip" then .done += $e.batches
+            else . end) | .done | sort[]' run/events.jsonl)
+}
+
+# each_sample TIMES: the programs have recorded each of 50 samples so often.
+each_sample() {
+    diff <(seq -f "$1 %g" 0 49) <(sort -n trained | uniq -c | sed 's/^ *//')
+}

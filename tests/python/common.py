@@ -1,0 +1,30 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the programs of tests/bats/python*.bats share."""
+import time
+import unittest
+from pathlib import Path
+
+import ebsp
+
+
+def refused(pattern):
+    """A context that must end with an ebsp.Error."""
+    return unittest.TestCase().assertRaisesRegex(ebsp.Error, pattern)
+
+
+def wait_for(file):
+    deadline = time.monotonic() + 200
+    while not Path(file).exists():
+        assert time.monotonic() < deadline, f"no {file}"
+        time.sleep(0.02)
+
+
+def record(samples):
+    """Appends the numbers of trained samples to the file "trained"."""
+    with open("trained", "a") as file:
+        file.write("".join(f"{int(i)}\n" for i in samples))
+
+
+def passed():
+    """Tells the test that this worker has come to the end of its checks."""
+    Path(f"passed-{ebsp.rank()}").touch()
