@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Shorthands for the actions of ABI 1.0, shared by the plugins of this tree.
+/* Shorthands for the actions, shared by the plugins of this tree.
  * They return the result of host->act. */
 #ifndef EBSP_PLUGINS_ACT_H
 #define EBSP_PLUGINS_ACT_H
@@ -41,6 +41,25 @@ act_release(const struct ebsp_host *host, uint32_t worker)
 {
     struct ebsp_action a = {
         .struct_size = sizeof a, .kind = EBSP_ACTION_RELEASE, .worker = worker};
+
+    return host->act(host->ctx, &a);
+}
+
+/* `how` has what differs from act_release. */
+static inline int32_t
+act_order(const struct ebsp_host *host, uint32_t worker, struct ebsp_action how)
+{
+    how.struct_size = sizeof how;
+    how.kind = EBSP_ACTION_RELEASE;
+    how.worker = worker;
+    return host->act(host->ctx, &how);
+}
+
+static inline int32_t
+act_wake(const struct ebsp_host *host, int64_t at_ns)
+{
+    struct ebsp_action a = {
+        .struct_size = sizeof a, .kind = EBSP_ACTION_WAKE, .at_ns = at_ns};
 
     return host->act(host->ctx, &a);
 }

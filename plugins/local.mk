@@ -68,3 +68,16 @@ plugins_elasticbsp_so_SOURCES = \
 plugins_elasticbsp_so_CFLAGS = $(PLUGIN_CFLAGS)
 plugins_elasticbsp_so_LDFLAGS = $(PLUGIN_LDFLAGS)
 plugins_elasticbsp_so_LDADD =
+
+policy_PROGRAMS += plugins/local.so
+plugins_local_so_SOURCES = plugins/local/local.c plugins/act.h plugins/steps.h
+plugins_local_so_CFLAGS = $(PLUGIN_CFLAGS)
+plugins_local_so_LDFLAGS = $(PLUGIN_LDFLAGS)
+plugins_local_so_LDADD = -lm
+
+policy_PROGRAMS += plugins/fedbuff.so
+plugins_fedbuff_so_SOURCES = plugins/fedbuff/fedbuff.c plugins/act.h \
+	plugins/steps.h
+plugins_fedbuff_so_CFLAGS = $(PLUGIN_CFLAGS)
+plugins_fedbuff_so_LDFLAGS = $(PLUGIN_LDFLAGS)
+plugins_fedbuff_so_LDADD = -lm

@@ -70,6 +70,10 @@ UNIT_TESTS += tests/unit/test_predict_print
 BATS_TESTS += tests/bats/predict.bats tests/bats/export.bats
 EXTRA_DIST += tests/tools/export_agrees.py
 
+# policies with few synchronizations
+UNIT_TESTS += tests/unit/test_local_work
+BATS_TESTS += tests/bats/few-sync.bats
+
 # data sets from the network
 UNIT_TESTS += tests/unit/test_catalogue
 BATS_TESTS += tests/bats/data-fetch.bats

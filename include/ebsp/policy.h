@@ -30,7 +30,7 @@ extern "C" {
 
 #define EBSP_POLICY_MAGIC     UINT32_C(0x50534245) /* "EBSP", little endian */
 #define EBSP_POLICY_ABI_MAJOR 1
-#define EBSP_POLICY_ABI_MINOR 0
+#define EBSP_POLICY_ABI_MINOR 1
 
 /* True if the struct that p points to is large enough to hold the field. */
 #define EBSP_HAS(p, type, field)                                               \
@@ -50,13 +50,20 @@ extern "C" {
  * JOIN   a worker is ready; it is held.  Before START: do not release it.
  * LEAVE  a worker is gone or has no more work (see reason): forget it.  A push
  *        of it that was not ADDed yet is dropped by the host.
- * WAKE   a timer that the policy asked for has expired. */
+ * WAKE   a timer that the policy asked for has expired.
+ *
+ * Only for policies that need EBSP_CAN_PEERS:
+ * SNAPSHOT  the server's parameters are about to be evaluated or saved; answer
+ *           with a MIX into the server.
+ * MIXED     a MIX with EBSP_MIX_REPORT is complete. */
 enum {
     EBSP_EVENT_START = 1,
     EBSP_EVENT_PUSH = 2,
     EBSP_EVENT_JOIN = 3,
     EBSP_EVENT_LEAVE = 4,
-    EBSP_EVENT_WAKE = 5
+    EBSP_EVENT_WAKE = 5,
+    EBSP_EVENT_SNAPSHOT = 6,
+    EBSP_EVENT_MIXED = 7
 };
 
 enum {
@@ -81,36 +88,80 @@ struct ebsp_event {
     uint64_t samples;      /* PUSH: samples it stands for */
     double loss;           /* PUSH: mean loss of these samples */
     double gradient_norm;  /* PUSH: L2 norm of the contribution */
-    uint64_t cookie;       /* WAKE: as given to EBSP_ACTION_WAKE */
-    uint64_t steps;        /* PUSH: local steps it stands for, at least 1 */
+    uint64_t cookie;       /* WAKE, MIXED: that of the action */
+    uint64_t steps;        /* PUSH: local steps of its order; at least 1,
+                            * unless the worker carries work */
     /* ---- end of ABI 1.0 ---- */
+    /* The next four are 0 unless the policy needs EBSP_CAN_STAY. */
+    double progress;  /* share of the run's samples that are done or carried */
+    double epochs;    /* the same in passes over the data */
+    double lr;        /* the job's learning rate here, without factors */
+    uint64_t batches; /* JOIN: mini-batches in a pass over the worker's data */
+    double distance;  /* PUSH: L2 from the worker's base to its new model;
+                       * MIXED: how far the models moved */
+    double begin;     /* PUSH: it covers the vector from this share on */
+    /* ---- end of ABI 1.1 ---- */
 };
 
 /* ---- actions: what is to be done ---------------------------------------- */
 
 /* ADD      accumulator += weight * push of `worker`.  The push is used up.
+ *          A LOCAL push goes into the worker's own model instead.
  * COMMIT   apply weight * accumulator as one update, then clear it.  Refused
  *          when nothing was added.
  * DROP     forget the push of `worker`; its samples go back to the queue.
  * RELEASE  let a held worker start its next iteration.  Its push must have been
  *          ADDed or DROPped.  May be answered later by LEAVE(FINISHED).
- * WAKE     send WAKE at at_ns (or as soon as possible).  Several may run. */
+ * WAKE     send WAKE at at_ns (or as soon as possible).  Several may run.
+ * MIX      models become weighted sums of models, see struct ebsp_edge. */
 enum {
     EBSP_ACTION_ADD = 1,
     EBSP_ACTION_COMMIT = 2,
     EBSP_ACTION_DROP = 3,
     EBSP_ACTION_RELEASE = 4,
-    EBSP_ACTION_WAKE = 5
+    EBSP_ACTION_WAKE = 5,
+    EBSP_ACTION_MIX = 6
 };
 
 /* RELEASE: the worker goes on with the parameters it has, none are sent. */
 #define EBSP_RELEASE_KEEP (UINT32_C(1) << 0)
+/* RELEASE: its local optimizer forgets its state first. */
+#define EBSP_RELEASE_FRESH (UINT32_C(1) << 1)
+/* RELEASE: limit_ns may end the order between two layers of the backward pass.
+ */
+#define EBSP_RELEASE_PARTIAL (UINT32_C(1) << 2)
 
-/* RELEASE: what the worker is to push next. */
+/* COMMIT: each number is the mean of the pushes that cover it. */
+#define EBSP_COMMIT_COVERED (UINT32_C(1) << 0)
+
+#define EBSP_MIX_OUTER                                                         \
+    (UINT32_C(1) << 0) /* the job's "outer" optimizer acts                     \
+                        */
+#define EBSP_MIX_REPORT                                                        \
+    (UINT32_C(1) << 1)                     /* send MIXED when it is complete   \
+                                            */
+#define EBSP_MIX_PACKED (UINT32_C(1) << 2) /* compressed differences travel */
+
+/* In edges, in the place of a worker's number. */
+#define EBSP_SERVER (UINT32_MAX - 1)
+#define EBSP_GROUP                                                             \
+    (UINT32_MAX - 2) /* as every `to`: all who occur as `from`                 \
+                      */
+
+/* The model of `to` becomes the sum of weight * model of `from` over its edges,
+ * all as they were before the action.  These weights add up to 1. */
+struct ebsp_edge {
+    uint32_t to, from;
+    double weight; /* 0 to 1 */
+};
+
+/* RELEASE: what the worker is to push next.  Its base is its model as it was
+ * when it last got or sent parameters. */
 enum {
     EBSP_PUSH_GRADIENT = 0, /* mean gradient of its samples */
-    EBSP_PUSH_DELTA = 1,    /* its parameters minus those it started from */
-    EBSP_PUSH_MODEL = 2     /* its parameters */
+    EBSP_PUSH_DELTA = 1,    /* its model minus its base */
+    EBSP_PUSH_MODEL = 2,    /* its model */
+    EBSP_PUSH_LOCAL = 3     /* numbers only: the work stays in its model */
 };
 
 /* Zero in a field that does not concern the kind, always in `reserved`. */
@@ -118,16 +169,27 @@ struct ebsp_action {
     uint32_t struct_size;
     uint32_t kind;         /* EBSP_ACTION_* */
     uint32_t worker;       /* ADD, DROP, RELEASE */
-    uint32_t flags;        /* RELEASE: EBSP_RELEASE_* */
-    double weight;         /* ADD, COMMIT; finite */
+    uint32_t flags;        /* EBSP_RELEASE_*, EBSP_COMMIT_*, EBSP_MIX_* */
+    double weight;         /* ADD, COMMIT: finite; MIX: how far models move
+                            * towards their sums, 0 means 1 */
     int64_t at_ns;         /* WAKE */
-    uint64_t cookie;       /* WAKE */
+    uint64_t cookie;       /* WAKE, MIX */
     uint32_t steps;        /* RELEASE: local optimizer steps; 0 means 1 */
     uint32_t contribution; /* RELEASE: EBSP_PUSH_* */
     double lr_factor;      /* RELEASE: times the learning rate; 0 means 1 */
     uint32_t batch;        /* RELEASE: samples per step; 0 means the job's */
     uint32_t reserved;
     /* ---- end of ABI 1.0 ---- */
+    const struct ebsp_edge *edges; /* MIX; read during the call */
+    uint64_t n_edges;
+    uint32_t edge_stride; /* sizeof(struct ebsp_edge) */
+    uint32_t reserved2;
+    int64_t limit_ns;  /* RELEASE: no step begins this long after the first one,
+                        * or later; 0: no limit */
+    double begin, end; /* shares; MIX: only this range of the vector; RELEASE:
+                        * only these hidden units; 0, 0: all */
+    uint64_t draw;     /* RELEASE: draws the order of the hidden units */
+    /* ---- end of ABI 1.1 ---- */
 };
 
 /* ---- the host ------------------------------------------------------------ */
@@ -156,6 +218,14 @@ enum {
 /* What the host can do beyond ABI 1.0's base; see struct ebsp_policy.needs. */
 #define EBSP_CAN_LOCAL_STEPS (UINT64_C(1) << 0) /* steps > 1, DELTA, MODEL */
 #define EBSP_CAN_ELASTIC     (UINT64_C(1) << 1) /* JOIN after START */
+/* LOCAL, FRESH, limit_ns; progress, epochs, lr and batches of events */
+#define EBSP_CAN_STAY (UINT64_C(1) << 2)
+/* MIX between the server and held workers */
+#define EBSP_CAN_MIX (UINT64_C(1) << 3)
+/* MIX among workers, also running ones; GROUP, REPORT, SNAPSHOT, MIXED */
+#define EBSP_CAN_PEERS (UINT64_C(1) << 4)
+/* begin, end, draw, PARTIAL, COVERED, PACKED */
+#define EBSP_CAN_PARTS (UINT64_C(1) << 5)
 
 /* Services that the host lends to a policy, from create to destroy. */
 struct ebsp_host {
@@ -198,6 +268,8 @@ struct ebsp_option {
 /* What the policy promises; the host asserts it on every run. */
 #define EBSP_BOUND_STALENESS (UINT64_C(1) << 0)
 #define EBSP_BOUND_GAP       (UINT64_C(1) << 1)
+/* The edges from each worker to workers add up to 1 (EBSP_CAN_PEERS). */
+#define EBSP_BOUND_MEAN (UINT64_C(1) << 2)
 
 struct ebsp_bounds {
     uint32_t struct_size;

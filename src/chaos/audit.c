@@ -70,7 +70,8 @@ chaos_read_summary(const char *run, struct chaos_summary *to, struct err *err)
 /* The number of samples comes from the data, not from the run that is
  * checked. */
 static int
-count_samples(const char *run, uint64_t *n, uint32_t *epochs, struct err *err)
+count_samples(const char *run, uint64_t *n, uint32_t *epochs, bool *repeats,
+              struct err *err)
 {
     char *path = fs_join(run, "job.json");
     struct augment_config augment;
@@ -89,6 +90,7 @@ count_samples(const char *run, uint64_t *n, uint32_t *epochs, struct err *err)
     if (r == 0) {
         *n = data ? data->train.n : job.program.model.batches;
         *epochs = job.epochs;
+        *repeats = job.assign.repeat;
     }
     dataset_free(data);
     job_release(&job);
@@ -105,13 +107,22 @@ chaos_check_samples(struct chaos_result *r, const char *run,
     uint32_t epochs = 0;
     uint64_t n = 0;
     size_t applied = 0;
+    bool repeats = false;
 
-    if (why.code == ERR_OK && count_samples(run, &n, &epochs, &why) == 0)
+    if (why.code == ERR_OK)
+        (void)count_samples(run, &n, &epochs, &repeats, &why);
+    if (why.code == ERR_OK && repeats)
+        (void)sample_audit_check_repeated(samples, n * epochs, s->is_done,
+                                          &applied, &why);
+    else if (why.code == ERR_OK)
         (void)sample_audit_check(samples, n, epochs,
                                  s->is_done && epochs != PROGRAM_ENDLESS,
                                  &applied, &why);
     if (why.code != ERR_OK)
         chaos_judge(r, CHAOS_CHECK_SAMPLES, CHAOS_FAILED, "%s", why.text);
+    else if (repeats)
+        chaos_judge(r, CHAOS_CHECK_SAMPLES, CHAOS_OK,
+                    "%zu mini-batches of repeated shards, none twice", applied);
     else if (n == 0)
         chaos_judge(r, CHAOS_CHECK_SAMPLES, CHAOS_SKIPPED,
                     "each program reads data of its own");

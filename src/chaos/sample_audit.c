@@ -4,6 +4,8 @@
 #include "base/err.h"
 #include "base/mem.h"
 
+#include <ebsp/policy.h>
+
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,8 +22,14 @@ struct batches {
     size_t n, cap;
 };
 
+struct rank {
+    struct batches order;      /* what it computes or has pushed */
+    struct batches carried;    /* in its model only */
+    bool is_local, is_limited; /* its order */
+};
+
 struct sample_audit {
-    struct batches *order; /* of each rank: what it computes or has pushed */
+    struct rank *rank;
     uint32_t n_ranks;
     struct batches added;   /* since the last commit */
     struct batches applied; /* by version */
@@ -47,9 +55,11 @@ sample_audit_free(struct sample_audit *o)
 {
     if (!o)
         return;
-    for (uint32_t i = 0; i < o->n_ranks; i++)
-        mem_free(o->order[i].v);
-    mem_free(o->order);
+    for (uint32_t i = 0; i < o->n_ranks; i++) {
+        mem_free(o->rank[i].order.v);
+        mem_free(o->rank[i].carried.v);
+    }
+    mem_free(o->rank);
     mem_free(o->added.v);
     mem_free(o->applied.v);
     mem_free(o);
@@ -73,21 +83,30 @@ append(struct batches *to, const struct batch *p, size_t n, struct err *err)
     return 0;
 }
 
-static struct batches *
-get_order(struct sample_audit *o, uint32_t rank, struct err *err)
+static int
+move(struct batches *to, struct batches *from, struct err *err)
+{
+    size_t n = from->n;
+
+    from->n = 0;
+    return append(to, from->v, n, err);
+}
+
+static struct rank *
+get_rank(struct sample_audit *o, uint32_t rank, struct err *err)
 {
     if (rank >= o->n_ranks) {
-        struct batches *more =
-            mem_resize(o->order, o->n_ranks, rank + 1, sizeof *more);
+        struct rank *more =
+            mem_resize(o->rank, o->n_ranks, rank + 1, sizeof *more);
 
         if (!more) {
             err_nomem(err);
             return NULL;
         }
-        o->order = more;
+        o->rank = more;
         o->n_ranks = rank + 1;
     }
-    return &o->order[rank];
+    return &o->rank[rank];
 }
 
 /* ---- events -------------------------------------------------------------- */
@@ -95,15 +114,19 @@ get_order(struct sample_audit *o, uint32_t rank, struct err *err)
 static int
 on_release(struct sample_audit *o, const struct event *e, struct err *err)
 {
-    struct batches *order = get_order(o, e->rank, err);
+    struct rank *r = get_rank(o, e->rank, err);
     struct data_cursor c;
 
-    if (!order)
+    if (!r)
         return -1;
-    order->n = 0; /* a push that was not added is dropped */
+    r->order.n = 0; /* a push that was not added is dropped */
+    if (!e->release.keep)
+        r->carried.n = 0;
+    r->is_local = e->release.contribution == EBSP_PUSH_LOCAL;
+    r->is_limited = e->release.limit_ns > 0;
     for (uint32_t i = 0; !o->is_program && i < e->release.steps; i++)
         if (event_get_batch(e, i, &c, err) != 0 ||
-            append(order,
+            append(&r->order,
                    &(struct batch){.epoch = c.epoch,
                                    .first = c.first,
                                    .count = c.count,
@@ -130,9 +153,13 @@ append_dealt(struct batches *to, const struct event *e, uint64_t version,
 static int
 on_push(struct sample_audit *o, const struct event *e, struct err *err)
 {
-    struct batches *order = get_order(o, e->rank, err);
+    struct rank *r = get_rank(o, e->rank, err);
 
-    return order ? append_dealt(order, e, 0, err) : -1;
+    if (!r)
+        return -1;
+    if (r->is_limited && e->push.steps < r->order.n)
+        r->order.n = e->push.steps;
+    return append_dealt(&r->order, e, 0, err);
 }
 
 /* They count from the next update on, or from a checkpoint before it. */
@@ -159,15 +186,28 @@ on_snapshot(struct sample_audit *o, const struct event *e, struct err *err)
 static int
 on_add(struct sample_audit *o, const struct event *e, struct err *err)
 {
-    struct batches *order = get_order(o, e->rank, err);
+    struct rank *r = get_rank(o, e->rank, err);
 
-    if (!order)
+    if (!r)
         return -1;
-    if (order->n == 0 && !o->is_program)
+    if (r->order.n + r->carried.n == 0 && !o->is_program)
         return jcur_fail(&e->at, err, "added twice, or never given out");
-    if (append(&o->added, order->v, order->n, err) != 0)
+    if (move(&r->carried, &r->order, err) != 0)
         return -1;
-    order->n = 0;
+    return r->is_local ? 0 : move(&o->added, &r->carried, err);
+}
+
+/* New parameters overwrite what it carries; an empty order gets the last of
+ * that. */
+static int
+on_retry(struct sample_audit *o, const struct event *e, struct err *err)
+{
+    struct rank *r = get_rank(o, e->rank, err);
+
+    if (!r || (r->order.n == 0 && r->carried.n > 0 &&
+               append(&r->order, &r->carried.v[r->carried.n - 1], 1, err) != 0))
+        return -1;
+    r->carried.n = 0;
     return 0;
 }
 
@@ -176,11 +216,13 @@ on_add(struct sample_audit *o, const struct event *e, struct err *err)
 static int
 on_drop(struct sample_audit *o, const struct event *e, struct err *err)
 {
-    struct batches *order = get_order(o, e->rank, err);
+    struct rank *r = get_rank(o, e->rank, err);
 
-    if (!order)
+    if (!r)
         return -1;
-    order->n = 0;
+    r->order.n = 0;
+    if (e->kind == EVENT_LEAVE || !r->is_local)
+        r->carried.n = 0;
     return 0;
 }
 
@@ -215,7 +257,7 @@ on_run(struct sample_audit *o, const struct event *e, struct err *err)
     (void)e;
     (void)err;
     for (uint32_t i = 0; i < o->n_ranks; i++)
-        o->order[i].n = 0;
+        o->rank[i].order.n = o->rank[i].carried.n = 0;
     o->added.n = 0;
     return 0;
 }
@@ -250,6 +292,7 @@ static take_fn *const takers[EVENT_KINDS] = {
     [EVENT_LEAVE] = on_drop,      [EVENT_RUN] = on_run,
     [EVENT_START] = on_start,     [EVENT_PUSH] = on_push,
     [EVENT_SKIP] = on_skip,       [EVENT_SNAPSHOT] = on_snapshot,
+    [EVENT_RETRY] = on_retry,
 };
 
 int
@@ -323,4 +366,21 @@ sample_audit_check(struct sample_audit *o, uint64_t n, uint32_t epochs,
         return err_set(err, ERR_FAIL, "%u of %u epochs were applied", done,
                        epochs);
     return 0;
+}
+
+int
+sample_audit_check_repeated(struct sample_audit *o, uint64_t total,
+                            bool complete, size_t *applied, struct err *err)
+{
+    uint64_t sum = 0;
+
+    if (sample_audit_check(o, total, UINT32_MAX, false, applied, err) != 0)
+        return -1;
+    for (size_t i = 0; i < o->applied.n; i++)
+        sum += o->applied.v[i].count;
+    if (complete ? sum == total : sum <= total)
+        return 0;
+    return err_set(err, ERR_FAIL,
+                   "%" PRIu64 " of %" PRIu64 " samples were applied", sum,
+                   total);
 }

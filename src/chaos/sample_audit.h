@@ -21,5 +21,9 @@ int sample_audit_take(struct sample_audit *o, const struct event *e,
  * with the first error, in ERR_FAIL.  *applied: mini-batches that count. */
 int sample_audit_check(struct sample_audit *o, uint64_t n, uint32_t epochs,
                        bool complete, size_t *applied, struct err *err);
+/* The same where shards repeat, each at its pace: only the total is known. */
+int sample_audit_check_repeated(struct sample_audit *o, uint64_t total,
+                                bool complete, size_t *applied,
+                                struct err *err);
 
 #endif

@@ -25,6 +25,8 @@ driver_add(void *ctx, uint32_t worker, double weight, struct err *err)
     events_uint(co->c.events, "rank", worker);
     events_uint(co->c.events, "iteration", w->share.iteration);
     events_num(co->c.events, "weight", weight);
+    if (w->share.contribution == EBSP_PUSH_LOCAL)
+        events_int(co->c.events, "local", 1);
     events_end(co->c.events);
     remote_store_add(w, weight);
     return ledger_add(&co->ledger, &w->share, w->push, weight, err);
@@ -60,7 +62,7 @@ driver_drop(void *ctx, uint32_t worker, struct err *err)
     events_uint(co->c.events, "rank", worker);
     events_uint(co->c.events, "iteration", w->share.iteration);
     events_end(co->c.events);
-    co->n_given_back += w->share.n;
+    co->n_given_back += w->share.n + w->share.carried.n;
     return ledger_give_back(&co->ledger, &w->share, err);
 }
 
@@ -91,6 +93,10 @@ release_event(struct coordinator *co, const struct worker_slot *w,
     events_seconds(e, "held", co->clock.now_ns - w->held_since_ns);
     if (how->keep)
         events_int(e, "keep", 1);
+    if (how->fresh)
+        events_int(e, "fresh", 1);
+    if (how->limit_ns)
+        events_seconds(e, "limit", how->limit_ns);
     if (how->contribution)
         events_uint(e, "contribution", how->contribution);
     if (how->lr_factor != 1.0)
@@ -195,6 +201,14 @@ driver_note(void *ctx, const char *name, const struct policy_host_value *values,
         snprintf(co->note, sizeof co->note, "%s %.0f", name, values[0].value);
 }
 
+static struct policy_host_progress
+driver_get_progress(void *ctx, uint32_t worker)
+{
+    const struct coordinator *co = ctx;
+
+    return ledger_get_progress(&co->ledger, worker);
+}
+
 const struct policy_host_driver coordinator_driver = {
     .add = driver_add,
     .commit = driver_commit,
@@ -202,4 +216,5 @@ const struct policy_host_driver coordinator_driver = {
     .release = driver_release,
     .timer = driver_timer,
     .note = driver_note,
+    .get_progress = driver_get_progress,
 };

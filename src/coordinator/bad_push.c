@@ -129,8 +129,9 @@ coordinator_judge(struct coordinator *co, struct worker_slot *w)
 {
     const struct msg_push *m = &w->push_msg;
     double factor = coordinator_faults(co)->outlier_norm;
-    enum push_limits_verdict v = push_limits_judge(
-        &co->limits, factor, w->share.contribution, m->loss, m->norm);
+    enum push_limits_verdict v =
+        push_limits_judge(&co->limits, factor, w->share.contribution, m->loss,
+                          isfinite(m->distance) ? m->norm : m->distance);
 
     if (v == PUSH_GOOD) {
         w->trust.bad = false;

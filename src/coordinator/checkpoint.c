@@ -20,16 +20,11 @@
 #include <stdio.h>
 #include <string.h>
 
-struct plane {
-    const char *name;
-    float *v; /* segtab.n_floats */
-};
-
 struct snapshot {
     struct params *params;
-    struct plane *plane;
+    struct store_plane *plane;
     int n_planes;
-    uint64_t seed, updates;
+    uint64_t seed, updates, outer_updates;
     struct checkpoint_state state;
     struct buf assignment; /* JSON */
     struct buf program;    /* members of state.json that only a program has */
@@ -61,21 +56,21 @@ static int
 copy_planes(struct snapshot *s, const struct job *job, struct store *store)
 {
     size_t n_bytes = job_get_segments(job)->n_floats * sizeof(float);
-    struct optim *o = store_get_optim(store);
-    int n = optim_planes(o);
+    int n = store_count_planes(store);
 
     s->plane = mem_alloc((size_t)n, sizeof *s->plane);
     if (!s->plane)
         return -1;
     for (; s->n_planes < n; s->n_planes++) {
-        struct plane *p = &s->plane[s->n_planes];
+        struct store_plane *p = &s->plane[s->n_planes];
+        struct store_plane from = store_get_plane(store, s->n_planes);
 
-        p->name = optim_plane_name(o, s->n_planes);
+        *p = from;
         p->v = mem_alloc_aligned(n_bytes);
         if (!p->v)
             return -1;
         if (!store_is_remote(store))
-            memcpy(p->v, optim_plane(o, s->n_planes), n_bytes);
+            memcpy(p->v, from.v, n_bytes);
     }
     return 0;
 }
@@ -113,6 +108,8 @@ snapshot_new(const struct job *job, struct store *store,
     }
     s->seed = job->seed;
     s->updates = optim_get_count(store_get_optim(store));
+    if (store_get_outer(store))
+        s->outer_updates = optim_get_count(store_get_outer(store));
     s->state = *state;
     s->assignment.max = JSON_MAX_BYTES / 2; /* leaves room in state.json */
     if (assign_save(assign, &s->assignment, err) != 0 ||
@@ -170,7 +167,7 @@ snapshot_restore(const struct snapshot *s, const struct job *job,
     struct jcur cursors;
     int r;
 
-    if (optim_planes(o) != s->n_planes)
+    if (store_count_planes(store) != s->n_planes)
         return err_set(err, ERR_CONFIG, "another optimizer than before");
     r = json_doc_parse(&doc, "assignment", s->assignment.data,
                        s->assignment.len, err);
@@ -183,8 +180,10 @@ snapshot_restore(const struct snapshot *s, const struct job *job,
         return -1;
     memcpy(store_edit(store), s->params->v, n_bytes);
     for (int i = 0; i < s->n_planes; i++)
-        memcpy(optim_plane(o, i), s->plane[i].v, n_bytes);
+        memcpy(store_get_plane(store, i).v, s->plane[i].v, n_bytes);
     optim_set_count(o, s->updates);
+    if (store_get_outer(store))
+        optim_set_count(store_get_outer(store), s->outer_updates);
     store_set_version(store, s->params->version);
     return 0;
 }
@@ -259,6 +258,8 @@ write_state(struct manifest *m, const char *dir, const struct segtab *t,
     buf_addf(&b, " \"version\": %" PRIu64 ", \"seed\": %" PRIu64 ",\n",
              s->params->version, s->seed);
     buf_addf(&b, " \"optimizer_updates\": %" PRIu64 ",\n", s->updates);
+    if (s->outer_updates > 0)
+        buf_addf(&b, " \"outer_updates\": %" PRIu64 ",\n", s->outer_updates);
     buf_addf(&b, " \"params_hash\": \"%016" PRIx64 "\",\n",
              wire_hash(s->params->v, t->n_floats * sizeof(float)));
     buf_addf(&b, " \"data_hash\": \"%016" PRIx64 "\",\n", s->state.data_hash);

@@ -215,7 +215,7 @@ check_epochs(const struct jcur *cursors, const struct job *job, struct err *err)
             within = first > 0;
         }
     }
-    if (most <= job->epochs)
+    if (most <= job->epochs || job->assign.repeat)
         return 0;
     return err_set(err, ERR_USAGE,
                    "%" PRId64 " epochs %s, which is more than the %" PRIu32
@@ -248,7 +248,7 @@ read_state(const struct json_doc *doc, const struct job *job,
 {
     struct jcur root = jcur_root(doc);
     struct jcur cursors = jcur_key(&root, "assignment");
-    int64_t format = 0, version = 0, seed = 0, updates = 0;
+    int64_t format = 0, version = 0, seed = 0, updates = 0, outer = 0;
     size_t n_floats = job_get_segments(job)->n_floats;
 
     if (jcur_int(&root, "format", CHECKPOINT_FORMAT, CHECKPOINT_FORMAT, &format,
@@ -257,6 +257,7 @@ read_state(const struct json_doc *doc, const struct job *job,
         jcur_int(&root, "seed", 0, INT64_MAX, &seed, err) != 0 ||
         jcur_int(&root, "optimizer_updates", 0, INT64_MAX, &updates, err) !=
             0 ||
+        jcur_int_or(&root, "outer_updates", 0, INT64_MAX, &outer, err) != 0 ||
         read_sums(&root, st, err) != 0 ||
         read_program(&root, job, store_get_optim(store), st, err) != 0)
         return -1;
@@ -276,18 +277,20 @@ read_state(const struct json_doc *doc, const struct job *job,
         return -1;
     store_set_version(store, (uint64_t)version);
     optim_set_count(store_get_optim(store), (uint64_t)updates);
+    if (store_get_outer(store))
+        optim_set_count(store_get_outer(store), (uint64_t)outer);
     return 0;
 }
 
 static int
-load_planes(const char *dir, const struct job *job, struct optim *o,
+load_planes(const char *dir, const struct job *job, struct store *store,
             struct err *err)
 {
-    for (int i = 0; i < optim_planes(o); i++) {
-        char *name = checkpoint_plane_name(optim_plane_name(o, i));
+    for (int i = 0; i < store_count_planes(store); i++) {
+        struct store_plane plane = store_get_plane(store, i);
+        char *name = checkpoint_plane_name(plane.name);
         char *path = name ? fs_join(dir, name) : NULL;
-        int r = path ? tensors_load(path, job_get_segments(job),
-                                    optim_plane(o, i), err)
+        int r = path ? tensors_load(path, job_get_segments(job), plane.v, err)
                      : err_nomem(err);
 
         mem_free(name);
@@ -312,7 +315,7 @@ checkpoint_load(const char *path, const struct job *job, struct store *store,
         err_nomem(err);
     else if (tensors_load(model, job_get_segments(job), store_edit(store),
                           err) == 0 &&
-             load_planes(path, job, store_get_optim(store), err) == 0 &&
+             load_planes(path, job, store, err) == 0 &&
              json_doc_load(&doc, state, err) == 0)
         r = read_state(&doc, job, store, assign, st, err);
     json_doc_release(&doc);

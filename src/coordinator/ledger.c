@@ -30,14 +30,18 @@ ledger_init(struct ledger *l, const struct job *job, const struct dataset *data,
     l->job = job;
     l->data = data;
     l->store = store_new(job_get_segments(job), &job->optim, store, err);
-    if (l->store && job_is_program(job))
+    if (!l->store || store_set_outer(l->store, &job->outer, err) != 0)
+        return -1;
+    if (job_is_program(job))
         return assign_batches(l, err);
-    if (!l->store || shards_init_for(&l->shards, &job->assign, job->workers,
-                                     data, job->seed, err) != 0)
+    if (shards_init_for(&l->shards, &job->assign, job->workers, data, job->seed,
+                        err) != 0)
         return -1;
     l->assign = assign_new(&l->shards, job->batch, job->epochs, err);
     if (!l->assign)
         return -1;
+    if (job->assign.repeat)
+        assign_repeat(l->assign);
     graph_init_params(job->graph, job->seed, store_edit(l->store));
     return 0;
 }
@@ -54,74 +58,132 @@ ledger_release(struct ledger *l)
     assign_free(l->assign);
     shards_release(&l->shards);
     store_free(l->store);
-    mem_free(l->added);
+    mem_free(l->added.v);
 }
 
-int
-share_reserve(struct share *s, uint32_t n, struct err *err)
+/* ---- piles ---- */
+
+static int
+pile_add(struct pile *p, const struct data_cursor *v, size_t n, double lr_sum,
+         struct err *err)
 {
-    if (n > s->cap) {
-        struct data_cursor *more =
-            mem_resize(s->cursor, s->cap, n, sizeof *more);
+    if (p->n + n > p->cap) {
+        size_t cap = 2 * (p->n + n);
+        struct data_cursor *more = mem_resize(p->v, p->cap, cap, sizeof *more);
 
         if (!more)
             return err_nomem(err);
-        s->cursor = more;
-        s->cap = n;
+        p->v = more;
+        p->cap = cap;
     }
+    for (size_t i = 0; i < n; i++) {
+        p->v[p->n++] = v[i];
+        p->samples += v[i].count;
+    }
+    p->lr_sum += lr_sum;
     return 0;
+}
+
+static void
+pile_clear(struct pile *p)
+{
+    *p = (struct pile){.v = p->v, .cap = p->cap};
+}
+
+static void
+unload(struct ledger *l, struct share *s)
+{
+    l->carried -= s->carried.samples;
+    pile_clear(&s->carried);
+}
+
+/* ---- orders ---- */
+
+/* An order with a time limit asks for more steps than it will do, so it gets no
+ * more than the worker's part of what is left. */
+static uint32_t
+count_steps(const struct ledger *l, const struct policy_host_release *how)
+{
+    uint64_t left = assign_get_total(l->assign) - assign_get_done(l->assign);
+    uint64_t part = left / l->job->batch / l->job->workers + 1;
+
+    return how->limit_ns > 0 && part < how->steps ? (uint32_t)part : how->steps;
 }
 
 int
 ledger_take(struct ledger *l, struct share *s, uint32_t worker,
             const struct policy_host_release *how, bool *none, struct err *err)
 {
-    if (share_reserve(s, how->steps, err) != 0)
+    uint32_t steps = count_steps(l, how);
+    uint64_t sure; /* samples that it will compute */
+
+    if (share_reserve(s, steps, err) != 0 ||
+        (!how->keep && ledger_forget(l, s, err) != 0))
         return -1;
     s->n = 0;
-    s->samples = 0;
-    s->is_sized = how->batch > 0;
-    while (s->n < how->steps &&
+    while (s->n < steps &&
            assign_take(l->assign, worker, how->batch, &s->cursor[s->n]))
-        s->samples += s->cursor[s->n++].count;
-    *none = s->n == 0;
+        s->n++;
+    s->samples = share_count_samples(s, s->n);
+    *none = s->n == 0 && s->carried.n == 0;
     if (*none)
         return 0;
+    s->is_empty = s->n == 0;
+    share_begin(s, how);
     s->iteration++;
     s->version = store_get_version(l->store);
-    s->contribution = how->contribution;
-    s->factor = how->lr_factor;
+    sure = how->limit_ns > 0 && s->n > 0 ? s->cursor[0].count : s->samples;
     s->lr = how->lr_factor *
-            ledger_rate(l, assign_get_done(l->assign) + s->samples, 1);
+            ledger_rate(l, assign_get_done(l->assign) + l->carried + sure, 1);
     return 0;
 }
+
+int
+ledger_trim(struct ledger *l, struct share *s, uint32_t n, struct err *err)
+{
+    for (; s->n > n; s->n--) {
+        if (assign_give_back(l->assign, &s->cursor[s->n - 1], err) != 0)
+            return -1;
+        s->samples -= s->cursor[s->n - 1].count;
+    }
+    return 0;
+}
+
+int
+ledger_forget(struct ledger *l, struct share *s, struct err *err)
+{
+    for (size_t i = 0; i < s->carried.n; i++)
+        if (assign_give_back(l->assign, &s->carried.v[i], err) != 0)
+            return -1;
+    unload(l, s);
+    return 0;
+}
+
+/* An empty order would stand for nothing then, so it gets a mini-batch of those
+ * that were carried. */
+int
+ledger_repeat(struct ledger *l, struct share *s, struct err *err)
+{
+    if (s->is_empty) {
+        s->is_empty = false;
+        s->cursor[s->n++] = s->carried.v[--s->carried.n];
+        s->samples = s->cursor[0].count;
+    }
+    s->version = store_get_version(l->store);
+    return ledger_forget(l, s, err);
+}
+
+/* ---- contributions ---- */
 
 static int
-remember_added(struct ledger *l, const struct share *s, struct err *err)
+carry(struct ledger *l, struct share *s, double weight, struct err *err)
 {
-    size_t need = l->n_added + s->n;
-
-    if (need > l->cap_added) {
-        size_t cap = need * 2;
-        struct data_cursor *more =
-            mem_resize(l->added, l->cap_added, cap, sizeof *more);
-
-        if (!more)
-            return err_nomem(err);
-        l->added = more;
-        l->cap_added = cap;
-    }
-    if (s->n > 0)
-        memcpy(l->added + l->n_added, s->cursor, s->n * sizeof *s->cursor);
-    l->n_added = need;
+    if (pile_add(&s->carried, s->cursor, s->n, s->lr * s->n, err) != 0)
+        return -1;
+    l->carried += s->samples;
+    s->terms.kept = weight;
+    s->n = 0;
     return 0;
-}
-
-double
-share_weight(const struct share *s, double weight)
-{
-    /* Local steps have used the factor already. */
-    return s->contribution == EBSP_PUSH_GRADIENT ? weight * s->factor : weight;
 }
 
 int
@@ -130,8 +192,14 @@ ledger_add(struct ledger *l, struct share *s, const float *push, double weight,
 {
     uint32_t kind = s->contribution;
 
-    if (remember_added(l, s, err) != 0)
+    s->is_empty = false;
+    if (kind == EBSP_PUSH_LOCAL)
+        return carry(l, s, weight, err);
+    if (pile_add(&l->added, s->carried.v, s->carried.n, s->carried.lr_sum,
+                 err) != 0 ||
+        pile_add(&l->added, s->cursor, s->n, s->lr * s->n, err) != 0)
         return -1;
+    unload(l, s);
     if (job_is_program(l->job)) {
         optim_mark_push(store_get_optim(l->store), s->absent);
         l->added_samples += s->samples;
@@ -139,6 +207,7 @@ ledger_add(struct ledger *l, struct share *s, const float *push, double weight,
         if (l->job->program.model.optimizer == PROGRAM_OWN)
             kind = EBSP_PUSH_DELTA; /* whatever was ordered */
     }
+    l->has_moves = kind != EBSP_PUSH_GRADIENT;
     if (s->is_sized) {
         l->n_sized++;
         l->sized_samples += s->samples;
@@ -157,16 +226,14 @@ ledger_commit(struct ledger *l, double weight, uint32_t pushes, double *lr,
     double n = (double)(pushes - l->n_sized) +
                (double)l->sized_samples / l->job->batch;
     double k = total > 0.0 ? n / total : n;
-    uint64_t done = assign_get_done(l->assign);
+    double local_lr = l->added.n ? l->added.lr_sum / (double)l->added.n : 1;
 
-    for (size_t i = 0; i < l->n_added; i++)
-        done += l->added[i].count;
-    *lr = ledger_rate(l, done, k);
-    if (store_commit(l->store, weight, *lr, err) != 0)
+    *lr = ledger_rate(l, assign_get_done(l->assign) + l->added.samples, k);
+    if (store_commit(l->store, weight, l->has_moves ? local_lr : *lr, err) != 0)
         return -1;
-    for (size_t i = 0; i < l->n_added; i++)
-        assign_done(l->assign, &l->added[i]);
-    l->n_added = 0;
+    for (size_t i = 0; i < l->added.n; i++)
+        assign_done(l->assign, &l->added.v[i]);
+    pile_clear(&l->added);
     l->n_sized = l->sized_samples = 0;
     l->samples += l->added_samples;
     l->steps += l->added_steps;
@@ -177,12 +244,14 @@ ledger_commit(struct ledger *l, double weight, uint32_t pushes, double *lr,
 int
 ledger_give_back(struct ledger *l, struct share *s, struct err *err)
 {
-    for (uint32_t i = 0; i < s->n; i++)
-        if (assign_give_back(l->assign, &s->cursor[i], err) != 0)
-            return -1;
-    s->n = 0;
-    return 0;
+    s->is_empty = false;
+    s->terms.kept = 0;
+    if (ledger_trim(l, s, 0, err) != 0)
+        return -1;
+    return s->contribution == EBSP_PUSH_LOCAL ? 0 : ledger_forget(l, s, err);
 }
+
+/* ---- progress ---- */
 
 double
 ledger_rate(const struct ledger *l, uint64_t samples, double k)
@@ -234,18 +303,50 @@ ledger_epochs(const struct ledger *l)
            (double)assign_get_total(l->assign) * l->job->epochs;
 }
 
+struct policy_host_progress
+ledger_get_program_progress(const struct job *j, uint64_t samples)
+{
+    const struct program_model *m = &j->program.model;
+    double epochs = m->samples ? (double)samples / (double)m->samples : 0;
+
+    return (struct policy_host_progress){
+        .share = m->epochs ? fmin(epochs / m->epochs, 1) : 0,
+        .epochs = epochs,
+        .lr = 1, /* the schedule is the program's */
+        .batches = (m->batches + j->workers - 1) / j->workers};
+}
+
+/* Mini-batches in one pass over the worker's data. */
+static uint64_t
+count_batches(const struct ledger *l, uint32_t worker)
+{
+    const uint32_t *start = l->shards.start + worker % l->shards.n;
+    uint64_t unit = (uint64_t)l->job->workers / l->shards.n * l->job->batch;
+
+    return (start[1] - start[0] + unit - 1) / unit;
+}
+
+struct policy_host_progress
+ledger_get_progress(const struct ledger *l, uint32_t worker)
+{
+    const struct job *j = l->job;
+    uint64_t done = ledger_get_samples(l) + l->carried;
+    /* pushes of an update whose rate is not scaled */
+    double k = j->global_batch ? (double)j->global_batch / j->batch : 1;
+
+    if (job_is_program(j))
+        return ledger_get_program_progress(j, done);
+    return (struct policy_host_progress){
+        .share = (double)done / (double)ledger_get_total(l),
+        .epochs = (double)done / (double)ledger_get_per_epoch(l),
+        .lr = ledger_rate(l, done, k),
+        .batches = count_batches(l, worker)};
+}
+
 uint64_t
 ledger_params_hash(const struct ledger *l)
 {
     size_t n = job_get_segments(l->job)->n_floats;
 
     return wire_hash(store_peek(l->store), n * sizeof(float));
-}
-
-void
-share_release(struct share *s)
-{
-    mem_free(s->cursor);
-    mem_free(s->absent);
-    memset(s, 0, sizeof *s);
 }

@@ -6,14 +6,23 @@
 
 #include "data/assign.h"
 #include "job/job.h"
+#include "policy/host.h"
 #include "store/store.h"
+#include "wire/msg.h"
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 struct err;
-struct policy_host_release;
+
+/* Mini-batches that are computed, but not yet in the parameters. */
+struct pile {
+    struct data_cursor *v;
+    size_t n, cap;
+    uint64_t samples;
+    double lr_sum; /* of their local steps */
+};
 
 /* A worker's current order. */
 struct share {
@@ -26,6 +35,10 @@ struct share {
     uint32_t n, cap;
     uint64_t samples; /* samples in these mini-batches */
     bool is_sized;    /* the policy chose their number */
+    bool is_empty;    /* it has no mini-batches, and is not settled */
+    uint32_t flags;   /* MSG_ORDER_FRESH, MSG_ORDER_TERMS */
+    struct msg_terms terms;
+    struct pile carried; /* of earlier LOCAL orders, in the worker's model */
     /* Of a program, whose mini-batches are known when it has pushed. */
     uint32_t steps;
     uint8_t *absent; /* [segments], as for optim_mark_push */
@@ -37,8 +50,9 @@ struct ledger {
     struct store *store;
     struct shards shards;
     struct assign *assign;
-    struct data_cursor *added; /* ADDed since the last commit */
-    size_t n_added, cap_added;
+    uint64_t carried;  /* samples, of all workers */
+    struct pile added; /* ADDed since the last commit */
+    bool has_moves;    /* these are deltas or models */
     /* Of these the contributions whose size the policy chose. */
     uint64_t n_sized, sized_samples;
     /* Of a program, for which `assign` counts mini-batches: what its updates
@@ -57,14 +71,21 @@ int ledger_init_from(struct ledger *l, struct err *err);
 void ledger_release(struct ledger *l);
 
 /* Takes the mini-batches of a worker's next order; *none: none is left for
- * it. */
+ * it, and it carries none. */
 int ledger_take(struct ledger *l, struct share *s, uint32_t worker,
                 const struct policy_host_release *how, bool *none,
                 struct err *err);
+/* A time limit has ended the order after n steps: returns the others. */
+int ledger_trim(struct ledger *l, struct share *s, uint32_t n, struct err *err);
+/* The worker's model is lost or overwritten: returns what it carries. */
+int ledger_forget(struct ledger *l, struct share *s, struct err *err);
+/* Prepares to compute the order again, on the newest parameters. */
+int ledger_repeat(struct ledger *l, struct share *s, struct err *err);
 /* Converts a policy's weight of a contribution to its weight in the
  * accumulator. */
 double share_weight(const struct share *s, double weight);
-/* Adds the order's contribution to the accumulator; the share is settled. */
+/* Adds the order's contribution to the accumulator, a LOCAL one to what the
+ * worker carries; the share is settled. */
 int ledger_add(struct ledger *l, struct share *s, const float *push,
                double weight, struct err *err);
 /* Applies one update of `pushes` contributions and marks their mini-batches as
@@ -72,7 +93,8 @@ int ledger_add(struct ledger *l, struct share *s, const float *push,
  * another size counts as a part of the job's. */
 int ledger_commit(struct ledger *l, double weight, uint32_t pushes, double *lr,
                   struct err *err);
-/* Returns the order's mini-batches to the queue; the share is settled. */
+/* Returns the order's mini-batches to the queue, and those that a delta or
+ * model stands for; the share is settled. */
 int ledger_give_back(struct ledger *l, struct share *s, struct err *err);
 
 /* Learning rate of the next update if it averages k pushes and `samples` are
@@ -85,6 +107,25 @@ uint64_t ledger_get_per_epoch(const struct ledger *l); /* samples; 0: unknown */
 bool ledger_is_done(const struct ledger *l);  /* all mini-batches are */
 double ledger_epochs(const struct ledger *l); /* epochs consumed so far */
 uint64_t ledger_params_hash(const struct ledger *l);
+struct policy_host_progress ledger_get_progress(const struct ledger *l,
+                                                uint32_t worker);
+/* The same for a program, after so many samples; a replay has no ledger for it.
+ */
+struct policy_host_progress ledger_get_program_progress(const struct job *j,
+                                                        uint64_t samples);
+
+/* share.c */
+/* Takes the settings of a release; the caller chooses mini-batches and rate. */
+void share_begin(struct share *s, const struct policy_host_release *how);
+bool share_is_pending(const struct share *s);
+/* The samples of its first n mini-batches. */
+uint64_t share_count_samples(const struct share *s, uint32_t n);
+/* The order as a message, without parameters.  step: room for s->n. */
+struct msg_order share_get_order(const struct share *s,
+                                 struct msg_cursor *step);
+/* What the policy is told of the answer. */
+struct policy_host_push share_get_push(const struct share *s,
+                                       const struct msg_push *m);
 int share_reserve(struct share *s, uint32_t n, struct err *err); /* cursors */
 void share_release(struct share *s);
 

@@ -38,6 +38,7 @@ libebsp_a_SOURCES += \
 	src/coordinator/push_limits.c src/coordinator/push_limits.h \
 	src/coordinator/pushes.c \
 	src/coordinator/remote_store.c \
+	src/coordinator/share.c \
 	src/coordinator/summary.c \
 	src/coordinator/transfer.c \
 	src/coordinator/worker_slot.c

@@ -106,7 +106,9 @@ leave_policy(struct coordinator *co, struct worker_slot *w, const char *why)
     } else {
         w->sums.held_ns += now - w->held_since_ns;
     }
-    if (policy_host_leave(co->host, now, w->rank, &err) != 0)
+    co->n_given_back += w->share.carried.n;
+    if (ledger_forget(&co->ledger, &w->share, &err) != 0 ||
+        policy_host_leave(co->host, now, w->rank, &err) != 0)
         coordinator_fail(co, &err);
 }
 

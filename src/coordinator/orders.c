@@ -5,37 +5,14 @@
 #include "base/mem.h"
 #include "coordinator/coordinator_impl.h"
 
+#include <ebsp/policy.h>
+
 #include <unistd.h>
 
 static uint64_t
 vector_bytes(const struct worker_slot *w)
 {
     return (uint64_t)w->coordinator->t->n_floats * sizeof(float);
-}
-
-/* Converts mini-batches to the message's form, in `small` if they fit. */
-static struct msg_cursor *
-copy_cursors(const struct share *o, struct msg_cursor *small, size_t n_small,
-             struct err *err)
-{
-    struct msg_cursor *step = small;
-
-    if (o->n > n_small) {
-        step = mem_alloc(o->n, sizeof *step);
-        if (!step) {
-            err_nomem(err);
-            return NULL;
-        }
-    }
-    for (uint32_t i = 0; i < o->n; i++) {
-        const struct data_cursor *c = &o->cursor[i];
-
-        step[i] = (struct msg_cursor){.epoch = c->epoch,
-                                      .shard = c->shard,
-                                      .first = c->first,
-                                      .count = c->count};
-    }
-    return step;
 }
 
 /* Releases the parameters that the worker computes on; until then they do not
@@ -58,15 +35,15 @@ pull(struct worker_slot *w, struct msg_order *m)
 
     release_params(w);
     if (w->coordinator->servers) {
-        m->flags = MSG_ORDER_SERVED;
+        m->flags |= MSG_ORDER_SERVED;
         return NULL;
     }
     p = store_ref(w->coordinator->ledger.store);
     if (!w->shared.base || w->has_link || p->slot == STORE_PRIVATE) {
-        m->flags = transfer_flag(w);
+        m->flags |= transfer_flag(w);
         return p;
     }
-    m->flags = MSG_ORDER_SHARED;
+    m->flags |= MSG_ORDER_SHARED;
     m->slot = p->slot;
     w->pulled = p;
     return NULL;
@@ -80,30 +57,23 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
     struct buf body = BUF_INIT(FRAME_MAX_BODY);
     struct err why = ERR_INIT;
     struct msg_cursor small[16];
-    struct msg_cursor *step =
-        copy_cursors(&w->share, small, ARRAY_LEN(small), err);
-    struct msg_order m = {
-        .iteration = w->share.iteration,
-        .version = w->share.version,
-        .contribution = w->share.contribution,
-        .lr = w->share.lr,
-        .held_ns = held_ns,
-        .n_steps = w->share.n,
-        .step = step,
-    };
+    struct msg_cursor *step = w->share.n > ARRAY_LEN(small)
+                                  ? mem_alloc(w->share.n, sizeof *step)
+                                  : small;
+    struct msg_order m;
     struct params *sent = NULL;
     int r;
 
     if (!step)
-        return -1;
+        return err_nomem(err);
+    m = share_get_order(&w->share, step);
+    m.held_ns = held_ns;
     if (coordinator_has_programs(w->coordinator)) { /* DEAL has its numbers */
         *step = transfer_get_key(w);
         m.n_steps = 1;
     }
     if (with_params)
         sent = pull(w, &m);
-    if (w->share.is_sized)
-        m.flags |= MSG_ORDER_SIZED;
     msg_put_order(&body, &m);
     if (step != small)
         mem_free(step);
@@ -169,6 +139,13 @@ slot_order(struct worker_slot *w, const struct policy_host_release *how,
                        "policy \"%s\": %u local steps, at most %d are possible",
                        policy_host_get_policy(co->host), how->steps,
                        WIRE_MAX_STEPS);
+    if (how->contribution == EBSP_PUSH_LOCAL && co->servers)
+        return err_set(err, ERR_POLICY,
+                       "policy \"%s\" leaves work with the workers, which "
+                       "parameter servers cannot do: use --servers 0",
+                       policy_host_get_policy(co->host));
+    if (!how->keep)
+        co->n_given_back += w->share.carried.n;
     if ((coordinator_has_programs(co)
              ? program_deal(w, how, none, err)
              : ledger_take(&co->ledger, &w->share, find_work(w), how, none,
@@ -186,7 +163,9 @@ slot_order(struct worker_slot *w, const struct policy_host_release *how,
 int
 slot_repeat(struct worker_slot *w, struct err *err)
 {
-    w->share.version = store_get_version(w->coordinator->ledger.store);
+    w->coordinator->n_given_back += w->share.carried.n;
+    if (ledger_repeat(&w->coordinator->ledger, &w->share, err) != 0)
+        return -1;
     return send_order(w, true, 0, err);
 }
 

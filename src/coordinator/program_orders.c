@@ -92,6 +92,8 @@ check_release(const struct coordinator *co,
         wish = "chooses the size of mini-batches, but they are the program's";
     else if (how->contribution == EBSP_PUSH_MODEL)
         wish = "asks for whole models, but a program pushes what has moved";
+    else if (how->contribution == EBSP_PUSH_LOCAL)
+        wish = "leaves work with the workers, but a program pushes all of it";
     else if (how->contribution == EBSP_PUSH_GRADIENT && how->steps > 1)
         wish = "adds up gradients, but a program decides that itself";
     if (!wish)
@@ -136,6 +138,17 @@ fill_hand(struct worker_slot *w, uint32_t wanted, struct err *err)
     return 0;
 }
 
+/* An order with a time limit asks for more steps than it will do: its hand must
+ * not take the whole epoch. */
+static uint32_t
+count_steps(const struct job *j, const struct policy_host_release *how)
+{
+    uint32_t part = (j->program.model.batches + j->workers - 1) / j->workers;
+
+    return how->limit_ns > 0 && part > 0 && part < how->steps ? part
+                                                              : how->steps;
+}
+
 int
 program_deal(struct worker_slot *w, const struct policy_host_release *how,
              bool *none, struct err *err)
@@ -144,19 +157,19 @@ program_deal(struct worker_slot *w, const struct policy_host_release *how,
     const struct hand *h = slot_get_hand(w);
     struct slot_program *p = &w->program;
     uint32_t per_step = p->per_step ? p->per_step : 1;
+    uint32_t steps = count_steps(co->c.job, how);
 
     if (check_release(co, how, err) != 0 ||
-        fill_hand(w, p->ahead + per_step * how->steps, err) != 0)
+        fill_hand(w, p->ahead + per_step * steps, err) != 0)
         return -1;
     *none = has_own_data(co) ? p->is_finished : h->n == 0;
     if (*none)
         return 0;
-    p->steps = how->steps;
-    if (h->n > 0 && h->n < per_step * how->steps) /* the epoch ends */
+    p->steps = steps;
+    if (h->n > 0 && h->n < per_step * steps) /* the epoch ends */
         p->steps = h->n > per_step ? h->n / per_step : 1;
     p->has_trained = p->is_working = true;
-    w->share.contribution = how->contribution;
-    w->share.factor = how->lr_factor;
+    share_begin(&w->share, how);
     w->share.lr = how->contribution == EBSP_PUSH_GRADIENT ? 1 : how->lr_factor;
     choose_lead(co);
     begin_order(w, p->is_fresh ? MSG_DEAL_FRESH : 0);

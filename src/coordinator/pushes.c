@@ -185,6 +185,10 @@ push_event(struct coordinator *co, const struct worker_slot *w)
     if (has_loss(w))
         events_num(e, "loss", m->loss);
     events_num(e, "norm", m->norm);
+    if (m->is_long) {
+        events_uint(e, "steps", m->n_steps);
+        events_num(e, "distance", share_get_push(&w->share, m).distance);
+    }
     events_seconds(e, "data", m->times.data_ns);
     events_seconds(e, "compute", m->times.compute_ns);
     events_seconds(e, "push", m->times.push_ns);
@@ -205,18 +209,24 @@ push_event(struct coordinator *co, const struct worker_slot *w)
     events_end(e);
 }
 
+/* The steps that a time limit has left undone. */
+static int
+return_undone(struct worker_slot *w, struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+
+    co->n_given_back += w->share.n - w->push_msg.n_steps;
+    return ledger_trim(&co->ledger, &w->share, w->push_msg.n_steps, err);
+}
+
 void
 coordinator_accept(struct coordinator *co, struct worker_slot *w)
 {
     const struct msg_push *m = &w->push_msg;
     struct err err = ERR_INIT;
-    struct policy_host_push push = {.samples = m->samples,
-                                    .steps = m->n_steps,
-                                    .compute_ns = m->times.compute_ns,
-                                    .away_ns = w->program.used.away_ns,
-                                    .loss = m->loss,
-                                    .gradient_norm = m->norm};
+    struct policy_host_push push = share_get_push(&w->share, m);
 
+    push.away_ns = w->program.used.away_ns;
     w->held_since_ns = co->clock.now_ns;
     push_event(co, w);
     if (has_loss(w)) {
@@ -225,7 +235,8 @@ coordinator_accept(struct coordinator *co, struct worker_slot *w)
         co->loss_weight =
             EVENT_LOSS_FADE * co->loss_weight + (1 - EVENT_LOSS_FADE);
     }
-    if ((coordinator_has_programs(co) && program_accept(w, &err) != 0) ||
+    if ((coordinator_has_programs(co) ? program_accept(w, &err)
+                                      : return_undone(w, &err)) != 0 ||
         policy_host_push(co->host, co->clock.now_ns, w->rank, &push, &err) != 0)
         coordinator_fail(co, &err);
 }

@@ -78,7 +78,13 @@ transfer_params(struct worker_slot *w, const struct buf *order,
 static bool
 is_packed(const struct worker_slot *w)
 {
-    return w->coordinator->codec && w->share.contribution != EBSP_PUSH_MODEL;
+    return w->coordinator->codec && w->share.contribution <= EBSP_PUSH_DELTA;
+}
+
+static bool
+stays(const struct worker_slot *w)
+{
+    return w->share.contribution == EBSP_PUSH_LOCAL;
 }
 
 static uint64_t
@@ -100,7 +106,7 @@ transfer_max_bulk(const struct coordinator *co)
 void
 transfer_expect(struct worker_slot *w)
 {
-    bool elsewhere = is_packed(w) || w->coordinator->servers;
+    bool elsewhere = is_packed(w) || stays(w) || w->coordinator->servers;
 
     w->answered = w->share.iteration;
     w->pushed = false;
@@ -137,6 +143,8 @@ transfer_get_key(const struct worker_slot *w)
 
     if (coordinator_has_programs(w->coordinator))
         return (struct msg_cursor){0, w->rank, w->share.iteration, 1};
+    if (w->share.is_empty)
+        return (struct msg_cursor){0};
     return (struct msg_cursor){at->epoch, at->shard, at->first, at->count};
 }
 
@@ -173,6 +181,7 @@ transfer_take_push(struct worker_slot *w, const struct msg_push *m,
                    const struct frame_head *h, struct err *err)
 {
     if ((m->flags == MSG_PUSH_BULK) != (h->bulk_len > 0) ||
+        (m->flags == MSG_PUSH_STAYS) != stays(w) ||
         (m->flags == MSG_PUSH_SHARED && !w->shared.base) ||
         (m->flags == MSG_PUSH_SERVED) != (w->coordinator->servers != NULL))
         return err_set(err, ERR_PROTO, "PUSH: flags and bulk disagree");

@@ -165,8 +165,13 @@ answers_order(const struct worker_slot *w, const struct msg_push *m)
     if (m->iteration != w->share.iteration || m->version != w->share.version)
         return false;
     if (coordinator_has_programs(w->coordinator))
-        return w->program.has_used && m->n_steps <= w->program.steps &&
-               m->samples <= UINT32_MAX;
+        return w->program.has_used && !m->is_long &&
+               m->n_steps <= w->program.steps && m->samples <= UINT32_MAX;
+    if (m->is_long != ((w->share.flags & MSG_ORDER_TERMS) != 0))
+        return false;
+    if (w->share.terms.limit_ns > 0 && m->n_steps > 0 &&
+        m->n_steps < w->share.n)
+        return m->samples == share_count_samples(&w->share, m->n_steps);
     return m->samples == w->share.samples && m->n_steps == w->share.n;
 }
 

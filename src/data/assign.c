@@ -15,7 +15,7 @@ int
 assign_config_parse(struct assign_config *c, const struct jcur *assignment,
                     struct err *err)
 {
-    static const char *const known[] = {"type", "alpha", NULL};
+    static const char *const known[] = {"type", "alpha", "repeat", NULL};
     int kind = ASSIGN_DYNAMIC;
 
     *c = (struct assign_config){.kind = ASSIGN_DYNAMIC, .alpha = 0.5};
@@ -23,6 +23,7 @@ assign_config_parse(struct assign_config *c, const struct jcur *assignment,
         return 0;
     if (jcur_object(assignment, known, err) != 0 ||
         jcur_enum_or(assignment, "type", assign_kind_names, &kind, err) != 0 ||
+        jcur_bool_or(assignment, "repeat", &c->repeat, err) != 0 ||
         jcur_num_or(assignment, "alpha", 1e-3, 1e6, &c->alpha, err) != 0)
         return -1;
     c->kind = (enum assign_kind)kind;
@@ -99,7 +100,7 @@ assign_new(const struct shards *s, uint32_t batch, uint32_t epochs,
     for (uint32_t i = 0; i < s->n; i++) {
         a->lane[i].size = s->start[i + 1] - s->start[i];
         a->lane[i].epoch = a->lane[i].size ? 0 : epochs;
-        a->per_epoch += a->lane[i].size;
+        a->total += (uint64_t)a->lane[i].size * epochs;
     }
     assign_count_epochs(a);
     return a;
@@ -114,6 +115,22 @@ assign_free(struct assign *a)
     cursors_release(&a->back);
     mem_free(a->lane);
     mem_free(a);
+}
+
+void
+assign_repeat(struct assign *a)
+{
+    a->epochs = UINT32_MAX;
+    for (uint32_t i = 0; i < a->n_lanes; i++)
+        if (a->lane[i].size == 0)
+            a->lane[i].epoch = a->epochs;
+}
+
+/* Samples that may still be handed out. */
+static uint64_t
+count_left(const struct assign *a)
+{
+    return a->total - a->n_done - a->n_taken;
 }
 
 /* Takes the first samples of a cursor that was given back; the others stay. */
@@ -164,13 +181,17 @@ assign_take(struct assign *a, uint32_t worker, uint32_t batch,
 
     if (batch == 0)
         batch = a->batch;
-    if ((!back && l->epoch == a->epochs) || !cursors_reserve(&a->taken))
+    if (batch > count_left(a))
+        batch = (uint32_t)count_left(a);
+    if (batch == 0 || (!back && l->epoch == a->epochs) ||
+        !cursors_reserve(&a->taken))
         return false;
     if (back)
         take_back(a, back, batch, c);
     else
         take_new(a, l, shard, batch, c);
     cursors_add(&a->taken, c);
+    a->n_taken += c->count;
     return true;
 }
 
@@ -186,7 +207,7 @@ assign_peek_epoch(const struct assign *a, uint32_t worker)
 bool
 assign_has(const struct assign *a, uint32_t worker)
 {
-    return assign_peek_epoch(a, worker) < a->epochs;
+    return assign_peek_epoch(a, worker) < a->epochs && count_left(a) > 0;
 }
 
 /* Was this cursor handed out, with the same count? */
@@ -210,6 +231,7 @@ assign_done(struct assign *a, const struct data_cursor *c)
         return;
     was_behind = open_epoch(a, c->shard) == a->epochs_done;
     cursors_remove(&a->taken, c);
+    a->n_taken -= c->count;
     a->n_done += c->count;
     if (was_behind && open_epoch(a, c->shard) > a->epochs_done &&
         --a->n_behind == 0)
@@ -227,6 +249,7 @@ assign_give_back(struct assign *a, const struct data_cursor *c, struct err *err)
     if (!cursors_add(&a->back, c))
         return err_nomem(err);
     cursors_remove(&a->taken, c);
+    a->n_taken -= c->count;
     return 0;
 }
 
@@ -239,7 +262,7 @@ assign_get_done(const struct assign *a)
 uint64_t
 assign_get_total(const struct assign *a)
 {
-    return a->per_epoch * a->epochs;
+    return a->total;
 }
 
 uint32_t

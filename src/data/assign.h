@@ -35,6 +35,7 @@ extern const char *const assign_kind_names[];
 struct assign_config {
     enum assign_kind kind;
     double alpha; /* dirichlet */
+    bool repeat;  /* see assign_repeat */
 };
 int assign_config_parse(struct assign_config *c, const struct jcur *assignment,
                         struct err *err);
@@ -65,6 +66,9 @@ struct assign; /* the queue of mini-batches */
 struct assign *assign_new(const struct shards *s, uint32_t batch,
                           uint32_t epochs, struct err *err);
 void assign_free(struct assign *a);
+/* Lets each shard begin again and again, until all together have given
+ * assign_get_total samples.  Call it before anything is taken or loaded. */
+void assign_repeat(struct assign *a);
 /* Takes the next mini-batch for the worker; a static worker's shard is worker %
  * n.  False: none is left for it at this time, or there is no memory to record
  * it.  batch 0 means the default; another value limits the number of

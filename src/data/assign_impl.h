@@ -17,11 +17,13 @@ struct lane {
 
 struct assign {
     struct lane *lane;
-    uint32_t n_lanes, batch, epochs;
+    uint32_t n_lanes, batch;
+    uint32_t epochs; /* that a shard may have */
     uint32_t epochs_done;
-    uint32_t n_behind;  /* shards that have not finished epoch `epochs_done` */
-    uint64_t per_epoch; /* samples */
-    uint64_t n_done;    /* samples, all epochs */
+    uint32_t n_behind; /* shards that have not finished epoch `epochs_done` */
+    uint64_t total;    /* samples to be used */
+    uint64_t n_taken;  /* samples in `taken` */
+    uint64_t n_done;   /* samples, all epochs */
     struct cursors taken; /* handed out, neither done nor given back */
     struct cursors back;  /* given back, not yet handed out again */
 };

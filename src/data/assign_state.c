@@ -137,7 +137,7 @@ assign_load(struct assign *a, const struct jcur *state, struct err *err)
                          a->n_lanes, n_shards);
     cursors_clear(&a->taken);
     cursors_clear(&a->back);
-    a->n_done = 0;
+    a->n_done = a->n_taken = 0;
     for (uint32_t i = 0; i < a->n_lanes; i++) {
         struct jcur at = jcur_at(&shards, i);
 
@@ -155,6 +155,11 @@ assign_load(struct assign *a, const struct jcur *state, struct err *err)
     if (count_back(a, &back, &out, err) != 0)
         return -1;
     a->n_done -= out;
+    if (a->n_done > a->total)
+        return jcur_fail(state, err,
+                         "%" PRIu64
+                         " samples are done, but \"epochs\" asks for %" PRIu64,
+                         a->n_done, a->total);
     assign_count_epochs(a);
     return 0;
 }

@@ -120,26 +120,31 @@ read_release(struct event *e, struct err *err)
     struct data_cursor *c = &v->first;
     int64_t first = 0;
     uint32_t keep = 0;
+    double limit_s = 0;
 
     v->lr_factor = 1;
     v->steps = 1;
     if (get_count(e, "iteration", &v->iteration, err) != 0 ||
         get_count(e, "version", &v->version, err) != 0 ||
         get_seconds(e, "held", &v->held_s, err) != 0 ||
+        jcur_num_or(&e->at, "limit", 0, MAX_SECONDS, &limit_s, err) != 0 ||
         get_u32(e, "keep", 0, 1, &keep, err) != 0 ||
-        get_u32(e, "contribution", EBSP_PUSH_GRADIENT, EBSP_PUSH_MODEL,
+        get_u32(e, "contribution", EBSP_PUSH_GRADIENT, EBSP_PUSH_LOCAL,
                 &v->contribution, err) != 0 ||
         jcur_num_or(&e->at, "lr_factor", 0, INFINITY, &v->lr_factor, err) !=
             0 ||
         get_u32(e, "batch", 0, UINT32_MAX, &v->batch, err) != 0 ||
         get_u32(e, "of", 0, UINT32_MAX, &v->of, err) != 0 ||
-        get_u32(e, "steps", 1, EVENT_MAX_STEPS, &v->steps, err) != 0 ||
+        get_u32(e, "steps", keep ? 0 : 1, EVENT_MAX_STEPS, &v->steps, err) !=
+            0 ||
         get_u32(e, "epoch", 0, UINT32_MAX, &c->epoch, err) != 0 ||
         get_count(e, "first", &first, err) != 0 ||
         get_u32(e, "count", 1, UINT32_MAX, &c->count, err) != 0 ||
         get_u32(e, "shard", 0, UINT32_MAX, &c->shard, err) != 0)
         return -1;
     v->keep = keep;
+    v->fresh = jcur_has(&e->at, "fresh");
+    v->limit_ns = llround(limit_s * 1e9);
     c->first = (uint64_t)first;
     return 0;
 }
@@ -156,7 +161,8 @@ read_push(struct event *e, struct err *err)
            get_count(e, "samples", &v->samples, err) != 0 ||
            get_measure(e, "loss", &v->loss, err) != 0 ||
            get_measure(e, "norm", &v->norm, err) != 0 ||
-           get_u32(e, "steps", 1, EVENT_MAX_STEPS, &v->steps, err) != 0 ||
+           get_measure(e, "distance", &v->distance, err) != 0 ||
+           get_u32(e, "steps", 0, EVENT_MAX_STEPS, &v->steps, err) != 0 ||
            get_seconds(e, "away", &v->away_s, err) != 0 ||
            get_seconds(e, "data", &v->data_s, err) != 0 ||
            get_seconds(e, "compute", &v->compute_s, err) != 0 ||
@@ -169,6 +175,7 @@ read_push(struct event *e, struct err *err)
 static int
 read_add(struct event *e, struct err *err)
 {
+    e->add.is_local = jcur_has(&e->at, "local");
     return get_count(e, "iteration", &e->add.iteration, err) != 0 ||
            get_measure(e, "weight", &e->add.weight, err) != 0;
 }

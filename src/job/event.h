@@ -89,6 +89,8 @@ struct event_release {
     int64_t version; /* of the parameters */
     double held_s;   /* for which the policy held the worker */
     bool keep;
+    bool fresh;
+    int64_t limit_ns;
     uint32_t contribution;    /* EBSP_PUSH_* */
     double lr_factor;         /* absent: 1 */
     uint32_t batch;           /* 0: the job's */
@@ -101,7 +103,7 @@ struct event_push {
     int64_t iteration;
     int64_t base; /* version of the parameters; -1: unknown */
     int64_t samples;
-    double loss, norm;
+    double loss, norm, distance;
     double data_s, compute_s;
     double push_s, pull_s; /* transfer while the worker did nothing else */
     double push_hidden_s, pull_hidden_s; /* transfer while it computed */
@@ -112,6 +114,7 @@ struct event_push {
 struct event_add {
     int64_t iteration;
     double weight;
+    bool is_local; /* to the worker's model, not to the accumulator */
 };
 
 struct event_commit {

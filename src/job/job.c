@@ -20,45 +20,16 @@
 #include <string.h>
 
 static const char *const job_keys[] = {
-    "name",
-    "description",
-    "input",
-    "layers",
-    "data",
-    "data_dir",
-    "init_from",
-    "freeze",
-    "augment",
-    "assignment",
-    "batch",
-    "global_batch",
-    "epochs",
-    "optimizer",
-    "schedule",
-    "lr_scaling",
-    "progress",
-    "compress",
-    "error_feedback",
-    "workers",
-    "threads",
-    "servers",
-    "policy",
-    "seed",
-    "checkpoint_every",
-    "checkpoint_keep",
-    "eval_every",
-    "max_seconds",
-    "target_accuracy",
-    "early_stopping",
-    "min_delta",
-    "best_by",
-    "faults",
-    "emulate",
-    "hosts",
-    "ways",
-    "origin",
-    "$schema",
-    NULL,
+    "name",        "description",      "input",           "layers",
+    "data",        "data_dir",         "init_from",       "freeze",
+    "augment",     "assignment",       "batch",           "global_batch",
+    "epochs",      "optimizer",        "outer",           "schedule",
+    "lr_scaling",  "progress",         "compress",        "error_feedback",
+    "workers",     "threads",          "servers",         "policy",
+    "seed",        "checkpoint_every", "checkpoint_keep", "eval_every",
+    "max_seconds", "target_accuracy",  "early_stopping",  "min_delta",
+    "best_by",     "faults",           "emulate",         "hosts",
+    "ways",        "origin",           "$schema",         NULL,
 };
 
 /* root: the job.  Called after read_scalars; see job_codec. */
@@ -256,6 +227,7 @@ read_job(struct job *j, struct err *err)
 {
     struct jcur root = jcur_root(&j->doc);
     struct jcur schedule = jcur_key(&root, "schedule");
+    struct jcur outer = jcur_key(&root, "outer");
     struct jcur faults = jcur_key(&root, "faults");
     struct jcur emulate = jcur_key(&root, "emulate");
 
@@ -266,6 +238,7 @@ read_job(struct job *j, struct err *err)
         read_compression(j, &root, err) != 0 ||
         faults_parse(&j->faults, &faults, err) != 0 ||
         (has_command(j) ? program_read : read_network)(j, &root, err) != 0 ||
+        optim_config_parse_outer(&j->outer, &outer, err) != 0 ||
         schedule_parse(&j->schedule, &schedule, err) != 0 ||
         read_emulate(j, &emulate, err) != 0)
         return -1;

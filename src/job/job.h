@@ -49,6 +49,7 @@ struct job {
     struct graph *graph;   /* NULL: a program has the network */
     struct program program;
     struct optim_config optim;
+    struct optim_config outer; /* lr 0: none */
     struct schedule schedule;
     struct assign_config assign;
     struct augment_config augment;

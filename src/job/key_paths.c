@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tests/bats/job-manual.bats compares this with the tables of the parsers. */
+/* tests/bats/job-manual.bats compares this with the tables of the parsers.  A
+ * key that "outer" shares with "optimizer" is taken to mean the latter. */
 #include "job/key_paths.h"
 
 #include <stddef.h>
@@ -7,6 +8,7 @@
 const char *const job_key_paths[] = {
     "assignment",
     "assignment.alpha",
+    "assignment.repeat",
     "assignment.type",
     "augment",
     "augment.flip",
@@ -98,6 +100,8 @@ const char *const job_key_paths[] = {
     "optimizer.nesterov",
     "optimizer.type",
     "optimizer.weight_decay",
+    "outer",
+    "outer.scaled",
     "policy",
     "progress",
     "schedule",

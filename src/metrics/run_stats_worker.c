@@ -138,7 +138,8 @@ on_add(struct run_stats *t, struct run_stats_worker *w, const struct event *e)
 {
     uint64_t s = t->version > w->base ? t->version - w->base : 0;
 
-    (void)e;
+    if (e->add.is_local)
+        return;
     w->staleness = (double)s;
     t->stale[s < RUN_STALENESS ? s : RUN_STALENESS - 1]++;
     t->stale_count++;

@@ -40,6 +40,10 @@ static const char *const sgd_keys[] = {
 static const char *const adam_keys[] = {
     "type",         "lr",        "beta1",      "beta2", "epsilon",
     "weight_decay", "clip_norm", "clip_value", NULL};
+static const char *const outer_sgd_keys[] = {"type",     "lr",     "momentum",
+                                             "nesterov", "scaled", NULL};
+static const char *const outer_adam_keys[] = {
+    "type", "lr", "beta1", "beta2", "epsilon", "weight_decay", NULL};
 
 static int
 above_zero(const struct jcur *c, const char *key, double v, struct err *err)
@@ -65,20 +69,29 @@ below_one(const struct jcur *c, const char *key, double *v, struct err *err)
                : jcur_fail(&at, err, "expected a number below 1, got %g", *v);
 }
 
-int
-optim_config_parse(struct optim_config *c, const struct jcur *o,
-                   struct err *err)
+static int
+read_kind(struct optim_config *c, const struct jcur *o,
+          const char *const *of_sgd, const char *const *of_adam,
+          struct err *err)
 {
     int kind = OPTIM_SGD;
 
     *c = (struct optim_config){.beta1 = 0.9, .beta2 = 0.999, .epsilon = 1e-8};
     if (jcur_enum_or(o, "type", optim_kind_names, &kind, err) != 0 ||
-        jcur_object(o, kind == OPTIM_SGD ? sgd_keys : adam_keys, err) != 0)
+        jcur_object(o, kind == OPTIM_SGD ? of_sgd : of_adam, err) != 0)
         return -1;
     c->kind = (enum optim_kind)kind;
     if (c->kind == OPTIM_ADAMW)
         c->weight_decay = 0.01; /* PyTorch's default */
-    if (jcur_num(o, "lr", 0, MAX_RATE, &c->lr, err) != 0 ||
+    return 0;
+}
+
+/* "lr" is required unless c has one. */
+static int
+read_numbers(struct optim_config *c, const struct jcur *o, struct err *err)
+{
+    if ((c->lr > 0 ? jcur_num_or : jcur_num)(o, "lr", 0, MAX_RATE, &c->lr,
+                                             err) != 0 ||
         above_zero(o, "lr", c->lr, err) != 0 ||
         below_one(o, "momentum", &c->momentum, err) != 0 ||
         jcur_bool_or(o, "nesterov", &c->nesterov, err) != 0 ||
@@ -96,6 +109,34 @@ optim_config_parse(struct optim_config *c, const struct jcur *o,
 
         return jcur_fail(&at, err, "needs a \"momentum\" above 0");
     }
+    return 0;
+}
+
+int
+optim_config_parse(struct optim_config *c, const struct jcur *o,
+                   struct err *err)
+{
+    if (read_kind(c, o, sgd_keys, adam_keys, err) != 0)
+        return -1;
+    return read_numbers(c, o, err);
+}
+
+int
+optim_config_parse_outer(struct optim_config *c, const struct jcur *o,
+                         struct err *err)
+{
+    *c = (struct optim_config){0};
+    if (!o->v)
+        return 0;
+    if (read_kind(c, o, outer_sgd_keys, outer_adam_keys, err) != 0)
+        return -1;
+    if (c->kind == OPTIM_SGD)
+        c->lr = 1;
+    if (read_numbers(c, o, err) != 0 ||
+        jcur_bool_or(o, "scaled", &c->scaled, err) != 0)
+        return -1;
+    if (c->kind == OPTIM_SGD && c->lr == 1 && c->momentum == 0)
+        c->lr = 0;
     return 0;
 }
 

@@ -28,9 +28,14 @@ struct optim_config {
     double clip_value;            /* limit of each element; 0: off */
     double clip_norm;  /* limit of the L2 norm, after clip_value; 0: off */
     uint32_t n_groups; /* above 0: a program's optimizer, see below */
+    bool scaled;       /* "outer", sgd: momentum in units of the local rate */
 };
 int optim_config_parse(struct optim_config *c, const struct jcur *optimizer,
                        struct err *err);
+/* "outer" of a job: the optimizer whose gradient is a whole movement of the
+ * parameters, reversed.  c->lr is 0 if it is absent or would change nothing. */
+int optim_config_parse_outer(struct optim_config *c, const struct jcur *outer,
+                             struct err *err);
 
 /* State of an optimizer: the number of updates, and 0 to 2 planes, flat vectors
  * like the parameters (momentum; m and v). */

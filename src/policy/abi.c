@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The layout of ABI 1.0, checked at compile time: moving a field breaks the
+/* The layout of ABI 1.1, checked at compile time: moving a field breaks the
  * build.  (64-bit machines; pointers differ elsewhere.) */
 #include "policy/abi.h"
 
@@ -28,6 +28,18 @@ AT(ebsp_event, gradient_norm, 80);
 AT(ebsp_event, cookie, 88);
 AT(ebsp_event, steps, 96);
 ENDS(steps, ebsp_event, 104);
+AT(ebsp_event, progress, 104);
+AT(ebsp_event, epochs, 112);
+AT(ebsp_event, lr, 120);
+AT(ebsp_event, batches, 128);
+AT(ebsp_event, distance, 136);
+AT(ebsp_event, begin, 144);
+ENDS(begin, ebsp_event, 152);
+
+AT(ebsp_edge, to, 0);
+AT(ebsp_edge, from, 4);
+AT(ebsp_edge, weight, 8);
+ENDS(weight, ebsp_edge, 16);
 
 AT(ebsp_action, struct_size, 0);
 AT(ebsp_action, kind, 4);
@@ -42,6 +54,15 @@ AT(ebsp_action, lr_factor, 48);
 AT(ebsp_action, batch, 56);
 AT(ebsp_action, reserved, 60);
 ENDS(reserved, ebsp_action, 64);
+AT(ebsp_action, edges, 64);
+AT(ebsp_action, n_edges, 72);
+AT(ebsp_action, edge_stride, 80);
+AT(ebsp_action, reserved2, 84);
+AT(ebsp_action, limit_ns, 88);
+AT(ebsp_action, begin, 96);
+AT(ebsp_action, end, 104);
+AT(ebsp_action, draw, 112);
+ENDS(draw, ebsp_action, 120);
 
 AT(ebsp_value, name, 0);
 AT(ebsp_value, value, 8);

@@ -8,6 +8,7 @@
 
 #define ABI_END(type, last) (offsetof(type, last) + sizeof(((type *)0)->last))
 
+#define ABI_1_0_EVENT  ABI_END(struct ebsp_event, steps)
 #define ABI_1_0_ACTION ABI_END(struct ebsp_action, reserved)
 #define ABI_1_0_NOTE   ABI_END(struct ebsp_note, n_values)
 #define ABI_1_0_VALUE  ABI_END(struct ebsp_value, value)
@@ -19,6 +20,6 @@
 #define ABI_MAX_SIZE 4096
 
 /* Capabilities of the hosts in this build. */
-#define ABI_CAN (EBSP_CAN_LOCAL_STEPS | EBSP_CAN_ELASTIC)
+#define ABI_CAN (EBSP_CAN_LOCAL_STEPS | EBSP_CAN_ELASTIC | EBSP_CAN_STAY)
 
 #endif

@@ -18,6 +18,8 @@
 #define MAX_DROPS(n_workers) (100 * (uint64_t)(n_workers) + 1000)
 /* WAKEs at one instant that each ask for another immediate one. */
 #define MAX_SPINS 10000
+/* An event stream keeps such a time to the nanosecond. */
+#define MAX_LIMIT_NS (86400 * INT64_C(1000000000))
 
 /* The worker of an action, if it is held and has a push, or none, as wanted. */
 static struct policy_host_worker *
@@ -69,10 +71,13 @@ do_add(struct policy_host *h, const struct ebsp_action *a)
     }
     if (d->add && d->add(h->config.ctx, a->worker, a->weight, &h->err) != 0)
         return policy_host_driver_failed(h, "add");
+    w->has_push = false;
+    w->carries = w->is_local;
+    if (w->is_local)
+        return 0;
     h->added[h->n_added++] =
         (struct policy_host_added){w->base_version, a->worker};
     h->samples_added += w->samples;
-    w->has_push = false;
     return 0;
 }
 
@@ -139,6 +144,7 @@ do_drop(struct policy_host *h, const struct ebsp_action *a)
     if (d->drop && d->drop(h->config.ctx, a->worker, &h->err) != 0)
         return policy_host_driver_failed(h, "drop");
     w->has_push = false;
+    w->carries &= w->is_local;
     h->stats.dropped++;
     return 0;
 }
@@ -150,17 +156,26 @@ check_release(const struct policy_host *h, const struct policy_host_worker *w,
 {
     if (!h->is_started)
         return "START has not come yet";
-    if (a->flags & ~EBSP_RELEASE_KEEP)
+    if (a->flags & ~(EBSP_RELEASE_KEEP | EBSP_RELEASE_FRESH))
         return "unknown flags";
     if ((a->flags & EBSP_RELEASE_KEEP) && !w->has_params)
         return "EBSP_RELEASE_KEEP, but it has no parameters yet";
-    if (a->contribution > EBSP_PUSH_MODEL)
+    if (a->contribution > EBSP_PUSH_LOCAL)
         return "unknown contribution";
     if (!isfinite(a->lr_factor) || a->lr_factor < 0)
         return "lr_factor is not a number from 0";
     if ((h->config.lacks & EBSP_CAN_LOCAL_STEPS) &&
         (a->steps > 1 || a->contribution != EBSP_PUSH_GRADIENT))
         return "local steps, which this way of running cannot do";
+    if (a->limit_ns < 0 || a->limit_ns > MAX_LIMIT_NS)
+        return "limit_ns is negative, or more than a day";
+    if (!(h->config.lib->p.needs & EBSP_CAN_STAY) &&
+        (a->contribution == EBSP_PUSH_LOCAL || a->limit_ns > 0 ||
+         (a->flags & EBSP_RELEASE_FRESH)))
+        return "LOCAL, FRESH or limit_ns without EBSP_CAN_STAY in \"needs\"";
+    if (w->carries && (a->flags & EBSP_RELEASE_KEEP) &&
+        a->contribution == EBSP_PUSH_GRADIENT)
+        return "a gradient, but it carries local work";
     return NULL;
 }
 
@@ -183,13 +198,17 @@ do_release(struct policy_host *h, const struct ebsp_action *a)
         .contribution = a->contribution,
         .lr_factor = a->lr_factor > 0 ? a->lr_factor : 1,
         .batch = a->batch,
+        .fresh = a->flags & EBSP_RELEASE_FRESH,
+        .limit_ns = a->limit_ns,
     };
     if (d->release &&
         d->release(h->config.ctx, a->worker, &how, &finished, &h->err) != 0)
         return policy_host_driver_failed(h, "release");
     w->state = POLICY_HOST_RUNNING;
     w->released_ns = h->now_ns;
+    w->is_local = how.contribution == EBSP_PUSH_LOCAL;
     if (!how.keep) {
+        w->carries = false;
         w->base_version = h->stats.version;
         w->has_params = true;
     }
@@ -237,8 +256,14 @@ static const struct action_kind {
 static const char *
 get_stray_field(const struct ebsp_action *a, unsigned uses)
 {
-    if (a->reserved != 0)
+    if (a->reserved != 0 || a->reserved2 != 0)
         return "reserved";
+    if (a->edges || a->n_edges != 0 || a->edge_stride != 0)
+        return "edges";
+    if (a->begin != 0 || a->end != 0)
+        return a->begin != 0 ? "begin" : "end";
+    if (a->draw != 0)
+        return "draw";
     if (!(uses & USES_WORKER) && a->worker != 0)
         return "worker";
     if (!(uses & USES_WEIGHT) && a->weight != 0)
@@ -248,6 +273,8 @@ get_stray_field(const struct ebsp_action *a, unsigned uses)
     if (!(uses & USES_HOW)) {
         if (a->flags != 0)
             return "flags";
+        if (a->limit_ns != 0)
+            return "limit_ns";
         if (a->steps != 0 || a->batch != 0)
             return a->steps != 0 ? "steps" : "batch";
         if (a->contribution != 0 || a->lr_factor != 0)
@@ -279,13 +306,15 @@ check_size(struct policy_host *h, const struct ebsp_action *a)
 }
 
 /* Reads the action in place: a copy would wait for the plugin's stores, which
- * would take most of an action's time. */
+ * would take most of an action's time.  Only that of an older plugin is copied.
+ */
 int32_t
 policy_host_act(void *ctx, const struct ebsp_action *a)
 {
     struct policy_host *h = ctx;
     const struct action_kind *kind;
     const char *stray;
+    struct ebsp_action whole;
     int r;
 
     if (h->err.code != ERR_OK)
@@ -298,6 +327,10 @@ policy_host_act(void *ctx, const struct ebsp_action *a)
                                 "ignored");
     if (check_size(h, a) != 0)
         return -1;
+    if (a->struct_size < sizeof *a) {
+        memset(&whole, 0, sizeof whole);
+        a = memcpy(&whole, a, a->struct_size);
+    }
     if (a->kind >= ARRAY_LEN(kinds) || !kinds[a->kind].run)
         return policy_host_fail(h, "unknown action kind %u", a->kind);
     kind = &kinds[a->kind];

@@ -3,21 +3,40 @@
  * those that follow from it. */
 #include "policy/host_impl.h"
 
+#include "policy/abi.h"
+
 /* Consecutive WAKEs, without any other event. */
 #define MAX_WAKES 100000
+
+static void
+tell_progress(const struct policy_host *h, struct ebsp_event *e)
+{
+    bool joins = e->kind == EBSP_EVENT_JOIN;
+    struct policy_host_progress p =
+        h->config.driver->get_progress(h->config.ctx, joins ? e->worker : 0);
+
+    e->progress = p.share;
+    e->epochs = p.epochs;
+    e->lr = p.lr;
+    e->batches = joins ? p.batches : 0;
+}
 
 static struct ebsp_event *
 prepare(struct policy_host *h, uint32_t kind, uint32_t worker)
 {
-    size_t size = h->config.future ? sizeof h->sent : sizeof h->sent.event;
+    size_t size =
+        h->config.lib->p.abi_minor > 0 ? sizeof h->sent.event : ABI_1_0_EVENT;
 
     h->sent.event = (struct ebsp_event){
-        .struct_size = (uint32_t)size,
+        .struct_size = (uint32_t)(h->config.future ? sizeof h->sent : size),
         .kind = kind,
         .now_ns = h->now_ns,
         .worker = worker,
         .version = h->stats.version,
     };
+    if ((h->config.lib->p.needs & EBSP_CAN_STAY) &&
+        h->config.driver->get_progress)
+        tell_progress(h, &h->sent.event);
     return &h->sent.event;
 }
 
@@ -174,13 +193,21 @@ policy_host_push(struct policy_host *h, int64_t now_ns, uint32_t worker,
     if (begin(h, now_ns, err) != 0)
         return -1;
     if (policy_host_get_state(h, worker) != POLICY_HOST_RUNNING ||
-        push->samples == 0 || push->steps == 0) {
+        ((push->samples == 0 || push->steps == 0) &&
+         !h->workers[worker].carries)) {
         err_set(&h->err, ERR_BUG,
                 "push of worker %u, which is not running, or of nothing",
                 worker);
         return end(h, err);
     }
     w = &h->workers[worker];
+    if (push->samples == 0 && w->samples == 0) {
+        policy_host_fail(h,
+                         "no mini-batch is left for worker %u, but the work "
+                         "that it carries is never collected",
+                         worker);
+        return end(h, err);
+    }
     clock = clocks_tick(&h->clocks, worker);
     gap = clock - clocks_least(&h->clocks, clock);
     w->state = POLICY_HOST_HELD;
@@ -202,6 +229,7 @@ policy_host_push(struct policy_host *h, int64_t now_ns, uint32_t worker,
     e->loss = push->loss;
     e->gradient_norm = push->gradient_norm;
     e->steps = push->steps;
+    e->distance = push->distance;
     if ((h->bounds.flags & EBSP_BOUND_GAP) && gap > h->bounds.max_gap)
         policy_host_fail(
             h,

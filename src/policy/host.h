@@ -38,15 +38,27 @@ struct policy_host_release {
     uint32_t contribution; /* EBSP_PUSH_* */
     double lr_factor;      /* 1: as scheduled */
     uint32_t batch;        /* samples per step; 0: the job's */
+    bool fresh;            /* its local optimizer starts anew */
+    int64_t limit_ns;      /* for the begin of steps; 0: none */
 };
 
+/* A worker carries the LOCAL pushes that were added to its model, until that
+ * model reaches the server or is overwritten.  When no mini-batch is left for
+ * it, it gets an empty order: it must not leave with that work. */
 struct policy_host_push {
-    uint64_t samples; /* at least 1 */
-    uint64_t steps;   /* at least 1 */
+    uint64_t samples; /* of a delta or model: with those that were carried */
+    uint64_t steps;   /* 0: the order was empty */
     int64_t compute_ns;
     int64_t away_ns; /* a program has evaluated: no part of the interval */
     double loss;
     double gradient_norm;
+    double distance;
+};
+
+/* As in struct ebsp_event. */
+struct policy_host_progress {
+    double share, epochs, lr;
+    uint64_t batches;
 };
 
 struct policy_host_value {
@@ -71,6 +83,8 @@ struct policy_host_driver {
     void (*timer)(void *ctx, int64_t at_ns);
     void (*note)(void *ctx, const char *name,
                  const struct policy_host_value *values, size_t n);
+    /* worker: the one whose `batches` are wanted. */
+    struct policy_host_progress (*get_progress)(void *ctx, uint32_t worker);
 };
 
 struct policy_host_config {

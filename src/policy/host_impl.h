@@ -16,6 +16,8 @@ struct policy_host_worker {
     enum policy_host_state state;
     bool has_push;         /* arrived, and neither added nor dropped */
     bool has_params;       /* received since it joined */
+    bool is_local;         /* its last order was LOCAL */
+    bool carries;          /* LOCAL work is in its model only */
     uint64_t clock;        /* until it is in `clocks`: its initial value */
     uint64_t base_version; /* of its parameters */
     uint64_t samples;      /* of the push */

@@ -90,9 +90,7 @@ leave(struct workload *s, uint32_t worker, struct err *err)
     s->n_present--;
     if (workload_see_event(s, WORKLOAD_LEAVE, worker, err) != 0)
         return -1;
-    if (policy_host_get_state(s->host, worker) == POLICY_HOST_RUNNING)
-        workload_give_back(
-            s, &s->workers[worker]); /* the host drops other pushes */
+    workload_give_back(s, &s->workers[worker], 0);
     return policy_host_leave(s->host, s->now_ns, worker, err);
 }
 
@@ -100,9 +98,11 @@ static int
 push(struct workload *s, uint32_t worker, struct err *err)
 {
     const struct workload_worker *w = &s->workers[worker];
+    size_t steps = w->n_batches - w->n_carried;
     struct policy_host_push p = {
-        .samples = w->n_batches * (1 + rng_below(&s->rng, 32)),
-        .steps = w->n_batches,
+        .samples =
+            (w->is_local ? steps : w->n_batches) * (1 + rng_below(&s->rng, 32)),
+        .steps = steps,
         .compute_ns = w->pace_ns,
         .loss = 3 * rng_unit(&s->rng),
         .gradient_norm = rng_unit(&s->rng),
@@ -110,6 +110,7 @@ push(struct workload *s, uint32_t worker, struct err *err)
     struct workload_seen seen = {
         .kind = WORKLOAD_PUSH, .worker = worker, .samples = p.samples};
 
+    p.distance = p.gradient_norm * (double)w->n_batches;
     s->now_ns = w->done_ns;
     s->n_wakes = 0;
     if (++s->n_pushes > MAX_PUSHES(s->config.n_batches))

@@ -87,8 +87,10 @@ struct workload_worker {
     int64_t done_ns; /* end of its iteration, while running */
     uint64_t tie;    /* order among equal times */
     int64_t pace_ns;
-    uint32_t *batches; /* of its iteration or waiting push */
+    uint32_t *batches; /* those that it carries, then those of its order */
     size_t n_batches, cap_batches;
+    size_t n_carried;
+    bool is_local;     /* its order is LOCAL */
     bool has_finished; /* its last release found no work */
 };
 

@@ -6,6 +6,8 @@
 #include "base/mem.h"
 #include "policy/workload_impl.h"
 
+#include <ebsp/policy.h>
+
 #include <string.h>
 
 /* ---- observer ------------------------------------------------------------ */
@@ -84,10 +86,12 @@ claim(struct workload *s, struct workload_worker *w, uint32_t n,
 }
 
 void
-workload_give_back(struct workload *s, struct workload_worker *w)
+workload_give_back(struct workload *s, struct workload_worker *w, size_t n)
 {
-    while (w->n_batches > 0)
+    while (w->n_batches > n)
         s->returned[s->n_returned++] = w->batches[--w->n_batches];
+    if (w->n_carried > n)
+        w->n_carried = n;
 }
 
 static int
@@ -100,6 +104,7 @@ use(struct workload *s, struct workload_worker *w, struct err *err)
             return err_set(err, ERR_BUG, "mini-batch %u is used twice", b);
         s->n_used++;
     }
+    w->n_carried = 0;
     return 0;
 }
 
@@ -111,9 +116,12 @@ drive_add(void *ctx, uint32_t worker, double weight, struct err *err)
     struct workload *s = ctx;
     struct workload_seen seen = {
         .kind = WORKLOAD_ADD, .worker = worker, .weight = weight};
+    struct workload_worker *w = &s->workers[worker];
 
-    s->n_uncommitted++;
-    if (use(s, &s->workers[worker], err) != 0)
+    s->n_uncommitted += !w->is_local;
+    if (w->is_local)
+        w->n_carried = w->n_batches;
+    else if (use(s, w, err) != 0)
         return -1;
     return see_action(s, &seen, err);
 }
@@ -140,8 +148,9 @@ drive_drop(void *ctx, uint32_t worker, struct err *err)
 {
     struct workload *s = ctx;
     struct workload_seen seen = {.kind = WORKLOAD_DROP, .worker = worker};
+    struct workload_worker *w = &s->workers[worker];
 
-    workload_give_back(s, &s->workers[worker]);
+    workload_give_back(s, w, w->is_local ? w->n_carried : 0);
     return see_action(s, &seen, err);
 }
 
@@ -173,7 +182,10 @@ drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
 
     mix(s, how->keep, how->steps);
     mix(s, how->contribution, how->batch);
-    mix(s, get_bits(how->lr_factor), 0);
+    mix(s, get_bits(how->lr_factor), (uint64_t)how->limit_ns << 1 | how->fresh);
+    if (!how->keep)
+        workload_give_back(s, w, 0);
+    w->is_local = how->contribution == EBSP_PUSH_LOCAL;
     if (see_action(s, &seen, err) != 0 || claim(s, w, how->steps, err) != 0)
         return -1;
     if (w->n_batches == 0) {
@@ -183,8 +195,11 @@ drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
         return workload_see_event(s, WORKLOAD_FINISH, worker, err);
     }
     w->done_ns = s->now_ns;
-    for (size_t i = 0; i < w->n_batches; i++)
+    for (size_t i = w->n_carried; i < w->n_batches; i++) {
         w->done_ns += draw_duration(s, w);
+        if (how->limit_ns > 0 && w->done_ns - s->now_ns >= how->limit_ns)
+            workload_give_back(s, w, i + 1);
+    }
     w->tie = rng_u64(&s->rng);
     return 0;
 }
@@ -209,6 +224,23 @@ drive_note(void *ctx, const char *name, const struct policy_host_value *values,
         s->has_failed = true;
 }
 
+/* Of a job with a falling learning rate. */
+static struct policy_host_progress
+drive_get_progress(void *ctx, uint32_t worker)
+{
+    const struct workload *s = ctx;
+    uint64_t n = s->n_used;
+    double share;
+
+    for (uint32_t i = 0; i < s->config.n_workers; i++)
+        n += s->workers[i].n_carried;
+    share = n > 0 ? (double)n / s->config.n_batches : 0;
+    return (struct policy_host_progress){.share = share,
+                                         .epochs = 4 * share,
+                                         .lr = 0.1 * (1 - share),
+                                         .batches = 1 + worker % 3};
+}
+
 const struct policy_host_driver workload_driver = {
     .add = drive_add,
     .commit = drive_commit,
@@ -216,4 +248,5 @@ const struct policy_host_driver workload_driver = {
     .release = drive_release,
     .timer = drive_timer,
     .note = drive_note,
+    .get_progress = drive_get_progress,
 };

@@ -18,7 +18,8 @@ int workload_see_event(struct workload *s, enum workload_kind kind,
                        uint32_t worker, struct err *err);
 /* True if a mini-batch is new or was returned. */
 bool workload_has_work(const struct workload *s);
-/* Returns the mini-batches of a lost worker to the queue. */
-void workload_give_back(struct workload *s, struct workload_worker *w);
+/* Returns a worker's mini-batches to the queue, all but the first n. */
+void workload_give_back(struct workload *s, struct workload_worker *w,
+                        size_t n);
 
 #endif

@@ -206,6 +206,8 @@ on_add(struct run_timeline *s, const struct event *e, struct err *err)
 
     if (!state)
         return -1;
+    if (e->add.is_local)
+        return 0;
     p.id = state->push;
     if (state->push && state->base >= 0 && state->base <= s->version)
         p.staleness = s->version - state->base;

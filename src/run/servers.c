@@ -7,6 +7,7 @@
 #include "check/reach.h"
 #include "cluster/cluster.h"
 #include "nn/range.h"
+#include "policy/lib.h"
 
 #include <stdbool.h>
 
@@ -33,7 +34,8 @@ find_obstacle(const struct job *j)
                                  clip = {"optimizer.clip_norm",
                                          "all of a contribution"},
                                  net = {"emulate.net",
-                                        "all of a worker's traffic"};
+                                        "all of a worker's traffic"},
+                                 outer = {"outer", "all parameters"};
 
     if (j->compress.kind != CODEC_NONE)
         return &compress;
@@ -41,6 +43,8 @@ find_obstacle(const struct job *j)
         return &clip;
     if (j->emulation.net)
         return &net;
+    if (j->outer.lr > 0)
+        return &outer;
     return NULL;
 }
 
@@ -52,6 +56,20 @@ most_of(const struct job *j)
     return most > JOB_MAX_SERVERS ? JOB_MAX_SERVERS : most;
 }
 
+/* Such a policy sends little, and may order what servers cannot do. */
+static bool
+lets_work_stay(const char *policy)
+{
+    struct policy_lib lib;
+    bool stays;
+
+    if (policy_lib_open(&lib, policy, NULL) != 0)
+        return false;
+    stays = lib.p.needs & EBSP_CAN_STAY;
+    policy_lib_close(&lib);
+    return stays;
+}
+
 /* The number for "auto" if there is no obstacle. */
 static uint32_t
 choose_auto(const struct cluster *c, const struct job *j)
@@ -59,7 +77,8 @@ choose_auto(const struct cluster *c, const struct job *j)
     size_t n_floats = job_get_segments(j)->n_floats;
     size_t most = most_of(j);
 
-    if (!has_other_hosts(c) || n_floats * sizeof(float) <= SERVERS_WORTH)
+    if (!has_other_hosts(c) || n_floats * sizeof(float) <= SERVERS_WORTH ||
+        lets_work_stay(j->policy))
         return 0;
     return (uint32_t)(c->hosts.n < most ? c->hosts.n : most);
 }

@@ -17,8 +17,8 @@ struct learner_worker {
     struct share share;
     struct params *pulled; /* reference */
     const float *params;
-    float *own, *push;
-    struct optim *local;
+    float *push;
+    struct worker_model model;
     struct residual residual;
     struct policy_host_push result;
 };
@@ -83,9 +83,8 @@ learner_free(struct learner *l)
         if (p->pulled)
             store_unref(p->pulled);
         share_release(&p->share);
-        optim_free(p->local);
+        worker_model_release(&p->model);
         residual_clear(&p->residual);
-        mem_free(p->own);
         mem_free(p->push);
     }
     mem_free(l->worker);
@@ -149,9 +148,8 @@ static void
 lend(struct learner *l, struct learner_worker *p)
 {
     l->compute.params = p->params;
-    l->compute.own = p->own;
     l->compute.push = p->push;
-    l->compute.local = p->local;
+    l->compute.model = p->model;
     l->compute.compressor.residual = p->residual;
 }
 
@@ -159,18 +157,17 @@ static void
 take_back(struct learner *l, struct learner_worker *p)
 {
     p->params = l->compute.params;
-    p->own = l->compute.own;
     p->push = l->compute.push;
-    p->local = l->compute.local;
+    p->model = l->compute.model;
     p->residual = l->compute.compressor.residual;
     l->compute.params = NULL;
-    l->compute.own = l->compute.push = NULL;
-    l->compute.local = NULL;
+    l->compute.push = NULL;
+    l->compute.model = (struct worker_model){0};
     l->compute.compressor.residual = (struct residual){0};
 }
 
 static int
-copy_steps(struct learner *l, const struct share *s, struct err *err)
+reserve_steps(struct learner *l, const struct share *s, struct err *err)
 {
     if (s->n > l->cap_steps) {
         struct msg_cursor *more =
@@ -181,45 +178,38 @@ copy_steps(struct learner *l, const struct share *s, struct err *err)
         l->step = more;
         l->cap_steps = s->n;
     }
-    for (uint32_t i = 0; i < s->n; i++)
-        l->step[i] = (struct msg_cursor){.epoch = s->cursor[i].epoch,
-                                         .shard = s->cursor[i].shard,
-                                         .first = s->cursor[i].first,
-                                         .count = s->cursor[i].count};
     return 0;
 }
 
 /* Computes the contribution to the order in p->share. */
 static int
-compute_share(struct learner *l, struct learner_worker *p,
-              const struct policy_host_release *how, struct err *err)
+compute_share(struct learner *l, struct learner_worker *p, struct err *err)
 {
     struct msg_order order;
     struct msg_push result;
     const float *push;
     int r;
 
-    if (!how->keep)
-        pull(l, p);
-    if (copy_steps(l, &p->share, err) != 0 ||
+    if (reserve_steps(l, &p->share, err) != 0 ||
         store_flush_push(l->ledger.store, p->push, err) != 0)
         return -1;
-    order = (struct msg_order){.iteration = p->share.iteration,
-                               .version = p->share.version,
-                               .contribution = how->contribution,
-                               .lr = p->share.lr,
-                               .n_steps = p->share.n,
-                               .step = l->step};
+    order = share_get_order(&p->share, l->step);
     lend(l, p);
     r = compute_order(&l->compute, &order, NULL, &result, &push, err);
     take_back(l, p);
     if (r != 0)
         return -1;
-    p->result = (struct policy_host_push){.samples = result.samples,
-                                          .steps = result.n_steps,
-                                          .loss = result.loss,
-                                          .gradient_norm = result.norm};
+    p->result = share_get_push(&p->share, &result);
     return 0;
+}
+
+static int
+begin_order(struct learner *l, struct learner_worker *p, bool keep,
+            struct err *err)
+{
+    if (!keep)
+        pull(l, p);
+    return p->share.terms.limit_ns > 0 ? 0 : compute_share(l, p, err);
 }
 
 int
@@ -231,18 +221,35 @@ learner_release(struct learner *l, uint32_t worker, uint32_t shard,
 
     if (ledger_take(&l->ledger, &p->share, shard, how, none, err) != 0)
         return -1;
-    return *none ? 0 : compute_share(l, p, how, err);
+    return *none ? 0 : begin_order(l, p, how->keep, err);
+}
+
+int
+learner_finish(struct learner *l, uint32_t worker, uint32_t steps,
+               struct err *err)
+{
+    struct learner_worker *p = &l->worker[worker];
+
+    if (ledger_trim(&l->ledger, &p->share, steps, err) != 0)
+        return -1;
+    return compute_share(l, p, err);
+}
+
+int
+learner_forget(struct learner *l, uint32_t worker, struct err *err)
+{
+    return ledger_forget(&l->ledger, &l->worker[worker].share, err);
 }
 
 int
 learner_retry(struct learner *l, uint32_t worker, struct err *err)
 {
     struct learner_worker *p = &l->worker[worker];
-    struct policy_host_release how = {.contribution = p->share.contribution};
 
-    p->share.version = store_get_version(l->ledger.store);
     learner_reset_worker(l, worker);
-    return compute_share(l, p, &how, err);
+    if (ledger_repeat(&l->ledger, &p->share, err) != 0)
+        return -1;
+    return begin_order(l, p, false, err);
 }
 
 int
@@ -285,8 +292,7 @@ learner_drop(struct learner *l, uint32_t worker, struct err *err)
 void
 learner_reset_worker(struct learner *l, uint32_t worker)
 {
-    optim_free(l->worker[worker].local);
-    l->worker[worker].local = NULL;
+    worker_model_reset_optim(&l->worker[worker].model);
     residual_clear(&l->worker[worker].residual);
 }
 

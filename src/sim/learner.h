@@ -28,6 +28,12 @@ struct ledger *learner_get_ledger(struct learner *l);
 int learner_release(struct learner *l, uint32_t worker, uint32_t shard,
                     const struct policy_host_release *how, bool *none,
                     struct err *err);
+/* An order with a time limit is computed only now, when it is known how many of
+ * its steps were done. */
+int learner_finish(struct learner *l, uint32_t worker, uint32_t steps,
+                   struct err *err);
+/* The worker's model is lost: returns the mini-batches that it carries. */
+int learner_forget(struct learner *l, uint32_t worker, struct err *err);
 /* Repeats the worker's order on the current parameters. */
 int learner_retry(struct learner *l, uint32_t worker, struct err *err);
 /* ERR_DIVERGED when the worker's contribution is not finite; learner_add

@@ -27,7 +27,9 @@ replay_get_rank(const struct replay *p, uint32_t *rank, struct err *err)
 int
 replay_get_shard(const struct replay *p, uint32_t *shard, struct err *err)
 {
-    *shard = p->e.release.first.shard;
+    /* an empty order names none: its own was used up */
+    *shard = p->e.release.steps > 0 ? p->e.release.first.shard
+                                    : p->e.rank % p->job->workers;
     return *shard < p->job->workers
                ? 0
                : jcur_fail(&p->e.at, err, "shard %u, but the job has %u",
@@ -199,7 +201,13 @@ on_action(struct replay *p, struct err *err)
 static int
 on_idle(struct replay *p, struct err *err)
 {
-    return p->host ? on_action(p, err) : 0;
+    uint32_t rank;
+
+    if (p->host)
+        return on_action(p, err);
+    if (replay_get_rank(p, &rank, err) != 0)
+        return -1;
+    return p->l ? learner_forget(p->l, rank, err) : 0;
 }
 
 /* It only tells the policy's driver that no more actions were recorded. */

@@ -124,7 +124,7 @@ static int
 compare_order(const struct replay *p, const struct share *s, struct err *err)
 {
     const struct event_release *v = &p->e.release;
-    const struct data_cursor *now = &s->cursor[0];
+    const struct data_cursor *now = s->is_empty ? &v->first : s->cursor;
     const struct {
         const char *key;
         double then, now;
@@ -169,6 +169,8 @@ drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
         return -1;
     if (over)
         return 0;
+    if (*finished && p->l && learner_forget(p->l, worker, err) != 0)
+        return -1;
     if (*finished)
         return p->l && assign_has(learner_get_ledger(p->l)->assign, worker)
                    ? jcur_fail(&p->e.at, err, REPLAY_OTHER_JOB)
@@ -178,6 +180,9 @@ drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
                 err) != 0 ||
         compare(p, POLICY, "lr_factor", v->lr_factor, how->lr_factor, err) !=
             0 ||
+        compare(p, POLICY, "fresh", v->fresh, how->fresh, err) != 0 ||
+        compare(p, POLICY, "limit", (double)v->limit_ns / 1e9,
+                (double)how->limit_ns / 1e9, err) != 0 ||
         compare(p, POLICY, "batch", v->batch, how->batch, err) != 0)
         return -1;
     if (!p->l)
@@ -190,9 +195,19 @@ drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
     return compare_order(p, learner_get_share(p->l, worker), err);
 }
 
+static struct policy_host_progress
+drive_get_progress(void *ctx, uint32_t worker)
+{
+    const struct replay *p = ctx;
+
+    return p->l ? ledger_get_progress(learner_get_ledger(p->l), worker)
+                : ledger_get_program_progress(p->job, p->result->samples);
+}
+
 const struct policy_host_driver replay_driver = {
     .add = drive_add,
     .commit = drive_commit,
     .drop = drive_drop,
     .release = drive_release,
+    .get_progress = drive_get_progress,
 };

@@ -3,6 +3,8 @@
 #include "base/err.h"
 #include "sim/replay_impl.h"
 
+#include <ebsp/policy.h>
+
 #include <math.h>
 
 /* The rank of an ADD or DROP, whose contribution must be pending. */
@@ -11,7 +13,7 @@ get_pending(const struct replay *p, uint32_t *rank, struct err *err)
 {
     if (replay_get_rank(p, rank, err) != 0)
         return -1;
-    if (learner_get_share(p->l, *rank)->n > 0)
+    if (share_is_pending(learner_get_share(p->l, *rank)))
         return 0;
     return jcur_fail(&p->e.at, err, "no contribution of worker %u is pending",
                      *rank);
@@ -25,9 +27,11 @@ follow_release(struct replay *p, struct err *err)
     const struct event_release *v = &p->e.release;
     struct policy_host_release how = {.keep = v->keep,
                                       .contribution = v->contribution,
-                                      .steps = v->steps,
+                                      .steps = v->steps ? v->steps : 1,
                                       .lr_factor = v->lr_factor,
-                                      .batch = v->batch};
+                                      .batch = v->batch,
+                                      .fresh = v->fresh,
+                                      .limit_ns = v->limit_ns};
     const struct jcur *at = &p->e.at;
     const struct share *s;
     uint32_t rank, shard;
@@ -37,13 +41,17 @@ follow_release(struct replay *p, struct err *err)
         replay_get_shard(p, &shard, err) != 0)
         return -1;
     s = learner_get_share(p->l, rank);
-    if (s->n > 0)
+    if (share_is_pending(s))
         return jcur_fail(at, err, "worker %u is released a second time", rank);
     if (how.keep && s->iteration == 0)
         return jcur_fail(at, err, "worker %u has no parameters to keep", rank);
+    if (how.keep && s->carried.n > 0 && how.contribution == EBSP_PUSH_GRADIENT)
+        return jcur_fail(at, err, "worker %u carries local work", rank);
     if (learner_release(p->l, rank, shard, &how, &none, err) != 0)
         return -1;
-    if (none || s->n != how.steps || s->cursor[0].epoch != v->first.epoch ||
+    if (s->is_empty && v->steps == 0)
+        return 0;
+    if (none || s->n != v->steps || s->cursor[0].epoch != v->first.epoch ||
         s->cursor[0].first != v->first.first ||
         s->cursor[0].count != v->first.count)
         return jcur_fail(at, err, REPLAY_OTHER_JOB);

@@ -96,9 +96,25 @@ push_of_program(struct replay *p, uint32_t rank, struct err *err)
                                     .compute_ns = llround(v->compute_s * 1e9),
                                     .away_ns = llround(v->away_s * 1e9),
                                     .loss = isnan(v->loss) ? 0 : v->loss,
-                                    .gradient_norm = v->norm};
+                                    .gradient_norm = v->norm,
+                                    .distance = v->norm};
 
     return p->host ? policy_host_push(p->host, p->now_ns, rank, &push, err) : 0;
+}
+
+/* The push of an order with a time limit tells how much to compute. */
+static int
+finish_order(struct replay *p, uint32_t rank, struct err *err)
+{
+    const struct share *s = learner_get_share(p->l, rank);
+    uint32_t steps = p->e.push.steps;
+
+    if (s->terms.limit_ns == 0)
+        return 0;
+    if (steps > s->n || (steps == 0 && !s->is_empty))
+        return jcur_fail(&p->e.at, err, "%u steps of an order of %u", steps,
+                         s->n);
+    return learner_finish(p->l, rank, steps, err);
 }
 
 int
@@ -112,10 +128,14 @@ replay_on_push(struct replay *p, struct err *err)
         return -1;
     if (!p->l)
         return push_of_program(p, rank, err);
+    if (finish_order(p, rank, err) != 0)
+        return -1;
     mine = learner_get_push(p->l, rank);
     push = *mine;
     push.loss = p->e.push.loss;
     push.gradient_norm = p->e.push.norm;
+    if (!isnan(p->e.push.distance))
+        push.distance = p->e.push.distance;
     push.compute_ns = llround(p->e.push.compute_s * 1e9);
     if (p->result->strange_line == 0 &&
         (!is_same(push.loss, mine->loss) ||
@@ -135,7 +155,7 @@ replay_on_retry(struct replay *p, struct err *err)
 
     if (take_rank(p, POLICY_HOST_RUNNING, &rank, err) != 0)
         return -1;
-    if (!p->l || learner_get_share(p->l, rank)->n == 0)
+    if (!p->l || !share_is_pending(learner_get_share(p->l, rank)))
         return jcur_fail(&p->e.at, err, "worker %u has no order", rank);
     return learner_retry(p->l, rank, err);
 }
@@ -165,6 +185,8 @@ replay_on_leave(struct replay *p, struct err *err)
     if (replay_get_rank(p, &rank, err) != 0)
         return -1;
     p->left = rank;
+    if (p->l && learner_forget(p->l, rank, err) != 0)
+        return -1;
     if (p->l)
         learner_reset_worker(p->l, rank);
     if (!p->host || policy_host_get_state(p->host, rank) == POLICY_HOST_RUNNING)

@@ -6,6 +6,8 @@
 #include "base/time_queue.h"
 #include "sim/learner.h"
 
+#include <ebsp/policy.h>
+
 #include <string.h>
 
 /* An item of the queue is a worker that has computed its push, and with this
@@ -17,8 +19,10 @@ struct sim_worker {
     int64_t computing_ns; /* of its current iteration */
     uint32_t steps;
     uint64_t samples; /* of its current iteration */
+    uint64_t carried; /* samples of LOCAL work in its model */
     int64_t gone_ns;  /* when it was lost; 0: it was not */
     bool idle;        /* it found no mini-batch */
+    bool is_local;    /* its order is LOCAL */
 };
 
 struct sim {
@@ -31,6 +35,7 @@ struct sim {
     int64_t in_free_ns, out_free_ns; /* when its links are free */
     int64_t timer_ns;
     uint64_t left;       /* samples not handed out */
+    uint64_t carried;    /* samples, of all workers */
     uint64_t n_returned; /* returned since idle workers last joined */
     uint32_t n_idle;
     bool *has_happened; /* [n_losses]: it has happened */
@@ -59,7 +64,7 @@ transfer(const struct sim *s, uint32_t worker, int64_t *link_free, int64_t t,
         if (p->bytes_per_s > 0.0)
             t = later(t, speed_clamp((double)bytes / p->bytes_per_s * 1e9));
     }
-    if (net->bytes_per_s > 0.0) {
+    if (net->bytes_per_s > 0.0 && bytes > 0) {
         if (*link_free > t)
             t = *link_free;
         t = later(t, speed_clamp((double)bytes / net->bytes_per_s * 1e9));
@@ -70,11 +75,34 @@ transfer(const struct sim *s, uint32_t worker, int64_t *link_free, int64_t t,
 
 /* ---- the driver ---------------------------------------------------------- */
 
+static void
+set_carried(struct sim *s, struct sim_worker *w, uint64_t samples)
+{
+    s->carried += samples - w->carried;
+    w->carried = samples;
+}
+
+/* The worker's model is lost or overwritten. */
+static int
+forget(struct sim *s, uint32_t worker, struct err *err)
+{
+    struct sim_worker *w = &s->worker[worker];
+
+    if (w->carried == 0)
+        return 0;
+    s->n_returned += w->carried / s->c->batch + 1;
+    s->left += w->carried;
+    set_carried(s, w, 0);
+    return s->c->learner ? learner_forget(s->c->learner, worker, err) : 0;
+}
+
 static int
 on_add(void *ctx, uint32_t worker, double weight, struct err *err)
 {
     struct sim *s = ctx;
+    struct sim_worker *w = &s->worker[worker];
 
+    set_carried(s, w, w->is_local ? w->carried + w->samples : 0);
     return s->c->learner ? learner_add(s->c->learner, worker, weight, err) : 0;
 }
 
@@ -102,6 +130,8 @@ on_drop(void *ctx, uint32_t worker, struct err *err)
 
     s->n_returned += s->worker[worker].steps;
     s->left += s->worker[worker].samples;
+    if (!s->worker[worker].is_local && forget(s, worker, err) != 0)
+        return -1;
     return s->c->learner ? learner_drop(s->c->learner, worker, err) : 0;
 }
 
@@ -128,25 +158,51 @@ take_work(struct sim *s, uint32_t worker, const struct policy_host_release *how,
     return 0;
 }
 
-/* The time of a step whose mini-batch the policy has chosen, as a share of that
- * for the job's own, which is always the full time. */
+/* The unit of the speeds' numbers for a step of so many samples.  The job's own
+ * mini-batch always takes the full time. */
 static double
-get_size_factor(const struct sim *s, const struct sim_worker *w,
-                const struct policy_host_release *how)
+get_unit_ns(const struct sim *s, const struct policy_host_release *how,
+            double samples)
 {
-    return how->batch
-               ? speed_size_factor(s->c->fixed, (double)w->samples / w->steps,
-                                   s->c->batch)
-               : 1;
-}
-
-static int64_t
-next_time(const struct sim *s, uint32_t worker, int64_t t, double factor)
-{
-    struct speed *speed = &s->c->speeds->worker[worker];
     double unit_ns = s->c->unit_ns > 0 ? s->c->unit_ns : 1e6;
 
-    return speed_time(speed, speed->at++, t, unit_ns * factor);
+    return how->batch
+               ? unit_ns * speed_size_factor(s->c->fixed, samples, s->c->batch)
+               : unit_ns;
+}
+
+/* Times are known in advance here, so a limit becomes a number of steps. */
+static struct policy_host_release
+apply_limit(const struct sim *s, uint32_t worker,
+            struct policy_host_release how, int64_t begin)
+{
+    const struct speed *speed = &s->c->speeds->worker[worker];
+    double unit_ns = get_unit_ns(s, &how, how.batch);
+    uint32_t n = 0;
+
+    for (int64_t t = begin; n < how.steps && t - begin < how.limit_ns; n++)
+        t = later(t, speed_time(speed, speed->at + n, t, unit_ns));
+    how.steps = n;
+    how.limit_ns = 0;
+    return how;
+}
+
+/* Schedules the end of the worker's order. */
+static int
+compute(struct sim *s, uint32_t worker, const struct policy_host_release *how,
+        int64_t begin, struct err *err)
+{
+    struct sim_worker *w = &s->worker[worker];
+    struct speed *speed = &s->c->speeds->worker[worker];
+    double unit_ns =
+        w->steps ? get_unit_ns(s, how, (double)w->samples / w->steps) : 0;
+    int64_t t = begin;
+
+    for (uint32_t i = 0; i < w->steps; i++)
+        t = later(t, speed_time(speed, speed->at++, t, unit_ns));
+    w->computing_ns = t - begin;
+    w->is_local = how->contribution == EBSP_PUSH_LOCAL;
+    return time_queue_put(&s->queue, t, worker) == 0 ? 0 : err_nomem(err);
 }
 
 static int
@@ -156,30 +212,28 @@ on_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
     struct sim *s = ctx;
     struct sim_worker *w = &s->worker[worker];
     int64_t t = s->now_ns > s->server_free_ns ? s->now_ns : s->server_free_ns;
-    int64_t begin;
-    double factor;
+    uint64_t bytes = how->keep ? 0 : s->c->net.pull_bytes;
+    int64_t out_free_ns = s->out_free_ns; /* if there is work for it */
+    int64_t begin = how->keep ? t : transfer(s, worker, &out_free_ns, t, bytes);
+    struct policy_host_release limited;
 
-    if (take_work(s, worker, how, err) != 0)
+    if (how->limit_ns > 0) {
+        limited = apply_limit(s, worker, *how, begin);
+        how = &limited;
+    }
+    if ((!how->keep && forget(s, worker, err) != 0) ||
+        take_work(s, worker, how, err) != 0)
         return -1;
     w->held_ns += t - w->held_since_ns;
-    if (w->steps == 0) {
+    if (w->steps == 0 && w->carried == 0) {
         w->idle = true;
         s->n_idle++;
         *finished = true;
         return 0;
     }
-    if (!how->keep) {
-        t = transfer(s, worker, &s->out_free_ns, t, s->c->net.pull_bytes);
-        s->r->bytes_pulled += s->c->net.pull_bytes;
-    }
-    begin = t;
-    factor = get_size_factor(s, w, how);
-    for (uint32_t i = 0; i < w->steps; i++)
-        t = later(t, next_time(s, worker, t, factor));
-    w->computing_ns = t - begin;
-    if (time_queue_put(&s->queue, t, worker) != 0)
-        return err_nomem(err);
-    return 0;
+    s->out_free_ns = out_free_ns;
+    s->r->bytes_pulled += bytes;
+    return compute(s, worker, how, begin, err);
 }
 
 static void
@@ -215,6 +269,25 @@ on_note(void *ctx, const char *name, const struct policy_host_value *v,
     }
 }
 
+/* Without a job the run is one epoch at the rate 1. */
+static struct policy_host_progress
+on_get_progress(void *ctx, uint32_t worker)
+{
+    const struct sim *s = ctx;
+    const struct sim_config *c = s->c;
+    uint64_t done = s->r->samples + s->carried;
+    double share;
+
+    if (c->learner)
+        return ledger_get_progress(learner_get_ledger(c->learner), worker);
+    share = done ? (double)done / (double)(c->iterations * c->batch) : 0;
+    return (struct policy_host_progress){.share = share,
+                                         .epochs = share,
+                                         .lr = 1,
+                                         .batches =
+                                             (c->iterations + c->n - 1) / c->n};
+}
+
 static const struct policy_host_driver driver = {
     .add = on_add,
     .commit = on_commit,
@@ -222,6 +295,7 @@ static const struct policy_host_driver driver = {
     .release = on_release,
     .timer = on_timer,
     .note = on_note,
+    .get_progress = on_get_progress,
 };
 
 /* ---- events -------------------------------------------------------------- */
@@ -259,11 +333,19 @@ rejoin_idle(struct sim *s, struct err *err)
     return 0;
 }
 
+static uint64_t
+get_push_bytes(const struct sim *s, uint32_t worker)
+{
+    return s->worker[worker].is_local ? 0 : s->c->net.push_bytes;
+}
+
 static int
 handle_push(struct sim *s, uint32_t worker, struct err *err)
 {
     struct sim_worker *w = &s->worker[worker];
-    struct policy_host_push push = {.samples = w->samples, .steps = w->steps};
+    struct policy_host_push push = {.samples = w->samples +
+                                               (w->is_local ? 0 : w->carried),
+                                    .steps = w->steps};
 
     if (s->c->learner) {
         if (learner_check(s->c->learner, worker, err) != 0)
@@ -273,7 +355,7 @@ handle_push(struct sim *s, uint32_t worker, struct err *err)
     push.compute_ns = w->computing_ns;
     w->held_since_ns = s->now_ns;
     s->r->iterations += w->steps;
-    s->r->bytes_pushed += s->c->net.push_bytes;
+    s->r->bytes_pushed += get_push_bytes(s, worker);
     return policy_host_push(s->host, s->now_ns, worker, &push, err);
 }
 
@@ -294,7 +376,8 @@ lose_worker(struct sim *s, uint32_t worker, struct err *err)
     }
     if (state == POLICY_HOST_HELD)
         w->held_ns += s->now_ns - w->held_since_ns;
-    if (state == POLICY_HOST_RUNNING && on_drop(s, worker, err) != 0)
+    if ((state == POLICY_HOST_RUNNING && on_drop(s, worker, err) != 0) ||
+        forget(s, worker, err) != 0)
         return -1;
     return policy_host_leave(s->host, s->now_ns, worker, err);
 }
@@ -319,14 +402,13 @@ handle(struct sim *s, const struct time_queue_item *e, struct err *err)
 {
     const struct sim_net *net = &s->c->net;
     uint32_t worker = (uint32_t)e->value;
-    uint64_t updates;
     bool network = net->bytes_per_s > 0.0 || net->latency_ns > 0 || s->c->path;
 
     if (s->worker[worker].gone_ns) /* lost while it was computing */
         return 0;
     if (!(e->value & ARRIVED) && network) {
-        int64_t t =
-            transfer(s, worker, &s->in_free_ns, e->at_ns, net->push_bytes);
+        int64_t t = transfer(s, worker, &s->in_free_ns, e->at_ns,
+                             get_push_bytes(s, worker));
 
         if (time_queue_put(&s->queue, t, worker | ARRIVED) != 0)
             return err_nomem(err);
@@ -334,13 +416,7 @@ handle(struct sim *s, const struct time_queue_item *e, struct err *err)
     }
     /* The coordinator has one thread, so the push waits while it is busy. */
     s->now_ns = e->at_ns > s->server_free_ns ? e->at_ns : s->server_free_ns;
-    updates = s->r->updates;
-    if (handle_push(s, worker, err) != 0 || lose_due(s, err) != 0)
-        return -1;
-    if (s->c->on_update && s->r->updates != updates &&
-        s->c->on_update(s->c->ctx, s->now_ns, err) != 0)
-        return -1;
-    return 0;
+    return handle_push(s, worker, err) == 0 ? lose_due(s, err) : -1;
 }
 
 /* True if no worker is running and no timer of the policy can still matter. */
@@ -373,6 +449,7 @@ static int
 run_events(struct sim *s, struct err *err)
 {
     while (!is_over(s)) {
+        uint64_t updates = s->r->updates;
         struct time_queue_item e;
 
         if (s->timer_ns != INT64_MAX &&
@@ -388,6 +465,9 @@ run_events(struct sim *s, struct err *err)
             if (handle(s, &e, err) != 0)
                 return -1;
         }
+        if (s->c->on_update && s->r->updates != updates &&
+            s->c->on_update(s->c->ctx, s->now_ns, err) != 0)
+            return -1;
         if (s->now_ns >= SPEED_MAX_NS)
             return err_set(err, ERR_USAGE,
                            "virtual time ran beyond 146 years: speeds, link "

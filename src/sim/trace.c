@@ -18,7 +18,7 @@ struct times {
     size_t n, cap;
     uint64_t seen; /* iterations so far */
     uint32_t joined;
-    uint32_t steps; /* of its current order */
+    uint32_t steps; /* of its current order; 0: as its push says */
     uint32_t of;    /* the job's mini-batch, if the order has another; else 0 */
 };
 
@@ -88,9 +88,12 @@ get_times(struct ranks *all, size_t rank, struct err *err)
 static int
 take_push(struct times *t, const struct event_push *v, struct err *err)
 {
-    uint32_t steps = t->steps > 1 ? t->steps : 1;
-    double time_s = (v->data_s + v->compute_s) / steps;
+    uint32_t steps = t->steps > 0 ? t->steps : v->steps;
+    double time_s;
 
+    if (steps == 0)
+        return 0;
+    time_s = (v->data_s + v->compute_s) / steps;
     if (t->of > 0)
         time_s /=
             speed_size_factor(SPEED_FIXED, (double)v->samples / steps, t->of);
@@ -116,7 +119,7 @@ read_times(const char *path, uint64_t n_bytes, struct ranks *ranks,
         struct times *of = get_times(ranks, e.rank, err);
 
         if (of && e.kind == EVENT_RELEASE) {
-            of->steps = e.release.steps;
+            of->steps = e.release.limit_ns > 0 ? 0 : e.release.steps;
             of->of = e.release.of;
         }
         r = of ? 0 : -1;

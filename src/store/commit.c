@@ -8,6 +8,7 @@
 
 #include <ebsp/policy.h>
 
+#include <float.h>
 #include <string.h>
 
 /* Elements at a time: small enough that an update finds them in the cache. */
@@ -23,7 +24,8 @@ struct pass {
     const float *from;      /* parameters before the update */
     float *to;              /* after it, maybe the same; NULL: only a sum */
     double weight;          /* of the sum */
-    struct optim_step step; /* of gradients */
+    struct optim_step step; /* of the optimizer that acts */
+    double unit;            /* of the outer optimizer's gradient */
     size_t n_parts;
     /* Handles elements at .. at + n - 1 of a segment; may write to sum. */
     void (*block)(const struct pass *p, const struct segment *seg, size_t at,
@@ -185,24 +187,51 @@ block_clipped(const struct pass *p, const struct segment *seg, size_t at,
                p->s->sum + at);
 }
 
+/* Applies deltas or models. */
 static void
-block_delta(const struct pass *p, const struct segment *seg, size_t at,
-            size_t n, float *sum)
+block_move(const struct pass *p, const struct segment *seg, size_t at, size_t n,
+           float *sum)
 {
     (void)seg;
     gather(p->s, at, n, sum);
+    if (p->s->kind == EBSP_PUSH_MODEL) {
+        vec_set_scaled(p->to + at, (float)p->weight, sum, n);
+        return;
+    }
     if (p->from != p->to)
         memcpy(p->to + at, p->from + at, n * sizeof *sum);
     vec_axpy(p->to + at, (float)p->weight, sum, n);
 }
 
+/* Takes that movement back, and gives it to the outer optimizer. */
 static void
-block_model(const struct pass *p, const struct segment *seg, size_t at,
+block_outer(const struct pass *p, const struct segment *seg, size_t at,
             size_t n, float *sum)
 {
-    (void)seg;
-    gather(p->s, at, n, sum);
-    vec_set_scaled(p->to + at, (float)p->weight, sum, n);
+    _Alignas(64) float before[BLOCK];
+
+    memcpy(before, p->from + at, n * sizeof *sum);
+    block_move(p, seg, at, n, sum);
+    if (seg->kind == SEGMENT_STAT)
+        return;
+    vec_sub(sum, before, p->to + at, n);
+    if (p->unit != 1)
+        vec_scale(sum, p->unit >= FLT_MIN ? (float)(1 / p->unit) : 0, n);
+    memcpy(p->to + at, before, n * sizeof *sum);
+    optim_move(p->s->outer, &p->step, seg, at - seg->offset, n, p->to + at,
+               sum);
+}
+
+static void
+move(struct store *s, struct pass *p, double local_lr)
+{
+    p->block = block_move;
+    if (s->outer) {
+        p->block = block_outer;
+        p->unit = s->outer_config->scaled ? local_lr : 1;
+        optim_begin(s->outer, s->outer_config->lr * p->unit, 1, &p->step);
+    }
+    pass_run(p);
 }
 
 /* Clipping by norm needs the norm of the whole sum, so that is completed
@@ -252,19 +281,10 @@ store_commit(struct store *s, double weight, double lr, struct err *err)
     if (!p)
         return err_nomem(err);
     pass.to = p->v;
-    switch (s->kind) {
-    case EBSP_PUSH_DELTA:
-        pass.block = block_delta;
-        pass_run(&pass);
-        break;
-    case EBSP_PUSH_MODEL:
-        pass.block = block_model;
-        pass_run(&pass);
-        break;
-    default:
+    if (s->kind == EBSP_PUSH_GRADIENT)
         update(s, &pass, lr);
-        break;
-    }
+    else
+        move(s, &pass, lr);
     store_publish(s, p);
     store_discard(s);
     return 0;

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/machine.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "base/thread_pool.h"
 #include "store/store_impl.h"
 #include "wire/frame.h"
@@ -121,10 +122,46 @@ store_free(struct store *s)
     }
     thread_pool_free(s->pool);
     optim_free(s->optim);
+    optim_free(s->outer);
     shm_release(&s->shared);
     mem_free(s->sum);
     mem_free(s->added);
     mem_free(s);
+}
+
+int
+store_set_outer(struct store *s, const struct optim_config *c, struct err *err)
+{
+    if (c->lr == 0)
+        return 0;
+    assert(!s->is_remote);
+    s->outer_config = c;
+    s->outer = optim_new(c, s->t, err);
+    return s->outer ? 0 : -1;
+}
+
+struct optim *
+store_get_outer(struct store *s)
+{
+    return s->outer;
+}
+
+int
+store_count_planes(const struct store *s)
+{
+    return optim_planes(s->optim) + (s->outer ? optim_planes(s->outer) : 0);
+}
+
+struct store_plane
+store_get_plane(struct store *s, int i)
+{
+    int n = optim_planes(s->optim), k = i < n ? i : i - n;
+    struct optim *o = i < n ? s->optim : s->outer;
+    struct store_plane p = {.v = optim_plane(o, k)};
+
+    str_printf(p.name, sizeof p.name, "%s%s", i < n ? "" : "outer_",
+               optim_plane_name(o, k));
+    return p;
 }
 
 float *

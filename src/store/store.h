@@ -59,6 +59,20 @@ struct store *store_new(const struct segtab *t, const struct optim_config *o,
                         const struct store_options *options, struct err *err);
 void store_free(struct store *s);
 
+/* From now on this optimizer acts on each update by deltas or models; nothing
+ * happens if its lr is 0.  Not for a remote store. */
+int store_set_outer(struct store *s, const struct optim_config *c,
+                    struct err *err);
+struct optim *store_get_outer(struct store *s); /* NULL: none */
+
+/* The planes of the optimizer, then those of the outer one. */
+struct store_plane {
+    char name[32]; /* "momentum", "outer_momentum" */
+    float *v;      /* segtab.n_floats */
+};
+int store_count_planes(const struct store *s);
+struct store_plane store_get_plane(struct store *s, int i);
+
 /* The parameters, to set initial values or load a checkpoint; only before the
  * first reference is taken. */
 float *store_edit(struct store *s);
@@ -101,7 +115,7 @@ double store_get_weight(const struct store *s);
 /* One update with weight * accumulator, which is then empty. gradient: one
  * optimizer step at learning rate lr (statistics move by the weighted mean of
  * the pushes); delta: parameters += weight * sum; model: parameters = weight *
- * sum. */
+ * sum.  For these two lr is the mean rate of the local steps. */
 int store_commit(struct store *s, double weight, double lr, struct err *err);
 /* Empties the accumulator. */
 void store_discard(struct store *s);

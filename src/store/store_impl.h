@@ -18,6 +18,8 @@ struct store {
     const struct segtab *t;
     bool is_remote; /* updates are only counted */
     struct optim *optim;
+    struct optim *outer; /* NULL: none */
+    const struct optim_config *outer_config;
     struct thread_pool *pool; /* NULL: no threads */
     struct shm shared;        /* slots of published vectors */
     uint32_t n_slots, n_used;

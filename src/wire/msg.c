@@ -7,12 +7,14 @@
 #include "base/rd.h"
 #include "ebsp/policy.h"
 
+#include <float.h>
 #include <inttypes.h>
 #include <math.h>
 #include <stdbool.h>
 #include <string.h>
 
-#define CURSOR_BYTES 20 /* epoch, shard, first, count */
+#define CURSOR_BYTES 20  /* epoch, shard, first, count */
+#define PUSH_BYTES   116 /* of one that is not long */
 
 static const char *const names[] = {
     [MSG_CHALLENGE] = "CHALLENGE",
@@ -103,6 +105,13 @@ msg_put_ready(struct buf *b, const struct msg_ready *m)
     buf_i64(b, m->setup_ns);
 }
 
+static void
+put_terms(struct buf *b, const struct msg_terms *t)
+{
+    buf_i64(b, t->limit_ns);
+    buf_f64(b, t->kept);
+}
+
 void
 msg_put_order(struct buf *b, const struct msg_order *m)
 {
@@ -113,6 +122,8 @@ msg_put_order(struct buf *b, const struct msg_order *m)
     buf_u32(b, m->slot);
     buf_f64(b, m->lr);
     buf_i64(b, m->held_ns);
+    if (m->flags & MSG_ORDER_TERMS)
+        put_terms(b, &m->terms);
     buf_u32(b, m->n_steps);
     for (uint32_t i = 0; i < m->n_steps; i++) {
         buf_u32(b, m->step[i].epoch);
@@ -147,6 +158,8 @@ msg_put_push(struct buf *b, const struct msg_push *m)
     buf_f64(b, m->norm);
     put_times(b, &m->times);
     buf_u32(b, m->factor);
+    if (m->is_long)
+        buf_f64(b, m->distance);
 }
 
 void
@@ -249,6 +262,24 @@ in_time(struct in *in, const char *field)
         err_set(in->err, ERR_PROTO, "%s: %s is %" PRId64 ", expected a time",
                 msg_name(in->type), field, v);
     return v;
+}
+
+static double
+in_number(struct in *in, const char *field, double min, double max)
+{
+    double v = rd_f64(&in->r);
+
+    if (in_wrong(in, !(v >= min && v <= max)))
+        err_set(in->err, ERR_PROTO, "%s: %s is %g, expected %g to %g",
+                msg_name(in->type), field, v, min, max);
+    return v;
+}
+
+static void
+in_terms(struct in *in, struct msg_terms *t)
+{
+    t->limit_ns = in_time(in, "limit_ns");
+    t->kept = in_number(in, "kept", -DBL_MAX, DBL_MAX);
 }
 
 static void
@@ -357,6 +388,7 @@ int
 msg_get_order(struct msg_order *m, const void *p, size_t n, struct err *err)
 {
     struct in in = in_init(MSG_ORDER, p, n, err);
+    bool has_terms;
 
     *m = (struct msg_order){0};
     m->iteration = in_u64(&in, "iteration", 1, UINT64_MAX);
@@ -365,16 +397,24 @@ msg_get_order(struct msg_order *m, const void *p, size_t n, struct err *err)
     if (in_wrong(&in,
                  m->flags & ~(uint32_t)(MSG_ORDER_PARAMS | MSG_ORDER_SHARED |
                                         MSG_ORDER_PIECES | MSG_ORDER_SERVED |
-                                        MSG_ORDER_SIZED)))
+                                        MSG_ORDER_SIZED | MSG_ORDER_FRESH |
+                                        MSG_ORDER_TERMS)))
         err_set(err, ERR_PROTO, "ORDER: unknown bits in flags %#" PRIx32,
                 m->flags);
-    m->contribution = in_u32(&in, "contribution", 0, EBSP_PUSH_MODEL);
+    has_terms = m->flags & MSG_ORDER_TERMS;
+    m->contribution = in_u32(&in, "contribution", 0,
+                             has_terms ? EBSP_PUSH_LOCAL : EBSP_PUSH_MODEL);
     m->slot = rd_u32(&in.r);
     m->lr = rd_f64(&in.r);
     if (in_wrong(&in, !isfinite(m->lr) || m->lr < 0))
         err_set(err, ERR_PROTO, "ORDER: lr is %g, expected at least 0", m->lr);
     m->held_ns = in_time(&in, "held_ns");
-    m->n_steps = in_u32(&in, "n_steps", 1, WIRE_MAX_STEPS);
+    if (has_terms)
+        in_terms(&in, &m->terms);
+    m->n_steps =
+        in_u32(&in, "n_steps",
+               has_terms && m->contribution != EBSP_PUSH_GRADIENT ? 0 : 1,
+               WIRE_MAX_STEPS);
     /* Checked first, so that a small body cannot cause a large allocation. */
     if (!in.bad && !in.r.bad &&
         (size_t)(in.r.end - in.r.p) == (size_t)m->n_steps * CURSOR_BYTES) {
@@ -404,12 +444,14 @@ msg_get_push(struct msg_push *m, const void *p, size_t n, struct err *err)
 {
     struct in in = in_init(MSG_PUSH, p, n, err);
 
+    *m = (struct msg_push){.is_long = n >= PUSH_BYTES + sizeof(double)};
     m->iteration = in_u64(&in, "iteration", 1, UINT64_MAX);
     m->version = rd_u64(&in.r);
-    m->samples = in_u64(&in, "samples", 1, INT64_MAX);
+    m->samples = in_u64(&in, "samples", m->is_long ? 0 : 1, INT64_MAX);
     m->correct = in_u64(&in, "correct", 0, m->samples);
-    m->n_steps = in_u32(&in, "n_steps", 1, WIRE_MAX_STEPS);
-    m->flags = in_u32(&in, "flags", 0, MSG_PUSH_SERVED);
+    m->n_steps = in_u32(&in, "n_steps", m->is_long ? 0 : 1, WIRE_MAX_STEPS);
+    m->flags =
+        in_u32(&in, "flags", 0, m->is_long ? MSG_PUSH_STAYS : MSG_PUSH_SERVED);
     m->loss = rd_f64(&in.r); /* any value of the network, NaN too */
     m->norm = rd_f64(&in.r);
     if (in_wrong(&in, m->norm < 0))
@@ -417,6 +459,11 @@ msg_get_push(struct msg_push *m, const void *p, size_t n, struct err *err)
                 m->norm);
     in_times(&in, &m->times);
     m->factor = rd_u32(&in.r);
+    if (m->is_long)
+        m->distance = rd_f64(&in.r);
+    if (in_wrong(&in, m->distance < 0))
+        err_set(err, ERR_PROTO, "PUSH: distance is %g, expected at least 0",
+                m->distance);
     return in_end(&in);
 }
 

@@ -24,6 +24,8 @@
 #include "wire/frame.h"
 #include "wire/work_times.h"
 
+#include <stdbool.h>
+
 struct buf;
 
 enum msg_type {
@@ -104,7 +106,15 @@ enum {
     MSG_ORDER_SHARED = 1u << 1, /* they are in `slot` of the shared memory */
     MSG_ORDER_PIECES = 1u << 2, /* they follow in pieces, from the first on */
     MSG_ORDER_SERVED = 1u << 3, /* parameter servers send them */
-    MSG_ORDER_SIZED = 1u << 4   /* the policy chose the number of samples */
+    MSG_ORDER_SIZED = 1u << 4,  /* the policy chose the number of samples */
+    MSG_ORDER_FRESH = 1u << 5,  /* the local optimizer starts anew */
+    MSG_ORDER_TERMS = 1u << 6   /* it has `terms`, and may have no steps */
+};
+
+/* What only some orders say. */
+struct msg_terms {
+    int64_t limit_ns; /* for the begin of steps; 0: none */
+    double kept;      /* weight of the last order's work, if that was LOCAL */
 };
 
 struct msg_order {
@@ -115,8 +125,9 @@ struct msg_order {
     uint32_t slot;         /* MSG_ORDER_SHARED */
     double lr;             /* for local steps */
     int64_t held_ns;       /* how long the policy held the worker before this */
-    uint32_t n_steps;      /* cursors, 1..WIRE_MAX_STEPS */
+    uint32_t n_steps;      /* cursors, up to WIRE_MAX_STEPS */
     struct msg_cursor *step;
+    struct msg_terms terms;
 };
 
 /* How the contribution is sent. */
@@ -124,7 +135,8 @@ enum {
     MSG_PUSH_BULK,
     MSG_PUSH_SHARED, /* in shared memory, where the coordinator reads it */
     MSG_PUSH_PIECES, /* it was sent before, in pieces from the last on */
-    MSG_PUSH_SERVED  /* it is sent to parameter servers */
+    MSG_PUSH_SERVED, /* it is sent to parameter servers */
+    MSG_PUSH_STAYS   /* not at all: the order was LOCAL */
 };
 
 struct msg_push {
@@ -139,6 +151,9 @@ struct msg_push {
      * before it. */
     struct work_times times;
     uint32_t factor; /* emulated slow-down, in thousandths; 0: 1 */
+    /* Its order had terms: it may stay or have no steps, and has the rest. */
+    bool is_long;
+    double distance; /* as in struct ebsp_event; may be NaN */
 };
 
 /* Some of the numbers of a vector (pieces.h), in the bulk. */

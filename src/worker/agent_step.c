@@ -201,12 +201,14 @@ get_flags(const struct agent *a)
         MSG_ORDER_PARAMS | MSG_ORDER_SHARED | MSG_ORDER_PIECES;
     bool is_local = a->order.contribution != EBSP_PUSH_GRADIENT ||
                     a->compute.job.program.model.optimizer == PROGRAM_OWN;
+    bool is_fresh =
+        (a->deal.flags & MSG_DEAL_FRESH) || (a->order.flags & MSG_ORDER_FRESH);
 
     if (a->deal.flags & MSG_DEAL_OVER)
         return EBSP_ORDER_OVER;
     return (a->order.flags & pulls ? 0 : EBSP_ORDER_KEEP) |
            (is_local ? EBSP_ORDER_LOCAL : 0) |
-           (a->deal.flags & MSG_DEAL_FRESH ? EBSP_ORDER_FRESH : 0);
+           (is_fresh ? EBSP_ORDER_FRESH : 0);
 }
 
 static void
@@ -220,6 +222,7 @@ hand_over(struct agent *a)
                                  (a->deal.flags & MSG_DEAL_EVALUATES) != 0,
                              .region = PACKET_FD_PULLED,
                              .lr_factor = a->order.lr,
+                             .limit_ns = a->order.terms.limit_ns,
                              .version = a->order.version,
                              .steps_done = a->deal.steps_done};
 

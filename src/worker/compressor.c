@@ -42,15 +42,15 @@ residual_clear(struct residual *d)
 bool
 compressor_is_for(const struct compressor *p, const struct msg_order *o)
 {
-    return p->codec && o->contribution != EBSP_PUSH_MODEL;
+    return p->codec && o->contribution <= EBSP_PUSH_DELTA;
 }
 
 int
 compressor_run(struct compressor *p, const struct msg_order *o, float *push,
                size_t n, struct err *err)
 {
-    const struct msg_cursor *at = &o->step[0];
-    uint64_t key = job_codec_key(p->job, at->epoch, at->shard, at->first);
+    struct msg_cursor at = o->n_steps ? o->step[0] : (struct msg_cursor){0};
+    uint64_t key = job_codec_key(p->job, at.epoch, at.shard, at.first);
 
     p->n_bytes = 0;
     if (!compressor_is_for(p, o))

@@ -102,14 +102,13 @@ compute_release(struct compute *c)
     loader_free(c->loader);
     shards_release(&c->shards);
     dataset_free(c->data);
-    optim_free(c->local);
+    worker_model_release(&c->model);
     if (!compute_is_shared(c))
         mem_free(c->push);
     gradient_progress_release(&c->progress);
     shm_release(&c->published);
     shm_release(&c->contribution);
     mem_free(c->own);
-    mem_free(c->base);
     mem_free(c->grad);
     compressor_release(&c->compressor);
     job_release(&c->job);
@@ -147,30 +146,6 @@ compute_use_slot(struct compute *c, uint32_t slot, struct err *err)
         return err_set(err, ERR_PROTO, "no slot %u of parameters", slot);
     c->params =
         (const float *)(const void *)(c->published.base + slot * stride);
-    return 0;
-}
-
-/* Local steps change the worker's own parameters; *base keeps those that they
- * start from. */
-static int
-prepare_local(struct compute *c, const float **base, struct err *err)
-{
-    size_t bytes = c->t->n_floats * sizeof(float);
-
-    if (!c->local)
-        c->local = optim_new(&c->job.optim, c->t, err);
-    if (!c->local || need(c, &c->own, err) != 0)
-        return -1;
-    *base = c->params;
-    if (c->params == c->own) {
-        if (need(c, &c->base, err) != 0)
-            return -1;
-        memcpy(c->base, c->own, bytes);
-        *base = c->base;
-    } else {
-        memcpy(c->own, c->params, bytes);
-        c->params = c->own;
-    }
     return 0;
 }
 
@@ -220,6 +195,7 @@ one_step(struct compute *c, const struct msg_cursor *at, float *grad,
     stats->times.compute_ns +=
         clock_now_ns() - loaded - (c->waited_ns - waited);
     stats->samples += at->count;
+    stats->n_steps++;
     stats->correct += r.correct;
     stats->loss += r.loss * (double)at->count;
     return 0;
@@ -228,8 +204,7 @@ one_step(struct compute *c, const struct msg_cursor *at, float *grad,
 void
 compute_reset(struct compute *c)
 {
-    optim_free(c->local);
-    c->local = NULL;
+    worker_model_reset_optim(&c->model);
     residual_clear(&c->compressor.residual);
 }
 
@@ -243,12 +218,82 @@ echo(struct compute *c, const struct msg_order *o, struct msg_push *stats)
     vec_set_scaled(c->push, ECHO_RATIO, c->params, c->t->n_floats);
     for (uint32_t i = 0; i < o->n_steps; i++)
         stats->samples += o->step[i].count;
-    stats->iteration = o->iteration;
-    stats->version = o->version;
     stats->n_steps = o->n_steps;
     stats->loss = stats->norm = 1; /* unknown and not used */
     stats->times.compute_ns = clock_now_ns() - start;
     stats->times.pull_ns = c->waited_ns;
+}
+
+/* Are its gradients added up?  With a limit always: a replay orders only the
+ * steps that were done, and must round alike. */
+static bool
+is_summed(const struct msg_order *o)
+{
+    return o->n_steps > 1 || o->terms.limit_ns > 0;
+}
+
+/* Allocates what the order needs, and brings the model up to date. */
+static int
+prepare(struct compute *c, const struct msg_order *o, struct err *err)
+{
+    bool is_local = o->contribution != EBSP_PUSH_GRADIENT;
+    bool needs_all = is_local || c->echo || (o->flags & MSG_ORDER_TERMS);
+
+    if (need(c, &c->push, err) != 0 ||
+        ((is_local || is_summed(o)) && need(c, &c->grad, err) != 0) ||
+        (needs_all && c->flow && on_need(c, c->t->n_floats, err) != 0) ||
+        worker_model_begin(&c->model, c->t, o, &c->params, err) != 0)
+        return -1;
+    if (!is_local || c->model.optim)
+        return 0;
+    c->model.optim = optim_new(&c->job.optim, c->t, err);
+    return c->model.optim ? 0 : -1;
+}
+
+/* Step i moves the model, or adds its gradient to the contribution. */
+static int
+take_step(struct compute *c, const struct msg_order *o, uint32_t i,
+          struct msg_push *stats, struct err *err)
+{
+    bool is_local = o->contribution != EBSP_PUSH_GRADIENT;
+    float count = (float)o->step[i].count;
+    int64_t start;
+
+    if (!is_local && !is_summed(o))
+        return one_step(c, o->step, c->push,
+                        !compressor_is_for(&c->compressor, o), stats, err);
+    if (one_step(c, &o->step[i], c->grad, false, stats, err) != 0)
+        return -1;
+    start = clock_now_ns();
+    if (is_local)
+        optim_update(c->model.optim, c->model.now, c->grad, o->lr);
+    else if (i == 0)
+        vec_set_scaled(c->push, count, c->grad, c->t->n_floats);
+    else
+        vec_axpy(c->push, count, c->grad, c->t->n_floats);
+    stats->times.compute_ns += clock_now_ns() - start;
+    return 0;
+}
+
+static int
+take_steps(struct compute *c, const struct msg_order *o, struct msg_push *stats,
+           struct err *err)
+{
+    int64_t first = clock_now_ns(), start = first;
+
+    for (uint32_t i = 0; i < o->n_steps; i++) {
+        int64_t before = stats->times.compute_ns;
+
+        if (take_step(c, o, i, stats, err) != 0)
+            return -1;
+        if (o->terms.limit_ns == 0 || !c->flow)
+            continue;
+        c->flow->stepped(c->flow->ctx, start, stats->times.compute_ns - before);
+        start = clock_now_ns();
+        if (start - first >= o->terms.limit_ns)
+            break;
+    }
+    return 0;
 }
 
 int
@@ -256,57 +301,35 @@ compute_order(struct compute *c, const struct msg_order *o,
               const struct compute_flow *flow, struct msg_push *stats,
               const float **push, struct err *err)
 {
-    bool local = o->contribution != EBSP_PUSH_GRADIENT;
-    const float *base = NULL;
     size_t n = c->t->n_floats;
     int64_t start;
-    bool is_final;
-    float *grad;
 
-    memset(stats, 0, sizeof *stats);
+    *stats = (struct msg_push){.iteration = o->iteration,
+                               .version = o->version,
+                               .is_long = o->flags & MSG_ORDER_TERMS};
+    if (o->contribution == EBSP_PUSH_LOCAL)
+        stats->flags = MSG_PUSH_STAYS;
     c->flow = flow;
     c->waited_ns = 0;
-    if (need(c, &c->push, err) != 0 ||
-        ((local || o->n_steps > 1) && need(c, &c->grad, err) != 0) ||
-        (local && flow && on_need(c, n, err) != 0) ||
-        (local && prepare_local(c, &base, err) != 0))
+    if (prepare(c, o, err) != 0)
         return -1;
     *push = c->push;
     if (c->echo) {
-        if (flow && on_need(c, n, err) != 0)
-            return -1;
         echo(c, o, stats);
         return compressor_run(&c->compressor, o, c->push, n, err);
     }
-    grad = local || o->n_steps > 1 ? c->grad : c->push;
-    is_final = grad == c->push && !compressor_is_for(&c->compressor, o);
-    for (uint32_t i = 0; i < o->n_steps; i++) {
-        float count = (float)o->step[i].count;
-
-        if (one_step(c, &o->step[i], grad, is_final, stats, err) != 0)
-            return -1;
-        start = clock_now_ns();
-        if (local)
-            optim_update(c->local, c->own, grad, o->lr);
-        else if (o->n_steps > 1 && i == 0)
-            vec_set_scaled(c->push, count, grad, n);
-        else if (o->n_steps > 1)
-            vec_axpy(c->push, count, grad, n);
-        stats->times.compute_ns += clock_now_ns() - start;
-    }
+    if (take_steps(c, o, stats, err) != 0)
+        return -1;
     start = clock_now_ns();
-    if (o->contribution == EBSP_PUSH_DELTA)
-        vec_sub(c->push, c->params, base, n);
-    else if (o->contribution == EBSP_PUSH_MODEL)
-        memcpy(c->push, c->params, n * sizeof(float));
-    else if (o->n_steps > 1)
+    if (o->contribution != EBSP_PUSH_GRADIENT)
+        stats->distance =
+            worker_model_end(&c->model, c->t, o->contribution, c->push);
+    else if (is_summed(o))
         vec_scale(c->push, 1.0f / (float)stats->samples, n);
     if (compressor_run(&c->compressor, o, c->push, n, err) != 0)
         return -1;
-    stats->iteration = o->iteration;
-    stats->version = o->version;
-    stats->n_steps = o->n_steps;
-    stats->loss /= (double)stats->samples;
+    if (stats->samples > 0)
+        stats->loss /= (double)stats->samples;
     stats->norm = optim_norm(c->t, c->push);
     stats->times.compute_ns += clock_now_ns() - start;
     stats->times.pull_ns = c->waited_ns;

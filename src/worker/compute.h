@@ -9,6 +9,7 @@
 #include "wire/msg.h"
 #include "worker/compressor.h"
 #include "worker/gradient_progress.h"
+#include "worker/model.h"
 
 struct err;
 
@@ -20,6 +21,9 @@ struct compute_flow {
     /* The last n floats of the contribution v are final, while the others are
      * still being computed.  Not called for every kind of order. */
     void (*final)(void *ctx, const float *v, size_t n);
+    /* After each step of an order with a time limit: may take as long as a
+     * slower machine would still need. */
+    void (*stepped)(void *ctx, int64_t start_ns, int64_t compute_ns);
     void *ctx;
 };
 
@@ -32,14 +36,10 @@ struct compute {
     bool echo;
     struct net *net;
     const struct segtab *t;
-    struct optim *local; /* created by the first order with local steps */
-    /* Parameters of the next order: a published vector, which is only read, or
-     * `own`. */
+    struct worker_model model;
+    /* Parameters of the next order: a published vector, `own` or model.now. */
     const float *params;
-    /* Pulled over a connection, or changed by local steps; NULL until
-     * needed. */
-    float *own;
-    float *base; /* `own` before local steps; NULL until needed */
+    float *own;  /* pulled over a connection; NULL until needed */
     float *grad; /* of one step of several; NULL until needed */
     float *push; /* the contribution; NULL until needed */
     struct compressor compressor;
@@ -90,7 +90,7 @@ void compute_reset(struct compute *c);
 /* Executes an order on the parameters above.  Sets *push, and in `stats`
  * iteration, version, samples, correct, n_steps, loss, norm, data_ns,
  * compute_ns and pull_ns (the time spent waiting for parameters).  `flow` may
- * be NULL. */
+ * be NULL; then a time limit does not count. */
 int compute_order(struct compute *c, const struct msg_order *o,
                   const struct compute_flow *flow, struct msg_push *stats,
                   const float **push, struct err *err);

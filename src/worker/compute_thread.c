@@ -38,6 +38,7 @@ struct compute_thread {
     struct msg_order order;
     struct msg_push stats;
     const float *push;
+    uint64_t n_limited; /* steps of orders with a time limit, so far */
 };
 
 /* ---- the thread ---------------------------------------------------------- */
@@ -49,7 +50,7 @@ get_size(const struct compute_thread *t)
 {
     return t->order.flags & MSG_ORDER_SIZED
                ? speed_size_factor(SPEED_FIXED,
-                                   (double)t->stats.samples / t->order.n_steps,
+                                   (double)t->stats.samples / t->stats.n_steps,
                                    t->compute.job.batch)
                : 1;
 }
@@ -58,17 +59,13 @@ get_size(const struct compute_thread *t)
  * when the worker stops, and calculates the end again when the emulation
  * changes. */
 static void
-emulate(struct compute_thread *t, int64_t start)
+emulate(struct compute_thread *t, struct emulator_order o)
 {
-    int64_t now = clock_now_ns(), end;
-    struct emulator_order o = {.iteration = t->order.iteration,
-                               .n_steps = t->order.n_steps,
-                               .size = get_size(t),
-                               .start_ns = start,
-                               .computed_ns = now,
-                               .compute_ns = t->stats.times.compute_ns};
+    int64_t now, end;
     double factor = 1;
 
+    o.size = get_size(t);
+    o.computed_ns = clock_now_ns();
     uv_mutex_lock(&t->lock);
     for (;;) {
         end = emulator_get_end(&t->emulator, &o, &factor);
@@ -80,6 +77,18 @@ emulate(struct compute_thread *t, int64_t start)
     uv_mutex_unlock(&t->lock);
     t->stats.times.compute_ns += now - o.computed_ns;
     t->stats.factor = emulator_round(factor);
+}
+
+/* Under a time limit each step is emulated like an order of its own. */
+static void
+emulate_step(void *ctx, int64_t start_ns, int64_t compute_ns)
+{
+    struct compute_thread *t = ctx;
+
+    emulate(t, (struct emulator_order){.iteration = ++t->n_limited,
+                                       .n_steps = 1,
+                                       .start_ns = start_ns,
+                                       .compute_ns = compute_ns});
 }
 
 /* Waits for the first `end` floats of the parameters. */
@@ -122,12 +131,17 @@ static void
 execute(struct compute_thread *t)
 {
     const struct compute_flow flow = {
-        .need = await, .final = publish, .ctx = t};
+        .need = await, .final = publish, .stepped = emulate_step, .ctx = t};
     int64_t start = clock_now_ns();
 
     if (compute_order(&t->compute, &t->order, &flow, &t->stats, &t->push,
-                      &t->err) == 0)
-        emulate(t, start);
+                      &t->err) == 0 &&
+        t->order.n_steps > 0 && t->order.terms.limit_ns == 0)
+        emulate(t, (struct emulator_order){.iteration = t->order.iteration,
+                                           .n_steps = t->order.n_steps,
+                                           .start_ns = start,
+                                           .compute_ns =
+                                               t->stats.times.compute_ns});
 }
 
 static void

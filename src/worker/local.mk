@@ -13,6 +13,7 @@ libebsp_a_SOURCES += \
 	src/worker/engine.c \
 	src/worker/gradient_progress.c src/worker/gradient_progress.h \
 	src/worker/handshake.c src/worker/handshake.h \
+	src/worker/model.c src/worker/model.h \
 	src/worker/packet_in.c src/worker/packet_in.h \
 	src/worker/probe.c src/worker/probe.h \
 	src/worker/probe_impl.h \

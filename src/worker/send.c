@@ -168,7 +168,9 @@ worker_send_push(struct worker *w)
 
     w->push = *engine_get_result(w, &push);
     account(w);
-    if (w->join.served) {
+    if (w->push.flags == MSG_PUSH_STAYS) {
+        send_push(w, NULL, 0);
+    } else if (w->join.served) {
         w->push.flags = MSG_PUSH_SERVED;
         send_push(w, NULL, 0);
         server_links_push(w, push, n / sizeof *push, true);

@@ -5,6 +5,7 @@
 #include POLICY_H
 
 #include <stdlib.h>
+#include <string.h>
 
 #ifdef FAULT_UNDEFINED_SYMBOL
 extern int ebsp_has_no_such_function(void);
@@ -25,9 +26,13 @@ static unsigned n_static;
 static int32_t
 act(const struct policy *p, uint32_t kind, uint32_t worker, double weight)
 {
-    struct ebsp_action a = {sizeof a, kind, worker, 0, weight, 0,
-                            0,        0,    0,      0, 0,      0};
+    struct ebsp_action a;
 
+    memset(&a, 0, sizeof a);
+    a.struct_size = sizeof a;
+    a.kind = kind;
+    a.worker = worker;
+    a.weight = weight;
     return p->host->act(p->host->ctx, &a);
 }
 

@@ -29,6 +29,7 @@ job_keys() { "$EBSP_SRCDIR/tests/bats/job-keys" "$@"; }
 
 @test "the error for a key in the wrong place names the right one" {
     job_keys code "$EBSP_SRCDIR" | sed -nE '/^(layer|init):/d
+        /^outer:/{/scaled/!d}
         /^job (origin|\$schema)$/d; s/^job //
         s/^normalize /augment.normalize./; s/:[^ ]*//; s/ /./; p' | LC_ALL=C sort -u |
         diff - <(sed -n 's/^    "\(.*\)",$/\1/p' "$EBSP_SRCDIR/src/job/key_paths.c")

@@ -44,8 +44,8 @@ page() {
             s/\s+/ /g;
             s/[BICF]<([^<>]*)>/$1/g;
             $range = "$1 from $2 to $3"
-                if /(integer|number) from (\d+) to (\d+)/;
-            $default = $1 if !$default && /default (\d+)/;
+                if /(integer|number) from ([\d.]*\d) to (\d+)/;
+            $default = $1 if !$default && /default ([\d.]*\d)/;
             $default = $1 if !$default && /(\w+) \(default[;)]/;
         }' "$man/ebsp-policy-$1.7.pod" | sort
 }
@@ -72,6 +72,8 @@ promise() { "$EBSP" policy show "$1" | sed -n 's/^promises.*: //p'; }
     [ "$(promise backup)" = "staleness at most 0" ]
     [ "$(promise backup:backups=0)" = "$(promise bsp)" ]
     [ -z "$(promise kasync)" ]
+    [ "$(promise local)" = "staleness at most 0" ]
+    [ -z "$(promise fedbuff)" ]
     # (n - 1)(R + G)
     [ "$(promise elasticbsp:lookahead=5,max_gap=2)" = "staleness at most 21" ]
     [ "$(promise elasticbsp:between=local)" = "staleness at most 0" ]

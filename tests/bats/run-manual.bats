@@ -49,6 +49,8 @@ told() {
         j.json -p asp
         j.json -p backup --slow 0:3 --pace 5
         j.json -p elasticbsp:between=local
+        j.json -p local:cycle=0.5,state=fresh
+        j.json -p local:limit=1
         bad.json
         j.json --max-seconds 0.5 --epochs 1000000
         iid.json' >runs

@@ -93,6 +93,13 @@ timer(void *ctx, int64_t at_ns)
     ((struct stream *)ctx)->timer_ns = at_ns;
 }
 
+static struct policy_host_progress
+get_progress(void *ctx, uint32_t worker)
+{
+    (void)ctx;
+    return (struct policy_host_progress){.share = 0.5, .batches = 1 + worker};
+}
+
 /* One instruction; -1: the policy did something wrong. */
 static int
 step(struct stream *s, uint8_t op, struct err *err)
@@ -178,8 +185,8 @@ draw_spec(const struct policy_lib *lib, struct rd *r, struct buf *spec)
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const struct policy_host_driver driver = {.release = release,
-                                                     .timer = timer};
+    static const struct policy_host_driver driver = {
+        .release = release, .timer = timer, .get_progress = get_progress};
     struct stream s = {.timer_ns = INT64_MAX};
     struct policy_host_config config = {
         .driver = &driver, .ctx = &s, .max_workers = N_WORKERS, .seed = 1};

@@ -162,9 +162,12 @@ script_init(struct script *s, uint32_t n, script_fn *on_event)
         .on_event = script_on_event,
         .bounds = script_bounds,
     };
-    s->driver =
-        (struct policy_host_driver){script_add,     script_commit, script_drop,
-                                    script_release, script_timer,  script_note};
+    s->driver = (struct policy_host_driver){.add = script_add,
+                                            .commit = script_commit,
+                                            .drop = script_drop,
+                                            .release = script_release,
+                                            .timer = script_timer,
+                                            .note = script_note};
     s->config = (struct policy_host_config){
         .lib = &s->lib, .driver = &s->driver, .ctx = s, .max_workers = n};
 }

@@ -162,7 +162,7 @@ counts_agree(const struct model *m)
 static bool
 run_schedule(uint64_t seed, uint64_t number)
 {
-    struct assign_config c = {ASSIGN_DYNAMIC, 0.3};
+    struct assign_config c = {ASSIGN_DYNAMIC, 0.3, false};
     int32_t label[MAX_SAMPLES];
     struct model m = {.n_out = 0};
     bool right = false;
@@ -219,7 +219,7 @@ each_sample_is_used_exactly_once(uint64_t seed)
 static struct shards
 one_shard(uint32_t n)
 {
-    struct assign_config c = {ASSIGN_DYNAMIC, 0};
+    struct assign_config c = {ASSIGN_DYNAMIC, 0, false};
     struct shards s;
 
     if (shards_init(&s, &c, 3, NULL, n, 0, 1, NULL) != 0)
@@ -460,7 +460,7 @@ shards(void)
 {
     enum { N = 5000 };
     static int32_t label[N];
-    struct assign_config c = {ASSIGN_IID, 0};
+    struct assign_config c = {ASSIGN_IID, 0, false};
     struct err e = ERR_INIT;
     struct shards s;
     uint32_t small = N, large = 0;

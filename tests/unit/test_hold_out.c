@@ -114,7 +114,7 @@ static void
 the_loader_finds_them(enum assign_kind kind)
 {
     struct dataset *all = make("", 1, NULL), *d = make("0.2", 1, NULL);
-    struct assign_config c = {kind, 1.0};
+    struct assign_config c = {kind, 1.0, false};
     struct augment_config none = {0};
     int seen[N] = {0}, n_once = 0, n_right = 0, at;
     struct loader *l;

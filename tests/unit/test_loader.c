@@ -44,7 +44,7 @@ make_data(enum data_type type)
 static struct shards
 make_shards(enum assign_kind kind)
 {
-    struct assign_config c = {kind, 0};
+    struct assign_config c = {kind, 0, false};
     struct shards s;
 
     if (shards_init(&s, &c, 3, numbers, N, N, 1, NULL) != 0)

@@ -183,14 +183,14 @@ static int32_t
 release_flags(struct script *s, const struct ebsp_event *e)
 {
     ACT(s, DROP, .worker = e->worker);
-    return ACT(s, RELEASE, .worker = e->worker, .flags = 2);
+    return ACT(s, RELEASE, .worker = e->worker, .flags = 8);
 }
 
 static int32_t
 release_what(struct script *s, const struct ebsp_event *e)
 {
     ACT(s, DROP, .worker = e->worker);
-    return ACT(s, RELEASE, .worker = e->worker, .contribution = 3);
+    return ACT(s, RELEASE, .worker = e->worker, .contribution = 4);
 }
 
 static int32_t
@@ -231,7 +231,7 @@ static const struct wrong {
     {unknown_kind, "unknown action kind 99"},
     {kind_zero, "unknown action kind 0"},
     {null_action, "act(NULL)"},
-    {short_action, "action with struct_size 48, expected 64"},
+    {short_action, "action with struct_size 48, expected 120"},
     {later_field, "action 1 uses a field that this ebsp does not know"},
     {reserved, "ADD with a value in \"reserved\", expected 0"},
     {stray_worker, "COMMIT with a value in \"worker\", expected 0"},

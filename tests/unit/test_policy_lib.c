@@ -151,8 +151,9 @@ wrong_policies(void)
             "struct_size 88, expected 104");
     REFUSED(policy.p.struct_size = 4097, "struct_size 4097, expected 104");
     REFUSED(policy.p.abi_major = 0,
-            "built for policy ABI 0.9, this ebsp has 1.0");
-    REFUSED(policy.p.needs = 4, "needs what this ebsp cannot do (bits 0x4)");
+            "built for policy ABI 0.9, this ebsp has 1.1");
+    REFUSED(policy.p.needs = EBSP_CAN_PEERS,
+            "needs what this ebsp cannot do (bits 0x10)");
     REFUSED(policy.p.create = NULL, "no create callback");
     REFUSED(policy.p.destroy = NULL, "no destroy callback");
     REFUSED(policy.p.name = NULL, "no proper name (a-z, 0-9, -; at most 32)");
@@ -362,7 +363,7 @@ plugins_are_found(void)
        "another is not");
     is_str(err.text,
            "no policy \"aps\", did you mean \"asp\"? (policies: asp, backup, "
-           "balance, bsp, dssp, elasticbsp, kasync, ssp)",
+           "balance, bsp, dssp, elasticbsp, fedbuff, kasync, local, ssp)",
            "and the nearest is suggested");
     err_clear(&err);
     ok(policy_lib_open(&lib, "", &err) != 0 && err.code == ERR_USAGE,

@@ -148,10 +148,17 @@ test_frame_flips(void)
  * have read, so that all can be treated alike. */
 static struct msg_cursor steps[] = {{1, 2, UINT64_C(1) << 40, 128},
                                     {3, 4, 5, 6}};
-static const struct msg_order an_order = {7,    9,   MSG_ORDER_PARAMS, 1,    0,
-                                          0.05, 123, ARRAY_LEN(steps), steps};
-static const struct msg_push a_push = {
-    7, 9, 256, 200, 2, 0, 1.5, 0.25, {10, 20, 30, 40, 50, 60, 70}, 1500};
+static const struct msg_order an_order = {
+    7, 9, MSG_ORDER_PARAMS, 1, 0, 0.05, 123, ARRAY_LEN(steps), steps, {0}};
+static const struct msg_push a_push = {.iteration = 7,
+                                       .version = 9,
+                                       .samples = 256,
+                                       .correct = 200,
+                                       .n_steps = 2,
+                                       .loss = 1.5,
+                                       .norm = 0.25,
+                                       .times = {10, 20, 30, 40, 50, 60, 70},
+                                       .factor = 1500};
 static const struct msg_ready a_ready = {1, 1000, 3, 4};
 static const struct msg_bye a_bye = {12, 100, {10, 20, 30, 25, 15, 18, 14}};
 static const struct msg_hello a_hello = {.rank = 5,
@@ -515,8 +522,8 @@ test_order_ranges(void)
     WHY(order, iteration = 0, an_order);
     is_str(why, "ORDER: iteration is 0, expected 1 to 18446744073709551615",
            "orders are counted from 1");
-    WHY(order, flags = 32, an_order);
-    is_str(why, "ORDER: unknown bits in flags 0x20", "unknown flag");
+    WHY(order, flags = 1024, an_order);
+    is_str(why, "ORDER: unknown bits in flags 0x400", "unknown flag");
     WHY(order, contribution = 3, an_order);
     is_str(why, "ORDER: contribution is 3, expected 0 to 2",
            "unknown contribution");
@@ -531,12 +538,32 @@ test_order_ranges(void)
     WHY(order, n_steps = 0, an_order);
     is_str(why, "ORDER: n_steps is 0, expected 1 to 4096", "no steps");
     bad[0] = (struct msg_cursor){1, 0, 0, 0};
-    WHY(order, step = bad, {1, 0, 0, 0, 0, 0, 0, 1, NULL});
+    WHY(order, step = bad, {1, 0, 0, 0, 0, 0, 0, 1, NULL, {0}});
     is_str(why, "ORDER: count of a step is 0, expected 1 to 4294967295",
            "empty mini-batch");
     bad[0] = (struct msg_cursor){1, 0, UINT64_MAX, 1};
-    WHY(order, step = bad, {1, 0, 0, 0, 0, 0, 0, 1, NULL});
+    WHY(order, step = bad, {1, 0, 0, 0, 0, 0, 0, 1, NULL, {0}});
     ok(strstr(why, "first sample of a step"), "%s", why);
+}
+
+static void
+test_terms(void)
+{
+    const struct msg_order empty = {
+        .iteration = 1, .flags = MSG_ORDER_TERMS, .contribution = 3};
+    const struct msg_push stays = {
+        .iteration = 1, .flags = MSG_PUSH_STAYS, .is_long = true};
+
+    WHY(order, terms.limit_ns = -1, empty);
+    is_str(why, "ORDER: limit_ns is -1, expected a time", "negative limit");
+    WHY(order, terms.kept = (double)NAN, empty);
+    ok(strstr(why, "ORDER: kept is"), "%s", why);
+    WHY(order, contribution = 0, empty);
+    is_str(why, "ORDER: n_steps is 0, expected 1 to 4096",
+           "a gradient of nothing");
+    WHY(push, distance = -1, stays);
+    is_str(why, "PUSH: distance is -1, expected at least 0",
+           "negative distance");
 }
 
 static void
@@ -549,11 +576,11 @@ test_order_sizes(void)
 
     for (size_t i = 0; i <= WIRE_MAX_STEPS; i++)
         many[i].count = 1;
-    m = (struct msg_order){1, 0, 0, 0, 0, 0, 0, WIRE_MAX_STEPS, many};
+    m = (struct msg_order){1, 0, 0, 0, 0, 0, 0, WIRE_MAX_STEPS, many, {0}};
     msg_put_order(&b, &m);
     is_int(msg_get_order(&m, b.data, b.len, &e), 0, "4096 steps are accepted");
     msg_order_release(&m);
-    m = (struct msg_order){1, 0, 0, 0, 0, 0, 0, WIRE_MAX_STEPS + 1, many};
+    m = (struct msg_order){1, 0, 0, 0, 0, 0, 0, WIRE_MAX_STEPS + 1, many, {0}};
     buf_clear(&b);
     msg_put_order(&b, &m);
     is_int(msg_get_order(&m, b.data, b.len, &e), -1, "4097 are not");
@@ -710,6 +737,7 @@ main(void)
     test_hello_layout();
     test_layout_of_times();
     test_order_ranges();
+    test_terms();
     test_order_sizes();
     test_push_ranges();
     test_push_flags();

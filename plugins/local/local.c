@@ -1,0 +1,395 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Local SGD (Stich 2019) and federated averaging (McMahan et al. 2017): the
+ * members of a round start from the same parameters and make steps of their
+ * own; the mean of their movements is one update.
+ *
+ * Pushes are added by rank, so the bits do not depend on who is first.  An
+ * event takes O(1), the end of a round O(workers). */
+#include "act.h"
+#include "steps.h"
+
+#include <stdbool.h>
+#include <stdlib.h>
+
+#define CYCLE_STAGES 8 /* learning rates within a round */
+#define HEADROOM                                                               \
+    4 /* with a limit: steps ordered for each one done last time               \
+       */
+
+enum state {
+    ABSENT,
+    HELD,    /* until it is drawn */
+    WORKING, /* in this round */
+    PUSHED,  /* has done its part of it */
+    LATE     /* works in a round that is over */
+};
+
+struct worker {
+    enum state state;
+    bool had_turn;
+    uint64_t steps; /* of a round, before `stretch` */
+    struct stint stint;
+    double weight; /* PUSHED */
+};
+
+struct local {
+    const struct ebsp_host *host;
+    int64_t limit_ns;
+    double share, quorum, cycle, plateau, from;
+    bool is_equal, is_fresh;
+
+    struct worker *worker;
+    uint32_t *urn; /* room for a draw */
+    uint32_t n_present, n_working, n_pushed;
+    bool is_started;
+    bool is_early;               /* the round began before `from` */
+    uint64_t stretch;            /* factor of the steps, from plateaus */
+    double loss_sum, loss_steps; /* of this round */
+    double last_loss;            /* mean of the one before; 0: unknown */
+};
+
+static void
+local_destroy(void *self)
+{
+    struct local *s = self;
+
+    free(s->worker);
+    free(s->urn);
+    free(s);
+}
+
+/* NULL, or why the options do not go together. */
+static const char *
+read_options(struct local *s, const struct ebsp_host *host)
+{
+    s->limit_ns = (int64_t)ceil(host->option_number(host->ctx, "limit") * 1e6);
+    s->share = host->option_number(host->ctx, "share");
+    s->quorum = host->option_number(host->ctx, "quorum");
+    s->cycle = host->option_number(host->ctx, "cycle");
+    s->plateau = host->option_number(host->ctx, "plateau");
+    s->from = host->option_number(host->ctx, "from");
+    s->is_equal = host->option_text(host->ctx, "weight")[0] == 'e';
+    s->is_fresh = host->option_text(host->ctx, "state")[0] == 'f';
+    if (s->limit_ns > 0 && (s->cycle < 1 || s->plateau > 0 ||
+                            host->option_number(host->ctx, "epochs") > 0))
+        return "limit does not go with epochs, cycle or plateau";
+    return NULL;
+}
+
+static void *
+local_create(const struct ebsp_host *host)
+{
+    struct local *s = calloc(1, sizeof *s);
+    const char *why = "out of memory";
+
+    if (s) {
+        s->host = host;
+        s->stretch = 1;
+        s->worker = calloc(host->max_workers, sizeof *s->worker);
+        s->urn = calloc(host->max_workers, sizeof *s->urn);
+        if (s->worker && s->urn)
+            why = read_options(s, host);
+        if (!why)
+            return s;
+        local_destroy(s);
+    }
+    host->fail(host->ctx, why);
+    return NULL;
+}
+
+/* ---- the begin of a round ---- */
+
+/* Draws held workers that have not had their turn, until `wanted` work. */
+static void
+draw_from_rest(struct local *s, uint32_t wanted)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < s->host->max_workers; i++)
+        if (s->worker[i].state == HELD && !s->worker[i].had_turn)
+            s->urn[n++] = i;
+    for (; n > 0 && s->n_working < wanted; s->n_working++) {
+        uint32_t *lot = &s->urn[s->host->random(s->host->ctx) % n];
+
+        s->worker[*lot].state = WORKING;
+        s->worker[*lot].had_turn = true;
+        *lot = s->urn[--n];
+    }
+}
+
+static void
+draw_members(struct local *s)
+{
+    uint32_t wanted = (uint32_t)fmax(1, round(s->share * s->n_present));
+
+    draw_from_rest(s, wanted);
+    if (s->n_working == wanted)
+        return;
+    for (uint32_t i = 0; i < s->host->max_workers; i++)
+        s->worker[i].had_turn = false;
+    draw_from_rest(s, wanted);
+}
+
+static uint64_t
+count_steps(const struct local *s, const struct worker *w)
+{
+    uint64_t most = w->steps > STEPS_PER_ORDER && s->limit_ns == 0
+                        ? w->steps
+                        : STEPS_PER_ORDER;
+
+    if (s->is_early)
+        return 1;
+    return w->steps * s->stretch < most ? w->steps * s->stretch : most;
+}
+
+/* push: its last one in this round, or NULL. */
+static int32_t
+order(struct local *s, uint32_t worker, const struct ebsp_event *push)
+{
+    struct stint *stint = &s->worker[worker].stint;
+    struct ebsp_action how = stint_next(stint, push);
+
+    how.limit_ns = s->limit_ns;
+    if (stint->given > 1)
+        how.lr_factor = pow(s->cycle, (double)(stint->given - 1) /
+                                          (double)(stint->orders - 1));
+    if (!push && s->is_fresh)
+        how.flags |= EBSP_RELEASE_FRESH;
+    return act_order(s->host, worker, how);
+}
+
+static int32_t
+begin_round(struct local *s, double progress)
+{
+    s->is_early = progress < s->from;
+    s->loss_sum = s->loss_steps = 0;
+    draw_members(s);
+    for (uint32_t i = 0; i < s->host->max_workers; i++) {
+        struct worker *w = &s->worker[i];
+
+        if (w->state != WORKING)
+            continue;
+        w->stint =
+            stint_plan(count_steps(s, w), s->cycle < 1 ? CYCLE_STAGES : 1);
+        if (order(s, i, NULL) != 0)
+            return -1;
+    }
+    return 0;
+}
+
+/* ---- its end ---- */
+
+static void
+watch_loss(struct local *s)
+{
+    double loss = s->loss_sum / s->loss_steps;
+
+    if (s->last_loss > 0 && loss > (1 - s->plateau) * s->last_loss &&
+        s->stretch < STEPS_PER_ORDER)
+        s->stretch *= 2;
+    s->last_loss = loss;
+}
+
+static int32_t
+end_round(struct local *s)
+{
+    double sum = 0;
+
+    for (uint32_t i = 0; i < s->host->max_workers; i++) {
+        struct worker *w = &s->worker[i];
+
+        if (w->state == WORKING)
+            w->state = LATE;
+        if (w->state != PUSHED)
+            continue;
+        w->state = HELD;
+        sum += w->weight;
+        if (act_add(s->host, i, w->weight) != 0)
+            return -1;
+    }
+    s->n_working = s->n_pushed = 0;
+    if (s->plateau > 0 && !s->is_early)
+        watch_loss(s);
+    return act_commit(s->host, 1 / sum);
+}
+
+/* After each event: ends the round and begins the next one when it is time. */
+static int32_t
+advance(struct local *s, double progress)
+{
+    uint32_t members = s->n_working + s->n_pushed;
+
+    if (s->n_pushed > 0 && (double)s->n_pushed / members >= s->quorum &&
+        end_round(s) != 0)
+        return -1;
+    return s->is_started && s->n_working == 0 ? begin_round(s, progress) : 0;
+}
+
+/* ---- events ---- */
+
+static int32_t
+on_join(struct local *s, const struct ebsp_event *e)
+{
+    uint64_t steps =
+        s->limit_ns > 0 ? STEPS_PER_ORDER : steps_count(s->host, e);
+
+    s->worker[e->worker] = (struct worker){.state = HELD, .steps = steps};
+    s->n_present++;
+    return steps > 0 ? 0 : -1;
+}
+
+static int32_t
+on_push(struct local *s, const struct ebsp_event *e)
+{
+    struct worker *w = &s->worker[e->worker];
+
+    if (w->state == LATE) {
+        w->state = HELD;
+        return act_drop(s->host, e->worker);
+    }
+    s->loss_sum += e->loss * (double)e->steps;
+    s->loss_steps += (double)e->steps;
+    if (!stint_is_over(&w->stint))
+        return act_add(s->host, e->worker, 1) == 0 ? order(s, e->worker, e)
+                                                   : -1;
+    if (s->limit_ns > 0 && !s->is_early)
+        w->steps = HEADROOM * (e->steps + 1);
+    w->state = PUSHED;
+    w->weight = s->is_equal ? 1 : (double)e->samples;
+    s->n_working--;
+    s->n_pushed++;
+    return 0;
+}
+
+static void
+on_leave(struct local *s, struct worker *w)
+{
+    s->n_present--;
+    s->n_working -= w->state == WORKING;
+    s->n_pushed -= w->state == PUSHED;
+    w->state = ABSENT;
+}
+
+static int32_t
+local_on_event(void *self, const struct ebsp_event *e)
+{
+    struct local *s = self;
+    int32_t r = 0;
+
+    switch (e->kind) {
+    case EBSP_EVENT_START:
+        s->is_started = true;
+        break;
+    case EBSP_EVENT_JOIN:
+        r = on_join(s, e);
+        break;
+    case EBSP_EVENT_PUSH:
+        r = on_push(s, e);
+        break;
+    case EBSP_EVENT_LEAVE:
+        on_leave(s, &s->worker[e->worker]);
+        break;
+    default:
+        return 0;
+    }
+    return r == 0 ? advance(s, e->progress) : -1;
+}
+
+static void
+local_bounds(void *self, struct ebsp_bounds *b)
+{
+    (void)self;
+    b->flags = EBSP_BOUND_STALENESS;
+    b->max_staleness = 0;
+}
+
+static const struct ebsp_option options[] = {
+    {
+        .name = "steps",
+        .fallback = "10",
+        .help = "local steps of a round",
+        .type = EBSP_OPTION_INTEGER,
+        .minimum = 1,
+        .maximum = 1000000,
+    },
+    {
+        .name = "epochs",
+        .fallback = "0",
+        .help = "above 0, instead of steps: passes over a worker's data",
+        .type = EBSP_OPTION_NUMBER,
+        .maximum = 1000,
+    },
+    {
+        .name = "limit",
+        .fallback = "0",
+        .help = "above 0, instead of steps: milliseconds of a round",
+        .type = EBSP_OPTION_NUMBER,
+        .maximum = 3600000,
+    },
+    {
+        .name = "share",
+        .fallback = "1",
+        .help = "share of the workers that take part in a round",
+        .type = EBSP_OPTION_NUMBER,
+        .maximum = 1,
+    },
+    {
+        .name = "quorum",
+        .fallback = "1",
+        .help = "share of the members whose pushes end a round",
+        .type = EBSP_OPTION_NUMBER,
+        .maximum = 1,
+    },
+    {
+        .name = "weight",
+        .fallback = "samples",
+        .help = "weight of a push in the mean",
+        .words = "samples|equal",
+        .type = EBSP_OPTION_WORD,
+    },
+    {
+        .name = "state",
+        .fallback = "keep",
+        .help = "state of the local optimizers in a new round",
+        .words = "keep|fresh",
+        .type = EBSP_OPTION_WORD,
+    },
+    {
+        .name = "cycle",
+        .fallback = "1",
+        .help = "factor of the learning rate at the end of a round",
+        .type = EBSP_OPTION_NUMBER,
+        .minimum = 0.001,
+        .maximum = 1,
+    },
+    {
+        .name = "plateau",
+        .fallback = "0",
+        .help = "double the round when the loss falls by a smaller share",
+        .type = EBSP_OPTION_NUMBER,
+        .maximum = 1,
+    },
+    {
+        .name = "from",
+        .fallback = "0",
+        .help = "progress of the run up to which a round has one step",
+        .type = EBSP_OPTION_NUMBER,
+        .maximum = 1,
+    },
+};
+
+static const struct ebsp_policy local = {
+    EBSP_POLICY_HEAD,
+    .needs = EBSP_CAN_LOCAL_STEPS | EBSP_CAN_STAY,
+    .name = "local",
+    .version = "1.0",
+    .summary = "rounds of local steps, then the mean of the models",
+    .options = options,
+    .n_options = sizeof options / sizeof options[0],
+    .create = local_create,
+    .destroy = local_destroy,
+    .on_event = local_on_event,
+    .bounds = local_bounds,
+};
+
+EBSP_POLICY_EXPORT(local);

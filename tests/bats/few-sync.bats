@@ -1,0 +1,151 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# Policies with few synchronizations: what must be equal, live runs, faults.
+# shellcheck disable=SC2016 # jq has variables of its own
+load ebsp
+load jobs
+
+# It learns slowly, so that the test loss shows every difference.
+job() { blobs_job j.json ".workers = 4 | .optimizer.lr = 0.002 | ${1:-.}"; }
+
+# virtual KEY SPEC [ARG...]: a value of a training in virtual time.
+virtual() {
+    ebsp simulate --train j.json -q --json --speeds "${speeds:-10}" -p "${@:2}" |
+        jq -er "first(.. | objects | select(has(\"$1\"))).$1" | grep .
+}
+
+# close SPEC SPEC [ARG...]: equal but for the rounding of 100 float32 updates.
+close() {
+    jq -en --argjson a "$(virtual test_loss "$1" "${@:3}")" \
+        --argjson b "$(virtual test_loss "$2" "${@:3}")" \
+        '$a, $b, ($a / $b - 1 | fabs) < 2e-5'
+}
+
+# replays: the run gives its bits again, with its policy and without.
+replays() {
+    ebsp replay run --json | jq -e '.identical and .actions > 9'
+    ebsp replay run --json --follow | jq -e .identical
+}
+
+# live SPEC [ARG...]: a whole run.
+live() {
+    echo "live $*"
+    rm -rf run
+    ebsp train j.json -q -r run -p "$@"
+    json_true run/summary.json '.samples == 1920'
+    replays
+}
+
+# events KIND EXPRESSION: holds for the list of these events of the run.
+events() { jq -es "map(select(.event == \"$1\")) | $2" run/events.jsonl; }
+
+# survives SPEC: two workers are killed, and each sample is used once.
+survives() {
+    rm -rf run
+    printf '%s\n' 'worker:0 computing 3 kill' 'worker:1 computing 6 kill' >schedule
+    ebsp chaos j.json -r run --json --schedule schedule --pace 2 -p "$1" >report || true
+    json_true report '.checks.samples.verdict == "ok"'
+    json_true run/summary.json '.status == "done"'
+    replays
+}
+
+@test "local: one step in a round is bsp, also with momentum" {
+    job
+    close bsp local:steps=1
+    close bsp local:steps=6,from=1
+    run ! close bsp local:steps=6,state=fresh
+}
+
+@test "local: a limit is as many steps, and the default outer is none" {
+    local hash
+    job
+    hash=$(virtual params_hash local:steps=3)
+    [ "$(virtual params_hash local:limit=30)" = "$hash" ]
+    [ "$(virtual params_hash local:epochs=0.5)" = "$hash" ]
+    [ "$(virtual params_hash local:steps=3 --set outer.type=sgd)" = "$hash" ]
+    [ "$(virtual params_hash local:steps=3 --set outer.lr=0.9)" != "$hash" ]
+}
+
+@test "local: members take turns, and rounds grow on a plateau" {
+    job
+    live local:steps=2,share=0.5
+    events release '[range(0; length; 4) as $i | .[$i:$i + 4] | map(.rank) | sort] |
+        unique == [[0, 1, 2, 3]]'
+    live local:steps=1,plateau=1
+    events commit 'map(.samples / 80)[:5] == [1, 1, 2, 4, 8]'
+}
+
+@test "local: a live run has the bits of virtual time, by every transport" {
+    local hash how
+    job '.assignment.type = "iid" | .outer = {momentum: 0.5, scaled: true}'
+    hash=$(virtual params_hash local:steps=7,cycle=0.25)
+    for how in auto tcp; do
+        live local:steps=7,cycle=0.25 --transport $how
+        [ "$(hash_of run)" = "$hash" ]
+    done
+    events release 'any(.steps == 0) and (map(.lr_factor // 1) | min) == 0.25'
+    live local:steps=7,cycle=0.25,quorum=0.5 --transport tcp --set compress=int8
+}
+
+@test "local: a limit ends the orders of a live run" {
+    job
+    live local:limit=5 --pace 2 --slow 0:3
+    events push 'all(.steps <= if .rank == 0 then 1 else 3 end)'
+}
+
+@test "fedbuff: is asp with one step, and one update old among equals" {
+    job '.optimizer.momentum = 0'
+    speeds='all:10;0:23' close asp fedbuff:k=1,steps=1,age=0
+    speeds='all:10;0:23' run ! close asp fedbuff:k=1,steps=1
+    [ "$(virtual max_staleness fedbuff:k=4,steps=2)" -eq 1 ]
+    live fedbuff:k=3,steps=4,active=3
+    live fedbuff:steps=4,period=2,count=2,choose=norm
+    events commit 'all(.pushes <= 2)'
+}
+
+@test "a resumed run has the state of outer, and of repeated shards" {
+    job '.outer = {type: "adam", lr: 0.01} |
+        .assignment = {type: "dirichlet", repeat: true}'
+    live local:steps=3
+    events release 'any(.epoch >= 4)'
+    expect 0 train --resume run -q --epochs 5
+    json_true run/summary.json '.samples == 2400'
+    replays
+    expect 3 train --resume run -q --epochs 2
+    stderr_has '2400 samples are done'
+    job '.outer = {type: "adam", lr: 0.01}'
+    expect 0 train j.json -q -r parts -p local:steps=3,state=fresh --epochs 2
+    expect 0 train --resume parts -q --epochs 4
+    [ "$(hash_of parts)" = "$(virtual params_hash local:steps=3,state=fresh)" ]
+}
+
+@test "parameter servers do rounds, and refuse what they cannot do" {
+    job
+    live local:steps=3 --servers 2
+    expect 7 train j.json -q -p local:cycle=0.5 --servers 2
+    stderr_has 'use --servers 0'
+    expect 3 train j.json -q -p local --servers 2 --set outer.lr=0.5
+    stderr_has 'do not work with "outer"'
+}
+
+@test "programs make local steps, but do not keep them" {
+    local spec client=$EBSP_BUILDDIR/tests/tools/client
+    for spec in local:epochs=0.3,from=0.3,state=fresh local:limit=1 fedbuff:k=2,steps=3; do
+        rm -rf run
+        expect 0 run -r run -n 2 -p $spec --set outer.momentum=0.3 "$client" epochs=4
+        json_true run/summary.json '.samples == 400'
+        expect 0 replay run
+        stdout_has 'all as recorded'
+    done
+    expect 7 run -n 2 -p local:cycle=0.5 "$client"
+    stderr_has 'a program pushes all of it'
+}
+
+# bats test_tags=heavy
+@test "the work that a killed worker carries is done again" {
+    job '.epochs = 20'
+    survives local:steps=16,cycle=0.5
+    survives fedbuff:k=2,steps=3
+    job '.epochs = 20 | .assignment = {type: "iid", repeat: true}'
+    survives local:limit=7
+}

@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The formulas of local work, on numbers that are exact in float32, and the
+ * policies that use them, on random schedules. */
+#include "plugins.h"
+#include "policy/workload.h"
+#include "script.h"
+#include "store/store.h"
+#include "tap.h"
+#include "worker/model.h"
+
+#define N 32
+
+static struct segment segments[] = {
+    {.kind = SEGMENT_WEIGHT, .count = 1},
+    {.kind = SEGMENT_STAT, .offset = 16, .count = 1}};
+static const struct segtab table = {segments, 2, N, 1};
+static const struct optim_config sgd = {.lr = 1};
+
+/* A worker whose steps move its one parameter by a given amount. */
+struct rig {
+    struct worker_model m;
+    const float *params;
+    float push[N];
+};
+
+static double
+work(struct rig *r, uint32_t contribution, struct msg_terms terms, float by)
+{
+    struct msg_order o = {.contribution = contribution, .terms = terms};
+
+    if (worker_model_begin(&r->m, &table, &o, &r->params, NULL) != 0)
+        abort();
+    r->m.now[0] += by;
+    return worker_model_end(&r->m, &table, contribution, r->push);
+}
+
+static void
+test_model(void)
+{
+    static const float x[N] = {100};
+    const struct msg_terms all = {.kept = 1}, half = {.kept = 0.5}, none = {0};
+    struct rig r = {.params = x};
+
+    ok(work(&r, EBSP_PUSH_LOCAL, none, 1) == 1, "the base is what was pulled");
+    ok(work(&r, EBSP_PUSH_LOCAL, all, 4) == 5 && r.push[0] == 4,
+       "the distance counts from there, the norm from the order");
+    ok(work(&r, EBSP_PUSH_LOCAL, half, 8) == 11, "ADD weighs the work");
+    work(&r, EBSP_PUSH_DELTA, none, 16);
+    ok(r.push[0] == 19, "a delta has what was added, not what was dropped");
+    ok(work(&r, EBSP_PUSH_MODEL, none, 2) == 2 && r.push[0] == 121,
+       "and begins a new base");
+    worker_model_release(&r.m);
+}
+
+/* Two updates by a delta of 8, at the local rates 1 and 1/2. */
+static void
+check_outer(struct optim_config outer, float want, const char *what)
+{
+    static const float delta[N] = {[0] = 8, [16] = 8};
+    struct store *s = store_new(&table, &sgd, &(struct store_options){0}, NULL);
+
+    if (!s || store_set_outer(s, &outer, NULL) != 0)
+        abort();
+    for (int i = 1; i <= 2; i++)
+        if (store_add(s, delta, EBSP_PUSH_DELTA, 1, NULL) != 0 ||
+            store_commit(s, 1, 1.0 / i, NULL) != 0)
+            abort();
+    ok(store_peek(s)[0] == want && store_peek(s)[16] == 16, "outer %s: %g",
+       what, (double)store_peek(s)[0]);
+    store_free(s);
+}
+
+static void
+test_outer(void)
+{
+    struct optim_config c = {.lr = 0.5, .momentum = 0.5};
+
+    check_outer(c, 4 + 6, "with momentum");
+    c.scaled = true;
+    check_outer(c, 4 + 5, "scaled");
+    c.scaled = false;
+    c.nesterov = true;
+    check_outer(c, 6 + 7, "nesterov");
+}
+
+static int32_t
+never_collect(struct script *s, const struct ebsp_event *e)
+{
+    if (e->kind == EBSP_EVENT_START)
+        return ACT(s, RELEASE, .contribution = EBSP_PUSH_LOCAL);
+    if (e->kind != EBSP_EVENT_PUSH || ACT(s, ADD, .weight = 1) != 0)
+        return 0;
+    return ACT(s, RELEASE, .contribution = EBSP_PUSH_LOCAL,
+               .flags = EBSP_RELEASE_KEEP);
+}
+
+static void
+check_refused(script_fn *policy, uint64_t needs, const char *why)
+{
+    static struct script s;
+    struct workload_config c = {
+        .lib = &s.lib, .n_workers = 1, .n_start = 1, .n_batches = 3};
+    struct workload w;
+
+    script_init(&s, 1, policy);
+    s.lib.p.needs = needs;
+    script_now = &s;
+    if (workload_init(&w, &c, NULL) != 0)
+        abort();
+    ok(workload_run(&w, &s.err) != 0 && strstr(s.err.text, why), "refused: %s",
+       why);
+    workload_release(&w);
+}
+
+static void
+check_schedules(const char *spec)
+{
+    struct err err = ERR_INIT;
+    struct policy_lib lib;
+    int r = 0;
+
+    if (plugin_open(&lib, spec, &err) != 0)
+        abort();
+    for (uint64_t seed = 0; r == 0 && seed < 500; seed++) {
+        struct workload_config c = {.lib = &lib};
+        struct workload w;
+
+        workload_draw(&c, seed);
+        r = workload_init(&w, &c, &err) == 0 ? workload_run(&w, &err) : -1;
+        workload_release(&w);
+    }
+    ok(r == 0, "%s uses each mini-batch once %s", spec, err.text);
+    policy_lib_close(&lib);
+}
+
+int
+main(void)
+{
+    test_model();
+    test_outer();
+    check_refused(never_collect, 0, "without EBSP_CAN_STAY");
+    check_refused(never_collect, EBSP_CAN_STAY, "is never collected");
+    /* what the conformance suite seldom or never draws */
+    check_schedules("local:limit=12,quorum=0.7");
+    check_schedules("local:steps=10000");
+    check_schedules("fedbuff:steps=10000,max_age=1");
+    return done();
+}
