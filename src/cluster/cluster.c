@@ -104,17 +104,21 @@ is_absent_file(const struct cluster_options *o, const char *host)
     return o->hosts && strcmp(o->hosts, host) == 0 && !fs_exists(host);
 }
 
+/* Fails, except in a dry run, which only keeps the reason. */
 static int
-ask_for_listen(const struct cluster *c, const char *host, const struct err *why,
+ask_for_listen(struct cluster *c, const char *host, const struct err *why,
                struct err *err)
 {
-    err_set(err, why->code,
+    bool is_file = is_absent_file(c->options, host);
+    bool fails = is_file || !c->options->is_dry;
+
+    err_set(fails ? err : &c->no_address, why->code,
             "host \"%s\": %s; which address of this machine are its workers to "
             "connect to: --listen ADDRESS",
             host, why->text);
-    return is_absent_file(c->options, host)
-               ? err_wrap(err, "--hosts %s: no such file", host)
-               : -1;
+    if (is_file)
+        return err_wrap(err, "--hosts %s: no such file", host);
+    return fails ? -1 : 0;
 }
 
 /* source: the address of this machine that the host connects to; "" for a

@@ -4,6 +4,7 @@
 #ifndef EBSP_CLUSTER_CLUSTER_H
 #define EBSP_CLUSTER_CLUSTER_H
 
+#include "base/err.h"
 #include "job/job.h"
 #include "launch/hosts.h"
 #include "launch/launch.h"
@@ -15,7 +16,6 @@
 #include <stdio.h>
 
 struct buf;
-struct err;
 struct srun;
 struct ssh;
 
@@ -23,6 +23,7 @@ struct cluster_options {
     const char *hosts, *ssh, *remote_path, *listen, *remote_data_dir;
     uint32_t fanout;
     bool insecure, tls_always, push_data;
+    bool is_dry; /* nothing will be started: hosts need not be known here */
 };
 #define CLUSTER_OPTIONS_INIT                                                   \
     {                                                                          \
@@ -45,6 +46,7 @@ struct cluster {
     char remote[ROUTE_CAP]; /* address of this machine to listen on for workers
                                on other machines; "": there are none */
     uint16_t remote_port;   /* 0: any */
+    struct err no_address;  /* with is_dry: why a run would have no `remote` */
 };
 
 /* Reads the job's hosts; sets the number of workers to the hosts' slots unless

@@ -92,7 +92,7 @@ parse(int key, char *arg, struct argp_state *state)
                   &o->max_coordinator_restarts);
         return 0;
     case OPT_DRY_RUN:
-        o->dry_run = true;
+        o->dry_run = o->run.cluster.is_dry = true;
         return 0;
     case OPT_JSON:
         o->json = true;
@@ -292,6 +292,8 @@ session_check(const struct session_options *o, struct train *t, struct err *err)
         servers_choose(&t->cluster, &t->job, &t->servers, err) != 0 ||
         (!o->dry_run && check_system(t, err) != 0))
         return -1;
+    if (t->cluster.no_address.code != ERR_OK)
+        fprintf(stderr, "ebsp: warning: %s\n", t->cluster.no_address.text);
     workers_share_cpus(&t->cluster, &t->job);
     return job_open_policy(&t->job, &t->policy, err);
 }

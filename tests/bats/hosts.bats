@@ -68,3 +68,10 @@ setup() {
     plan '127.0.0.[2-17]' "$(printf '127.0.0.%s:1, ' {2..16})127.0.0.17:1"
     plan '127.0.0.[2-20]' "$(printf '127.0.0.%s:1, ' {2..15})127.0.0.16:1 and 4 more"
 }
+
+@test "a dry run plans with hosts that are not known here" {
+    plan 'node[1-2].invalid:2' 'node1.invalid:2, node2.invalid:2'
+    stdout_has 'servers     2'$'\n'
+    stderr_has 'warning: host "node1.invalid": the name'
+    expect 3 train wide.json --hosts 'node[1-2].invalid:2'
+}
