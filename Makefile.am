@@ -24,7 +24,7 @@ BUILT_SOURCES =
 # Everything but main(): the program and the unit tests link it.
 libebsp_a_SOURCES =
 LIBEBSP = libebsp.a $(DNNL_LIBS) $(UV_LIBS) $(JANSSON_LIBS) $(CRYPTO_LIBS) \
-	$(ARCHIVE_LIBS) $(ZLIB_LIBS) $(XXHASH_LIBS) $(MHD_LIBS) $(CURL_LIBS) $(NCURSES_LIBS) \
+	$(ARCHIVE_LIBS) $(ZLIB_LIBS) $(XXHASH_LIBS) $(MHD_LIBS) $(NCURSES_LIBS) \
 	$(IMAGE_LIBS)
 
 ebsp_SOURCES = src/main.c
@@ -53,8 +53,9 @@ EXTRA_DIST += bench/README.md bench/run bench/step.py bench/ddp.py bench/growth.
 	bench/jobs bench/cables.bash bench/wire.sh bench/overlap.sh bench/servers.sh \
 	bench/script.bash bench/start.py bench/memory.py bench/advice.py docs/performance.md docs/reproduce \
 	docs/reproduction.md docs/figures
+EXTRA_DIST += bench/own_data.py bench/results
 
-bench: all $(EXTRA_PROGRAMS)
+bench: all $(EXTRA_PROGRAMS) tests/tools/photos$(EXEEXT)
 	$(srcdir)/bench/run $(BENCHFLAGS)
 .PHONY: bench
 CLEANFILES += $(EXTRA_PROGRAMS)

@@ -90,7 +90,6 @@ BATS_TESTS += tests/bats/photos.bats
 check_PROGRAMS += tests/tools/photos
 tests_tools_photos_SOURCES = tests/tools/photos.c tests/unit/pictures.h
 tests_tools_photos_LDADD = $(LIBEBSP)
-bench: tests/tools/photos$(EXEEXT)
 EXTRA_DIST += tests/unit/pictures.h
 
 # wire, io
@@ -200,7 +199,6 @@ BATS_TESTS += tests/bats/report.bats
 UNIT_TESTS += tests/unit/test_experiment
 BATS_TESTS += tests/bats/bench.bats tests/bats/advise.bats
 BATS_TESTS += tests/bats/bench-run.bats
-EXTRA_DIST += bench/own_data.py bench/results
 
 # zipline, balance
 UNIT_TESTS += tests/unit/test_zipline tests/unit/test_balance
