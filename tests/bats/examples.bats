@@ -83,6 +83,14 @@ page_runs() {
 @test "the examples of ebsp-report(1) run" { page_runs ebsp-report.1.pod; }
 @test "the example of ebsp-trace(1) runs" { page_runs ebsp-trace.1.pod; }
 @test "the examples of ebsp-train(1) run" { page_runs ebsp-train.1.pod; }
+script_to_run() {
+    requires /usr/bin/python3 -c 'import numpy'
+    ln -s /usr/bin/python3 bin/
+    ln -s "$EBSP_SRCDIR/examples" .
+    export PYTHONPATH=$EBSP_SRCDIR/python PYTHONDONTWRITEBYTECODE=1 \
+        EBSP_LIBRARY=$EBSP_BUILDDIR/libebsp.so.1
+}
+@test "the example of ebsp-run(1) runs" { script_to_run; page_runs ebsp-run.1.pod; }
 # A run that lasts until it is stopped, and ends soon when it is resumed.
 run_to_ask() {
     blobs_job j.json '.epochs = 500 | .eval_every = 0'
