@@ -109,7 +109,8 @@ static const struct argp argp = {
 static int
 compare_jobs(struct advise *a, const char *run, struct err *err)
 {
-    static const char *const keys[] = {"input", "layers", "batch", "threads"};
+    static const char *const keys[] = {"input", "layers", "batch", "threads",
+                                       "tensors"};
     const char *slash = strrchr(run, '/');
     char *path = fs_is_dir(run)
                      ? fs_join(run, "job.json")
@@ -120,10 +121,13 @@ compare_jobs(struct advise *a, const char *run, struct err *err)
 
     if (path && fs_exists(path)) {
         r = json_doc_load(&theirs, path, err);
-        for (size_t i = 0; r == 0 && i < ARRAY_LEN(keys); i++)
-            if (!json_equal(json_object_get(theirs.root, keys[i]),
-                            json_object_get(a->job.doc.root, keys[i])))
+        for (size_t i = 0; r == 0 && i < ARRAY_LEN(keys); i++) {
+            const json_t *x = json_object_get(theirs.root, keys[i]);
+            const json_t *y = json_object_get(a->job.doc.root, keys[i]);
+
+            if ((x || y) && !json_equal(x, y))
                 a->foreign = true;
+        }
     }
     json_doc_release(&theirs);
     mem_free(path);
@@ -167,6 +171,12 @@ static int
 get_profile(struct advise *a, const struct options *o, struct err *err)
 {
     a->source = o->scenario ? o->scenario : o->trace;
+    if (!a->job.graph && (!a->source || !job_get_segments(&a->job)->n))
+        return err_set(err, ERR_CONFIG,
+                       "%s: only a run measures a program: try \"ebsp run -r "
+                       "RUN --max-seconds 60 -- PROGRAM\", then \"ebsp advise "
+                       "RUN/job.json --trace RUN\"",
+                       a->job.doc.name);
     if (o->scenario)
         return take_scenario(a, o, err);
     if (!o->trace)
@@ -179,8 +189,8 @@ get_profile(struct advise *a, const struct options *o, struct err *err)
 static int
 advise(struct advise *a, const struct options *o, struct err *err)
 {
-    if (job_load_named(&a->job, o->check.job, o->check.overrides.v,
-                       o->check.overrides.n, err) != 0 ||
+    if (job_load_any(&a->job, o->check.job, o->check.overrides.v,
+                     o->check.overrides.n, err) != 0 ||
         get_profile(a, o, err) != 0 ||
         job_set_workers(&a->job, a->profile.n, a->source ? a->source : "hosts",
                         err) != 0)

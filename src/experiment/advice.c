@@ -145,7 +145,9 @@ static unsigned
 warn_of_training(const struct job *j, const struct candidate *c)
 {
     bool stale = c->r.mean_staleness >= STALE;
-    bool momentum = j->optim.kind == OPTIM_SGD && j->optim.momentum >= MOMENTUM;
+    /* A program's momentum is not in its job. */
+    bool momentum =
+        j->graph && j->optim.kind == OPTIM_SGD && j->optim.momentum >= MOMENTUM;
     unsigned w = 0;
 
     if (stale && momentum)
@@ -192,7 +194,7 @@ simulate(struct candidate *c, const struct job *j, struct profile *p,
          struct err *err)
 {
     struct policy_lib lib;
-    uint64_t bytes = graph_get_segments(j->graph)->n_params * sizeof(float);
+    uint64_t bytes = job_get_segments(j)->n_params * sizeof(float);
     struct sim_config config = {.n = p->n,
                                 .policy = &lib,
                                 .speeds = &p->speeds,
@@ -276,6 +278,8 @@ advice_make(struct advice *a, const struct job *j, const struct profile *p,
         /* a single worker has no use for other policies */
         if (i > 0 && p->n == 1)
             break;
+        if (!j->graph && !program_fits_policy(ladder[i]))
+            continue;
         c->spec = ladder[i];
         if (simulate(c, j, &mine, err) != 0) {
             advice_release(a);

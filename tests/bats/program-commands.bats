@@ -44,6 +44,22 @@ END
     [ "$(wc -l <starts)" -eq 1 ]
 }
 
+@test "advise compares the policies that a program can use, by its run" {
+    expect 0 run -r run -n 2 --pace 2 --slow 0:3 ./client
+    expect 0 advise run/job.json --trace run
+    stdout_has "recommended: --policy"
+    [[ $output != *balance* && $output != *momentum* && $output != *"another one"* ]]
+    expect 3 advise run/job.json
+    stderr_has "only a run measures a program"
+}
+
+@test "the page of such a run has its figures" {
+    requires command -v gnuplot
+    expect 0 run -r run -n 2 ./client
+    expect 0 report run -o page.html
+    [ "$(grep -c '<svg' page.html)" -ge 3 ]
+}
+
 @test "check looks for folder and program" {
     expect 0 check -n 1 -- ./client
     expect 3 check -n 1 -- ./absent --lr 1
