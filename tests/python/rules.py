@@ -144,6 +144,8 @@ def mistakes_are_named(loader):
         ebsp.join(model, opt, plain)
     with refused(r"leave out ebsp.step\(\)"):
         ebsp.step()
+    with refused("give it all epochs as one"):
+        eval("list(loader)", {"__name__": "transformers.trainer"}, locals())
     with refused("a step without a new mini-batch"):
         opt.step()
     next(iter(loader))

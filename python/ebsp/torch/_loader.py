@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import sys
 from functools import partial
 from typing import Any, Callable, Iterator
 
@@ -14,6 +15,8 @@ from .._error import Error
 from .._loop import Loop
 from .._sources import DealtSource, OwnSource, Source
 from . import _sampling
+
+_TRAINERS = ("lightning.pytorch.", "pytorch_lightning.", "transformers.")
 
 
 def describe(loader: Any) -> dict[str, int]:
@@ -47,12 +50,16 @@ def make_source(loader: Any, client: Client) -> Source:
 
 def stand_in(loader: Any, loop: Loop, prepare: Callable[[], None]) -> object:
     """An object like `loader` that iterates over `loop` while training."""
+    def train(caller: str) -> Iterator[Any]:
+        _refuse_trainer(caller)  # Lightning would hide an error of __iter__
+        prepare()
+        yield from loop
+
     class Joined:
         def __iter__(self) -> Iterator[Any]:
             if not torch.is_grad_enabled():
                 return iter(loader)
-            prepare()
-            return iter(loop)
+            return train(sys._getframe(1).f_globals.get("__name__", ""))
 
         def __len__(self) -> int:
             return len(loader)
@@ -75,6 +82,13 @@ class _Feed:
 
     def __iter__(self) -> Iterator[Any]:
         return self.indices
+
+
+def _refuse_trainer(caller: str) -> None:
+    if caller.startswith(_TRAINERS):
+        raise Error("a Trainer ends an epoch by counting mini-batches, but a "
+                    "worker gets only some: give it all epochs as one, see "
+                    "LIGHTNING AND HUGGING FACE in ebsp-python(7)")
 
 
 def _has_numbers(loader: Any) -> bool:
