@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The command of a program and the options about it, for the subcommands that
  * take one. */
-#ifndef EBSP_PROGRAM_OPTIONS_H
-#define EBSP_PROGRAM_OPTIONS_H
+#ifndef EBSP_CMD_PROGRAM_OPTIONS_H
+#define EBSP_CMD_PROGRAM_OPTIONS_H
 
 #include "cmd/overrides.h"
 

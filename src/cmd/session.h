@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What "ebsp train" and "ebsp run" share: the options and the steps of one
  * session of a run.  The functions stand in the order of their calls. */
-#ifndef EBSP_SESSION_H
-#define EBSP_SESSION_H
+#ifndef EBSP_CMD_SESSION_H
+#define EBSP_CMD_SESSION_H
 
 #include "cmd/emulate.h"
 #include "cmd/overrides.h"

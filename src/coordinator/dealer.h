@@ -7,8 +7,8 @@
  * there.  In rounds (bsp) all workers are dealt in turn, so that a round of k
  * workers uses the next k mini-batches of its epoch however far each reads
  * ahead. */
-#ifndef EBSP_DEALER_H
-#define EBSP_DEALER_H
+#ifndef EBSP_COORDINATOR_DEALER_H
+#define EBSP_COORDINATOR_DEALER_H
 
 #include "data/assign.h"
 

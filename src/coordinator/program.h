@@ -4,8 +4,8 @@
  *   program_orders.c  orders and mini-batches, to the last order
  *   program_pushes.c  what a push stands for; mini-batches of a bad one
  *   program_frames.c  which of wire/msg_program.h may come when; TELL */
-#ifndef EBSP_PROGRAM_H
-#define EBSP_PROGRAM_H
+#ifndef EBSP_COORDINATOR_PROGRAM_H
+#define EBSP_COORDINATOR_PROGRAM_H
 
 #include "coordinator/dealer.h"
 #include "wire/msg_program.h"

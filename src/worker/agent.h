@@ -7,8 +7,8 @@
  *   agent_env.c     the program's environment
  *   agent_socket.c  its connection: joining, memory, packets
  *   agent_step.c    from an order to its push */
-#ifndef EBSP_AGENT_H
-#define EBSP_AGENT_H
+#ifndef EBSP_WORKER_AGENT_H
+#define EBSP_WORKER_AGENT_H
 
 #include "base/buf.h"
 #include "io/loop.h"

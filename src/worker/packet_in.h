@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the packets of a program (client/packet.h), which are hostile, into
  * what the coordinator is sent.  No sockets. */
-#ifndef EBSP_PACKET_IN_H
-#define EBSP_PACKET_IN_H
+#ifndef EBSP_WORKER_PACKET_IN_H
+#define EBSP_WORKER_PACKET_IN_H
 
 #include "base/json.h"
 #include "client/packet.h"
