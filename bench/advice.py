@@ -5,34 +5,83 @@ against the times that `ebsp bench --virtual` measures until an accuracy.
 
   bench/advice.py [options]        in a build folder, after `make`
 
-A recommended policy that was not measured counts as the fastest of the same name.
-The last line says in how many cases the recommended policy is the best one or at
-most 10 % slower.  Interrupted, the same command goes on where it was.
+A recommended policy that is not among the usual ones is measured, too.  Times are
+medians over the seeds.  The last line says in how many cases the recommended policy
+is the best one or at most 10 % slower.  Interrupted, the same command goes on where
+it was; with the same --work it shares its runs with docs/reproduce.
 
-  --quick            digits and two scenarios only
-  --data DIR         folder with mnist/; without it on generated digits alone
-  --seeds N          default 2
+  --quick            digits, one seed and two scenarios only
+  --data DIR         folder with mnist/ and cifar-10-batches-bin/ (or its archive):
+                     an hour of one processor; without it on generated digits
+  --seeds N          default 5
+  --jobs N           runs at once; default one per processor
   --work DIR         where the measurements are kept; default ./advice
   --ebsp PROGRAM     default ./ebsp
   --json FILE        the same figures as JSON
 """
 import argparse
 import json
+import math
 import os
 import statistics
 import subprocess
 import sys
-from typing import Any
+from typing import Any, NamedTuple
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+TOP = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 GOOD = 1.1  # times the shortest time
-POLICIES = ("bsp,asp,ssp:staleness=3,kasync,backup,elasticbsp,balance,"
-            "elasticbsp:balance=1")
-SCENARIOS = ["equal", "one-2x-slow", "one-3x-slow", "two-class", "periodic",
-             "heavy-tail", "slow-link"]
-# Epochs, epochs between evaluations, target.
-JOBS = {"lenet5-digits": ("2", "0.1", "0.85"),
-        "mlp-mnist": ("1", "0.04", "0.93")}
+POLICIES = ["bsp", "asp", "elasticbsp", "backup", "balance",
+            "elasticbsp:balance=1"]
+SCENARIOS = ["equal", "one-3x-slow", "two-class", "heavy-tail", "periodic",
+             "one-2x-slow", "slow-link", "node-lost"]
+TEST_IMAGES = 1000
+
+
+class Network(NamedTuple):
+    """An installed job, cut down to one epoch of some seconds."""
+    job: str
+    global_batch: int
+    images: int
+    eval_every: float
+    target: float
+
+
+NETWORKS = {"lenet": Network("lenet5-mnist", 128, 19200, 0.1, 0.95),
+            "alexnet": Network("alexnet-cifar10", 64, 7680, 0.125, 0.3),
+            "digits": Network("lenet5-digits", 128, 7680, 0.125, 0.7)}
+
+
+def scenario_file(name: str) -> str:
+    return os.path.join(TOP, "scenarios", name + ".json")
+
+
+def ask(o: argparse.Namespace, command: str, network: str,
+        more: list[str]) -> dict[str, Any]:
+    """What a subcommand of ebsp answers for the job of a network."""
+    n = NETWORKS[network]
+    words = [o.ebsp, command, os.path.join(TOP, "models", n.job + ".json"),
+             "--set", f"global_batch={n.global_batch}",
+             "--set", f"data.limit_train={n.images}",
+             "--set", f"eval_every={n.eval_every}",
+             "--set", f"data.limit_test={TEST_IMAGES}", "--epochs", "1", "--json"]
+    if o.data:
+        words += ["--data-dir", o.data]
+    r = subprocess.run(words + more, stdout=subprocess.PIPE)
+    if r.returncode != 0:
+        sys.exit(f"ebsp {command} {n.job}: exit status {r.returncode}")
+    return dict(json.loads(r.stdout))
+
+
+def train(o: argparse.Namespace, network: str, policies: list[str],
+          scenarios: list[str], seeds: int) -> dict[str, Any]:
+    """bench.json of a matrix in virtual time; what is there already is used."""
+    os.makedirs(o.work, exist_ok=True)
+    more = ["--virtual", "-n", "4", "-p", ",".join(policies),
+            "--scenario", ",".join(map(scenario_file, scenarios)),
+            "--seeds", str(seeds),
+            "--target-accuracy", str(NETWORKS[network].target),
+            "-o", os.path.join(o.work, "balance-" + network)]
+    return ask(o, "bench", network, more + (["-j", str(o.jobs)] if o.jobs else []))
 
 
 def median_times(bench: dict[str, Any], scenario: str) -> dict[str, float]:
@@ -41,67 +90,20 @@ def median_times(bench: dict[str, Any], scenario: str) -> dict[str, float]:
     for cell in bench["cells"]:
         if cell["scenario"] == scenario:
             times.setdefault(cell["policy"], []).append(
-                cell.get("target_seconds") or float("inf"))
+                cell.get("target_seconds") or math.inf)
     return {policy: statistics.median(v) for policy, v in times.items()}
 
 
-def advise(ebsp: str, folder: str, scenario: dict[str, Any]) -> str:
-    """The policy that is recommended for the job of the folder."""
-    name = os.path.join(folder, "scenario.json")
-    with open(name, "w", encoding="utf-8") as f:
-        json.dump(scenario, f)
-    answer = subprocess.run(
-        [ebsp, "advise", os.path.join(folder, "job.json"), "--scenario", name,
-         "--json"], check=True, stdout=subprocess.PIPE).stdout
-    return str(json.loads(answer)["recommended"])
-
-
-def measured(policy: str, times: dict[str, float]) -> float:
-    """The time of this policy, or of the fastest with the same name."""
-    if policy in times:
-        return times[policy]
-    name = policy.split(":")[0]
-    return min((t for spec, t in times.items() if spec.split(":")[0] == name),
-               default=float("inf"))
-
-
-def load(folder: str, name: str) -> dict[str, Any]:
-    with open(os.path.join(folder, name), encoding="utf-8") as f:
-        return dict(json.load(f))
-
-
-def compare(ebsp: str, folder: str) -> list[dict[str, Any]]:
-    bench = load(folder, "bench.json")
-    with open(os.path.join(folder, "job.json"), "w", encoding="utf-8") as f:
-        json.dump(load(folder, "settings.json")["job"], f)
-    rows = []
-    for scenario in bench["scenarios"]:
-        times = median_times(bench, scenario["name"])
-        best = min(times, key=lambda policy: times[policy])
-        policy = advise(ebsp, folder, scenario)
-        rows.append({"job": bench["job"], "scenario": scenario["name"],
-                     "recommended": policy, "seconds": measured(policy, times),
-                     "best": best, "best_seconds": times[best]})
-    return rows
-
-
-def measure(o: argparse.Namespace, job: str) -> str:
-    """Trains with all policies in all scenarios; returns the folder."""
-    epochs, every, target = JOBS[job]
-    folder = os.path.join(o.work, job)
-    names = SCENARIOS[:2] if o.quick else SCENARIOS
-    command = [
-        o.ebsp, "bench", os.path.join(HERE, "..", "models", job + ".json"),
-        "--virtual", "-p", POLICIES, "--seeds", str(1 if o.quick else o.seeds),
-        "--scenario", ",".join(os.path.join(HERE, "..", "scenarios", s + ".json")
-                               for s in names),
-        "--epochs", epochs, "--set", f"eval_every={every}",
-        "--target-accuracy", target, "-o", folder]
-    if o.data and job.endswith("mnist"):
-        command += ["--data-dir", o.data]
-    os.makedirs(o.work, exist_ok=True)
-    subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
-    return folder
+def compare(o: argparse.Namespace, network: str, scenario: str) -> dict[str, Any]:
+    policy = ask(o, "advise", network,
+                 ["--scenario", scenario_file(scenario)])["recommended"]
+    policies = POLICIES if policy in POLICIES else POLICIES + [policy]
+    bench = train(o, network, policies, [scenario], 1 if o.quick else o.seeds)
+    times = median_times(bench, scenario)
+    best = min(times, key=lambda spec: times[spec])
+    return {"job": bench["job"], "scenario": scenario,
+            "recommended": policy, "seconds": times[policy],
+            "best": best, "best_seconds": times[best]}
 
 
 def main() -> int:
@@ -110,14 +112,16 @@ def main() -> int:
         formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("--quick", action="store_true")
     p.add_argument("--data")
-    p.add_argument("--seeds", type=int, default=2)
+    p.add_argument("--seeds", type=int, default=5)
+    p.add_argument("--jobs", type=int, default=0)
     p.add_argument("--work", default="advice")
     p.add_argument("--ebsp", default="./ebsp")
     p.add_argument("--json")
     o = p.parse_args()
 
-    jobs = list(JOBS) if o.data and not o.quick else ["lenet5-digits"]
-    rows = [row for job in jobs for row in compare(o.ebsp, measure(o, job))]
+    networks = ["lenet", "alexnet"] if o.data and not o.quick else ["digits"]
+    rows = [compare(o, network, scenario) for network in networks
+            for scenario in (SCENARIOS[:2] if o.quick else SCENARIOS)]
     good = 0
     for r in rows:
         ratio = r["seconds"] / r["best_seconds"]
