@@ -64,4 +64,18 @@ act_wake(const struct ebsp_host *host, int64_t at_ns)
     return host->act(host->ctx, &a);
 }
 
+static inline int32_t
+act_mix(const struct ebsp_host *host, const struct ebsp_edge *edges, uint32_t n,
+        uint32_t flags)
+{
+    struct ebsp_action a = {.struct_size = sizeof a,
+                            .kind = EBSP_ACTION_MIX,
+                            .flags = flags,
+                            .edges = edges,
+                            .n_edges = n,
+                            .edge_stride = sizeof *edges};
+
+    return host->act(host->ctx, &a);
+}
+
 #endif

@@ -81,3 +81,9 @@ plugins_fedbuff_so_SOURCES = plugins/fedbuff/fedbuff.c plugins/act.h \
 plugins_fedbuff_so_CFLAGS = $(PLUGIN_CFLAGS)
 plugins_fedbuff_so_LDFLAGS = $(PLUGIN_LDFLAGS)
 plugins_fedbuff_so_LDADD = -lm
+
+policy_PROGRAMS += plugins/blend.so
+plugins_blend_so_SOURCES = plugins/blend/blend.c plugins/act.h
+plugins_blend_so_CFLAGS = $(PLUGIN_CFLAGS)
+plugins_blend_so_LDFLAGS = $(PLUGIN_LDFLAGS)
+plugins_blend_so_LDADD = -lm

@@ -9,12 +9,17 @@
  *
  * k = 1 gives the same actions as asp, in both modes.  Staleness and clock gap
  * have no bound.  Every event takes O(1), an update O(k); pushes are added in
- * the order of arrival. */
+ * the order of arrival.
+ *
+ * norm=B (Nadiradze et al., "Elastic consistency", 2021) waits for a share of
+ * the norms instead of k pushes, and for late pushes; an event takes
+ * O(workers). */
 #include "act.h"
 
+#include <float.h>
 #include <stdlib.h>
 
-enum { ABSENT, READY, RUNNING, PUSHED };
+enum { ABSENT, READY, RUNNING, LATE, PUSHED };
 
 struct kasync {
     const struct ebsp_host *host;
@@ -24,6 +29,8 @@ struct kasync {
     uint32_t n_pushed;
     uint32_t n_live; /* running or pushed */
     uint32_t k;
+    double norm;
+    double *norms; /* of each worker's last push; 0: it has had none */
     int is_batch, is_started;
     /* mode=batch: what is in the accumulator */
     uint32_t n_added;
@@ -38,6 +45,7 @@ kasync_destroy(void *self)
     free(s->states);
     free(s->samples);
     free(s->pushed);
+    free(s->norms);
     free(s);
 }
 
@@ -56,7 +64,14 @@ kasync_create(const struct ebsp_host *host)
     s->states = calloc(host->max_workers, sizeof *s->states);
     s->samples = calloc(host->max_workers, sizeof *s->samples);
     s->pushed = calloc(host->max_workers, sizeof *s->pushed);
-    if (!s->states || !s->samples || !s->pushed) {
+    s->norms = calloc(host->max_workers, sizeof *s->norms);
+    s->norm = host->option_number(host->ctx, "norm");
+    if (s->norm > 0 && s->is_batch) {
+        host->fail(host->ctx, "norm does not go with mode=batch");
+        kasync_destroy(s);
+        return NULL;
+    }
+    if (!s->states || !s->samples || !s->pushed || !s->norms) {
         host->fail(host->ctx, "out of memory");
         kasync_destroy(s);
         return NULL;
@@ -92,10 +107,30 @@ update(struct kasync *s)
     if (act_commit(s->host, 1.0) != 0)
         return -1;
     s->n_pushed = 0;
+    for (uint32_t w = 0; s->norm > 0 && w < s->host->max_workers; w++)
+        if (s->states[w] == RUNNING)
+            s->states[w] = LATE;
     for (uint32_t i = 0; i < n; i++)
         if (release(s, s->pushed[i]) != 0)
             return -1;
     return 0;
+}
+
+static int
+has_enough_norm(const struct kasync *s)
+{
+    double there = 0, missing = 0;
+
+    for (uint32_t w = 0; w < s->host->max_workers; w++) {
+        if (s->states[w] == LATE ||
+            (s->states[w] == RUNNING && s->norms[w] == 0))
+            return 0;
+        if (s->states[w] == PUSHED)
+            there += s->norms[w];
+        else if (s->states[w] == RUNNING)
+            missing += s->norms[w];
+    }
+    return (1 - s->norm) * there >= s->norm * missing;
 }
 
 /* Updates after k pushes, or when no more can come. */
@@ -103,8 +138,9 @@ static int32_t
 update_if_due(struct kasync *s)
 {
     uint32_t wanted = s->k < s->n_live ? s->k : s->n_live;
+    int is_due = s->norm > 0 ? has_enough_norm(s) : s->n_pushed >= wanted;
 
-    return s->n_pushed > 0 && s->n_pushed >= wanted ? update(s) : 0;
+    return s->n_pushed > 0 && is_due ? update(s) : 0;
 }
 
 static int32_t
@@ -112,6 +148,8 @@ keep_push(struct kasync *s, const struct ebsp_event *e)
 {
     s->states[e->worker] = PUSHED;
     s->samples[e->worker] = e->samples;
+    /* a simulation without a job has no norms: all count alike */
+    s->norms[e->worker] = e->gradient_norm + FLT_MIN;
     s->pushed[s->n_pushed++] = e->worker;
     return update_if_due(s);
 }
@@ -201,6 +239,17 @@ kasync_on_event(void *self, const struct ebsp_event *e)
     }
 }
 
+static void
+kasync_bounds(void *self, struct ebsp_bounds *b)
+{
+    const struct kasync *s = self;
+
+    if (s->norm > 0) {
+        b->flags = EBSP_BOUND_STALENESS;
+        b->max_staleness = 1;
+    }
+}
+
 static const struct ebsp_option options[] = {
     {
         .name = "k",
@@ -217,6 +266,14 @@ static const struct ebsp_option options[] = {
         .words = "async|batch",
         .type = EBSP_OPTION_WORD,
     },
+    {
+        .name = "norm",
+        .fallback = "0",
+        .help =
+            "above 0, instead of k: share of all norms that makes an update",
+        .type = EBSP_OPTION_NUMBER,
+        .maximum = 1,
+    },
 };
 
 static const struct ebsp_policy kasync = {
@@ -229,6 +286,7 @@ static const struct ebsp_policy kasync = {
     .create = kasync_create,
     .destroy = kasync_destroy,
     .on_event = kasync_on_event,
+    .bounds = kasync_bounds,
 };
 
 EBSP_POLICY_EXPORT(kasync);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Local SGD (Stich 2019) and federated averaging (McMahan et al. 2017): the
  * members of a round start from the same parameters and make steps of their
- * own; the mean of their movements is one update.
+ * own; the mean of their movements is one update.  With a threshold a round
+ * lasts until a model has moved that far (Kamp et al. 2018).
  *
  * Pushes are added by rank, so the bits do not depend on who is first.  An
  * event takes O(1), the end of a round O(workers). */
@@ -28,6 +29,7 @@ struct worker {
     enum state state;
     bool had_turn;
     uint64_t steps; /* of a round, before `stretch` */
+    uint64_t done;  /* steps of its last order */
     struct stint stint;
     double weight; /* PUSHED */
 };
@@ -35,15 +37,20 @@ struct worker {
 struct local {
     const struct ebsp_host *host;
     int64_t limit_ns;
-    double share, quorum, cycle, plateau, from;
+    double share, quorum, cycle, plateau, from, threshold;
     bool is_equal, is_fresh;
 
     struct worker *worker;
-    uint32_t *urn; /* room for a draw */
+    uint32_t *urn;          /* room for a draw */
+    struct ebsp_edge *edge; /* room for a mix */
     uint32_t n_present, n_working, n_pushed;
     bool is_started;
-    bool is_early;               /* the round began before `from` */
-    uint64_t stretch;            /* factor of the steps, from plateaus */
+    uint64_t n_rounds;  /* that have ended */
+    bool is_early;      /* the round began before `from` */
+    bool is_ending;     /* threshold: members stop at their next push */
+    double progress;    /* at the end of the last round */
+    double rounds_left; /* then, estimated */
+    uint64_t stretch;   /* factor of the steps, from plateaus */
     double loss_sum, loss_steps; /* of this round */
     double last_loss;            /* mean of the one before; 0: unknown */
 };
@@ -55,6 +62,7 @@ local_destroy(void *self)
 
     free(s->worker);
     free(s->urn);
+    free(s->edge);
     free(s);
 }
 
@@ -68,11 +76,16 @@ read_options(struct local *s, const struct ebsp_host *host)
     s->cycle = host->option_number(host->ctx, "cycle");
     s->plateau = host->option_number(host->ctx, "plateau");
     s->from = host->option_number(host->ctx, "from");
+    s->threshold = host->option_number(host->ctx, "threshold");
     s->is_equal = host->option_text(host->ctx, "weight")[0] == 'e';
     s->is_fresh = host->option_text(host->ctx, "state")[0] == 'f';
     if (s->limit_ns > 0 && (s->cycle < 1 || s->plateau > 0 ||
                             host->option_number(host->ctx, "epochs") > 0))
         return "limit does not go with epochs, cycle or plateau";
+    if (s->threshold > 0 && s->cycle < 1)
+        return "threshold does not go with cycle";
+    if (s->threshold > 0 && !(host->can & EBSP_CAN_MIX))
+        return "threshold does not go with programs or parameter servers";
     return NULL;
 }
 
@@ -85,9 +98,11 @@ local_create(const struct ebsp_host *host)
     if (s) {
         s->host = host;
         s->stretch = 1;
+        s->rounds_left = 1;
         s->worker = calloc(host->max_workers, sizeof *s->worker);
         s->urn = calloc(host->max_workers, sizeof *s->urn);
-        if (s->worker && s->urn)
+        s->edge = calloc(host->max_workers, sizeof *s->edge);
+        if (s->worker && s->urn && s->edge)
             why = read_options(s, host);
         if (!why)
             return s;
@@ -142,6 +157,19 @@ count_steps(const struct local *s, const struct worker *w)
     return w->steps * s->stretch < most ? w->steps * s->stretch : most;
 }
 
+/* All members share the rest of the run.  Otherwise the first few would take
+ * it, and the final model would lean to their data. */
+static uint64_t
+shorten_last(const struct local *s, const struct worker *w, uint64_t steps)
+{
+    uint64_t usual = s->limit_ns > 0 ? w->done : steps;
+
+    if (s->rounds_left >= 1 || s->threshold > 0)
+        return steps;
+    return (uint64_t)fmin((double)steps,
+                          fmax(1, ceil(s->rounds_left * (double)usual - 1e-6)));
+}
+
 /* push: its last one in this round, or NULL. */
 static int32_t
 order(struct local *s, uint32_t worker, const struct ebsp_event *push)
@@ -150,6 +178,8 @@ order(struct local *s, uint32_t worker, const struct ebsp_event *push)
     struct ebsp_action how = stint_next(stint, push);
 
     how.limit_ns = s->limit_ns;
+    if (s->threshold > 0)
+        how.contribution = EBSP_PUSH_LOCAL;
     if (stint->given > 1)
         how.lr_factor = pow(s->cycle, (double)(stint->given - 1) /
                                           (double)(stint->orders - 1));
@@ -161,7 +191,7 @@ order(struct local *s, uint32_t worker, const struct ebsp_event *push)
 static int32_t
 begin_round(struct local *s, double progress)
 {
-    s->is_early = progress < s->from;
+    s->is_ending = s->is_early = progress < s->from;
     s->loss_sum = s->loss_steps = 0;
     draw_members(s);
     for (uint32_t i = 0; i < s->host->max_workers; i++) {
@@ -169,8 +199,8 @@ begin_round(struct local *s, double progress)
 
         if (w->state != WORKING)
             continue;
-        w->stint =
-            stint_plan(count_steps(s, w), s->cycle < 1 ? CYCLE_STAGES : 1);
+        w->stint = stint_plan(shorten_last(s, w, count_steps(s, w)),
+                              s->cycle < 1 ? CYCLE_STAGES : 1);
         if (order(s, i, NULL) != 0)
             return -1;
     }
@@ -190,10 +220,25 @@ watch_loss(struct local *s)
     s->last_loss = loss;
 }
 
-static int32_t
-end_round(struct local *s)
+/* The progress of an event does not count the pushes that wait yet: the last of
+ * a round's orders. */
+static void
+watch_progress(struct local *s, double progress, uint64_t orders)
 {
+    bool is_known = s->n_rounds++ > 0 && progress > s->progress && progress < 1;
+
+    s->rounds_left = is_known ? (1 - progress) / (progress - s->progress) -
+                                    1 / (double)orders
+                              : 1;
+    s->progress = progress;
+}
+
+static int32_t
+end_round(struct local *s, double progress)
+{
+    uint64_t orders = 1;
     double sum = 0;
+    uint32_t n = 0;
 
     for (uint32_t i = 0; i < s->host->max_workers; i++) {
         struct worker *w = &s->worker[i];
@@ -204,13 +249,19 @@ end_round(struct local *s)
             continue;
         w->state = HELD;
         sum += w->weight;
-        if (act_add(s->host, i, w->weight) != 0)
+        orders = w->stint.orders;
+        if (s->threshold > 0)
+            s->edge[n++] =
+                (struct ebsp_edge){EBSP_SERVER, i, 1.0 / s->n_pushed};
+        else if (act_add(s->host, i, w->weight) != 0)
             return -1;
     }
     s->n_working = s->n_pushed = 0;
+    watch_progress(s, progress, orders);
     if (s->plateau > 0 && !s->is_early)
         watch_loss(s);
-    return act_commit(s->host, 1 / sum);
+    return n > 0 ? act_mix(s->host, s->edge, n, EBSP_MIX_OUTER)
+                 : act_commit(s->host, 1 / sum);
 }
 
 /* After each event: ends the round and begins the next one when it is time. */
@@ -220,7 +271,7 @@ advance(struct local *s, double progress)
     uint32_t members = s->n_working + s->n_pushed;
 
     if (s->n_pushed > 0 && (double)s->n_pushed / members >= s->quorum &&
-        end_round(s) != 0)
+        end_round(s, progress) != 0)
         return -1;
     return s->is_started && s->n_working == 0 ? begin_round(s, progress) : 0;
 }
@@ -235,6 +286,7 @@ on_join(struct local *s, const struct ebsp_event *e)
 
     s->worker[e->worker] = (struct worker){.state = HELD, .steps = steps};
     s->n_present++;
+    s->is_ending = true;
     return steps > 0 ? 0 : -1;
 }
 
@@ -249,11 +301,21 @@ on_push(struct local *s, const struct ebsp_event *e)
     }
     s->loss_sum += e->loss * (double)e->steps;
     s->loss_steps += (double)e->steps;
-    if (!stint_is_over(&w->stint))
+    if (!stint_is_over(&w->stint) && (e->steps > 0 || s->threshold == 0))
         return act_add(s->host, e->worker, 1) == 0 ? order(s, e->worker, e)
                                                    : -1;
     if (s->limit_ns > 0 && !s->is_early)
         w->steps = HEADROOM * (e->steps + 1);
+    if (s->threshold > 0) {
+        if (act_add(s->host, e->worker, 1) != 0)
+            return -1;
+        s->is_ending |=
+            e->steps == 0 || e->distance * e->distance > s->threshold;
+        w->stint = stint_plan(count_steps(s, w), 1);
+        if (!s->is_ending)
+            return order(s, e->worker, e);
+    }
+    w->done = e->steps;
     w->state = PUSHED;
     w->weight = s->is_equal ? 1 : (double)e->samples;
     s->n_working--;
@@ -375,6 +437,13 @@ static const struct ebsp_option options[] = {
         .help = "progress of the run up to which a round has one step",
         .type = EBSP_OPTION_NUMBER,
         .maximum = 1,
+    },
+    {
+        .name = "threshold",
+        .fallback = "0",
+        .help = "above 0: squared distance of a model that ends a round",
+        .type = EBSP_OPTION_NUMBER,
+        .maximum = 1000000000,
     },
 };
 

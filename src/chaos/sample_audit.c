@@ -26,6 +26,8 @@ struct rank {
     struct batches order;      /* what it computes or has pushed */
     struct batches carried;    /* in its model only */
     bool is_local, is_limited; /* its order */
+    bool is_mixed;             /* its model flows into the next update */
+    bool is_overwritten;       /* by a mix, since its last order */
 };
 
 struct sample_audit {
@@ -120,8 +122,9 @@ on_release(struct sample_audit *o, const struct event *e, struct err *err)
     if (!r)
         return -1;
     r->order.n = 0; /* a push that was not added is dropped */
-    if (!e->release.keep)
+    if (!e->release.keep || r->is_overwritten)
         r->carried.n = 0;
+    r->is_mixed = r->is_overwritten = false;
     r->is_local = e->release.contribution == EBSP_PUSH_LOCAL;
     r->is_limited = e->release.limit_ns > 0;
     for (uint32_t i = 0; !o->is_program && i < e->release.steps; i++)
@@ -190,11 +193,29 @@ on_add(struct sample_audit *o, const struct event *e, struct err *err)
 
     if (!r)
         return -1;
-    if (r->order.n + r->carried.n == 0 && !o->is_program)
+    if (r->order.n + r->carried.n == 0 && !r->is_mixed && !o->is_program)
         return jcur_fail(&e->at, err, "added twice, or never given out");
     if (move(&r->carried, &r->order, err) != 0)
         return -1;
-    return r->is_local ? 0 : move(&o->added, &r->carried, err);
+    return e->add.is_local ? 0 : move(&o->added, &r->carried, err);
+}
+
+static int
+on_mix(struct sample_audit *o, const struct event *e, struct err *err)
+{
+    struct ebsp_edge x;
+
+    for (size_t i = 0; i < e->mix.n_edges; i++) {
+        if (event_get_edge(e, i, &x, err) != 0)
+            return -1;
+        if (x.from >= o->n_ranks)
+            continue;
+        if (x.to == EBSP_SERVER)
+            o->rank[x.from].is_mixed = true;
+        else if (x.weight == 0)
+            o->rank[x.from].is_overwritten = true;
+    }
+    return 0;
 }
 
 /* New parameters overwrite what it carries; an empty order gets the last of
@@ -292,7 +313,7 @@ static take_fn *const takers[EVENT_KINDS] = {
     [EVENT_LEAVE] = on_drop,      [EVENT_RUN] = on_run,
     [EVENT_START] = on_start,     [EVENT_PUSH] = on_push,
     [EVENT_SKIP] = on_skip,       [EVENT_SNAPSHOT] = on_snapshot,
-    [EVENT_RETRY] = on_retry,
+    [EVENT_RETRY] = on_retry,     [EVENT_MIX] = on_mix,
 };
 
 int

@@ -15,19 +15,40 @@
 
 _Static_assert(WIRE_MAX_STEPS <= EVENT_MAX_STEPS, "readers refuse the event");
 
+void
+coordinator_add_event(const struct worker_slot *w, double weight)
+{
+    const struct coordinator *co = w->coordinator;
+
+    events_begin(co->c.events, co->clock.now_ns, "add");
+    events_uint(co->c.events, "rank", w->rank);
+    events_uint(co->c.events, "iteration", w->share.iteration);
+    events_num(co->c.events, "weight", weight);
+    if (w->share.contribution == EBSP_PUSH_LOCAL)
+        events_int(co->c.events, "local", 1);
+    events_end(co->c.events);
+}
+
+void
+coordinator_commit_event(struct coordinator *co, double weight, double lr,
+                         uint32_t pushes, uint64_t samples)
+{
+    events_begin(co->c.events, co->clock.now_ns, "commit");
+    events_uint(co->c.events, "version", store_get_version(co->ledger.store));
+    events_num(co->c.events, "weight", weight);
+    events_num(co->c.events, "lr", coordinator_show_rate(co, lr));
+    events_uint(co->c.events, "pushes", pushes);
+    events_uint(co->c.events, "samples", samples);
+    events_end(co->c.events);
+}
+
 static int
 driver_add(void *ctx, uint32_t worker, double weight, struct err *err)
 {
     struct coordinator *co = ctx;
     struct worker_slot *w = &co->slot[worker];
 
-    events_begin(co->c.events, co->clock.now_ns, "add");
-    events_uint(co->c.events, "rank", worker);
-    events_uint(co->c.events, "iteration", w->share.iteration);
-    events_num(co->c.events, "weight", weight);
-    if (w->share.contribution == EBSP_PUSH_LOCAL)
-        events_int(co->c.events, "local", 1);
-    events_end(co->c.events);
+    coordinator_add_event(w, weight);
     remote_store_add(w, weight);
     return ledger_add(&co->ledger, &w->share, w->push, weight, err);
 }
@@ -42,13 +63,7 @@ driver_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
     if (ledger_commit(&co->ledger, weight, pushes, &lr, err) != 0)
         return -1;
     remote_store_commit(co, weight, lr);
-    events_begin(co->c.events, co->clock.now_ns, "commit");
-    events_uint(co->c.events, "version", store_get_version(co->ledger.store));
-    events_num(co->c.events, "weight", weight);
-    events_num(co->c.events, "lr", coordinator_show_rate(co, lr));
-    events_uint(co->c.events, "pushes", pushes);
-    events_uint(co->c.events, "samples", samples);
-    events_end(co->c.events);
+    coordinator_commit_event(co, weight, lr, pushes, samples);
     return 0;
 }
 
@@ -132,7 +147,8 @@ driver_release(void *ctx, uint32_t worker,
     if (slot_order(w, how, finished, err) != 0)
         return -1;
     if (*finished) {
-        w->state = SLOT_IDLE;
+        if (!(w->news.what & NEWS_LEAVE))
+            w->state = SLOT_IDLE;
         w->sums.held_ns += co->clock.now_ns - w->held_since_ns;
         events_begin(co->c.events, co->clock.now_ns, "idle");
         events_uint(co->c.events, "rank", worker);
@@ -152,7 +168,7 @@ on_timer(uv_timer_t *t)
     struct err err = ERR_INIT;
     int64_t now_ns = clock_now_ns();
 
-    if (co->phase != COORDINATOR_TRAINING)
+    if (co->phase != COORDINATOR_TRAINING || policy_host_is_waiting(co->host))
         return;
     if (now_ns < co->timer_at_ns) { /* the loop's clock is coarser */
         driver_timer(co, co->timer_at_ns);
@@ -214,6 +230,7 @@ const struct policy_host_driver coordinator_driver = {
     .commit = driver_commit,
     .drop = driver_drop,
     .release = driver_release,
+    .mix = mixing_run,
     .timer = driver_timer,
     .note = driver_note,
     .get_progress = driver_get_progress,

@@ -104,7 +104,8 @@ accept_all(struct coordinator *co, struct worker_slot *w)
 
         if ((v == w || v->trust.parked) && co->phase == COORDINATOR_TRAINING) {
             v->trust.parked = v->trust.bad = false;
-            coordinator_accept(co, v);
+            if (!mixing_defer(v, NEWS_PUSH))
+                coordinator_accept(co, v);
         }
     }
 }
@@ -169,6 +170,7 @@ void
 coordinator_judge_parked(struct coordinator *co)
 {
     for (uint32_t i = 0; i < co->n_slots; i++)
-        if (co->slot[i].trust.parked && co->phase == COORDINATOR_TRAINING)
+        if (co->slot[i].trust.parked && co->phase == COORDINATOR_TRAINING &&
+            !policy_host_is_waiting(co->host))
             decide(co, &co->slot[i]);
 }

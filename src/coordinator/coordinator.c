@@ -311,6 +311,8 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
                                      .version =
                                          store_get_version(co->ledger.store),
                                      .log = c->log};
+    if (co->servers || job_is_program(c->job))
+        hc.lacks = EBSP_CAN_MIX;
     co->host = policy_host_new(&hc, err);
     if (!co->host)
         goto fail;

@@ -11,6 +11,7 @@
  *   pushes.c         pushes, and what is due after each event
  *   bad_push.c       rejected pushes
  *   actions.c        actions of the policy
+ *   mixing.c         MIX, and what happens while it waits for models
  *   deadlines.c      deadlines and heartbeats
  *   ending.c         the end of a run, evaluations
  *   checkpointing.c  when checkpoints are taken
@@ -44,6 +45,9 @@ enum slot_state {
     SLOT_CUT,      /* its connection is lost; it may come back */
     SLOT_STOPPING  /* it got STOP */
 };
+
+/* What the policy is told of a worker when a MIX no longer waits. */
+enum slot_news { NEWS_LEAVE = 1, NEWS_READY = 2, NEWS_PUSH = 4 };
 
 /* The coordinator's state of one rank.  Several processes may have the rank one
  * after the other: see life. */
@@ -108,6 +112,12 @@ struct worker_slot {
         int64_t setup_ns;
         uint64_t bytes_pushed, bytes_pulled; /* over closed connections */
     } sums;
+    bool owes_model; /* a MIX waits for it */
+    struct {
+        unsigned what; /* NEWS_* */
+        int64_t since_ns;
+        char why[WIRE_TEXT_CAP]; /* it has left */
+    } news;
     struct slot_program program;
     bool sent_error; /* it has sent ERROR with the reason of its failure */
     bool has_bye;
@@ -135,6 +145,11 @@ struct coordinator {
     struct param_servers *servers; /* NULL: none */
     struct worker_slot *slot;      /* [n_slots], by rank */
     uint32_t n_slots;
+    struct {
+        bool has_asked;  /* for the models of the MIX that waits */
+        bool has_news;   /* a slot may have some */
+        uint32_t n_owed; /* models */
+    } mixing;
     struct push_limits limits;
     struct run_program program;
 
@@ -242,6 +257,8 @@ void slot_attach(struct worker_slot *w, struct conn *c,
 void slot_detach(struct worker_slot *w);
 /* Of the frames that the worker may send. */
 void slot_set_limits(const struct worker_slot *w);
+/* Is a push or a model expected of it? */
+bool slot_owes_answer(const struct worker_slot *w);
 /* Handles the worker's push once all of it has arrived. */
 void slot_complete(struct worker_slot *w);
 
@@ -253,6 +270,8 @@ int slot_order(struct worker_slot *w, const struct policy_host_release *how,
 int slot_prepare(struct worker_slot *w, bool share, struct err *err);
 /* Its second half, which for a program waits until the model is known. */
 int slot_alloc_push(struct worker_slot *w, struct err *err);
+/* Sends the order of ledger_fetch. */
+int slot_fetch(struct worker_slot *w, struct err *err);
 /* Orders the same mini-batches again, on the newest parameters. */
 int slot_repeat(struct worker_slot *w, struct err *err);
 /* Is a mini-batch left for the worker? */
@@ -312,6 +331,19 @@ int remote_store_end(struct coordinator *co, struct err *err);
 
 /* actions.c */
 extern const struct policy_host_driver coordinator_driver;
+void coordinator_add_event(const struct worker_slot *w, double weight);
+void coordinator_commit_event(struct coordinator *co, double weight, double lr,
+                              uint32_t pushes, uint64_t samples);
+
+/* mixing.c */
+/* policy_host_driver.mix; ctx: the coordinator. */
+int mixing_run(void *ctx, struct mix *m, bool *waits, struct err *err);
+/* The model that the worker owes has arrived. */
+int mixing_take_model(struct worker_slot *w, struct err *err);
+/* True: a MIX waits, and mixing_catch_up will repeat the caller. */
+bool mixing_defer(struct worker_slot *w, enum slot_news what);
+/* Completes a MIX that has its models, and tells the policy the news. */
+void mixing_catch_up(struct coordinator *co);
 
 /* pushes.c */
 /* Starts the training: all expected workers are ready. */
@@ -342,6 +374,8 @@ void coordinator_send_emulation(struct worker_slot *w);
 /* membership.c */
 /* Starts the training if all expected workers are ready. */
 void coordinator_begin_if_complete(struct coordinator *co);
+void coordinator_leave_policy(struct coordinator *co, struct worker_slot *w,
+                              const char *why);
 /* A running worker will not push: it leaves the policy until there is work. */
 void coordinator_worker_pause(struct coordinator *co, struct worker_slot *w,
                               const char *why);

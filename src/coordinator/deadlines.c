@@ -123,10 +123,8 @@ is_stuck(struct coordinator *co, struct worker_slot *w, int64_t now)
         &coordinator_faults(co)->iteration;
     char limit[160], why[320];
 
-    if (w->trust.parked ||
-        policy_host_get_state(co->host, w->rank) != POLICY_HOST_RUNNING ||
-        get_elapsed(co, w->ordered_ns, now) <=
-            adaptive_timeout_limit_ns(&w->steps, b))
+    if (!slot_owes_answer(w) || get_elapsed(co, w->ordered_ns, now) <=
+                                    adaptive_timeout_limit_ns(&w->steps, b))
         return false;
     str_printf(
         why, sizeof why, "iteration %llu has taken %.1f s so far (limit %s)",
@@ -159,7 +157,9 @@ check_start(struct coordinator *co, struct worker_slot *w, int64_t now)
     char why[120];
 
     if (w->start_at_ns) {
-        if (now >= w->start_at_ns)
+        /* the policy may use the old process's push until it hears of the loss
+         */
+        if (now >= w->start_at_ns && !w->news.what)
             coordinator_worker_start(co, w);
         return;
     }

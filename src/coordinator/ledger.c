@@ -97,6 +97,31 @@ unload(struct ledger *l, struct share *s)
     pile_clear(&s->carried);
 }
 
+/* What the worker carries will be part of the next update. */
+static int
+collect(struct ledger *l, struct share *s, struct err *err)
+{
+    if (pile_add(&l->added, s->carried.v, s->carried.n, s->carried.lr_sum,
+                 err) != 0)
+        return -1;
+    unload(l, s);
+    return 0;
+}
+
+static double
+get_local_rate(const struct ledger *l)
+{
+    return l->added.n ? l->added.lr_sum / (double)l->added.n : 1;
+}
+
+static void
+mark_done(struct ledger *l)
+{
+    for (size_t i = 0; i < l->added.n; i++)
+        assign_done(l->assign, &l->added.v[i]);
+    pile_clear(&l->added);
+}
+
 /* ---- orders ---- */
 
 /* An order with a time limit asks for more steps than it will do, so it gets no
@@ -136,6 +161,22 @@ ledger_take(struct ledger *l, struct share *s, uint32_t worker,
     s->lr = how->lr_factor *
             ledger_rate(l, assign_get_done(l->assign) + l->carried + sure, 1);
     return 0;
+}
+
+struct params *
+ledger_pull(struct ledger *l, struct share *s, bool keep)
+{
+    struct params *mixed = s->mixed;
+
+    s->mixed = NULL;
+    if (keep && mixed) {
+        s->flags |= MSG_ORDER_TERMS;
+        return mixed;
+    }
+    s->terms.own = s->terms.pulled = 0;
+    if (mixed)
+        store_unref(mixed);
+    return keep ? NULL : store_ref(l->store);
 }
 
 int
@@ -195,11 +236,9 @@ ledger_add(struct ledger *l, struct share *s, const float *push, double weight,
     s->is_empty = false;
     if (kind == EBSP_PUSH_LOCAL)
         return carry(l, s, weight, err);
-    if (pile_add(&l->added, s->carried.v, s->carried.n, s->carried.lr_sum,
-                 err) != 0 ||
+    if (collect(l, s, err) != 0 ||
         pile_add(&l->added, s->cursor, s->n, s->lr * s->n, err) != 0)
         return -1;
-    unload(l, s);
     if (job_is_program(l->job)) {
         optim_mark_push(store_get_optim(l->store), s->absent);
         l->added_samples += s->samples;
@@ -226,14 +265,12 @@ ledger_commit(struct ledger *l, double weight, uint32_t pushes, double *lr,
     double n = (double)(pushes - l->n_sized) +
                (double)l->sized_samples / l->job->batch;
     double k = total > 0.0 ? n / total : n;
-    double local_lr = l->added.n ? l->added.lr_sum / (double)l->added.n : 1;
 
     *lr = ledger_rate(l, assign_get_done(l->assign) + l->added.samples, k);
-    if (store_commit(l->store, weight, l->has_moves ? local_lr : *lr, err) != 0)
+    if (store_commit(l->store, weight, l->has_moves ? get_local_rate(l) : *lr,
+                     err) != 0)
         return -1;
-    for (size_t i = 0; i < l->added.n; i++)
-        assign_done(l->assign, &l->added.v[i]);
-    pile_clear(&l->added);
+    mark_done(l);
     l->n_sized = l->sized_samples = 0;
     l->samples += l->added_samples;
     l->steps += l->added_steps;
@@ -249,6 +286,60 @@ ledger_give_back(struct ledger *l, struct share *s, struct err *err)
     if (ledger_trim(l, s, 0, err) != 0)
         return -1;
     return s->contribution == EBSP_PUSH_LOCAL ? 0 : ledger_forget(l, s, err);
+}
+
+/* ---- mixes ---- */
+
+/* An order also makes the worker carry out the mix before this one, and keep
+ * pulled parameters as a model of its own. */
+bool
+ledger_fetch(struct ledger *l, struct share *s, const struct mix_member *x)
+{
+    bool is_behind = s->mixed || s->contribution == EBSP_PUSH_GRADIENT;
+
+    if (x->to_server == 0 && !(x->own > 0 && is_behind))
+        return false;
+    share_begin(s, &(struct policy_host_release){
+                       .contribution = EBSP_PUSH_MODEL, .lr_factor = 1});
+    s->iteration++;
+    s->version = store_get_version(l->store);
+    s->samples = 0;
+    return true;
+}
+
+int
+ledger_mix_member(struct ledger *l, struct share *s, const struct mix *m,
+                  const struct mix_member *x, const float *model,
+                  struct err *err)
+{
+    if (x == m->member && m->server > 0 && mix_count_givers(m) > 0 &&
+        store_add(l->store, store_peek(l->store), EBSP_PUSH_MODEL, m->server,
+                  err) != 0)
+        return -1;
+    if (mix_gives(x) &&
+        (collect(l, s, err) != 0 ||
+         store_add(l->store, model, EBSP_PUSH_MODEL, x->to_server, err) != 0))
+        return -1;
+    if (!mix_takes(x))
+        return 0;
+    if (s->mixed)
+        store_unref(s->mixed);
+    s->mixed = store_ref(l->store);
+    s->terms.own = x->own;
+    s->terms.pulled = x->from_server;
+    return x->own > 0 ? 0 : ledger_forget(l, s, err);
+}
+
+int
+ledger_mix_commit(struct ledger *l, const struct mix *m, double *lr,
+                  struct err *err)
+{
+    *lr = get_local_rate(l);
+    if ((m->is_outer ? store_commit : store_commit_plain)(
+            l->store, 1 / mix_get_divisor(m), *lr, err) != 0)
+        return -1;
+    mark_done(l);
+    return 0;
 }
 
 /* ---- progress ---- */

@@ -7,6 +7,7 @@
 #include "data/assign.h"
 #include "job/job.h"
 #include "policy/host.h"
+#include "policy/mix.h"
 #include "store/store.h"
 #include "wire/msg.h"
 
@@ -39,6 +40,9 @@ struct share {
     uint32_t flags;   /* MSG_ORDER_FRESH, MSG_ORDER_TERMS */
     struct msg_terms terms;
     struct pile carried; /* of earlier LOCAL orders, in the worker's model */
+    /* The server's part of a MIX into that model: it travels with the next
+     * order.  A reference, or NULL. */
+    struct params *mixed;
     /* Of a program, whose mini-batches are known when it has pushed. */
     uint32_t steps;
     uint8_t *absent; /* [segments], as for optim_mark_push */
@@ -75,6 +79,8 @@ void ledger_release(struct ledger *l);
 int ledger_take(struct ledger *l, struct share *s, uint32_t worker,
                 const struct policy_host_release *how, bool *none,
                 struct err *err);
+/* A reference to the parameters that go with the order; NULL: none do. */
+struct params *ledger_pull(struct ledger *l, struct share *s, bool keep);
 /* A time limit has ended the order after n steps: returns the others. */
 int ledger_trim(struct ledger *l, struct share *s, uint32_t n, struct err *err);
 /* The worker's model is lost or overwritten: returns what it carries. */
@@ -96,6 +102,18 @@ int ledger_commit(struct ledger *l, double weight, uint32_t pushes, double *lr,
 /* Returns the order's mini-batches to the queue, and those that a delta or
  * model stands for; the share is settled. */
 int ledger_give_back(struct ledger *l, struct share *s, struct err *err);
+
+/* A MIX has three phases.  First, for each member: if the mix needs its model,
+ * makes the order that fetches it and returns true. */
+bool ledger_fetch(struct ledger *l, struct share *s,
+                  const struct mix_member *x);
+/* Then, for each member by rank.  model: what was fetched. */
+int ledger_mix_member(struct ledger *l, struct share *s, const struct mix *m,
+                      const struct mix_member *x, const float *model,
+                      struct err *err);
+/* At last, if a member gives its model: the update.  *lr: of their steps. */
+int ledger_mix_commit(struct ledger *l, const struct mix *m, double *lr,
+                      struct err *err);
 
 /* Learning rate of the next update if it averages k pushes and `samples` are
  * consumed after it. */

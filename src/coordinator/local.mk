@@ -26,6 +26,7 @@ libebsp_a_SOURCES += \
 	src/coordinator/ledger.c src/coordinator/ledger.h \
 	src/coordinator/manifest.c src/coordinator/manifest.h \
 	src/coordinator/membership.c \
+	src/coordinator/mixing.c \
 	src/coordinator/orders.c \
 	src/coordinator/param_servers.c src/coordinator/param_servers.h \
 	src/coordinator/param_servers_impl.h \

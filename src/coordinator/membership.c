@@ -53,6 +53,8 @@ coordinator_begin_if_complete(struct coordinator *co)
 void
 coordinator_worker_ready(struct coordinator *co, struct worker_slot *w)
 {
+    if (mixing_defer(w, NEWS_READY))
+        return;
     co->clock.now_ns = clock_now_ns();
     w->trust.bad = w->trust.parked = false;
     events_begin(co->c.events, co->clock.now_ns, "ready");
@@ -77,8 +79,9 @@ coordinator_worker_ready(struct coordinator *co, struct worker_slot *w)
 
 /* Takes the worker out of the policy.  Its mini-batch returns to the queue
  * first, so that a worker released by the policy may take it. */
-static void
-leave_policy(struct coordinator *co, struct worker_slot *w, const char *why)
+void
+coordinator_leave_policy(struct coordinator *co, struct worker_slot *w,
+                         const char *why)
 {
     struct err err = ERR_INIT;
     int64_t now = clock_now_ns();
@@ -89,6 +92,10 @@ leave_policy(struct coordinator *co, struct worker_slot *w, const char *why)
         w->sums.present_ns += now - w->sums.present_since_ns;
     w->sums.present_since_ns = 0;
     w->trust.bad = w->trust.parked = false;
+    if (mixing_defer(w, NEWS_LEAVE)) {
+        str_printf(w->news.why, sizeof w->news.why, "%s", why);
+        return;
+    }
     if (co->phase != COORDINATOR_TRAINING ||
         policy_host_get_state(co->host, w->rank) == POLICY_HOST_ABSENT)
         return;
@@ -117,7 +124,7 @@ coordinator_worker_pause(struct coordinator *co, struct worker_slot *w,
                          const char *why)
 {
     w->state = SLOT_IDLE;
-    leave_policy(co, w, why);
+    coordinator_leave_policy(co, w, why);
 }
 
 /* Takes the worker out of connections and policy.  False: the run is ending,
@@ -128,7 +135,7 @@ take_out(struct coordinator *co, struct worker_slot *w, const char *why)
     slot_detach(w);
     remote_store_forget(w);
     program_on_cut(w);
-    leave_policy(co, w, why);
+    coordinator_leave_policy(co, w, why);
     if (co->phase < COORDINATOR_ENDING)
         return true;
     w->state = SLOT_ABSENT;
@@ -330,7 +337,7 @@ coordinator_worker_dismiss(struct coordinator *co, struct worker_slot *w,
     if (co->program.giver == w) /* its values may be arriving in the store */
         slot_detach(w);
     program_forget(w);
-    leave_policy(co, w, why);
+    coordinator_leave_policy(co, w, why);
     if (co->phase >= COORDINATOR_ENDING)
         return;
     if (!w->conn && w->has_process)
@@ -349,7 +356,7 @@ coordinator_worker_left(struct coordinator *co, struct worker_slot *w)
     remote_store_forget(w);
     if (co->phase == COORDINATOR_TRAINING && w->state != SLOT_STOPPING) {
         program_forget(w);
-        leave_policy(co, w, "its program has ended");
+        coordinator_leave_policy(co, w, "its program has ended");
     }
     w->state = SLOT_ABSENT;
     w->since_ns = clock_now_ns();

@@ -25,20 +25,18 @@ release_params(struct worker_slot *w)
     w->pulled = NULL;
 }
 
-/* Puts the newest parameters into an order: names their slot if the worker
+/* Puts parameters into an order: names their slot if the worker
  * shares memory, or marks them as sent or as held by parameter servers.  The
  * reference is kept in w->pulled or, for parameters to be sent, returned. */
 static struct params *
-pull(struct worker_slot *w, struct msg_order *m)
+pull(struct worker_slot *w, struct params *p, struct msg_order *m)
 {
-    struct params *p;
-
     release_params(w);
     if (w->coordinator->servers) {
         m->flags |= MSG_ORDER_SERVED;
+        store_unref(p);
         return NULL;
     }
-    p = store_ref(w->coordinator->ledger.store);
     if (!w->shared.base || w->has_link || p->slot == STORE_PRIVATE) {
         m->flags |= transfer_flag(w);
         return p;
@@ -61,19 +59,20 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
                                   ? mem_alloc(w->share.n, sizeof *step)
                                   : small;
     struct msg_order m;
-    struct params *sent = NULL;
+    struct params *sent;
     int r;
 
     if (!step)
         return err_nomem(err);
+    sent = ledger_pull(&w->coordinator->ledger, &w->share, !with_params);
     m = share_get_order(&w->share, step);
     m.held_ns = held_ns;
     if (coordinator_has_programs(w->coordinator)) { /* DEAL has its numbers */
         *step = transfer_get_key(w);
         m.n_steps = 1;
     }
-    if (with_params)
-        sent = pull(w, &m);
+    if (sent)
+        sent = pull(w, sent, &m);
     msg_put_order(&body, &m);
     if (step != small)
         mem_free(step);
@@ -82,7 +81,7 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
     transfer_expect(w);
     remote_store_order(w, !with_params);
     /* A failed send closes the connection: on_closed follows. */
-    if (r != 0 || conn_is_closing(w->conn)) {
+    if (r != 0 || (w->news.what & NEWS_LEAVE) || conn_is_closing(w->conn)) {
         if (sent)
             store_unref(sent);
     } else if ((sent ? transfer_params(w, &body, sent, &why)
@@ -91,6 +90,22 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
     }
     buf_release(&body);
     return r;
+}
+
+/* Sends it to a worker that was held. */
+static int
+end_hold(struct worker_slot *w, bool with_params, struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+    int64_t held_ns = co->clock.now_ns > w->held_since_ns
+                          ? co->clock.now_ns - w->held_since_ns
+                          : 0;
+
+    /* From here on the worker may write its next contribution. */
+    if (store_flush_push(co->ledger.store, w->push, err) != 0)
+        return -1;
+    w->sums.held_ns += held_ns;
+    return send_order(w, with_params, held_ns, err);
 }
 
 /* Is there a worker, present or expected, that owns this shard? */
@@ -130,9 +145,6 @@ slot_order(struct worker_slot *w, const struct policy_host_release *how,
            bool *none, struct err *err)
 {
     struct coordinator *co = w->coordinator;
-    int64_t held_ns = co->clock.now_ns > w->held_since_ns
-                          ? co->clock.now_ns - w->held_since_ns
-                          : 0;
 
     if (how->steps > WIRE_MAX_STEPS)
         return err_set(err, ERR_POLICY,
@@ -151,13 +163,13 @@ slot_order(struct worker_slot *w, const struct policy_host_release *how,
              : ledger_take(&co->ledger, &w->share, find_work(w), how, none,
                            err)) != 0)
         return -1;
-    if (*none)
-        return 0;
-    /* From here on the worker may write its next contribution. */
-    if (store_flush_push(co->ledger.store, w->push, err) != 0)
-        return -1;
-    w->sums.held_ns += held_ns;
-    return send_order(w, !how->keep, held_ns, err);
+    return *none ? 0 : end_hold(w, !how->keep, err);
+}
+
+int
+slot_fetch(struct worker_slot *w, struct err *err)
+{
+    return end_hold(w, false, err);
 }
 
 int

@@ -42,6 +42,10 @@ invite_idle(struct coordinator *co)
     for (uint32_t i = 0; invite > 0 && i < co->n_slots; i++) {
         struct worker_slot *w = &co->slot[i];
 
+        if (policy_host_is_waiting(co->host)) {
+            co->n_given_back += invite;
+            return;
+        }
         if (w->state != SLOT_IDLE || !slot_has_work(w))
             continue;
         w->state = SLOT_READY;
@@ -90,6 +94,7 @@ coordinator_settle(struct coordinator *co)
         co->log_lost = true;
         log_warn(co->c.log, "events", "%s; training continues", err.text);
     }
+    mixing_catch_up(co);
     coordinator_judge_parked(co);
     if (co->phase == COORDINATOR_TRAINING)
         invite_idle(co);
@@ -244,7 +249,7 @@ coordinator_accept(struct coordinator *co, struct worker_slot *w)
 void
 coordinator_pushed(struct coordinator *co, struct worker_slot *w)
 {
-    if (co->phase != COORDINATOR_TRAINING)
+    if (co->phase != COORDINATOR_TRAINING || mixing_defer(w, NEWS_PUSH))
         return;
     co->clock.now_ns = co->clock.last_event_ns = clock_now_ns();
     adaptive_timeout_add(&w->steps, co->clock.now_ns - w->ordered_ns);

@@ -96,6 +96,8 @@ share_weight(const struct share *s, double weight)
 void
 share_release(struct share *s)
 {
+    if (s->mixed)
+        store_unref(s->mixed);
     mem_free(s->cursor);
     mem_free(s->carried.v);
     mem_free(s->absent);

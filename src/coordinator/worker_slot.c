@@ -50,6 +50,15 @@ slot_detach(struct worker_slot *w)
     w->conn = NULL;
 }
 
+bool
+slot_owes_answer(const struct worker_slot *w)
+{
+    return w->owes_model ||
+           (policy_host_get_state(w->coordinator->host, w->rank) ==
+                POLICY_HOST_RUNNING &&
+            !w->trust.parked && !w->news.what);
+}
+
 /* The caller adds the rank to the message. */
 static int
 fail_unexpected(const struct frame_head *h, struct err *err)
@@ -62,10 +71,7 @@ on_body(void *ctx, struct conn *c, const struct frame_head *h, const void *body,
         void **bulk, struct err *err)
 {
     struct worker_slot *w = ctx;
-    bool running = w->state == SLOT_READY &&
-                   policy_host_get_state(w->coordinator->host, w->rank) ==
-                       POLICY_HOST_RUNNING &&
-                   !w->trust.parked;
+    bool running = w->state == SLOT_READY && slot_owes_answer(w);
     bool is_agent = coordinator_has_programs(w->coordinator);
 
     (void)c;
@@ -191,6 +197,8 @@ on_push(struct worker_slot *w, const struct frame_head *h, const void *body,
         return err_set(err, ERR_PROTO, "push does not answer its order");
     if (transfer_take_push(w, &w->push_msg, h, err) != 0)
         return -1;
+    if (w->owes_model)
+        return mixing_take_model(w, err);
     work_times_clamp(t, clock_now_ns() - w->coordinator->clock.made_ns);
     limit_time(&t->data_ns, w->ordered_ns);
     limit_time(&t->compute_ns, w->ordered_ns);

@@ -193,6 +193,15 @@ read_commit(struct event *e, struct err *err)
 }
 
 static int
+read_mix(struct event *e, struct err *err)
+{
+    struct jcur edges = jcur_key(&e->at, "edges");
+
+    e->mix.is_outer = json_integer_value(json_object_get(e->at.v, "outer"));
+    return jcur_array(&edges, 0, &e->mix.n_edges, err);
+}
+
+static int
 read_note(struct event *e, struct err *err)
 {
     double length_ms = NAN, predicted_ms = NAN;
@@ -292,6 +301,7 @@ static const struct kind {
     [EVENT_JOIN] = {"join", true, NULL},
     [EVENT_LEAVE] = {"leave", true, NULL},
     [EVENT_LOST] = {"lost", true, read_lost},
+    [EVENT_MIX] = {"mix", false, read_mix},
     [EVENT_NOTE] = {"note", false, read_note},
     [EVENT_OVER] = {"over", false, NULL},
     [EVENT_POLICY] = {"policy", false, read_policy},
@@ -398,4 +408,30 @@ event_get_dealt(const struct event *e, size_t i, struct data_cursor *to,
     *to = (struct data_cursor){
         .epoch = (uint32_t)epoch, .first = (uint64_t)index, .count = 1};
     return 0;
+}
+
+int
+event_get_edge(const struct event *e, size_t i, struct ebsp_edge *to,
+               struct err *err)
+{
+    struct jcur all = jcur_key(&e->at, "edges"), at = jcur_at(&all, i);
+    json_int_t a, b;
+
+    if (json_unpack(at.v, "[IIF!]", &a, &b, &to->weight) != 0 || a < -1 ||
+        a >= JOB_MAX_WORKERS || b < -1 || b >= JOB_MAX_WORKERS)
+        return jcur_fail(&at, err, "expected [to, from, weight]");
+    to->to = a < 0 ? EBSP_SERVER : (uint32_t)a;
+    to->from = b < 0 ? EBSP_SERVER : (uint32_t)b;
+    return 0;
+}
+
+bool
+event_is_without(const struct event *e, uint32_t rank)
+{
+    const json_t *lost = json_object_get(e->at.v, "without");
+
+    for (size_t i = 0; i < json_array_size(lost); i++)
+        if (json_integer_value(json_array_get(lost, i)) == rank)
+            return true;
+    return false;
 }

@@ -13,6 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct ebsp_edge;
 struct err;
 
 enum event_kind {
@@ -31,6 +32,7 @@ enum event_kind {
     EVENT_JOIN,
     EVENT_LEAVE,
     EVENT_LOST,
+    EVENT_MIX,
     EVENT_NOTE,
     EVENT_OVER,
     EVENT_POLICY,
@@ -107,7 +109,7 @@ struct event_push {
     double data_s, compute_s;
     double push_s, pull_s; /* transfer while the worker did nothing else */
     double push_hidden_s, pull_hidden_s; /* transfer while it computed */
-    uint32_t steps;                      /* of a program; absent: 1 */
+    uint32_t steps;                      /* absent: 1 */
     double away_s;                       /* it has evaluated */
 };
 
@@ -122,6 +124,11 @@ struct event_commit {
     int64_t samples;
     uint32_t pushes;
     double weight, lr;
+};
+
+struct event_mix {
+    size_t n_edges; /* event_get_edge returns them */
+    bool is_outer;
 };
 
 /* The other values of a note are the policy's own. */
@@ -165,6 +172,7 @@ struct event {
         struct event_push push;
         struct event_add add;
         struct event_commit commit;
+        struct event_mix mix;
         struct event_note note;
         struct event_snapshot snapshot;
         struct event_eval eval;
@@ -190,5 +198,9 @@ int event_get_batch(const struct event *e, uint32_t i, struct data_cursor *to,
 size_t event_count_dealt(const struct event *e);
 int event_get_dealt(const struct event *e, size_t i, struct data_cursor *to,
                     struct err *err);
+int event_get_edge(const struct event *e, size_t i, struct ebsp_edge *to,
+                   struct err *err);
+/* Was this worker lost in the mix? */
+bool event_is_without(const struct event *e, uint32_t rank);
 
 #endif

@@ -20,6 +20,7 @@
 #define ABI_MAX_SIZE 4096
 
 /* Capabilities of the hosts in this build. */
-#define ABI_CAN (EBSP_CAN_LOCAL_STEPS | EBSP_CAN_ELASTIC | EBSP_CAN_STAY)
+#define ABI_CAN                                                                \
+    (EBSP_CAN_LOCAL_STEPS | EBSP_CAN_ELASTIC | EBSP_CAN_STAY | EBSP_CAN_MIX)
 
 #endif

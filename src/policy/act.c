@@ -21,10 +21,9 @@
 /* An event stream keeps such a time to the nanosecond. */
 #define MAX_LIMIT_NS (86400 * INT64_C(1000000000))
 
-/* The worker of an action, if it is held and has a push, or none, as wanted. */
-static struct policy_host_worker *
-get_held(struct policy_host *h, const char *what, uint32_t worker,
-         bool want_push)
+struct policy_host_worker *
+policy_host_get_held(struct policy_host *h, const char *what, uint32_t worker,
+                     bool want_push)
 {
     struct policy_host_worker *w;
     const char *why = NULL;
@@ -54,7 +53,8 @@ static int
 do_add(struct policy_host *h, const struct ebsp_action *a)
 {
     const struct policy_host_driver *d = h->config.driver;
-    struct policy_host_worker *w = get_held(h, "ADD", a->worker, true);
+    struct policy_host_worker *w =
+        policy_host_get_held(h, "ADD", a->worker, true);
 
     if (!w)
         return -1;
@@ -83,8 +83,8 @@ do_add(struct policy_host *h, const struct ebsp_action *a)
 
 /* The staleness of a push is the number of updates between the parameters it
  * was computed on and the update that applies it. */
-static int
-count_staleness(struct policy_host *h)
+int
+policy_host_count_staleness(struct policy_host *h)
 {
     for (size_t i = 0; i < h->n_added; i++) {
         const struct policy_host_added *push = &h->added[i];
@@ -108,6 +108,15 @@ count_staleness(struct policy_host *h)
     return 0;
 }
 
+void
+policy_host_count_update(struct policy_host *h)
+{
+    h->n_added = 0;
+    h->samples_added = 0;
+    h->n_drops = 0;
+    h->stats.version++;
+}
+
 static int
 do_commit(struct policy_host *h, const struct ebsp_action *a)
 {
@@ -115,15 +124,12 @@ do_commit(struct policy_host *h, const struct ebsp_action *a)
 
     if (h->n_added == 0)
         return policy_host_fail(h, "COMMIT of nothing: no push was added");
-    if (count_staleness(h) != 0)
+    if (policy_host_count_staleness(h) != 0)
         return -1;
     if (d->commit && d->commit(h->config.ctx, a->weight, (uint32_t)h->n_added,
                                h->samples_added, &h->err) != 0)
         return policy_host_driver_failed(h, "commit");
-    h->n_added = 0;
-    h->samples_added = 0;
-    h->n_drops = 0;
-    h->stats.version++;
+    policy_host_count_update(h);
     return 0;
 }
 
@@ -131,7 +137,8 @@ static int
 do_drop(struct policy_host *h, const struct ebsp_action *a)
 {
     const struct policy_host_driver *d = h->config.driver;
-    struct policy_host_worker *w = get_held(h, "DROP", a->worker, true);
+    struct policy_host_worker *w =
+        policy_host_get_held(h, "DROP", a->worker, true);
 
     if (!w)
         return -1;
@@ -183,7 +190,8 @@ static int
 do_release(struct policy_host *h, const struct ebsp_action *a)
 {
     const struct policy_host_driver *d = h->config.driver;
-    struct policy_host_worker *w = get_held(h, "RELEASE", a->worker, false);
+    struct policy_host_worker *w =
+        policy_host_get_held(h, "RELEASE", a->worker, false);
     const char *why = w ? check_release(h, w, a) : NULL;
     struct policy_host_release how;
     bool finished = false;
@@ -237,7 +245,14 @@ do_wake(struct policy_host *h, const struct ebsp_action *a)
     return 0;
 }
 
-enum { USES_WORKER = 1, USES_WEIGHT = 2, USES_TIME = 4, USES_HOW = 8 };
+enum {
+    USES_WORKER = 1,
+    USES_WEIGHT = 2,
+    USES_TIME = 4,
+    USES_HOW = 8,
+    USES_FLAGS = 16,
+    USES_EDGES = 32
+};
 
 static const struct action_kind {
     const char *name;
@@ -247,9 +262,18 @@ static const struct action_kind {
     [EBSP_ACTION_ADD] = {"ADD", USES_WORKER | USES_WEIGHT, do_add},
     [EBSP_ACTION_COMMIT] = {"COMMIT", USES_WEIGHT, do_commit},
     [EBSP_ACTION_DROP] = {"DROP", USES_WORKER, do_drop},
-    [EBSP_ACTION_RELEASE] = {"RELEASE", USES_WORKER | USES_HOW, do_release},
+    [EBSP_ACTION_RELEASE] = {"RELEASE", USES_WORKER | USES_HOW | USES_FLAGS,
+                             do_release},
     [EBSP_ACTION_WAKE] = {"WAKE", USES_TIME, do_wake},
+    [EBSP_ACTION_MIX] = {"MIX", USES_WEIGHT | USES_FLAGS | USES_EDGES,
+                         policy_host_defer},
 };
+
+int
+policy_host_run(struct policy_host *h, const struct ebsp_action *a)
+{
+    return kinds[a->kind].run(h, a);
+}
 
 /* A field that is set although the action does not use it, or NULL.  Refused
  * because a later ABI may give it a meaning. */
@@ -258,7 +282,8 @@ get_stray_field(const struct ebsp_action *a, unsigned uses)
 {
     if (a->reserved != 0 || a->reserved2 != 0)
         return "reserved";
-    if (a->edges || a->n_edges != 0 || a->edge_stride != 0)
+    if (!(uses & USES_EDGES) &&
+        (a->edges || a->n_edges != 0 || a->edge_stride != 0))
         return "edges";
     if (a->begin != 0 || a->end != 0)
         return a->begin != 0 ? "begin" : "end";
@@ -270,9 +295,9 @@ get_stray_field(const struct ebsp_action *a, unsigned uses)
         return "weight";
     if (!(uses & USES_TIME) && (a->at_ns != 0 || a->cookie != 0))
         return a->at_ns != 0 ? "at_ns" : "cookie";
+    if (!(uses & USES_FLAGS) && a->flags != 0)
+        return "flags";
     if (!(uses & USES_HOW)) {
-        if (a->flags != 0)
-            return "flags";
         if (a->limit_ns != 0)
             return "limit_ns";
         if (a->steps != 0 || a->batch != 0)
@@ -342,7 +367,7 @@ policy_host_act(void *ctx, const struct ebsp_action *a)
         return policy_host_fail(h, "%s with a weight that is not finite",
                                 kind->name);
     watchdog_leave();
-    r = kind->run(h, a);
+    r = h->first ? policy_host_defer(h, a) : kind->run(h, a);
     watchdog_return();
     return r;
 }

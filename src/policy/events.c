@@ -12,9 +12,11 @@ static void
 tell_progress(const struct policy_host *h, struct ebsp_event *e)
 {
     bool joins = e->kind == EBSP_EVENT_JOIN;
-    struct policy_host_progress p =
-        h->config.driver->get_progress(h->config.ctx, joins ? e->worker : 0);
+    struct policy_host_progress p = {.batches = 1};
 
+    if (h->config.driver->get_progress)
+        p = h->config.driver->get_progress(h->config.ctx,
+                                           joins ? e->worker : 0);
     e->progress = p.share;
     e->epochs = p.epochs;
     e->lr = p.lr;
@@ -34,8 +36,7 @@ prepare(struct policy_host *h, uint32_t kind, uint32_t worker)
         .worker = worker,
         .version = h->stats.version,
     };
-    if ((h->config.lib->p.needs & EBSP_CAN_STAY) &&
-        h->config.driver->get_progress)
+    if (h->config.lib->p.needs & EBSP_CAN_STAY)
         tell_progress(h, &h->sent.event);
     return &h->sent.event;
 }
@@ -89,10 +90,12 @@ deliver_leave(struct policy_host *h, uint32_t worker, uint32_t reason)
 static int
 flush_finished(struct policy_host *h)
 {
-    for (size_t i = 0; i < h->n_finished; i++)
-        if (deliver_leave(h, h->finished[i], EBSP_LEAVE_FINISHED) != 0)
+    while (!h->first && h->n_told < h->n_finished)
+        if (deliver_leave(h, h->finished[h->n_told++], EBSP_LEAVE_FINISHED) !=
+            0)
             return -1;
-    h->n_finished = 0;
+    if (!h->first)
+        h->n_finished = h->n_told = 0;
     return 0;
 }
 
@@ -110,12 +113,15 @@ begin(struct policy_host *h, int64_t now_ns, struct err *err)
         return err_set(err, ERR_BUG, "the host was called by its own driver");
     if (h->err.code != ERR_OK)
         return err_set(err, h->err.code, "%s", h->err.text);
+    if (h->first)
+        return err_set(err, ERR_BUG, "an event while a MIX waits");
     if (now_ns < h->now_ns)
         return err_set(err, ERR_BUG, "time ran backwards: %lld after %lld ns",
                        (long long)now_ns, (long long)h->now_ns);
     if (now_ns > h->now_ns)
         h->n_spins = 0;
     h->now_ns = now_ns;
+    h->wake_below = 0;
     h->busy = true;
     return 0;
 }
@@ -125,7 +131,7 @@ end(struct policy_host *h, struct err *err)
 {
     int64_t next_ns = time_queue_next_ns(&h->timers);
 
-    if (h->err.code == ERR_OK && h->is_started)
+    if (h->err.code == ERR_OK && h->is_started && !h->first)
         policy_host_check_deadlock(h, &h->err);
     if (next_ns != h->reported_ns) {
         h->reported_ns = next_ns;
@@ -268,24 +274,39 @@ count_wake(struct policy_host *h)
                                  : "no worker is there");
 }
 
-int
-policy_host_advance(struct policy_host *h, int64_t now_ns, struct err *err)
+/* No timer is set before now, so a new timer never precedes an old one that is
+ * due. */
+static void
+deliver_timers(struct policy_host *h)
 {
-    uint64_t from_now_on;
-
-    if (begin(h, now_ns, err) != 0)
-        return -1;
-    /* No timer is set before now, so a new timer never precedes an old one that
-     * is due. */
-    from_now_on = h->timers.next_order;
-    while (h->err.code == ERR_OK && time_queue_next_ns(&h->timers) <= now_ns &&
-           h->timers.n > 0 && h->timers.v[0].order < from_now_on) {
+    while (h->err.code == ERR_OK && !h->first &&
+           time_queue_next_ns(&h->timers) <= h->now_ns && h->timers.n > 0 &&
+           h->timers.v[0].order < h->wake_below) {
         struct time_queue_item t = time_queue_take(&h->timers);
 
         prepare(h, EBSP_EVENT_WAKE, EBSP_NO_WORKER)->cookie = t.value;
         if (dispatch(h) == 0)
             count_wake(h);
     }
+}
+
+int
+policy_host_advance(struct policy_host *h, int64_t now_ns, struct err *err)
+{
+    if (begin(h, now_ns, err) != 0)
+        return -1;
+    h->wake_below = h->timers.next_order;
+    deliver_timers(h);
+    return end(h, err);
+}
+
+int
+policy_host_resume(struct policy_host *h, struct err *err)
+{
+    h->busy = true;
+    if (h->err.code == ERR_OK && policy_host_run_deferred(h) == 0 &&
+        flush_finished(h) == 0)
+        deliver_timers(h);
     return end(h, err);
 }
 

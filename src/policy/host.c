@@ -85,6 +85,10 @@ create_policy(struct policy_host *h)
 {
     const struct ebsp_policy *p = &h->config.lib->p;
 
+    if (p->needs & h->config.lacks & (EBSP_CAN_MIX | EBSP_CAN_PARTS))
+        return policy_host_fail(
+            h, "works on the models of the workers, which programs and "
+               "parameter servers (--servers) cannot do");
     if (p->needs & h->config.lacks)
         return policy_host_fail(
             h,
@@ -151,6 +155,7 @@ policy_host_free(struct policy_host *h)
         h->config.lib->p.destroy(h->self);
         watchdog_leave();
     }
+    policy_host_clear_deferred(h);
     clocks_release(&h->clocks);
     time_queue_release(&h->timers);
     mem_free(h->workers);

@@ -28,6 +28,7 @@
 struct ebsp_bounds;
 struct err;
 struct log;
+struct mix;
 struct policy_lib;
 struct policy_host;
 
@@ -79,6 +80,10 @@ struct policy_host_driver {
     int (*release)(void *ctx, uint32_t worker,
                    const struct policy_host_release *how, bool *finished,
                    struct err *err);
+    /* *waits = true: the driver has to fetch models first.  The host keeps the
+     * policy's further actions, and takes no event, until policy_host_resume
+     * calls this again. */
+    int (*mix)(void *ctx, struct mix *m, bool *waits, struct err *err);
     /* The earliest timer changed; INT64_MAX: none is pending. */
     void (*timer)(void *ctx, int64_t at_ns);
     void (*note)(void *ctx, const char *name,
@@ -118,6 +123,11 @@ int policy_host_leave(struct policy_host *h, int64_t now_ns, uint32_t worker,
 /* Delivers the timers that are due at now_ns, ordered by time, then by request.
  * Timers requested meanwhile wait for the next call. */
 int policy_host_advance(struct policy_host *h, int64_t now_ns, struct err *err);
+/* Does a MIX wait for the driver? */
+bool policy_host_is_waiting(const struct policy_host *h);
+/* Continues with that MIX as if no time had passed; another one may wait then.
+ */
+int policy_host_resume(struct policy_host *h, struct err *err);
 /* For the conformance suite: delivers an event of a kind that this ABI lacks.
  * A policy must ignore it; every action is refused. */
 int policy_host_probe(struct policy_host *h, int64_t now_ns, uint32_t kind,

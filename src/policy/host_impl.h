@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Private to the host: host.c (creation, state), events.c (events), act.c
+/* Private to the host: host.c (creation, state), events.c (events), act*.c
  * (actions) and services.c (the other functions that a plugin may call). */
 #ifndef EBSP_POLICY_HOST_IMPL_H
 #define EBSP_POLICY_HOST_IMPL_H
@@ -10,6 +10,7 @@
 #include "policy/clocks.h"
 #include "policy/host.h"
 #include "policy/lib.h"
+#include "policy/mix.h"
 #include "policy/watchdog.h"
 
 struct policy_host_worker {
@@ -30,6 +31,13 @@ struct policy_host_added {
     uint32_t worker;
 };
 
+/* A MIX that waits for the driver, or an action behind it. */
+struct policy_host_deferred {
+    struct ebsp_action action;
+    struct mix mix; /* its edges */
+    struct policy_host_deferred *next;
+};
+
 struct policy_host {
     struct policy_host_config config;
     void *self; /* the plugin's object */
@@ -47,7 +55,11 @@ struct policy_host {
     uint64_t samples_added;
     /* released workers without work: LEAVE(FINISHED) is due */
     uint32_t *finished;
-    size_t n_finished;
+    size_t n_finished, n_told; /* n_told: have got it */
+    struct policy_host_deferred *first, *last;
+    size_t n_deferred;
+    uint64_t
+        wake_below; /* timers of this order or later wait for another call */
     struct time_queue timers;
     int64_t reported_ns; /* earliest timer reported to the driver */
     uint32_t n_spins;    /* immediate timers set on WAKE at this instant */
@@ -90,5 +102,21 @@ int policy_host_read_bounds(struct policy_host *h);
 void policy_host_lend(struct policy_host *h);
 /* act.c: ebsp_host.act. */
 int32_t policy_host_act(void *ctx, const struct ebsp_action *a);
+/* Carries out an action but MIX whose fields are checked. */
+int policy_host_run(struct policy_host *h, const struct ebsp_action *a);
+/* The worker of an action, if it is held and has a push, or none, as wanted. */
+struct policy_host_worker *policy_host_get_held(struct policy_host *h,
+                                                const char *what,
+                                                uint32_t worker,
+                                                bool want_push);
+/* Counts the update that has applied h->added. */
+void policy_host_count_update(struct policy_host *h);
+int policy_host_count_staleness(struct policy_host *h);
+
+/* act_mix.c: queues a MIX, or an action behind one that waits. */
+int policy_host_defer(struct policy_host *h, const struct ebsp_action *a);
+/* Carries out queued actions until a MIX has to wait. */
+int policy_host_run_deferred(struct policy_host *h);
+void policy_host_clear_deferred(struct policy_host *h);
 
 #endif

@@ -2,6 +2,7 @@
 libebsp_a_SOURCES += \
 	src/policy/abi.c src/policy/abi.h \
 	src/policy/act.c \
+	src/policy/act_mix.c \
 	src/policy/clocks.c src/policy/clocks.h \
 	src/policy/conform.c src/policy/conform.h \
 	src/policy/description.c src/policy/description.h \
@@ -10,6 +11,7 @@ libebsp_a_SOURCES += \
 	src/policy/host.c src/policy/host.h \
 	src/policy/host_impl.h \
 	src/policy/lib.c src/policy/lib.h \
+	src/policy/mix.c src/policy/mix.h \
 	src/policy/services.c \
 	src/policy/spec.c src/policy/spec.h \
 	src/policy/watchdog.c src/policy/watchdog.h \

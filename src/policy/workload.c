@@ -237,6 +237,24 @@ step(struct workload *s, struct err *err)
     return finish(s, err);
 }
 
+/* Completes the mixes of an event, then tells who was lost in them. */
+static int
+finish_mixes(struct workload *s, struct err *err)
+{
+    while (s->is_fetching) {
+        if (policy_host_resume(s->host, err) != 0)
+            return -1;
+        for (uint32_t i = 0; !s->is_fetching && i < s->config.n_workers; i++) {
+            bool leaves = s->workers[i].is_lost && !s->workers[i].has_finished;
+
+            s->workers[i].is_lost = false;
+            if (leaves && leave(s, i, err) != 0)
+                return -1;
+        }
+    }
+    return 0;
+}
+
 int
 workload_step(struct workload *s, struct err *err)
 {
@@ -249,6 +267,8 @@ workload_step(struct workload *s, struct err *err)
     s->n_steps++;
     if (r == 0)
         r = step(s, err);
+    if (r == 0)
+        r = finish_mixes(s, err);
     if (s->n_steps == s->config.n_steps)
         s->is_done = true;
     return s->has_failed ? -1 : r;

@@ -91,6 +91,7 @@ struct workload_worker {
     size_t n_batches, cap_batches;
     size_t n_carried;
     bool is_local;     /* its order is LOCAL */
+    bool is_lost;      /* in a mix; its LEAVE is due */
     bool has_finished; /* its last release found no work */
 };
 
@@ -113,6 +114,7 @@ struct workload {
     uint64_t n_wakes; /* without a running worker, since the last push */
     uint64_t digest;  /* of all actions and notes, with their times */
     bool is_started;
+    bool is_fetching; /* a MIX waits */
     bool is_done;
     struct err *err; /* of the current step, for callbacks without one */
     bool has_failed;

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/exact.h"
 #include "base/mem.h"
+#include "policy/mix.h"
 #include "policy/workload_impl.h"
 
 #include <ebsp/policy.h>
@@ -13,7 +14,7 @@
 /* ---- observer ------------------------------------------------------------ */
 
 static void
-mix(struct workload *s, uint64_t a, uint64_t b)
+digest(struct workload *s, uint64_t a, uint64_t b)
 {
     s->digest = rng_hash(s->digest, a, b);
 }
@@ -50,8 +51,8 @@ static int
 see_action(struct workload *s, const struct workload_seen *seen,
            struct err *err)
 {
-    mix(s, seen->kind, (uint64_t)s->now_ns);
-    mix(s, seen->worker, get_bits(seen->weight));
+    digest(s, seen->kind, (uint64_t)s->now_ns);
+    digest(s, seen->worker, get_bits(seen->weight));
     return workload_see(s, seen, err);
 }
 
@@ -154,6 +155,29 @@ drive_drop(void *ctx, uint32_t worker, struct err *err)
     return see_action(s, &seen, err);
 }
 
+/* Waits once, as in a live run; members may be lost meanwhile. */
+static int
+drive_mix(void *ctx, struct mix *m, bool *waits, struct err *err)
+{
+    struct workload *s = ctx;
+
+    *waits = s->is_fetching = !s->is_fetching;
+    for (size_t i = 0; !*waits && i < m->n; i++) {
+        struct mix_member *x = &m->member[i];
+        struct workload_worker *w = &s->workers[x->worker];
+
+        digest(s, x->worker, get_bits(x->to_server));
+        digest(s, get_bits(x->own), get_bits(x->from_server));
+        w->is_lost |= rng_unit(&s->rng) < s->config.churn;
+        x->is_lost = w->is_lost;
+        if (mix_gives(x) && use(s, w, err) != 0)
+            return -1;
+        if (mix_takes(x) && x->own == 0)
+            workload_give_back(s, w, 0);
+    }
+    return 0;
+}
+
 static int64_t
 draw_duration(struct workload *s, const struct workload_worker *w)
 {
@@ -180,9 +204,10 @@ drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
     struct workload_seen seen = {
         .kind = WORKLOAD_RELEASE, .worker = worker, .how = *how};
 
-    mix(s, how->keep, how->steps);
-    mix(s, how->contribution, how->batch);
-    mix(s, get_bits(how->lr_factor), (uint64_t)how->limit_ns << 1 | how->fresh);
+    digest(s, how->keep, how->steps);
+    digest(s, how->contribution, how->batch);
+    digest(s, get_bits(how->lr_factor),
+           (uint64_t)how->limit_ns << 1 | how->fresh);
     if (!how->keep)
         workload_give_back(s, w, 0);
     w->is_local = how->contribution == EBSP_PUSH_LOCAL;
@@ -219,7 +244,7 @@ drive_note(void *ctx, const char *name, const struct policy_host_value *values,
         .kind = WORKLOAD_NOTE, .name = name, .values = values, .n_values = n};
 
     for (size_t i = 0; i < n; i++)
-        mix(s, get_bits(values[i].value), i);
+        digest(s, get_bits(values[i].value), i);
     if (see_action(s, &seen, s->err) != 0)
         s->has_failed = true;
 }
@@ -246,6 +271,7 @@ const struct policy_host_driver workload_driver = {
     .commit = drive_commit,
     .drop = drive_drop,
     .release = drive_release,
+    .mix = drive_mix,
     .timer = drive_timer,
     .note = drive_note,
     .get_progress = drive_get_progress,

@@ -135,12 +135,16 @@ learner_get_share(const struct learner *l, uint32_t worker)
 }
 
 static void
-pull(struct learner *l, struct learner_worker *p)
+pull(struct learner *l, struct learner_worker *p, bool keep)
 {
+    struct params *params = ledger_pull(&l->ledger, &p->share, keep);
+
+    if (!params)
+        return;
     if (p->pulled)
         store_unref(p->pulled);
-    p->pulled = store_ref(l->ledger.store);
-    p->params = p->pulled->v;
+    p->pulled = params;
+    p->params = params->v;
 }
 
 /* Lend the worker's own parts to the network, and take them back. */
@@ -207,8 +211,9 @@ static int
 begin_order(struct learner *l, struct learner_worker *p, bool keep,
             struct err *err)
 {
-    if (!keep)
-        pull(l, p);
+    pull(l, p, keep);
+    if (!p->params)
+        return err_set(err, ERR_BUG, "a worker has no parameters to keep");
     return p->share.terms.limit_ns > 0 ? 0 : compute_share(l, p, err);
 }
 
@@ -281,6 +286,23 @@ learner_commit(struct learner *l, double weight, uint32_t pushes, double *lr,
                struct err *err)
 {
     return ledger_commit(&l->ledger, weight, pushes, lr, err);
+}
+
+int
+learner_mix(struct learner *l, const struct mix *m, struct err *err)
+{
+    double lr;
+
+    for (const struct mix_member *x = m->member; x < m->member + m->n; x++) {
+        struct learner_worker *p = &l->worker[x->worker];
+
+        if ((ledger_fetch(&l->ledger, &p->share, x) &&
+             begin_order(l, p, true, err) != 0) ||
+            ledger_mix_member(&l->ledger, &p->share, m, x, p->push, err) != 0)
+            return -1;
+    }
+    return mix_count_givers(m) > 0 ? ledger_mix_commit(&l->ledger, m, &lr, err)
+                                   : 0;
 }
 
 int

@@ -48,6 +48,7 @@ int learner_add(struct learner *l, uint32_t worker, double weight,
 /* *lr: the learning rate of this update. */
 int learner_commit(struct learner *l, double weight, uint32_t pushes,
                    double *lr, struct err *err);
+int learner_mix(struct learner *l, const struct mix *m, struct err *err);
 /* Returns the mini-batches of the worker's order to the queue. */
 int learner_drop(struct learner *l, uint32_t worker, struct err *err);
 /* Clears the state of a worker that has left; the next one with its number

@@ -223,14 +223,23 @@ typedef int handle_fn(struct replay *p, struct err *err);
 
 /* The events that a replay needs besides snapshots; it skips all others. */
 static handle_fn *const handlers[EVENT_KINDS] = {
-    [EVENT_RUN] = replay_begin_session, [EVENT_POLICY] = on_policy,
-    [EVENT_READY] = replay_on_ready,    [EVENT_JOIN] = replay_on_join,
-    [EVENT_START] = replay_on_start,    [EVENT_PUSH] = replay_on_push,
-    [EVENT_RETRY] = replay_on_retry,    [EVENT_LEAVE] = replay_on_leave,
-    [EVENT_WAKE] = replay_on_wake,      [EVENT_ADD] = on_action,
-    [EVENT_COMMIT] = on_action,         [EVENT_DROP] = on_action,
-    [EVENT_RELEASE] = on_action,        [EVENT_IDLE] = on_idle,
-    [EVENT_FAILURE] = on_failure,       [EVENT_END] = on_end,
+    [EVENT_RUN] = replay_begin_session,
+    [EVENT_POLICY] = on_policy,
+    [EVENT_READY] = replay_on_ready,
+    [EVENT_JOIN] = replay_on_join,
+    [EVENT_START] = replay_on_start,
+    [EVENT_PUSH] = replay_on_push,
+    [EVENT_RETRY] = replay_on_retry,
+    [EVENT_LEAVE] = replay_on_leave,
+    [EVENT_WAKE] = replay_on_wake,
+    [EVENT_ADD] = on_action,
+    [EVENT_COMMIT] = on_action,
+    [EVENT_DROP] = on_action,
+    [EVENT_RELEASE] = on_action,
+    [EVENT_IDLE] = on_idle,
+    [EVENT_FAILURE] = on_failure,
+    [EVENT_END] = on_end,
+    [EVENT_MIX] = on_action,
 };
 
 static int
@@ -282,7 +291,7 @@ replay_peek(struct replay *p, struct err *err)
 {
     if (replay_next(p, err) != 0)
         return -1;
-    p->peeked = !p->over;
+    p->peeked |= !p->over; /* the next session's first event may wait already */
     return 0;
 }
 

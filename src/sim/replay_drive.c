@@ -119,6 +119,20 @@ drive_drop(void *ctx, uint32_t worker, struct err *err)
     return over || !p->l ? 0 : learner_drop(p->l, worker, err);
 }
 
+/* A run may have ended while the mix waited; then it waits here, too. */
+static int
+drive_mix(void *ctx, struct mix *m, bool *waits, struct err *err)
+{
+    struct replay *p = ctx;
+
+    if (replay_peek(p, err) != 0)
+        return -1;
+    *waits = !p->over && p->e.kind == EVENT_END;
+    if (!*waits && expect(p, "mix", EVENT_NO_RANK, waits, err) != 0)
+        return -1;
+    return *waits ? 0 : replay_mix(p, m, err);
+}
+
 /* Compares the worker's order. */
 static int
 compare_order(const struct replay *p, const struct share *s, struct err *err)
@@ -209,5 +223,6 @@ const struct policy_host_driver replay_driver = {
     .commit = drive_commit,
     .drop = drive_drop,
     .release = drive_release,
+    .mix = drive_mix,
     .get_progress = drive_get_progress,
 };

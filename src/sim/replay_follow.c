@@ -43,7 +43,7 @@ follow_release(struct replay *p, struct err *err)
     s = learner_get_share(p->l, rank);
     if (share_is_pending(s))
         return jcur_fail(at, err, "worker %u is released a second time", rank);
-    if (how.keep && s->iteration == 0)
+    if (how.keep && s->iteration == 0 && !s->mixed)
         return jcur_fail(at, err, "worker %u has no parameters to keep", rank);
     if (how.keep && s->carried.n > 0 && how.contribution == EBSP_PUSH_GRADIENT)
         return jcur_fail(at, err, "worker %u carries local work", rank);
@@ -117,6 +117,8 @@ replay_follow(struct replay *p, struct err *err)
         return follow_commit(p, err);
     case EVENT_DROP:
         return follow_drop(p, err);
+    case EVENT_MIX:
+        return replay_mix(p, NULL, err);
     default:
         return follow_release(p, err);
     }

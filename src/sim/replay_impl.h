@@ -93,6 +93,10 @@ int replay_on_wake(struct replay *p, struct err *err);
 /* Carries out the current event, which is an action. */
 int replay_follow(struct replay *p, struct err *err);
 
+/* The same for a "mix".  of_policy: must be equal to it, and learns who was
+ * lost; or NULL. */
+int replay_mix(struct replay *p, struct mix *of_policy, struct err *err);
+
 /* Carries out the policy's actions, each of which must match the next event. */
 extern const struct policy_host_driver replay_driver; /* ctx: struct replay */
 

@@ -23,6 +23,7 @@ struct sim_worker {
     int64_t gone_ns;  /* when it was lost; 0: it was not */
     bool idle;        /* it found no mini-batch */
     bool is_local;    /* its order is LOCAL */
+    bool is_mixed;    /* its next order brings the server's part of a MIX */
 };
 
 struct sim {
@@ -135,6 +136,43 @@ on_drop(void *ctx, uint32_t worker, struct err *err)
     return s->c->learner ? learner_drop(s->c->learner, worker, err) : 0;
 }
 
+/* The coordinator asks for the models, and does nothing else until they are
+ * there. */
+static int
+on_mix(void *ctx, struct mix *m, bool *waits, struct err *err)
+{
+    struct sim *s = ctx;
+    uint64_t bytes = s->c->net.pull_bytes; /* a model is not compressed */
+    int64_t start =
+        s->now_ns > s->server_free_ns ? s->now_ns : s->server_free_ns;
+
+    *waits = false;
+    if (s->c->learner && learner_mix(s->c->learner, m, err) != 0)
+        return -1;
+    for (const struct mix_member *x = m->member; x < m->member + m->n; x++) {
+        struct sim_worker *w = &s->worker[x->worker];
+
+        if (mix_gives(x)) {
+            int64_t t = transfer(s, x->worker, &s->out_free_ns, start, 0);
+
+            t = transfer(s, x->worker, &s->in_free_ns, t, bytes);
+            if (t > s->server_free_ns)
+                s->server_free_ns = t;
+            s->r->bytes_pushed += bytes;
+            s->r->samples += w->carried;
+            set_carried(s, w, 0);
+        }
+        w->is_mixed |= mix_takes(x);
+        if (mix_takes(x) && x->own == 0 && forget(s, x->worker, err) != 0)
+            return -1;
+    }
+    if (mix_count_givers(m) > 0) {
+        s->server_free_ns = later(s->server_free_ns, s->c->net.apply_ns);
+        s->r->updates++;
+    }
+    return 0;
+}
+
 static int
 take_work(struct sim *s, uint32_t worker, const struct policy_host_release *how,
           struct err *err)
@@ -212,9 +250,10 @@ on_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
     struct sim *s = ctx;
     struct sim_worker *w = &s->worker[worker];
     int64_t t = s->now_ns > s->server_free_ns ? s->now_ns : s->server_free_ns;
-    uint64_t bytes = how->keep ? 0 : s->c->net.pull_bytes;
+    bool pulls = !how->keep || w->is_mixed;
+    uint64_t bytes = pulls ? s->c->net.pull_bytes : 0;
     int64_t out_free_ns = s->out_free_ns; /* if there is work for it */
-    int64_t begin = how->keep ? t : transfer(s, worker, &out_free_ns, t, bytes);
+    int64_t begin = pulls ? transfer(s, worker, &out_free_ns, t, bytes) : t;
     struct policy_host_release limited;
 
     if (how->limit_ns > 0) {
@@ -231,6 +270,7 @@ on_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
         *finished = true;
         return 0;
     }
+    w->is_mixed = false;
     s->out_free_ns = out_free_ns;
     s->r->bytes_pulled += bytes;
     return compute(s, worker, how, begin, err);
@@ -293,6 +333,7 @@ static const struct policy_host_driver driver = {
     .commit = on_commit,
     .drop = on_drop,
     .release = on_release,
+    .mix = on_mix,
     .timer = on_timer,
     .note = on_note,
     .get_progress = on_get_progress,

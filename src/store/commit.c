@@ -25,7 +25,8 @@ struct pass {
     float *to;              /* after it, maybe the same; NULL: only a sum */
     double weight;          /* of the sum */
     struct optim_step step; /* of the optimizer that acts */
-    double unit;            /* of the outer optimizer's gradient */
+    bool is_outer;
+    double unit; /* of the outer optimizer's gradient */
     size_t n_parts;
     /* Handles elements at .. at + n - 1 of a segment; may write to sum. */
     void (*block)(const struct pass *p, const struct segment *seg, size_t at,
@@ -226,7 +227,7 @@ static void
 move(struct store *s, struct pass *p, double local_lr)
 {
     p->block = block_move;
-    if (s->outer) {
+    if (s->outer && p->is_outer) {
         p->block = block_outer;
         p->unit = s->outer_config->scaled ? local_lr : 1;
         optim_begin(s->outer, s->outer_config->lr * p->unit, 1, &p->step);
@@ -262,10 +263,9 @@ commit_elsewhere(struct store *s)
     store_discard(s);
 }
 
-int
-store_commit(struct store *s, double weight, double lr, struct err *err)
+static int
+commit(struct store *s, struct pass pass, double lr, struct err *err)
 {
-    struct pass pass = {.s = s, .from = s->now->v, .weight = weight};
     struct params *p;
 
     if (s->n_added == 0 && !s->is_summed)
@@ -280,6 +280,8 @@ store_commit(struct store *s, double weight, double lr, struct err *err)
     p = store_get_writable(s);
     if (!p)
         return err_nomem(err);
+    pass.s = s;
+    pass.from = s->now->v;
     pass.to = p->v;
     if (s->kind == EBSP_PUSH_GRADIENT)
         update(s, &pass, lr);
@@ -288,4 +290,17 @@ store_commit(struct store *s, double weight, double lr, struct err *err)
     store_publish(s, p);
     store_discard(s);
     return 0;
+}
+
+int
+store_commit(struct store *s, double weight, double lr, struct err *err)
+{
+    return commit(s, (struct pass){.weight = weight, .is_outer = true}, lr,
+                  err);
+}
+
+int
+store_commit_plain(struct store *s, double weight, double lr, struct err *err)
+{
+    return commit(s, (struct pass){.weight = weight}, lr, err);
 }

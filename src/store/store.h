@@ -117,6 +117,9 @@ double store_get_weight(const struct store *s);
  * the pushes); delta: parameters += weight * sum; model: parameters = weight *
  * sum.  For these two lr is the mean rate of the local steps. */
 int store_commit(struct store *s, double weight, double lr, struct err *err);
+/* The same without the outer optimizer. */
+int store_commit_plain(struct store *s, double weight, double lr,
+                       struct err *err);
 /* Empties the accumulator. */
 void store_discard(struct store *s);
 

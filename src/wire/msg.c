@@ -110,6 +110,8 @@ put_terms(struct buf *b, const struct msg_terms *t)
 {
     buf_i64(b, t->limit_ns);
     buf_f64(b, t->kept);
+    buf_f64(b, t->own);
+    buf_f64(b, t->pulled);
 }
 
 void
@@ -280,6 +282,8 @@ in_terms(struct in *in, struct msg_terms *t)
 {
     t->limit_ns = in_time(in, "limit_ns");
     t->kept = in_number(in, "kept", -DBL_MAX, DBL_MAX);
+    t->own = in_number(in, "own", 0, 1);
+    t->pulled = in_number(in, "pulled", 0, 1);
 }
 
 static void

@@ -115,6 +115,9 @@ enum {
 struct msg_terms {
     int64_t limit_ns; /* for the begin of steps; 0: none */
     double kept;      /* weight of the last order's work, if that was LOCAL */
+    /* own above 0: the order's parameters do not replace the worker's model,
+     * but are mixed with it. */
+    double own, pulled;
 };
 
 struct msg_order {

@@ -43,6 +43,21 @@ settle(struct worker_model *m, float weight, size_t n)
             m->now[i] = m->start[i] + weight * (m->now[i] - m->start[i]);
 }
 
+/* The worker's row of a MIX. */
+static void
+blend(struct worker_model *m, const struct segtab *t,
+      const struct msg_terms *terms, const float *pulled)
+{
+    for (const struct segment *s = t->seg; s < t->seg + t->n; s++) {
+        if (s->frozen)
+            continue;
+        vec_scale(m->now + s->offset, (float)terms->own, s->count);
+        vec_axpy(m->now + s->offset, (float)terms->pulled, pulled + s->offset,
+                 s->count);
+    }
+    m->base = NULL;
+}
+
 int
 worker_model_begin(struct worker_model *m, const struct segtab *t,
                    const struct msg_order *o, const float **params,
@@ -53,6 +68,12 @@ worker_model_begin(struct worker_model *m, const struct segtab *t,
     if (m->is_pending)
         settle(m, (float)o->terms.kept, n);
     m->is_pending = false;
+    if (o->terms.own > 0) {
+        if (!m->now || *params == m->now)
+            return err_set(err, ERR_PROTO, "ORDER: a mix without two models");
+        blend(m, t, &o->terms, *params);
+        *params = m->now;
+    }
     if (o->flags & MSG_ORDER_FRESH)
         worker_model_reset_optim(m);
     if (o->contribution == EBSP_PUSH_GRADIENT)

@@ -66,13 +66,15 @@ survives() {
     [ "$(virtual params_hash local:steps=3 --set outer.lr=0.9)" != "$hash" ]
 }
 
-@test "local: members take turns, and rounds grow on a plateau" {
+@test "local: members take turns, rounds grow on a plateau, all share the last" {
     job
     live local:steps=2,share=0.5
     events release '[range(0; length; 4) as $i | .[$i:$i + 4] | map(.rank) | sort] |
         unique == [[0, 1, 2, 3]]'
     live local:steps=1,plateau=1
     events commit 'map(.samples / 80)[:5] == [1, 1, 2, 4, 8]'
+    live local:steps=10
+    events release 'map(.steps)[-4:] == [4, 4, 4, 4]'
 }
 
 @test "local: a live run has the bits of virtual time, by every transport" {
@@ -83,8 +85,10 @@ survives() {
         live local:steps=7,cycle=0.25 --transport $how
         [ "$(hash_of run)" = "$hash" ]
     done
-    events release 'any(.steps == 0) and (map(.lr_factor // 1) | min) == 0.25'
-    live local:steps=7,cycle=0.25,quorum=0.5 --transport tcp --set compress=int8
+    events release '(map(.lr_factor // 1) | min) == 0.25'
+    live local:steps=50,cycle=0.25 --transport tcp --set compress=int8
+    events release 'any(.steps == 0)'
+    live local:steps=7,cycle=0.25,quorum=0.5
 }
 
 @test "local: a limit ends the orders of a live run" {
@@ -101,6 +105,73 @@ survives() {
     live fedbuff:k=3,steps=4,active=3
     live fedbuff:steps=4,period=2,count=2,choose=norm
     events commit 'all(.pushes <= 2)'
+}
+
+@test "local: a threshold that is always passed is none" {
+    job '.outer.momentum = 0.5'
+    close local:steps=3 local:steps=3,threshold=1e-12
+    live local:steps=3,threshold=1e6
+    events commit 'length == 1'
+}
+
+@test "blend: alone it is local, and elastic moves both sides equally" {
+    job
+    close local blend:server=1 -n 1
+    run ! close local blend -n 1
+    live blend:steps=4,elastic=0.9
+    events mix 'all(.edges | map(select(.[0] != .[1])[2]) | .[0] == .[1])'
+    expect 1 replay run -p blend:steps=4,elastic=0.8
+    stderr_has 'mixes by other edges'
+    job '.layers[0].units = 12000 | .optimizer.lr = 1e-5' # travels in pieces
+    live blend:steps=14,refresh=0.3,worker=0.5 --transport tcp
+    expect 7 train j.json -q -p blend --servers 2
+    stderr_has 'parameter servers (--servers) cannot do'
+}
+
+@test "kasync: all of the norms is bsp, less does not wait" {
+    local speeds='all:10;0:23'
+    job
+    close bsp kasync:norm=1
+    [ "$(virtual max_staleness kasync:norm=0.5)" -eq 1 ]
+}
+
+# pid_of RANK: its first process.
+pid_of() { sed -n "/\"ready\",\"rank\":$1,/{p;q}" run/events.jsonl | jq .pid; }
+
+# Begins a run whose first mix waits for worker 0, which is stopped.
+stall_mix() {
+    job '.workers = 3'
+    bg log ebsp train j.json -q -r run -p local:steps=2,threshold=1e-12 --pace 1 \
+        --slow 2:100000 --set faults.min_silence=60 --set faults.max_silence=60
+    pid=$!
+    wait_for run/events.jsonl '"add","rank":0'
+    wait_for run/events.jsonl '"add","rank":1'
+    kill -STOP "$(pid_of 0)"
+    ebsp ctl run slow 2:1
+    wait_for run/events.jsonl '"add","rank":2'
+}
+
+@test "a mix goes on without the workers that are lost while it waits" {
+    stall_mix
+    kill -KILL "$(pid_of 1)"
+    wait_for run/events.jsonl '"lost","rank":1'
+    kill -KILL "$(pid_of 0)"
+    finish "$pid" 60
+    json_true run/summary.json '.status == "done" and .samples == 1920'
+    events mix '.[0].without == [0, 1]'
+    events commit '.[0] | .weight == 3 and .samples == 40'
+    replays
+}
+
+@test "a run that is stopped while a mix waits is resumed and replayed" {
+    stall_mix
+    bg stop ebsp ctl run stop
+    wait_for run/events.jsonl '"event":"end"'
+    kill -CONT "$(pid_of 0)" || true
+    finish "$pid" 60
+    expect 0 train --resume run -q --slow 2:1
+    json_true run/summary.json '.samples == 1920'
+    replays
 }
 
 @test "a resumed run has the state of outer, and of repeated shards" {
@@ -146,6 +217,7 @@ survives() {
     job '.epochs = 20'
     survives local:steps=16,cycle=0.5
     survives fedbuff:k=2,steps=3
+    survives blend:refresh=0.5
     job '.epochs = 20 | .assignment = {type: "iid", repeat: true}'
     survives local:limit=7
 }

@@ -72,7 +72,8 @@ promise() { "$EBSP" policy show "$1" | sed -n 's/^promises.*: //p'; }
     [ "$(promise backup)" = "staleness at most 0" ]
     [ "$(promise backup:backups=0)" = "$(promise bsp)" ]
     [ -z "$(promise kasync)" ]
-    [ "$(promise local)" = "staleness at most 0" ]
+    [ "$(promise kasync:norm=0.8)" = "staleness at most 1" ]
+    [ "$(promise local:epochs=5)" = "staleness at most 0" ]
     [ -z "$(promise fedbuff)" ]
     # (n - 1)(R + G)
     [ "$(promise elasticbsp:lookahead=5,max_gap=2)" = "staleness at most 21" ]

@@ -51,6 +51,7 @@ told() {
         j.json -p elasticbsp:between=local
         j.json -p local:cycle=0.5,state=fresh
         j.json -p local:limit=1
+        j.json -p blend
         bad.json
         j.json --max-seconds 0.5 --epochs 1000000
         iid.json' >runs

@@ -49,6 +49,11 @@ test_model(void)
     ok(r.push[0] == 19, "a delta has what was added, not what was dropped");
     ok(work(&r, EBSP_PUSH_MODEL, none, 2) == 2 && r.push[0] == 121,
        "and begins a new base");
+    r.params = x;
+    ok(work(&r, EBSP_PUSH_MODEL,
+            (struct msg_terms){.own = 0.75, .pulled = 0.25}, 0) == 0 &&
+           r.push[0] == 115.75f,
+       "so does a mix");
     worker_model_release(&r.m);
 }
 
@@ -112,6 +117,40 @@ check_refused(script_fn *policy, uint64_t needs, const char *why)
     workload_release(&w);
 }
 
+static struct ebsp_edge edges[2];
+
+static int32_t
+mix_at_start(struct script *s, const struct ebsp_event *e)
+{
+    if (e->kind != EBSP_EVENT_START)
+        return 0;
+    return ACT(s, MIX, .edges = edges, .n_edges = 2,
+               .edge_stride = sizeof *edges);
+}
+
+static void
+test_wrong_edges(void)
+{
+    const uint32_t x = EBSP_SERVER;
+    const struct {
+        struct ebsp_edge edges[2];
+        const char *why;
+    } cases[] = {
+        {{{x, x, 1.5}, {x, 0, -0.5}}, "outside of 0 to 1"},
+        {{{x, x, 0.5}, {x, 0, 0.4}}, "for the server do not add up"},
+        {{{0, x, 0.5}, {0, 0, 0.4}}, "for a worker do not add up"},
+        {{{x, 0, 0.5}, {x, 0, 0.5}}, "given twice"},
+        {{{0, 0, 0.5}, {0, 1, 0.5}}, "needs EBSP_CAN_PEERS"},
+        {{{x, x, 0.5}, {x, 7, 0.5}}, "the highest number is 0"},
+        {{{x, x, 0.5}, {x, 0, 0.5}}, "it has no model"},
+    };
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        memcpy(edges, cases[i].edges, sizeof edges);
+        check_refused(mix_at_start, EBSP_CAN_MIX, cases[i].why);
+    }
+}
+
 static void
 check_schedules(const char *spec)
 {
@@ -138,11 +177,13 @@ main(void)
 {
     test_model();
     test_outer();
+    test_wrong_edges();
     check_refused(never_collect, 0, "without EBSP_CAN_STAY");
     check_refused(never_collect, EBSP_CAN_STAY, "is never collected");
     /* what the conformance suite seldom or never draws */
     check_schedules("local:limit=12,quorum=0.7");
     check_schedules("local:steps=10000");
     check_schedules("fedbuff:steps=10000,max_age=1");
+    check_schedules("local:steps=10000,threshold=9");
     return done();
 }

@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* MIX in a live run.  An order without steps fetches each model that it needs.
+ * Until all have arrived, or their workers are lost, the policy hears nothing:
+ * pushes, losses and newcomers wait as news of their slots.  So a mix is one
+ * point in the order of events, and is installed wholly or not at all. */
+#include "base/buf.h"
+#include "base/clock.h"
+#include "coordinator/coordinator_impl.h"
+
+#include <math.h>
+
+#define SERVER (-1) /* in the event */
+
+/* ---- the mix ---- */
+
+static void
+add_edge(struct buf *b, int64_t to, int64_t from, double weight)
+{
+    buf_addf(b, "%s[%lld,%lld,%.17g]", b->len > 1 ? "," : "", (long long)to,
+             (long long)from, weight);
+}
+
+static void
+mix_event(struct coordinator *co, const struct mix *m)
+{
+    struct buf edges = BUF_INIT(JSON_MAX_BYTES),
+               lost = BUF_INIT(JSON_MAX_BYTES);
+    struct events *e = co->c.events;
+    bool to_server = false;
+
+    buf_adds(&edges, "[");
+    buf_adds(&lost, "[");
+    for (const struct mix_member *x = m->member; x < m->member + m->n; x++) {
+        bool to_worker = x->own + x->from_server > 0;
+
+        if (x->to_server > 0 || !to_worker) {
+            add_edge(&edges, SERVER, x->worker, x->to_server);
+            to_server = true;
+        }
+        if (to_worker) {
+            add_edge(&edges, x->worker, SERVER, x->from_server);
+            add_edge(&edges, x->worker, x->worker, x->own);
+        }
+        if (x->is_lost)
+            buf_addf(&lost, "%s%u", lost.len > 1 ? "," : "", x->worker);
+    }
+    if (to_server)
+        add_edge(&edges, SERVER, SERVER, m->server);
+    buf_adds(&edges, "]");
+    buf_adds(&lost, "]");
+    events_begin(e, co->clock.now_ns, "mix");
+    events_json(e, "edges", edges.bad ? "null" : edges.data);
+    events_json(e, "without", lost.bad ? "null" : lost.data);
+    events_int(e, "outer", m->is_outer);
+    events_end(e);
+    buf_release(&edges);
+    buf_release(&lost);
+}
+
+static int
+ask(struct coordinator *co, const struct mix *m, struct err *err)
+{
+    for (const struct mix_member *x = m->member; x < m->member + m->n; x++) {
+        struct worker_slot *w = &co->slot[x->worker];
+
+        if (!ledger_fetch(&co->ledger, &w->share, x))
+            continue;
+        w->owes_model = !(w->news.what & NEWS_LEAVE);
+        co->mixing.n_owed += w->owes_model;
+        if (slot_fetch(w, err) != 0)
+            return -1;
+    }
+    return 0;
+}
+
+/* An update is also written as "add" and "commit", which all readers know. */
+static int
+install(struct coordinator *co, struct mix *m, struct err *err)
+{
+    uint64_t done = ledger_get_samples(&co->ledger);
+    double lr;
+
+    for (struct mix_member *x = m->member; x < m->member + m->n; x++)
+        x->is_lost = co->slot[x->worker].news.what & NEWS_LEAVE;
+    mix_event(co, m);
+    for (const struct mix_member *x = m->member; x < m->member + m->n; x++) {
+        struct worker_slot *w = &co->slot[x->worker];
+
+        if (mix_gives(x))
+            coordinator_add_event(w, x->to_server);
+        if (ledger_mix_member(&co->ledger, &w->share, m, x, w->push, err) != 0)
+            return -1;
+    }
+    if (mix_count_givers(m) == 0)
+        return 0;
+    if (ledger_mix_commit(&co->ledger, m, &lr, err) != 0)
+        return -1;
+    coordinator_commit_event(co, 1 / mix_get_divisor(m), lr,
+                             mix_count_givers(m),
+                             ledger_get_samples(&co->ledger) - done);
+    return 0;
+}
+
+int
+mixing_run(void *ctx, struct mix *m, bool *waits, struct err *err)
+{
+    struct coordinator *co = ctx;
+
+    if (!co->mixing.has_asked && ask(co, m, err) != 0)
+        return -1;
+    *waits = co->mixing.has_asked = co->mixing.n_owed > 0;
+    return *waits ? 0 : install(co, m, err);
+}
+
+/* ---- while it waits ---- */
+
+static void
+stop_waiting_for(struct worker_slot *w)
+{
+    w->coordinator->mixing.n_owed -= w->owes_model;
+    w->owes_model = false;
+}
+
+int
+mixing_take_model(struct worker_slot *w, struct err *err)
+{
+    if (!isfinite(w->push_msg.norm))
+        return err_set(err, ERR_PROTO, "its model is not finite");
+    w->held_since_ns = clock_now_ns();
+    stop_waiting_for(w);
+    coordinator_settle(w->coordinator);
+    return 0;
+}
+
+bool
+mixing_defer(struct worker_slot *w, enum slot_news what)
+{
+    struct coordinator *co = w->coordinator;
+
+    if (what == NEWS_LEAVE) { /* its other news are void */
+        w->news.what = 0;
+        stop_waiting_for(w);
+    }
+    if (co->phase != COORDINATOR_TRAINING || !policy_host_is_waiting(co->host))
+        return false;
+    if (!w->news.what)
+        w->news.since_ns = what == NEWS_LEAVE ? 0 : clock_now_ns();
+    w->news.what |= (unsigned)what;
+    co->mixing.has_news = true;
+    return true;
+}
+
+/* A loss, or else the oldest news; false: there are none. */
+static bool
+tell_next(struct coordinator *co)
+{
+    struct worker_slot *w = NULL;
+    unsigned what;
+
+    for (struct worker_slot *v = co->slot; v < co->slot + co->n_slots; v++)
+        if (v->news.what && (!w || v->news.since_ns < w->news.since_ns))
+            w = v;
+    if (!w)
+        return false;
+    what = w->news.what;
+    w->news.what = 0;
+    if (what & NEWS_LEAVE)
+        coordinator_leave_policy(co, w, w->news.why);
+    if (what & NEWS_READY)
+        coordinator_worker_ready(co, w);
+    if (what & NEWS_PUSH)
+        coordinator_pushed(co, w);
+    return true;
+}
+
+static void
+resume(struct coordinator *co)
+{
+    struct err err = ERR_INIT;
+
+    co->clock.now_ns = clock_now_ns();
+    if (policy_host_resume(co->host, &err) != 0)
+        coordinator_fail(co, &err);
+    else /* it may have expired meanwhile */
+        coordinator_driver.timer(co, co->timer_at_ns);
+}
+
+void
+mixing_catch_up(struct coordinator *co)
+{
+    while (co->phase == COORDINATOR_TRAINING && co->mixing.n_owed == 0) {
+        if (policy_host_is_waiting(co->host)) {
+            resume(co);
+        } else if (!co->mixing.has_news || !tell_next(co)) {
+            co->mixing.has_news = false;
+            return;
+        }
+    }
+}
