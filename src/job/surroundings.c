@@ -119,7 +119,8 @@ is_executable(const char *path)
 int
 surroundings_find_executable(const char *name, struct err *err)
 {
-    const char *dirs = getenv("PATH") ? getenv("PATH") : "/bin:/usr/bin";
+    const char *given = getenv("PATH");
+    const char *dirs = given ? given : "/bin:/usr/bin";
     char path[PATH_MAX];
 
     if (strchr(name, '/') && is_executable(name))

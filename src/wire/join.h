@@ -79,6 +79,7 @@ struct join {
     bool served; /* parameter servers send the parameters; see SERVERS */
     /* Answers orders without computing, to measure everything else. */
     bool echo;
+    bool is_elsewhere; /* its host is not "local" */
     /* Emulated speed (job/emulation.h): a SPEED, or NULL. */
     char *slow;
     /* An iteration takes at least this time, multiplied by the factor of
@@ -94,7 +95,6 @@ struct join {
     char *surroundings;
     /* It is worker `local_rank` of `local_workers` on its host. */
     uint32_t local_rank, local_workers;
-    bool is_elsewhere; /* its host is not "local" */
 };
 
 #define JOIN_VERSION_CAP  32

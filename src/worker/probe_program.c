@@ -40,12 +40,12 @@ find_library(const char *executable, struct err *err)
 {
     static const struct child_handlers h = {.on_line = on_line,
                                             .on_exit = on_end};
+    static const char list_missing[] =
+        "! ldd \"$(command -v \"$0\")\" 2>&1 | grep -o "
+        "'[^[:space:]]* => not found'";
     const char *python[] = {executable, "-c",
                             "import ebsp._abi; ebsp._abi.load_library()", NULL};
-    const char *other[] = {"/bin/sh", "-c",
-                           "! ldd \"$(command -v \"$0\")\" 2>&1 | grep -o "
-                           "'[^[:space:]]* => not found'",
-                           executable, NULL};
+    const char *other[] = {"/bin/sh", "-c", list_missing, executable, NULL};
     const char *slash = strrchr(executable, '/');
     bool is_python = !strncmp(slash ? slash + 1 : executable, "python", 6);
     struct trial t = {.has_failed = true};
