@@ -355,11 +355,15 @@ coordinator_worker_left(struct coordinator *co, struct worker_slot *w)
     slot_detach(w);
     remote_store_forget(w);
     if (co->phase == COORDINATOR_TRAINING && w->state != SLOT_STOPPING) {
+        program_on_exit(w);
         program_forget(w);
         coordinator_leave_policy(co, w, "its program has ended");
     }
     w->state = SLOT_ABSENT;
     w->since_ns = clock_now_ns();
+    if (co->program.lead_has_ended && co->phase == COORDINATOR_TRAINING)
+        coordinator_begin_ending(
+            co, "the evaluating program has ended before its last epoch");
     coordinator_check_over(co);
 }
 

@@ -43,6 +43,7 @@ struct run_program {
     bool has_settings;
     bool was_warned;       /* of an accuracy outside of 0 to 1 */
     uint32_t lead;         /* rank that evaluates, and whose settings count */
+    bool lead_has_ended;   /* no successor may overwrite what it has saved */
     int64_t stop_asked_ns; /* by a user; 0: never */
     struct epoch_order {
         uint32_t epoch, rank;
@@ -73,6 +74,9 @@ int program_on_ask(struct worker_slot *w, const void *body, size_t n,
                    struct err *err);
 /* Ends the run if no program will push again; true: it has. */
 bool program_end_if_done(struct coordinator *co);
+/* A program has ended well amid the training.  If it is the lead, it has
+ * stopped early: sets lead_has_ended. */
+void program_on_exit(const struct worker_slot *w);
 /* The run has ended: programs get its parameters as soon as they wait for an
  * order, and time to finish. */
 void program_let_finish(struct coordinator *co);

@@ -27,8 +27,9 @@ compare(const struct worker_slot *w, const struct jcur *root, struct err *err)
         r = program_model_compare(&m, known, owner, err);
     if (r == 0 && m.data != known->data)
         log_warn(co->c.log, "server",
-                 "worker %u (%s): its samples differ from those of %s: are its "
-                 "files others, or in another order?",
+                 "worker %u (%s): its samples differ from those of %s: does "
+                 "the program split its data without a seed (random_split), or "
+                 "are its files others, or in another order?",
                  w->rank, w->host, owner);
     program_model_release(&m);
     return r;

@@ -18,6 +18,8 @@ choose_lead(struct coordinator *co)
 {
     bool found = false;
 
+    if (co->program.lead_has_ended)
+        return;
     for (uint32_t i = 0; i < co->n_slots; i++) {
         const struct worker_slot *w = &co->slot[i];
         bool is_there = w->state == SLOT_READY || w->state == SLOT_IDLE;
@@ -218,6 +220,17 @@ program_on_ask(struct worker_slot *w, const void *body, size_t n,
 }
 
 /* ---- the end ------------------------------------------------------------- */
+
+void
+program_on_exit(const struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+
+    /* Without a known end, programs finish their loops one after the other. */
+    if (w->rank == co->program.lead && !has_own_data(co) &&
+        co->c.job->epochs != PROGRAM_ENDLESS)
+        co->program.lead_has_ended = true;
+}
 
 bool
 program_end_if_done(struct coordinator *co)

@@ -200,8 +200,8 @@ progress_news(struct progress *p, const struct coordinator_status *st)
         return;
     if (p->phase == COORDINATOR_STARTING && st->phase == COORDINATOR_TRAINING) {
         progress_clear(p);
-        fprintf(p->to, "training: %u workers, policy %s\n", st->workers,
-                st->policy);
+        fprintf(p->to, "training: %u worker%s, policy %s\n", st->workers,
+                st->workers == 1 ? "" : "s", st->policy);
         p->shown_ns = clock_now_ns();
     }
     p->phase = (int)st->phase;

@@ -124,8 +124,12 @@ setup() { program_setup; }
     ends_with 0
     json_true run/summary.json '.per_worker[3].iterations > 0'
     once run
-    expect 0 run -n 2 ./client quit=3
-    stdout_has "stopped: the programs have ended before their last epoch"
+}
+
+@test "the evaluating program stops the run early, and has no successor" {
+    expect 0 run -r run -n 2 ./client quit@0=3
+    stdout_has "stopped: the evaluating program has ended before its last epoch"
+    json_true run/summary.json '.samples <= 32 and .test_loss == null'
 }
 
 @test "--supervise goes on to the bits of an undisturbed run" {
