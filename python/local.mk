@@ -11,6 +11,7 @@ EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
 	python/ebsp/_loop.py \
 	python/ebsp/_process.py \
 	python/ebsp/_sources.py \
+	python/ebsp/_watch.py \
 	python/ebsp/_worker.py \
 	python/ebsp/torch/__init__.py \
 	python/ebsp/torch/_loader.py \
@@ -20,4 +21,5 @@ EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
 	python/ebsp/torch/_sampling.py \
 	python/ebsp/torch/_schedule.py \
 	python/ebsp/torch/_table.py \
+	python/ebsp/torch/_watch.py \
 	python/ebsp/py.typed

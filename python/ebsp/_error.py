@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The exceptions of this package."""
+"""The exceptions and warnings of this package."""
+import warnings
+from functools import lru_cache
 
 
 class Error(RuntimeError):
@@ -12,3 +14,9 @@ class Lost(Error):
     """The run is gone, and the program should end."""
 
     __module__ = "ebsp"
+
+
+@lru_cache(maxsize=None)
+def warn(text: str) -> None:
+    """Says, once, why the program may train otherwise than it does alone."""
+    warnings.warn_explicit(text, UserWarning, "ebsp", 0)

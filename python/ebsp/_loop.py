@@ -5,8 +5,12 @@ from __future__ import annotations
 from time import monotonic_ns
 from typing import Any, Iterator
 
+from ._error import Error, warn
 from ._sources import Source
 from ._worker import Worker
+
+# After the run, more empty epochs than this come from a loop without an end.
+_MAX_DRY_EPOCHS = 100_000
 
 
 class Loop:
@@ -23,6 +27,8 @@ class Loop:
         self._turn: object = None  # the iteration that has read last
         self._evaluated: int = worker.client.order.version
         self._is_evaluating = False
+        self._dry_epochs = 0
+        self.is_empty = False  # the last iteration has yielded nothing
 
     def __len__(self) -> int:
         """The mini-batches of an epoch, of all workers together."""
@@ -33,6 +39,9 @@ class Loop:
     def __iter__(self) -> Iterator[Any]:
         me, epoch = object(), self._epoch
         self._is_evaluating = False
+        self.worker.watch.check()
+        self._check_epoch()
+        self.is_empty = True
         while self._epoch == epoch:
             if self._turn is me:
                 self.worker.use_last()
@@ -44,12 +53,14 @@ class Loop:
             if not self.worker.is_over and (item := self._read()):
                 batch, size = item
                 self.worker.deliver(size)
+                self.is_empty = False
                 yield batch
             elif not self.worker.is_over and epoch + 1 == self._epochs:
                 # Stay: a worker that fails leaves mini-batches behind.
                 self.worker.push_rest()
                 self.worker.wait()
             else:
+                self.worker.watch.end_epoch()
                 self._epoch += 1
                 self._stream = self._turn = None
 
@@ -65,6 +76,17 @@ class Loop:
             self._evaluated = client.order.version
             self._is_evaluating = True
         return True
+
+    def _check_epoch(self) -> None:
+        if self._epoch < self._epochs or not self.worker.is_over:
+            return
+        if self._epochs:
+            warn(f"the loop goes on after the {self._epochs} epochs that "
+                 "ebsp.join was given, and gets no more mini-batches")
+        self._dry_epochs += 1
+        if self._dry_epochs > _MAX_DRY_EPOCHS:
+            raise Error("the run is over, but the loop is not: write "
+                        '"while not ebsp.over()" in place of "while True"')
 
     def _read(self) -> tuple[Any, int] | None:
         began_ns = monotonic_ns()

@@ -47,10 +47,19 @@ def enter(loop: Loop) -> Loop:
 
 
 def _leave(loop: Loop, pid: int) -> None:
+    if os.getpid() != pid:
+        return
+    error = getattr(sys, "last_value", None)
     # After an exception other workers repeat what this one has not pushed.
-    if os.getpid() == pid and not hasattr(sys, "last_value"):
+    if error is None:
         with contextlib.suppress(Lost):
             loop.worker.leave()
+    elif isinstance(error, StopIteration) or (
+            loop.is_empty
+            and isinstance(error, (ZeroDivisionError, NameError))):
+        print("ebsp: a worker gets only some mini-batches of an epoch, and "
+              "none of one that is done; see THE LOOP in ebsp-python(7)",
+              file=sys.stderr)
 
 
 def rank() -> int:

@@ -8,6 +8,7 @@ from typing import Callable, Protocol
 from . import _abi
 from ._client import Client
 from ._error import Error
+from ._watch import StepWatch
 
 
 class Replica(Protocol):
@@ -33,6 +34,7 @@ class Worker:
         """Returns when all workers have joined."""
         self.client = client
         self._replica = replica
+        self.watch = StepWatch()
         # Gets the number of steps of all workers after each step.
         self.on_progress: Callable[[int], None] = lambda steps: None
 
@@ -55,6 +57,8 @@ class Worker:
 
     def use_last(self) -> None:
         """The loop has stepped, or has come back for the next mini-batch."""
+        if self._last_is_unused:
+            self.watch.count_batch()
         self._last_is_unused = False
 
     def take_back(self) -> bool:
@@ -76,6 +80,7 @@ class Worker:
             raise Error("a step without a new mini-batch: take one from what "
                         "ebsp.join has returned before each step")
         self.use_last()
+        self.watch.count_step()
 
     def count_local_step(self) -> None:
         """The program has moved its parameters itself."""
@@ -128,6 +133,7 @@ class Worker:
         self.take_back()
         if self._sizes:
             self.push_rest()
+        self.watch.check(is_last=True)
 
     def _push(self, samples: int) -> None:
         done, losses = self.client.done, self._losses

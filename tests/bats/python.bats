@@ -42,6 +42,11 @@ needs_gpu() {
 }
 
 # bats test_tags=core
+@test "habits that mean something else in a run get a warning" {
+    needs torch
+    passes 2 habits.py
+}
+
 @test "loop rules, accumulation, low precision, load and refusals of PyTorch" {
     needs torch
     passes 1 arrays.py

@@ -23,6 +23,7 @@ from .._worker import Worker
 from . import _loader, _optimizer, _schedule
 from ._replica import Replica
 from ._table import Table, plain_name
+from ._watch import HabitWatch, check_loader, check_plateau
 
 __all__ = ["Error", "Lost", "evaluates", "join", "load", "over", "rank",
            "step", "tell", "workers"]
@@ -49,8 +50,13 @@ def join(model: torch.nn.Module, opt: torch.optim.Optimizer | None,
         **optimizer, **_loader.describe(loader))
     replica = Replica(client, table)
     worker = Worker(client, replica)
+    if workers() > 1:
+        check_loader(loader)
+    if client.order.version > 0:
+        check_plateau()
+    watch = HabitWatch(replica, watches_rate=not schedule and workers() > 1)
     if opt:
-        _optimizer.take_over(opt, worker, replica)
+        _optimizer.take_over(opt, worker, replica, watch)
     if schedule:
         _schedule.take_over(schedule, worker)
     if rank() > 0:  # or a seeded program drops the same units on all workers
@@ -58,6 +64,7 @@ def join(model: torch.nn.Module, opt: torch.optim.Optimizer | None,
 
     def before_iteration() -> None:
         table.check_model()
+        watch.begin_iteration()
         if opt:
             _schedule.allow_early_step(opt)
 

@@ -2,7 +2,6 @@
 """Makes `opt.step()` the exchange."""
 from __future__ import annotations
 
-import warnings
 from types import MethodType
 from typing import Any, Callable, NoReturn
 
@@ -10,9 +9,10 @@ import torch
 from torch.optim import SGD, Adam, AdamW, Optimizer
 
 from .. import _abi
-from .._error import Error
+from .._error import Error, warn
 from .._worker import Worker
 from ._replica import Replica
+from ._watch import HabitWatch
 
 _KINDS: dict[type, int] = {SGD: _abi.OPTIMIZER_SGD, Adam: _abi.OPTIMIZER_ADAM,
                            AdamW: _abi.OPTIMIZER_ADAMW}
@@ -32,8 +32,8 @@ def describe(opt: Optimizer) -> dict[str, int]:
     if len(kinds) > 1:
         _refuse(f"{name} with two kinds of weight decay")
     if opt.state:
-        warnings.warn("the run does not take over the optimizer's state; "
-                      "ebsp run --resume goes on with its own", stacklevel=3)
+        warn("the run does not take over the optimizer's state; "
+             "ebsp run --resume goes on with its own")
     return {"optimizer": kinds.pop(), "n_groups": len(opt.param_groups)}
 
 
@@ -43,8 +43,9 @@ def _refuse(what: str) -> NoReturn:
                 "opt.step(), which averages movements instead of gradients")
 
 
-def take_over(opt: Any, worker: Worker, replica: Replica) -> None:
-    stepper = _Stepper(opt, worker, replica)
+def take_over(opt: Any, worker: Worker, replica: Replica,
+              watch: HabitWatch) -> None:
+    stepper = _Stepper(opt, worker, replica, watch)
 
     def step(_: Optimizer, closure: Callable[[], Any] | None = None) -> Any:
         loss = None
@@ -66,12 +67,13 @@ def take_over(opt: Any, worker: Worker, replica: Replica) -> None:
 class _Stepper:
     """Answers an order with gradients, or with steps of the optimizer."""
 
-    def __init__(self, opt: Optimizer, worker: Worker,
-                 replica: Replica) -> None:
+    def __init__(self, opt: Optimizer, worker: Worker, replica: Replica,
+                 watch: HabitWatch) -> None:
         self._opt = opt
         self._own_step = opt.step
         self._worker = worker
         self._replica = replica
+        self._watch = watch
         array = (_abi.Setting * len(opt.param_groups))()
         worker.client.done.setting = array
         self._settings = array[:]
@@ -80,11 +82,15 @@ class _Stepper:
         if self._worker.is_over:
             return
         self._write_settings()
+        self._watch.check_rate(self._settings[0].lr)
         if self._worker.is_local:
             self._step_locally()
             self._worker.count_local_step()
         else:
             self._worker.begin_step()
+            order = self._worker.client.order
+            if not order.flags & _abi.ORDER_KEEP:
+                self._watch.check_parameters(order.params)
             self._call_hooks("_optimizer_step_pre_hooks")
             self._replica.write_gradients()
             self._worker.exchange()

@@ -30,6 +30,17 @@ class Replica:
         self._copy(self._table.trained + self._table.levels(),
                    self._memory.receive(address))
 
+    def find_change(self, address: int) -> str | None:
+        """Names a parameter that differs from the vector beyond rounding."""
+        for entry, tensor, view in zip(self._table.entries,
+                                       self._table.trained,
+                                       self._memory.receive(address)):
+            given = view.to(tensor)
+            if not (tensor.equal(given) or torch.allclose(
+                    tensor.detach().float(), given.float(), atol=1e-6)):
+                return entry.name
+        return None
+
     def write_values(self) -> None:
         self.mark()
         self._send()

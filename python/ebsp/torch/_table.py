@@ -52,7 +52,11 @@ class Table:
                 for module, key in self._buffers]
 
     def digest_constants(self) -> int:
-        return digest(map(digest_tensor, [*self._frozen, *self._idle]))
+        """Buffers of integers count, too, except single ones: counters."""
+        tables = [tensor for tensor in self._model.buffers()
+                  if tensor.numel() > 1 and not tensor.is_floating_point()]
+        return digest(map(digest_tensor,
+                          [*self._frozen, *self._idle, *tables]))
 
     def check_step(self) -> None:
         """Fails if the program trains a parameter that does not travel."""
