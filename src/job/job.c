@@ -368,6 +368,8 @@ job_load_any(struct job *j, const char *name, const struct job_override *o,
 
     memset(j, 0, sizeof *j);
     r = path ? load(j, path, strcmp(path, name) != 0, o, n, err) : -1;
+    if (r != 0 && program_is_script(name))
+        err_wrap(err, "a script is for \"ebsp run\"; read as a job");
     mem_free(path);
     return r;
 }

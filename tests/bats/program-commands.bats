@@ -41,6 +41,8 @@ simulate run/job.json --speeds 10
 train run/job.json
 train --resume run
 END
+    expect 3 train train.sh
+    stderr_has 'a script is for "ebsp run"'
     [ "$(wc -l <starts)" -eq 1 ]
 }
 
