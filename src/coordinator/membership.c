@@ -429,10 +429,10 @@ static void
 fail_late(struct coordinator *co, const struct worker_slot *w,
           enum err_code code, const char *how)
 {
-    struct err err = {.code = code};
+    struct err err = {.code = ERR_FAIL};
 
     describe(w, how, err.text, sizeof err.text);
-    if (code == ERR_FAIL)
+    if (code == ERR_FAIL || w->rank == co->program.lead)
         coordinator_remember_failure(co, &err);
     else
         log_warn(co->c.log, "server", "after the training: %s", err.text);

@@ -22,6 +22,16 @@ setup() { program_setup; }
     [[ $stderr == *'to go on: ebsp run --resume all'*'  | Error: as asked' ]]
 }
 
+@test "a kill before the model is saved fails the run, and a resume saves it" {
+    start_held -n 2 ./client hold_at_end@0=1
+    wait_for run/events.jsonl '"event":"checkpoint"'
+    kill -KILL "$(pid_of 0)"
+    ends_with 1
+    touch go
+    expect 0 run --resume run
+    stdout_has result
+}
+
 @test "a failure after the training fails the run" {
     expect 1 run -r run -n 2 ./client fail_at_end@0=1
     [[ $stderr == *'  | Error: cannot save' ]]
