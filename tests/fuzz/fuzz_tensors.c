@@ -11,9 +11,16 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static struct segment segments[] = {
-    {"conv1.weight", SEGMENT_WEIGHT, 4, {2, 1, 3, 3}, 0, 18, 0, false},
-    {"conv1.bias", SEGMENT_BIAS, 1, {2}, 32, 2, 0, false},
-    {"bn.running_var", SEGMENT_STAT, 1, {2}, 48, 2, 0.1, false},
+    {"conv1.weight",
+     SEGMENT_WEIGHT,
+     4,
+     {2, 1, 3, 3},
+     0,
+     18,
+     0,
+     .frozen = false},
+    {"conv1.bias", SEGMENT_BIAS, 1, {2}, 32, 2, 0, .frozen = false},
+    {"bn.running_var", SEGMENT_STAT, 1, {2}, 48, 2, 0.1, .frozen = false},
 };
 static const struct segtab table = {segments, 3, 64, 20};
 

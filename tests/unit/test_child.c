@@ -64,7 +64,8 @@ on_alarm(void *ctx)
     s->alarms++;
 }
 
-static const struct child_handlers handlers = {on_line, on_alarm, on_exit_};
+static const struct child_handlers handlers = {
+    .on_line = on_line, .on_alarm = on_alarm, .on_exit = on_exit_};
 
 static void
 on_tick(uv_timer_t *timer)

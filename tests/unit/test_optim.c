@@ -19,10 +19,10 @@
 /* ---- a table of four odd-sized segments ---- */
 
 static struct segment segments[N_SEGMENTS] = {
-    {"a.weight", SEGMENT_WEIGHT, 2, {7, 61}, 0, 427, 0, false},
-    {"a.bias", SEGMENT_BIAS, 1, {61}, 432, 61, 0, false},
-    {"b.running_mean", SEGMENT_STAT, 1, {5}, 496, 5, 0.1, false},
-    {"c.weight", SEGMENT_WEIGHT, 2, {3, 11}, 512, 33, 0, false},
+    {"a.weight", SEGMENT_WEIGHT, 2, {7, 61}, 0, 427, 0, .frozen = false},
+    {"a.bias", SEGMENT_BIAS, 1, {61}, 432, 61, 0, .frozen = false},
+    {"b.running_mean", SEGMENT_STAT, 1, {5}, 496, 5, 0.1, .frozen = false},
+    {"c.weight", SEGMENT_WEIGHT, 2, {3, 11}, 512, 33, 0, .frozen = false},
 };
 static const struct segtab table = {segments, N_SEGMENTS, 560, 521};
 

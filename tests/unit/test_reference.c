@@ -258,8 +258,11 @@ naive_reference_agrees(const struct jcur *job)
 static void
 optimizer_agrees(const struct jcur *at)
 {
-    static struct segment segment = {"w", SEGMENT_WEIGHT, 1, {8}, 0, 8,
-                                     0,   false};
+    static struct segment segment = {.name = "w",
+                                     .kind = SEGMENT_WEIGHT,
+                                     .n_dims = 1,
+                                     .dim = {8},
+                                     .count = 8};
     static const struct segtab table = {&segment, 1, 16, 8};
     struct jcur config = jcur_key(at, "optimizer"),
                 want = jcur_key(at, "params");
