@@ -13,7 +13,7 @@
 #define SEED       1
 
 /* Of advice_predict. */
-#define CROWD_COST 0.6
+#define CROWD_COST 0.4
 #define STALE_COST 0.33
 
 static const char *const ladder[] = {

@@ -90,7 +90,7 @@ double advice_get_age(const struct candidate *c);
  * each of them brings, and stale ones bring less still.  With k pushes in an
  * update and the staleness s it takes
  *
- *   (k (1 + s))^0.6 (1 + 0.33 s) / (samples per second)
+ *   (k (1 + s))^0.4 (1 + 0.33 s) / (samples per second)
  *
  * The numbers are fitted to runs in virtual time; bench/advice.py measures how
  * well they hold. */

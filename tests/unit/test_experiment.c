@@ -318,6 +318,9 @@ soonest_is_chosen(void)
     ok(c[1].time > 1.5 * c[3].time, "stale contributions cost more than waits");
     is_int((long long)advice_choose(c, 5), 3, "the soonest is chosen");
     c[2].rate = 85;
+    ok(advice_predict(&c[2]) > c[3].time,
+       "three pushes in place of four do not make up for 13 %% of the rate");
+    c[2].rate = 89;
     c[2].time = advice_predict(&c[2]);
     ok(c[2].time < c[3].time, "fewer pushes in an update need fewer samples");
     c[2].warnings = 1u << ADVICE_DROPS;
