@@ -84,6 +84,8 @@ make_args(struct args *a, const struct live *l, const struct cell *c,
         add(a, mem_printf("--data-dir=%s", s->data_dir));
     if (pace > 0)
         add(a, mem_printf("--pace=%.17g", pace));
+    if (json_object_get(l->scenario->doc.root, "fixed"))
+        add(a, mem_printf("--set=emulate.fixed=%.17g", e->fixed));
     if (e->slow)
         add(a, mem_printf("--slow=%s", e->slow));
     if (e->net)

@@ -5,7 +5,6 @@
 #include "base/installed.h"
 #include "base/mem.h"
 #include "job/job.h"
-#include "job/speed.h"
 
 #include <math.h>
 #include <stdbool.h>
@@ -82,7 +81,6 @@ read_scenario(struct scenario *s, const char *dir, struct err *err)
         jcur_num_or(&root, "latency", 0, 1e9, &s->latency_ms, err) != 0 ||
         jcur_num_or(&root, "bandwidth", 1e-9, 1e9, &s->gbit_per_s, err) != 0 ||
         jcur_num_or(&root, "apply", 0, 1e9, &s->apply_ms, err) != 0 ||
-        jcur_num_or(&root, "fixed", 0, 1, &s->fixed, err) != 0 ||
         jcur_int_or(&root, "bytes", 1, INT64_MAX, &bytes, err) != 0 ||
         emulation_parse(&s->emulation, &root, dir, err) != 0)
         return -1;
@@ -102,7 +100,6 @@ static int
 finish(struct scenario *s, const char *dir, struct err *err)
 {
     s->description = "";
-    s->fixed = SPEED_FIXED;
     if (read_scenario(s, dir, err) == 0)
         return 0;
     scenario_release(s);

@@ -31,7 +31,6 @@ struct scenario {
     size_t n_kills;
     double latency_ms, gbit_per_s, apply_ms; /* for the simulator */
     uint64_t bytes;                          /* 0: the job's parameters */
-    double fixed; /* share of an iteration's time, see speed_size_factor */
 };
 
 #define SCENARIO_PACE_MS 100.0 /* default in virtual time */

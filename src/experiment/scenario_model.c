@@ -115,7 +115,7 @@ scenario_model(const struct scenario *s, struct scenario_model *m,
         bytes = s->bytes;
     c->speeds = m->speeds;
     c->unit_ns = pace_ms * 1e6;
-    c->fixed = s->fixed;
+    c->fixed = s->emulation.fixed;
     c->path = m->path;
     c->loss = m->loss;
     c->n_losses = s->n_kills;

@@ -174,11 +174,12 @@ int
 emulation_parse(struct emulation *e, const struct jcur *object, const char *dir,
                 struct err *err)
 {
-    *e = (struct emulation){0};
+    *e = (struct emulation){.fixed = SPEED_FIXED};
     if (!object->v)
         return 0;
     if (jcur_num_or(object, "pace", 0, EMULATION_MAX_PACE_MS, &e->pace_ms,
                     err) == 0 &&
+        jcur_num_or(object, "fixed", 0, 1, &e->fixed, err) == 0 &&
         read_text(e, EMULATE_SLOW, "slow", object, dir, err) == 0 &&
         read_text(e, EMULATE_NET, "net", object, dir, err) == 0)
         return 0;

@@ -20,6 +20,7 @@ struct emulation {
     char *slow;     /* "WHO:SPEED;..." as in job/speed.h, with factors of an
                        iteration's time as numbers; NULL: none */
     double pace_ms; /* least time of an iteration, times its factor */
+    double fixed;   /* share of the pace, see speed_size_factor */
     char *net;      /* "WHO:LINK;..." with links as in io/link.h; NULL: none */
     struct ranked_index *slow_at, *net_at; /* each worker's entry */
 };
@@ -39,8 +40,8 @@ int emulation_set(struct emulation *e, enum emulation_key key, const char *text,
  * workers that they name change. */
 int emulation_change(struct emulation *e, enum emulation_key key,
                      const char *text, const char *dir, struct err *err);
-/* Reads the keys "slow", "pace" and "net" of an object that may have other
- * keys, too.  An absent object emulates nothing.  ERR_CONFIG with the
+/* Reads the keys "slow", "pace", "fixed" and "net" of an object that may have
+ * other keys, too.  An absent object emulates nothing.  ERR_CONFIG with the
  * position. */
 int emulation_parse(struct emulation *e, const struct jcur *object,
                     const char *dir, struct err *err);

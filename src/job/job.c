@@ -182,7 +182,8 @@ fill_defaults(struct job *j, struct err *err)
     return r;
 }
 
-static const char *const emulate_keys[] = {"slow", "pace", "net", NULL};
+static const char *const emulate_keys[] = {"slow", "pace", "fixed", "net",
+                                           NULL};
 
 /* Stores a loaded trace in the job, because other machines and later runs may
  * not have its file. */
@@ -191,9 +192,7 @@ read_emulate(struct job *j, struct jcur *at, struct err *err)
 {
     const char *origin = json_doc_origin(&j->doc, "emulate.slow"), *said;
 
-    if (!at->v)
-        return 0;
-    if (jcur_object(at, emulate_keys, err) != 0 ||
+    if ((at->v && jcur_object(at, emulate_keys, err) != 0) ||
         emulation_parse(&j->emulation, at, origin ? "" : j->dir, err) != 0)
         return -1;
     said = json_string_value(json_object_get(at->v, "slow"));
@@ -432,14 +431,28 @@ job_set_string(struct job *j, const char *key, const char *value,
     return r;
 }
 
+/* Workers are told the rest of the emulation when they join. */
 static int
-dump(const struct job *j, const char *without, struct buf *to, struct err *err)
+keep_fixed_only(json_t *job, struct err *err)
+{
+    json_t *fixed = json_object_get(json_object_get(job, "emulate"), "fixed");
+
+    if (!fixed)
+        (void)json_object_del(job, "emulate");
+    else if (json_object_set_new(job, "emulate",
+                                 json_pack("{s:O}", "fixed", fixed)) != 0)
+        return err_nomem(err);
+    return 0;
+}
+
+static int
+dump(const struct job *j, bool is_for_workers, struct buf *to, struct err *err)
 {
     json_t *v = json_copy(j->doc.root), *origin = json_object();
     int r = v && origin ? 0 : err_nomem(err);
 
-    if (r == 0 && without)
-        (void)json_object_del(v, without);
+    if (r == 0 && is_for_workers)
+        r = keep_fixed_only(v, err);
     for (size_t i = 0; r == 0 && i < j->doc.n_set; i++)
         if (json_object_set_new(origin, j->doc.set[i].path,
                                 json_string(j->doc.set[i].origin)) != 0)
@@ -457,13 +470,13 @@ dump(const struct job *j, const char *without, struct buf *to, struct err *err)
 int
 job_dump(const struct job *j, struct buf *to, struct err *err)
 {
-    return dump(j, NULL, to, err);
+    return dump(j, false, to, err);
 }
 
 int
 job_dump_for_workers(const struct job *j, struct buf *to, struct err *err)
 {
-    return dump(j, "emulate", to, err);
+    return dump(j, true, to, err);
 }
 
 /* Each tensor has its own scale, or share of what is sent, as gradients of

@@ -147,7 +147,7 @@ uint64_t job_codec_key(const struct job *j, uint32_t epoch, uint32_t shard,
  * value that is not from the job file. */
 int job_dump(const struct job *j, struct buf *to, struct err *err);
 /* The same without "emulate", of which each worker gets only its own part:
- * traces of all workers may be megabytes. */
+ * traces of all workers may be megabytes.  Its "fixed" stays. */
 int job_dump_for_workers(const struct job *j, struct buf *to, struct err *err);
 
 /* The progress that schedules use, in samples, after `samples` samples and

@@ -60,6 +60,7 @@ const char *const job_key_paths[] = {
     "description",
     "early_stopping",
     "emulate",
+    "emulate.fixed",
     "emulate.net",
     "emulate.pace",
     "emulate.slow",

@@ -49,7 +49,7 @@ static double
 get_size(const struct compute_thread *t)
 {
     return t->order.flags & MSG_ORDER_SIZED
-               ? speed_size_factor(SPEED_FIXED,
+               ? speed_size_factor(t->compute.job.emulation.fixed,
                                    (double)t->stats.samples / t->stats.n_steps,
                                    t->compute.job.batch)
                : 1;

@@ -149,3 +149,12 @@ EOF
     expect 3 train j.json --dry-run
     stderr_has 'emulate.slow: more than 16777216 bytes with the numbers of its traces'
 }
+
+@test "the fixed share of the pace stays for a smaller mini-batch" {
+    blobs_job j.json '.epochs = 1'
+    echo '{"name": "s", "workers": 4, "pace": 100, "fixed": 1}' >s.json
+    expect 0 bench j.json -p balance:max=10 --scenario s.json --seeds 1 -o out -q
+    # with the default, half the samples take 55 ms
+    json_true out/bench.json '.cells[0] | .updates > 10 and
+        .seconds >= 0.1 * .updates'
+}
