@@ -5,6 +5,8 @@
 
 #define NOISY_POINTS 120 /* points of a thinned noisy curve */
 
+enum { AXIS_TIME, AXIS_SAMPLES, AXIS_BYTES };
+
 /* One pair of axes. */
 struct view {
     const char *title, *about, *y;
@@ -32,6 +34,19 @@ get_test_loss(const struct run_data *a)
     return &a->test_loss;
 }
 
+/* A run records only the sum of its bytes; they are spread over its samples. */
+static double
+get_x(const struct run_data *a, const struct curve_point *q, int axis)
+{
+    const struct run_data_facts *f = &a->facts;
+
+    if (axis != AXIS_BYTES)
+        return q->x[axis];
+    return f->samples > 0 ? q->x[AXIS_SAMPLES] / f->samples *
+                                (f->bytes_pushed + f->bytes_pulled) / 1e6
+                          : NAN;
+}
+
 static double
 last_x(const struct run_data *a, size_t n, const struct view *v, int axis)
 {
@@ -41,7 +56,7 @@ last_x(const struct run_data *a, size_t n, const struct view *v, int axis)
         const struct curve *c = v->get(&a[i]);
 
         if (c->n)
-            last = fmax(last, c->point[c->n - 1].x[axis]);
+            last = fmax(last, get_x(&a[i], &c->point[c->n - 1], axis));
     }
     return last;
 }
@@ -70,14 +85,15 @@ steep_floor(const struct run_data *a, size_t n, const struct view *v)
 }
 
 static void
-put_curve(struct buf *b, const char *name, size_t i, const struct curve *c,
-          const struct view *v, int axis, double unit, double least)
+put_curve(struct buf *b, const char *name, const struct run_data *a, size_t i,
+          const struct curve *c, const struct view *v, int axis, double unit,
+          double least)
 {
     plot_data(b, name, i);
     for (size_t k = 0; k < c->n; k++) {
         const struct curve_point *q = &c->point[k];
 
-        buf_addf(b, "%.7g %.7g %.7g %.7g\n", q->x[axis] / unit,
+        buf_addf(b, "%.7g %.7g %.7g %.7g\n", get_x(&a[i], q, axis) / unit,
                  fmax(curve_mean(q), least) * v->scale,
                  fmax(q->min, least) * v->scale,
                  fmax(q->max, least) * v->scale);
@@ -104,10 +120,10 @@ put_curves(struct buf *b, const struct run_data *a, size_t n,
             c = &thin;
         }
         if (c->n)
-            put_curve(b, "a", i, c, v, axis, unit, least);
+            put_curve(b, "a", a, i, c, v, axis, unit, least);
         curve_release(&thin);
         if (v->dashed && v->dashed(&a[i])->n)
-            put_curve(b, "d", i, v->dashed(&a[i]), v, axis, unit, least);
+            put_curve(b, "d", a, i, v->dashed(&a[i]), v, axis, unit, least);
     }
     for (size_t i = 0; i < n; i++) {
         const struct curve *c = v->get(&a[i]);
@@ -174,6 +190,7 @@ static void
 draw(struct page *p, const struct run_data *a, size_t n, const struct view *v,
      int axis)
 {
+    static const char *const names[] = {"time", "samples", "bytes"};
     struct figure f = {.width = 560, .height = 330};
     struct buf b = BUF_INIT(PLOT_MAX);
     char title[64], about[256], x[64];
@@ -182,12 +199,13 @@ draw(struct page *p, const struct run_data *a, size_t n, const struct view *v,
 
     if (last <= 0)
         return;
-    if (axis == 0)
+    if (axis == AXIS_BYTES)
+        snprintf(x, sizeof x, "MB over connections, at the mean rate");
+    else if (axis == AXIS_TIME)
         snprintf(x, sizeof x, "%s of training", plot_time_unit(last, &unit));
     else
         snprintf(x, sizeof x, "%s", plot_sample_unit(last, &unit));
-    snprintf(title, sizeof title, "%s against %s", v->title,
-             axis == 0 ? "time" : "samples");
+    snprintf(title, sizeof title, "%s against %s", v->title, names[axis]);
     snprintf(about, sizeof about, "%s, %s, over %s: %zu %s.", title, v->about,
              x, n, n == 1 ? "run" : "runs");
     f.title = title;
@@ -239,5 +257,6 @@ figures_learning(struct page *p, const struct run_data *a, size_t n)
     for (size_t i = 0; i < 2; i++)
         for (int axis = 0; axis < 2; axis++)
             draw(p, a, n, &views[i], axis);
+    draw(p, a, n, &views[0], AXIS_BYTES);
     html_section_end(p);
 }

@@ -58,7 +58,7 @@ growth zipline codecs own_data" ]
         [ "$status" -eq 2 ] || { echo "$script --bogus: $status" && return 1; }
         options=$((options + 1))
     done
-    [ "$options" -eq 4 ]
+    [ "$options" -eq 5 ]
     [ -z "$(ls)" ]
 }
 
