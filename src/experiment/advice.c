@@ -15,6 +15,7 @@
 /* Of advice_predict. */
 #define CROWD_COST 0.4
 #define STALE_COST 0.33
+#define DRIFT_COST 0.4
 
 static const char *const ladder[] = {
     "bsp",
@@ -35,6 +36,10 @@ static const char *const ladder[] = {
     "elasticbsp:lookahead=60,objective=rate",
     "elasticbsp:lookahead=120",
     "asp",
+    "local:steps=10",
+    "local:steps=50",
+    "fedbuff:k=2,steps=10",
+    "blend:steps=10",
 };
 
 /* ---- warnings ------------------------------------------------------------ */
@@ -99,6 +104,10 @@ static const struct {
         {"drops",
          "the contributions of the slowest are dropped, and with an assignment "
          "that is not dynamic those samples are hardly used"},
+    [ADVICE_DRIFT] = {"drift",
+                      "models drift apart during local steps: give local and "
+                      "fedbuff the job's key outer, and leave the age of blend "
+                      "above 0, or one old model overwrites the others' work"},
 };
 
 _Static_assert(ARRAY_LEN(warnings) == N_ADVICE_WARNINGS, "a text for each");
@@ -182,12 +191,22 @@ advice_warn(const struct job *j, const struct candidate *c,
         w |= 1u << ADVICE_WAITING;
     if (bounded && spread > UNEQUAL && c->rate < 1.15 * bsp->rate)
         w |= 1u << ADVICE_BOUND_HELPS_NOT;
+    if (c->steps > 0)
+        w |= 1u << ADVICE_DRIFT;
     if (c->r.dropped > 0 && j->assign.kind != ASSIGN_DYNAMIC)
         w |= 1u << ADVICE_DROPS;
     return w;
 }
 
 /* ---- candidates ---------------------------------------------------------- */
+
+static uint32_t
+count_steps(const char *spec)
+{
+    const char *option = strstr(spec, "steps=");
+
+    return option ? (uint32_t)strtoul(strchr(option, '=') + 1, NULL, 10) : 0;
+}
 
 static int
 simulate(struct candidate *c, const struct job *j, struct profile *p,
@@ -218,7 +237,8 @@ simulate(struct candidate *c, const struct job *j, struct profile *p,
     if (c->r.seconds > 0)
         c->rate = (double)c->r.samples / c->r.seconds;
     if (c->r.updates > 0)
-        c->pushes = (double)c->r.samples / j->batch / (double)c->r.updates;
+        c->pushes = (double)c->r.samples / j->batch / fmax(c->steps, 1) /
+                    (double)c->r.updates;
     c->time = advice_predict(c);
     return 0;
 }
@@ -235,6 +255,7 @@ advice_predict(const struct candidate *c)
     double stale = c->r.mean_staleness;
 
     return c->rate > 0 ? pow(c->pushes * (1 + stale), CROWD_COST) *
+                             pow(fmax(c->steps, 1), DRIFT_COST) *
                              (1 + STALE_COST * stale) / c->rate
                        : INFINITY;
 }
@@ -278,9 +299,11 @@ advice_make(struct advice *a, const struct job *j, const struct profile *p,
         /* a single worker has no use for other policies */
         if (i > 0 && p->n == 1)
             break;
-        if (!j->graph && !program_fits_policy(ladder[i]))
+        if (!j->graph &&
+            (!program_fits_policy(ladder[i]) || is_policy(ladder[i], "blend")))
             continue;
         c->spec = ladder[i];
+        c->steps = count_steps(c->spec);
         if (simulate(c, j, &mine, err) != 0) {
             advice_release(a);
             return -1;

@@ -54,6 +54,7 @@ enum advice_warning {
     ADVICE_WAITING,
     ADVICE_BOUND_HELPS_NOT, /* a slow worker turns the bound into a barrier */
     ADVICE_DROPS,           /* the slow worker's own data is never used */
+    ADVICE_DRIFT,           /* local steps */
     N_ADVICE_WARNINGS
 };
 /* "stale-batchnorm", and the problem with its reason; static. */
@@ -67,6 +68,7 @@ struct candidate {
     double pushes;     /* per update, on average */
     double time;       /* see advice_predict */
     unsigned warnings; /* bits 1 << enum advice_warning */
+    uint32_t steps;    /* local ones behind a push; 0: it is a gradient */
 };
 
 struct advice {
@@ -93,7 +95,8 @@ double advice_get_age(const struct candidate *c);
  *   (k (1 + s))^0.4 (1 + 0.33 s) / (samples per second)
  *
  * The numbers are fitted to runs in virtual time; bench/advice.py measures how
- * well they hold. */
+ * well they hold.  H local steps multiply it by H^0.4, as in the first
+ * experiment of docs/few-sync.md. */
 double advice_predict(const struct candidate *c);
 /* Chooses the shortest time; of equal ones the youngest contributions. Policies
  * that would hardly use a worker's own samples do not count. */

@@ -62,6 +62,15 @@ recording() {
     stderr_has nowhere
 }
 
+@test "slow links get local steps, without rounds if a machine is slow, too" {
+    echo '{"name": "s", "workers": 4, "pace": 10, "latency": 100}' >s.json
+    expect 0 advise j.json --scenario s.json
+    stdout_has "recommended: --policy local"
+    jq '.slow = "0:10"' s.json >both.json
+    expect 0 advise j.json --scenario both.json
+    [[ $output =~ recommended:\ --policy\ (fedbuff|blend) ]]
+}
+
 @test "where all time is fixed, smaller mini-batches do not help" {
     local waits='.candidates[] | select(.policy == "balance").waiting_share'
     echo '{"name": "s", "workers": 4, "slow": "0:3", "fixed": 1}' >s.json
