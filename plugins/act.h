@@ -27,6 +27,17 @@ act_commit(const struct ebsp_host *host, double weight)
 }
 
 static inline int32_t
+act_commit_covered(const struct ebsp_host *host, double weight)
+{
+    struct ebsp_action a = {.struct_size = sizeof a,
+                            .kind = EBSP_ACTION_COMMIT,
+                            .flags = EBSP_COMMIT_COVERED,
+                            .weight = weight};
+
+    return host->act(host->ctx, &a);
+}
+
+static inline int32_t
 act_drop(const struct ebsp_host *host, uint32_t worker)
 {
     struct ebsp_action a = {

@@ -87,3 +87,15 @@ plugins_blend_so_SOURCES = plugins/blend/blend.c plugins/act.h
 plugins_blend_so_CFLAGS = $(PLUGIN_CFLAGS)
 plugins_blend_so_LDFLAGS = $(PLUGIN_LDFLAGS)
 plugins_blend_so_LDADD = -lm
+
+policy_PROGRAMS += plugins/salf.so
+plugins_salf_so_SOURCES = plugins/salf/salf.c plugins/act.h plugins/round.h
+plugins_salf_so_CFLAGS = $(PLUGIN_CFLAGS)
+plugins_salf_so_LDFLAGS = $(PLUGIN_LDFLAGS)
+plugins_salf_so_LDADD = -lm
+
+policy_PROGRAMS += plugins/subnet.so
+plugins_subnet_so_SOURCES = plugins/subnet/subnet.c plugins/act.h plugins/round.h
+plugins_subnet_so_CFLAGS = $(PLUGIN_CFLAGS)
+plugins_subnet_so_LDFLAGS = $(PLUGIN_LDFLAGS)
+plugins_subnet_so_LDADD =

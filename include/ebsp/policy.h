@@ -224,7 +224,8 @@ enum {
 #define EBSP_CAN_MIX (UINT64_C(1) << 3)
 /* MIX among workers, also running ones; GROUP, REPORT, SNAPSHOT, MIXED */
 #define EBSP_CAN_PEERS (UINT64_C(1) << 4)
-/* begin, end, draw, PARTIAL, COVERED, PACKED */
+/* begin, end, draw, PARTIAL, COVERED; with PEERS also PACKED and ranges of MIX
+ */
 #define EBSP_CAN_PARTS (UINT64_C(1) << 5)
 
 /* Services that the host lends to a policy, from create to destroy. */

@@ -14,7 +14,7 @@
 #define MAX_WEIGHT 1e12 /* and its inverse: sums stay finite and above 0 */
 
 struct worker {
-    bool is_running;
+    bool is_running, has_finished;
     struct stint stint;
 };
 
@@ -37,6 +37,7 @@ struct fedbuff {
     uint32_t *ready; /* held workers without a push */
     struct push *push;
     uint32_t n_ready, n_pushes, n_running, n_added;
+    uint32_t n_finished; /* workers that are out of work */
     bool is_started, has_timer;
     int64_t start_ns;
 };
@@ -176,11 +177,13 @@ by_priority(const void *x, const void *y)
     return a->worker > b->worker ? -1 : a->worker < b->worker;
 }
 
+/* Workers that are out of work count as standing still.  Otherwise a run would
+ * end with the oldest pushes, each of them a whole update. */
 static int32_t
 end_period(struct fedbuff *s, uint64_t version)
 {
     uint32_t wanted = s->count > 0 ? s->count : s->n_pushes;
-    double sum = 0;
+    double present = s->n_running + s->n_ready + s->n_pushes, sum = 0;
 
     s->has_timer = false;
     for (uint32_t i = 0; s->choose == 'r' && i < s->n_pushes; i++)
@@ -202,7 +205,9 @@ end_period(struct fedbuff *s, uint64_t version)
         sum += weight;
         wanted--;
     }
-    return sum > 0 ? act_commit(s->host, 1 / sum) : 0;
+    return sum > 0
+               ? act_commit(s->host, present / (present + s->n_finished) / sum)
+               : 0;
 }
 
 /* Only a period in which pushes wait gets a timer. */
@@ -225,6 +230,7 @@ on_join(struct fedbuff *s, const struct ebsp_event *e)
 {
     uint64_t steps = steps_count(s->host, e);
 
+    s->n_finished -= s->worker[e->worker].has_finished;
     s->worker[e->worker] = (struct worker){.stint = stint_plan(steps, 1)};
     s->ready[s->n_ready++] = e->worker;
     return steps > 0 ? 0 : -1;
@@ -249,8 +255,10 @@ on_push(struct fedbuff *s, const struct ebsp_event *e)
 }
 
 static int32_t
-on_leave(struct fedbuff *s, uint32_t worker)
+on_leave(struct fedbuff *s, uint32_t worker, bool has_finished)
 {
+    s->worker[worker].has_finished = has_finished;
+    s->n_finished += has_finished;
     s->n_running -= s->worker[worker].is_running;
     for (uint32_t i = 0; i < s->n_ready; i++)
         if (s->ready[i] == worker)
@@ -279,7 +287,7 @@ fedbuff_on_event(void *self, const struct ebsp_event *e)
         r = on_push(s, e);
         break;
     case EBSP_EVENT_LEAVE:
-        r = on_leave(s, e->worker);
+        r = on_leave(s, e->worker, e->reason == EBSP_LEAVE_FINISHED);
         break;
     case EBSP_EVENT_WAKE:
         r = end_period(s, e->version);

@@ -3,6 +3,7 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "coordinator/coordinator_impl.h"
 #include "job/event.h"
 
@@ -31,7 +32,7 @@ coordinator_add_event(const struct worker_slot *w, double weight)
 
 void
 coordinator_commit_event(struct coordinator *co, double weight, double lr,
-                         uint32_t pushes, uint64_t samples)
+                         uint32_t pushes, uint64_t samples, bool is_covered)
 {
     events_begin(co->c.events, co->clock.now_ns, "commit");
     events_uint(co->c.events, "version", store_get_version(co->ledger.store));
@@ -39,6 +40,8 @@ coordinator_commit_event(struct coordinator *co, double weight, double lr,
     events_num(co->c.events, "lr", coordinator_show_rate(co, lr));
     events_uint(co->c.events, "pushes", pushes);
     events_uint(co->c.events, "samples", samples);
+    if (is_covered)
+        events_int(co->c.events, "covered", 1);
     events_end(co->c.events);
 }
 
@@ -55,15 +58,15 @@ driver_add(void *ctx, uint32_t worker, double weight, struct err *err)
 
 static int
 driver_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
-              struct err *err)
+              bool is_covered, struct err *err)
 {
     struct coordinator *co = ctx;
     double lr;
 
-    if (ledger_commit(&co->ledger, weight, pushes, &lr, err) != 0)
+    if (ledger_commit(&co->ledger, weight, pushes, is_covered, &lr, err) != 0)
         return -1;
     remote_store_commit(co, weight, lr);
-    coordinator_commit_event(co, weight, lr, pushes, samples);
+    coordinator_commit_event(co, weight, lr, pushes, samples, is_covered);
     return 0;
 }
 
@@ -100,6 +103,7 @@ release_event(struct coordinator *co, const struct worker_slot *w,
 {
     struct events *e = co->c.events;
     struct buf rest = BUF_INIT(MAX_REST);
+    char part[96];
 
     events_begin(e, co->clock.now_ns, "release");
     events_uint(e, "rank", w->rank);
@@ -112,6 +116,11 @@ release_event(struct coordinator *co, const struct worker_slot *w,
         events_int(e, "fresh", 1);
     if (how->limit_ns)
         events_seconds(e, "limit", how->limit_ns);
+    if (how->partial)
+        events_int(e, "partial", 1);
+    if (how->end > 0 && str_printf(part, sizeof part, "[%.17g,%.17g,%lld]",
+                                   how->begin, how->end, (long long)how->draw))
+        events_json(e, "part", part);
     if (how->contribution)
         events_uint(e, "contribution", how->contribution);
     if (how->lr_factor != 1.0)

@@ -312,7 +312,7 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
                                          store_get_version(co->ledger.store),
                                      .log = c->log};
     if (co->servers || job_is_program(c->job))
-        hc.lacks = EBSP_CAN_MIX;
+        hc.lacks = EBSP_CAN_MIX | EBSP_CAN_PARTS;
     co->host = policy_host_new(&hc, err);
     if (!co->host)
         goto fail;

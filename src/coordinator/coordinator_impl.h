@@ -333,7 +333,8 @@ int remote_store_end(struct coordinator *co, struct err *err);
 extern const struct policy_host_driver coordinator_driver;
 void coordinator_add_event(const struct worker_slot *w, double weight);
 void coordinator_commit_event(struct coordinator *co, double weight, double lr,
-                              uint32_t pushes, uint64_t samples);
+                              uint32_t pushes, uint64_t samples,
+                              bool is_covered);
 
 /* mixing.c */
 /* policy_host_driver.mix; ctx: the coordinator. */

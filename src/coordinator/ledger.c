@@ -56,6 +56,7 @@ void
 ledger_release(struct ledger *l)
 {
     assign_free(l->assign);
+    subnet_release(&l->subnet);
     shards_release(&l->shards);
     store_free(l->store);
     mem_free(l->added.v);
@@ -160,7 +161,7 @@ ledger_take(struct ledger *l, struct share *s, uint32_t worker,
     sure = how->limit_ns > 0 && s->n > 0 ? s->cursor[0].count : s->samples;
     s->lr = how->lr_factor *
             ledger_rate(l, assign_get_done(l->assign) + l->carried + sure, 1);
-    return 0;
+    return how->end > 0 ? share_narrow(s, l, how, err) : 0;
 }
 
 struct params *
@@ -176,7 +177,8 @@ ledger_pull(struct ledger *l, struct share *s, bool keep)
     s->terms.own = s->terms.pulled = 0;
     if (mixed)
         store_unref(mixed);
-    return keep ? NULL : store_ref(l->store);
+    share_gather(s, store_peek(l->store));
+    return keep || s->narrow.n > 0 ? NULL : store_ref(l->store);
 }
 
 int
@@ -227,6 +229,20 @@ carry(struct ledger *l, struct share *s, double weight, struct err *err)
     return 0;
 }
 
+static int
+accumulate(struct ledger *l, const struct share *s, const float *push,
+           uint32_t kind, double weight, struct err *err)
+{
+    struct store_part part = {s->missing, job_get_segments(l->job)->n_floats,
+                              NULL};
+
+    if (s->narrow.n > 0)
+        part = (struct store_part){0, s->narrow.n, s->narrow.place};
+    else if (s->missing == 0)
+        return store_add(l->store, push, kind, weight, err);
+    return store_add_part(l->store, push, &part, kind, weight, err);
+}
+
 int
 ledger_add(struct ledger *l, struct share *s, const float *push, double weight,
            struct err *err)
@@ -252,22 +268,23 @@ ledger_add(struct ledger *l, struct share *s, const float *push, double weight,
         l->sized_samples += s->samples;
     }
     s->n = 0;
-    return store_add(l->store, push, kind, share_weight(s, weight), err);
+    return accumulate(l, s, push, kind, share_weight(s, weight), err);
 }
 
 int
-ledger_commit(struct ledger *l, double weight, uint32_t pushes, double *lr,
-              struct err *err)
+ledger_commit(struct ledger *l, double weight, uint32_t pushes, bool is_covered,
+              double *lr, struct err *err)
 {
     /* Pushes per unit of weight: all of them in a mean, one in a sum, which is
      * scaled by their number already. */
-    double total = fabs(weight * store_get_weight(l->store));
+    double total = fabs(weight * (is_covered ? 1 : store_get_weight(l->store)));
     double n = (double)(pushes - l->n_sized) +
                (double)l->sized_samples / l->job->batch;
     double k = total > 0.0 ? n / total : n;
 
     *lr = ledger_rate(l, assign_get_done(l->assign) + l->added.samples, k);
-    if (store_commit(l->store, weight, l->has_moves ? get_local_rate(l) : *lr,
+    if ((is_covered && store_average(l->store, err) != 0) ||
+        store_commit(l->store, weight, l->has_moves ? get_local_rate(l) : *lr,
                      err) != 0)
         return -1;
     mark_done(l);

@@ -6,6 +6,7 @@
 
 #include "data/assign.h"
 #include "job/job.h"
+#include "nn/parts.h"
 #include "policy/host.h"
 #include "policy/mix.h"
 #include "store/store.h"
@@ -37,12 +38,19 @@ struct share {
     uint64_t samples; /* samples in these mini-batches */
     bool is_sized;    /* the policy chose their number */
     bool is_empty;    /* it has no mini-batches, and is not settled */
-    uint32_t flags;   /* MSG_ORDER_FRESH, MSG_ORDER_TERMS */
+    uint32_t flags;   /* MSG_ORDER_FRESH, _TERMS, _PARTIAL */
     struct msg_terms terms;
     struct pile carried; /* of earlier LOCAL orders, in the worker's model */
     /* The server's part of a MIX into that model: it travels with the next
      * order.  A reference, or NULL. */
     struct params *mixed;
+    /* Of a subnet; the arrays have room for the whole network. */
+    struct {
+        size_t n;        /* floats; 0: the order is for the whole network */
+        uint32_t *place; /* as subnet_place tells */
+        float *params;
+    } narrow;
+    size_t missing; /* floats at the start of its push */
     /* Of a program, whose mini-batches are known when it has pushed. */
     uint32_t steps;
     uint8_t *absent; /* [segments], as for optim_mark_push */
@@ -54,9 +62,10 @@ struct ledger {
     struct store *store;
     struct shards shards;
     struct assign *assign;
-    uint64_t carried;  /* samples, of all workers */
-    struct pile added; /* ADDed since the last commit */
-    bool has_moves;    /* these are deltas or models */
+    struct subnet subnet; /* of the last order that had one */
+    uint64_t carried;     /* samples, of all workers */
+    struct pile added;    /* ADDed since the last commit */
+    bool has_moves;       /* these are deltas or models */
     /* Of these the contributions whose size the policy chose. */
     uint64_t n_sized, sized_samples;
     /* Of a program, for which `assign` counts mini-batches: what its updates
@@ -79,7 +88,8 @@ void ledger_release(struct ledger *l);
 int ledger_take(struct ledger *l, struct share *s, uint32_t worker,
                 const struct policy_host_release *how, bool *none,
                 struct err *err);
-/* A reference to the parameters that go with the order; NULL: none do. */
+/* A reference to the parameters that go with the order; NULL: none do, or
+ * s->narrow has them. */
 struct params *ledger_pull(struct ledger *l, struct share *s, bool keep);
 /* A time limit has ended the order after n steps: returns the others. */
 int ledger_trim(struct ledger *l, struct share *s, uint32_t n, struct err *err);
@@ -97,8 +107,8 @@ int ledger_add(struct ledger *l, struct share *s, const float *push,
 /* Applies one update of `pushes` contributions and marks their mini-batches as
  * done.  *lr: the learning rate that was used, for which a mini-batch of
  * another size counts as a part of the job's. */
-int ledger_commit(struct ledger *l, double weight, uint32_t pushes, double *lr,
-                  struct err *err);
+int ledger_commit(struct ledger *l, double weight, uint32_t pushes,
+                  bool is_covered, double *lr, struct err *err);
 /* Returns the order's mini-batches to the queue, and those that a delta or
  * model stands for; the share is settled. */
 int ledger_give_back(struct ledger *l, struct share *s, struct err *err);
@@ -135,15 +145,20 @@ struct policy_host_progress ledger_get_program_progress(const struct job *j,
 /* share.c */
 /* Takes the settings of a release; the caller chooses mini-batches and rate. */
 void share_begin(struct share *s, const struct policy_host_release *how);
+/* Then, for a release with a part of the units: chooses them. */
+int share_narrow(struct share *s, struct ledger *l,
+                 const struct policy_host_release *how, struct err *err);
+/* Fills s->narrow.params. */
+void share_gather(struct share *s, const float *params);
 bool share_is_pending(const struct share *s);
 /* The samples of its first n mini-batches. */
 uint64_t share_count_samples(const struct share *s, uint32_t n);
 /* The order as a message, without parameters.  step: room for s->n. */
 struct msg_order share_get_order(const struct share *s,
                                  struct msg_cursor *step);
-/* What the policy is told of the answer. */
-struct policy_host_push share_get_push(const struct share *s,
-                                       const struct msg_push *m);
+/* Notes the answer, and returns what the policy is told of it. */
+struct policy_host_push share_take_push(struct share *s, const struct segtab *t,
+                                        const struct msg_push *m);
 int share_reserve(struct share *s, uint32_t n, struct err *err); /* cursors */
 void share_release(struct share *s);
 

@@ -73,6 +73,8 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
     }
     if (sent)
         sent = pull(w, sent, &m);
+    if (w->share.narrow.n > 0)
+        m.flags |= MSG_ORDER_PARAMS;
     msg_put_order(&body, &m);
     if (step != small)
         mem_free(step);
@@ -85,7 +87,10 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
         if (sent)
             store_unref(sent);
     } else if ((sent ? transfer_params(w, &body, sent, &why)
-                     : conn_send_body(w->conn, MSG_ORDER, &body, &why)) != 0) {
+                     : conn_send(w->conn, MSG_ORDER, body.data, body.len,
+                                 w->share.narrow.params,
+                                 w->share.narrow.n * sizeof(float), NULL, NULL,
+                                 &why)) != 0) {
         conn_close(w->conn, false);
     }
     buf_release(&body);

@@ -175,7 +175,8 @@ has_loss(const struct worker_slot *w)
 }
 
 static void
-push_event(struct coordinator *co, const struct worker_slot *w)
+push_event(struct coordinator *co, const struct worker_slot *w,
+           const struct policy_host_push *push)
 {
     struct events *e = co->c.events;
     const struct msg_push *m = &w->push_msg;
@@ -192,8 +193,10 @@ push_event(struct coordinator *co, const struct worker_slot *w)
     events_num(e, "norm", m->norm);
     if (m->is_long) {
         events_uint(e, "steps", m->n_steps);
-        events_num(e, "distance", share_get_push(&w->share, m).distance);
+        events_num(e, "distance", push->distance);
     }
+    if (push->begin > 0)
+        events_num(e, "begin", push->begin);
     events_seconds(e, "data", m->times.data_ns);
     events_seconds(e, "compute", m->times.compute_ns);
     events_seconds(e, "push", m->times.push_ns);
@@ -229,11 +232,11 @@ coordinator_accept(struct coordinator *co, struct worker_slot *w)
 {
     const struct msg_push *m = &w->push_msg;
     struct err err = ERR_INIT;
-    struct policy_host_push push = share_get_push(&w->share, m);
+    struct policy_host_push push = share_take_push(&w->share, co->t, m);
 
     push.away_ns = w->program.used.away_ns;
     w->held_since_ns = co->clock.now_ns;
-    push_event(co, w);
+    push_event(co, w, &push);
     if (has_loss(w)) {
         co->loss_sum =
             EVENT_LOSS_FADE * co->loss_sum + (1 - EVENT_LOSS_FADE) * m->loss;

@@ -15,11 +15,46 @@ share_begin(struct share *s, const struct policy_host_release *how)
                      how->contribution > EBSP_PUSH_DELTA || how->limit_ns > 0;
 
     s->flags = (has_terms ? MSG_ORDER_TERMS : 0u) |
-               (how->fresh ? MSG_ORDER_FRESH : 0u);
+               (how->fresh ? MSG_ORDER_FRESH : 0u) |
+               (how->partial ? MSG_ORDER_PARTIAL : 0u);
+    s->narrow.n = s->missing = 0;
+    s->terms.width = 0;
     s->terms.limit_ns = how->limit_ns;
     s->contribution = how->contribution;
     s->factor = how->lr_factor;
     s->is_sized = how->batch > 0;
+}
+
+int
+share_narrow(struct share *s, struct ledger *l,
+             const struct policy_host_release *how, struct err *err)
+{
+    const struct job *j = l->job;
+    size_t n = job_get_segments(j)->n_floats;
+
+    if (!s->narrow.place) {
+        s->narrow.place = mem_alloc(n, sizeof *s->narrow.place);
+        s->narrow.params = mem_alloc_aligned(n * sizeof *s->narrow.params);
+    }
+    if (!s->narrow.place || !s->narrow.params)
+        return err_nomem(err);
+    if (subnet_set(&l->subnet, j->graph, &j->doc, how->end - how->begin, err) !=
+        0)
+        return -1;
+    s->terms.width = l->subnet.width;
+    s->narrow.n = graph_get_segments(l->subnet.graph)->n_floats;
+    return subnet_place(&l->subnet, j->graph, how->begin, how->draw,
+                        s->narrow.place, err);
+}
+
+void
+share_gather(struct share *s, const float *params)
+{
+    for (size_t i = 0; i < s->narrow.n; i++) {
+        uint32_t at = s->narrow.place[i];
+
+        s->narrow.params[i] = at == SUBNET_GAP ? 0 : params[at];
+    }
 }
 
 bool
@@ -58,15 +93,18 @@ share_get_order(const struct share *s, struct msg_cursor *step)
 }
 
 struct policy_host_push
-share_get_push(const struct share *s, const struct msg_push *m)
+share_take_push(struct share *s, const struct segtab *t,
+                const struct msg_push *m)
 {
     bool stays = s->contribution == EBSP_PUSH_LOCAL;
 
+    s->missing = m->missing;
     return (struct policy_host_push){
         .samples = m->samples + (stays ? 0 : s->carried.samples),
         .steps = m->n_steps,
         .compute_ns = m->times.compute_ns,
         .loss = m->loss,
+        .begin = m->missing ? (double)m->missing / (double)t->n_floats : 0,
         .gradient_norm = m->norm,
         .distance = s->contribution == EBSP_PUSH_DELTA ? m->norm : m->distance};
 }
@@ -98,6 +136,8 @@ share_release(struct share *s)
 {
     if (s->mixed)
         store_unref(s->mixed);
+    mem_free(s->narrow.place);
+    mem_free(s->narrow.params);
     mem_free(s->cursor);
     mem_free(s->carried.v);
     mem_free(s->absent);

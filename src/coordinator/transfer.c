@@ -13,7 +13,7 @@
 static size_t
 n_floats(const struct worker_slot *w)
 {
-    return w->coordinator->t->n_floats;
+    return w->share.narrow.n ? w->share.narrow.n : w->coordinator->t->n_floats;
 }
 
 /* ---- parameters ---------------------------------------------------------- */

@@ -173,7 +173,10 @@ answers_order(const struct worker_slot *w, const struct msg_push *m)
     if (coordinator_has_programs(w->coordinator))
         return w->program.has_used && !m->is_long &&
                m->n_steps <= w->program.steps && m->samples <= UINT32_MAX;
-    if (m->is_long != ((w->share.flags & MSG_ORDER_TERMS) != 0))
+    if (m->is_long != ((w->share.flags & MSG_ORDER_TERMS) != 0) ||
+        m->missing > (w->share.flags & MSG_ORDER_PARTIAL
+                          ? w->coordinator->t->n_floats
+                          : 0))
         return false;
     if (w->share.terms.limit_ns > 0 && m->n_steps > 0 &&
         m->n_steps < w->share.n)

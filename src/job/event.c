@@ -114,6 +114,25 @@ read_start(struct event *e, struct err *err)
 }
 
 static int
+read_parts(struct event *e, struct err *err)
+{
+    struct event_release *v = &e->release;
+    struct jcur at = jcur_key(&e->at, "part");
+    json_int_t draw;
+
+    v->partial = jcur_has(&e->at, "partial");
+    if (!at.v)
+        return 0;
+    if (json_unpack(at.v, "[FFI!]", &v->begin, &v->end, &draw) != 0 ||
+        v->begin < 0 || v->begin >= v->end || v->end > 1 || v->keep ||
+        v->contribution != EBSP_PUSH_MODEL)
+        return jcur_fail(&at, err,
+                         "expected [begin, end, draw] of a pulled model");
+    v->draw = (uint64_t)draw;
+    return 0;
+}
+
+static int
 read_release(struct event *e, struct err *err)
 {
     struct event_release *v = &e->release;
@@ -146,7 +165,7 @@ read_release(struct event *e, struct err *err)
     v->fresh = jcur_has(&e->at, "fresh");
     v->limit_ns = llround(limit_s * 1e9);
     c->first = (uint64_t)first;
-    return 0;
+    return read_parts(e, err);
 }
 
 static int
@@ -162,6 +181,7 @@ read_push(struct event *e, struct err *err)
            get_measure(e, "loss", &v->loss, err) != 0 ||
            get_measure(e, "norm", &v->norm, err) != 0 ||
            get_measure(e, "distance", &v->distance, err) != 0 ||
+           jcur_num_or(&e->at, "begin", 0, 1, &v->begin, err) != 0 ||
            get_u32(e, "steps", 0, EVENT_MAX_STEPS, &v->steps, err) != 0 ||
            get_seconds(e, "away", &v->away_s, err) != 0 ||
            get_seconds(e, "data", &v->data_s, err) != 0 ||
@@ -185,6 +205,7 @@ read_commit(struct event *e, struct err *err)
 {
     struct event_commit *v = &e->commit;
 
+    v->is_covered = jcur_has(&e->at, "covered");
     return get_count(e, "version", &v->version, err) != 0 ||
            get_count(e, "samples", &v->samples, err) != 0 ||
            get_u32(e, "pushes", 1, UINT32_MAX, &v->pushes, err) != 0 ||

@@ -91,7 +91,9 @@ struct event_release {
     int64_t version; /* of the parameters */
     double held_s;   /* for which the policy held the worker */
     bool keep;
-    bool fresh;
+    bool fresh, partial;
+    double begin, end; /* of the hidden units; end 0: all */
+    uint64_t draw;
     int64_t limit_ns;
     uint32_t contribution;    /* EBSP_PUSH_* */
     double lr_factor;         /* absent: 1 */
@@ -106,6 +108,7 @@ struct event_push {
     int64_t base; /* version of the parameters; -1: unknown */
     int64_t samples;
     double loss, norm, distance;
+    double begin; /* absent: 0 */
     double data_s, compute_s;
     double push_s, pull_s; /* transfer while the worker did nothing else */
     double push_hidden_s, pull_hidden_s; /* transfer while it computed */
@@ -124,6 +127,7 @@ struct event_commit {
     int64_t samples;
     uint32_t pushes;
     double weight, lr;
+    bool is_covered;
 };
 
 struct event_mix {

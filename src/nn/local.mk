@@ -34,6 +34,7 @@ libebsp_a_SOURCES += \
 	src/nn/optim.c src/nn/optim.h \
 	src/nn/optim_kernels.c src/nn/optim_kernels.h \
 	src/nn/par.c src/nn/par.h \
+	src/nn/parts.c src/nn/parts.h \
 	src/nn/plan.c src/nn/plan.h \
 	src/nn/plan_choose.c \
 	src/nn/plan_describe.c \

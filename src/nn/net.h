@@ -64,6 +64,9 @@ struct net_progress {
      * for them or not. */
     void (*segment)(void *ctx, size_t index);
     void *ctx;
+    /* May be NULL.  When `segment` has set it the step ends, and leaves the
+     * other gradients undefined. */
+    const bool *is_enough;
 };
 int net_step(struct net *n, const struct net_batch *b, const float *params,
              float *grads, const struct net_progress *progress,

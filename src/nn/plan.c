@@ -266,6 +266,8 @@ plan_run(struct plan *p, char *arena, const struct net_batch *b,
             p->spent_ns[i] = plan_clock_ns() - start;
         for (size_t k = o->n_done; progress && progress->segment && k-- > 0;)
             progress->segment(progress->ctx, o->done + k);
+        if (progress && progress->is_enough && *progress->is_enough)
+            break;
     }
     p->n_ran = p->n_ops;
     /* Wait for the rest, too: gaps that no operation reads. */

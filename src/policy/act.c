@@ -117,6 +117,12 @@ policy_host_count_update(struct policy_host *h)
     h->stats.version++;
 }
 
+static bool
+has_parts(const struct policy_host *h)
+{
+    return h->config.lib->p.needs & EBSP_CAN_PARTS;
+}
+
 static int
 do_commit(struct policy_host *h, const struct ebsp_action *a)
 {
@@ -124,10 +130,14 @@ do_commit(struct policy_host *h, const struct ebsp_action *a)
 
     if (h->n_added == 0)
         return policy_host_fail(h, "COMMIT of nothing: no push was added");
+    if (a->flags & ~(has_parts(h) ? EBSP_COMMIT_COVERED : 0))
+        return policy_host_fail(h, "COMMIT with unknown flags, or without "
+                                   "EBSP_CAN_PARTS in \"needs\"");
     if (policy_host_count_staleness(h) != 0)
         return -1;
     if (d->commit && d->commit(h->config.ctx, a->weight, (uint32_t)h->n_added,
-                               h->samples_added, &h->err) != 0)
+                               h->samples_added, a->flags & EBSP_COMMIT_COVERED,
+                               &h->err) != 0)
         return policy_host_driver_failed(h, "commit");
     policy_host_count_update(h);
     return 0;
@@ -156,6 +166,25 @@ do_drop(struct policy_host *h, const struct ebsp_action *a)
     return 0;
 }
 
+static const char *
+check_parts(const struct policy_host *h, const struct ebsp_action *a)
+{
+    bool is_partial = a->flags & EBSP_RELEASE_PARTIAL;
+    bool is_narrow = a->begin != 0 || a->end != 0 || a->draw != 0;
+
+    if ((is_partial || is_narrow) && !has_parts(h))
+        return "PARTIAL, begin, end or draw without EBSP_CAN_PARTS in "
+               "\"needs\"";
+    if (is_partial && (a->contribution != EBSP_PUSH_GRADIENT || a->steps > 1))
+        return "PARTIAL is for the gradient of one step";
+    if (is_narrow && !(a->begin >= 0 && a->begin < a->end && a->end <= 1))
+        return "expected 0 <= begin < end <= 1";
+    if (is_narrow &&
+        (a->contribution != EBSP_PUSH_MODEL || (a->flags & EBSP_RELEASE_KEEP)))
+        return "a part of the units is pulled, and pushed as a model";
+    return NULL;
+}
+
 /* NULL, or what is wrong with a RELEASE. */
 static const char *
 check_release(const struct policy_host *h, const struct policy_host_worker *w,
@@ -163,7 +192,8 @@ check_release(const struct policy_host *h, const struct policy_host_worker *w,
 {
     if (!h->is_started)
         return "START has not come yet";
-    if (a->flags & ~(EBSP_RELEASE_KEEP | EBSP_RELEASE_FRESH))
+    if (a->flags &
+        ~(EBSP_RELEASE_KEEP | EBSP_RELEASE_FRESH | EBSP_RELEASE_PARTIAL))
         return "unknown flags";
     if ((a->flags & EBSP_RELEASE_KEEP) && !w->has_params)
         return "EBSP_RELEASE_KEEP, but it has no parameters yet";
@@ -183,7 +213,7 @@ check_release(const struct policy_host *h, const struct policy_host_worker *w,
     if (w->carries && (a->flags & EBSP_RELEASE_KEEP) &&
         a->contribution == EBSP_PUSH_GRADIENT)
         return "a gradient, but it carries local work";
-    return NULL;
+    return check_parts(h, a);
 }
 
 static int
@@ -208,7 +238,13 @@ do_release(struct policy_host *h, const struct ebsp_action *a)
         .batch = a->batch,
         .fresh = a->flags & EBSP_RELEASE_FRESH,
         .limit_ns = a->limit_ns,
+        .partial = (a->flags & EBSP_RELEASE_PARTIAL) && a->limit_ns > 0,
     };
+    if (a->end - a->begin < 1) {
+        how.begin = a->begin;
+        how.end = a->end;
+        how.draw = a->draw;
+    }
     if (d->release &&
         d->release(h->config.ctx, a->worker, &how, &finished, &h->err) != 0)
         return policy_host_driver_failed(h, "release");
@@ -218,7 +254,7 @@ do_release(struct policy_host *h, const struct ebsp_action *a)
     if (!how.keep) {
         w->carries = false;
         w->base_version = h->stats.version;
-        w->has_params = true;
+        w->has_params = how.end == 0;
     }
     h->stats.held--;
     h->stats.running++;
@@ -260,7 +296,7 @@ static const struct action_kind {
     int (*run)(struct policy_host *h, const struct ebsp_action *a);
 } kinds[] = {
     [EBSP_ACTION_ADD] = {"ADD", USES_WORKER | USES_WEIGHT, do_add},
-    [EBSP_ACTION_COMMIT] = {"COMMIT", USES_WEIGHT, do_commit},
+    [EBSP_ACTION_COMMIT] = {"COMMIT", USES_WEIGHT | USES_FLAGS, do_commit},
     [EBSP_ACTION_DROP] = {"DROP", USES_WORKER, do_drop},
     [EBSP_ACTION_RELEASE] = {"RELEASE", USES_WORKER | USES_HOW | USES_FLAGS,
                              do_release},
@@ -285,10 +321,6 @@ get_stray_field(const struct ebsp_action *a, unsigned uses)
     if (!(uses & USES_EDGES) &&
         (a->edges || a->n_edges != 0 || a->edge_stride != 0))
         return "edges";
-    if (a->begin != 0 || a->end != 0)
-        return a->begin != 0 ? "begin" : "end";
-    if (a->draw != 0)
-        return "draw";
     if (!(uses & USES_WORKER) && a->worker != 0)
         return "worker";
     if (!(uses & USES_WEIGHT) && a->weight != 0)
@@ -300,6 +332,10 @@ get_stray_field(const struct ebsp_action *a, unsigned uses)
     if (!(uses & USES_HOW)) {
         if (a->limit_ns != 0)
             return "limit_ns";
+        if (a->begin != 0 || a->end != 0)
+            return a->begin != 0 ? "begin" : "end";
+        if (a->draw != 0)
+            return "draw";
         if (a->steps != 0 || a->batch != 0)
             return a->steps != 0 ? "steps" : "batch";
         if (a->contribution != 0 || a->lr_factor != 0)

@@ -236,6 +236,7 @@ policy_host_push(struct policy_host *h, int64_t now_ns, uint32_t worker,
     e->gradient_norm = push->gradient_norm;
     e->steps = push->steps;
     e->distance = push->distance;
+    e->begin = push->begin;
     if ((h->bounds.flags & EBSP_BOUND_GAP) && gap > h->bounds.max_gap)
         policy_host_fail(
             h,

@@ -41,6 +41,9 @@ struct policy_host_release {
     uint32_t batch;        /* samples per step; 0: the job's */
     bool fresh;            /* its local optimizer starts anew */
     int64_t limit_ns;      /* for the begin of steps; 0: none */
+    bool partial;          /* the limit may cut its one gradient short */
+    double begin, end;     /* of the hidden units; end 0: all */
+    uint64_t draw;
 };
 
 /* A worker carries the LOCAL pushes that were added to its model, until that
@@ -54,6 +57,7 @@ struct policy_host_push {
     double loss;
     double gradient_norm;
     double distance;
+    double begin;
 };
 
 /* As in struct ebsp_event. */
@@ -73,7 +77,7 @@ struct policy_host_driver {
     int (*add)(void *ctx, uint32_t worker, double weight, struct err *err);
     /* pushes, samples: added since the last commit */
     int (*commit)(void *ctx, double weight, uint32_t pushes, uint64_t samples,
-                  struct err *err);
+                  bool is_covered, struct err *err);
     int (*drop)(void *ctx, uint32_t worker, struct err *err);
     /* *finished = true: no mini-batch is left for this worker.  The policy gets
      * LEAVE(FINISHED), and the worker is absent until policy_host_join. */

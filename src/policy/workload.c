@@ -103,6 +103,7 @@ push(struct workload *s, uint32_t worker, struct err *err)
         .samples =
             (w->is_local ? steps : w->n_batches) * (1 + rng_below(&s->rng, 32)),
         .steps = steps,
+        .begin = w->begin,
         .compute_ns = w->pace_ns,
         .loss = 3 * rng_unit(&s->rng),
         .gradient_norm = rng_unit(&s->rng),

@@ -90,6 +90,7 @@ struct workload_worker {
     uint32_t *batches; /* those that it carries, then those of its order */
     size_t n_batches, cap_batches;
     size_t n_carried;
+    double begin;      /* of its push */
     bool is_local;     /* its order is LOCAL */
     bool is_lost;      /* in a mix; its LEAVE is due */
     bool has_finished; /* its last release found no work */

@@ -129,7 +129,7 @@ drive_add(void *ctx, uint32_t worker, double weight, struct err *err)
 
 static int
 drive_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
-             struct err *err)
+             bool is_covered, struct err *err)
 {
     struct workload *s = ctx;
     struct workload_seen seen = {.kind = WORKLOAD_COMMIT,
@@ -141,6 +141,7 @@ drive_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
         return err_set(err, ERR_BUG, "commit of %u pushes instead of %u",
                        pushes, s->n_uncommitted);
     s->n_uncommitted = 0;
+    digest(s, pushes, is_covered);
     return see_action(s, &seen, err);
 }
 
@@ -208,6 +209,8 @@ drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
     digest(s, how->contribution, how->batch);
     digest(s, get_bits(how->lr_factor),
            (uint64_t)how->limit_ns << 1 | how->fresh);
+    digest(s, get_bits(how->begin), get_bits(how->end));
+    digest(s, how->draw, how->partial);
     if (!how->keep)
         workload_give_back(s, w, 0);
     w->is_local = how->contribution == EBSP_PUSH_LOCAL;
@@ -224,6 +227,11 @@ drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
         w->done_ns += draw_duration(s, w);
         if (how->limit_ns > 0 && w->done_ns - s->now_ns >= how->limit_ns)
             workload_give_back(s, w, i + 1);
+    }
+    w->begin = 0;
+    if (how->partial && w->done_ns - s->now_ns > how->limit_ns) {
+        w->done_ns = s->now_ns + how->limit_ns;
+        w->begin = (double)(1 + rng_below(&s->rng, 3)) / 3;
     }
     w->tie = rng_u64(&s->rng);
     return 0;

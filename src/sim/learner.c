@@ -139,6 +139,8 @@ pull(struct learner *l, struct learner_worker *p, bool keep)
 {
     struct params *params = ledger_pull(&l->ledger, &p->share, keep);
 
+    if (p->share.narrow.n > 0)
+        p->params = p->share.narrow.params;
     if (!params)
         return;
     if (p->pulled)
@@ -194,6 +196,8 @@ compute_share(struct learner *l, struct learner_worker *p, struct err *err)
     const float *push;
     int r;
 
+    if (!p->params)
+        return err_set(err, ERR_BUG, "a worker has no parameters to keep");
     if (reserve_steps(l, &p->share, err) != 0 ||
         store_flush_push(l->ledger.store, p->push, err) != 0)
         return -1;
@@ -203,7 +207,7 @@ compute_share(struct learner *l, struct learner_worker *p, struct err *err)
     take_back(l, p);
     if (r != 0)
         return -1;
-    p->result = share_get_push(&p->share, &result);
+    p->result = share_take_push(&p->share, l->compute.t, &result);
     return 0;
 }
 
@@ -212,8 +216,6 @@ begin_order(struct learner *l, struct learner_worker *p, bool keep,
             struct err *err)
 {
     pull(l, p, keep);
-    if (!p->params)
-        return err_set(err, ERR_BUG, "a worker has no parameters to keep");
     return p->share.terms.limit_ns > 0 ? 0 : compute_share(l, p, err);
 }
 
@@ -230,11 +232,13 @@ learner_release(struct learner *l, uint32_t worker, uint32_t shard,
 }
 
 int
-learner_finish(struct learner *l, uint32_t worker, uint32_t steps,
+learner_finish(struct learner *l, uint32_t worker, uint32_t steps, double begin,
                struct err *err)
 {
     struct learner_worker *p = &l->worker[worker];
 
+    l->compute.missing =
+        (size_t)llround(begin * (double)l->compute.t->n_floats);
     if (ledger_trim(&l->ledger, &p->share, steps, err) != 0)
         return -1;
     return compute_share(l, p, err);
@@ -282,10 +286,10 @@ learner_add(struct learner *l, uint32_t worker, double weight, struct err *err)
 }
 
 int
-learner_commit(struct learner *l, double weight, uint32_t pushes, double *lr,
-               struct err *err)
+learner_commit(struct learner *l, double weight, uint32_t pushes,
+               bool is_covered, double *lr, struct err *err)
 {
-    return ledger_commit(&l->ledger, weight, pushes, lr, err);
+    return ledger_commit(&l->ledger, weight, pushes, is_covered, lr, err);
 }
 
 int

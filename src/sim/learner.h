@@ -29,9 +29,9 @@ int learner_release(struct learner *l, uint32_t worker, uint32_t shard,
                     const struct policy_host_release *how, bool *none,
                     struct err *err);
 /* An order with a time limit is computed only now, when it is known how many of
- * its steps were done. */
+ * its steps were done, and from which share on a partial gradient counts. */
 int learner_finish(struct learner *l, uint32_t worker, uint32_t steps,
-                   struct err *err);
+                   double begin, struct err *err);
 /* The worker's model is lost: returns the mini-batches that it carries. */
 int learner_forget(struct learner *l, uint32_t worker, struct err *err);
 /* Repeats the worker's order on the current parameters. */
@@ -47,7 +47,7 @@ int learner_add(struct learner *l, uint32_t worker, double weight,
                 struct err *err);
 /* *lr: the learning rate of this update. */
 int learner_commit(struct learner *l, double weight, uint32_t pushes,
-                   double *lr, struct err *err);
+                   bool is_covered, double *lr, struct err *err);
 int learner_mix(struct learner *l, const struct mix *m, struct err *err);
 /* Returns the mini-batches of the worker's order to the queue. */
 int learner_drop(struct learner *l, uint32_t worker, struct err *err);

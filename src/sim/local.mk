@@ -9,5 +9,6 @@ libebsp_a_SOURCES += \
 	src/sim/replay_session.c \
 	src/sim/replay_tell.c \
 	src/sim/sim.c src/sim/sim.h \
+	src/sim/sim_drive.c src/sim/sim_impl.h \
 	src/sim/trace.c src/sim/trace.h \
 	src/sim/whatif.c src/sim/whatif.h

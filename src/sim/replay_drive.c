@@ -82,7 +82,7 @@ drive_add(void *ctx, uint32_t worker, double weight, struct err *err)
 
 static int
 drive_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
-             struct err *err)
+             bool is_covered, struct err *err)
 {
     struct replay *p = ctx;
     const struct event_commit *v = &p->e.commit;
@@ -94,13 +94,14 @@ drive_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
     if (over)
         return 0;
     if (compare(p, POLICY, "weight", v->weight, weight, err) != 0 ||
+        compare(p, POLICY, "covered", v->is_covered, is_covered, err) != 0 ||
         compare(p, POLICY, "pushes", v->pushes, pushes, err) != 0 ||
         compare(p, POLICY, "samples", (double)v->samples, (double)samples,
                 err) != 0)
         return -1;
     if (!p->l)
         return replay_follow(p, err);
-    if (learner_commit(p->l, weight, pushes, &lr, err) != 0 ||
+    if (learner_commit(p->l, weight, pushes, is_covered, &lr, err) != 0 ||
         compare(p, REPLAY, "lr", v->lr, lr, err) != 0)
         return -1;
     return compare(p, REPLAY, "version", (double)v->version,
@@ -131,6 +132,33 @@ drive_mix(void *ctx, struct mix *m, bool *waits, struct err *err)
     if (!*waits && expect(p, "mix", EVENT_NO_RANK, waits, err) != 0)
         return -1;
     return *waits ? 0 : replay_mix(p, m, err);
+}
+
+static int
+compare_wishes(const struct replay *p, const struct policy_host_release *how,
+               struct err *err)
+{
+    const struct event_release *v = &p->e.release;
+    const struct {
+        const char *key;
+        double then, now;
+    } f[] = {
+        {"keep", v->keep, how->keep},
+        {"contribution", v->contribution, how->contribution},
+        {"lr_factor", v->lr_factor, how->lr_factor},
+        {"batch", v->batch, how->batch},
+        {"fresh", v->fresh, how->fresh},
+        {"limit", (double)v->limit_ns / 1e9, (double)how->limit_ns / 1e9},
+        {"partial", v->partial, how->partial},
+        {"part", v->begin, how->begin},
+        {"part", v->end, how->end},
+        {"part", (double)v->draw, (double)how->draw},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(f); i++)
+        if (compare(p, POLICY, f[i].key, f[i].then, f[i].now, err) != 0)
+            return -1;
+    return 0;
 }
 
 /* Compares the worker's order. */
@@ -174,7 +202,6 @@ drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
               bool *finished, struct err *err)
 {
     struct replay *p = ctx;
-    const struct event_release *v = &p->e.release;
     uint32_t shard;
     bool over, none;
 
@@ -189,15 +216,7 @@ drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
         return p->l && assign_has(learner_get_ledger(p->l)->assign, worker)
                    ? jcur_fail(&p->e.at, err, REPLAY_OTHER_JOB)
                    : 0;
-    if (compare(p, POLICY, "keep", v->keep, how->keep, err) != 0 ||
-        compare(p, POLICY, "contribution", v->contribution, how->contribution,
-                err) != 0 ||
-        compare(p, POLICY, "lr_factor", v->lr_factor, how->lr_factor, err) !=
-            0 ||
-        compare(p, POLICY, "fresh", v->fresh, how->fresh, err) != 0 ||
-        compare(p, POLICY, "limit", (double)v->limit_ns / 1e9,
-                (double)how->limit_ns / 1e9, err) != 0 ||
-        compare(p, POLICY, "batch", v->batch, how->batch, err) != 0)
+    if (compare_wishes(p, how, err) != 0)
         return -1;
     if (!p->l)
         return 0;

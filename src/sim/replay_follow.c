@@ -31,7 +31,11 @@ follow_release(struct replay *p, struct err *err)
                                       .lr_factor = v->lr_factor,
                                       .batch = v->batch,
                                       .fresh = v->fresh,
-                                      .limit_ns = v->limit_ns};
+                                      .limit_ns = v->limit_ns,
+                                      .partial = v->partial,
+                                      .begin = v->begin,
+                                      .end = v->end,
+                                      .draw = v->draw};
     const struct jcur *at = &p->e.at;
     const struct share *s;
     uint32_t rank, shard;
@@ -84,7 +88,7 @@ follow_commit(struct replay *p, struct err *err)
 
     if (check_weight(p, v->weight, err) != 0)
         return -1;
-    return learner_commit(p->l, v->weight, v->pushes, &lr, err);
+    return learner_commit(p->l, v->weight, v->pushes, v->is_covered, &lr, err);
 }
 
 static int

@@ -114,7 +114,7 @@ finish_order(struct replay *p, uint32_t rank, struct err *err)
     if (steps > s->n || (steps == 0 && !s->is_empty))
         return jcur_fail(&p->e.at, err, "%u steps of an order of %u", steps,
                          s->n);
-    return learner_finish(p->l, rank, steps, err);
+    return learner_finish(p->l, rank, steps, p->e.push.begin, err);
 }
 
 int

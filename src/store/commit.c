@@ -62,6 +62,25 @@ stays(const struct pass *p, const struct segment *seg)
                                      (seg->is_level && p->s->weight_sum == 0)));
 }
 
+/* Handles the stretches of a block that pushes cover; the others stay. */
+static void
+block_covered(const struct pass *p, const struct segment *seg, size_t at,
+              size_t n, float *sum)
+{
+    const float *cover = p->s->cover;
+
+    for (size_t end = at + n, k; at < end; at += k) {
+        bool is_covered = cover[at] != 0;
+
+        for (k = 1; at + k < end && (cover[at + k] != 0) == is_covered;)
+            k++;
+        if (is_covered)
+            p->block(p, seg, at, k, sum);
+        else if (p->from != p->to)
+            memcpy(p->to + at, p->from + at, k * sizeof *sum);
+    }
+}
+
 /* Handles the blocks of one segment within begin .. end - 1 of the vector.  A
  * frozen or absent one keeps its bits: even a mean of equal numbers is rounded.
  */
@@ -84,6 +103,9 @@ pass_segment(const struct pass *p, const struct segment *seg, size_t begin,
         n = end - at < BLOCK ? end - at : BLOCK;
         if (seg->is_level && p->to)
             block_level(p, at, n, sum);
+        else if (p->s->has_cover && p->to &&
+                 (p->s->is_averaged || seg->kind == SEGMENT_STAT))
+            block_covered(p, seg, at, n, sum);
         else
             p->block(p, seg, at, n, sum);
     }
@@ -274,6 +296,8 @@ commit(struct store *s, struct pass pass, double lr, struct err *err)
         commit_elsewhere(s);
         return 0;
     }
+    if (store_close_cover(s, err) != 0)
+        return -1;
     if (s->kind == EBSP_PUSH_GRADIENT && optim_is_clipping_norm(s->optim) &&
         store_sum_added(s, err) != 0)
         return -1;

@@ -125,6 +125,7 @@ store_free(struct store *s)
     optim_free(s->outer);
     shm_release(&s->shared);
     mem_free(s->sum);
+    mem_free(s->cover);
     mem_free(s->added);
     mem_free(s);
 }
@@ -282,13 +283,20 @@ store_flush_push(struct store *s, const float *push, struct err *err)
 }
 
 int
-store_add(struct store *s, const float *push, uint32_t kind, double weight,
-          struct err *err)
+store_check_kind(const struct store *s, uint32_t kind, struct err *err)
 {
     if ((s->n_added > 0 || s->is_summed) && s->kind != kind)
         return err_set(err, ERR_POLICY,
                        "a gradient, a delta and a model cannot be added up");
-    if (store_flush_push(s, push, err) != 0)
+    return 0;
+}
+
+int
+store_add(struct store *s, const float *push, uint32_t kind, double weight,
+          struct err *err)
+{
+    if (store_check_kind(s, kind, err) != 0 ||
+        store_flush_push(s, push, err) != 0)
         return -1;
     if (s->n_added == s->cap_added) {
         size_t cap = s->cap_added ? 2 * s->cap_added : 8;
@@ -303,6 +311,7 @@ store_add(struct store *s, const float *push, uint32_t kind, double weight,
     s->added[s->n_added++] = (struct added){push, (float)weight};
     s->kind = kind;
     s->weight_sum += weight;
+    s->whole_weight += weight;
     return 0;
 }
 
@@ -316,8 +325,8 @@ void
 store_discard(struct store *s)
 {
     s->n_added = 0;
-    s->is_summed = false;
-    s->weight_sum = 0.0;
+    s->is_summed = s->has_cover = s->is_averaged = false;
+    s->weight_sum = s->whole_weight = 0.0;
     optim_clear_marks(s->optim);
 }
 

@@ -107,6 +107,20 @@ void store_make_local(struct store *s);
  * store_flush_push. */
 int store_add(struct store *s, const float *push, uint32_t kind, double weight,
               struct err *err);
+/* The same for a push that covers only a part of the vector; it is read at
+ * once. Its floats first .. end - 1 count.  place: where each of them belongs,
+ * or beyond the vector; NULL: where it is. */
+struct store_part {
+    size_t first, end;
+    const uint32_t *place;
+};
+int store_add_part(struct store *s, const float *push,
+                   const struct store_part *part, uint32_t kind, double weight,
+                   struct err *err);
+/* Makes each number of the accumulator the mean of the pushes that cover it.
+ * The commit then leaves alone what none covers, and moves the parameters by
+ * its weight towards a mean of models. */
+int store_average(struct store *s, struct err *err);
 /* Call it before this memory is used for something else: if it was added, it is
  * read now. */
 int store_flush_push(struct store *s, const float *push, struct err *err);

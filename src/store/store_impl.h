@@ -34,9 +34,16 @@ struct store {
     size_t n_added, cap_added;
     double weight_sum; /* sum of all weights */
     uint32_t kind;     /* EBSP_PUSH_* of all pushes */
+    /* With pushes of parts (cover.c): for each number the sum of their weights.
+     */
+    float *cover; /* NULL until needed */
+    bool has_cover, is_averaged;
+    double whole_weight; /* of the other pushes */
 };
 
 /* store.c */
+/* ERR_POLICY if the accumulator has pushes of another kind. */
+int store_check_kind(const struct store *s, uint32_t kind, struct err *err);
 /* A vector for the next version: the current one when only the store refers to
  * it, else a spare one; NULL: out of memory. */
 struct params *store_get_writable(struct store *s);
@@ -45,5 +52,8 @@ void store_publish(struct store *s, struct params *p);
 
 /* commit.c: reads all added pushes into `sum`. */
 int store_sum_added(struct store *s, struct err *err);
+
+/* cover.c: readies an accumulator with parts for its commit. */
+int store_close_cover(struct store *s, struct err *err);
 
 #endif

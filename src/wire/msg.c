@@ -112,6 +112,7 @@ put_terms(struct buf *b, const struct msg_terms *t)
     buf_f64(b, t->kept);
     buf_f64(b, t->own);
     buf_f64(b, t->pulled);
+    buf_f64(b, t->width);
 }
 
 void
@@ -160,8 +161,10 @@ msg_put_push(struct buf *b, const struct msg_push *m)
     buf_f64(b, m->norm);
     put_times(b, &m->times);
     buf_u32(b, m->factor);
-    if (m->is_long)
+    if (m->is_long) {
         buf_f64(b, m->distance);
+        buf_u64(b, m->missing);
+    }
 }
 
 void
@@ -284,6 +287,7 @@ in_terms(struct in *in, struct msg_terms *t)
     t->kept = in_number(in, "kept", -DBL_MAX, DBL_MAX);
     t->own = in_number(in, "own", 0, 1);
     t->pulled = in_number(in, "pulled", 0, 1);
+    t->width = in_number(in, "width", 0, 1);
 }
 
 static void
@@ -402,7 +406,7 @@ msg_get_order(struct msg_order *m, const void *p, size_t n, struct err *err)
                  m->flags & ~(uint32_t)(MSG_ORDER_PARAMS | MSG_ORDER_SHARED |
                                         MSG_ORDER_PIECES | MSG_ORDER_SERVED |
                                         MSG_ORDER_SIZED | MSG_ORDER_FRESH |
-                                        MSG_ORDER_TERMS)))
+                                        MSG_ORDER_TERMS | MSG_ORDER_PARTIAL)))
         err_set(err, ERR_PROTO, "ORDER: unknown bits in flags %#" PRIx32,
                 m->flags);
     has_terms = m->flags & MSG_ORDER_TERMS;
@@ -419,6 +423,12 @@ msg_get_order(struct msg_order *m, const void *p, size_t n, struct err *err)
         in_u32(&in, "n_steps",
                has_terms && m->contribution != EBSP_PUSH_GRADIENT ? 0 : 1,
                WIRE_MAX_STEPS);
+    if (in_wrong(&in, (m->flags & MSG_ORDER_PARTIAL) &&
+                          (m->contribution != EBSP_PUSH_GRADIENT ||
+                           m->n_steps > 1 || m->terms.limit_ns == 0 ||
+                           m->terms.limit_ns > INT64_MAX / 2)))
+        err_set(err, ERR_PROTO,
+                "ORDER: a partial one is for one gradient, with a limit");
     /* Checked first, so that a small body cannot cause a large allocation. */
     if (!in.bad && !in.r.bad &&
         (size_t)(in.r.end - in.r.p) == (size_t)m->n_steps * CURSOR_BYTES) {
@@ -463,8 +473,10 @@ msg_get_push(struct msg_push *m, const void *p, size_t n, struct err *err)
                 m->norm);
     in_times(&in, &m->times);
     m->factor = rd_u32(&in.r);
-    if (m->is_long)
+    if (m->is_long) {
         m->distance = rd_f64(&in.r);
+        m->missing = rd_u64(&in.r);
+    }
     if (in_wrong(&in, m->distance < 0))
         err_set(err, ERR_PROTO, "PUSH: distance is %g, expected at least 0",
                 m->distance);

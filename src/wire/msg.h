@@ -108,7 +108,8 @@ enum {
     MSG_ORDER_SERVED = 1u << 3, /* parameter servers send them */
     MSG_ORDER_SIZED = 1u << 4,  /* the policy chose the number of samples */
     MSG_ORDER_FRESH = 1u << 5,  /* the local optimizer starts anew */
-    MSG_ORDER_TERMS = 1u << 6   /* it has `terms`, and may have no steps */
+    MSG_ORDER_TERMS = 1u << 6,  /* it has `terms`, and may have no steps */
+    MSG_ORDER_PARTIAL = 1u << 7 /* the limit may cut the gradient short */
 };
 
 /* What only some orders say. */
@@ -118,6 +119,7 @@ struct msg_terms {
     /* own above 0: the order's parameters do not replace the worker's model,
      * but are mixed with it. */
     double own, pulled;
+    double width; /* above 0: parameters and push are those of a subnet */
 };
 
 struct msg_order {
@@ -156,7 +158,8 @@ struct msg_push {
     uint32_t factor; /* emulated slow-down, in thousandths; 0: 1 */
     /* Its order had terms: it may stay or have no steps, and has the rest. */
     bool is_long;
-    double distance; /* as in struct ebsp_event; may be NaN */
+    double distance;  /* as in struct ebsp_event; may be NaN */
+    uint64_t missing; /* floats at the start of a partial gradient */
 };
 
 /* Some of the numbers of a vector (pieces.h), in the bulk. */

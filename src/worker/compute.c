@@ -76,6 +76,7 @@ compute_init(struct compute *c, const struct compute_setup *setup,
     memset(c, 0, sizeof *c);
     c->published = c->contribution = SHM_NONE;
     c->echo = setup->echo;
+    c->threads = setup->threads;
     r = job_parse(&c->job, "job.json", setup->job_dir, setup->job,
                   strlen(setup->job), err);
     if (r == 0)
@@ -99,6 +100,8 @@ void
 compute_release(struct compute *c)
 {
     net_free(c->net);
+    net_free(c->narrow_net);
+    subnet_release(&c->subnet);
     loader_free(c->loader);
     shards_release(&c->shards);
     dataset_free(c->data);
@@ -118,6 +121,12 @@ bool
 compute_is_shared(const struct compute *c)
 {
     return c->contribution.base != NULL;
+}
+
+const struct segtab *
+compute_get_table(const struct compute *c)
+{
+    return c->is_narrow ? graph_get_segments(c->subnet.graph) : c->t;
 }
 
 static int
@@ -170,12 +179,27 @@ on_segment(void *ctx, size_t index)
                    gradient_progress_rise(&c->progress, index));
 }
 
+/* Statistics may be ready before the loss is. */
+static void
+on_partial(void *ctx, size_t index)
+{
+    struct compute *c = ctx;
+    size_t ready = gradient_progress_rise(&c->progress, index);
+
+    c->is_late |= ready > 0 && c->t->seg[index].kind != SEGMENT_STAT &&
+                  clock_now_ns() >= c->deadline_ns;
+    if (c->is_late)
+        c->missing = c->t->n_floats - ready;
+}
+
 static int
 one_step(struct compute *c, const struct msg_cursor *at, float *grad,
          bool is_final, struct msg_push *stats, struct err *err)
 {
-    struct net_progress progress = {
-        .need = on_need, .segment = is_final ? on_segment : NULL, .ctx = c};
+    struct net_progress progress = {.need = on_need,
+                                    .segment = is_final ? on_segment : NULL,
+                                    .ctx = c,
+                                    .is_enough = &c->is_late};
     struct data_cursor cursor = {.epoch = at->epoch,
                                  .shard = at->shard,
                                  .first = at->first,
@@ -187,9 +211,11 @@ one_step(struct compute *c, const struct msg_cursor *at, float *grad,
     if (loader_train(c->loader, &cursor, &b, err) != 0)
         return -1;
     loaded = clock_now_ns();
+    if (c->deadline_ns > 0)
+        progress.segment = on_partial;
     gradient_progress_clear(&c->progress);
-    if (net_step(c->net, &b, c->params, grad, c->flow ? &progress : NULL, &r,
-                 err) != 0)
+    if (net_step(c->is_narrow ? c->narrow_net : c->net, &b, c->params, grad,
+                 c->flow ? &progress : NULL, &r, err) != 0)
         return -1;
     stats->times.data_ns += loaded - start;
     stats->times.compute_ns +=
@@ -215,7 +241,8 @@ echo(struct compute *c, const struct msg_order *o, struct msg_push *stats)
 {
     int64_t start = clock_now_ns();
 
-    vec_set_scaled(c->push, ECHO_RATIO, c->params, c->t->n_floats);
+    vec_set_scaled(c->push, ECHO_RATIO, c->params,
+                   compute_get_table(c)->n_floats);
     for (uint32_t i = 0; i < o->n_steps; i++)
         stats->samples += o->step[i].count;
     stats->n_steps = o->n_steps;
@@ -232,6 +259,22 @@ is_summed(const struct msg_order *o)
     return o->n_steps > 1 || o->terms.limit_ns > 0;
 }
 
+/* A subnet has other units in each order, so nothing of a model lasts. */
+static int
+enter_subnet(struct compute *c, double width, struct err *err)
+{
+    worker_model_release(&c->model);
+    if (!c->narrow_net || c->subnet.width != width) {
+        net_free(c->narrow_net);
+        c->narrow_net = NULL;
+        if (subnet_set(&c->subnet, c->job.graph, &c->job.doc, width, err) == 0)
+            c->narrow_net = net_new(c->subnet.graph,
+                                    &(struct net_options){c->threads}, err);
+    }
+    c->is_narrow = c->narrow_net != NULL;
+    return c->is_narrow ? 0 : -1;
+}
+
 /* Allocates what the order needs, and brings the model up to date. */
 static int
 prepare(struct compute *c, const struct msg_order *o, struct err *err)
@@ -242,11 +285,12 @@ prepare(struct compute *c, const struct msg_order *o, struct err *err)
     if (need(c, &c->push, err) != 0 ||
         ((is_local || is_summed(o)) && need(c, &c->grad, err) != 0) ||
         (needs_all && c->flow && on_need(c, c->t->n_floats, err) != 0) ||
-        worker_model_begin(&c->model, c->t, o, &c->params, err) != 0)
+        worker_model_begin(&c->model, compute_get_table(c), o, &c->params,
+                           err) != 0)
         return -1;
     if (!is_local || c->model.optim)
         return 0;
-    c->model.optim = optim_new(&c->job.optim, c->t, err);
+    c->model.optim = optim_new(&c->job.optim, compute_get_table(c), err);
     return c->model.optim ? 0 : -1;
 }
 
@@ -281,6 +325,11 @@ take_steps(struct compute *c, const struct msg_order *o, struct msg_push *stats,
 {
     int64_t first = clock_now_ns(), start = first;
 
+    c->is_late = false;
+    c->deadline_ns =
+        o->flags & MSG_ORDER_PARTIAL ? first + o->terms.limit_ns : 0;
+    if (c->flow || c->deadline_ns == 0)
+        c->missing = 0;
     for (uint32_t i = 0; i < o->n_steps; i++) {
         int64_t before = stats->times.compute_ns;
 
@@ -296,10 +345,9 @@ take_steps(struct compute *c, const struct msg_order *o, struct msg_push *stats,
     return 0;
 }
 
-int
-compute_order(struct compute *c, const struct msg_order *o,
-              const struct compute_flow *flow, struct msg_push *stats,
-              const float **push, struct err *err)
+static int
+execute(struct compute *c, const struct msg_order *o, struct msg_push *stats,
+        struct err *err)
 {
     size_t n = c->t->n_floats;
     int64_t start;
@@ -309,11 +357,8 @@ compute_order(struct compute *c, const struct msg_order *o,
                                .is_long = o->flags & MSG_ORDER_TERMS};
     if (o->contribution == EBSP_PUSH_LOCAL)
         stats->flags = MSG_PUSH_STAYS;
-    c->flow = flow;
-    c->waited_ns = 0;
     if (prepare(c, o, err) != 0)
         return -1;
-    *push = c->push;
     if (c->echo) {
         echo(c, o, stats);
         return compressor_run(&c->compressor, o, c->push, n, err);
@@ -322,16 +367,39 @@ compute_order(struct compute *c, const struct msg_order *o,
         return -1;
     start = clock_now_ns();
     if (o->contribution != EBSP_PUSH_GRADIENT)
-        stats->distance =
-            worker_model_end(&c->model, c->t, o->contribution, c->push);
+        stats->distance = worker_model_end(&c->model, compute_get_table(c),
+                                           o->contribution, c->push);
     else if (is_summed(o))
         vec_scale(c->push, 1.0f / (float)stats->samples, n);
+    memset(c->push, 0, c->missing * sizeof *c->push);
+    stats->missing = c->missing;
     if (compressor_run(&c->compressor, o, c->push, n, err) != 0)
         return -1;
     if (stats->samples > 0)
         stats->loss /= (double)stats->samples;
-    stats->norm = optim_norm(c->t, c->push);
+    stats->norm = optim_norm(compute_get_table(c), c->push);
     stats->times.compute_ns += clock_now_ns() - start;
     stats->times.pull_ns = c->waited_ns;
     return 0;
+}
+
+int
+compute_order(struct compute *c, const struct msg_order *o,
+              const struct compute_flow *flow, struct msg_push *stats,
+              const float **push, struct err *err)
+{
+    int r;
+
+    c->flow = flow;
+    c->waited_ns = 0;
+    c->is_narrow = false;
+    if (o->terms.width > 0 && enter_subnet(c, o->terms.width, err) != 0)
+        return -1;
+    r = execute(c, o, stats, err);
+    *push = c->push;
+    if (c->is_narrow) {
+        worker_model_release(&c->model);
+        c->params = NULL;
+    }
+    return r;
 }

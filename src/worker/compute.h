@@ -6,6 +6,7 @@
 #include "base/shm.h"
 #include "job/job.h"
 #include "nn/net.h"
+#include "nn/parts.h"
 #include "wire/msg.h"
 #include "worker/compressor.h"
 #include "worker/gradient_progress.h"
@@ -34,8 +35,12 @@ struct compute {
     struct shards shards;
     struct loader *loader;
     bool echo;
+    int threads;
     struct net *net;
     const struct segtab *t;
+    struct subnet subnet;   /* of the last order that had one */
+    struct net *narrow_net; /* computes it */
+    bool is_narrow;         /* the last order was for it */
     struct worker_model model;
     /* Parameters of the next order: a published vector, `own` or model.now. */
     const float *params;
@@ -49,6 +54,11 @@ struct compute {
     /* While an order is executed. */
     const struct compute_flow *flow; /* NULL: all parameters have arrived */
     int64_t waited_ns;               /* spent waiting for parameters */
+    int64_t deadline_ns;             /* of a partial gradient; 0: it is none */
+    bool is_late;                    /* that has passed */
+    /* Floats at its start that do not count.  Without a flow the caller sets
+     * them. */
+    size_t missing;
     struct gradient_progress progress;
 };
 
@@ -81,6 +91,9 @@ int compute_use_slot(struct compute *c, uint32_t slot, struct err *err);
 /* Returns whether contributions are left in memory that the coordinator
  * reads. */
 bool compute_is_shared(const struct compute *c);
+
+/* The tensors of the last contribution. */
+const struct segtab *compute_get_table(const struct compute *c);
 
 /* Drops what earlier orders have left behind: the momentum of local steps and
  * the residual of compression.  The coordinator treats a worker that reconnects

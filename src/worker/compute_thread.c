@@ -57,38 +57,57 @@ get_size(const struct compute_thread *t)
 
 /* Sleeps for as long as a slower machine would still compute.  Returns early
  * when the worker stops, and calculates the end again when the emulation
- * changes. */
-static void
+ * changes.  Returns that end, which may lie behind a deadline; 0: it is not
+ * slower. */
+static int64_t
 emulate(struct compute_thread *t, struct emulator_order o)
 {
-    int64_t now, end;
+    const struct compute *c = &t->compute;
+    int64_t now, end, until;
     double factor = 1;
 
     o.size = get_size(t);
+    if (c->is_narrow)
+        o.size *=
+            graph_get_flop(c->subnet.graph) / graph_get_flop(c->job.graph);
     o.computed_ns = clock_now_ns();
     uv_mutex_lock(&t->lock);
     for (;;) {
         end = emulator_get_end(&t->emulator, &o, &factor);
+        until =
+            c->deadline_ns > 0 && c->deadline_ns < end ? c->deadline_ns : end;
         now = clock_now_ns();
-        if (t->stage == STAGE_STOP || now >= end)
+        if (t->stage == STAGE_STOP || now >= until)
             break;
-        uv_cond_timedwait(&t->turn, &t->lock, (uint64_t)(end - now));
+        uv_cond_timedwait(&t->turn, &t->lock, (uint64_t)(until - now));
     }
     uv_mutex_unlock(&t->lock);
     t->stats.times.compute_ns += now - o.computed_ns;
     t->stats.factor = emulator_round(factor);
+    return end > o.computed_ns ? end : 0;
 }
 
-/* Under a time limit each step is emulated like an order of its own. */
+/* Under a time limit each step is emulated like an order of its own.  Of a
+ * partial gradient only that counts which the slower machine would have. */
 static void
 emulate_step(void *ctx, int64_t start_ns, int64_t compute_ns)
 {
     struct compute_thread *t = ctx;
+    struct compute *c = &t->compute;
+    int64_t end =
+        emulate(t, (struct emulator_order){.iteration = ++t->n_limited,
+                                           .n_steps = 1,
+                                           .start_ns = start_ns,
+                                           .compute_ns = compute_ns});
+    size_t missing;
 
-    emulate(t, (struct emulator_order){.iteration = ++t->n_limited,
-                                       .n_steps = 1,
-                                       .start_ns = start_ns,
-                                       .compute_ns = compute_ns});
+    if (c->deadline_ns == 0 || end <= c->deadline_ns)
+        return;
+    missing =
+        parts_count_missing(c->job.graph, (double)(c->deadline_ns - start_ns) /
+                                              (double)(end - start_ns));
+    if (missing > c->missing)
+        c->missing = missing;
 }
 
 /* Waits for the first `end` floats of the parameters. */

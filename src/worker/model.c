@@ -16,6 +16,7 @@ worker_model_release(struct worker_model *m)
     mem_free(m->base_copy);
     mem_free(m->start);
     optim_free(m->optim);
+    *m = (struct worker_model){0};
 }
 
 void

@@ -6,6 +6,8 @@
 
 #include "base/clock.h"
 
+#include <ebsp/policy.h>
+
 static int
 on_piece(struct worker *w, const struct frame_head *h, const void *body,
          struct err *err)
@@ -15,6 +17,20 @@ on_piece(struct worker *w, const struct frame_head *h, const void *body,
     w->pulled_ns = clock_now_ns();
     engine_feed(w, w->coming.done);
     return 0;
+}
+
+/* Such an ORDER brings fewer parameters. */
+static bool
+is_for_subnet(const struct worker *w, const struct frame_head *h,
+              const void *body)
+{
+    struct msg_order o;
+
+    if (h->bulk_len > worker_vector_bytes(w) ||
+        msg_get_order(&o, body, h->body_len, NULL) != 0)
+        return false;
+    msg_order_release(&o);
+    return o.terms.width > 0;
 }
 
 static int
@@ -33,7 +49,8 @@ on_body(void *ctx, struct conn *c, const struct frame_head *h, const void *body,
         return vector_in_refuse(h, err);
     if (!w->ready || engine_is_busy(w) || w->due)
         return err_set(err, ERR_PROTO, "unexpected ORDER");
-    if (h->bulk_len != 0 && h->bulk_len != worker_vector_bytes(w))
+    if (h->bulk_len != 0 && h->bulk_len != worker_vector_bytes(w) &&
+        !is_for_subnet(w, h, body))
         return err_set(err, ERR_PROTO, "parameters of %llu bytes, expected %zu",
                        (unsigned long long)h->bulk_len, worker_vector_bytes(w));
     if (h->bulk_len == 0)
@@ -55,6 +72,9 @@ choose_params(struct worker *w, const struct frame_head *h,
     if (bulk != (h->bulk_len > 0) || bulk + shared + pieces + served > 1 ||
         (w->join.served ? bulk || shared || pieces : served))
         return err_set(err, ERR_PROTO, "ORDER: flags and bulk disagree");
+    if (o->terms.width > 0 && (!bulk || o->contribution != EBSP_PUSH_MODEL))
+        return err_set(err, ERR_PROTO,
+                       "ORDER: a subnet is pulled, and pushed as a model");
     if (shared)
         return compute_use_slot(c, o->slot, err);
     if (pieces) {

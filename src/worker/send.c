@@ -163,7 +163,7 @@ worker_send_push(struct worker *w)
     const struct compute *c = engine_get_compute(w);
     /* An emulated link has to carry the contribution itself. */
     bool shared = compute_is_shared(c) && !conn_has_link(w->up.conn);
-    size_t n = worker_vector_bytes(w);
+    size_t n = compute_get_table(c)->n_floats * sizeof(float);
     const float *push;
 
     w->push = *engine_get_result(w, &push);
@@ -179,7 +179,7 @@ worker_send_push(struct worker *w)
         send_push(w, NULL, 0);
     } else if (c->compressor.n_bytes > 0) {
         send_push(w, c->compressor.bytes, c->compressor.n_bytes);
-    } else if (n <= PIECE_MAX * sizeof *push) {
+    } else if (n <= PIECE_MAX * sizeof *push || c->is_narrow) {
         send_push(w, push, n);
     } else {
         w->push.flags = MSG_PUSH_PIECES;

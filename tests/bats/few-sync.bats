@@ -135,6 +135,38 @@ survives() {
     [ "$(virtual max_staleness kasync:norm=0.5)" -eq 1 ]
 }
 
+images='.input = [1, 6, 6] | .data |= (del(.features) | .shape = [1, 6, 6]) |
+    .layers = [{type: "conv2d", filters: 6, kernel: 3}, {type: "batchnorm"},
+    {type: "tanh"}] + .layers'
+
+@test "salf: a deadline that all meet is bsp; else the last layers count" {
+    job '.lr_scaling = "linear"'
+    close bsp salf
+    close bsp salf:divide=all
+    speeds='all:10;0:13' run ! close bsp salf
+    live salf:deadline=1 --pace 1 --slow 0:1000
+    events push 'any(.begin == 1)'
+    job "$images | .optimizer.clip_norm = 1"
+    live salf:deadline=1e-6 --transport tcp
+    events push 'all(.begin > 0 and .begin < 1)'
+    live salf:deadline=1e-6,divide=all
+}
+
+@test "subnet: one part is local; more parts send less" {
+    local whole
+    job "$images"
+    close local:steps=6 subnet:steps=6,parts=1
+    live subnet:steps=6,parts=1 --transport tcp
+    whole=$(json run/summary.json '.bytes_pushed + .bytes_pulled')
+    live subnet:steps=6 --transport tcp
+    json_true run/summary.json ".bytes_pushed + .bytes_pulled < $whole / 3"
+    [ "$(hash_of run)" = "$(virtual params_hash subnet:steps=6)" ]
+    live subnet:steps=5,keep=0.7
+    job '.layers |= .[:2] + [{type: "add", input: ["fc1", "relu1"]}] + .[2:]'
+    expect 3 train j.json -q -p subnet
+    stderr_has 'belong together'
+}
+
 # pid_of RANK: its first process.
 pid_of() { sed -n "/\"ready\",\"rank\":$1,/{p;q}" run/events.jsonl | jq .pid; }
 
@@ -212,12 +244,22 @@ stall_mix() {
     stderr_has 'a program pushes all of it'
 }
 
+@test "a report shows accuracy against bytes" {
+    requires gnuplot --version
+    job
+    expect 0 train j.json -q -r run -p local --transport tcp
+    expect 0 report run
+    grep -q 'Test accuracy against bytes' run/report.html
+}
+
 # bats test_tags=heavy
 @test "the work that a killed worker carries is done again" {
     job '.epochs = 20'
     survives local:steps=16,cycle=0.5
     survives fedbuff:k=2,steps=3
     survives blend:refresh=0.5
+    survives subnet:steps=4
+    survives salf
     job '.epochs = 20 | .assignment = {type: "iid", repeat: true}'
     survives local:limit=7
 }

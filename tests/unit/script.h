@@ -97,8 +97,9 @@ script_add(void *ctx, uint32_t worker, double weight, struct err *err)
 
 static inline int
 script_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
-              struct err *err)
+              bool is_covered, struct err *err)
 {
+    (void)is_covered;
     (void)err;
     script_log(ctx, "C%g(%u,%llu) ", weight, pushes,
                (unsigned long long)samples);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The formulas of local work, on numbers that are exact in float32, and the
  * policies that use them, on random schedules. */
+#include "nn/parts.h"
 #include "plugins.h"
 #include "policy/workload.h"
 #include "script.h"
@@ -86,6 +87,77 @@ test_outer(void)
     c.scaled = false;
     c.nesterov = true;
     check_outer(c, 6 + 7, "nesterov");
+}
+
+/* Gradients of 8 and 4; the second lacks the weight, and at last comes alone.
+ */
+static void
+test_cover(void)
+{
+    static const float a[N] = {8}, b[N] = {4};
+    static const struct optim_config heavy = {.lr = 1, .momentum = 0.5};
+    const struct store_part rest = {16, N, NULL};
+    struct store *s =
+        store_new(&table, &heavy, &(struct store_options){0}, NULL);
+
+    if (!s || store_add(s, a, EBSP_PUSH_GRADIENT, 2, NULL) != 0)
+        abort();
+    for (int i = 0; i < 2; i++) {
+        if (store_add_part(s, b, &rest, EBSP_PUSH_GRADIENT, 1, NULL) != 0 ||
+            store_average(s, NULL) != 0 || store_commit(s, 1, 1, NULL) != 0)
+            abort();
+        ok(store_peek(s)[0] == -8 && store_get_plane(s, 0).v[0] == 8, "%s",
+           i ? "value and momentum stay where nothing covers"
+             : "the mean is of those that cover");
+    }
+    store_free(s);
+}
+
+/* Two halves of a convolution with 4 filters of 2x2 pixels, before 3 outputs.
+ */
+static void
+test_subnets(void)
+{
+    static const char text[] =
+        "{\"input\": [1, 2, 2], \"layers\": ["
+        "{\"type\": \"conv2d\", \"filters\": 4, \"kernel\": 1},"
+        "{\"type\": \"dense\", \"units\": 3}, {\"type\": \"mse\"}]}";
+    enum { BIAS = 16, DENSE = 32, OUT = 80, ALL = 96 };
+    unsigned owners[ALL] = {0}, wrong = 0, first = 0;
+    uint32_t place[ALL];
+    struct subnet s = {0};
+    struct json_doc doc = {0};
+    struct jcur root;
+    struct graph *g;
+
+    if (json_doc_parse(&doc, "job", text, strlen(text), NULL) != 0)
+        abort();
+    root = jcur_root(&doc);
+    g = graph_new(&root, NULL);
+    for (unsigned half = 0; half < 2; half++) {
+        if (!g || subnet_set(&s, g, &doc, 0.5, NULL) != 0 ||
+            subnet_place(&s, g, half / 2.0, 7, place, NULL) != 0)
+            abort();
+        for (size_t i = 0; i < graph_get_segments(s.graph)->n_floats; i++)
+            if (place[i] != SUBNET_GAP)
+                owners[place[i]] += 1 + half;
+    }
+    for (int filter = 0; filter < 4; filter++) {
+        first += owners[filter] == 1;
+        wrong +=
+            owners[filter] % 3 == 0 || owners[BIAS + filter] != owners[filter];
+    }
+    for (int i = 0; i < 3 * 16; i++)
+        wrong += owners[DENSE + i] != owners[i % 16 / 4];
+    ok(first == 2 && wrong == 0,
+       "a filter has one owner, with all that reads it");
+    ok(owners[OUT] == 3, "the output belongs to both");
+    ok(parts_count_missing(g, 0.3) == ALL &&
+           parts_count_missing(g, 0.95) == DENSE,
+       "the last layer is ready first");
+    subnet_release(&s);
+    graph_free(g);
+    json_doc_release(&doc);
 }
 
 static int32_t
@@ -177,6 +249,8 @@ main(void)
 {
     test_model();
     test_outer();
+    test_cover();
+    test_subnets();
     test_wrong_edges();
     check_refused(never_collect, 0, "without EBSP_CAN_STAY");
     check_refused(never_collect, EBSP_CAN_STAY, "is never collected");

@@ -361,11 +361,11 @@ plugins_are_found(void)
     policy_lib_close(&lib);
     ok(policy_lib_open(&lib, "aps", &err) != 0 && err.code == ERR_USAGE,
        "another is not");
-    is_str(
-        err.text,
-        "no policy \"aps\", did you mean \"asp\"? (policies: asp, backup, "
-        "balance, blend, bsp, dssp, elasticbsp, fedbuff, kasync, local, ssp)",
-        "and the nearest is suggested");
+    is_str(err.text,
+           "no policy \"aps\", did you mean \"asp\"? (policies: asp, backup, "
+           "balance, blend, bsp, dssp, elasticbsp, fedbuff, kasync, local, "
+           "salf, ssp, subnet)",
+           "and the nearest is suggested");
     err_clear(&err);
     ok(policy_lib_open(&lib, "", &err) != 0 && err.code == ERR_USAGE,
        "an empty name");

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Private to the simulator: sim.c makes events happen, sim_drive.c carries out
+ * the policy's actions. */
+#ifndef EBSP_SIM_SIM_IMPL_H
+#define EBSP_SIM_SIM_IMPL_H
+
+#include "base/time_queue.h"
+#include "sim/sim.h"
+
+struct sim_worker {
+    int64_t held_since_ns, held_ns;
+    int64_t computing_ns; /* of its current iteration */
+    uint32_t steps;
+    uint64_t samples; /* of its current iteration */
+    uint64_t carried; /* samples of LOCAL work in its model */
+    uint64_t push_bytes;
+    double begin;    /* of its push */
+    int64_t gone_ns; /* when it was lost; 0: it was not */
+    bool idle;       /* it found no mini-batch */
+    bool is_local;   /* its order is LOCAL */
+    bool is_mixed;   /* its next order brings the server's part of a MIX */
+};
+
+struct sim {
+    const struct sim_config *c;
+    struct policy_host *host;
+    struct time_queue queue;
+    struct sim_worker *worker;
+    int64_t now_ns;         /* of the current event */
+    int64_t server_free_ns; /* the coordinator applies updates until then */
+    int64_t in_free_ns, out_free_ns; /* when its links are free */
+    int64_t timer_ns;
+    uint64_t left;       /* samples not handed out */
+    uint64_t carried;    /* samples, of all workers */
+    uint64_t n_returned; /* returned since idle workers last joined */
+    uint32_t n_idle;
+    bool *has_happened; /* [n_losses]: it has happened */
+    struct sim_result *r;
+};
+
+extern const struct policy_host_driver sim_driver; /* ctx: struct sim */
+
+/* Arrival time of a transfer of a worker over a link of the coordinator, begun
+ * at t. */
+int64_t sim_transfer(const struct sim *s, uint32_t worker, int64_t *link_free,
+                     int64_t t, uint64_t bytes);
+/* The worker's model is lost or overwritten. */
+int sim_forget(struct sim *s, uint32_t worker, struct err *err);
+
+#endif
