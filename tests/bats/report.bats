@@ -67,8 +67,8 @@ END
 
     inspect page.html
     # learning 4, time of each run, waiting, supersteps, staleness, timelines
-    json_true found.json '.plots == 11 and .tables == 11 and .named == 11
-        and .figures == 13 and .repeated == [] and .wide <= 1280'
+    json_true found.json '.plots == 12 and .tables == 12 and .named == 12
+        and .figures == 14 and .repeated == [] and .wide <= 1280'
 
     browse --blink-settings=preferredColorScheme=1 \
         --screenshot="$PWD/light.png" "file://$PWD/page.html"
