@@ -56,7 +56,7 @@ help_options() {
 @test "a kind of value has its own" {
     [ "$(offers train -p ss)" = ssp ]
     [ "$(offers train -p ssp:)" = staleness= ]
-    [ "$(offers bench lenet5-mnist -p bsp,ssp:staleness=3,s)" = "staleness= ssp" ]
+    [ "$(offers bench lenet5-mnist -p bsp,ssp:staleness=3,s)" = "staleness= salf ssp subnet" ]
     [ "$(offers train -p elasticbsp:lookahead=3,objective=w)" = waste ]
     [ "$(offers train lenet5-)" = "lenet5-digits lenet5-mnist" ]
     [ "$(offers bench x --scenario=equal,node)" = node-lost ]
