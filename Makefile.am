@@ -54,7 +54,7 @@ EXTRA_DIST += bench/README.md bench/run bench/step.py bench/ddp.py bench/growth.
 	bench/script.bash bench/start.py bench/memory.py bench/advice.py docs/performance.md docs/reproduce \
 	docs/reproduction.md docs/figures
 EXTRA_DIST += bench/own_data.py bench/results
-EXTRA_DIST += bench/slow-link.sh
+EXTRA_DIST += bench/slow-link.sh docs/few-sync docs/few-sync.md
 
 bench: all $(EXTRA_PROGRAMS) tests/tools/photos$(EXEEXT)
 	$(srcdir)/bench/run $(BENCHFLAGS)
