@@ -20,6 +20,7 @@
 #include "act.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 static void
 balance_destroy(void *self)
@@ -44,6 +45,7 @@ balance_create(const struct ebsp_host *host)
     b->most = (uint32_t)host->option_number(host->ctx, "max");
     b->leaves_out = host->option_number(host->ctx, "leave_out") > 0;
     b->gain = host->option_number(host->ctx, "gain") / 100;
+    b->is_version_1_0 = !strcmp(host->option_text(host->ctx, "version"), "1.0");
     b->workers = calloc(host->max_workers, sizeof *b->workers);
     b->parts = calloc(host->max_workers, sizeof *b->parts);
     if (!b->workers || !b->parts) {
@@ -240,12 +242,13 @@ static const struct ebsp_option options[] = {
         .minimum = 0,
         .maximum = 1,
     },
+    SPLIT_VERSION_OPTION,
 };
 
 static const struct ebsp_policy balance = {
     EBSP_POLICY_HEAD,
     .name = "balance",
-    .version = "1.1",
+    .version = SPLIT_VERSION,
     .summary = "rounds whose mini-batches let all workers finish together",
     .options = options,
     .n_options = sizeof options / sizeof options[0],

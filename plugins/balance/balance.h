@@ -32,7 +32,8 @@ struct balance {
     const struct ebsp_host *host;
     uint32_t most;  /* samples for one worker; 0: any number */
     int leaves_out; /* a worker whose fixed time is too long */
-    double gain;    /* of time, for which sizes change */
+    int is_version_1_0;
+    double gain; /* of time, for which sizes change */
 
     struct worker *workers; /* by number */
     struct part *parts;     /* memory for share.c */

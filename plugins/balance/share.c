@@ -39,7 +39,8 @@ share_choose(struct balance *b)
                               .total = b->batch * b->n_most_present,
                               .least = !b->leaves_out,
                               .most = b->most,
-                              .gain = b->gain};
+                              .gain = b->gain,
+                              .is_version_1_0 = b->is_version_1_0};
     uint32_t n = 0;
 
     for (uint32_t i = 0; i < b->n_workers; i++) {

@@ -57,14 +57,17 @@ join_equals(struct part *parts, uint32_t n, double samples, double gain)
 
 struct limits {
     double least, most;
+    int is_whole; /* parts of a sample do not count */
 };
 
-/* Whole samples that a worker computes within ns. */
+/* Samples that a worker computes within ns. */
 static double
 get_samples(const struct part *p, double ns, const struct limits *l)
 {
-    double x = floor((ns - p->cost.fixed) / p->cost.each);
+    double x = (ns - p->cost.fixed) / p->cost.each;
 
+    if (l->is_whole)
+        x = floor(x);
     return x < l->least ? l->least : x > l->most ? l->most : x;
 }
 
@@ -122,6 +125,21 @@ find_parts(struct part *parts, uint32_t n, double total, const struct limits *l)
     }
 }
 
+/* Rounding the sums keeps the total, and each part within a sample. */
+static void
+round_parts(struct part *parts, uint32_t n, double total,
+            const struct limits *l)
+{
+    double ns = find_time(parts, n, total, l).high, sum = 0;
+
+    for (uint32_t i = 0; i < n; i++) {
+        long long given = llround(sum);
+
+        sum += get_samples(&parts[i], ns, l);
+        parts[i].samples = (uint32_t)(llround(sum) - given);
+    }
+}
+
 /* The first sizes are chosen before the fixed times are known, and would stay
  * wrong by up to `gain`.  So sizes that differ from the job's already are
  * corrected for less, as far as the times are certain. */
@@ -154,12 +172,19 @@ double
 split(struct part *parts, uint32_t n, const struct split_goal *goal)
 {
     double total = (double)goal->total, before = 0, after = 0;
-    struct limits l = {goal->least, goal->most ? goal->most : total};
+    struct limits l = {goal->least, goal->most ? goal->most : total,
+                       !goal->is_version_1_0};
+    double gain = goal->gain;
     uint64_t sum = 0;
     int stays = 1;
 
     join_equals(parts, n, total / n, goal->gain);
-    find_parts(parts, n, total, &l);
+    if (goal->is_version_1_0) {
+        round_parts(parts, n, total, &l);
+    } else {
+        find_parts(parts, n, total, &l);
+        gain = get_least_gain(parts, n, gain);
+    }
     for (uint32_t i = 0; i < n; i++) {
         const struct part *p = &parts[i];
         uint32_t old = get_ordered(p, goal);
@@ -169,8 +194,7 @@ split(struct part *parts, uint32_t n, const struct split_goal *goal)
         before = fmax(before, get_part_time(p, old));
         after = fmax(after, get_part_time(p, p->samples));
     }
-    stays &= sum == goal->total &&
-             before <= (1 + get_least_gain(parts, n, goal->gain)) * after;
+    stays &= sum == goal->total && before <= (1 + gain) * after;
     for (uint32_t i = 0; i < n; i++) {
         struct part *p = &parts[i];
 

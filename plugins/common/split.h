@@ -5,6 +5,17 @@
 
 #include "common/cost.h"
 
+/* Version 1.0 of the plugins rounds real parts, never corrects them for less
+ * than `gain`, and ignores `most` while it measures.  Its runs replay by this
+ * option. */
+#define SPLIT_VERSION "1.1"
+#define SPLIT_VERSION_OPTION                                                   \
+    {                                                                          \
+        .name = "version", .fallback = SPLIT_VERSION,                          \
+        .help = "act as this version of the plugin, to repeat its runs",       \
+        .words = "1.0|1.1", .type = EBSP_OPTION_WORD,                          \
+    }
+
 struct part {
     struct cost_line cost;
     uint32_t worker;
@@ -16,6 +27,7 @@ struct part {
 };
 
 struct split_goal {
+    int is_version_1_0;
     uint32_t batch;       /* the job's mini-batch */
     uint64_t total;       /* the sum of all parts */
     uint32_t least, most; /* for each part, and stronger than the total; most 0:
@@ -32,7 +44,7 @@ double split(struct part *parts, uint32_t n, const struct split_goal *goal);
 static inline uint32_t
 split_first_order(const struct split_goal *goal)
 {
-    return goal->most < goal->batch ? goal->most : 0;
+    return goal->most < goal->batch && !goal->is_version_1_0 ? goal->most : 0;
 }
 
 #endif

@@ -87,6 +87,23 @@ is_same_policy(const struct policy_lib *recorded, const char *spec,
     return same;
 }
 
+/* A plugin with the option "version" can act as its earlier versions did. */
+static bool
+reopen_as(struct policy_lib *lib, const char *version)
+{
+    char *spec = mem_printf("%s%cversion=%s", lib->spec,
+                            strchr(lib->spec, ':') ? ',' : ':', version);
+    struct policy_lib earlier;
+    bool is_open = spec && policy_lib_open(&earlier, spec, NULL) == 0;
+
+    if (is_open) {
+        policy_lib_close(lib);
+        *lib = earlier;
+    }
+    mem_free(spec);
+    return is_open;
+}
+
 /* Opens the plugin that takes part; fills *why if none does. */
 static int
 open_policy(struct replay *p, struct err *why, struct err *err)
@@ -121,7 +138,8 @@ open_policy(struct replay *p, struct err *why, struct err *err)
     }
     if (!is_open)
         return 0;
-    if (strcmp(p->lib.p.version, version) != 0) {
+    if (strcmp(p->lib.p.version, version) != 0 &&
+        !reopen_as(&p->lib, version)) {
         err_set(why, ERR_POLICY,
                 "plugin \"%s\" has version %.60s, recorded is %.60s (use it "
                 "anyway: --policy)",

@@ -37,7 +37,7 @@ page() {
         if (/^=item B<(\w+)>=(.*)/) {
             done();
             ($name, my $value) = ($1, $2);
-            $words = join "|", $value =~ /B<(\w+)>/g;
+            $words = join "|", $value =~ /B<([\w.]+)>/g;
         } elsif (/^=(back|head)/) {
             done();
         } elsif ($name) {
@@ -46,7 +46,7 @@ page() {
             $range = "$1 from $2 to $3"
                 if /(integer|number) from ([\d.]*\d) to (\d+)/;
             $default = $1 if !$default && /default ([\d.]*\d)/;
-            $default = $1 if !$default && /(\w+) \(default[;)]/;
+            $default = $1 if !$default && /([\w.]+) \(default[;)]/;
         }' "$man/ebsp-policy-$1.7.pod" | sort
 }
 

@@ -39,6 +39,18 @@ recorded() {
     done
 }
 
+@test "runs of version 1.0 of the balancing plugins replay, too" {
+    local run
+    tar -xf "$BATS_TEST_DIRNAME/../stored/balance-1.0.tar.xz"
+    for run in balance-1.0/*; do
+        run_ebsp replay "$run" --json
+        jq -e --argjson n "$(recorded "$run")" \
+            '.alone == null and .actions == $n' <<<"$output"
+        run_ebsp replay "$run" --policy "$(json "$run/job.json" .policy)"
+        [ "$status" -ne 0 ]
+    done
+}
+
 @test "runs are resumed, whichever way they ended" {
     local run before
     for run in runs/*; do
