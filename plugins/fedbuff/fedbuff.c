@@ -16,6 +16,7 @@
 struct worker {
     bool is_running, has_finished;
     struct stint stint;
+    uint64_t most_samples; /* behind one of its pushes */
 };
 
 /* A push that waits for the end of a period. */
@@ -159,6 +160,10 @@ add_push(struct fedbuff *s, const struct ebsp_event *e)
 static void
 keep_push(struct fedbuff *s, const struct ebsp_event *e)
 {
+    struct worker *w = &s->worker[e->worker];
+
+    if (e->samples > w->most_samples)
+        w->most_samples = e->samples;
     s->push[s->n_pushes++] =
         (struct push){.worker = e->worker,
                       .base_version = e->base_version,
@@ -175,6 +180,16 @@ by_priority(const void *x, const void *y)
     if (a->priority != b->priority)
         return a->priority < b->priority ? -1 : 1;
     return a->worker > b->worker ? -1 : a->worker < b->worker;
+}
+
+/* A push's part of the divisor.  A short rest of the data counts as a whole
+ * push: alone in its period, a step on two samples would be a whole update. */
+static uint64_t
+count_samples(const struct fedbuff *s, const struct push *p)
+{
+    uint64_t whole = s->worker[p->worker].most_samples;
+
+    return 2 * p->samples < whole ? whole : p->samples;
 }
 
 /* Workers that are out of work count as standing still.  Otherwise a run would
@@ -202,7 +217,7 @@ end_period(struct fedbuff *s, uint64_t version)
         }
         if (act_add(s->host, p->worker, weight) != 0)
             return -1;
-        sum += weight;
+        sum += (double)count_samples(s, p) * weigh(s, age);
         wanted--;
     }
     return sum > 0
