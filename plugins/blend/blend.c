@@ -9,13 +9,15 @@
 #include <stdbool.h>
 #include <stdlib.h>
 
-enum { ABSENT, READY, BEFORE_REFRESH, BEFORE_MERGE };
+enum { ABSENT, FINISHED, READY, BEFORE_REFRESH, BEFORE_MERGE };
 
 struct blend {
     const struct ebsp_host *host;
     uint32_t steps, early_steps; /* early: of them before the refresh */
     double server, age, worker, elastic, refresh;
-    uint32_t n_present;
+    /* With those that are out of work: else the last model of a run would
+     * replace most of the parameters. */
+    uint32_t n_workers;
     bool is_started;
     unsigned char state[]; /* of each worker */
 };
@@ -84,7 +86,7 @@ on_push(struct blend *s, const struct ebsp_event *e)
         server = 0;
         worker = age > 0 ? s->refresh : 0;
     } else if (s->elastic > 0) {
-        server = worker = s->elastic / s->n_present;
+        server = worker = s->elastic / s->n_workers;
     } else if (worker == 1) { /* it pulls the result */
         worker = 0;
         flags = 0;
@@ -108,14 +110,15 @@ blend_on_event(void *self, const struct ebsp_event *e)
                 return -1;
         return 0;
     case EBSP_EVENT_JOIN:
-        s->n_present++;
+        s->n_workers += s->state[e->worker] == ABSENT;
         s->state[e->worker] = READY;
         return s->is_started ? release(s, e->worker, 0) : 0;
     case EBSP_EVENT_PUSH:
         return on_push(s, e);
     case EBSP_EVENT_LEAVE:
-        s->n_present--;
-        s->state[e->worker] = ABSENT;
+        s->state[e->worker] =
+            e->reason == EBSP_LEAVE_FINISHED ? FINISHED : ABSENT;
+        s->n_workers -= s->state[e->worker] == ABSENT;
         return 0;
     default:
         return 0;
