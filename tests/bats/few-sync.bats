@@ -4,6 +4,7 @@
 # shellcheck disable=SC2016 # jq has variables of its own
 load ebsp
 load jobs
+load ../tools/rogue
 
 # It learns slowly, so that the test loss shows every difference.
 job() { blobs_job j.json ".workers = 4 | .optimizer.lr = 0.002 | ${1:-.}"; }
@@ -107,6 +108,12 @@ survives() {
     events commit 'all(.pushes <= 2)'
 }
 
+@test "fedbuff: the last two samples of a run are no whole update" {
+    job '.workers = 1 | .data.train = 482 | .epochs = 1'
+    expect 0 train j.json -q -r run -p fedbuff:steps=4,period=1
+    events commit '.[-1].samples == 2 and all(.weight * 80 - 1 | fabs < 1e-6)'
+}
+
 @test "local: a threshold that is always passed is none" {
     job '.outer.momentum = 0.5'
     close local:steps=3 local:steps=3,threshold=1e-12
@@ -120,6 +127,8 @@ survives() {
     run ! close local blend -n 1
     live blend:steps=4,elastic=0.9
     events mix 'all(.edges | map(select(.[0] != .[1])[2]) | .[0] == .[1])'
+    # also at the end, when the others are out of work
+    events mix 'all(.edges[0][2] == 0.9 / 4)'
     expect 1 replay run -p blend:steps=4,elastic=0.8
     stderr_has 'mixes by other edges'
     job '.layers[0].units = 12000 | .optimizer.lr = 1e-5' # travels in pieces
@@ -165,6 +174,20 @@ images='.input = [1, 6, 6] | .data |= (del(.features) | .shape = [1, 6, 6]) |
     job '.layers |= .[:2] + [{type: "add", input: ["fc1", "relu1"]}] + .[2:]'
     expect 3 train j.json -q -p subnet
     stderr_has 'belong together'
+}
+
+@test "the work that a worker carries is done again when its push is rejected" {
+    local spec
+    blobs_job job.json '.optimizer.lr = 0.002 | .assignment.type = "iid"'
+    # in the middle of a round, its delta, an order without steps, before a mix
+    for spec in 2/local:steps=8,cycle=0.5 8/local:steps=8,cycle=0.5 \
+        2/local:steps=400,cycle=0.5 2/local:threshold=1e6 2/blend:refresh=0.5; do
+        echo "$spec"
+        rogue_train "nan-norm,n=${spec%/*}" -q -p "${spec#*/}" --pace 1
+        json_true run/summary.json '.samples == 1920 and .workers_lost == 0'
+        events retry 'length == 1'
+        replays
+    done
 }
 
 # pid_of RANK: its first process.

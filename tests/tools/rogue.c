@@ -162,6 +162,8 @@ answer(struct rogue *r)
         rogue_die(err.text);
     usleep((useconds_t)(r->join.pace_ms * 1000 *
                         (r->join.slow ? strtod(r->join.slow, NULL) : 1)));
+    if (m.flags & MSG_PUSH_STAYS)
+        n = 0;
     memcpy(copy, push, n);
     if (due)
         rogue_spoil(r, &m, &n);
@@ -199,6 +201,7 @@ serve(struct rogue *r)
     bool pushed = false;
 
     for (;;) {
+        uint64_t last = r->order.iteration;
         int got = wire_next(&r->wire, pushed ? IDLE_MS : -1, &h, &body,
                             r->c.own, rogue_vector_bytes(r));
 
@@ -216,6 +219,10 @@ serve(struct rogue *r)
         msg_order_release(&r->order);
         if (msg_get_order(&r->order, body.data, h.body_len, NULL) != 0)
             rogue_die("what an order");
+        if (r->order.flags & MSG_ORDER_PARAMS)
+            r->c.params = r->c.own;
+        if (r->order.iteration == last)
+            compute_reset(&r->c);
         r->orders++;
         r->given_back = false;
         rogue_strike(r, "ordered");
