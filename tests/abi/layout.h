@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Where the fields of a version of an ABI lie, and what its constants are.
- * layout_1_0.c and layout_now.c make the same tables from their headers. */
+ * layout_1_*.c and layout_now.c make the same tables from their headers. */
 #ifndef EBSP_ABI_LAYOUT_H
 #define EBSP_ABI_LAYOUT_H
 
@@ -23,6 +23,7 @@ struct layout {
     }
 
 extern const struct layout layout_1_0[], layout_now[]; /* end: name NULL */
+extern const struct layout added_1_1[], added_1_1_now[];
 extern const struct layout client_layout_1_0[], client_layout_now[];
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Everything that ABI 1.0 has.  Included by a file that defines LAYOUT, after
- * the header that it is about.  A later version appends its new fields here
- * with a copy of this list for its own frozen header. */
+ * the header that it is about.  A later version has a list of its new fields,
+ * and a frozen header of its own. */
 const struct layout LAYOUT[] = {
     FIELD(ebsp_event, struct_size),
     FIELD(ebsp_event, kind),

@@ -8,5 +8,8 @@
 #define LAYOUT layout_now
 #include "layout.inc"
 
+#define ADDED_1_1 added_1_1_now
+#include "added_1_1.inc"
+
 #define CLIENT_LAYOUT client_layout_now
 #include "client_layout.inc"

@@ -6,11 +6,12 @@
 #include "../unit/tap.h"
 
 static void
-compare(const struct layout *then, const struct layout *now)
+compare(const char *version, const struct layout *then,
+        const struct layout *now)
 {
     for (; then->name; then++, now++) {
         if (!ok(then->offset == now->offset && then->size == now->size,
-                "%s is as in ABI 1.0", then->name))
+                "%s is as in ABI %s", then->name, version))
             printf("# was %zu (size %zu), is %zu (size %zu)\n", then->offset,
                    then->size, now->offset, now->size);
     }
@@ -19,7 +20,8 @@ compare(const struct layout *then, const struct layout *now)
 int
 main(void)
 {
-    compare(layout_1_0, layout_now);
-    compare(client_layout_1_0, client_layout_now);
+    compare("1.0", layout_1_0, layout_now);
+    compare("1.1", added_1_1, added_1_1_now);
+    compare("1.0", client_layout_1_0, client_layout_now);
     return done();
 }
