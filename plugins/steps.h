@@ -35,7 +35,8 @@ struct stint {
 static inline struct stint
 stint_plan(uint64_t steps, uint64_t orders)
 {
-    uint64_t needed = (steps + STEPS_PER_ORDER - 1) / STEPS_PER_ORDER;
+    uint64_t needed =
+        steps > STEPS_PER_ORDER ? (steps - 1) / STEPS_PER_ORDER + 1 : 1;
 
     if (orders > steps)
         orders = steps;

@@ -160,7 +160,7 @@ subnet_place(const struct subnet *s, const struct graph *g, double begin,
              uint64_t draw, uint32_t *place, struct err *err)
 {
     const struct segtab *t = &s->graph->segments;
-    struct units in = {0}, out;
+    struct units in = {.of = 1}, out;
     struct rng rng;
     int r;
 
