@@ -148,6 +148,15 @@ images='.input = [1, 6, 6] | .data |= (del(.features) | .shape = [1, 6, 6]) |
     .layers = [{type: "conv2d", filters: 6, kernel: 3}, {type: "batchnorm"},
     {type: "tanh"}] + .layers'
 
+@test "fedbuff: old deltas of batch normalization get a warning" {
+    job "$images | .workers = 8"
+    expect 0 train j.json -p fedbuff:k=1,steps=12
+    stderr_has 'statistics of batch normalization'
+    expect 0 train j.json -p fedbuff:k=4,steps=12
+    # shellcheck disable=SC2154 # set by run --separate-stderr
+    [[ $stderr != *statistics* ]]
+}
+
 @test "salf: a deadline that all meet is bsp; else the last layers count" {
     job '.lr_scaling = "linear"'
     close bsp salf
