@@ -36,9 +36,9 @@ trained_resnet() {
         mkdir -p data
         "$python" "$torch/compare.py" data data
         expect 0 train "$EBSP_SRCDIR/models/resnet20-cifar10.json" -q -r run \
-            -n 1 --batch 32 --epochs 3 --data-dir "$PWD" --set optimizer.lr=0.02 \
+            -n 1 --epochs 3 --data-dir "$PWD" --set optimizer.lr=0.02 \
             --set 'data={"type":"raw","path":"data/data.json"}' \
-            --set 'augment={}'
+            --set 'augment={}' --set batch=32
         touch trained
     fi
     model=$(json run/summary.json .checkpoint)/model.safetensors
