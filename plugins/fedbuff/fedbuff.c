@@ -103,6 +103,15 @@ is_too_old(const struct fedbuff *s, uint64_t age)
 }
 
 static int32_t
+order(struct fedbuff *s, uint32_t worker, const struct ebsp_event *push)
+{
+    struct ebsp_action how = stint_next(&s->worker[worker].stint, push);
+
+    how.flags |= EBSP_RELEASE_LEVELS;
+    return act_order(s->host, worker, how);
+}
+
+static int32_t
 release(struct fedbuff *s, uint32_t worker)
 {
     struct worker *w = &s->worker[worker];
@@ -110,7 +119,7 @@ release(struct fedbuff *s, uint32_t worker)
     w->is_running = true;
     w->stint.given = 0;
     s->n_running++;
-    return act_order(s->host, worker, stint_next(&w->stint, NULL));
+    return order(s, worker, NULL);
 }
 
 /* Releases all that are ready, or draws as many as may be active. */
@@ -259,7 +268,7 @@ on_push(struct fedbuff *s, const struct ebsp_event *e)
     if (!stint_is_over(&w->stint)) {
         if (act_add(s->host, e->worker, 1) != 0)
             return -1;
-        return act_order(s->host, e->worker, stint_next(&w->stint, e));
+        return order(s, e->worker, e);
     }
     w->is_running = false;
     s->n_running--;

@@ -114,6 +114,8 @@ release_event(struct coordinator *co, const struct worker_slot *w,
         events_int(e, "keep", 1);
     if (how->fresh)
         events_int(e, "fresh", 1);
+    if (how->levels)
+        events_int(e, "levels", 1);
     if (how->limit_ns)
         events_seconds(e, "limit", how->limit_ns);
     if (how->partial)

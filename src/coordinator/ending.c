@@ -5,14 +5,11 @@
 #include "base/str.h"
 #include "coordinator/coordinator_impl.h"
 
-#include <ebsp/policy.h>
-
 #include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
 
 #define SNAPSHOT_BYTES ((size_t)1 << 30) /* limit for waiting snapshots */
-#define CALM_STALENESS 2 /* on average, of deltas with statistics */
 
 void
 coordinator_notify(struct coordinator *co)
@@ -153,35 +150,12 @@ end_event(struct coordinator *co, int64_t at_ns)
     events_end(co->c.events);
 }
 
-/* Old deltas all correct the same error of a running statistic, and overshoot.
- * The training loss does not show it. */
-static void
-warn_of_statistics(struct coordinator *co)
-{
-    struct policy_host_stats stats;
-    bool has_statistics = false;
-
-    if (coordinator_has_programs(co) || !co->ledger.has_moves ||
-        co->slot[0].share.contribution != EBSP_PUSH_DELTA)
-        return;
-    for (const struct segment *s = co->t->seg; s < co->t->seg + co->t->n; s++)
-        has_statistics |= s->kind == SEGMENT_STAT && !s->frozen;
-    policy_host_get_stats(co->host, &stats);
-    if (has_statistics && stats.sum_staleness > CALM_STALENESS * stats.applied)
-        log_warn(
-            co->c.log, "server",
-            "pushes were %.1f updates old on average, which can spoil the "
-            "statistics of batch normalization: see ebsp-policy-fedbuff(7)",
-            (double)stats.sum_staleness / (double)stats.applied);
-}
-
 static void
 conclude(struct coordinator *co)
 {
     struct err err = ERR_INIT;
 
     co->concluded = true;
-    warn_of_statistics(co);
     store_discard(co->ledger.store);
     if (!co->hasty && co->eval_thread)
         coordinator_submit_snapshot(co, true);

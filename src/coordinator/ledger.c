@@ -247,7 +247,7 @@ int
 ledger_add(struct ledger *l, struct share *s, const float *push, double weight,
            struct err *err)
 {
-    uint32_t kind = s->contribution;
+    uint32_t kind = share_get_kind(s);
 
     s->is_empty = false;
     if (kind == EBSP_PUSH_LOCAL)

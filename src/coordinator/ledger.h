@@ -38,7 +38,7 @@ struct share {
     uint64_t samples; /* samples in these mini-batches */
     bool is_sized;    /* the policy chose their number */
     bool is_empty;    /* it has no mini-batches, and is not settled */
-    uint32_t flags;   /* MSG_ORDER_FRESH, _TERMS, _PARTIAL */
+    uint32_t flags;   /* MSG_ORDER_FRESH, _TERMS, _PARTIAL, _LEVELS */
     struct msg_terms terms;
     struct pile carried; /* of earlier LOCAL orders, in the worker's model */
     /* The server's part of a MIX into that model: it travels with the next
@@ -145,6 +145,8 @@ struct policy_host_progress ledger_get_program_progress(const struct job *j,
 /* share.c */
 /* Takes the settings of a release; the caller chooses mini-batches and rate. */
 void share_begin(struct share *s, const struct policy_host_release *how);
+/* Of its push, as store_add takes it. */
+uint32_t share_get_kind(const struct share *s);
 /* Then, for a release with a part of the units: chooses them. */
 int share_narrow(struct share *s, struct ledger *l,
                  const struct policy_host_release *how, struct err *err);

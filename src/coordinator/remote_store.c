@@ -85,7 +85,7 @@ remote_store_add(const struct worker_slot *w, double weight)
     struct msg_command m = {.command = SERVER_ADD,
                             .rank = w->rank,
                             .iteration = w->share.iteration,
-                            .kind = w->share.contribution,
+                            .kind = share_get_kind(&w->share),
                             .weight = share_weight(&w->share, weight)};
 
     param_servers_command(w->coordinator->servers, &m);

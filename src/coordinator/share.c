@@ -15,6 +15,7 @@ share_begin(struct share *s, const struct policy_host_release *how)
                      how->contribution > EBSP_PUSH_DELTA || how->limit_ns > 0;
 
     s->flags = (has_terms ? MSG_ORDER_TERMS : 0u) |
+               (how->levels ? MSG_ORDER_LEVELS : 0u) |
                (how->fresh ? MSG_ORDER_FRESH : 0u) |
                (how->partial ? MSG_ORDER_PARTIAL : 0u);
     s->narrow.n = s->missing = 0;
@@ -23,6 +24,13 @@ share_begin(struct share *s, const struct policy_host_release *how)
     s->contribution = how->contribution;
     s->factor = how->lr_factor;
     s->is_sized = how->batch > 0;
+}
+
+uint32_t
+share_get_kind(const struct share *s)
+{
+    return s->contribution |
+           (s->flags & MSG_ORDER_LEVELS ? EBSP_RELEASE_LEVELS : 0);
 }
 
 int

@@ -163,6 +163,7 @@ read_release(struct event *e, struct err *err)
         return -1;
     v->keep = keep;
     v->fresh = jcur_has(&e->at, "fresh");
+    v->levels = jcur_has(&e->at, "levels");
     v->limit_ns = llround(limit_s * 1e9);
     c->first = (uint64_t)first;
     return read_parts(e, err);

@@ -91,7 +91,7 @@ struct event_release {
     int64_t version; /* of the parameters */
     double held_s;   /* for which the policy held the worker */
     bool keep;
-    bool fresh, partial;
+    bool fresh, levels, partial;
     double begin, end; /* of the hidden units; end 0: all */
     uint64_t draw;
     int64_t limit_ns;

@@ -192,8 +192,8 @@ check_release(const struct policy_host *h, const struct policy_host_worker *w,
 {
     if (!h->is_started)
         return "START has not come yet";
-    if (a->flags &
-        ~(EBSP_RELEASE_KEEP | EBSP_RELEASE_FRESH | EBSP_RELEASE_PARTIAL))
+    if (a->flags & ~(EBSP_RELEASE_KEEP | EBSP_RELEASE_FRESH |
+                     EBSP_RELEASE_PARTIAL | EBSP_RELEASE_LEVELS))
         return "unknown flags";
     if ((a->flags & EBSP_RELEASE_KEEP) && !w->has_params)
         return "EBSP_RELEASE_KEEP, but it has no parameters yet";
@@ -237,6 +237,8 @@ do_release(struct policy_host *h, const struct ebsp_action *a)
         .lr_factor = a->lr_factor > 0 ? a->lr_factor : 1,
         .batch = a->batch,
         .fresh = a->flags & EBSP_RELEASE_FRESH,
+        .levels = (a->flags & EBSP_RELEASE_LEVELS) &&
+                  a->contribution == EBSP_PUSH_DELTA,
         .limit_ns = a->limit_ns,
         .partial = (a->flags & EBSP_RELEASE_PARTIAL) && a->limit_ns > 0,
     };

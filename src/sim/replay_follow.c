@@ -31,6 +31,7 @@ follow_release(struct replay *p, struct err *err)
                                       .lr_factor = v->lr_factor,
                                       .batch = v->batch,
                                       .fresh = v->fresh,
+                                      .levels = v->levels,
                                       .limit_ns = v->limit_ns,
                                       .partial = v->partial,
                                       .begin = v->begin,

@@ -56,10 +56,18 @@ block_level(const struct pass *p, size_t at, size_t n, float *sum)
 }
 
 static bool
+is_level(const struct pass *p, const struct segment *seg)
+{
+    return seg->is_level ||
+           (seg->kind == SEGMENT_STAT && (p->s->kind & EBSP_RELEASE_LEVELS));
+}
+
+static bool
 stays(const struct pass *p, const struct segment *seg)
 {
-    return seg->frozen || (p->to && (optim_is_absent(p->s->optim, seg) ||
-                                     (seg->is_level && p->s->weight_sum == 0)));
+    return seg->frozen ||
+           (p->to && (optim_is_absent(p->s->optim, seg) ||
+                      (is_level(p, seg) && p->s->weight_sum == 0)));
 }
 
 /* Handles the stretches of a block that pushes cover; the others stay. */
@@ -101,7 +109,7 @@ pass_segment(const struct pass *p, const struct segment *seg, size_t begin,
     }
     for (size_t at = begin, n; at < end; at += n) {
         n = end - at < BLOCK ? end - at : BLOCK;
-        if (seg->is_level && p->to)
+        if (is_level(p, seg) && p->to)
             block_level(p, at, n, sum);
         else if (p->s->has_cover && p->to &&
                  (p->s->is_averaged || seg->kind == SEGMENT_STAT))

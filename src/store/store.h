@@ -102,9 +102,9 @@ struct params *store_alloc_params(struct store *s);
  * store_edit and the planes of the optimizer. */
 void store_make_local(struct store *s);
 
-/* accumulator += weight * push; kind is EBSP_PUSH_*; kinds do not mix.  The
- * push is read at the commit: it must not change until then, or until
- * store_flush_push. */
+/* accumulator += weight * push; kind is EBSP_PUSH_*, a DELTA maybe with
+ * EBSP_RELEASE_LEVELS; kinds do not mix.  The push is read at the commit: it
+ * must not change until then, or until store_flush_push. */
 int store_add(struct store *s, const float *push, uint32_t kind, double weight,
               struct err *err);
 /* The same for a push that covers only a part of the vector; it is read at

@@ -406,7 +406,8 @@ msg_get_order(struct msg_order *m, const void *p, size_t n, struct err *err)
                  m->flags & ~(uint32_t)(MSG_ORDER_PARAMS | MSG_ORDER_SHARED |
                                         MSG_ORDER_PIECES | MSG_ORDER_SERVED |
                                         MSG_ORDER_SIZED | MSG_ORDER_FRESH |
-                                        MSG_ORDER_TERMS | MSG_ORDER_PARTIAL)))
+                                        MSG_ORDER_TERMS | MSG_ORDER_PARTIAL |
+                                        MSG_ORDER_LEVELS)))
         err_set(err, ERR_PROTO, "ORDER: unknown bits in flags %#" PRIx32,
                 m->flags);
     has_terms = m->flags & MSG_ORDER_TERMS;

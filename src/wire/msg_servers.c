@@ -208,7 +208,9 @@ msg_get_command(struct msg_command *m, const void *p, size_t n, struct err *err)
     m->life = rd_u32(&in.r);
     m->iteration = rd_u64(&in.r);
     m->keep = in_u32(&in, "keep", 0, 1) != 0;
-    m->kind = in_u32(&in, "kind", 0, EBSP_PUSH_MODEL);
+    m->kind = rd_u32(&in.r);
+    if (m->kind != (EBSP_PUSH_DELTA | EBSP_RELEASE_LEVELS))
+        in_range(&in, "kind", m->kind, 0, EBSP_PUSH_MODEL);
     m->plane = in_u32(&in, "plane", 0, MAX_PLANE);
     m->weight = in_number(&in, "weight");
     m->lr = in_number(&in, "lr");

@@ -345,6 +345,15 @@ take_steps(struct compute *c, const struct msg_order *o, struct msg_push *stats,
     return 0;
 }
 
+static void
+put_levels(struct compute *c)
+{
+    for (const struct segment *s = c->t->seg; s < c->t->seg + c->t->n; s++)
+        if (s->kind == SEGMENT_STAT)
+            memcpy(c->push + s->offset, c->model.now + s->offset,
+                   s->count * sizeof *c->push);
+}
+
 static int
 execute(struct compute *c, const struct msg_order *o, struct msg_push *stats,
         struct err *err)
@@ -371,6 +380,8 @@ execute(struct compute *c, const struct msg_order *o, struct msg_push *stats,
                                            o->contribution, c->push);
     else if (is_summed(o))
         vec_scale(c->push, 1.0f / (float)stats->samples, n);
+    if (o->contribution == EBSP_PUSH_DELTA && (o->flags & MSG_ORDER_LEVELS))
+        put_levels(c);
     memset(c->push, 0, c->missing * sizeof *c->push);
     stats->missing = c->missing;
     if (compressor_run(&c->compressor, o, c->push, n, err) != 0)

@@ -130,6 +130,9 @@ enum {
 /* RELEASE: limit_ns may end the order between two layers of the backward pass.
  */
 #define EBSP_RELEASE_PARTIAL (UINT32_C(1) << 2)
+/* RELEASE: a DELTA holds the values of running statistics, and the update takes
+ * their mean.  A sum of stale differences would overshoot. */
+#define EBSP_RELEASE_LEVELS (UINT32_C(1) << 3)
 
 /* COMMIT: each number is the mean of the pushes that cover it. */
 #define EBSP_COMMIT_COVERED (UINT32_C(1) << 0)

@@ -24,8 +24,8 @@ close() {
 
 # replays: the run gives its bits again, with its policy and without.
 replays() {
-    ebsp replay run --json | jq -e '.identical and .actions > 9'
-    ebsp replay run --json --follow | jq -e .identical
+    ebsp replay run --json | jq -en 'input | .identical and .actions > 9'
+    ebsp replay run --json --follow | jq -en 'input.identical'
 }
 
 # live SPEC [ARG...]: a whole run.
@@ -148,13 +148,16 @@ images='.input = [1, 6, 6] | .data |= (del(.features) | .shape = [1, 6, 6]) |
     .layers = [{type: "conv2d", filters: 6, kernel: 3}, {type: "batchnorm"},
     {type: "tanh"}] + .layers'
 
-@test "fedbuff: old deltas of batch normalization get a warning" {
-    job "$images | .workers = 8"
-    expect 0 train j.json -p fedbuff:k=1,steps=12
-    stderr_has 'statistics of batch normalization'
-    expect 0 train j.json -p fedbuff:k=4,steps=12
-    # shellcheck disable=SC2154 # set by run --separate-stderr
-    [[ $stderr != *statistics* ]]
+@test "fedbuff: stale pushes do not spoil batch normalization" {
+    local servers
+    job "$images | .workers = 8 | .epochs = 20"
+    jq -en "$(virtual test_accuracy fedbuff:k=1,steps=12,age=0) > 0.9"
+    for servers in 0 2; do
+        rm -rf run
+        expect 0 train j.json -r run -p fedbuff:k=1,steps=12 --epochs 4 \
+            --servers $servers --set compress=int8
+        replays
+    done
 }
 
 @test "salf: a deadline that all meet is bsp; else the last layers count" {

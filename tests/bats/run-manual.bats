@@ -52,6 +52,7 @@ told() {
         j.json -p local:cycle=0.5,state=fresh
         j.json -p local:limit=1
         j.json -p blend
+        j.json -p fedbuff
         j.json -p subnet
         j.json -p salf:deadline=1 --pace 2
         bad.json

@@ -44,8 +44,8 @@ recorded() {
     tar -xf "$BATS_TEST_DIRNAME/../stored/balance-1.0.tar.xz"
     for run in balance-1.0/*; do
         run_ebsp replay "$run" --json
-        jq -e --argjson n "$(recorded "$run")" \
-            '.alone == null and .actions == $n' <<<"$output"
+        jq -en --argjson n "$(recorded "$run")" \
+            'input | .alone == null and .actions == $n' <<<"$output"
         run_ebsp replay "$run" --policy "$(json "$run/job.json" .policy)"
         [ "$status" -ne 0 ]
     done

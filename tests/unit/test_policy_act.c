@@ -183,7 +183,7 @@ static int32_t
 release_flags(struct script *s, const struct ebsp_event *e)
 {
     ACT(s, DROP, .worker = e->worker);
-    return ACT(s, RELEASE, .worker = e->worker, .flags = 8);
+    return ACT(s, RELEASE, .worker = e->worker, .flags = 16);
 }
 
 static int32_t
