@@ -149,13 +149,12 @@ images='.input = [1, 6, 6] | .data |= (del(.features) | .shape = [1, 6, 6]) |
     {type: "tanh"}] + .layers'
 
 @test "fedbuff: stale pushes do not spoil batch normalization" {
-    local servers
+    local how
     job "$images | .workers = 8 | .epochs = 20"
     jq -en "$(virtual test_accuracy fedbuff:k=1,steps=12,age=0) > 0.9"
-    for servers in 0 2; do
+    for how in --servers=2 --set=compress=int8; do
         rm -rf run
-        expect 0 train j.json -r run -p fedbuff:k=1,steps=12 --epochs 4 \
-            --servers $servers --set compress=int8
+        expect 0 train j.json -r run -p fedbuff:k=1,steps=12 --epochs 4 "$how"
         replays
     done
 }
