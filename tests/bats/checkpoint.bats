@@ -135,7 +135,7 @@ no_drafts() {
     pid=$(<pid)
     pids+=("$pid")
     wait_for run/events.jsonl '"event":"checkpoint_failed"'
-    no_drafts run # nor is its room taken away
+    within 20 no_drafts run # between two tries its room is free again
     within 20 tried_twice
     [ -z "$(checkpoints run)" ]
     prlimit --pid "$pid" --fsize=unlimited
