@@ -10,10 +10,13 @@ One process apart is the script alone. EBSP_TORCH_PYTHON names the Python with
 PyTorch (/usr/bin/python3). Debian's needs OpenBLAS for a fair comparison: the
 reference BLAS is so slow that it hides all communication.
 
+A ratio is the median over the rounds of that round's ratio. Turns are short,
+because the speed of a virtual machine changes within seconds.
+
   --quick            2 rounds of 1 second, cnn:1 and mlp:4
   --cases NET:N,...  default cnn:1,resnet18:1,cnn:2,resnet18:2,mlp:4
-  --rounds N         default 5
-  --seconds S        of each turn, about; default 2
+  --rounds N         default 21
+  --seconds S        of each turn, about; default 0.3
   --ebsp PROGRAM     default ./ebsp, with libebsp.so.1 beside it
   --json FILE        the same figures, and every single one, as JSON
 """
@@ -58,8 +61,8 @@ def read_options() -> argparse.Namespace:
     p.add_argument("--quick", action="store_true")
     p.add_argument("--cases", type=read_cases,
                    default="cnn:1,resnet18:1,cnn:2,resnet18:2,mlp:4")
-    p.add_argument("--rounds", type=int, default=5)
-    p.add_argument("--seconds", type=float, default=2)
+    p.add_argument("--rounds", type=int, default=21)
+    p.add_argument("--seconds", type=float, default=0.3)
     p.add_argument("--ebsp", type=Path, default="./ebsp")
     p.add_argument("--json", type=Path)
     if p.parse_args().quick:
@@ -92,7 +95,10 @@ def measure(o: argparse.Namespace, net: str, workers: int) -> dict[str, Any]:
                      f"{ran.returncode}\n{ran.stderr[-2000:]}")
         found = json.loads(Path(folder, "rates.json").read_text())
     medians = {kind: median(rates) for kind, rates in found["rates"].items()}
-    return {"net": net, "workers": workers, "medians": medians, **found}
+    ratios = {kind: median(a / b for a, b in zip(found["rates"]["ebsp"], rate))
+              for kind, rate in found["rates"].items() if kind != "ebsp"}
+    return {"net": net, "workers": workers, "medians": medians,
+            "ratios": ratios, **found}
 
 
 def compare(o: argparse.Namespace) -> list[dict[str, Any]]:
@@ -104,8 +110,10 @@ def compare(o: argparse.Namespace) -> list[dict[str, Any]]:
         rows.append(measure(o, net, workers))
         ours, apart, ddp = (rows[-1]["medians"].get(kind, math.nan)
                             for kind in ("ebsp", "apart", "ddp"))
+        of_apart, of_ddp = (rows[-1]["ratios"].get(kind, math.nan)
+                            for kind in ("apart", "ddp"))
         print(f"{net:10} {workers:7} {ours:9.1f} {apart:9.1f} {ddp:9.1f} "
-              f"{ours / apart:8.3f} {ours / ddp:6.2f}".replace("nan", "  -"),
+              f"{of_apart:8.3f} {of_ddp:6.2f}".replace("nan", "  -"),
               flush=True)
     print("PyTorch {torch}, {blas}".format(**rows[0]))
     return rows
