@@ -80,7 +80,7 @@ alone() {
 @test "where another build has computed a run its bits are not compared" {
     blobs_job j.json '.epochs = 1'
     expect 0 train j.json -r run -q -p asp
-    sed -i -E 's/"loss":[0-9.]+/"loss":7/; s/"params_hash":"./"params_hash":"0/' run/events.jsonl
+    sed -i -E 's/"loss":[0-9.]+/"loss":7/; s/"params_hash":"[^"]*"/"params_hash":"0123456789abcdef"/' run/events.jsonl
     expect 1 replay run
     stderr_has "differ from the run's"
     sed -i 's/"build":"[^"]*"/"build":"ebsp 7, another processor"/' run/events.jsonl
