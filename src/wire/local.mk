@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
+	src/wire/fields.c src/wire/fields.h \
 	src/wire/frame.c src/wire/frame.h \
 	src/wire/msg.c src/wire/msg.h \
 	src/wire/msg_emulate.c \
+	src/wire/msg_peers.c src/wire/msg_peers.h \
 	src/wire/msg_program.c src/wire/msg_program.h \
 	src/wire/msg_servers.c src/wire/msg_servers.h \
 	src/wire/pieces.c src/wire/pieces.h \

@@ -4,8 +4,8 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"
-#include "base/rd.h"
 #include "ebsp/policy.h"
+#include "wire/fields.h"
 
 #include <float.h>
 #include <inttypes.h>
@@ -44,6 +44,13 @@ static const char *const names[] = {
     [MSG_ASK] = "ASK",
     [MSG_USED] = "USED",
     [MSG_TELL] = "TELL",
+    [MSG_PEERS] = "PEERS",
+    [MSG_SETTLE] = "SETTLE",
+    [MSG_MIX] = "MIX",
+    [MSG_SUMMED] = "SUMMED",
+    [MSG_INSTALL] = "INSTALL",
+    [MSG_WANT] = "WANT",
+    [MSG_GIVE] = "GIVE",
 };
 
 const char *
@@ -55,23 +62,6 @@ msg_name(uint16_t type)
 }
 
 /* ---- encoding ------------------------------------------------------------ */
-
-static bool
-is_printable(char c)
-{
-    return c >= ' ' && c <= '~';
-}
-
-/* Replaces characters that could control a terminal: peers refuse them. */
-static void
-put_text(struct buf *b, const char *text, size_t cap)
-{
-    size_t n = strnlen(text, cap - 1);
-
-    buf_u32(b, (uint32_t)n);
-    for (size_t i = 0; i < n; i++)
-        buf_u8(b, (uint8_t)(is_printable(text[i]) ? text[i] : '?'));
-}
 
 void
 msg_put_challenge(struct buf *b, const struct msg_challenge *m)
@@ -86,7 +76,7 @@ msg_put_hello(struct buf *b, const struct msg_hello *m)
     buf_u32(b, m->life);
     buf_add(b, m->nonce, sizeof m->nonce);
     buf_add(b, m->proof, sizeof m->proof);
-    put_text(b, m->host, sizeof m->host);
+    out_text(b, m->host, sizeof m->host);
     buf_u64(b, m->pid);
 }
 
@@ -187,7 +177,7 @@ void
 msg_put_error(struct buf *b, const struct msg_error *m)
 {
     buf_u32(b, m->code);
-    put_text(b, m->text, sizeof m->text);
+    out_text(b, m->text, sizeof m->text);
 }
 
 void
@@ -205,80 +195,6 @@ msg_put_data(struct buf *b, const struct msg_data *m)
 }
 
 /* ---- decoding ------------------------------------------------------------ */
-
-/* Reads fields in their order and checks each; the first invalid one fills err,
- * and later fields change nothing. */
-struct in {
-    struct rd r;
-    uint16_t type;
-    struct err *err;
-    bool bad;
-};
-
-static struct in
-in_init(uint16_t type, const void *p, size_t n, struct err *err)
-{
-    struct in in = {.type = type, .err = err};
-
-    rd_init(&in.r, p, n);
-    return in;
-}
-
-/* Fields after the end of the body read as zero: in_end reports that, not the
- * field. */
-static bool
-in_wrong(struct in *in, bool wrong)
-{
-    if (!wrong || in->bad || in->r.bad)
-        return false;
-    in->bad = true;
-    return true;
-}
-
-static uint64_t
-in_range(struct in *in, const char *field, uint64_t v, uint64_t min,
-         uint64_t max)
-{
-    if (in_wrong(in, v < min || v > max))
-        err_set(in->err, ERR_PROTO,
-                "%s: %s is %" PRIu64 ", expected %" PRIu64 " to %" PRIu64,
-                msg_name(in->type), field, v, min, max);
-    return v;
-}
-
-static uint32_t
-in_u32(struct in *in, const char *field, uint32_t min, uint32_t max)
-{
-    return (uint32_t)in_range(in, field, rd_u32(&in->r), min, max);
-}
-
-static uint64_t
-in_u64(struct in *in, const char *field, uint64_t min, uint64_t max)
-{
-    return in_range(in, field, rd_u64(&in->r), min, max);
-}
-
-static int64_t
-in_time(struct in *in, const char *field)
-{
-    int64_t v = rd_i64(&in->r);
-
-    if (in_wrong(in, v < 0))
-        err_set(in->err, ERR_PROTO, "%s: %s is %" PRId64 ", expected a time",
-                msg_name(in->type), field, v);
-    return v;
-}
-
-static double
-in_number(struct in *in, const char *field, double min, double max)
-{
-    double v = rd_f64(&in->r);
-
-    if (in_wrong(in, !(v >= min && v <= max)))
-        err_set(in->err, ERR_PROTO, "%s: %s is %g, expected %g to %g",
-                msg_name(in->type), field, v, min, max);
-    return v;
-}
 
 static void
 in_terms(struct in *in, struct msg_terms *t)
@@ -300,31 +216,6 @@ in_times(struct in *in, struct work_times *t)
     t->pull_ns = in_time(in, "pull_ns");
     t->push_hidden_ns = in_time(in, "push_hidden_ns");
     t->pull_hidden_ns = in_time(in, "pull_hidden_ns");
-}
-
-static void
-in_text(struct in *in, const char *field, char *to, size_t cap)
-{
-    bool wrong = false;
-
-    rd_str(&in->r, to, cap);
-    for (size_t i = 0; to[i]; i++)
-        wrong |= !is_printable(to[i]);
-    if (in_wrong(in, wrong))
-        err_set(in->err, ERR_PROTO, "%s: %s is not printable ASCII",
-                msg_name(in->type), field);
-}
-
-/* Checks that every field was valid and the body has no more bytes. */
-static int
-in_end(struct in *in)
-{
-    if (in->bad)
-        return -1;
-    if (!rd_done(&in->r))
-        return err_set(in->err, ERR_PROTO, "%s: body is too %s",
-                       msg_name(in->type), in->r.bad ? "short" : "long");
-    return 0;
 }
 
 int

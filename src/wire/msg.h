@@ -56,7 +56,14 @@ enum msg_type {
     MSG_ASK,
     MSG_USED,
     MSG_TELL,
-    MSG_LAST = MSG_TELL
+    MSG_PEERS, /* from here on: msg_peers.h */
+    MSG_SETTLE,
+    MSG_MIX,
+    MSG_SUMMED,
+    MSG_INSTALL,
+    MSG_WANT,
+    MSG_GIVE,
+    MSG_LAST = MSG_GIVE
 };
 const char *msg_name(uint16_t type); /* "ORDER"; "?" when unknown */
 

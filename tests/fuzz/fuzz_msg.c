@@ -2,6 +2,7 @@
 /* The body of a message: the first byte says of which type, the rest is it. */
 #include "base/buf.h"
 #include "base/err.h"
+#include "wire/msg_peers.h"
 #include "wire/msg_servers.h"
 
 #include <stdlib.h>
@@ -31,6 +32,26 @@ try_order(const uint8_t *data, size_t size, struct buf *b, struct err *err)
         abort(); /* nobody would free it */
     msg_order_release(&m);
     return rc;
+}
+
+static int
+try_peers(uint16_t type, const uint8_t *data, size_t size, struct buf *b,
+          struct err *err)
+{
+    struct msg_mix m;
+    double weight;
+
+    if (type == MSG_SETTLE) {
+        if (msg_get_settle(&weight, data, size, err) != 0)
+            return -1;
+        msg_put_settle(b, weight);
+        return 0;
+    }
+    if (msg_get_mix(&m, data, size, err) != 0)
+        return -1;
+    msg_put_mix(b, &m);
+    msg_mix_release(&m);
+    return 0;
 }
 
 int
@@ -99,6 +120,22 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     case MSG_OPEN:
         TRY(open);
+        break;
+    case MSG_PEERS:
+        TRY(peers);
+        break;
+    case MSG_SUMMED:
+        TRY(summed);
+        break;
+    case MSG_WANT:
+        TRY(want);
+        break;
+    case MSG_GIVE:
+        TRY(give);
+        break;
+    case MSG_SETTLE:
+    case MSG_MIX:
+        rc = try_peers(type, data, size, &b, &err);
         break;
     default:
         return 0;
