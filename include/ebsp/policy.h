@@ -137,19 +137,17 @@ enum {
 /* COMMIT: each number is the mean of the pushes that cover it. */
 #define EBSP_COMMIT_COVERED (UINT32_C(1) << 0)
 
-#define EBSP_MIX_OUTER                                                         \
-    (UINT32_C(1) << 0) /* the job's "outer" optimizer acts                     \
-                        */
-#define EBSP_MIX_REPORT                                                        \
-    (UINT32_C(1) << 1)                     /* send MIXED when it is complete   \
-                                            */
-#define EBSP_MIX_PACKED (UINT32_C(1) << 2) /* compressed differences travel */
+/* MIX: the job's "outer" optimizer acts. */
+#define EBSP_MIX_OUTER (UINT32_C(1) << 0)
+/* MIX: send MIXED when it is complete. */
+#define EBSP_MIX_REPORT (UINT32_C(1) << 1)
+/* MIX: compressed differences travel. */
+#define EBSP_MIX_PACKED (UINT32_C(1) << 2)
 
 /* In edges, in the place of a worker's number. */
 #define EBSP_SERVER (UINT32_MAX - 1)
-#define EBSP_GROUP                                                             \
-    (UINT32_MAX - 2) /* as every `to`: all who occur as `from`                 \
-                      */
+/* As `to` of every edge: all workers that occur as `from`. */
+#define EBSP_GROUP (UINT32_MAX - 2)
 
 /* The model of `to` becomes the sum of weight * model of `from` over its edges,
  * all as they were before the action.  These weights add up to 1. */
@@ -225,10 +223,11 @@ enum {
 #define EBSP_CAN_STAY (UINT64_C(1) << 2)
 /* MIX between the server and held workers */
 #define EBSP_CAN_MIX (UINT64_C(1) << 3)
-/* MIX among workers, also running ones; GROUP, REPORT, SNAPSHOT, MIXED */
-#define EBSP_CAN_PEERS (UINT64_C(1) << 4)
-/* begin, end, draw, PARTIAL, COVERED; with PEERS also PACKED and ranges of MIX
+/* MIX among workers, also running ones; GROUP, REPORT, PACKED, ranges,
+ * SNAPSHOT, MIXED.  Such a policy is decentralized: all its orders are LOCAL.
  */
+#define EBSP_CAN_PEERS (UINT64_C(1) << 4)
+/* begin, end and draw of RELEASE, PARTIAL, COVERED */
 #define EBSP_CAN_PARTS (UINT64_C(1) << 5)
 
 /* Services that the host lends to a policy, from create to destroy. */
@@ -274,6 +273,9 @@ struct ebsp_option {
 #define EBSP_BOUND_GAP       (UINT64_C(1) << 1)
 /* The edges from each worker to workers add up to 1 (EBSP_CAN_PEERS). */
 #define EBSP_BOUND_MEAN (UINT64_C(1) << 2)
+/* After create: with these options it is decentralized, as if it needed
+ * EBSP_CAN_PEERS. */
+#define EBSP_BOUND_PEERS (UINT64_C(1) << 3)
 
 struct ebsp_bounds {
     uint32_t struct_size;

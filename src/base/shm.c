@@ -5,7 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdbool.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -102,6 +102,20 @@ shm_attach(struct shm *m, int fd, enum shm_peers peers, struct err *err)
     }
     drop(m);
     return -1;
+}
+
+bool
+shm_attach_named(struct shm *m, uint32_t pid, uint32_t fd, const char *name)
+{
+    char path[48], is[128] = "", wanted[128];
+    int own;
+
+    snprintf(path, sizeof path, "/proc/%u/fd/%u", pid, fd);
+    snprintf(wanted, sizeof wanted, "/memfd:%s (deleted)", name);
+    if (readlink(path, is, sizeof is - 1) < 0 || strcmp(is, wanted) != 0)
+        return false;
+    own = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+    return own >= 0 && shm_attach(m, own, SHM_PEERS_READ, NULL) == 0;
 }
 
 /* All at once, which takes a fraction of the time of one after the other.  More

@@ -7,6 +7,7 @@
 #ifndef EBSP_BASE_SHM_H
 #define EBSP_BASE_SHM_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -40,6 +41,12 @@ int shm_new_in(struct shm *m, int fd, size_t n_bytes, enum shm_peers peers,
 /* Maps the memory of another process through an inherited descriptor, and
  * closes the descriptor.  Fails if the size is not fixed. */
 int shm_attach(struct shm *m, int fd, enum shm_peers peers, struct err *err);
+
+/* Maps for reading what process `pid` has as descriptor `fd`, if that is memory
+ * of this name; false otherwise.  Processes of one user on one machine can do
+ * this without being related. */
+bool shm_attach_named(struct shm *m, uint32_t pid, uint32_t fd,
+                      const char *name);
 
 /* The same for a file, which keeps what is written: n_bytes > 0 zeros on disk,
  * mapped for writing.  A full disk is an error here, not a signal during the

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/vec.h"
 
+#include "base/err.h"
+#include "base/mem.h"
+
 #include <stdint.h>
 #include <string.h>
 
@@ -69,4 +72,36 @@ vec_all_finite(const float *x, size_t n)
             (uint32_t)((bits & UINT32_C(0x7f800000)) == UINT32_C(0x7f800000));
     }
     return !bad;
+}
+
+double
+vec_square_distance(const float *a, const float *b, size_t n)
+{
+    _Alignas(64) float d[VEC_BLOCK];
+    double sum = 0;
+
+    for (size_t at = 0; at < n; at += VEC_BLOCK) {
+        vec_sub(d, a + at, b + at, vec_block(at, n));
+        sum += vec_sumsq(d, vec_block(at, n));
+    }
+    return sum;
+}
+
+void
+vec_add_difference(float *y, float w, const float *a, const float *b, size_t n)
+{
+    _Alignas(64) float d[VEC_BLOCK];
+
+    for (size_t at = 0; at < n; at += VEC_BLOCK) {
+        vec_sub(d, a + at, b + at, vec_block(at, n));
+        vec_axpy(y + at, w, d, vec_block(at, n));
+    }
+}
+
+int
+vec_need(float **v, size_t n, struct err *err)
+{
+    if (!*v)
+        *v = mem_alloc_aligned(n * sizeof **v);
+    return *v ? 0 : err_nomem(err);
 }

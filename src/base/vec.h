@@ -22,12 +22,31 @@
 #    define VEC_CLONES
 #endif
 
+struct err;
+
+/* Allocates n zeros, unless *v is set already. */
+int vec_need(float **v, size_t n, struct err *err);
+
+/* Floats that stay in the cache from one kernel to the next. */
+#define VEC_BLOCK ((size_t)2048)
+
+/* The length of the block that begins at `at`. */
+static inline size_t
+vec_block(size_t at, size_t end)
+{
+    return end - at < VEC_BLOCK ? end - at : VEC_BLOCK;
+}
+
 void vec_scale(float *y, float a, size_t n);                      /* y *= a */
 void vec_add(float *y, const float *x, size_t n);                 /* y += x */
 void vec_axpy(float *y, float a, const float *x, size_t n);       /* y += a x */
 void vec_set_scaled(float *y, float a, const float *x, size_t n); /* y = a x */
 void vec_sub(float *y, const float *a, const float *b, size_t n); /* y = a-b */
+/* y += w (a - b); y may be one of the two. */
+void vec_add_difference(float *y, float w, const float *a, const float *b,
+                        size_t n);
 double vec_sumsq(const float *x, size_t n); /* sum of squares, in double */
+double vec_square_distance(const float *a, const float *b, size_t n);
 bool vec_all_finite(const float *x, size_t n);
 
 #endif

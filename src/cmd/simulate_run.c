@@ -204,6 +204,8 @@ outcome_json(const struct simulation *s, const struct outcome *o)
         "superstep_ms", r->superstep_ms, "superstep_iterations",
         r->superstep_iterations, "longest_superstep_ms",
         r->longest_superstep_ms);
+    json_object_set_new(v, "bytes_exchanged",
+                        json_integer((json_int_t)r->bytes_exchanged));
     if (v && s->o->train) {
         snprintf(hash, sizeof hash, "%016" PRIx64, o->hash);
         json_object_set_new(v, "test_accuracy", json_real(o->eval.accuracy));

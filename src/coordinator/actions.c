@@ -53,6 +53,7 @@ driver_add(void *ctx, uint32_t worker, double weight, struct err *err)
 
     coordinator_add_event(w, weight);
     remote_store_add(w, weight);
+    peering_settle_order(w, weight);
     return ledger_add(&co->ledger, &w->share, w->push, weight, err);
 }
 
@@ -81,6 +82,7 @@ driver_drop(void *ctx, uint32_t worker, struct err *err)
     events_uint(co->c.events, "iteration", w->share.iteration);
     events_end(co->c.events);
     co->n_given_back += w->share.n + w->share.carried.n;
+    peering_settle_order(w, 0);
     return ledger_give_back(&co->ledger, &w->share, err);
 }
 
@@ -242,6 +244,7 @@ const struct policy_host_driver coordinator_driver = {
     .drop = driver_drop,
     .release = driver_release,
     .mix = mixing_run,
+    .exchange = peering_start,
     .timer = driver_timer,
     .note = driver_note,
     .get_progress = driver_get_progress,

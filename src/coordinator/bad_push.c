@@ -84,6 +84,10 @@ retry_or_remove(struct coordinator *co, struct worker_slot *w)
         program_pass_on(w);
         return;
     }
+    if (w->share.has_replica) { /* it comes back, and gets a sound model */
+        coordinator_worker_cut(co, w, "its push was rejected");
+        return;
+    }
     events_begin(co->c.events, co->clock.now_ns, "retry");
     events_uint(co->c.events, "rank", w->rank);
     events_uint(co->c.events, "iteration", w->share.iteration);

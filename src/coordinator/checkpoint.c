@@ -24,7 +24,7 @@ struct snapshot {
     struct params *params;
     struct store_plane *plane;
     int n_planes;
-    uint64_t seed, updates, outer_updates;
+    uint64_t version, seed, updates, outer_updates;
     struct checkpoint_state state;
     struct buf assignment; /* JSON */
     struct buf program;    /* members of state.json that only a program has */
@@ -41,6 +41,7 @@ const struct checkpoint_sum checkpoint_sums[CHECKPOINT_SUMS] = {
     {"sum_staleness", SUM(sum_staleness)},
     {"max_gap", SUM(max_gap)},
     {"failed_checkpoints", SUM(failed_checkpoints)},
+    {"bytes_exchanged", SUM(bytes_exchanged)},
 };
 #undef SUM
 
@@ -106,6 +107,7 @@ snapshot_new(const struct job *job, struct store *store,
         err_nomem(err);
         return NULL;
     }
+    s->version = store_get_version(store);
     s->seed = job->seed;
     s->updates = optim_get_count(store_get_optim(store));
     if (store_get_outer(store))
@@ -154,7 +156,7 @@ snapshot_free(struct snapshot *s)
 uint64_t
 snapshot_get_version(const struct snapshot *s)
 {
-    return s->params->version;
+    return s->version;
 }
 
 int
@@ -184,7 +186,7 @@ snapshot_restore(const struct snapshot *s, const struct job *job,
     optim_set_count(o, s->updates);
     if (store_get_outer(store))
         optim_set_count(store_get_outer(store), s->outer_updates);
-    store_set_version(store, s->params->version);
+    store_set_version(store, s->version);
     return 0;
 }
 
@@ -256,7 +258,7 @@ write_state(struct manifest *m, const char *dir, const struct segtab *t,
     buf_addf(&b, "{\"format\": %d, \"written\": \"%s\",\n", CHECKPOINT_FORMAT,
              now);
     buf_addf(&b, " \"version\": %" PRIu64 ", \"seed\": %" PRIu64 ",\n",
-             s->params->version, s->seed);
+             s->version, s->seed);
     buf_addf(&b, " \"optimizer_updates\": %" PRIu64 ",\n", s->updates);
     if (s->outer_updates > 0)
         buf_addf(&b, " \"outer_updates\": %" PRIu64 ",\n", s->outer_updates);
@@ -302,7 +304,7 @@ write_files(const char *dir, const struct checkpoint_place *place,
                       n_meta, err) == 0 &&
         write_planes(&m, dir, place->t, s, err) == 0 &&
         write_state(&m, dir, place->t, s, err) == 0)
-        r = manifest_write(&m, dir, s->params->version, err);
+        r = manifest_write(&m, dir, s->version, err);
     manifest_release(&m);
     return r;
 }
@@ -341,7 +343,7 @@ int
 checkpoint_write(const struct checkpoint_place *place, const struct snapshot *s,
                  struct err *err)
 {
-    uint64_t version = s->params->version;
+    uint64_t version = s->version;
     char *dir = rundir_checkpoint(place->run, version);
     char *draft = rundir_checkpoint_draft(place->run, version);
     bool same = false;

@@ -19,7 +19,7 @@ struct log;
 struct checkpoint_state {
     uint64_t data_hash;  /* dataset.hash */
     double wall_seconds; /* of training */
-    uint64_t bytes_pushed, bytes_pulled;
+    uint64_t bytes_pushed, bytes_pulled, bytes_exchanged;
     uint64_t pushes, dropped, applied;
     uint64_t max_staleness, sum_staleness; /* of applied pushes */
     uint64_t max_gap;

@@ -24,7 +24,8 @@ struct checkpoint_sum {
     const char *key;
     size_t offset; /* of a uint64_t in struct checkpoint_state */
 };
-#define CHECKPOINT_SUMS 9
+#define CHECKPOINT_SUMS       10
+#define CHECKPOINT_FIRST_SUMS 9 /* older checkpoints lack the others */
 extern const struct checkpoint_sum checkpoint_sums[CHECKPOINT_SUMS];
 
 /* "optim-momentum.safetensors"; freed with mem_free. */

@@ -151,7 +151,8 @@ read_sums(const struct jcur *root, struct checkpoint_state *st, struct err *err)
     for (size_t i = 0; i < CHECKPOINT_SUMS; i++) {
         int64_t v = 0;
 
-        if (jcur_int(root, checkpoint_sums[i].key, 0, INT64_MAX, &v, err) != 0)
+        if ((i < CHECKPOINT_FIRST_SUMS ? jcur_int : jcur_int_or)(
+                root, checkpoint_sums[i].key, 0, INT64_MAX, &v, err) != 0)
             return -1;
         memcpy((char *)st + checkpoint_sums[i].offset, &v, sizeof v);
     }

@@ -26,6 +26,7 @@ coordinator_get_sums(const struct coordinator *co, struct checkpoint_state *st)
     if (co->clock.start_ns)
         st->wall_seconds +=
             (double)(end_ns - co->clock.start_ns) / (double)NS_PER_S;
+    st->bytes_exchanged += co->peering.bytes;
     st->pushes += hs.pushes;
     st->dropped += hs.dropped;
     st->applied += hs.applied;
@@ -63,6 +64,8 @@ coordinator_save_checkpoint(struct coordinator *co, bool final)
     struct checkpoint_state st;
     struct snapshot *snap;
 
+    if (peering_defer(co, WISH_CHECKPOINT, NULL))
+        return;
     events_begin(co->c.events, clock_now_ns(), "snapshot");
     events_str(co->c.events, "of", "checkpoint");
     events_uint(co->c.events, "version", store_get_version(co->ledger.store));

@@ -20,7 +20,7 @@
 #define REFUSED_NS    (10 * NS_PER_S) /* period of that limit */
 #define JUST_NS       (2 * NS_PER_S)  /* after this process was stopped */
 
-/* ---- parameter servers --------------------------------------------------- */
+/* ---- addresses ----------------------------------------------------------- */
 
 /* "10.0.0.2" of "10.0.0.2:4711", "::1" of "[::1]:4711". */
 static void
@@ -36,25 +36,28 @@ peer_host(const struct conn *c, char *to, size_t cap)
     str_printf(to, cap, "%.*s", (int)n, peer);
 }
 
-/* Attaches a parameter server.  One on another machine listens on the address
- * it connects from, one on this machine on the address that all workers reach
- * the coordinator at. */
+struct msg_address
+coordinator_get_address(const struct coordinator *co, const struct conn *c)
+{
+    struct msg_address a = {.tls = !co->c.remote_insecure};
+
+    peer_host(c, a.host, sizeof a.host);
+    if (strcmp(a.host, co->c.host) != 0)
+        return a;
+    if (co->c.remote_host)
+        str_printf(a.host, sizeof a.host, "%s", co->c.remote_host);
+    else
+        a.tls = co->c.tls_always;
+    return a;
+}
+
 static int
 attach_server(struct coordinator *co, struct conn *c,
               const struct msg_hello *hello, struct err *err)
 {
-    char host[WIRE_HOST_CAP];
-    bool is_here, is_remote;
+    struct msg_address a = coordinator_get_address(co, c);
 
-    peer_host(c, host, sizeof host);
-    is_here = !strcmp(host, co->c.host);
-    is_remote = !is_here || co->c.remote_host;
-    return param_servers_attach(
-        co->servers, c, hello,
-        !is_here            ? host
-        : co->c.remote_host ? co->c.remote_host
-                            : co->c.host,
-        is_remote ? !co->c.remote_insecure : co->c.tls_always, err);
+    return param_servers_attach(co->servers, c, hello, a.host, a.tls, err);
 }
 
 /* ---- life ---------------------------------------------------------------- */
@@ -312,9 +315,9 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
                                          store_get_version(co->ledger.store),
                                      .log = c->log};
     if (co->servers || job_is_program(c->job))
-        hc.lacks = EBSP_CAN_MIX | EBSP_CAN_PARTS;
+        hc.lacks = EBSP_CAN_MIX | EBSP_CAN_PEERS | EBSP_CAN_PARTS;
     co->host = policy_host_new(&hc, err);
-    if (!co->host)
+    if (!co->host || peering_init(co, err) != 0)
         goto fail;
     epoch_timer_start(&co->eval.timer, c->job->eval_every,
                       ledger_epochs(&co->ledger));
@@ -441,6 +444,7 @@ coordinator_free(struct coordinator *co)
     ledger_release(&co->ledger);
     dataset_sender_free(co->dataset_sender);
     codec_free(co->codec);
+    mem_free(co->peering.partner);
     mem_free(co->slot);
     mem_free(co->saved.path);
     mem_free(co);

@@ -160,6 +160,7 @@ struct coordinator_status {
     double accuracy;      /* last evaluation; NaN before the first */
     double test_loss;
     double eval_epoch;    /* when its snapshot was taken */
+    double own_accuracy;  /* mean of "eval_workers" in it, or NaN */
     double best_accuracy; /* NaN before the first */
     uint64_t max_staleness;
     double mean_staleness;

@@ -15,6 +15,7 @@
  *   deadlines.c      deadlines and heartbeats
  *   ending.c         the end of a run, evaluations
  *   checkpointing.c  when checkpoints are taken
+ *   peering*.c       see peering.h
  *   program_*.c      see program.h
  *   summary.c        status and summary.json */
 #ifndef EBSP_COORDINATOR_COORDINATOR_IMPL_H
@@ -28,6 +29,7 @@
 #include "coordinator/eval_thread.h"
 #include "coordinator/ledger.h"
 #include "coordinator/param_servers.h"
+#include "coordinator/peering.h"
 #include "coordinator/program.h"
 #include "coordinator/push_limits.h"
 #include "job/epoch_timer.h"
@@ -118,6 +120,7 @@ struct worker_slot {
         int64_t since_ns;
         char why[WIRE_TEXT_CAP]; /* it has left */
     } news;
+    struct slot_peering peering;
     struct slot_program program;
     bool sent_error; /* it has sent ERROR with the reason of its failure */
     bool has_bye;
@@ -151,6 +154,7 @@ struct coordinator {
         uint32_t n_owed; /* models */
     } mixing;
     struct push_limits limits;
+    struct run_peering peering;
     struct run_program program;
 
     enum coordinator_phase phase;
@@ -244,6 +248,11 @@ slot_get_hand(const struct worker_slot *w)
 
 /* coordinator.c: stops accepting connections. */
 void coordinator_close_listeners(struct coordinator *co);
+/* Where the process behind a connection has to listen for workers.  One on
+ * another machine: on the address that it connects from; one on this machine:
+ * on the address that all workers reach the coordinator at. */
+struct msg_address coordinator_get_address(const struct coordinator *co,
+                                           const struct conn *c);
 /* Makes everything anew that depends on the tensors, for those of a program.
  * After a failure the coordinator has the old ones. */
 int coordinator_take_model(struct coordinator *co, const struct jcur *model,
@@ -257,6 +266,8 @@ void slot_attach(struct worker_slot *w, struct conn *c,
 void slot_detach(struct worker_slot *w);
 /* Of the frames that the worker may send. */
 void slot_set_limits(const struct worker_slot *w);
+/* The worker can take part. */
+void slot_become_ready(struct worker_slot *w);
 /* Is a push or a model expected of it? */
 bool slot_owes_answer(const struct worker_slot *w);
 /* Handles the worker's push once all of it has arrived. */

@@ -26,7 +26,8 @@ log_running(struct coordinator *co, int64_t now)
         const struct worker_slot *w = &co->slot[i];
 
         if (!w->conn ||
-            policy_host_get_state(co->host, i) != POLICY_HOST_RUNNING)
+            (policy_host_get_state(co->host, i) != POLICY_HOST_RUNNING &&
+             !w->peering.owes_answer))
             continue;
         log_line(co->c.log, coordinator_has_programs(co) ? LOG_INFO : LOG_WARN,
                  "server",
@@ -130,6 +131,22 @@ is_stuck(struct coordinator *co, struct worker_slot *w, int64_t now)
         why, sizeof why, "iteration %llu has taken %.1f s so far (limit %s)",
         (unsigned long long)w->share.iteration, seconds(now - w->ordered_ns),
         adaptive_timeout_text(&w->steps, b, limit, sizeof limit));
+    coordinator_worker_lost(co, w, ERR_WORKERS, why);
+    return true;
+}
+
+/* The worker sends heartbeats but does not answer in an exchange. */
+static bool
+is_stuck_mixing(struct coordinator *co, struct worker_slot *w, int64_t now)
+{
+    int64_t took = get_elapsed(co, w->peering.asked_ns, now);
+    char why[96];
+
+    if (!w->peering.owes_answer ||
+        took <= coordinator_faults(co)->iteration.most_ns)
+        return false;
+    str_printf(why, sizeof why, "its part of a mix has taken %.1f s so far",
+               seconds(took));
     coordinator_worker_lost(co, w, ERR_WORKERS, why);
     return true;
 }
@@ -253,7 +270,8 @@ check_worker(struct coordinator *co, struct worker_slot *w, int64_t now)
         break;
     case SLOT_READY:
     case SLOT_IDLE:
-        if (w->conn && !is_silent(co, w, now) && !is_not_reading(co, w, now))
+        if (w->conn && !is_silent(co, w, now) && !is_not_reading(co, w, now) &&
+            !is_stuck_mixing(co, w, now))
             (void)is_stuck(co, w, now);
         break;
     case SLOT_CUT:

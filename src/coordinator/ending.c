@@ -53,6 +53,8 @@ coordinator_give_up(struct coordinator *co, const struct err *why)
     }
     coordinator_remember_failure(co, why);
     co->hasty = true;
+    co->peering.is_granting |=
+        why->code == ERR_POLICY; /* it names no snapshot */
     coordinator_begin_ending(co, why->text);
 }
 
@@ -111,6 +113,8 @@ coordinator_submit_snapshot(struct coordinator *co, bool final)
     size_t bytes = co->t->n_floats * sizeof(float);
     struct params *p;
 
+    if (peering_defer(co, WISH_EVALUATION, NULL))
+        return;
     if (!final &&
         eval_thread_get_pending(co->eval_thread) * bytes > SNAPSHOT_BYTES) {
         log_warn(co->c.log, "evaluation",
@@ -128,7 +132,8 @@ coordinator_submit_snapshot(struct coordinator *co, bool final)
         return;
     }
     p = store_ref(co->ledger.store);
-    if (eval_thread_submit(co->eval_thread, p,
+    if (peering_evaluate(co, &err) != 0 ||
+        eval_thread_submit(co->eval_thread, p,
                            assign_get_done(co->ledger.assign), clock_now_ns(),
                            &err) != 0) {
         store_unref(p);
@@ -144,7 +149,9 @@ end_event(struct coordinator *co, int64_t at_ns)
     if (*co->stopped || co->failure.code)
         events_str(co->c.events, "why",
                    *co->stopped ? co->stopped : co->failure.text);
-    events_uint(co->c.events, "samples", ledger_get_samples(&co->ledger));
+    peering_tell_undone(co);
+    events_uint(co->c.events, "samples",
+                ledger_get_samples(&co->ledger) - co->ledger.unsaved.samples);
     events_uint(co->c.events, "updates", store_get_version(co->ledger.store));
     events_hex(co->c.events, "params_hash", ledger_params_hash(&co->ledger));
     events_end(co->c.events);
@@ -157,6 +164,8 @@ conclude(struct coordinator *co)
 
     co->concluded = true;
     store_discard(co->ledger.store);
+    if (ledger_undo(&co->ledger, &err) != 0)
+        coordinator_fail(co, &err);
     if (!co->hasty && co->eval_thread)
         coordinator_submit_snapshot(co, true);
     if (!co->hasty && co->kept.best &&
@@ -182,6 +191,8 @@ coordinator_begin_ending(struct coordinator *co, const char *why)
     struct err err = ERR_INIT;
 
     if (co->phase != COORDINATOR_TRAINING && co->phase != COORDINATOR_STARTING)
+        return;
+    if (peering_defer(co, WISH_STOP, why))
         return;
     co->clock.end_ns = co->clock.ending_since_ns = clock_now_ns();
     if (why && co->failure.code == ERR_OK)
@@ -267,6 +278,32 @@ take_best(struct coordinator *co, const struct eval_thread_result *r)
         str_printf(co->stopped, sizeof co->stopped, "%s", why);
 }
 
+/* The workers' own models come before the run's, which tells their mean. */
+static void
+eval_event(struct coordinator *co, const struct eval_thread_result *r)
+{
+    struct run_peering *p = &co->peering;
+
+    events_begin(co->c.events, clock_now_ns(), "eval");
+    events_uint(co->c.events, "samples", r->samples);
+    events_seconds(co->c.events, "at", r->taken_ns - co->clock.start_ns);
+    events_num(co->c.events, "loss", r->eval.loss);
+    events_num(co->c.events, "accuracy", r->eval.accuracy);
+    events_seconds(co->c.events, "took", r->cost_ns);
+    if (coordinator_has_validation(co))
+        events_str(co->c.events, "of", "validation");
+    if (r->is_own) {
+        events_uint(co->c.events, "rank", r->rank);
+        p->own_sum += r->eval.accuracy;
+        p->n_own++;
+    } else if (p->n_own > 0) {
+        p->own_accuracy = p->own_sum / p->n_own;
+        events_num(co->c.events, "own_accuracy", p->own_accuracy);
+        p->own_sum = p->n_own = 0;
+    }
+    events_end(co->c.events);
+}
+
 void
 coordinator_take_evaluation(struct coordinator *co,
                             const struct eval_thread_result *r,
@@ -277,15 +314,7 @@ coordinator_take_evaluation(struct coordinator *co,
     co->eval.samples = r->samples;
     co->eval.version = version;
     co->eval.best_accuracy = fmax(co->eval.best_accuracy, co->eval.accuracy);
-    events_begin(co->c.events, clock_now_ns(), "eval");
-    events_uint(co->c.events, "samples", r->samples);
-    events_seconds(co->c.events, "at", r->taken_ns - co->clock.start_ns);
-    events_num(co->c.events, "loss", r->eval.loss);
-    events_num(co->c.events, "accuracy", r->eval.accuracy);
-    events_seconds(co->c.events, "took", r->cost_ns);
-    if (coordinator_has_validation(co))
-        events_str(co->c.events, "of", "validation");
-    events_end(co->c.events);
+    eval_event(co, r);
     log_info(co->c.log, "evaluation",
              "samples=%llu accuracy=%.4f loss=%.4f took=%.3fs",
              (unsigned long long)r->samples, r->eval.accuracy, r->eval.loss,
@@ -313,9 +342,11 @@ coordinator_on_evaluated(void *ctx, const struct eval_thread_result *r)
     co->eval.ns += r->cost_ns;
     if (!r->params)
         on_tested(co, r);
+    else if (r->is_own && !r->is_late)
+        eval_event(co, r);
     else if (!r->is_late)
         coordinator_take_evaluation(co, r, version);
-    if (co->kept.best && r->params && !r->is_late)
+    if (co->kept.best && r->params && !r->is_own && !r->is_late)
         take_best(co, r);
     coordinator_check_over(co);
 }

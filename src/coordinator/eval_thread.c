@@ -68,7 +68,7 @@ evaluate(struct eval_thread *w, struct evaluator *e,
     evaluator_choose(e, d->validation.n ? &d->validation : &d->test);
     if (evaluator_run(e, r->params->v, &w->stop, &r->eval, &r->err) != 0)
         return -1;
-    if (!w->best)
+    if (!w->best || r->is_own)
         return 0;
     now = (struct score){r->eval.accuracy, r->eval.loss, r->samples};
     (void)best_offer(w->best, r->params->v, &now, &r->not_kept);
@@ -187,23 +187,44 @@ eval_thread_new(uv_loop_t *loop, const struct graph *g, const struct dataset *d,
     return w;
 }
 
-int
-eval_thread_submit(struct eval_thread *w, struct params *p, uint64_t samples,
-                   int64_t now_ns, struct err *err)
+static int
+submit(struct eval_thread *w, const struct eval_thread_result *r,
+       struct err *err)
 {
     struct task *t = mem_alloc(1, sizeof *t);
 
     if (!t)
         return err_nomem(err);
-    t->r.params = p;
-    t->r.samples = samples;
-    t->r.taken_ns = now_ns;
+    t->r = *r;
     w->pending++;
     uv_mutex_lock(&w->lock);
     put(&w->todo, t);
     uv_cond_signal(&w->more);
     uv_mutex_unlock(&w->lock);
     return 0;
+}
+
+int
+eval_thread_submit(struct eval_thread *w, struct params *p, uint64_t samples,
+                   int64_t now_ns, struct err *err)
+{
+    struct eval_thread_result r = {
+        .params = p, .samples = samples, .taken_ns = now_ns};
+
+    return submit(w, &r, err);
+}
+
+int
+eval_thread_submit_own(struct eval_thread *w, uint32_t rank, struct params *p,
+                       uint64_t samples, int64_t now_ns, struct err *err)
+{
+    struct eval_thread_result r = {.params = p,
+                                   .samples = samples,
+                                   .taken_ns = now_ns,
+                                   .is_own = true,
+                                   .rank = rank};
+
+    return submit(w, &r, err);
 }
 
 int

@@ -20,6 +20,8 @@ struct eval_thread_result {
                               NULL: the kept model, see eval_thread_test_best */
     uint64_t samples;      /* consumed when the snapshot was taken */
     int64_t taken_ns;      /* when */
+    bool is_own;           /* the model of worker `rank`, which is never kept */
+    uint32_t rank;
     struct evaluation eval;
     int64_t cost_ns;
     struct err err; /* code ERR_OK: eval is valid */
@@ -41,6 +43,9 @@ eval_thread_new(uv_loop_t *loop, const struct graph *g, const struct dataset *d,
 /* Takes over the reference; the result returns it. */
 int eval_thread_submit(struct eval_thread *w, struct params *p,
                        uint64_t samples, int64_t now_ns, struct err *err);
+int eval_thread_submit_own(struct eval_thread *w, uint32_t rank,
+                           struct params *p, uint64_t samples, int64_t now_ns,
+                           struct err *err);
 /* Measures the kept model on the test samples, after all that was submitted. */
 int eval_thread_test_best(struct eval_thread *w, struct err *err);
 /* Snapshots submitted whose result has not been delivered. */

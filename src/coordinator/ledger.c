@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "coordinator/ledger.h"
+#include "coordinator/ledger_impl.h"
 
 #include "base/err.h"
 #include "base/mem.h"
@@ -60,11 +60,12 @@ ledger_release(struct ledger *l)
     shards_release(&l->shards);
     store_free(l->store);
     mem_free(l->added.v);
+    mem_free(l->unsaved.v);
 }
 
 /* ---- piles ---- */
 
-static int
+int
 pile_add(struct pile *p, const struct data_cursor *v, size_t n, double lr_sum,
          struct err *err)
 {
@@ -85,7 +86,7 @@ pile_add(struct pile *p, const struct data_cursor *v, size_t n, double lr_sum,
     return 0;
 }
 
-static void
+void
 pile_clear(struct pile *p)
 {
     *p = (struct pile){.v = p->v, .cap = p->cap};
@@ -99,8 +100,8 @@ unload(struct ledger *l, struct share *s)
 }
 
 /* What the worker carries will be part of the next update. */
-static int
-collect(struct ledger *l, struct share *s, struct err *err)
+int
+ledger_collect(struct ledger *l, struct share *s, struct err *err)
 {
     if (pile_add(&l->added, s->carried.v, s->carried.n, s->carried.lr_sum,
                  err) != 0)
@@ -109,14 +110,14 @@ collect(struct ledger *l, struct share *s, struct err *err)
     return 0;
 }
 
-static double
-get_local_rate(const struct ledger *l)
+double
+ledger_get_local_rate(const struct ledger *l)
 {
     return l->added.n ? l->added.lr_sum / (double)l->added.n : 1;
 }
 
-static void
-mark_done(struct ledger *l)
+void
+ledger_mark_done(struct ledger *l)
 {
     for (size_t i = 0; i < l->added.n; i++)
         assign_done(l->assign, &l->added.v[i]);
@@ -143,6 +144,10 @@ ledger_take(struct ledger *l, struct share *s, uint32_t worker,
     uint32_t steps = count_steps(l, how);
     uint64_t sure; /* samples that it will compute */
 
+    if (l->job->optim.tracking && how->steps > 1)
+        return err_set(
+            err, ERR_CONFIG,
+            "optimizer.tracking needs a mix after each step: steps=1");
     if (share_reserve(s, steps, err) != 0 ||
         (!how->keep && ledger_forget(l, s, err) != 0))
         return -1;
@@ -151,9 +156,11 @@ ledger_take(struct ledger *l, struct share *s, uint32_t worker,
            assign_take(l->assign, worker, how->batch, &s->cursor[s->n]))
         s->n++;
     s->samples = share_count_samples(s, s->n);
-    *none = s->n == 0 && s->carried.n == 0;
+    *none = s->n == 0 && (s->carried.n == 0 || l->has_peers);
     if (*none)
         return 0;
+    if (l->has_peers)
+        ledger_count_replica(l, s);
     s->is_empty = s->n == 0;
     share_begin(s, how);
     s->iteration++;
@@ -252,7 +259,7 @@ ledger_add(struct ledger *l, struct share *s, const float *push, double weight,
     s->is_empty = false;
     if (kind == EBSP_PUSH_LOCAL)
         return carry(l, s, weight, err);
-    if (collect(l, s, err) != 0 ||
+    if (ledger_collect(l, s, err) != 0 ||
         pile_add(&l->added, s->cursor, s->n, s->lr * s->n, err) != 0)
         return -1;
     if (job_is_program(l->job)) {
@@ -284,10 +291,10 @@ ledger_commit(struct ledger *l, double weight, uint32_t pushes, bool is_covered,
 
     *lr = ledger_rate(l, assign_get_done(l->assign) + l->added.samples, k);
     if ((is_covered && store_average(l->store, err) != 0) ||
-        store_commit(l->store, weight, l->has_moves ? get_local_rate(l) : *lr,
-                     err) != 0)
+        store_commit(l->store, weight,
+                     l->has_moves ? ledger_get_local_rate(l) : *lr, err) != 0)
         return -1;
-    mark_done(l);
+    ledger_mark_done(l);
     l->n_sized = l->sized_samples = 0;
     l->samples += l->added_samples;
     l->steps += l->added_steps;
@@ -334,7 +341,7 @@ ledger_mix_member(struct ledger *l, struct share *s, const struct mix *m,
                   err) != 0)
         return -1;
     if (mix_gives(x) &&
-        (collect(l, s, err) != 0 ||
+        (ledger_collect(l, s, err) != 0 ||
          store_add(l->store, model, EBSP_PUSH_MODEL, x->to_server, err) != 0))
         return -1;
     if (!mix_takes(x))
@@ -351,11 +358,11 @@ int
 ledger_mix_commit(struct ledger *l, const struct mix *m, double *lr,
                   struct err *err)
 {
-    *lr = get_local_rate(l);
+    *lr = ledger_get_local_rate(l);
     if ((m->is_outer ? store_commit : store_commit_plain)(
             l->store, 1 / mix_get_divisor(m), *lr, err) != 0)
         return -1;
-    mark_done(l);
+    ledger_mark_done(l);
     return 0;
 }
 

@@ -7,6 +7,7 @@
 #include "data/assign.h"
 #include "job/job.h"
 #include "nn/parts.h"
+#include "policy/exchange.h"
 #include "policy/host.h"
 #include "policy/mix.h"
 #include "store/store.h"
@@ -41,6 +42,7 @@ struct share {
     uint32_t flags;   /* MSG_ORDER_FRESH, _TERMS, _PARTIAL, _LEVELS */
     struct msg_terms terms;
     struct pile carried; /* of earlier LOCAL orders, in the worker's model */
+    bool has_replica;    /* a model under a decentralized policy */
     /* The server's part of a MIX into that model: it travels with the next
      * order.  A reference, or NULL. */
     struct params *mixed;
@@ -71,6 +73,10 @@ struct ledger {
     /* Of a program, for which `assign` counts mini-batches: what its updates
      * have used, and what was ADDed since. */
     uint64_t samples, steps, added_samples, added_steps;
+    /* Under a decentralized policy the store holds the last snapshot. */
+    bool has_peers;
+    uint32_t n_replicas;
+    struct pile unsaved; /* done since then: in the replicas only */
 };
 
 /* Parameters are initialized from the job's seed.  Everything is borrowed.  A
@@ -124,6 +130,32 @@ int ledger_mix_member(struct ledger *l, struct share *s, const struct mix *m,
 /* At last, if a member gives its model: the update.  *lr: of their steps. */
 int ledger_mix_commit(struct ledger *l, const struct mix *m, double *lr,
                       struct err *err);
+
+/* ledger_peers.c: decentralized policies. */
+/* Before the first order.  ERR_CONFIG if the job needs such a policy. */
+int ledger_set_peers(struct ledger *l, bool has_peers, struct err *err);
+void ledger_count_replica(struct ledger *l, struct share *s);
+/* ERR_CONFIG if the job rules out what an exchange does to this member. */
+int ledger_check_exchange(const struct ledger *l, const struct share *s,
+                          const struct exchange *x,
+                          const struct exchange_member *m, struct err *err);
+/* An exchange has ended.  First, for each member. */
+int ledger_exchange_member(struct ledger *l, struct share *s,
+                           const struct exchange_member *m, struct err *err);
+/* Then the update.  A snapshot takes the models from `get_model`, and sets
+ * x->distance to their consensus distance.  *lr: of the steps that it counts.
+ */
+typedef const float *ledger_model_fn(void *ctx, uint32_t worker);
+int ledger_exchange(struct ledger *l, struct exchange *x,
+                    ledger_model_fn *get_model, void *ctx, double *lr,
+                    struct err *err);
+/* The worker is lost: ledger_forget, and ledger_undo if it had the last model.
+ */
+int ledger_lose(struct ledger *l, struct share *s, struct err *err);
+/* Returns what was done since the last snapshot to the queue. */
+int ledger_undo(struct ledger *l, struct err *err);
+/* Is every mini-batch done or carried? */
+bool ledger_is_computed(const struct ledger *l);
 
 /* Learning rate of the next update if it averages k pushes and `samples` are
  * consumed after it. */

@@ -24,13 +24,19 @@ libebsp_a_SOURCES += \
 	src/coordinator/init_input.c src/coordinator/init_input.h \
 	src/coordinator/init_match.c src/coordinator/init_match.h \
 	src/coordinator/ledger.c src/coordinator/ledger.h \
+	src/coordinator/ledger_impl.h \
+	src/coordinator/ledger_peers.c \
 	src/coordinator/manifest.c src/coordinator/manifest.h \
 	src/coordinator/membership.c \
+	src/coordinator/mix_event.c src/coordinator/mix_event.h \
 	src/coordinator/mixing.c \
 	src/coordinator/orders.c \
 	src/coordinator/param_servers.c src/coordinator/param_servers.h \
 	src/coordinator/param_servers_impl.h \
 	src/coordinator/param_servers_receive.c \
+	src/coordinator/peering.c src/coordinator/peering.h \
+	src/coordinator/peering_exchange.c \
+	src/coordinator/peering_snapshot.c \
 	src/coordinator/program.h \
 	src/coordinator/program_frames.c \
 	src/coordinator/program_join.c \

@@ -46,7 +46,7 @@ coordinator_begin_if_complete(struct coordinator *co)
         return;
     if (coordinator_has_programs(co) && !co->program.has_values)
         program_ask_values(co);
-    else
+    else if (!peering_try_hosts(co))
         coordinator_begin_training(co);
 }
 
@@ -92,17 +92,20 @@ coordinator_leave_policy(struct coordinator *co, struct worker_slot *w,
         w->sums.present_ns += now - w->sums.present_since_ns;
     w->sums.present_since_ns = 0;
     w->trust.bad = w->trust.parked = false;
+    w->peering = (struct slot_peering){.address = w->peering.address};
     if (mixing_defer(w, NEWS_LEAVE)) {
         str_printf(w->news.why, sizeof w->news.why, "%s", why);
         return;
     }
     if (co->phase != COORDINATOR_TRAINING ||
-        policy_host_get_state(co->host, w->rank) == POLICY_HOST_ABSENT)
+        !policy_host_knows(co->host, w->rank))
         return;
     co->clock.now_ns = now;
     events_begin(co->c.events, now, "leave");
     events_uint(co->c.events, "rank", w->rank);
     events_str(co->c.events, "why", why);
+    if (w->share.has_replica && co->ledger.n_replicas == 1)
+        peering_tell_undone(co);
     events_end(co->c.events);
     if (policy_host_get_state(co->host, w->rank) == POLICY_HOST_RUNNING) {
         co->n_given_back += w->share.n;
@@ -110,11 +113,11 @@ coordinator_leave_policy(struct coordinator *co, struct worker_slot *w,
             coordinator_fail(co, &err);
             return;
         }
-    } else {
+    } else if (policy_host_get_state(co->host, w->rank) == POLICY_HOST_HELD) {
         w->sums.held_ns += now - w->held_since_ns;
     }
     co->n_given_back += w->share.carried.n;
-    if (ledger_forget(&co->ledger, &w->share, &err) != 0 ||
+    if (ledger_lose(&co->ledger, &w->share, &err) != 0 ||
         policy_host_leave(co->host, now, w->rank, &err) != 0)
         coordinator_fail(co, &err);
 }
@@ -255,7 +258,8 @@ drop(struct coordinator *co, struct worker_slot *w, const char *text)
 
     w->state = SLOT_ABSENT;
     check_enough(co);
-    if (co->phase >= COORDINATOR_ENDING) { /* the failure names the loss */
+    if (co->phase >= COORDINATOR_ENDING ||
+        co->failure.code) { /* the failure names the loss */
         log_info(co->c.log, "server", "%s", text);
         return;
     }

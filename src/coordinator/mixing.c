@@ -3,59 +3,13 @@
  * Until all have arrived, or their workers are lost, the policy hears nothing:
  * pushes, losses and newcomers wait as news of their slots.  So a mix is one
  * point in the order of events, and is installed wholly or not at all. */
-#include "base/buf.h"
 #include "base/clock.h"
 #include "coordinator/coordinator_impl.h"
+#include "coordinator/mix_event.h"
 
 #include <math.h>
 
-#define SERVER (-1) /* in the event */
-
 /* ---- the mix ---- */
-
-static void
-add_edge(struct buf *b, int64_t to, int64_t from, double weight)
-{
-    buf_addf(b, "%s[%lld,%lld,%.17g]", b->len > 1 ? "," : "", (long long)to,
-             (long long)from, weight);
-}
-
-static void
-mix_event(struct coordinator *co, const struct mix *m)
-{
-    struct buf edges = BUF_INIT(JSON_MAX_BYTES),
-               lost = BUF_INIT(JSON_MAX_BYTES);
-    struct events *e = co->c.events;
-    bool to_server = false;
-
-    buf_adds(&edges, "[");
-    buf_adds(&lost, "[");
-    for (const struct mix_member *x = m->member; x < m->member + m->n; x++) {
-        bool to_worker = x->own + x->from_server > 0;
-
-        if (x->to_server > 0 || !to_worker) {
-            add_edge(&edges, SERVER, x->worker, x->to_server);
-            to_server = true;
-        }
-        if (to_worker) {
-            add_edge(&edges, x->worker, SERVER, x->from_server);
-            add_edge(&edges, x->worker, x->worker, x->own);
-        }
-        if (x->is_lost)
-            buf_addf(&lost, "%s%u", lost.len > 1 ? "," : "", x->worker);
-    }
-    if (to_server)
-        add_edge(&edges, SERVER, SERVER, m->server);
-    buf_adds(&edges, "]");
-    buf_adds(&lost, "]");
-    events_begin(e, co->clock.now_ns, "mix");
-    events_json(e, "edges", edges.bad ? "null" : edges.data);
-    events_json(e, "without", lost.bad ? "null" : lost.data);
-    events_int(e, "outer", m->is_outer);
-    events_end(e);
-    buf_release(&edges);
-    buf_release(&lost);
-}
 
 static int
 ask(struct coordinator *co, const struct mix *m, struct err *err)
@@ -82,7 +36,7 @@ install(struct coordinator *co, struct mix *m, struct err *err)
 
     for (struct mix_member *x = m->member; x < m->member + m->n; x++)
         x->is_lost = co->slot[x->worker].news.what & NEWS_LEAVE;
-    mix_event(co, m);
+    mix_event(co->c.events, co->clock.now_ns, m);
     for (const struct mix_member *x = m->member; x < m->member + m->n; x++) {
         struct worker_slot *w = &co->slot[x->worker];
 

@@ -73,8 +73,12 @@ check_committed(struct coordinator *co, struct err *err)
 static void
 check_due(struct coordinator *co)
 {
-    double epochs = ledger_epochs(&co->ledger);
+    const struct ledger *l = &co->ledger;
+    double epochs =
+        l->has_peers ? ledger_get_progress(l, 0).epochs : ledger_epochs(l);
 
+    if (l->has_peers && ledger_is_computed(l)) /* the end does both */
+        return;
     if (epoch_timer_is_due(&co->eval.timer, epochs))
         coordinator_submit_snapshot(co, false);
     /* After a failure the writer asks for the next one. */
@@ -95,12 +99,13 @@ coordinator_settle(struct coordinator *co)
         log_warn(co->c.log, "events", "%s; training continues", err.text);
     }
     mixing_catch_up(co);
+    peering_install(co);
     coordinator_judge_parked(co);
     if (co->phase == COORDINATOR_TRAINING)
         invite_idle(co);
     if (co->phase != COORDINATOR_TRAINING)
         return;
-    if (ledger_is_done(&co->ledger)) {
+    if (ledger_is_done(&co->ledger) && !co->ledger.has_peers) {
         coordinator_begin_ending(co, NULL);
         return;
     }
@@ -111,6 +116,7 @@ coordinator_settle(struct coordinator *co)
         coordinator_fail(co, &err);
     else
         check_due(co);
+    peering_gather(co);
 }
 
 /* What a replay needs to create the same policy.  `clock` is the time of the
@@ -125,6 +131,8 @@ policy_event(struct coordinator *co)
     events_str(e, "plugin_version", co->c.policy->p.version);
     events_uint(e, "max_workers", policy_host_get_max_workers(co->host));
     events_int(e, "clock", co->clock.now_ns);
+    if (co->ledger.has_peers)
+        events_int(e, "peers", 1);
     events_end(e);
 }
 

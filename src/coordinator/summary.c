@@ -59,6 +59,8 @@ recent_rate(const struct coordinator *co, double trained, uint64_t samples)
     last = (co->rate.n - 1) % RATE_SLOTS;
     first = (co->rate.n - n) % RATE_SLOTS;
     span = seconds(co->rate.past[last].ns - co->rate.past[first].ns);
+    if (co->rate.past[last].samples < co->rate.past[first].samples) /* undone */
+        return 0;
     return span > 0 ? (double)(co->rate.past[last].samples -
                                co->rate.past[first].samples) /
                           span
@@ -115,6 +117,7 @@ coordinator_get_status(const struct coordinator *co,
     st->rate = recent_rate(co, trained, st->samples_session);
     st->loss = co->loss_weight > 0 ? co->loss_sum / co->loss_weight : NAN;
     st->accuracy = co->eval.accuracy;
+    st->own_accuracy = co->peering.own_accuracy;
     st->test_loss = co->eval.loss;
     st->eval_epoch = coordinator_epoch_of(co, co->eval.samples);
     st->measured = coordinator_has_validation(co) ? "validation" : "test";
@@ -272,6 +275,8 @@ fill(const struct coordinator *co, json_t *v)
     PUT("train_loss", number(st.loss));
     PUT("test_loss", number(test.loss));
     PUT("test_accuracy", number(test.accuracy));
+    if (!isnan(co->peering.own_accuracy))
+        PUT("own_accuracy", number(co->peering.own_accuracy));
     PUT("best_accuracy", number(sums.best_accuracy));
     if (co->kept.best)
         PUT("best_model", best_json(co));
@@ -285,6 +290,7 @@ fill(const struct coordinator *co, json_t *v)
     PUT("waiting_share", number(st.waiting_share));
     PUT("bytes_pushed", INT(sums.bytes_pushed));
     PUT("bytes_pulled", INT(sums.bytes_pulled));
+    PUT("bytes_exchanged", INT(sums.bytes_exchanged));
     PUT("servers", servers_json(co));
     PUT("params_hash", json_string(hash));
     PUT("resumed", co->c.resume ? json_true() : json_false());

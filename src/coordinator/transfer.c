@@ -18,10 +18,12 @@ n_floats(const struct worker_slot *w)
 
 /* ---- parameters ---------------------------------------------------------- */
 
+/* A replica is whole before the next command may mix it. */
 uint32_t
 transfer_flag(const struct worker_slot *w)
 {
-    return n_floats(w) > PIECE_MAX ? MSG_ORDER_PIECES : MSG_ORDER_PARAMS;
+    return n_floats(w) > PIECE_MAX && !w->share.has_replica ? MSG_ORDER_PIECES
+                                                            : MSG_ORDER_PARAMS;
 }
 
 static void
@@ -55,7 +57,10 @@ transfer_params(struct worker_slot *w, const struct buf *order,
 
     if (transfer_flag(w) == MSG_ORDER_PARAMS) {
         r = conn_send_summed(w->conn, MSG_ORDER, order->data, order->len, p->v,
-                             all.count * sizeof *p->v, get_sum(p, &all),
+                             all.count * sizeof *p->v,
+                             all.count > PIECE_MAX
+                                 ? wire_hash(p->v, all.count * sizeof *p->v)
+                                 : get_sum(p, &all),
                              on_sent, p, err);
     } else {
         r = conn_send_body(w->conn, MSG_ORDER, order, err);

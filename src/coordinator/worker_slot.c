@@ -75,12 +75,14 @@ on_body(void *ctx, struct conn *c, const struct frame_head *h, const void *body,
     bool is_agent = coordinator_has_programs(w->coordinator);
 
     (void)c;
+    if (peering_has_frame(w->coordinator, h->type))
+        return peering_on_body(w, h, bulk, err);
     if (is_agent && h->type >= MSG_MODEL)
         return program_on_body(w, h, bulk, err);
     switch (h->type) {
     case MSG_READY:
     case MSG_FETCH: /* once: it postpones the deadline for READY */
-        if (w->state != SLOT_JOINED || h->bulk_len ||
+        if (w->state != SLOT_JOINED || w->peering.is_invited || h->bulk_len ||
             (h->type == MSG_FETCH ? w->fetched || is_agent
                                   : is_agent && !w->program.is_accepted))
             return fail_unexpected(h, err);
@@ -126,6 +128,18 @@ limit_time(int64_t *ns, int64_t since_ns)
         *ns = passed;
 }
 
+void
+slot_become_ready(struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+
+    w->held_since_ns = clock_now_ns();
+    w->state = SLOT_READY;
+    if (coordinator_has_programs(co))
+        slot_get_hand(w)->takes_part = true;
+    coordinator_worker_ready(co, w);
+}
+
 static int
 on_ready(struct worker_slot *w, const void *body, size_t n, struct err *err)
 {
@@ -145,11 +159,8 @@ on_ready(struct worker_slot *w, const void *body, size_t n, struct err *err)
                        (unsigned long long)co->c.data->hash);
     w->sums.setup_ns = m.setup_ns;
     limit_time(&w->sums.setup_ns, co->clock.made_ns);
-    w->held_since_ns = clock_now_ns();
-    w->state = SLOT_READY;
-    if (coordinator_has_programs(co))
-        slot_get_hand(w)->takes_part = true;
-    coordinator_worker_ready(co, w);
+    if (!peering_invite(w))
+        slot_become_ready(w);
     return 0;
 }
 
@@ -241,6 +252,8 @@ on_frame(void *ctx, struct conn *c, const struct frame_head *h,
     int64_t now;
 
     (void)bulk;
+    if (peering_has_frame(w->coordinator, h->type))
+        return peering_on_frame(w, h, body, err);
     if (h->type >= MSG_MODEL)
         return program_on_frame(w, h, body, err);
     switch (h->type) {

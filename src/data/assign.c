@@ -253,6 +253,19 @@ assign_give_back(struct assign *a, const struct data_cursor *c, struct err *err)
     return 0;
 }
 
+int
+assign_undo(struct assign *a, const struct data_cursor *c, size_t n,
+            struct err *err)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (!cursors_add(&a->back, &c[i]))
+            return err_nomem(err);
+        a->n_done -= c[i].count;
+    }
+    assign_count_epochs(a);
+    return 0;
+}
+
 uint64_t
 assign_get_done(const struct assign *a)
 {

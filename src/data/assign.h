@@ -83,6 +83,9 @@ uint32_t assign_peek_epoch(const struct assign *a, uint32_t worker);
 void assign_done(struct assign *a, const struct data_cursor *c);
 int assign_give_back(struct assign *a, const struct data_cursor *c,
                      struct err *err);
+/* Returns mini-batches that are done to the queue: their work is lost. */
+int assign_undo(struct assign *a, const struct data_cursor *c, size_t n,
+                struct err *err);
 uint64_t assign_get_done(const struct assign *a);  /* samples, all epochs */
 uint64_t assign_get_total(const struct assign *a); /* samples to be used */
 /* For tests: number of epochs with every sample done. */

@@ -24,7 +24,8 @@ static json_t *
 describe(const struct sim_result *r, json_t *curve, struct err *err)
 {
     json_t *v = json_pack(
-        "{s:s, s:n, s:f, s:I, s:I, s:f, s:f, s:f, s:I, s:I, s:I, s:I, s:f}",
+        "{s:s, s:n, s:f, s:I, s:I, s:f, s:f, s:f, s:I, s:I, s:I, s:I, s:I, "
+        "s:f}",
         "status", "done", "failure", "seconds", r->seconds, "samples",
         (json_int_t)r->samples, "updates", (json_int_t)r->updates,
         "samples_per_second",
@@ -32,7 +33,8 @@ describe(const struct sim_result *r, json_t *curve, struct err *err)
         r->waiting_share, "mean_staleness", r->mean_staleness, "max_staleness",
         (json_int_t)r->max_staleness, "bytes_pushed",
         (json_int_t)r->bytes_pushed, "bytes_pulled",
-        (json_int_t)r->bytes_pulled, "workers_lost", (json_int_t)r->lost,
+        (json_int_t)r->bytes_pulled, "bytes_exchanged",
+        (json_int_t)r->bytes_exchanged, "workers_lost", (json_int_t)r->lost,
         "eval_seconds", 0.0);
 
     if (v && result_take_curve(v, curve) == 0)

@@ -95,6 +95,7 @@ read_policy(struct event *e, struct err *err)
                  err) != 0)
         return -1;
     v->max_workers = (uint32_t)workers;
+    v->has_peers = jcur_has(&e->at, "peers");
     return 0;
 }
 
@@ -209,7 +210,7 @@ read_commit(struct event *e, struct err *err)
     v->is_covered = jcur_has(&e->at, "covered");
     return get_count(e, "version", &v->version, err) != 0 ||
            get_count(e, "samples", &v->samples, err) != 0 ||
-           get_u32(e, "pushes", 1, UINT32_MAX, &v->pushes, err) != 0 ||
+           get_u32(e, "pushes", 0, UINT32_MAX, &v->pushes, err) != 0 ||
            get_measure(e, "weight", &v->weight, err) != 0 ||
            get_measure(e, "lr", &v->lr, err) != 0;
 }
@@ -218,9 +219,21 @@ static int
 read_mix(struct event *e, struct err *err)
 {
     struct jcur edges = jcur_key(&e->at, "edges");
+    struct jcur range = jcur_key(&e->at, "range");
+    struct event_mix *v = &e->mix;
 
-    e->mix.is_outer = json_integer_value(json_object_get(e->at.v, "outer"));
-    return jcur_array(&edges, 0, &e->mix.n_edges, err);
+    v->is_outer = json_integer_value(json_object_get(e->at.v, "outer"));
+    v->is_packed = jcur_has(&e->at, "packed");
+    v->keeps_mean = jcur_has(&e->at, "mean");
+    v->rate = v->end = 1;
+    if (range.v && json_unpack(range.v, "[FF!]", &v->begin, &v->end) != 0)
+        return jcur_fail(&range, err, "expected [begin, end]");
+    return get_count(e, "id", &v->id, err) != 0 ||
+           get_count(e, "bytes", &v->bytes, err) != 0 ||
+           get_measure(e, "distance", &v->distance, err) != 0 ||
+           jcur_num_or(&e->at, "rate", 0, 1, &v->rate, err) != 0 ||
+           jcur_num_or(&e->at, "took", 0, 1e9, &v->took_s, err) != 0 ||
+           jcur_array(&edges, 0, &v->n_edges, err) != 0;
 }
 
 static int
@@ -318,6 +331,7 @@ static const struct kind {
     [EVENT_END] = {"end", false, read_end},
     [EVENT_EVAL] = {"eval", false, read_eval},
     [EVENT_FAILURE] = {"failure", false, read_failure},
+    [EVENT_GATHER] = {"gather", false, NULL},
     [EVENT_HELLO] = {"hello", true, read_hello},
     [EVENT_IDLE] = {"idle", true, NULL},
     [EVENT_JOIN] = {"join", true, NULL},
@@ -439,21 +453,21 @@ event_get_edge(const struct event *e, size_t i, struct ebsp_edge *to,
     struct jcur all = jcur_key(&e->at, "edges"), at = jcur_at(&all, i);
     json_int_t a, b;
 
-    if (json_unpack(at.v, "[IIF!]", &a, &b, &to->weight) != 0 || a < -1 ||
+    if (json_unpack(at.v, "[IIF!]", &a, &b, &to->weight) != 0 || a < -2 ||
         a >= JOB_MAX_WORKERS || b < -1 || b >= JOB_MAX_WORKERS)
         return jcur_fail(&at, err, "expected [to, from, weight]");
-    to->to = a < 0 ? EBSP_SERVER : (uint32_t)a;
+    to->to = a == -2 ? EBSP_GROUP : a < 0 ? EBSP_SERVER : (uint32_t)a;
     to->from = b < 0 ? EBSP_SERVER : (uint32_t)b;
     return 0;
 }
 
 bool
-event_is_without(const struct event *e, uint32_t rank)
+event_lists(const struct event *e, const char *key, uint32_t rank)
 {
-    const json_t *lost = json_object_get(e->at.v, "without");
+    const json_t *list = json_object_get(e->at.v, key);
 
-    for (size_t i = 0; i < json_array_size(lost); i++)
-        if (json_integer_value(json_array_get(lost, i)) == rank)
+    for (size_t i = 0; i < json_array_size(list); i++)
+        if (json_integer_value(json_array_get(list, i)) == rank)
             return true;
     return false;
 }

@@ -27,6 +27,7 @@ enum event_kind {
     EVENT_END,
     EVENT_EVAL,
     EVENT_FAILURE,
+    EVENT_GATHER,
     EVENT_HELLO,
     EVENT_IDLE,
     EVENT_JOIN,
@@ -75,6 +76,7 @@ struct event_policy { /* all are required */
     const char *spec, *plugin_version;
     uint32_t max_workers;
     int64_t clock_ns; /* the policy's clock at this event */
+    bool has_peers;   /* it is decentralized; absent: false */
 };
 
 struct event_start {
@@ -133,6 +135,12 @@ struct event_commit {
 struct event_mix {
     size_t n_edges; /* event_get_edge returns them */
     bool is_outer;
+    /* Of an exchange between workers, or a snapshot of their models. */
+    int64_t id; /* 0: it is a mix through the server */
+    bool is_packed, keeps_mean;
+    double rate, begin, end; /* absent: 1, 0, 1 */
+    double distance, took_s;
+    int64_t bytes;
 };
 
 /* The other values of a note are the policy's own. */
@@ -204,7 +212,7 @@ int event_get_dealt(const struct event *e, size_t i, struct data_cursor *to,
                     struct err *err);
 int event_get_edge(const struct event *e, size_t i, struct ebsp_edge *to,
                    struct err *err);
-/* Was this worker lost in the mix? */
-bool event_is_without(const struct event *e, uint32_t rank);
+/* Is the worker in a list of a mix, such as "without"? */
+bool event_lists(const struct event *e, const char *key, uint32_t rank);
 
 #endif

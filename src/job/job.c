@@ -29,7 +29,8 @@ static const char *const job_keys[] = {
     "seed",        "checkpoint_every", "checkpoint_keep", "eval_every",
     "max_seconds", "target_accuracy",  "early_stopping",  "min_delta",
     "best_by",     "faults",           "emulate",         "hosts",
-    "ways",        "origin",           "$schema",         NULL,
+    "ways",        "origin",           "eval_workers",    "$schema",
+    NULL,
 };
 
 /* root: the job.  Called after read_scalars; see job_codec. */
@@ -81,7 +82,7 @@ static int
 read_scalars(struct job *j, const struct jcur *root, struct err *err)
 {
     int64_t workers = JOB_DEFAULT_WORKERS, threads = 1, epochs = 1, seed = 1;
-    int64_t keep = 2;
+    int64_t keep = 2, eval_workers = 0;
     int progress = PROGRESS_SAMPLES;
 
     j->name = "unnamed";
@@ -104,6 +105,8 @@ read_scalars(struct job *j, const struct jcur *root, struct err *err)
         jcur_int_or(root, "checkpoint_keep", 1, 1 << 20, &keep, err) != 0 ||
         jcur_num_or(root, "eval_every", 0, INFINITY, &j->eval_every, err) !=
             0 ||
+        jcur_int_or(root, "eval_workers", 0, JOB_MAX_WORKERS, &eval_workers,
+                    err) != 0 ||
         jcur_num_or(root, "max_seconds", 0, INFINITY, &j->max_seconds, err) !=
             0 ||
         jcur_num_or(root, "target_accuracy", 0, 1, &j->target_accuracy, err) !=
@@ -113,6 +116,7 @@ read_scalars(struct job *j, const struct jcur *root, struct err *err)
     j->workers = (uint32_t)workers;
     j->threads = (uint32_t)threads;
     j->seed = (uint64_t)seed;
+    j->eval_workers = (uint32_t)eval_workers;
     j->checkpoint_keep = (uint32_t)keep;
     j->progress = (enum lr_progress)progress;
     return has_command(j) ? 0 : batch_read(j, root, err);

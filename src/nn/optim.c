@@ -33,10 +33,11 @@ struct optim {
 /* ---- "optimizer" of a job ---- */
 
 const char *const optim_kind_names[] = {"sgd", "adam", "adamw", NULL};
+const char *const optim_momentum_names[] = {"gradient", "movement", NULL};
 
 static const char *const sgd_keys[] = {
-    "type",         "lr",        "momentum",   "nesterov",
-    "weight_decay", "clip_norm", "clip_value", NULL};
+    "type",      "lr",         "momentum",    "nesterov", "weight_decay",
+    "clip_norm", "clip_value", "momentum_of", "tracking", NULL};
 static const char *const adam_keys[] = {
     "type",         "lr",        "beta1",      "beta2", "epsilon",
     "weight_decay", "clip_norm", "clip_value", NULL};
@@ -112,13 +113,37 @@ read_numbers(struct optim_config *c, const struct jcur *o, struct err *err)
     return 0;
 }
 
+static int
+read_decentralized(struct optim_config *c, const struct jcur *o,
+                   struct err *err)
+{
+    struct jcur of = jcur_key(o, "momentum_of"),
+                tracking = jcur_key(o, "tracking");
+    int is_movement = 0;
+
+    if (jcur_enum_or(o, "momentum_of", optim_momentum_names, &is_movement,
+                     err) != 0 ||
+        jcur_bool_or(o, "tracking", &c->tracking, err) != 0)
+        return -1;
+    if (c->tracking && c->momentum > 0)
+        return jcur_fail(&tracking, err, "needs a \"momentum\" of 0");
+    if (is_movement && c->nesterov)
+        return jcur_fail(&of, err, "\"movement\" excludes \"nesterov\"");
+    if (is_movement) {
+        c->movement = c->momentum;
+        c->momentum = 0;
+    }
+    return 0;
+}
+
 int
 optim_config_parse(struct optim_config *c, const struct jcur *o,
                    struct err *err)
 {
-    if (read_kind(c, o, sgd_keys, adam_keys, err) != 0)
+    if (read_kind(c, o, sgd_keys, adam_keys, err) != 0 ||
+        read_numbers(c, o, err) != 0)
         return -1;
-    return read_numbers(c, o, err);
+    return read_decentralized(c, o, err);
 }
 
 int
@@ -276,6 +301,21 @@ optim_norm(const struct segtab *t, const float *grad)
         if (t->seg[i].kind != SEGMENT_STAT)
             sum += vec_sumsq(grad + t->seg[i].offset, t->seg[i].count);
     return sqrt(sum);
+}
+
+double
+optim_square_distance(const struct segtab *t, const float *a, const float *b,
+                      size_t first, size_t end)
+{
+    double sum = 0;
+
+    for (const struct segment *s = t->seg; s < t->seg + t->n; s++) {
+        size_t at, n = segment_clip(s, first, end, &at);
+
+        if (s->kind != SEGMENT_STAT)
+            sum += vec_square_distance(a + at, b + at, n);
+    }
+    return sum;
 }
 
 /* base^n by squaring: pow() may differ in the last bit between C libraries. */

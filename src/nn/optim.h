@@ -14,6 +14,7 @@ struct jcur;
 
 enum optim_kind { OPTIM_SGD, OPTIM_ADAM, OPTIM_ADAMW };
 extern const char *const optim_kind_names[];
+extern const char *const optim_momentum_names[]; /* of "momentum_of" */
 
 /* "optimizer" of a job; errors are ERR_CONFIG with position and path.  Formulas
  * and defaults are PyTorch's, except that weight decay applies to
@@ -29,6 +30,9 @@ struct optim_config {
     double clip_norm;  /* limit of the L2 norm, after clip_value; 0: off */
     uint32_t n_groups; /* above 0: a program's optimizer, see below */
     bool scaled;       /* "outer", sgd: momentum in units of the local rate */
+    /* For sgd under decentralized policies: worker/replica.c applies them. */
+    double movement; /* momentum of the model's movement; `momentum` is 0 */
+    bool tracking;
 };
 int optim_config_parse(struct optim_config *c, const struct jcur *optimizer,
                        struct err *err);
@@ -92,5 +96,8 @@ uint64_t optim_get_count(const struct optim *o);
 void optim_set_count(struct optim *o, uint64_t n_updates);
 /* L2 norm over trained segments. */
 double optim_norm(const struct segtab *t, const float *grad);
+/* The square of that norm for a - b, within the floats first .. end - 1. */
+double optim_square_distance(const struct segtab *t, const float *a,
+                             const float *b, size_t first, size_t end);
 
 #endif

@@ -45,6 +45,16 @@ struct segtab {
     size_t n_params; /* elements, without statistics and gaps */
 };
 
+/* How many of its floats lie within first .. end - 1; they begin at *at. */
+static inline size_t
+segment_clip(const struct segment *s, size_t first, size_t end, size_t *at)
+{
+    *at = s->offset > first ? s->offset : first;
+    if (end > s->offset + s->count)
+        end = s->offset + s->count;
+    return end > *at ? end - *at : 0;
+}
+
 /* A 64-bit hash of names, kinds, shapes and offsets: tables with the same
  * fingerprint describe the same vector. */
 uint64_t segtab_fingerprint(const struct segtab *t);

@@ -9,8 +9,6 @@
 #include <math.h>
 #include <string.h>
 
-/* Pending timers: a policy with more does not let them expire. */
-#define MAX_TIMERS(n_workers) (16 * (size_t)(n_workers) + 1024)
 /* Pushes that wait for a COMMIT; each takes 16 bytes of bookkeeping. */
 #define MAX_ADDED ((size_t)1 << 26)
 /* Consecutive DROPs without a COMMIT, after which training is taken to make no
@@ -52,9 +50,9 @@ policy_host_get_held(struct policy_host *h, const char *what, uint32_t worker,
 static int
 do_add(struct policy_host *h, const struct ebsp_action *a)
 {
-    const struct policy_host_driver *d = h->config.driver;
     struct policy_host_worker *w =
         policy_host_get_held(h, "ADD", a->worker, true);
+    struct policy_host_command add = {.kind = a->kind, .weight = a->weight};
 
     if (!w)
         return -1;
@@ -69,8 +67,8 @@ do_add(struct policy_host *h, const struct ebsp_action *a)
         h->added = v;
         h->cap_added *= 2;
     }
-    if (d->add && d->add(h->config.ctx, a->worker, a->weight, &h->err) != 0)
-        return policy_host_driver_failed(h, "add");
+    if (policy_host_command(h, a->worker, &add) != 0)
+        return -1;
     w->has_push = false;
     w->carries = w->is_local;
     if (w->is_local)
@@ -81,30 +79,37 @@ do_add(struct policy_host *h, const struct ebsp_action *a)
     return 0;
 }
 
+int
+policy_host_count_push(struct policy_host *h, uint32_t worker,
+                       uint64_t staleness)
+{
+    uint64_t last = POLICY_HOST_HISTOGRAM - 1;
+
+    if ((h->bounds.flags & EBSP_BOUND_STALENESS) &&
+        staleness > h->bounds.max_staleness)
+        return policy_host_fail(h,
+                                "promised a staleness of at most %llu, but the "
+                                "push of worker %u is %llu updates old",
+                                (unsigned long long)h->bounds.max_staleness,
+                                worker, (unsigned long long)staleness);
+    h->stats.sum_staleness += staleness;
+    h->stats.applied++;
+    if (staleness > h->stats.max_staleness)
+        h->stats.max_staleness = staleness;
+    h->histogram[staleness < last ? staleness : last]++;
+    return 0;
+}
+
 /* The staleness of a push is the number of updates between the parameters it
  * was computed on and the update that applies it. */
 int
 policy_host_count_staleness(struct policy_host *h)
 {
-    for (size_t i = 0; i < h->n_added; i++) {
-        const struct policy_host_added *push = &h->added[i];
-        uint64_t s = h->stats.version - push->base_version;
-
-        if ((h->bounds.flags & EBSP_BOUND_STALENESS) &&
-            s > h->bounds.max_staleness)
-            return policy_host_fail(
-                h,
-                "promised a staleness of at most %llu, but the "
-                "push of worker %u is %llu updates old",
-                (unsigned long long)h->bounds.max_staleness, push->worker,
-                (unsigned long long)s);
-        h->stats.sum_staleness += s;
-        h->stats.applied++;
-        if (s > h->stats.max_staleness)
-            h->stats.max_staleness = s;
-        h->histogram[s < POLICY_HOST_HISTOGRAM ? s
-                                               : POLICY_HOST_HISTOGRAM - 1]++;
-    }
+    for (const struct policy_host_added *a = h->added;
+         a < h->added + h->n_added; a++)
+        if (policy_host_count_push(h, a->worker,
+                                   h->stats.version - a->base_version) != 0)
+            return -1;
     return 0;
 }
 
@@ -146,7 +151,6 @@ do_commit(struct policy_host *h, const struct ebsp_action *a)
 static int
 do_drop(struct policy_host *h, const struct ebsp_action *a)
 {
-    const struct policy_host_driver *d = h->config.driver;
     struct policy_host_worker *w =
         policy_host_get_held(h, "DROP", a->worker, true);
 
@@ -158,12 +162,10 @@ do_drop(struct policy_host *h, const struct ebsp_action *a)
             "has dropped %llu pushes in a row and committed "
             "nothing",
             (unsigned long long)h->n_drops);
-    if (d->drop && d->drop(h->config.ctx, a->worker, &h->err) != 0)
-        return policy_host_driver_failed(h, "drop");
     w->has_push = false;
     w->carries &= w->is_local;
-    h->stats.dropped++;
-    return 0;
+    return policy_host_command(h, a->worker,
+                               &(struct policy_host_command){.kind = a->kind});
 }
 
 static const char *
@@ -199,6 +201,8 @@ check_release(const struct policy_host *h, const struct policy_host_worker *w,
         return "EBSP_RELEASE_KEEP, but it has no parameters yet";
     if (a->contribution > EBSP_PUSH_LOCAL)
         return "unknown contribution";
+    if (h->has_peers && a->contribution != EBSP_PUSH_LOCAL)
+        return "the orders of a decentralized policy are LOCAL";
     if (!isfinite(a->lr_factor) || a->lr_factor < 0)
         return "lr_factor is not a number from 0";
     if ((h->config.lacks & EBSP_CAN_LOCAL_STEPS) &&
@@ -219,12 +223,10 @@ check_release(const struct policy_host *h, const struct policy_host_worker *w,
 static int
 do_release(struct policy_host *h, const struct ebsp_action *a)
 {
-    const struct policy_host_driver *d = h->config.driver;
     struct policy_host_worker *w =
         policy_host_get_held(h, "RELEASE", a->worker, false);
     const char *why = w ? check_release(h, w, a) : NULL;
     struct policy_host_release how;
-    bool finished = false;
 
     if (!w)
         return -1;
@@ -247,9 +249,10 @@ do_release(struct policy_host *h, const struct ebsp_action *a)
         how.end = a->end;
         how.draw = a->draw;
     }
-    if (d->release &&
-        d->release(h->config.ctx, a->worker, &how, &finished, &h->err) != 0)
-        return policy_host_driver_failed(h, "release");
+    if (policy_host_command(
+            h, a->worker,
+            &(struct policy_host_command){.kind = a->kind, .how = how}) != 0)
+        return -1;
     w->state = POLICY_HOST_RUNNING;
     w->released_ns = h->now_ns;
     w->is_local = how.contribution == EBSP_PUSH_LOCAL;
@@ -263,8 +266,6 @@ do_release(struct policy_host *h, const struct ebsp_action *a)
     h->stats.releases++;
     if (!clocks_has(&h->clocks, a->worker))
         clocks_enter(&h->clocks, a->worker, w->clock);
-    if (finished)
-        h->finished[h->n_finished++] = a->worker;
     return 0;
 }
 
@@ -276,7 +277,7 @@ do_wake(struct policy_host *h, const struct ebsp_action *a)
     if (at_ns == h->now_ns && h->sent.event.kind == EBSP_EVENT_WAKE &&
         ++h->n_spins > MAX_SPINS)
         return policy_host_fail(h, "asks to be woken at once for ever");
-    if (h->timers.n >= MAX_TIMERS(h->config.max_workers))
+    if (h->timers.n >= POLICY_HOST_MAX_PENDING(h->config.max_workers))
         return policy_host_fail(h, "has %zu timers pending", h->timers.n);
     if (time_queue_put(&h->timers, at_ns, a->cookie) != 0)
         return err_nomem(&h->err);
@@ -289,7 +290,9 @@ enum {
     USES_TIME = 4,
     USES_HOW = 8,
     USES_FLAGS = 16,
-    USES_EDGES = 32
+    USES_EDGES = 32,
+    USES_COOKIE = 64,
+    USES_RANGE = 128
 };
 
 static const struct action_kind {
@@ -300,12 +303,18 @@ static const struct action_kind {
     [EBSP_ACTION_ADD] = {"ADD", USES_WORKER | USES_WEIGHT, do_add},
     [EBSP_ACTION_COMMIT] = {"COMMIT", USES_WEIGHT | USES_FLAGS, do_commit},
     [EBSP_ACTION_DROP] = {"DROP", USES_WORKER, do_drop},
-    [EBSP_ACTION_RELEASE] = {"RELEASE", USES_WORKER | USES_HOW | USES_FLAGS,
+    [EBSP_ACTION_RELEASE] = {"RELEASE",
+                             USES_WORKER | USES_HOW | USES_RANGE | USES_FLAGS,
                              do_release},
-    [EBSP_ACTION_WAKE] = {"WAKE", USES_TIME, do_wake},
+    [EBSP_ACTION_WAKE] = {"WAKE", USES_TIME | USES_COOKIE, do_wake},
     [EBSP_ACTION_MIX] = {"MIX", USES_WEIGHT | USES_FLAGS | USES_EDGES,
                          policy_host_defer},
 };
+
+/* MIX of a decentralized policy. */
+static const struct action_kind exchange_kind = {
+    "MIX", USES_WEIGHT | USES_FLAGS | USES_EDGES | USES_COOKIE | USES_RANGE,
+    policy_host_order_exchange};
 
 int
 policy_host_run(struct policy_host *h, const struct ebsp_action *a)
@@ -327,15 +336,17 @@ get_stray_field(const struct ebsp_action *a, unsigned uses)
         return "worker";
     if (!(uses & USES_WEIGHT) && a->weight != 0)
         return "weight";
-    if (!(uses & USES_TIME) && (a->at_ns != 0 || a->cookie != 0))
-        return a->at_ns != 0 ? "at_ns" : "cookie";
+    if (!(uses & USES_TIME) && a->at_ns != 0)
+        return "at_ns";
+    if (!(uses & USES_COOKIE) && a->cookie != 0)
+        return "cookie";
+    if (!(uses & USES_RANGE) && (a->begin != 0 || a->end != 0))
+        return a->begin != 0 ? "begin" : "end";
     if (!(uses & USES_FLAGS) && a->flags != 0)
         return "flags";
     if (!(uses & USES_HOW)) {
         if (a->limit_ns != 0)
             return "limit_ns";
-        if (a->begin != 0 || a->end != 0)
-            return a->begin != 0 ? "begin" : "end";
         if (a->draw != 0)
             return "draw";
         if (a->steps != 0 || a->batch != 0)
@@ -396,7 +407,8 @@ policy_host_act(void *ctx, const struct ebsp_action *a)
     }
     if (a->kind >= ARRAY_LEN(kinds) || !kinds[a->kind].run)
         return policy_host_fail(h, "unknown action kind %u", a->kind);
-    kind = &kinds[a->kind];
+    kind = a->kind == EBSP_ACTION_MIX && h->has_peers ? &exchange_kind
+                                                      : &kinds[a->kind];
     stray = get_stray_field(a, kind->uses);
     if (stray)
         return policy_host_fail(h, "%s with a value in \"%s\", expected 0",

@@ -8,24 +8,23 @@
 #include "base/mem.h"
 #include "policy/abi.h"
 
-#include <string.h>
-
-#define MAX_DEFERRED(n_workers) (16 * (size_t)(n_workers) + 1024)
-
-/* NULL, or what is wrong with the fields of a MIX. */
-static const char *
-check_fields(const struct policy_host *h, const struct ebsp_action *a)
+const char *
+policy_host_check_mix(const struct policy_host *h, const struct ebsp_action *a)
 {
+    uint64_t n = h->config.max_workers;
+
     if (h->config.lacks & EBSP_CAN_MIX)
         return "this way of running cannot do it";
     if (!h->is_started)
         return "START has not come yet";
-    if (a->flags & ~EBSP_MIX_OUTER)
+    if (!h->has_peers && (a->flags & ~EBSP_MIX_OUTER))
         return "flags other than EBSP_MIX_OUTER";
+    if (a->flags & ~(EBSP_MIX_OUTER | EBSP_MIX_REPORT | EBSP_MIX_PACKED))
+        return "unknown flags";
     if (a->weight < 0 || a->weight > 1)
         return "a weight outside of 0 to 1";
     if (!a->edges || a->n_edges == 0 ||
-        a->n_edges > 3 * (uint64_t)h->config.max_workers + 1)
+        a->n_edges > (h->has_peers ? n * n : 3 * n + 1))
         return "no edges, or more than there can be";
     if (a->edge_stride < sizeof *a->edges || a->edge_stride > ABI_MAX_SIZE)
         return "edge_stride is not the size of an edge";
@@ -35,19 +34,16 @@ check_fields(const struct policy_host *h, const struct ebsp_action *a)
 static int
 read_mix(struct policy_host *h, const struct ebsp_action *a, struct mix *m)
 {
-    const char *wrong = check_fields(h, a);
+    const char *wrong = policy_host_check_mix(h, a);
     struct err why = ERR_INIT;
     struct ebsp_edge *edge;
     int r;
 
     if (wrong)
         return policy_host_fail(h, "MIX: %s", wrong);
-    edge = mem_alloc(a->n_edges, sizeof *edge);
+    edge = mix_copy_edges(a);
     if (!edge)
         return err_nomem(&h->err);
-    for (size_t i = 0; i < a->n_edges; i++)
-        memcpy(&edge[i], (const char *)a->edges + i * a->edge_stride,
-               sizeof *edge);
     r = mix_init(m, edge, a->n_edges, a->weight > 0 ? a->weight : 1, &why);
     m->is_outer = a->flags & EBSP_MIX_OUTER;
     mem_free(edge);
@@ -136,7 +132,7 @@ policy_host_defer(struct policy_host *h, const struct ebsp_action *a)
 {
     struct policy_host_deferred *d;
 
-    if (h->n_deferred >= MAX_DEFERRED(h->config.max_workers))
+    if (h->n_deferred >= POLICY_HOST_MAX_PENDING(h->config.max_workers))
         return policy_host_fail(h, "%zu actions behind a MIX", h->n_deferred);
     d = mem_alloc(1, sizeof *d);
     if (!d)

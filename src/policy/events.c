@@ -7,6 +7,8 @@
 
 /* Consecutive WAKEs, without any other event. */
 #define MAX_WAKES 100000
+/* MIXED events without a push between them. */
+#define MAX_REPORTS(n_workers) (100 * (uint64_t)(n_workers) + 10000)
 
 static void
 tell_progress(const struct policy_host *h, struct ebsp_event *e)
@@ -68,6 +70,10 @@ deliver_leave(struct policy_host *h, uint32_t worker, uint32_t reason)
 {
     struct policy_host_worker *w = &h->workers[worker];
 
+    if (h->has_peers && reason == EBSP_LEAVE_FINISHED)
+        h->peers[worker].has_finished = true;
+    else if (h->has_peers && policy_host_cancel_commands(h, worker) != 0)
+        return -1;
     if (w->has_push) {
         w->has_push = false;
         h->stats.dropped++;
@@ -77,7 +83,7 @@ deliver_leave(struct policy_host *h, uint32_t worker, uint32_t reason)
     }
     if (w->state == POLICY_HOST_RUNNING)
         h->stats.running--;
-    else
+    else if (w->state == POLICY_HOST_HELD)
         h->stats.held--;
     w->state = POLICY_HOST_ABSENT;
     clocks_leave(&h->clocks, worker);
@@ -160,7 +166,9 @@ policy_host_join(struct policy_host *h, int64_t now_ns, uint32_t worker,
     } else if (h->is_started && (h->config.lacks & EBSP_CAN_ELASTIC)) {
         err_set(&h->err, ERR_BUG, "worker %u joins after the start", worker);
     } else {
-        *w = (struct policy_host_worker){.state = POLICY_HOST_HELD};
+        *w = (struct policy_host_worker){
+            .state = POLICY_HOST_HELD,
+            .has_params = w->has_params && policy_host_knows(h, worker)};
         w->clock = clocks_least(&h->clocks, 0);
         h->stats.held++;
         prepare(h, EBSP_EVENT_JOIN, worker)->clock = w->clock;
@@ -222,6 +230,7 @@ policy_host_push(struct policy_host *h, int64_t now_ns, uint32_t worker,
     h->stats.running--;
     h->stats.held++;
     h->stats.pushes++;
+    h->n_reports = 0;
     if (gap > h->stats.max_gap)
         h->stats.max_gap = gap;
     e = prepare(h, EBSP_EVENT_PUSH, worker);
@@ -255,7 +264,7 @@ policy_host_leave(struct policy_host *h, int64_t now_ns, uint32_t worker,
 {
     if (begin(h, now_ns, err) != 0)
         return -1;
-    if (policy_host_get_state(h, worker) != POLICY_HOST_ABSENT &&
+    if (policy_host_knows(h, worker) &&
         deliver_leave(h, worker, EBSP_LEAVE_LOST) == 0)
         flush_finished(h);
     return end(h, err);
@@ -308,6 +317,43 @@ policy_host_resume(struct policy_host *h, struct err *err)
     if (h->err.code == ERR_OK && policy_host_run_deferred(h) == 0 &&
         flush_finished(h) == 0)
         deliver_timers(h);
+    return end(h, err);
+}
+
+int
+policy_host_exchanged(struct policy_host *h, int64_t now_ns, struct exchange *x,
+                      struct err *err)
+{
+    struct exchange was = *x;
+
+    if (begin(h, now_ns, err) != 0)
+        return -1;
+    if (policy_host_end_exchange(h, x) == 0 && flush_finished(h) == 0 &&
+        (was.flags & EBSP_MIX_REPORT)) {
+        struct ebsp_event *e = prepare(h, EBSP_EVENT_MIXED, EBSP_NO_WORKER);
+
+        e->cookie = was.cookie;
+        e->distance = was.distance;
+        if (++h->n_reports > MAX_REPORTS(h->most))
+            policy_host_fail(h, "mixes for ever: %llu times without a push",
+                             (unsigned long long)h->n_reports);
+        else
+            dispatch(h);
+    }
+    return end(h, err);
+}
+
+int
+policy_host_snapshot(struct policy_host *h, int64_t now_ns, struct err *err)
+{
+    if (begin(h, now_ns, err) != 0)
+        return -1;
+    if (!h->has_peers || !h->is_started || h->exchanges.has_snapshot) {
+        err_set(&h->err, ERR_BUG, "no snapshot can be asked for here");
+    } else {
+        prepare(h, EBSP_EVENT_SNAPSHOT, EBSP_NO_WORKER);
+        dispatch(h);
+    }
     return end(h, err);
 }
 

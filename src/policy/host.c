@@ -14,7 +14,8 @@ policy_host_kind_name(uint32_t kind)
     static const char *const names[] = {
         [EBSP_EVENT_START] = "START", [EBSP_EVENT_PUSH] = "PUSH",
         [EBSP_EVENT_JOIN] = "JOIN",   [EBSP_EVENT_LEAVE] = "LEAVE",
-        [EBSP_EVENT_WAKE] = "WAKE",
+        [EBSP_EVENT_WAKE] = "WAKE",   [EBSP_EVENT_SNAPSHOT] = "SNAPSHOT",
+        [EBSP_EVENT_MIXED] = "MIXED",
     };
 
     return kind < ARRAY_LEN(names) ? names[kind] : NULL;
@@ -81,10 +82,25 @@ policy_host_read_bounds(struct policy_host *h)
 }
 
 static int
+decentralize(struct policy_host *h)
+{
+    if (h->config.lacks & EBSP_CAN_PEERS)
+        return policy_host_fail(
+            h, "lets workers exchange their models, which programs and "
+               "parameter servers (--servers) cannot do: the one keeps its "
+               "model inside its process, the other would hold nothing");
+    h->peers = mem_alloc(h->config.max_workers, sizeof *h->peers);
+    h->has_peers = h->peers != NULL;
+    return h->has_peers ? 0 : err_nomem(&h->err);
+}
+
+static int
 create_policy(struct policy_host *h)
 {
     const struct ebsp_policy *p = &h->config.lib->p;
 
+    if ((p->needs & EBSP_CAN_PEERS) && decentralize(h) != 0)
+        return -1;
     if (p->needs & h->config.lacks & (EBSP_CAN_MIX | EBSP_CAN_PARTS))
         return policy_host_fail(
             h, "works on the models of the workers, which programs and "
@@ -100,7 +116,11 @@ create_policy(struct policy_host *h)
     watchdog_leave();
     if (!h->self)
         return policy_host_fail(h, "could not be created and gave no reason");
-    return h->err.code == ERR_OK ? policy_host_read_bounds(h) : -1;
+    if (h->err.code != ERR_OK || policy_host_read_bounds(h) != 0)
+        return -1;
+    return (h->bounds.flags & EBSP_BOUND_PEERS) && !h->has_peers
+               ? decentralize(h)
+               : 0;
 }
 
 struct policy_host *
@@ -156,6 +176,7 @@ policy_host_free(struct policy_host *h)
         watchdog_leave();
     }
     policy_host_clear_deferred(h);
+    policy_host_free_commands(h);
     clocks_release(&h->clocks);
     time_queue_release(&h->timers);
     mem_free(h->workers);
@@ -174,7 +195,7 @@ policy_host_check_deadlock(const struct policy_host *h, struct err *err)
     size_t len = 0;
     uint32_t shown = 0;
 
-    if (h->stats.running > 0 || h->stats.held == 0 ||
+    if (h->stats.running > 0 || h->stats.held == 0 || h->exchanges.first ||
         time_queue_next_ns(&h->timers) != INT64_MAX)
         return 0;
     for (uint32_t i = 0; i < h->config.max_workers && shown < 8; i++)
@@ -202,6 +223,16 @@ policy_host_check_committed(const struct policy_host *h, struct err *err)
                    h->n_added > 1 ? "es" : "");
 }
 
+int
+policy_host_fail_uncollected(const struct policy_host *h, struct err *err)
+{
+    return err_set(
+        err, ERR_POLICY,
+        "policy \"%s\": its answer to SNAPSHOT leaves out the models "
+        "that hold the work",
+        policy_host_get_policy(h));
+}
+
 void
 policy_host_get_stats(const struct policy_host *h,
                       struct policy_host_stats *stats)
@@ -219,8 +250,25 @@ policy_host_get_histogram(const struct policy_host *h)
 enum policy_host_state
 policy_host_get_state(const struct policy_host *h, uint32_t worker)
 {
-    return worker < h->config.max_workers ? h->workers[worker].state
-                                          : POLICY_HOST_ABSENT;
+    if (worker >= h->config.max_workers)
+        return POLICY_HOST_ABSENT;
+    return h->has_peers && h->peers[worker].awaits_order
+               ? POLICY_HOST_HELD
+               : h->workers[worker].state;
+}
+
+bool
+policy_host_knows(const struct policy_host *h, uint32_t worker)
+{
+    return worker < h->config.max_workers &&
+           (h->workers[worker].state != POLICY_HOST_ABSENT ||
+            (h->has_peers && h->peers[worker].has_finished));
+}
+
+bool
+policy_host_has_peers(const struct policy_host *h)
+{
+    return h->has_peers;
 }
 
 void

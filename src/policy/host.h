@@ -27,6 +27,7 @@
 
 struct ebsp_bounds;
 struct err;
+struct exchange;
 struct log;
 struct mix;
 struct policy_lib;
@@ -89,6 +90,10 @@ struct policy_host_driver {
      * policy's further actions, and takes no event, until policy_host_resume
      * calls this again. */
     int (*mix)(void *ctx, struct mix *m, bool *waits, struct err *err);
+    /* For a decentralized policy, in its place: starts an exchange, and again
+     * after the loss of a member.  Its members get no other call until
+     * policy_host_exchanged. */
+    int (*exchange)(void *ctx, struct exchange *x, struct err *err);
     /* The earliest timer changed; INT64_MAX: none is pending. */
     void (*timer)(void *ctx, int64_t at_ns);
     void (*note)(void *ctx, const char *name,
@@ -133,6 +138,29 @@ bool policy_host_is_waiting(const struct policy_host *h);
 /* Continues with that MIX as if no time had passed; another one may wait then.
  */
 int policy_host_resume(struct policy_host *h, struct err *err);
+
+/* Is the policy decentralized?  Then a worker that has left FINISHED keeps its
+ * model and what it carries, and policy_host_leave counts for it, too. */
+bool policy_host_has_peers(const struct policy_host *h);
+/* The oldest exchange that has not ended, or NULL; `next` leads to the others.
+ */
+struct exchange *policy_host_get_exchanges(const struct policy_host *h);
+/* One that has started and not ended, or NULL. */
+struct exchange *policy_host_find_exchange(const struct policy_host *h,
+                                           uint64_t id);
+/* The driver has installed the exchange, which the host frees. */
+int policy_host_exchanged(struct policy_host *h, int64_t now_ns,
+                          struct exchange *x, struct err *err);
+/* Asks for a snapshot; only when none is under way.  Without a model to name
+ * the policy starts none. */
+int policy_host_snapshot(struct policy_host *h, int64_t now_ns,
+                         struct err *err);
+bool policy_host_has_snapshot(const struct policy_host *h); /* under way */
+/* Have all workers left, and all exchanges ended? */
+bool policy_host_is_drained(const struct policy_host *h);
+/* ERR_POLICY for a snapshot that leaves out work; always -1. */
+int policy_host_fail_uncollected(const struct policy_host *h, struct err *err);
+
 /* For the conformance suite: delivers an event of a kind that this ABI lacks.
  * A policy must ignore it; every action is refused. */
 int policy_host_probe(struct policy_host *h, int64_t now_ns, uint32_t kind,
@@ -171,8 +199,11 @@ void policy_host_get_stats(const struct policy_host *h,
                            struct policy_host_stats *stats);
 /* bins[s]: pushes applied with staleness s. */
 const uint64_t *policy_host_get_histogram(const struct policy_host *h);
+/* A worker is held until its RELEASE has reached the driver. */
 enum policy_host_state policy_host_get_state(const struct policy_host *h,
                                              uint32_t worker);
+/* Does the policy count on the worker, or on its model? */
+bool policy_host_knows(const struct policy_host *h, uint32_t worker);
 /* Prefetches the records of the worker whose push is expected next; affects
  * only speed. */
 void policy_host_fetch(const struct policy_host *h, uint32_t worker);

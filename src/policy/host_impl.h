@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Private to the host: host.c (creation, state), events.c (events), act*.c
- * (actions) and services.c (the other functions that a plugin may call). */
+ * (actions), commands.c (actions that wait for an exchange) and services.c (the
+ * other functions that a plugin may call). */
 #ifndef EBSP_POLICY_HOST_IMPL_H
 #define EBSP_POLICY_HOST_IMPL_H
 
@@ -8,10 +9,37 @@
 #include "base/rng.h"
 #include "base/time_queue.h"
 #include "policy/clocks.h"
+#include "policy/exchange.h"
 #include "policy/host.h"
 #include "policy/lib.h"
 #include "policy/mix.h"
 #include "policy/watchdog.h"
+
+/* Timers, or actions in a queue: a policy with more lets none of them end. */
+#define POLICY_HOST_MAX_PENDING(n_workers) (16 * (size_t)(n_workers) + 1024)
+
+/* What an action means for one worker. */
+struct policy_host_command {
+    uint32_t kind; /* EBSP_ACTION_ADD, _DROP, _RELEASE, _MIX */
+    union {
+        double weight;
+        struct policy_host_release how;
+        struct exchange *exchange;
+    };
+    struct policy_host_command *next;
+};
+
+/* A worker of a decentralized policy as the driver knows it, which lags behind
+ * what the policy knows by the commands. */
+struct policy_host_peer {
+    struct policy_host_command *first, *last; /* the first is an exchange */
+    size_t n_commands;
+    bool awaits_order; /* a RELEASE is among them */
+    bool has_finished; /* once: it stays known while it is absent */
+    bool has_model;
+    uint64_t staleness; /* exchanges that wrote its model since its order */
+    double given;       /* scratch: sum of the weights of edges from it */
+};
 
 struct policy_host_worker {
     enum policy_host_state state;
@@ -58,12 +86,20 @@ struct policy_host {
     size_t n_finished, n_told; /* n_told: have got it */
     struct policy_host_deferred *first, *last;
     size_t n_deferred;
+    bool has_peers;
+    struct policy_host_peer *peers; /* [max_workers] if has_peers */
+    struct {
+        struct exchange *first, *last; /* that have not ended */
+        uint64_t n;                    /* so far */
+        bool has_snapshot;             /* among them */
+    } exchanges;
     uint64_t
         wake_below; /* timers of this order or later wait for another call */
     struct time_queue timers;
     int64_t reported_ns; /* earliest timer reported to the driver */
     uint32_t n_spins;    /* immediate timers set on WAKE at this instant */
     uint32_t n_wakes;    /* consecutive WAKEs */
+    uint64_t n_reports;  /* MIXED since the last push */
     struct ebsp_bounds bounds;
     uint32_t most;    /* most workers at once, so far */
     uint64_t n_drops; /* consecutive DROPs without a COMMIT */
@@ -112,11 +148,32 @@ struct policy_host_worker *policy_host_get_held(struct policy_host *h,
 /* Counts the update that has applied h->added. */
 void policy_host_count_update(struct policy_host *h);
 int policy_host_count_staleness(struct policy_host *h);
+int policy_host_count_push(struct policy_host *h, uint32_t worker,
+                           uint64_t staleness);
 
 /* act_mix.c: queues a MIX, or an action behind one that waits. */
 int policy_host_defer(struct policy_host *h, const struct ebsp_action *a);
 /* Carries out queued actions until a MIX has to wait. */
 int policy_host_run_deferred(struct policy_host *h);
 void policy_host_clear_deferred(struct policy_host *h);
+/* NULL, or what is wrong with the fields of a MIX. */
+const char *policy_host_check_mix(const struct policy_host *h,
+                                  const struct ebsp_action *a);
+
+/* act_exchange.c: the MIX of a decentralized policy. */
+int policy_host_order_exchange(struct policy_host *h,
+                               const struct ebsp_action *a);
+
+/* commands.c: passes a command to the driver, now or when it is its turn. */
+int policy_host_command(struct policy_host *h, uint32_t worker,
+                        const struct policy_host_command *c);
+/* Takes over an exchange, and gives it to its members. */
+int policy_host_queue_exchange(struct policy_host *h, struct exchange *x);
+/* Frees it, and goes on with the commands behind it. */
+int policy_host_end_exchange(struct policy_host *h, struct exchange *x);
+/* The worker is lost: its exchanges go on without it, and a push whose ADD has
+ * waited is there again. */
+int policy_host_cancel_commands(struct policy_host *h, uint32_t worker);
+void policy_host_free_commands(struct policy_host *h);
 
 #endif

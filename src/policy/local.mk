@@ -2,11 +2,14 @@
 libebsp_a_SOURCES += \
 	src/policy/abi.c src/policy/abi.h \
 	src/policy/act.c \
+	src/policy/act_exchange.c \
 	src/policy/act_mix.c \
 	src/policy/clocks.c src/policy/clocks.h \
+	src/policy/commands.c \
 	src/policy/conform.c src/policy/conform.h \
 	src/policy/description.c src/policy/description.h \
 	src/policy/events.c \
+	src/policy/exchange.c src/policy/exchange.h \
 	src/policy/find.c src/policy/find.h \
 	src/policy/host.c src/policy/host.h \
 	src/policy/host_impl.h \

@@ -6,6 +6,7 @@
 
 #include <math.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define SUM_TOLERANCE 1e-6
 
@@ -28,8 +29,19 @@ by_worker(const void *x, const void *y)
     return a->from < b->from ? -1 : a->from > b->from;
 }
 
-static bool
-is_one(double sum)
+struct ebsp_edge *
+mix_copy_edges(const struct ebsp_action *mix)
+{
+    struct ebsp_edge *edge = mem_alloc(mix->n_edges, sizeof *edge);
+
+    for (size_t i = 0; edge && i < mix->n_edges; i++)
+        memcpy(&edge[i], (const char *)mix->edges + i * mix->edge_stride,
+               sizeof *edge);
+    return edge;
+}
+
+bool
+mix_is_one(double sum)
 {
     return fabs(sum - 1) <= SUM_TOLERANCE;
 }
@@ -58,11 +70,11 @@ check_edges(const struct ebsp_edge *edge, size_t n)
         row += e->weight;
         if (i + 1 < n && e[1].to == e->to)
             continue;
-        if (!is_one(row))
+        if (!mix_is_one(row))
             return "the weights for a worker do not add up to 1";
         row = 0;
     }
-    return has_server && !is_one(server)
+    return has_server && !mix_is_one(server)
                ? "the weights for the server do not add up to 1"
                : NULL;
 }

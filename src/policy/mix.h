@@ -23,6 +23,11 @@ struct mix {
     bool is_outer;
 };
 
+/* The edges of a MIX as an array; NULL: out of memory. */
+struct ebsp_edge *mix_copy_edges(const struct ebsp_action *mix);
+/* Is this sum of weights 1, but for rounding? */
+bool mix_is_one(double sum);
+
 /* Sorts the edges.  rate: how far models move towards their sums.  ERR_POLICY
  * with what is wrong; release it in any case. */
 int mix_init(struct mix *m, struct ebsp_edge *edge, size_t n, double rate,

@@ -175,9 +175,13 @@ print_evaluation(struct progress *p, const struct coordinator_status *st)
     char text[96];
 
     progress_clear(p);
-    fprintf(p->to, "evaluated at epoch %.2f: %s\n", st->eval_epoch,
+    fprintf(p->to, "evaluated at epoch %.2f: %s", st->eval_epoch,
             evaluation_text(text, p->data, st->measured, st->accuracy,
                             st->test_loss));
+    if (!isnan(st->own_accuracy))
+        fprintf(p->to, "; the workers' own models %.2f%%",
+                100 * st->own_accuracy);
+    fputc('\n', p->to);
     fflush(p->to);
 }
 

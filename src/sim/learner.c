@@ -1,38 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "sim/learner.h"
+#include "sim/learner_impl.h"
 
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"
-#include "worker/compute.h"
 
 #include <ebsp/policy.h>
 
 #include <math.h>
 #include <string.h>
-
-/* An emulated worker: its own parts of `compute`, which it lends to the shared
- * network for its turn. */
-struct learner_worker {
-    struct share share;
-    struct params *pulled; /* reference */
-    const float *params;
-    float *push;
-    struct worker_model model;
-    struct residual residual;
-    struct policy_host_push result;
-};
-
-struct learner {
-    const struct job *job;
-    struct compute compute; /* one network for all workers */
-    struct ledger ledger;
-    struct evaluator *evaluator;
-    struct learner_worker *worker; /* [n_workers] */
-    uint32_t n_workers;
-    struct msg_cursor *step;
-    uint32_t cap_steps;
-};
 
 struct learner *
 learner_new(const struct job *job, struct err *err)
@@ -84,6 +60,7 @@ learner_free(struct learner *l)
             store_unref(p->pulled);
         share_release(&p->share);
         worker_model_release(&p->model);
+        replica_release(&p->replica);
         residual_clear(&p->residual);
         mem_free(p->push);
     }
@@ -106,7 +83,9 @@ learner_reserve(struct learner *l, uint32_t workers, struct err *err)
     if (!more)
         return err_nomem(err);
     l->worker = more;
-    l->n_workers = workers;
+    for (; l->n_workers < workers; l->n_workers++)
+        replica_init(&more[l->n_workers].replica, &l->compute.job,
+                     l->compute.compressor.codec, l->n_workers);
     return 0;
 }
 
@@ -156,6 +135,7 @@ lend(struct learner *l, struct learner_worker *p)
     l->compute.params = p->params;
     l->compute.push = p->push;
     l->compute.model = p->model;
+    l->compute.replica = l->ledger.has_peers ? &p->replica : NULL;
     l->compute.compressor.residual = p->residual;
 }
 
@@ -196,7 +176,7 @@ compute_share(struct learner *l, struct learner_worker *p, struct err *err)
     const float *push;
     int r;
 
-    if (!p->params)
+    if (!p->params && !p->replica.work)
         return err_set(err, ERR_BUG, "a worker has no parameters to keep");
     if (reserve_steps(l, &p->share, err) != 0 ||
         store_flush_push(l->ledger.store, p->push, err) != 0)
@@ -215,7 +195,12 @@ static int
 begin_order(struct learner *l, struct learner_worker *p, bool keep,
             struct err *err)
 {
-    pull(l, p, keep);
+    if (!l->ledger.has_peers)
+        pull(l, p, keep);
+    else if (replica_begin(&p->replica,
+                           keep ? NULL : store_peek(l->ledger.store),
+                           p->share.flags & MSG_ORDER_FRESH, err) != 0)
+        return -1;
     return p->share.terms.limit_ns > 0 ? 0 : compute_share(l, p, err);
 }
 
@@ -251,6 +236,14 @@ learner_forget(struct learner *l, uint32_t worker, struct err *err)
 }
 
 int
+learner_lose(struct learner *l, uint32_t worker, struct err *err)
+{
+    learner_reset_worker(l, worker);
+    replica_reset(&l->worker[worker].replica);
+    return ledger_lose(&l->ledger, &l->worker[worker].share, err);
+}
+
+int
 learner_retry(struct learner *l, uint32_t worker, struct err *err)
 {
     struct learner_worker *p = &l->worker[worker];
@@ -282,6 +275,8 @@ learner_add(struct learner *l, uint32_t worker, double weight, struct err *err)
 
     if (learner_check(l, worker, err) != 0)
         return -1;
+    if (p->replica.work)
+        replica_add(&p->replica, weight);
     return ledger_add(&l->ledger, &p->share, p->push, weight, err);
 }
 
@@ -312,7 +307,11 @@ learner_mix(struct learner *l, const struct mix *m, struct err *err)
 int
 learner_drop(struct learner *l, uint32_t worker, struct err *err)
 {
-    return ledger_give_back(&l->ledger, &l->worker[worker].share, err);
+    struct learner_worker *p = &l->worker[worker];
+
+    if (p->replica.work)
+        replica_add(&p->replica, 0);
+    return ledger_give_back(&l->ledger, &p->share, err);
 }
 
 void

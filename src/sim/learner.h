@@ -32,8 +32,11 @@ int learner_release(struct learner *l, uint32_t worker, uint32_t shard,
  * its steps were done, and from which share on a partial gradient counts. */
 int learner_finish(struct learner *l, uint32_t worker, uint32_t steps,
                    double begin, struct err *err);
-/* The worker's model is lost: returns the mini-batches that it carries. */
+/* A pull overwrites the worker's model: returns the mini-batches that it
+ * carries. */
 int learner_forget(struct learner *l, uint32_t worker, struct err *err);
+/* The same for a worker that is lost, with all its state. */
+int learner_lose(struct learner *l, uint32_t worker, struct err *err);
 /* Repeats the worker's order on the current parameters. */
 int learner_retry(struct learner *l, uint32_t worker, struct err *err);
 /* ERR_DIVERGED when the worker's contribution is not finite; learner_add
@@ -55,5 +58,17 @@ int learner_drop(struct learner *l, uint32_t worker, struct err *err);
  * starts afresh. */
 void learner_reset_worker(struct learner *l, uint32_t worker);
 int learner_evaluate(struct learner *l, struct evaluation *e, struct err *err);
+
+/* learner_peers.c: for a ledger with peers. */
+/* Carries out an exchange at its end, and sets its distance. */
+int learner_exchange(struct learner *l, struct exchange *x, struct err *err);
+/* Bytes of a packed difference of the worker: as many as its last one had. */
+size_t learner_count_packed(const struct learner *l, uint32_t worker);
+/* Of the last snapshot: the consensus distance, and the accuracy of the model
+ * that a worker below "eval_workers" gave to it, or NAN. */
+double learner_get_distance(const struct learner *l);
+double learner_get_own_accuracy(const struct learner *l, uint32_t worker);
+/* Lets snapshots measure those accuracies. */
+void learner_evaluate_workers(struct learner *l);
 
 #endif

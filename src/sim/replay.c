@@ -56,6 +56,12 @@ replay_check_rest(const struct replay *p, const struct share *s,
     return 0;
 }
 
+int
+replay_idle(struct replay *p, uint32_t rank, struct err *err)
+{
+    return p->l && !p->has_peers ? learner_forget(p->l, rank, err) : 0;
+}
+
 const char *
 replay_describe(const struct replay *p, char *to, size_t cap)
 {
@@ -166,6 +172,10 @@ on_policy(struct replay *p, struct err *err)
     if (p->l && learner_reserve(p->l, hc.max_workers, err) != 0)
         return -1;
     p->has_policy = true;
+    p->has_peers = p->l && p->e.policy.has_peers;
+    if (p->l &&
+        ledger_set_peers(learner_get_ledger(p->l), p->has_peers, err) != 0)
+        return -1;
     p->now_ns = INT64_MIN;
     if (replay_take_time(p, err) != 0)
         return -1;
@@ -178,6 +188,11 @@ on_policy(struct replay *p, struct err *err)
     if (why.code != ERR_OK)
         return 0;
     p->host = policy_host_new(&hc, err);
+    if (p->host && policy_host_has_peers(p->host) != p->has_peers)
+        return err_set(
+            err, ERR_FAIL,
+            "%s:%d: the policy now trains %s a server, unlike the recording",
+            p->trace.path, p->trace.number, p->has_peers ? "with" : "without");
     return p->host ? 0 : -1;
 }
 
@@ -199,7 +214,7 @@ on_end(struct replay *p, struct err *err)
                     p->result->recorded_hash)
         p->result->differs = true;
     p->over = true;
-    return 0;
+    return p->has_peers ? ledger_undo(learner_get_ledger(p->l), err) : 0;
 }
 
 static int
@@ -225,7 +240,13 @@ on_idle(struct replay *p, struct err *err)
         return on_action(p, err);
     if (replay_get_rank(p, &rank, err) != 0)
         return -1;
-    return p->l ? learner_forget(p->l, rank, err) : 0;
+    return replay_idle(p, rank, err);
+}
+
+static int
+on_mix(struct replay *p, struct err *err)
+{
+    return (p->has_peers ? replay_on_exchange : on_action)(p, err);
 }
 
 /* It only tells the policy's driver that no more actions were recorded. */
@@ -257,7 +278,8 @@ static handle_fn *const handlers[EVENT_KINDS] = {
     [EVENT_IDLE] = on_idle,
     [EVENT_FAILURE] = on_failure,
     [EVENT_END] = on_end,
-    [EVENT_MIX] = on_action,
+    [EVENT_MIX] = on_mix,
+    [EVENT_GATHER] = replay_on_gather,
 };
 
 static int
@@ -342,8 +364,9 @@ replay_events(struct replay *p, const char *path, struct err *err)
                 err_wrap(err, "%s:%d", path, line);
             /* The recording has led to an impossible state, or contains an
              * action that no policy may take. */
-            if (err->code == ERR_BUG ||
-                (err->code == ERR_POLICY && !p->host && fn == on_action))
+            if (err->code == ERR_BUG || err->code == ERR_PROTO ||
+                (err->code == ERR_POLICY && !p->host &&
+                 (fn == on_action || fn == on_mix)))
                 err->code = ERR_CONFIG;
             break;
         }

@@ -211,7 +211,7 @@ drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
         return -1;
     if (over)
         return 0;
-    if (*finished && p->l && learner_forget(p->l, worker, err) != 0)
+    if (*finished && replay_idle(p, worker, err) != 0)
         return -1;
     if (*finished)
         return p->l && assign_has(learner_get_ledger(p->l)->assign, worker)

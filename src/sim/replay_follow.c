@@ -48,8 +48,10 @@ follow_release(struct replay *p, struct err *err)
     s = learner_get_share(p->l, rank);
     if (share_is_pending(s))
         return jcur_fail(at, err, "worker %u is released a second time", rank);
-    if (how.keep && s->iteration == 0 && !s->mixed)
+    if (how.keep && s->iteration == 0 && !s->mixed && !s->has_replica)
         return jcur_fail(at, err, "worker %u has no parameters to keep", rank);
+    if (p->has_peers && (how.contribution != EBSP_PUSH_LOCAL || how.end > 0))
+        return jcur_fail(at, err, "the order is not LOCAL");
     if (how.keep && s->carried.n > 0 && how.contribution == EBSP_PUSH_GRADIENT)
         return jcur_fail(at, err, "worker %u carries local work", rank);
     if (learner_release(p->l, rank, shard, &how, &none, err) != 0)

@@ -41,6 +41,7 @@ struct replay {
     struct policy_lib lib;
     struct policy_host *host; /* NULL: the recorded actions are followed */
     bool has_policy;          /* the "policy" event was read */
+    bool has_peers;           /* and it is decentralized */
     bool is_started;          /* the "start" event was read */
     bool over;                /* this session has no further events */
     bool at_end;              /* the recording has no further events */
@@ -60,6 +61,8 @@ int replay_get_shard(const struct replay *p, uint32_t *shard, struct err *err);
  * `s`. */
 int replay_check_rest(const struct replay *p, const struct share *s,
                       struct err *err);
+/* No mini-batch was left for the worker. */
+int replay_idle(struct replay *p, uint32_t rank, struct err *err);
 /* "release of worker 3" for the current event; returns `to`. */
 const char *replay_describe(const struct replay *p, char *to, size_t cap);
 /* Reads the next event that matters; sets p->over at the end of the session.
@@ -89,6 +92,8 @@ int replay_on_retry(struct replay *p, struct err *err);
 int replay_on_ready(struct replay *p, struct err *err);
 int replay_on_leave(struct replay *p, struct err *err);
 int replay_on_wake(struct replay *p, struct err *err);
+int replay_on_gather(struct replay *p, struct err *err);
+int replay_on_exchange(struct replay *p, struct err *err);
 
 /* Carries out the current event, which is an action. */
 int replay_follow(struct replay *p, struct err *err);
@@ -96,6 +101,12 @@ int replay_follow(struct replay *p, struct err *err);
 /* The same for a "mix".  of_policy: must be equal to it, and learns who was
  * lost; or NULL. */
 int replay_mix(struct replay *p, struct mix *of_policy, struct err *err);
+
+/* The edges of a "mix", to be freed; or NULL. */
+struct ebsp_edge *replay_read_edges(const struct replay *p, struct err *err);
+int replay_fail_edges(const struct replay *p, struct err *err); /* always -1 */
+/* Passes the "add" events and the "commit" that tell its update again. */
+int replay_skip_update(struct replay *p, uint32_t n_givers, struct err *err);
 
 /* Carries out the policy's actions, each of which must match the next event. */
 extern const struct policy_host_driver replay_driver; /* ctx: struct replay */

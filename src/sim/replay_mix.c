@@ -4,17 +4,37 @@
 #include "base/mem.h"
 #include "sim/replay_impl.h"
 
+struct ebsp_edge *
+replay_read_edges(const struct replay *p, struct err *err)
+{
+    struct ebsp_edge *edge = mem_alloc(p->e.mix.n_edges, sizeof *edge);
+    int r = edge ? 0 : err_nomem(err);
+
+    for (size_t i = 0; r == 0 && i < p->e.mix.n_edges; i++)
+        r = event_get_edge(&p->e, i, &edge[i], err);
+    if (r == 0)
+        return edge;
+    mem_free(edge);
+    return NULL;
+}
+
+int
+replay_fail_edges(const struct replay *p, struct err *err)
+{
+    return err_set(
+        err, ERR_FAIL,
+        "%s:%d: the policy now mixes by other edges than in the recording",
+        p->trace.path, p->trace.number);
+}
+
 static int
 read_mix(const struct replay *p, struct mix *m, struct err *err)
 {
-    size_t n = p->e.mix.n_edges;
-    struct ebsp_edge *edge = mem_alloc(n, sizeof *edge);
+    struct ebsp_edge *edge = replay_read_edges(p, err);
     struct err why = ERR_INIT;
-    int r = edge ? 0 : err_nomem(err);
+    int r = edge ? 0 : -1;
 
-    for (size_t i = 0; r == 0 && i < n; i++)
-        r = event_get_edge(&p->e, i, &edge[i], err);
-    if (r == 0 && mix_init(m, edge, n, 1, &why) != 0)
+    if (r == 0 && mix_init(m, edge, p->e.mix.n_edges, 1, &why) != 0)
         r = jcur_fail(&p->e.at, err, "%s", why.text);
     m->is_outer = p->e.mix.is_outer;
     mem_free(edge);
@@ -36,9 +56,8 @@ is_same(const struct mix *a, const struct mix *b)
     return true;
 }
 
-/* Passes the "add" events and the "commit" that tell the same update again. */
-static int
-skip_update(struct replay *p, uint32_t n_givers, struct err *err)
+int
+replay_skip_update(struct replay *p, uint32_t n_givers, struct err *err)
 {
     for (uint32_t i = 0; i <= n_givers; i++) {
         if (replay_next(p, err) != 0)
@@ -58,12 +77,13 @@ carry_out(struct replay *p, struct mix *m, struct err *err)
         if (rank >= learner_get_workers(p->l) ||
             share_is_pending(learner_get_share(p->l, rank)))
             return jcur_fail(&p->e.at, err, "worker %u is not held", rank);
-        m->member[i].is_lost = event_is_without(&p->e, rank);
+        m->member[i].is_lost = event_lists(&p->e, "without", rank);
     }
     if (learner_mix(p->l, m, err) != 0)
         return -1;
-    return mix_count_givers(m) > 0 ? skip_update(p, mix_count_givers(m), err)
-                                   : 0;
+    return mix_count_givers(m) > 0
+               ? replay_skip_update(p, mix_count_givers(m), err)
+               : 0;
 }
 
 int
@@ -76,10 +96,7 @@ replay_mix(struct replay *p, struct mix *of_policy, struct err *err)
         return jcur_fail(&p->e.at, err, "programs do not mix");
     r = read_mix(p, &recorded, err);
     if (r == 0 && of_policy && !is_same(of_policy, &recorded))
-        r = err_set(
-            err, ERR_FAIL,
-            "%s:%d: the policy now mixes by other edges than in the recording",
-            p->trace.path, p->trace.number);
+        r = replay_fail_edges(p, err);
     if (r == 0)
         r = carry_out(p, of_policy ? of_policy : &recorded, err);
     mix_release(&recorded);

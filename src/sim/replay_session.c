@@ -237,7 +237,7 @@ replay_end_session(struct replay *p)
     p->host = NULL;
     p->l = NULL;
     p->own_job = NULL;
-    p->has_policy = p->is_started = p->over = false;
+    p->has_policy = p->has_peers = p->is_started = p->over = false;
     p->zero_ns = 0;
     p->left = UINT32_MAX;
 }

@@ -185,10 +185,8 @@ replay_on_leave(struct replay *p, struct err *err)
     if (replay_get_rank(p, &rank, err) != 0)
         return -1;
     p->left = rank;
-    if (p->l && learner_forget(p->l, rank, err) != 0)
+    if (p->l && learner_lose(p->l, rank, err) != 0)
         return -1;
-    if (p->l)
-        learner_reset_worker(p->l, rank);
     if (!p->host || policy_host_get_state(p->host, rank) == POLICY_HOST_RUNNING)
         if (p->l && learner_drop(p->l, rank, err) != 0)
             return -1;

@@ -9,10 +9,6 @@
 
 #include <string.h>
 
-/* An item of the queue is a worker that has computed its push, and with this
- * bit one whose push has arrived. */
-#define ARRIVED (UINT64_C(1) << 32)
-
 /* ---- events -------------------------------------------------------------- */
 
 static bool
@@ -88,7 +84,8 @@ lose_worker(struct sim *s, uint32_t worker, struct err *err)
         w->held_ns += s->now_ns - w->held_since_ns;
     if ((state == POLICY_HOST_RUNNING &&
          sim_driver.drop(s, worker, err) != 0) ||
-        sim_forget(s, worker, err) != 0)
+        sim_forget(s, worker, err) != 0 ||
+        (s->c->learner && learner_lose(s->c->learner, worker, err) != 0))
         return -1;
     return policy_host_leave(s->host, s->now_ns, worker, err);
 }
@@ -99,7 +96,8 @@ lose_due(struct sim *s, struct err *err)
     for (size_t i = 0; i < s->c->n_losses; i++) {
         const struct sim_loss *l = &s->c->loss[i];
 
-        if (s->has_happened[i] || s->r->samples < l->samples)
+        if (s->has_happened[i] ||
+            s->r->samples + (s->peer ? s->carried : 0) < l->samples)
             continue;
         s->has_happened[i] = true;
         if (lose_worker(s, l->worker, err) != 0)
@@ -115,13 +113,15 @@ handle(struct sim *s, const struct time_queue_item *e, struct err *err)
     uint32_t worker = (uint32_t)e->value;
     bool network = net->bytes_per_s > 0.0 || net->latency_ns > 0 || s->c->path;
 
+    if (e->value & SIM_EXCHANGED)
+        return sim_end_exchange(s, e->value & ~SIM_EXCHANGED, e->at_ns, err);
     if (s->worker[worker].gone_ns) /* lost while it was computing */
         return 0;
-    if (!(e->value & ARRIVED) && network) {
+    if (!(e->value & SIM_ARRIVED) && network) {
         int64_t t = sim_transfer(s, worker, &s->in_free_ns, e->at_ns,
                                  s->worker[worker].push_bytes);
 
-        if (time_queue_put(&s->queue, t, worker | ARRIVED) != 0)
+        if (time_queue_put(&s->queue, t, worker | SIM_ARRIVED) != 0)
             return err_nomem(err);
         return 0;
     }
@@ -171,19 +171,20 @@ run_events(struct sim *s, struct err *err)
                 return -1;
         } else {
             e = time_queue_take(&s->queue);
-            if (s->queue.n > 0)
+            if (s->queue.n > 0 && !(s->queue.v[0].value & SIM_EXCHANGED))
                 fetch_next(s);
             if (handle(s, &e, err) != 0)
                 return -1;
         }
-        if (s->c->on_update && s->r->updates != updates &&
+        if (s->c->on_update && !s->peer && s->r->updates != updates &&
             s->c->on_update(s->c->ctx, s->now_ns, err) != 0)
             return -1;
         if (s->now_ns >= SPEED_MAX_NS)
             return err_set(err, ERR_USAGE,
                            "virtual time ran beyond 146 years: speeds, link "
                            "or updates are too slow");
-        if (s->n_returned > 0 && rejoin_idle(s, err) != 0)
+        if ((s->n_returned > 0 && rejoin_idle(s, err) != 0) ||
+            (s->peer && sim_ask_snapshot(s, err) != 0))
             return -1;
     }
     return policy_host_check_committed(s->host, err);
@@ -243,7 +244,7 @@ sim_run(const struct sim_config *c, struct sim_result *r, struct err *err)
         goto out;
     }
     s.host = policy_host_new(&hc, err);
-    if (!s.host)
+    if (!s.host || sim_init_peers(&s, err) != 0)
         goto out;
     for (uint32_t i = 0; i < c->n; i++)
         if (policy_host_join(s.host, 0, i, err) != 0)
@@ -256,6 +257,7 @@ out:
     policy_host_free(s.host);
     time_queue_release(&s.queue);
     mem_free(s.worker);
+    mem_free(s.peer);
     mem_free(s.has_happened);
     return x;
 }

@@ -17,7 +17,8 @@ struct policy_lib;
 
 /* The network between workers and the coordinator.  A transfer takes
  * latency_ns, and occupies the coordinator's link, which all workers share, for
- * bytes / rate.  Each direction has its own link. */
+ * bytes / rate.  Each direction has its own link.  For exchanges between
+ * workers each of them has such links, too. */
 struct sim_net {
     int64_t latency_ns;
     double bytes_per_s; /* 0: unlimited */
@@ -51,7 +52,8 @@ struct sim_config {
     double fixed; /* as in speed_size_factor, for policies that choose sizes */
     uint64_t seed;
     struct learner *learner; /* computes real gradients; may be NULL */
-    /* Called after an event that made an update; may be NULL. */
+    /* Called after an event that made an update, under a decentralized policy
+     * after each snapshot; may be NULL. */
     int (*on_update)(void *ctx, int64_t now_ns, struct err *err);
     void *ctx;
 };
@@ -60,7 +62,8 @@ struct sim_result {
     double seconds; /* virtual time */
     uint64_t iterations, samples, updates, dropped, events;
     uint64_t bytes_pushed, bytes_pulled, lost;
-    double waiting_share; /* of the time that workers were present */
+    uint64_t bytes_exchanged; /* between workers */
+    double waiting_share;     /* of the time that workers were present */
     double mean_staleness;
     uint64_t max_staleness, max_gap;
     uint64_t histogram[POLICY_HOST_HISTOGRAM];

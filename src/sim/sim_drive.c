@@ -9,9 +9,8 @@
 #include <math.h>
 #include <string.h>
 
-/* Adds times, up to SPEED_MAX_NS, where the simulation fails. */
-static int64_t
-later(int64_t t, int64_t by_ns)
+int64_t
+sim_later(int64_t t, int64_t by_ns)
 {
     return t < SPEED_MAX_NS - by_ns ? t + by_ns : SPEED_MAX_NS;
 }
@@ -25,17 +24,17 @@ sim_transfer(const struct sim *s, uint32_t worker, int64_t *link_free,
     if (s->c->path) {
         const struct sim_path *p = &s->c->path[worker];
 
-        t = later(t, p->latency_ns);
+        t = sim_later(t, p->latency_ns);
         if (p->bytes_per_s > 0.0)
-            t = later(t, speed_clamp((double)bytes / p->bytes_per_s * 1e9));
+            t = sim_later(t, speed_clamp((double)bytes / p->bytes_per_s * 1e9));
     }
     if (net->bytes_per_s > 0.0 && bytes > 0) {
         if (*link_free > t)
             t = *link_free;
-        t = later(t, speed_clamp((double)bytes / net->bytes_per_s * 1e9));
+        t = sim_later(t, speed_clamp((double)bytes / net->bytes_per_s * 1e9));
         *link_free = t;
     }
-    return later(t, net->latency_ns);
+    return sim_later(t, net->latency_ns);
 }
 
 /* ---- the driver ---------------------------------------------------------- */
@@ -45,6 +44,13 @@ set_carried(struct sim *s, struct sim_worker *w, uint64_t samples)
 {
     s->carried += samples - w->carried;
     w->carried = samples;
+}
+
+void
+sim_collect(struct sim *s, uint32_t worker)
+{
+    s->r->samples += s->worker[worker].carried;
+    set_carried(s, &s->worker[worker], 0);
 }
 
 int
@@ -79,7 +85,7 @@ on_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
         s->now_ns > s->server_free_ns ? s->now_ns : s->server_free_ns;
     double lr;
 
-    s->server_free_ns = later(start, s->c->net.apply_ns);
+    s->server_free_ns = sim_later(start, s->c->net.apply_ns);
     s->r->updates++;
     s->r->samples += samples;
     return s->c->learner ? learner_commit(s->c->learner, weight, pushes,
@@ -122,15 +128,14 @@ on_mix(void *ctx, struct mix *m, bool *waits, struct err *err)
             if (t > s->server_free_ns)
                 s->server_free_ns = t;
             s->r->bytes_pushed += bytes;
-            s->r->samples += w->carried;
-            set_carried(s, w, 0);
+            sim_collect(s, x->worker);
         }
         w->is_mixed |= mix_takes(x);
         if (mix_takes(x) && x->own == 0 && sim_forget(s, x->worker, err) != 0)
             return -1;
     }
     if (mix_count_givers(m) > 0) {
-        s->server_free_ns = later(s->server_free_ns, s->c->net.apply_ns);
+        s->server_free_ns = sim_later(s->server_free_ns, s->c->net.apply_ns);
         s->r->updates++;
     }
     return 0;
@@ -210,7 +215,7 @@ apply_limit(const struct sim *s, uint32_t worker,
     uint32_t n = 0;
 
     for (int64_t t = begin; n < how.steps && t - begin < how.limit_ns; n++)
-        t = later(t, speed_time(speed, speed->at + n, t, unit_ns));
+        t = sim_later(t, speed_time(speed, speed->at + n, t, unit_ns));
     how.steps = n;
     how.limit_ns = 0;
     return how;
@@ -249,7 +254,7 @@ compute(struct sim *s, uint32_t worker, const struct policy_host_release *how,
     int64_t t = begin;
 
     for (uint32_t i = 0; i < w->steps; i++)
-        t = later(t, speed_time(speed, speed->at++, t, unit_ns));
+        t = sim_later(t, speed_time(speed, speed->at++, t, unit_ns));
     w->computing_ns = t - begin;
     w->begin = 0;
     if (how->partial && cut_short(s, worker, how->limit_ns, err) != 0)
@@ -286,7 +291,7 @@ on_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
         take_work(s, worker, how, err) != 0)
         return -1;
     w->held_ns += t - w->held_since_ns;
-    if (w->steps == 0 && w->carried == 0) {
+    if (w->steps == 0 && (w->carried == 0 || s->peer)) {
         w->idle = true;
         s->n_idle++;
         *finished = true;
@@ -359,6 +364,7 @@ const struct policy_host_driver sim_driver = {
     .drop = on_drop,
     .release = on_release,
     .mix = on_mix,
+    .exchange = sim_start_exchange,
     .timer = on_timer,
     .note = on_note,
     .get_progress = on_get_progress,

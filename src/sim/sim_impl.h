@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Private to the simulator: sim.c makes events happen, sim_drive.c carries out
- * the policy's actions. */
+ * the policy's actions, sim_peers.c the exchanges of a decentralized one. */
 #ifndef EBSP_SIM_SIM_IMPL_H
 #define EBSP_SIM_SIM_IMPL_H
 
 #include "base/time_queue.h"
+#include "job/epoch_timer.h"
 #include "sim/sim.h"
+
+/* An item of the queue is a worker that has computed its push; with these bits
+ * one whose push has arrived, and the id of an exchange that ends. */
+#define SIM_ARRIVED   (UINT64_C(1) << 62)
+#define SIM_EXCHANGED (UINT64_C(1) << 63)
 
 struct sim_worker {
     int64_t held_since_ns, held_ns;
@@ -19,6 +25,13 @@ struct sim_worker {
     bool idle;       /* it found no mini-batch */
     bool is_local;   /* its order is LOCAL */
     bool is_mixed;   /* its next order brings the server's part of a MIX */
+};
+
+/* What a worker sends and receives in exchanges. */
+struct sim_peer {
+    uint64_t in, out; /* bytes of the current one */
+    uint64_t takers,
+        known; /* hash of the takers of this one; of its last packed one */
 };
 
 struct sim {
@@ -36,15 +49,30 @@ struct sim {
     uint32_t n_idle;
     bool *has_happened; /* [n_losses]: it has happened */
     struct sim_result *r;
+    struct sim_peer *peer; /* [n]; NULL: the policy is not decentralized */
+    struct epoch_timer snapshots;
+    bool has_final; /* snapshot: all workers had left */
 };
 
 extern const struct policy_host_driver sim_driver; /* ctx: struct sim */
 
+/* Adds times, up to SPEED_MAX_NS, where the simulation fails. */
+int64_t sim_later(int64_t t, int64_t by_ns);
 /* Arrival time of a transfer of a worker over a link of the coordinator, begun
  * at t. */
 int64_t sim_transfer(const struct sim *s, uint32_t worker, int64_t *link_free,
                      int64_t t, uint64_t bytes);
 /* The worker's model is lost or overwritten. */
 int sim_forget(struct sim *s, uint32_t worker, struct err *err);
+/* What it carries is done. */
+void sim_collect(struct sim *s, uint32_t worker);
+
+/* sim_peers.c */
+int sim_init_peers(struct sim *s, struct err *err);
+int sim_start_exchange(void *ctx, struct exchange *x, struct err *err);
+int sim_end_exchange(struct sim *s, uint64_t id, int64_t at_ns,
+                     struct err *err);
+/* After each event: asks for a snapshot if one is due. */
+int sim_ask_snapshot(struct sim *s, struct err *err);
 
 #endif

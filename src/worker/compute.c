@@ -15,16 +15,6 @@
 
 #define ECHO_RATIO 1e-3f
 
-static float *
-vector(const struct compute *c, struct err *err)
-{
-    float *v = mem_alloc_aligned(c->t->n_floats * sizeof(float));
-
-    if (!v)
-        err_nomem(err);
-    return v;
-}
-
 static int
 open_blob(struct compute *c, const struct compute_setup *s, struct err *err)
 {
@@ -132,9 +122,7 @@ compute_get_table(const struct compute *c)
 static int
 need(struct compute *c, float **v, struct err *err)
 {
-    if (!*v)
-        *v = vector(c, err);
-    return *v ? 0 : -1;
+    return vec_need(v, c->t->n_floats, err);
 }
 
 float *
@@ -309,7 +297,9 @@ take_step(struct compute *c, const struct msg_order *o, uint32_t i,
     if (one_step(c, &o->step[i], c->grad, false, stats, err) != 0)
         return -1;
     start = clock_now_ns();
-    if (is_local)
+    if (c->replica)
+        replica_step(c->replica, c->grad, o->lr);
+    else if (is_local)
         optim_update(c->model.optim, c->model.now, c->grad, o->lr);
     else if (i == 0)
         vec_set_scaled(c->push, count, c->grad, c->t->n_floats);
@@ -355,6 +345,21 @@ put_levels(struct compute *c)
 }
 
 static int
+move_replica(struct compute *c, const struct msg_order *o,
+             struct msg_push *stats, struct err *err)
+{
+    int64_t start = clock_now_ns();
+
+    c->params = replica_load(c->replica);
+    if (need(c, &c->grad, err) != 0 || take_steps(c, o, stats, err) != 0)
+        return -1;
+    stats->loss /= (double)stats->samples;
+    stats->norm = stats->distance = replica_measure(c->replica);
+    stats->times.compute_ns = clock_now_ns() - start - stats->times.data_ns;
+    return 0;
+}
+
+static int
 execute(struct compute *c, const struct msg_order *o, struct msg_push *stats,
         struct err *err)
 {
@@ -366,6 +371,8 @@ execute(struct compute *c, const struct msg_order *o, struct msg_push *stats,
                                .is_long = o->flags & MSG_ORDER_TERMS};
     if (o->contribution == EBSP_PUSH_LOCAL)
         stats->flags = MSG_PUSH_STAYS;
+    if (c->replica)
+        return move_replica(c, o, stats, err);
     if (prepare(c, o, err) != 0)
         return -1;
     if (c->echo) {

@@ -11,6 +11,7 @@
 #include "worker/compressor.h"
 #include "worker/gradient_progress.h"
 #include "worker/model.h"
+#include "worker/replica.h"
 
 struct err;
 
@@ -42,6 +43,9 @@ struct compute {
     struct net *narrow_net; /* computes it */
     bool is_narrow;         /* the last order was for it */
     struct worker_model model;
+    /* In its place under a decentralized policy, else NULL.  The caller owns
+     * it, and calls replica_begin before each order. */
+    struct replica *replica;
     /* Parameters of the next order: a published vector, `own` or model.now. */
     const float *params;
     float *own;  /* pulled over a connection; NULL until needed */

@@ -9,23 +9,24 @@
 
 /* The same seed loses the same segments; every process loses different ones. */
 static int
-set_link(struct worker *w, const struct link_spec *s, struct err *err)
+set_link(struct worker *w, struct conn *c, const struct link_spec *s,
+         struct err *err)
 {
     const struct join *j = &w->join;
 
-    return conn_set_link(w->up.conn, s, rng_hash(j->seed, j->rank, j->life),
-                         err);
+    return conn_set_link(c, s, rng_hash(j->seed, j->rank, j->life), err);
 }
 
-void
-worker_set_link(struct worker *w)
+int
+worker_set_link(struct worker *w, struct conn *c, struct err *err)
 {
-    struct err err = ERR_INIT;
-    struct link_spec s;
+    struct link_spec s = {0};
 
-    if (w->join.net &&
-        (link_parse(&s, w->join.net, &err) != 0 || set_link(w, &s, &err) != 0))
-        uplink_fail(&w->up, &err);
+    if (!w->join.net && !conn_has_link(c))
+        return 0;
+    if (w->join.net && link_parse(&s, w->join.net, err) != 0)
+        return -1;
+    return set_link(w, c, &s, err);
 }
 
 static int
@@ -57,5 +58,6 @@ worker_on_emulate(struct worker *w, const void *body, size_t n, struct err *err)
         return -1;
     if (engine_emulate(w, j->slow, j->pace_ms, err) != 0)
         return -1;
-    return set_link(w, &s, err);
+    w->n_emulations++;
+    return set_link(w, w->up.conn, &s, err);
 }

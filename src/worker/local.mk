@@ -15,6 +15,10 @@ libebsp_a_SOURCES += \
 	src/worker/handshake.c src/worker/handshake.h \
 	src/worker/model.c src/worker/model.h \
 	src/worker/packet_in.c src/worker/packet_in.h \
+	src/worker/peer_mix.c \
+	src/worker/peer_source.c \
+	src/worker/peer_taker.c \
+	src/worker/peers.c src/worker/peers.h \
 	src/worker/probe.c src/worker/probe.h \
 	src/worker/probe_impl.h \
 	src/worker/probe_link.c \
@@ -22,6 +26,8 @@ libebsp_a_SOURCES += \
 	src/worker/probe_program.c \
 	src/worker/probe_speed.c \
 	src/worker/receive.c \
+	src/worker/replica.c src/worker/replica.h \
+	src/worker/replica_mix.c \
 	src/worker/send.c \
 	src/worker/server_links.c \
 	src/worker/worker.c src/worker/worker.h \

@@ -29,8 +29,8 @@ worker_model_reset_optim(struct worker_model *m)
 static int
 copy(float **to, const float *from, size_t n, struct err *err)
 {
-    if (!*to && !(*to = mem_alloc_aligned(n * sizeof *from)))
-        return err_nomem(err);
+    if (vec_need(to, n, err) != 0)
+        return -1;
     memcpy(*to, from, n * sizeof *from);
     return 0;
 }

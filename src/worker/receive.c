@@ -2,7 +2,7 @@
 /* Handles the frames from the coordinator. */
 #include "wire/vector_in.h"
 #include "worker/agent.h"
-#include "worker/worker_impl.h"
+#include "worker/peers.h"
 
 #include "base/clock.h"
 
@@ -86,7 +86,7 @@ choose_params(struct worker *w, const struct frame_head *h,
         w->params = compute_own(c, err);
         return w->params ? 0 : -1;
     }
-    if (!c->params)
+    if (!c->params && !c->replica)
         return err_set(err, ERR_PROTO,
                        "ORDER: the first one has no "
                        "parameters");
@@ -106,7 +106,8 @@ on_order(struct worker *w, struct conn *c, const struct frame_head *h,
         delivery_end(w->leaving);
     if (msg_get_order(&order, body, h->body_len, err) != 0)
         return -1;
-    if (choose_params(w, h, &order, err) != 0) {
+    if (choose_params(w, h, &order, err) != 0 ||
+        peers_on_order(w->peers, &order, err) != 0) {
         msg_order_release(&order);
         return -1;
     }
@@ -158,6 +159,8 @@ on_frame(void *ctx, struct conn *c, const struct frame_head *h,
     struct worker *w = ctx;
 
     (void)bulk;
+    if (h->type >= MSG_PEERS)
+        return peers_on_frame(w, h->type, body, h->body_len, err);
     if (w->agent && h->type >= MSG_MODEL)
         return agent_on_frame(w->agent, h->type, body, h->body_len, err);
     switch (h->type) {

@@ -13,6 +13,7 @@
 #include "paramserver/param_server.h"
 #include "worker/agent.h"
 #include "worker/handshake.h"
+#include "worker/peers.h"
 #include "worker/probe.h"
 #include "worker/worker_impl.h"
 
@@ -121,10 +122,12 @@ static void
 on_connected(void *ctx)
 {
     struct worker *w = ctx;
+    struct err err = ERR_INIT;
 
     w->heard_ns = clock_now_ns();
-    worker_set_link(w);
-    if (w->agent)
+    if (worker_set_link(w, w->up.conn, &err) != 0)
+        uplink_fail(&w->up, &err);
+    else if (w->agent)
         agent_on_connected(w->agent);
     else if (w->dataset_fetch)
         dataset_fetch_resume(w->dataset_fetch);
@@ -140,6 +143,7 @@ stop_transfers(struct worker *w)
     if (w->leaving)
         delivery_stop(w->leaving);
     server_links_detach(w);
+    peers_detach(w->peers);
 }
 
 /* The computing thread goes on, unless it waits for parameters. */
@@ -162,9 +166,11 @@ on_beat(void *ctx, int64_t now)
     struct worker *w = ctx;
     const struct adaptive_timeout_bounds *b =
         w->ready ? &engine_get_compute(w)->job.faults.silence : &early;
+    int64_t limit_ns = adaptive_timeout_limit_ns(&w->silence, b);
 
     server_links_watch(w, now, b->most_ns);
-    return adaptive_timeout_limit_ns(&w->silence, b);
+    peers_on_beat(w->peers, now, limit_ns);
+    return limit_ns;
 }
 
 static void
@@ -241,6 +247,7 @@ worker_run(bool *computing, struct err *err)
     if (*computing) /* everything is still in use */
         return r;
     server_links_free(w);
+    peers_free(w->peers);
     join_release(&w->join);
     mem_free(w);
     return r;

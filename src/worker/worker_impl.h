@@ -27,6 +27,8 @@ struct worker {
     struct adaptive_timeout silence;
     uint64_t iteration; /* of the last order */
 
+    uint32_t n_emulations;      /* EMULATE frames so far */
+    struct peers *peers;        /* under a decentralized policy, else NULL */
     struct server_links *links; /* parameter servers; NULL: none are known */
     struct pieces coming;       /* parameters of the last order */
     float *params;              /* where they are stored */
@@ -94,10 +96,10 @@ void worker_send_pieces(struct worker *w);
 void worker_send_fetch(struct worker *w, const struct msg_fetch *m);
 void worker_send_bye(struct worker *w); /* and ends */
 
-/* emulation_update.c: handles EMULATE; sets the link of a new connection */
+/* emulation_update.c: handles EMULATE; sets the link of a connection */
 int worker_on_emulate(struct worker *w, const void *body, size_t n,
                       struct err *err);
-void worker_set_link(struct worker *w);
+int worker_set_link(struct worker *w, struct conn *c, struct err *err);
 
 /* receive.c */
 extern const struct conn_handlers worker_handlers;

@@ -1,0 +1,131 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The ledger under a decentralized policy.  A mini-batch is done when the model
+ * that carries it has flowed into another one. */
+#include "coordinator/ledger_impl.h"
+
+#include "base/err.h"
+
+#include <math.h>
+
+int
+ledger_set_peers(struct ledger *l, bool has_peers, struct err *err)
+{
+    const struct optim_config *o = &l->job->optim;
+
+    l->has_peers = has_peers;
+    if (has_peers || (!o->tracking && o->movement == 0))
+        return 0;
+    return err_set(err, ERR_CONFIG,
+                   "optimizer.%s needs a policy whose workers exchange their "
+                   "models, such as gossip",
+                   o->tracking ? "tracking" : "momentum_of");
+}
+
+void
+ledger_count_replica(struct ledger *l, struct share *s)
+{
+    l->n_replicas += !s->has_replica;
+    s->has_replica = true;
+}
+
+int
+ledger_check_exchange(const struct ledger *l, const struct share *s,
+                      const struct exchange *x, const struct exchange_member *m,
+                      struct err *err)
+{
+    bool is_packed = x->flags & EBSP_MIX_PACKED;
+
+    if (is_packed && l->job->compress.kind == CODEC_NONE)
+        return err_set(err, ERR_CONFIG,
+                       "the policy packs models, but the job does not say how: "
+                       "set \"compress\", for example to topk:0.1");
+    if (l->job->optim.tracking && (is_packed || !exchange_is_whole(x) ||
+                                   (m->takes && share_is_pending(s))))
+        return err_set(
+            err, ERR_CONFIG,
+            "optimizer.tracking needs whole models that are mixed "
+            "between two steps: gossip without overlap, late and packed");
+    return 0;
+}
+
+int
+ledger_exchange_member(struct ledger *l, struct share *s,
+                       const struct exchange_member *m, struct err *err)
+{
+    if (m->takes)
+        ledger_count_replica(l, s);
+    if (m->gives)
+        return ledger_collect(l, s, err);
+    return m->keeps ? 0 : ledger_forget(l, s, err);
+}
+
+static int
+take_snapshot(struct ledger *l, struct exchange *x, size_t n,
+              ledger_model_fn *get_model, void *ctx, struct err *err)
+{
+    const struct segtab *t = job_get_segments(l->job);
+    double square = 0;
+
+    for (const struct ebsp_edge *e = x->row; e < x->row + n; e++)
+        if (store_add(l->store, get_model(ctx, e->from), EBSP_PUSH_MODEL,
+                      e->weight, err) != 0)
+            return -1;
+    if (store_commit_plain(l->store, 1, 1, err) != 0)
+        return -1;
+    for (const struct ebsp_edge *e = x->row; e < x->row + n; e++)
+        square += optim_square_distance(t, get_model(ctx, e->from),
+                                        store_peek(l->store), 0, t->n_floats);
+    x->distance = sqrt(square / (double)n);
+    pile_clear(&l->unsaved);
+    if (!isfinite(square))
+        return err_set(
+            err, ERR_DIVERGED,
+            "diverged: the mean of the workers' models is not finite; "
+            "try a lower learning rate");
+    return 0;
+}
+
+int
+ledger_exchange(struct ledger *l, struct exchange *x,
+                ledger_model_fn *get_model, void *ctx, double *lr,
+                struct err *err)
+{
+    size_t n_models = x->is_snapshot ? exchange_make_row(x, NULL) : 0;
+
+    *lr = l->added.n > 0 ? ledger_get_local_rate(l)
+                         : ledger_get_progress(l, 0).lr;
+    if (pile_add(&l->unsaved, l->added.v, l->added.n, 0, err) != 0)
+        return -1;
+    ledger_mark_done(l);
+    if (n_models > 0)
+        return take_snapshot(l, x, n_models, get_model, ctx, err);
+    store_set_version(l->store, store_get_version(l->store) + 1);
+    return 0;
+}
+
+int
+ledger_undo(struct ledger *l, struct err *err)
+{
+    if (l->unsaved.n > 0 &&
+        assign_undo(l->assign, l->unsaved.v, l->unsaved.n, err) != 0)
+        return -1;
+    pile_clear(&l->unsaved);
+    return 0;
+}
+
+int
+ledger_lose(struct ledger *l, struct share *s, struct err *err)
+{
+    l->n_replicas -= s->has_replica;
+    s->has_replica = false;
+    if (ledger_forget(l, s, err) != 0)
+        return -1;
+    return l->n_replicas == 0 ? ledger_undo(l, err) : 0;
+}
+
+bool
+ledger_is_computed(const struct ledger *l)
+{
+    return assign_get_done(l->assign) + l->carried ==
+           assign_get_total(l->assign);
+}

@@ -1,0 +1,267 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tells workers where to listen, lets them try the links between hosts, and
+ * reads their answers. */
+#include "base/buf.h"
+#include "base/clock.h"
+#include "base/mem.h"
+#include "base/str.h"
+#include "coordinator/coordinator_impl.h"
+
+#include <math.h>
+#include <string.h>
+
+int
+peering_init(struct coordinator *co, struct err *err)
+{
+    co->peering.own_accuracy = NAN;
+    if (ledger_set_peers(&co->ledger, policy_host_has_peers(co->host), err) !=
+        0)
+        return -1;
+    if (co->ledger.has_peers) {
+        co->peering.partner =
+            mem_alloc(co->n_slots, sizeof *co->peering.partner);
+        return co->peering.partner ? 0 : err_nomem(err);
+    }
+    if (co->c.job->eval_workers > 0)
+        log_warn(co->c.log, "evaluation",
+                 "eval_workers has no effect: policy \"%s\" trains one central "
+                 "model",
+                 policy_host_get_policy(co->host));
+    return 0;
+}
+
+static void
+send_frame(struct worker_slot *w, uint16_t type, struct buf *body)
+{
+    if (w->conn)
+        conn_send_or_close(w->conn, type, body);
+    buf_release(body);
+}
+
+void
+peering_ask(struct worker_slot *w, uint16_t type, struct buf *body)
+{
+    w->peering.owes_answer = true;
+    w->peering.asked_ns = clock_now_ns();
+    send_frame(w, type, body);
+}
+
+struct msg_partner
+peering_describe(const struct worker_slot *w, double weight)
+{
+    return (struct msg_partner){w->rank, w->life, weight, w->peering.address};
+}
+
+void
+peering_settle_order(struct worker_slot *w, double weight)
+{
+    struct buf body = BUF_INIT(16);
+
+    if (!w->share.has_replica)
+        return;
+    msg_put_settle(&body, weight);
+    send_frame(w, MSG_SETTLE, &body);
+}
+
+/* ---- before the start ---- */
+
+bool
+peering_invite(struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+    struct buf body = BUF_INIT(256);
+    struct msg_peers m = {.may_share = co->c.share};
+
+    if (!co->ledger.has_peers)
+        return false;
+    m.own = coordinator_get_address(co, w->conn);
+    w->peering = (struct slot_peering){.address = m.own, .is_invited = true};
+    msg_put_peers(&body, &m);
+    send_frame(w, MSG_PEERS, &body);
+    return true;
+}
+
+/* Fills the partners with the first worker of each address. */
+static uint32_t
+list_hosts(struct coordinator *co)
+{
+    struct msg_partner *first = co->peering.partner;
+    uint32_t n = 0;
+
+    for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
+         w++) {
+        uint32_t k = 0;
+
+        while (k < n &&
+               strcmp(first[k].address.host, w->peering.address.host) != 0)
+            k++;
+        if (k == n && w->state == SLOT_READY)
+            first[n++] = peering_describe(w, 1);
+    }
+    return n;
+}
+
+static void
+send_trials(struct coordinator *co)
+{
+    struct msg_mix m = {.way = MSG_MIX_TRIAL,
+                        .n = list_hosts(co),
+                        .partner = co->peering.partner};
+
+    for (uint32_t k = 0; m.n > 1 && k < m.n; k++) {
+        struct worker_slot *w = &co->slot[m.partner[k].rank];
+        struct buf body = BUF_INIT(FRAME_MAX_BODY);
+
+        m.partner[k].weight = 0;
+        msg_put_mix(&body, &m);
+        m.partner[k].weight = 1;
+        peering_ask(w, MSG_MIX, &body);
+    }
+}
+
+bool
+peering_try_hosts(struct coordinator *co)
+{
+    if (co->ledger.has_peers && !co->peering.has_tried)
+        send_trials(co);
+    co->peering.has_tried = true;
+    for (uint32_t i = 0; i < co->n_slots; i++)
+        if (co->slot[i].peering.owes_answer)
+            return true;
+    return false;
+}
+
+static void
+on_tried(struct worker_slot *w, const struct msg_summed *m)
+{
+    struct coordinator *co = w->coordinator;
+
+    w->peering.owes_answer = false;
+    if (m->broken == MSG_NO_RANK || co->slot[m->broken].state != SLOT_READY)
+        coordinator_begin_if_complete(co);
+    else
+        coordinator_failf(co, ERR_WORKERS,
+                          "%s; under policy \"%s\" hosts have to reach each "
+                          "other, see `ebsp check`",
+                          co->peering.broken, policy_host_get_policy(co->host));
+}
+
+/* ---- frames ---- */
+
+bool
+peering_has_frame(const struct coordinator *co, uint16_t type)
+{
+    return co->ledger.has_peers &&
+           (type == MSG_SERVING || type == MSG_SUMMED || type == MSG_GIVE);
+}
+
+/* An answer may still arrive when the worker is stopped. */
+static bool
+is_expected(const struct worker_slot *w, uint16_t type)
+{
+    const struct slot_peering *p = &w->peering;
+    bool is_snapshot = p->exchange && p->exchange->is_snapshot;
+
+    if (type == MSG_SERVING)
+        return w->state == SLOT_JOINED && p->is_invited;
+    return w->state == SLOT_STOPPING ||
+           (p->owes_answer && is_snapshot == (type == MSG_GIVE));
+}
+
+int
+peering_on_body(struct worker_slot *w, const struct frame_head *h, void **bulk,
+                struct err *err)
+{
+    size_t n_bytes =
+        h->type == MSG_GIVE ? w->coordinator->t->n_floats * sizeof(float) : 0;
+
+    if (!is_expected(w, h->type) ||
+        (h->bulk_len != 0 && h->bulk_len != n_bytes))
+        return err_set(err, ERR_PROTO, "unexpected %s", msg_name(h->type));
+    *bulk = w->push;
+    return 0;
+}
+
+static int
+on_serving(struct worker_slot *w, const void *body, size_t n, struct err *err)
+{
+    struct msg_serving m;
+
+    if (msg_get_serving(&m, body, n, err) != 0)
+        return -1;
+    w->peering.address.port = m.port;
+    slot_become_ready(w);
+    return 0;
+}
+
+static int
+note_broken(const struct worker_slot *w, const struct msg_summed *m,
+            struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+    const struct worker_slot *v;
+
+    if (m->broken >= co->n_slots)
+        return err_set(err, ERR_PROTO, "SUMMED: there is no worker %u",
+                       m->broken);
+    v = &co->slot[m->broken];
+    str_printf(co->peering.broken, sizeof co->peering.broken,
+               "worker %u (%s, %s) cannot reach worker %u (%s, %s): %s",
+               w->rank, w->host, w->peering.address.host, v->rank, v->host,
+               v->peering.address.host, m->why);
+    return 0;
+}
+
+static int
+on_summed(struct worker_slot *w, const void *body, size_t n, struct err *err)
+{
+    struct exchange *x = w->peering.exchange;
+    struct msg_summed m;
+
+    if (msg_get_summed(&m, body, n, err) != 0 ||
+        (m.broken != MSG_NO_RANK && note_broken(w, &m, err) != 0))
+        return -1;
+    if (!x) {
+        on_tried(w, &m);
+        return 0;
+    }
+    x->bytes += m.bytes;
+    if (!msg_attempt_is(&m.attempt, &(struct msg_attempt){x->id, x->n_tries}))
+        return 0; /* the next try is on its way to the worker */
+    if (m.broken == MSG_NO_RANK) {
+        w->peering.square = m.square;
+        peering_take_answer(w);
+        return 0;
+    }
+    if (exchange_cut(x, w->rank, m.broken, err) != 0)
+        return -1;
+    exchange_resolve(x);
+    return peering_start(w->coordinator, x, err);
+}
+
+static int
+on_give(struct worker_slot *w, const struct frame_head *h, const void *body,
+        struct err *err)
+{
+    struct msg_give m;
+
+    if (msg_get_give(&m, body, h->body_len, err) != 0)
+        return -1;
+    if (h->bulk_len ? m.form != MSG_GIVE_BULK
+                    : m.form != MSG_GIVE_SHARED || !w->shared.base)
+        return err_set(err, ERR_PROTO, "GIVE: form and bulk disagree");
+    peering_take_answer(w);
+    return 0;
+}
+
+int
+peering_on_frame(struct worker_slot *w, const struct frame_head *h,
+                 const void *body, struct err *err)
+{
+    if (w->state == SLOT_STOPPING)
+        return 0;
+    if (h->type == MSG_GIVE)
+        return on_give(w, h, body, err);
+    return (h->type == MSG_SERVING ? on_serving : on_summed)(w, body,
+                                                             h->body_len, err);
+}

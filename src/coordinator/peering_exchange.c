@@ -1,0 +1,233 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* An exchange in a live run.  Members add up their rows and say so; when all
+ * have, they get INSTALL.  After a loss or a broken connection they get the
+ * next try instead.  So a mix is installed by all its members or by none. */
+#include "base/buf.h"
+#include "base/clock.h"
+#include "coordinator/coordinator_impl.h"
+#include "coordinator/mix_event.h"
+
+#define QUIET_NS (60 * NS_PER_S) /* between warnings about broken links */
+
+/* ---- the start ---- */
+
+static bool
+may_take(const struct exchange *x, const struct exchange_member *m,
+         uint32_t from)
+{
+    for (size_t i = 0; !x->is_group && i < m->n; i++)
+        if (x->edge[m->first + i].from == from)
+            return true;
+    return x->is_group;
+}
+
+/* The worker itself, its sources and its takers. */
+static uint32_t
+list_partners(struct coordinator *co, struct exchange *x,
+              const struct exchange_member *of)
+{
+    const struct ebsp_edge *e = x->row, *end = e + exchange_make_row(x, of);
+    uint32_t n = 0;
+
+    for (const struct exchange_member *m = x->member; m < x->member + x->n;
+         m++) {
+        double weight = e < end && e->from == m->worker ? (e++)->weight : 0;
+
+        if (m == of || weight > 0 || (m->takes && may_take(x, m, of->worker)))
+            co->peering.partner[n++] =
+                peering_describe(&co->slot[m->worker], weight);
+    }
+    return n;
+}
+
+static void
+send_mix(struct coordinator *co, struct exchange *x,
+         const struct exchange_member *m)
+{
+    struct buf body = BUF_INIT(FRAME_MAX_BODY);
+    struct msg_mix mix = {.attempt = {x->id, x->n_tries},
+                          .way = exchange_is_split(x) ? MSG_MIX_SPLIT
+                                                      : MSG_MIX_DIRECT,
+                          .flags = x->flags,
+                          .rate = x->rate,
+                          .begin = x->begin,
+                          .end = x->end,
+                          .n = list_partners(co, x, m),
+                          .partner = co->peering.partner};
+
+    msg_put_mix(&body, &mix);
+    peering_ask(&co->slot[m->worker], MSG_MIX, &body);
+}
+
+static void
+send_want(struct worker_slot *w)
+{
+    struct buf body = BUF_INIT(64);
+
+    msg_put_want(&body,
+                 &(struct msg_want){.count = w->coordinator->t->n_floats,
+                                    .may_share = w->shared.base != NULL});
+    peering_ask(w, MSG_WANT, &body);
+}
+
+int
+peering_start(void *ctx, struct exchange *x, struct err *err)
+{
+    struct coordinator *co = ctx;
+
+    if (x->n_tries++ == 0)
+        x->began_ns = co->clock.now_ns;
+    x->n_owed = 0;
+    for (const struct exchange_member *m = x->member; m < x->member + x->n;
+         m++) {
+        struct worker_slot *w = &co->slot[m->worker];
+
+        if (m->is_lost)
+            continue;
+        if (ledger_check_exchange(&co->ledger, &w->share, x, m, err) != 0)
+            return -1;
+        if (!x->is_snapshot)
+            send_mix(co, x, m);
+        else if (m->gives && x->n_tries == 1) /* a loss spoils no other model */
+            send_want(w);
+        w->peering.exchange = x;
+        x->n_owed += w->peering.owes_answer;
+    }
+    co->peering.has_complete |= x->n_owed == 0;
+    return 0;
+}
+
+void
+peering_take_answer(struct worker_slot *w)
+{
+    w->peering.owes_answer = false;
+    if (--w->peering.exchange->n_owed > 0)
+        return;
+    w->coordinator->peering.has_complete = true;
+    coordinator_settle(w->coordinator);
+}
+
+/* ---- the end ---- */
+
+/* A connection to a worker that was lost afterwards is no news. */
+static void
+warn(struct coordinator *co, const struct exchange *x)
+{
+    struct run_peering *p = &co->peering;
+
+    for (const struct ebsp_edge *e = x->cut; x->cut && e < x->cut + x->n_cut;
+         e++) {
+        if (exchange_find(x, e->from)->is_lost ||
+            exchange_find(x, e->to)->is_lost ||
+            (p->logged_ns && co->clock.now_ns - p->logged_ns < QUIET_NS))
+            continue;
+        p->logged_ns = co->clock.now_ns;
+        log_warn(co->c.log, "server", "%s; mixing goes on without this edge",
+                 p->broken);
+    }
+    if (x->distance > 0 && !p->has_mixed && co->codec &&
+        !(x->flags & EBSP_MIX_PACKED))
+        log_warn(co->c.log, "server",
+                 "\"compress\" has no effect: the policy mixes whole models "
+                 "(gossip packs them with its option \"packed\")");
+    p->has_mixed |= x->distance > 0;
+}
+
+static void
+send_install(struct coordinator *co, struct exchange *x)
+{
+    double squares = 0;
+
+    for (const struct exchange_member *m = x->member; m < x->member + x->n;
+         m++) {
+        const struct worker_slot *w = &co->slot[m->worker];
+
+        if (m->is_lost)
+            continue;
+        squares += w->peering.square;
+        if (conn_send_type(w->conn, MSG_INSTALL) != 0)
+            conn_close(w->conn, false);
+    }
+    exchange_set_distance(x, squares);
+    warn(co, x);
+}
+
+static const float *
+get_model(void *ctx, uint32_t worker)
+{
+    struct coordinator *co = ctx;
+
+    co->slot[worker].peering.is_in_snapshot = true;
+    return co->slot[worker].push;
+}
+
+static int
+record(struct coordinator *co, struct exchange *x, struct err *err)
+{
+    uint64_t done = ledger_get_samples(&co->ledger);
+    uint32_t n_givers = 0;
+    double lr;
+
+    for (const struct exchange_member *m = x->member; m < x->member + x->n;
+         m++) {
+        struct worker_slot *w = &co->slot[m->worker];
+
+        if (m->is_lost)
+            continue;
+        w->peering.exchange = NULL;
+        w->held_since_ns +=
+            exchange_get_overlap_ns(x, w->held_since_ns, co->clock.now_ns);
+        n_givers += m->gives;
+        co->n_given_back += m->gives || m->keeps ? 0 : w->share.carried.n;
+        if (ledger_exchange_member(&co->ledger, &w->share, m, err) != 0)
+            return -1;
+    }
+    if (ledger_exchange(&co->ledger, x, get_model, co, &lr, err) != 0)
+        return -1;
+    co->peering.bytes += x->bytes;
+    mix_event_of_exchange(co->c.events, co->clock.now_ns, x);
+    coordinator_commit_event(co, 1, lr, n_givers,
+                             ledger_get_samples(&co->ledger) - done, false);
+    return 0;
+}
+
+/* A snapshot whose models were all lost is asked for again. */
+static bool
+is_answer_to_wishes(struct exchange *x)
+{
+    bool has_loss = false;
+
+    for (size_t i = 0; i < x->n; i++)
+        has_loss |= x->member[i].is_lost;
+    return x->is_snapshot && (!has_loss || exchange_make_row(x, NULL) > 0);
+}
+
+static void
+install(struct coordinator *co, struct exchange *x)
+{
+    bool grants = is_answer_to_wishes(x);
+    struct err err = ERR_INIT;
+
+    co->clock.now_ns = clock_now_ns();
+    if (!x->is_snapshot)
+        send_install(co, x);
+    if (record(co, x, &err) != 0 ||
+        policy_host_exchanged(co->host, co->clock.now_ns, x, &err) != 0)
+        coordinator_fail(co, &err);
+    else if (grants)
+        peering_grant(co);
+}
+
+void
+peering_install(struct coordinator *co)
+{
+    while (co->peering.has_complete && co->phase == COORDINATOR_TRAINING) {
+        struct exchange *x = policy_host_get_exchanges(co->host);
+
+        while (x && (x->n_tries == 0 || x->n_owed > 0))
+            x = x->next;
+        co->peering.has_complete = x != NULL;
+        if (x)
+            install(co, x);
+    }
+}

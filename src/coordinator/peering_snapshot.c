@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Under a decentralized policy the store holds only the last snapshot.  So
+ * evaluations, checkpoints and the end of the run wait for a new one. */
+#include "base/clock.h"
+#include "base/str.h"
+#include "coordinator/coordinator_impl.h"
+
+#include <string.h>
+
+bool
+peering_defer(struct coordinator *co, enum peering_wish wish, const char *why)
+{
+    struct run_peering *p = &co->peering;
+
+    if (co->ledger.n_replicas == 0 || p->is_granting ||
+        co->phase != COORDINATOR_TRAINING)
+        return false;
+    if (why && !(p->wishes & wish))
+        str_printf(p->why, sizeof p->why, "%s", why);
+    p->wishes |= (unsigned)wish;
+    return true;
+}
+
+void
+peering_gather(struct coordinator *co)
+{
+    struct err err = ERR_INIT;
+
+    if (!co->ledger.has_peers || co->phase != COORDINATOR_TRAINING)
+        return;
+    if (ledger_is_computed(&co->ledger) && policy_host_is_drained(co->host))
+        co->peering.wishes |= WISH_FINISH;
+    if (!co->peering.wishes || policy_host_has_snapshot(co->host))
+        return;
+    for (uint32_t i = 0; i < co->n_slots; i++)
+        co->slot[i].peering.is_in_snapshot = false;
+    co->clock.now_ns = clock_now_ns();
+    events_begin(co->c.events, co->clock.now_ns, "gather");
+    events_end(co->c.events);
+    if (policy_host_snapshot(co->host, co->clock.now_ns, &err) != 0)
+        coordinator_fail(co, &err);
+    else if (!policy_host_has_snapshot(co->host))
+        peering_grant(co);
+}
+
+void
+peering_grant(struct coordinator *co)
+{
+    struct run_peering *p = &co->peering;
+    const struct ledger *l = &co->ledger;
+    bool finishes = (p->wishes & WISH_FINISH) && ledger_is_computed(l);
+    struct err err = ERR_INIT;
+
+    p->is_granting = true;
+    if (l->unsaved.n > 0 || (finishes && !ledger_is_done(l))) {
+        policy_host_fail_uncollected(co->host, &err);
+        coordinator_fail(co, &err);
+    } else if (finishes || (p->wishes & WISH_STOP)) {
+        coordinator_begin_ending(co, p->wishes & WISH_STOP ? p->why : NULL);
+    } else {
+        if (p->wishes & WISH_EVALUATION)
+            coordinator_submit_snapshot(co, false);
+        if (p->wishes & WISH_CHECKPOINT)
+            coordinator_save_checkpoint(co, false);
+    }
+    p->is_granting = false;
+    p->wishes = 0;
+}
+
+void
+peering_tell_undone(struct coordinator *co)
+{
+    const struct pile *unsaved = &co->ledger.unsaved;
+
+    if (unsaved->n == 0)
+        return;
+    co->n_given_back += unsaved->n;
+    events_uint(co->c.events, "undone", unsaved->samples);
+    log_warn(co->c.log, "server",
+             "the workers' models are lost: the %llu samples since the last "
+             "evaluation or checkpoint count as not done",
+             (unsigned long long)unsaved->samples);
+}
+
+int
+peering_evaluate(struct coordinator *co, struct err *err)
+{
+    for (uint32_t i = 0; i < co->c.job->eval_workers && i < co->n_slots; i++) {
+        struct params *p;
+
+        if (!co->slot[i].peering.is_in_snapshot)
+            continue;
+        p = store_alloc_params(co->ledger.store);
+        if (!p)
+            return err_nomem(err);
+        memcpy(p->v, co->slot[i].push, co->t->n_floats * sizeof *p->v);
+        if (eval_thread_submit_own(co->eval_thread, i, p,
+                                   ledger_get_samples(&co->ledger),
+                                   clock_now_ns(), err) != 0) {
+            store_unref(p);
+            return -1;
+        }
+    }
+    return 0;
+}
