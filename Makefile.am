@@ -53,6 +53,7 @@ EXTRA_DIST += bench/README.md bench/run bench/step.py bench/ddp.py bench/growth.
 	bench/jobs bench/cables.bash bench/wire.sh bench/overlap.sh bench/servers.sh \
 	bench/script.bash bench/start.py bench/memory.py bench/advice.py docs/performance.md docs/reproduce \
 	docs/reproduction.md docs/figures
+EXTRA_DIST += bench/gossip.sh bench/switch.bash
 EXTRA_DIST += bench/own_data.py bench/results
 EXTRA_DIST += bench/slow-link.sh docs/few-sync docs/few-sync.md
 
