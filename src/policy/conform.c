@@ -18,6 +18,9 @@
 /* Width of the range, from its low end, that numbers are drawn from: large
  * look-aheads and the like would only slow the suite down. */
 #define MAX_SPAN 8
+/* Options drawn for most schedules, about: a policy with many would
+ * refuse nearly all combinations of half of them. */
+#define MEAN_OPTIONS 3
 
 /* One policy with one choice of options and its schedule. */
 struct run {
@@ -44,15 +47,13 @@ add_word(struct buf *b, const char *words, struct rng *rng)
     buf_add(b, words, strcspn(words, "|"));
 }
 
-/* Draws a value, or in half of all cases leaves the option out. */
+/* Draws a value. */
 static void
-add_option(struct buf *b, const struct ebsp_option *o, bool is_given,
-           char *separator, struct rng *rng)
+add_option(struct buf *b, const struct ebsp_option *o, char *separator,
+           struct rng *rng)
 {
     double low = o->minimum, span = fmin(o->maximum - low, MAX_SPAN), v;
 
-    if (is_given || rng_below(rng, 2))
-        return;
     buf_addf(b, "%c%s=", *separator, o->name);
     *separator = ',';
     if (o->type == EBSP_OPTION_WORD) {
@@ -88,14 +89,18 @@ draw_lib(const struct policy_lib *given, uint64_t seed, struct policy_lib *to,
     struct buf b = BUF_INIT(MAX_SPEC);
     const char *options = strchr(given->spec, ':');
     char separator = options ? ',' : ':';
+    uint64_t one_in = given->p.n_options / MEAN_OPTIONS;
     struct rng rng;
     int r = -1;
 
+    if (one_in < 2 || seed % 4 == 0) /* some schedules do try half */
+        one_in = 2;
     rng_init_key(&rng, seed, RNG_TEST, 3, 0);
     buf_addf(&b, "%s%s", given->path, options ? options : "");
     for (size_t i = 0; i < given->p.n_options; i++)
-        add_option(&b, &given->options[i],
-                   has_option(given, given->options[i].name), &separator, &rng);
+        if (!has_option(given, given->options[i].name) &&
+            rng_below(&rng, one_in) == 0)
+            add_option(&b, &given->options[i], &separator, &rng);
     if (buf_ok(&b, err) == 0)
         r = policy_lib_open(to, b.data, err);
     buf_release(&b);

@@ -20,4 +20,5 @@ libebsp_a_SOURCES += \
 	src/policy/watchdog.c src/policy/watchdog.h \
 	src/policy/workload.c src/policy/workload.h \
 	src/policy/workload_drive.c \
-	src/policy/workload_impl.h
+	src/policy/workload_impl.h \
+	src/policy/workload_peers.c

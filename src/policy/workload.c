@@ -3,10 +3,12 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "policy/exchange.h"
 #include "policy/lib.h"
 
 /* Limit of pushes: a policy that needs more drops nearly all work. */
 #define MAX_PUSHES(n_batches) (1000 + 200 * (uint64_t)(n_batches))
+#define SNAPSHOT_EVERY        12 /* steps, on average */
 
 void
 workload_draw(struct workload_config *c, uint64_t seed)
@@ -41,7 +43,8 @@ workload_init(struct workload *s, const struct workload_config *c,
     s->workers = mem_alloc(c->n_workers, sizeof *s->workers);
     s->returned = mem_alloc(c->n_batches, sizeof *s->returned);
     s->uses = mem_alloc(c->n_batches, sizeof *s->uses);
-    if (!s->workers || !s->returned || !s->uses) {
+    s->used = mem_alloc(c->n_batches, sizeof *s->used);
+    if (!s->workers || !s->returned || !s->uses || !s->used) {
         workload_release(s);
         return err_nomem(err);
     }
@@ -67,10 +70,12 @@ workload_release(struct workload *s)
     mem_free(s->workers);
     mem_free(s->returned);
     mem_free(s->uses);
+    mem_free(s->used);
     s->host = NULL;
     s->workers = NULL;
     s->returned = NULL;
     s->uses = NULL;
+    s->used = NULL;
 }
 
 static int
@@ -78,6 +83,7 @@ join(struct workload *s, uint32_t worker, struct err *err)
 {
     s->n_present++;
     s->n_joined++;
+    s->is_closing = false;
     s->workers[worker].has_finished = false;
     if (workload_see_event(s, WORKLOAD_JOIN, worker, err) != 0)
         return -1;
@@ -87,10 +93,12 @@ join(struct workload *s, uint32_t worker, struct err *err)
 static int
 leave(struct workload *s, uint32_t worker, struct err *err)
 {
-    s->n_present--;
+    s->n_present -= !s->workers[worker].has_finished;
+    s->is_closing = false;
     if (workload_see_event(s, WORKLOAD_LEAVE, worker, err) != 0)
         return -1;
     workload_give_back(s, &s->workers[worker], 0);
+    workload_lose_model(s, &s->workers[worker]);
     return policy_host_leave(s->host, s->now_ns, worker, err);
 }
 
@@ -155,15 +163,15 @@ find_next(const struct workload *s)
     return next;
 }
 
-/* A random worker that is present, or absent; n_workers: none. */
+/* A random worker that can be lost, or that can join; n_workers: none. */
 static uint32_t
 draw_worker(struct workload *s, bool is_there)
 {
     uint32_t n = s->config.n_workers, i = (uint32_t)rng_below(&s->rng, n);
 
     for (uint32_t k = 0; k < n; k++, i = (i + 1) % n)
-        if ((policy_host_get_state(s->host, i) != POLICY_HOST_ABSENT) ==
-            is_there)
+        if (is_there ? policy_host_knows(s->host, i)
+                     : policy_host_get_state(s->host, i) == POLICY_HOST_ABSENT)
             return i;
     return n;
 }
@@ -192,8 +200,13 @@ churn(struct workload *s, int64_t next_ns, int *r, struct err *err)
 static int
 finish(struct workload *s, struct err *err)
 {
+    if (policy_host_has_peers(s->host) && !s->is_closing) {
+        s->is_closing = true;
+        return policy_host_snapshot(s->host, s->now_ns, err);
+    }
     s->is_done = true;
-    if (policy_host_check_committed(s->host, err) != 0)
+    if (policy_host_check_committed(s->host, err) != 0 ||
+        workload_check_collected(s, err) != 0)
         return -1;
     if (s->n_used != s->config.n_batches)
         return err_set(err, ERR_BUG, "%llu of %u mini-batches were used",
@@ -214,23 +227,38 @@ start(struct workload *s, struct err *err)
     return policy_host_start(s->host, s->now_ns, err);
 }
 
+static bool
+wants_snapshot(struct workload *s)
+{
+    return policy_host_has_peers(s->host) &&
+           !policy_host_has_snapshot(s->host) &&
+           rng_below(&s->rng, SNAPSHOT_EVERY) == 0;
+}
+
 static int
 step(struct workload *s, struct err *err)
 {
+    struct exchange *x = workload_find_exchange(s);
     uint32_t next;
     int64_t next_ns;
     int r = 0;
 
     if (!s->is_started)
         return start(s, err);
+    if (wants_snapshot(s))
+        return policy_host_snapshot(s->host, s->now_ns, err);
     next = find_next(s);
     next_ns = next < s->config.n_workers ? s->workers[next].done_ns : INT64_MAX;
+    if (x && x->ends_ns < next_ns)
+        next_ns = x->ends_ns;
     if (churn(s, next_ns < s->timer_ns ? next_ns : s->timer_ns, &r, err))
         return r;
     /* lets a few timers expire after the last worker has left */
     if (s->timer_ns <= next_ns && s->timer_ns != INT64_MAX &&
         (s->n_present > 0 || s->n_wakes < 3))
         return wake(s, next < s->config.n_workers, err);
+    if (x && x->ends_ns == next_ns)
+        return workload_end_exchange(s, x, err);
     if (next < s->config.n_workers)
         return push(s, next, err);
     if (workload_has_work(s))

@@ -6,7 +6,9 @@
  *
  * Besides the host's checks it asserts that the policy makes progress, that
  * each mini-batch is used exactly once however many workers are lost, and that
- * the accumulator is empty when the last worker has left. */
+ * the accumulator is empty when the last worker has left.  Under a
+ * decentralized policy exchanges take time, finished workers get lost, too, and
+ * snapshots are asked for at any moment. */
 #ifndef EBSP_POLICY_WORKLOAD_H
 #define EBSP_POLICY_WORKLOAD_H
 
@@ -94,6 +96,7 @@ struct workload_worker {
     bool is_local;     /* its order is LOCAL */
     bool is_lost;      /* in a mix; its LEAVE is due */
     bool has_finished; /* its last release found no work */
+    bool has_model;    /* under a decentralized policy */
 };
 
 struct workload {
@@ -107,7 +110,9 @@ struct workload {
     uint32_t n_returned;
     uint32_t n_claimed; /* mini-batches below this were handed out */
     uint8_t *uses;      /* [n_batches]: how often each was added */
+    uint32_t *used;     /* stack of those that were */
     uint64_t n_used;
+    uint64_t n_saved;   /* the first of them, which the last snapshot has */
     uint32_t n_present; /* workers that have not left */
     uint32_t n_joined;  /* joins so far */
     uint32_t n_uncommitted;
@@ -116,6 +121,7 @@ struct workload {
     uint64_t digest;  /* of all actions and notes, with their times */
     bool is_started;
     bool is_fetching; /* a MIX waits */
+    bool is_closing;  /* the last snapshot was asked for */
     bool is_done;
     struct err *err; /* of the current step, for callbacks without one */
     bool has_failed;

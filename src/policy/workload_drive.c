@@ -28,6 +28,12 @@ get_bits(double v)
     return bits;
 }
 
+void
+workload_digest(struct workload *s, uint64_t a, double b)
+{
+    digest(s, a, get_bits(b));
+}
+
 int
 workload_see(struct workload *s, const struct workload_seen *seen,
              struct err *err)
@@ -95,18 +101,41 @@ workload_give_back(struct workload *s, struct workload_worker *w, size_t n)
         w->n_carried = n;
 }
 
-static int
-use(struct workload *s, struct workload_worker *w, struct err *err)
+static uint32_t
+take_carried(struct workload_worker *w)
 {
-    while (w->n_batches > 0) {
-        uint32_t b = w->batches[--w->n_batches];
+    uint32_t b = w->batches[--w->n_carried];
+
+    w->batches[w->n_carried] = w->batches[--w->n_batches];
+    return b;
+}
+
+void
+workload_give_back_carried(struct workload *s, struct workload_worker *w)
+{
+    while (w->n_carried > 0)
+        s->returned[s->n_returned++] = take_carried(w);
+}
+
+int
+workload_use_carried(struct workload *s, struct workload_worker *w,
+                     struct err *err)
+{
+    while (w->n_carried > 0) {
+        uint32_t b = take_carried(w);
 
         if (s->uses[b]++ > 0)
             return err_set(err, ERR_BUG, "mini-batch %u is used twice", b);
-        s->n_used++;
+        s->used[s->n_used++] = b;
     }
-    w->n_carried = 0;
     return 0;
+}
+
+static int
+use(struct workload *s, struct workload_worker *w, struct err *err)
+{
+    w->n_carried = w->n_batches;
+    return workload_use_carried(s, w, err);
 }
 
 /* ---- the host's driver --------------------------------------------------- */
@@ -204,6 +233,7 @@ drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
     struct workload_worker *w = &s->workers[worker];
     struct workload_seen seen = {
         .kind = WORKLOAD_RELEASE, .worker = worker, .how = *how};
+    bool has_peers = policy_host_has_peers(s->host);
 
     digest(s, how->keep, how->steps);
     digest(s, how->contribution, how->batch);
@@ -216,12 +246,13 @@ drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
     w->is_local = how->contribution == EBSP_PUSH_LOCAL;
     if (see_action(s, &seen, err) != 0 || claim(s, w, how->steps, err) != 0)
         return -1;
-    if (w->n_batches == 0) {
+    if (w->n_batches == (has_peers ? w->n_carried : 0)) {
         *finished = true;
         w->has_finished = true;
         s->n_present--;
         return workload_see_event(s, WORKLOAD_FINISH, worker, err);
     }
+    w->has_model = has_peers;
     w->done_ns = s->now_ns;
     for (size_t i = w->n_carried; i < w->n_batches; i++) {
         w->done_ns += draw_duration(s, w);
@@ -280,6 +311,7 @@ const struct policy_host_driver workload_driver = {
     .drop = drive_drop,
     .release = drive_release,
     .mix = drive_mix,
+    .exchange = workload_start_exchange,
     .timer = drive_timer,
     .note = drive_note,
     .get_progress = drive_get_progress,
