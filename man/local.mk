@@ -30,6 +30,8 @@ MAN_PODS += man/ebsp-policy-asp.7.pod man/ebsp-policy-backup.7.pod \
 	man/ebsp-policy-bsp.7.pod man/ebsp-policy-dssp.7.pod \
 	man/ebsp-policy-elasticbsp.7.pod man/ebsp-policy-kasync.7.pod \
 	man/ebsp-policy-subnet.7.pod \
+	man/ebsp-policy-gossip.7.pod \
+	man/ebsp-policy-adpsgd.7.pod \
 	man/ebsp-policy-salf.7.pod \
 	man/ebsp-policy-blend.7.pod \
 	man/ebsp-policy-fedbuff.7.pod \

@@ -75,18 +75,24 @@ act_wake(const struct ebsp_host *host, int64_t at_ns)
     return host->act(host->ctx, &a);
 }
 
+/* `how` has flags, weight and range. */
+static inline int32_t
+act_mix_with(const struct ebsp_host *host, const struct ebsp_edge *edges,
+             size_t n, struct ebsp_action how)
+{
+    how.struct_size = sizeof how;
+    how.kind = EBSP_ACTION_MIX;
+    how.edges = edges;
+    how.n_edges = n;
+    how.edge_stride = sizeof *edges;
+    return host->act(host->ctx, &how);
+}
+
 static inline int32_t
 act_mix(const struct ebsp_host *host, const struct ebsp_edge *edges, uint32_t n,
         uint32_t flags)
 {
-    struct ebsp_action a = {.struct_size = sizeof a,
-                            .kind = EBSP_ACTION_MIX,
-                            .flags = flags,
-                            .edges = edges,
-                            .n_edges = n,
-                            .edge_stride = sizeof *edges};
-
-    return host->act(host->ctx, &a);
+    return act_mix_with(host, edges, n, (struct ebsp_action){.flags = flags});
 }
 
 #endif

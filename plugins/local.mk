@@ -70,7 +70,8 @@ plugins_elasticbsp_so_LDFLAGS = $(PLUGIN_LDFLAGS)
 plugins_elasticbsp_so_LDADD =
 
 policy_PROGRAMS += plugins/local.so
-plugins_local_so_SOURCES = plugins/local/local.c plugins/act.h plugins/steps.h
+plugins_local_so_SOURCES = plugins/local/local.c plugins/act.h plugins/steps.h \
+	plugins/local/handover.c plugins/local/handover.h
 plugins_local_so_CFLAGS = $(PLUGIN_CFLAGS)
 plugins_local_so_LDFLAGS = $(PLUGIN_LDFLAGS)
 plugins_local_so_LDADD = -lm
@@ -99,3 +100,25 @@ plugins_subnet_so_SOURCES = plugins/subnet/subnet.c plugins/act.h plugins/round.
 plugins_subnet_so_CFLAGS = $(PLUGIN_CFLAGS)
 plugins_subnet_so_LDFLAGS = $(PLUGIN_LDFLAGS)
 plugins_subnet_so_LDADD =
+
+# without a server
+PEERS_SOURCES = plugins/common/peers.c plugins/common/peers.h plugins/act.h
+TOPOLOGY_SOURCES = \
+	plugins/topology/base.c plugins/topology/groups.h \
+	plugins/topology/random.c \
+	plugins/topology/topology.c plugins/topology/topology.h
+
+policy_PROGRAMS += plugins/gossip.so
+plugins_gossip_so_SOURCES = \
+	plugins/gossip/gossip.c plugins/gossip/gossip.h \
+	plugins/gossip/meet.c plugins/gossip/mix.c \
+	$(TOPOLOGY_SOURCES) $(PEERS_SOURCES)
+plugins_gossip_so_CFLAGS = $(PLUGIN_CFLAGS)
+plugins_gossip_so_LDFLAGS = $(PLUGIN_LDFLAGS)
+plugins_gossip_so_LDADD = -lm
+
+policy_PROGRAMS += plugins/adpsgd.so
+plugins_adpsgd_so_SOURCES = plugins/adpsgd/adpsgd.c $(PEERS_SOURCES)
+plugins_adpsgd_so_CFLAGS = $(PLUGIN_CFLAGS)
+plugins_adpsgd_so_LDFLAGS = $(PLUGIN_LDFLAGS)
+plugins_adpsgd_so_LDADD =

@@ -2,11 +2,13 @@
 /* Local SGD (Stich 2019) and federated averaging (McMahan et al. 2017): the
  * members of a round start from the same parameters and make steps of their
  * own; the mean of their movements is one update.  With a threshold a round
- * lasts until a model has moved that far (Kamp et al. 2018).
+ * lasts until a model has moved that far (Kamp et al. 2018).  With via=worker a
+ * member takes the place of the server (handover.h).
  *
  * Pushes are added by rank, so the bits do not depend on who is first.  An
  * event takes O(1), the end of a round O(workers). */
 #include "act.h"
+#include "handover.h"
 #include "steps.h"
 
 #include <stdbool.h>
@@ -40,6 +42,7 @@ struct local {
     double share, quorum, cycle, plateau, from, threshold;
     bool is_equal, is_fresh;
 
+    struct handover *handover; /* NULL: via the server */
     struct worker *worker;
     uint32_t *urn;          /* room for a draw */
     struct ebsp_edge *edge; /* room for a mix */
@@ -60,10 +63,25 @@ local_destroy(void *self)
 {
     struct local *s = self;
 
+    handover_free(s->handover);
     free(s->worker);
     free(s->urn);
     free(s->edge);
     free(s);
+}
+
+/* NULL, or why the server cannot be left out. */
+static const char *
+go_via_worker(struct local *s, const struct ebsp_host *host)
+{
+    if (s->threshold > 0 || s->cycle < 1 ||
+        host->option_number(host->ctx, "steps") > STEPS_PER_ORDER)
+        return "via=worker does not go with threshold, cycle or more than 4096 "
+               "steps";
+    if (!(host->can & EBSP_CAN_PEERS))
+        return "via=worker does not go with programs or parameter servers";
+    s->handover = handover_new(host);
+    return s->handover ? NULL : "out of memory";
 }
 
 /* NULL, or why the options do not go together. */
@@ -86,6 +104,8 @@ read_options(struct local *s, const struct ebsp_host *host)
         return "threshold does not go with cycle";
     if (s->threshold > 0 && !(host->can & EBSP_CAN_MIX))
         return "threshold does not go with programs or parameter servers";
+    if (host->option_text(host->ctx, "via")[0] == 'w')
+        return go_via_worker(s, host);
     return NULL;
 }
 
@@ -185,7 +205,10 @@ order(struct local *s, uint32_t worker, const struct ebsp_event *push)
                                           (double)(stint->orders - 1));
     if (!push && s->is_fresh)
         how.flags |= EBSP_RELEASE_FRESH;
-    return act_order(s->host, worker, how);
+    if (!s->handover)
+        return act_order(s->host, worker, how);
+    handover_order(s->handover, worker, how);
+    return 0;
 }
 
 static int32_t
@@ -234,6 +257,15 @@ watch_progress(struct local *s, double progress, uint64_t orders)
 }
 
 static int32_t
+add(struct local *s, uint32_t worker)
+{
+    double weight = s->worker[worker].weight;
+
+    return s->handover ? handover_add(s->handover, worker, weight)
+                       : act_add(s->host, worker, weight);
+}
+
+static int32_t
 end_round(struct local *s, double progress)
 {
     uint64_t orders = 1;
@@ -253,13 +285,15 @@ end_round(struct local *s, double progress)
         if (s->threshold > 0)
             s->edge[n++] =
                 (struct ebsp_edge){EBSP_SERVER, i, 1.0 / s->n_pushed};
-        else if (act_add(s->host, i, w->weight) != 0)
+        else if (add(s, i) != 0)
             return -1;
     }
     s->n_working = s->n_pushed = 0;
     watch_progress(s, progress, orders);
     if (s->plateau > 0 && !s->is_early)
         watch_loss(s);
+    if (s->handover)
+        return 0;
     return n > 0 ? act_mix(s->host, s->edge, n, EBSP_MIX_OUTER)
                  : act_commit(s->host, 1 / sum);
 }
@@ -273,7 +307,9 @@ advance(struct local *s, double progress)
     if (s->n_pushed > 0 && (double)s->n_pushed / members >= s->quorum &&
         end_round(s, progress) != 0)
         return -1;
-    return s->is_started && s->n_working == 0 ? begin_round(s, progress) : 0;
+    if (s->is_started && s->n_working == 0 && begin_round(s, progress) != 0)
+        return -1;
+    return s->handover ? handover_advance(s->handover) : 0;
 }
 
 /* ---- events ---- */
@@ -284,6 +320,12 @@ on_join(struct local *s, const struct ebsp_event *e)
     uint64_t steps =
         s->limit_ns > 0 ? STEPS_PER_ORDER : steps_count(s->host, e);
 
+    if (s->handover && steps > STEPS_PER_ORDER) {
+        s->host->fail(
+            s->host->ctx,
+            "via=worker does not go with epochs of more than 4096 steps");
+        return -1;
+    }
     s->worker[e->worker] = (struct worker){.state = HELD, .steps = steps};
     s->n_present++;
     s->is_ending = true;
@@ -326,7 +368,7 @@ on_push(struct local *s, const struct ebsp_event *e)
 static void
 on_leave(struct local *s, struct worker *w)
 {
-    s->n_present--;
+    s->n_present -= w->state != ABSENT; /* it may have finished before */
     s->n_working -= w->state == WORKING;
     s->n_pushed -= w->state == PUSHED;
     w->state = ABSENT;
@@ -338,7 +380,11 @@ local_on_event(void *self, const struct ebsp_event *e)
     struct local *s = self;
     int32_t r = 0;
 
+    if (s->handover && handover_on_event(s->handover, e) != 0)
+        return -1;
     switch (e->kind) {
+    case EBSP_EVENT_MIXED:
+        break;
     case EBSP_EVENT_START:
         s->is_started = true;
         break;
@@ -360,8 +406,9 @@ local_on_event(void *self, const struct ebsp_event *e)
 static void
 local_bounds(void *self, struct ebsp_bounds *b)
 {
-    (void)self;
-    b->flags = EBSP_BOUND_STALENESS;
+    const struct local *s = self;
+
+    b->flags = EBSP_BOUND_STALENESS | (s->handover ? EBSP_BOUND_PEERS : 0);
     b->max_staleness = 0;
 }
 
@@ -444,6 +491,13 @@ static const struct ebsp_option options[] = {
         .help = "above 0: squared distance of a model that ends a round",
         .type = EBSP_OPTION_NUMBER,
         .maximum = 1000000000,
+    },
+    {
+        .name = "via",
+        .fallback = "server",
+        .help = "who takes the mean of a round",
+        .words = "server|worker",
+        .type = EBSP_OPTION_WORD,
     },
 };
 

@@ -362,9 +362,9 @@ plugins_are_found(void)
     ok(policy_lib_open(&lib, "aps", &err) != 0 && err.code == ERR_USAGE,
        "another is not");
     is_str(err.text,
-           "no policy \"aps\", did you mean \"asp\"? (policies: asp, backup, "
-           "balance, blend, bsp, dssp, elasticbsp, fedbuff, kasync, local, "
-           "salf, ssp, subnet)",
+           "no policy \"aps\", did you mean \"asp\"? (policies: adpsgd, asp, "
+           "backup, balance, blend, bsp, dssp, elasticbsp, fedbuff, gossip, "
+           "kasync, local, salf, ssp, subnet)",
            "and the nearest is suggested");
     err_clear(&err);
     ok(policy_lib_open(&lib, "", &err) != 0 && err.code == ERR_USAGE,
