@@ -124,6 +124,7 @@ struct check {
     struct job job;
     struct cluster cluster;
     struct buf surroundings; /* of a program */
+    bool has_peers;          /* the policy is decentralized */
     uint64_t data_hash;
     double data_bytes, model_bytes, checkpoint_bytes; /* size of each */
     struct check_node *node;
@@ -163,6 +164,12 @@ void check_links_ask_to(const struct check *c, const struct check_link *l,
                         char to[160]);
 void check_links_ask_from(const struct check *c, const struct check_link *l,
                           char to[160]);
+
+/* ---- closed.c: after check_execute --------------------------------------- */
+
+/* Try the links from workers to n parameter servers, and to each other. */
+int check_servers(struct check *c, uint32_t n, struct err *err);
+int check_peers(struct check *c, struct err *err);
 
 /* ---- judge.c: pure functions --------------------------------------------- */
 

@@ -268,7 +268,7 @@ judge_link(const struct check *c, const struct check_link *l)
         judge_link_to_here(c, l);
     else if (!l->measured)
         warn(&c->node[l->from], "network",
-             "only workers and parameter servers (--servers) need that",
+             "only decentralized policies and parameter servers need that",
              "no connection to %s: %s", c->node[l->to].name, l->error);
 }
 

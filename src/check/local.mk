@@ -3,6 +3,7 @@ libebsp_a_SOURCES += \
 	src/check/ask.c \
 	src/check/check.h \
 	src/check/check_impl.h \
+	src/check/closed.c \
 	src/check/drive.c \
 	src/check/judge.c \
 	src/check/links.c \

@@ -6,6 +6,7 @@
 #include "job/plugin.h"
 #include "job/surroundings.h"
 #include "launch/hosts.h"
+#include "policy/host.h"
 #include "policy/lib.h"
 
 #include <math.h>
@@ -104,14 +105,22 @@ make_nodes(struct check *c, struct err *err)
 }
 
 static int
-check_policy(const struct job *j, struct err *err)
+check_policy(struct check *c, struct err *err)
 {
     struct policy_lib lib;
+    struct policy_host_config config = {.lib = &lib,
+                                        .max_workers = c->job.workers};
+    struct policy_host *host;
+    int r;
 
-    if (job_open_policy(j, &lib, err) != 0)
+    if (job_open_policy(&c->job, &lib, err) != 0)
         return -1;
+    host = policy_host_new(&config, err);
+    r = host ? 0 : -1;
+    c->has_peers = host && policy_host_has_peers(host);
+    policy_host_free(host);
     policy_lib_close(&lib);
-    return 0;
+    return r;
 }
 
 void
@@ -137,7 +146,7 @@ check_begin(struct check *c, const struct cluster_options *o, bool verbose,
 int
 check_execute(struct check *c, struct err *err)
 {
-    if (check_policy(&c->job, err) != 0 || measure_job(c, err) != 0 ||
+    if (check_policy(c, err) != 0 || measure_job(c, err) != 0 ||
         make_nodes(c, err) != 0 ||
         cluster_make_room((uint32_t)c->n_nodes, c->job.workers, err) != 0 ||
         check_ask(c, err) != 0 || c->signal)

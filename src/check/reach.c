@@ -37,7 +37,8 @@ enum reach_phase {
 struct prober {
     uint32_t left; /* answers still expected in this phase */
     bool gone;
-    bool serves, works; /* the host would have parameter servers, workers */
+    bool serves, works;      /* it listens; it connects to those that listen */
+    bool is_alone;           /* but not to itself */
     char address[ROUTE_CAP]; /* address for the others; "": unknown */
     uint16_t port;           /* port on which it listens; 0: none */
 };
@@ -46,6 +47,8 @@ struct reach_run {
     struct reach *reach;
     const struct cluster *c;
     const struct job *job;
+    uint32_t n_servers;
+    const uint32_t *workers; /* of each host, if they listen; else NULL */
     struct buf job_text;
     char *data_dir;
     struct prober *prober; /* [c->hosts.n] */
@@ -122,7 +125,7 @@ ask_to_try(struct reach_run *r, size_t i)
     for (size_t k = 0; r->prober[i].works && k < r->reach->n; k++) {
         const struct prober *to = &r->prober[r->reach->v[k].host];
 
-        if (to->port == 0)
+        if (to->port == 0 || (to == &r->prober[i] && to->is_alone))
             continue;
         (void)str_printf(question, sizeof question, "reach %zu %s %u %s\n", k,
                          to->address, to->port, describe_security(r->c));
@@ -163,10 +166,24 @@ advance(struct reach_run *r)
 /* ---- answers ------------------------------------------------------------- */
 
 static void
+add_name(struct reach_host *to, const char *name)
+{
+    static const char more[] = ", ...";
+    size_t len = strlen(to->names), room = sizeof to->names - len;
+
+    if (strstr(to->names, more))
+        return;
+    if (!str_printf(to->names + len, room - strlen(more), "%s%.100s",
+                    len > 0 ? ", " : "", name))
+        memcpy(to->names + len, more, sizeof more);
+}
+
+static void
 note_closed(struct reach_run *r, size_t k, size_t from, const char *why)
 {
     struct reach_host *to = &r->reach->v[k];
 
+    add_name(to, r->c->hosts.v[from].name);
     if (to->n_closed++ > 0)
         return;
     to->from = from;
@@ -288,7 +305,7 @@ start(struct reach_run *r, size_t i)
 
 /* Marks the hosts that would have workers and servers. */
 static int
-place(struct reach_run *r, uint32_t n_servers, struct err *err)
+place_servers(struct reach_run *r, struct err *err)
 {
     size_t n = r->c->hosts.n;
     uint32_t *host_of_rank = mem_alloc(r->job->workers, sizeof *host_of_rank);
@@ -299,7 +316,7 @@ place(struct reach_run *r, uint32_t n_servers, struct err *err)
     for (uint32_t i = 0; x == 0 && i < r->job->workers; i++)
         r->prober[host_of_rank[i]].works = true;
     mem_free(host_of_rank);
-    r->reach->n = n_servers < n ? n_servers : n;
+    r->reach->n = r->n_servers < n ? r->n_servers : n;
     r->reach->v = mem_alloc(r->reach->n, sizeof *r->reach->v);
     if (!r->reach->v)
         return err_nomem(err);
@@ -308,6 +325,22 @@ place(struct reach_run *r, uint32_t n_servers, struct err *err)
         r->prober[k].serves = true;
     }
     return x;
+}
+
+static int
+place_workers(struct reach_run *r, struct err *err)
+{
+    r->reach->v = mem_alloc(r->c->hosts.n, sizeof *r->reach->v);
+    if (!r->reach->v)
+        return err_nomem(err);
+    for (size_t i = 0; i < r->c->hosts.n; i++) {
+        if (r->workers[i] == 0)
+            continue;
+        r->reach->v[r->reach->n++].host = i;
+        r->prober[i].serves = r->prober[i].works = true;
+        r->prober[i].is_alone = r->workers[i] == 1;
+    }
+    return 0;
 }
 
 static void
@@ -353,34 +386,51 @@ try_all(struct reach_run *r, struct err *err)
     return r->launcher ? 0 : -1;
 }
 
+static int
+run(struct reach_run *r, struct err *err)
+{
+    const struct cluster *c = r->c;
+    const char *dir = c->options->remote_data_dir;
+    int x = -1;
+
+    if (!*c->remote)
+        return 0;
+    if (uv_loop_init(&r->loop) != 0)
+        return err_set(err, ERR_SYS, "no event loop");
+    r->job_text.max = JSON_MAX_BYTES;
+    r->data_dir = dir ? mem_strdup(dir) : NULL;
+    r->prober = mem_alloc(c->hosts.n, sizeof *r->prober);
+    if (!r->prober || (dir && !r->data_dir))
+        err_nomem(err);
+    else if ((r->workers ? place_workers : place_servers)(r, err) == 0)
+        x = try_all(r, err);
+    while (uv_run(&r->loop, UV_RUN_DEFAULT) != 0)
+        ; /* a pending uv_stop ends uv_run early */
+    uv_loop_close(&r->loop);
+    launcher_free(r->launcher);
+    buf_release(&r->job_text);
+    mem_free(r->data_dir);
+    mem_free(r->prober);
+    explicit_bzero(r->key, sizeof r->key);
+    return x;
+}
+
 int
 reach_try(struct reach *reach, const struct cluster *c, const struct job *j,
           uint32_t n, struct err *err)
 {
-    const char *dir = c->options->remote_data_dir;
-    struct reach_run r = {.reach = reach, .c = c, .job = j};
-    int x = -1;
+    struct reach_run r = {.reach = reach, .c = c, .job = j, .n_servers = n};
 
-    if (n == 0 || !*c->remote)
-        return 0;
-    if (uv_loop_init(&r.loop) != 0)
-        return err_set(err, ERR_SYS, "no event loop");
-    r.job_text.max = JSON_MAX_BYTES;
-    r.data_dir = dir ? mem_strdup(dir) : NULL;
-    r.prober = mem_alloc(c->hosts.n, sizeof *r.prober);
-    if (!r.prober || (dir && !r.data_dir))
-        err_nomem(err);
-    else if (place(&r, n, err) == 0)
-        x = try_all(&r, err);
-    while (uv_run(&r.loop, UV_RUN_DEFAULT) != 0)
-        ; /* a pending uv_stop ends uv_run early */
-    uv_loop_close(&r.loop);
-    launcher_free(r.launcher);
-    buf_release(&r.job_text);
-    mem_free(r.data_dir);
-    mem_free(r.prober);
-    explicit_bzero(r.key, sizeof r.key);
-    return x;
+    return n > 0 ? run(&r, err) : 0;
+}
+
+int
+reach_try_workers(struct reach *reach, const struct cluster *c,
+                  const struct job *j, const uint32_t *workers, struct err *err)
+{
+    struct reach_run r = {.reach = reach, .c = c, .job = j, .workers = workers};
+
+    return j->workers > 1 ? run(&r, err) : 0;
 }
 
 void

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tries before a run begins whether workers can connect to its parameter
- * servers: with a process on each host, started as a worker is, and the
- * addresses and encryption of the run. */
+ * servers, or to each other: with a process on each host, started as a worker
+ * is, and the addresses and encryption of the run. */
 #ifndef EBSP_CHECK_REACH_H
 #define EBSP_CHECK_REACH_H
 
@@ -13,11 +13,12 @@ struct cluster;
 struct err;
 struct job;
 
-/* A host that would have parameter servers. */
+/* A host that workers connect to. */
 struct reach_host {
     size_t host;     /* index in cluster->hosts */
     size_t n_closed; /* hosts with workers that cannot connect to it */
     size_t from;     /* the first of these hosts */
+    char names[200]; /* of these hosts, as many as fit */
     char why[200];   /* why that one cannot connect */
 };
 
@@ -36,6 +37,11 @@ struct reach {
  * then). */
 int reach_try(struct reach *r, const struct cluster *c, const struct job *j,
               uint32_t n, struct err *err);
+/* The same for all ordered pairs of hosts with workers.  workers[i]: how many
+ * host i has. */
+int reach_try_workers(struct reach *r, const struct cluster *c,
+                      const struct job *j, const uint32_t *workers,
+                      struct err *err);
 void reach_release(struct reach *r);
 
 /* The first host that some workers cannot reach, or NULL. */

@@ -5,10 +5,8 @@
 
 #include "base/err.h"
 #include "base/mem.h"
-#include "check/reach.h"
 #include "cmd/cmd.h"
 #include "job/surroundings.h"
-#include "launch/hosts.h"
 #include "run/servers.h"
 
 #include <signal.h>
@@ -113,55 +111,19 @@ report(const struct check *c, bool json, struct err *err)
     return err->code == ERR_OK ? 0 : -1;
 }
 
-static struct check_node *
-find_node(const struct check *c, size_t host)
-{
-    const char *name = c->cluster.hosts.v[host].name;
-
-    for (size_t i = 1; i < c->n_nodes; i++)
-        if (c->node[i].name == name)
-            return &c->node[i];
-    return c->node;
-}
-
-/* Checks the links between workers and parameter servers. */
-static int
-check_servers(struct check *c, struct err *err)
-{
-    bool is_auto = c->job.servers == JOB_AUTO;
-    struct reach reach = REACH_INIT;
-    uint32_t n;
-    int r = servers_choose(&c->cluster, &c->job, &n, err);
-
-    if (r == 0)
-        r = reach_try(&reach, &c->cluster, &c->job, n, err);
-    for (size_t k = 0; r == 0 && k < reach.n; k++) {
-        const struct reach_host *to = &reach.v[k];
-
-        if (to->n_closed > 0)
-            check_note(&find_node(c, to->from)->findings,
-                       is_auto ? CHECK_WARNING : CHECK_ERROR,
-                       is_auto ? ERR_OK : ERR_SYS, "servers",
-                       is_auto
-                           ? "the run does without a parameter server there; "
-                             "with one it may be faster"
-                           : "let the hosts connect to each other on all "
-                             "TCP ports, or take --servers 0",
-                       "workers cannot connect to a parameter server on %s: %s",
-                       c->cluster.hosts.v[to->host].name, to->why);
-    }
-    reach_release(&reach);
-    return r;
-}
-
 static int
 check_job(const struct check_options *o, struct err *err)
 {
     struct check c;
+    uint32_t servers = 0;
     int signal_got, r = check_machines(&c, o, err);
 
     if (r == 0)
-        r = check_servers(&c, err);
+        r = servers_choose(&c.cluster, &c.job, &servers, err);
+    if (r == 0)
+        r = check_servers(&c, servers, err);
+    if (r == 0)
+        r = check_peers(&c, err);
     if (r == 0)
         r = report(&c, o->json, err);
     signal_got = c.signal;

@@ -1,8 +1,8 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
 # bats file_tags=heavy
-# Parameter servers need hosts that reach each other.  Machines are network
-# namespaces, of which each reaches the coordinator.
+# Parameter servers and decentralized policies need hosts that reach each other.
+# Machines are network namespaces, of which each reaches the coordinator.
 load ebsp
 load jobs
 load ../tools/sshd
@@ -78,6 +78,35 @@ servers_are() { # N: of run/
     [ "$status" -eq 5 ]
     [[ $stderr =~ 'parameter servers: '10.77.[12].2' cannot connect to '10.77 ]]
     stderr_has '--servers 0'
+}
+
+# peers_found: "VERDICT FROM TO" of each finding about links between workers.
+peers_found() {
+    jq -r '.hosts[].findings[] | select(.subject == "peers") |
+        "\(.verdict) \(.text)"' <<<"$output" |
+        sed 's/workers on //; s/cannot connect to those on //; s/:.*//'
+}
+
+@test "check tries both directions between workers, and names the hosts" {
+    requires command -v nft
+    blobs_job j.json 'del(.workers)'
+    machines 3
+    join_netns 0 1
+    join_netns 0 2
+    join_netns 1 2
+    coordinator check --json -p gossip
+    [ "$status" -eq 0 ]
+    [ -z "$(peers_found)" ]
+    # the direction in which no speed is measured
+    in_netns 0 nft 'add table ip f; add chain ip f c {
+        type filter hook input priority 0; }
+        add rule ip f c ip saddr 10.77.3.2 tcp flags == syn reject'
+    coordinator check --json -p local:via=worker
+    [ "$status" -eq 5 ]
+    [ "$(peers_found)" = "error 10.77.3.2 10.77.1.2" ]
+    coordinator check --json -p local
+    [ "$status" -eq 0 ]
+    [ "$(peers_found)" = "warning 10.77.3.2 10.77.1.2" ]
 }
 
 # nat_machine I: host I becomes a router that translates addresses; behind it is

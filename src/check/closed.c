@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Turns links that workers find closed into findings. */
+#include "base/mem.h"
+#include "check/check.h"
+#include "check/reach.h"
+
+static struct check_node *
+find_node(const struct check *c, size_t host)
+{
+    const char *name = c->cluster.hosts.v[host].name;
+
+    for (size_t i = 1; i < c->n_nodes; i++)
+        if (c->node[i].name == name)
+            return &c->node[i];
+    return c->node;
+}
+
+int
+check_servers(struct check *c, uint32_t n, struct err *err)
+{
+    bool is_auto = c->job.servers == JOB_AUTO;
+    struct reach reach = REACH_INIT;
+    int r = reach_try(&reach, &c->cluster, &c->job, n, err);
+
+    for (size_t k = 0; r == 0 && k < reach.n; k++) {
+        const struct reach_host *to = &reach.v[k];
+
+        if (to->n_closed > 0)
+            check_note(&find_node(c, to->from)->findings,
+                       is_auto ? CHECK_WARNING : CHECK_ERROR,
+                       is_auto ? ERR_OK : ERR_SYS, "servers",
+                       is_auto
+                           ? "the run does without a parameter server there; "
+                             "with one it may be faster"
+                           : "let the hosts connect to each other on all "
+                             "TCP ports, or take --servers 0",
+                       "workers cannot connect to a parameter server on %s: %s",
+                       c->cluster.hosts.v[to->host].name, to->why);
+    }
+    reach_release(&reach);
+    return r;
+}
+
+static void
+note_peers(struct check *c, const struct reach_host *to)
+{
+    check_note(&find_node(c, to->host)->findings,
+               c->has_peers ? CHECK_ERROR : CHECK_WARNING,
+               c->has_peers ? ERR_SYS : ERR_OK, "peers",
+               c->has_peers ? "let the hosts connect to each other on all TCP "
+                              "ports, or take a policy with a server"
+                            : "only decentralized policies need that",
+               "workers on %s cannot connect to those on %s: %s", to->names,
+               c->cluster.hosts.v[to->host].name, to->why);
+}
+
+int
+check_peers(struct check *c, struct err *err)
+{
+    uint32_t *workers = mem_alloc(c->cluster.hosts.n, sizeof *workers);
+    struct reach reach = REACH_INIT;
+    int r;
+
+    if (!workers)
+        return err_nomem(err);
+    for (size_t i = 0; i < c->cluster.hosts.n; i++) {
+        const struct check_node *n = find_node(c, i);
+
+        if (n->state != CHECK_GONE) /* that has its finding */
+            workers[i] = n->workers;
+    }
+    r = reach_try_workers(&reach, &c->cluster, &c->job, workers, err);
+    for (size_t k = 0; r == 0 && k < reach.n; k++)
+        if (reach.v[k].n_closed > 0)
+            note_peers(c, &reach.v[k]);
+    reach_release(&reach);
+    mem_free(workers);
+    return r;
+}
