@@ -4,7 +4,7 @@
 #include <string.h>
 
 /* Events that end a state of the coordinator. */
-static const uint32_t coordinator_left[CHAOS_STATES] = {
+static const uint64_t coordinator_left[CHAOS_STATES] = {
     [CHAOS_COORDINATOR] = EVENT_SET(EVENT_START),
     [CHAOS_TRAINING] = EVENT_SET(EVENT_END),
     [CHAOS_COMMITTING] = EVENT_SET(EVENT_END),
@@ -22,7 +22,7 @@ static const uint32_t coordinator_left[CHAOS_STATES] = {
 #define LOSSES    (EVENT_SET(EVENT_LEAVE) | EVENT_SET(EVENT_LOST))
 
 static bool
-is_one_of(const struct event *e, uint32_t kinds)
+is_one_of(const struct event *e, uint64_t kinds)
 {
     return (kinds & EVENT_SET(e->kind)) != 0;
 }

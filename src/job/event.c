@@ -278,6 +278,7 @@ read_eval(struct event *e, struct err *err)
            get_seconds(e, "at", &v->at_s, err) != 0 ||
            get_seconds(e, "took", &v->took_s, err) != 0 ||
            get_measure(e, "loss", &v->loss, err) != 0 ||
+           get_measure(e, "own_accuracy", &v->own_accuracy, err) != 0 ||
            get_measure(e, "accuracy", &v->accuracy, err) != 0;
 }
 
@@ -308,9 +309,16 @@ read_lost(struct event *e, struct err *err)
 }
 
 static int
+read_undone(struct event *e, struct err *err)
+{
+    return get_count(e, "undone", &e->undone, err);
+}
+
+static int
 read_end(struct event *e, struct err *err)
 {
-    return get_text(e, "params_hash", &e->end.params_hash, err) != 0 ||
+    return read_undone(e, err) != 0 ||
+           get_text(e, "params_hash", &e->end.params_hash, err) != 0 ||
            get_text(e, "why", &e->end.why, err) != 0;
 }
 
@@ -335,11 +343,12 @@ static const struct kind {
     [EVENT_HELLO] = {"hello", true, read_hello},
     [EVENT_IDLE] = {"idle", true, NULL},
     [EVENT_JOIN] = {"join", true, NULL},
-    [EVENT_LEAVE] = {"leave", true, NULL},
+    [EVENT_LEAVE] = {"leave", true, read_undone},
     [EVENT_LOST] = {"lost", true, read_lost},
     [EVENT_MIX] = {"mix", false, read_mix},
     [EVENT_NOTE] = {"note", false, read_note},
     [EVENT_OVER] = {"over", false, NULL},
+    [EVENT_OWN_EVAL] = {"eval", true, read_eval},
     [EVENT_POLICY] = {"policy", false, read_policy},
     [EVENT_PUSH] = {"push", true, read_push},
     [EVENT_READY] = {"ready", true, read_hello},
@@ -390,12 +399,20 @@ event_read(struct event *e, const struct json_doc *line, struct err *err)
         jcur_num_or(&e->at, "t", 0, MAX_SECONDS, &e->t_s, err) != 0)
         return -1; /* a trace made by other programs may have no times */
     e->kind = event_find_kind(e->name, strlen(e->name));
+    if (e->kind == EVENT_EVAL && jcur_has(&e->at, "rank"))
+        e->kind = EVENT_OWN_EVAL;
     kind = &kinds[e->kind];
     if (kind->has_rank && read_rank(e, err) != 0)
         return -1;
     if (e->kind == EVENT_OTHER && jcur_has(&e->at, "rank"))
         (void)read_rank(e, NULL); /* what it means by it is unknown, too */
     return kind->read && kind->read(e, err) != 0 ? -1 : 0;
+}
+
+uint64_t
+event_undo(const struct event *e, uint64_t samples)
+{
+    return samples > (uint64_t)e->undone ? samples - (uint64_t)e->undone : 0;
 }
 
 /* "rest": [[epoch, first, count, shard], ...] */

@@ -36,6 +36,7 @@ enum event_kind {
     EVENT_MIX,
     EVENT_NOTE,
     EVENT_OVER,
+    EVENT_OWN_EVAL, /* an "eval" with a rank: not of the run's model */
     EVENT_POLICY,
     EVENT_PUSH,
     EVENT_READY,
@@ -53,7 +54,7 @@ enum event_kind {
 };
 
 /* A set of kinds: EVENT_SET(EVENT_PUSH) | EVENT_SET(EVENT_RELEASE). */
-#define EVENT_SET(kind) (UINT32_C(1) << (kind))
+#define EVENT_SET(kind) (UINT64_C(1) << (kind))
 
 #define EVENT_NO_RANK   UINT32_MAX
 #define EVENT_MAX_STEPS 4096 /* of an order */
@@ -160,7 +161,8 @@ struct event_eval {
     double at_s; /* seconds of training of the snapshot */
     double took_s;
     double loss, accuracy;
-    bool is_validation; /* of validation samples, not of those for testing */
+    double own_accuracy; /* mean of the workers' models */
+    bool is_validation;  /* of validation samples, not of those for testing */
 };
 
 struct event_tell {
@@ -174,6 +176,7 @@ struct event {
     const char *name; /* of its kind */
     double t_s;       /* since the program began */
     uint32_t rank;    /* of its worker, or EVENT_NO_RANK */
+    int64_t undone;   /* samples that a "leave" or the "end" takes back */
     struct jcur at;   /* the whole line */
     union {           /* all others have no values that a reader needs */
         struct event_run run;
@@ -201,6 +204,8 @@ struct event {
 /* Reads a line.  ERR_CONFIG with its position when it is no event, or has a
  * value that cannot be.  Texts and `at` stay valid as long as the document. */
 int event_read(struct event *e, const struct json_doc *line, struct err *err);
+/* What the event leaves of the samples that were done. */
+uint64_t event_undo(const struct event *e, uint64_t samples);
 /* EVENT_OTHER for an unknown name, which need not end with a zero. */
 enum event_kind event_find_kind(const char *name, size_t len);
 /* Mini-batch i of the release->steps of a release. */

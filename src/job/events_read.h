@@ -12,7 +12,7 @@
 struct err;
 
 struct events_reader {
-    uint32_t wanted; /* EVENT_SET of the kinds to read; 0: all */
+    uint64_t wanted; /* EVENT_SET of the kinds to read; 0: all */
     FILE *f;
     char *path, *line;
     size_t cap;

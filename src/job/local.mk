@@ -13,6 +13,7 @@ libebsp_a_SOURCES += \
 	src/job/follow.c src/job/follow.h \
 	src/job/job.c src/job/job.h \
 	src/job/key_paths.c src/job/key_paths.h \
+	src/job/mix_effect.c src/job/mix_effect.h \
 	src/job/plugin.c src/job/plugin.h \
 	src/job/program.c src/job/program.h \
 	src/job/program_model.c \
