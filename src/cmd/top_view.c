@@ -146,6 +146,18 @@ get_rate(const struct top_source *s, const struct top_past *past)
 }
 
 static void
+add_peers(struct top_view *v, const struct run_stats_peers *p)
+{
+    size_t len = strlen(v->training);
+    char a[32], b[32];
+
+    (void)str_printf(v->training + len, sizeof v->training - len,
+                     "; own %s, distance %s",
+                     top_decimal(a, p->own_accuracy, 2, 100, "%"),
+                     top_decimal(b, p->distance, 4, 1, ""));
+}
+
+static void
 make_head(struct top_view *v, const struct top_source *s,
           const struct top_past *past)
 {
@@ -171,6 +183,8 @@ make_head(struct top_view *v, const struct top_source *s,
                      top_decimal(b, t->accuracy, 2, 100, "%"),
                      top_decimal(c, t->best_accuracy, 2, 100, "%"), t->measured,
                      top_decimal(d, t->test_loss, 4, 1, ""));
+    if (t->has_peers)
+        add_peers(v, &t->peers);
     if (t->supersteps)
         (void)str_printf(steps, sizeof steps,
                          "; %llu supersteps, the last %s ms",

@@ -175,6 +175,18 @@ put_run(struct buf *to, const struct run_stats *t, double start_s, double now)
     put_staleness(to, t);
 }
 
+static void
+put_peers(struct buf *to, const struct run_stats_peers *p)
+{
+    counter(to, "mixes_total", "Mixes between workers.", p->mixes);
+    counter(to, "exchanged_bytes_total",
+            "Sent between workers over connections.", p->bytes);
+    gauge(to, "consensus_distance",
+          "Of the workers' models at the last snapshot.", p->distance);
+    gauge(to, "own_accuracy", "Mean of the workers' models, 0 to 1.",
+          p->own_accuracy);
+}
+
 /* ---- the workers --------------------------------------------------------- */
 
 static double
@@ -263,11 +275,12 @@ put_last_pushes(struct buf *to, const struct run_stats *t, double start_s)
 }
 
 /* A current wait counts only until a time of which all events have been read:
- * it may have ended since, and a counter must not decrease. */
+ * it may have ended since, and a counter must not decrease.  In a decentralized
+ * run it may turn out to be a mix. */
 static void
 put_parts(struct buf *to, const struct run_stats *t, double now)
 {
-    double until = fmax(t->t, now - PROM_SURE_S);
+    double until = t->has_peers ? 0 : fmax(t->t, now - PROM_SURE_S);
     char name[64];
 
     for (int p = 0; p < RUN_PARTS; p++) {
@@ -298,6 +311,8 @@ void
 prom_put(struct buf *to, const struct run_stats *t, double start_s, double now)
 {
     put_run(to, t, start_s, now);
+    if (t->has_peers)
+        put_peers(to, &t->peers);
     put_hosts(to, t);
     put_workers(to, t);
     put_last_pushes(to, t, start_s);

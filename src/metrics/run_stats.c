@@ -42,6 +42,7 @@ void
 run_stats_release(struct run_stats *t)
 {
     mem_free(t->worker);
+    mix_effect_release(&t->mix);
     *t = (struct run_stats){.n = 0};
 }
 
@@ -60,12 +61,42 @@ run_stats_copy_text(char *to, size_t cap, const char *text)
     to[n] = '\0';
 }
 
+static void
+take_role(struct run_stats *t, const struct mix_role *x, double took_s)
+{
+    struct run_stats_worker *w = &t->worker[x->rank];
+
+    w->mixed += x->is_written;
+    if (w->state == RUN_HELD) /* a mix is no wait */
+        w->since = fmin(w->since + took_s, t->t);
+}
+
+static int
+feed_mix(struct run_stats *t, const struct event *e, struct err *err)
+{
+    if (mix_effect_read(&t->mix, e, err) != 0)
+        return -1;
+    for (size_t i = 0; i < t->mix.n; i++)
+        if (t->mix.member[i].rank < t->n && !t->mix.member[i].is_lost)
+            take_role(t, &t->mix.member[i], e->mix.took_s);
+    if (t->mix.server.is_written)
+        t->peers.distance = e->mix.distance;
+    if (!mix_effect_is_snapshot(&t->mix)) {
+        t->peers.mixes++;
+        t->peers.bytes += (uint64_t)e->mix.bytes;
+    }
+    return 0;
+}
+
 int
 run_stats_feed(struct run_stats *t, const struct event *e, struct err *err)
 {
     struct run_stats_worker *w;
 
     t->t = e->t_s;
+    t->samples = event_undo(e, t->samples);
+    if (e->kind == EVENT_MIX && t->has_peers)
+        return feed_mix(t, e, err);
     if (run_stats_of_run[e->kind])
         run_stats_of_run[e->kind](t, e);
     if (!run_stats_of_worker[e->kind])

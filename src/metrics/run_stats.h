@@ -7,7 +7,7 @@
 #ifndef EBSP_METRICS_RUN_STATS_H
 #define EBSP_METRICS_RUN_STATS_H
 
-#include "job/event.h"
+#include "job/mix_effect.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -57,6 +57,14 @@ struct run_stats_worker {
     double last_push; /* NaN: none */
     double staleness; /* of the last push that was applied, or NaN */
     uint64_t base;    /* version that its last push was based on */
+    uint64_t mixed;   /* mixes that wrote its model since its release */
+};
+
+/* Of a decentralized run. */
+struct run_stats_peers {
+    uint64_t mixes, bytes; /* between workers */
+    double distance;       /* from consensus at the last snapshot, or NaN */
+    double own_accuracy;   /* mean of the workers that were evaluated, or NaN */
 };
 
 struct run_stats {
@@ -81,11 +89,14 @@ struct run_stats {
     char stopped[96], failure[256];  /* "": not stopped, no failure */
     struct run_stats_worker *worker; /* [n], index is the rank */
     uint32_t n;
+    bool has_peers;
+    struct run_stats_peers peers;
+    struct mix_effect mix; /* the last one */
 };
 
 void run_stats_init(struct run_stats *t);
 void run_stats_release(struct run_stats *t);
-/* Adds the next event of the stream.  -1 when memory is out. */
+/* Adds the next event of the stream.  -1: out of memory, or a malformed mix. */
 int run_stats_feed(struct run_stats *t, const struct event *e, struct err *err);
 
 /* NaN before the first push. */

@@ -11,6 +11,7 @@ run_stats_clear(struct run_stats *t)
     struct run_stats_worker *worker = t->worker;
     uint32_t n = t->n;
 
+    mix_effect_release(&t->mix);
     *t = (struct run_stats){.started = NAN,
                             .ended = NAN,
                             .lr = NAN,
@@ -19,6 +20,7 @@ run_stats_clear(struct run_stats *t)
                             .test_loss = NAN,
                             .measured = "test",
                             .superstep_s = NAN,
+                            .peers = {.distance = NAN, .own_accuracy = NAN},
                             .worker = worker,
                             .n = n};
     for (uint32_t i = 0; i < n; i++)
@@ -31,6 +33,12 @@ on_run(struct run_stats *t, const struct event *e)
     run_stats_clear(t);
     t->t = e->t_s;
     run_stats_copy_text(t->name, sizeof t->name, e->run.name);
+}
+
+static void
+on_policy(struct run_stats *t, const struct event *e)
+{
+    t->has_peers = e->policy.has_peers;
 }
 
 static void
@@ -64,6 +72,7 @@ on_eval(struct run_stats *t, const struct event *e)
     t->eval_samples = (uint64_t)e->eval.samples;
     t->measured = e->eval.is_validation ? "validation" : "test";
     t->test_loss = e->eval.loss;
+    t->peers.own_accuracy = e->eval.own_accuracy;
     t->accuracy = e->eval.accuracy;
     if (!(t->best_accuracy >= t->accuracy))
         t->best_accuracy = t->accuracy;
@@ -126,6 +135,7 @@ run_stats_run_fn *const run_stats_of_run[EVENT_KINDS] = {
     [EVENT_CHECKPOINT] = on_checkpoint,
     [EVENT_CHECKPOINT_FAILED] = on_checkpoint_failed,
     [EVENT_RUN] = on_run,
+    [EVENT_POLICY] = on_policy,
     [EVENT_START] = on_start,
     [EVENT_FAILURE] = on_failure,
     [EVENT_END] = on_end,

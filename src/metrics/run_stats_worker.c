@@ -98,6 +98,7 @@ on_release(struct run_stats *t, struct run_stats_worker *w,
            const struct event *e)
 {
     w->part[RUN_WAIT] += e->release.held_s;
+    w->mixed = 0;
     w->state = RUN_RUNNING; /* not run_stats_enter: `held` has the wait */
     w->since = t->t;
 }
@@ -138,7 +139,9 @@ on_add(struct run_stats *t, struct run_stats_worker *w, const struct event *e)
 {
     uint64_t s = t->version > w->base ? t->version - w->base : 0;
 
-    if (e->add.is_local)
+    if (t->has_peers)
+        s = w->mixed;
+    else if (e->add.is_local)
         return;
     w->staleness = (double)s;
     t->stale[s < RUN_STALENESS ? s : RUN_STALENESS - 1]++;

@@ -211,7 +211,7 @@ put_training(struct tensorboard *b, const struct run_stats *t)
     add(&s, "train/lr", t->lr);
     add(&s, "train/epoch", run_stats_epoch(t));
     add(&s, "train/samples_per_second",
-        (double)(t->samples - p->samples) / span);
+        fmax(0, (double)t->samples - (double)p->samples) / span);
     add(&s, "train/workers", run_stats_present(t));
     if (applied > 0)
         add(&s, "train/staleness",
@@ -235,7 +235,18 @@ put_test(struct tensorboard *b, const struct run_stats *t)
 
     add(&s, is_test ? "test/accuracy" : "validation/accuracy", t->accuracy);
     add(&s, is_test ? "test/loss" : "validation/loss", t->test_loss);
+    add(&s, is_test ? "test/own_accuracy" : "validation/own_accuracy",
+        t->peers.own_accuracy);
     put(b, t->t, t->eval_samples, &s);
+}
+
+static void
+put_distance(struct tensorboard *b, const struct run_stats *t)
+{
+    struct buf s = BUF_INIT(4096);
+
+    add(&s, "train/consensus_distance", t->peers.distance);
+    put(b, t->t, t->samples, &s);
 }
 
 void
@@ -247,6 +258,8 @@ tensorboard_follow(struct tensorboard *b, const struct run_stats *t,
         remember(b, t);
     } else if (event == EVENT_EVAL) {
         put_test(b, t);
+    } else if (event == EVENT_COMMIT && t->mix.server.is_written) {
+        put_distance(b, t);
     } else if (event == EVENT_END ||
                (t->phase == RUN_TRAINING && t->t >= b->past.t + EVERY_S)) {
         put_training(b, t);
