@@ -194,7 +194,8 @@ BATS_TESTS += tests/bats/metrics.bats tests/bats/top.bats
 
 # report
 UNIT_TESTS += tests/unit/test_report tests/unit/test_overlap
-BATS_TESTS += tests/bats/report.bats
+BATS_TESTS += tests/bats/report.bats tests/bats/peers-views.bats
+EXTRA_DIST += tests/bats/peers-events.bash tests/bats/peers-events.jsonl
 
 # experiment
 UNIT_TESTS += tests/unit/test_experiment

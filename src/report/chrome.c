@@ -5,7 +5,7 @@
  * Tracks are "threads" of one "process": the coordinator ("server"),
  * evaluations, checkpoints, then the workers by rank.  A worker has a second
  * track for its network once a part of its transfer was hidden behind
- * computing, as spans of one track may not overlap. */
+ * computing, as spans of one track may not overlap; and one for its mixes. */
 #include "report/chrome.h"
 
 #include "base/err.h"
@@ -225,6 +225,8 @@ on_update(void *ctx, const struct timeline_update *u, struct err *err)
         if (u->part[i].staleness > most)
             most = u->part[i].staleness;
     }
+    if (u->is_mix)
+        return 0;
     if (most >= 0)
         chrome_counter(c, "staleness", u->at_s, (double)most);
     /* An update of several pushes ends a barrier. */
@@ -232,6 +234,55 @@ on_update(void *ctx, const struct timeline_update *u, struct err *err)
         chrome_begin_instant(c, SERVER, "barrier", u->at_s);
         chrome_end(c);
     }
+    return 0;
+}
+
+static int
+on_step(void *ctx, const struct timeline_step *v, struct err *err)
+{
+    (void)err;
+    chrome_counter(ctx, "staleness", v->at_s, (double)v->staleness);
+    return 0;
+}
+
+static int
+put_mix(struct chrome *c, const struct timeline_mix *v, uint32_t rank,
+        struct err *err)
+{
+    struct lane *lane = get_lane(c, rank, err);
+    char name[32];
+    double begin_s;
+
+    if (!lane)
+        return -1;
+    if (!lane->has_mixes) {
+        snprintf(name, sizeof name, "worker %" PRIu32 " mixes", rank);
+        chrome_name_track(c, FIRST_MIXES + rank, name,
+                          FIRST_WORKER + 2 * rank + 1);
+        lane->has_mixes = true;
+    }
+    begin_s = fmax(v->begin_s, lane->mixed_s);
+    chrome_begin_span(c, FIRST_MIXES + rank,
+                      mix_effect_is_snapshot(v->effect) ? "snapshot" : "mix",
+                      begin_s, v->end_s - begin_s);
+    chrome_put_args(c, &v->event->at);
+    chrome_end(c);
+    lane->mixed_s = v->end_s;
+    return 0;
+}
+
+static int
+on_mix(void *ctx, const struct timeline_mix *v, struct err *err)
+{
+    const struct mix_effect *m = v->effect;
+
+    for (size_t i = 0; i < m->n; i++)
+        if (!m->member[i].is_lost &&
+            put_mix(ctx, v, m->member[i].rank, err) != 0)
+            return -1;
+    if (m->server.is_written)
+        chrome_counter(ctx, "consensus distance", v->end_s,
+                       v->event->mix.distance);
     return 0;
 }
 
@@ -249,6 +300,7 @@ on_eval(void *ctx, const struct timeline_eval *e, struct err *err)
     fputs("}", c->f);
     chrome_end(c);
     chrome_counter(c, "accuracy", e->at_s, e->accuracy);
+    chrome_counter(c, "own accuracy", e->at_s, e->own_accuracy);
     return 0;
 }
 
@@ -319,6 +371,8 @@ chrome_write(const char *run, FILE *f, uint64_t *n_events, struct err *err)
         .on_wait = on_wait,
         .on_update = on_update,
         .on_eval = on_eval,
+        .on_step = on_step,
+        .on_mix = on_mix,
         .on_note = on_note,
         .on_mark = on_mark,
     };

@@ -16,7 +16,8 @@ enum track {
     EVALUATION,
     CHECKPOINT,
     FIRST_WORKER,
-    FIRST_NETWORK = FIRST_WORKER + JOB_MAX_WORKERS
+    FIRST_NETWORK = FIRST_WORKER + JOB_MAX_WORKERS,
+    FIRST_MIXES = FIRST_NETWORK + JOB_MAX_WORKERS
 };
 
 /* State of a rank. */
@@ -25,6 +26,8 @@ struct lane {
     bool has_network;          /* it has a network track */
     double free_s;             /* end of the last span on the network track */
     struct timeline_work last; /* its push is not written yet; id 0: none */
+    bool has_mixes;            /* it has a track of mixes */
+    double mixed_s;            /* end of the last span there */
 };
 
 struct chrome {

@@ -20,6 +20,9 @@ enum csv_table {
     UPDATES,
     WAITS,
     SUPERSTEPS,
+    MIXES, /* this and the following: only of decentralized runs */
+    EDGES,
+    OWN_EVALUATIONS,
     N_TABLES
 };
 
@@ -30,7 +33,8 @@ static const struct {
               "directory,job,policy,status,workers,seconds,samples,epochs,"
               "updates,pushes,dropped_pushes,workers_lost,samples_per_second,"
               "best_accuracy,test_accuracy,test_loss,train_loss,waiting_share,"
-              "mean_staleness,max_staleness,bytes_pushed,bytes_pulled"},
+              "mean_staleness,max_staleness,bytes_pushed,bytes_pulled,"
+              "bytes_exchanged"},
     [WORKERS] =
         {"workers.csv",
          "rank,host,iterations,compute,data,pull,push,wait,other,hidden"},
@@ -44,6 +48,10 @@ static const struct {
                  "max_staleness"},
     [WAITS] = {"waits.csv", "rank,begin,end"},
     [SUPERSTEPS] = {"supersteps.csv", "begin,end,predicted"},
+    [MIXES] = {"mixes.csv", "mix,begin,end,members,snapshot,bytes,distance"},
+    [EDGES] = {"edges.csv", "mix,to,from,weight"},
+    [OWN_EVALUATIONS] = {"own_evaluations.csv",
+                         "rank,seconds,samples,loss,accuracy"},
 };
 
 struct csv {
@@ -51,7 +59,8 @@ struct csv {
     const struct run_data *a; /* the current run */
     double zero_s;
     double began_s; /* of the current superstep */
-    uint64_t samples;
+    uint64_t samples, n_mixes;
+    int n_tables;
 };
 
 static FILE *
@@ -144,7 +153,7 @@ on_update(void *ctx, const struct timeline_update *v, struct err *err)
     PUT(line(c, UPDATES), (double)v->version, v->at_s - c->zero_s,
         (double)c->samples, (double)v->pushes, v->lr, n > 0 ? sum / n : NAN,
         most);
-    if (v->pushes > 1 && !c->a->notes_supersteps) {
+    if (v->pushes > 1 && !v->is_mix && !c->a->notes_supersteps) {
         put_superstep(c, c->began_s, v->at_s, NAN);
         c->began_s = v->at_s;
     }
@@ -159,6 +168,47 @@ on_eval(void *ctx, const struct timeline_eval *v, struct err *err)
     (void)err;
     PUT(line(c, EVALUATIONS), v->trained_s, (double)v->samples, v->loss,
         v->accuracy);
+    return 0;
+}
+
+static int
+on_own_eval(void *ctx, const struct timeline_eval *v, struct err *err)
+{
+    struct csv *c = ctx;
+
+    (void)err;
+    if (c->n_tables > OWN_EVALUATIONS)
+        PUT(line(c, OWN_EVALUATIONS), v->rank, v->trained_s, (double)v->samples,
+            v->loss, v->accuracy);
+    return 0;
+}
+
+static int
+on_mix(void *ctx, const struct timeline_mix *v, struct err *err)
+{
+    const struct mix_effect *m = v->effect;
+    struct csv *c = ctx;
+    double number = (double)++c->n_mixes;
+
+    (void)err;
+    if (c->n_tables <= MIXES) /* the run had none when it was first read */
+        return 0;
+    PUT(line(c, MIXES), number, v->begin_s - c->zero_s, v->end_s - c->zero_s,
+        (double)m->n, mix_effect_is_snapshot(m), (double)v->event->mix.bytes,
+        v->event->mix.distance);
+    for (size_t i = 0; i < m->n_flows && !mix_effect_is_snapshot(m); i++)
+        PUT(line(c, EDGES), number, m->flow[i].to, m->flow[i].from,
+            m->flow[i].weight);
+    return 0;
+}
+
+static int
+on_mark(void *ctx, const struct timeline_mark *v, struct err *err)
+{
+    struct csv *c = ctx;
+
+    (void)err;
+    c->samples = event_undo(v->event, c->samples);
     return 0;
 }
 
@@ -190,7 +240,7 @@ put_facts(struct csv *c)
     PUT(f, s->workers, s->seconds, s->samples, s->epochs, s->updates, s->pushes,
         s->dropped, s->lost, s->rate, s->best_accuracy, s->accuracy,
         s->test_loss, s->train_loss, s->waiting_share, s->mean_staleness,
-        s->max_staleness, s->bytes_pushed, s->bytes_pulled);
+        s->max_staleness, s->bytes_pushed, s->bytes_pulled, s->bytes_exchanged);
 }
 
 static void
@@ -231,6 +281,9 @@ put_run(struct csv *c, struct err *err)
         .on_update = on_update,
         .on_eval = on_eval,
         .on_note = on_note,
+        .on_own_eval = on_own_eval,
+        .on_mix = on_mix,
+        .on_mark = on_mark,
     };
 
     put_facts(c);
@@ -244,7 +297,7 @@ open_all(struct csv *c, const char *dir, struct err *err)
 {
     if (fs_mkdir(dir, true, err) != 0)
         return -1;
-    for (int t = 0; t < N_TABLES; t++) {
+    for (int t = 0; t < c->n_tables; t++) {
         char *path = fs_join(dir, tables[t].file);
         int r =
             path ? atomic_file_open(&c->draft[t], path, err) : err_nomem(err);
@@ -260,15 +313,16 @@ open_all(struct csv *c, const char *dir, struct err *err)
 int
 csv_write(const char *dir, const struct run_data *a, size_t n, struct err *err)
 {
-    struct csv c = {.a = NULL};
+    struct csv c = {.n_tables = run_data_have_peers(a, n) ? N_TABLES : MIXES};
     int r = open_all(&c, dir, err);
 
     for (size_t i = 0; i < n && r == 0; i++) {
         c.a = &a[i];
         c.zero_s = 0;
+        c.n_mixes = 0;
         r = put_run(&c, err);
     }
-    for (int t = 0; t < N_TABLES; t++) {
+    for (int t = 0; t < c.n_tables; t++) {
         if (r == 0)
             r = atomic_file_keep(&c.draft[t], err);
         atomic_file_drop(&c.draft[t]);

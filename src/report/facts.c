@@ -114,6 +114,7 @@ take_facts(struct run_data *a)
         .lost = NAN,
         .bytes_pushed = NAN,
         .bytes_pulled = NAN,
+        .bytes_exchanged = a->peers.bytes,
     };
     f->rate = f->seconds > 0 ? f->samples / f->seconds : NAN;
     f->policy = text_of(&a->summary, "policy", f->policy);
@@ -141,6 +142,7 @@ take_facts(struct run_data *a)
     take(a, "max_staleness", &f->max_staleness);
     take(a, "bytes_pushed", &f->bytes_pushed);
     take(a, "bytes_pulled", &f->bytes_pulled);
+    take(a, "bytes_exchanged", &f->bytes_exchanged);
 }
 
 static double

@@ -42,9 +42,11 @@ get_x(const struct run_data *a, const struct curve_point *q, int axis)
 
     if (axis != AXIS_BYTES)
         return q->x[axis];
-    return f->samples > 0 ? q->x[AXIS_SAMPLES] / f->samples *
-                                (f->bytes_pushed + f->bytes_pulled) / 1e6
-                          : NAN;
+    return f->samples > 0
+               ? q->x[AXIS_SAMPLES] / f->samples *
+                     (f->bytes_pushed + f->bytes_pulled + f->bytes_exchanged) /
+                     1e6
+               : NAN;
 }
 
 static double

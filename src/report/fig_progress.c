@@ -227,6 +227,10 @@ staleness(struct page *p, const struct run_data *a, size_t n)
     html_figure(p, &f, &b);
     buf_release(&b);
     figures_legend(p, a, n);
+    if (run_data_have_peers(a, n))
+        fputs("<p class=\"note\">Without a server only the mixes count that "
+              "wrote the worker's own model.</p>\n",
+              p->f);
     staleness_table(p, a, n, bins);
     html_figure_end(p);
 }

@@ -80,8 +80,16 @@ static const struct fact {
     FACT("pushes", pushes, html_count, 0),
     FACT("sent", bytes_pulled, html_bytes, 0),
     FACT("received", bytes_pushed, html_bytes, 0),
+    FACT("between workers", bytes_exchanged, html_bytes, 0),
 #undef FACT
 };
+
+/* The last one is only of decentralized runs. */
+static size_t
+count_facts(const struct run_data *a, size_t n)
+{
+    return ARRAY_LEN(facts) - !run_data_have_peers(a, n);
+}
 
 static double
 get_fact(const struct run_data *a, const struct fact *f)
@@ -111,7 +119,7 @@ tiles(struct page *p, const struct run_data *a)
     fputs("<dl class=\"tiles wide\">\n<div><dt>status</dt><dd>", p->f);
     html_text(p, a->facts.status);
     fputs("</dd></div>\n", p->f);
-    for (size_t k = 0; k < ARRAY_LEN(facts); k++)
+    for (size_t k = 0; k < count_facts(a, 1); k++)
         fprintf(p->f, "<div><dt>%s</dt><dd>%s</dd></div>\n", facts[k].name,
                 facts[k].show(text, get_fact(a, &facts[k])));
     fputs("</dl>\n", p->f);
@@ -123,7 +131,7 @@ comparison(struct page *p, const struct run_data *a, size_t n)
     const char *heads[ARRAY_LEN(facts) + 4] = {"run", "workers", "status"};
     char text[HTML_NUMBER];
 
-    for (size_t k = 0; k < ARRAY_LEN(facts); k++)
+    for (size_t k = 0; k < count_facts(a, n); k++)
         heads[k + 3] = facts[k].name;
     fputs("<div class=\"wide\">", p->f);
     html_table(p, heads);
@@ -135,7 +143,7 @@ comparison(struct page *p, const struct run_data *a, size_t n)
         fputs("</th>", p->f);
         html_cell(p, html_count(text, a[i].facts.workers));
         html_cell(p, a[i].facts.status);
-        for (size_t k = 0; k < ARRAY_LEN(facts); k++) {
+        for (size_t k = 0; k < count_facts(a, n); k++) {
             double v = get_fact(&a[i], &facts[k]);
 
             fprintf(p->f, "<td%s>%s</td>",

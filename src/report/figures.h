@@ -11,6 +11,10 @@
 void figures_overview(struct page *p, const struct run_data *a, size_t n);
 /* Accuracy and loss against time and samples. */
 void figures_learning(struct page *p, const struct run_data *a, size_t n);
+/* Of decentralized runs: how far models differ, their accuracy, the graphs. */
+void figures_consensus(struct page *p, const struct run_data *a, size_t n);
+/* Who took how much from whom; `of`: see struct figure. */
+void figures_graph(struct page *p, const struct peer_graph *g, const char *of);
 /* Parts of the workers' time, and their waiting over the run. */
 void figures_time(struct page *p, const struct run_data *a, size_t n);
 /* Lengths of the supersteps; staleness. */

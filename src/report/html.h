@@ -72,6 +72,9 @@ struct figure {
  * drawing the figure has only its table. */
 void html_figure(struct page *p, const struct figure *f,
                  const struct buf *script);
+/* The same for SVG elements that the caller writes between the two. */
+void html_drawing(struct page *p, const struct figure *f);
+void html_drawing_end(struct page *p);
 /* Then call the functions for a legend, if any, and for the table. */
 void html_legend(struct page *p);
 void html_legend_item(struct page *p, const char *class, const char *text);

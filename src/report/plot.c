@@ -87,27 +87,38 @@ plot_sample_unit(double max, double *unit)
 
 /* ---- figures ------------------------------------------------------------- */
 
+/* Of the element "svg". */
+struct root {
+    char attributes[160], inside[400];
+};
+
+static void
+describe(struct root *to, const struct figure *f, int n)
+{
+    snprintf(to->attributes, sizeof to->attributes,
+             " class=\"plot\" role=\"img\" viewBox=\"0 0 %d %d\" "
+             "aria-labelledby=\"f%dt f%dd\"",
+             f->width, f->height, n, n);
+    snprintf(to->inside, sizeof to->inside,
+             "<title id=\"f%dt\">%s</title><desc id=\"f%dd\">%s</desc>", n,
+             f->title, n, f->about);
+}
+
 static int
 draw(struct page *p, const struct figure *f, const struct buf *script)
 {
     struct buf raw = BUF_INIT(PLOT_MAX * 2), svg = BUF_INIT(PLOT_MAX * 2);
-    char attributes[160], inside[400];
-    int n = p->n_figures, r;
+    struct root root;
+    int r;
 
-    snprintf(attributes, sizeof attributes,
-             " class=\"plot\" role=\"img\" viewBox=\"0 0 %d %d\" "
-             "aria-labelledby=\"f%dt f%dd\"",
-             f->width, f->height, n, n);
-    snprintf(inside, sizeof inside,
-             "<title id=\"f%dt\">%s</title><desc id=\"f%dd\">%s</desc>", n,
-             f->title, n, f->about);
+    describe(&root, f, p->n_figures);
     r = buf_ok(script, &p->why);
     if (r == 0)
         r = gnuplot_draw(script->data, script->len, GNUPLOT_MAX_SECONDS, &raw,
                          &p->why);
     if (r == 0)
-        r = svg_adopt(raw.data ? raw.data : "", raw.len, attributes, inside,
-                      &svg, &p->why);
+        r = svg_adopt(raw.data ? raw.data : "", raw.len, root.attributes,
+                      root.inside, &svg, &p->why);
     if (r == 0) {
         fwrite(svg.data, 1, svg.len, p->f);
         p->is_drawn = true;
@@ -117,8 +128,8 @@ draw(struct page *p, const struct figure *f, const struct buf *script)
     return r;
 }
 
-void
-html_figure(struct page *p, const struct figure *f, const struct buf *script)
+static void
+open_figure(struct page *p, const struct figure *f)
 {
     p->n_figures++;
     p->is_drawn = false;
@@ -130,6 +141,30 @@ html_figure(struct page *p, const struct figure *f, const struct buf *script)
         fputs("</span>", p->f);
     }
     fputs("</figcaption>\n", p->f);
+}
+
+void
+html_drawing(struct page *p, const struct figure *f)
+{
+    struct root root;
+
+    open_figure(p, f);
+    describe(&root, f, p->n_figures);
+    fprintf(p->f, "<div class=\"scroll\"><svg%s>%s<g>\n", root.attributes,
+            root.inside);
+}
+
+void
+html_drawing_end(struct page *p)
+{
+    fputs("</g></svg></div>\n", p->f);
+    p->is_drawn = true;
+}
+
+void
+html_figure(struct page *p, const struct figure *f, const struct buf *script)
+{
+    open_figure(p, f);
     if (p->can_plot && p->why.code == ERR_OK) {
         fputs("<div class=\"scroll\">", p->f);
         (void)draw(p, f, script);

@@ -12,12 +12,19 @@ static const struct part_of_page {
 } parts[] = {
     {"overview", "Overview", figures_overview},
     {"learning", "Learning", figures_learning},
+    {"consensus", "Consensus", figures_consensus},
     {"time", "Time", figures_time},
     {"progress", "Supersteps and staleness", figures_progress},
     {"timeline", "Timeline", figures_gantt},
     {"settings", "Scenario and settings", figures_settings},
 };
 #define N_PAGE_PARTS (sizeof parts / sizeof *parts)
+
+static bool
+is_shown(const struct part_of_page *part, const struct run_data *a, size_t n)
+{
+    return part->write != figures_consensus || run_data_have_peers(a, n);
+}
 
 static void
 head(struct page *p, const struct run_data *a, size_t n)
@@ -40,8 +47,9 @@ head(struct page *p, const struct run_data *a, size_t n)
     }
     fputs("</p>\n<nav aria-label=\"Contents\"><ul>", p->f);
     for (size_t i = 0; i < N_PAGE_PARTS; i++)
-        fprintf(p->f, "<li><a href=\"#%s\">%s</a></li>", parts[i].id,
-                parts[i].name);
+        if (is_shown(&parts[i], a, n))
+            fprintf(p->f, "<li><a href=\"#%s\">%s</a></li>", parts[i].id,
+                    parts[i].name);
     fputs("</ul></nav>\n</header>\n<main>\n", p->f);
 }
 
@@ -57,7 +65,8 @@ report_write(const struct run_data *a, size_t n, FILE *f, struct err *why)
     head(&p, a, n);
     html_missing_plots(&p);
     for (size_t i = 0; i < N_PAGE_PARTS; i++)
-        parts[i].write(&p, a, n);
+        if (is_shown(&parts[i], a, n))
+            parts[i].write(&p, a, n);
     fputs("</main>\n", f);
     html_end(&p);
     html_why(&p, why);

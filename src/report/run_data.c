@@ -32,6 +32,7 @@ on_start(void *ctx, const struct timeline_start *v, struct err *err)
     curve_cut(&a->accuracy, 1, samples);
     curve_cut(&a->superstep, 0, v->at_s - v->zero_s);
     curve_cut(&a->predicted, 0, v->at_s - v->zero_s);
+    run_data_peers_start(&a->peers, v->at_s - v->zero_s);
     gauge_cut(&a->waiting, v->at_s - v->zero_s);
     a->n_supersteps =
         a->superstep.n ? (uint64_t)a->superstep.point[a->superstep.n - 1].x[1]
@@ -128,6 +129,8 @@ on_wait(void *ctx, const struct timeline_wait *v, struct err *err)
         return -1;
     w->part_s[PART_WAIT] += v->end_s - v->begin_s;
     add_span(a, PART_WAIT, v->rank, v->begin_s, v->end_s);
+    w->part_s[PART_PUSH] += v->mixing_s;
+    add_span(a, PART_PUSH, v->rank, v->end_s, v->end_s + v->mixing_s);
     gauge_add(&a->waiting, v->begin_s - a->zero_s, v->end_s - a->zero_s);
     return 0;
 }
@@ -144,6 +147,26 @@ add_superstep(struct run_data *a, const struct run_data_superstep *s,
     return curve_add(&a->predicted, x0, x1, s->predicted_s - s->begin_s, err);
 }
 
+static void
+add_staleness(struct run_data *a, int64_t age)
+{
+    if (age < 0)
+        return;
+    a->staleness[age < ACCOUNT_BINS ? age : ACCOUNT_BINS - 1]++;
+    a->sum_staleness += (double)age;
+    a->n_staleness++;
+    if (age > a->max_staleness)
+        a->max_staleness = age;
+}
+
+static int
+on_step(void *ctx, const struct timeline_step *v, struct err *err)
+{
+    (void)err;
+    add_staleness(ctx, v->staleness);
+    return 0;
+}
+
 static int
 on_update(void *ctx, const struct timeline_update *v, struct err *err)
 {
@@ -153,17 +176,10 @@ on_update(void *ctx, const struct timeline_update *v, struct err *err)
 
     a->updates = (uint64_t)v->version;
     a->samples += (uint64_t)v->samples;
-    for (size_t i = 0; i < v->n; i++) {
-        int64_t age = v->part[i].staleness;
-
-        if (age < 0)
-            continue;
-        a->staleness[age < ACCOUNT_BINS ? age : ACCOUNT_BINS - 1]++;
-        a->sum_staleness += (double)age;
-        a->n_staleness++;
-        if (age > a->max_staleness)
-            a->max_staleness = age;
-    }
+    if (v->is_mix)
+        return 0;
+    for (size_t i = 0; i < v->n; i++)
+        add_staleness(a, v->part[i].staleness);
     if (a->notes_supersteps || v->pushes < 2)
         return 0;
     a->began_s = v->at_s;
@@ -177,7 +193,8 @@ on_eval(void *ctx, const struct timeline_eval *v, struct err *err)
     double samples = (double)v->samples;
 
     a->is_validated = v->is_validation;
-    if (curve_add(&a->test_loss, v->trained_s, samples, v->loss, err) != 0)
+    if (curve_add(&a->test_loss, v->trained_s, samples, v->loss, err) != 0 ||
+        run_data_peers_evaluated(&a->peers, v, err) != 0)
         return -1;
     return curve_add(&a->accuracy, v->trained_s, samples, v->accuracy, err);
 }
@@ -210,6 +227,16 @@ on_note(void *ctx, const struct timeline_mark *v, struct err *err)
     return add_superstep(a, &s, err);
 }
 
+static int
+on_mark(void *ctx, const struct timeline_mark *v, struct err *err)
+{
+    struct run_data *a = ctx;
+
+    (void)err;
+    a->samples = event_undo(v->event, a->samples);
+    return 0;
+}
+
 static const struct timeline_handlers handlers = {
     .on_start = on_start,
     .on_worker = on_worker,
@@ -218,6 +245,10 @@ static const struct timeline_handlers handlers = {
     .on_update = on_update,
     .on_eval = on_eval,
     .on_note = on_note,
+    .on_own_eval = run_data_on_own_eval,
+    .on_step = on_step,
+    .on_mix = run_data_on_mix,
+    .on_mark = on_mark,
 };
 
 /* ---- reading a run ------------------------------------------------------- */
@@ -274,6 +305,7 @@ run_data_release(struct run_data *a)
     curve_release(&a->accuracy);
     curve_release(&a->superstep);
     curve_release(&a->predicted);
+    run_data_peers_release(&a->peers);
     json_doc_release(&a->job);
     json_doc_release(&a->summary);
     memset(a, 0, sizeof *a);

@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 struct err;
+struct peer_graph;
 
 /* Parts of a worker's time, as in summary.json. */
 enum part {
@@ -58,7 +59,17 @@ struct run_data_facts {
     double accuracy, best_accuracy, test_loss, train_loss;
     double updates, pushes, dropped, lost;
     double waiting_share, mean_staleness, max_staleness;
-    double bytes_pushed, bytes_pulled;
+    double bytes_pushed, bytes_pulled, bytes_exchanged;
+};
+
+/* Of a decentralized run.  x of the curves: seconds of training, samples. */
+struct run_data_peers {
+    struct peer_graph *graph;      /* NULL: it is none, or has had no mix yet */
+    struct curve distance;         /* from consensus, at snapshots */
+    struct curve moved;            /* by the other mixes */
+    struct curve own, worst, best; /* accuracy of the workers' models */
+    double next_worst, next_best;  /* of the current evaluation, or NAN */
+    double bytes;
 };
 
 struct run_data {
@@ -91,6 +102,7 @@ struct run_data {
     uint64_t n_spans;
     struct run_data_superstep last[ACCOUNT_SUPERSTEPS]; /* a ring */
     uint64_t n_last;
+    struct run_data_peers peers;
     struct run_data_facts facts; /* its strings belong to job and summary */
 };
 
@@ -102,6 +114,8 @@ double run_data_sum(const struct run_data *a, double *wait_s);
 /* Seconds of transfer of all workers; *hidden_s: those hidden behind
  * computing. */
 double run_data_transfer(const struct run_data *a, double *hidden_s);
+/* Is any of the runs decentralized? */
+bool run_data_have_peers(const struct run_data *a, size_t n);
 /* Sets labels that distinguish the runs: policies if they differ, else
  * directories. */
 int run_data_label(struct run_data *a, size_t n, struct err *err);

@@ -19,6 +19,9 @@ struct state {
     int64_t iteration;
     uint64_t push; /* id of its last push; 0: none */
     int64_t base;  /* version of the parameters it was computed on */
+    int64_t mixed; /* mixes that wrote its model since its release */
+    double pushed_s, mixing_s;    /* its last push; in mixes since then */
+    struct timeline_part carried; /* the last push in its model */
 };
 
 struct past_version {
@@ -43,6 +46,8 @@ struct run_timeline {
     size_t n_parts, cap_parts;
     struct past_version past[PAST_VERSIONS];
     uint64_t n_past;
+    bool has_peers;
+    struct mix_effect mix;
 };
 
 #define CALL(s, handler, v, err)                                               \
@@ -87,6 +92,8 @@ end_work(struct run_timeline *s, uint32_t rank, double at_s, struct err *err)
                               .loss = NAN,
                               .norm = NAN};
 
+    state->carried.id = 0;
+    state->mixing_s = 0;
     if (!state->busy)
         return 0;
     state->busy = false;
@@ -112,6 +119,7 @@ on_run(struct run_timeline *s, const struct event *e, struct err *err)
     s->shift_s = s->end_s;
     s->now_s = s->end_s;
     s->n_parts = 0;
+    s->has_peers = false;
     return report_mark(s, e, err);
 }
 
@@ -121,6 +129,13 @@ on_ready(struct run_timeline *s, const struct event *e, struct err *err)
     struct timeline_worker w = {.rank = e->rank, .host = e->hello.host};
 
     return CALL(s, on_worker, &w, err);
+}
+
+static int
+on_policy(struct run_timeline *s, const struct event *e, struct err *err)
+{
+    s->has_peers = e->policy.has_peers;
+    return report_mark(s, e, err);
 }
 
 static int
@@ -163,8 +178,13 @@ on_release(struct run_timeline *s, const struct event *e, struct err *err)
         return -1;
     state->iteration = e->release.iteration;
     state->busy = true;
+    w.mixing_s = state->mixing_s;
+    w.begin_s -= w.mixing_s;
+    w.end_s -= w.mixing_s;
+    state->mixing_s = 0;
+    state->mixed = 0;
     state->since_s = s->now_s;
-    return e->release.held_s > 0 ? CALL(s, on_wait, &w, err) : 0;
+    return e->release.held_s + w.mixing_s > 0 ? CALL(s, on_wait, &w, err) : 0;
 }
 
 /* The time that the parts leave counts as push: it passes in queues on the
@@ -194,24 +214,15 @@ on_push(struct run_timeline *s, const struct event *e, struct err *err)
     w.id = ++s->n_pushes;
     state->busy = false;
     state->push = w.id;
+    state->pushed_s = s->now_s;
     state->base = v->base;
     return CALL(s, on_work, &w, err);
 }
 
 static int
-on_add(struct run_timeline *s, const struct event *e, struct err *err)
+add_part(struct run_timeline *s, const struct event *e, struct timeline_part p,
+         struct err *err)
 {
-    struct timeline_part p = {.rank = e->rank, .staleness = -1};
-    struct state *state = get_state(s, e->rank, err);
-
-    if (!state)
-        return -1;
-    if (e->add.is_local)
-        return 0;
-    p.id = state->push;
-    if (state->push && state->base >= 0 && state->base <= s->version)
-        p.staleness = s->version - state->base;
-    state->push = 0;
     if (s->n_parts == MAX_PARTS)
         return jcur_fail(&e->at, err, "more than %d pushes in one update",
                          MAX_PARTS);
@@ -230,6 +241,71 @@ on_add(struct run_timeline *s, const struct event *e, struct err *err)
 }
 
 static int
+add_step(struct run_timeline *s, uint32_t rank, struct err *err)
+{
+    struct state *state = &s->state[rank];
+    struct timeline_step v = {.at_s = s->now_s, .staleness = state->mixed};
+
+    state->carried = (struct timeline_part){
+        .id = state->push, .rank = rank, .staleness = v.staleness};
+    return CALL(s, on_step, &v, err);
+}
+
+static int
+on_add(struct run_timeline *s, const struct event *e, struct err *err)
+{
+    struct timeline_part p = {.rank = e->rank, .staleness = -1};
+    struct state *state = get_state(s, e->rank, err);
+
+    if (!state)
+        return -1;
+    if (e->add.is_local)
+        return s->has_peers ? add_step(s, e->rank, err) : 0;
+    p.id = state->push;
+    if (state->push && state->base >= 0 && state->base <= s->version)
+        p.staleness = s->version - state->base;
+    state->push = 0;
+    return add_part(s, e, p, err);
+}
+
+static int
+take_role(struct run_timeline *s, const struct timeline_mix *v,
+          const struct mix_role *x, struct err *err)
+{
+    struct state *state = get_state(s, x->rank, err);
+    struct timeline_part carried;
+
+    if (!state)
+        return -1;
+    state->mixed += x->is_written;
+    if (!state->busy && !x->is_lost)
+        state->mixing_s += v->end_s - fmax(v->begin_s, state->pushed_s);
+    carried = state->carried;
+    if (x->has_flowed || x->is_replaced)
+        state->carried.id = 0;
+    return x->has_flowed && carried.id ? add_part(s, v->event, carried, err)
+                                       : 0;
+}
+
+static int
+on_mix(struct run_timeline *s, const struct event *e, struct err *err)
+{
+    struct timeline_mix v = {.begin_s = s->now_s - e->mix.took_s,
+                             .end_s = s->now_s,
+                             .event = e,
+                             .effect = &s->mix};
+
+    if (!s->has_peers)
+        return report_mark(s, e, err);
+    if (mix_effect_read(&s->mix, e, err) != 0)
+        return -1;
+    for (size_t i = 0; i < s->mix.n; i++)
+        if (take_role(s, &v, &s->mix.member[i], err) != 0)
+            return -1;
+    return CALL(s, on_mix, &v, err);
+}
+
+static int
 on_commit(struct run_timeline *s, const struct event *e, struct err *err)
 {
     struct timeline_update u = {.at_s = s->now_s,
@@ -238,7 +314,8 @@ on_commit(struct run_timeline *s, const struct event *e, struct err *err)
                                 .samples = e->commit.samples,
                                 .lr = e->commit.lr,
                                 .part = s->part,
-                                .n = s->n_parts};
+                                .n = s->n_parts,
+                                .is_mix = s->has_peers};
 
     s->n_parts = 0;
     s->version = u.version;
@@ -254,8 +331,12 @@ on_eval(struct run_timeline *s, const struct event *e, struct err *err)
                               .samples = e->eval.samples,
                               .loss = e->eval.loss,
                               .accuracy = e->eval.accuracy,
-                              .is_validation = e->eval.is_validation};
+                              .is_validation = e->eval.is_validation,
+                              .own_accuracy = e->eval.own_accuracy,
+                              .rank = e->rank};
 
+    if (e->kind == EVENT_OWN_EVAL)
+        return CALL(s, on_own_eval, &v, err);
     return CALL(s, on_eval, &v, err);
 }
 
@@ -286,6 +367,8 @@ static handle_fn *const handlers[EVENT_KINDS] = {
     [EVENT_LEAVE] = on_leave,       [EVENT_LOST] = on_leave,
     [EVENT_READY] = on_ready,       [EVENT_START] = on_start,
     [EVENT_SNAPSHOT] = on_snapshot, [EVENT_RUN] = on_run,
+    [EVENT_POLICY] = on_policy,     [EVENT_MIX] = on_mix,
+    [EVENT_OWN_EVAL] = on_eval,
 };
 
 static int
@@ -327,5 +410,6 @@ timeline_read(const char *run, const struct timeline_handlers *h, void *ctx,
         *end_s = s.end_s;
     mem_free(s.state);
     mem_free(s.part);
+    mix_effect_release(&s.mix);
     return r;
 }

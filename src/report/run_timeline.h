@@ -12,7 +12,7 @@
 #ifndef EBSP_REPORT_RUN_TIMELINE_H
 #define EBSP_REPORT_RUN_TIMELINE_H
 
-#include "job/event.h"
+#include "job/mix_effect.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -52,6 +52,8 @@ struct timeline_work {
 struct timeline_wait {
     uint32_t rank;
     double begin_s, end_s;
+    double
+        mixing_s; /* after that, until its order: in mixes, which is no wait */
 };
 
 /* A push that an update applied. */
@@ -67,6 +69,21 @@ struct timeline_update {
     double lr;
     const struct timeline_part *part;
     size_t n;
+    bool is_mix; /* of a decentralized run: no barrier, and on_step had the
+                    parts */
+};
+
+/* A push that went into its worker's model, in a decentralized run. */
+struct timeline_step {
+    double at_s;
+    int64_t staleness;
+};
+
+/* A mix of such a run; an update follows. */
+struct timeline_mix {
+    double begin_s, end_s;
+    const struct event *event;
+    const struct mix_effect *effect;
 };
 
 struct timeline_eval {
@@ -76,6 +93,8 @@ struct timeline_eval {
     int64_t samples;
     double loss, accuracy; /* NAN: not finite */
     bool is_validation;    /* of validation samples, not of those for testing */
+    double own_accuracy;   /* mean of workers' models; NAN: unknown */
+    uint32_t rank;         /* for on_own_eval */
 };
 
 /* Any other event. */
@@ -94,6 +113,11 @@ struct timeline_handlers {
     int (*on_update)(void *ctx, const struct timeline_update *v,
                      struct err *err);
     int (*on_eval)(void *ctx, const struct timeline_eval *v, struct err *err);
+    /* of the model of one worker */
+    int (*on_own_eval)(void *ctx, const struct timeline_eval *v,
+                       struct err *err);
+    int (*on_step)(void *ctx, const struct timeline_step *v, struct err *err);
+    int (*on_mix)(void *ctx, const struct timeline_mix *v, struct err *err);
     /* notes of the policy */
     int (*on_note)(void *ctx, const struct timeline_mark *v, struct err *err);
     int (*on_mark)(void *ctx, const struct timeline_mark *v, struct err *err);
