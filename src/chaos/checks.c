@@ -88,6 +88,9 @@ check_faults(struct chaos *c, bool ended_well)
     else if (list_undone(c, undone, sizeof undone) > 0)
         chaos_judge(r, CHAOS_CHECK_FAULTS, CHAOS_FAILED,
                     "never carried out: line %s of the schedule", undone);
+    else if (done == 0)
+        chaos_judge(r, CHAOS_CHECK_FAULTS, CHAOS_SKIPPED,
+                    "none was injected: take a longer run or a shorter --mtbf");
     else
         chaos_judge(r, CHAOS_CHECK_FAULTS, CHAOS_OK,
                     "%zu done, %zu of them late", done, late);

@@ -124,9 +124,10 @@ END
             chaos --mtbf 0.3 -s 3 --duration "$seconds" --compare j.json -- \
                 --pace 20 -p "$policy" "${strict[@]}"
             [ "$status" -eq 0 ]
-            checked end faults samples processes accuracy
+            checked end samples processes accuracy
             ! jq -e '.faults | length > 2' report || break
         done
+        checked faults
         json_true report '.faults | length > 2'
     done
 }

@@ -28,6 +28,7 @@ names() { (cd "$EBSP_SRCDIR/$1" && printf '%s\n' *.json | grep -v schema); }
     stdout_has "lenet5-digits, virtual time"
     expect 0 simulate --train lenet5-digits "${less[@]}" --speeds 'all:100'
     expect 0 chaos lenet5-digits --mtbf 1000 -- "${less[@]}" -n 1
+    stdout_has "skipped faults      none was injected"
 }
 
 @test "a folder of the same name is not in the way, a file is meant" {
