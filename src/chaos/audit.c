@@ -138,6 +138,60 @@ chaos_check_samples(struct chaos_result *r, const char *run,
                     s->is_done ? "exactly" : "at most");
 }
 
+/* ---- the mean, the bits -------------------------------------------------- */
+
+void
+chaos_check_mean(struct chaos_result *r, const struct mean_audit *a)
+{
+    if (a->broken.code != ERR_OK)
+        chaos_judge(r, CHAOS_CHECK_MEAN, CHAOS_FAILED, "%s", a->broken.text);
+    else if (a->kept + a->moved == 0)
+        chaos_judge(r, CHAOS_CHECK_MEAN, CHAOS_SKIPPED,
+                    "no mix has promised to keep it");
+    else
+        chaos_judge(r, CHAOS_CHECK_MEAN, CHAOS_OK,
+                    "kept by %" PRIu64 " mixes, %" PRIu64
+                    " of them hit; moved by %" PRIu64 " that were hit",
+                    a->kept, a->repaired, a->moved);
+}
+
+static void
+judge_replay(struct chaos_result *r, const struct train_process *child)
+{
+    char output[2048];
+    const char *complaint;
+
+    train_process_get_output(child, output, sizeof output);
+    complaint = strstr(output, "ebsp replay: ");
+    if (!complaint)
+        complaint = "the replay did not come to its end";
+    if (child->status != 0)
+        chaos_judge(r, CHAOS_CHECK_REPLAY, CHAOS_FAILED, "%.*s",
+                    (int)strcspn(complaint, "\n"), complaint);
+    else if (strstr(output, "\"identical\": true"))
+        chaos_judge(r, CHAOS_CHECK_REPLAY, CHAOS_OK, "the same bits");
+    else
+        chaos_judge(r, CHAOS_CHECK_REPLAY, CHAOS_SKIPPED,
+                    "the bits of this run cannot be compared");
+}
+
+int
+chaos_replay(struct chaos_result *r, const char *run, struct err *err)
+{
+    const char *const argv[] = {"ebsp", "replay", "--follow", "--json",
+                                "--",   run,      NULL};
+    struct train_process child = TRAIN_PROCESS_INIT;
+    int started = train_process_start(&child, argv, false, err);
+
+    if (started == 0) {
+        train_process_wait(&child);
+        r->signum = child.signum;
+        judge_replay(r, &child);
+    }
+    train_process_release(&child);
+    return started;
+}
+
 /* ---- accuracy ------------------------------------------------------------ */
 
 int
@@ -183,18 +237,22 @@ static int
 read_events(const char *run, struct sample_audit *samples,
             struct chaos_result *r, struct err *contradiction, struct err *err)
 {
+    struct mean_audit mean = {.kept = 0};
     struct follow f;
     struct event e;
     int x = follow_init(&f, run, err);
 
     while (x == 0 && (x = follow_next(&f, &e, err)) == 1) {
         r->begun = true;
-        x = sample_audit_take(samples, &e, contradiction);
-        if (x != 0) /* the first contradiction is enough */
-            break;
+        mean_audit_take(&mean, &e);
+        if (contradiction->code == ERR_OK) /* the first one is enough */
+            (void)sample_audit_take(samples, &e, contradiction);
+        x = 0;
     }
+    chaos_check_mean(r, &mean);
+    mean_audit_release(&mean);
     follow_release(&f);
-    return contradiction->code != ERR_OK ? 0 : x;
+    return x;
 }
 
 int
@@ -208,6 +266,8 @@ chaos_check(const char *run, struct chaos_result *to, struct err *err)
     *to = (struct chaos_result){.accuracy = NAN};
     for (int i = 0; i < CHAOS_CHECKS; i++)
         chaos_judge(to, i, CHAOS_SKIPPED, "only known while a run lasts");
+    chaos_judge(to, CHAOS_CHECK_REPLAY, CHAOS_SKIPPED,
+                "not replayed (--replay)");
     if (r == 0)
         r = read_events(run, samples, to, &contradiction, err);
     if (r == 0 && !to->begun)

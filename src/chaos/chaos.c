@@ -75,6 +75,7 @@ read_events(struct chaos *c, struct err *err)
         update_faults(c, &e);
         if (c->contradiction.code == ERR_OK)
             (void)sample_audit_take(c->samples, &e, &c->contradiction);
+        mean_audit_take(&c->mean, &e);
         if (process_table_take(&c->processes, &e, fault_schedule_enter, c,
                                err) != 0)
             return -1;
@@ -192,6 +193,7 @@ chaos_run(const struct chaos_config *config, struct chaos_result *to,
     follow_release(&c.follow);
     process_table_release(&c.processes);
     growth_release(&c.growth);
+    mean_audit_release(&c.mean);
     sample_audit_free(c.samples);
     mem_free(c.entry);
     return r;

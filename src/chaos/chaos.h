@@ -41,6 +41,8 @@ enum {
     CHAOS_CHECK_DESCRIPTORS, /* the coordinator's do not grow */
     CHAOS_CHECK_MEMORY,      /* nor does its memory */
     CHAOS_CHECK_ACCURACY,    /* as without faults */
+    CHAOS_CHECK_MEAN,        /* no mix moves it against the policy's promise */
+    CHAOS_CHECK_REPLAY,      /* the events lead to the same bits */
     CHAOS_CHECKS
 };
 
@@ -69,7 +71,9 @@ void chaos_result_release(struct chaos_result *r);
  * train, with its run directory in `run`.  Fills the check of accuracy. */
 int chaos_compare(struct chaos_result *r, const char *const *argv,
                   const char *run, double tolerance, struct err *err);
-/* Checks the end and the samples of a run that has ended. */
+/* Computes the run again from its events.  Fills the check of the replay. */
+int chaos_replay(struct chaos_result *r, const char *run, struct err *err);
+/* Checks the end, the samples and the mean of a run that has ended. */
 int chaos_check(const char *run, struct chaos_result *to, struct err *err);
 bool chaos_all_ok(const struct chaos_result *r);
 const char *chaos_check_name(int check);

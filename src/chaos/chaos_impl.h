@@ -15,6 +15,7 @@
 #include "base/rng.h"
 #include "chaos/chaos.h"
 #include "chaos/growth.h"
+#include "chaos/mean_audit.h"
 #include "chaos/process_table.h"
 #include "chaos/sample_audit.h"
 #include "job/follow.h"
@@ -42,6 +43,7 @@ struct chaos {
     struct process_table processes;
     struct sample_audit *samples;
     struct err contradiction; /* found by sample_audit_take */
+    struct mean_audit mean;
     struct growth growth;
     struct entry *entry; /* for each fault of c->schedule */
     size_t cap_injected;
@@ -99,5 +101,6 @@ void chaos_check_samples(struct chaos_result *r, const char *run,
                          struct sample_audit *samples,
                          const struct err *contradiction,
                          const struct chaos_summary *s);
+void chaos_check_mean(struct chaos_result *r, const struct mean_audit *a);
 
 #endif

@@ -156,8 +156,11 @@ chaos_checks(struct chaos *c, struct err *err)
     else
         chaos_judge(c->r, CHAOS_CHECK_SAMPLES, CHAOS_SKIPPED,
                     "nothing was trained");
+    chaos_check_mean(c->r, &c->mean);
     check_processes(c);
     chaos_judge(c->r, CHAOS_CHECK_ACCURACY, CHAOS_SKIPPED,
                 "not compared (--compare)");
+    chaos_judge(c->r, CHAOS_CHECK_REPLAY, CHAOS_SKIPPED,
+                "not replayed (--replay)");
     return check_growth(c, err);
 }

@@ -8,7 +8,10 @@ libebsp_a_SOURCES += \
 	src/chaos/growth.c src/chaos/growth.h \
 	src/chaos/inject.c \
 	src/chaos/injected_fault.c src/chaos/injected_fault.h \
+	src/chaos/mean_audit.c src/chaos/mean_audit.h \
 	src/chaos/process_table.c src/chaos/process_table.h \
 	src/chaos/report.c \
 	src/chaos/sample_audit.c src/chaos/sample_audit.h \
+	src/chaos/sample_audit_impl.h \
+	src/chaos/sample_audit_peers.c \
 	src/chaos/script.c src/chaos/script.h

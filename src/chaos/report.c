@@ -15,6 +15,8 @@ chaos_check_name(int check)
         [CHAOS_CHECK_DESCRIPTORS] = "descriptors",
         [CHAOS_CHECK_MEMORY] = "memory",
         [CHAOS_CHECK_ACCURACY] = "accuracy",
+        [CHAOS_CHECK_MEAN] = "mean",
+        [CHAOS_CHECK_REPLAY] = "replay",
     };
 
     return names[check];

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "chaos/sample_audit.h"
+#include "chaos/sample_audit_impl.h"
 
 #include "base/err.h"
 #include "base/mem.h"
@@ -9,38 +9,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-
-/* A mini-batch. */
-struct batch {
-    uint32_t epoch, shard, count;
-    uint64_t first;
-    uint64_t version; /* update that contains it */
-};
-
-struct batches {
-    struct batch *v;
-    size_t n, cap;
-};
-
-struct rank {
-    struct batches order;      /* what it computes or has pushed */
-    struct batches carried;    /* in its model only */
-    bool is_local, is_limited; /* its order */
-    bool is_mixed;             /* its model flows into the next update */
-    bool is_overwritten;       /* by a mix, since its last order */
-};
-
-struct sample_audit {
-    struct rank *rank;
-    uint32_t n_ranks;
-    struct batches added;   /* since the last commit */
-    struct batches applied; /* by version */
-    uint64_t version;
-    /* Programs: pushes name the mini-batches, which count as one sample each.
-     */
-    bool is_program;
-    uint64_t saved; /* version + 1 of the newest checkpoint */
-};
 
 struct sample_audit *
 sample_audit_new(struct err *err)
@@ -64,6 +32,7 @@ sample_audit_free(struct sample_audit *o)
     mem_free(o->rank);
     mem_free(o->added.v);
     mem_free(o->applied.v);
+    mix_effect_release(&o->mix);
     mem_free(o);
 }
 
@@ -85,8 +54,8 @@ append(struct batches *to, const struct batch *p, size_t n, struct err *err)
     return 0;
 }
 
-static int
-move(struct batches *to, struct batches *from, struct err *err)
+int
+sample_audit_move(struct batches *to, struct batches *from, struct err *err)
 {
     size_t n = from->n;
 
@@ -94,8 +63,8 @@ move(struct batches *to, struct batches *from, struct err *err)
     return append(to, from->v, n, err);
 }
 
-static struct rank *
-get_rank(struct sample_audit *o, uint32_t rank, struct err *err)
+struct rank *
+sample_audit_get_rank(struct sample_audit *o, uint32_t rank, struct err *err)
 {
     if (rank >= o->n_ranks) {
         struct rank *more =
@@ -111,12 +80,23 @@ get_rank(struct sample_audit *o, uint32_t rank, struct err *err)
     return &o->rank[rank];
 }
 
+uint64_t
+sample_audit_undo(struct sample_audit *o, uint64_t version)
+{
+    struct batches *all = &o->applied;
+    uint64_t samples = 0;
+
+    while (all->n > 0 && all->v[all->n - 1].version > version)
+        samples += all->v[--all->n].count;
+    return samples;
+}
+
 /* ---- events -------------------------------------------------------------- */
 
 static int
 on_release(struct sample_audit *o, const struct event *e, struct err *err)
 {
-    struct rank *r = get_rank(o, e->rank, err);
+    struct rank *r = sample_audit_get_rank(o, e->rank, err);
     struct data_cursor c;
 
     if (!r)
@@ -156,7 +136,7 @@ append_dealt(struct batches *to, const struct event *e, uint64_t version,
 static int
 on_push(struct sample_audit *o, const struct event *e, struct err *err)
 {
-    struct rank *r = get_rank(o, e->rank, err);
+    struct rank *r = sample_audit_get_rank(o, e->rank, err);
 
     if (!r)
         return -1;
@@ -189,15 +169,16 @@ on_snapshot(struct sample_audit *o, const struct event *e, struct err *err)
 static int
 on_add(struct sample_audit *o, const struct event *e, struct err *err)
 {
-    struct rank *r = get_rank(o, e->rank, err);
+    struct rank *r = sample_audit_get_rank(o, e->rank, err);
 
     if (!r)
         return -1;
-    if (r->order.n + r->carried.n == 0 && !r->is_mixed && !o->is_program)
+    if (r->order.n + (o->has_peers ? 0 : r->carried.n) == 0 && !r->is_mixed &&
+        !o->is_program)
         return jcur_fail(&e->at, err, "added twice, or never given out");
-    if (move(&r->carried, &r->order, err) != 0)
+    if (sample_audit_move(&r->carried, &r->order, err) != 0)
         return -1;
-    return e->add.is_local ? 0 : move(&o->added, &r->carried, err);
+    return e->add.is_local ? 0 : sample_audit_move(&o->added, &r->carried, err);
 }
 
 static int
@@ -205,7 +186,7 @@ on_mix(struct sample_audit *o, const struct event *e, struct err *err)
 {
     struct ebsp_edge x;
 
-    for (size_t i = 0; i < e->mix.n_edges; i++) {
+    for (size_t i = 0; !o->has_peers && i < e->mix.n_edges; i++) {
         if (event_get_edge(e, i, &x, err) != 0)
             return -1;
         if (x.from >= o->n_ranks)
@@ -223,7 +204,7 @@ on_mix(struct sample_audit *o, const struct event *e, struct err *err)
 static int
 on_retry(struct sample_audit *o, const struct event *e, struct err *err)
 {
-    struct rank *r = get_rank(o, e->rank, err);
+    struct rank *r = sample_audit_get_rank(o, e->rank, err);
 
     if (!r || (r->order.n == 0 && r->carried.n > 0 &&
                append(&r->order, &r->carried.v[r->carried.n - 1], 1, err) != 0))
@@ -237,7 +218,7 @@ on_retry(struct sample_audit *o, const struct event *e, struct err *err)
 static int
 on_drop(struct sample_audit *o, const struct event *e, struct err *err)
 {
-    struct rank *r = get_rank(o, e->rank, err);
+    struct rank *r = sample_audit_get_rank(o, e->rank, err);
 
     if (!r)
         return -1;
@@ -277,9 +258,20 @@ on_run(struct sample_audit *o, const struct event *e, struct err *err)
 {
     (void)e;
     (void)err;
-    for (uint32_t i = 0; i < o->n_ranks; i++)
+    for (uint32_t i = 0; i < o->n_ranks; i++) {
         o->rank[i].order.n = o->rank[i].carried.n = 0;
+        o->rank[i].has_model = false;
+    }
     o->added.n = 0;
+    o->merged = o->version; /* "start" tells what is left */
+    return 0;
+}
+
+static int
+on_policy(struct sample_audit *o, const struct event *e, struct err *err)
+{
+    (void)err;
+    o->has_peers = e->policy.has_peers;
     return 0;
 }
 
@@ -298,9 +290,8 @@ on_start(struct sample_audit *o, const struct event *e, struct err *err)
     o->is_program = e->start.is_program;
     o->saved = version + 1;
     o->version = version;
-    while (o->applied.n > 0 &&
-           o->applied.v[o->applied.n - 1].version > o->version)
-        o->applied.n--;
+    o->merged = version;
+    (void)sample_audit_undo(o, version);
     return 0;
 }
 
@@ -314,13 +305,16 @@ static take_fn *const takers[EVENT_KINDS] = {
     [EVENT_START] = on_start,     [EVENT_PUSH] = on_push,
     [EVENT_SKIP] = on_skip,       [EVENT_SNAPSHOT] = on_snapshot,
     [EVENT_RETRY] = on_retry,     [EVENT_MIX] = on_mix,
+    [EVENT_POLICY] = on_policy,
 };
 
 int
 sample_audit_take(struct sample_audit *o, const struct event *e,
                   struct err *err)
 {
-    return takers[e->kind] ? takers[e->kind](o, e, err) : 0;
+    if (takers[e->kind] && takers[e->kind](o, e, err) != 0)
+        return -1;
+    return o->has_peers ? sample_audit_take_peers(o, e, err) : 0;
 }
 
 /* ---- the check ----------------------------------------------------------- */

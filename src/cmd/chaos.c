@@ -21,6 +21,7 @@ enum {
     OPT_CHECK,
     OPT_COMPARE,
     OPT_TOLERANCE,
+    OPT_REPLAY,
     OPT_JSON
 };
 
@@ -42,6 +43,8 @@ static const struct argp_option options[] = {
      "run the job without faults, too, and compare the accuracies", 8},
     {"tolerance", OPT_TOLERANCE, "T", 0,
      "by which the accuracy with faults may be worse; default 0.02", 9},
+    {"replay", OPT_REPLAY, NULL, 0,
+     "compute the run again from its events, and compare the bits", 10},
     {"check", OPT_CHECK, "RUN", 0,
      "disturb nothing, only check the samples of a run that has ended", 10},
     {"json", OPT_JSON, NULL, 0, "print a report as JSON", 11},
@@ -105,6 +108,9 @@ parse(int key, char *arg, struct argp_state *state)
         return 0;
     case OPT_COMPARE:
         o->compare = true;
+        return 0;
+    case OPT_REPLAY:
+        o->replay = true;
         return 0;
     case OPT_TOLERANCE:
         cmd_real(state, "tolerance", arg, NUMBER_SHARE, 0, 1, &o->tolerance);

@@ -13,7 +13,7 @@ struct chaos_options {
     double mtbf_s, duration_s, patience_s, tolerance;
     unsigned actions;
     uint64_t seed;
-    bool compare, json, quiet, verbose;
+    bool compare, replay, json, quiet, verbose;
     char **train; /* options for `ebsp train` */
     int n_train;
     char **command; /* of a program, in the place of the job; or NULL */

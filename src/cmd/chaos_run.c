@@ -102,6 +102,17 @@ set_error(const struct chaos_result *r, struct err *err)
     return -1;
 }
 
+/* Ends by the signal that has ended the run, so that the caller sees it. */
+static void
+pass_signal_on(const struct chaos_result *r)
+{
+    if (!r->signum)
+        return;
+    fflush(stdout);
+    signal(r->signum, SIG_DFL);
+    raise(r->signum);
+}
+
 int
 chaos_cmd_disturb(const struct chaos_options *o, const char *run,
                   const struct script *schedule, struct err *err)
@@ -124,17 +135,15 @@ chaos_cmd_disturb(const struct chaos_options *o, const char *run,
 
     if (x == 0 && o->compare && r.begun && !r.signum)
         x = compare(o, run, &r, err);
+    if (x == 0 && o->replay && r.begun && !r.signum)
+        x = chaos_replay(&r, run, err);
     if (x == 0 && o->json)
         x = print_json(chaos_report(&c, &r), 2, err);
     else if (x == 0 && r.begun)
         print_result(&r);
     if (x == 0)
         x = set_error(&r, err);
-    if (r.signum) { /* end by the same signal, so that the caller sees it */
-        fflush(stdout);
-        signal(r.signum, SIG_DFL);
-        raise(r.signum);
-    }
+    pass_signal_on(&r);
     chaos_result_release(&r);
     mem_free(argv);
     return x;
@@ -151,6 +160,9 @@ chaos_cmd_check(const struct chaos_options *o, struct err *err)
         return err_set(err, ERR_USAGE,
                        "--check takes a run that has ended, nothing else");
     x = chaos_check(o->check, &r, err);
+    if (x == 0 && o->replay)
+        x = chaos_replay(&r, o->check, err);
+    pass_signal_on(&r);
     if (x == 0 && o->json)
         x = print_json(chaos_report(&c, &r), 2, err);
     else if (x == 0)

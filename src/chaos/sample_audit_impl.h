@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Shared by sample_audit.c and, for decentralized runs, sample_audit_peers.c.
+ */
+#ifndef EBSP_CHAOS_SAMPLE_AUDIT_IMPL_H
+#define EBSP_CHAOS_SAMPLE_AUDIT_IMPL_H
+
+#include "chaos/sample_audit.h"
+#include "job/mix_effect.h"
+
+/* A mini-batch. */
+struct batch {
+    uint32_t epoch, shard, count;
+    uint64_t first;
+    uint64_t version; /* update that contains it */
+};
+
+struct batches {
+    struct batch *v;
+    size_t n, cap;
+};
+
+struct rank {
+    struct batches order;      /* what it computes or has pushed */
+    struct batches carried;    /* in its model only */
+    bool is_local, is_limited; /* its order */
+    bool is_mixed;             /* its model flows into the next update */
+    bool is_overwritten;       /* by a mix, since its last order */
+    bool has_model;            /* of its own, in a decentralized run */
+};
+
+struct sample_audit {
+    struct rank *rank;
+    uint32_t n_ranks;
+    struct batches added;   /* since the last commit */
+    struct batches applied; /* by version */
+    uint64_t version;
+    /* Programs: pushes name the mini-batches, which count as one sample each.
+     */
+    bool is_program;
+    uint64_t saved; /* version + 1 of the newest checkpoint */
+    /* Decentralized runs. */
+    bool has_peers;
+    uint64_t merged; /* version of the last snapshot: later work is only in the
+                        models of workers */
+    struct mix_effect mix;
+};
+
+int sample_audit_move(struct batches *to, struct batches *from,
+                      struct err *err);
+struct rank *sample_audit_get_rank(struct sample_audit *o, uint32_t rank,
+                                   struct err *err);
+/* Takes back the updates after `version`, and returns their samples. */
+uint64_t sample_audit_undo(struct sample_audit *o, uint64_t version);
+
+/* Each event of a decentralized run, after what all runs do with it. */
+int sample_audit_take_peers(struct sample_audit *o, const struct event *e,
+                            struct err *err);
+
+#endif
