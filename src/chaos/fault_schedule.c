@@ -110,6 +110,19 @@ is_target(const struct chaos *c, uint32_t rank)
     return a->exists && a->has_state && !is_stopped(c, false, rank);
 }
 
+/* Mixes may be too short to be hit by chance.  None is waited for while a
+ * process is stopped. */
+static enum chaos_state
+draw_state(struct chaos *c, uint32_t rank)
+{
+    enum chaos_state state = c->processes.rank[rank].state;
+
+    if (state != CHAOS_COMPUTING || !c->processes.has_peers ||
+        c->processes.rank[rank].is_remote || inject_next_ns(c) != INT64_MAX)
+        return state;
+    return rng_below(&c->rng, 2) ? CHAOS_MIXING : state;
+}
+
 /* Hits the coordinator or a worker, all with the same probability. */
 static int
 inject_random(struct chaos *c, struct err *err)
@@ -127,7 +140,7 @@ inject_random(struct chaos *c, struct err *err)
     if (!coordinator || k-- > 0) {
         while (!is_target(c, rank) || k-- > 0)
             rank++;
-        f.state = c->processes.rank[rank].state;
+        f.state = draw_state(c, rank);
     }
     f.action = draw_action(c, !chaos_is_coordinator(f.state) &&
                                   f.state != CHAOS_STARTING);

@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #define MAX_CHILDREN 4096
-#define CUT_NS       (5 * NS_PER_S) /* for the answer of the coordinator */
+#define ASK_NS       (5 * NS_PER_S) /* for the answer of the coordinator */
 #define PUSH_NS      (3 * NS_PER_S) /* for a push to be sent */
 #define HOLD_NS      (NS_PER_S / 2) /* one stop of the coordinator */
 #define GO_ON_MS     10             /* how long it runs in between */
@@ -138,26 +138,87 @@ hold_until_pushing(const struct chaos *c, pid_t worker, int *held)
     return false;
 }
 
+static int
+ask(const struct chaos *c, const char *request, struct buf *answer,
+    struct err *err)
+{
+    int64_t deadline = clock_now_ns() + ASK_NS;
+    char *path = fs_join(c->c->run, c->c->socket);
+    int fd = path ? local_connect(path, deadline, err) : err_nomem(err), r = -1;
+
+    if (fd >= 0) {
+        r = local_ask(fd, request, strlen(request), deadline, answer, err);
+        close(fd);
+    }
+    mem_free(path);
+    return r;
+}
+
+static bool
+is_mixing(const struct chaos *c, uint32_t rank)
+{
+    struct buf answer = BUF_INIT(JSON_MAX_BYTES);
+    struct json_doc doc;
+    bool mixes = false;
+
+    if (ask(c, "{\"do\":\"status\"}", &answer, NULL) == 0 &&
+        json_doc_parse(&doc, "status", answer.data, answer.len, NULL) == 0) {
+        const json_t *workers = json_object_get(doc.root, "workers");
+
+        mixes = json_is_true(
+            json_object_get(json_array_get(workers, rank), "mixing"));
+        json_doc_release(&doc);
+    }
+    buf_release(&answer);
+    return mixes;
+}
+
+static bool
+wait_for_mix(const struct chaos *c, uint32_t rank, int64_t until_ns)
+{
+    do {
+        (void)poll(NULL, 0, GO_ON_MS);
+        if (is_mixing(c, rank))
+            return true;
+    } while (clock_now_ns() < until_ns);
+    return false;
+}
+
+/* Stops the worker behind a push: the next mix with it begins, and cannot end.
+ * False: none began, and the worker runs. */
+static bool
+hold_in_mix(const struct chaos *c, const struct injected_fault *s)
+{
+    for (int64_t end = clock_now_ns() + PUSH_NS; clock_now_ns() < end;) {
+        int held = -1;
+        bool is_held = hold_until_pushing(c, s->pid, &held) &&
+                       proc_signal(s->pidfd, SIGSTOP, NULL) == 0;
+
+        resume(held);
+        if (!is_held)
+            return false;
+        if (wait_for_mix(c, s->fault.rank, clock_now_ns() + HOLD_NS))
+            return true;
+        (void)proc_signal(s->pidfd, SIGCONT, NULL);
+    }
+    return false;
+}
+
 /* Asks the coordinator to drop the connection, as a broken network would. */
 static int
 cut(const struct chaos *c, uint32_t rank, struct err *err)
 {
-    int64_t deadline = clock_now_ns() + CUT_NS;
     struct buf answer = BUF_INIT(ANSWER_BYTES);
-    char *path = fs_join(c->c->run, c->c->socket), request[64];
-    int fd = path ? local_connect(path, deadline, err) : err_nomem(err), r = -1;
+    char request[64];
+    int r;
 
     (void)str_printf(request, sizeof request, "{\"do\":\"cut\",\"rank\":%u}",
                      rank);
-    if (fd >= 0) {
-        r = local_ask(fd, request, strlen(request), deadline, &answer, err);
-        close(fd);
-    }
+    r = ask(c, request, &answer, err);
     if (r == 0 && !strstr(answer.data, "\"ok\":true") &&
         !strstr(answer.data, "\"ok\": true"))
         r = err_set(err, ERR_FAIL, "%.120s", answer.data);
     buf_release(&answer);
-    mem_free(path);
     return r;
 }
 
@@ -169,7 +230,8 @@ do_fault(struct chaos *c, struct injected_fault *s, struct err *err)
     int held = -1, r = -1;
     const char *why;
 
-    if (f->action == CHAOS_CUT && f->state != CHAOS_PUSHING)
+    if (f->action == CHAOS_CUT && f->state != CHAOS_PUSHING &&
+        f->state != CHAOS_MIXING)
         return cut(c, f->rank, err);
     s->pid = find_target(c, s, &why);
     s->pidfd = proc_open(s->pid);
@@ -179,12 +241,16 @@ do_fault(struct chaos *c, struct injected_fault *s, struct err *err)
         resume(held);
         return err_set(err, ERR_FAIL, "no push came");
     }
+    if (f->state == CHAOS_MIXING && !hold_in_mix(c, s))
+        return err_set(err, ERR_FAIL, "no mix came");
     if (f->action != CHAOS_CUT)
         r = proc_signal(s->pidfd, f->action == CHAOS_KILL ? SIGKILL : SIGSTOP,
                         err);
     resume(held);
     if (f->action == CHAOS_CUT)
         r = cut(c, f->rank, err);
+    if (f->action == CHAOS_CUT && f->state == CHAOS_MIXING)
+        (void)proc_signal(s->pidfd, SIGCONT, NULL);
     return r;
 }
 

@@ -53,6 +53,8 @@ update_coordinator(struct injected_fault *s, const struct event *e,
 static bool
 shows_late(const struct injected_fault *s, const struct event *e)
 {
+    if (s->fault.state == CHAOS_MIXING) /* the coordinator has confirmed it */
+        return false;
     if (is_one_of(e, BY_WORKER))
         return s->fault.state != CHAOS_PUSHING || e->kind != EVENT_PUSH;
     /* The coordinator does not know that a worker is stopped, and moves it on,

@@ -59,6 +59,8 @@ process_table_is_in(const struct process_table *s, enum chaos_state state,
         return s->ending;
     case CHAOS_PUSHING: /* no event marks its start */
         return a && a->has_state && a->state == CHAOS_COMPUTING;
+    case CHAOS_MIXING: /* nor of this one: inject.c waits for it */
+        return a && a->has_state && a->state != CHAOS_STOPPING;
     default:
         return a && a->has_state && a->state == state;
     }
@@ -125,6 +127,8 @@ on_release(struct taking *t)
 {
     enter(t, CHAOS_COMPUTING);
     t->enter(t->ctx, CHAOS_PUSHING, t->rank);
+    if (t->s->has_peers)
+        t->enter(t->ctx, CHAOS_MIXING, t->rank);
 }
 
 static void
@@ -166,6 +170,12 @@ on_run(struct taking *t)
     t->s->sessions++;
     t->s->starting = true;
     t->enter(t->ctx, CHAOS_COORDINATOR, 0);
+}
+
+static void
+on_policy(struct taking *t)
+{
+    t->s->has_peers = t->e->policy.has_peers;
 }
 
 static void
@@ -238,6 +248,7 @@ static take_fn *const takers[EVENT_KINDS] = {
     [EVENT_IDLE] = on_idle,
     [EVENT_LEAVE] = on_leave,
     [EVENT_LOST] = on_lost,
+    [EVENT_POLICY] = on_policy,
     [EVENT_START] = on_start,
     [EVENT_SNAPSHOT] = on_snapshot,
     [EVENT_CHECKPOINT] = on_checkpoint,

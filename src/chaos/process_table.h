@@ -26,6 +26,7 @@ struct process_table {
     uint32_t n;
     uint64_t spawned;
     uint32_t sessions; /* how often the coordinator was started */
+    bool has_peers;    /* the policy is decentralized */
     bool starting;
     bool training;          /* between start and end */
     uint32_t checkpointing; /* checkpoints being written */

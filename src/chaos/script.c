@@ -20,6 +20,7 @@ static const char *const states[CHAOS_STATES] = {
     [CHAOS_HELD] = "held",
     [CHAOS_COMPUTING] = "computing",
     [CHAOS_PUSHING] = "pushing",
+    [CHAOS_MIXING] = "mixing",
     [CHAOS_IDLE] = "idle",
     [CHAOS_STOPPING] = "stopping",
     [CHAOS_COORDINATOR] = "starting",

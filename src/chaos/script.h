@@ -16,6 +16,7 @@ enum chaos_state {
     CHAOS_HELD,
     CHAOS_COMPUTING,
     CHAOS_PUSHING,
+    CHAOS_MIXING,
     CHAOS_IDLE,
     CHAOS_STOPPING,
     CHAOS_COORDINATOR, /* the first state of the coordinator: starting */

@@ -142,6 +142,7 @@ coordinator_get_worker(const struct coordinator *co, uint32_t rank,
         .iteration_limit_s = NAN,
         .restarts = w->restarts,
         .bad_pushes = w->trust.bad_pushes,
+        .is_mixing = w->peering.exchange && w->peering.owes_answer,
     };
     if (w->state == SLOT_READY &&
         policy_host_get_state(co->host, rank) == POLICY_HOST_RUNNING)

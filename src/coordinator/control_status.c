@@ -57,6 +57,7 @@ put_worker(json_t *to, const struct coordinator_worker *w)
     PUT("iteration_limit", number(w->iteration_limit_s));
     PUT("restarts", integer(w->restarts));
     PUT("bad_pushes", integer(w->bad_pushes));
+    PUT("mixing", json_boolean(w->is_mixing));
     return r | json_array_append_new(to, v);
 }
 

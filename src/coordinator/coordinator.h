@@ -180,6 +180,7 @@ struct coordinator_worker {
     double last_heard_s, silence_limit_s;         /* NaN: not connected */
     double iteration_median_s, iteration_limit_s; /* NaN: no history */
     uint32_t restarts, bad_pushes;
+    bool is_mixing; /* an exchange under way waits for its answer */
 };
 /* Of programs: the rank that evaluates. */
 uint32_t coordinator_get_lead(const struct coordinator *co);
