@@ -25,12 +25,16 @@ told() {
 }
 
 @test "the page has the events and keys that the source writes" {
-    perl -0777 -ne '
+    cat "$EBSP_SRCDIR"/src/*/*.c | perl -0777 -ne '
+        %helper = /^(put_outcome|peering_tell_undone)\((.*?)^}/gms;
         while (/events_begin\([^;]*?,\s*"(\w+)"\)(.*?)events_end/gs) {
             ($event, $body) = ($1, $2);
+            $body .= $helper{$_} for $body =~ /(\w+)\(/g;
             print "$event\n";
-            print "$event $1\n" while $body =~ /events_\w+\([^;]*?"(\w+)"/g;
-        }' "$EBSP_SRCDIR"/src/*/*.c | sort -u >written
+            print "$event $1\n"
+                while $body =~ /(?:events_\w+|put_list)\([^;]*?"(\w+)"/g;
+            print "$event $_\n" for map /(\w+)/g, $body =~ /keys\[\] = (.*?);/s;
+        }' | sort -u >written
     [ "$(wc -l <written)" -gt 40 ]
     {
         told ebsp-run.5.pod EVENTS | grep -vE ' (t|event)$'
@@ -55,6 +59,8 @@ told() {
         j.json -p fedbuff
         j.json -p subnet
         j.json -p salf:deadline=1 --pace 2
+        j.json -p gossip:late=0.5 --set eval_workers=1
+        j.json -p gossip:packed=0.5 --set compress=topk:0.5
         bad.json
         j.json --max-seconds 0.5 --epochs 1000000
         iid.json' >runs
@@ -71,6 +77,7 @@ told() {
     [ -z "$(comm -13 page seen)" ] || { comm -13 page seen && return 1; }
     # and all but these have happened here
     comm -23 page seen | grep -vxE -e 'note name|checkpoint_failed .*' \
+        -e 'mix (blank|cut|replaced)|end undone' \
         -e '(lost|leave|retry|emulate) .*' -e 'release (keep|lr_factor|batch|of|rest)' | diff - /dev/null
 }
 
@@ -81,7 +88,8 @@ told() {
     expect 9 train bad.json -q -r bad
     expect 0 train j.json -q -r short --max-seconds 0.001 --epochs 1000000
     expect 0 train j.json -q -r held --set data.validation=0.1
-    jq -s -r '[.[] | keys[]] | unique[]' {run,bad,short,held}/summary.json >written
+    expect 0 train j.json -q -r own -p gossip --set eval_workers=1
+    jq -s -r '[.[] | keys[]] | unique[]' {run,bad,short,held,own}/summary.json >written
     perl -ne '$on = /SUMMARY/ if /^=head1/;
         if ($on && /^=item (.*)/) { print "$_\n" for split /, /, $1 }' \
         "$man/ebsp-run.5.pod" | sort | diff written -
