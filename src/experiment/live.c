@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "experiment/live_curve.h"
 #include "job/events.h"
 #include "job/follow.h"
 #include "launch/slurm.h"
@@ -28,7 +29,7 @@ struct live {
     const char *run;
     struct train_process child;
     struct follow follow;
-    json_t *curve;
+    struct live_curve curve;
     uint64_t samples; /* so far */
     pid_t *pid;       /* [n], of the workers; 0: unknown */
     uint32_t n;
@@ -136,15 +137,6 @@ on_hello(struct live *l, const struct event *e)
         l->pid[e->rank] = e->hello.pid;
 }
 
-static int
-on_eval(struct live *l, const struct event *e, struct err *err)
-{
-    json_t *point = result_point(e->eval.at_s, (uint64_t)e->eval.samples,
-                                 e->eval.loss, e->eval.accuracy);
-
-    return json_array_append_new(l->curve, point) == 0 ? 0 : err_nomem(err);
-}
-
 static void
 on_commit(struct live *l, const struct event *e)
 {
@@ -169,11 +161,12 @@ read_events(struct live *l, struct err *err)
     int r;
 
     while ((r = follow_next(&l->follow, &e, err)) == 1) {
+        l->samples = event_undo(&e, l->samples);
         if (e.kind == EVENT_HELLO)
             on_hello(l, &e);
         else if (e.kind == EVENT_COMMIT)
             on_commit(l, &e);
-        else if (e.kind == EVENT_EVAL && on_eval(l, &e, err) != 0)
+        else if (live_curve_take(&l->curve, &e, err) != 0)
             return -1;
     }
     return r;
@@ -200,17 +193,10 @@ follow_run(struct live *l, struct err *err)
 static json_t *
 take_summary(struct live *l, const struct cell *c, const json_t *summary)
 {
-    static const char *const same[] = {"samples",
-                                       "updates",
-                                       "samples_per_second",
-                                       "waiting_share",
-                                       "bytes_pushed",
-                                       "bytes_pulled",
-                                       "mean_staleness",
-                                       "max_staleness",
-                                       "workers_lost",
-                                       "eval_seconds",
-                                       NULL};
+    static const char *const same[] = {
+        "samples",       "updates",      "samples_per_second", "waiting_share",
+        "bytes_pushed",  "bytes_pulled", "bytes_exchanged",    "mean_staleness",
+        "max_staleness", "workers_lost", "eval_seconds",       NULL};
     char *run = mem_printf("runs/%s", c->id);
     json_t *v = json_pack("{s:s, s:n, s:s, s:o}", "status", "done", "failure",
                           "run", run ? run : "", "seconds",
@@ -224,7 +210,7 @@ take_summary(struct live *l, const struct cell *c, const json_t *summary)
                              json_is_number(one) ? one : json_null());
     }
     if (!run || !v || r != 0 ||
-        result_take_curve(v, json_incref(l->curve)) != 0) {
+        result_take_curve(v, json_incref(l->curve.points)) != 0) {
         json_decref(v);
         v = NULL;
     }
@@ -235,7 +221,7 @@ take_summary(struct live *l, const struct cell *c, const json_t *summary)
 static json_t *
 take_failure(struct live *l, const struct cell *c, const struct err *why)
 {
-    json_t *v = result_failed(why, json_incref(l->curve));
+    json_t *v = result_failed(why, json_incref(l->curve.points));
     char *run = mem_printf("runs/%s", c->id);
 
     if (!v || !run || json_object_set_new(v, "run", json_string(run)) != 0) {
@@ -324,15 +310,15 @@ bench_live(struct bench *b, const struct cell *c, json_t **result,
     *result = NULL;
     l.run = run;
     l.n = experiment_get_workers(&b->experiment, l.scenario);
-    l.curve = json_array();
     l.pid = mem_alloc(l.n, sizeof *l.pid);
     l.killed = mem_alloc(l.scenario->n_kills, sizeof *l.killed);
-    if (!a || !run || !l.curve || !l.pid || !l.killed) {
+    if (!a || !run || !l.pid || !l.killed) {
         err_nomem(err);
         goto out;
     }
-    if (check(b, l.scenario, err) != 0 || remove_old_run(run, err) != 0 ||
-        make_args(a, &l, c, err) != 0 || follow_init(&l.follow, run, err) != 0)
+    if (live_curve_init(&l.curve, err) != 0 || check(b, l.scenario, err) != 0 ||
+        remove_old_run(run, err) != 0 || make_args(a, &l, c, err) != 0 ||
+        follow_init(&l.follow, run, err) != 0)
         goto out;
     r = train_process_start(&l.child, (const char *const *)a->v, false, err);
     if (r == 0)
@@ -345,7 +331,7 @@ out:
     follow_release(&l.follow);
     for (size_t i = 0; a && i < a->n; i++)
         mem_free(a->v[i]);
-    json_decref(l.curve);
+    live_curve_release(&l.curve);
     mem_free(l.killed);
     mem_free(l.pid);
     mem_free(run);

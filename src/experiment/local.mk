@@ -6,6 +6,7 @@ libebsp_a_SOURCES += \
 	src/experiment/experiment.c src/experiment/experiment.h \
 	src/experiment/folder.c \
 	src/experiment/live.c \
+	src/experiment/live_curve.c src/experiment/live_curve.h \
 	src/experiment/pool.c src/experiment/pool.h \
 	src/experiment/profile.c \
 	src/experiment/profile_check.c \

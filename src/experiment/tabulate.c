@@ -23,7 +23,8 @@ measure(const struct experiment *s, const struct cell *c, const char *metric)
         return result_time_to(c->result, s->target);
     if (metric == metrics[7])
         return result_get(c->result, "bytes_pushed") +
-               result_get(c->result, "bytes_pulled");
+               result_get(c->result, "bytes_pulled") +
+               fmax(0, result_get(c->result, "bytes_exchanged")); /* or none */
     return result_get(c->result, metric);
 }
 
@@ -37,7 +38,7 @@ cell_json(const struct experiment *s, const struct cell *c)
         "final_loss",    "final_accuracy", "best_accuracy",
         "waiting_share", "mean_staleness", "max_staleness",
         "bytes_pushed",  "bytes_pulled",   "samples_per_second",
-        "workers_lost",  "eval_seconds"};
+        "workers_lost",  "eval_seconds",   "bytes_exchanged"};
     const char *status = c->result ? NULL : "missing";
     json_t *v = json_pack("{s:s, s:s, s:s, s:I, s:s*}", "scenario",
                           s->scenario[c->scenario].name, "convention",

@@ -31,6 +31,18 @@ bench() {
         .[0].workers_lost == 1 and .[0].samples == 480'
 }
 
+@test "a decentralized cell has its bytes and own models, live and virtual" {
+    blobs_job j.json '.epochs = 2 | .eval_workers = 2'
+    for how in --virtual --quiet; do
+        expect 0 bench j.json -p gossip --seeds 1 "$how" -o "out$how"
+        json_true "out$how/bench.json" '.groups[0].bytes.mean == (.cells[0] |
+            .bytes_pushed + .bytes_pulled + .bytes_exchanged)'
+        json_true "out$how/bench.json" '.cells[0] | .bytes_exchanged > 0 and
+            (.curve[-1] | .samples == 960) and
+            all(.curve[]; .distance >= 0 and (.own | length) == 2)'
+    done
+}
+
 @test "bsp waits for a worker that is three times slower, asp does not" {
     blobs_job j.json
     bench --target-accuracy 0.9 -j 1
