@@ -186,7 +186,7 @@ BATS_TESTS += tests/bats/check.bats
 # chaos
 UNIT_TESTS += tests/unit/test_chaos
 FUZZERS += tests/fuzz/fuzz_script
-BATS_TESTS += tests/bats/chaos.bats
+BATS_TESTS += tests/bats/chaos.bats tests/bats/peers-chaos.bats
 
 # view
 UNIT_TESTS += tests/unit/test_metrics tests/unit/test_http tests/unit/test_top
