@@ -96,6 +96,7 @@ EXTRA_DIST += tests/unit/pictures.h
 UNIT_TESTS += tests/unit/test_local tests/unit/test_local_socket \
 	tests/unit/test_link
 EXTRA_DIST += tests/unit/local_rig.h
+BATS_TESTS += tests/bats/peers.bats
 UNIT_TESTS += tests/unit/test_wire tests/unit/test_pieces \
 	tests/unit/test_child tests/unit/test_conn tests/unit/test_handshake \
 	tests/unit/test_tls tests/unit/test_tls_attack tests/unit/test_tls_stream

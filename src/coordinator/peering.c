@@ -140,7 +140,7 @@ on_tried(struct worker_slot *w, const struct msg_summed *m)
     if (m->broken == MSG_NO_RANK || co->slot[m->broken].state != SLOT_READY)
         coordinator_begin_if_complete(co);
     else
-        coordinator_failf(co, ERR_WORKERS,
+        coordinator_failf(co, ERR_SYS,
                           "%s; under policy \"%s\" hosts have to reach each "
                           "other, see `ebsp check`",
                           co->peering.broken, policy_host_get_policy(co->host));

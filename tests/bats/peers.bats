@@ -1,0 +1,182 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# Live runs whose workers exchange their models: transports, faults in the middle
+# of a mix, snapshots.  A replay computes in one process what these did in many.
+load ebsp
+load jobs
+load ../tools/netns
+
+setup() {
+    ebsp_setup
+    blobs_job j.json '.optimizer = {lr: 0.2} | .workers = 4 | .epochs = 2'
+}
+
+# replays [ARG...]: to the bit.
+replays() {
+    expect 0 replay run --json "$@"
+    json_true <(echo "$output") '.identical == true'
+}
+
+trains() {
+    rm -rf run
+    expect 0 train j.json -r run -q "$@"
+    json_true run/summary.json '.samples == 960'
+    replays
+}
+
+# start ARG...: a run that lasts until `stop`.
+start() {
+    bg log "${prefix[@]}" "$EBSP" train j.json -r run -q --epochs 100000 \
+        --set eval_every=0 --pace 10 "$@"
+    train=$!
+    wait_for run/events.jsonl '"event":"mix"'
+}
+
+stop() {
+    expect 0 ctl run stop
+    finish "$train"
+    [ "$status" -eq 0 ] || { cat log && false; }
+    replays
+}
+
+pid_of() {
+    grep "\"event\":\"hello\",\"rank\":$1," run/events.jsonl | tail -n 1 | jq .pid
+}
+
+events_true() { json_true <(jq -s . run/events.jsonl) "$1"; }
+
+# Three hosts; they reach the coordinator, but not each other.
+hosts() {
+    local i list=
+    need_netns
+    make_netns 3
+    for i in 0 1 2; do
+        list+=${list:+,}$(netns_address "$i")
+        ln -s "/proc/$(netns_pid "$i")/ns/net" "$(netns_address "$i")"
+    done
+    cat >ssh <<END
+#!/usr/bin/env bash
+while [ "\$1" != -- ]; do shift; done
+exec nsenter --net="$PWD/\$2" -- bash -c "\${*:3}"
+END
+    chmod +x ssh
+    prefix=(nsenter --net="/proc/$(netns_pid c)/ns/net" --)
+    cluster=(-n 3 --hosts "$list" --ssh "$PWD/ssh" --remote-path "$EBSP" --listen "$netns_listen")
+}
+
+@test "shared memory, TCP, TLS and virtual time reach the same bits" {
+    local way want options=(--set assignment.type=iid -p gossip:topology=complete)
+    expect 0 simulate --train j.json --speeds 1 --json "${options[@]}"
+    want=$(jq -r '.. | .params_hash? // empty' <<<"$output")
+    for way in --transport=auto --transport=tcp --tls=always; do
+        trains "$way" "${options[@]}"
+        [ "$(hash_of run)" = "$want" ]
+    done
+    json_true run/summary.json '.test_accuracy > 0.9'
+    replays --follow
+}
+
+@test "every kind of mix replays" {
+    trains -p gossip:topology=ring,overlap=1 --set optimizer.momentum=0.5 \
+        --set optimizer.momentum_of=movement
+    trains -p gossip:topology=complete,late=0.3 --transport tcp --set outer.momentum=0.5
+    trains -p gossip:topology=ring,control=0.3 --set optimizer.tracking=true
+    trains -p gossip:packed=0.4 --set compress=randomk:0.5
+    trains -p adpsgd:exchange=pull --pace 1 --slow 0:5
+    trains -p local:via=worker,share=0.5,steps=2
+}
+
+@test "models pass neither the coordinator nor, on one machine, a connection" {
+    local model=$((4 * 12003)) # bytes; there are 48 steps
+    blobs_job j.json '.layers[0].units = 1000 | .optimizer = {lr: 0.2} | .workers = 4 |
+        .epochs = 2 | .eval_every = 0 | .assignment.type = "iid"'
+    trains -p gossip --transport tcp
+    json_true run/summary.json "(.bytes_exchanged / 48 / $model | 1 <= . and . < 1.1) and
+        .bytes_pushed < 5 * $model and .bytes_pulled < 5 * $model"
+    trains -p gossip:topology=complete --transport tcp
+    json_true run/summary.json ".bytes_exchanged / 48 / $model | 1.5 <= . and . < 1.6"
+    trains -p gossip:topology=ring,packed=0.4 --set compress=topk:0.01
+    json_true run/summary.json ".bytes_exchanged / 48 / $model < 0.25"
+    trains -p gossip
+    json_true run/summary.json ".bytes_exchanged < $model"
+}
+
+@test "eval_workers measures single models, and the run's stays their mean" {
+    expect 0 train j.json -r run -p gossip:share=0 --set eval_workers=2 --set eval_every=0
+    events_true 'map(select(.event == "eval")) | map(.rank) == [0, 1, null] and
+        .[2].own_accuracy == (.[0].accuracy + .[1].accuracy) / 2 and .[0].loss != .[2].loss'
+    json_true run/summary.json '.own_accuracy > 0.5'
+}
+
+@test "a mix goes on without a member that hangs, and its successor gets a model" {
+    start -p adpsgd --set faults.max_silence=2.5 --set faults.rejoin=0.1
+    kill -STOP "$(pid_of 1)"
+    wait_for run/events.jsonl '"without":\[1\]'
+    wait_for run/events.jsonl '"blank":\[1\]'
+    stop
+    replays --follow
+}
+
+@test "when all models are lost the samples since the snapshot are done again" {
+    start -p gossip -n 2 --set faults.max_silence=2.5
+    local both=("$(pid_of 0)" "$(pid_of 1)")
+    kill -STOP "${both[@]}"
+    kill -KILL "${both[@]}"
+    wait_for run/events.jsonl '"undone"'
+    wait_for run/events.jsonl '"event":"ready","rank":.,"life":1'
+    stop
+    events_true '(map(select(.event == "commit").samples) | add) - (map(.undone // 0) | add) ==
+        first(.[] | select(.event == "end")).samples and
+        (map(select(.event == "release" and .epoch == 0 and .first == 0)) | length) == 2'
+}
+
+@test "a signal ends the run with the newest mean, and it resumes from there" {
+    start -p gossip:overlap=1
+    expect 0 ctl run checkpoint
+    kill -TERM "$train"
+    finish "$train"
+    events_true 'all(.undone == null) and
+        (map(select(.event == "mix")) | last.edges[0][0]) == -1'
+    local epochs
+    epochs=$(json run/summary.json '.samples / 480 + 2 | floor')
+    expect 0 train --resume run -q --epochs "$epochs"
+    json_true run/summary.json ".samples == $epochs * 480"
+    replays
+}
+
+@test "hosts that cannot reach each other are named before the start" {
+    hosts
+    run -5 "${prefix[@]}" "$EBSP" train j.json -r run -q -p gossip "${cluster[@]}"
+    [[ $output == *10.77.?.2*"cannot reach worker"*10.77.?.2* ]]
+    events_true 'all(.event != "start")'
+}
+
+@test "a link that breaks costs its edge, and no worker" {
+    local i
+    hosts
+    requires in_netns c sh -c 'echo 1 >/proc/sys/net/ipv4/ip_forward'
+    for i in 0 1 2; do in_netns "$i" ip route add 10.77.0.0/16 via "$netns_listen"; done
+    start -p gossip:topology=complete "${cluster[@]}"
+    in_netns 0 ip route add unreachable "$(netns_address 1)"
+    in_netns 1 ip route add unreachable "$(netns_address 0)"
+    wait_for run/events.jsonl '"cut":\[\[[01],[01]\]\]' 60
+    stop
+    events_true 'all(.event != "leave")'
+    grep -q 'mixing goes on without this edge' log
+}
+
+@test "what cannot go together is refused by name" {
+    expect 3 train j.json -r a -p bsp --set optimizer.tracking=true
+    stderr_has "optimizer.tracking needs a policy whose workers exchange"
+    expect 3 train j.json -r b -p gossip:overlap=1 --set optimizer.tracking=true
+    stderr_has "without overlap"
+    expect 3 train j.json -r c -p gossip:topology=ring,packed=0.5
+    stderr_has 'set "compress"'
+    run ! ebsp run -r d -p adpsgd -- true
+    [[ $output == *"lets workers exchange their models"* ]]
+}
+
+@test "a run that diverges says so" {
+    run ! ebsp train j.json -r run -q -p gossip --set optimizer.lr=1e6 --set optimizer.weight_decay=1e6
+    [[ $output == *diverged* ]]
+}
