@@ -49,7 +49,7 @@ EXTRA_PROGRAMS = bench/step bench/codec
 bench_step_LDADD = $(LIBEBSP)
 bench_codec_LDADD = $(LIBEBSP)
 EXTRA_DIST += bench/README.md bench/run bench/step.py bench/ddp.py bench/growth.py \
-	bench/own.py bench/own \
+	bench/own.py bench/own bench/layers.py bench/layers.md \
 	bench/jobs bench/cables.bash bench/wire.sh bench/overlap.sh bench/servers.sh \
 	bench/script.bash bench/start.py bench/memory.py bench/advice.py docs/performance.md docs/reproduce \
 	docs/reproduction.md docs/figures

@@ -25,6 +25,7 @@ UNIT_TESTS += tests/unit/test_times tests/unit/test_looks \
 	tests/unit/test_raw_types
 UNIT_TESTS += tests/unit/test_installed
 BATS_TESTS += tests/bats/names.bats
+BATS_TESTS += tests/bats/inspect-time.bats
 
 # nn: graph and execution; optimizers, tensor files, references
 NN_TESTS = tests/unit/test_graph tests/unit/test_gradients tests/unit/test_net \

@@ -1,28 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ebsp inspect: prints the layers of a job, a model file, a checkpoint or a
  * run. */
+#include "cmd/inspect.h"
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/installed.h"
 #include "base/str.h"
 #include "cmd/cmd.h"
-#include "cmd/model.h"
 #include "cmd/overrides.h"
 #include "cmd/plan.h"
 
 #include <errno.h>
 #include <stdbool.h>
 
-enum { OPT_JSON = 0x100 };
+enum { OPT_JSON = 0x100, OPT_TIME };
 
 struct options {
     const char *path;
     struct overrides overrides;
-    bool json;
+    bool json, time;
 };
 
 static const struct argp_option options[] = {
     {NULL, 0, NULL, 0, "Output:", GROUP_OUTPUT},
+    {"time", OPT_TIME, NULL, 0,
+     "measure each layer of a training step against the processor's limit",
+     GROUP_OUTPUT},
     {"json", OPT_JSON, NULL, 0, "print JSON", GROUP_OUTPUT},
     {NULL, 0, NULL, 0, NULL, 0},
 };
@@ -38,6 +41,10 @@ parse(int key, char *arg, struct argp_state *state)
     }
     if (key == OPT_JSON) {
         o->json = true;
+        return 0;
+    }
+    if (key == OPT_TIME) {
+        o->time = true;
         return 0;
     }
     return cmd_argument(key, arg, state, &o->path,
@@ -58,7 +65,7 @@ static const struct argp argp = {
 };
 
 static void
-print(const struct model *m)
+print(const struct model *m, const struct timing *times)
 {
     char a[STR_SHOWN], b[STR_SHOWN];
 
@@ -66,6 +73,10 @@ print(const struct model *m)
            str_show(b, m->job.doc.name));
     if (m->file)
         printf("model  %s\n", str_show(a, m->file));
+    if (times) {
+        inspect_print_time(m->job.graph, times);
+        return;
+    }
     if (m->job.graph) {
         putchar('\n');
         plan_print_layers(stdout, m->job.graph);
@@ -88,6 +99,20 @@ open_model(struct model *m, const char *path, const struct overrides *o,
 }
 
 static int
+inspect(struct model *m, const struct options *o, struct err *err)
+{
+    struct timing p = {.layer = NULL}, *times = o->time ? &p : NULL;
+    int r = times ? inspect_measure(&m->job, times, err) : 0;
+
+    if (r == 0 && o->json)
+        r = inspect_print_json(m, times, err);
+    else if (r == 0)
+        print(m, times);
+    timing_release(&p);
+    return r;
+}
+
+static int
 run(int argc, char **argv, struct err *err)
 {
     struct options o = {.path = NULL};
@@ -97,10 +122,7 @@ run(int argc, char **argv, struct err *err)
     if (r == 0)
         r = open_model(&m, o.path, &o.overrides, err);
     if (r == 0) {
-        if (o.json)
-            r = model_print_json(&m, err);
-        else
-            print(&m);
+        r = inspect(&m, &o, err);
         model_release(&m);
     }
     overrides_release(&o.overrides);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Output of `ebsp inspect --json`; documented in ebsp-inspect(1). */
 #include "base/err.h"
-#include "cmd/model.h"
+#include "cmd/inspect.h"
 #include "cmd/print_json.h"
 
 static json_t *
@@ -54,7 +54,8 @@ tensors_json(const struct model *m)
 }
 
 int
-model_print_json(const struct model *m, struct err *err)
+inspect_print_json(const struct model *m, const struct timing *p,
+                   struct err *err)
 {
     const struct graph *g = m->job.graph;
     json_t *v = json_pack("{s:s, s:o, s:I, s:o?}", "name", m->job.name,
@@ -63,6 +64,8 @@ model_print_json(const struct model *m, struct err *err)
                           "flop", g ? json_real(graph_get_flop(g)) : NULL);
 
     if ((m->file && json_object_set_new(v, "model", json_text(m->file)) != 0) ||
+        (p &&
+         json_object_set_new(v, "time", inspect_time_json(&m->job, p)) != 0) ||
         ((m->file || !g) &&
          json_object_set_new(v, "tensors", tensors_json(m)) != 0)) {
         json_decref(v);

@@ -38,8 +38,9 @@ libebsp_a_SOURCES += \
 	src/cmd/eval_classes.c src/cmd/eval_classes.h \
 	src/cmd/export.c \
 	src/cmd/help.c \
-	src/cmd/inspect.c \
+	src/cmd/inspect.c src/cmd/inspect.h \
 	src/cmd/inspect_json.c \
+	src/cmd/inspect_time.c \
 	src/cmd/model.c src/cmd/model.h \
 	src/cmd/numbers.c src/cmd/numbers.h \
 	src/cmd/overrides.c src/cmd/overrides.h \

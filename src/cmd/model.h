@@ -37,7 +37,5 @@ struct tensor_range model_get_range(const struct model *m,
                                     const struct segment *s);
 /* Name, kind, shape, norm and range of each tensor. */
 void model_print_tensors(FILE *to, const struct model *m);
-/* inspect_json.c: prints layers, and tensors of a model. */
-int model_print_json(const struct model *m, struct err *err);
 
 #endif

@@ -4,6 +4,7 @@ libebsp_a_SOURCES += \
 	src/nn/dnn_release.h \
 	src/nn/dnn_v2.c \
 	src/nn/dnn_v3.c \
+	src/nn/dummy.c src/nn/dummy.h \
 	src/nn/freeze.c \
 	src/nn/graph.c src/nn/graph.h \
 	src/nn/graph_read.c \
@@ -35,12 +36,14 @@ libebsp_a_SOURCES += \
 	src/nn/optim_kernels.c src/nn/optim_kernels.h \
 	src/nn/par.c src/nn/par.h \
 	src/nn/parts.c src/nn/parts.h \
+	src/nn/peak.c src/nn/peak.h \
 	src/nn/plan.c src/nn/plan.h \
 	src/nn/plan_choose.c \
 	src/nn/plan_describe.c \
 	src/nn/plan_emit.c \
 	src/nn/plan_memory.c \
 	src/nn/plan_value.c \
+	src/nn/timing.c src/nn/timing.h \
 	src/nn/range.c src/nn/range.h \
 	src/nn/reorder.c src/nn/reorder.h \
 	src/nn/schedule.c src/nn/schedule.h \

@@ -54,6 +54,7 @@ build_forward(struct plan *p, struct err *err)
         p->layout[i] =
             l->type->is_loss ? "-" : dnn_layout_name(out->data.layout);
     }
+    p->n_forward = p->n_ops;
     return 0;
 }
 

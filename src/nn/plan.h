@@ -66,6 +66,7 @@ struct op {
     const char *what;          /* "forward", "data", "weights", "reorder" */
     const char *how;           /* name of the implementation */
     enum pass pass;            /* of a convolution */
+    size_t bytes;              /* of its images and matrices */
     size_t n_places;
     struct place place[OP_PLACES];
     /* A primitive of oneDNN, or NULL; bound[i] is at place[i]. */
@@ -110,6 +111,7 @@ struct plan {
     struct buffer *buffer;
     struct binding *binding;
     size_t n_ops, n_buffers, n_bindings;
+    size_t n_forward; /* operations before the backward pass */
     size_t cap_ops, cap_buffers, cap_bindings;
     size_t arena_bytes;
     char *base[PLACE_KINDS]; /* addresses that the memory objects have */

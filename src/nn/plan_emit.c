@@ -135,10 +135,18 @@ new_op(struct plan *p, const struct layer *l, const char *what, struct err *err)
 }
 
 static void
+add_place(struct op *o, const struct tensor *t)
+{
+    o->place[o->n_places++] = t->place;
+    if (t->layout->n_dims > 1) /* scratch memory has one */
+        o->bytes += t->layout->bytes;
+}
+
+static void
 add_arg(struct op *o, enum dnn_arg arg, const struct tensor *t)
 {
     o->bound[o->n_places] = (struct dnn_bound){arg, t->mem};
-    o->place[o->n_places++] = t->place;
+    add_place(o, t);
 }
 
 int
@@ -179,7 +187,7 @@ plan_kernel(struct plan *p, const struct layer *l, const char *what,
     o->how = how;
     o->run = run;
     for (size_t i = 0; i < n_tensors; i++)
-        o->place[o->n_places++] = t[i]->place;
+        add_place(o, t[i]);
     o->ctx = mem_alloc(1, ctx_size);
     if (!o->ctx) {
         err_nomem(err);

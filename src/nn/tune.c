@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
-#include "base/rng.h"
+#include "nn/dummy.h"
 #include "nn/layers/types.h"
 #include "nn/par.h"
 #include "nn/plan.h"
@@ -36,8 +36,6 @@
 #define USUAL_FLOPS 6e10
 #define USUAL_RUNS  8
 #define SLOW_S      1.0 /* report longer tuning to the user */
-/* Random parameters per segment; the others repeat them. */
-#define DRAWN ((size_t)4099)
 /* Convolutions with fewer operations per step are not tuned. */
 #define USEFUL_FLOP 2e8
 /* A way this many times as slow in its first run is not tried again. */
@@ -48,9 +46,7 @@ struct tuner {
     const struct tune_options *options;
     size_t n;
     struct dnn dnn;
-    float *x, *params, *grads;
-    int32_t *label;
-    uint64_t *key;
+    struct dummy dummy;
     struct tune_times trial, images[N_IMAGES];
     int64_t limit_ns, start, day_start; /* start: of plan_clock_ns */
     int to_try;                         /* ways not yet tried */
@@ -123,36 +119,14 @@ tuner_release(struct tuner *t)
     tune_times_release(&t->trial);
     for (int i = 0; i < N_IMAGES; i++)
         tune_times_release(&t->images[i]);
-    mem_free(t->x);
-    mem_free(t->params);
-    mem_free(t->grads);
-    mem_free(t->label);
-    mem_free(t->key);
+    dummy_release(&t->dummy);
     dnn_close(&t->dnn);
-}
-
-/* Fills parameters with repeated initial values: drawing a hundred million
- * would take longer than measuring. */
-static void
-fill_params(const struct graph *g, struct rng *rng, float *to)
-{
-    for (size_t i = 0; i < g->segments.n; i++) {
-        const struct segment *s = &g->segments.seg[i];
-        size_t n = s->count < DRAWN ? s->count : DRAWN;
-
-        init_fill(&g->init[i], rng, to + s->offset, n);
-        for (size_t k = n; k < s->count; k++)
-            to[s->offset + k] = to[s->offset + k - n];
-    }
 }
 
 static int
 tuner_init(struct tuner *t, struct graph *g, const struct tune_options *o,
            struct err *err)
 {
-    size_t width = shape_count(&g->input), n_floats = g->segments.n_floats;
-    struct rng rng;
-
     memset(t, 0, sizeof *t);
     t->graph = g;
     t->options = o;
@@ -164,19 +138,7 @@ tuner_init(struct tuner *t, struct graph *g, const struct tune_options *o,
     for (int i = 0; i < N_IMAGES; i++)
         if (tune_times_init(&t->images[i], g, err) != 0)
             return -1;
-    t->x = mem_alloc_aligned(t->n * width * sizeof *t->x);
-    t->params = mem_alloc_aligned(n_floats * sizeof *t->params);
-    t->grads = mem_alloc_aligned(n_floats * sizeof *t->grads);
-    t->label = mem_alloc(t->n, sizeof *t->label);
-    t->key = mem_alloc(t->n, sizeof *t->key);
-    if (!t->x || !t->params || !t->grads || !t->label || !t->key)
-        return err_nomem(err);
-    /* Ordinary magnitudes: denormals would slow the kernels down. */
-    rng_init(&rng, 1);
-    for (size_t i = 0; i < t->n * width; i++)
-        t->x[i] = (float)rng_normal(&rng);
-    fill_params(g, &rng, t->params);
-    return 0;
+    return dummy_init(&t->dummy, g, t->n, err);
 }
 
 static int64_t
@@ -221,13 +183,10 @@ static int
 time_plan(struct tuner *t, struct plan *p, char *arena,
           const struct tune_times *than, struct err *err)
 {
-    const struct net_batch b = {
-        .n = t->n, .x = t->x, .label = t->label, .key = t->key};
     int64_t *spent = mem_alloc(2 * p->n_ops, sizeof *spent);
     int64_t *best = spent + p->n_ops;
     const int64_t start = spent_ns(t);
     const int64_t share = (t->limit_ns - start) / t->to_try;
-    struct net_result result;
     int r = spent ? 0 : err_nomem(err);
     size_t n_ran = 0;
 
@@ -235,7 +194,7 @@ time_plan(struct tuner *t, struct plan *p, char *arena,
     p->stop = is_over;
     p->stop_ctx = t;
     for (int s = 0; r == 0 && goes_on(t, s, start, share, than); s++) {
-        r = plan_run(p, arena, &b, t->params, t->grads, NULL, &result, err);
+        r = dummy_step(&t->dummy, p, arena, err);
         for (size_t i = 0; r == 0 && i < p->n_ran; i++)
             if (s == 0 || spent[i] < best[i])
                 best[i] = spent[i];

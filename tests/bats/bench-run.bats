@@ -29,8 +29,8 @@ instead_of_ebsp() {
     PATH=$PWD/bin:$PATH EBSP_TORCH_PYTHON=true run --separate-stderr -- \
         "$bench/run" --quick --out figures
     [ "$status" -eq 1 ]
-    [ "${stderr_lines[-1]}" = "failed: step ddp own sync start memory policies \
-growth zipline codecs own_data" ]
+    [ "${stderr_lines[-1]}" = "failed: step layers ddp own sync start memory \
+policies growth zipline codecs own_data" ]
     [ "$(ls figures)" = $'overlap.json\nservers.json\nwire.json' ]
     for part in wire overlap servers; do
         json_true "figures/$part.json" ".benchmark == \"$part\" and
