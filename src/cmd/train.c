@@ -149,34 +149,36 @@ print_slow(void *ctx)
 
 /* A resumed run keeps its ways, even where nothing was measured.  Options
  * come before the ways in a saved job. */
-static int
-choose_ways(const struct train_options *o, struct job *j,
-            enum tuning_source *source, struct err *err)
+static struct tuning_task *
+begin_tuning(const struct train_options *o, struct job *j, struct err *err)
 {
     const struct tuning off = {.effort = TUNING_OFF};
     struct tuning tuning = o->tuning;
 
     tuning.slow = o->session.run.quiet ? NULL : print_slow;
     if (o->session.run.resume) /* --supervise may have set it */
-        return tuning_choose(j, &off, source, err);
+        return tuning_begin(j, &off, err);
     if (o->retune && tuning_remove(j, err) != 0)
-        return -1;
-    return tuning_choose(j, &tuning, source, err);
+        return NULL;
+    return tuning_begin(j, &tuning, err);
 }
 
 static int
 dry_run(const struct train_options *o, struct train *t, struct err *err)
 {
     enum tuning_source source;
+    struct tuning_task *tuning;
+    int r;
 
     if (plan_print(stdout, &t->job, t->data, &t->cluster.hosts, err) != 0)
         return -1;
     if (!o->session.run.verbose)
         return 0;
     servers_print(stdout, &t->cluster, &t->job, t->servers);
-    if (choose_ways(o, &t->job, &source, err) != 0)
-        return -1;
-    return plan_print_ways(stdout, &t->job, source, err);
+    tuning = begin_tuning(o, &t->job, err);
+    r = tuning ? tuning_end(tuning, &source, err) : -1;
+    tuning_free(tuning);
+    return r == 0 ? plan_print_ways(stdout, &t->job, source, err) : -1;
 }
 
 /* Reports what keeps parameter servers from speeding up the run: the network
@@ -280,23 +282,34 @@ open_data(const struct train_options *o, struct train *t, struct err *err)
     return 0;
 }
 
+/* Convolutions are measured while the data are read. */
+static int
+prepare(const struct train_options *o, struct train *t, struct err *err)
+{
+    struct tuning_task *tuning = begin_tuning(o, &t->job, err);
+    enum tuning_source source;
+    int r = tuning ? open_data(o, t, err) : -1;
+
+    if (r == 0) {
+        session_announce(&o->session, t);
+        warn_of_obstacle(t);
+        r = tuning_end(tuning, &source, err);
+    }
+    tuning_free(tuning);
+    return r == 0 ? try_servers(t, err) : -1;
+}
+
 /* Checks everything before it starts any process. */
 static int
 run_job(const struct train_options *o, struct train *t, struct err *err)
 {
-    enum tuning_source source;
-
     if (load_job(o, &t->job, err) != 0 ||
         job_set_data_dir(&t->job, o->data_dir, err) != 0 ||
-        session_check(&o->session, t, err) != 0 || open_data(o, t, err) != 0)
+        session_check(&o->session, t, err) != 0)
         return -1;
     if (o->session.dry_run)
-        return dry_run(o, t, err);
-    session_announce(&o->session, t);
-    warn_of_obstacle(t);
-    if (try_servers(t, err) != 0 || choose_ways(o, &t->job, &source, err) != 0)
-        return -1;
-    return session_train(t, err);
+        return open_data(o, t, err) == 0 ? dry_run(o, t, err) : -1;
+    return prepare(o, t, err) == 0 ? session_train(t, err) : -1;
 }
 
 static int

@@ -11,6 +11,7 @@
 #include "nn/net.h"
 #include "nn/tune.h"
 
+#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -103,61 +104,139 @@ write_cache(const char *folder, const char *path, const char *key,
     buf_release(&text);
 }
 
-/* Reads the ways from the cache, or measures and caches them. */
-static int
-find_ways(struct job *j, const struct tuning *t, const char *key,
-          struct buf *ways, enum tuning_source *source, struct err *err)
-{
-    const struct tune_options o = {.batch = j->batch,
-                                   .threads = (int)j->threads,
-                                   .full = t->effort == TUNING_FULL,
-                                   .exact = t->exact,
-                                   .slow = t->slow,
-                                   .ctx = t->ctx};
-    char *folder = cache_folder(NULL, NULL);
-    char *path = folder ? mem_printf("%s/ways-%016llx.json", folder,
-                                     (unsigned long long)hash(key))
-                        : NULL;
-    int r = 0;
+struct tuning_task {
+    struct job *job;
+    struct tune_options options;
+    struct buf key;
+    char *folder, *path; /* of the cache; may be NULL */
+    enum tuning_source source;
+    bool is_ahead; /* the thread has the graph's ways, `result` and `err` */
+    pthread_t thread;
+    int result;
+    struct err err;
+};
 
-    *source = TUNING_CACHE;
-    if (!path || !read_cache(j->graph, path, key)) {
-        *source = TUNING_MEASURED;
-        r = tune_graph(j->graph, &o, err);
+/* Finds the source of the ways, and reads them if that is the cache. */
+static int
+look_up(struct tuning_task *k, const struct tuning *t, struct err *err)
+{
+    k->source = TUNING_JOB;
+    if (json_object_get(k->job->doc.root, "ways"))
+        return 0;
+    k->source = TUNING_RULES;
+    if (t->effort == TUNING_OFF || !tune_is_useful(k->job->graph, &k->options))
+        return 0;
+    if (make_key(k->job, t, &k->key, err) != 0)
+        return -1;
+    k->folder = cache_folder(NULL, NULL);
+    if (k->folder)
+        k->path = mem_printf("%s/ways-%016llx.json", k->folder,
+                             (unsigned long long)hash(k->key.data));
+    k->source = k->path && read_cache(k->job->graph, k->path, k->key.data)
+                    ? TUNING_CACHE
+                    : TUNING_MEASURED;
+    return 0;
+}
+
+static struct tuning_task *
+task_new(struct job *j, const struct tuning *t, struct err *err)
+{
+    struct tuning_task *k = mem_alloc(1, sizeof *k);
+
+    if (!k) {
+        err_nomem(err);
+        return NULL;
     }
-    if (r == 0) {
-        graph_get_ways(j->graph, ways);
-        r = buf_ok(ways, err);
-    }
-    if (r == 0 && path && *source == TUNING_MEASURED)
-        write_cache(folder, path, key, ways->data);
-    mem_free(path);
-    mem_free(folder);
+    *k = (struct tuning_task){.job = j,
+                              .options = {.batch = j->batch,
+                                          .threads = (int)j->threads,
+                                          .full = t->effort == TUNING_FULL,
+                                          .exact = t->exact,
+                                          .slow = t->slow,
+                                          .ctx = t->ctx},
+                              .key = BUF_INIT(MAX_CACHE_BYTES),
+                              .err = ERR_INIT};
+    if (look_up(k, t, err) == 0)
+        return k;
+    tuning_free(k);
+    return NULL;
+}
+
+static void *
+measure(void *task)
+{
+    struct tuning_task *k = task;
+
+    k->result = tune_graph(k->job->graph, &k->options, &k->err);
+    return NULL;
+}
+
+/* Several threads are timed by the wall clock, which the caller's work would
+ * disturb.  A long measurement would keep the caller's errors waiting. */
+struct tuning_task *
+tuning_begin(struct job *j, const struct tuning *t, struct err *err)
+{
+    struct tuning_task *k = task_new(j, t, err);
+
+    if (k && k->source == TUNING_MEASURED && j->threads == 1 &&
+        tune_seconds(j->graph, &k->options) <= TUNE_SLOW_S)
+        k->is_ahead = pthread_create(&k->thread, NULL, measure, k) == 0;
+    return k;
+}
+
+static int
+store_ways(const struct tuning_task *k, struct err *err)
+{
+    struct buf ways = BUF_INIT(1 << 16);
+    int r;
+
+    graph_get_ways(k->job->graph, &ways);
+    r = buf_ok(&ways, err);
+    if (r == 0 && k->path && k->source == TUNING_MEASURED)
+        write_cache(k->folder, k->path, k->key.data, ways.data);
+    if (r == 0)
+        r = job_set_string(k->job, "ways", ways.data, "tuned", err);
+    buf_release(&ways);
     return r;
+}
+
+int
+tuning_end(struct tuning_task *k, enum tuning_source *source, struct err *err)
+{
+    *source = k->source;
+    if (k->source == TUNING_JOB || k->source == TUNING_RULES)
+        return 0;
+    if (k->is_ahead)
+        pthread_join(k->thread, NULL);
+    else if (k->source == TUNING_MEASURED)
+        measure(k);
+    k->is_ahead = false;
+    if (k->result != 0)
+        return err_set(err, k->err.code, "%s", k->err.text);
+    return store_ways(k, err);
+}
+
+void
+tuning_free(struct tuning_task *k)
+{
+    if (!k)
+        return;
+    if (k->is_ahead)
+        pthread_join(k->thread, NULL);
+    buf_release(&k->key);
+    mem_free(k->path);
+    mem_free(k->folder);
+    mem_free(k);
 }
 
 int
 tuning_choose(struct job *j, const struct tuning *t, enum tuning_source *source,
               struct err *err)
 {
-    const struct tune_options o = {.batch = j->batch,
-                                   .threads = (int)j->threads};
-    struct buf key = BUF_INIT(MAX_CACHE_BYTES), ways = BUF_INIT(1 << 16);
-    int r;
+    struct tuning_task *k = task_new(j, t, err);
+    int r = k ? tuning_end(k, source, err) : -1;
 
-    *source = TUNING_JOB;
-    if (json_object_get(j->doc.root, "ways"))
-        return 0;
-    *source = TUNING_RULES;
-    if (t->effort == TUNING_OFF || !tune_is_useful(j->graph, &o))
-        return 0;
-    r = make_key(j, t, &key, err);
-    if (r == 0)
-        r = find_ways(j, t, key.data, &ways, source, err);
-    if (r == 0)
-        r = job_set_string(j, "ways", ways.data, "tuned", err);
-    buf_release(&key);
-    buf_release(&ways);
+    tuning_free(k);
     return r;
 }
 

@@ -35,7 +35,6 @@
  * used. */
 #define USUAL_FLOPS 6e10
 #define USUAL_RUNS  8
-#define SLOW_S      1.0 /* report longer tuning to the user */
 /* Convolutions with fewer operations per step are not tuned. */
 #define USEFUL_FLOP 2e8
 /* A way this many times as slow in its first run is not tried again. */
@@ -318,7 +317,7 @@ tune_graph(struct graph *g, const struct tune_options *o, struct err *err)
     int threads = par_set_threads(o->threads), r;
     struct tuner t;
 
-    if (o->slow && tune_seconds(g, o) > SLOW_S)
+    if (o->slow && tune_seconds(g, o) > TUNE_SLOW_S)
         o->slow(o->ctx);
     g->ways = (struct ways){.layer = mem_alloc(g->n, sizeof *before.layer)};
     r = tuner_init(&t, g, o, err);

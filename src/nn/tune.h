@@ -11,6 +11,8 @@
 
 struct buf;
 
+#define TUNE_SLOW_S 1.0 /* of tune_seconds: `slow` is called above it */
+
 struct tune_options {
     size_t batch; /* samples of a mini-batch */
     int threads;

@@ -191,6 +191,29 @@ choice_is_recorded(void)
 }
 
 static void
+choice_is_made_meanwhile(void)
+{
+    const struct tuning quick = {.effort = TUNING_QUICK};
+    struct job j = new_job(200, "");
+    struct err e = ERR_INIT;
+    enum tuning_source source = TUNING_RULES;
+    struct tuning_task *task;
+    char ways[64];
+
+    tuning_free(tuning_begin(&j, &quick, &e));
+    task = tuning_begin(&j, &quick, &e);
+    if (!task || tuning_end(task, &source, &e) != 0)
+        die(e.text);
+    tuning_free(task);
+    is_int(source, TUNING_MEASURED, "a task that was dropped leaves nothing");
+    is_int(chosen(200, TUNING_QUICK, false, ways), TUNING_CACHE,
+           "one that was ended is remembered");
+    is_str(json_string_value(json_object_get(j.doc.root, "ways")), ways,
+           "as the job has it");
+    job_release(&j);
+}
+
+static void
 spoil(const char *folder, const char *with)
 {
     struct err e = ERR_INIT;
@@ -277,6 +300,7 @@ main(void)
     text_is_checked();
     ways_agree();
     choice_is_recorded();
+    choice_is_made_meanwhile();
     choice_is_remembered(folder);
     if (fs_remove(home, &e) != 0)
         die(e.text);
