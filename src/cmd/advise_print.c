@@ -3,8 +3,10 @@
 #include "base/str.h"
 #include "cmd/advise.h"
 #include "cmd/print_json.h"
+#include "experiment/experiment.h"
 
 #include <inttypes.h>
+#include <math.h>
 
 /* What the figures do not cover. */
 static const char *const unknown[] = {
@@ -96,6 +98,21 @@ print_workers(FILE *to, const struct advise *a)
     fprintf(to, "%s ms\n\n", shown < p->n ? " ..." : "");
 }
 
+static void
+print_alternatives(FILE *to, const struct advise *a)
+{
+    if (a->advice.n_alternatives > 0)
+        fprintf(to, "\nalso for machines that are always slow:\n");
+    for (size_t i = 0; i < a->advice.n_alternatives; i++) {
+        const struct alternative *other = &a->advice.alternative[i];
+
+        fprintf(to, "  --policy %s", other->spec);
+        if (isfinite(other->time))
+            fprintf(to, " (time %.2fx)", other->time / get_best(a)->time);
+        fprintf(to, "\n    if %s\n", other->when);
+    }
+}
+
 void
 advise_print(FILE *to, const struct advise *a)
 {
@@ -112,6 +129,7 @@ advise_print(FILE *to, const struct advise *a)
             "most %" PRIu64 ")\n",
             best->spec, best->rate, 100 * best->r.waiting_share,
             best->r.mean_staleness, best->r.max_staleness);
+    print_alternatives(to, a);
     for (size_t i = 0; i < a->advice.n; i++)
         all |= a->advice.candidate[i].warnings;
     if (all)
@@ -148,6 +166,22 @@ candidate_json(const struct candidate *c, const struct candidate *best)
 }
 
 static json_t *
+alternatives_json(const struct advise *a)
+{
+    json_t *all = json_array();
+
+    for (size_t i = 0; i < a->advice.n_alternatives; i++) {
+        const struct alternative *other = &a->advice.alternative[i];
+        json_t *time = result_number(other->time / get_best(a)->time);
+
+        (void)json_array_append_new(all, json_pack("{s:s, s:o, s:s}", "policy",
+                                                   other->spec, "relative_time",
+                                                   time, "when", other->when));
+    }
+    return all;
+}
+
+static json_t *
 everything(const struct advise *a)
 {
     json_t *candidates = json_array(), *times = json_array();
@@ -167,13 +201,13 @@ everything(const struct advise *a)
     for (size_t i = 0; i < N_UNKNOWN; i++)
         if ((text = get_unknown(a, i)))
             (void)json_array_append_new(missing, json_string(text));
-    return json_pack("{s:s, s:I, s:o, s:o, s:f, s:s, s:o, s:o, s:o}", "job",
-                     a->job.name, "workers", (json_int_t)a->profile.n, "source",
-                     a->source ? json_text(a->source) : json_null(),
-                     "iteration_ms", times, "spread",
-                     profile_get_spread(&a->profile), "recommended",
-                     get_best(a)->spec, "candidates", candidates, "warnings",
-                     warnings, "not_known", missing);
+    return json_pack(
+        "{s:s, s:I, s:o, s:o, s:f, s:s, s:o, s:o, s:o, s:o}", "job",
+        a->job.name, "workers", (json_int_t)a->profile.n, "source",
+        a->source ? json_text(a->source) : json_null(), "iteration_ms", times,
+        "spread", profile_get_spread(&a->profile), "recommended",
+        get_best(a)->spec, "alternatives", alternatives_json(a), "candidates",
+        candidates, "warnings", warnings, "not_known", missing);
 }
 
 int

@@ -282,6 +282,36 @@ advice_choose(const struct candidate *c, size_t n)
     return best;
 }
 
+/* Unless the job cannot use the policy, or it is recommended anyway. */
+static void
+add_alternative(struct advice *a, const char *name, const char *when)
+{
+    for (size_t i = 0; i < a->n; i++) {
+        const struct candidate *c = &a->candidate[i];
+
+        if (i != a->best && is_policy(c->spec, name)) {
+            a->alternative[a->n_alternatives++] =
+                (struct alternative){c->spec, when, c->time};
+            return;
+        }
+    }
+}
+
+static void
+add_alternatives(struct advice *a, const struct job *j)
+{
+    add_alternative(a, "fedbuff",
+                    "traffic counts: it sends a tenth for each sample, and "
+                    "nobody waits");
+    add_alternative(a, "blend",
+                    "traffic counts, and each model that arrives is to be "
+                    "merged at once");
+    if (j->graph) /* the models of programs cannot be mixed */
+        a->alternative[a->n_alternatives++] = (struct alternative){
+            "adpsgd", "no server is to carry the models: workers mix in pairs",
+            NAN};
+}
+
 int
 advice_make(struct advice *a, const struct job *j, const struct profile *p,
             struct err *err)
@@ -314,6 +344,8 @@ advice_make(struct advice *a, const struct job *j, const struct profile *p,
         a->candidate[i].warnings =
             advice_warn(j, &a->candidate[i], &a->candidate[0], spread);
     a->best = advice_choose(a->candidate, a->n);
+    if (spread > UNEQUAL)
+        add_alternatives(a, j);
     return 0;
 }
 
@@ -321,5 +353,5 @@ void
 advice_release(struct advice *a)
 {
     mem_free(a->candidate);
-    *a = (struct advice){NULL, 0, 0};
+    *a = (struct advice){.candidate = NULL};
 }

@@ -71,9 +71,18 @@ struct candidate {
     uint32_t steps;    /* local ones behind a push; 0: it is a gradient */
 };
 
+/* A policy for unequal machines that has another merit than being soonest. */
+struct alternative {
+    const char *spec, *when; /* static */
+    double time;             /* as of a candidate; NAN: not predicted */
+};
+#define ADVICE_MAX_ALTERNATIVES 3
+
 struct advice {
     struct candidate *candidate;
     size_t n, best;
+    struct alternative alternative[ADVICE_MAX_ALTERNATIVES];
+    size_t n_alternatives;
 };
 
 /* Candidates within this factor of the shortest time count as equal. */

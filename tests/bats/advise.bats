@@ -69,6 +69,22 @@ recording() {
     jq '.slow = "0:10"' s.json >both.json
     expect 0 advise j.json --scenario both.json
     [[ $output =~ recommended:\ --policy\ (fedbuff|blend) ]]
+    [[ $output != *"  --policy ${BASH_REMATCH[1]}"* ]] # not its own alternative
+}
+
+@test "a machine that is always slow has alternatives, also on fast links" {
+    expect 0 advise j.json --scenario one-3x-slow
+    stdout_has "--policy fedbuff:k=2,steps=10 (time "
+    stdout_has "--policy blend:steps=10 (time "
+    stdout_has $'--policy adpsgd\n    if no server'
+    expect 0 advise j.json --scenario one-3x-slow --json
+    echo "$output" >o.json
+    json_true o.json '.alternatives | all(.when | length > 0) and
+        map(.policy | split(":")[0]) == ["fedbuff", "blend", "adpsgd"]'
+    json_true o.json '[.alternatives[] | [.policy, .relative_time]] -
+        [.candidates[] | [.policy, .relative_time]] == [["adpsgd", null]]'
+    expect 0 advise j.json --scenario equal --json
+    json_true <(echo "$output") '.alternatives == []'
 }
 
 @test "where all time is fixed, smaller mini-batches do not help" {
