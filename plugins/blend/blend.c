@@ -39,6 +39,9 @@ blend_create(const struct ebsp_host *host)
     s->elastic = host->option_number(host->ctx, "elastic");
     s->refresh = host->option_number(host->ctx, "refresh");
     s->early_steps = s->refresh > 0 ? s->steps / 2 : 0;
+    if (s->refresh > 0 && s->early_steps == 0)
+        host->log(host->ctx, EBSP_LOG_WARNING,
+                  "refresh has no effect with steps=1: it lies between steps");
     return s;
 }
 

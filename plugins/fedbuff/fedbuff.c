@@ -66,6 +66,13 @@ read_options(struct fedbuff *s, const struct ebsp_host *host)
     s->age = host->option_number(host->ctx, "age");
     s->is_exponential = host->option_text(host->ctx, "decay")[0] == 'e';
     s->choose = host->option_text(host->ctx, "choose")[0];
+    if (s->count > 0 && s->period_ns == 0)
+        host->log(
+            host->ctx, EBSP_LOG_WARNING,
+            "count has no effect without period: k pushes make an update");
+    if (s->choose != 'r' && s->count == 0)
+        host->log(host->ctx, EBSP_LOG_WARNING,
+                  "choose has no effect without count: all pushes are used");
 }
 
 static void *
@@ -216,7 +223,7 @@ end_period(struct fedbuff *s, uint64_t version)
     while (s->n_pushes > 0 && wanted > 0) {
         const struct push *p = &s->push[--s->n_pushes];
         uint64_t age = version - p->base_version;
-        double weight = (double)p->samples * weigh(s, age);
+        double weight = weigh(s, age);
 
         s->ready[s->n_ready++] = p->worker;
         if (is_too_old(s, age)) {
@@ -224,9 +231,9 @@ end_period(struct fedbuff *s, uint64_t version)
                 return -1;
             continue;
         }
-        if (act_add(s->host, p->worker, weight) != 0)
+        if (act_add(s->host, p->worker, (double)p->samples * weight) != 0)
             return -1;
-        sum += (double)count_samples(s, p) * weigh(s, age);
+        sum += (double)count_samples(s, p) * weight;
         wanted--;
     }
     return sum > 0

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/clock.h"
 #include "base/err.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "cmd/print_json.h"
 #include "cmd/simulate.h"
@@ -118,6 +119,7 @@ static int
 simulate_one(struct simulation *s, const char *spec, struct outcome *out,
              struct err *err)
 {
+    struct log log = {.console = stderr, .console_level = LOG_WARN};
     struct policy_lib lib;
     int64_t start = clock_now_ns();
     double took;
@@ -126,6 +128,7 @@ simulate_one(struct simulation *s, const char *spec, struct outcome *out,
     if (policy_lib_open(&lib, spec, err) != 0)
         return -1;
     s->config.policy = &lib;
+    s->config.log = &log;
     s->config.speeds = &s->speeds;
     speeds_rewind(&s->speeds, s->config.seed);
     out->spec = mem_strdup(lib.spec);

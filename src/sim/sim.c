@@ -233,6 +233,7 @@ sim_run(const struct sim_config *c, struct sim_result *r, struct err *err)
                                     .driver = &sim_driver,
                                     .ctx = &s,
                                     .max_workers = c->n,
+                                    .log = c->log,
                                     .seed = c->seed};
     int x = -1;
 

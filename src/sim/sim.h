@@ -13,6 +13,7 @@
 
 struct err;
 struct learner;
+struct log;
 struct policy_lib;
 
 /* The network between workers and the coordinator.  A transfer takes
@@ -52,6 +53,7 @@ struct sim_config {
     double fixed; /* as in speed_size_factor, for policies that choose sizes */
     uint64_t seed;
     struct learner *learner; /* computes real gradients; may be NULL */
+    struct log *log;         /* for the policy; may be NULL */
     /* Called after an event that made an update, under a decentralized policy
      * after each snapshot; may be NULL. */
     int (*on_update)(void *ctx, int64_t now_ns, struct err *err);

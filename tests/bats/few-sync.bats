@@ -278,6 +278,19 @@ stall_mix() {
     stderr_has 'a program pushes all of it'
 }
 
+@test "an option that has no effect gets a warning" {
+    job
+    expect 0 train j.json -q -r run -p fedbuff:count=2
+    stderr_has "warning: count has no effect without period"
+    expect 0 simulate -n 2 --speeds 10 -p fedbuff:period=5,choose=norm
+    stderr_has "warning: choose has no effect without count"
+    expect 0 simulate -n 2 --speeds 10 -p blend:steps=1,refresh=0.5
+    stderr_has "warning: refresh has no effect with steps=1"
+    ebsp simulate -q -n 2 --speeds 10 -p blend:steps=2,refresh=0.5 \
+        -p blend:steps=1 -p fedbuff:period=5,count=2,choose=norm 2>warnings
+    [[ ! -s warnings ]]
+}
+
 @test "a report shows accuracy against bytes" {
     requires gnuplot --version
     job
