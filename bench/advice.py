@@ -6,7 +6,7 @@ against the times that `ebsp bench --virtual` measures until an accuracy.
   bench/advice.py [options]        in a build folder, after `make`
 
 A recommended policy that is not among the usual ones is measured, too.  Times are
-medians over the seeds.  The last line says in how many cases the recommended policy
+means over the seeds.  The last line says in how many cases the recommended policy
 is the best one or at most 10 % slower.  Interrupted, the same command goes on where
 it was; with the same --work it shares its runs with docs/reproduce.
 
@@ -14,6 +14,8 @@ it was; with the same --work it shares its runs with docs/reproduce.
   --data DIR         folder with mnist/ and cifar-10-batches-bin/ (or its archive):
                      an hour of one processor; without it on generated digits
   --seeds N          default 5
+  --seed S           the first one; default 1.  The advice is fitted to 1 to 5
+  --policies SPEC... in place of the usual ones
   --jobs N           runs at once; default one per processor
   --work DIR         where the measurements are kept; default ./advice
   --ebsp PROGRAM     default ./ebsp
@@ -73,33 +75,34 @@ def ask(o: argparse.Namespace, command: str, network: str,
 
 
 def train(o: argparse.Namespace, network: str, policies: list[str],
-          scenarios: list[str], seeds: int) -> dict[str, Any]:
+          scenarios: list[str], seeds: int, first_seed: int = 1) -> dict[str, Any]:
     """bench.json of a matrix in virtual time; what is there already is used."""
     os.makedirs(o.work, exist_ok=True)
     more = ["--virtual", "-n", "4", "-p", ",".join(policies),
             "--scenario", ",".join(map(scenario_file, scenarios)),
-            "--seeds", str(seeds),
+            "--seeds", str(seeds), "--seed", str(first_seed),
             "--target-accuracy", str(NETWORKS[network].target),
             "-o", os.path.join(o.work, "balance-" + network)]
     return ask(o, "bench", network, more + (["-j", str(o.jobs)] if o.jobs else []))
 
 
-def median_times(bench: dict[str, Any], scenario: str) -> dict[str, float]:
-    """Seconds to the target by policy; infinite where half of the runs miss it."""
+def mean_times(bench: dict[str, Any], scenario: str) -> dict[str, float]:
+    """Seconds to the target by policy; infinite where a run misses it."""
     times: dict[str, list[float]] = {}
     for cell in bench["cells"]:
         if cell["scenario"] == scenario:
             times.setdefault(cell["policy"], []).append(
                 cell.get("target_seconds") or math.inf)
-    return {policy: statistics.median(v) for policy, v in times.items()}
+    return {policy: statistics.fmean(v) for policy, v in times.items()}
 
 
 def compare(o: argparse.Namespace, network: str, scenario: str) -> dict[str, Any]:
     policy = ask(o, "advise", network,
                  ["--scenario", scenario_file(scenario)])["recommended"]
-    policies = POLICIES if policy in POLICIES else POLICIES + [policy]
-    bench = train(o, network, policies, [scenario], 1 if o.quick else o.seeds)
-    times = median_times(bench, scenario)
+    policies = o.policies if policy in o.policies else o.policies + [policy]
+    bench = train(o, network, policies, [scenario], 1 if o.quick else o.seeds,
+                  o.seed)
+    times = mean_times(bench, scenario)
     best = min(times, key=lambda spec: times[spec])
     return {"job": bench["job"], "scenario": scenario,
             "recommended": policy, "seconds": times[policy],
@@ -113,6 +116,8 @@ def main() -> int:
     p.add_argument("--quick", action="store_true")
     p.add_argument("--data")
     p.add_argument("--seeds", type=int, default=5)
+    p.add_argument("--seed", type=int, default=1)
+    p.add_argument("--policies", nargs="+", default=POLICIES)
     p.add_argument("--jobs", type=int, default=0)
     p.add_argument("--work", default="advice")
     p.add_argument("--ebsp", default="./ebsp")

@@ -13,9 +13,10 @@
 #define SEED       1
 
 /* Of advice_predict. */
-#define CROWD_COST 0.4
-#define STALE_COST 0.33
-#define DRIFT_COST 0.4
+#define CROWD_COST        0.4
+#define SCALED_CROWD_COST 0.2
+#define STALE_COST        0.33
+#define DRIFT_COST        0.4
 
 static const char *const ladder[] = {
     "bsp",
@@ -253,8 +254,9 @@ double
 advice_predict(const struct candidate *c)
 {
     double stale = c->r.mean_staleness;
+    double crowd = c->is_scaled ? SCALED_CROWD_COST : CROWD_COST;
 
-    return c->rate > 0 ? pow(c->pushes * (1 + stale), CROWD_COST) *
+    return c->rate > 0 ? pow(c->pushes * (1 + stale), crowd) *
                              pow(fmax(c->steps, 1), DRIFT_COST) *
                              (1 + STALE_COST * stale) / c->rate
                        : INFINITY;
@@ -334,6 +336,7 @@ advice_make(struct advice *a, const struct job *j, const struct profile *p,
             continue;
         c->spec = ladder[i];
         c->steps = count_steps(c->spec);
+        c->is_scaled = j->lr_scaling == LR_SCALING_LINEAR;
         if (simulate(c, j, &mine, err) != 0) {
             advice_release(a);
             return -1;

@@ -69,6 +69,7 @@ struct candidate {
     double time;       /* see advice_predict */
     unsigned warnings; /* bits 1 << enum advice_warning */
     uint32_t steps;    /* local ones behind a push; 0: it is a gradient */
+    bool is_scaled;    /* the learning rate is proportional to the pushes */
 };
 
 /* A policy for unequal machines that has another merit than being soonest. */
@@ -102,6 +103,9 @@ double advice_get_age(const struct candidate *c);
  * update and the staleness s it takes
  *
  *   (k (1 + s))^0.4 (1 + 0.33 s) / (samples per second)
+ *
+ * With is_scaled the exponent is 0.2: an update of fewer pushes is a shorter
+ * step then, and gains little for each sample.
  *
  * The numbers are fitted to runs in virtual time; bench/advice.py measures how
  * well they hold.  H local steps multiply it by H^0.4, as in the first

@@ -43,6 +43,16 @@ recording() {
         select(.policy == "ssp:staleness=3").warnings | index("bound-helps-not")'
 }
 
+@test "where the rate follows the samples, doing without a worker gains little" {
+    local scenario
+    for scenario in one-2x-slow one-3x-slow; do
+        expect 0 advise lenet5-mnist --scenario "$scenario"
+        stdout_has "recommended: --policy balance"
+    done
+    expect 0 advise lenet5-mnist --scenario one-3x-slow --lr-scaling none
+    stdout_has "recommended: --policy backup"
+}
+
 @test "a policy that drops contributions needs samples that any worker may have" {
     recording 300 100 100 100 >run.jsonl
     expect 0 advise j.json --trace run.jsonl --set 'assignment={"type":"iid"}' --json
