@@ -167,7 +167,8 @@ ledger_take(struct ledger *l, struct share *s, uint32_t worker,
     s->version = store_get_version(l->store);
     sure = how->limit_ns > 0 && s->n > 0 ? s->cursor[0].count : s->samples;
     s->lr = how->lr_factor *
-            ledger_rate(l, assign_get_done(l->assign) + l->carried + sure, 1);
+            ledger_rate(l, assign_get_done(l->assign) + l->carried + sure,
+                        l->has_peers ? l->n_peers : 1);
     return how->end > 0 ? share_narrow(s, l, how, err) : 0;
 }
 

@@ -75,6 +75,7 @@ struct ledger {
     uint64_t samples, steps, added_samples, added_steps;
     /* Under a decentralized policy the store holds the last snapshot. */
     bool has_peers;
+    uint32_t n_peers; /* see policy_host_count_peers */
     uint32_t n_replicas;
     struct pile unsaved; /* done since then: in the replicas only */
 };
@@ -133,7 +134,7 @@ int ledger_mix_commit(struct ledger *l, const struct mix *m, double *lr,
 
 /* ledger_peers.c: decentralized policies. */
 /* Before the first order.  ERR_CONFIG if the job needs such a policy. */
-int ledger_set_peers(struct ledger *l, bool has_peers, struct err *err);
+int ledger_set_peers(struct ledger *l, uint32_t n_peers, struct err *err);
 void ledger_count_replica(struct ledger *l, struct share *s);
 /* ERR_CONFIG if the job rules out what an exchange does to this member. */
 int ledger_check_exchange(const struct ledger *l, const struct share *s,

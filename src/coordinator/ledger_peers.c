@@ -8,12 +8,13 @@
 #include <math.h>
 
 int
-ledger_set_peers(struct ledger *l, bool has_peers, struct err *err)
+ledger_set_peers(struct ledger *l, uint32_t n_peers, struct err *err)
 {
     const struct optim_config *o = &l->job->optim;
 
-    l->has_peers = has_peers;
-    if (has_peers || (!o->tracking && o->movement == 0))
+    l->n_peers = n_peers;
+    l->has_peers = n_peers > 0;
+    if (l->has_peers || (!o->tracking && o->movement == 0))
         return 0;
     return err_set(err, ERR_CONFIG,
                    "optimizer.%s needs a policy whose workers exchange their "

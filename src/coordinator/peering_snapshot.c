@@ -28,7 +28,9 @@ peering_gather(struct coordinator *co)
 
     if (!co->ledger.has_peers || co->phase != COORDINATOR_TRAINING)
         return;
-    if (ledger_is_computed(&co->ledger) && policy_host_is_drained(co->host))
+    if (!ledger_is_computed(&co->ledger)) /* a loss may have returned work */
+        co->peering.wishes &= ~(unsigned)WISH_FINISH;
+    else if (policy_host_is_drained(co->host))
         co->peering.wishes |= WISH_FINISH;
     if (!co->peering.wishes || policy_host_has_snapshot(co->host))
         return;

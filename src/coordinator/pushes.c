@@ -132,7 +132,7 @@ policy_event(struct coordinator *co)
     events_uint(e, "max_workers", policy_host_get_max_workers(co->host));
     events_int(e, "clock", co->clock.now_ns);
     if (co->ledger.has_peers)
-        events_int(e, "peers", 1);
+        events_uint(e, "peers", co->ledger.n_peers);
     events_end(e);
 }
 

@@ -78,6 +78,7 @@ struct event_policy { /* all are required */
     uint32_t max_workers;
     int64_t clock_ns; /* the policy's clock at this event */
     bool has_peers;   /* it is decentralized; absent: false */
+    uint32_t n_peers; /* that scale its learning rate */
 };
 
 struct event_start {

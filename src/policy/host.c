@@ -271,6 +271,12 @@ policy_host_has_peers(const struct policy_host *h)
     return h->has_peers;
 }
 
+uint32_t
+policy_host_count_peers(const struct policy_host *h, uint32_t workers)
+{
+    return h->config.lib->p.needs & EBSP_CAN_PEERS ? workers : h->has_peers;
+}
+
 void
 policy_host_fetch(const struct policy_host *h, uint32_t worker)
 {

@@ -173,8 +173,8 @@ on_policy(struct replay *p, struct err *err)
         return -1;
     p->has_policy = true;
     p->has_peers = p->l && p->e.policy.has_peers;
-    if (p->l &&
-        ledger_set_peers(learner_get_ledger(p->l), p->has_peers, err) != 0)
+    if (p->l && ledger_set_peers(learner_get_ledger(p->l), p->e.policy.n_peers,
+                                 err) != 0)
         return -1;
     p->now_ns = INT64_MIN;
     if (replay_take_time(p, err) != 0)

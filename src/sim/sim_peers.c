@@ -23,12 +23,12 @@ get_job(const struct sim *s)
 int
 sim_init_peers(struct sim *s, struct err *err)
 {
-    bool has_peers = policy_host_has_peers(s->host);
+    uint32_t n_peers = policy_host_count_peers(s->host, s->c->n);
     struct learner *l = s->c->learner;
 
-    if (l && ledger_set_peers(learner_get_ledger(l), has_peers, err) != 0)
+    if (l && ledger_set_peers(learner_get_ledger(l), n_peers, err) != 0)
         return -1;
-    if (!has_peers)
+    if (n_peers == 0)
         return 0;
     epoch_timer_start(&s->snapshots, l ? get_job(s)->eval_every : 0, 0);
     s->peer = mem_alloc(s->c->n, sizeof *s->peer);

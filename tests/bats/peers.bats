@@ -76,6 +76,16 @@ END
     replays --follow
 }
 
+@test "with global_batch a complete graph learns what bsp learns" {
+    local loss
+    blobs_job j.json 'del(.batch) | .global_batch = 80 | .workers = 4 | .epochs = 2'
+    trains -p bsp
+    loss=$(json run/summary.json .test_loss)
+    trains -p gossip:topology=complete
+    json_true run/summary.json ".test_loss / $loss - 1 | fabs < 1e-3"
+    replays --follow
+}
+
 @test "every kind of mix replays" {
     trains -p gossip:topology=ring,overlap=1 --set optimizer.momentum=0.5 \
         --set optimizer.momentum_of=movement
