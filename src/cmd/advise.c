@@ -186,6 +186,20 @@ get_profile(struct advise *a, const struct options *o, struct err *err)
     return profile_load(&a->profile, (uint32_t)o->workers, o->trace, err);
 }
 
+/* The options change the job, but no profile comes from the job. */
+static void
+warn_of_emulation(const struct emulate_options *o)
+{
+    for (size_t i = 0; i < ARRAY_LEN(o->said); i++)
+        if (o->said[i]) {
+            fprintf(stderr,
+                    "ebsp advise: warning: --slow, --pace and --net do not "
+                    "change the advice: put them into a --scenario, or train "
+                    "with them and give that run to --trace\n");
+            return;
+        }
+}
+
 static int
 advise(struct advise *a, const struct options *o, struct err *err)
 {
@@ -195,6 +209,7 @@ advise(struct advise *a, const struct options *o, struct err *err)
         job_set_workers(&a->job, a->profile.n, a->source ? a->source : "hosts",
                         err) != 0)
         return -1;
+    warn_of_emulation(&o->check.emulate);
     if (o->fixed >= 0)
         a->profile.fixed = o->fixed;
     if (advice_make(&a->advice, &a->job, &a->profile, err) != 0)

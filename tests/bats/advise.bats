@@ -97,6 +97,17 @@ recording() {
     json_true <(echo "$output") '.alternatives == []'
 }
 
+@test "options of emulation change nothing, and a warning says so" {
+    local option
+    ebsp advise j.json --scenario equal >plain 2>warnings
+    [[ ! -s warnings ]]
+    for option in --slow=0:3 --pace=20 --net=0:delay=200; do
+        expect 0 advise j.json --scenario equal "$option"
+        stderr_has "do not change the advice: put them into a --scenario"
+        [[ $output == "$(<plain)" ]]
+    done
+}
+
 @test "where all time is fixed, smaller mini-batches do not help" {
     local waits='.candidates[] | select(.policy == "balance").waiting_share'
     echo '{"name": "s", "workers": 4, "slow": "0:3", "fixed": 1}' >s.json
