@@ -75,6 +75,14 @@ EXTRA_DIST += tests/tools/export_agrees.py
 UNIT_TESTS += tests/unit/test_local_work
 BATS_TESTS += tests/bats/few-sync.bats
 
+# policies without a server
+UNIT_TESTS += tests/unit/test_topology tests/unit/test_exchange
+UNIT_TESTS += tests/unit/test_gossip tests/unit/test_consensus
+BATS_TESTS += tests/bats/gossip.bats
+EXTRA_DIST += tests/bats/virtual.bash
+tests_unit_test_topology_SOURCES = tests/unit/test_topology.c $(TOPOLOGY_SOURCES)
+tests_unit_test_consensus_SOURCES = tests/unit/test_consensus.c $(TOPOLOGY_SOURCES)
+
 # data sets from the network
 UNIT_TESTS += tests/unit/test_catalogue
 BATS_TESTS += tests/bats/data-fetch.bats

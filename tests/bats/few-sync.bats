@@ -4,23 +4,11 @@
 # shellcheck disable=SC2016 # jq has variables of its own
 load ebsp
 load jobs
+load virtual
 load ../tools/rogue
 
 # It learns slowly, so that the test loss shows every difference.
 job() { blobs_job j.json ".workers = 4 | .optimizer.lr = 0.002 | ${1:-.}"; }
-
-# virtual KEY SPEC [ARG...]: a value of a training in virtual time.
-virtual() {
-    ebsp simulate --train j.json -q --json --speeds "${speeds:-10}" -p "${@:2}" |
-        jq -er "first(.. | objects | select(has(\"$1\"))).$1" | grep .
-}
-
-# close SPEC SPEC [ARG...]: equal but for the rounding of 100 float32 updates.
-close() {
-    jq -en --argjson a "$(virtual test_loss "$1" "${@:3}")" \
-        --argjson b "$(virtual test_loss "$2" "${@:3}")" \
-        '$a, $b, ($a / $b - 1 | fabs) < 2e-5'
-}
 
 # replays: the run gives its bits again, with its policy and without.
 replays() {

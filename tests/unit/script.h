@@ -71,6 +71,10 @@ script_on_event(void *self, const struct ebsp_event *e)
         script_log(s, "S ");
     else if (e->kind == EBSP_EVENT_WAKE)
         script_log(s, "W%llu ", (unsigned long long)e->cookie);
+    else if (e->kind == EBSP_EVENT_SNAPSHOT)
+        script_log(s, "G ");
+    else if (e->kind == EBSP_EVENT_MIXED)
+        script_log(s, "M%llu ", (unsigned long long)e->cookie);
     else
         script_log(s, "%c%u ", letters[e->kind < 6 ? e->kind : 0], e->worker);
     return s->on_event ? s->on_event(s, e) : 0;
