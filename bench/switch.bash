@@ -11,7 +11,7 @@ for tool in ip tc nsenter unshare setpriv jq; do
 done
 [ "$(id -u)" -eq 0 ] || skip "network namespaces need root"
 unshare -n true 2>/dev/null || skip "network namespaces are not permitted"
-cd "$(mktemp -d)"
+cd "$(mktemp -d)" || exit
 holders=()
 trap 'kill "${holders[@]}" 2>/dev/null || true; rm -rf "$PWD"' EXIT
 
