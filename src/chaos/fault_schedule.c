@@ -185,5 +185,7 @@ fault_schedule_act(struct chaos *c, struct err *err)
 int64_t
 fault_schedule_next_ns(const struct chaos *c)
 {
+    if (is_over(c, clock_now_ns()))
+        return INT64_MAX;
     return c->random_ns && c->processes.training ? c->random_ns : INT64_MAX;
 }
