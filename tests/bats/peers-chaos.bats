@@ -56,6 +56,8 @@ fails() {
 is_recovered() { [ "$(grep -c ': recovered' log)" -ge "$(wc -l <schedule)" ]; }
 
 @test "workers are hit in the middle of mixes" {
+    # what a sanitizer keeps of freed memory is no growth
+    export ASAN_OPTIONS=${ASAN_OPTIONS:+$ASAN_OPTIONS:}quarantine_size_mb=1
     blobs_job j.json '.epochs = 1000000 | .workers = 4'
     printf 'worker:%s\n' '0 mixing 3 kill' '1 mixing 10 cut' '2 mixing 20 kill' \
         '3 mixing 30 stop 100ms' >schedule

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "chaos/chaos_impl.h"
 #include "chaos/growth.h"
 #include "chaos/injected_fault.h"
 #include "chaos/process_table.h"
@@ -426,6 +427,19 @@ test_proc(void)
     close(fd);
 }
 
+static void
+test_duration(void)
+{
+    struct chaos_config config = {.duration_s = 0};
+    struct chaos_result result = {.begin_ns = 0};
+    struct chaos c = {.c = &config, .r = &result, .random_ns = 1};
+
+    c.processes.training = true;
+    ok(fault_schedule_next_ns(&c) == 1, "a random fault is due");
+    config.duration_s = 1e-9;
+    ok(fault_schedule_next_ns(&c) == INT64_MAX, "but none after the duration");
+}
+
 int
 main(void)
 {
@@ -435,6 +449,7 @@ main(void)
     test_once_resumed();
     test_scene();
     test_injected_faults();
+    test_duration();
     test_growth();
     test_proc();
     return done();
