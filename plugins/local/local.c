@@ -79,7 +79,8 @@ go_via_worker(struct local *s, const struct ebsp_host *host)
         return "via=worker does not go with threshold, cycle or more than 4096 "
                "steps";
     if (!(host->can & EBSP_CAN_PEERS))
-        return "via=worker does not go with programs or parameter servers";
+        return "via=worker does not go with programs or parameter servers: "
+               "workers exchange their models themselves";
     s->handover = handover_new(host);
     return s->handover ? NULL : "out of memory";
 }

@@ -374,8 +374,9 @@ ledger_rate(const struct ledger *l, uint64_t samples, double k)
 {
     uint64_t updates = store_get_version(l->store) + 1;
 
-    return job_learning_rate(l->job, job_progress(l->job, samples, updates),
-                             assign_get_total(l->assign), k);
+    if (!l->has_peers) /* whose updates are mixes, any number for a step */
+        samples = job_progress(l->job, samples, updates);
+    return job_learning_rate(l->job, samples, assign_get_total(l->assign), k);
 }
 
 uint64_t

@@ -40,6 +40,14 @@ ledger_check_exchange(const struct ledger *l, const struct share *s,
         return err_set(err, ERR_CONFIG,
                        "the policy packs models, but the job does not say how: "
                        "set \"compress\", for example to topk:0.1");
+    if (l->job->optim.movement > 0 && !m->keeps && !m->is_blank)
+        return err_set(err, ERR_CONFIG,
+                       "optimizer.momentum_of follows a worker's own model, "
+                       "which this policy replaces: use gossip or adpsgd");
+    if (l->job->optim.tracking && !x->keeps_mean && !x->is_snapshot)
+        return err_set(err, ERR_CONFIG,
+                       "optimizer.tracking needs mixes that keep the mean: "
+                       "gossip without loss and share");
     if (l->job->optim.tracking && (is_packed || !exchange_is_whole(x) ||
                                    (m->takes && share_is_pending(s))))
         return err_set(

@@ -130,6 +130,8 @@ mix_event_of_exchange(struct events *e, int64_t now_ns,
     }
     if (x->keeps_mean)
         events_int(e, "mean", 1);
+    if (x->generation > 0)
+        events_uint(e, "generation", x->generation);
     put_outcome(e, x);
     events_seconds(e, "took", now_ns - x->began_ns);
     events_uint(e, "bytes", x->bytes);

@@ -52,6 +52,7 @@ send_mix(struct coordinator *co, struct exchange *x,
                           .rate = x->rate,
                           .begin = x->begin,
                           .end = x->end,
+                          .generation = x->generation,
                           .n = list_partners(co, x, m),
                           .partner = co->peering.partner};
 
@@ -111,7 +112,7 @@ peering_take_answer(struct worker_slot *w)
 
 /* A connection to a worker that was lost afterwards is no news. */
 static void
-warn(struct coordinator *co, const struct exchange *x)
+warn_of_cut(struct coordinator *co, const struct exchange *x)
 {
     struct run_peering *p = &co->peering;
 
@@ -125,12 +126,35 @@ warn(struct coordinator *co, const struct exchange *x)
         log_warn(co->c.log, "server", "%s; mixing goes on without this edge",
                  p->broken);
     }
-    if (x->distance > 0 && !p->has_mixed && co->codec &&
-        !(x->flags & EBSP_MIX_PACKED))
+}
+
+/* Do all workers mix, each edge in both directions? */
+static bool
+is_symmetric(const struct coordinator *co, const struct exchange *x)
+{
+    for (size_t i = 0; !x->is_group && i < x->n_edges; i++)
+        if (!may_take(x, exchange_find(x, x->edge[i].from), x->edge[i].to))
+            return false;
+    return x->n == co->ledger.n_replicas;
+}
+
+/* By the first mix that moves a model. */
+static void
+warn_of_job(struct coordinator *co, const struct exchange *x)
+{
+    if (co->peering.has_mixed || !(x->distance > 0))
+        return;
+    co->peering.has_mixed = true;
+    if (co->codec && !(x->flags & EBSP_MIX_PACKED))
         log_warn(co->c.log, "server",
                  "\"compress\" has no effect: the policy mixes whole models "
                  "(gossip packs them with its option \"packed\")");
-    p->has_mixed |= x->distance > 0;
+    if (co->c.job->outer.momentum > 0 && (x->flags & EBSP_MIX_OUTER) &&
+        !is_symmetric(co, x))
+        log_warn(
+            co->c.log, "server",
+            "outer.momentum may diverge on a graph that changes or is "
+            "directed; it is made for gossip:topology=ring, torus or complete");
 }
 
 static void
@@ -149,7 +173,8 @@ send_install(struct coordinator *co, struct exchange *x)
             conn_close(w->conn, false);
     }
     exchange_set_distance(x, squares);
-    warn(co, x);
+    warn_of_cut(co, x);
+    warn_of_job(co, x);
 }
 
 static const float *
@@ -195,11 +220,8 @@ record(struct coordinator *co, struct exchange *x, struct err *err)
 static bool
 is_answer_to_wishes(struct exchange *x)
 {
-    bool has_loss = false;
-
-    for (size_t i = 0; i < x->n; i++)
-        has_loss |= x->member[i].is_lost;
-    return x->is_snapshot && (!has_loss || exchange_make_row(x, NULL) > 0);
+    return x->is_snapshot &&
+           (!exchange_has_loss(x) || exchange_make_row(x, NULL) > 0);
 }
 
 static void

@@ -229,6 +229,7 @@ read_mix(struct event *e, struct err *err)
     if (range.v && json_unpack(range.v, "[FF!]", &v->begin, &v->end) != 0)
         return jcur_fail(&range, err, "expected [begin, end]");
     return get_count(e, "id", &v->id, err) != 0 ||
+           get_u32(e, "generation", 0, UINT32_MAX, &v->generation, err) != 0 ||
            get_count(e, "bytes", &v->bytes, err) != 0 ||
            get_measure(e, "distance", &v->distance, err) != 0 ||
            jcur_num_or(&e->at, "rate", 0, 1, &v->rate, err) != 0 ||

@@ -140,6 +140,7 @@ struct event_mix {
     /* Of an exchange between workers, or a snapshot of their models. */
     int64_t id; /* 0: it is a mix through the server */
     bool is_packed, keeps_mean;
+    uint32_t generation;
     double rate, begin, end; /* absent: 1, 0, 1 */
     double distance, took_s;
     int64_t bytes;

@@ -63,6 +63,7 @@ start(struct policy_host *h, struct exchange *x)
 
     for (struct exchange_member *m = x->member; m < x->member + x->n; m++)
         m->is_blank = !m->is_lost && !h->peers[m->worker].has_model;
+    x->generation = h->exchanges.generation;
     exchange_resolve(x);
     if (d->exchange && d->exchange(h->config.ctx, x, &h->err) != 0)
         return policy_host_driver_failed(h, "exchange");
@@ -142,6 +143,7 @@ policy_host_cancel_commands(struct policy_host *h, uint32_t worker)
 {
     struct policy_host_peer *p = &h->peers[worker];
 
+    h->exchanges.generation++;
     for (bool is_first = true; p->first; remove_first(p), is_first = false) {
         struct exchange *x;
 
@@ -194,6 +196,7 @@ policy_host_end_exchange(struct policy_host *h, struct exchange *x)
     int r = 0;
 
     h->stats.version++;
+    h->exchanges.generation += x->n_cut > 0 || exchange_has_loss(x);
     for (size_t i = 0; r == 0 && i < x->n; i++) {
         const struct exchange_member *m = &x->member[i];
         struct policy_host_peer *p = &h->peers[m->worker];

@@ -159,6 +159,15 @@ exchange_free(struct exchange *x)
 /* ---- what faults leave of it ---- */
 
 bool
+exchange_has_loss(const struct exchange *x)
+{
+    for (size_t i = 0; i < x->n; i++)
+        if (x->member[i].is_lost)
+            return true;
+    return false;
+}
+
+bool
 exchange_is_cut(const struct exchange *x, uint32_t a, uint32_t b)
 {
     for (size_t i = 0; i < x->n_cut; i++)

@@ -23,13 +23,16 @@ struct exchange_member {
 };
 
 struct exchange {
-    uint64_t id;            /* from 1 */
-    uint32_t flags;         /* EBSP_MIX_* */
-    double rate;            /* how far models move towards their sums */
-    double begin, end;      /* shares of the vector */
-    bool is_group;          /* all members have the same row */
-    bool is_snapshot;       /* the one row is the server's */
-    bool keeps_mean;        /* the policy has promised it */
+    uint64_t id;       /* from 1 */
+    uint32_t flags;    /* EBSP_MIX_* */
+    double rate;       /* how far models move towards their sums */
+    double begin, end; /* shares of the vector */
+    bool is_group;     /* all members have the same row */
+    bool is_snapshot;  /* the one row is the server's */
+    bool keeps_mean;   /* the policy has promised it */
+    /* At its start; it grows with each fault that changes the sum of all
+     * models. */
+    uint32_t generation;
     struct ebsp_edge *edge; /* by `to`, then by `from` */
     size_t n_edges;
     struct exchange_member *member; /* by rank */
@@ -62,6 +65,7 @@ struct exchange_member *exchange_find(const struct exchange *x,
 /* Takes out the edges between two members, in both directions. */
 int exchange_cut(struct exchange *x, uint32_t a, uint32_t b, struct err *err);
 bool exchange_is_cut(const struct exchange *x, uint32_t a, uint32_t b);
+bool exchange_has_loss(const struct exchange *x);
 /* Call it after a change of is_lost or is_blank, and after a cut. */
 void exchange_resolve(struct exchange *x);
 

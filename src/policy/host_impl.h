@@ -91,6 +91,7 @@ struct policy_host {
     struct {
         struct exchange *first, *last; /* that have not ended */
         uint64_t n;                    /* so far */
+        uint32_t generation;           /* as in struct exchange */
         bool has_snapshot;             /* among them */
     } exchanges;
     uint64_t

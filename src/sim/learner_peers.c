@@ -11,7 +11,8 @@
 static int
 open_all(struct learner *l, const struct exchange *x, struct err *err)
 {
-    struct replica_mix mix = {x->id, x->flags, x->rate, x->begin, x->end};
+    struct replica_mix mix = {x->id,    x->flags, x->rate,
+                              x->begin, x->end,   x->generation};
 
     for (const struct exchange_member *m = x->member; m < x->member + x->n;
          m++) {

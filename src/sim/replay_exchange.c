@@ -23,10 +23,13 @@ read_exchange(const struct replay *p, struct err *err)
     struct err why = ERR_INIT;
     struct exchange *x = edge ? exchange_new(&mix, &why) : NULL;
 
-    if (x)
+    if (x) {
         x->id = (uint64_t)v->id;
-    else if (edge)
+        x->generation = v->generation;
+        x->keeps_mean = v->keeps_mean;
+    } else if (edge) {
         jcur_fail(&p->e.at, err, "%s", why.text);
+    }
     mem_free(edge);
     return x;
 }

@@ -50,6 +50,7 @@ msg_put_mix(struct buf *b, const struct msg_mix *m)
     buf_f64(b, m->rate);
     buf_f64(b, m->begin);
     buf_f64(b, m->end);
+    buf_u32(b, m->generation);
     buf_u32(b, m->n);
     for (uint32_t i = 0; i < m->n; i++) {
         buf_u32(b, m->partner[i].rank);
@@ -156,6 +157,7 @@ msg_get_mix(struct msg_mix *m, const void *p, size_t n, struct err *err)
     m->begin = in_number(&in, "begin", 0, m->flags & EBSP_MIX_PACKED ? 0 : 1);
     m->end =
         in_number(&in, "end", m->flags & EBSP_MIX_PACKED ? 1 : m->begin, 1);
+    m->generation = rd_u32(&in.r);
     m->n = in_u32(&in, "n", 1, (uint32_t)(n / PARTNER_BYTES));
     if (in.bad)
         m->n = 0;

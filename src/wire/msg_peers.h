@@ -55,6 +55,7 @@ struct msg_mix {
     uint32_t way;   /* MSG_MIX_* */
     uint32_t flags; /* EBSP_MIX_* */
     double rate, begin, end;
+    uint32_t generation;
     uint32_t n;
     struct msg_partner *partner; /* by rank, the worker itself among them */
 };

@@ -185,8 +185,8 @@ peer_mix_begin(struct peers *p, const void *body, size_t n, struct err *err)
     msg_mix_release(m);
     if (msg_get_mix(m, body, n, err) != 0 || find_partners(p, err) != 0)
         return -1;
-    mix = (struct replica_mix){m->attempt.id, m->flags, m->rate, m->begin,
-                               m->end};
+    mix = (struct replica_mix){m->attempt.id, m->flags, m->rate,
+                               m->begin,      m->end,   m->generation};
     takes = m->way != MSG_MIX_TRIAL &&
             (p->n_sources > 0 || m->partner[p->self].weight > 0);
     if (replica_open(&p->replica, &mix, takes, err) != 0)

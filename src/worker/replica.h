@@ -26,6 +26,7 @@ struct replica_mix {
     uint64_t id;
     uint32_t flags;          /* EBSP_MIX_* */
     double rate, begin, end; /* as in struct exchange */
+    uint32_t generation;     /* too */
 };
 
 struct replica_term {
@@ -62,6 +63,7 @@ struct replica {
     float *base; /* the model after the last mix, if it is needed */
     struct replica_rates added; /* since then */
     struct optim *outer;
+    uint32_t generation; /* of the tracked gradient */
 
     struct replica_mix mix; /* the open one */
     size_t first, end;      /* its floats */

@@ -57,6 +57,18 @@ pack(struct replica *r, struct err *err)
     return 0;
 }
 
+/* Tracking needs the tracked gradients to add up to the last own ones.  A fault
+ * breaks that for good, unless every worker starts from its own one again. */
+static void
+restart_tracking(struct replica *r)
+{
+    size_t n = r->t->n_floats;
+
+    if (r->model && !r->work && r->generation != r->mix.generation)
+        memcpy(r->model + n, r->last_gradient, n * sizeof *r->model);
+    r->generation = r->mix.generation;
+}
+
 int
 replica_open(struct replica *r, const struct replica_mix *mix, bool takes,
              struct err *err)
@@ -66,6 +78,8 @@ replica_open(struct replica *r, const struct replica_mix *mix, bool takes,
     if ((mix->flags & EBSP_MIX_PACKED) && (!r->codec || r->job->optim.tracking))
         return err_set(err, ERR_PROTO, "MIX: this job cannot pack models");
     r->mix = *mix;
+    if (takes && r->job->optim.tracking)
+        restart_tracking(r);
     r->first = (size_t)(mix->begin * (double)n);
     r->end = (size_t)(mix->end * (double)n);
     r->sum = NULL;

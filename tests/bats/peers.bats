@@ -127,6 +127,16 @@ END
     replays --follow
 }
 
+@test "tracking starts anew after a loss, in a replay too" {
+    start -p gossip:topology=ring --set optimizer.tracking=true
+    kill -KILL "$(pid_of 1)"
+    wait_for run/events.jsonl '"generation".*"flowed":\[0,1,2,3\]'
+    stop
+    replays --follow
+    sed -i 's/"generation":[0-9]*,//' run/events.jsonl
+    expect 1 replay run --follow
+}
+
 @test "when all models are lost the samples since the snapshot are done again" {
     start -p gossip -n 2 --set faults.max_silence=2.5
     local both=("$(pid_of 0)" "$(pid_of 1)")
@@ -182,6 +192,13 @@ END
     stderr_has "without overlap"
     expect 3 train j.json -r c -p gossip:topology=ring,packed=0.5
     stderr_has 'set "compress"'
+    expect 3 train j.json -r e -p gossip:loss=0.1 --set optimizer.tracking=true
+    stderr_has "mixes that keep the mean"
+    expect 3 train j.json -r f -p local:via=worker,steps=2 --set optimizer.momentum=0.5 \
+        --set optimizer.momentum_of=movement
+    stderr_has "which this policy replaces"
+    expect 0 train j.json -r g -p gossip --set outer.momentum=0.5
+    stderr_has "outer.momentum may diverge"
     run ! ebsp run -r d -p adpsgd -- true
     [[ $output == *"lets workers exchange their models"* ]]
 }
