@@ -31,8 +31,8 @@ instead_of_ebsp() {
     [ "$status" -eq 1 ]
     [ "${stderr_lines[-1]}" = "failed: step layers ddp own sync start memory \
 policies growth zipline codecs own_data" ]
-    [ "$(ls figures)" = $'overlap.json\nservers.json\nwire.json' ]
-    for part in wire overlap servers; do
+    [ "$(ls figures)" = $'gossip.json\noverlap.json\nservers.json\nwire.json' ]
+    for part in wire overlap servers gossip; do
         json_true "figures/$part.json" ".benchmark == \"$part\" and
             (.skipped | length > 0)"
     done
@@ -58,7 +58,7 @@ policies growth zipline codecs own_data" ]
         [ "$status" -eq 2 ] || { echo "$script --bogus: $status" && return 1; }
         options=$((options + 1))
     done
-    [ "$options" -eq 5 ]
+    [ "$options" -eq 6 ]
     [ -z "$(ls)" ]
 }
 

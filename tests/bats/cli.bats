@@ -266,7 +266,7 @@ way_out() {
     way_out 2 'did you mean "--epochs"?' train -epochs 3 j.json
     way_out 2 'did you mean "stop"? (requests: status,' ctl run stpo
     way_out 2 'did you mean "show"? (actions: list, show,' policy shwo bsp
-    way_out 2 'did you mean "ssp"? (policies: asp,' train j.json -p sspp
+    way_out 2 'did you mean "ssp"? (policies: adpsgd, asp,' train j.json -p sspp
     way_out 2 'did you mean "staleness"? (options: staleness)' \
         train j.json -p ssp:stalenes=3
     way_out 3 'did you mean "topk"? (codecs: none, fp16,' \

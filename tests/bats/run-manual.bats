@@ -77,7 +77,7 @@ told() {
     [ -z "$(comm -13 page seen)" ] || { comm -13 page seen && return 1; }
     # and all but these have happened here
     comm -23 page seen | grep -vxE -e 'note name|checkpoint_failed .*' \
-        -e 'mix (blank|cut|replaced)|end undone' \
+        -e 'mix (blank|cut|generation|replaced)|end undone' \
         -e '(lost|leave|retry|emulate) .*' -e 'release (keep|lr_factor|batch|of|rest)' | diff - /dev/null
 }
 
