@@ -16,6 +16,7 @@ it was; with the same --work it shares its runs with docs/reproduce.
   --seeds N          default 5
   --seed S           the first one; default 1.  The advice is fitted to 1 to 5
   --policies SPEC... in place of the usual ones
+  --median           medians over the seeds in place of means
   --jobs N           runs at once; default one per processor
   --work DIR         where the measurements are kept; default ./advice
   --ebsp PROGRAM     default ./ebsp
@@ -86,14 +87,14 @@ def train(o: argparse.Namespace, network: str, policies: list[str],
     return ask(o, "bench", network, more + (["-j", str(o.jobs)] if o.jobs else []))
 
 
-def mean_times(bench: dict[str, Any], scenario: str) -> dict[str, float]:
-    """Seconds to the target by policy; infinite where a run misses it."""
+def target_times(bench: dict[str, Any], scenario: str) -> dict[str, list[float]]:
+    """Seconds to the target by policy; infinite for a run that misses it."""
     times: dict[str, list[float]] = {}
     for cell in bench["cells"]:
         if cell["scenario"] == scenario:
             times.setdefault(cell["policy"], []).append(
                 cell.get("target_seconds") or math.inf)
-    return {policy: statistics.fmean(v) for policy, v in times.items()}
+    return times
 
 
 def compare(o: argparse.Namespace, network: str, scenario: str) -> dict[str, Any]:
@@ -102,7 +103,8 @@ def compare(o: argparse.Namespace, network: str, scenario: str) -> dict[str, Any
     policies = o.policies if policy in o.policies else o.policies + [policy]
     bench = train(o, network, policies, [scenario], 1 if o.quick else o.seeds,
                   o.seed)
-    times = mean_times(bench, scenario)
+    times = {spec: statistics.median(v) if o.median else statistics.fmean(v)
+             for spec, v in target_times(bench, scenario).items()}
     best = min(times, key=lambda spec: times[spec])
     return {"job": bench["job"], "scenario": scenario,
             "recommended": policy, "seconds": times[policy],
@@ -118,6 +120,7 @@ def main() -> int:
     p.add_argument("--seeds", type=int, default=5)
     p.add_argument("--seed", type=int, default=1)
     p.add_argument("--policies", nargs="+", default=POLICIES)
+    p.add_argument("--median", action="store_true")
     p.add_argument("--jobs", type=int, default=0)
     p.add_argument("--work", default="advice")
     p.add_argument("--ebsp", default="./ebsp")
