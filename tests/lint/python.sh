@@ -14,7 +14,8 @@ sys.exit(not all(map(importlib.util.find_spec, sys.argv[1:])))' "$@" 2>/dev/null
 rule="flake8 finds nothing"
 if has_modules flake8; then
     verdict "$rule" "$("$python" -m flake8 python examples tests/python \
-        setup.py bench/own{,.py} bench/layers.py 2>&1 ||
+        setup.py bench/own{,.py} bench/layers.py \
+        docs/{experiments.py,few-sync,gossip} 2>&1 ||
         echo "exit status $?")"
 else
     skip "$rule" "flake8 is not installed"
