@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
 # Policies without a server: what must be equal, and refusals.
+# shellcheck disable=SC2034 # virtual.bash reads $speeds
 load ebsp
 load jobs
 load virtual

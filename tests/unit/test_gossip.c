@@ -118,6 +118,19 @@ test_groups(void)
     is_str(play("01"), "0<0 1<1 ", "edges fail");
 }
 
+/* Base of three leaves one position alone in each step.  Workers 1 and 3 come
+ * and go so that it is always that of worker 2. */
+static void
+test_gap(void)
+{
+    begin("gossip", 3);
+    for (int i = 0; i < 3; i++)
+        play("2.-1+3.2.-3+1.2.");
+    play("2.-1+3.2.-3+1.");
+    is_str(play("2."), "", "a worker that meets nobody is held within the gap");
+    ok(strstr(play("01."), "R2k"), "until the slowest go on");
+}
+
 static void
 test_end(void)
 {
@@ -282,6 +295,7 @@ int
 main(void)
 {
     test_groups();
+    test_gap();
     test_end();
     test_options();
     test_control();

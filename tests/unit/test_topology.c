@@ -24,7 +24,7 @@ static struct matrix
 get_matrix(const struct topology *t)
 {
     struct matrix m = {0};
-    uint32_t at[MAX_N];
+    uint32_t at[MAX_N] = {0};
     double weight[MAX_N];
 
     for (uint32_t i = 0; i < t->n; i++) {
