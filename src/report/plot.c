@@ -108,7 +108,7 @@ static int
 draw(struct page *p, const struct figure *f, const struct buf *script)
 {
     struct buf raw = BUF_INIT(PLOT_MAX * 2), svg = BUF_INIT(PLOT_MAX * 2);
-    struct root root;
+    struct root root = {"", ""};
     int r;
 
     describe(&root, f, p->n_figures);
@@ -146,7 +146,7 @@ open_figure(struct page *p, const struct figure *f)
 void
 html_drawing(struct page *p, const struct figure *f)
 {
-    struct root root;
+    struct root root = {"", ""};
 
     open_figure(p, f);
     describe(&root, f, p->n_figures);
