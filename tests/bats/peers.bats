@@ -112,7 +112,8 @@ END
 }
 
 @test "eval_workers measures single models, and the run's stays their mean" {
-    expect 0 train j.json -r run -p gossip:share=0 --set eval_workers=2 --set eval_every=0
+    expect 0 train j.json -r run -p gossip:share=0 --set eval_workers=2 --set eval_every=0 \
+        --set assignment.type=iid
     events_true 'map(select(.event == "eval")) | map(.rank) == [0, 1, null] and
         .[2].own_accuracy == (.[0].accuracy + .[1].accuracy) / 2 and .[0].loss != .[2].loss'
     json_true run/summary.json '.own_accuracy > 0.5'

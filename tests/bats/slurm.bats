@@ -143,6 +143,7 @@ plan_of() {
         options+=("$1")
         shift
     done
+    within 30 slurm_has_no_jobs # the one before may still hold its node
     salloc --quiet "${options[@]}" "$EBSP" train job.json --dry-run "${@:2}" |
         sed -n 's/^workers  *\([0-9]*, [0-9]* thread\).*/\1/p; s/^hosts  *//p' |
         xargs
