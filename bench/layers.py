@@ -26,8 +26,8 @@ PASSES = ("forward", "backward")
 HEAD = """# Where the time goes
 
 Each layer of a training step against the limit of the processor, one thread.
-`man ebsp-inspect` defines the limit; `docs/performance.md` says what keeps
-layers from it. Layers of the same type and size are added up.
+`man ebsp-inspect` defines the limit.
+Layers of the same type and size are added up.
 
 Made by `../bench/layers.py --page ../bench/layers.md` in a build folder, with
 {build}.
