@@ -14,7 +14,7 @@ it was; with the same --work it shares its runs with docs/reproduce.
   --data DIR         folder with mnist/ and cifar-10-batches-bin/ (or its archive):
                      an hour of one processor; without it on generated digits
   --seeds N          default 5
-  --seed S           the first one; default 1.  The advice is fitted to 1 to 5
+  --seed S           the first one; default 6, for the advice is fitted to 1 to 5
   --policies SPEC... in place of the usual ones
   --median           medians over the seeds in place of means
   --jobs N           runs at once; default one per processor
@@ -38,6 +38,7 @@ POLICIES = ["bsp", "asp", "elasticbsp", "backup", "balance",
 SCENARIOS = ["equal", "one-3x-slow", "two-class", "heavy-tail", "periodic",
              "one-2x-slow", "slow-link", "node-lost"]
 TEST_IMAGES = 1000
+FIRST_SEED = 6
 
 
 class Network(NamedTuple):
@@ -76,7 +77,8 @@ def ask(o: argparse.Namespace, command: str, network: str,
 
 
 def train(o: argparse.Namespace, network: str, policies: list[str],
-          scenarios: list[str], seeds: int, first_seed: int = 1) -> dict[str, Any]:
+          scenarios: list[str], seeds: int,
+          first_seed: int = FIRST_SEED) -> dict[str, Any]:
     """bench.json of a matrix in virtual time; what is there already is used."""
     os.makedirs(o.work, exist_ok=True)
     more = ["--virtual", "-n", "4", "-p", ",".join(policies),
@@ -118,7 +120,7 @@ def main() -> int:
     p.add_argument("--quick", action="store_true")
     p.add_argument("--data")
     p.add_argument("--seeds", type=int, default=5)
-    p.add_argument("--seed", type=int, default=1)
+    p.add_argument("--seed", type=int, default=FIRST_SEED)
     p.add_argument("--policies", nargs="+", default=POLICIES)
     p.add_argument("--median", action="store_true")
     p.add_argument("--jobs", type=int, default=0)
