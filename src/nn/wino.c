@@ -6,17 +6,21 @@
 
 #include <string.h>
 
-/* A block of tiles, transformed to 36 matrices, should fit into the
- * second-level cache together with its products. */
-#define BLOCK_FLOATS ((size_t)96 * 1024)
-/* A block that is too small reads the filters too often. */
-#define MIN_BLOCK ((size_t)48)
-#define MAX_BLOCK ((size_t)192)
-#define MIN_CHUNK ((size_t)96)
-#define MAX_CHUNK ((size_t)512)
+/* Tiles of a block.  Transformed, it should stay in a near cache with its
+ * products; but each block reads all filters, so more channels get more tiles.
+ */
+#define MIN_BLOCK ((size_t)24)
+#define MAX_BLOCK ((size_t)48)
+/* All threads meet twice for a chunk, so it is larger. */
+#define CHUNK_FLOATS ((size_t)192 * 1024)
+#define MIN_CHUNK    ((size_t)96)
+#define MAX_CHUNK    ((size_t)512)
 /* Floats between the 36 matrices: at distances of a power of two they would
  * share cache lines. */
-#define GAP ((size_t)16)
+#define GAP  ((size_t)16)
+#define LINE ((size_t)16) /* floats of a cache line */
+/* A larger image would leave the cache before its turn. */
+#define MAX_PREFETCH_FLOATS ((size_t)64 * 1024)
 
 static size_t
 min_size(size_t a, size_t b)
@@ -103,10 +107,11 @@ divide(struct wino *w)
     w->tiles[1] = (w->out.px.width + edge - 1) / edge;
     w->n_tiles = w->n * w->tiles[0] * w->tiles[1];
     per_tile = WINO_SPOTS * w->lanes * (w->in.groups + w->out.groups);
-    w->block = min_size(clamp(BLOCK_FLOATS / per_tile, MIN_BLOCK, MAX_BLOCK),
+    w->block = min_size(
+        clamp((w->in.channels + w->out.channels) / 4, MIN_BLOCK, MAX_BLOCK),
+        w->n_tiles);
+    w->chunk = min_size(clamp(CHUNK_FLOATS / per_tile, MIN_CHUNK, MAX_CHUNK),
                         w->n_tiles);
-    w->chunk = min_size(
-        clamp(2 * BLOCK_FLOATS / per_tile, MIN_CHUNK, MAX_CHUNK), w->n_tiles);
     w->filter_floats =
         WINO_SPOTS * (w->in.channels * w->out.groups * w->lanes + GAP);
 }
@@ -165,22 +170,62 @@ group_lanes(const struct wino_image *m, size_t g)
     return min_size(left, m->lanes);
 }
 
-/* The window of tile t for group g of `m`, and the number of its image; `pad`
- * as in struct wino, or NULL. */
-static struct wino_window
-window_of(const struct wino *w, const struct wino_image *m, size_t t, size_t g,
-          const long *pad, size_t *image)
-{
-    size_t per_image = w->tiles[0] * w->tiles[1], at = t % per_image;
+/* Goes through the tiles of one group of channels.  A tile has a little of
+ * several rows, in which a processor sees no stream to read ahead.  So each
+ * tile prefetches its share of the next image, in the order of memory. */
+struct walk {
+    struct wino_window window;
+    size_t row, column; /* of the tile */
+    /* in floats */
+    size_t at;           /* offset of the group in the tile's image */
+    size_t ahead, share; /* offset and length of what the tile prefetches */
+};
 
-    *image = t / per_image;
-    return (struct wino_window){
-        .top = (long)(at / w->tiles[1]) * w->edge - (pad ? pad[0] : 0),
-        .left = (long)(at % w->tiles[1]) * w->edge - (pad ? pad[1] : 0),
-        .height = (long)m->px.height,
-        .width = (long)m->px.width,
-        .pixel = m->px.lanes,
-        .n = group_lanes(m, g)};
+/* Begins at tile t of group g of `m`; `pad` as in struct wino, or NULL. */
+static struct walk
+walk_from(const struct wino *w, const struct wino_image *m, size_t t, size_t g,
+          const long *pad)
+{
+    size_t tiles = w->tiles[0] * w->tiles[1], image = t / tiles;
+    size_t row = t % tiles / w->tiles[1], column = t % w->tiles[1];
+    size_t share =
+        m->floats > MAX_PREFETCH_FLOATS ? 0 : m->floats / m->groups / tiles;
+
+    return (struct walk){
+        .window = {.top = (long)row * w->edge - (pad ? pad[0] : 0),
+                   .left = (long)column * w->edge - (pad ? pad[1] : 0),
+                   .height = (long)m->px.height,
+                   .width = (long)m->px.width,
+                   .pixel = m->px.lanes,
+                   .n = group_lanes(m, g)},
+        .row = row,
+        .column = column,
+        .at = group_at(m, image, g),
+        .ahead = (image + 1) * m->floats + (g * tiles + t % tiles) * share,
+        .share = share};
+}
+
+static inline void
+walk_on(struct walk *k, const struct wino *w, const struct wino_image *m,
+        const float *images)
+{
+    size_t end = min_size(k->ahead + k->share, w->n * m->floats);
+
+    for (size_t i = k->ahead; i < end; i += LINE)
+        __builtin_prefetch(images + i, 0, 2);
+    k->ahead += k->share;
+    k->window.left += w->edge;
+    if (++k->column < w->tiles[1])
+        return;
+    k->window.left -= (long)k->column * w->edge;
+    k->column = 0;
+    k->window.top += w->edge;
+    if (++k->row < w->tiles[0])
+        return;
+    k->window.top -= (long)k->row * w->edge;
+    k->row = 0;
+    k->at += m->floats;
+    k->ahead += m->floats - w->tiles[0] * w->tiles[1] * k->share;
 }
 
 static size_t
@@ -301,16 +346,15 @@ static void
 transform_input(const struct wino *w, const float *x, size_t first, size_t n,
                 float *to, size_t stride)
 {
-    size_t row = w->in.groups * w->lanes, image;
+    size_t row = w->in.groups * w->lanes;
 
-    for (size_t g = 0; g < w->in.groups; g++)
-        for (size_t t = 0; t < n; t++) {
-            struct wino_window at =
-                window_of(w, &w->in, first + t, g, w->pad, &image);
+    for (size_t g = 0; g < w->in.groups; g++) {
+        struct walk k = walk_from(w, &w->in, first, g, w->pad);
 
-            w->kernels->from_input(&at, x + group_at(&w->in, image, g),
+        for (size_t t = 0; t < n; t++, walk_on(&k, w, &w->in, x))
+            w->kernels->from_input(&k.window, x + k.at,
                                    to + t * row + g * w->lanes, stride);
-        }
+    }
 }
 
 static void
@@ -335,23 +379,19 @@ transform_output(const struct run_job *j, size_t first, size_t n,
                  const float *m, size_t stride)
 {
     const struct wino *w = j->w;
-    size_t row = w->out.groups * w->lanes, image;
+    size_t row = w->out.groups * w->lanes;
 
     for (size_t g = 0; g < w->out.groups; g++) {
         size_t c = g * w->lanes;
+        struct walk k = walk_from(w, &w->out, first, g, NULL);
         float bias[WINO_MAX_LANES] = {0};
 
         if (j->bias && c < w->out.channels)
             memcpy(bias, j->bias + c,
                    min_size(w->out.channels - c, w->lanes) * sizeof bias[0]);
-        for (size_t t = 0; t < n; t++) {
-            struct wino_window at =
-                window_of(w, &w->out, first + t, g, NULL, &image);
-
-            w->kernels->to_output(&at, j->y + group_at(&w->out, image, g),
-                                  w->edge, m + t * row + c, stride, bias,
-                                  j->slope);
-        }
+        for (size_t t = 0; t < n; t++, walk_on(&k, w, &w->out, j->y))
+            w->kernels->to_output(&k.window, j->y + k.at, w->edge,
+                                  m + t * row + c, stride, bias, j->slope);
     }
 }
 
@@ -425,20 +465,19 @@ transform_both(void *ctx, size_t begin, size_t end)
 {
     const struct grad_job *j = ctx;
     const struct wino *w = j->w;
-    size_t row = w->out.groups * w->lanes, image;
+    size_t row = w->out.groups * w->lanes;
 
     transform_input(w, j->x, j->first + begin, end - begin,
                     j->v + begin * w->in.groups * w->lanes,
                     spot_stride(&w->in, w->chunk));
-    for (size_t g = 0; g < w->out.groups; g++)
-        for (size_t t = begin; t < end; t++) {
-            struct wino_window at =
-                window_of(w, &w->out, j->first + t, g, NULL, &image);
+    for (size_t g = 0; g < w->out.groups; g++) {
+        struct walk k = walk_from(w, &w->out, j->first + begin, g, NULL);
 
-            w->kernels->from_grad(&at, j->g + group_at(&w->out, image, g),
-                                  w->edge, j->u + t * row + g * w->lanes,
+        for (size_t t = begin; t < end; t++, walk_on(&k, w, &w->out, j->g))
+            w->kernels->from_grad(&k.window, j->g + k.at, w->edge,
+                                  j->u + t * row + g * w->lanes,
                                   spot_stride(&w->out, w->chunk));
-        }
+    }
 }
 
 static void

@@ -14,14 +14,15 @@ WINO_INLINE void
 axis_input(const lanes *d, size_t s, lanes *o, size_t t)
 {
     const lanes two = lanes_all(2), four = lanes_all(4), five = lanes_all(5);
-    lanes a = d[4 * s] - four * d[2 * s], b = d[3 * s] - four * d[s];
-    lanes c = d[4 * s] - d[2 * s], e = two * (d[3 * s] - d[s]);
+    lanes a = lanes_fma(-four, d[2 * s], d[4 * s]);
+    lanes b = lanes_fma(-four, d[s], d[3 * s]);
+    lanes c = d[4 * s] - d[2 * s], e = d[3 * s] - d[s];
 
     o[0] = lanes_fma(four, d[0], d[4 * s] - five * d[2 * s]);
     o[t] = a + b;
     o[2 * t] = a - b;
-    o[3 * t] = c + e;
-    o[4 * t] = c - e;
+    o[3 * t] = lanes_fma(two, e, c);
+    o[4 * t] = lanes_fma(-two, e, c);
     o[5 * t] = lanes_fma(four, d[s], d[5 * s] - five * d[3 * s]);
 }
 
@@ -87,32 +88,23 @@ row_floats(const struct wino_window *w)
     return (size_t)w->width * w->pixel;
 }
 
-/* Loads n x n pixels at an edge; those outside the image are zero. */
-WINO_INLINE void
-load_edge(const struct wino_window *w, const float *at, long n, lanes *d)
+/* Pixel (y, x) of a window at an edge; zero outside the image. */
+WINO_INLINE lanes
+load_pixel(const struct wino_window *w, const float *at, long y, long x)
 {
-    const lane_mask mask = lanes_first(w->n);
-    long top = w->top < 0 ? 0 : w->top, left = w->left < 0 ? 0 : w->left;
-    long bottom = w->top + n < w->height ? w->top + n : w->height;
-    long right = w->left + n < w->width ? w->left + n : w->width;
+    const size_t row = (size_t)(w->top + y), column = (size_t)(w->left + x);
 
-    WINO_UNROLL
-    for (long i = 0; i < n * n; i++)
-        d[i] = (lanes){0};
-    for (long y = top; y < bottom; y++) {
-        const float *p = at + (size_t)(y * w->width + left) * w->pixel;
-        lanes *to = d + (y - w->top) * n;
-
-        for (long x = left; x < right; x++, p += w->pixel)
-            to[x - w->left] = lanes_load_some(p, mask);
-    }
+    if (column >= (size_t)w->width || row >= (size_t)w->height)
+        return (lanes){0};
+    return lanes_load_some(at + row * row_floats(w) + column * w->pixel,
+                           lanes_first(w->n));
 }
 
 WINO_CODE static inline void
 from_input(const struct wino_window *w, const float *at, float *to,
            size_t stride)
 {
-    lanes d[WINO_SPOTS], e[WINO_SPOTS], o[WINO_EDGE];
+    lanes e[WINO_SPOTS], o[WINO_EDGE];
 
     if (is_inside(w, WINO_EDGE)) {
         const float *p = at + (size_t)(w->top * w->width + w->left) * w->pixel;
@@ -124,9 +116,12 @@ from_input(const struct wino_window *w, const float *at, float *to,
             axis_input(o, 1, e + x, WINO_EDGE);
         }
     } else {
-        load_edge(w, at, WINO_EDGE, d);
-        for (size_t x = 0; x < WINO_EDGE; x++)
-            axis_input(d + x, WINO_EDGE, e + x, WINO_EDGE);
+        for (long x = 0; x < WINO_EDGE; x++) {
+            WINO_UNROLL
+            for (long y = 0; y < WINO_EDGE; y++)
+                o[y] = load_pixel(w, at, y, x);
+            axis_input(o, 1, e + x, WINO_EDGE);
+        }
     }
     for (size_t y = 0; y < WINO_EDGE; y++, to += WINO_EDGE * stride) {
         axis_input(e + y * WINO_EDGE, 1, o, 1);
@@ -168,7 +163,9 @@ from_grad_of(const struct wino_window *w, const float *at, int n, float *to,
             d[i] = lanes_load(p + (size_t)(i / n) * row_floats(w) +
                               (size_t)(i % n) * w->pixel);
     } else {
-        load_edge(w, at, n, d);
+        WINO_UNROLL
+        for (int i = 0; i < n * n; i++)
+            d[i] = load_pixel(w, at, i / n, i % n);
     }
     spread_taps(d, n, to, stride);
 }
