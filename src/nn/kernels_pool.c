@@ -33,26 +33,48 @@ store(void *p, const void *v, size_t n)
         memcpy(p, v, n * 4);
 }
 
-INLINE void
-max_lanes(const struct pool_rows *r, const float *x, struct pool_span rows,
-          struct pool_span cols, size_t n, bool rectified, float *y,
-          int32_t *from)
+/* The pixels of a window; `first` is the number of its top left one. */
+struct patch {
+    size_t first, height, width;
+};
+
+INLINE struct patch
+patch_of(const struct pool_rows *r, struct pool_span rows, size_t ow)
 {
-    size_t pixel = rows.first * r->in_width + cols.first;
+    const struct pool_span cols = r->covers[ow];
+
+    return (struct patch){rows.first * r->in_width + cols.first,
+                          rows.last - rows.first, cols.last - cols.first};
+}
+
+/* Calls f(patch, ...).  The usual sizes are constants there, so that the loops
+ * over them are unrolled. */
+#define WITH_PATCH(f, p, ...)                                                  \
+    ((p).height == 2 && (p).width == 2                                         \
+         ? f((struct patch){(p).first, 2, 2}, __VA_ARGS__)                     \
+     : (p).height == 3 && (p).width == 3                                       \
+         ? f((struct patch){(p).first, 3, 3}, __VA_ARGS__)                     \
+         : f(p, __VA_ARGS__))
+
+INLINE void
+max_lanes(struct patch p, const struct pool_rows *r, const float *x, size_t n,
+          bool rectified, float *y, int32_t *from)
+{
     vfloat best = {0}, v = {0};
-    vint at = (vint){0} + (int32_t)pixel;
+    vint at = {0};
 
-    load(&best, x + pixel * r->lanes, n);
-    for (size_t h = rows.first; h < rows.last; h++)
-        for (size_t w = cols.first; w < cols.last; w++) {
-            vint take, bits, old;
+    x += p.first * r->lanes;
+    load(&best, x, n);
+#pragma GCC unroll 3
+    for (size_t h = 0; h < p.height; h++)
+#pragma GCC unroll 3
+        for (size_t w = h == 0; w < p.width; w++) {
+            const size_t pixel = h * r->in_width + w;
+            vint take;
 
-            pixel = h * r->in_width + w;
             load(&v, x + pixel * r->lanes, n);
             take = (v > best) | (v != v); /* NaN; NOLINT(misc-redundant-*) */
-            bits = (vint)v;
-            old = (vint)best;
-            best = (vfloat)((take & bits) | (~take & old));
+            best = (vfloat)((take & (vint)v) | (~take & (vint)best));
             at = (take & (int32_t)pixel) | (~take & at);
         }
     store(y, &best, n);
@@ -75,19 +97,20 @@ INLINE void
 max_row(const struct pool_rows *r, size_t n, const float *x,
         struct pool_span rows, bool rectified, float *y, int32_t *from)
 {
-    for (size_t ow = 0; ow < r->out_width; ow++)
-        for (size_t c = 0; c < r->lanes; c += n) {
+    for (size_t c = 0; c < r->lanes; c += n)
+        for (size_t ow = 0; ow < r->out_width; ow++) {
+            const struct patch p = patch_of(r, rows, ow);
             size_t lane = group(r->lanes, c, n), at = ow * r->lanes + lane;
 
-            max_lanes(r, x + lane, rows, r->covers[ow], n, rectified, y + at,
-                      from ? from + at : NULL);
+            WITH_PATCH(max_lanes, p, r, x + lane, n, rectified, y + at,
+                       from ? from + at : NULL);
         }
 }
 
 /* Two calls, so that the usual n is a constant in the inner loop. */
 VEC_CLONES void
-kernel_maxpool(const struct pool_rows *r, const float *x, struct pool_span rows,
-               bool rectified, float *y, int32_t *from)
+kernel_maxpool(const struct pool_rows *restrict r, const float *x,
+               struct pool_span rows, bool rectified, float *y, int32_t *from)
 {
     if (r->lanes >= WIDE)
         max_row(r, WIDE, x, rows, rectified, y, from);
@@ -97,9 +120,8 @@ kernel_maxpool(const struct pool_rows *r, const float *x, struct pool_span rows,
 
 /* `skip` is -1 in lanes that the previous group has added. */
 INLINE void
-grad_lanes(const struct pool_rows *r, const float *g, const int32_t *from,
-           const vint *skip, struct pool_span rows, struct pool_span cols,
-           size_t n, float *dx)
+grad_lanes(struct patch p, const struct pool_rows *r, const float *g,
+           const int32_t *from, const vint *skip, size_t n, float *dx)
 {
     vfloat sum = {0}, v = {0};
     vint at = {0};
@@ -107,8 +129,11 @@ grad_lanes(const struct pool_rows *r, const float *g, const int32_t *from,
     load(&v, g, n);
     load(&at, from, n);
     at |= *skip;
-    for (size_t h = rows.first; h < rows.last; h++)
-        for (size_t w = cols.first; w < cols.last; w++) {
+    dx += p.first * r->lanes;
+#pragma GCC unroll 3
+    for (size_t h = 0; h < p.height; h++)
+#pragma GCC unroll 3
+        for (size_t w = 0; w < p.width; w++) {
             size_t pixel = h * r->in_width + w;
 
             load(&sum, dx + pixel * r->lanes, n);
@@ -123,18 +148,19 @@ grad_row(const struct pool_rows *r, size_t n, const float *g,
 {
     const vint number = {0, 1, 2, 3, 4, 5, 6, 7};
 
-    for (size_t ow = 0; ow < r->out_width; ow++)
-        for (size_t c = 0; c < r->lanes; c += n) {
+    for (size_t c = 0; c < r->lanes; c += n)
+        for (size_t ow = 0; ow < r->out_width; ow++) {
+            const struct patch p = patch_of(r, rows, ow);
             size_t lane = group(r->lanes, c, n), at = ow * r->lanes + lane;
             vint skip = number < (int32_t)(c - lane);
 
-            grad_lanes(r, g + at, from + at, &skip, rows, r->covers[ow], n,
+            WITH_PATCH(grad_lanes, p, r, g + at, from + at, &skip, n,
                        dx + lane);
         }
 }
 
 VEC_CLONES void
-kernel_maxpool_grad(const struct pool_rows *r, const float *g,
+kernel_maxpool_grad(const struct pool_rows *restrict r, const float *g,
                     const int32_t *from, struct pool_span rows, float *dx)
 {
     if (r->lanes >= WIDE)

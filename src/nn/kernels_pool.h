@@ -20,9 +20,10 @@ struct pool_rows {
 
 /* Computes one output row y (out_width, lanes): the maximum over the input rows
  * `rows` and the columns that each window covers; NaN wins.  `from` (out_width,
- * lanes; may be NULL) gets the number of the maximum's pixel, the first of
- * equal ones.  With `rectified` it gets -1 where the maximum is not positive,
- * because the relu before the pooling passes no gradient there. */
+ * lanes; may be NULL) gets the number of the maximum's pixel, counted from the
+ * window's corner; the first of equal ones.  With `rectified` it gets -1 where
+ * the maximum is not positive, because the relu before the pooling passes no
+ * gradient there. */
 void kernel_maxpool(const struct pool_rows *r, const float *x,
                     struct pool_span rows, bool rectified, float *y,
                     int32_t *from);
