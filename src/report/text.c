@@ -95,6 +95,24 @@ hidden(const struct run_data *a, FILE *f)
                 hidden_s, 100 * hidden_s / all_s);
 }
 
+static double
+get_last(const struct curve *c)
+{
+    return curve_mean(&c->point[c->n - 1]);
+}
+
+static void
+consensus(const struct run_data_peers *p, FILE *f)
+{
+    if (p->distance.n > 0)
+        fprintf(f, "consensus distance at the end: %.4g\n",
+                get_last(&p->distance));
+    if (p->own.n > 0)
+        fprintf(f, "accuracy of own models at the end: %.2f%% (%.2f to %.2f)\n",
+                100 * get_last(&p->own), 100 * get_last(&p->worst),
+                100 * get_last(&p->best));
+}
+
 static void
 workers(const struct run_data *a, FILE *f)
 {
@@ -122,6 +140,7 @@ workers(const struct run_data *a, FILE *f)
         fputc('\n', f);
     }
     hidden(a, f);
+    consensus(&a->peers, f);
     if (a->superstep.n) {
         double sum = 0, count = 0;
 

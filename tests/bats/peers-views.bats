@@ -11,6 +11,7 @@ columns_of() { tail -n +2 "csv/$1.csv" | cut -d, -f"$2" | paste -sd' '; }
 @test "CSV: edges in effect, staleness by mixes, own models apart" {
     made_up_run
     expect 0 report run --text --csv csv
+    stdout_has "own models at the end: 60.00% (30.00 to 90.00)"
     [ "$(columns_of edges 2-)" = "1,1,0,1 2,0,1,0.5 2,1,0,0.5 3,2,1,1 5,0,1,0.125 5,1,0,0.2" ]
     [ "$(columns_of staleness 2-)" = "0,4 1,1" ]
     [ "$(columns_of evaluations 5)" = 0.8 ]
@@ -69,6 +70,7 @@ columns_of() { tail -n +2 "csv/$1.csv" | cut -d, -f"$2" | paste -sd' '; }
     grep -qa train/consensus_distance run/tensorboard/*
     grep -qa test/own_accuracy run/tensorboard/*
     expect 0 report run --text --csv csv
+    stdout_has "consensus distance at the end: "
     told=$(columns_of staleness 2- && columns_of runs 8,10,24)
     rm run/summary.json
     expect 0 report run --text --csv csv
