@@ -205,6 +205,7 @@ coordinator_begin_ending(struct coordinator *co, const char *why)
         store_make_local(co->ledger.store);
         end_event(co, co->clock.end_ns);
     }
+    peering_tell_cuts(co);
     log_info(co->c.log, "server", "ending: %s", why ? why : "all epochs done");
     if (coordinator_has_programs(co) && !co->hasty)
         program_let_finish(co);

@@ -36,6 +36,7 @@ struct run_peering {
     bool has_tried;                 /* the links between hosts */
     bool has_complete;              /* an exchange may have all its answers */
     bool has_mixed;                 /* models that were there */
+    uint64_t n_cut;                 /* edges of installed mixes */
     int64_t logged_ns;              /* a broken link */
     char broken[2 * WIRE_TEXT_CAP]; /* the last one */
     uint64_t bytes;                 /* between workers */
@@ -71,6 +72,8 @@ int peering_start(void *ctx, struct exchange *x, struct err *err);
 void peering_take_answer(struct worker_slot *w);
 /* Installs the exchanges that have all their answers. */
 void peering_install(struct coordinator *co);
+/* At the end: warns of links that broke. */
+void peering_tell_cuts(const struct coordinator *co);
 
 /* peering_snapshot.c */
 /* True: the store is not up to date, and the caller is called again when it is.

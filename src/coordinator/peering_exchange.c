@@ -4,6 +4,7 @@
  * next try instead.  So a mix is installed by all its members or by none. */
 #include "base/buf.h"
 #include "base/clock.h"
+#include "base/str.h"
 #include "coordinator/coordinator_impl.h"
 #include "coordinator/mix_event.h"
 
@@ -119,13 +120,24 @@ warn_of_cut(struct coordinator *co, const struct exchange *x)
     for (const struct ebsp_edge *e = x->cut; x->cut && e < x->cut + x->n_cut;
          e++) {
         if (exchange_find(x, e->from)->is_lost ||
-            exchange_find(x, e->to)->is_lost ||
-            (p->logged_ns && co->clock.now_ns - p->logged_ns < QUIET_NS))
+            exchange_find(x, e->to)->is_lost)
+            continue;
+        if (p->n_cut++ > 0 && co->clock.now_ns - p->logged_ns < QUIET_NS)
             continue;
         p->logged_ns = co->clock.now_ns;
         log_warn(co->c.log, "server", "%s; mixing goes on without this edge",
                  p->broken);
     }
+}
+
+void
+peering_tell_cuts(const struct coordinator *co)
+{
+    if (co->peering.n_cut > 1)
+        log_warn(co->c.log, "server",
+                 "broken links have taken %llu edges out of mixes, so models "
+                 "may have drifted apart; see `ebsp check`",
+                 (unsigned long long)co->peering.n_cut);
 }
 
 /* Do all workers mix, each edge in both directions? */
@@ -150,11 +162,11 @@ warn_of_job(struct coordinator *co, const struct exchange *x)
                  "\"compress\" has no effect: the policy mixes whole models "
                  "(gossip packs them with its option \"packed\")");
     if (co->c.job->outer.momentum > 0 && (x->flags & EBSP_MIX_OUTER) &&
-        !is_symmetric(co, x))
-        log_warn(
-            co->c.log, "server",
-            "outer.momentum may diverge on a graph that changes or is "
-            "directed; it is made for gossip:topology=ring, torus or complete");
+        ((x->flags & EBSP_MIX_PACKED) || !is_symmetric(co, x)))
+        log_warn(co->c.log, "server",
+                 "outer.momentum may diverge with packed models, or on a graph "
+                 "that changes or is directed; it is made for "
+                 "gossip:topology=ring, torus or complete");
 }
 
 static void
@@ -240,6 +252,23 @@ install(struct coordinator *co, struct exchange *x)
         peering_grant(co);
 }
 
+/* A stranded member would go on from an old model, and spoil the others with
+ * it. Its loss starts the next try. */
+static void
+conclude(struct coordinator *co, struct exchange *x)
+{
+    const struct exchange_member *m = exchange_find_stranded(x);
+    char why[sizeof co->peering.broken];
+
+    if (!m) {
+        install(co, x);
+        return;
+    }
+    str_printf(why, sizeof why, "it cannot get its model: %s",
+               co->peering.broken);
+    coordinator_worker_lost(co, &co->slot[m->worker], ERR_SYS, why);
+}
+
 void
 peering_install(struct coordinator *co)
 {
@@ -250,6 +279,6 @@ peering_install(struct coordinator *co)
             x = x->next;
         co->peering.has_complete = x != NULL;
         if (x)
-            install(co, x);
+            conclude(co, x);
     }
 }

@@ -45,18 +45,30 @@ peering_gather(struct coordinator *co)
         peering_grant(co);
 }
 
+/* The policy cannot know that a broken link has kept work from a mean. */
+static void
+fail_uncollected(struct coordinator *co)
+{
+    struct err err = ERR_INIT;
+
+    if (co->peering.n_cut > 0)
+        err_set(&err, ERR_SYS, "some work has not reached the model: %s",
+                co->peering.broken);
+    else
+        policy_host_fail_uncollected(co->host, &err);
+    coordinator_fail(co, &err);
+}
+
 void
 peering_grant(struct coordinator *co)
 {
     struct run_peering *p = &co->peering;
     const struct ledger *l = &co->ledger;
     bool finishes = (p->wishes & WISH_FINISH) && ledger_is_computed(l);
-    struct err err = ERR_INIT;
 
     p->is_granting = true;
     if (l->unsaved.n > 0 || (finishes && !ledger_is_done(l))) {
-        policy_host_fail_uncollected(co->host, &err);
-        coordinator_fail(co, &err);
+        fail_uncollected(co);
     } else if (finishes || (p->wishes & WISH_STOP)) {
         coordinator_begin_ending(co, p->wishes & WISH_STOP ? p->why : NULL);
     } else {

@@ -291,6 +291,7 @@ fill(const struct coordinator *co, json_t *v)
     PUT("bytes_pushed", INT(sums.bytes_pushed));
     PUT("bytes_pulled", INT(sums.bytes_pulled));
     PUT("bytes_exchanged", INT(sums.bytes_exchanged));
+    PUT("cut_edges", INT(co->peering.n_cut));
     PUT("servers", servers_json(co));
     PUT("params_hash", json_string(hash));
     PUT("resumed", co->c.resume ? json_true() : json_false());

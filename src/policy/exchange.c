@@ -236,6 +236,20 @@ exchange_make_row(struct exchange *x, const struct exchange_member *to)
     return n;
 }
 
+const struct exchange_member *
+exchange_find_stranded(const struct exchange *x)
+{
+    for (const struct exchange_member *m = x->member; m < x->member + x->n; m++)
+        for (size_t i = 0; !m->is_lost && !m->takes && i < m->n; i++) {
+            uint32_t from = x->edge[m->first + i].from;
+
+            if (exchange_is_cut(x, m->worker, from) &&
+                !exchange_find(x, from)->is_lost)
+                return m;
+        }
+    return NULL;
+}
+
 bool
 exchange_is_split(const struct exchange *x)
 {

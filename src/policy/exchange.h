@@ -74,6 +74,9 @@ void exchange_resolve(struct exchange *x);
  * receiver, which keeps the mean of symmetric rows.  Without an edge from a
  * lost or blank member the row is divided by what is left of it. */
 size_t exchange_make_row(struct exchange *x, const struct exchange_member *to);
+/* A member whose row cuts have emptied: it lacks the model that was to replace
+ * its own.  NULL: there is none. */
+const struct exchange_member *exchange_find_stranded(const struct exchange *x);
 /* Do all members have one sum, of more than two models?  Then each adds up a
  * part of it for all. */
 bool exchange_is_split(const struct exchange *x);

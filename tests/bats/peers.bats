@@ -172,18 +172,43 @@ END
     events_true 'all(.event != "start")'
 }
 
-@test "a link that breaks costs its edge, and no worker" {
+# start_and_break ARG...: then workers 0 and 1 no longer reach each other.
+start_and_break() {
     local i
     hosts
     requires in_netns c sh -c 'echo 1 >/proc/sys/net/ipv4/ip_forward'
     for i in 0 1 2; do in_netns "$i" ip route add 10.77.0.0/16 via "$netns_listen"; done
-    start -p gossip:topology=complete "${cluster[@]}"
+    start "${cluster[@]}" "$@"
     in_netns 0 ip route add unreachable "$(netns_address 1)"
     in_netns 1 ip route add unreachable "$(netns_address 0)"
-    wait_for run/events.jsonl '"cut":\[\[[01],[01]\]\]' 60
+}
+
+has_two_cuts() { (($(grep -c '"cut":\[\[[01],[01]\]\]' run/events.jsonl) >= 2)); }
+
+@test "a link that breaks costs its edge, and no worker" {
+    start_and_break -p gossip:topology=complete
+    within 60 has_two_cuts
     stop
     events_true 'all(.event != "leave")'
+    json_true run/summary.json '.cut_edges >= 2'
     grep -q 'mixing goes on without this edge' log
+    grep -q 'broken links have taken' log
+}
+
+@test "a newcomer that cannot get its model does not train on an old one" {
+    start_and_break -p gossip:topology=complete
+    kill -KILL "$(pid_of 0)"
+    wait_for log 'worker 0 .*cannot get its model' 60
+    stop
+    events_true '.[(map(.event) | index("leave")):] |
+        all(.event != "release" or .rank != 0)'
+}
+
+@test "a member that cannot get the mean is lost, and the run goes on" {
+    start_and_break -p local:via=worker,steps=2 -n 2 --on-worker-loss drop
+    wait_for log 'going on with 1 worker' 60
+    grep -q 'cannot get its model' log
+    stop
 }
 
 @test "what cannot go together is refused by name" {
@@ -200,6 +225,9 @@ END
     stderr_has "which this policy replaces"
     expect 0 train j.json -r g -p gossip --set outer.momentum=0.5
     stderr_has "outer.momentum may diverge"
+    expect 0 train j.json -r h -p gossip:topology=ring,packed=0.5 --set compress=fp16 \
+        --set outer.momentum=0.1
+    stderr_has "may diverge with packed models"
     run ! ebsp run -r d -p adpsgd -- true
     [[ $output == *"lets workers exchange their models"* ]]
 }
