@@ -9,7 +9,8 @@
  *
  * A worker whose iterations take longer than a round whatever their size is
  * left out.  It is tried again after 8 rounds, 16 and so on, outside of the
- * rounds: its push is only timed, and its samples return to the queue.
+ * rounds: its push is only timed, and its samples return to the queue.  After
+ * a try that was much faster than expected the next one follows at once.
  *
  * Every push of an update is computed on the current version: the staleness is
  * 0.  The clock gap is 1 as long as no worker is left out.
@@ -21,6 +22,11 @@
 
 #include <stdlib.h>
 #include <string.h>
+
+/* Before 1.2 a worker rests after every try; for 1.0 see common/split.h. */
+#define BALANCE_VERSION "1.2"
+
+#define MUCH_FASTER 1.5
 
 static void
 balance_destroy(void *self)
@@ -36,6 +42,7 @@ static void *
 balance_create(const struct ebsp_host *host)
 {
     struct balance *b = calloc(1, sizeof *b);
+    const char *version = host->option_text(host->ctx, "version");
 
     if (!b) {
         host->fail(host->ctx, "out of memory");
@@ -45,7 +52,8 @@ balance_create(const struct ebsp_host *host)
     b->most = (uint32_t)host->option_number(host->ctx, "max");
     b->leaves_out = host->option_number(host->ctx, "leave_out") > 0;
     b->gain = host->option_number(host->ctx, "gain") / 100;
-    b->is_version_1_0 = !strcmp(host->option_text(host->ctx, "version"), "1.0");
+    b->is_version_1_0 = !strcmp(version, "1.0");
+    b->tries_again = !b->is_version_1_0 && strcmp(version, "1.1") != 0;
     b->workers = calloc(host->max_workers, sizeof *b->workers);
     b->parts = calloc(host->max_workers, sizeof *b->parts);
     if (!b->workers || !b->parts) {
@@ -135,11 +143,22 @@ end_round(struct balance *b)
 
 /* ---- events -------------------------------------------------------------- */
 
+static int
+is_much_faster(const struct worker *w, const struct ebsp_event *e)
+{
+    struct cost_line line = cost_get(&w->cost);
+
+    return MUCH_FASTER * (double)e->interval_ns <
+           cost_time(&line, (double)e->samples);
+}
+
 static int32_t
 take_push(struct balance *b, const struct ebsp_event *e)
 {
     struct worker *w = &b->workers[e->worker];
 
+    w->is_recovering =
+        b->tries_again && w->state == TRYING && is_much_faster(w, e);
     cost_observe(&w->cost, e->samples, e->interval_ns);
     if (w->order == 0 && e->samples > b->batch)
         b->batch = e->samples;
@@ -242,13 +261,13 @@ static const struct ebsp_option options[] = {
         .minimum = 0,
         .maximum = 1,
     },
-    SPLIT_VERSION_OPTION,
+    SPLIT_VERSION_OPTION_OF(BALANCE_VERSION, "1.0|1.1|1.2"),
 };
 
 static const struct ebsp_policy balance = {
     EBSP_POLICY_HEAD,
     .name = "balance",
-    .version = SPLIT_VERSION,
+    .version = BALANCE_VERSION,
     .summary = "rounds whose mini-batches let all workers finish together",
     .options = options,
     .n_options = sizeof options / sizeof options[0],

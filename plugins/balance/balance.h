@@ -26,6 +26,7 @@ struct worker {
     struct cost cost;
     uint32_t rest;  /* rounds until a worker that was left out is tried again */
     uint32_t pause; /* length of its last rest */
+    int is_recovering; /* its last try was much faster than expected */
 };
 
 struct balance {
@@ -33,7 +34,8 @@ struct balance {
     uint32_t most;  /* samples for one worker; 0: any number */
     int leaves_out; /* a worker whose fixed time is too long */
     int is_version_1_0;
-    double gain; /* of time, for which sizes change */
+    int tries_again; /* at once, a worker that is recovering */
+    double gain;     /* of time, for which sizes change */
 
     struct worker *workers; /* by number */
     struct part *parts;     /* memory for share.c */

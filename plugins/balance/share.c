@@ -18,6 +18,8 @@ set_orders(struct balance *b, uint32_t n)
             w->pause = 0;
             continue;
         }
+        if (w->is_recovering) /* its cost follows only after COST_FEW tries */
+            continue;
         w->pause = w->pause == 0          ? FIRST_REST
                    : w->pause < MOST_REST ? 2 * w->pause
                                           : MOST_REST;

@@ -8,12 +8,13 @@
 /* Version 1.0 of the plugins rounds real parts, never corrects them for less
  * than `gain`, and ignores `most` while it measures.  Its runs replay by this
  * option. */
-#define SPLIT_VERSION "1.1"
-#define SPLIT_VERSION_OPTION                                                   \
+#define SPLIT_VERSION        "1.1"
+#define SPLIT_VERSION_OPTION SPLIT_VERSION_OPTION_OF(SPLIT_VERSION, "1.0|1.1")
+#define SPLIT_VERSION_OPTION_OF(newest, all)                                   \
     {                                                                          \
-        .name = "version", .fallback = SPLIT_VERSION,                          \
+        .name = "version", .fallback = (newest),                               \
         .help = "act as this version of the plugin, to repeat its runs",       \
-        .words = "1.0|1.1", .type = EBSP_OPTION_WORD,                          \
+        .words = (all), .type = EBSP_OPTION_WORD,                              \
     }
 
 struct part {

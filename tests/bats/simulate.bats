@@ -161,3 +161,15 @@ costs() {
         --batch 100 --iterations 3 --speeds all:100 --json -q
     json_true <(echo "$output") 'all(.samples == 200 + 20 * (.updates - 1))'
 }
+
+@test "balance soon takes back a worker that has recovered" {
+    expect 0 simulate -n 2 -p bsp,balance,balance:version=1.1 --batch 64 --json -q \
+        --iterations 3000 --speeds 'all:100;0:periodic(100,30,1000000,0.03)'
+    json_true <(echo "$output") 'map(.seconds) | .[1] < .[0] and (.[2] | round) == 356'
+}
+
+@test "balance tries a worker that stays slow no more often for that" {
+    expect 0 simulate -n 2 -p balance,balance:version=1.1 --batch 64 \
+        --speeds 'all:100;0:3000' --json -q
+    json_true <(echo "$output") 'map(del(.policy)) | .[0] == .[1]'
+}
