@@ -7,8 +7,12 @@
 
 #include <math.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define MAX_DEADLINE_NS 3.6e12
+#define MEASURED_ROUNDS                                                        \
+    5              /* the first one is cold, and others may be disturbed */
+#define MARGIN 1.1 /* so that equal workers all meet the deadline */
 
 struct salf {
     struct round round;
@@ -17,6 +21,9 @@ struct salf {
     bool is_covered;
     double *time_ns; /* of the pushes of this round */
     uint32_t n_pushes;
+    double measured_ns[MEASURED_ROUNDS];
+    uint32_t n_measured;
+    bool is_version_1_0; /* the first round alone chooses, without a margin */
 };
 
 static void
@@ -39,6 +46,8 @@ salf_create(const struct ebsp_host *host)
             (int64_t)ceil(host->option_number(host->ctx, "deadline") * 1e6);
         s->wait = host->option_number(host->ctx, "wait");
         s->is_covered = host->option_text(host->ctx, "divide")[0] == 'c';
+        s->is_version_1_0 =
+            strcmp(host->option_text(host->ctx, "version"), "1.0") == 0;
         s->round.host = host;
         s->round.state = calloc(host->max_workers, 1);
         s->time_ns = calloc(host->max_workers, sizeof *s->time_ns);
@@ -62,9 +71,19 @@ static void
 choose_deadline(struct salf *s)
 {
     size_t n = (size_t)fmax(1, ceil(s->wait * s->n_pushes));
+    double ns;
 
     qsort(s->time_ns, s->n_pushes, sizeof *s->time_ns, by_time);
-    s->deadline_ns = (int64_t)fmin(s->time_ns[n - 1], MAX_DEADLINE_NS);
+    ns = s->time_ns[n - 1];
+    if (!s->is_version_1_0) {
+        s->measured_ns[s->n_measured++] = ns;
+        if (s->n_measured < MEASURED_ROUNDS)
+            return;
+        s->n_measured = 0; /* a result of 0 is measured again */
+        qsort(s->measured_ns, MEASURED_ROUNDS, sizeof *s->measured_ns, by_time);
+        ns = MARGIN * s->measured_ns[MEASURED_ROUNDS / 2];
+    }
+    s->deadline_ns = (int64_t)fmin(ns, MAX_DEADLINE_NS);
 }
 
 static int32_t
@@ -144,13 +163,20 @@ static const struct ebsp_option options[] = {
         .words = "covered|all",
         .type = EBSP_OPTION_WORD,
     },
+    {
+        .name = "version",
+        .fallback = "1.1",
+        .help = "act as this version of the plugin, to repeat its runs",
+        .words = "1.0|1.1",
+        .type = EBSP_OPTION_WORD,
+    },
 };
 
 static const struct ebsp_policy salf = {
     EBSP_POLICY_HEAD,
     .needs = EBSP_CAN_STAY | EBSP_CAN_PARTS,
     .name = "salf",
-    .version = "1.0",
+    .version = "1.1",
     .summary = "at the deadline the layers that are ready count",
     .options = options,
     .n_options = sizeof options / sizeof options[0],

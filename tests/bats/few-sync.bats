@@ -161,6 +161,19 @@ images='.input = [1, 6, 6] | .data |= (del(.features) | .shape = [1, 6, 6]) |
     live salf:deadline=1e-6,divide=all
 }
 
+@test "salf: single slow or fast rounds do not choose the deadline" {
+    job
+    local rest
+    rest=$(printf ',10%.0s' {1..200})
+    speeds="all:steps(70,2,10,10,50$rest);0:30"
+    [ "$(virtual params_hash salf)" = "$(speeds='all:10;0:30' virtual params_hash salf)" ]
+    close bsp salf:version=1.0
+    speeds='all:10;0:10.5' close bsp salf
+    live salf
+    events release 'any(has("limit"))'
+    events release 'all(.version >= 5 or (has("limit") | not))'
+}
+
 @test "subnet: one part is local; more parts send less" {
     local whole
     job "$images"

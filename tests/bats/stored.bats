@@ -51,6 +51,15 @@ recorded() {
     done
 }
 
+@test "a run of version 1.0 of salf replays, too" {
+    tar -xf "$BATS_TEST_DIRNAME/../stored/salf-1.0.tar.xz"
+    run_ebsp replay salf-1.0 --json
+    jq -en --argjson n "$(recorded salf-1.0)" \
+        'input | .alone == null and .actions == $n' <<<"$output"
+    run_ebsp replay salf-1.0 --policy salf
+    [ "$status" -ne 0 ]
+}
+
 @test "runs are resumed, whichever way they ended" {
     local run before
     for run in runs/*; do
