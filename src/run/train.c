@@ -43,6 +43,7 @@ struct running {
     char *run;        /* run directory */
     char *checkpoint; /* checkpoint to resume from, or NULL */
     bool reported;    /* on_begin was called */
+    bool is_model_saved;
     uv_loop_t loop;
     uv_timer_t tick;
     uv_prepare_t flush; /* flushes events before the loop sleeps */
@@ -182,11 +183,14 @@ on_news(void *ctx)
     struct coordinator_status st;
 
     coordinator_get_status(r->coordinator, &st);
+    /* A policy that fails at its start leaves a checkpoint, too. */
+    if (r->output && st.phase != COORDINATOR_STARTING && !r->is_model_saved) {
+        r->is_model_saved = true;
+        save_model(r);
+    }
     if (st.phase == COORDINATOR_TRAINING && !r->reported) {
         const struct run_options *o = r->t->options;
 
-        if (r->output)
-            save_model(r);
         if (o->handlers->on_begin)
             o->handlers->on_begin(o->ctx, r->run);
         r->reported = true;
@@ -469,7 +473,8 @@ static void
 describe_next_steps(const struct running *r, struct buf *to)
 {
     buf_addf(to, "\nsee %s/log", r->run);
-    if (coordinator_get_checkpoint(r->coordinator) || r->checkpoint) {
+    if ((r->reported && coordinator_get_checkpoint(r->coordinator)) ||
+        r->checkpoint) {
         buf_adds(to, "; to go on: ");
         train_add_command(r->t, r->run, NULL, to);
     }

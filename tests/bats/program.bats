@@ -132,6 +132,13 @@ setup() { program_setup; }
     grep -q 'rank=1 grüß 1$' run/log
 }
 
+@test "a run whose first order is refused resumes with another policy" {
+    expect 7 run -r run -n 2 -p local:cycle=0.5 ./client
+    local refusal=$stderr
+    expect 0 run --resume run -p bsp
+    [[ $refusal != *"to go on"* ]]
+}
+
 @test "what cannot work is refused with the way out" {
     expect 2 run
     stderr_has "ebsp run -n 2 -- python3 train.py"
