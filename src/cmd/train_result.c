@@ -19,7 +19,8 @@ text(const json_t *summary, const char *key)
 
 /* Shows what the policy gained over bsp.  Only a hint: prints nothing when
  * the simulation fails, or when computing times do not explain the run,
- * because links were slow or workers lost. */
+ * because links were slow or workers lost.  Nor when workers computed only
+ * parts of the network: the time of a whole iteration is then unknown. */
 static void
 print_bsp_cost(const struct train *t, const char *run,
                const struct train_session *s)
@@ -28,8 +29,12 @@ print_bsp_cost(const struct train *t, const char *run,
     struct sim_result result[2], *mine = &result[0], *bsp = &result[1];
     uint64_t n = s->samples / t->job.batch;
     uint32_t workers = t->job.workers;
+    /* Peers send parts, but compute everything. */
+    bool is_partial = (t->policy.p.needs & EBSP_CAN_PARTS) &&
+                      !(t->policy.p.needs & EBSP_CAN_PEERS);
 
-    if (workers < 2 || n < 2 * workers || !strcmp(t->policy.p.name, "bsp") ||
+    if (is_partial || workers < 2 || n < 2 * workers ||
+        !strcmp(t->policy.p.name, "bsp") ||
         whatif(run, spec, 2, workers, n, t->job.batch, result, NULL) != 0 ||
         mine->seconds < 0.75 * s->seconds)
         return;

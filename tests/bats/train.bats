@@ -238,3 +238,10 @@ load jobs
         "$EBSP" train j.json -r run -n 2 -q
     [ "$status" -eq 0 ]
 }
+
+@test "partial iterations do not say what bsp would have taken" {
+    blobs_job j.json '.workers = 4 | .epochs = 1'
+    expect 0 train j.json -p salf:deadline=100 --pace 50 --slow 0:3
+    stdout_has "policy salf"
+    [[ $output != *"bsp would"* ]]
+}
