@@ -47,6 +47,16 @@ needs_gpu() {
     passes 2 habits.py
 }
 
+@test "a joined schedule is pickled as a plain one" {
+    needs torch
+    passes 1 'intact.py schedule'
+}
+
+@test "a constant buffer of float64 keeps its digits" {
+    needs torch
+    passes 3 'intact.py buffer' -p bsp
+}
+
 @test "loop rules, accumulation, low precision, load and refusals of PyTorch" {
     needs torch
     passes 1 arrays.py

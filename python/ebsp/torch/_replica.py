@@ -12,6 +12,14 @@ from ._memory import memory_for
 from ._table import Table
 
 
+def keep_digits(own: Tensor, given: Tensor) -> Tensor:
+    """`given`, except where it is only `own` rounded to float32."""
+    if own.dtype != torch.float64:
+        return given
+    given = given.to(own.device)
+    return torch.where(own.float() == given, own, given.double())
+
+
 class Replica:
     """See _worker.Replica. The outgoing vector itself holds the mark."""
 
@@ -24,11 +32,15 @@ class Replica:
         # PyTorch 2 copies a list at once; a fused kernel serves one type.
         types = {tensor.dtype for tensor in table.trained + table.levels()}
         self._copy_list = (getattr(torch, "_foreach_copy_", None)
-                           if len(types) == 1 else None)
+                           if len(types) == 1 and torch.float64 not in types
+                           else None)
 
     def read(self, address: int) -> None:
-        self._copy(self._table.trained + self._table.levels(),
-                   self._memory.receive(address))
+        tensors = self._table.trained + self._table.levels()
+        values = list(self._memory.receive(address))
+        for i in range(len(self._trained), len(tensors)):
+            values[i] = keep_digits(tensors[i], values[i])
+        self._copy(tensors, values)
 
     def find_change(self, address: int) -> str | None:
         """Names a parameter that differs from the vector beyond rounding."""

@@ -36,10 +36,15 @@ def take_over(schedule: Schedule, worker: Worker) -> None:
             step()
             taken += 1
 
+    def reduce(self: Any, protocol: int) -> tuple[Any, ...]:
+        """A pickle or a copy is of the script's own class."""
+        return object.__new__, (kind,), *object.__reduce_ex__(self, 2)[2:]
+
     # An attribute of the object would get into its state_dict().
     kind = type(schedule)
     schedule.__class__ = type(kind.__name__, (kind,),
-                              {"step": lambda *args, **kwargs: None})
+                              {"step": lambda *args, **kwargs: None,
+                               "__reduce_ex__": reduce})
     if hasattr(schedule, "optimizer"):
         allow_early_step(schedule.optimizer)
     worker.on_progress = catch_up
