@@ -328,9 +328,10 @@ AM_TESTS_ENVIRONMENT = \
 # Parts of `make check`, from the shortest on.  Variants, which set
 # EBSP_BATS_TAGS, leave out what the plain build has shown.  (A line that goes on
 # within quotes would give the shell a test called "\".)
-UNIT_PART = $(if $(EBSP_BATS_TAGS),,$(NN_TESTS_AGAIN)) $(UNIT_TESTS) $(FUZZERS)
+UNIT_PART = `test -n '$(EBSP_BATS_TAGS)' || echo $(NN_TESTS_AGAIN)` \
+	$(UNIT_TESTS) $(FUZZERS)
 check-unit:
-	$(MAKE) check TEST_SUITE_LOG=check-unit.log TESTS='$(UNIT_PART)'
+	$(MAKE) check TEST_SUITE_LOG=check-unit.log TESTS="$(UNIT_PART)"
 check-quick:
 	$(MAKE) check TEST_SUITE_LOG=check-quick.log \
 		TESTS='$(QUICK_TESTS) $(UNIT_TESTS) $(FUZZERS)'
