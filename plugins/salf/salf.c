@@ -10,9 +10,8 @@
 #include <string.h>
 
 #define MAX_DEADLINE_NS 3.6e12
-#define MEASURED_ROUNDS                                                        \
-    5              /* the first one is cold, and others may be disturbed */
-#define MARGIN 1.1 /* so that equal workers all meet the deadline */
+#define MEASURED_ROUNDS 5   /* the first is cold, others may be disturbed */
+#define MARGIN          1.1 /* so that equal workers all meet the deadline */
 
 struct salf {
     struct round round;
