@@ -55,6 +55,9 @@ static const char *const ladder[] = {
 #define SHORT_STEPS  3.5 /* iterations per worker in a superstep */
 #define LONG_STEPS   10
 
+/* Warnings that rule a candidate out. */
+#define UNSUITED (1u << ADVICE_DROPS | 1u << ADVICE_OWN_SAMPLES)
+
 static const struct {
     const char *name, *text;
 } warnings[] = {
@@ -109,6 +112,12 @@ static const struct {
                       "models drift apart during local steps: give local and "
                       "fedbuff the job's key outer, and leave the age of blend "
                       "above 0, or one old model overwrites the others' work"},
+    [ADVICE_OWN_SAMPLES] =
+        {"own-samples",
+         "not recommended with this assignment: smaller mini-batches leave a "
+         "slow worker all of its samples to compute, so the run ends no "
+         "sooner; with repeat the classes of fast workers count more, and "
+         "accuracy falls"},
 };
 
 _Static_assert(ARRAY_LEN(warnings) == N_ADVICE_WARNINGS, "a text for each");
@@ -149,6 +158,20 @@ is_policy(const char *spec, const char *name)
     return !strncmp(spec, name, n) && (spec[n] == '\0' || spec[n] == ':');
 }
 
+static bool
+chooses_sizes(const char *spec)
+{
+    return is_policy(spec, "balance") ||
+           (is_policy(spec, "elasticbsp") && strstr(spec, "balance=1"));
+}
+
+/* Must each worker compute its own samples, however slow it is? */
+static bool
+has_fixed_work(const struct job *j)
+{
+    return j->assign.kind != ASSIGN_DYNAMIC && !j->assign.repeat;
+}
+
 /* Warnings about the learning rate and the optimizer with this order of
  * updates. */
 static unsigned
@@ -181,6 +204,9 @@ advice_warn(const struct job *j, const struct candidate *c,
                     (!strstr(c->spec, "objective=") ||
                      strstr(c->spec, "objective=distance"));
     bool bounded = is_policy(c->spec, "ssp") || is_policy(c->spec, "dssp");
+    bool favours_fast = spread > NEAR_EQUAL &&
+                        c->rate > NEAR_EQUAL * bsp->rate &&
+                        !is_policy(c->spec, "local");
     unsigned w = warn_of_training(j, c);
 
     if (distance && spread < NEAR_EQUAL &&
@@ -196,6 +222,11 @@ advice_warn(const struct job *j, const struct candidate *c,
         w |= 1u << ADVICE_DRIFT;
     if (c->r.dropped > 0 && j->assign.kind != ASSIGN_DYNAMIC)
         w |= 1u << ADVICE_DROPS;
+    if (chooses_sizes(c->spec) &&
+        (has_fixed_work(j) || j->assign.kind == ASSIGN_DIRICHLET))
+        w |= 1u << ADVICE_OWN_SAMPLES;
+    if (favours_fast && j->assign.kind == ASSIGN_DIRICHLET && j->assign.repeat)
+        w |= 1u << ADVICE_OWN_SAMPLES;
     return w;
 }
 
@@ -244,6 +275,24 @@ simulate(struct candidate *c, const struct job *j, struct profile *p,
     return 0;
 }
 
+/* The simulator lets fast workers take the samples of slow ones.  With fixed
+ * work a run lasts until the slowest has done its part. */
+static void
+limit_rates(struct advice *a, const struct job *j, const struct profile *p)
+{
+    double ms = 0, most;
+
+    for (uint32_t i = 0; i < p->n; i++)
+        ms = fmax(ms, profile_get_ms(p, i));
+    most = fmax(1000.0 * p->n * j->batch / ms, a->candidate[0].rate);
+    for (size_t i = 0; i < a->n; i++) {
+        struct candidate *c = &a->candidate[i];
+
+        c->rate = fmin(c->rate, most);
+        c->time = advice_predict(c);
+    }
+}
+
 double
 advice_get_age(const struct candidate *c)
 {
@@ -269,13 +318,12 @@ advice_choose(const struct candidate *c, size_t n)
     size_t best = 0;
 
     for (size_t i = 0; i < n; i++)
-        if (!(c[i].warnings & 1u << ADVICE_DROPS))
+        if (!(c[i].warnings & UNSUITED))
             least = fmin(least, c[i].time);
     for (size_t i = 1; i < n; i++) {
         double age = advice_get_age(&c[i]), best_age = advice_get_age(&c[best]);
 
-        if (c[i].time > ADVICE_EQUAL * least ||
-            c[i].warnings & 1u << ADVICE_DROPS)
+        if (c[i].time > ADVICE_EQUAL * least || c[i].warnings & UNSUITED)
             continue;
         if (c[best].time > ADVICE_EQUAL * least || age < best_age ||
             (age <= best_age && c[i].time < c[best].time))
@@ -343,6 +391,8 @@ advice_make(struct advice *a, const struct job *j, const struct profile *p,
         }
         a->n++;
     }
+    if (has_fixed_work(j))
+        limit_rates(a, j, p);
     for (size_t i = 0; i < a->n; i++)
         a->candidate[i].warnings =
             advice_warn(j, &a->candidate[i], &a->candidate[0], spread);

@@ -55,6 +55,7 @@ enum advice_warning {
     ADVICE_BOUND_HELPS_NOT, /* a slow worker turns the bound into a barrier */
     ADVICE_DROPS,           /* the slow worker's own data is never used */
     ADVICE_DRIFT,           /* local steps */
+    ADVICE_OWN_SAMPLES,     /* fast workers do more, of their own data */
     N_ADVICE_WARNINGS
 };
 /* "stale-batchnorm", and the problem with its reason; static. */
@@ -112,7 +113,7 @@ double advice_get_age(const struct candidate *c);
  * experiment of docs/few-sync.md. */
 double advice_predict(const struct candidate *c);
 /* Chooses the shortest time; of equal ones the youngest contributions. Policies
- * that would hardly use a worker's own samples do not count. */
+ * that do not suit the job's assignment do not count. */
 size_t advice_choose(const struct candidate *c, size_t n);
 int advice_make(struct advice *a, const struct job *j, const struct profile *p,
                 struct err *err);

@@ -159,3 +159,15 @@ recording() {
     expect 0 advise j.json -n 2
     stdout_has "what the job emulates: machines are measured as they are"
 }
+
+@test "workers with samples of their own are not advised to balance" {
+    local own=(advise lenet5-mnist --scenario one-3x-slow --set)
+    expect 0 "${own[@]}" 'assignment={"type":"iid"}'
+    stdout_has "recommended: --policy bsp"
+    stdout_has "own-samples: "
+    expect 0 "${own[@]}" 'assignment={"type":"dirichlet","repeat":true}' --json
+    json_true <(echo "$output") '.recommended == "bsp"'
+    # all have samples of the same kind, and none runs out of them
+    expect 0 "${own[@]}" 'assignment={"type":"iid","repeat":true}'
+    stdout_has "recommended: --policy balance"
+}
