@@ -44,7 +44,9 @@ static const struct argp_option options[] = {
     {"iterations", OPT_ITERATIONS, "I", 0,
      "mini-batches per worker on average; default 1000", 5},
     {"seed", 's', "S", 0, "of everything random; default 1", 7},
-    {"batch", OPT_BATCH, "B", 0, "samples of a mini-batch; default 1", 6},
+    {"batch", OPT_BATCH, "B", 0,
+     "samples of a mini-batch; default: the job's, or 1024 that count as one",
+     6},
     {"fixed", OPT_FIXED, "SHARE", 0,
      "share of an iteration's time that does not depend on its samples, for "
      "policies that choose them; default 0.1",
