@@ -50,6 +50,7 @@ balance_create(const struct ebsp_host *host)
     }
     b->host = host;
     b->most = (uint32_t)host->option_number(host->ctx, "max");
+    b->smallest = (uint32_t)host->option_number(host->ctx, "min");
     b->leaves_out = host->option_number(host->ctx, "leave_out") > 0;
     b->gain = host->option_number(host->ctx, "gain") / 100;
     b->is_version_1_0 = !strcmp(version, "1.0");
@@ -235,6 +236,15 @@ balance_bounds(void *self, struct ebsp_bounds *bounds)
 }
 
 static const struct ebsp_option options[] = {
+    {
+        .name = "min",
+        .fallback = "1",
+        .help = "fewest samples for a worker that takes part, as batch "
+                "normalization needs them",
+        .type = EBSP_OPTION_INTEGER,
+        .minimum = 1,
+        .maximum = 1 << 20,
+    },
     {
         .name = "max",
         .fallback = "0",

@@ -31,8 +31,9 @@ struct worker {
 
 struct balance {
     const struct ebsp_host *host;
-    uint32_t most;  /* samples for one worker; 0: any number */
-    int leaves_out; /* a worker whose fixed time is too long */
+    uint32_t most;     /* samples for one worker; 0: any number */
+    uint32_t smallest; /* mini-batch of a worker that takes part */
+    int leaves_out;    /* a worker whose fixed time is too long */
     int is_version_1_0;
     int tries_again; /* at once, a worker that is recovering */
     double gain;     /* of time, for which sizes change */

@@ -37,12 +37,14 @@ take_off(struct split_goal *goal, uint64_t samples)
 void
 share_choose(struct balance *b)
 {
-    struct split_goal goal = {.batch = (uint32_t)b->batch,
-                              .total = b->batch * b->n_most_present,
-                              .least = !b->leaves_out,
-                              .most = b->most,
-                              .gain = b->gain,
-                              .is_version_1_0 = b->is_version_1_0};
+    struct split_goal goal = {
+        .batch = (uint32_t)b->batch,
+        .total = b->batch * b->n_most_present,
+        .least = !b->leaves_out,
+        .most = b->most,
+        .smallest = b->smallest < b->batch ? b->smallest : (uint32_t)b->batch,
+        .gain = b->gain,
+        .is_version_1_0 = b->is_version_1_0};
     uint32_t n = 0;
 
     for (uint32_t i = 0; i < b->n_workers; i++) {

@@ -58,6 +58,7 @@ join_equals(struct part *parts, uint32_t n, double samples, double gain)
 struct limits {
     double least, most;
     int is_whole; /* parts of a sample do not count */
+    double smallest;
 };
 
 /* Samples that a worker computes within ns. */
@@ -68,6 +69,8 @@ get_samples(const struct part *p, double ns, const struct limits *l)
 
     if (l->is_whole)
         x = floor(x);
+    if (x < l->smallest)
+        return l->least;
     return x < l->least ? l->least : x > l->most ? l->most : x;
 }
 
@@ -125,6 +128,25 @@ find_parts(struct part *parts, uint32_t n, double total, const struct limits *l)
     }
 }
 
+/* The last part that was needed may be too small: the largest ones give to it.
+ */
+static void
+fill_up(struct part *parts, uint32_t n, double smallest)
+{
+    for (uint32_t i = 0; i < n; i++)
+        while (parts[i].samples > 0 && parts[i].samples < smallest) {
+            struct part *largest = parts;
+
+            for (uint32_t k = 1; k < n; k++)
+                if (parts[k].samples > largest->samples)
+                    largest = &parts[k];
+            if (largest->samples <= smallest)
+                return;
+            largest->samples--;
+            parts[i].samples++;
+        }
+}
+
 /* Rounding the sums keeps the total, and each part within a sample. */
 static void
 round_parts(struct part *parts, uint32_t n, double total,
@@ -168,12 +190,26 @@ get_ordered(const struct part *p, const struct split_goal *goal)
     return p->order ? p->order : goal->batch;
 }
 
+static struct limits
+get_limits(const struct split_goal *goal, uint32_t n)
+{
+    double total = (double)goal->total;
+    struct limits l = {.least = goal->least,
+                       .most = goal->most ? goal->most : total,
+                       .is_whole = !goal->is_version_1_0};
+
+    if (l.is_whole)
+        l.smallest = fmin(goal->smallest, fmin(l.most, floor(total / n)));
+    if (l.least > 0)
+        l.least = fmax(l.least, l.smallest);
+    return l;
+}
+
 double
 split(struct part *parts, uint32_t n, const struct split_goal *goal)
 {
     double total = (double)goal->total, before = 0, after = 0;
-    struct limits l = {goal->least, goal->most ? goal->most : total,
-                       !goal->is_version_1_0};
+    struct limits l = get_limits(goal, n);
     double gain = goal->gain;
     uint64_t sum = 0;
     int stays = 1;
@@ -183,6 +219,7 @@ split(struct part *parts, uint32_t n, const struct split_goal *goal)
         round_parts(parts, n, total, &l);
     } else {
         find_parts(parts, n, total, &l);
+        fill_up(parts, n, l.smallest);
         gain = get_least_gain(parts, n, gain);
     }
     for (uint32_t i = 0; i < n; i++) {

@@ -33,6 +33,8 @@ struct split_goal {
     uint64_t total;       /* the sum of all parts */
     uint32_t least, most; /* for each part, and stronger than the total; most 0:
                              any number */
+    uint32_t smallest;    /* for a part that is not 0; at most the mean part and
+                             `most` count */
     double gain; /* share of the time for which a right split is changed, and by
                     which equal workers may differ */
 };

@@ -14,6 +14,7 @@
 #include "cmd/session.h"
 #include "cmd/views_options.h"
 #include "coordinator/init_from.h"
+#include "experiment/advice.h"
 #include "job/tuning.h"
 #include "run/servers.h"
 
@@ -230,6 +231,15 @@ warn_of_fewer_updates(const struct job *j)
                 j->workers, j->workers * j->batch, more, j->batch);
 }
 
+static void
+warn_of_batchnorm(const struct train *t)
+{
+    if (!t->options->quiet && t->job.workers > 1 &&
+        advice_starves_batchnorm(&t->job, t->job.policy))
+        fprintf(stderr, "ebsp train: note: %s\n",
+                advice_warning_text(ADVICE_SMALL_BATCHNORM));
+}
+
 /* Checks the model that the run begins with, and says what of it is not
  * used. */
 static int
@@ -293,6 +303,7 @@ prepare(const struct train_options *o, struct train *t, struct err *err)
     if (r == 0) {
         session_announce(&o->session, t);
         warn_of_obstacle(t);
+        warn_of_batchnorm(t);
         r = tuning_end(tuning, &source, err);
     }
     tuning_free(tuning);

@@ -118,6 +118,10 @@ static const struct {
          "slow worker all of its samples to compute, so the run ends no "
          "sooner; with repeat the classes of fast workers count more, and "
          "accuracy falls"},
+    [ADVICE_SMALL_BATCHNORM] =
+        {"small-batchnorm",
+         "a slow worker may get too few samples for batch normalization, which "
+         "costs accuracy; --policy balance:min=8 prevents that"},
 };
 
 _Static_assert(ARRAY_LEN(warnings) == N_ADVICE_WARNINGS, "a text for each");
@@ -163,6 +167,12 @@ chooses_sizes(const char *spec)
 {
     return is_policy(spec, "balance") ||
            (is_policy(spec, "elasticbsp") && strstr(spec, "balance=1"));
+}
+
+bool
+advice_starves_batchnorm(const struct job *j, const char *spec)
+{
+    return chooses_sizes(spec) && !strstr(spec, "min=") && has_batchnorm(j);
 }
 
 /* Must each worker compute its own samples, however slow it is? */
@@ -225,6 +235,8 @@ advice_warn(const struct job *j, const struct candidate *c,
     if (chooses_sizes(c->spec) &&
         (has_fixed_work(j) || j->assign.kind == ASSIGN_DIRICHLET))
         w |= 1u << ADVICE_OWN_SAMPLES;
+    if (spread > UNEQUAL && advice_starves_batchnorm(j, c->spec))
+        w |= 1u << ADVICE_SMALL_BATCHNORM;
     if (favours_fast && j->assign.kind == ASSIGN_DIRICHLET && j->assign.repeat)
         w |= 1u << ADVICE_OWN_SAMPLES;
     return w;

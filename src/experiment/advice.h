@@ -56,11 +56,14 @@ enum advice_warning {
     ADVICE_DROPS,           /* the slow worker's own data is never used */
     ADVICE_DRIFT,           /* local steps */
     ADVICE_OWN_SAMPLES,     /* fast workers do more, of their own data */
+    ADVICE_SMALL_BATCHNORM,
     N_ADVICE_WARNINGS
 };
 /* "stale-batchnorm", and the problem with its reason; static. */
 const char *advice_warning_name(enum advice_warning w);
 const char *advice_warning_text(enum advice_warning w);
+/* May this policy leave batch normalization too few samples? */
+bool advice_starves_batchnorm(const struct job *j, const char *spec);
 
 struct candidate {
     const char *spec; /* static */

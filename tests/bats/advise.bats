@@ -171,3 +171,15 @@ recording() {
     expect 0 "${own[@]}" 'assignment={"type":"iid","repeat":true}'
     stdout_has "recommended: --policy balance"
 }
+
+@test "advise and train warn of balance with batch normalization" {
+    blobs_job bn.json '.layers |= [.[0], {type: "batchnorm"}] + .[1:]'
+    expect 0 advise bn.json --scenario one-3x-slow
+    stdout_has "small-batchnorm: "
+    expect 0 advise j.json --scenario one-3x-slow
+    [[ $output != *small-batchnorm* ]]
+    expect 0 train bn.json -p balance -r run
+    [ "$(grep -c "a slow worker may" <<<"$stderr")" -eq 1 ]
+    expect 0 train bn.json -p balance:min=8 -r run2
+    [[ $stderr != *"a slow worker may"* ]]
+}

@@ -173,3 +173,11 @@ costs() {
         --speeds 'all:100;0:3000' --json -q
     json_true <(echo "$output") 'map(del(.policy)) | .[0] == .[1]'
 }
+
+@test "balance:min leaves slow workers out, or waits for so many samples" {
+    expect 0 simulate -n 2 -p balance,balance:min=8,balance:min=8,leave_out=0 \
+        --batch 16 --fixed 0 --speeds 'all:160;0:2400' --json -q
+    # milliseconds of a round: 2, 0 and 8 samples for the slow one
+    json_true <(echo "$output") 'map(50 * .seconds / .updates | round * 20) ==
+        [300, 320, 1200]'
+}

@@ -191,6 +191,8 @@ needs(const struct part *p, uint32_t n, const struct split_goal *goal,
     for (uint32_t i = 0; i < n; i++) {
         double x = fmax(0, floor((shorter - p[i].cost.fixed) / p[i].cost.each));
 
+        if (x < goal->smallest)
+            x = 0;
         if (x < goal->least)
             return true;
         sum += goal->most ? fmin(x, goal->most) : x;
@@ -214,6 +216,8 @@ test_any_parts(uint64_t seed)
         uint64_t sum = 0;
         double ns;
 
+        if (run % 5 < 2)
+            goal.smallest = 1 + (uint32_t)rng_below(&rng, goal.total / n);
         if (run % 2)
             goal.most = (uint32_t)(goal.total / n + rng_below(&rng, 100));
         for (uint32_t i = 0; i < n; i++)
@@ -222,6 +226,7 @@ test_any_parts(uint64_t seed)
         ns = split(p, n, &goal);
         for (uint32_t i = 0; i < n; i++) {
             sum += p[i].samples;
+            limits &= p[i].samples == 0 || p[i].samples >= goal.smallest;
             limits &= p[i].samples >= goal.least &&
                       (!goal.most || p[i].samples <= goal.most);
         }
