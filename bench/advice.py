@@ -141,7 +141,7 @@ def main() -> int:
               f"{r['best_seconds']:8.2f} s  {ratio:.2f}x")
     if o.json:
         with open(o.json, "w", encoding="utf-8") as f:
-            json.dump(rows, f, indent=2)
+            print(json.dumps(rows, indent=2), file=f)
     print(f"good in {good} of {len(rows)} cases")
     return 0
 
