@@ -69,15 +69,22 @@ fault_schedule_judge(struct chaos *c, struct injected_fault *s)
 /* ---- at random ----------------------------------------------------------- */
 
 static enum chaos_action
-draw_action(struct chaos *c, bool may_cut)
+draw_action(struct chaos *c, enum chaos_state state)
 {
     unsigned n = 0, mask = c->c->actions;
     uint64_t k;
 
-    if (!may_cut)
-        mask &= ~(1U << CHAOS_CUT);
-    for (int a = 0; a < CHAOS_ACTIONS; a++)
+    for (int a = 0; a < CHAOS_ACTIONS; a++) {
+        /* sever waits for the worker's next mix */
+        bool fits = a == CHAOS_SEVER
+                        ? c->processes.has_peers && state >= CHAOS_HELD &&
+                              state <= CHAOS_MIXING
+                        : chaos_action_fits((enum chaos_action)a, state);
+
+        if (!fits)
+            mask &= ~(1U << a);
         n += mask >> a & 1U;
+    }
     if (n == 0)
         return CHAOS_ACTIONS;
     k = rng_below(&c->rng, n);
@@ -142,8 +149,9 @@ inject_random(struct chaos *c, struct err *err)
             rank++;
         f.state = draw_state(c, rank);
     }
-    f.action = draw_action(c, !chaos_is_coordinator(f.state) &&
-                                  f.state != CHAOS_STARTING);
+    f.action = draw_action(c, f.state);
+    if (f.action == CHAOS_SEVER)
+        f.state = CHAOS_MIXING;
     if (f.action == CHAOS_STOP)
         f.stop_s = 0.1 + 2.9 * rng_unit(&c->rng);
     return f.action == CHAOS_ACTIONS ? 0 : inject(c, &f, rank, SIZE_MAX, err);

@@ -204,16 +204,17 @@ hold_in_mix(const struct chaos *c, const struct injected_fault *s)
     return false;
 }
 
-/* Asks the coordinator to drop the connection, as a broken network would. */
+/* Asks the coordinator to cut or sever a connection, as a broken network would.
+ */
 static int
-cut(const struct chaos *c, uint32_t rank, struct err *err)
+disconnect(const struct chaos *c, const struct fault *f, struct err *err)
 {
     struct buf answer = BUF_INIT(ANSWER_BYTES);
     char request[64];
     int r;
 
-    (void)str_printf(request, sizeof request, "{\"do\":\"cut\",\"rank\":%u}",
-                     rank);
+    (void)str_printf(request, sizeof request, "{\"do\":\"%s\",\"rank\":%u}",
+                     chaos_action_name(f->action), f->rank);
     r = ask(c, request, &answer, err);
     if (r == 0 && !strstr(answer.data, "\"ok\":true") &&
         !strstr(answer.data, "\"ok\": true"))
@@ -230,9 +231,10 @@ do_fault(struct chaos *c, struct injected_fault *s, struct err *err)
     int held = -1, r = -1;
     const char *why;
 
-    if (f->action == CHAOS_CUT && f->state != CHAOS_PUSHING &&
-        f->state != CHAOS_MIXING)
-        return cut(c, f->rank, err);
+    if (f->action == CHAOS_SEVER ||
+        (f->action == CHAOS_CUT && f->state != CHAOS_PUSHING &&
+         f->state != CHAOS_MIXING))
+        return disconnect(c, f, err);
     s->pid = find_target(c, s, &why);
     s->pidfd = proc_open(s->pid);
     if (s->pidfd < 0)
@@ -248,7 +250,7 @@ do_fault(struct chaos *c, struct injected_fault *s, struct err *err)
                         err);
     resume(held);
     if (f->action == CHAOS_CUT)
-        r = cut(c, f->rank, err);
+        r = disconnect(c, f, err);
     if (f->action == CHAOS_CUT && f->state == CHAOS_MIXING)
         (void)proc_signal(s->pidfd, SIGCONT, NULL);
     return r;

@@ -65,6 +65,19 @@ shows_late(const struct injected_fault *s, const struct event *e)
            (s->fault.state == CHAOS_IDLE && e->kind == EVENT_JOIN);
 }
 
+static bool
+shows_severed(const struct injected_fault *s, const struct event *e)
+{
+    const json_t *cuts = json_object_get(e->at.v, "cut");
+
+    /* Of each pair the second worker is the one that did not give. */
+    for (size_t i = 0; i < json_array_size(cuts); i++)
+        if (json_integer_value(json_array_get(json_array_get(cuts, i), 1)) ==
+            s->fault.rank)
+            return true;
+    return false;
+}
+
 static void
 update_worker(struct injected_fault *s, const struct event *e, int64_t now_ns)
 {
@@ -74,6 +87,7 @@ update_worker(struct injected_fault *s, const struct event *e, int64_t now_ns)
         s->dropped = strcmp(e->lost_then, "replace") != 0;
     if (!s->noticed) {
         if (e->kind == EVENT_RUN || (mine && is_one_of(e, LOSSES)) ||
+            (s->fault.action == CHAOS_SEVER && shows_severed(s, e)) ||
             /* a worker that took no part reconnects without a "leave" */
             (mine && s->fault.action == CHAOS_CUT && e->kind == EVENT_HELLO))
             s->noticed = true;

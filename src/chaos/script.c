@@ -31,8 +31,10 @@ static const char *const states[CHAOS_STATES] = {
     [CHAOS_ENDING] = "ending",
 };
 
-static const char *const actions[CHAOS_ACTIONS] = {
-    [CHAOS_KILL] = "kill", [CHAOS_STOP] = "stop", [CHAOS_CUT] = "cut"};
+static const char *const actions[CHAOS_ACTIONS] = {[CHAOS_KILL] = "kill",
+                                                   [CHAOS_STOP] = "stop",
+                                                   [CHAOS_CUT] = "cut",
+                                                   [CHAOS_SEVER] = "sever"};
 
 const char *
 chaos_state_name(enum chaos_state s)
@@ -44,6 +46,14 @@ const char *
 chaos_action_name(enum chaos_action a)
 {
     return actions[a];
+}
+
+bool
+chaos_action_fits(enum chaos_action a, enum chaos_state s)
+{
+    if (a == CHAOS_CUT) /* it needs a connection */
+        return s != CHAOS_STARTING && !chaos_is_coordinator(s);
+    return a == CHAOS_SEVER ? s == CHAOS_MIXING : a < CHAOS_ACTIONS;
 }
 
 enum chaos_action
@@ -132,7 +142,7 @@ read_state(struct words *w, struct fault *f, bool coordinator, struct err *err)
                                 "training, committing, checkpointing, "
                                 "evaluating or ending"
                               : "a state of a worker: starting, reading, held, "
-                                "computing, pushing, idle or stopping",
+                                "computing, pushing, mixing, idle or stopping",
                           err);
     f->state = (enum chaos_state)s;
     next(w);
@@ -162,17 +172,23 @@ read_seconds(const char *word, double *to)
            *to <= CHAOS_MAX_STOP;
 }
 
+static const char *
+list_actions(enum chaos_state s)
+{
+    if (chaos_action_fits(CHAOS_SEVER, s))
+        return "kill, stop, cut or sever";
+    return chaos_action_fits(CHAOS_CUT, s) ? "kill, stop or cut"
+                                           : "kill or stop";
+}
+
 static int
 read_action(struct words *w, struct fault *f, struct err *err)
 {
     bool coordinator = chaos_is_coordinator(f->state);
 
-    /* Only a worker that has connected can be cut off. */
-    bool cut = !coordinator && f->state != CHAOS_STARTING;
-
     f->action = chaos_action_find(w->word);
-    if (f->action == CHAOS_ACTIONS || (f->action == CHAOS_CUT && !cut))
-        return unexpected(w, cut ? "kill, stop or cut" : "kill or stop", err);
+    if (!chaos_action_fits(f->action, f->state))
+        return unexpected(w, list_actions(f->state), err);
     next(w);
     if (f->action != CHAOS_STOP || (!*w->word && !coordinator))
         return 0;

@@ -28,7 +28,13 @@ enum chaos_state {
     CHAOS_STATES
 };
 
-enum chaos_action { CHAOS_KILL, CHAOS_STOP, CHAOS_CUT, CHAOS_ACTIONS };
+enum chaos_action {
+    CHAOS_KILL,
+    CHAOS_STOP,
+    CHAOS_CUT,
+    CHAOS_SEVER,
+    CHAOS_ACTIONS
+};
 
 #define CHAOS_ANY_RANK UINT32_MAX
 #define CHAOS_MAX_STOP 3600 /* seconds */
@@ -60,6 +66,8 @@ chaos_is_coordinator(enum chaos_state s)
     return s >= CHAOS_COORDINATOR;
 }
 const char *chaos_action_name(enum chaos_action a);
+/* Can a process suffer the action in this state? */
+bool chaos_action_fits(enum chaos_action a, enum chaos_state s);
 /* Returns the action with this name, or CHAOS_ACTIONS. */
 enum chaos_action chaos_action_find(const char *name);
 

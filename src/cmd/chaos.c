@@ -31,8 +31,8 @@ static const struct argp_option options[] = {
     {"schedule", OPT_SCHEDULE, "FILE", 0, "faults, one a line", 1},
     {"mtbf", OPT_MTBF, "SECONDS", 0,
      "faults at random, so far apart on average", 2},
-    {"actions", OPT_ACTIONS, "kill|stop|cut,...", 0,
-     "of random faults: some of kill,stop,cut; default all", 3},
+    {"actions", OPT_ACTIONS, "kill|stop|cut|sever,...", 0,
+     "of random faults: some of kill,stop,cut,sever; default all", 3},
     {"seed", 's', "S", 0, "of random faults; default 1", 4},
     {"duration", OPT_DURATION, "SECONDS", 0,
      "no random faults after that; default: until the run ends", 5},
@@ -66,9 +66,10 @@ parse_actions(struct chaos_options *o, char *arg, struct argp_state *state)
         (void)str_printf(word, sizeof word, "%.*s", (int)n, at);
         a = chaos_action_find(word);
         if (a == CHAOS_ACTIONS)
-            argp_error(state,
-                       "--actions: expected some of kill,stop,cut, got \"%s\"",
-                       arg);
+            argp_error(
+                state,
+                "--actions: expected some of kill,stop,cut,sever, got \"%s\"",
+                arg);
         o->actions |= 1U << a;
         if (!at[n])
             return;

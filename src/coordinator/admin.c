@@ -76,6 +76,21 @@ coordinator_cut_worker(struct coordinator *co, uint32_t rank, struct err *err)
 }
 
 int
+coordinator_sever_link(struct coordinator *co, uint32_t rank, struct err *err)
+{
+    const struct worker_slot *w = rank < co->n_slots ? &co->slot[rank] : NULL;
+
+    if (!co->ledger.has_peers)
+        return err_set(err, ERR_USAGE,
+                       "this policy has no links between workers");
+    if (!w || (w->state != SLOT_READY && w->state != SLOT_IDLE))
+        return err_set(err, ERR_USAGE, "worker %u takes no part", rank);
+    if (conn_send_type(w->conn, MSG_SEVER) != 0)
+        conn_close(w->conn, false);
+    return 0;
+}
+
+int
 coordinator_ask_checkpoint(struct coordinator *co, struct err *err)
 {
     if (co->phase != COORDINATOR_TRAINING)

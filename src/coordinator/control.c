@@ -207,6 +207,8 @@ do_with_rank(struct control *c, struct local_peer *p,
     struct err e = ERR_INIT;
     int r = q->verb == CONTROL_CUT
                 ? coordinator_cut_worker(c->coordinator, q->rank, &e)
+            : q->verb == CONTROL_SEVER
+                ? coordinator_sever_link(c->coordinator, q->rank, &e)
                 : coordinator_remove_worker(c->coordinator, q->rank, &e);
 
     if (r != 0)
@@ -282,6 +284,7 @@ on_request(void *ctx, struct local_peer *p, const char *line, size_t n)
         break;
     case CONTROL_REMOVE_WORKER:
     case CONTROL_CUT:
+    case CONTROL_SEVER:
         do_with_rank(c, p, &q);
         break;
     case CONTROL_SLOW:

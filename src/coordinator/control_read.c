@@ -22,6 +22,7 @@ static const struct {
     [CONTROL_ADD_WORKER] = {"add-worker", {"do", "host", "slots"}},
     [CONTROL_REMOVE_WORKER] = {"remove-worker", {"do", "rank"}},
     [CONTROL_CUT] = {"cut", {"do", "rank"}},
+    [CONTROL_SEVER] = {"sever", {"do", "rank"}},
     [CONTROL_SLOW] = {"slow", {"do", "what"}},
     [CONTROL_PACE] = {"pace", {"do", "what"}},
     [CONTROL_NET] = {"net", {"do", "what"}},
@@ -96,8 +97,8 @@ control_read(struct control_request *to, const char *line, size_t n,
         if (rc == 0)
             rc = jcur_int_or(&c, "slots", 1, CONTROL_MAX_SLOTS, &slots, &why);
     }
-    if (rc == 0 &&
-        (to->verb == CONTROL_REMOVE_WORKER || to->verb == CONTROL_CUT))
+    if (rc == 0 && to->verb >= CONTROL_REMOVE_WORKER &&
+        to->verb <= CONTROL_SEVER)
         rc = jcur_int(&c, "rank", 0, UINT32_MAX, &rank, &why);
     if (rc == 0 && to->verb >= CONTROL_SLOW)
         rc = read_text(to, &c, &why);

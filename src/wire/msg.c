@@ -51,6 +51,7 @@ static const char *const names[] = {
     [MSG_INSTALL] = "INSTALL",
     [MSG_WANT] = "WANT",
     [MSG_GIVE] = "GIVE",
+    [MSG_SEVER] = "SEVER",
 };
 
 const char *

@@ -63,7 +63,8 @@ enum msg_type {
     MSG_INSTALL,
     MSG_WANT,
     MSG_GIVE,
-    MSG_LAST = MSG_GIVE
+    MSG_SEVER,
+    MSG_LAST = MSG_SEVER
 };
 const char *msg_name(uint16_t type); /* "ORDER"; "?" when unknown */
 

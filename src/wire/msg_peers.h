@@ -15,7 +15,8 @@
  *   INSTALL  --------->                    when all members have summed;
  *                                          after a fault: the next try of MIX
  *   WANT     --------->                    a snapshot
- *            <--------- GIVE (+ floats) */
+ *            <--------- GIVE (+ floats)
+ *   SEVER    --------->                    a fault of ebsp chaos */
 #ifndef EBSP_WIRE_MSG_PEERS_H
 #define EBSP_WIRE_MSG_PEERS_H
 
@@ -106,7 +107,7 @@ void msg_put_summed(struct buf *b, const struct msg_summed *m);
 void msg_put_want(struct buf *b, const struct msg_want *m);
 void msg_put_give(struct buf *b, const struct msg_give *m);
 
-/* As in msg.h.  INSTALL has an empty body. */
+/* As in msg.h.  INSTALL and SEVER have empty bodies. */
 int msg_get_peers(struct msg_peers *m, const void *p, size_t n,
                   struct err *err);
 int msg_get_settle(double *weight, const void *p, size_t n, struct err *err);

@@ -54,6 +54,17 @@ give(const struct peers *p, const struct peer_taker *t, const float *v)
     }
 }
 
+/* The fault comes as late as it can: in a split mix when parts of the sum are
+ * on their way. */
+static bool
+severs(struct peers *p, const struct peer_taker *t)
+{
+    if (!p->must_sever || (p->mix.way == MSG_MIX_SPLIT && !t->want.is_sum))
+        return false;
+    p->must_sever = false;
+    return true;
+}
+
 static void
 answer(struct peers *p, const struct msg_partner *partner)
 {
@@ -66,7 +77,7 @@ answer(struct peers *p, const struct msg_partner *partner)
         (t->want.is_sum && p->stage == PEERS_SUMMING))
         return;
     t->has_want = false;
-    if (v && t->want.first + t->want.count <= r->end)
+    if (v && t->want.first + t->want.count <= r->end && !severs(p, t))
         give(p, t, v + t->want.first);
     else
         peer_conn_close(&t->from);

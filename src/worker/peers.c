@@ -129,6 +129,7 @@ on_peers(struct worker *w, const void *body, size_t n, struct err *err)
         return -1;
     p = w->peers;
     p->setup = m;
+    p->must_sever = false;
     replica_reset(&p->replica);
     conn_get_own_host(w->up.conn, own);
     /* The coordinator has warned the user about a run without TLS. */
@@ -247,5 +248,9 @@ peers_on_frame(struct worker *w, uint16_t type, const void *body, size_t n,
         return on_settle(p, body, n, err);
     if (type == MSG_WANT && is_idle && p->replica.model)
         return on_want(p, body, n, err);
+    if (type == MSG_SEVER && listens) {
+        p->must_sever = true;
+        return 0;
+    }
     return err_set(err, ERR_PROTO, "unexpected %s", msg_name(type));
 }

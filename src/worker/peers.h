@@ -75,6 +75,7 @@ struct peers {
     uint64_t token;     /* in the name of that memory */
     struct peer **peer; /* [n_ranks]; NULL until it is needed */
     uint32_t n_ranks;
+    bool must_sever; /* the next connection that it would give over */
 
     struct msg_mix mix;
     enum peers_stage stage;
