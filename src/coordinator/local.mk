@@ -35,6 +35,7 @@ libebsp_a_SOURCES += \
 	src/coordinator/param_servers_impl.h \
 	src/coordinator/param_servers_receive.c \
 	src/coordinator/peering.c src/coordinator/peering.h \
+	src/coordinator/peering_cuts.c \
 	src/coordinator/peering_exchange.c \
 	src/coordinator/peering_snapshot.c \
 	src/coordinator/program.h \

@@ -2,8 +2,8 @@
 /* The coordinator under a decentralized policy (wire/msg_peers.h):
  *   peering.c            the workers' addresses and frames
  *   peering_exchange.c   an exchange, from its start to its installation
- *   peering_snapshot.c   evaluations, checkpoints and the end wait for a
- * snapshot */
+ *   peering_cuts.c       broken links between workers
+ *   peering_snapshot.c   evaluations, checkpoints and the end wait for one */
 #ifndef EBSP_COORDINATOR_PEERING_H
 #define EBSP_COORDINATOR_PEERING_H
 
@@ -37,14 +37,16 @@ struct run_peering {
     bool has_complete;              /* an exchange may have all its answers */
     bool has_mixed;                 /* models that were there */
     uint64_t n_cut;                 /* edges of installed mixes */
-    int64_t logged_ns;              /* a broken link */
-    char broken[2 * WIRE_TEXT_CAP]; /* the last one */
+    char broken[2 * WIRE_TEXT_CAP]; /* the last link that broke */
     uint64_t bytes;                 /* between workers */
     unsigned wishes;                /* WISH_* */
     bool is_granting;               /* the store is as new as it can be */
     char why[96];                   /* of WISH_STOP */
     double own_sum, n_own;          /* accuracies of the workers' models */
     double own_accuracy;            /* their last mean; NAN: there is none */
+    struct {
+        int64_t cut_ns, start_over_ns;
+    } quiet_until; /* no such warning before */
 };
 
 /* peering.c.  These do nothing under other policies. */
@@ -72,6 +74,12 @@ int peering_start(void *ctx, struct exchange *x, struct err *err);
 void peering_take_answer(struct worker_slot *w);
 /* Installs the exchanges that have all their answers. */
 void peering_install(struct coordinator *co);
+
+/* peering_cuts.c */
+/* Of an exchange that is installed. */
+void peering_count_cuts(struct coordinator *co, const struct exchange *x);
+/* Cuts off a worker that cannot get its model, so that it joins anew. */
+void peering_start_over(struct worker_slot *w);
 /* At the end: warns of links that broke. */
 void peering_tell_cuts(const struct coordinator *co);
 

@@ -4,11 +4,8 @@
  * next try instead.  So a mix is installed by all its members or by none. */
 #include "base/buf.h"
 #include "base/clock.h"
-#include "base/str.h"
 #include "coordinator/coordinator_impl.h"
 #include "coordinator/mix_event.h"
-
-#define QUIET_NS (60 * NS_PER_S) /* between warnings about broken links */
 
 /* ---- the start ---- */
 
@@ -111,35 +108,6 @@ peering_take_answer(struct worker_slot *w)
 
 /* ---- the end ---- */
 
-/* A connection to a worker that was lost afterwards is no news. */
-static void
-warn_of_cut(struct coordinator *co, const struct exchange *x)
-{
-    struct run_peering *p = &co->peering;
-
-    for (const struct ebsp_edge *e = x->cut; x->cut && e < x->cut + x->n_cut;
-         e++) {
-        if (exchange_find(x, e->from)->is_lost ||
-            exchange_find(x, e->to)->is_lost)
-            continue;
-        if (p->n_cut++ > 0 && co->clock.now_ns - p->logged_ns < QUIET_NS)
-            continue;
-        p->logged_ns = co->clock.now_ns;
-        log_warn(co->c.log, "server", "%s; mixing goes on without this edge",
-                 p->broken);
-    }
-}
-
-void
-peering_tell_cuts(const struct coordinator *co)
-{
-    if (co->peering.n_cut > 1)
-        log_warn(co->c.log, "server",
-                 "broken links have taken %llu edges out of mixes, so models "
-                 "may have drifted apart; see `ebsp check`",
-                 (unsigned long long)co->peering.n_cut);
-}
-
 /* Do all workers mix, each edge in both directions? */
 static bool
 is_symmetric(const struct coordinator *co, const struct exchange *x)
@@ -185,7 +153,7 @@ send_install(struct coordinator *co, struct exchange *x)
             conn_close(w->conn, false);
     }
     exchange_set_distance(x, squares);
-    warn_of_cut(co, x);
+    peering_count_cuts(co, x);
     warn_of_job(co, x);
 }
 
@@ -253,20 +221,16 @@ install(struct coordinator *co, struct exchange *x)
 }
 
 /* A stranded member would go on from an old model, and spoil the others with
- * it. Its loss starts the next try. */
+ * it. Its leave starts the next try. */
 static void
 conclude(struct coordinator *co, struct exchange *x)
 {
     const struct exchange_member *m = exchange_find_stranded(x);
-    char why[sizeof co->peering.broken];
 
-    if (!m) {
+    if (m)
+        peering_start_over(&co->slot[m->worker]);
+    else
         install(co, x);
-        return;
-    }
-    str_printf(why, sizeof why, "it cannot get its model: %s",
-               co->peering.broken);
-    coordinator_worker_lost(co, &co->slot[m->worker], ERR_SYS, why);
 }
 
 void

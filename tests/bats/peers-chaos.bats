@@ -55,23 +55,47 @@ fails() {
 # is_recovered: from all faults of the schedule.
 is_recovered() { [ "$(grep -c ': recovered' log)" -ge "$(wc -l <schedule)" ]; }
 
-@test "workers are hit in the middle of mixes" {
+# survives ARG...: a run goes through the schedule, and passes the checks.
+survives() {
+    local pid
     # what a sanitizer keeps of freed memory is no growth
     export ASAN_OPTIONS=${ASAN_OPTIONS:+$ASAN_OPTIONS:}quarantine_size_mb=1
+    rm -rf run log
+    bg log ebsp chaos --schedule schedule --replay -r run j.json --pace 20 "$@"
+    pid=$!
+    within 60 is_recovered
+    expect 0 ctl run stop --wait
+    finish "$pid" 60
+    cat log
+    [ "$status" -eq 0 ]
+    [ "$(grep -cE '^ok +(faults|samples|replay) ' log)" -eq 3 ]
+}
+
+@test "workers are hit in the middle of mixes" {
     blobs_job j.json '.epochs = 1000000 | .workers = 4'
     printf 'worker:%s\n' '0 mixing 3 kill' '1 mixing 10 cut' '2 mixing 20 kill' \
         '3 mixing 30 stop 100ms' >schedule
     for how in gossip:topology=complete/tcp adpsgd/auto; do
-        rm -rf run log
-        bg log ebsp chaos --schedule schedule --replay -r run j.json \
-            -p "${how%/*}" --transport "${how#*/}" --pace 20
-        pid=$!
-        within 60 is_recovered
-        expect 0 ctl run stop --wait
-        finish "$pid" 60
-        cat log
-        [ "$status" -eq 0 ]
-        [ "$(grep -cE '^ok +(faults|samples|mean|replay) ' log)" -eq 4 ]
+        survives -p "${how%/*}" --transport "${how#*/}"
+        grep -qE '^ok +mean ' log
         grep -qE '"without":\[[012]' run/events.jsonl
     done
+}
+
+@test "connections between workers break, and no worker is lost" {
+    blobs_job j.json '.epochs = 1000000 | .workers = 4'
+    printf 'worker:%s sever\n' '0 mixing 3' '1 mixing 8' '2 mixing 13' '3 mixing 18' >schedule
+    for policy in gossip:topology=complete adpsgd local:via=worker,share=0.25,steps=2; do
+        survives -p "$policy" --on-worker-loss abort
+        grep -qE '^(ok .* moved by 0|skipped mean) ' log
+        grep -q '"cut":' run/events.jsonl
+    done
+}
+
+@test "sever needs links between workers" {
+    blobs_job j.json
+    echo 'worker held sever' >schedule
+    expect 3 chaos --schedule schedule -r run j.json
+    echo 'worker mixing sever' >schedule
+    expect 1 chaos --schedule schedule -r run j.json
 }

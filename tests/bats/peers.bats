@@ -211,6 +211,16 @@ has_two_cuts() { (($(grep -c '"cut":\[\[[01],[01]\]\]' run/events.jsonl) >= 2));
     stop
 }
 
+@test "work that a broken link kept from the last mean is done again" {
+    # The pace leaves time to arm the faults before the only round ends.
+    bg log "$EBSP" chaos --schedule <(printf 'worker:%s mixing sever\n' 0 1) --replay -r run \
+        j.json -n 2 -p local:via=worker,steps=24 --pace 100
+    finish $! 60
+    cat log
+    [ "$status" -eq 0 ]
+    json_true run/summary.json '.samples == 960 and .cut_edges > 0'
+}
+
 @test "what cannot go together is refused by name" {
     expect 3 train j.json -r a -p bsp --set optimizer.tracking=true
     stderr_has "optimizer.tracking needs a policy whose workers exchange"

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What follows from a broken link between two workers that both live. */
+#include "base/clock.h"
+#include "base/str.h"
+#include "coordinator/coordinator_impl.h"
+
+#define QUIET_NS (60 * NS_PER_S) /* between two warnings of a kind */
+
+static bool
+may_warn(const struct coordinator *co, int64_t *quiet_until_ns)
+{
+    if (co->clock.now_ns < *quiet_until_ns)
+        return false;
+    *quiet_until_ns = co->clock.now_ns + QUIET_NS;
+    return true;
+}
+
+/* A connection to a worker that was lost afterwards is no news. */
+void
+peering_count_cuts(struct coordinator *co, const struct exchange *x)
+{
+    struct run_peering *p = &co->peering;
+
+    for (size_t i = 0; i < x->n_cut; i++) {
+        uint32_t a = x->cut[i].to, b = x->cut[i].from;
+
+        if (exchange_find(x, a)->is_lost || exchange_find(x, b)->is_lost)
+            continue;
+        p->n_cut++;
+        if (may_warn(co, &p->quiet_until.cut_ns))
+            log_warn(co->c.log, "server",
+                     "%s; mixing goes on without this edge", p->broken);
+    }
+}
+
+void
+peering_tell_cuts(const struct coordinator *co)
+{
+    if (co->peering.n_cut > 1)
+        log_warn(co->c.log, "server",
+                 "broken links have taken %llu edges out of mixes, so models "
+                 "may have drifted apart; see `ebsp check`",
+                 (unsigned long long)co->peering.n_cut);
+}
+
+void
+peering_start_over(struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+    char text[sizeof co->peering.broken];
+
+    str_printf(text, sizeof text, "it cannot get its model: %s",
+               co->peering.broken);
+    if (may_warn(co, &co->peering.quiet_until.start_over_ns))
+        log_warn(co->c.log, "server", "worker %u joins anew: %s", w->rank,
+                 text);
+    coordinator_worker_cut(co, w, text);
+}
