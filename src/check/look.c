@@ -4,9 +4,9 @@
 #include "base/mem.h"
 #include "check/check.h"
 #include "job/plugin.h"
+#include "job/policy_fit.h"
 #include "job/surroundings.h"
 #include "launch/hosts.h"
-#include "policy/host.h"
 #include "policy/lib.h"
 
 #include <math.h>
@@ -108,17 +108,12 @@ static int
 check_policy(struct check *c, struct err *err)
 {
     struct policy_lib lib;
-    struct policy_host_config config = {.lib = &lib,
-                                        .max_workers = c->job.workers};
-    struct policy_host *host;
     int r;
 
     if (job_open_policy(&c->job, &lib, err) != 0)
         return -1;
-    host = policy_host_new(&config, err);
-    r = host ? 0 : -1;
-    c->has_peers = host && policy_host_has_peers(host);
-    policy_host_free(host);
+    r = policy_fit_rehearse(&c->job, &lib, c->job.servers > 0, &c->has_peers,
+                            err);
     policy_lib_close(&lib);
     return r;
 }

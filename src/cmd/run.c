@@ -9,6 +9,7 @@
 #include "cmd/session.h"
 #include "cmd/views_options.h"
 #include "cmd/words.h"
+#include "job/policy_fit.h"
 #include "job/surroundings.h"
 
 #include <stdio.h>
@@ -137,7 +138,7 @@ run_program(struct options *o, struct train *t, struct err *err)
         surroundings_describe(&t->job.program, &t->surroundings, err) != 0 ||
         session_check(&o->session, t, err) != 0)
         return -1;
-    if (!program_fits_policy(t->policy.spec))
+    if (policy_fit_chooses_sizes(t->policy.spec))
         return err_set(
             err, ERR_POLICY,
             "policy \"%s\" chooses the size of mini-batches, but they are the "
@@ -148,7 +149,7 @@ run_program(struct options *o, struct train *t, struct err *err)
         return 0;
     }
     session_announce(&o->session, t);
-    return session_train(t, err);
+    return train_run(t, err);
 }
 
 /* The program's traceback ends the message, and is too long for a struct err.

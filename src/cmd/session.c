@@ -9,6 +9,7 @@
 #include "cmd/numbers.h"
 #include "cmd/train_result.h"
 #include "job/plugin.h"
+#include "job/policy_fit.h"
 #include "job/rundir.h"
 #include "policy/watchdog.h"
 #include "run/requeue.h"
@@ -286,6 +287,8 @@ warn_of_loss(const struct session_options *o, const struct job *j)
 int
 session_check(const struct session_options *o, struct train *t, struct err *err)
 {
+    static const struct watchdog_limits limits = WATCHDOG_LIMITS;
+
     if (cluster_init(&t->cluster, &o->run.cluster, &t->job, err) != 0 ||
         emulate_check(&o->emulate, t->job.workers, err) != 0 ||
         check_enough(&t->job, err) != 0 ||
@@ -295,7 +298,10 @@ session_check(const struct session_options *o, struct train *t, struct err *err)
     if (t->cluster.no_address.code != ERR_OK)
         fprintf(stderr, "ebsp: warning: %s\n", t->cluster.no_address.text);
     workers_share_cpus(&t->cluster, &t->job);
-    return job_open_policy(&t->job, &t->policy, err);
+    if (job_open_policy(&t->job, &t->policy, err) != 0 ||
+        watchdog_start(&limits, err) != 0)
+        return -1;
+    return policy_fit_rehearse(&t->job, &t->policy, t->servers > 0, NULL, err);
 }
 
 void
@@ -310,15 +316,7 @@ session_announce(const struct session_options *o, const struct train *t)
     warn_of_no_use(t);
 }
 
-/* ---- the run and its end ------------------------------------------------- */
-
-int
-session_train(struct train *t, struct err *err)
-{
-    static const struct watchdog_limits limits = WATCHDOG_LIMITS;
-
-    return watchdog_start(&limits, err) == 0 ? train_run(t, err) : -1;
-}
+/* ---- the end of the run -------------------------------------------------- */
 
 void
 session_end(struct session_options *o, struct train *t)

@@ -37,7 +37,6 @@ int session_check(const struct session_options *o, struct train *t,
                   struct err *err);
 /* Prints what a user should know before the start. */
 void session_announce(const struct session_options *o, const struct train *t);
-int session_train(struct train *t, struct err *err);
 /* Releases both.  Ends the process by the signal that interrupted the run. */
 void session_end(struct session_options *o, struct train *t);
 

@@ -320,7 +320,7 @@ run_job(const struct train_options *o, struct train *t, struct err *err)
         return -1;
     if (o->session.dry_run)
         return open_data(o, t, err) == 0 ? dry_run(o, t, err) : -1;
-    return prepare(o, t, err) == 0 ? session_train(t, err) : -1;
+    return prepare(o, t, err) == 0 ? train_run(t, err) : -1;
 }
 
 static int

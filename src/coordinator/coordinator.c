@@ -6,6 +6,7 @@
 #include "base/str.h"
 #include "coordinator/coordinator_impl.h"
 #include "coordinator/dataset_sender.h"
+#include "job/policy_fit.h"
 #include "job/rundir.h"
 
 #include <math.h>
@@ -314,8 +315,7 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
                                      .version =
                                          store_get_version(co->ledger.store),
                                      .log = c->log};
-    if (co->servers || job_is_program(c->job))
-        hc.lacks = EBSP_CAN_MIX | EBSP_CAN_PEERS | EBSP_CAN_PARTS;
+    hc.lacks = policy_fit_get_lacks(c->job, c->servers > 0);
     co->host = policy_host_new(&hc, err);
     if (!co->host || peering_init(co, err) != 0)
         goto fail;

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "coordinator/init_from.h"
+#include "job/policy_fit.h"
 #include "policy/host.h"
 #include "wire/frame.h"
 
@@ -144,11 +145,8 @@ ledger_take(struct ledger *l, struct share *s, uint32_t worker,
     uint32_t steps = count_steps(l, how);
     uint64_t sure; /* samples that it will compute */
 
-    if (l->job->optim.tracking && how->steps > 1)
-        return err_set(
-            err, ERR_CONFIG,
-            "optimizer.tracking needs a mix after each step: steps=1");
-    if (share_reserve(s, steps, err) != 0 ||
+    if (policy_fit_check_order(l->job, how, err) != 0 ||
+        share_reserve(s, steps, err) != 0 ||
         (!how->keep && ledger_forget(l, s, err) != 0))
         return -1;
     s->n = 0;

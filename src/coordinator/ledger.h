@@ -136,10 +136,7 @@ int ledger_mix_commit(struct ledger *l, const struct mix *m, double *lr,
 /* Before the first order.  ERR_CONFIG if the job needs such a policy. */
 int ledger_set_peers(struct ledger *l, uint32_t n_peers, struct err *err);
 void ledger_count_replica(struct ledger *l, struct share *s);
-/* ERR_CONFIG if the job rules out what an exchange does to this member. */
-int ledger_check_exchange(const struct ledger *l, const struct share *s,
-                          const struct exchange *x,
-                          const struct exchange_member *m, struct err *err);
+
 /* An exchange has ended.  First, for each member. */
 int ledger_exchange_member(struct ledger *l, struct share *s,
                            const struct exchange_member *m, struct err *err);

@@ -4,22 +4,16 @@
 #include "coordinator/ledger_impl.h"
 
 #include "base/err.h"
+#include "job/policy_fit.h"
 
 #include <math.h>
 
 int
 ledger_set_peers(struct ledger *l, uint32_t n_peers, struct err *err)
 {
-    const struct optim_config *o = &l->job->optim;
-
     l->n_peers = n_peers;
     l->has_peers = n_peers > 0;
-    if (l->has_peers || (!o->tracking && o->movement == 0))
-        return 0;
-    return err_set(err, ERR_CONFIG,
-                   "optimizer.%s needs a policy whose workers exchange their "
-                   "models, such as gossip",
-                   o->tracking ? "tracking" : "momentum_of");
+    return l->has_peers ? 0 : policy_fit_check_central(l->job, err);
 }
 
 void
@@ -27,34 +21,6 @@ ledger_count_replica(struct ledger *l, struct share *s)
 {
     l->n_replicas += !s->has_replica;
     s->has_replica = true;
-}
-
-int
-ledger_check_exchange(const struct ledger *l, const struct share *s,
-                      const struct exchange *x, const struct exchange_member *m,
-                      struct err *err)
-{
-    bool is_packed = x->flags & EBSP_MIX_PACKED;
-
-    if (is_packed && l->job->compress.kind == CODEC_NONE)
-        return err_set(err, ERR_CONFIG,
-                       "the policy packs models, but the job does not say how: "
-                       "set \"compress\", for example to topk:0.1");
-    if (l->job->optim.movement > 0 && !m->keeps && !m->is_blank)
-        return err_set(err, ERR_CONFIG,
-                       "optimizer.momentum_of follows a worker's own model, "
-                       "which this policy replaces: use gossip or adpsgd");
-    if (l->job->optim.tracking && !x->keeps_mean && !x->is_snapshot)
-        return err_set(err, ERR_CONFIG,
-                       "optimizer.tracking needs mixes that keep the mean: "
-                       "gossip without loss and share");
-    if (l->job->optim.tracking && (is_packed || !exchange_is_whole(x) ||
-                                   (m->takes && share_is_pending(s))))
-        return err_set(
-            err, ERR_CONFIG,
-            "optimizer.tracking needs whole models that are mixed "
-            "between two steps: gossip without overlap, late and packed");
-    return 0;
 }
 
 int

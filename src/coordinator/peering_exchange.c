@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "coordinator/coordinator_impl.h"
 #include "coordinator/mix_event.h"
+#include "job/policy_fit.h"
 
 /* ---- the start ---- */
 
@@ -83,7 +84,8 @@ peering_start(void *ctx, struct exchange *x, struct err *err)
 
         if (m->is_lost)
             continue;
-        if (ledger_check_exchange(&co->ledger, &w->share, x, m, err) != 0)
+        if (policy_fit_check_exchange(co->c.job, x, m,
+                                      share_is_pending(&w->share), err) != 0)
             return -1;
         if (!x->is_snapshot)
             send_mix(co, x, m);

@@ -3,6 +3,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "job/policy_fit.h"
 #include "policy/lib.h"
 
 #include <math.h>
@@ -162,17 +163,11 @@ is_policy(const char *spec, const char *name)
     return !strncmp(spec, name, n) && (spec[n] == '\0' || spec[n] == ':');
 }
 
-static bool
-chooses_sizes(const char *spec)
-{
-    return is_policy(spec, "balance") ||
-           (is_policy(spec, "elasticbsp") && strstr(spec, "balance=1"));
-}
-
 bool
 advice_starves_batchnorm(const struct job *j, const char *spec)
 {
-    return chooses_sizes(spec) && !strstr(spec, "min=") && has_batchnorm(j);
+    return policy_fit_chooses_sizes(spec) && !strstr(spec, "min=") &&
+           has_batchnorm(j);
 }
 
 /* Must each worker compute its own samples, however slow it is? */
@@ -232,7 +227,7 @@ advice_warn(const struct job *j, const struct candidate *c,
         w |= 1u << ADVICE_DRIFT;
     if (c->r.dropped > 0 && j->assign.kind != ASSIGN_DYNAMIC)
         w |= 1u << ADVICE_DROPS;
-    if (chooses_sizes(c->spec) &&
+    if (policy_fit_chooses_sizes(c->spec) &&
         (has_fixed_work(j) || j->assign.kind == ASSIGN_DIRICHLET))
         w |= 1u << ADVICE_OWN_SAMPLES;
     if (spread > UNEQUAL && advice_starves_batchnorm(j, c->spec))
@@ -391,8 +386,8 @@ advice_make(struct advice *a, const struct job *j, const struct profile *p,
         /* a single worker has no use for other policies */
         if (i > 0 && p->n == 1)
             break;
-        if (!j->graph &&
-            (!program_fits_policy(ladder[i]) || is_policy(ladder[i], "blend")))
+        if (!j->graph && (policy_fit_chooses_sizes(ladder[i]) ||
+                          is_policy(ladder[i], "blend")))
             continue;
         c->spec = ladder[i];
         c->steps = count_steps(c->spec);

@@ -15,6 +15,7 @@ libebsp_a_SOURCES += \
 	src/job/key_paths.c src/job/key_paths.h \
 	src/job/mix_effect.c src/job/mix_effect.h \
 	src/job/plugin.c src/job/plugin.h \
+	src/job/policy_fit.c src/job/policy_fit.h \
 	src/job/program.c src/job/program.h \
 	src/job/program_model.c \
 	src/job/ranked.c src/job/ranked.h \

@@ -110,13 +110,6 @@ program_forget_folders(json_t *job, struct err *err)
     return 0;
 }
 
-bool
-program_fits_policy(const char *spec)
-{
-    return strcmp(spec, "balance") != 0 && strncmp(spec, "balance:", 8) != 0 &&
-           !strstr(spec, "balance=1");
-}
-
 int
 program_refuse(const struct job *j, struct err *err)
 {

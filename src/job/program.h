@@ -75,9 +75,6 @@ int program_set_command(json_t *job, char *const *argv, struct err *err);
 int program_forget_folders(json_t *job, struct err *err);
 /* Does the name end like that of a script: train.py? */
 bool program_is_script(const char *word);
-/* False for the installed policies that choose the size of mini-batches.  Of
- * other plugins the coordinator learns that from their first such order. */
-bool program_fits_policy(const char *spec);
 /* ERR_CONFIG for a command that needs the network, with what helps. */
 int program_refuse(const struct job *j, struct err *err);
 

@@ -87,8 +87,8 @@ decentralize(struct policy_host *h)
     if (h->config.lacks & EBSP_CAN_PEERS)
         return policy_host_fail(
             h, "lets workers exchange their models, so it does not go with "
-               "--servers, "
-               "nor with a program, which keeps its model inside its process");
+               "a program, which keeps its model inside its process, "
+               "nor with --servers");
     h->peers = mem_alloc(h->config.max_workers, sizeof *h->peers);
     h->has_peers = h->peers != NULL;
     return h->has_peers ? 0 : err_nomem(&h->err);

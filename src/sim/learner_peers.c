@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "job/policy_fit.h"
 
 #include <math.h>
 
@@ -19,7 +20,8 @@ open_all(struct learner *l, const struct exchange *x, struct err *err)
         struct learner_worker *p = &l->worker[m->worker];
 
         if (!m->is_lost &&
-            (ledger_check_exchange(&l->ledger, &p->share, x, m, err) != 0 ||
+            (policy_fit_check_exchange(l->ledger.job, x, m,
+                                       share_is_pending(&p->share), err) != 0 ||
              replica_open(&p->replica, &mix, m->takes, err) != 0))
             return -1;
     }

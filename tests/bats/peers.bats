@@ -242,6 +242,22 @@ has_two_cuts() { (($(grep -c '"cut":\[\[[01],[01]\]\]' run/events.jsonl) >= 2));
     [[ $output == *"lets workers exchange their models"* ]]
 }
 
+@test "these refusals come before any process starts" {
+    local policy
+    blobs_job j.json '.optimizer = {lr: 0.2, tracking: true} | .workers = 5'
+    for policy in bsp adpsgd gossip:{overlap=1,late=0.5,steps=2,loss=0.1,packed=1}; do
+        expect 3 train j.json -p "$policy" --dry-run
+        expect 3 train j.json -p "$policy" -r run
+        [ ! -e run ]
+    done
+    expect 3 check j.json --set policy=adpsgd
+    expect 0 train j.json -p gossip:control=1 --dry-run
+    expect 7 train j.json -p gossip:share=0.5,degree=2 --dry-run
+    for policy in gossip local:via=worker salf; do
+        expect 7 run -p "$policy" --dry-run -- true
+    done
+}
+
 @test "a run that diverges says so" {
     run ! ebsp train j.json -r run -q -p gossip --set optimizer.lr=1e6 --set optimizer.weight_decay=1e6
     [[ $output == *diverged* ]]
