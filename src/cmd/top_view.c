@@ -155,6 +155,10 @@ add_peers(struct top_view *v, const struct run_stats_peers *p)
                      "; own %s, distance %s",
                      top_decimal(a, p->own_accuracy, 2, 100, "%"),
                      top_decimal(b, p->distance, 4, 1, ""));
+    len = strlen(v->training);
+    if (p->cuts > 0)
+        (void)str_printf(v->training + len, sizeof v->training - len,
+                         ", cut edges %llu", (unsigned long long)p->cuts);
 }
 
 static void

@@ -193,6 +193,8 @@ read_cuts(struct mix_effect *m, const struct event *e, struct err *err)
             return jcur_fail(&at, err, "expected the ranks of two members");
         cut_edge(m, a, b);
         cut_edge(m, b, a);
+        m->n_cut += !get_role(m, (uint32_t)json_integer_value(a))->is_lost &&
+                    !get_role(m, (uint32_t)json_integer_value(b))->is_lost;
     }
     return 0;
 }
@@ -256,7 +258,7 @@ mix_effect_read(struct mix_effect *m, const struct event *e, struct err *err)
 {
     while (m->n > 0)
         m->place[m->member[--m->n].rank] = 0;
-    m->n_flows = 0;
+    m->n_flows = m->n_cut = 0;
     m->server = (struct mix_role){.rank = EBSP_SERVER};
     m->is_disturbed = false;
     if (read_edges(m, e, err) != 0 ||

@@ -33,6 +33,7 @@ struct mix_effect {
     size_t n_flows;
     struct mix_role server;
     bool is_disturbed; /* an edge was taken out */
+    size_t n_cut; /* broken connections between members that were not lost */
 
     size_t cap_flows, cap_ranks;
     uint32_t *place; /* by rank: index in `member` + 1, or 0 */

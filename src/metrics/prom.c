@@ -181,6 +181,8 @@ put_peers(struct buf *to, const struct run_stats_peers *p)
     counter(to, "mixes_total", "Mixes between workers.", p->mixes);
     counter(to, "exchanged_bytes_total",
             "Sent between workers over connections.", p->bytes);
+    counter(to, "cut_edges_total", "Taken out of mixes by broken links.",
+            p->cuts);
     gauge(to, "consensus_distance",
           "Of the workers' models at the last snapshot.", p->distance);
     gauge(to, "own_accuracy", "Mean of the workers' models, 0 to 1.",

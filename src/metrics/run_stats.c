@@ -83,6 +83,7 @@ feed_mix(struct run_stats *t, const struct event *e, struct err *err)
         t->peers.distance = e->mix.distance;
     if (!mix_effect_is_snapshot(&t->mix)) {
         t->peers.mixes++;
+        t->peers.cuts += t->mix.n_cut;
         t->peers.bytes += (uint64_t)e->mix.bytes;
     }
     return 0;

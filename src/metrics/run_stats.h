@@ -63,6 +63,7 @@ struct run_stats_worker {
 /* Of a decentralized run. */
 struct run_stats_peers {
     uint64_t mixes, bytes; /* between workers */
+    uint64_t cuts;         /* edges that broken links took out of mixes */
     double distance;       /* from consensus at the last snapshot, or NaN */
     double own_accuracy;   /* mean of the workers that were evaluated, or NaN */
 };

@@ -182,6 +182,6 @@ figures_consensus(struct page *p, const struct run_data *a, size_t n)
     draw(p, a, n, &accuracy);
     for (size_t i = 0; i < n; i++)
         if (a[i].peers.graph)
-            figures_graph(p, a[i].peers.graph, n > 1 ? a[i].label : NULL);
+            figures_graph(p, &a[i].peers, n > 1 ? a[i].label : NULL);
     html_section_end(p);
 }

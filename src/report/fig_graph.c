@@ -165,7 +165,8 @@ put_row(struct page *p, const struct peer_graph *g, uint32_t node)
 }
 
 void
-figures_graph(struct page *p, const struct peer_graph *g, const char *of)
+figures_graph(struct page *p, const struct run_data_peers *peers,
+              const char *of)
 {
     static const char *const heads[] = {"worker",  "gave",      "took",
                                         "sources", "most from", NULL};
@@ -177,6 +178,7 @@ figures_graph(struct page *p, const struct peer_graph *g, const char *of)
                        .width = WIDTH,
                        .height = HEIGHT,
                        .is_wide = true};
+    const struct peer_graph *g = peers->graph;
     double most = peer_graph_get_most(g);
     char text[HTML_NUMBER];
 
@@ -192,6 +194,9 @@ figures_graph(struct page *p, const struct peer_graph *g, const char *of)
             html_fixed(text, most));
     if (g->shift > 0)
         fprintf(p->f, " %u ranks are drawn as one.", 1U << g->shift);
+    if (peers->n_cut > 0)
+        fprintf(p->f, " Edges that broken links took out of mixes: %zu.",
+                peers->n_cut);
     fputs("</p>\n", p->f);
     html_data(p, "Every edge with <code>--csv</code>.");
     html_table(p, heads);

@@ -14,7 +14,8 @@ void figures_learning(struct page *p, const struct run_data *a, size_t n);
 /* Of decentralized runs: how far models differ, their accuracy, the graphs. */
 void figures_consensus(struct page *p, const struct run_data *a, size_t n);
 /* Who took how much from whom; `of`: see struct figure. */
-void figures_graph(struct page *p, const struct peer_graph *g, const char *of);
+void figures_graph(struct page *p, const struct run_data_peers *peers,
+                   const char *of);
 /* Parts of the workers' time, and their waiting over the run. */
 void figures_time(struct page *p, const struct run_data *a, size_t n);
 /* Lengths of the supersteps; staleness. */

@@ -70,6 +70,7 @@ struct run_data_peers {
     struct curve own, worst, best; /* accuracy of the workers' models */
     double next_worst, next_best;  /* of the current evaluation, or NAN */
     double bytes;
+    size_t n_cut; /* edges that broken links took out of mixes */
 };
 
 struct run_data {

@@ -16,6 +16,7 @@ run_data_on_mix(void *ctx, const struct timeline_mix *v, struct err *err)
     if (!p->graph && !(p->graph = mem_alloc(1, sizeof *p->graph)))
         return err_nomem(err);
     peer_graph_add(p->graph, v->effect);
+    p->n_cut += v->effect->n_cut;
     if (!is_snapshot)
         p->bytes += (double)v->event->mix.bytes;
     if (v->effect->n_flows == 0)

@@ -111,6 +111,9 @@ consensus(const struct run_data_peers *p, FILE *f)
         fprintf(f, "accuracy of own models at the end: %.2f%% (%.2f to %.2f)\n",
                 100 * get_last(&p->own), 100 * get_last(&p->worst),
                 100 * get_last(&p->best));
+    if (p->n_cut > 0)
+        fprintf(f, "edges that broken links took out of mixes: %zu\n",
+                p->n_cut);
 }
 
 static void

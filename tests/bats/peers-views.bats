@@ -12,6 +12,7 @@ columns_of() { tail -n +2 "csv/$1.csv" | cut -d, -f"$2" | paste -sd' '; }
     made_up_run
     expect 0 report run --text --csv csv
     stdout_has "own models at the end: 60.00% (30.00 to 90.00)"
+    stdout_has "took out of mixes: 1"
     [ "$(columns_of edges 2-)" = "1,1,0,1 2,0,1,0.5 2,1,0,0.5 3,2,1,1 5,0,1,0.125 5,1,0,0.2" ]
     [ "$(columns_of staleness 2-)" = "0,4 1,1" ]
     [ "$(columns_of evaluations 5)" = 0.8 ]
@@ -26,7 +27,7 @@ columns_of() { tail -n +2 "csv/$1.csv" | cut -d, -f"$2" | paste -sd' '; }
     expect 0 top run --once
     stdout_has "60 of 60 samples"
     stdout_has "best 80.00%"
-    stdout_has "own 60.00%, distance 0.2500"
+    stdout_has "own 60.00%, distance 0.2500, cut edges 1"
     stdout_has "staleness 0.20 on average, 1 at most"
 }
 
@@ -48,7 +49,7 @@ columns_of() { tail -n +2 "csv/$1.csv" | cut -d, -f"$2" | paste -sd' '; }
     [ -z "$stderr" ]
     stdout_has ">Consensus distance</title>"
     stdout_has ">Accuracy of own and merged models</title>"
-    stdout_has "Full colour: 1.7 models.</p>"
+    stdout_has "Full colour: 1.7 models. Edges that broken links took out of mixes: 1.</p>"
     made_up_run 'select(.id == 6) += {edges: [[200, 0, 1]], flowed: [0]}'
     expect 0 report run -o -
     stdout_has "Full colour: 3.325 models. 4 ranks are drawn as one."
