@@ -165,6 +165,21 @@ warn(const struct gossip *s, uint32_t n)
                      "try topology=ring");
 }
 
+/* A policy does not see the schedule, so it can tell only near the end. */
+static void
+warn_of_constant_rate(struct gossip *s, const struct ebsp_event *push)
+{
+    bool has_fallen = push->lr < s->largest_lr;
+
+    if (s->has_checked_rate || (!has_fallen && push->progress < 0.9))
+        return;
+    s->has_checked_rate = true;
+    if (!has_fallen)
+        s->host->log(s->host->ctx, EBSP_LOG_WARNING,
+                     "consensus has had no effect so far: it needs a "
+                     "\"schedule\" whose learning rate falls");
+}
+
 static int32_t
 gossip_on_event(void *self, const struct ebsp_event *e)
 {
@@ -178,6 +193,8 @@ gossip_on_event(void *self, const struct ebsp_event *e)
         s->seed = s->host->random(s->host->ctx);
         warn(s, s->peers.n_present);
     }
+    if (e->kind == EBSP_EVENT_PUSH && s->o.consensus > 0)
+        warn_of_constant_rate(s, e);
     return gossip_meet(s, e);
 }
 

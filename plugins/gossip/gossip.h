@@ -49,6 +49,7 @@ struct gossip {
     uint64_t max_gap;      /* the promise; 0: none */
     double epochs;         /* at the last push */
     double lr, largest_lr; /* then, and until then */
+    bool has_checked_rate; /* whether it falls, which consensus needs */
 
     uint32_t *rank; /* of each position */
     uint32_t n_positions;

@@ -151,6 +151,18 @@ simulate_one(struct simulation *s, const char *spec, struct outcome *out,
 }
 
 static void
+print_accuracy(const struct outcome *o)
+{
+    const json_t *last =
+        json_array_get(o->curve, json_array_size(o->curve) - 1);
+    const json_t *own = json_object_get(last, "own_accuracy");
+
+    printf("  %7.2f%%", 100 * o->eval.accuracy);
+    if (json_is_number(own))
+        printf(" (own %.2f%%)", 100 * json_number_value(own));
+}
+
+static void
 print_table(const struct simulation *s)
 {
     bool train = s->o->train != NULL;
@@ -174,7 +186,7 @@ print_table(const struct simulation *s)
                r->seconds, 100 * r->waiting_share, r->mean_staleness,
                r->max_staleness, r->max_gap, step, iterations);
         if (train)
-            printf("  %7.2f%%", 100 * o->eval.accuracy);
+            print_accuracy(o);
         putchar('\n');
     }
 }

@@ -225,12 +225,12 @@ compute_reset(struct compute *c)
 /* Moves as much memory as the cheapest contribution: reads all parameters,
  * writes all of the contribution. */
 static void
-echo(struct compute *c, const struct msg_order *o, struct msg_push *stats)
+echo(struct compute *c, const struct msg_order *o, float *to,
+     struct msg_push *stats)
 {
     int64_t start = clock_now_ns();
 
-    vec_set_scaled(c->push, ECHO_RATIO, c->params,
-                   compute_get_table(c)->n_floats);
+    vec_set_scaled(to, ECHO_RATIO, c->params, compute_get_table(c)->n_floats);
     for (uint32_t i = 0; i < o->n_steps; i++)
         stats->samples += o->step[i].count;
     stats->n_steps = o->n_steps;
@@ -351,7 +351,14 @@ move_replica(struct compute *c, const struct msg_order *o,
     int64_t start = clock_now_ns();
 
     c->params = replica_load(c->replica);
-    if (need(c, &c->grad, err) != 0 || take_steps(c, o, stats, err) != 0)
+    if (need(c, &c->grad, err) != 0)
+        return -1;
+    if (c->echo) {
+        echo(c, o, c->grad, stats);
+        replica_step(c->replica, c->grad, o->lr);
+        return 0;
+    }
+    if (take_steps(c, o, stats, err) != 0)
         return -1;
     stats->loss /= (double)stats->samples;
     stats->norm = stats->distance = replica_measure(c->replica);
@@ -376,7 +383,7 @@ execute(struct compute *c, const struct msg_order *o, struct msg_push *stats,
     if (prepare(c, o, err) != 0)
         return -1;
     if (c->echo) {
-        echo(c, o, stats);
+        echo(c, o, c->push, stats);
         return compressor_run(&c->compressor, o, c->push, n, err);
     }
     if (take_steps(c, o, stats, err) != 0)

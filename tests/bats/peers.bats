@@ -262,3 +262,18 @@ has_two_cuts() { (($(grep -c '"cut":\[\[[01],[01]\]\]' run/events.jsonl) >= 2));
     run ! ebsp train j.json -r run -q -p gossip --set optimizer.lr=1e6 --set optimizer.weight_decay=1e6
     [[ $output == *diverged* ]]
 }
+
+@test "--echo mixes models without computing gradients" {
+    expect 0 train j.json -r run -q -p gossip --echo --transport tcp
+    events_true 'map(select(.event == "push").loss) | unique == [1]'
+    json_true run/summary.json '.bytes_exchanged > 0'
+}
+
+@test "simulate shows own models, and consensus warns of a constant rate" {
+    local options=(--train j.json --speeds 1 -q -p gossip:consensus=3)
+    expect 0 simulate "${options[@]}" --set eval_workers=2
+    stdout_has "% (own "
+    stderr_has "consensus has had no effect"
+    expect 0 simulate "${options[@]}" --set schedule.type=cosine
+    [ -z "$stderr" ]
+}
