@@ -56,7 +56,7 @@ EXTRA_DIST += bench/README.md bench/run bench/step.py bench/ddp.py bench/growth.
 EXTRA_DIST += bench/gossip.sh bench/switch.bash
 EXTRA_DIST += bench/own_data.py bench/results
 EXTRA_DIST += bench/slow-link.sh docs/few-sync docs/few-sync.md
-EXTRA_DIST += docs/experiments.py docs/gossip docs/gossip.md
+EXTRA_DIST += docs/experiments.py docs/gossip docs/gossip-formulas docs/gossip.md
 
 bench: all $(EXTRA_PROGRAMS) tests/tools/photos$(EXEEXT)
 	$(srcdir)/bench/run $(BENCHFLAGS)

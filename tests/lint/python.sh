@@ -15,7 +15,7 @@ rule="flake8 finds nothing"
 if has_modules flake8; then
     verdict "$rule" "$("$python" -m flake8 python examples tests/python \
         setup.py bench/own{,.py} bench/layers.py \
-        docs/{experiments.py,few-sync,gossip} 2>&1 ||
+        docs/{experiments.py,few-sync,gossip,gossip-formulas} 2>&1 ||
         echo "exit status $?")"
 else
     skip "$rule" "flake8 is not installed"
