@@ -65,7 +65,7 @@ test_refused(void)
         {"{}", "do: expected a string, got nothing"},
         {"{\"do\":1}", "do: expected a string, got 1"},
         {"{\"do\":\"halt\"}", "expected one of status, checkpoint, stop, "
-                              "add-worker, remove-worker, cut, slow, pace, "
+                              "add-worker, remove-worker, cut, sever, slow, pace, "
                               "net, got \"halt\""},
         {"{\"do\":\"status\",\"rank\":1}", "rank: unknown key"},
         {"{\"do\":\"stop\",\"wiat\":1}", "did you mean \"wait\"?"},
