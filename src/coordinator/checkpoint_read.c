@@ -283,6 +283,25 @@ read_state(const struct json_doc *doc, const struct job *job,
     return 0;
 }
 
+/* Optimizers that have made no update, as in a decentralized run, have no state
+ * to miss. */
+static int
+load_plane(const char *path, const struct job *job, struct store *store,
+           float *to, struct err *err)
+{
+    const struct optim *outer = store_get_outer(store);
+
+    if (fs_exists(path))
+        return tensors_load(path, job_get_segments(job), to, err);
+    if (optim_get_count(store_get_optim(store)) == 0 &&
+        (!outer || optim_get_count(outer) == 0))
+        return 0;
+    return err_set(err, ERR_SYS,
+                   "%s is missing: the checkpoint was saved with another "
+                   "optimizer; --init-from begins a new run with its model",
+                   path);
+}
+
 static int
 load_planes(const char *dir, const struct job *job, struct store *store,
             struct err *err)
@@ -291,8 +310,8 @@ load_planes(const char *dir, const struct job *job, struct store *store,
         struct store_plane plane = store_get_plane(store, i);
         char *name = checkpoint_plane_name(plane.name);
         char *path = name ? fs_join(dir, name) : NULL;
-        int r = path ? tensors_load(path, job_get_segments(job), plane.v, err)
-                     : err_nomem(err);
+        int r =
+            path ? load_plane(path, job, store, plane.v, err) : err_nomem(err);
 
         mem_free(name);
         mem_free(path);
@@ -316,9 +335,9 @@ checkpoint_load(const char *path, const struct job *job, struct store *store,
         err_nomem(err);
     else if (tensors_load(model, job_get_segments(job), store_edit(store),
                           err) == 0 &&
-             load_planes(path, job, store, err) == 0 &&
-             json_doc_load(&doc, state, err) == 0)
-        r = read_state(&doc, job, store, assign, st, err);
+             json_doc_load(&doc, state, err) == 0 &&
+             read_state(&doc, job, store, assign, st, err) == 0)
+        r = load_planes(path, job, store, err);
     json_doc_release(&doc);
     mem_free(model);
     mem_free(state);
