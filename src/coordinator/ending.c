@@ -132,7 +132,7 @@ coordinator_submit_snapshot(struct coordinator *co, bool final)
         return;
     }
     p = store_ref(co->ledger.store);
-    if (peering_evaluate(co, &err) != 0 ||
+    if (peering_evaluate(co, final, &err) != 0 ||
         eval_thread_submit(co->eval_thread, p,
                            assign_get_done(co->ledger.assign), clock_now_ns(),
                            &err) != 0) {

@@ -95,6 +95,6 @@ void peering_grant(struct coordinator *co);
 /* No snapshot can save the replicas: adds that to the event that is begun. */
 void peering_tell_undone(struct coordinator *co);
 /* Submits the models of "eval_workers". */
-int peering_evaluate(struct coordinator *co, struct err *err);
+int peering_evaluate(struct coordinator *co, bool is_final, struct err *err);
 
 #endif

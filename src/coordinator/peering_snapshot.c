@@ -97,9 +97,15 @@ peering_tell_undone(struct coordinator *co)
 }
 
 int
-peering_evaluate(struct coordinator *co, struct err *err)
+peering_evaluate(struct coordinator *co, bool is_final, struct err *err)
 {
-    for (uint32_t i = 0; i < co->c.job->eval_workers && i < co->n_slots; i++) {
+    const struct job *j = co->c.job;
+
+    /* Own models must not delay the result that may end the run. */
+    if (!is_final && (j->target_accuracy > 0 || j->stopping.patience > 0) &&
+        eval_thread_get_pending(co->eval_thread) > 0)
+        return 0;
+    for (uint32_t i = 0; i < j->eval_workers && i < co->n_slots; i++) {
         struct params *p;
 
         if (!co->slot[i].peering.is_in_snapshot)
