@@ -138,6 +138,16 @@ count_steps(const struct ledger *l, const struct policy_host_release *how)
     return how->limit_ns > 0 && part < how->steps ? (uint32_t)part : how->steps;
 }
 
+/* The k of lr_scaling.  At a first order the other workers may have no replica
+ * yet. */
+static uint32_t
+count_averaged(const struct ledger *l, const struct policy_host_release *how)
+{
+    if (l->scales_by_replicas && how->keep)
+        return l->n_replicas;
+    return l->has_peers ? l->n_peers : 1;
+}
+
 int
 ledger_take(struct ledger *l, struct share *s, uint32_t worker,
             const struct policy_host_release *how, bool *none, struct err *err)
@@ -166,7 +176,7 @@ ledger_take(struct ledger *l, struct share *s, uint32_t worker,
     sure = how->limit_ns > 0 && s->n > 0 ? s->cursor[0].count : s->samples;
     s->lr = how->lr_factor *
             ledger_rate(l, assign_get_done(l->assign) + l->carried + sure,
-                        l->has_peers ? l->n_peers : 1);
+                        count_averaged(l, how));
     return how->end > 0 ? share_narrow(s, l, how, err) : 0;
 }
 

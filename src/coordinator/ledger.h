@@ -75,7 +75,8 @@ struct ledger {
     uint64_t samples, steps, added_samples, added_steps;
     /* Under a decentralized policy the store holds the last snapshot. */
     bool has_peers;
-    uint32_t n_peers; /* see policy_host_count_peers */
+    uint32_t n_peers;        /* the k of lr_scaling for a step ... */
+    bool scales_by_replicas; /* ... or only for a first one */
     uint32_t n_replicas;
     struct pile unsaved; /* done since then: in the replicas only */
 };
@@ -134,7 +135,11 @@ int ledger_mix_commit(struct ledger *l, const struct mix *m, double *lr,
 
 /* ledger_peers.c: decentralized policies. */
 /* Before the first order.  ERR_CONFIG if the job needs such a policy. */
-int ledger_set_peers(struct ledger *l, uint32_t n_peers, struct err *err);
+int ledger_set_peers(struct ledger *l, uint32_t n_peers,
+                     bool scales_by_replicas, struct err *err);
+/* The same, as a new session does it. */
+int ledger_set_policy(struct ledger *l, const struct policy_host *h,
+                      struct err *err);
 void ledger_count_replica(struct ledger *l, struct share *s);
 
 /* An exchange has ended.  First, for each member. */

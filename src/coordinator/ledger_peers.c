@@ -9,11 +9,22 @@
 #include <math.h>
 
 int
-ledger_set_peers(struct ledger *l, uint32_t n_peers, struct err *err)
+ledger_set_peers(struct ledger *l, uint32_t n_peers, bool scales_by_replicas,
+                 struct err *err)
 {
     l->n_peers = n_peers;
+    l->scales_by_replicas = scales_by_replicas;
     l->has_peers = n_peers > 0;
     return l->has_peers ? 0 : policy_fit_check_central(l->job, err);
+}
+
+int
+ledger_set_policy(struct ledger *l, const struct policy_host *h,
+                  struct err *err)
+{
+    if (policy_host_averages_all(h))
+        return ledger_set_peers(l, l->job->workers, true, err);
+    return ledger_set_peers(l, policy_host_has_peers(h), false, err);
 }
 
 void

@@ -13,10 +13,8 @@
 int
 peering_init(struct coordinator *co, struct err *err)
 {
-    uint32_t n_peers = policy_host_count_peers(co->host, co->c.job->workers);
-
     co->peering.own_accuracy = NAN;
-    if (ledger_set_peers(&co->ledger, n_peers, err) != 0)
+    if (ledger_set_policy(&co->ledger, co->host, err) != 0)
         return -1;
     if (co->ledger.has_peers) {
         co->peering.partner =

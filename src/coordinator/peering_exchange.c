@@ -124,6 +124,8 @@ is_symmetric(const struct coordinator *co, const struct exchange *x)
 static void
 warn_of_job(struct coordinator *co, const struct exchange *x)
 {
+    const struct optim_config *o = &co->c.job->optim;
+
     if (co->peering.has_mixed || !(x->distance > 0))
         return;
     co->peering.has_mixed = true;
@@ -131,6 +133,13 @@ warn_of_job(struct coordinator *co, const struct exchange *x)
         log_warn(co->c.log, "server",
                  "\"compress\" has no effect: the policy mixes whole models "
                  "(gossip packs them with its option \"packed\")");
+    if (!policy_host_averages_all(co->host))
+        return;
+    if (co->c.job->global_batch && (o->clip_norm > 0 || o->kind != OPTIM_SGD))
+        log_warn(co->c.log, "server",
+                 "%s acts on each worker's own part of global_batch, so more "
+                 "workers learn less in an epoch: see ebsp-policy-gossip(7)",
+                 o->clip_norm > 0 ? "optimizer.clip_norm" : "adam");
     if (co->c.job->outer.momentum > 0 && (x->flags & EBSP_MIX_OUTER) &&
         ((x->flags & EBSP_MIX_PACKED) || !is_symmetric(co, x)))
         log_warn(co->c.log, "server",

@@ -133,6 +133,8 @@ policy_event(struct coordinator *co)
     events_int(e, "clock", co->clock.now_ns);
     if (co->ledger.has_peers)
         events_uint(e, "peers", co->ledger.n_peers);
+    if (co->ledger.scales_by_replicas)
+        events_uint(e, "recounted", 1);
     events_end(e);
 }
 

@@ -96,6 +96,7 @@ read_policy(struct event *e, struct err *err)
         return -1;
     v->max_workers = (uint32_t)workers;
     v->has_peers = jcur_has(&e->at, "peers");
+    v->is_recounted = jcur_has(&e->at, "recounted");
     return get_u32(e, "peers", 1, JOB_MAX_WORKERS, &v->n_peers, err);
 }
 

@@ -76,9 +76,10 @@ struct event_hello { /* also of "ready" */
 struct event_policy { /* all are required */
     const char *spec, *plugin_version;
     uint32_t max_workers;
-    int64_t clock_ns; /* the policy's clock at this event */
-    bool has_peers;   /* it is decentralized; absent: false */
-    uint32_t n_peers; /* that scale its learning rate */
+    int64_t clock_ns;  /* the policy's clock at this event */
+    bool has_peers;    /* it is decentralized; absent: false */
+    uint32_t n_peers;  /* that scale its learning rate */
+    bool is_recounted; /* that number follows the workers; absent: false */
 };
 
 struct event_start {

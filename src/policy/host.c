@@ -271,10 +271,10 @@ policy_host_has_peers(const struct policy_host *h)
     return h->has_peers;
 }
 
-uint32_t
-policy_host_count_peers(const struct policy_host *h, uint32_t workers)
+bool
+policy_host_averages_all(const struct policy_host *h)
 {
-    return h->config.lib->p.needs & EBSP_CAN_PEERS ? workers : h->has_peers;
+    return h->config.lib->p.needs & EBSP_CAN_PEERS;
 }
 
 void

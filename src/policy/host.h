@@ -142,10 +142,10 @@ int policy_host_resume(struct policy_host *h, struct err *err);
 /* Is the policy decentralized?  Then a worker that has left FINISHED keeps its
  * model and what it carries, and policy_host_leave counts for it, too. */
 bool policy_host_has_peers(const struct policy_host *h);
-/* For `lr_scaling`: the run's model moves by the mean of so many steps of such
- * a policy; 0 for other policies.  One that is decentralized only by an option
- * keeps the rate that it has without. */
-uint32_t policy_host_count_peers(const struct policy_host *h, uint32_t workers);
+/* For `lr_scaling`: does the run's model move by the mean of all workers'
+ * steps?  A policy that is decentralized only by an option keeps the rate that
+ * it has without. */
+bool policy_host_averages_all(const struct policy_host *h);
 /* The oldest exchange that has not ended, or NULL; `next` leads to the others.
  */
 struct exchange *policy_host_get_exchanges(const struct policy_host *h);

@@ -174,7 +174,7 @@ on_policy(struct replay *p, struct err *err)
     p->has_policy = true;
     p->has_peers = p->l && p->e.policy.has_peers;
     if (p->l && ledger_set_peers(learner_get_ledger(p->l), p->e.policy.n_peers,
-                                 err) != 0)
+                                 p->e.policy.is_recounted, err) != 0)
         return -1;
     p->now_ns = INT64_MIN;
     if (replay_take_time(p, err) != 0)

@@ -23,12 +23,11 @@ get_job(const struct sim *s)
 int
 sim_init_peers(struct sim *s, struct err *err)
 {
-    uint32_t n_peers = policy_host_count_peers(s->host, s->c->n);
     struct learner *l = s->c->learner;
 
-    if (l && ledger_set_peers(learner_get_ledger(l), n_peers, err) != 0)
+    if (l && ledger_set_policy(learner_get_ledger(l), s->host, err) != 0)
         return -1;
-    if (n_peers == 0)
+    if (!policy_host_has_peers(s->host))
         return 0;
     epoch_timer_start(&s->snapshots, l ? get_job(s)->eval_every : 0, 0);
     s->peer = mem_alloc(s->c->n, sizeof *s->peer);

@@ -86,6 +86,33 @@ END
     replays --follow
 }
 
+# has_rate RATE: the last mix was of steps with it.
+has_rate() {
+    grep '"event":"commit".*}' run/events.jsonl | tail -n 1 | jq -e ".lr - $1 | fabs < 1e-6"
+}
+
+@test "the learning rate follows the number of workers, as under bsp" {
+    blobs_job j.json 'del(.batch) | .global_batch = 40 | .optimizer = {lr: 0.1}'
+    start -p gossip:topology=complete
+    within 30 has_rate 0.1
+    expect 0 ctl run add-worker local --slots 2
+    within 30 has_rate 0.2
+    expect 0 ctl run remove-worker 0
+    within 30 has_rate 0.15
+    stop
+    replays --follow
+    sed -i 's/,"recounted":1//' run/events.jsonl # a run that kept its first rate
+    expect 1 replay run
+}
+
+@test "a run goes on under bsp with an optimizer that it did not have" {
+    trains -p gossip --set optimizer.tracking=true
+    expect 0 train --resume run -q --epochs 3 -p bsp --set optimizer.tracking=false \
+        --set optimizer.momentum=0.5
+    expect 5 train --resume run -q --epochs 4 --set 'optimizer={"type":"adam","lr":0.01}'
+    stderr_has "was saved with another optimizer"
+}
+
 @test "every kind of mix replays" {
     trains -p gossip:topology=ring,overlap=1 --set optimizer.momentum=0.5 \
         --set optimizer.momentum_of=movement
@@ -238,6 +265,11 @@ has_two_cuts() { (($(grep -c '"cut":\[\[[01],[01]\]\]' run/events.jsonl) >= 2));
     expect 0 train j.json -r h -p gossip:topology=ring,packed=0.5 --set compress=fp16 \
         --set outer.momentum=0.1
     stderr_has "may diverge with packed models"
+    expect 0 train j.json -r i -p local:via=worker --set outer.momentum=0.5
+    [[ $stderr != *diverge* ]]
+    blobs_job k.json 'del(.batch) | .global_batch = 40 | .optimizer.clip_norm = 1'
+    expect 0 train k.json -r k -p gossip
+    stderr_has "clip_norm acts on each worker's own part"
     run ! ebsp run -r d -p adpsgd -- true
     [[ $output == *"lets workers exchange their models"* ]]
 }
@@ -276,4 +308,12 @@ has_two_cuts() { (($(grep -c '"cut":\[\[[01],[01]\]\]' run/events.jsonl) >= 2));
     stderr_has "consensus has had no effect"
     expect 0 simulate "${options[@]}" --set schedule.type=cosine
     [ -z "$stderr" ]
+}
+
+@test "own models give way when evaluations that may end the run fall behind" {
+    blobs_job j.json '.epochs = 1 | .eval_every = 0.1 | .eval_workers = 2 | .target_accuracy = 1 |
+        .data.test = 500000 | .optimizer.lr = 1e-9'
+    expect 10 train j.json -r run -q -p gossip
+    events_true 'map(select(.event == "eval" and .rank == null) | has("own_accuracy")) |
+        first and last and (all | not)'
 }
