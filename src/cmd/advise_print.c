@@ -102,7 +102,7 @@ static void
 print_alternatives(FILE *to, const struct advise *a)
 {
     if (a->advice.n_alternatives > 0)
-        fprintf(to, "\nalso for machines that are always slow:\n");
+        fprintf(to, "\nalso for these machines:\n");
     for (size_t i = 0; i < a->advice.n_alternatives; i++) {
         const struct alternative *other = &a->advice.alternative[i];
 

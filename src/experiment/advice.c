@@ -247,12 +247,17 @@ count_steps(const char *spec)
     return option ? (uint32_t)strtoul(strchr(option, '=') + 1, NULL, 10) : 0;
 }
 
+static uint64_t
+count_bytes(const struct job *j)
+{
+    return job_get_segments(j)->n_params * sizeof(float);
+}
+
 static int
 simulate(struct candidate *c, const struct job *j, struct profile *p,
          struct err *err)
 {
     struct policy_lib lib;
-    uint64_t bytes = job_get_segments(j)->n_params * sizeof(float);
     struct sim_config config = {.n = p->n,
                                 .policy = &lib,
                                 .speeds = &p->speeds,
@@ -265,7 +270,7 @@ simulate(struct candidate *c, const struct job *j, struct profile *p,
                                 .seed = SEED};
     int r;
 
-    config.net.push_bytes = config.net.pull_bytes = bytes;
+    config.net.push_bytes = config.net.pull_bytes = count_bytes(j);
     if (policy_lib_open(&lib, c->spec, err) != 0)
         return -1;
     speeds_rewind(&p->speeds, SEED);
@@ -369,6 +374,27 @@ add_alternatives(struct advice *a, const struct job *j)
             NAN};
 }
 
+/* Does the server's link need longer for the pushes of a round than any worker
+ * needs to compute and send one, with the link to itself? */
+static bool
+is_server_bound(const struct profile *p, double bytes)
+{
+    if (!(p->net.bytes_per_s > 0))
+        return false;
+    for (uint32_t i = 0; i < p->n; i++) {
+        struct sim_path own = p->path ? p->path[i] : (struct sim_path){0, 0};
+        double rate = fmin(p->net.bytes_per_s,
+                           own.bytes_per_s > 0 ? own.bytes_per_s : INFINITY);
+        double delay_ns = (double)p->net.latency_ns + (double)own.latency_ns;
+        double alone_s =
+            profile_get_ms(p, i) / 1e3 + delay_ns / 1e9 + bytes / rate;
+
+        if (alone_s >= p->n * bytes / p->net.bytes_per_s)
+            return false;
+    }
+    return true;
+}
+
 int
 advice_make(struct advice *a, const struct job *j, const struct profile *p,
             struct err *err)
@@ -406,6 +432,12 @@ advice_make(struct advice *a, const struct job *j, const struct profile *p,
     a->best = advice_choose(a->candidate, a->n);
     if (spread > UNEQUAL)
         add_alternatives(a, j);
+    if (j->graph && is_server_bound(p, (double)count_bytes(j)))
+        a->alternative[a->n_alternatives++] =
+            (struct alternative){"gossip",
+                                 "the server's link is not to be the limit: "
+                                 "workers mix with their neighbours",
+                                 NAN};
     return 0;
 }
 

@@ -76,12 +76,12 @@ struct candidate {
     bool is_scaled;    /* the learning rate is proportional to the pushes */
 };
 
-/* A policy for unequal machines that has another merit than being soonest. */
+/* A policy that has another merit than being soonest. */
 struct alternative {
     const char *spec, *when; /* static */
     double time;             /* as of a candidate; NAN: not predicted */
 };
-#define ADVICE_MAX_ALTERNATIVES 3
+#define ADVICE_MAX_ALTERNATIVES 4
 
 struct advice {
     struct candidate *candidate;

@@ -183,3 +183,20 @@ recording() {
     expect 0 train bn.json -p balance:min=8 -r run2
     [[ $stderr != *"a slow worker may"* ]]
 }
+
+@test "gossip is named where the server's link is the limit, and only there" {
+    echo '{"name": "s", "workers": 8, "pace": 10, "bandwidth": 0.001}' >s.json
+    expect 0 advise j.json --scenario s.json
+    stdout_has $'--policy gossip\n    if the server\'s link'
+    [[ $output != *"always slow"* ]]
+    jq '.slow = "0:2"' s.json >other.json
+    expect 0 advise j.json --scenario other.json --json
+    json_true <(echo "$output") '.alternatives[-2:] |
+        map([.policy, .relative_time]) == [["adpsgd", null], ["gossip", null]]'
+    for change in 'del(.bandwidth)' '.bandwidth = 10' '.workers = 1' \
+        '.latency = 10000' '.net = "0:rate=10kbit"'; do
+        jq "$change" s.json >other.json
+        expect 0 advise j.json --scenario other.json
+        [[ $output != *gossip* ]]
+    done
+}
