@@ -181,8 +181,6 @@ get_profile(struct advise *a, const struct options *o, struct err *err)
         return take_scenario(a, o, err);
     if (!o->trace)
         return measure(a, &o->check, err);
-    if (compare_jobs(a, o->trace, err) != 0)
-        return -1;
     return profile_load(&a->profile, (uint32_t)o->workers, o->trace, err);
 }
 
@@ -208,6 +206,9 @@ advise(struct advise *a, const struct options *o, struct err *err)
         get_profile(a, o, err) != 0 ||
         job_set_workers(&a->job, a->profile.n, a->source ? a->source : "hosts",
                         err) != 0)
+        return -1;
+    /* Not earlier: with global_batch, the batch follows from the workers. */
+    if (o->trace && compare_jobs(a, o->trace, err) != 0)
         return -1;
     warn_of_emulation(&o->check.emulate);
     if (o->fixed >= 0)

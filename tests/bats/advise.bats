@@ -200,3 +200,12 @@ recording() {
         [[ $output != *gossip* ]]
     done
 }
+
+@test "a run that shared global_batch among more workers is of the same job" {
+    blobs_job j.json '.epochs = 1 | .workers = 2 | del(.batch) | .global_batch = 60'
+    expect 0 train j.json -q -n 3 -r run
+    expect 0 advise j.json --trace run
+    [[ $output != *"the run is of another one"* ]]
+    expect 0 advise j.json --trace run -n 2
+    stdout_has "the run is of another one"
+}
