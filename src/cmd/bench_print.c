@@ -43,16 +43,31 @@ put_mean(char *to, size_t cap, const json_t *group, const char *metric,
         snprintf(to, cap, "%.*f +-%.*f", digits, mean, digits, half);
 }
 
+static int
+get_policy_width(const json_t *bench)
+{
+    size_t i, width = 28;
+    json_t *policy;
+
+    json_array_foreach(json_object_get(bench, "policies"), i, policy)
+    {
+        if (json_string_length(policy) > width)
+            width = json_string_length(policy);
+    }
+    return (int)width;
+}
+
 static void
 print_rows(FILE *to, const json_t *bench, const char *scenario,
            const char *convention)
 {
     bool target = json_is_number(json_object_get(bench, "target_accuracy"));
+    int width = get_policy_width(bench);
     size_t i;
     json_t *g;
 
-    fprintf(to, "  %-28s %5s %s%15s %15s %15s %8s %14s %9s\n", "policy", "runs",
-            target ? "   seconds to target  " : "", "final %", "best %",
+    fprintf(to, "  %-*s %5s %s%15s %15s %15s %8s %14s %9s\n", width, "policy",
+            "runs", target ? "   seconds to target  " : "", "final %", "best %",
             "samples/s", "waiting", "staleness", "bytes");
     json_array_foreach(json_object_get(bench, "groups"), i, g)
     {
@@ -73,7 +88,8 @@ print_rows(FILE *to, const json_t *bench, const char *scenario,
                  get(g, "max_staleness", "mean"));
         if (!isnan(get(g, "bytes", "mean")))
             (void)str_bytes(bytes, get(g, "bytes", "mean"));
-        fprintf(to, "  %-28s %5lld ", word(g, "policy"), count(g, "runs"));
+        fprintf(to, "  %-*s %5lld ", width, word(g, "policy"),
+                count(g, "runs"));
         if (target)
             fprintf(to, "%14s (%lld/%lld) ", time, count(g, "reached"),
                     count(g, "runs"));
@@ -82,13 +98,14 @@ print_rows(FILE *to, const json_t *bench, const char *scenario,
                 isnan(get(g, "mean_staleness", "mean")) ? "-" : stale, bytes);
         if (count(g, "censored") > 0 && target)
             fprintf(to,
-                    "  %28s   %lld never reached it: the time is that of "
+                    "  %*s   %lld never reached it: the time is that of "
                     "the others\n",
-                    "", count(g, "censored"));
+                    width, "", count(g, "censored"));
         if (count(g, "diverged") > 0)
-            fprintf(to, "  %28s   %lld diverged\n", "", count(g, "diverged"));
+            fprintf(to, "  %*s   %lld diverged\n", width, "",
+                    count(g, "diverged"));
         if (count(g, "failed") + count(g, "missing") > 0)
-            fprintf(to, "  %28s   %lld failed, %lld missing\n", "",
+            fprintf(to, "  %*s   %lld failed, %lld missing\n", width, "",
                     count(g, "failed"), count(g, "missing"));
     }
 }
@@ -127,6 +144,7 @@ print_pairs(FILE *to, const json_t *bench, const char *scenario,
             const char *convention)
 {
     bool target = json_is_number(json_object_get(bench, "target_accuracy"));
+    int width = get_policy_width(bench);
     size_t i;
     json_t *g;
 
@@ -149,7 +167,7 @@ print_pairs(FILE *to, const json_t *bench, const char *scenario,
                   1, "x");
         put_pairs(accuracy, sizeof accuracy,
                   json_object_get(a, "final_accuracy"), 100, "");
-        fprintf(to, "  %-28s", word(g, "policy"));
+        fprintf(to, "  %-*s", width, word(g, "policy"));
         if (target)
             fprintf(to, " to target %s;", speedup);
         fprintf(to, " samples/s %s; final points %s\n", rate, accuracy);

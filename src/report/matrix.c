@@ -203,23 +203,36 @@ text_number(FILE *f, double v, double scale, int decimals)
         fprintf(f, " %10s", "-");
 }
 
+static int
+get_policy_width(const struct matrix *m)
+{
+    size_t width = 32;
+
+    for (size_t k = 0; k < matrix_count(m, "policies"); k++)
+        if (strlen(matrix_policy(m, k)) > width)
+            width = strlen(matrix_policy(m, k));
+    return width < 80 ? (int)width : 80;
+}
+
 void
 matrix_write_text(const struct matrix *m, FILE *f)
 {
     struct matrix_setting s;
     char text[STR_SHOWN];
+    int width = get_policy_width(m);
 
     for (size_t i = 0; matrix_get_setting(m, i, &s); i++) {
         str_escape(text, sizeof text, s.scenario, strlen(s.scenario));
         fprintf(f, "%s%s", i ? "\n" : "", text);
         str_escape(text, sizeof text, s.convention, strlen(s.convention));
-        fprintf(f, ", %s\n%-32s %10s %10s %10s %10s %10s\n", text, "policy",
-                "target, s", "speedup", "final", "samples/s", "waiting");
+        fprintf(f, ", %s\n%-*s %10s %10s %10s %10s %10s\n", text, width,
+                "policy", "target, s", "speedup", "final", "samples/s",
+                "waiting");
         for (size_t k = 0; k < matrix_count(m, "policies"); k++) {
             const char *policy = matrix_policy(m, k);
             const json_t *g = matrix_group(m, &s, policy);
 
-            fprintf(f, "%s", str_cell(text, policy, 32));
+            fprintf(f, "%s", str_cell(text, policy, width));
             text_number(f, matrix_number_of(g, "target_seconds", "mean"), 1, 2);
             text_number(f,
                         matrix_number_of(json_object_get(g, "against"),

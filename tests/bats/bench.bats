@@ -264,3 +264,12 @@ EOF_SCENARIO
     json_true out/bench.json '.cells[0] | .status == "done" and
         .workers_lost == 1 and .samples == 19200'
 }
+
+@test "the column of policies is as wide as the longest" {
+    blobs_job j.json '.epochs = 1'
+    expect 0 bench j.json --virtual --seeds 1 -o out \
+        -p bsp,gossip:topology=ring,steps=2,overlap=1
+    [ "$(grep -A2 '^  policy' <<<"$output" | awk '{print length}' | uniq | wc -l)" = 1 ]
+    expect 0 report out --text
+    stdout_has "steps=2,overlap=1 "
+}
