@@ -57,18 +57,47 @@ get_policy_width(const json_t *bench)
     return (int)width;
 }
 
+static bool
+has_peers(const json_t *bench)
+{
+    size_t i;
+    json_t *g;
+
+    json_array_foreach(json_object_get(bench, "groups"), i, g)
+    {
+        if (!isnan(get(g, "distance", "mean")))
+            return true;
+    }
+    return false;
+}
+
+static void
+print_consensus(FILE *to, const json_t *g)
+{
+    char own[48], distance[32] = "-";
+
+    put_mean(own, sizeof own, g, "own_accuracy", 100, 2);
+    if (!isnan(get(g, "distance", "mean")))
+        snprintf(distance, sizeof distance, "%.3g", get(g, "distance", "mean"));
+    fprintf(to, " %15s %9s", own, distance);
+}
+
 static void
 print_rows(FILE *to, const json_t *bench, const char *scenario,
            const char *convention)
 {
     bool target = json_is_number(json_object_get(bench, "target_accuracy"));
+    bool peers = has_peers(bench);
     int width = get_policy_width(bench);
     size_t i;
     json_t *g;
 
-    fprintf(to, "  %-*s %5s %s%15s %15s %15s %8s %14s %9s\n", width, "policy",
+    fprintf(to, "  %-*s %5s %s%15s %15s %15s %8s %14s %9s", width, "policy",
             "runs", target ? "   seconds to target  " : "", "final %", "best %",
             "samples/s", "waiting", "staleness", "bytes");
+    if (peers)
+        fprintf(to, " %15s %9s", "own %", "distance");
+    fputc('\n', to);
     json_array_foreach(json_object_get(bench, "groups"), i, g)
     {
         char time[48], final[48], best[48], rate[48], wait[48], stale[48];
@@ -93,9 +122,12 @@ print_rows(FILE *to, const json_t *bench, const char *scenario,
         if (target)
             fprintf(to, "%14s (%lld/%lld) ", time, count(g, "reached"),
                     count(g, "runs"));
-        fprintf(to, "%15s %15s %15s %8s %14s %9s\n", final, best, rate,
+        fprintf(to, "%15s %15s %15s %8s %14s %9s", final, best, rate,
                 isnan(get(g, "waiting_share", "mean")) ? "-" : wait,
                 isnan(get(g, "mean_staleness", "mean")) ? "-" : stale, bytes);
+        if (peers)
+            print_consensus(to, g);
+        fputc('\n', to);
         if (count(g, "censored") > 0 && target)
             fprintf(to,
                     "  %*s   %lld never reached it: the time is that of "

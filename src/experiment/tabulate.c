@@ -10,7 +10,20 @@
 
 static const char *const metrics[] = {
     "target_seconds", "final_accuracy", "best_accuracy", "samples_per_second",
-    "waiting_share",  "mean_staleness", "max_staleness", "bytes"};
+    "waiting_share",  "mean_staleness", "max_staleness", "bytes",
+    "own_accuracy",   "distance"};
+
+/* Of the last evaluation; a run that has diverged has no final values. */
+static double
+get_final(const json_t *result, const char *key)
+{
+    const json_t *curve = json_object_get(result, "curve");
+    size_t n = json_array_size(curve);
+
+    if (n == 0 || result_is(result, "diverged"))
+        return NAN;
+    return result_get(json_array_get(curve, n - 1), key);
+}
 
 /* A metric as in a cell of bench.json; NAN when unknown, and for a failed
  * run. */
@@ -25,6 +38,8 @@ measure(const struct experiment *s, const struct cell *c, const char *metric)
         return result_get(c->result, "bytes_pushed") +
                result_get(c->result, "bytes_pulled") +
                fmax(0, result_get(c->result, "bytes_exchanged")); /* or none */
+    if (metric == metrics[8] || metric == metrics[9])
+        return get_final(c->result, metric);
     return result_get(c->result, metric);
 }
 

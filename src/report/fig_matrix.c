@@ -171,6 +171,39 @@ table(struct page *p, const struct matrix *m, const struct matrix_setting *s)
     fputs("</div>\n", p->f);
 }
 
+static const char *
+show_distance(char *to, double v)
+{
+    if (!isfinite(v))
+        return html_fixed(to, v);
+    snprintf(to, HTML_NUMBER, "%.3g", v);
+    return to;
+}
+
+static void
+consensus_table(struct page *p, const struct matrix *m,
+                const struct matrix_setting *s)
+{
+    static const char *const heads[] = {
+        "policy", "final accuracy", "own accuracy", "consensus distance", NULL};
+
+    fputs("<div class=\"wide results\">", p->f);
+    html_table(p, heads);
+    for (size_t k = 0; k < matrix_count(m, "policies"); k++) {
+        const json_t *g = matrix_group(m, s, matrix_policy(m, k));
+
+        if (isnan(matrix_number_of(g, "distance", "mean")))
+            continue;
+        html_row(p);
+        html_name(p, matrix_policy(m, k));
+        interval(p, json_object_get(g, "final_accuracy"), html_percent);
+        interval(p, json_object_get(g, "own_accuracy"), html_percent);
+        interval(p, json_object_get(g, "distance"), show_distance);
+    }
+    html_table_end(p);
+    fputs("</div>\n", p->f);
+}
+
 /* ---- curves -------------------------------------------------------------- */
 
 static double
@@ -459,6 +492,8 @@ figures_matrix(struct page *p, const struct matrix *m)
         html_section_body(p);
         describe(p, m, &s);
         table(p, m, &s);
+        if (matrix_has_peers(m, &s))
+            consensus_table(p, m, &s);
         curves(p, m, &s, "seconds");
         curves(p, m, &s, "samples");
         dots(p, m, &s, "target_seconds", "Time to the target accuracy", NULL);

@@ -115,6 +115,18 @@ matrix_group(const struct matrix *m, const struct matrix_setting *s,
     return NULL;
 }
 
+bool
+matrix_has_peers(const struct matrix *m, const struct matrix_setting *s)
+{
+    for (size_t k = 0; k < matrix_count(m, "policies"); k++) {
+        const json_t *g = matrix_group(m, s, matrix_policy(m, k));
+
+        if (isfinite(matrix_number_of(g, "distance", "mean")))
+            return true;
+    }
+    return false;
+}
+
 double
 matrix_number(const json_t *v, const char *key)
 {
@@ -203,6 +215,18 @@ text_number(FILE *f, double v, double scale, int decimals)
         fprintf(f, " %10s", "-");
 }
 
+static void
+text_consensus(FILE *f, const json_t *g)
+{
+    double distance = matrix_number_of(g, "distance", "mean");
+
+    text_number(f, matrix_number_of(g, "own_accuracy", "mean"), 100, 2);
+    if (isfinite(distance))
+        fprintf(f, " %10.3g", distance);
+    else
+        fprintf(f, " %10s", "-");
+}
+
 static int
 get_policy_width(const struct matrix *m)
 {
@@ -222,12 +246,16 @@ matrix_write_text(const struct matrix *m, FILE *f)
     int width = get_policy_width(m);
 
     for (size_t i = 0; matrix_get_setting(m, i, &s); i++) {
+        bool has_peers = matrix_has_peers(m, &s);
+
         str_escape(text, sizeof text, s.scenario, strlen(s.scenario));
         fprintf(f, "%s%s", i ? "\n" : "", text);
         str_escape(text, sizeof text, s.convention, strlen(s.convention));
-        fprintf(f, ", %s\n%-*s %10s %10s %10s %10s %10s\n", text, width,
-                "policy", "target, s", "speedup", "final", "samples/s",
-                "waiting");
+        fprintf(f, ", %s\n%-*s %10s %10s %10s %10s %10s", text, width, "policy",
+                "target, s", "speedup", "final", "samples/s", "waiting");
+        if (has_peers)
+            fprintf(f, " %10s %10s", "own", "distance");
+        fputc('\n', f);
         for (size_t k = 0; k < matrix_count(m, "policies"); k++) {
             const char *policy = matrix_policy(m, k);
             const json_t *g = matrix_group(m, &s, policy);
@@ -244,6 +272,8 @@ matrix_write_text(const struct matrix *m, FILE *f)
                         1);
             text_number(f, matrix_number_of(g, "waiting_share", "mean"), 100,
                         1);
+            if (has_peers)
+                text_consensus(f, g);
             fputc('\n', f);
         }
     }

@@ -273,3 +273,20 @@ EOF_SCENARIO
     expect 0 report out --text
     stdout_has "steps=2,overlap=1 "
 }
+
+@test "tables show own accuracy and consensus distance where cells have them" {
+    blobs_job j.json '.epochs = 1 | .workers = 4 | .eval_workers = 4'
+    expect 0 bench j.json --virtual --seeds 1 -o out -p bsp,gossip
+    stdout_has "own %"
+    own=$(printf %.2f "$(jq '.cells[1].curve[-1].own_accuracy * 100' out/bench.json)")
+    distance=$(printf %.3g "$(jq '.cells[1].curve[-1].distance' out/bench.json)")
+    grep -E "gossip .* $own +$distance\$" <<<"$output"
+    grep -E 'bsp .* - +-$' <<<"$output"
+    expect 0 report out --text
+    grep -E "gossip .* $own +$distance\$" <<<"$output"
+    expect 0 report out -o -
+    stdout_has "own accuracy"
+    stdout_has "<td>$distance</td>"
+    expect 0 bench j.json --virtual --seeds 1 -o central -p bsp
+    [[ $output$(ebsp report central --text)$(ebsp report central -o -) != *distance* ]]
+}
