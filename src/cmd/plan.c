@@ -87,6 +87,25 @@ push_bytes(const struct job *j)
     return bytes;
 }
 
+static void
+print_traffic(FILE *to, const struct job *j, bool has_peers)
+{
+    size_t n = graph_get_segments(j->graph)->n_floats;
+    char model[32], push[32];
+
+    (void)str_bytes(model, (double)n * sizeof(float));
+    if (has_peers)
+        fprintf(
+            to,
+            "traffic     %s per whole model that a worker takes from another\n",
+            model);
+    else
+        fprintf(to,
+                "traffic     %s%s push + %s pull per iteration and worker\n",
+                j->compress.kind == CODEC_TOPK ? "at most " : "",
+                str_bytes(push, (double)push_bytes(j)), model);
+}
+
 #define SHOWN_HOSTS 16
 
 /* "node-a:2, node-b:1": the workers of each host; of many hosts, the first. */
@@ -118,10 +137,9 @@ print_hosts(FILE *to, const struct hosts *h, uint32_t n, struct err *err)
 
 int
 plan_print(FILE *to, const struct job *j, const struct dataset *d,
-           const struct hosts *h, struct err *err)
+           const struct hosts *h, bool has_peers, struct err *err)
 {
-    char shape[64], bytes[32], flop[32], a[STR_SHOWN], b[STR_SHOWN];
-    const struct segtab *t = graph_get_segments(j->graph);
+    char shape[64], a[STR_SHOWN], b[STR_SHOWN];
     char held[48] = "";
 
     fprintf(to, "job         %s (%s)\n", str_show(a, j->name),
@@ -151,10 +169,7 @@ plan_print(FILE *to, const struct job *j, const struct dataset *d,
             lr_scaling_names[j->lr_scaling],
             schedule_kind_names[j->schedule.kind],
             j->progress == PROGRESS_UPDATES ? " that counts updates" : "");
-    fprintf(to, "traffic     %s%s push + %s pull per iteration and worker\n",
-            j->compress.kind == CODEC_TOPK ? "at most " : "",
-            str_bytes(bytes, (double)push_bytes(j)),
-            str_bytes(flop, (double)t->n_floats * sizeof(float)));
+    print_traffic(to, j, has_peers);
     fprintf(to, "seed        %llu\n\n", (unsigned long long)j->seed);
     plan_print_layers(to, j->graph);
     return 0;

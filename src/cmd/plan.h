@@ -18,6 +18,6 @@ int plan_print_ways(FILE *to, const struct job *j, enum tuning_source source,
 /* d: NULL when the data is not on this machine.  h: hosts of the cluster,
  * empty when workers run on this machine only. */
 int plan_print(FILE *to, const struct job *j, const struct dataset *d,
-               const struct hosts *h, struct err *err);
+               const struct hosts *h, bool has_peers, struct err *err);
 
 #endif

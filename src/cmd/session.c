@@ -301,7 +301,8 @@ session_check(const struct session_options *o, struct train *t, struct err *err)
     if (job_open_policy(&t->job, &t->policy, err) != 0 ||
         watchdog_start(&limits, err) != 0)
         return -1;
-    return policy_fit_rehearse(&t->job, &t->policy, t->servers > 0, NULL, err);
+    return policy_fit_rehearse(&t->job, &t->policy, t->servers > 0,
+                               &t->has_peers, err);
 }
 
 void

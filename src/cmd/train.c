@@ -171,7 +171,8 @@ dry_run(const struct train_options *o, struct train *t, struct err *err)
     struct tuning_task *tuning;
     int r;
 
-    if (plan_print(stdout, &t->job, t->data, &t->cluster.hosts, err) != 0)
+    if (plan_print(stdout, &t->job, t->data, &t->cluster.hosts, t->has_peers,
+                   err) != 0)
         return -1;
     if (!o->session.run.verbose)
         return 0;

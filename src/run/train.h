@@ -46,6 +46,7 @@ struct train {
     const struct run_options *options;
     struct job job;
     struct policy_lib policy;
+    bool has_peers; /* the policy is decentralized */
     struct cluster cluster;
     uint32_t servers; /* parameter servers; 0: none */
     struct views views;

@@ -96,3 +96,12 @@ has_own_accuracy() {
     expect 0 ctl run stop --wait
     finish "$pid"
 }
+
+@test "the plan of a decentralized run has no push and pull" {
+    blobs_job j.json
+    expect 0 train j.json --dry-run -p gossip
+    stdout_has "B per whole model that a worker takes from another"
+    [[ $output != *" push + "* ]]
+    expect 0 train j.json --dry-run -p bsp
+    stdout_has " push + "
+}
