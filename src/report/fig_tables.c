@@ -180,6 +180,11 @@ figures_overview(struct page *p, const struct run_data *a, size_t n)
         tiles(p, a);
     else
         comparison(p, a, n);
+    if (run_data_have_peers(a, n))
+        fputs("<p class=\"note wide\">In a decentralized run, updates are "
+              "mixes. Bytes count only what went over connections, not models "
+              "in shared memory, which workers on one machine use.</p>\n",
+              p->f);
     outcomes(p, a, n);
     html_section_end(p);
 }

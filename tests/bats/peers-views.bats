@@ -105,3 +105,13 @@ has_own_accuracy() {
     expect 0 train j.json --dry-run -p bsp
     stdout_has " push + "
 }
+
+@test "report: says what bytes and updates of a decentralized run are" {
+    made_up_run
+    expect 0 report run -o -
+    stdout_has "updates are mixes"
+    stdout_has "not models in shared memory"
+    expect 0 train run/job.json -q -r central -p bsp
+    expect 0 report central -o -
+    [[ $output != *"updates are mixes"* ]]
+}
