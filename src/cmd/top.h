@@ -52,6 +52,7 @@ struct top_past {
     uint64_t samples;
     struct top_past_worker {
         uint64_t iterations;
+        double present_s;
         double part[RUN_PARTS];
     } * worker; /* [n] */
     uint32_t n;

@@ -38,6 +38,7 @@ top_history_take(struct top_history *h, const struct run_stats *t, double now,
         if (i >= t->n)
             continue;
         w->iterations = t->worker[i].iterations;
+        w->present_s = run_stats_present_s(&t->worker[i], now);
         for (int k = 0; k < RUN_PARTS; k++)
             w->part[k] =
                 run_stats_part(&t->worker[i], (enum run_stats_part)k, now);
@@ -270,8 +271,8 @@ make_row(struct top_row *r, uint32_t rank, const struct top_source *s,
         past && rank < past->n && past->worker[rank].iterations <= w->iterations
             ? &past->worker[rank]
             : &none;
-    double since = past ? past->t : s->stats.started;
     double until = isnan(s->stats.ended) ? s->now : s->stats.ended;
+    double seconds = run_stats_present_s(w, until) - then->present_s;
     double all = 0;
 
     *r = (struct top_row){.rank = rank,
@@ -280,8 +281,8 @@ make_row(struct top_row *r, uint32_t rank, const struct top_source *s,
                           .staleness = w->staleness};
     str_escape(r->host, sizeof r->host, *w->host ? w->host : "-",
                *w->host ? strlen(w->host) : 1);
-    if (until > since)
-        r->rate = (double)(w->iterations - then->iterations) / (until - since);
+    if (seconds > 0)
+        r->rate = (double)(w->iterations - then->iterations) / seconds;
     for (int k = 0; k < RUN_PARTS; k++) {
         r->share[k] =
             run_stats_part(w, (enum run_stats_part)k, s->now) - then->part[k];

@@ -138,6 +138,12 @@ run_stats_present(const struct run_stats *t)
 }
 
 double
+run_stats_present_s(const struct run_stats_worker *w, double now)
+{
+    return w->present_s + (now > w->joined ? now - w->joined : 0);
+}
+
+double
 run_stats_waiting(const struct run_stats *t, double now)
 {
     double held = 0, present = 0, end = isnan(t->ended) ? now : t->ended;
@@ -147,9 +153,7 @@ run_stats_waiting(const struct run_stats *t, double now)
 
         held += isnan(t->ended) ? run_stats_part(w, RUN_WAIT, now)
                                 : w->part[RUN_WAIT];
-        present += w->present_s;
-        if (end > w->joined)
-            present += end - w->joined;
+        present += run_stats_present_s(w, end);
     }
     return present > 0 ? held / present : NAN;
 }

@@ -109,6 +109,8 @@ uint32_t run_stats_present(const struct run_stats *t);
 /* Share of the workers' time for which the policy held them, as in
  * summary.json; NaN before the start. */
 double run_stats_waiting(const struct run_stats *t, double now);
+/* Seconds for which the worker has taken part in the training, up to `now`. */
+double run_stats_present_s(const struct run_stats_worker *w, double now);
 /* Seconds of a part up to `now`, including the current wait. */
 double run_stats_part(const struct run_stats_worker *w, enum run_stats_part p,
                       double now);

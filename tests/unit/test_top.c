@@ -425,12 +425,40 @@ terminals(void)
     (void)fs_remove(run, NULL);
 }
 
+static void
+newcomers(void)
+{
+    struct top_source s;
+    struct top_history h = {.n = 0};
+    struct top_view v;
+    char run[32];
+
+    open_alive(&s, run);
+    s.stats.worker[10].joined = 6;
+    ok(top_view_make(&v, &s, NULL, NULL) == 0 && v.row[1].rate == 0.5,
+       "the rate of a newcomer is that since it joined");
+    top_view_release(&v);
+
+    is_int(top_history_take(&h, &s.stats, s.now, NULL), 0, "a window begins");
+    s.stats.worker[10].present_s = 3; /* it left at 9 s */
+    s.stats.worker[10].joined = 15;
+    s.stats.worker[10].iterations += 8;
+    s.now = 18;
+    ok(top_view_make(&v, &s, top_history_get(&h, s.now), NULL) == 0 &&
+           v.row[1].rate == 2,
+       "an absence within the window does not count");
+    top_view_release(&v);
+    top_history_release(&h);
+    top_source_close(&s);
+}
+
 int
 main(void)
 {
     sources();
     views();
     windows();
+    newcomers();
     sorting();
     pages();
     terminals();
