@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 #include <math.h>
+#include <string.h>
 
 static const char *const metrics[] = {
     "target_seconds", "final_accuracy", "best_accuracy", "samples_per_second",
@@ -38,7 +39,7 @@ measure(const struct experiment *s, const struct cell *c, const char *metric)
         return result_get(c->result, "bytes_pushed") +
                result_get(c->result, "bytes_pulled") +
                fmax(0, result_get(c->result, "bytes_exchanged")); /* or none */
-    if (metric == metrics[8] || metric == metrics[9])
+    if (!strcmp(metric, "own_accuracy") || !strcmp(metric, "distance"))
         return get_final(c->result, metric);
     return result_get(c->result, metric);
 }

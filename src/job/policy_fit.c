@@ -162,10 +162,9 @@ policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
     r.host = policy_host_new(&config, err);
     if (!r.host)
         return -1;
-    if (has_peers)
-        *has_peers = policy_host_has_peers(r.host);
-    result = policy_host_has_peers(r.host) ? take_steps(&r, err)
-                                           : policy_fit_check_central(j, err);
+    *has_peers = policy_host_has_peers(r.host);
+    result =
+        *has_peers ? take_steps(&r, err) : policy_fit_check_central(j, err);
     policy_host_free(r.host);
     return result;
 }

@@ -31,7 +31,7 @@ int policy_fit_check_exchange(const struct job *j, const struct exchange *x,
                               bool is_computing, struct err *err);
 
 /* Finds these conflicts before any process starts: creates the policy, and
- * leads a decentralized one through its first steps.  has_peers may be NULL. */
+ * leads a decentralized one through its first steps. */
 int policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
                         bool has_servers, bool *has_peers, struct err *err);
 
