@@ -159,6 +159,18 @@ snapshot_get_version(const struct snapshot *s)
     return s->version;
 }
 
+/* By the rule of checkpoint_load.  False: the snapshot lacks this state. */
+static bool
+restore_plane(const struct snapshot *s, struct store_plane to, size_t n_bytes)
+{
+    for (int i = 0; i < s->n_planes; i++)
+        if (!strcmp(s->plane[i].name, to.name)) {
+            memcpy(to.v, s->plane[i].v, n_bytes);
+            return true;
+        }
+    return s->updates == 0 && s->outer_updates == 0;
+}
+
 int
 snapshot_restore(const struct snapshot *s, const struct job *job,
                  struct store *store, struct assign *assign, struct err *err)
@@ -169,8 +181,9 @@ snapshot_restore(const struct snapshot *s, const struct job *job,
     struct jcur cursors;
     int r;
 
-    if (store_count_planes(store) != s->n_planes)
-        return err_set(err, ERR_CONFIG, "another optimizer than before");
+    for (int i = 0; i < store_count_planes(store); i++)
+        if (!restore_plane(s, store_get_plane(store, i), n_bytes))
+            return err_set(err, ERR_CONFIG, "another optimizer than before");
     r = json_doc_parse(&doc, "assignment", s->assignment.data,
                        s->assignment.len, err);
     if (r == 0) {
@@ -181,8 +194,6 @@ snapshot_restore(const struct snapshot *s, const struct job *job,
     if (r != 0)
         return -1;
     memcpy(store_edit(store), s->params->v, n_bytes);
-    for (int i = 0; i < s->n_planes; i++)
-        memcpy(store_get_plane(store, i).v, s->plane[i].v, n_bytes);
     optim_set_count(o, s->updates);
     if (store_get_outer(store))
         optim_set_count(store_get_outer(store), s->outer_updates);
