@@ -76,6 +76,12 @@ check_faults(struct chaos *c, bool ended_well)
     for (size_t i = 0; i < r->n_injected; i++) {
         struct injected_fault *s = &r->injected[i];
 
+        if (s->outcome == FAULT_OPEN && s->fault.action == CHAOS_SEVER &&
+            !s->noticed) {
+            s->outcome = FAULT_MISSED;
+            (void)str_printf(s->why, sizeof s->why,
+                             "no worker asked for its model");
+        }
         if (s->outcome == FAULT_OPEN)
             s->outcome = ended_well ? FAULT_OVERTAKEN : FAULT_LOST;
         done += s->outcome != FAULT_MISSED;
@@ -88,6 +94,10 @@ check_faults(struct chaos *c, bool ended_well)
     else if (list_undone(c, undone, sizeof undone) > 0)
         chaos_judge(r, CHAOS_CHECK_FAULTS, CHAOS_FAILED,
                     "never carried out: line %s of the schedule", undone);
+    else if (c->c->actions == 1U << CHAOS_SEVER && done == 0 &&
+             !c->processes.has_peers)
+        chaos_judge(r, CHAOS_CHECK_FAULTS, CHAOS_SKIPPED,
+                    "none was injected: sever needs a decentralized policy");
     else if (done == 0)
         chaos_judge(r, CHAOS_CHECK_FAULTS, CHAOS_SKIPPED,
                     "none was injected: take a longer run or a shorter --mtbf");

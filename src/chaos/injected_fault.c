@@ -70,11 +70,13 @@ shows_severed(const struct injected_fault *s, const struct event *e)
 {
     const json_t *cuts = json_object_get(e->at.v, "cut");
 
-    /* Of each pair the second worker is the one that did not give. */
-    for (size_t i = 0; i < json_array_size(cuts); i++)
-        if (json_integer_value(json_array_get(json_array_get(cuts, i), 1)) ==
-            s->fault.rank)
+    for (size_t i = 0; i < json_array_size(cuts); i++) {
+        const json_t *pair = json_array_get(cuts, i);
+
+        if (json_integer_value(json_array_get(pair, 0)) == s->fault.rank ||
+            json_integer_value(json_array_get(pair, 1)) == s->fault.rank)
             return true;
+    }
     return false;
 }
 

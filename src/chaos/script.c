@@ -187,6 +187,8 @@ read_action(struct words *w, struct fault *f, struct err *err)
     bool coordinator = chaos_is_coordinator(f->state);
 
     f->action = chaos_action_find(w->word);
+    if (f->action == CHAOS_SEVER && f->state != CHAOS_MIXING)
+        return unexpected(w, "the state mixing before this action", err);
     if (!chaos_action_fits(f->action, f->state))
         return unexpected(w, list_actions(f->state), err);
     next(w);

@@ -55,14 +55,17 @@ give(const struct peers *p, const struct peer_taker *t, const float *v)
 }
 
 /* The fault comes as late as it can: in a split mix when parts of the sum are
- * on their way. */
+ * on their way.  It lasts for all tries of the mix, so that no other one hides
+ * it. */
 static bool
-severs(struct peers *p, const struct peer_taker *t)
+severs(struct peers *p, struct peer *x)
 {
-    if (!p->must_sever || (p->mix.way == MSG_MIX_SPLIT && !t->want.is_sum))
-        return false;
-    p->must_sever = false;
-    return true;
+    if (p->must_sever &&
+        (p->mix.way != MSG_MIX_SPLIT || x->taker.want.is_sum)) {
+        p->must_sever = false;
+        x->severed_id = p->mix.attempt.id;
+    }
+    return x->severed_id == p->mix.attempt.id;
 }
 
 static void
@@ -77,7 +80,8 @@ answer(struct peers *p, const struct msg_partner *partner)
         (t->want.is_sum && p->stage == PEERS_SUMMING))
         return;
     t->has_want = false;
-    if (v && t->want.first + t->want.count <= r->end && !severs(p, t))
+    if (v && t->want.first + t->want.count <= r->end &&
+        !severs(p, p->peer[partner->rank]))
         give(p, t, v + t->want.first);
     else
         peer_conn_close(&t->from);

@@ -55,6 +55,7 @@ struct peer {
     uint32_t rank;
     struct peer_source source;
     struct peer_taker taker;
+    uint64_t severed_id; /* the mix in which SEVER has hit it as a taker */
 };
 
 enum peers_stage {

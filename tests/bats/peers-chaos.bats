@@ -96,6 +96,10 @@ survives() {
     blobs_job j.json
     echo 'worker held sever' >schedule
     expect 3 chaos --schedule schedule -r run j.json
+    stderr_has "the state mixing"
     echo 'worker mixing sever' >schedule
     expect 1 chaos --schedule schedule -r run j.json
+    expect 1 chaos --schedule schedule -r alone j.json -p gossip:share=0 --pace 5
+    expect 0 chaos --mtbf 0.01 --actions sever -r random j.json
+    stdout_has "sever needs a decentralized policy"
 }
