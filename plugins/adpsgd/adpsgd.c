@@ -114,11 +114,11 @@ adpsgd_on_event(void *self, const struct ebsp_event *e)
 {
     struct adpsgd *s = self;
 
-    if (e->kind == EBSP_EVENT_PUSH)
-        return on_push(s, e->worker);
+    if (peers_on_event(&s->peers, e) != 0)
+        return -1;
     if (e->kind == EBSP_EVENT_JOIN || e->kind == EBSP_EVENT_LEAVE)
         s->is_counted = false;
-    return peers_on_event(&s->peers, e);
+    return e->kind == EBSP_EVENT_PUSH ? on_push(s, e->worker) : 0;
 }
 
 static void
@@ -152,13 +152,14 @@ static const struct ebsp_option options[] = {
         .type = EBSP_OPTION_NUMBER,
         .maximum = 1,
     },
+    PEERS_OPTION_VERSION,
 };
 
 static const struct ebsp_policy adpsgd = {
     EBSP_POLICY_HEAD,
     .needs = PEERS_NEEDS,
     .name = "adpsgd",
-    .version = "1.0",
+    .version = "1.1",
     .summary = "no server, no waiting: average with a random neighbour",
     .options = options,
     .n_options = sizeof options / sizeof options[0],

@@ -4,6 +4,7 @@
 #include "act.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 bool
 peers_init(struct peers *p, const struct ebsp_host *host)
@@ -13,6 +14,7 @@ peers_init(struct peers *p, const struct ebsp_host *host)
                             (uint32_t)host->option_number(host->ctx, "steps"),
                         .peer = calloc(host->max_workers, sizeof *p->peer),
                         .edge = calloc(host->max_workers, sizeof *p->edge)};
+    p->is_version_1_0 = !strcmp(host->option_text(host->ctx, "version"), "1.0");
     return p->peer && p->edge;
 }
 
@@ -45,14 +47,18 @@ start(struct peers *p)
     return 0;
 }
 
-/* The next one at work, or else one that has finished, or EBSP_NO_WORKER. */
+/* The next one at work, or else one that has finished, or EBSP_NO_WORKER.  Each
+ * further try goes one worker on, because a link may be broken. */
 static uint32_t
 find_giver(const struct peers *p, uint32_t newcomer)
 {
     uint32_t n = p->host->max_workers, giver = EBSP_NO_WORKER;
+    uint32_t skip = p->n_present > 1 && !p->is_version_1_0
+                        ? p->peer[newcomer].n_tries % (p->n_present - 1)
+                        : 0;
 
     for (uint32_t i = (newcomer + 1) % n; i != newcomer; i = (i + 1) % n) {
-        if (p->peer[i].is_present)
+        if (p->peer[i].is_present && skip-- == 0)
             return i;
         if (p->peer[i].has_model)
             giver = i;
@@ -69,6 +75,7 @@ welcome(struct peers *p, uint32_t worker)
         if (act_mix(p->host, &copy, 1, 0) != 0)
             return -1;
         p->peer[worker].has_model = true;
+        p->peer[worker].n_tries++;
     }
     return peers_order(p, worker);
 }
@@ -100,6 +107,9 @@ peers_on_event(struct peers *p, const struct ebsp_event *e)
         p->n_present -= p->peer[e->worker].is_present;
         p->peer[e->worker].is_present = false;
         p->peer[e->worker].has_model &= e->reason == EBSP_LEAVE_FINISHED;
+        return 0;
+    case EBSP_EVENT_PUSH:
+        p->peer[e->worker].n_tries = 0;
         return 0;
     case EBSP_EVENT_SNAPSHOT:
         return snapshot(p);

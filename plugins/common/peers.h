@@ -10,17 +10,24 @@
 
 #define PEERS_NEEDS (EBSP_CAN_LOCAL_STEPS | EBSP_CAN_STAY | EBSP_CAN_PEERS)
 
-/* The entry of the table of options that peers_init reads. */
+/* The entries of the table of options that peers_init reads. */
 #define PEERS_OPTION_STEPS                                                     \
     {                                                                          \
         .name = "steps", .fallback = "1",                                      \
         .help = "local steps between two mixes", .type = EBSP_OPTION_INTEGER,  \
         .minimum = 1, .maximum = 4096,                                         \
     }
+#define PEERS_OPTION_VERSION                                                   \
+    {                                                                          \
+        .name = "version", .fallback = "1.1",                                  \
+        .help = "act as this version of the plugin, to repeat its runs",       \
+        .words = "1.0|1.1", .type = EBSP_OPTION_WORD,                          \
+    }
 
 struct peer {
     bool is_present;
-    bool has_model; /* also after it has finished */
+    bool has_model;   /* also after it has finished */
+    uint32_t n_tries; /* to give it a model, since its last push */
 };
 
 struct peers {
@@ -30,6 +37,7 @@ struct peers {
     struct ebsp_edge *edge; /* room for a snapshot */
     uint32_t n_present;
     bool is_started;
+    bool is_version_1_0; /* a newcomer always asks the next worker */
 };
 
 /* False: out of memory.  To be released in either case. */

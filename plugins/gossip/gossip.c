@@ -306,13 +306,14 @@ static const struct ebsp_option options[] = {
         .type = EBSP_OPTION_NUMBER,
         .maximum = 1,
     },
+    PEERS_OPTION_VERSION,
 };
 
 static const struct ebsp_policy gossip = {
     EBSP_POLICY_HEAD,
     .needs = PEERS_NEEDS | EBSP_CAN_PARTS,
     .name = "gossip",
-    .version = "1.0",
+    .version = "1.1",
     .summary = "no server: rounds of averaging with neighbours",
     .options = options,
     .n_options = sizeof options / sizeof options[0],

@@ -194,8 +194,7 @@ on_serving(struct worker_slot *w, const void *body, size_t n, struct err *err)
 }
 
 static int
-note_broken(const struct worker_slot *w, const struct msg_summed *m,
-            struct err *err)
+note_broken(struct worker_slot *w, const struct msg_summed *m, struct err *err)
 {
     struct coordinator *co = w->coordinator;
     const struct worker_slot *v;
@@ -208,6 +207,7 @@ note_broken(const struct worker_slot *w, const struct msg_summed *m,
                "worker %u (%s, %s) cannot reach worker %u (%s, %s): %s",
                w->rank, w->host, w->peering.address.host, v->rank, v->host,
                v->peering.address.host, m->why);
+    memcpy(w->peering.broken, co->peering.broken, sizeof w->peering.broken);
     return 0;
 }
 

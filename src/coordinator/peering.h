@@ -21,6 +21,7 @@ struct slot_peering {
     int64_t asked_ns;
     double square;       /* of its answer */
     bool is_in_snapshot; /* `push` has the model that it gave to the last one */
+    char broken[2 * WIRE_TEXT_CAP]; /* the last link that it has reported */
 };
 
 /* What waits for a snapshot. */
@@ -78,7 +79,8 @@ void peering_install(struct coordinator *co);
 /* peering_cuts.c */
 /* Of an exchange that is installed. */
 void peering_count_cuts(struct coordinator *co, const struct exchange *x);
-/* Cuts off a worker that cannot get its model, so that it joins anew. */
+/* Cuts off a worker that cannot get its model, so that it joins anew.  After
+ * some tries in a row it is lost. */
 void peering_start_over(struct worker_slot *w);
 /* At the end: warns of links that broke. */
 void peering_tell_cuts(const struct coordinator *co);

@@ -4,7 +4,8 @@
 #include "base/str.h"
 #include "coordinator/coordinator_impl.h"
 
-#define QUIET_NS (60 * NS_PER_S) /* between two warnings of a kind */
+#define QUIET_NS        (60 * NS_PER_S) /* between two warnings of a kind */
+#define MAX_START_OVERS 3               /* without a push */
 
 static bool
 may_warn(const struct coordinator *co, int64_t *quiet_until_ns)
@@ -50,7 +51,11 @@ peering_start_over(struct worker_slot *w)
     char text[sizeof co->peering.broken];
 
     str_printf(text, sizeof text, "it cannot get its model: %s",
-               co->peering.broken);
+               w->peering.broken);
+    if (w->cuts >= MAX_START_OVERS) {
+        coordinator_worker_lost(co, w, ERR_SYS, text);
+        return;
+    }
     if (may_warn(co, &co->peering.quiet_until.start_over_ns))
         log_warn(co->c.log, "server", "worker %u joins anew: %s", w->rank,
                  text);

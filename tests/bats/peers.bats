@@ -109,6 +109,7 @@ has_rate() {
     trains -p gossip --set optimizer.tracking=true
     expect 0 train --resume run -q --epochs 3 -p bsp --set optimizer.tracking=false \
         --set optimizer.momentum=0.5
+    replays
     expect 5 train --resume run -q --epochs 4 --set 'optimizer={"type":"adam","lr":0.01}'
     stderr_has "was saved with another optimizer"
 }
@@ -223,12 +224,21 @@ has_two_cuts() { (($(grep -c '"cut":\[\[[01],[01]\]\]' run/events.jsonl) >= 2));
 }
 
 @test "a newcomer that cannot get its model does not train on an old one" {
-    start_and_break -p gossip:topology=complete
+    start_and_break -p gossip:topology=complete -n 2
     kill -KILL "$(pid_of 0)"
-    wait_for log 'worker 0 .*cannot get its model' 60
+    wait_for run/events.jsonl '"lost".*cannot get its model' 60
     stop
     events_true '.[(map(.event) | index("leave")):] |
         all(.event != "release" or .rank != 0)'
+}
+
+@test "a newcomer asks another worker when it cannot reach the first" {
+    start_and_break -p gossip:topology=complete
+    kill -KILL "$(pid_of 0)"
+    wait_for run/events.jsonl '"edges":\[\[0,2,1\]\]' 60
+    stop
+    events_true 'map(select(.event == "lost")) | length == 1'
+    grep -q 'worker 0 joins anew: .*: worker 0 .* cannot reach worker 1' log
 }
 
 @test "a member that cannot get the mean is lost, and the run goes on" {

@@ -51,6 +51,15 @@ recorded() {
     done
 }
 
+@test "a run of version 1.0 of gossip keeps its rate and its givers in a replay" {
+    tar -xf "$BATS_TEST_DIRNAME/../stored/gossip-1.0.tar.xz"
+    run_ebsp replay gossip-1.0 --json
+    [ "$status" -eq 0 ] || stderr_has "(other data, processor, "
+    jq -en 'input | .alone == null' <<<"$output"
+    run_ebsp replay gossip-1.0 --policy gossip
+    stderr_has edges
+}
+
 @test "a run of version 1.0 of salf replays, too" {
     tar -xf "$BATS_TEST_DIRNAME/../stored/salf-1.0.tar.xz"
     run_ebsp replay salf-1.0 --json

@@ -116,6 +116,13 @@ test_groups(void)
     is_str(play("0123"), "0<013 1<012 2<123 3<023 ", "and shrinks to a ring");
     begin("gossip:loss=1", 2);
     is_str(play("01"), "0<0 1<1 ", "edges fail");
+    begin("adpsgd", 3);
+    is_str(play("-0+0.-0+0.-0+0."), "0<1 R0k 0<2 R0k 0<1 R0k ",
+           "a newcomer that never pushes asks the others in turn");
+    play("0.");
+    is_str(play("-0+0."), "0<1 R0k ", "after a push the next one again");
+    begin("gossip:version=1.0", 3);
+    is_str(play("-0+0.-0+0."), "0<1 R0k 0<1 R0k ", "version 1.0 always did");
 }
 
 /* Base of three leaves one position alone in each step.  Workers 1 and 3 come
