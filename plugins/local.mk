@@ -71,6 +71,7 @@ plugins_elasticbsp_so_LDADD =
 
 policy_PROGRAMS += plugins/local.so
 plugins_local_so_SOURCES = plugins/local/local.c plugins/act.h plugins/steps.h \
+	plugins/versions.h \
 	plugins/local/handover.c plugins/local/handover.h
 plugins_local_so_CFLAGS = $(PLUGIN_CFLAGS)
 plugins_local_so_LDFLAGS = $(PLUGIN_LDFLAGS)

@@ -271,7 +271,7 @@ static const struct ebsp_option options[] = {
         .minimum = 0,
         .maximum = 1,
     },
-    SPLIT_VERSION_OPTION_OF(BALANCE_VERSION, "1.0|1.1|1.2"),
+    VERSION_OPTION(BALANCE_VERSION, "1.0|1.1|1.2"),
 };
 
 static const struct ebsp_policy balance = {

@@ -4,7 +4,6 @@
 #include "act.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 bool
 peers_init(struct peers *p, const struct ebsp_host *host)
@@ -14,7 +13,7 @@ peers_init(struct peers *p, const struct ebsp_host *host)
                             (uint32_t)host->option_number(host->ctx, "steps"),
                         .peer = calloc(host->max_workers, sizeof *p->peer),
                         .edge = calloc(host->max_workers, sizeof *p->edge)};
-    p->is_version_1_0 = !strcmp(host->option_text(host->ctx, "version"), "1.0");
+    p->is_version_1_0 = version_is(host, "1.0");
     return p->peer && p->edge;
 }
 

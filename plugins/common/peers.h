@@ -4,7 +4,7 @@
 #ifndef EBSP_PLUGINS_PEERS_H
 #define EBSP_PLUGINS_PEERS_H
 
-#include <ebsp/policy.h>
+#include "versions.h"
 
 #include <stdbool.h>
 
@@ -17,12 +17,7 @@
         .help = "local steps between two mixes", .type = EBSP_OPTION_INTEGER,  \
         .minimum = 1, .maximum = 4096,                                         \
     }
-#define PEERS_OPTION_VERSION                                                   \
-    {                                                                          \
-        .name = "version", .fallback = "1.1",                                  \
-        .help = "act as this version of the plugin, to repeat its runs",       \
-        .words = "1.0|1.1", .type = EBSP_OPTION_WORD,                          \
-    }
+#define PEERS_OPTION_VERSION VERSION_OPTION("1.1", "1.0|1.1")
 
 struct peer {
     bool is_present;

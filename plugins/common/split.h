@@ -4,18 +4,13 @@
 #define EBSP_COMMON_SPLIT_H
 
 #include "common/cost.h"
+#include "versions.h"
 
 /* Version 1.0 of the plugins rounds real parts, never corrects them for less
  * than `gain`, and ignores `most` while it measures.  Its runs replay by this
  * option. */
 #define SPLIT_VERSION        "1.1"
-#define SPLIT_VERSION_OPTION SPLIT_VERSION_OPTION_OF(SPLIT_VERSION, "1.0|1.1")
-#define SPLIT_VERSION_OPTION_OF(newest, all)                                   \
-    {                                                                          \
-        .name = "version", .fallback = (newest),                               \
-        .help = "act as this version of the plugin, to repeat its runs",       \
-        .words = (all), .type = EBSP_OPTION_WORD,                              \
-    }
+#define SPLIT_VERSION_OPTION VERSION_OPTION(SPLIT_VERSION, "1.0|1.1")
 
 struct part {
     struct cost_line cost;

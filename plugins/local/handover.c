@@ -148,11 +148,11 @@ handover_on_event(struct handover *h, const struct ebsp_event *e)
 }
 
 int32_t
-handover_add(struct handover *h, uint32_t worker, double weight)
+handover_add(struct handover *h, uint32_t worker, double weight, double rate)
 {
     h->holder[worker].stamp = 2 * h->rounds + 1;
     h->holder[worker].weight = weight;
-    return act_add(h->host, worker, 1);
+    return act_add(h->host, worker, rate);
 }
 
 void

@@ -18,8 +18,9 @@ void handover_free(struct handover *h);
 
 /* To be called first at every event; answers SNAPSHOT. */
 int32_t handover_on_event(struct handover *h, const struct ebsp_event *e);
-/* At the end of a round: a push is part of its mean. */
-int32_t handover_add(struct handover *h, uint32_t worker, double weight);
+/* At the end of a round: `rate` times a push is part of its mean. */
+int32_t handover_add(struct handover *h, uint32_t worker, double weight,
+                     double rate);
 /* Keeps the order of a member of the next round. */
 void handover_order(struct handover *h, uint32_t worker,
                     struct ebsp_action how);

@@ -10,6 +10,7 @@
 #include "act.h"
 #include "handover.h"
 #include "steps.h"
+#include "versions.h"
 
 #include <stdbool.h>
 #include <stdlib.h>
@@ -41,6 +42,7 @@ struct local {
     int64_t limit_ns;
     double share, quorum, cycle, plateau, from, threshold;
     bool is_equal, is_fresh;
+    bool weighs_rest; /* see get_rate */
 
     struct handover *handover; /* NULL: via the server */
     struct worker *worker;
@@ -48,6 +50,8 @@ struct local {
     struct ebsp_edge *edge; /* room for a mix */
     uint32_t n_present, n_working, n_pushed;
     bool is_started;
+    bool has_run_out;   /* a worker has found no more samples */
+    uint32_t n_usual;   /* pushes of the last round before that */
     uint64_t n_rounds;  /* that have ended */
     bool is_early;      /* the round began before `from` */
     bool is_ending;     /* threshold: members stop at their next push */
@@ -98,6 +102,7 @@ read_options(struct local *s, const struct ebsp_host *host)
     s->threshold = host->option_number(host->ctx, "threshold");
     s->is_equal = host->option_text(host->ctx, "weight")[0] == 'e';
     s->is_fresh = host->option_text(host->ctx, "state")[0] == 'f';
+    s->weighs_rest = s->quorum < 1 && !version_is(host, "1.0");
     if (s->limit_ns > 0 && (s->cycle < 1 || s->plateau > 0 ||
                             host->option_number(host->ctx, "epochs") > 0))
         return "limit does not go with epochs, cycle or plateau";
@@ -257,12 +262,23 @@ watch_progress(struct local *s, double progress, uint64_t orders)
     s->progress = progress;
 }
 
+/* How far the round moves the model.  The samples of the last dropped pushes
+ * make rounds of one or two members, which at the full rate would pull the
+ * final model to their data. */
+static double
+get_rate(const struct local *s)
+{
+    return s->weighs_rest && s->has_run_out && s->n_pushed < s->n_usual
+               ? (double)s->n_pushed / s->n_usual
+               : 1;
+}
+
 static int32_t
 add(struct local *s, uint32_t worker)
 {
     double weight = s->worker[worker].weight;
 
-    return s->handover ? handover_add(s->handover, worker, weight)
+    return s->handover ? handover_add(s->handover, worker, weight, get_rate(s))
                        : act_add(s->host, worker, weight);
 }
 
@@ -270,7 +286,7 @@ static int32_t
 end_round(struct local *s, double progress)
 {
     uint64_t orders = 1;
-    double sum = 0;
+    double sum = 0, rate = get_rate(s);
     uint32_t n = 0;
 
     for (uint32_t i = 0; i < s->host->max_workers; i++) {
@@ -289,6 +305,8 @@ end_round(struct local *s, double progress)
         else if (add(s, i) != 0)
             return -1;
     }
+    if (!s->has_run_out)
+        s->n_usual = s->n_pushed;
     s->n_working = s->n_pushed = 0;
     watch_progress(s, progress, orders);
     if (s->plateau > 0 && !s->is_early)
@@ -296,7 +314,7 @@ end_round(struct local *s, double progress)
     if (s->handover)
         return 0;
     return n > 0 ? act_mix(s->host, s->edge, n, EBSP_MIX_OUTER)
-                 : act_commit(s->host, 1 / sum);
+                 : act_commit(s->host, rate / sum);
 }
 
 /* After each event: ends the round and begins the next one when it is time. */
@@ -396,6 +414,7 @@ local_on_event(void *self, const struct ebsp_event *e)
         r = on_push(s, e);
         break;
     case EBSP_EVENT_LEAVE:
+        s->has_run_out |= e->reason == EBSP_LEAVE_FINISHED;
         on_leave(s, &s->worker[e->worker]);
         break;
     default:
@@ -500,13 +519,14 @@ static const struct ebsp_option options[] = {
         .words = "server|worker",
         .type = EBSP_OPTION_WORD,
     },
+    VERSION_OPTION("1.1", "1.0|1.1"),
 };
 
 static const struct ebsp_policy local = {
     EBSP_POLICY_HEAD,
     .needs = EBSP_CAN_LOCAL_STEPS | EBSP_CAN_STAY,
     .name = "local",
-    .version = "1.0",
+    .version = "1.1",
     .summary = "rounds of local steps, then the mean of the models",
     .options = options,
     .n_options = sizeof options / sizeof options[0],

@@ -4,10 +4,10 @@
  * the gradient of the last ones.  An event takes O(1), the end of a round
  * O(workers). */
 #include "round.h"
+#include "versions.h"
 
 #include <math.h>
 #include <stdlib.h>
-#include <string.h>
 
 #define MAX_DEADLINE_NS 3.6e12
 #define MEASURED_ROUNDS 5   /* the first is cold, others may be disturbed */
@@ -45,8 +45,7 @@ salf_create(const struct ebsp_host *host)
             (int64_t)ceil(host->option_number(host->ctx, "deadline") * 1e6);
         s->wait = host->option_number(host->ctx, "wait");
         s->is_covered = host->option_text(host->ctx, "divide")[0] == 'c';
-        s->is_version_1_0 =
-            strcmp(host->option_text(host->ctx, "version"), "1.0") == 0;
+        s->is_version_1_0 = version_is(host, "1.0");
         s->round.host = host;
         s->round.state = calloc(host->max_workers, 1);
         s->time_ns = calloc(host->max_workers, sizeof *s->time_ns);
@@ -162,13 +161,7 @@ static const struct ebsp_option options[] = {
         .words = "covered|all",
         .type = EBSP_OPTION_WORD,
     },
-    {
-        .name = "version",
-        .fallback = "1.1",
-        .help = "act as this version of the plugin, to repeat its runs",
-        .words = "1.0|1.1",
-        .type = EBSP_OPTION_WORD,
-    },
+    VERSION_OPTION("1.1", "1.0|1.1"),
 };
 
 static const struct ebsp_policy salf = {

@@ -81,6 +81,17 @@ survives() {
     live local:steps=7,cycle=0.25,quorum=0.5
 }
 
+@test "local: a last round of one member moves the model by that member's share" {
+    local policy=local:steps=24,quorum=0.75 # one round takes all samples
+    job
+    live "$policy"
+    events commit 'map(.pushes) == [3, 1] and (.[1].weight / .[0].weight - 1 | fabs) < 1e-9'
+    live "$policy,via=worker"
+    events add 'map(.weight) == [1, 1, 1, 1 / 3]'
+    live "$policy,via=worker,version=1.0"
+    events add 'map(.weight) == [1, 1, 1, 1]'
+}
+
 @test "local: a limit ends the orders of a live run" {
     job
     live local:limit=5 --pace 2 --slow 0:3

@@ -64,9 +64,10 @@ test_refused(void)
         {"[]", "expected an object"},
         {"{}", "do: expected a string, got nothing"},
         {"{\"do\":1}", "do: expected a string, got 1"},
-        {"{\"do\":\"halt\"}", "expected one of status, checkpoint, stop, "
-                              "add-worker, remove-worker, cut, sever, slow, pace, "
-                              "net, got \"halt\""},
+        {"{\"do\":\"halt\"}",
+         "expected one of status, checkpoint, stop, "
+         "add-worker, remove-worker, cut, sever, slow, pace, "
+         "net, got \"halt\""},
         {"{\"do\":\"status\",\"rank\":1}", "rank: unknown key"},
         {"{\"do\":\"stop\",\"wiat\":1}", "did you mean \"wait\"?"},
         {"{\"do\":\"stop\",\"do\":\"stop\"}", "duplicate"},
