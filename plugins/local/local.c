@@ -51,12 +51,13 @@ struct local {
     uint32_t n_present, n_working, n_pushed;
     bool is_started;
     bool has_run_out;   /* a worker has found no more samples */
-    uint32_t n_usual;   /* pushes of the last round before that */
+    uint32_t n_usual;   /* the quorum of the last round drawn before that */
     uint64_t n_rounds;  /* that have ended */
     bool is_early;      /* the round began before `from` */
     bool is_ending;     /* threshold: members stop at their next push */
     double progress;    /* at the end of the last round */
     double rounds_left; /* then, estimated */
+    double stride;      /* the most progress that a round has made */
     uint64_t stretch;   /* factor of the steps, from plateaus */
     double loss_sum, loss_steps; /* of this round */
     double last_loss;            /* mean of the one before; 0: unknown */
@@ -223,6 +224,8 @@ begin_round(struct local *s, double progress)
     s->is_ending = s->is_early = progress < s->from;
     s->loss_sum = s->loss_steps = 0;
     draw_members(s);
+    if (!s->has_run_out)
+        s->n_usual = (uint32_t)ceil(s->quorum * s->n_working - 1e-9);
     for (uint32_t i = 0; i < s->host->max_workers; i++) {
         struct worker *w = &s->worker[i];
 
@@ -266,19 +269,21 @@ watch_progress(struct local *s, double progress, uint64_t orders)
  * make rounds of one or two members, which at the full rate would pull the
  * final model to their data. */
 static double
-get_rate(const struct local *s)
+get_rate(const struct local *s, double progress)
 {
-    return s->weighs_rest && s->has_run_out && s->n_pushed < s->n_usual
+    bool is_rest = s->has_run_out && 1 - progress <= 2 * s->stride;
+
+    return s->weighs_rest && is_rest && s->n_pushed < s->n_usual
                ? (double)s->n_pushed / s->n_usual
                : 1;
 }
 
 static int32_t
-add(struct local *s, uint32_t worker)
+add(struct local *s, uint32_t worker, double rate)
 {
     double weight = s->worker[worker].weight;
 
-    return s->handover ? handover_add(s->handover, worker, weight, get_rate(s))
+    return s->handover ? handover_add(s->handover, worker, weight, rate)
                        : act_add(s->host, worker, weight);
 }
 
@@ -286,8 +291,12 @@ static int32_t
 end_round(struct local *s, double progress)
 {
     uint64_t orders = 1;
-    double sum = 0, rate = get_rate(s);
+    double sum = 0, rate;
     uint32_t n = 0;
+
+    if (s->n_rounds > 0)
+        s->stride = fmax(s->stride, progress - s->progress);
+    rate = get_rate(s, progress);
 
     for (uint32_t i = 0; i < s->host->max_workers; i++) {
         struct worker *w = &s->worker[i];
@@ -302,11 +311,10 @@ end_round(struct local *s, double progress)
         if (s->threshold > 0)
             s->edge[n++] =
                 (struct ebsp_edge){EBSP_SERVER, i, 1.0 / s->n_pushed};
-        else if (add(s, i) != 0)
+        else if (add(s, i, rate) != 0)
             return -1;
     }
-    if (!s->has_run_out)
-        s->n_usual = s->n_pushed;
+
     s->n_working = s->n_pushed = 0;
     watch_progress(s, progress, orders);
     if (s->plateau > 0 && !s->is_early)

@@ -90,6 +90,9 @@ survives() {
     events add 'map(.weight) == [1, 1, 1, 1 / 3]'
     live "$policy,via=worker,version=1.0"
     events add 'map(.weight) == [1, 1, 1, 1]'
+    # Worker 0 does most of its shard alone: only the end of that counts less.
+    live local:steps=1,quorum=0.75,weight=equal --set assignment.type=iid --pace 1 --slow 0:100
+    events commit 'map(select(.pushes == 1).weight) | first == 1 and last == 1 / 3'
 }
 
 @test "local: a limit ends the orders of a live run" {
