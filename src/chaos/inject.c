@@ -204,7 +204,7 @@ hold_in_mix(const struct chaos *c, const struct injected_fault *s)
     return false;
 }
 
-/* Asks the coordinator to cut or sever a connection, as a broken network would.
+/* Asks the coordinator to drop a connection, as a broken network would.
  */
 static int
 disconnect(const struct chaos *c, const struct fault *f, struct err *err)

@@ -191,7 +191,7 @@ uint32_t coordinator_get_lead(const struct coordinator *co);
 /* Workers have ranks 0..count-1; some may be absent. */
 uint32_t coordinator_get_worker_count(const struct coordinator *co);
 void coordinator_get_worker(const struct coordinator *co, uint32_t rank,
-                            struct coordinator_worker *w);
+                            struct coordinator_worker *to);
 
 /* Called on the loop after each evaluation and when the phase changes. */
 typedef void coordinator_news_fn(void *ctx);

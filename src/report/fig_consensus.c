@@ -85,11 +85,12 @@ put_curves(struct buf *b, const struct run_data *a, size_t n,
     const char *comma = v->has_band ? ", " : "plot ";
 
     for (size_t k = 0; k < n * N_LINES; k++)
-        put_points(b, k, v->get(&a[k / N_LINES], k % N_LINES), unit, v->scale);
+        put_points(b, k, v->get(&a[k / N_LINES], (int)(k % N_LINES)), unit,
+                   v->scale);
     if (v->has_band)
         put_band(b, &a->peers, unit);
     for (size_t k = 0; k < n * N_LINES; k++) {
-        const struct curve *c = v->get(&a[k / N_LINES], k % N_LINES);
+        const struct curve *c = v->get(&a[k / N_LINES], (int)(k % N_LINES));
 
         if (c->n == 0)
             continue;

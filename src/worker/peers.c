@@ -167,7 +167,7 @@ peers_free(struct peers *p)
 {
     if (!p)
         return;
-    for (uint32_t i = 0; i < p->n_ranks; i++) {
+    for (uint32_t i = 0; p->peer && i < p->n_ranks; i++) {
         if (p->peer[i])
             peer_source_release(p->peer[i]);
         mem_free(p->peer[i]);
