@@ -61,7 +61,7 @@ help_options() {
     [ "$(offers train lenet5-)" = "lenet5-digits lenet5-mnist" ]
     [ "$(offers bench x --scenario=equal,node)" = node-lost ]
     [ "$(offers train --tls=)" = "auto always" ]
-    [ "$(offers chaos --actions kill,)" = "kill stop cut" ]
+    [ "$(offers chaos --actions kill,)" = "kill stop cut sever" ]
     [ "$(offers zipline -a n)" = naive ]
     [ "$(offers top --sort st)" = "state staleness" ]
 }
