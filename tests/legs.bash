@@ -4,10 +4,12 @@
 #
 #   legs_into FOLDER                  where logs go
 #   leg NAME FOLDER COMMAND...        as many as there are
-#   legs_end                          "N passed, N failed"; 1 when any failed
+#   legs_end                          the slowest tests, then "N passed, N failed";
+#                                     status 1 when any failed
 
 legs_into() {
     logs=$1 passed=0 failed=0 skipped=0
+    : >"$logs/times"
 }
 
 # results FOLDER: the files that automake's TAP driver wrote, those of other
@@ -24,14 +26,31 @@ explain() {
         END { exit !shown }' "$1" || tail -n 20 "$1"
 }
 
+# times_of TEST NAME: a line "SECONDS NAME: CASE" for each case that BATS has
+# timed in TEST.log, else one line "SECONDS NAME" for the whole test.
+times_of() {
+    awk -v name="$2" '
+        /^(not )?ok / && match($0, / in [0-9]+ms/) {
+            seconds = substr($0, RSTART + 4, RLENGTH - 6) / 1000
+            $0 = substr($0, 1, RSTART - 1)
+            sub(/^(not )?ok [0-9]+ /, "")
+            printf "%6.1f %s: %s\n", seconds, name, $0
+            cases++
+        }
+        $1 == ":seconds:" && !cases { printf "%6.1f %s\n", $2, name }' \
+        "$1.log" "$1.trs"
+}
+
 # tally FOLDER: adds up the results below it, shows what failed.
 tally() {
-    local file bad p=0 f=0 s=0
+    local file name bad p=0 f=0 s=0
     while read -r file; do
         p=$((p + $(grep -cE '^:test-result: (PASS|XFAIL)' "$file" || true)))
         s=$((s + $(grep -c '^:test-result: SKIP' "$file" || true)))
         bad=$(grep -cE '^:test-result: (FAIL|XPASS|ERROR)' "$file" || true)
         f=$((f + bad))
+        name=${file#"$logs/"}
+        times_of "${file%.trs}" "${name%.trs}" >>"$logs/times"
         if ((bad)); then
             echo "--- ${file#"$1/"}"
             grep -E '^:test-result: (FAIL|XPASS|ERROR)' "$file"
@@ -71,6 +90,11 @@ leg() {
 }
 
 legs_end() {
+    if [ -s "$logs/times" ]; then
+        printf '\n== the slowest tests, in seconds\n'
+        LC_ALL=C sort -rn -o "$logs/times" "$logs/times"
+        head -n 20 "$logs/times"
+    fi
     printf '\n%d s in all, logs in %s\n' "$SECONDS" "$logs"
     if ((skipped)); then
         echo "$passed passed, $failed failed, $skipped skipped"

@@ -288,7 +288,7 @@ LINT_TESTS = \
 TIDY_TESTS = tests/lint/tidy.sh
 
 EXTRA_DIST += $(BATS_TESTS) $(LINT_TESTS) $(TIDY_TESTS) \
-	tests/unit/tap.h tests/fuzz/corpus tests/variant tests/suppressions \
+	tests/unit/tap.h tests/fuzz/corpus tests/timed tests/variant tests/suppressions \
 	tests/lint/lint.bash tests/lint/analyzer.h tests/bats/ebsp.bash tests/bats/run-bats
 
 if FUZZING
@@ -302,7 +302,8 @@ endif
 # How a test is run.  None may hang: a C test is stopped by timeout(1), a BATS
 # test by BATS itself.  Tests run beside each other, so OpenMP's threads that
 # have nothing to do must not spin.
-TAP_DRIVER = env AM_TAP_AWK='$(AWK)' $(SHELL) $(top_srcdir)/build-aux/tap-driver.sh
+TAP_DRIVER = env AM_TAP_AWK='$(AWK)' bash $(srcdir)/tests/timed \
+	$(SHELL) $(top_srcdir)/build-aux/tap-driver.sh
 LOG_DRIVER = $(TAP_DRIVER)
 LOG_COMPILER = timeout
 AM_LOG_FLAGS = -k 5 $${EBSP_TEST_LIMIT:-300}
