@@ -25,7 +25,7 @@ told() {
 }
 
 @test "the page has the events and keys that the source writes" {
-    cat "$EBSP_SRCDIR"/src/*/*.c | perl -0777 -ne '
+    find "$EBSP_SRCDIR/src" -name '*.c' -exec cat {} + | perl -0777 -ne '
         %helper = /^(put_outcome|peering_tell_undone)\((.*?)^}/gms;
         while (/events_begin\([^;]*?,\s*"(\w+)"\)(.*?)events_end/gs) {
             ($event, $body) = ($1, $2);
