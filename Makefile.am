@@ -75,6 +75,9 @@ include src/io/local.mk
 include src/policy/local.mk
 include src/job/local.mk
 include src/metrics/local.mk
+include src/checkpoint/local.mk
+include src/ledger/local.mk
+include src/step/local.mk
 include src/coordinator/local.mk
 include src/paramserver/local.mk
 include src/worker/local.mk

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "base/vec.h"
-#include "coordinator/checkpoint.h"
+#include "checkpoint/checkpoint.h"
 #include "job/share.h"
 #include "nn/tensors.h"
 

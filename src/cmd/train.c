@@ -13,9 +13,9 @@
 #include "cmd/plan.h"
 #include "cmd/session.h"
 #include "cmd/views_options.h"
-#include "coordinator/init_from.h"
 #include "experiment/advice.h"
 #include "job/tuning.h"
+#include "ledger/init_from.h"
 #include "run/servers.h"
 
 #include <errno.h>

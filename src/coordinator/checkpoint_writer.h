@@ -8,7 +8,7 @@
 #define EBSP_COORDINATOR_CHECKPOINT_WRITER_H
 
 #include "base/err.h"
-#include "coordinator/checkpoint.h"
+#include "checkpoint/checkpoint.h"
 #include "io/loop.h"
 
 #include <stdbool.h>

@@ -6,7 +6,7 @@
 #define EBSP_COORDINATOR_EVAL_THREAD_H
 
 #include "base/err.h"
-#include "coordinator/best.h"
+#include "checkpoint/best.h"
 #include "io/loop.h"
 #include "job/evaluate.h"
 #include "store/store.h"

@@ -3,10 +3,6 @@ libebsp_a_SOURCES += \
 	src/coordinator/actions.c \
 	src/coordinator/admin.c \
 	src/coordinator/bad_push.c \
-	src/coordinator/best.c src/coordinator/best.h \
-	src/coordinator/checkpoint.c src/coordinator/checkpoint.h \
-	src/coordinator/checkpoint_impl.h \
-	src/coordinator/checkpoint_read.c \
 	src/coordinator/checkpoint_writer.c src/coordinator/checkpoint_writer.h \
 	src/coordinator/checkpointing.c \
 	src/coordinator/control.c src/coordinator/control.h \
@@ -16,17 +12,9 @@ libebsp_a_SOURCES += \
 	src/coordinator/coordinator_impl.h \
 	src/coordinator/dataset_sender.c src/coordinator/dataset_sender.h \
 	src/coordinator/deadlines.c \
-	src/coordinator/dealer.c src/coordinator/dealer.h \
 	src/coordinator/emulation.c \
 	src/coordinator/ending.c \
 	src/coordinator/eval_thread.c src/coordinator/eval_thread.h \
-	src/coordinator/init_from.c src/coordinator/init_from.h \
-	src/coordinator/init_input.c src/coordinator/init_input.h \
-	src/coordinator/init_match.c src/coordinator/init_match.h \
-	src/coordinator/ledger.c src/coordinator/ledger.h \
-	src/coordinator/ledger_impl.h \
-	src/coordinator/ledger_peers.c \
-	src/coordinator/manifest.c src/coordinator/manifest.h \
 	src/coordinator/membership.c \
 	src/coordinator/mix_event.c src/coordinator/mix_event.h \
 	src/coordinator/mixing.c \
@@ -46,7 +34,6 @@ libebsp_a_SOURCES += \
 	src/coordinator/push_limits.c src/coordinator/push_limits.h \
 	src/coordinator/pushes.c \
 	src/coordinator/remote_store.c \
-	src/coordinator/share.c \
 	src/coordinator/summary.c \
 	src/coordinator/transfer.c \
 	src/coordinator/worker_slot.c

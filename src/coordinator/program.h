@@ -7,7 +7,7 @@
 #ifndef EBSP_COORDINATOR_PROGRAM_H
 #define EBSP_COORDINATOR_PROGRAM_H
 
-#include "coordinator/dealer.h"
+#include "ledger/dealer.h"
 #include "wire/msg_program.h"
 
 struct coordinator;

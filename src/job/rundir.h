@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The run directory; see ebsp-run(5).  Handles names only:
- * coordinator/checkpoint.h reads and writes checkpoints. */
+ * checkpoint/checkpoint.h reads and writes checkpoints. */
 #ifndef EBSP_JOB_RUNDIR_H
 #define EBSP_JOB_RUNDIR_H
 

@@ -30,7 +30,7 @@ struct optim_config {
     double clip_norm;  /* limit of the L2 norm, after clip_value; 0: off */
     uint32_t n_groups; /* above 0: a program's optimizer, see below */
     bool scaled;       /* "outer", sgd: momentum in units of the local rate */
-    /* For sgd under decentralized policies: worker/replica.c applies them. */
+    /* For sgd under decentralized policies: step/replica.c applies them. */
     double movement; /* momentum of the model's movement; `momentum` is 0 */
     bool tracking;
 };

@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "base/str.h"
-#include "coordinator/checkpoint.h"
+#include "checkpoint/checkpoint.h"
 #include "coordinator/control.h"
 #include "coordinator/coordinator.h"
 #include "data/serialized.h"

@@ -7,9 +7,9 @@
 #ifndef EBSP_SIM_LEARNER_H
 #define EBSP_SIM_LEARNER_H
 
-#include "coordinator/ledger.h"
 #include "job/evaluate.h"
 #include "job/job.h"
+#include "ledger/ledger.h"
 #include "policy/host.h"
 
 struct err;

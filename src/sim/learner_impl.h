@@ -4,7 +4,7 @@
 #define EBSP_SIM_LEARNER_IMPL_H
 
 #include "sim/learner.h"
-#include "worker/compute.h"
+#include "step/compute.h"
 
 /* An emulated worker: its own parts of `compute`, which it lends to the shared
  * network for its turn. */

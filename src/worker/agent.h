@@ -13,8 +13,8 @@
 #include "base/buf.h"
 #include "io/loop.h"
 #include "launch/guard.h"
+#include "step/compute.h"
 #include "wire/msg_program.h"
-#include "worker/compute.h"
 #include "worker/emulator.h"
 #include "worker/packet_in.h"
 

@@ -7,7 +7,7 @@
 #define EBSP_WORKER_COMPUTE_THREAD_H
 
 #include "io/loop.h"
-#include "worker/compute.h"
+#include "step/compute.h"
 
 #include <stdbool.h>
 

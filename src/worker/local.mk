@@ -4,16 +4,12 @@ libebsp_a_SOURCES += \
 	src/worker/agent_env.c \
 	src/worker/agent_socket.c \
 	src/worker/agent_step.c \
-	src/worker/compressor.c src/worker/compressor.h \
-	src/worker/compute.c src/worker/compute.h \
 	src/worker/compute_thread.c src/worker/compute_thread.h \
 	src/worker/dataset_fetch.c src/worker/dataset_fetch.h \
 	src/worker/emulation_update.c \
 	src/worker/emulator.c src/worker/emulator.h \
 	src/worker/engine.c \
-	src/worker/gradient_progress.c src/worker/gradient_progress.h \
 	src/worker/handshake.c src/worker/handshake.h \
-	src/worker/model.c src/worker/model.h \
 	src/worker/packet_in.c src/worker/packet_in.h \
 	src/worker/peer_mix.c \
 	src/worker/peer_source.c \
@@ -26,8 +22,6 @@ libebsp_a_SOURCES += \
 	src/worker/probe_program.c \
 	src/worker/probe_speed.c \
 	src/worker/receive.c \
-	src/worker/replica.c src/worker/replica.h \
-	src/worker/replica_mix.c \
 	src/worker/send.c \
 	src/worker/server_links.c \
 	src/worker/worker.c src/worker/worker.h \

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "data/prepared.h"
-#include "worker/compute.h"
+#include "step/compute.h"
 #include "worker/probe_impl.h"
 
 #include <ebsp/policy.h>

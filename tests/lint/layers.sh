@@ -7,12 +7,10 @@
 # Module, then the modules it may include besides itself: never upward, never
 # sideways, and downward only where it is written here.  `ebsp` is the policy
 # ABI, `plugins` the pure libraries below plugins/ (zipline).  A name with a
-# slash is one header: training in virtual time takes the worker's step and the
-# coordinator's ledger and checkpoints, nothing else of those modules; a job
-# reads the numbers of an emulated link, which have no socket.  A parameter
-# server is started as a worker.  An experiment is a matrix of runs, some of them
-# simulated: so sim lies below it, not beside it.  main undoes first what OpenMP
-# did before it began.
+# slash is one header: a job reads the numbers of an emulated link, which have
+# no socket.  A parameter server is started as a worker.  An experiment is a
+# matrix of runs, some of them simulated: so sim lies below it, not beside it.
+# main undoes first what OpenMP did before it began.
 modules='
 base
 wire        base ebsp
@@ -26,11 +24,14 @@ data        base nn image table
 policy      base ebsp
 job         base nn codec data policy io/link.h wire/frame.h ebsp
 store       base wire nn
-coordinator base wire io nn codec data policy job store ebsp
+checkpoint  base nn policy job store wire/frame.h
+ledger      base wire nn data policy job checkpoint store ebsp
+step        base wire nn codec data job
+coordinator base wire io nn codec data policy job ledger checkpoint store ebsp
 paramserver base wire io nn job store
-worker      base wire io nn codec data job client/packet.h launch/guard.h launch/proc.h paramserver/param_server.h
+worker      base wire io nn codec data job step client/packet.h launch/guard.h launch/proc.h paramserver/param_server.h
 launch      base wire io
-sim         base nn codec data policy job store ebsp wire worker/compute.h coordinator/ledger.h coordinator/checkpoint.h
+sim         base nn codec data policy job step ledger checkpoint store ebsp wire
 experiment  base nn data policy job launch check sim io/link.h ebsp
 chaos       base io data job launch
 report      base job
@@ -40,8 +41,8 @@ fetch       base data
 predict     base nn data image table job
 export      base nn data image table job predict/meaning.h
 check       base wire io nn data policy job launch cluster
-run         base wire io nn data policy job store coordinator launch sim metrics cluster check
-cmd         base wire io nn codec image table data policy job store coordinator worker launch sim experiment chaos report metrics cluster check run fetch predict export ebsp plugins
+run         base wire io nn data policy job checkpoint store coordinator launch sim metrics cluster check
+cmd         base wire io nn codec image table data policy job ledger checkpoint store coordinator worker launch sim experiment chaos report metrics cluster check run fetch predict export ebsp plugins
 main        base cmd nn/omp_places.h
 '
 

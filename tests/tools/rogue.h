@@ -4,7 +4,7 @@
 #define EBSP_ROGUE_H
 
 #include "rogue_wire.h"
-#include "worker/compute.h"
+#include "step/compute.h"
 
 #include <stdbool.h>
 

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The models of workers (worker/replica.h) on the graphs of gossip: mixing
+/* The models of workers (step/replica.h) on the graphs of gossip: mixing
  * alone, and where each optimizer ends on least squares with unequal data. */
 #include "base/rng.h"
 #include "base/str.h"
+#include "step/replica.h"
 #include "tap.h"
 #include "topology/topology.h"
-#include "worker/replica.h"
 
 #include <ebsp/policy.h>
 

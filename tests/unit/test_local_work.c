@@ -5,9 +5,9 @@
 #include "plugins.h"
 #include "policy/workload.h"
 #include "script.h"
+#include "step/model.h"
 #include "store/store.h"
 #include "tap.h"
-#include "worker/model.h"
 
 #define N 32
 

@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "ledger/dealer.h"
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "wire/msg_program.h"
+
+#include <string.h>
+
+int
+dealer_init(struct dealer *d, struct assign *a, uint32_t n_hands,
+            struct err *err)
+{
+    *d = (struct dealer){.assign = a,
+                         .hand = mem_alloc(n_hands, sizeof *d->hand)};
+    if (!d->hand)
+        return err_nomem(err);
+    d->n_hands = n_hands;
+    return 0;
+}
+
+void
+dealer_release(struct dealer *d)
+{
+    for (uint32_t i = 0; i < d->n_hands; i++)
+        mem_free(d->hand[i].v);
+    mem_free(d->hand);
+    *d = (struct dealer){0};
+}
+
+/* ---- one hand ------------------------------------------------------------ */
+
+static int
+hand_add(struct hand *h, const struct dealt *x, struct err *err)
+{
+    if (h->n == h->cap) {
+        uint32_t cap = h->cap ? 2 * h->cap : 8;
+        struct dealt *more = mem_resize(h->v, h->cap, cap, sizeof *more);
+
+        if (!more)
+            return err_nomem(err);
+        h->v = more;
+        h->cap = cap;
+    }
+    h->v[h->n++] = *x;
+    if (h->epoch < x->at.epoch)
+        h->epoch = x->at.epoch;
+    return 0;
+}
+
+void
+hand_remove(struct hand *h, uint32_t n)
+{
+    h->n -= n;
+    h->serial += n;
+    if (h->n > 0)
+        memmove(h->v, h->v + n, h->n * sizeof *h->v);
+}
+
+/* ---- all of them --------------------------------------------------------- */
+
+static bool
+has_more(const struct dealer *d, uint32_t epoch)
+{
+    return assign_has(d->assign, 0) && assign_peek_epoch(d->assign, 0) <= epoch;
+}
+
+/* One mini-batch for this hand, and in turns one for each other.  A hand that
+ * falls behind, as that of a worker that has just joined, is passed over. */
+static int
+deal_turn(struct dealer *d, struct hand *needy, uint32_t epoch, struct err *err)
+{
+    struct hand *h = d->in_turns ? d->hand : needy;
+    const struct hand *end = d->in_turns ? d->hand + d->n_hands : needy + 1;
+
+    for (; h < end && has_more(d, epoch); h++) {
+        struct dealt x = {0};
+
+        if (h != needy && (!h->takes_part || h->n == WIRE_MAX_HAND ||
+                           h->n >= h->wanted + needy->wanted))
+            continue;
+        if (!assign_take(d->assign, 0, 1, &x.at) || hand_add(h, &x, err) != 0)
+            return err_nomem(err);
+    }
+    return 0;
+}
+
+int
+dealer_fill(struct dealer *d, uint32_t rank, uint32_t wanted, uint32_t epoch,
+            struct err *err)
+{
+    struct hand *h = &d->hand[rank];
+
+    h->wanted = wanted < WIRE_MAX_HAND ? wanted : WIRE_MAX_HAND;
+    while (h->n < h->wanted && has_more(d, epoch))
+        if (deal_turn(d, h, epoch, err) != 0)
+            return -1;
+    return 0;
+}
+
+bool
+dealer_has_dealt(const struct dealer *d)
+{
+    for (uint32_t i = 0; i < d->n_hands; i++)
+        if (d->hand[i].takes_part && d->hand[i].n > 0)
+            return true;
+    return false;
+}
+
+int
+dealer_give_back(struct dealer *d, uint32_t rank, uint32_t n, struct err *err)
+{
+    struct hand *h = &d->hand[rank];
+
+    for (uint32_t i = 0; i < n; i++)
+        if (assign_give_back(d->assign, &h->v[i].at, err) != 0)
+            return -1;
+    hand_remove(h, n);
+    return 0;
+}
+
+int
+dealer_pass_on(struct dealer *d, uint32_t rank, struct err *err)
+{
+    struct dealt x = {.at = d->hand[rank].v[0].at, .bad_on = rank + 1};
+
+    for (uint32_t i = 1; i < d->n_hands; i++) {
+        struct hand *other = &d->hand[(rank + i) % d->n_hands];
+
+        if (other->takes_part && other->n < WIRE_MAX_HAND) {
+            hand_remove(&d->hand[rank], 1);
+            return hand_add(other, &x, err);
+        }
+    }
+    return dealer_give_back(d, rank, 1, err);
+}

@@ -1,0 +1,477 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "ledger/ledger_impl.h"
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "job/policy_fit.h"
+#include "ledger/init_from.h"
+#include "policy/host.h"
+#include "wire/frame.h"
+
+#include <ebsp/policy.h>
+
+#include <math.h>
+#include <string.h>
+
+static int
+assign_batches(struct ledger *l, struct err *err)
+{
+    uint32_t start[] = {0, l->job->program.model.batches};
+
+    l->assign = assign_new(&(struct shards){.n = 1, .start = start}, 1,
+                           l->job->epochs, err);
+    return l->assign ? 0 : -1;
+}
+
+int
+ledger_init(struct ledger *l, const struct job *job, const struct dataset *data,
+            const struct store_options *store, struct err *err)
+{
+    memset(l, 0, sizeof *l);
+    l->job = job;
+    l->data = data;
+    l->store = store_new(job_get_segments(job), &job->optim, store, err);
+    if (!l->store || store_set_outer(l->store, &job->outer, err) != 0)
+        return -1;
+    if (job_is_program(job))
+        return assign_batches(l, err);
+    if (shards_init_for(&l->shards, &job->assign, job->workers, data, job->seed,
+                        err) != 0)
+        return -1;
+    l->assign = assign_new(&l->shards, job->batch, job->epochs, err);
+    if (!l->assign)
+        return -1;
+    if (job->assign.repeat)
+        assign_repeat(l->assign);
+    graph_init_params(job->graph, job->seed, store_edit(l->store));
+    return 0;
+}
+
+int
+ledger_init_from(struct ledger *l, struct err *err)
+{
+    return init_from_read(l->job, store_edit(l->store), NULL, err);
+}
+
+void
+ledger_release(struct ledger *l)
+{
+    assign_free(l->assign);
+    subnet_release(&l->subnet);
+    shards_release(&l->shards);
+    store_free(l->store);
+    mem_free(l->added.v);
+    mem_free(l->unsaved.v);
+}
+
+/* ---- piles ---- */
+
+int
+pile_add(struct pile *p, const struct data_cursor *v, size_t n, double lr_sum,
+         struct err *err)
+{
+    if (p->n + n > p->cap) {
+        size_t cap = 2 * (p->n + n);
+        struct data_cursor *more = mem_resize(p->v, p->cap, cap, sizeof *more);
+
+        if (!more)
+            return err_nomem(err);
+        p->v = more;
+        p->cap = cap;
+    }
+    for (size_t i = 0; i < n; i++) {
+        p->v[p->n++] = v[i];
+        p->samples += v[i].count;
+    }
+    p->lr_sum += lr_sum;
+    return 0;
+}
+
+void
+pile_clear(struct pile *p)
+{
+    *p = (struct pile){.v = p->v, .cap = p->cap};
+}
+
+static void
+unload(struct ledger *l, struct share *s)
+{
+    l->carried -= s->carried.samples;
+    pile_clear(&s->carried);
+}
+
+/* What the worker carries will be part of the next update. */
+int
+ledger_collect(struct ledger *l, struct share *s, struct err *err)
+{
+    if (pile_add(&l->added, s->carried.v, s->carried.n, s->carried.lr_sum,
+                 err) != 0)
+        return -1;
+    unload(l, s);
+    return 0;
+}
+
+double
+ledger_get_local_rate(const struct ledger *l)
+{
+    return l->added.n ? l->added.lr_sum / (double)l->added.n : 1;
+}
+
+void
+ledger_mark_done(struct ledger *l)
+{
+    for (size_t i = 0; i < l->added.n; i++)
+        assign_done(l->assign, &l->added.v[i]);
+    pile_clear(&l->added);
+}
+
+/* ---- orders ---- */
+
+/* An order with a time limit asks for more steps than it will do, so it gets no
+ * more than the worker's part of what is left. */
+static uint32_t
+count_steps(const struct ledger *l, const struct policy_host_release *how)
+{
+    uint64_t left = assign_get_total(l->assign) - assign_get_done(l->assign);
+    uint64_t part = left / l->job->batch / l->job->workers + 1;
+
+    return how->limit_ns > 0 && part < how->steps ? (uint32_t)part : how->steps;
+}
+
+/* The k of lr_scaling.  At a first order the other workers may have no replica
+ * yet. */
+static uint32_t
+count_averaged(const struct ledger *l, const struct policy_host_release *how)
+{
+    if (l->scales_by_replicas && how->keep)
+        return l->n_replicas;
+    return l->has_peers ? l->n_peers : 1;
+}
+
+int
+ledger_take(struct ledger *l, struct share *s, uint32_t worker,
+            const struct policy_host_release *how, bool *none, struct err *err)
+{
+    uint32_t steps = count_steps(l, how);
+    uint64_t sure; /* samples that it will compute */
+
+    if (policy_fit_check_order(l->job, how, err) != 0 ||
+        share_reserve(s, steps, err) != 0 ||
+        (!how->keep && ledger_forget(l, s, err) != 0))
+        return -1;
+    s->n = 0;
+    while (s->n < steps &&
+           assign_take(l->assign, worker, how->batch, &s->cursor[s->n]))
+        s->n++;
+    s->samples = share_count_samples(s, s->n);
+    *none = s->n == 0 && (s->carried.n == 0 || l->has_peers);
+    if (*none)
+        return 0;
+    if (l->has_peers)
+        ledger_count_replica(l, s);
+    s->is_empty = s->n == 0;
+    share_begin(s, how);
+    s->iteration++;
+    s->version = store_get_version(l->store);
+    sure = how->limit_ns > 0 && s->n > 0 ? s->cursor[0].count : s->samples;
+    s->lr = how->lr_factor *
+            ledger_rate(l, assign_get_done(l->assign) + l->carried + sure,
+                        count_averaged(l, how));
+    return how->end > 0 ? share_narrow(s, l, how, err) : 0;
+}
+
+struct params *
+ledger_pull(struct ledger *l, struct share *s, bool keep)
+{
+    struct params *mixed = s->mixed;
+
+    s->mixed = NULL;
+    if (keep && mixed) {
+        s->flags |= MSG_ORDER_TERMS;
+        return mixed;
+    }
+    s->terms.own = s->terms.pulled = 0;
+    if (mixed)
+        store_unref(mixed);
+    share_gather(s, store_peek(l->store));
+    return keep || s->narrow.n > 0 ? NULL : store_ref(l->store);
+}
+
+int
+ledger_trim(struct ledger *l, struct share *s, uint32_t n, struct err *err)
+{
+    for (; s->n > n; s->n--) {
+        if (assign_give_back(l->assign, &s->cursor[s->n - 1], err) != 0)
+            return -1;
+        s->samples -= s->cursor[s->n - 1].count;
+    }
+    return 0;
+}
+
+int
+ledger_forget(struct ledger *l, struct share *s, struct err *err)
+{
+    for (size_t i = 0; i < s->carried.n; i++)
+        if (assign_give_back(l->assign, &s->carried.v[i], err) != 0)
+            return -1;
+    unload(l, s);
+    return 0;
+}
+
+/* An empty order would stand for nothing then, so it gets a mini-batch of those
+ * that were carried. */
+int
+ledger_repeat(struct ledger *l, struct share *s, struct err *err)
+{
+    if (s->is_empty) {
+        s->is_empty = false;
+        s->cursor[s->n++] = s->carried.v[--s->carried.n];
+        s->samples = s->cursor[0].count;
+    }
+    s->version = store_get_version(l->store);
+    return ledger_forget(l, s, err);
+}
+
+/* ---- contributions ---- */
+
+static int
+carry(struct ledger *l, struct share *s, double weight, struct err *err)
+{
+    if (pile_add(&s->carried, s->cursor, s->n, s->lr * s->n, err) != 0)
+        return -1;
+    l->carried += s->samples;
+    s->terms.kept = weight;
+    s->n = 0;
+    return 0;
+}
+
+static int
+accumulate(struct ledger *l, const struct share *s, const float *push,
+           uint32_t kind, double weight, struct err *err)
+{
+    struct store_part part = {s->missing, job_get_segments(l->job)->n_floats,
+                              NULL};
+
+    if (s->narrow.n > 0)
+        part = (struct store_part){0, s->narrow.n, s->narrow.place};
+    else if (s->missing == 0)
+        return store_add(l->store, push, kind, weight, err);
+    return store_add_part(l->store, push, &part, kind, weight, err);
+}
+
+int
+ledger_add(struct ledger *l, struct share *s, const float *push, double weight,
+           struct err *err)
+{
+    uint32_t kind = share_get_kind(s);
+
+    s->is_empty = false;
+    if (kind == EBSP_PUSH_LOCAL)
+        return carry(l, s, weight, err);
+    if (ledger_collect(l, s, err) != 0 ||
+        pile_add(&l->added, s->cursor, s->n, s->lr * s->n, err) != 0)
+        return -1;
+    if (job_is_program(l->job)) {
+        optim_mark_push(store_get_optim(l->store), s->absent);
+        l->added_samples += s->samples;
+        l->added_steps += s->steps;
+        if (l->job->program.model.optimizer == PROGRAM_OWN)
+            kind = EBSP_PUSH_DELTA; /* whatever was ordered */
+    }
+    l->has_moves = kind != EBSP_PUSH_GRADIENT;
+    if (s->is_sized) {
+        l->n_sized++;
+        l->sized_samples += s->samples;
+    }
+    s->n = 0;
+    return accumulate(l, s, push, kind, share_weight(s, weight), err);
+}
+
+int
+ledger_commit(struct ledger *l, double weight, uint32_t pushes, bool is_covered,
+              double *lr, struct err *err)
+{
+    /* Pushes per unit of weight: all of them in a mean, one in a sum, which is
+     * scaled by their number already. */
+    double total = fabs(weight * (is_covered ? 1 : store_get_weight(l->store)));
+    double n = (double)(pushes - l->n_sized) +
+               (double)l->sized_samples / l->job->batch;
+    double k = total > 0.0 ? n / total : n;
+
+    *lr = ledger_rate(l, assign_get_done(l->assign) + l->added.samples, k);
+    if ((is_covered && store_average(l->store, err) != 0) ||
+        store_commit(l->store, weight,
+                     l->has_moves ? ledger_get_local_rate(l) : *lr, err) != 0)
+        return -1;
+    ledger_mark_done(l);
+    l->n_sized = l->sized_samples = 0;
+    l->samples += l->added_samples;
+    l->steps += l->added_steps;
+    l->added_samples = l->added_steps = 0;
+    return 0;
+}
+
+int
+ledger_give_back(struct ledger *l, struct share *s, struct err *err)
+{
+    s->is_empty = false;
+    s->terms.kept = 0;
+    if (ledger_trim(l, s, 0, err) != 0)
+        return -1;
+    return s->contribution == EBSP_PUSH_LOCAL ? 0 : ledger_forget(l, s, err);
+}
+
+/* ---- mixes ---- */
+
+/* An order also makes the worker carry out the mix before this one, and keep
+ * pulled parameters as a model of its own. */
+bool
+ledger_fetch(struct ledger *l, struct share *s, const struct mix_member *x)
+{
+    bool is_behind = s->mixed || s->contribution == EBSP_PUSH_GRADIENT;
+
+    if (x->to_server == 0 && !(x->own > 0 && is_behind))
+        return false;
+    share_begin(s, &(struct policy_host_release){
+                       .contribution = EBSP_PUSH_MODEL, .lr_factor = 1});
+    s->iteration++;
+    s->version = store_get_version(l->store);
+    s->samples = 0;
+    return true;
+}
+
+int
+ledger_mix_member(struct ledger *l, struct share *s, const struct mix *m,
+                  const struct mix_member *x, const float *model,
+                  struct err *err)
+{
+    if (x == m->member && m->server > 0 && mix_count_givers(m) > 0 &&
+        store_add(l->store, store_peek(l->store), EBSP_PUSH_MODEL, m->server,
+                  err) != 0)
+        return -1;
+    if (mix_gives(x) &&
+        (ledger_collect(l, s, err) != 0 ||
+         store_add(l->store, model, EBSP_PUSH_MODEL, x->to_server, err) != 0))
+        return -1;
+    if (!mix_takes(x))
+        return 0;
+    if (s->mixed)
+        store_unref(s->mixed);
+    s->mixed = store_ref(l->store);
+    s->terms.own = x->own;
+    s->terms.pulled = x->from_server;
+    return x->own > 0 ? 0 : ledger_forget(l, s, err);
+}
+
+int
+ledger_mix_commit(struct ledger *l, const struct mix *m, double *lr,
+                  struct err *err)
+{
+    *lr = ledger_get_local_rate(l);
+    if ((m->is_outer ? store_commit : store_commit_plain)(
+            l->store, 1 / mix_get_divisor(m), *lr, err) != 0)
+        return -1;
+    ledger_mark_done(l);
+    return 0;
+}
+
+/* ---- progress ---- */
+
+double
+ledger_rate(const struct ledger *l, uint64_t samples, double k)
+{
+    uint64_t updates = store_get_version(l->store) + 1;
+
+    if (!l->has_peers) /* whose updates are mixes, any number for a step */
+        samples = job_progress(l->job, samples, updates);
+    return job_learning_rate(l->job, samples, assign_get_total(l->assign), k);
+}
+
+uint64_t
+ledger_get_samples(const struct ledger *l)
+{
+    return job_is_program(l->job) ? l->samples : assign_get_done(l->assign);
+}
+
+uint64_t
+ledger_get_total(const struct ledger *l)
+{
+    const struct program_model *m = &l->job->program.model;
+
+    return job_is_program(l->job) ? m->samples * m->epochs
+                                  : assign_get_total(l->assign);
+}
+
+uint64_t
+ledger_get_per_epoch(const struct ledger *l)
+{
+    return job_is_program(l->job)
+               ? l->job->program.model.samples
+               : assign_get_total(l->assign) / l->job->epochs;
+}
+
+bool
+ledger_is_done(const struct ledger *l)
+{
+    return assign_get_total(l->assign) > 0 &&
+           assign_get_done(l->assign) == assign_get_total(l->assign);
+}
+
+double
+ledger_epochs(const struct ledger *l)
+{
+    uint64_t per_epoch = ledger_get_per_epoch(l);
+
+    if (assign_get_total(l->assign) == 0) /* programs with data of their own */
+        return per_epoch ? (double)l->samples / (double)per_epoch : 0;
+    return (double)assign_get_done(l->assign) /
+           (double)assign_get_total(l->assign) * l->job->epochs;
+}
+
+struct policy_host_progress
+ledger_get_program_progress(const struct job *j, uint64_t samples)
+{
+    const struct program_model *m = &j->program.model;
+    double epochs = m->samples ? (double)samples / (double)m->samples : 0;
+
+    return (struct policy_host_progress){
+        .share = m->epochs ? fmin(epochs / m->epochs, 1) : 0,
+        .epochs = epochs,
+        .lr = 1, /* the schedule is the program's */
+        .batches = (m->batches + j->workers - 1) / j->workers};
+}
+
+/* Mini-batches in one pass over the worker's data. */
+static uint64_t
+count_batches(const struct ledger *l, uint32_t worker)
+{
+    const uint32_t *start = l->shards.start + worker % l->shards.n;
+    uint64_t unit = (uint64_t)l->job->workers / l->shards.n * l->job->batch;
+
+    return (start[1] - start[0] + unit - 1) / unit;
+}
+
+struct policy_host_progress
+ledger_get_progress(const struct ledger *l, uint32_t worker)
+{
+    const struct job *j = l->job;
+    uint64_t done = ledger_get_samples(l) + l->carried;
+    /* pushes of an update whose rate is not scaled */
+    double k = j->global_batch ? (double)j->global_batch / j->batch : 1;
+
+    if (job_is_program(j))
+        return ledger_get_program_progress(j, done);
+    return (struct policy_host_progress){
+        .share = (double)done / (double)ledger_get_total(l),
+        .epochs = (double)done / (double)ledger_get_per_epoch(l),
+        .lr = ledger_rate(l, done, k),
+        .batches = count_batches(l, worker)};
+}
+
+uint64_t
+ledger_params_hash(const struct ledger *l)
+{
+    size_t n = job_get_segments(l->job)->n_floats;
+
+    return wire_hash(store_peek(l->store), n * sizeof(float));
+}

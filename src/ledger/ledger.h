@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Orders, contributions and updates.  The coordinator, virtual-time training
+ * and replay share this code, so the same actions give the same bits. */
+#ifndef EBSP_LEDGER_LEDGER_H
+#define EBSP_LEDGER_LEDGER_H
+
+#include "data/assign.h"
+#include "job/job.h"
+#include "nn/parts.h"
+#include "policy/exchange.h"
+#include "policy/host.h"
+#include "policy/mix.h"
+#include "store/store.h"
+#include "wire/msg.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct err;
+
+/* Mini-batches that are computed, but not yet in the parameters. */
+struct pile {
+    struct data_cursor *v;
+    size_t n, cap;
+    uint64_t samples;
+    double lr_sum; /* of their local steps */
+};
+
+/* A worker's current order. */
+struct share {
+    uint64_t iteration;         /* number of the order, from 1 */
+    uint64_t version;           /* of the parameters at the order */
+    uint32_t contribution;      /* EBSP_PUSH_* */
+    double factor;              /* learning-rate factor of the release */
+    double lr;                  /* for local steps */
+    struct data_cursor *cursor; /* n mini-batches; 0: settled */
+    uint32_t n, cap;
+    uint64_t samples; /* samples in these mini-batches */
+    bool is_sized;    /* the policy chose their number */
+    bool is_empty;    /* it has no mini-batches, and is not settled */
+    uint32_t flags;   /* MSG_ORDER_FRESH, _TERMS, _PARTIAL, _LEVELS */
+    struct msg_terms terms;
+    struct pile carried; /* of earlier LOCAL orders, in the worker's model */
+    bool has_replica;    /* a model under a decentralized policy */
+    /* The server's part of a MIX into that model: it travels with the next
+     * order.  A reference, or NULL. */
+    struct params *mixed;
+    /* Of a subnet; the arrays have room for the whole network. */
+    struct {
+        size_t n;        /* floats; 0: the order is for the whole network */
+        uint32_t *place; /* as subnet_place tells */
+        float *params;
+    } narrow;
+    size_t missing; /* floats at the start of its push */
+    /* Of a program, whose mini-batches are known when it has pushed. */
+    uint32_t steps;
+    uint8_t *absent; /* [segments], as for optim_mark_push */
+};
+
+struct ledger {
+    const struct job *job;
+    const struct dataset *data;
+    struct store *store;
+    struct shards shards;
+    struct assign *assign;
+    struct subnet subnet; /* of the last order that had one */
+    uint64_t carried;     /* samples, of all workers */
+    struct pile added;    /* ADDed since the last commit */
+    bool has_moves;       /* these are deltas or models */
+    /* Of these the contributions whose size the policy chose. */
+    uint64_t n_sized, sized_samples;
+    /* Of a program, for which `assign` counts mini-batches: what its updates
+     * have used, and what was ADDed since. */
+    uint64_t samples, steps, added_samples, added_steps;
+    /* Under a decentralized policy the store holds the last snapshot. */
+    bool has_peers;
+    uint32_t n_peers;        /* the k of lr_scaling for a step ... */
+    bool scales_by_replicas; /* ... or only for a first one */
+    uint32_t n_replicas;
+    struct pile unsaved; /* done since then: in the replicas only */
+};
+
+/* Parameters are initialized from the job's seed.  Everything is borrowed.  A
+ * program has no data here, and sends its parameters. */
+int ledger_init(struct ledger *l, const struct job *job,
+                const struct dataset *data, const struct store_options *store,
+                struct err *err);
+/* Takes the parameters of the job's "init_from", if it has one.  A run that
+ * continues from a checkpoint does not need them. */
+int ledger_init_from(struct ledger *l, struct err *err);
+void ledger_release(struct ledger *l);
+
+/* Takes the mini-batches of a worker's next order; *none: none is left for
+ * it, and it carries none. */
+int ledger_take(struct ledger *l, struct share *s, uint32_t worker,
+                const struct policy_host_release *how, bool *none,
+                struct err *err);
+/* A reference to the parameters that go with the order; NULL: none do, or
+ * s->narrow has them. */
+struct params *ledger_pull(struct ledger *l, struct share *s, bool keep);
+/* A time limit has ended the order after n steps: returns the others. */
+int ledger_trim(struct ledger *l, struct share *s, uint32_t n, struct err *err);
+/* The worker's model is lost or overwritten: returns what it carries. */
+int ledger_forget(struct ledger *l, struct share *s, struct err *err);
+/* Prepares to compute the order again, on the newest parameters. */
+int ledger_repeat(struct ledger *l, struct share *s, struct err *err);
+/* Converts a policy's weight of a contribution to its weight in the
+ * accumulator. */
+double share_weight(const struct share *s, double weight);
+/* Adds the order's contribution to the accumulator, a LOCAL one to what the
+ * worker carries; the share is settled. */
+int ledger_add(struct ledger *l, struct share *s, const float *push,
+               double weight, struct err *err);
+/* Applies one update of `pushes` contributions and marks their mini-batches as
+ * done.  *lr: the learning rate that was used, for which a mini-batch of
+ * another size counts as a part of the job's. */
+int ledger_commit(struct ledger *l, double weight, uint32_t pushes,
+                  bool is_covered, double *lr, struct err *err);
+/* Returns the order's mini-batches to the queue, and those that a delta or
+ * model stands for; the share is settled. */
+int ledger_give_back(struct ledger *l, struct share *s, struct err *err);
+
+/* A MIX has three phases.  First, for each member: if the mix needs its model,
+ * makes the order that fetches it and returns true. */
+bool ledger_fetch(struct ledger *l, struct share *s,
+                  const struct mix_member *x);
+/* Then, for each member by rank.  model: what was fetched. */
+int ledger_mix_member(struct ledger *l, struct share *s, const struct mix *m,
+                      const struct mix_member *x, const float *model,
+                      struct err *err);
+/* At last, if a member gives its model: the update.  *lr: of their steps. */
+int ledger_mix_commit(struct ledger *l, const struct mix *m, double *lr,
+                      struct err *err);
+
+/* ledger_peers.c: decentralized policies. */
+/* Before the first order.  ERR_CONFIG if the job needs such a policy. */
+int ledger_set_peers(struct ledger *l, uint32_t n_peers,
+                     bool scales_by_replicas, struct err *err);
+/* The same, as a new session does it. */
+int ledger_set_policy(struct ledger *l, const struct policy_host *h,
+                      struct err *err);
+void ledger_count_replica(struct ledger *l, struct share *s);
+
+/* An exchange has ended.  First, for each member. */
+int ledger_exchange_member(struct ledger *l, struct share *s,
+                           const struct exchange_member *m, struct err *err);
+/* Then the update.  A snapshot takes the models from `get_model`, and sets
+ * x->distance to their consensus distance.  *lr: of the steps that it counts.
+ */
+typedef const float *ledger_model_fn(void *ctx, uint32_t worker);
+int ledger_exchange(struct ledger *l, struct exchange *x,
+                    ledger_model_fn *get_model, void *ctx, double *lr,
+                    struct err *err);
+/* The worker is lost: ledger_forget, and ledger_undo if it had the last model.
+ */
+int ledger_lose(struct ledger *l, struct share *s, struct err *err);
+/* Returns what was done since the last snapshot to the queue. */
+int ledger_undo(struct ledger *l, struct err *err);
+/* Is every mini-batch done or carried? */
+bool ledger_is_computed(const struct ledger *l);
+
+/* Learning rate of the next update if it averages k pushes and `samples` are
+ * consumed after it. */
+double ledger_rate(const struct ledger *l, uint64_t samples, double k);
+uint64_t ledger_get_samples(const struct ledger *l); /* consumed so far */
+uint64_t
+ledger_get_total(const struct ledger *l); /* of all epochs; 0: unknown */
+uint64_t ledger_get_per_epoch(const struct ledger *l); /* samples; 0: unknown */
+bool ledger_is_done(const struct ledger *l);  /* all mini-batches are */
+double ledger_epochs(const struct ledger *l); /* epochs consumed so far */
+uint64_t ledger_params_hash(const struct ledger *l);
+struct policy_host_progress ledger_get_progress(const struct ledger *l,
+                                                uint32_t worker);
+/* The same for a program, after so many samples; a replay has no ledger for it.
+ */
+struct policy_host_progress ledger_get_program_progress(const struct job *j,
+                                                        uint64_t samples);
+
+/* share.c */
+/* Takes the settings of a release; the caller chooses mini-batches and rate. */
+void share_begin(struct share *s, const struct policy_host_release *how);
+/* Of its push, as store_add takes it. */
+uint32_t share_get_kind(const struct share *s);
+/* Then, for a release with a part of the units: chooses them. */
+int share_narrow(struct share *s, struct ledger *l,
+                 const struct policy_host_release *how, struct err *err);
+/* Fills s->narrow.params. */
+void share_gather(struct share *s, const float *params);
+bool share_is_pending(const struct share *s);
+/* The samples of its first n mini-batches. */
+uint64_t share_count_samples(const struct share *s, uint32_t n);
+/* The order as a message, without parameters.  step: room for s->n. */
+struct msg_order share_get_order(const struct share *s,
+                                 struct msg_cursor *step);
+/* Notes the answer, and returns what the policy is told of it. */
+struct policy_host_push share_take_push(struct share *s, const struct segtab *t,
+                                        const struct msg_push *m);
+int share_reserve(struct share *s, uint32_t n, struct err *err); /* cursors */
+void share_release(struct share *s);
+
+#endif

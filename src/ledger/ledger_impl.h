@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What ledger_peers.c needs of ledger.c. */
+#ifndef EBSP_LEDGER_LEDGER_IMPL_H
+#define EBSP_LEDGER_LEDGER_IMPL_H
+
+#include "ledger/ledger.h"
+
+int ledger_collect(struct ledger *l, struct share *s, struct err *err);
+double ledger_get_local_rate(const struct ledger *l);
+void ledger_mark_done(struct ledger *l);
+int pile_add(struct pile *p, const struct data_cursor *v, size_t n,
+             double lr_sum, struct err *err);
+void pile_clear(struct pile *p);
+
+#endif

@@ -1,0 +1,10 @@
+# SPDX-License-Identifier: Apache-2.0
+libebsp_a_SOURCES += \
+	src/ledger/dealer.c src/ledger/dealer.h \
+	src/ledger/init_from.c src/ledger/init_from.h \
+	src/ledger/init_input.c src/ledger/init_input.h \
+	src/ledger/init_match.c src/ledger/init_match.h \
+	src/ledger/ledger.c src/ledger/ledger.h \
+	src/ledger/ledger_impl.h \
+	src/ledger/ledger_peers.c \
+	src/ledger/order.c

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Compression of contributions, where the job asks for it.  The worker replaces
+ * what it has computed by what the coordinator will decode, so the bits are the
+ * same whether the contribution is sent, left in shared memory or only
+ * simulated. */
+#ifndef EBSP_STEP_COMPRESSOR_H
+#define EBSP_STEP_COMPRESSOR_H
+
+#include "codec/codec.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct err;
+struct job;
+struct msg_order;
+
+/* What compression has left out of earlier contributions. */
+struct residual {
+    struct codec_memory *memory; /* NULL: nothing */
+    uint32_t contribution;       /* EBSP_PUSH_*: kind of these contributions */
+};
+
+struct compressor {
+    const struct job *job;
+    struct codec *codec; /* NULL: contributions are not compressed */
+    struct residual residual;
+    uint8_t *bytes;
+    size_t n_bytes; /* of the last contribution; 0: not compressed */
+};
+
+/* Borrows the job. */
+int compressor_init(struct compressor *p, const struct job *job,
+                    struct err *err);
+void compressor_release(struct compressor *p);
+
+/* Is the contribution to this order compressed? */
+bool compressor_is_for(const struct compressor *p, const struct msg_order *o);
+/* If so, encodes and decodes a contribution of `n` floats in place. */
+int compressor_run(struct compressor *p, const struct msg_order *o, float *push,
+                   size_t n, struct err *err);
+void residual_clear(struct residual *d);
+
+#endif

@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "step/model.h"
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "base/vec.h"
+
+#include <ebsp/policy.h>
+
+#include <string.h>
+
+void
+worker_model_release(struct worker_model *m)
+{
+    mem_free(m->now);
+    mem_free(m->base_copy);
+    mem_free(m->start);
+    optim_free(m->optim);
+    *m = (struct worker_model){0};
+}
+
+void
+worker_model_reset_optim(struct worker_model *m)
+{
+    optim_free(m->optim);
+    m->optim = NULL;
+}
+
+static int
+copy(float **to, const float *from, size_t n, struct err *err)
+{
+    if (vec_need(to, n, err) != 0)
+        return -1;
+    memcpy(*to, from, n * sizeof *from);
+    return 0;
+}
+
+/* Keeps `weight` times the work of the last order. */
+static void
+settle(struct worker_model *m, float weight, size_t n)
+{
+    if (weight != 1)
+        for (size_t i = 0; i < n; i++)
+            m->now[i] = m->start[i] + weight * (m->now[i] - m->start[i]);
+}
+
+/* The worker's row of a MIX. */
+static void
+blend(struct worker_model *m, const struct segtab *t,
+      const struct msg_terms *terms, const float *pulled)
+{
+    for (const struct segment *s = t->seg; s < t->seg + t->n; s++) {
+        if (s->frozen)
+            continue;
+        vec_scale(m->now + s->offset, (float)terms->own, s->count);
+        vec_axpy(m->now + s->offset, (float)terms->pulled, pulled + s->offset,
+                 s->count);
+    }
+    m->base = NULL;
+}
+
+int
+worker_model_begin(struct worker_model *m, const struct segtab *t,
+                   const struct msg_order *o, const float **params,
+                   struct err *err)
+{
+    size_t n = t->n_floats;
+
+    if (m->is_pending)
+        settle(m, (float)o->terms.kept, n);
+    m->is_pending = false;
+    if (o->terms.own > 0) {
+        if (!m->now || *params == m->now)
+            return err_set(err, ERR_PROTO, "ORDER: a mix without two models");
+        blend(m, t, &o->terms, *params);
+        *params = m->now;
+    }
+    if (o->flags & MSG_ORDER_FRESH)
+        worker_model_reset_optim(m);
+    if (o->contribution == EBSP_PUSH_GRADIENT)
+        return 0;
+    if (*params != m->now) {
+        if (copy(&m->now, *params, n, err) != 0)
+            return -1;
+        m->base = *params;
+        *params = m->now;
+    } else if (!m->base) {
+        if (copy(&m->base_copy, m->now, n, err) != 0)
+            return -1;
+        m->base = m->base_copy;
+    }
+    return o->contribution == EBSP_PUSH_LOCAL ? copy(&m->start, m->now, n, err)
+                                              : 0;
+}
+
+double
+worker_model_end(struct worker_model *m, const struct segtab *t,
+                 uint32_t contribution, float *push)
+{
+    double distance = 0;
+
+    vec_sub(push, m->now, m->base, t->n_floats);
+    if (contribution != EBSP_PUSH_DELTA)
+        distance = optim_norm(t, push);
+    if (contribution == EBSP_PUSH_MODEL)
+        memcpy(push, m->now, t->n_floats * sizeof *push);
+    m->is_pending = contribution == EBSP_PUSH_LOCAL;
+    if (m->is_pending)
+        vec_sub(push, m->now, m->start, t->n_floats);
+    else
+        m->base = NULL;
+    return distance;
+}

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The model of a worker that makes local steps.  Worker processes, virtual-time
+ * training and replay share this code.
+ *
+ * What a policy decides about a held worker's model arrives with the next order
+ * (struct msg_terms), so nothing but an order ever touches it. */
+#ifndef EBSP_STEP_MODEL_H
+#define EBSP_STEP_MODEL_H
+
+#include "nn/optim.h"
+#include "wire/msg.h"
+
+/* Zero is an empty one.  Vectors are allocated when they are needed. */
+struct worker_model {
+    float *now; /* what local steps move */
+    /* `now` at the last exchange: pulled parameters, or `base_copy`.  NULL: it
+     * has not moved since. */
+    const float *base;
+    float *base_copy;
+    float *start;        /* `now` before a LOCAL order */
+    bool is_pending;     /* the weight of that order's work is not known yet */
+    struct optim *optim; /* of local steps; NULL: it starts anew */
+};
+
+void worker_model_release(struct worker_model *m);
+void worker_model_reset_optim(struct worker_model *m);
+
+/* Carries out what an order says before its steps.  *params: those that were
+ * pulled, which must stay until the next pull, or m->now; becomes what the
+ * steps are computed on. */
+int worker_model_begin(struct worker_model *m, const struct segtab *t,
+                       const struct msg_order *o, const float **params,
+                       struct err *err);
+/* After local steps: writes the contribution, which for LOCAL is what the steps
+ * have moved.  Returns the distance from the base, but 0 for a delta, whose
+ * norm that is. */
+double worker_model_end(struct worker_model *m, const struct segtab *t,
+                        uint32_t contribution, float *push);
+
+#endif

@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A replica's vectors and orders. */
+#include "step/replica.h"
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "base/vec.h"
+
+#include <math.h>
+#include <string.h>
+
+void
+replica_init(struct replica *r, const struct job *job,
+             const struct codec *codec, uint32_t rank)
+{
+    const struct segtab *t = job_get_segments(job);
+    bool has_halves = job->optim.tracking || job->optim.movement > 0;
+
+    *r = (struct replica){.job = job,
+                          .t = t,
+                          .codec = codec,
+                          .rank = rank,
+                          .n_floats = t->n_floats * (has_halves ? 2 : 1)};
+}
+
+void
+replica_lend(struct replica *r, char *memory, size_t stride)
+{
+    for (size_t i = 0; i < REPLICA_VECTORS; i++)
+        r->vector[i] = (float *)(void *)(memory + i * stride);
+    r->is_lent = true;
+}
+
+void
+replica_reset(struct replica *r)
+{
+    optim_free(r->optim);
+    optim_free(r->outer);
+    r->optim = r->outer = NULL;
+    r->model = r->start = r->work = r->sum = NULL;
+}
+
+void
+replica_release(struct replica *r)
+{
+    replica_reset(r);
+    for (size_t i = 0; !r->is_lent && i < REPLICA_VECTORS; i++)
+        mem_free(r->vector[i]);
+    mem_free(r->last_gradient);
+    mem_free(r->base);
+    mem_free(r->known.before);
+    mem_free(r->known.after);
+    mem_free(r->known.bytes);
+}
+
+float *
+replica_find_spare(struct replica *r, struct err *err)
+{
+    float **v = r->vector;
+
+    while (*v &&
+           (*v == r->model || *v == r->start || *v == r->work || *v == r->sum))
+        v++; /* the role that it is for has none, so one is left */
+    return vec_need(v, r->n_floats, err) == 0 ? *v : NULL;
+}
+
+int
+replica_adopt(struct replica *r, float *model, struct err *err)
+{
+    size_t n = r->t->n_floats;
+
+    r->model = model;
+    r->known.id = 0;
+    r->added = (struct replica_rates){0};
+    memset(model + n, 0, (r->n_floats - n) * sizeof *model);
+    if (r->job->optim.tracking) {
+        if (vec_need(&r->last_gradient, n, err) != 0)
+            return -1;
+        memset(r->last_gradient, 0, n * sizeof *model);
+    }
+    if (r->job->outer.lr == 0 && r->job->optim.movement == 0)
+        return 0;
+    if (vec_need(&r->base, n, err) != 0)
+        return -1;
+    memcpy(r->base, model, n * sizeof *model);
+    return 0;
+}
+
+static int
+pull(struct replica *r, const float *pulled, struct err *err)
+{
+    float *model = r->model ? r->model : replica_find_spare(r, err);
+
+    if (!model)
+        return -1;
+    memcpy(model, pulled, r->t->n_floats * sizeof *model);
+    return replica_adopt(r, model, err);
+}
+
+int
+replica_begin(struct replica *r, const float *pulled, bool is_fresh,
+              struct err *err)
+{
+    if (r->work || (!pulled && !r->model))
+        return err_set(err, ERR_PROTO, "ORDER: %s",
+                       r->work ? "the last one is not settled"
+                               : "there is no model to keep");
+    if (pulled && pull(r, pulled, err) != 0)
+        return -1;
+    if (is_fresh || !r->optim) {
+        optim_free(r->optim);
+        r->optim = optim_new(&r->job->optim, r->t, err);
+    }
+    r->ordered = (struct replica_rates){0};
+    r->start = r->model;
+    r->work = replica_find_spare(r, err);
+    return r->optim && r->work ? 0 : -1;
+}
+
+const float *
+replica_load(struct replica *r)
+{
+    return memcpy(r->work, r->start, r->n_floats * sizeof *r->work);
+}
+
+/* The tracked gradient follows the change of the own one, and replaces it. */
+static void
+track(float *restrict tracked, float *restrict last, float *restrict g,
+      size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        tracked[i] += g[i] - last[i];
+        last[i] = g[i];
+        g[i] = tracked[i];
+    }
+}
+
+void
+replica_step(struct replica *r, float *gradient, double lr)
+{
+    const struct optim_config *c = &r->job->optim;
+    float *half = r->work + r->t->n_floats;
+
+    for (const struct segment *s = r->t->seg; s < r->t->seg + r->t->n; s++) {
+        size_t at = s->offset;
+
+        if (s->kind == SEGMENT_STAT)
+            continue;
+        if (c->tracking)
+            track(half + at, r->last_gradient + at, gradient + at, s->count);
+        else if (c->movement > 0)
+            vec_axpy(gradient + at, (float)c->movement, half + at, s->count);
+    }
+    optim_update(r->optim, r->work, gradient, lr);
+    r->ordered.sum += lr;
+    r->ordered.n++;
+}
+
+double
+replica_measure(const struct replica *r)
+{
+    return sqrt(
+        optim_square_distance(r->t, r->work, r->start, 0, r->t->n_floats));
+}
+
+/* Running statistics are no sum of steps: on top of a model that was mixed
+ * meanwhile, a variance could become negative.  They move towards the order's.
+ */
+static void
+add_on_top(struct replica *r, float weight)
+{
+    for (const struct segment *s = r->t->seg; s < r->t->seg + r->t->n; s++) {
+        const float *from = s->kind == SEGMENT_STAT ? r->model : r->start;
+
+        vec_add_difference(r->model + s->offset, weight, r->work + s->offset,
+                           from + s->offset, s->count);
+    }
+}
+
+void
+replica_add(struct replica *r, double weight)
+{
+    size_t n = r->t->n_floats;
+
+    if (weight == 1 && r->model == r->start) {
+        r->model = r->work;
+    } else {
+        if (weight != 0)
+            add_on_top(r, (float)weight);
+        if (r->job->optim.tracking) /* last_gradient has moved in any case */
+            vec_add_difference(r->model + n, 1, r->work + n, r->start + n, n);
+    }
+    if (weight != 0) {
+        r->added.sum += r->ordered.sum;
+        r->added.n += r->ordered.n;
+    }
+    r->start = r->work = NULL;
+}

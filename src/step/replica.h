@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The model of a worker under a decentralized policy.  Worker processes,
+ * virtual-time training and replay share this code, and so their bits.
+ *
+ * An order computes on a copy, so mixes may replace the model meanwhile:
+ *
+ *   replica_begin   start = model
+ *   replica_load    work = start            \
+ *   replica_step    work -= lr * gradient    | may run on another thread
+ *   replica_measure |work - start|          /
+ *   replica_add     model += work - start
+ *
+ *   replica_open, replica_sum, replica_install: model = sum of models
+ *
+ * Nothing writes a vector that another thread or process may read; the roles
+ * move among four vectors instead.  With "movement" or "tracking" each has a
+ * second half: the momentum, or the tracked gradient, which is mixed, too. */
+#ifndef EBSP_STEP_REPLICA_H
+#define EBSP_STEP_REPLICA_H
+
+#include "job/job.h"
+
+#define REPLICA_VECTORS 4
+
+struct replica_mix {
+    uint64_t id;
+    uint32_t flags;          /* EBSP_MIX_* */
+    double rate, begin, end; /* as in struct exchange */
+    uint32_t generation;     /* too */
+};
+
+struct replica_term {
+    const float *v; /* from the first float of the sum on */
+    double weight;
+};
+
+/* EBSP_MIX_PACKED: what the other workers know of the model. */
+struct replica_known {
+    float *before, *after; /* this mix */
+    uint64_t id;           /* of the mix that made `before`; 0: none has */
+    uint8_t *bytes;        /* the compressed difference of the two */
+    size_t n_bytes;
+};
+
+struct replica {
+    const struct job *job;
+    const struct segtab *t;
+    const struct codec *codec;
+    uint32_t rank;
+    size_t n_floats;                   /* of a vector, both halves */
+    float *vector[REPLICA_VECTORS];    /* NULL until it is needed */
+    bool is_lent;                      /* their memory */
+    float *model, *start, *work, *sum; /* NULL: there is none */
+
+    /* The computing thread's while an order runs. */
+    struct optim *optim;
+    float *last_gradient; /* tracking */
+    struct replica_rates {
+        double sum;
+        uint64_t n;
+    } ordered; /* learning rates of the order's steps */
+
+    float *base; /* the model after the last mix, if it is needed */
+    struct replica_rates added; /* since then */
+    struct optim *outer;
+    uint32_t generation; /* of the tracked gradient */
+
+    struct replica_mix mix; /* the open one */
+    size_t first, end;      /* its floats */
+    struct replica_known known;
+};
+
+/* Borrows the job and its codec. */
+void replica_init(struct replica *r, const struct job *job,
+                  const struct codec *codec, uint32_t rank);
+/* Then: lends it the memory of its vectors, which begin every `stride` bytes.
+ */
+void replica_lend(struct replica *r, char *memory, size_t stride);
+/* Forgets the model and all that it has learned.  What a mix has offered stays
+ * readable. */
+void replica_reset(struct replica *r);
+void replica_release(struct replica *r); /* an all-zero struct is fine */
+
+/* pulled: parameters that replace the model, or NULL. */
+int replica_begin(struct replica *r, const float *pulled, bool is_fresh,
+                  struct err *err);
+/* Returns the parameters to compute on. */
+const float *replica_load(struct replica *r);
+/* Overwrites the gradient. */
+void replica_step(struct replica *r, float *gradient, double lr);
+double replica_measure(const struct replica *r);
+/* Weight 0 drops the order's work. */
+void replica_add(struct replica *r, double weight);
+
+/* Begins a mix, in the place of one that was not installed.  takes: the mix
+ * writes this model. */
+int replica_open(struct replica *r, const struct replica_mix *mix, bool takes,
+                 struct err *err);
+/* The vector that stands for this worker in sums; NULL: it has no model. */
+const float *replica_get_offer(const struct replica *r);
+/* The key of the codec for a worker's packed difference in the open mix. */
+uint64_t replica_get_key(const struct replica *r, uint32_t rank);
+/* Computes the floats first .. end - 1 of the sum, term by term. */
+void replica_sum(struct replica *r, const struct replica_term *term, size_t n,
+                 size_t first, size_t end);
+/* When the sum is whole: the square of how far it moves the model. */
+double replica_get_square(const struct replica *r);
+int replica_install(struct replica *r, struct err *err);
+
+/* For replica_mix.c: a vector without a role, or NULL; and what a new model
+ * starts with. */
+float *replica_find_spare(struct replica *r, struct err *err);
+int replica_adopt(struct replica *r, float *model, struct err *err);
+
+#endif
