@@ -23,9 +23,9 @@ coordinator_add_event(const struct worker_slot *w, double weight)
 
     events_begin(co->c.events, co->clock.now_ns, "add");
     events_uint(co->c.events, "rank", w->rank);
-    events_uint(co->c.events, "iteration", w->share.iteration);
+    events_uint(co->c.events, "iteration", w->order.iteration);
     events_num(co->c.events, "weight", weight);
-    if (w->share.contribution == EBSP_PUSH_LOCAL)
+    if (w->order.contribution == EBSP_PUSH_LOCAL)
         events_int(co->c.events, "local", 1);
     events_end(co->c.events);
 }
@@ -54,7 +54,7 @@ driver_add(void *ctx, uint32_t worker, double weight, struct err *err)
     coordinator_add_event(w, weight);
     remote_store_add(w, weight);
     peering_settle_order(w, weight);
-    return ledger_add(&co->ledger, &w->share, w->push, weight, err);
+    return ledger_add(&co->ledger, &w->order, w->push, weight, err);
 }
 
 static int
@@ -79,19 +79,19 @@ driver_drop(void *ctx, uint32_t worker, struct err *err)
 
     events_begin(co->c.events, co->clock.now_ns, "drop");
     events_uint(co->c.events, "rank", worker);
-    events_uint(co->c.events, "iteration", w->share.iteration);
+    events_uint(co->c.events, "iteration", w->order.iteration);
     events_end(co->c.events);
-    co->n_given_back += w->share.n + w->share.carried.n;
+    co->n_given_back += w->order.n + w->order.carried.n;
     peering_settle_order(w, 0);
-    return ledger_give_back(&co->ledger, &w->share, err);
+    return ledger_give_back(&co->ledger, &w->order, err);
 }
 
 /* The mini-batches of an order after the first one, as JSON. */
 static void
-add_rest(struct buf *b, const struct share *share)
+add_rest(struct buf *b, const struct order *order)
 {
-    for (uint32_t i = 1; i < share->n; i++) {
-        const struct data_cursor *c = &share->cursor[i];
+    for (uint32_t i = 1; i < order->n; i++) {
+        const struct data_cursor *c = &order->cursor[i];
 
         buf_addf(b, "%s[%u,%llu,%u,%u]", i > 1 ? "," : "[", c->epoch,
                  (unsigned long long)c->first, c->count, c->shard);
@@ -109,8 +109,8 @@ release_event(struct coordinator *co, const struct worker_slot *w,
 
     events_begin(e, co->clock.now_ns, "release");
     events_uint(e, "rank", w->rank);
-    events_uint(e, "iteration", w->share.iteration);
-    events_uint(e, "version", w->share.version);
+    events_uint(e, "iteration", w->order.iteration);
+    events_uint(e, "version", w->order.version);
     events_seconds(e, "held", co->clock.now_ns - w->held_since_ns);
     if (how->keep)
         events_int(e, "keep", 1);
@@ -133,16 +133,16 @@ release_event(struct coordinator *co, const struct worker_slot *w,
         events_uint(e, "batch", how->batch);
         events_uint(e, "of", co->c.job->batch);
     }
-    if (w->share.n > 0) { /* those of a program stand in its push */
-        events_uint(e, "epoch", w->share.cursor[0].epoch);
-        events_uint(e, "first", w->share.cursor[0].first);
-        events_uint(e, "count", w->share.cursor[0].count);
-        if (w->share.cursor[0].shard)
-            events_uint(e, "shard", w->share.cursor[0].shard);
+    if (w->order.n > 0) { /* those of a program stand in its push */
+        events_uint(e, "epoch", w->order.cursor[0].epoch);
+        events_uint(e, "first", w->order.cursor[0].first);
+        events_uint(e, "count", w->order.cursor[0].count);
+        if (w->order.cursor[0].shard)
+            events_uint(e, "shard", w->order.cursor[0].shard);
     }
-    events_uint(e, "steps", w->share.n > 0 ? w->share.n : w->program.steps);
-    if (w->share.n > 1) {
-        add_rest(&rest, &w->share);
+    events_uint(e, "steps", w->order.n > 0 ? w->order.n : w->program.steps);
+    if (w->order.n > 1) {
+        add_rest(&rest, &w->order);
         events_json(e, "rest", rest.bad ? "null" : rest.data);
     }
     events_end(e);

@@ -84,13 +84,13 @@ retry_or_remove(struct coordinator *co, struct worker_slot *w)
         program_pass_on(w);
         return;
     }
-    if (w->share.has_replica) { /* it comes back, and gets a sound model */
+    if (w->order.has_replica) { /* it comes back, and gets a sound model */
         coordinator_worker_cut(co, w, "its push was rejected");
         return;
     }
     events_begin(co->c.events, co->clock.now_ns, "retry");
     events_uint(co->c.events, "rank", w->rank);
-    events_uint(co->c.events, "iteration", w->share.iteration);
+    events_uint(co->c.events, "iteration", w->order.iteration);
     events_uint(co->c.events, "version", store_get_version(co->ledger.store));
     events_end(co->c.events);
     if (slot_repeat(w, &err) != 0)
@@ -135,13 +135,13 @@ coordinator_judge(struct coordinator *co, struct worker_slot *w)
     const struct msg_push *m = &w->push_msg;
     double factor = coordinator_faults(co)->outlier_norm;
     enum push_limits_verdict v =
-        push_limits_judge(&co->limits, factor, w->share.contribution, m->loss,
+        push_limits_judge(&co->limits, factor, w->order.contribution, m->loss,
                           isfinite(m->distance) ? m->norm : m->distance);
 
     if (v == PUSH_GOOD) {
         w->trust.bad = false;
         w->trust.good_base = m->version + 1;
-        push_limits_accept(&co->limits, w->share.contribution, m->norm);
+        push_limits_accept(&co->limits, w->order.contribution, m->norm);
         return true;
     }
     w->trust.bad = true;

@@ -49,7 +49,7 @@ enum slot_state {
 };
 
 /* What the policy is told of a worker when a MIX no longer waits. */
-enum slot_news { NEWS_LEAVE = 1, NEWS_READY = 2, NEWS_PUSH = 4 };
+enum deferred_events { NEWS_LEAVE = 1, NEWS_READY = 2, NEWS_PUSH = 4 };
 
 /* The coordinator's state of one rank.  Several processes may have the rank one
  * after the other: see life. */
@@ -68,7 +68,7 @@ struct worker_slot {
     bool fetched;  /* it has requested the data set */
     uint32_t n_emulations; /* setting changes that it has got */
 
-    struct share share; /* its current order */
+    struct order order; /* its current order */
     float *push;        /* receives its contributions */
     uint8_t *packed;    /* receives compressed ones; NULL before the first */
     struct shm shared;  /* memory of `push` when the worker process shares it */
@@ -240,10 +240,10 @@ coordinator_has_validation(const struct coordinator *co)
 }
 
 /* Only when a program's model is known. */
-static inline struct hand *
+static inline struct prefetch_queue *
 slot_get_hand(const struct worker_slot *w)
 {
-    return &w->coordinator->program.dealer.hand[w->rank];
+    return &w->coordinator->program.dealer.queue[w->rank];
 }
 
 /* coordinator.c: stops accepting connections. */
@@ -353,7 +353,7 @@ int mixing_run(void *ctx, struct mix *m, bool *waits, struct err *err);
 /* The model that the worker owes has arrived. */
 int mixing_take_model(struct worker_slot *w, struct err *err);
 /* True: a MIX waits, and mixing_catch_up will repeat the caller. */
-bool mixing_defer(struct worker_slot *w, enum slot_news what);
+bool mixing_defer(struct worker_slot *w, enum deferred_events what);
 /* Completes a MIX that has its models, and tells the policy the news. */
 void mixing_catch_up(struct coordinator *co);
 

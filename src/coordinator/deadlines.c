@@ -129,7 +129,7 @@ is_stuck(struct coordinator *co, struct worker_slot *w, int64_t now)
         return false;
     str_printf(
         why, sizeof why, "iteration %llu has taken %.1f s so far (limit %s)",
-        (unsigned long long)w->share.iteration, seconds(now - w->ordered_ns),
+        (unsigned long long)w->order.iteration, seconds(now - w->ordered_ns),
         adaptive_timeout_text(&w->steps, b, limit, sizeof limit));
     coordinator_worker_lost(co, w, ERR_WORKERS, why);
     return true;
@@ -278,7 +278,7 @@ check_worker(struct coordinator *co, struct worker_slot *w, int64_t now)
         check_cut(co, w, now);
         break;
     case SLOT_STOPPING:
-        (w->program.takes_time ? check_finishing : check_stopping)(co, w, now);
+        (w->program.may_finish ? check_finishing : check_stopping)(co, w, now);
         break;
     }
 }

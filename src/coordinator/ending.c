@@ -210,7 +210,7 @@ coordinator_begin_ending(struct coordinator *co, const char *why)
     if (coordinator_has_programs(co) && !co->hasty)
         program_let_finish(co);
     for (uint32_t i = 0; i < co->n_slots; i++)
-        if (!co->slot[i].program.takes_time)
+        if (!co->slot[i].program.may_finish)
             slot_stop(&co->slot[i]);
     coordinator_close_listeners(co);
     if (!store_is_remote(co->ledger.store))

@@ -104,20 +104,20 @@ coordinator_leave_policy(struct coordinator *co, struct worker_slot *w,
     events_begin(co->c.events, now, "leave");
     events_uint(co->c.events, "rank", w->rank);
     events_str(co->c.events, "why", why);
-    if (w->share.has_replica && co->ledger.n_replicas == 1)
+    if (w->order.has_replica && co->ledger.n_replicas == 1)
         peering_tell_undone(co);
     events_end(co->c.events);
     if (policy_host_get_state(co->host, w->rank) == POLICY_HOST_RUNNING) {
-        co->n_given_back += w->share.n;
-        if (ledger_give_back(&co->ledger, &w->share, &err) != 0) {
+        co->n_given_back += w->order.n;
+        if (ledger_give_back(&co->ledger, &w->order, &err) != 0) {
             coordinator_fail(co, &err);
             return;
         }
     } else if (policy_host_get_state(co->host, w->rank) == POLICY_HOST_HELD) {
         w->sums.held_ns += now - w->held_since_ns;
     }
-    co->n_given_back += w->share.carried.n;
-    if (ledger_lose(&co->ledger, &w->share, &err) != 0 ||
+    co->n_given_back += w->order.carried.n;
+    if (ledger_lose(&co->ledger, &w->order, &err) != 0 ||
         policy_host_leave(co->host, now, w->rank, &err) != 0)
         coordinator_fail(co, &err);
 }
@@ -456,7 +456,7 @@ coordinator_worker_exited(struct coordinator *co, uint32_t rank, uint32_t life,
     if (life != w->life) /* another process has the rank */
         return;
     w->has_process = false;
-    if (w->program.takes_time && !w->has_bye)
+    if (w->program.may_finish && !w->has_bye)
         fail_late(co, w, code, how);
     if (co->phase == COORDINATOR_OVER || w->state == SLOT_ABSENT)
         return;

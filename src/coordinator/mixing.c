@@ -17,7 +17,7 @@ ask(struct coordinator *co, const struct mix *m, struct err *err)
     for (const struct mix_member *x = m->member; x < m->member + m->n; x++) {
         struct worker_slot *w = &co->slot[x->worker];
 
-        if (!ledger_fetch(&co->ledger, &w->share, x))
+        if (!ledger_fetch(&co->ledger, &w->order, x))
             continue;
         w->owes_model = !(w->news.what & NEWS_LEAVE);
         co->mixing.n_owed += w->owes_model;
@@ -42,7 +42,7 @@ install(struct coordinator *co, struct mix *m, struct err *err)
 
         if (mix_gives(x))
             coordinator_add_event(w, x->to_server);
-        if (ledger_mix_member(&co->ledger, &w->share, m, x, w->push, err) != 0)
+        if (ledger_mix_member(&co->ledger, &w->order, m, x, w->push, err) != 0)
             return -1;
     }
     if (mix_count_givers(m) == 0)
@@ -87,7 +87,7 @@ mixing_take_model(struct worker_slot *w, struct err *err)
 }
 
 bool
-mixing_defer(struct worker_slot *w, enum slot_news what)
+mixing_defer(struct worker_slot *w, enum deferred_events what)
 {
     struct coordinator *co = w->coordinator;
 

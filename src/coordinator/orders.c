@@ -55,8 +55,8 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
     struct buf body = BUF_INIT(FRAME_MAX_BODY);
     struct err why = ERR_INIT;
     struct msg_cursor small[16];
-    struct msg_cursor *step = w->share.n > ARRAY_LEN(small)
-                                  ? mem_alloc(w->share.n, sizeof *step)
+    struct msg_cursor *step = w->order.n > ARRAY_LEN(small)
+                                  ? mem_alloc(w->order.n, sizeof *step)
                                   : small;
     struct msg_order m;
     struct params *sent;
@@ -64,8 +64,8 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
 
     if (!step)
         return err_nomem(err);
-    sent = ledger_pull(&w->coordinator->ledger, &w->share, !with_params);
-    m = share_get_order(&w->share, step);
+    sent = ledger_pull(&w->coordinator->ledger, &w->order, !with_params);
+    m = order_get_message(&w->order, step);
     m.held_ns = held_ns;
     if (coordinator_has_programs(w->coordinator)) { /* DEAL has its numbers */
         *step = transfer_get_key(w);
@@ -73,7 +73,7 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
     }
     if (sent)
         sent = pull(w, sent, &m);
-    if (w->share.narrow.n > 0)
+    if (w->order.narrow.n > 0)
         m.flags |= MSG_ORDER_PARAMS;
     msg_put_order(&body, &m);
     if (step != small)
@@ -88,8 +88,8 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
             store_unref(sent);
     } else if ((sent ? transfer_params(w, &body, sent, &why)
                      : conn_send(w->conn, MSG_ORDER, body.data, body.len,
-                                 w->share.narrow.params,
-                                 w->share.narrow.n * sizeof(float), NULL, NULL,
+                                 w->order.narrow.params,
+                                 w->order.narrow.n * sizeof(float), NULL, NULL,
                                  &why)) != 0) {
         conn_close(w->conn, false);
     }
@@ -162,10 +162,10 @@ slot_order(struct worker_slot *w, const struct policy_host_release *how,
                        "parameter servers cannot do: use --servers 0",
                        policy_host_get_policy(co->host));
     if (!how->keep)
-        co->n_given_back += w->share.carried.n;
+        co->n_given_back += w->order.carried.n;
     if ((coordinator_has_programs(co)
              ? program_deal(w, how, none, err)
-             : ledger_take(&co->ledger, &w->share, find_work(w), how, none,
+             : ledger_take(&co->ledger, &w->order, find_work(w), how, none,
                            err)) != 0)
         return -1;
     return *none ? 0 : end_hold(w, !how->keep, err);
@@ -180,8 +180,8 @@ slot_fetch(struct worker_slot *w, struct err *err)
 int
 slot_repeat(struct worker_slot *w, struct err *err)
 {
-    w->coordinator->n_given_back += w->share.carried.n;
-    if (ledger_repeat(&w->coordinator->ledger, &w->share, err) != 0)
+    w->coordinator->n_given_back += w->order.carried.n;
+    if (ledger_repeat(&w->coordinator->ledger, &w->order, err) != 0)
         return -1;
     return send_order(w, true, 0, err);
 }
@@ -197,7 +197,7 @@ slot_stop(struct worker_slot *w)
         w->state = SLOT_ABSENT;
         return;
     }
-    w->program.takes_time = false;
+    w->program.may_finish = false;
     w->state = SLOT_STOPPING;
     w->since_ns = clock_now_ns();
     if (reads || conn_send_type(w->conn, MSG_STOP) != 0)
@@ -261,7 +261,7 @@ slot_alloc_push(struct worker_slot *w, struct err *err)
 void
 slot_release(struct worker_slot *w)
 {
-    share_release(&w->share);
+    order_release(&w->order);
     release_params(w);
     if (!w->shared.base)
         mem_free(w->push);

@@ -56,7 +56,7 @@ peering_settle_order(struct worker_slot *w, double weight)
 {
     struct buf body = BUF_INIT(16);
 
-    if (!w->share.has_replica)
+    if (!w->order.has_replica)
         return;
     msg_put_settle(&body, weight);
     send_frame(w, MSG_SETTLE, &body);

@@ -25,7 +25,7 @@ struct slot_peering {
 };
 
 /* What waits for a snapshot. */
-enum peering_wish {
+enum snapshot_request {
     WISH_EVALUATION = 1,
     WISH_CHECKPOINT = 2,
     WISH_STOP = 4,  /* an early end */
@@ -88,7 +88,7 @@ void peering_tell_cuts(const struct coordinator *co);
 /* peering_snapshot.c */
 /* True: the store is not up to date, and the caller is called again when it is.
  * why: of WISH_STOP. */
-bool peering_defer(struct coordinator *co, enum peering_wish wish,
+bool peering_defer(struct coordinator *co, enum snapshot_request wish,
                    const char *why);
 /* Asks the policy for a snapshot, if something waits for one. */
 void peering_gather(struct coordinator *co);

@@ -85,7 +85,7 @@ peering_start(void *ctx, struct exchange *x, struct err *err)
         if (m->is_lost)
             continue;
         if (policy_fit_check_exchange(co->c.job, x, m,
-                                      share_is_pending(&w->share), err) != 0)
+                                      order_is_pending(&w->order), err) != 0)
             return -1;
         if (!x->is_snapshot)
             send_mix(co, x, m);
@@ -194,8 +194,8 @@ record(struct coordinator *co, struct exchange *x, struct err *err)
         w->held_since_ns +=
             exchange_get_overlap_ns(x, w->held_since_ns, co->clock.now_ns);
         n_givers += m->gives;
-        co->n_given_back += m->gives || m->keeps ? 0 : w->share.carried.n;
-        if (ledger_exchange_member(&co->ledger, &w->share, m, err) != 0)
+        co->n_given_back += m->gives || m->keeps ? 0 : w->order.carried.n;
+        if (ledger_exchange_member(&co->ledger, &w->order, m, err) != 0)
             return -1;
     }
     if (ledger_exchange(&co->ledger, x, get_model, co, &lr, err) != 0)

@@ -8,7 +8,8 @@
 #include <string.h>
 
 bool
-peering_defer(struct coordinator *co, enum peering_wish wish, const char *why)
+peering_defer(struct coordinator *co, enum snapshot_request wish,
+              const char *why)
 {
     struct run_peering *p = &co->peering;
 
@@ -84,7 +85,7 @@ peering_grant(struct coordinator *co)
 void
 peering_tell_undone(struct coordinator *co)
 {
-    const struct pile *unsaved = &co->ledger.unsaved;
+    const struct batch_list *unsaved = &co->ledger.unsaved;
 
     if (unsaved->n == 0)
         return;

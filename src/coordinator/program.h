@@ -21,7 +21,7 @@ struct slot_program {
     bool is_working;   /* on an order */
     bool is_finished;  /* its own data are at their end */
     bool is_fresh;     /* its last push was bad */
-    bool takes_time;   /* the run has ended, the program may finish */
+    bool may_finish;   /* the run has ended, the program may finish */
     uint32_t ahead;    /* mini-batches that it reads in advance */
     uint32_t per_step; /* and that a step of its last push took; 0: one */
     uint32_t steps;    /* of its order */

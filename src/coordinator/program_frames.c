@@ -40,7 +40,7 @@ static int
 on_tell(struct worker_slot *w, const void *body, size_t n, struct err *err)
 {
     struct coordinator *co = w->coordinator;
-    bool is_same = co->eval.version == w->share.version, is_evaluation = false;
+    bool is_same = co->eval.version == w->order.version, is_evaluation = false;
     struct eval_thread_result result = {
         .samples = w->program.samples,
         .taken_ns = w->ordered_ns,
@@ -67,7 +67,7 @@ on_tell(struct worker_slot *w, const void *body, size_t n, struct err *err)
         }
     }
     if (is_evaluation)
-        coordinator_take_evaluation(co, &result, w->share.version);
+        coordinator_take_evaluation(co, &result, w->order.version);
     return 0;
 }
 

@@ -19,7 +19,7 @@ compare(const struct worker_slot *w, const struct jcur *root, struct err *err)
     struct program_model m;
     int r = program_model_read(&m, root, err);
 
-    if (co->program.dealer.hand)
+    if (co->program.dealer.queue)
         str_printf(owner, sizeof owner, "worker %u", co->program.owner);
     else /* a resumed run may have become longer */
         m.epochs = known->epochs;
@@ -59,9 +59,9 @@ send_accept(struct worker_slot *w, struct err *err)
 {
     struct buf body = BUF_INIT(8);
 
-    if (!w->share.absent)
-        w->share.absent = mem_alloc(w->coordinator->t->n, 1);
-    if (!w->share.absent ||
+    if (!w->order.absent)
+        w->order.absent = mem_alloc(w->coordinator->t->n, 1);
+    if (!w->order.absent ||
         (!w->program.is_accepted && slot_alloc_push(w, err) != 0))
         return err_nomem(err);
     w->program.is_accepted = true;
@@ -77,7 +77,7 @@ program_on_model(struct worker_slot *w, const void *body, size_t n,
                  struct err *err)
 {
     const struct coordinator *co = w->coordinator;
-    bool is_first = !co->program.dealer.hand;
+    bool is_first = !co->program.dealer.queue;
     struct json_doc doc;
     struct jcur root;
     int64_t ahead = 0;
@@ -136,7 +136,7 @@ program_on_cut(struct worker_slot *w)
 {
     struct run_program *p = &w->coordinator->program;
 
-    if (!p->dealer.hand)
+    if (!p->dealer.queue)
         return;
     if (p->giver == w)
         p->giver = NULL;
@@ -150,14 +150,14 @@ program_forget(struct worker_slot *w)
 {
     struct dealer *d = &w->coordinator->program.dealer;
     struct err err = ERR_INIT;
-    struct hand *h;
+    struct prefetch_queue *h;
 
-    if (!d->hand)
+    if (!d->queue)
         return;
     program_on_cut(w);
     h = slot_get_hand(w);
     if (dealer_give_back(d, w->rank, h->n, &err) != 0)
         coordinator_fail(w->coordinator, &err);
-    *h = (struct hand){.v = h->v, .cap = h->cap};
+    *h = (struct prefetch_queue){.v = h->v, .cap = h->cap};
     w->program = (struct slot_program){0};
 }

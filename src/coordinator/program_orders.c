@@ -40,7 +40,7 @@ static void
 send_deal(struct worker_slot *w, uint32_t flags)
 {
     const struct coordinator *co = w->coordinator;
-    const struct hand *h = slot_get_hand(w);
+    const struct prefetch_queue *h = slot_get_hand(w);
     struct slot_program *p = &w->program;
     uint32_t known = p->sent > h->serial ? (uint32_t)(p->sent - h->serial) : 0;
     struct buf body = BUF_INIT(FRAME_MAX_BODY);
@@ -67,8 +67,8 @@ begin_order(struct worker_slot *w, uint32_t flags)
 {
     const struct ledger *l = &w->coordinator->ledger;
 
-    w->share.iteration++;
-    w->share.version = store_get_version(l->store);
+    w->order.iteration++;
+    w->order.version = store_get_version(l->store);
     w->program.samples = ledger_get_samples(l);
     send_deal(w, flags);
 }
@@ -122,7 +122,7 @@ fill_hand(struct worker_slot *w, uint32_t wanted, struct err *err)
 {
     struct coordinator *co = w->coordinator;
     struct dealer *d = &co->program.dealer;
-    const struct hand *h = slot_get_hand(w);
+    const struct prefetch_queue *h = slot_get_hand(w);
     uint64_t round = store_get_version(co->ledger.store) + 1;
 
     d->in_turns = has_rounds(co);
@@ -156,7 +156,7 @@ program_deal(struct worker_slot *w, const struct policy_host_release *how,
              bool *none, struct err *err)
 {
     struct coordinator *co = w->coordinator;
-    const struct hand *h = slot_get_hand(w);
+    const struct prefetch_queue *h = slot_get_hand(w);
     struct slot_program *p = &w->program;
     uint32_t per_step = p->per_step ? p->per_step : 1;
     uint32_t steps = count_steps(co->c.job, how);
@@ -171,8 +171,8 @@ program_deal(struct worker_slot *w, const struct policy_host_release *how,
     if (h->n > 0 && h->n < per_step * steps) /* the epoch ends */
         p->steps = h->n > per_step ? h->n / per_step : 1;
     p->has_trained = p->is_working = true;
-    share_begin(&w->share, how);
-    w->share.lr = how->contribution == EBSP_PUSH_GRADIENT ? 1 : how->lr_factor;
+    order_begin(&w->order, how);
+    w->order.lr = how->contribution == EBSP_PUSH_GRADIENT ? 1 : how->lr_factor;
     choose_lead(co);
     begin_order(w, p->is_fresh ? MSG_DEAL_FRESH : 0);
     p->is_fresh = false;
@@ -203,7 +203,7 @@ program_on_ask(struct worker_slot *w, const void *body, size_t n,
                struct err *err)
 {
     struct coordinator *co = w->coordinator;
-    const struct hand *h = slot_get_hand(w);
+    const struct prefetch_queue *h = slot_get_hand(w);
     struct msg_ask m;
 
     if (msg_get_ask(&m, body, n, err) != 0)
@@ -253,7 +253,7 @@ void
 program_on_answer(struct worker_slot *w)
 {
     w->program.is_working = false;
-    if (!w->program.takes_time)
+    if (!w->program.may_finish)
         return;
     begin_order(w, MSG_DEAL_OVER);
     if (slot_repeat(w, NULL) != 0)
@@ -270,7 +270,7 @@ program_let_finish(struct coordinator *co)
         if (!w->conn || (w->state != SLOT_READY && w->state != SLOT_IDLE))
             continue;
         w->state = SLOT_STOPPING;
-        w->program.takes_time = true;
+        w->program.may_finish = true;
         if (!w->program.is_working)
             program_on_answer(w);
     }

@@ -15,7 +15,7 @@ count_used(const struct worker_slot *w)
 
 /* The oldest n of a hand as JSON; the caller releases b. */
 static const char *
-list_batches(const struct hand *h, uint32_t n, struct buf *b)
+list_batches(const struct prefetch_queue *h, uint32_t n, struct buf *b)
 {
     *b = (struct buf)BUF_INIT((size_t)WIRE_MAX_HAND * 32);
     buf_adds(b, "[");
@@ -37,7 +37,7 @@ static void
 skip(struct worker_slot *w, uint32_t n, const char *why)
 {
     struct coordinator *co = w->coordinator;
-    struct hand *h = slot_get_hand(w);
+    struct prefetch_queue *h = slot_get_hand(w);
     struct buf list;
 
     if (n == 0)
@@ -50,7 +50,7 @@ skip(struct worker_slot *w, uint32_t n, const char *why)
     buf_release(&list);
     for (uint32_t i = 0; i < n; i++)
         assign_done(co->ledger.assign, &h->v[i].at);
-    hand_remove(h, n);
+    prefetch_queue_remove(h, n);
 }
 
 /* ---- USED ---------------------------------------------------------------- */
@@ -91,7 +91,7 @@ on_pushed(struct worker_slot *w, struct msg_used *m, struct err *err)
     if (m->n_groups != model->n_groups || m->n_tensors != model->t.n ||
         (model->batches > 0 && count_used(w) == 0))
         return err_set(err, ERR_PROTO, "USED does not fit its model");
-    memcpy(w->share.absent, m->absent, m->n_tensors);
+    memcpy(w->order.absent, m->absent, m->n_tensors);
     w->program.has_used = true;
     return take_settings(w, m, err);
 }
@@ -112,7 +112,7 @@ int
 program_on_used(struct worker_slot *w, const void *body, size_t n,
                 struct err *err)
 {
-    const struct hand *h = slot_get_hand(w);
+    const struct prefetch_queue *h = slot_get_hand(w);
     struct slot_program *p = &w->program;
     struct msg_used m;
 
@@ -144,18 +144,18 @@ program_on_used(struct worker_slot *w, const void *body, size_t n,
 int
 program_accept(struct worker_slot *w, struct err *err)
 {
-    struct hand *h = slot_get_hand(w);
-    struct share *s = &w->share;
+    struct prefetch_queue *h = slot_get_hand(w);
+    struct order *s = &w->order;
     uint32_t n = count_used(w);
 
-    if (share_reserve(s, n, err) != 0)
+    if (order_reserve(s, n, err) != 0)
         return -1;
     for (s->n = 0; s->n < n; s->n++)
         s->cursor[s->n] = h->v[s->n].at;
     s->samples = w->push_msg.samples;
     s->steps = w->push_msg.n_steps;
     w->program.per_step = n / s->steps;
-    hand_remove(h, n);
+    prefetch_queue_remove(h, n);
     return 0;
 }
 
@@ -198,7 +198,7 @@ program_pass_on(struct worker_slot *w)
 bool
 program_blame_data(struct worker_slot *w)
 {
-    const struct hand *h = slot_get_hand(w);
+    const struct prefetch_queue *h = slot_get_hand(w);
 
     for (uint32_t i = 0; i < count_used(w); i++)
         if (was_bad_elsewhere(w, &h->v[i])) {

@@ -233,8 +233,8 @@ return_undone(struct worker_slot *w, struct err *err)
 {
     struct coordinator *co = w->coordinator;
 
-    co->n_given_back += w->share.n - w->push_msg.n_steps;
-    return ledger_trim(&co->ledger, &w->share, w->push_msg.n_steps, err);
+    co->n_given_back += w->order.n - w->push_msg.n_steps;
+    return ledger_trim(&co->ledger, &w->order, w->push_msg.n_steps, err);
 }
 
 void
@@ -242,7 +242,7 @@ coordinator_accept(struct coordinator *co, struct worker_slot *w)
 {
     const struct msg_push *m = &w->push_msg;
     struct err err = ERR_INIT;
-    struct policy_host_push push = share_take_push(&w->share, co->t, m);
+    struct policy_host_push push = order_take_push(&w->order, co->t, m);
 
     push.away_ns = w->program.used.away_ns;
     w->held_since_ns = co->clock.now_ns;

@@ -64,7 +64,7 @@ remote_store_order(const struct worker_slot *w, bool keep)
     struct msg_command m = {.command = SERVER_ORDER,
                             .rank = w->rank,
                             .life = w->life,
-                            .iteration = w->share.iteration,
+                            .iteration = w->order.iteration,
                             .keep = keep};
 
     param_servers_command(w->coordinator->servers, &m);
@@ -84,9 +84,9 @@ remote_store_add(const struct worker_slot *w, double weight)
 {
     struct msg_command m = {.command = SERVER_ADD,
                             .rank = w->rank,
-                            .iteration = w->share.iteration,
-                            .kind = share_get_kind(&w->share),
-                            .weight = share_weight(&w->share, weight)};
+                            .iteration = w->order.iteration,
+                            .kind = order_get_kind(&w->order),
+                            .weight = order_weight(&w->order, weight)};
 
     param_servers_command(w->coordinator->servers, &m);
 }

@@ -13,7 +13,7 @@
 static size_t
 n_floats(const struct worker_slot *w)
 {
-    return w->share.narrow.n ? w->share.narrow.n : w->coordinator->t->n_floats;
+    return w->order.narrow.n ? w->order.narrow.n : w->coordinator->t->n_floats;
 }
 
 /* ---- parameters ---------------------------------------------------------- */
@@ -22,7 +22,7 @@ n_floats(const struct worker_slot *w)
 uint32_t
 transfer_flag(const struct worker_slot *w)
 {
-    return n_floats(w) > PIECE_MAX && !w->share.has_replica ? MSG_ORDER_PIECES
+    return n_floats(w) > PIECE_MAX && !w->order.has_replica ? MSG_ORDER_PIECES
                                                             : MSG_ORDER_PARAMS;
 }
 
@@ -65,7 +65,7 @@ transfer_params(struct worker_slot *w, const struct buf *order,
     } else {
         r = conn_send_body(w->conn, MSG_ORDER, order, err);
         if (r == 0)
-            d = delivery_new(w->conn, w->share.iteration, p->v, all.count,
+            d = delivery_new(w->conn, w->order.iteration, p->v, all.count,
                              false, &handlers, p, err);
         r = d ? 0 : -1;
         if (d)
@@ -83,13 +83,13 @@ transfer_params(struct worker_slot *w, const struct buf *order,
 static bool
 is_packed(const struct worker_slot *w)
 {
-    return w->coordinator->codec && w->share.contribution <= EBSP_PUSH_DELTA;
+    return w->coordinator->codec && w->order.contribution <= EBSP_PUSH_DELTA;
 }
 
 static bool
 stays(const struct worker_slot *w)
 {
-    return w->share.contribution == EBSP_PUSH_LOCAL;
+    return w->order.contribution == EBSP_PUSH_LOCAL;
 }
 
 static uint64_t
@@ -113,7 +113,7 @@ transfer_expect(struct worker_slot *w)
 {
     bool elsewhere = is_packed(w) || stays(w) || w->coordinator->servers;
 
-    w->answered = w->share.iteration;
+    w->answered = w->order.iteration;
     w->pushed = false;
     w->ranges = 0;
     pieces_begin(&w->coming, elsewhere ? 0 : n_floats(w), true);
@@ -144,11 +144,11 @@ transfer_on_push(struct worker_slot *w, const struct frame_head *h, void **bulk,
 struct msg_cursor
 transfer_get_key(const struct worker_slot *w)
 {
-    const struct data_cursor *at = w->share.cursor;
+    const struct data_cursor *at = w->order.cursor;
 
     if (coordinator_has_programs(w->coordinator))
-        return (struct msg_cursor){0, w->rank, w->share.iteration, 1};
-    if (w->share.is_empty)
+        return (struct msg_cursor){0, w->rank, w->order.iteration, 1};
+    if (w->order.is_empty)
         return (struct msg_cursor){0};
     return (struct msg_cursor){at->epoch, at->shard, at->first, at->count};
 }

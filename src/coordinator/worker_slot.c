@@ -179,20 +179,20 @@ slot_complete(struct worker_slot *w)
 static bool
 answers_order(const struct worker_slot *w, const struct msg_push *m)
 {
-    if (m->iteration != w->share.iteration || m->version != w->share.version)
+    if (m->iteration != w->order.iteration || m->version != w->order.version)
         return false;
     if (coordinator_has_programs(w->coordinator))
         return w->program.has_used && !m->is_long &&
                m->n_steps <= w->program.steps && m->samples <= UINT32_MAX;
-    if (m->is_long != ((w->share.flags & MSG_ORDER_TERMS) != 0) ||
-        m->missing > (w->share.flags & MSG_ORDER_PARTIAL
+    if (m->is_long != ((w->order.flags & MSG_ORDER_TERMS) != 0) ||
+        m->missing > (w->order.flags & MSG_ORDER_PARTIAL
                           ? w->coordinator->t->n_floats
                           : 0))
         return false;
-    if (w->share.terms.limit_ns > 0 && m->n_steps > 0 &&
-        m->n_steps < w->share.n)
-        return m->samples == share_count_samples(&w->share, m->n_steps);
-    return m->samples == w->share.samples && m->n_steps == w->share.n;
+    if (w->order.terms.limit_ns > 0 && m->n_steps > 0 &&
+        m->n_steps < w->order.n)
+        return m->samples == order_count_samples(&w->order, m->n_steps);
+    return m->samples == w->order.samples && m->n_steps == w->order.n;
 }
 
 static int

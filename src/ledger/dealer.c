@@ -8,30 +8,30 @@
 #include <string.h>
 
 int
-dealer_init(struct dealer *d, struct assign *a, uint32_t n_hands,
+dealer_init(struct dealer *d, struct assign *a, uint32_t n_queues,
             struct err *err)
 {
     *d = (struct dealer){.assign = a,
-                         .hand = mem_alloc(n_hands, sizeof *d->hand)};
-    if (!d->hand)
+                         .queue = mem_alloc(n_queues, sizeof *d->queue)};
+    if (!d->queue)
         return err_nomem(err);
-    d->n_hands = n_hands;
+    d->n_queues = n_queues;
     return 0;
 }
 
 void
 dealer_release(struct dealer *d)
 {
-    for (uint32_t i = 0; i < d->n_hands; i++)
-        mem_free(d->hand[i].v);
-    mem_free(d->hand);
+    for (uint32_t i = 0; i < d->n_queues; i++)
+        mem_free(d->queue[i].v);
+    mem_free(d->queue);
     *d = (struct dealer){0};
 }
 
 /* ---- one hand ------------------------------------------------------------ */
 
 static int
-hand_add(struct hand *h, const struct dealt *x, struct err *err)
+hand_add(struct prefetch_queue *h, const struct dealt *x, struct err *err)
 {
     if (h->n == h->cap) {
         uint32_t cap = h->cap ? 2 * h->cap : 8;
@@ -49,7 +49,7 @@ hand_add(struct hand *h, const struct dealt *x, struct err *err)
 }
 
 void
-hand_remove(struct hand *h, uint32_t n)
+prefetch_queue_remove(struct prefetch_queue *h, uint32_t n)
 {
     h->n -= n;
     h->serial += n;
@@ -68,10 +68,12 @@ has_more(const struct dealer *d, uint32_t epoch)
 /* One mini-batch for this hand, and in turns one for each other.  A hand that
  * falls behind, as that of a worker that has just joined, is passed over. */
 static int
-deal_turn(struct dealer *d, struct hand *needy, uint32_t epoch, struct err *err)
+deal_turn(struct dealer *d, struct prefetch_queue *needy, uint32_t epoch,
+          struct err *err)
 {
-    struct hand *h = d->in_turns ? d->hand : needy;
-    const struct hand *end = d->in_turns ? d->hand + d->n_hands : needy + 1;
+    struct prefetch_queue *h = d->in_turns ? d->queue : needy;
+    const struct prefetch_queue *end =
+        d->in_turns ? d->queue + d->n_queues : needy + 1;
 
     for (; h < end && has_more(d, epoch); h++) {
         struct dealt x = {0};
@@ -89,7 +91,7 @@ int
 dealer_fill(struct dealer *d, uint32_t rank, uint32_t wanted, uint32_t epoch,
             struct err *err)
 {
-    struct hand *h = &d->hand[rank];
+    struct prefetch_queue *h = &d->queue[rank];
 
     h->wanted = wanted < WIRE_MAX_HAND ? wanted : WIRE_MAX_HAND;
     while (h->n < h->wanted && has_more(d, epoch))
@@ -101,8 +103,8 @@ dealer_fill(struct dealer *d, uint32_t rank, uint32_t wanted, uint32_t epoch,
 bool
 dealer_has_dealt(const struct dealer *d)
 {
-    for (uint32_t i = 0; i < d->n_hands; i++)
-        if (d->hand[i].takes_part && d->hand[i].n > 0)
+    for (uint32_t i = 0; i < d->n_queues; i++)
+        if (d->queue[i].takes_part && d->queue[i].n > 0)
             return true;
     return false;
 }
@@ -110,25 +112,25 @@ dealer_has_dealt(const struct dealer *d)
 int
 dealer_give_back(struct dealer *d, uint32_t rank, uint32_t n, struct err *err)
 {
-    struct hand *h = &d->hand[rank];
+    struct prefetch_queue *h = &d->queue[rank];
 
     for (uint32_t i = 0; i < n; i++)
         if (assign_give_back(d->assign, &h->v[i].at, err) != 0)
             return -1;
-    hand_remove(h, n);
+    prefetch_queue_remove(h, n);
     return 0;
 }
 
 int
 dealer_pass_on(struct dealer *d, uint32_t rank, struct err *err)
 {
-    struct dealt x = {.at = d->hand[rank].v[0].at, .bad_on = rank + 1};
+    struct dealt x = {.at = d->queue[rank].v[0].at, .bad_on = rank + 1};
 
-    for (uint32_t i = 1; i < d->n_hands; i++) {
-        struct hand *other = &d->hand[(rank + i) % d->n_hands];
+    for (uint32_t i = 1; i < d->n_queues; i++) {
+        struct prefetch_queue *other = &d->queue[(rank + i) % d->n_queues];
 
         if (other->takes_part && other->n < WIRE_MAX_HAND) {
-            hand_remove(&d->hand[rank], 1);
+            prefetch_queue_remove(&d->queue[rank], 1);
             return hand_add(other, &x, err);
         }
     }

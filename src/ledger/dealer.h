@@ -17,7 +17,7 @@ struct dealt {
     uint32_t bad_on;       /* rank + 1 of a worker whose push of it was bad */
 };
 
-struct hand {
+struct prefetch_queue {
     struct dealt *v;
     uint32_t n, cap;
     uint64_t serial; /* of v[0]: mini-batches that this process has used */
@@ -27,13 +27,13 @@ struct hand {
 };
 
 struct dealer {
-    struct assign *assign; /* borrowed; its unit is the mini-batch */
-    struct hand *hand;     /* [n_hands], by rank */
-    uint32_t n_hands;
+    struct assign *assign;        /* borrowed; its unit is the mini-batch */
+    struct prefetch_queue *queue; /* [n_hands], by rank */
+    uint32_t n_queues;
     bool in_turns;
 };
 
-int dealer_init(struct dealer *d, struct assign *a, uint32_t n_hands,
+int dealer_init(struct dealer *d, struct assign *a, uint32_t n_queues,
                 struct err *err);
 void dealer_release(struct dealer *d);
 
@@ -50,6 +50,6 @@ int dealer_give_back(struct dealer *d, uint32_t rank, uint32_t n,
  * the data or the worker is at fault. */
 int dealer_pass_on(struct dealer *d, uint32_t rank, struct err *err);
 /* Removes the oldest n; the caller ends their cursors (assign_done). */
-void hand_remove(struct hand *h, uint32_t n);
+void prefetch_queue_remove(struct prefetch_queue *h, uint32_t n);
 
 #endif

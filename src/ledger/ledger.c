@@ -67,8 +67,8 @@ ledger_release(struct ledger *l)
 /* ---- piles ---- */
 
 int
-pile_add(struct pile *p, const struct data_cursor *v, size_t n, double lr_sum,
-         struct err *err)
+batch_list_add(struct batch_list *p, const struct data_cursor *v, size_t n,
+               double lr_sum, struct err *err)
 {
     if (p->n + n > p->cap) {
         size_t cap = 2 * (p->n + n);
@@ -88,24 +88,24 @@ pile_add(struct pile *p, const struct data_cursor *v, size_t n, double lr_sum,
 }
 
 void
-pile_clear(struct pile *p)
+batch_list_clear(struct batch_list *p)
 {
-    *p = (struct pile){.v = p->v, .cap = p->cap};
+    *p = (struct batch_list){.v = p->v, .cap = p->cap};
 }
 
 static void
-unload(struct ledger *l, struct share *s)
+unload(struct ledger *l, struct order *s)
 {
     l->carried -= s->carried.samples;
-    pile_clear(&s->carried);
+    batch_list_clear(&s->carried);
 }
 
 /* What the worker carries will be part of the next update. */
 int
-ledger_collect(struct ledger *l, struct share *s, struct err *err)
+ledger_collect(struct ledger *l, struct order *s, struct err *err)
 {
-    if (pile_add(&l->added, s->carried.v, s->carried.n, s->carried.lr_sum,
-                 err) != 0)
+    if (batch_list_add(&l->added, s->carried.v, s->carried.n, s->carried.lr_sum,
+                       err) != 0)
         return -1;
     unload(l, s);
     return 0;
@@ -122,7 +122,7 @@ ledger_mark_done(struct ledger *l)
 {
     for (size_t i = 0; i < l->added.n; i++)
         assign_done(l->assign, &l->added.v[i]);
-    pile_clear(&l->added);
+    batch_list_clear(&l->added);
 }
 
 /* ---- orders ---- */
@@ -149,39 +149,39 @@ count_averaged(const struct ledger *l, const struct policy_host_release *how)
 }
 
 int
-ledger_take(struct ledger *l, struct share *s, uint32_t worker,
+ledger_take(struct ledger *l, struct order *s, uint32_t worker,
             const struct policy_host_release *how, bool *none, struct err *err)
 {
     uint32_t steps = count_steps(l, how);
     uint64_t sure; /* samples that it will compute */
 
     if (policy_fit_check_order(l->job, how, err) != 0 ||
-        share_reserve(s, steps, err) != 0 ||
+        order_reserve(s, steps, err) != 0 ||
         (!how->keep && ledger_forget(l, s, err) != 0))
         return -1;
     s->n = 0;
     while (s->n < steps &&
            assign_take(l->assign, worker, how->batch, &s->cursor[s->n]))
         s->n++;
-    s->samples = share_count_samples(s, s->n);
+    s->samples = order_count_samples(s, s->n);
     *none = s->n == 0 && (s->carried.n == 0 || l->has_peers);
     if (*none)
         return 0;
     if (l->has_peers)
         ledger_count_replica(l, s);
     s->is_empty = s->n == 0;
-    share_begin(s, how);
+    order_begin(s, how);
     s->iteration++;
     s->version = store_get_version(l->store);
     sure = how->limit_ns > 0 && s->n > 0 ? s->cursor[0].count : s->samples;
     s->lr = how->lr_factor *
             ledger_rate(l, assign_get_done(l->assign) + l->carried + sure,
                         count_averaged(l, how));
-    return how->end > 0 ? share_narrow(s, l, how, err) : 0;
+    return how->end > 0 ? order_narrow(s, l, how, err) : 0;
 }
 
 struct params *
-ledger_pull(struct ledger *l, struct share *s, bool keep)
+ledger_pull(struct ledger *l, struct order *s, bool keep)
 {
     struct params *mixed = s->mixed;
 
@@ -193,12 +193,12 @@ ledger_pull(struct ledger *l, struct share *s, bool keep)
     s->terms.own = s->terms.pulled = 0;
     if (mixed)
         store_unref(mixed);
-    share_gather(s, store_peek(l->store));
+    order_gather(s, store_peek(l->store));
     return keep || s->narrow.n > 0 ? NULL : store_ref(l->store);
 }
 
 int
-ledger_trim(struct ledger *l, struct share *s, uint32_t n, struct err *err)
+ledger_trim(struct ledger *l, struct order *s, uint32_t n, struct err *err)
 {
     for (; s->n > n; s->n--) {
         if (assign_give_back(l->assign, &s->cursor[s->n - 1], err) != 0)
@@ -209,7 +209,7 @@ ledger_trim(struct ledger *l, struct share *s, uint32_t n, struct err *err)
 }
 
 int
-ledger_forget(struct ledger *l, struct share *s, struct err *err)
+ledger_forget(struct ledger *l, struct order *s, struct err *err)
 {
     for (size_t i = 0; i < s->carried.n; i++)
         if (assign_give_back(l->assign, &s->carried.v[i], err) != 0)
@@ -221,7 +221,7 @@ ledger_forget(struct ledger *l, struct share *s, struct err *err)
 /* An empty order would stand for nothing then, so it gets a mini-batch of those
  * that were carried. */
 int
-ledger_repeat(struct ledger *l, struct share *s, struct err *err)
+ledger_repeat(struct ledger *l, struct order *s, struct err *err)
 {
     if (s->is_empty) {
         s->is_empty = false;
@@ -235,9 +235,9 @@ ledger_repeat(struct ledger *l, struct share *s, struct err *err)
 /* ---- contributions ---- */
 
 static int
-carry(struct ledger *l, struct share *s, double weight, struct err *err)
+carry(struct ledger *l, struct order *s, double weight, struct err *err)
 {
-    if (pile_add(&s->carried, s->cursor, s->n, s->lr * s->n, err) != 0)
+    if (batch_list_add(&s->carried, s->cursor, s->n, s->lr * s->n, err) != 0)
         return -1;
     l->carried += s->samples;
     s->terms.kept = weight;
@@ -246,7 +246,7 @@ carry(struct ledger *l, struct share *s, double weight, struct err *err)
 }
 
 static int
-accumulate(struct ledger *l, const struct share *s, const float *push,
+accumulate(struct ledger *l, const struct order *s, const float *push,
            uint32_t kind, double weight, struct err *err)
 {
     struct store_part part = {s->missing, job_get_segments(l->job)->n_floats,
@@ -260,16 +260,16 @@ accumulate(struct ledger *l, const struct share *s, const float *push,
 }
 
 int
-ledger_add(struct ledger *l, struct share *s, const float *push, double weight,
+ledger_add(struct ledger *l, struct order *s, const float *push, double weight,
            struct err *err)
 {
-    uint32_t kind = share_get_kind(s);
+    uint32_t kind = order_get_kind(s);
 
     s->is_empty = false;
     if (kind == EBSP_PUSH_LOCAL)
         return carry(l, s, weight, err);
     if (ledger_collect(l, s, err) != 0 ||
-        pile_add(&l->added, s->cursor, s->n, s->lr * s->n, err) != 0)
+        batch_list_add(&l->added, s->cursor, s->n, s->lr * s->n, err) != 0)
         return -1;
     if (job_is_program(l->job)) {
         optim_mark_push(store_get_optim(l->store), s->absent);
@@ -284,7 +284,7 @@ ledger_add(struct ledger *l, struct share *s, const float *push, double weight,
         l->sized_samples += s->samples;
     }
     s->n = 0;
-    return accumulate(l, s, push, kind, share_weight(s, weight), err);
+    return accumulate(l, s, push, kind, order_weight(s, weight), err);
 }
 
 int
@@ -312,7 +312,7 @@ ledger_commit(struct ledger *l, double weight, uint32_t pushes, bool is_covered,
 }
 
 int
-ledger_give_back(struct ledger *l, struct share *s, struct err *err)
+ledger_give_back(struct ledger *l, struct order *s, struct err *err)
 {
     s->is_empty = false;
     s->terms.kept = 0;
@@ -326,13 +326,13 @@ ledger_give_back(struct ledger *l, struct share *s, struct err *err)
 /* An order also makes the worker carry out the mix before this one, and keep
  * pulled parameters as a model of its own. */
 bool
-ledger_fetch(struct ledger *l, struct share *s, const struct mix_member *x)
+ledger_fetch(struct ledger *l, struct order *s, const struct mix_member *x)
 {
     bool is_behind = s->mixed || s->contribution == EBSP_PUSH_GRADIENT;
 
     if (x->to_server == 0 && !(x->own > 0 && is_behind))
         return false;
-    share_begin(s, &(struct policy_host_release){
+    order_begin(s, &(struct policy_host_release){
                        .contribution = EBSP_PUSH_MODEL, .lr_factor = 1});
     s->iteration++;
     s->version = store_get_version(l->store);
@@ -341,7 +341,7 @@ ledger_fetch(struct ledger *l, struct share *s, const struct mix_member *x)
 }
 
 int
-ledger_mix_member(struct ledger *l, struct share *s, const struct mix *m,
+ledger_mix_member(struct ledger *l, struct order *s, const struct mix *m,
                   const struct mix_member *x, const float *model,
                   struct err *err)
 {

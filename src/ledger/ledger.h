@@ -20,7 +20,7 @@
 struct err;
 
 /* Mini-batches that are computed, but not yet in the parameters. */
-struct pile {
+struct batch_list {
     struct data_cursor *v;
     size_t n, cap;
     uint64_t samples;
@@ -28,7 +28,7 @@ struct pile {
 };
 
 /* A worker's current order. */
-struct share {
+struct order {
     uint64_t iteration;         /* number of the order, from 1 */
     uint64_t version;           /* of the parameters at the order */
     uint32_t contribution;      /* EBSP_PUSH_* */
@@ -41,8 +41,9 @@ struct share {
     bool is_empty;    /* it has no mini-batches, and is not settled */
     uint32_t flags;   /* MSG_ORDER_FRESH, _TERMS, _PARTIAL, _LEVELS */
     struct msg_terms terms;
-    struct pile carried; /* of earlier LOCAL orders, in the worker's model */
-    bool has_replica;    /* a model under a decentralized policy */
+    struct batch_list
+        carried;      /* of earlier LOCAL orders, in the worker's model */
+    bool has_replica; /* a model under a decentralized policy */
     /* The server's part of a MIX into that model: it travels with the next
      * order.  A reference, or NULL. */
     struct params *mixed;
@@ -64,10 +65,10 @@ struct ledger {
     struct store *store;
     struct shards shards;
     struct assign *assign;
-    struct subnet subnet; /* of the last order that had one */
-    uint64_t carried;     /* samples, of all workers */
-    struct pile added;    /* ADDed since the last commit */
-    bool has_moves;       /* these are deltas or models */
+    struct subnet subnet;    /* of the last order that had one */
+    uint64_t carried;        /* samples, of all workers */
+    struct batch_list added; /* ADDed since the last commit */
+    bool has_moves;          /* these are deltas or models */
     /* Of these the contributions whose size the policy chose. */
     uint64_t n_sized, sized_samples;
     /* Of a program, for which `assign` counts mini-batches: what its updates
@@ -78,7 +79,7 @@ struct ledger {
     uint32_t n_peers;        /* the k of lr_scaling for a step ... */
     bool scales_by_replicas; /* ... or only for a first one */
     uint32_t n_replicas;
-    struct pile unsaved; /* done since then: in the replicas only */
+    struct batch_list unsaved; /* done since then: in the replicas only */
 };
 
 /* Parameters are initialized from the job's seed.  Everything is borrowed.  A
@@ -93,24 +94,24 @@ void ledger_release(struct ledger *l);
 
 /* Takes the mini-batches of a worker's next order; *none: none is left for
  * it, and it carries none. */
-int ledger_take(struct ledger *l, struct share *s, uint32_t worker,
+int ledger_take(struct ledger *l, struct order *s, uint32_t worker,
                 const struct policy_host_release *how, bool *none,
                 struct err *err);
 /* A reference to the parameters that go with the order; NULL: none do, or
  * s->narrow has them. */
-struct params *ledger_pull(struct ledger *l, struct share *s, bool keep);
+struct params *ledger_pull(struct ledger *l, struct order *s, bool keep);
 /* A time limit has ended the order after n steps: returns the others. */
-int ledger_trim(struct ledger *l, struct share *s, uint32_t n, struct err *err);
+int ledger_trim(struct ledger *l, struct order *s, uint32_t n, struct err *err);
 /* The worker's model is lost or overwritten: returns what it carries. */
-int ledger_forget(struct ledger *l, struct share *s, struct err *err);
+int ledger_forget(struct ledger *l, struct order *s, struct err *err);
 /* Prepares to compute the order again, on the newest parameters. */
-int ledger_repeat(struct ledger *l, struct share *s, struct err *err);
+int ledger_repeat(struct ledger *l, struct order *s, struct err *err);
 /* Converts a policy's weight of a contribution to its weight in the
  * accumulator. */
-double share_weight(const struct share *s, double weight);
+double order_weight(const struct order *s, double weight);
 /* Adds the order's contribution to the accumulator, a LOCAL one to what the
  * worker carries; the share is settled. */
-int ledger_add(struct ledger *l, struct share *s, const float *push,
+int ledger_add(struct ledger *l, struct order *s, const float *push,
                double weight, struct err *err);
 /* Applies one update of `pushes` contributions and marks their mini-batches as
  * done.  *lr: the learning rate that was used, for which a mini-batch of
@@ -119,14 +120,14 @@ int ledger_commit(struct ledger *l, double weight, uint32_t pushes,
                   bool is_covered, double *lr, struct err *err);
 /* Returns the order's mini-batches to the queue, and those that a delta or
  * model stands for; the share is settled. */
-int ledger_give_back(struct ledger *l, struct share *s, struct err *err);
+int ledger_give_back(struct ledger *l, struct order *s, struct err *err);
 
 /* A MIX has three phases.  First, for each member: if the mix needs its model,
  * makes the order that fetches it and returns true. */
-bool ledger_fetch(struct ledger *l, struct share *s,
+bool ledger_fetch(struct ledger *l, struct order *s,
                   const struct mix_member *x);
 /* Then, for each member by rank.  model: what was fetched. */
-int ledger_mix_member(struct ledger *l, struct share *s, const struct mix *m,
+int ledger_mix_member(struct ledger *l, struct order *s, const struct mix *m,
                       const struct mix_member *x, const float *model,
                       struct err *err);
 /* At last, if a member gives its model: the update.  *lr: of their steps. */
@@ -140,10 +141,10 @@ int ledger_set_peers(struct ledger *l, uint32_t n_peers,
 /* The same, as a new session does it. */
 int ledger_set_policy(struct ledger *l, const struct policy_host *h,
                       struct err *err);
-void ledger_count_replica(struct ledger *l, struct share *s);
+void ledger_count_replica(struct ledger *l, struct order *s);
 
 /* An exchange has ended.  First, for each member. */
-int ledger_exchange_member(struct ledger *l, struct share *s,
+int ledger_exchange_member(struct ledger *l, struct order *s,
                            const struct exchange_member *m, struct err *err);
 /* Then the update.  A snapshot takes the models from `get_model`, and sets
  * x->distance to their consensus distance.  *lr: of the steps that it counts.
@@ -154,7 +155,7 @@ int ledger_exchange(struct ledger *l, struct exchange *x,
                     struct err *err);
 /* The worker is lost: ledger_forget, and ledger_undo if it had the last model.
  */
-int ledger_lose(struct ledger *l, struct share *s, struct err *err);
+int ledger_lose(struct ledger *l, struct order *s, struct err *err);
 /* Returns what was done since the last snapshot to the queue. */
 int ledger_undo(struct ledger *l, struct err *err);
 /* Is every mini-batch done or carried? */
@@ -179,24 +180,24 @@ struct policy_host_progress ledger_get_program_progress(const struct job *j,
 
 /* share.c */
 /* Takes the settings of a release; the caller chooses mini-batches and rate. */
-void share_begin(struct share *s, const struct policy_host_release *how);
+void order_begin(struct order *s, const struct policy_host_release *how);
 /* Of its push, as store_add takes it. */
-uint32_t share_get_kind(const struct share *s);
+uint32_t order_get_kind(const struct order *s);
 /* Then, for a release with a part of the units: chooses them. */
-int share_narrow(struct share *s, struct ledger *l,
+int order_narrow(struct order *s, struct ledger *l,
                  const struct policy_host_release *how, struct err *err);
 /* Fills s->narrow.params. */
-void share_gather(struct share *s, const float *params);
-bool share_is_pending(const struct share *s);
+void order_gather(struct order *s, const float *params);
+bool order_is_pending(const struct order *s);
 /* The samples of its first n mini-batches. */
-uint64_t share_count_samples(const struct share *s, uint32_t n);
+uint64_t order_count_samples(const struct order *s, uint32_t n);
 /* The order as a message, without parameters.  step: room for s->n. */
-struct msg_order share_get_order(const struct share *s,
-                                 struct msg_cursor *step);
+struct msg_order order_get_message(const struct order *s,
+                                   struct msg_cursor *step);
 /* Notes the answer, and returns what the policy is told of it. */
-struct policy_host_push share_take_push(struct share *s, const struct segtab *t,
+struct policy_host_push order_take_push(struct order *s, const struct segtab *t,
                                         const struct msg_push *m);
-int share_reserve(struct share *s, uint32_t n, struct err *err); /* cursors */
-void share_release(struct share *s);
+int order_reserve(struct order *s, uint32_t n, struct err *err); /* cursors */
+void order_release(struct order *s);
 
 #endif

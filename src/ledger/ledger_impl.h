@@ -5,11 +5,11 @@
 
 #include "ledger/ledger.h"
 
-int ledger_collect(struct ledger *l, struct share *s, struct err *err);
+int ledger_collect(struct ledger *l, struct order *s, struct err *err);
 double ledger_get_local_rate(const struct ledger *l);
 void ledger_mark_done(struct ledger *l);
-int pile_add(struct pile *p, const struct data_cursor *v, size_t n,
-             double lr_sum, struct err *err);
-void pile_clear(struct pile *p);
+int batch_list_add(struct batch_list *p, const struct data_cursor *v, size_t n,
+                   double lr_sum, struct err *err);
+void batch_list_clear(struct batch_list *p);
 
 #endif

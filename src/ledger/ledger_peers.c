@@ -28,14 +28,14 @@ ledger_set_policy(struct ledger *l, const struct policy_host *h,
 }
 
 void
-ledger_count_replica(struct ledger *l, struct share *s)
+ledger_count_replica(struct ledger *l, struct order *s)
 {
     l->n_replicas += !s->has_replica;
     s->has_replica = true;
 }
 
 int
-ledger_exchange_member(struct ledger *l, struct share *s,
+ledger_exchange_member(struct ledger *l, struct order *s,
                        const struct exchange_member *m, struct err *err)
 {
     if (m->takes)
@@ -62,7 +62,7 @@ take_snapshot(struct ledger *l, struct exchange *x, size_t n,
         square += optim_square_distance(t, get_model(ctx, e->from),
                                         store_peek(l->store), 0, t->n_floats);
     x->distance = sqrt(square / (double)n);
-    pile_clear(&l->unsaved);
+    batch_list_clear(&l->unsaved);
     if (!isfinite(square))
         return err_set(
             err, ERR_DIVERGED,
@@ -80,7 +80,7 @@ ledger_exchange(struct ledger *l, struct exchange *x,
 
     *lr = l->added.n > 0 ? ledger_get_local_rate(l)
                          : ledger_get_progress(l, 0).lr;
-    if (pile_add(&l->unsaved, l->added.v, l->added.n, 0, err) != 0)
+    if (batch_list_add(&l->unsaved, l->added.v, l->added.n, 0, err) != 0)
         return -1;
     ledger_mark_done(l);
     if (n_models > 0)
@@ -95,12 +95,12 @@ ledger_undo(struct ledger *l, struct err *err)
     if (l->unsaved.n > 0 &&
         assign_undo(l->assign, l->unsaved.v, l->unsaved.n, err) != 0)
         return -1;
-    pile_clear(&l->unsaved);
+    batch_list_clear(&l->unsaved);
     return 0;
 }
 
 int
-ledger_lose(struct ledger *l, struct share *s, struct err *err)
+ledger_lose(struct ledger *l, struct order *s, struct err *err)
 {
     l->n_replicas -= s->has_replica;
     s->has_replica = false;

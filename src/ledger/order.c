@@ -9,7 +9,7 @@
 #include <string.h>
 
 void
-share_begin(struct share *s, const struct policy_host_release *how)
+order_begin(struct order *s, const struct policy_host_release *how)
 {
     bool has_terms = s->contribution == EBSP_PUSH_LOCAL || s->is_empty ||
                      how->contribution > EBSP_PUSH_DELTA || how->limit_ns > 0;
@@ -27,14 +27,14 @@ share_begin(struct share *s, const struct policy_host_release *how)
 }
 
 uint32_t
-share_get_kind(const struct share *s)
+order_get_kind(const struct order *s)
 {
     return s->contribution |
            (s->flags & MSG_ORDER_LEVELS ? EBSP_RELEASE_LEVELS : 0);
 }
 
 int
-share_narrow(struct share *s, struct ledger *l,
+order_narrow(struct order *s, struct ledger *l,
              const struct policy_host_release *how, struct err *err)
 {
     const struct job *j = l->job;
@@ -56,7 +56,7 @@ share_narrow(struct share *s, struct ledger *l,
 }
 
 void
-share_gather(struct share *s, const float *params)
+order_gather(struct order *s, const float *params)
 {
     for (size_t i = 0; i < s->narrow.n; i++) {
         uint32_t at = s->narrow.place[i];
@@ -66,13 +66,13 @@ share_gather(struct share *s, const float *params)
 }
 
 bool
-share_is_pending(const struct share *s)
+order_is_pending(const struct order *s)
 {
     return s->n > 0 || s->is_empty;
 }
 
 uint64_t
-share_count_samples(const struct share *s, uint32_t n)
+order_count_samples(const struct order *s, uint32_t n)
 {
     uint64_t samples = 0;
 
@@ -82,7 +82,7 @@ share_count_samples(const struct share *s, uint32_t n)
 }
 
 struct msg_order
-share_get_order(const struct share *s, struct msg_cursor *step)
+order_get_message(const struct order *s, struct msg_cursor *step)
 {
     for (uint32_t i = 0; i < s->n; i++) {
         const struct data_cursor *c = &s->cursor[i];
@@ -101,7 +101,7 @@ share_get_order(const struct share *s, struct msg_cursor *step)
 }
 
 struct policy_host_push
-share_take_push(struct share *s, const struct segtab *t,
+order_take_push(struct order *s, const struct segtab *t,
                 const struct msg_push *m)
 {
     bool stays = s->contribution == EBSP_PUSH_LOCAL;
@@ -118,7 +118,7 @@ share_take_push(struct share *s, const struct segtab *t,
 }
 
 int
-share_reserve(struct share *s, uint32_t n, struct err *err)
+order_reserve(struct order *s, uint32_t n, struct err *err)
 {
     if (n > s->cap) {
         struct data_cursor *more =
@@ -133,14 +133,14 @@ share_reserve(struct share *s, uint32_t n, struct err *err)
 }
 
 double
-share_weight(const struct share *s, double weight)
+order_weight(const struct order *s, double weight)
 {
     /* Local steps have used the factor already. */
     return s->contribution == EBSP_PUSH_GRADIENT ? weight * s->factor : weight;
 }
 
 void
-share_release(struct share *s)
+order_release(struct order *s)
 {
     if (s->mixed)
         store_unref(s->mixed);

@@ -58,7 +58,7 @@ learner_free(struct learner *l)
 
         if (p->pulled)
             store_unref(p->pulled);
-        share_release(&p->share);
+        order_release(&p->order);
         worker_model_release(&p->model);
         replica_release(&p->replica);
         residual_clear(&p->residual);
@@ -107,19 +107,19 @@ learner_get_push(const struct learner *l, uint32_t worker)
     return &l->worker[worker].result;
 }
 
-const struct share *
-learner_get_share(const struct learner *l, uint32_t worker)
+const struct order *
+learner_get_order(const struct learner *l, uint32_t worker)
 {
-    return &l->worker[worker].share;
+    return &l->worker[worker].order;
 }
 
 static void
 pull(struct learner *l, struct learner_worker *p, bool keep)
 {
-    struct params *params = ledger_pull(&l->ledger, &p->share, keep);
+    struct params *params = ledger_pull(&l->ledger, &p->order, keep);
 
-    if (p->share.narrow.n > 0)
-        p->params = p->share.narrow.params;
+    if (p->order.narrow.n > 0)
+        p->params = p->order.narrow.params;
     if (!params)
         return;
     if (p->pulled)
@@ -153,7 +153,7 @@ take_back(struct learner *l, struct learner_worker *p)
 }
 
 static int
-reserve_steps(struct learner *l, const struct share *s, struct err *err)
+reserve_steps(struct learner *l, const struct order *s, struct err *err)
 {
     if (s->n > l->cap_steps) {
         struct msg_cursor *more =
@@ -169,7 +169,7 @@ reserve_steps(struct learner *l, const struct share *s, struct err *err)
 
 /* Computes the contribution to the order in p->share. */
 static int
-compute_share(struct learner *l, struct learner_worker *p, struct err *err)
+compute_push(struct learner *l, struct learner_worker *p, struct err *err)
 {
     struct msg_order order;
     struct msg_push result;
@@ -178,16 +178,16 @@ compute_share(struct learner *l, struct learner_worker *p, struct err *err)
 
     if (!p->params && !p->replica.work)
         return err_set(err, ERR_BUG, "a worker has no parameters to keep");
-    if (reserve_steps(l, &p->share, err) != 0 ||
+    if (reserve_steps(l, &p->order, err) != 0 ||
         store_flush_push(l->ledger.store, p->push, err) != 0)
         return -1;
-    order = share_get_order(&p->share, l->step);
+    order = order_get_message(&p->order, l->step);
     lend(l, p);
     r = compute_order(&l->compute, &order, NULL, &result, &push, err);
     take_back(l, p);
     if (r != 0)
         return -1;
-    p->result = share_take_push(&p->share, l->compute.t, &result);
+    p->result = order_take_push(&p->order, l->compute.t, &result);
     return 0;
 }
 
@@ -199,9 +199,9 @@ begin_order(struct learner *l, struct learner_worker *p, bool keep,
         pull(l, p, keep);
     else if (replica_begin(&p->replica,
                            keep ? NULL : store_peek(l->ledger.store),
-                           p->share.flags & MSG_ORDER_FRESH, err) != 0)
+                           p->order.flags & MSG_ORDER_FRESH, err) != 0)
         return -1;
-    return p->share.terms.limit_ns > 0 ? 0 : compute_share(l, p, err);
+    return p->order.terms.limit_ns > 0 ? 0 : compute_push(l, p, err);
 }
 
 int
@@ -211,7 +211,7 @@ learner_release(struct learner *l, uint32_t worker, uint32_t shard,
 {
     struct learner_worker *p = &l->worker[worker];
 
-    if (ledger_take(&l->ledger, &p->share, shard, how, none, err) != 0)
+    if (ledger_take(&l->ledger, &p->order, shard, how, none, err) != 0)
         return -1;
     return *none ? 0 : begin_order(l, p, how->keep, err);
 }
@@ -224,15 +224,15 @@ learner_finish(struct learner *l, uint32_t worker, uint32_t steps, double begin,
 
     l->compute.missing =
         (size_t)llround(begin * (double)l->compute.t->n_floats);
-    if (ledger_trim(&l->ledger, &p->share, steps, err) != 0)
+    if (ledger_trim(&l->ledger, &p->order, steps, err) != 0)
         return -1;
-    return compute_share(l, p, err);
+    return compute_push(l, p, err);
 }
 
 int
 learner_forget(struct learner *l, uint32_t worker, struct err *err)
 {
-    return ledger_forget(&l->ledger, &l->worker[worker].share, err);
+    return ledger_forget(&l->ledger, &l->worker[worker].order, err);
 }
 
 int
@@ -240,7 +240,7 @@ learner_lose(struct learner *l, uint32_t worker, struct err *err)
 {
     learner_reset_worker(l, worker);
     replica_reset(&l->worker[worker].replica);
-    return ledger_lose(&l->ledger, &l->worker[worker].share, err);
+    return ledger_lose(&l->ledger, &l->worker[worker].order, err);
 }
 
 int
@@ -249,7 +249,7 @@ learner_retry(struct learner *l, uint32_t worker, struct err *err)
     struct learner_worker *p = &l->worker[worker];
 
     learner_reset_worker(l, worker);
-    if (ledger_repeat(&l->ledger, &p->share, err) != 0)
+    if (ledger_repeat(&l->ledger, &p->order, err) != 0)
         return -1;
     return begin_order(l, p, false, err);
 }
@@ -265,7 +265,7 @@ learner_check(const struct learner *l, uint32_t worker, struct err *err)
                    "diverged: training loss %g, gradient norm %g in "
                    "iteration %llu of worker %u",
                    p->result.loss, p->result.gradient_norm,
-                   (unsigned long long)p->share.iteration, worker);
+                   (unsigned long long)p->order.iteration, worker);
 }
 
 int
@@ -277,7 +277,7 @@ learner_add(struct learner *l, uint32_t worker, double weight, struct err *err)
         return -1;
     if (p->replica.work)
         replica_add(&p->replica, weight);
-    return ledger_add(&l->ledger, &p->share, p->push, weight, err);
+    return ledger_add(&l->ledger, &p->order, p->push, weight, err);
 }
 
 int
@@ -295,9 +295,9 @@ learner_mix(struct learner *l, const struct mix *m, struct err *err)
     for (const struct mix_member *x = m->member; x < m->member + m->n; x++) {
         struct learner_worker *p = &l->worker[x->worker];
 
-        if ((ledger_fetch(&l->ledger, &p->share, x) &&
+        if ((ledger_fetch(&l->ledger, &p->order, x) &&
              begin_order(l, p, true, err) != 0) ||
-            ledger_mix_member(&l->ledger, &p->share, m, x, p->push, err) != 0)
+            ledger_mix_member(&l->ledger, &p->order, m, x, p->push, err) != 0)
             return -1;
     }
     return mix_count_givers(m) > 0 ? ledger_mix_commit(&l->ledger, m, &lr, err)
@@ -311,7 +311,7 @@ learner_drop(struct learner *l, uint32_t worker, struct err *err)
 
     if (p->replica.work)
         replica_add(&p->replica, 0);
-    return ledger_give_back(&l->ledger, &p->share, err);
+    return ledger_give_back(&l->ledger, &p->order, err);
 }
 
 void

@@ -45,7 +45,7 @@ int learner_check(const struct learner *l, uint32_t worker, struct err *err);
 /* For the contribution computed at the release. */
 const struct policy_host_push *learner_get_push(const struct learner *l,
                                                 uint32_t worker);
-const struct share *learner_get_share(const struct learner *l, uint32_t worker);
+const struct order *learner_get_order(const struct learner *l, uint32_t worker);
 int learner_add(struct learner *l, uint32_t worker, double weight,
                 struct err *err);
 /* *lr: the learning rate of this update. */

@@ -9,7 +9,7 @@
 /* An emulated worker: its own parts of `compute`, which it lends to the shared
  * network for its turn. */
 struct learner_worker {
-    struct share share;
+    struct order order;
     struct params *pulled; /* reference */
     const float *params;
     float *push;

@@ -21,7 +21,7 @@ open_all(struct learner *l, const struct exchange *x, struct err *err)
 
         if (!m->is_lost &&
             (policy_fit_check_exchange(l->ledger.job, x, m,
-                                       share_is_pending(&p->share), err) != 0 ||
+                                       order_is_pending(&p->order), err) != 0 ||
              replica_open(&p->replica, &mix, m->takes, err) != 0))
             return -1;
     }
@@ -104,7 +104,7 @@ learner_exchange(struct learner *l, struct exchange *x, struct err *err)
     if (!x->is_snapshot && mix_models(l, x, err) != 0)
         return -1;
     for (const struct exchange_member *m = x->member; m < x->member + x->n; m++)
-        if (ledger_exchange_member(&l->ledger, &l->worker[m->worker].share, m,
+        if (ledger_exchange_member(&l->ledger, &l->worker[m->worker].order, m,
                                    err) != 0)
             return -1;
     if (ledger_exchange(&l->ledger, x, get_model, l, &lr, err) != 0)

@@ -37,7 +37,7 @@ replay_get_shard(const struct replay *p, uint32_t *shard, struct err *err)
 }
 
 int
-replay_check_rest(const struct replay *p, const struct share *s,
+replay_check_rest(const struct replay *p, const struct order *s,
                   struct err *err)
 {
     struct jcur rest = jcur_key(&p->e.at, "rest");

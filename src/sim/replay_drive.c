@@ -75,7 +75,7 @@ drive_add(void *ctx, uint32_t worker, double weight, struct err *err)
     if (!p->l)
         return 0;
     if (compare(p, POLICY, "iteration", (double)v->iteration,
-                (double)learner_get_share(p->l, worker)->iteration, err) != 0)
+                (double)learner_get_order(p->l, worker)->iteration, err) != 0)
         return -1;
     return learner_add(p->l, worker, weight, err);
 }
@@ -164,7 +164,7 @@ compare_wishes(const struct replay *p, const struct policy_host_release *how,
 
 /* Compares the worker's order. */
 static int
-compare_order(const struct replay *p, const struct share *s, struct err *err)
+compare_order(const struct replay *p, const struct order *s, struct err *err)
 {
     const struct event_release *v = &p->e.release;
     const struct data_cursor *now = s->is_empty ? &v->first : s->cursor;
@@ -226,7 +226,7 @@ drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
         return -1;
     if (none)
         return jcur_fail(&p->e.at, err, REPLAY_OTHER_JOB);
-    return compare_order(p, learner_get_share(p->l, worker), err);
+    return compare_order(p, learner_get_order(p->l, worker), err);
 }
 
 static struct policy_host_progress

@@ -42,7 +42,7 @@ read_members(const struct replay *p, struct exchange *x, struct err *err)
             return jcur_fail(&p->e.at, err, "there is no worker %u", m->worker);
         m->is_lost = event_lists(&p->e, "without", m->worker);
         m->is_blank =
-            !m->is_lost && !learner_get_share(p->l, m->worker)->has_replica;
+            !m->is_lost && !learner_get_order(p->l, m->worker)->has_replica;
     }
     return 0;
 }

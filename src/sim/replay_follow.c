@@ -13,7 +13,7 @@ get_pending(const struct replay *p, uint32_t *rank, struct err *err)
 {
     if (replay_get_rank(p, rank, err) != 0)
         return -1;
-    if (share_is_pending(learner_get_share(p->l, *rank)))
+    if (order_is_pending(learner_get_order(p->l, *rank)))
         return 0;
     return jcur_fail(&p->e.at, err, "no contribution of worker %u is pending",
                      *rank);
@@ -38,15 +38,15 @@ follow_release(struct replay *p, struct err *err)
                                       .end = v->end,
                                       .draw = v->draw};
     const struct jcur *at = &p->e.at;
-    const struct share *s;
+    const struct order *s;
     uint32_t rank, shard;
     bool none;
 
     if (replay_get_rank(p, &rank, err) != 0 ||
         replay_get_shard(p, &shard, err) != 0)
         return -1;
-    s = learner_get_share(p->l, rank);
-    if (share_is_pending(s))
+    s = learner_get_order(p->l, rank);
+    if (order_is_pending(s))
         return jcur_fail(at, err, "worker %u is released a second time", rank);
     if (how.keep && s->iteration == 0 && !s->mixed && !s->has_replica)
         return jcur_fail(at, err, "worker %u has no parameters to keep", rank);
@@ -102,7 +102,7 @@ follow_drop(struct replay *p, struct err *err)
     if (replay_get_rank(p, &rank, err) != 0)
         return -1;
     /* The mini-batches of a lost worker's push were returned when it left. */
-    if (rank == p->left && learner_get_share(p->l, rank)->n == 0)
+    if (rank == p->left && learner_get_order(p->l, rank)->n == 0)
         return 0;
     return get_pending(p, &rank, err) == 0 ? learner_drop(p->l, rank, err) : -1;
 }

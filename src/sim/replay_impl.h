@@ -59,7 +59,7 @@ int replay_get_rank(const struct replay *p, uint32_t *rank, struct err *err);
 int replay_get_shard(const struct replay *p, uint32_t *shard, struct err *err);
 /* Checks that the mini-batches of a release after the first are those of
  * `s`. */
-int replay_check_rest(const struct replay *p, const struct share *s,
+int replay_check_rest(const struct replay *p, const struct order *s,
                       struct err *err);
 /* No mini-batch was left for the worker. */
 int replay_idle(struct replay *p, uint32_t rank, struct err *err);

@@ -75,7 +75,7 @@ carry_out(struct replay *p, struct mix *m, struct err *err)
         uint32_t rank = m->member[i].worker;
 
         if (rank >= learner_get_workers(p->l) ||
-            share_is_pending(learner_get_share(p->l, rank)))
+            order_is_pending(learner_get_order(p->l, rank)))
             return jcur_fail(&p->e.at, err, "worker %u is not held", rank);
         m->member[i].is_lost = event_lists(&p->e, "without", rank);
     }

@@ -106,7 +106,7 @@ push_of_program(struct replay *p, uint32_t rank, struct err *err)
 static int
 finish_order(struct replay *p, uint32_t rank, struct err *err)
 {
-    const struct share *s = learner_get_share(p->l, rank);
+    const struct order *s = learner_get_order(p->l, rank);
     uint32_t steps = p->e.push.steps;
 
     if (s->terms.limit_ns == 0)
@@ -155,7 +155,7 @@ replay_on_retry(struct replay *p, struct err *err)
 
     if (take_rank(p, POLICY_HOST_RUNNING, &rank, err) != 0)
         return -1;
-    if (!p->l || !share_is_pending(learner_get_share(p->l, rank)))
+    if (!p->l || !order_is_pending(learner_get_order(p->l, rank)))
         return jcur_fail(&p->e.at, err, "worker %u has no order", rank);
     return learner_retry(p->l, rank, err);
 }

@@ -159,8 +159,8 @@ take_work(struct sim *s, uint32_t worker, const struct policy_host_release *how,
     }
     if (learner_release(s->c->learner, worker, worker, how, &none, err) != 0)
         return -1;
-    w->steps = none ? 0 : learner_get_share(s->c->learner, worker)->n;
-    w->samples = none ? 0 : learner_get_share(s->c->learner, worker)->samples;
+    w->steps = none ? 0 : learner_get_order(s->c->learner, worker)->n;
+    w->samples = none ? 0 : learner_get_order(s->c->learner, worker)->samples;
     return 0;
 }
 

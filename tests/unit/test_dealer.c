@@ -28,20 +28,20 @@ begin(struct table *t, struct rng *rng, bool in_turns)
         abort();
     t->d.in_turns = in_turns;
     for (uint32_t w = 0; w < t->workers; w++) {
-        t->d.hand[w].takes_part = true;
+        t->d.queue[w].takes_part = true;
         t->ahead[w] = (uint32_t)rng_below(rng, 9);
     }
 }
 
 /* Returns the number of the mini-batch. */
 static uint64_t
-use_oldest(struct table *t, struct hand *h)
+use_oldest(struct table *t, struct prefetch_queue *h)
 {
     struct data_cursor at = h->v[0].at;
 
     t->used[at.epoch][at.first]++;
     assign_done(t->d.assign, &at);
-    hand_remove(h, 1);
+    prefetch_queue_remove(h, 1);
     return at.first;
 }
 
@@ -66,7 +66,7 @@ is_round_in_order(struct table *t, uint32_t epoch, uint32_t first)
     for (uint32_t w = 0; w < t->workers; w++)
         right &= dealer_fill(&t->d, w, 1 + t->ahead[w], epoch, NULL) == 0;
     for (uint32_t w = 0; w < t->workers; w++) {
-        struct hand *h = &t->d.hand[w];
+        struct prefetch_queue *h = &t->d.queue[w];
 
         right &=
             h->n > 0 ? use_oldest(t, h) == first + w : first + w >= t->batches;
@@ -97,7 +97,7 @@ play_faults(struct rng *rng)
     while (r == 0 && (assign_has(t.d.assign, 0) || dealer_has_dealt(&t.d))) {
         uint32_t w = (uint32_t)rng_below(rng, t.workers);
         uint64_t deed = rng_below(rng, 8);
-        struct hand *h = &t.d.hand[w];
+        struct prefetch_queue *h = &t.d.queue[w];
 
         r = dealer_fill(&t.d, w, 1 + t.ahead[w],
                         assign_peek_epoch(t.d.assign, 0), NULL);
