@@ -4,7 +4,7 @@
 #include "base/str.h"
 #include "cmd/chaos.h"
 #include "cmd/print_json.h"
-#include "coordinator/control.h"
+#include "coordinator/control/control.h"
 
 #include <signal.h>
 #include <stdio.h>

@@ -12,7 +12,7 @@
 #include "base/str.h"
 #include "cmd/cmd.h"
 #include "cmd/numbers.h"
-#include "coordinator/control.h"
+#include "coordinator/control/control.h"
 #include "io/local.h"
 #include "job/emulation.h"
 #include "job/run_address.h"

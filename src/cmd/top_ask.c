@@ -7,7 +7,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "cmd/top.h"
-#include "coordinator/control.h"
+#include "coordinator/control/control.h"
 #include "io/local.h"
 #include "job/rundir.h"
 

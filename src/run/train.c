@@ -10,7 +10,7 @@
 #include "base/rng.h"
 #include "base/str.h"
 #include "checkpoint/checkpoint.h"
-#include "coordinator/control.h"
+#include "coordinator/control/control.h"
 #include "coordinator/coordinator.h"
 #include "data/serialized.h"
 #include "job/events.h"

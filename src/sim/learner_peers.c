@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Exchanges between the workers of a learner: what worker/peer_mix.c does over
+/* Exchanges between the workers of a learner: what worker/peers/mix.c does over
  * connections. */
 #include "sim/learner_impl.h"
 

@@ -24,7 +24,7 @@ struct err;
 /* Task of the process. */
 enum join_task {
     JOIN_TRAIN,
-    JOIN_PROBE, /* answers questions about its machine (worker/probe.h) */
+    JOIN_PROBE, /* answers questions about its machine (worker/probe/probe.h) */
     /* Holds a range of the parameters (paramserver/param_server.h). */
     JOIN_SERVE
 };

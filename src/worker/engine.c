@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What computes for a worker: its compute thread, or the program of an agent.
  */
-#include "worker/agent.h"
+#include "worker/agent/agent.h"
 #include "worker/worker_impl.h"
 
 struct compute *

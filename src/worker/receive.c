@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Handles the frames from the coordinator. */
 #include "wire/vector_in.h"
-#include "worker/agent.h"
-#include "worker/peers.h"
+#include "worker/agent/agent.h"
+#include "worker/peers/peers.h"
 
 #include "base/clock.h"
 

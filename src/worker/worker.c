@@ -11,10 +11,10 @@
 #include "base/str.h"
 #include "nn/net.h"
 #include "paramserver/param_server.h"
-#include "worker/agent.h"
+#include "worker/agent/agent.h"
 #include "worker/handshake.h"
-#include "worker/peers.h"
-#include "worker/probe.h"
+#include "worker/peers/peers.h"
+#include "worker/probe/probe.h"
 #include "worker/worker_impl.h"
 
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include "base/buf.h"
 #include "job/program.h"
 #include "wire/msg_program.h"
-#include "worker/packet_in.h"
+#include "worker/agent/packet_in.h"
 
 #include <stdlib.h>
 

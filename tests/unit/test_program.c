@@ -7,7 +7,7 @@
 #include "store/store.h"
 #include "tap.h"
 #include "wire/msg_program.h"
-#include "worker/packet_in.h"
+#include "worker/agent/packet_in.h"
 
 #include <ebsp/policy.h>
 

@@ -6,7 +6,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "coordinator/param_servers.h"
+#include "coordinator/servers/param_servers.h"
 #include "nn/range.h"
 #include "store/store.h"
 #include "tap.h"

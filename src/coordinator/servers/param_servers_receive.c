@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Sends a parameter server its range and handles its messages. */
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/str.h"
+#include "coordinator/servers/param_servers_impl.h"
+#include "io/deliver.h"
+#include "wire/vector_in.h"
+
+#include <string.h>
+
+#define MAX_BODY 4096 /* largest body that a server sends */
+
+/* ---- its range ----------------------------------------------------------- */
+
+static void load_next(struct member *m);
+
+static void
+on_loaded(void *ctx)
+{
+    struct member *m = ctx;
+
+    m->plane++;
+    load_next(m);
+}
+
+static void
+on_over(void *ctx)
+{
+    (void)ctx; /* the store owns the numbers */
+}
+
+/* Sends one plane after the other, each when the previous one is sent. */
+static void
+load_next(struct member *m)
+{
+    static const struct delivery_handlers h = {.on_given = on_loaded,
+                                               .on_over = on_over};
+    struct optim *o = store_get_optim(m->servers->store);
+    const float *v;
+    struct delivery *d;
+
+    if (m->plane > optim_planes(o) || !m->conn || conn_is_closing(m->conn))
+        return;
+    v = m->plane == 0 ? store_peek(m->servers->store)
+                      : optim_plane(o, m->plane - 1);
+    d = delivery_new(m->conn, (uint64_t)m->plane + 1, v + m->range.first,
+                     m->range.count, false, &h, m, NULL);
+    if (d)
+        delivery_ready(d, m->range.count);
+    else
+        conn_close(m->conn, false);
+}
+
+/* ---- messages ------------------------------------------------------------ */
+
+static int
+on_serving(struct member *m, const void *body, size_t n, struct err *err)
+{
+    struct param_servers *f = m->servers;
+    struct msg_serving s;
+
+    if (m->state != MEMBER_LOADING ||
+        m->plane <= optim_planes(store_get_optim(f->store)))
+        return err_set(err, ERR_PROTO, "unexpected SERVING");
+    if (msg_get_serving(&s, body, n, err) != 0)
+        return -1;
+    m->port = s.port;
+    m->state = MEMBER_SERVING;
+    if (++f->n_serving == f->n)
+        f->h->on_ready(f->ctx);
+    return 0;
+}
+
+static int
+on_have(struct member *m, const void *body, size_t n, struct err *err)
+{
+    struct msg_have have;
+
+    if (m->state != MEMBER_SERVING)
+        return err_set(err, ERR_PROTO, "unexpected HAVE");
+    if (msg_get_have(&have, body, n, err) != 0)
+        return -1;
+    m->received = have.received;
+    m->sent = have.sent;
+    m->servers->h->on_have(m->servers->ctx, m->k, &have);
+    return 0;
+}
+
+/* A vector that a parameter server sends because of a gather. */
+struct answer {
+    struct gather *gather;
+    uint64_t id; /* of its pieces */
+    struct pieces *coming;
+    float *v;
+};
+
+static int
+find_answer(const struct member *m, struct answer *a,
+            const struct frame_head *h, const void *body, struct err *err)
+{
+    struct msg_piece p;
+
+    if (msg_get_piece(&p, body, h->body_len, err) != 0)
+        return -1;
+    for (struct gather *g = m->servers->gathers; g; g = g->next) {
+        uint64_t i = p.iteration - g->first;
+
+        if (p.iteration < g->first || i >= g->n)
+            continue;
+        *a = (struct answer){.gather = g,
+                             .id = p.iteration,
+                             .coming = &g->coming[i * m->servers->n + m->k],
+                             .v = g->v[i] + m->range.first};
+        return 0;
+    }
+    return err_set(err, ERR_PROTO, "a piece that was not requested");
+}
+
+static int
+on_body(void *ctx, struct conn *c, const struct frame_head *h, const void *body,
+        void **bulk, struct err *err)
+{
+    struct answer a;
+
+    (void)c;
+    if (h->type != MSG_PIECE)
+        return vector_in_refuse(h, err);
+    if (find_answer(ctx, &a, h, body, err) != 0)
+        return -1;
+    return vector_in_place(a.coming, a.id, h, body, a.v, bulk, err);
+}
+
+static int
+on_piece(struct member *m, const struct frame_head *h, const void *body,
+         struct err *err)
+{
+    struct answer a;
+
+    if (find_answer(m, &a, h, body, err) != 0 ||
+        vector_in_add(a.coming, a.id, h, body, err) != 0)
+        return -1;
+    if (pieces_is_whole(a.coming))
+        a.gather->left--;
+    param_servers_end_gathers(m->servers);
+    return 0;
+}
+
+static int
+on_error(struct member *m, const void *body, size_t n, struct err *err)
+{
+    struct msg_error e;
+    char text[WIRE_TEXT_CAP];
+
+    if (msg_get_error(&e, body, n, err) != 0)
+        return -1;
+    str_escape(text, sizeof text, e.text, strlen(e.text));
+    param_servers_lose(m, (enum err_code)e.code, text);
+    return 0;
+}
+
+static int
+on_frame(void *ctx, struct conn *c, const struct frame_head *h,
+         const void *body, void *bulk, struct err *err)
+{
+    struct member *m = ctx;
+
+    (void)c;
+    (void)bulk;
+    switch (h->type) {
+    case MSG_SERVING:
+        return on_serving(m, body, h->body_len, err);
+    case MSG_HAVE:
+        return on_have(m, body, h->body_len, err);
+    case MSG_PIECE:
+        return on_piece(m, h, body, err);
+    case MSG_BEAT:
+        return 0;
+    case MSG_ERROR:
+        return on_error(m, body, h->body_len, err);
+    default:
+        return err_set(err, ERR_PROTO, "unexpected %s", msg_name(h->type));
+    }
+}
+
+static void
+on_closed(void *ctx, struct conn *c, const struct err *why)
+{
+    struct member *m = ctx;
+
+    (void)c;
+    m->conn = NULL;
+    if (why->code == ERR_PROTO)
+        param_servers_lose(m, ERR_PROTO, why->text);
+    else
+        param_servers_cut(m,
+                          why->code ? why->text : "it closed its connection");
+}
+
+static const struct conn_handlers handlers = {
+    .on_body = on_body, .on_frame = on_frame, .on_closed = on_closed};
+
+int
+param_servers_attach(struct param_servers *f, struct conn *c,
+                     const struct msg_hello *hello, const char *address,
+                     bool tls, struct err *err)
+{
+    uint32_t k = hello->rank - WIRE_SERVER_RANK;
+    struct msg_serve serve = {.tls = tls};
+    struct buf body = BUF_INIT(256);
+    struct member *m;
+
+    if (!f || k >= f->n || f->over || f->member[k].state != MEMBER_ABSENT)
+        return err_set(err, ERR_FAIL, "no such parameter server is waited for");
+    m = &f->member[k];
+    str_escape(m->host, sizeof m->host, hello->host, strlen(hello->host));
+    if (!str_printf(m->address, sizeof m->address, "%s", address))
+        return err_set(err, ERR_PROTO, "an address of that length");
+    m->pid = hello->pid;
+    m->tls = tls;
+    m->conn = c;
+    m->state = MEMBER_LOADING;
+    conn_set_handlers(c, &handlers, m);
+    conn_set_limits(c, MAX_BODY, PIECE_MAX * sizeof(float));
+    memcpy(serve.host, m->address, sizeof serve.host);
+    serve.first = m->range.first;
+    serve.count = m->range.count;
+    serve.version = store_get_version(f->store);
+    serve.updates = optim_get_count(store_get_optim(f->store));
+    msg_put_serve(&body, &serve);
+    param_servers_send(m, MSG_SERVE, &body);
+    buf_release(&body);
+    load_next(m);
+    return 0;
+}

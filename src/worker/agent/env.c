@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The environment of a program: the user's, and this worker's share of its
+ * host. */
+#include "base/err.h"
+#include "base/machine.h"
+#include "base/mem.h"
+#include "base/str.h"
+#include "job/surroundings.h"
+#include "wire/join.h"
+#include "worker/agent/agent.h"
+
+#include <glob.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define GPUS    "CUDA_VISIBLE_DEVICES"
+#define THREADS "OMP_NUM_THREADS"
+
+static int
+set_count(const char *name, size_t value, bool replace)
+{
+    char text[24];
+
+    str_printf(text, sizeof text, "%zu", value);
+    return setenv(name, text, replace);
+}
+
+static int
+share_processors(const struct job *job, const struct join *j)
+{
+    unsigned n =
+        machine_count_cpus() / (j->local_workers ? j->local_workers : 1);
+
+    if (json_object_get(job->doc.root, "threads"))
+        return set_count(THREADS, job->threads, true);
+    return set_count(THREADS, n ? n : 1, false);
+}
+
+static size_t
+count_gpus(void)
+{
+    glob_t found = {0};
+    size_t n = glob("/dev/nvidia[0-9]*", 0, NULL, &found) ? 0 : found.gl_pathc;
+
+    globfree(&found);
+    return n;
+}
+
+/* One GPU for each worker of the host in turn, of those that are visible. */
+static int
+choose_gpu(uint32_t local_rank)
+{
+    const char *list = getenv(GPUS);
+    char name[128];
+    size_t n = list ? 1 : count_gpus();
+
+    if (!list)
+        return n ? set_count(GPUS, local_rank % n, true) : 0;
+    for (const char *c = list; *c; c++)
+        n += *c == ',' && c[1];
+    for (size_t i = 0; i < local_rank % n; i++)
+        list += strcspn(list, ",") + 1;
+    str_printf(name, sizeof name, "%.*s", (int)strcspn(list, ","), list);
+    return setenv(GPUS, name, true);
+}
+
+static int
+enter(const struct program *p, const struct join *j, struct err *err)
+{
+    struct buf notes = BUF_INIT(1 << 16);
+    int r =
+        surroundings_enter(p, j->surroundings, j->is_elsewhere, &notes, err);
+    char *rest = notes.data;
+
+    while (rest && *rest)
+        dprintf(STDOUT_FILENO, JOIN_WARNING "%s\n", strsep(&rest, "\n"));
+    buf_release(&notes);
+    return r;
+}
+
+int
+agent_set_environment(const struct job *job, const struct join *j,
+                      struct err *err)
+{
+    /* With these, frameworks would open a process group of their own. */
+    static const char *const foreign[] = {"RANK",        "WORLD_SIZE",
+                                          "LOCAL_RANK",  "LOCAL_WORLD_SIZE",
+                                          "MASTER_ADDR", "MASTER_PORT"};
+
+    for (size_t i = 0; i < ARRAY_LEN(foreign); i++)
+        (void)unsetenv(foreign[i]);
+    if (enter(&job->program, j, err) != 0)
+        return -1;
+    if (set_count("EBSP_RANK", j->rank, true) != 0 ||
+        set_count("EBSP_WORKERS", job->workers, true) != 0 ||
+        set_count("PYTHONUNBUFFERED", 1, true) != 0 ||
+        share_processors(job, j) != 0 || choose_gpu(j->local_rank) != 0)
+        return err_nomem(err);
+    return 0;
+}

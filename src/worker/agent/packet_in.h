@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the packets of a program (client/packet.h), which are hostile, into
+ * what the coordinator is sent.  No sockets. */
+#ifndef EBSP_WORKER_AGENT_PACKET_IN_H
+#define EBSP_WORKER_AGENT_PACKET_IN_H
+
+#include "base/json.h"
+#include "client/packet.h"
+
+struct buf;
+struct err;
+struct program_model;
+
+/* The body of MODEL, as OPEN and TENSORs make it.  All zero: nothing yet. */
+struct model_in {
+    json_t *v;
+    uint32_t n_missing; /* tensors */
+};
+
+/* Takes the next packet; the model is whole when n_missing is 0. */
+int packet_in_model(struct model_in *m, const void *bytes, size_t n,
+                    struct err *err);
+void model_in_clear(struct model_in *m);
+
+/* PUSH.  If it has samples, `arrays` gets those of USED. */
+int packet_in_push(struct packet_push *p, const struct program_model *m,
+                   const void *bytes, size_t n, struct buf *arrays,
+                   struct err *err);
+/* TELL: appends its numbers to the body of such a message. */
+int packet_in_tell(const void *bytes, size_t n, struct buf *to,
+                   struct err *err);
+
+#endif

@@ -1,0 +1,238 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The connection between an agent and its program.  The socket has a random
+ * abstract name, because launchers close inherited descriptors; only a
+ * descendant with the same user gets in.  It passes memory, never the key. */
+#include "base/rng.h"
+#include "base/str.h"
+#include "launch/proc.h"
+#include "worker/agent/agent.h"
+#include "worker/worker_impl.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#define FLAGS   (SOCK_CLOEXEC | SOCK_NONBLOCK)
+#define BACKLOG 16
+
+/* The program's ebsp_open fails with this text. */
+static void
+refuse(int fd, const char *why)
+{
+    const struct packet_head head = {PACKET_REFUSE, sizeof head};
+
+    (void)packet_send(fd, &head, why, strlen(why), NULL);
+    (void)shutdown(fd, SHUT_RDWR);
+}
+
+/* ---- joining ------------------------------------------------------------- */
+
+static int
+take_model(struct agent *a, struct err *err)
+{
+    char name[] = "ebsp_open";
+    struct json_doc doc = {.name = name, .root = a->model.v};
+    struct jcur root = jcur_root(&doc);
+    struct compute *c = &a->compute;
+
+    if (program_take_model(&c->job, &root, err) != 0 ||
+        compressor_init(&c->compressor, &c->job, err) != 0)
+        return -1;
+    if (json_dump(a->model.v, 0, &a->model_text, NULL) != 0)
+        return err_set(err, ERR_CONFIG,
+                       "names and shapes of the tensors take more than 1 MiB");
+    c->t = job_get_segments(&c->job);
+    a->stage = AGENT_DESCRIBED;
+    agent_send(a, MSG_MODEL, &a->model_text);
+    return 0;
+}
+
+/* A mistake is the program's to report: it knows the line. */
+static void
+on_description(struct agent *a, size_t n)
+{
+    struct err why = ERR_INIT;
+
+    if (packet_in_model(&a->model, a->packet, n, &why) != 0 ||
+        (a->model.n_missing == 0 && take_model(a, &why) != 0))
+        refuse(a->fd, why.text);
+}
+
+/* fds gets the descriptors of the memory, which stay open. */
+static int
+make_memory(struct agent *a, bool is_shared, int *fds, struct err *err)
+{
+    size_t n_bytes = worker_vector_bytes(a->w);
+    struct compute *c = &a->compute;
+
+    if (shm_new(&a->pulled, "ebsp-pulled", n_bytes, SHM_PEERS_READ, err) != 0)
+        return -1;
+    c->own = (void *)a->pulled.base;
+    fds[PACKET_FD_PULLED] = fds[PACKET_FD_PUBLISHED] = a->pulled.fd;
+    if (is_shared) {
+        fds[PACKET_FD_PUBLISHED] = JOIN_FD_PARAMS;
+        fds[PACKET_FD_PUSH] = JOIN_FD_PUSH;
+        return compute_attach(c, fcntl(JOIN_FD_PARAMS, F_DUPFD_CLOEXEC, 0),
+                              fcntl(JOIN_FD_PUSH, F_DUPFD_CLOEXEC, 0), err);
+    }
+    if (shm_new(&a->pushed, "ebsp-push", n_bytes, SHM_PEERS_WRITE, err) != 0)
+        return -1;
+    c->push = (void *)a->pushed.base;
+    fds[PACKET_FD_PUSH] = a->pushed.fd;
+    return 0;
+}
+
+int
+agent_give_memory(struct agent *a, bool is_shared, struct err *err)
+{
+    const struct compute *c = &a->compute;
+    struct packet_memory p = {.head = {PACKET_MEMORY, sizeof p},
+                              .rank = a->w->join.rank,
+                              .workers = c->job.workers,
+                              .n_floats = c->t->n_floats,
+                              .seed = c->job.seed};
+    int fds[PACKET_FDS], pair[2];
+
+    if (make_memory(a, is_shared && a->w->join.shared, fds, err) != 0)
+        return -1;
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | FLAGS, 0, pair) != 0)
+        return err_errno(err, "socket for the program");
+    a->deal_fd = pair[0];
+    fds[PACKET_FD_DEALS] = pair[1];
+    (void)packet_send(a->fd, &p.head, NULL, 0, fds); /* else it has ended */
+    close(pair[1]);
+    a->stage = AGENT_ACCEPTED;
+    return 0;
+}
+
+/* ---- packets ------------------------------------------------------------- */
+
+static void
+on_ask(struct agent *a, size_t n)
+{
+    struct packet_ask p;
+    struct msg_ask m;
+
+    (void)packet_read(&p, sizeof p, a->packet, n);
+    m = (struct msg_ask){p.epoch, p.wants != 0, a->n_dealt, p.order};
+    if (m.wants)
+        a->ask = m;
+    agent_send_ask(a, &m);
+}
+
+static int
+on_packet(struct agent *a, size_t n, struct err *err)
+{
+    uint32_t type = packet_get_type(a->packet, n);
+
+    if (type > PACKET_TELL) /* of a later version */
+        return 0;
+    if (a->stage == AGENT_STARTED) {
+        on_description(a, n);
+    } else if (type == PACKET_PUSH && a->stage == AGENT_ACCEPTED) {
+        agent_finish(a);
+    } else if (type == PACKET_PUSH && a->stage == AGENT_WORKING) {
+        return agent_on_push(a, n, err);
+    } else if (type == PACKET_ASK && a->order.iteration > 0) {
+        on_ask(a, n);
+    } else if (type == PACKET_TELL && a->stage >= AGENT_ACCEPTED) {
+        if (packet_in_tell(a->packet, n, &a->told, err) != 0)
+            return -1;
+        agent_send_told(a);
+    } else {
+        return err_set(err, ERR_PROTO,
+                       "the program has sent an unexpected packet %" PRIu32,
+                       type);
+    }
+    return 0;
+}
+
+bool
+agent_read(struct agent *a)
+{
+    ptrdiff_t n = packet_receive(a->fd, a->packet, NULL);
+    struct err err = ERR_INIT;
+
+    if (n < 0) /* the end of its process will say why */
+        uv_poll_stop(&a->poll);
+    if (n > 0 && on_packet(a, (size_t)n, &err) != 0)
+        uplink_end(&a->w->up, &err);
+    return n > 0;
+}
+
+static void
+on_readable(uv_poll_t *p, int status, int events)
+{
+    (void)status;
+    (void)events;
+    (void)agent_read(p->data);
+}
+
+/* ---- listening ----------------------------------------------------------- */
+
+static int
+admit(struct agent *a, int fd, struct err *err)
+{
+    struct ucred peer;
+    socklen_t size = sizeof peer;
+
+    if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) != 0 ||
+        peer.uid != geteuid() || !proc_descends(peer.pid, getpid()))
+        return err_set(err, ERR_PROTO,
+                       "only a process that \"ebsp run\" has started can join");
+    if (a->peer)
+        return err_set(
+            err, ERR_PROTO, "process %d has joined already%s", (int)a->peer,
+            a->peer == peer.pid
+                ? ""
+                : ": does the script lack `if __name__ == \"__main__\":`?");
+    a->peer = peer.pid;
+    return 0;
+}
+
+void
+agent_on_peer(uv_poll_t *p, int status, int events)
+{
+    struct agent *a = p->data;
+    struct err why = ERR_INIT;
+    int fd = accept4(a->listen_fd, NULL, NULL, FLAGS);
+
+    (void)status;
+    (void)events;
+    if (fd < 0)
+        return;
+    if (admit(a, fd, &why) != 0) {
+        refuse(fd, why.text);
+        close(fd);
+        return;
+    }
+    a->fd = fd;
+    a->poll.data = a;
+    uv_poll_init(p->loop, &a->poll, fd);
+    uv_poll_start(&a->poll, UV_READABLE, on_readable);
+}
+
+int
+agent_listen(struct agent *a, struct err *err)
+{
+    struct sockaddr_un address;
+    uint64_t random;
+    char name[32];
+    socklen_t len;
+
+    if (rng_secret(&random, sizeof random) != 0)
+        return err_errno(err, "random numbers");
+    str_printf(name, sizeof name, "ebsp-%016" PRIx64, random);
+    len = packet_address(&address, name);
+    a->listen_fd = socket(AF_UNIX, SOCK_SEQPACKET | FLAGS, 0);
+    if (a->listen_fd < 0 ||
+        bind(a->listen_fd, (struct sockaddr *)&address, len) != 0 ||
+        listen(a->listen_fd, BACKLOG) != 0 ||
+        setenv(PACKET_SOCKET, name, true) != 0)
+        return err_errno(err, "socket for the program");
+    return 0;
+}

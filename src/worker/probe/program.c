@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Could the program of a job start on this host, and join?  The program itself
+ * does not run. */
+#include "base/buf.h"
+#include "base/str.h"
+#include "io/child.h"
+#include "job/job.h"
+#include "job/surroundings.h"
+#include "worker/probe/probe_impl.h"
+
+#include <string.h>
+
+struct trial {
+    char line[300]; /* the last that it has printed */
+    bool has_failed;
+};
+
+static void
+on_line(void *ctx, enum child_stream from, const char *line)
+{
+    struct trial *t = ctx;
+
+    (void)from;
+    if (*line)
+        (void)str_printf(t->line, sizeof t->line, "%s", line);
+}
+
+static void
+on_end(void *ctx, int64_t status, int signal)
+{
+    struct trial *t = ctx;
+
+    t->has_failed = status != 0 || signal != 0;
+}
+
+/* Asks Python for the package and its library, the loader for those of any
+ * other executable. */
+static int
+find_library(const char *executable, struct err *err)
+{
+    static const struct child_handlers h = {.on_line = on_line,
+                                            .on_exit = on_end};
+    static const char list_missing[] =
+        "! ldd \"$(command -v \"$0\")\" 2>&1 | grep -o "
+        "'[^[:space:]]* => not found'";
+    const char *python[] = {executable, "-c",
+                            "import ebsp._abi; ebsp._abi.load_library()", NULL};
+    const char *other[] = {"/bin/sh", "-c", list_missing, executable, NULL};
+    const char *slash = strrchr(executable, '/');
+    bool is_python = !strncmp(slash ? slash + 1 : executable, "python", 6);
+    struct trial t = {.has_failed = true};
+    uv_loop_t loop;
+
+    if (uv_loop_init(&loop) != 0)
+        return err_set(err, ERR_SYS, "no event loop");
+    (void)child_new(&loop, is_python ? python : other, &h, &t, err);
+    uv_run(&loop, UV_RUN_DEFAULT);
+    uv_loop_close(&loop);
+    if (!t.has_failed)
+        return 0;
+    return err_set(err, ERR_CONFIG,
+                   "%s cannot join: %s; %s says how to install the library",
+                   executable, t.line,
+                   is_python ? "ebsp-python(7)" : "ebsp-client(3)");
+}
+
+int
+probe_program(const struct join *j, struct err *err)
+{
+    struct buf notes = BUF_INIT(1 << 16);
+    struct job job;
+    int r;
+
+    if (job_parse_any(&job, "job.json", j->job_dir, j->job, strlen(j->job),
+                      err) != 0)
+        return -1;
+    r = surroundings_enter(&job.program, j->surroundings, j->is_elsewhere,
+                           &notes, err);
+    if (r == 0 && notes.len > 0)
+        probe_print("other_file", "%.*s", (int)strcspn(notes.data, "\n"),
+                    notes.data);
+    if (r == 0)
+        r = find_library(job.program.argv[0], err);
+    buf_release(&notes);
+    job_release(&job);
+    return r;
+}
