@@ -78,6 +78,8 @@ include src/metrics/local.mk
 include src/checkpoint/local.mk
 include src/ledger/local.mk
 include src/step/local.mk
+include src/rundir/local.mk
+include src/speed/local.mk
 include src/coordinator/local.mk
 include src/paramserver/local.mk
 include src/worker/local.mk

@@ -5,7 +5,7 @@
 #include "base/str.h"
 #include "chaos/chaos_impl.h"
 #include "job/job.h"
-#include "job/rundir.h"
+#include "rundir/rundir.h"
 
 #include <inttypes.h>
 #include <math.h>

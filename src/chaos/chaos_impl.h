@@ -18,8 +18,8 @@
 #include "chaos/mean_audit.h"
 #include "chaos/process_table.h"
 #include "chaos/sample_audit.h"
-#include "job/follow.h"
 #include "launch/train_process.h"
+#include "rundir/follow.h"
 
 #include "base/err.h"
 

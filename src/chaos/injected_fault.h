@@ -4,7 +4,7 @@
 #define EBSP_CHAOS_INJECTED_FAULT_H
 
 #include "chaos/script.h"
-#include "job/event.h"
+#include "rundir/event.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -5,7 +5,7 @@
 #define EBSP_CHAOS_MEAN_AUDIT_H
 
 #include "base/err.h"
-#include "job/mix_effect.h"
+#include "rundir/mix_effect.h"
 
 /* All zero at first. */
 struct mean_audit {

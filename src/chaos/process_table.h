@@ -4,7 +4,7 @@
 #define EBSP_CHAOS_PROCESS_TABLE_H
 
 #include "chaos/script.h"
-#include "job/event.h"
+#include "rundir/event.h"
 
 #include <sys/types.h>
 

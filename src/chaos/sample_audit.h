@@ -5,7 +5,7 @@
 #ifndef EBSP_CHAOS_SAMPLE_AUDIT_H
 #define EBSP_CHAOS_SAMPLE_AUDIT_H
 
-#include "job/event.h"
+#include "rundir/event.h"
 
 struct err;
 struct sample_audit;

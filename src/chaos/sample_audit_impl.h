@@ -5,7 +5,7 @@
 #define EBSP_CHAOS_SAMPLE_AUDIT_IMPL_H
 
 #include "chaos/sample_audit.h"
-#include "job/mix_effect.h"
+#include "rundir/mix_effect.h"
 
 /* A mini-batch. */
 struct batch {

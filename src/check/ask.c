@@ -272,7 +272,7 @@ start(struct check_run *r, size_t i)
                      .data_hash = c->data_hash,
                      .job_dir = c->job.dir,
                      .job = r->job.data,
-                     .surroundings = c->surroundings.data,
+                     .program_env = c->program_env.data,
                      .is_elsewhere = !here,
                      .slow = n->slow_text};
     struct err err = ERR_INIT;

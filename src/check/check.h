@@ -123,8 +123,8 @@ struct check_link {
 struct check {
     struct job job;
     struct cluster cluster;
-    struct buf surroundings; /* of a program */
-    bool has_peers;          /* the policy is decentralized */
+    struct buf program_env; /* of a program */
+    bool has_peers;         /* the policy is decentralized */
     uint64_t data_hash;
     double data_bytes, model_bytes, checkpoint_bytes; /* size of each */
     struct check_node *node;

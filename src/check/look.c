@@ -5,7 +5,7 @@
 #include "check/check.h"
 #include "job/plugin.h"
 #include "job/policy_fit.h"
-#include "job/surroundings.h"
+#include "job/program_env.h"
 #include "launch/hosts.h"
 #include "policy/lib.h"
 
@@ -21,8 +21,8 @@ measure_job(struct check *c, struct err *err)
 
     if (job_is_program(&c->job)) { /* its sizes are not known */
         c->data_bytes = c->model_bytes = c->checkpoint_bytes = NAN;
-        c->surroundings.max = JSON_MAX_BYTES;
-        return surroundings_describe(&c->job.program, &c->surroundings, err);
+        c->program_env.max = JSON_MAX_BYTES;
+        return program_env_describe(&c->job.program, &c->program_env, err);
     }
     if (job_open_data(&c->job, NULL, &data, &augment, err) != 0)
         return -1;
@@ -125,7 +125,7 @@ check_release(struct check *c)
         check_findings_release(&c->node[i].findings);
     mem_free(c->node);
     mem_free(c->link);
-    buf_release(&c->surroundings);
+    buf_release(&c->program_env);
     cluster_release(&c->cluster);
     job_release(&c->job);
 }

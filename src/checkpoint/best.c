@@ -6,8 +6,8 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "checkpoint/checkpoint_impl.h"
-#include "job/rundir.h"
 #include "nn/tensors.h"
+#include "rundir/rundir.h"
 
 #include <math.h>
 #include <string.h>

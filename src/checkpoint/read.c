@@ -7,8 +7,8 @@
 #include "base/mem.h"
 #include "checkpoint/checkpoint_impl.h"
 #include "checkpoint/manifest.h"
-#include "job/rundir.h"
 #include "nn/tensors.h"
+#include "rundir/rundir.h"
 #include "wire/frame.h"
 
 #include <inttypes.h>

@@ -10,7 +10,7 @@
 #include "cmd/cmd.h"
 #include "cmd/numbers.h"
 #include "experiment/pool.h"
-#include "job/rundir.h"
+#include "rundir/rundir.h"
 
 #include <errno.h>
 #include <math.h>

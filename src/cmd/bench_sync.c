@@ -11,7 +11,7 @@
 #include "cmd/bench_memory.h"
 #include "cmd/cmd.h"
 #include "cmd/numbers.h"
-#include "job/events_read.h"
+#include "rundir/events_read.h"
 
 #include <errno.h>
 #include <spawn.h>

@@ -6,7 +6,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "cmd/cmd.h"
-#include "job/surroundings.h"
+#include "job/program_env.h"
 #include "run/servers.h"
 
 #include <signal.h>
@@ -141,7 +141,7 @@ is_command(char **argv)
 {
     return argv[0] &&
            (argv[1] || (!strstr(argv[0], ".json") &&
-                        surroundings_find_executable(argv[0], NULL) == 0));
+                        program_env_find_executable(argv[0], NULL) == 0));
 }
 
 static int

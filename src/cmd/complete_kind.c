@@ -11,7 +11,7 @@
 #include "cmd/zipline.h"
 #include "codec/codec.h"
 #include "data/catalogue.h"
-#include "job/rundir.h"
+#include "rundir/rundir.h"
 
 #include <ctype.h>
 #include <string.h>

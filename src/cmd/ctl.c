@@ -15,9 +15,9 @@
 #include "coordinator/control/control.h"
 #include "io/local.h"
 #include "job/emulation.h"
-#include "job/run_address.h"
-#include "job/rundir.h"
 #include "run/coordinator_node.h"
+#include "rundir/run_address.h"
+#include "rundir/rundir.h"
 
 #include <errno.h>
 #include <stdbool.h>

@@ -10,9 +10,9 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "cmd/cmd.h"
-#include "job/rundir.h"
 #include "policy/watchdog.h"
 #include "run/progress.h"
+#include "rundir/rundir.h"
 
 #include <inttypes.h>
 #include <stdbool.h>

@@ -10,7 +10,7 @@
 #include "cmd/views_options.h"
 #include "cmd/words.h"
 #include "job/policy_fit.h"
-#include "job/surroundings.h"
+#include "job/program_env.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -133,9 +133,9 @@ load_job(struct options *o, struct job *j, struct err *err)
 static int
 run_program(struct options *o, struct train *t, struct err *err)
 {
-    t->surroundings.max = JSON_MAX_BYTES;
+    t->program_env.max = JSON_MAX_BYTES;
     if (load_job(o, &t->job, err) != 0 ||
-        surroundings_describe(&t->job.program, &t->surroundings, err) != 0 ||
+        program_env_describe(&t->job.program, &t->program_env, err) != 0 ||
         session_check(&o->session, t, err) != 0)
         return -1;
     if (policy_fit_chooses_sizes(t->policy.spec))

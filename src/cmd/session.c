@@ -10,11 +10,11 @@
 #include "cmd/train_result.h"
 #include "job/plugin.h"
 #include "job/policy_fit.h"
-#include "job/rundir.h"
 #include "policy/watchdog.h"
 #include "run/requeue.h"
 #include "run/servers.h"
 #include "run/workers.h"
+#include "rundir/rundir.h"
 
 #include <signal.h>
 #include <stdlib.h>
@@ -327,7 +327,7 @@ session_end(struct session_options *o, struct train *t)
     cluster_release(&t->cluster);
     views_stop(&t->views, NULL);
     job_release(&t->job);
-    buf_release(&t->surroundings);
+    buf_release(&t->program_env);
     buf_release(&t->last_lines);
     overrides_release(&o->overrides);
     emulate_release(&o->emulate);

@@ -8,8 +8,8 @@
 #include "cmd/cmd.h"
 #include "cmd/numbers.h"
 #include "experiment/experiment.h"
-#include "job/speed.h"
 #include "policy/watchdog.h"
+#include "speed/speed.h"
 
 #include <errno.h>
 #include <math.h>

@@ -8,8 +8,8 @@
 #include "base/str.h"
 #include "cmd/cmd.h"
 #include "cmd/numbers.h"
-#include "job/run_address.h"
 #include "run/coordinator_node.h"
+#include "rundir/run_address.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -8,8 +8,8 @@
 #ifndef EBSP_CMD_TOP_H
 #define EBSP_CMD_TOP_H
 
-#include "job/follow.h"
 #include "metrics/run_stats.h"
+#include "rundir/follow.h"
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -9,7 +9,7 @@
 #include "cmd/top.h"
 #include "coordinator/control/control.h"
 #include "io/local.h"
-#include "job/rundir.h"
+#include "rundir/rundir.h"
 
 #include <errno.h>
 #include <string.h>

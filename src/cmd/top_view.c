@@ -4,8 +4,8 @@
 #include "base/shell.h"
 #include "base/str.h"
 #include "cmd/top.h"
-#include "job/rundir.h"
 #include "run/progress.h"
+#include "rundir/rundir.h"
 
 #include <math.h>
 #include <stdlib.h>

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "coordinator/coordinator_impl.h"
-#include "job/event.h"
+#include "rundir/event.h"
 
 #include <ebsp/policy.h>
 

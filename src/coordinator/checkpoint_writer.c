@@ -4,8 +4,8 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/mem.h"
-#include "job/rundir.h"
 #include "job/share.h"
+#include "rundir/rundir.h"
 
 #include <assert.h>
 

@@ -7,7 +7,7 @@
 #include "coordinator/coordinator_impl.h"
 #include "coordinator/dataset_sender.h"
 #include "job/policy_fit.h"
-#include "job/rundir.h"
+#include "rundir/rundir.h"
 
 #include <math.h>
 #include <string.h>

@@ -32,10 +32,10 @@
 #include "coordinator/push_limits.h"
 #include "coordinator/servers/param_servers.h"
 #include "job/epoch_timer.h"
-#include "job/events.h"
 #include "ledger/ledger.h"
 #include "policy/host.h"
 #include "policy/lib.h"
+#include "rundir/events.h"
 #include "wire/pieces.h"
 
 enum slot_state {

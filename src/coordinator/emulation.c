@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "coordinator/coordinator_impl.h"
 #include "io/link.h"
-#include "job/ranked.h"
+#include "speed/ranked.h"
 
 #include <string.h>
 

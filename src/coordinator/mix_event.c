@@ -3,9 +3,9 @@
 
 #include "base/buf.h"
 #include "base/json.h"
-#include "job/events.h"
 #include "policy/exchange.h"
 #include "policy/mix.h"
+#include "rundir/events.h"
 
 /* ---- lists ---- */
 

@@ -6,7 +6,7 @@
 #include "base/clock.h"
 #include "base/str.h"
 #include "coordinator/coordinator_impl.h"
-#include "job/event.h"
+#include "rundir/event.h"
 
 int
 coordinator_join_policy(struct coordinator *co, struct worker_slot *w)

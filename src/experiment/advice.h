@@ -5,8 +5,8 @@
 #define EBSP_EXPERIMENT_ADVICE_H
 
 #include "job/job.h"
-#include "job/speed.h"
 #include "sim/sim.h"
+#include "speed/speed.h"
 
 #include <stdbool.h>
 #include <stddef.h>

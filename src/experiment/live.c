@@ -8,10 +8,10 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "experiment/live_curve.h"
-#include "job/events.h"
-#include "job/follow.h"
 #include "launch/slurm.h"
 #include "launch/train_process.h"
+#include "rundir/events.h"
+#include "rundir/follow.h"
 
 #include <inttypes.h>
 #include <math.h>

@@ -4,7 +4,7 @@
 #ifndef EBSP_EXPERIMENT_LIVE_CURVE_H
 #define EBSP_EXPERIMENT_LIVE_CURVE_H
 
-#include "job/event.h"
+#include "rundir/event.h"
 
 struct live_curve {
     json_t *points;

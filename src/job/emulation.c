@@ -8,8 +8,8 @@
 #include "base/number.h"
 #include "base/str.h"
 #include "io/link.h"
-#include "job/ranked.h"
-#include "job/speed.h"
+#include "speed/ranked.h"
+#include "speed/speed.h"
 
 #include <string.h>
 

@@ -17,7 +17,7 @@ enum emulation_key { EMULATE_SLOW, EMULATE_PACE, EMULATE_NET };
 
 /* Zeroed: nothing is emulated. */
 struct emulation {
-    char *slow;     /* "WHO:SPEED;..." as in job/speed.h, with factors of an
+    char *slow;     /* "WHO:SPEED;..." as in speed/speed.h, with factors of an
                        iteration's time as numbers; NULL: none */
     double pace_ms; /* least time of an iteration, times its factor */
     double fixed;   /* share of the pace, see speed_size_factor */

@@ -16,6 +16,7 @@
 #include "nn/graph.h"
 #include "nn/optim.h"
 #include "nn/schedule.h"
+#include "speed/ranked.h"
 
 #include <stdint.h>
 
@@ -34,7 +35,7 @@ extern const char *const lr_scaling_names[];
 enum lr_progress { PROGRESS_SAMPLES, PROGRESS_UPDATES };
 extern const char *const lr_progress_names[];
 
-#define JOB_MAX_WORKERS     65536
+#define JOB_MAX_WORKERS     RANKED_MAX_WORKERS
 #define JOB_DEFAULT_WORKERS 4
 #define JOB_MAX_SERVERS     64
 #define JOB_AUTO            (-1)

@@ -5,7 +5,6 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "job/job.h"
-#include "job/rundir.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -45,7 +44,7 @@ start_set_copy(struct job *j, struct err *err)
 {
     if (!j->init_from)
         return 0;
-    if (set(&j->doc, RUNDIR_START, err) != 0)
+    if (set(&j->doc, START_COPY, err) != 0)
         return -1;
     j->init_from = json_string_value(json_object_get(j->doc.root, "init_from"));
     return 0;

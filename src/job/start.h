@@ -7,6 +7,10 @@ struct err;
 struct job;
 struct json_doc;
 
+/* The file in a run directory that has the parameters which the run began
+ * with. */
+#define START_COPY "init.safetensors"
+
 /* Makes "init_from" absolute, so that every process that gets the job finds the
  * same.  The path is relative to the folder of the job, or if an option gives
  * it to the current one.  Whether the model exists is not checked. */

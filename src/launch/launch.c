@@ -97,7 +97,7 @@ static bool
 runs_program(const struct process *p)
 {
     return p->state == JOINED && p->join.task == JOIN_TRAIN &&
-           p->join.surroundings;
+           p->join.program_env;
 }
 
 /* Returns the local program that runs a remote process. */

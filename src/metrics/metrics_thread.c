@@ -4,10 +4,10 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
-#include "job/follow.h"
 #include "metrics/prom.h"
 #include "metrics/run_stats.h"
 #include "metrics/tensorboard.h"
+#include "rundir/follow.h"
 
 #include <errno.h>
 #include <pthread.h>

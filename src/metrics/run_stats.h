@@ -7,7 +7,7 @@
 #ifndef EBSP_METRICS_RUN_STATS_H
 #define EBSP_METRICS_RUN_STATS_H
 
-#include "job/mix_effect.h"
+#include "rundir/mix_effect.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -7,7 +7,7 @@
 #ifndef EBSP_METRICS_TENSORBOARD_H
 #define EBSP_METRICS_TENSORBOARD_H
 
-#include "job/event.h"
+#include "rundir/event.h"
 
 struct tensorboard;
 struct err;

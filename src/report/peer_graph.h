@@ -3,7 +3,7 @@
 #ifndef EBSP_REPORT_PEER_GRAPH_H
 #define EBSP_REPORT_PEER_GRAPH_H
 
-#include "job/mix_effect.h"
+#include "rundir/mix_effect.h"
 
 #define PEER_NODES 64 /* with more ranks, neighbouring ones share a node */
 

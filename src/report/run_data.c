@@ -4,10 +4,10 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
-#include "job/rundir.h"
 #include "job/share.h"
 #include "report/run_data_impl.h"
 #include "report/run_timeline.h"
+#include "rundir/rundir.h"
 
 #include <math.h>
 #include <string.h>

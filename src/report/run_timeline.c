@@ -4,8 +4,8 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
-#include "job/events_read.h"
 #include "job/job.h"
+#include "rundir/events_read.h"
 
 #include <math.h>
 

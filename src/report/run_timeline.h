@@ -12,7 +12,7 @@
 #ifndef EBSP_REPORT_RUN_TIMELINE_H
 #define EBSP_REPORT_RUN_TIMELINE_H
 
-#include "job/mix_effect.h"
+#include "rundir/mix_effect.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "run/coordinator_node.h"
 
-#include "job/run_address.h"
-#include "job/rundir.h"
 #include "launch/hosts.h"
 #include "launch/srun.h"
+#include "rundir/run_address.h"
+#include "rundir/rundir.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -5,9 +5,9 @@
 #include "base/fs.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "job/run_address.h"
-#include "job/rundir.h"
 #include "launch/slurm.h"
+#include "rundir/run_address.h"
+#include "rundir/rundir.h"
 
 #include <stdlib.h>
 #include <string.h>

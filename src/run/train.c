@@ -13,15 +13,15 @@
 #include "coordinator/control/control.h"
 #include "coordinator/coordinator.h"
 #include "data/serialized.h"
-#include "job/events.h"
-#include "job/run_address.h"
-#include "job/rundir.h"
 #include "job/start.h"
 #include "job/tuning.h"
 #include "nn/tensors.h"
 #include "run/output.h"
 #include "run/progress.h"
 #include "run/workers.h"
+#include "rundir/events.h"
+#include "rundir/run_address.h"
+#include "rundir/rundir.h"
 #include "wire/msg_servers.h"
 
 #include <errno.h>
@@ -372,7 +372,7 @@ keep_start(struct running *r, bool resumed, struct err *err)
 
     if (!r->t->job.init_from)
         return 0;
-    path = fs_join(r->run, RUNDIR_START);
+    path = fs_join(r->run, START_COPY);
     if (!path)
         x = err_nomem(err);
     else if (!resumed)
@@ -432,7 +432,7 @@ make_workers(struct running *r, struct err *err)
         .local_port = coordinator_get_port(r->coordinator),
         .remote_port = coordinator_get_remote_port(r->coordinator),
         .data_hash = r->t->data ? r->t->data->hash : 0,
-        .surroundings = r->t->surroundings.data,
+        .program_env = r->t->program_env.data,
         .emulation = &r->t->job.emulation,
         .zero_ns = r->log.start_ns,
         .served = r->t->servers > 0,

@@ -52,7 +52,7 @@ struct train {
     struct views views;
     struct dataset *data; /* NULL for a program */
     struct augment_config augment;
-    struct buf surroundings; /* of a program: job/surroundings.h */
+    struct buf program_env; /* of a program: job/program_env.h */
     struct buf
         last_lines; /* set by train_run: of the program that failed first */
     int signal;     /* set by train_run: the signal that interrupted it, or 0 */

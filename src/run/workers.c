@@ -204,7 +204,7 @@ start_worker(void *ctx, uint32_t rank, uint32_t life,
                      .shared = shared != NULL,
                      .served = w->c.served,
                      .echo = w->c.echo,
-                     .surroundings = w->c.surroundings,
+                     .program_env = w->c.program_env,
                      .is_elsewhere = !is_here,
                      .pace_ms = w->c.emulation->pace_ms,
                      .seed = w->c.job->seed};
@@ -212,7 +212,7 @@ start_worker(void *ctx, uint32_t rank, uint32_t life,
 
     if (!settings)
         return -1;
-    if (j.surroundings)
+    if (j.program_env)
         count_neighbours(w, &j);
     j.slow = settings->slow;
     j.net = settings->net;

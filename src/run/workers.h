@@ -20,7 +20,7 @@ struct workers;
 struct workers_config {
     const struct job *job; /* effective */
     uint64_t data_hash;    /* hash of its data set */
-    char *surroundings;    /* of its program, or NULL */
+    char *program_env;     /* of its program, or NULL */
     const struct cluster *cluster;
     const uint8_t *key; /* JOIN_KEY_BYTES */
     const char *local;  /* for workers here: the coordinator's address */

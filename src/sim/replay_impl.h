@@ -6,9 +6,9 @@
 #ifndef EBSP_SIM_REPLAY_IMPL_H
 #define EBSP_SIM_REPLAY_IMPL_H
 
-#include "job/events_read.h"
 #include "policy/host.h"
 #include "policy/lib.h"
+#include "rundir/events_read.h"
 #include "sim/learner.h"
 #include "sim/replay.h"
 

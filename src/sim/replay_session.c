@@ -8,8 +8,8 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "checkpoint/checkpoint.h"
-#include "job/rundir.h"
 #include "job/tuning.h"
+#include "rundir/rundir.h"
 #include "sim/replay_impl.h"
 
 #include <inttypes.h>

@@ -5,7 +5,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "job/events_read.h"
+#include "rundir/events_read.h"
 
 #include <string.h>
 

@@ -3,8 +3,8 @@
 #ifndef EBSP_SIM_TRACE_H
 #define EBSP_SIM_TRACE_H
 
-#include "job/event.h"
-#include "job/speed.h"
+#include "rundir/event.h"
+#include "speed/speed.h"
 
 /* The event stream for a path given by a user: the file itself, or that of a
  * run directory; mem_free.  NULL when out of memory. */

@@ -102,11 +102,11 @@ hex_to_key(uint8_t *key, const char *hex)
 static int
 add_program(json_t *v, const struct join *j)
 {
-    if (!j->surroundings)
+    if (!j->program_env)
         return 0;
     return json_object_update_new(
         v, json_pack("{s:b, s:s, s:I, s:I}", "elsewhere", (int)j->is_elsewhere,
-                     "surroundings", j->surroundings, "local_rank",
+                     "surroundings", j->program_env, "local_rank",
                      (json_int_t)j->local_rank, "local_workers",
                      (json_int_t)j->local_workers));
 }
@@ -216,7 +216,7 @@ read_program(struct join *j, const struct jcur *root, struct err *err)
         return -1;
     j->local_rank = (uint32_t)rank;
     j->local_workers = (uint32_t)workers;
-    return copy(root, "surroundings", &j->surroundings, err);
+    return copy(root, "surroundings", &j->program_env, err);
 }
 
 static int
@@ -283,6 +283,6 @@ join_release(struct join *j)
     mem_free(j->job);
     mem_free(j->slow);
     mem_free(j->net);
-    mem_free(j->surroundings);
+    mem_free(j->program_env);
     memset(j, 0, sizeof *j);
 }

@@ -91,8 +91,8 @@ struct join {
     uint64_t seed;
     /* Time since the start of the run. */
     double age_ms;
-    /* For a job with a command: JSON of job/surroundings.h; else NULL. */
-    char *surroundings;
+    /* For a job with a command: JSON of job/program_env.h; else NULL. */
+    char *program_env;
     /* It is worker `local_rank` of `local_workers` on its host. */
     uint32_t local_rank, local_workers;
 };

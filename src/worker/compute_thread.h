@@ -45,7 +45,7 @@ void compute_thread_end_feed(struct compute_thread *t);
  * is being computed. */
 size_t compute_thread_get_final(struct compute_thread *t, const float **v);
 /* Changes the emulation, also of an order that is being computed.  slow: a
- * SPEED (job/speed.h), or NULL. */
+ * SPEED (speed/speed.h), or NULL. */
 int compute_thread_emulate(struct compute_thread *t, const char *slow,
                            double pace_ms, struct err *err);
 /* Returns the result of the last order; *push is valid until the next one. */

@@ -4,7 +4,7 @@
 #ifndef EBSP_WORKER_EMULATOR_H
 #define EBSP_WORKER_EMULATOR_H
 
-#include "job/speed.h"
+#include "speed/speed.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -242,7 +242,7 @@ worker_run(bool *computing, struct err *err)
     w->zero_ns = clock_now_ns() - (int64_t)(w->join.age_ms * 1e6);
     r = w->join.task == JOIN_PROBE   ? probe_run(&w->join, err)
         : w->join.task == JOIN_SERVE ? param_server_run(&w->join, err)
-        : w->join.surroundings       ? train_program(w, computing, err)
+        : w->join.program_env        ? train_program(w, computing, err)
                                      : train(w, computing, err);
     if (*computing) /* everything is still in use */
         return r;

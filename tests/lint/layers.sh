@@ -22,27 +22,29 @@ table       base
 image       base
 data        base nn image table
 policy      base ebsp
-job         base nn codec data policy io/link.h wire/frame.h ebsp
+speed       base
+job         base nn codec data policy speed io/link.h wire/frame.h ebsp
+rundir      base data job
 store       base wire nn
-checkpoint  base nn policy job store wire/frame.h
+checkpoint  base nn policy job rundir store wire/frame.h
 ledger      base wire nn data policy job checkpoint store ebsp
 step        base wire nn codec data job
-coordinator base wire io nn codec data policy job ledger checkpoint store ebsp
+coordinator base wire io nn codec data policy job ledger checkpoint rundir speed store ebsp
 paramserver base wire io nn job store
-worker      base wire io nn codec data job step client/packet.h launch/guard.h launch/proc.h paramserver/param_server.h
+worker      base wire io nn codec data job step speed client/packet.h launch/guard.h launch/proc.h paramserver/param_server.h
 launch      base wire io
-sim         base nn codec data policy job step ledger checkpoint store ebsp wire
-experiment  base nn data policy job launch check sim io/link.h ebsp
-chaos       base io data job launch
-report      base job
-metrics     base io job
+sim         base nn codec data policy job step ledger checkpoint rundir speed store ebsp wire
+experiment  base nn data policy job rundir speed launch check sim io/link.h ebsp
+chaos       base io data job rundir launch
+report      base job rundir
+metrics     base io job rundir
 cluster     base job launch
 fetch       base data
 predict     base nn data image table job
 export      base nn data image table job predict/meaning.h
 check       base wire io nn data policy job launch cluster
-run         base wire io nn data policy job checkpoint store coordinator launch sim metrics cluster check
-cmd         base wire io nn codec image table data policy job ledger checkpoint store coordinator worker launch sim experiment chaos report metrics cluster check run fetch predict export ebsp plugins
+run         base wire io nn data policy job checkpoint rundir store coordinator launch sim metrics cluster check
+cmd         base wire io nn codec image table data policy job ledger checkpoint rundir speed store coordinator worker launch sim experiment chaos report metrics cluster check run fetch predict export ebsp plugins
 main        base cmd nn/omp_places.h
 '
 

@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "checkpoint/checkpoint.h"
-#include "job/rundir.h"
+#include "rundir/rundir.h"
 #include "tap.h"
 
 #include <ebsp/policy.h>

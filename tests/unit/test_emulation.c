@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "job/emulation.h"
-#include "job/ranked.h"
+#include "speed/ranked.h"
 #include "worker/emulator.h"
 
 #include <math.h>

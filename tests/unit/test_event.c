@@ -2,8 +2,8 @@
 /* Lines of events as records, and the reader of a whole stream. */
 #include "base/err.h"
 #include "base/fs.h"
-#include "job/event.h"
-#include "job/events_read.h"
+#include "rundir/event.h"
+#include "rundir/events_read.h"
 #include "tap.h"
 
 #include <math.h>

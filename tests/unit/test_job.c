@@ -4,9 +4,9 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
-#include "job/events.h"
 #include "job/job.h"
-#include "job/rundir.h"
+#include "rundir/events.h"
+#include "rundir/rundir.h"
 #include "tap.h"
 #include "wire/join.h"
 

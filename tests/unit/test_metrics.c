@@ -8,12 +8,12 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/rd.h"
-#include "job/follow.h"
 #include "metrics/metrics_thread.h"
 #include "metrics/prom.h"
 #include "metrics/run_stats.h"
 #include "metrics/tensorboard.h"
 #include "metrics/tfevents.h"
+#include "rundir/follow.h"
 
 #include <math.h>
 #include <unistd.h>

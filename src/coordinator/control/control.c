@@ -11,7 +11,7 @@
 #include "base/str.h"
 #include "coordinator/coordinator.h"
 #include "io/local.h"
-#include "job/rundir.h"
+#include "rundir/rundir.h"
 
 #include <stdbool.h>
 #include <stdlib.h>

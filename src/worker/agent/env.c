@@ -5,7 +5,7 @@
 #include "base/machine.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "job/surroundings.h"
+#include "job/program_env.h"
 #include "wire/join.h"
 #include "worker/agent/agent.h"
 
@@ -70,8 +70,7 @@ static int
 enter(const struct program *p, const struct join *j, struct err *err)
 {
     struct buf notes = BUF_INIT(1 << 16);
-    int r =
-        surroundings_enter(p, j->surroundings, j->is_elsewhere, &notes, err);
+    int r = program_env_enter(p, j->program_env, j->is_elsewhere, &notes, err);
     char *rest = notes.data;
 
     while (rest && *rest)

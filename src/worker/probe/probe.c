@@ -102,7 +102,7 @@ handle_question(struct probe *p, char *line)
         answer(line, speed_probe_open_data(p->speed, &err), &err);
     } else if (strcmp(line, "compute") == 0) {
         answer(line, speed_probe_run(p->speed, &err), &err);
-    } else if (strcmp(line, "program") == 0 && p->join->surroundings) {
+    } else if (strcmp(line, "program") == 0 && p->join->program_env) {
         answer(line, probe_program(p->join, &err), &err);
     } else if (strcmp(line, "listen") == 0) {
         links_listen(p->links, args);

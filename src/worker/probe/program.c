@@ -5,7 +5,7 @@
 #include "base/str.h"
 #include "io/child.h"
 #include "job/job.h"
-#include "job/surroundings.h"
+#include "job/program_env.h"
 #include "worker/probe/probe_impl.h"
 
 #include <string.h>
@@ -74,8 +74,8 @@ probe_program(const struct join *j, struct err *err)
     if (job_parse_any(&job, "job.json", j->job_dir, j->job, strlen(j->job),
                       err) != 0)
         return -1;
-    r = surroundings_enter(&job.program, j->surroundings, j->is_elsewhere,
-                           &notes, err);
+    r = program_env_enter(&job.program, j->program_env, j->is_elsewhere, &notes,
+                          err);
     if (r == 0 && notes.len > 0)
         probe_print("other_file", "%.*s", (int)strcspn(notes.data, "\n"),
                     notes.data);

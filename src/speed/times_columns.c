@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "job/times_columns.h"
+#include "speed/times_columns.h"
 
 #include "base/mem.h"
 

@@ -2,8 +2,8 @@
 /* Units behind single numbers: 100 ms, 1.2s. */
 #include "base/err.h"
 #include "base/mem.h"
-#include "job/times_columns.h"
-#include "job/times_read.h"
+#include "speed/times_columns.h"
+#include "speed/times_read.h"
 
 #include <ctype.h>
 #include <string.h>

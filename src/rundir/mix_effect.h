@@ -2,10 +2,10 @@
 /* What a mix between workers has done, from its event: the edges as ordered,
  * less what losses and broken connections took out (ebsp-run(5)).  It shares no
  * code with the policy host, so that ebsp chaos can check that. */
-#ifndef EBSP_JOB_MIX_EFFECT_H
-#define EBSP_JOB_MIX_EFFECT_H
+#ifndef EBSP_RUNDIR_MIX_EFFECT_H
+#define EBSP_RUNDIR_MIX_EFFECT_H
 
-#include "job/event.h"
+#include "rundir/event.h"
 
 #include <ebsp/policy.h>
 

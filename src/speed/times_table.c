@@ -2,8 +2,8 @@
 /* Reads times from a table with a header. */
 #include "base/err.h"
 #include "base/mem.h"
-#include "job/times_columns.h"
-#include "job/times_read.h"
+#include "speed/times_columns.h"
+#include "speed/times_read.h"
 
 #include <string.h>
 

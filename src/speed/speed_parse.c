@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Parses the text of speeds. */
-#include "job/speed.h"
+#include "speed/speed.h"
 
 #include "base/buf.h"
 #include "base/err.h"
@@ -10,8 +10,8 @@
 #include "base/number.h"
 #include "base/str.h"
 #include "base/text.h"
-#include "job/ranked.h"
-#include "job/times.h"
+#include "speed/ranked.h"
+#include "speed/times.h"
 
 #include <ctype.h>
 #include <math.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "job/mix_effect.h"
+#include "rundir/mix_effect.h"
 
 #include "base/err.h"
 #include "base/mem.h"

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "job/ranked.h"
+#include "speed/ranked.h"
 
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "job/job.h"
 
 #include <string.h>
 
@@ -135,7 +134,7 @@ count_ranks(const struct list *l)
     uint32_t n = 0;
 
     for (size_t i = 0; i < l->n; i++)
-        if (l->v[i].last < JOB_MAX_WORKERS && l->v[i].last >= n)
+        if (l->v[i].last < RANKED_MAX_WORKERS && l->v[i].last >= n)
             n = l->v[i].last + 1;
     return n;
 }
@@ -160,7 +159,7 @@ deal(const struct list *l, struct ranked_index *x, uint32_t *next)
         bool is_open = e->last == UINT32_MAX;
         uint32_t last = is_open ? x->n : e->last;
 
-        if (!is_open && e->last >= JOB_MAX_WORKERS) {
+        if (!is_open && e->last >= RANKED_MAX_WORKERS) {
             e->used = true; /* kept for the error: no such worker */
             continue;
         }

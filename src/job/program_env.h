@@ -2,8 +2,8 @@
 /* What a program finds around it on every host: its folder, variables of the
  * user's environment, and the files that its command names.  The values travel
  * in the join and are never stored, because they may be secret. */
-#ifndef EBSP_JOB_SURROUNDINGS_H
-#define EBSP_JOB_SURROUNDINGS_H
+#ifndef EBSP_JOB_PROGRAM_ENV_H
+#define EBSP_JOB_PROGRAM_ENV_H
 
 #include <stdbool.h>
 
@@ -12,15 +12,15 @@ struct err;
 struct program;
 
 /* On the coordinator's machine: describes them as JSON. */
-int surroundings_describe(const struct program *p, struct buf *to,
-                          struct err *err);
+int program_env_describe(const struct program *p, struct buf *to,
+                         struct err *err);
 /* On a worker's: changes this process' folder and environment, and looks for
  * the executable.  With `compare`, a script that differs from the coordinator's
  * is an error; each other file that differs adds a line to `notes`.
  * ERR_CONFIG. */
-int surroundings_enter(const struct program *p, const char *text, bool compare,
-                       struct buf *notes, struct err *err);
+int program_env_enter(const struct program *p, const char *text, bool compare,
+                      struct buf *notes, struct err *err);
 /* Would execvp start it? */
-int surroundings_find_executable(const char *name, struct err *err);
+int program_env_find_executable(const char *name, struct err *err);
 
 #endif

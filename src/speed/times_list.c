@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads numbers separated by white space, commas or semicolons. */
 #include "base/err.h"
-#include "job/times_columns.h"
-#include "job/times_read.h"
+#include "speed/times_columns.h"
+#include "speed/times_read.h"
 
 #include <ctype.h>
 #include <string.h>

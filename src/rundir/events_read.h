@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads the event stream of a run as far as it is written; job/follow.h waits
- * for more. */
-#ifndef EBSP_JOB_EVENTS_READ_H
-#define EBSP_JOB_EVENTS_READ_H
+/* Reads the event stream of a run as far as it is written; rundir/follow.h
+ * waits for more. */
+#ifndef EBSP_RUNDIR_EVENTS_READ_H
+#define EBSP_RUNDIR_EVENTS_READ_H
 
-#include "job/event.h"
+#include "rundir/event.h"
 
 #include <stdint.h>
 #include <stdio.h>

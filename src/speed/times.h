@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads files of times, as written by scripts, users and spreadsheets. */
-#ifndef EBSP_JOB_TIMES_H
-#define EBSP_JOB_TIMES_H
+#ifndef EBSP_SPEED_TIMES_H
+#define EBSP_SPEED_TIMES_H
 
 #include <stddef.h>
 

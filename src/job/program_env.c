@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "job/surroundings.h"
+#include "job/program_env.h"
 
 #include "base/buf.h"
 #include "base/err.h"
@@ -53,7 +53,7 @@ add_variable(json_t *env, const char *word, struct err *err)
 }
 
 int
-surroundings_describe(const struct program *p, struct buf *to, struct err *err)
+program_env_describe(const struct program *p, struct buf *to, struct err *err)
 {
     static const char *const always[] = {
         "PATH", "PYTHONPATH", "LD_LIBRARY_PATH", "VIRTUAL_ENV", "CONDA_PREFIX"};
@@ -117,7 +117,7 @@ is_executable(const char *path)
 }
 
 int
-surroundings_find_executable(const char *name, struct err *err)
+program_env_find_executable(const char *name, struct err *err)
 {
     const char *given = getenv("PATH");
     const char *dirs = given ? given : "/bin:/usr/bin";
@@ -162,8 +162,8 @@ compare_file(const char *name, json_int_t expected, struct buf *notes,
 }
 
 int
-surroundings_enter(const struct program *p, const char *text, bool compare,
-                   struct buf *notes, struct err *err)
+program_env_enter(const struct program *p, const char *text, bool compare,
+                  struct buf *notes, struct err *err)
 {
     struct json_doc doc;
     const char *name;
@@ -186,5 +186,5 @@ surroundings_enter(const struct program *p, const char *text, bool compare,
             r = compare_file(name, json_integer_value(v), notes, err);
     }
     json_doc_release(&doc);
-    return r == 0 ? surroundings_find_executable(p->argv[0], err) : -1;
+    return r == 0 ? program_env_find_executable(p->argv[0], err) : -1;
 }

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "job/times.h"
+#include "speed/times.h"
 
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "base/text.h"
-#include "job/times_read.h"
+#include "speed/times_read.h"
 
 #include <ctype.h>
 #include <stdbool.h>

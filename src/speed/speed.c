@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "job/speed.h"
+#include "speed/speed.h"
 
 #include "base/mem.h"
 #include "base/rng.h"

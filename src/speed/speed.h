@@ -2,7 +2,7 @@
 /* How long iterations take: seeded distributions per worker, for the simulator
  * and for emulation in live runs.
  *
- * Spec: WHO:SPEED;WHO:SPEED;...  (job/ranked.h), where SPEED is one of
+ * Spec: WHO:SPEED;WHO:SPEED;...  (speed/ranked.h), where SPEED is one of
  *   constant(X)                  always X; a plain number means the same
  *   uniform(LOW,HIGH)            uniform
  *   lognormal(MEDIAN,SIGMA)      exp(log MEDIAN + SIGMA * normal)
@@ -22,8 +22,8 @@
  * The number drawn for an iteration depends on seed, worker and the iteration's
  * number only; periodic and pause also depend on the time at which it
  * begins. */
-#ifndef EBSP_JOB_SPEED_H
-#define EBSP_JOB_SPEED_H
+#ifndef EBSP_SPEED_SPEED_H
+#define EBSP_SPEED_SPEED_H
 
 #include <stddef.h>
 #include <stdint.h>

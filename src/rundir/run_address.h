@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The machine on which the coordinator of a run is, or was last:
  * coordinator.json in the run directory, which other machines may see, too. */
-#ifndef EBSP_JOB_RUN_ADDRESS_H
-#define EBSP_JOB_RUN_ADDRESS_H
+#ifndef EBSP_RUNDIR_RUN_ADDRESS_H
+#define EBSP_RUNDIR_RUN_ADDRESS_H
 
 #include <stdbool.h>
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The run directory; see ebsp-run(5).  Handles names only:
  * checkpoint/checkpoint.h reads and writes checkpoints. */
-#ifndef EBSP_JOB_RUNDIR_H
-#define EBSP_JOB_RUNDIR_H
+#ifndef EBSP_RUNDIR_RUNDIR_H
+#define EBSP_RUNDIR_RUNDIR_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -10,9 +10,6 @@
 
 struct err;
 struct log;
-
-/* The parameters that a run with "init_from" began with, in its folder. */
-#define RUNDIR_START "init.safetensors"
 
 /* Turns the name of a job into a part of a file name: keeps letters and digits
  * of any script, '-', '_' and '.', replaces others by '_'; at most 63

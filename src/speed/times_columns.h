@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the column of a table that has the times. */
-#ifndef EBSP_JOB_TIMES_COLUMNS_H
-#define EBSP_JOB_TIMES_COLUMNS_H
+#ifndef EBSP_SPEED_TIMES_COLUMNS_H
+#define EBSP_SPEED_TIMES_COLUMNS_H
 
 #include "base/table.h"
 

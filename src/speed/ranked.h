@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Settings for some workers: "WHO:WHAT;WHO:WHAT;...", where WHO is "all", a
  * rank or a range of ranks "2-5".  The last entry for a worker counts. */
-#ifndef EBSP_JOB_RANKED_H
-#define EBSP_JOB_RANKED_H
+#ifndef EBSP_SPEED_RANKED_H
+#define EBSP_SPEED_RANKED_H
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 struct err;
+
+/* Every rank is below this number. */
+#define RANKED_MAX_WORKERS 65536
 
 struct ranked {
     bool has_who;         /* false: "WHAT" alone applies to all */

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Follows the event stream of a running run, line by line as it grows. */
-#ifndef EBSP_JOB_FOLLOW_H
-#define EBSP_JOB_FOLLOW_H
+#ifndef EBSP_RUNDIR_FOLLOW_H
+#define EBSP_RUNDIR_FOLLOW_H
 
 #include "base/buf.h"
-#include "job/event.h"
+#include "rundir/event.h"
 
 struct err;
 

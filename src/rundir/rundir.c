@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "job/rundir.h"
+#include "rundir/rundir.h"
 
 #include "base/buf.h"
 #include "base/clock.h"

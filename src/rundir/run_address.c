@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "job/run_address.h"
+#include "rundir/run_address.h"
 
 #include "base/buf.h"
 #include "base/err.h"

@@ -10,8 +10,8 @@
  * in memory and are written later.  events_check reports that events are
  * waiting, or were lost because memory ran out.  All calls are no-ops on
  * NULL. */
-#ifndef EBSP_JOB_EVENTS_H
-#define EBSP_JOB_EVENTS_H
+#ifndef EBSP_RUNDIR_EVENTS_H
+#define EBSP_RUNDIR_EVENTS_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "job/follow.h"
+#include "rundir/follow.h"
 
 #include "base/err.h"
 #include "base/fs.h"

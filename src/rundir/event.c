@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "job/event.h"
+#include "rundir/event.h"
 
 #include "base/err.h"
 #include "base/mem.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "job/events_read.h"
+#include "rundir/events_read.h"
 
 #include "base/err.h"
 #include "base/mem.h"

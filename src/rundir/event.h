@@ -4,8 +4,8 @@
  *
  * A value that the line lacks is 0, "" or NAN, unless its member says
  * otherwise.  NAN also stands for null, a value that was not finite. */
-#ifndef EBSP_JOB_EVENT_H
-#define EBSP_JOB_EVENT_H
+#ifndef EBSP_RUNDIR_EVENT_H
+#define EBSP_RUNDIR_EVENT_H
 
 #include "base/json.h"
 #include "data/assign.h"

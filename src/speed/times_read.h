@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The two ways to read a file of times: as a table, or as a list; and the units
  * of its numbers.  Private to times*.c. */
-#ifndef EBSP_JOB_TIMES_READ_H
-#define EBSP_JOB_TIMES_READ_H
+#ifndef EBSP_SPEED_TIMES_READ_H
+#define EBSP_SPEED_TIMES_READ_H
 
 #include "base/table.h"
-#include "job/times.h"
+#include "speed/times.h"
 
 struct times_reader {
     struct times *to;
