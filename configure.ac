@@ -135,7 +135,7 @@ AS_CASE([$ebsp_major.$ebsp_minor],
 AS_IF([test "$ebsp_omp" != 1],
     [AC_MSG_ERROR([oneDNN $ebsp_dnnl cannot be used: it was built without OpenMP for processors (Debian package libdnnl-dev has it)])])
 AC_CHECK_LIB([dnnl], [dnnl_primitive_execute], [DNNL_LIBS=-ldnnl], [EBSP_NEED([oneDNN], [libdnnl-dev])])
-# oneDNN's own OpenMP runtime (see src/nn/par.c).
+# oneDNN's own OpenMP runtime (see src/nn/cpu/par.c).
 AC_CHECK_LIB([gomp], [GOMP_parallel], [DNNL_LIBS="$DNNL_LIBS -lgomp"], [EBSP_NEED([libgomp], [gcc])])
 AC_SUBST([DNNL_LIBS])
 AC_SEARCH_LIBS([dlopen], [dl], [], [EBSP_NEED([dlopen], [libc6-dev])])
@@ -150,7 +150,7 @@ AM_CONDITIONAL([HAVE_BATS], [test -n "$BATS"])
 
 AC_CONFIG_FILES([Makefile ebsp.pc ebsp-client.pc])
 # A program that is not installed finds what comes with it beside itself
-# (base/installed.c).
+# (base/os/installed.c).
 AC_CONFIG_COMMANDS([build-tree], [
     for folder in include models scenarios; do
         test "$srcdir" = . || { rm -f $folder && ln -s "$srcdir/$folder" $folder; }

@@ -16,8 +16,8 @@
 #include "base/rng.h"
 #include "base/str.h"
 #include "base/vec.h"
+#include "nn/cpu/tune.h"
 #include "nn/net.h"
-#include "nn/tune.h"
 
 #include <stdio.h>
 #include <stdlib.h>

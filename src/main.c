@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "cmd/cmd.h"
-#include "nn/omp_places.h"
+#include "nn/cpu/omp_places.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -21,7 +21,7 @@ UNIT_TESTS += tests/unit/test_number tests/unit/test_text \
 	tests/unit/test_json_place
 FUZZERS += tests/fuzz/fuzz_text tests/fuzz/fuzz_json_set \
 	tests/fuzz/fuzz_table tests/fuzz/fuzz_times
-UNIT_TESTS += tests/unit/test_times tests/unit/test_looks \
+UNIT_TESTS += tests/unit/test_times tests/unit/test_sniff \
 	tests/unit/test_raw_types
 UNIT_TESTS += tests/unit/test_installed
 BATS_TESTS += tests/bats/names.bats

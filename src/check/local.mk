@@ -7,6 +7,6 @@ libebsp_a_SOURCES += \
 	src/check/drive.c \
 	src/check/judge.c \
 	src/check/links.c \
-	src/check/look.c \
+	src/check/run.c \
 	src/check/reach.c src/check/reach.h \
 	src/check/read.c

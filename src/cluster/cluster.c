@@ -4,9 +4,9 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/fs.h"
-#include "base/limits.h"
 #include "base/mem.h"
-#include "base/shell.h"
+#include "base/os/limits.h"
+#include "base/os/shell.h"
 #include "launch/srun.h"
 #include "launch/ssh.h"
 

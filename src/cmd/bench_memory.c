@@ -3,9 +3,9 @@
 
 #include "base/clock.h"
 #include "base/err.h"
-#include "base/machine.h"
 #include "base/mem.h"
-#include "base/thread_pool.h"
+#include "base/os/machine.h"
+#include "base/os/thread_pool.h"
 #include "base/vec.h"
 
 #include <math.h>

@@ -2,8 +2,8 @@
 /* Offers values by the name that --help gives them, as in "--run-dir=DIR". */
 #include "base/err.h"
 #include "base/fs.h"
-#include "base/installed.h"
 #include "base/mem.h"
+#include "base/os/installed.h"
 #include "base/str.h"
 #include "cmd/cmd.h"
 #include "cmd/complete.h"

@@ -2,8 +2,8 @@
 /* Completes policies with options, "ssp:staleness=3", and lists of them. */
 #include "base/err.h"
 #include "base/fs.h"
-#include "base/installed.h"
 #include "base/mem.h"
+#include "base/os/installed.h"
 #include "cmd/complete.h"
 #include "experiment/experiment.h"
 #include "policy/lib.h"

@@ -2,9 +2,9 @@
 /* Completes keys of a job and their values, "optimizer.lr=", from the schema
  * in the folder of the installed jobs. */
 #include "base/fs.h"
-#include "base/installed.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/os/installed.h"
 #include "base/str.h"
 #include "cmd/complete.h"
 

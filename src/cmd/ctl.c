@@ -8,7 +8,7 @@
 #include "base/fs.h"
 #include "base/hint.h"
 #include "base/mem.h"
-#include "base/shell.h"
+#include "base/os/shell.h"
 #include "base/str.h"
 #include "cmd/cmd.h"
 #include "cmd/numbers.h"

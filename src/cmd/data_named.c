@@ -2,15 +2,15 @@
 #include "cmd/data_named.h"
 
 #include "base/buf.h"
-#include "base/cache.h"
 #include "base/compose.h"
 #include "base/err.h"
 #include "base/fs.h"
-#include "base/installed.h"
 #include "base/mem.h"
+#include "base/os/cache.h"
+#include "base/os/installed.h"
 #include "data/archive.h"
 #include "data/catalogue.h"
-#include "data/npy_samples.h"
+#include "data/formats/npy_samples.h"
 #include "data/sets.h"
 #include "table/foreign.h"
 

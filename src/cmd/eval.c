@@ -89,7 +89,7 @@ static const struct argp argp = {
 struct findings {
     struct evaluation sum;
     uint64_t *table;
-    struct meaning meaning;
+    struct model_signature signature;
 };
 
 /* The name needs escapes, as the user chose it; the loss of a bad model may
@@ -105,7 +105,7 @@ result_json(const char *name, const struct findings *f)
 
     if (v && f->table &&
         json_object_set_new(v, "classes",
-                            eval_classes_json(&f->meaning, f->table)) != 0) {
+                            eval_classes_json(&f->signature, f->table)) != 0) {
         json_decref(v);
         return NULL;
     }
@@ -124,7 +124,7 @@ print(const struct options *o, const struct model *m, const struct dataset *d,
            evaluation_text(text, d, "test", f->sum.accuracy, f->sum.loss),
            (unsigned long long)f->sum.samples);
     if (f->table)
-        eval_print_classes(&f->meaning, f->table);
+        eval_print_classes(&f->signature, f->table);
     return 0;
 }
 
@@ -137,7 +137,7 @@ prepare_classes(struct findings *f, const struct model *m,
     if (n == 0)
         return err_set(err, ERR_CONFIG, "%s: its data have no classes",
                        m->file);
-    if (meaning_read(&f->meaning, m->file, &m->job, err) != 0)
+    if (model_signature_read(&f->signature, m->file, &m->job, err) != 0)
         return -1;
     f->table = mem_alloc(n, n * sizeof *f->table);
     if (!f->table)
@@ -251,7 +251,7 @@ evaluate(const struct options *o, struct model *m, struct err *err)
     evaluator_free(e);
     dataset_free(d);
     mem_free(f.table);
-    meaning_release(&f.meaning);
+    model_signature_release(&f.signature);
     return r;
 }
 

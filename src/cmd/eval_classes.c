@@ -16,7 +16,7 @@ struct class_sum {
 };
 
 static struct class_sum
-sum_up(const struct meaning *m, const uint64_t *table, int64_t class)
+sum_up(const struct model_signature *m, const uint64_t *table, int64_t class)
 {
     struct class_sum s = {.taken_for = table + class * m->n_outputs};
 
@@ -30,7 +30,7 @@ sum_up(const struct meaning *m, const uint64_t *table, int64_t class)
 /* ---- for people ---------------------------------------------------------- */
 
 static void
-print_name(const struct meaning *m, int64_t class, int width)
+print_name(const struct model_signature *m, int64_t class, int width)
 {
     char shown[STR_SHOWN], number[32];
 
@@ -41,7 +41,7 @@ print_name(const struct meaning *m, int64_t class, int width)
 /* The classes that it is taken for most often, the first of equal ones first.
  */
 static void
-print_mistakes(const struct meaning *m, const struct class_sum *s,
+print_mistakes(const struct model_signature *m, const struct class_sum *s,
                int64_t class)
 {
     uint64_t below = UINT64_MAX;
@@ -69,7 +69,7 @@ print_mistakes(const struct meaning *m, const struct class_sum *s,
 }
 
 void
-eval_print_classes(const struct meaning *m, const uint64_t *table)
+eval_print_classes(const struct model_signature *m, const uint64_t *table)
 {
     bool has_columns = m->n_outputs <= MAX_COLUMNS;
 
@@ -101,7 +101,7 @@ eval_print_classes(const struct meaning *m, const uint64_t *table)
 /* ---- JSON ---------------------------------------------------------------- */
 
 json_t *
-eval_classes_json(const struct meaning *m, const uint64_t *table)
+eval_classes_json(const struct model_signature *m, const uint64_t *table)
 {
     json_t *all = json_array();
 

@@ -4,14 +4,15 @@
 #define EBSP_CMD_EVAL_CLASSES_H
 
 #include "base/json.h"
-#include "predict/meaning.h"
+#include "predict/model_signature.h"
 
 #include <stdint.h>
 
 /* `table` is that of evaluator_count. */
-void eval_print_classes(const struct meaning *m, const uint64_t *table);
+void eval_print_classes(const struct model_signature *m, const uint64_t *table);
 /* [{"class": "cat", "samples": 10, "accuracy": 0.9, "taken_for": [0, 9, 1]},
  * ...]; NULL: no memory. */
-json_t *eval_classes_json(const struct meaning *m, const uint64_t *table);
+json_t *eval_classes_json(const struct model_signature *m,
+                          const uint64_t *table);
 
 #endif

@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "cmd/cmd.h"
 #include "cmd/model.h"
-#include "data/npz.h"
+#include "data/formats/npz.h"
 #include "export/onnx.h"
 #include "export/pytorch.h"
 #include "nn/tensors.h"
@@ -62,21 +62,21 @@ static const struct argp argp = {
 static int
 write_all(const struct options *o, const struct model *m, struct err *err)
 {
-    struct meaning meaning;
+    struct model_signature signature;
     char *encoding;
     int r = 0;
 
-    if (meaning_read(&meaning, m->file, &m->job, err) != 0)
+    if (model_signature_read(&signature, m->file, &m->job, err) != 0)
         return -1;
     encoding = tensors_load_meta(m->file, "ebsp_data", NULL);
     if (o->npz)
         r = npz_write(o->npz, graph_get_segments(m->job.graph), m->params, err);
     if (r == 0 && o->onnx)
-        r = onnx_write(o->onnx, &m->job, m->params, &meaning, encoding, err);
+        r = onnx_write(o->onnx, &m->job, m->params, &signature, encoding, err);
     if (r == 0 && o->pytorch)
-        r = pytorch_write(o->pytorch, m->file, &m->job, &meaning, err);
+        r = pytorch_write(o->pytorch, m->file, &m->job, &signature, err);
     mem_free(encoding);
-    meaning_release(&meaning);
+    model_signature_release(&signature);
     return r;
 }
 

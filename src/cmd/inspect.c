@@ -4,7 +4,7 @@
 #include "cmd/inspect.h"
 #include "base/err.h"
 #include "base/fs.h"
-#include "base/installed.h"
+#include "base/os/installed.h"
 #include "base/str.h"
 #include "cmd/cmd.h"
 #include "cmd/overrides.h"

@@ -3,9 +3,9 @@
 
 #include "base/err.h"
 #include "base/fs.h"
-#include "base/installed.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/os/installed.h"
 #include "base/str.h"
 #include "base/vec.h"
 #include "checkpoint/checkpoint.h"

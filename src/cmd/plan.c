@@ -6,7 +6,7 @@
 #include "base/str.h"
 #include "codec/codec.h"
 #include "launch/hosts.h"
-#include "nn/ways.h"
+#include "nn/cpu/ways.h"
 
 #include <string.h>
 

@@ -3,9 +3,9 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/fs.h"
-#include "base/installed.h"
 #include "base/mem.h"
-#include "base/shell.h"
+#include "base/os/installed.h"
+#include "base/os/shell.h"
 #include "cmd/policy.h"
 
 #include <ctype.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ebsp predict: what a trained network says about photos, rows and arrays. */
 #include "base/err.h"
-#include "base/machine.h"
+#include "base/os/machine.h"
 #include "cmd/cmd.h"
 #include "cmd/model.h"
 #include "cmd/numbers.h"
@@ -78,10 +78,10 @@ static int
 answer_all(const struct options *o, struct model *m, struct err *err)
 {
     struct printer printer;
-    struct meaning meaning;
+    struct model_signature signature;
     struct predict_job p = {.job = &m->job,
                             .params = m->params,
-                            .m = &meaning,
+                            .m = &signature,
                             .threads = (int)o->threads,
                             .path = o->path,
                             .n_paths = o->n_paths,
@@ -90,9 +90,9 @@ answer_all(const struct options *o, struct model *m, struct err *err)
                             .ctx = &printer};
     int r;
 
-    if (meaning_read(&meaning, m->file, &m->job, err) != 0)
+    if (model_signature_read(&signature, m->file, &m->job, err) != 0)
         return -1;
-    r = printer_init(&printer, &meaning, o->form, o->top, err);
+    r = printer_init(&printer, &signature, o->form, o->top, err);
     if (r == 0)
         r = predict(&p, err);
     if (r == 0 && printer.bad > 0)
@@ -100,7 +100,7 @@ answer_all(const struct options *o, struct model *m, struct err *err)
                     (unsigned long long)printer.bad,
                     (unsigned long long)printer.n);
     printer_release(&printer);
-    meaning_release(&meaning);
+    model_signature_release(&signature);
     return r;
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/err.h"
 #include "base/mem.h"
-#include "base/shell.h"
+#include "base/os/shell.h"
 #include "base/str.h"
 #include "cmd/top.h"
 #include "run/progress.h"

@@ -23,7 +23,7 @@
 
 #include "base/adaptive_timeout.h"
 #include "base/log.h"
-#include "base/shm.h"
+#include "base/os/shm.h"
 #include "coordinator/checkpoint_writer.h"
 #include "coordinator/coordinator.h"
 #include "coordinator/eval_thread.h"

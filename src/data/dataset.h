@@ -5,7 +5,7 @@
 #define EBSP_DATA_DATASET_H
 
 #include "base/json.h"
-#include "base/shm.h"
+#include "base/os/shm.h"
 #include "nn/graph.h"
 
 #include <stdbool.h>

@@ -2,10 +2,10 @@
 #include "data/prepared.h"
 
 #include "base/buf.h"
-#include "base/cache.h"
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/os/cache.h"
 #include "base/rng.h"
 #include "base/str.h"
 #include "data/serialized.h"

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "data/sets.h"
 
-#include "base/cache.h"
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/os/cache.h"
 
 #include <string.h>
 

@@ -2,8 +2,8 @@
 #include "experiment/scenario.h"
 
 #include "base/err.h"
-#include "base/installed.h"
 #include "base/mem.h"
+#include "base/os/installed.h"
 #include "job/job.h"
 
 #include <math.h>

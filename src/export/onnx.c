@@ -65,7 +65,7 @@ struct onnx {
     const struct graph *graph;
     const struct segtab *segments;
     const float *params;
-    const struct meaning *m;
+    const struct model_signature *m;
     struct buf to; /* the message of the graph */
     struct buf node, inner;
 };
@@ -414,7 +414,7 @@ put_input(struct onnx *w, const struct augment_config *augment, struct err *err)
 static void
 put_outputs(struct onnx *w, const char *last)
 {
-    const struct meaning *m = w->m;
+    const struct model_signature *m = w->m;
     const struct shape shape = {1, {m->n_outputs, 0, 0}};
     const char *name = m->are_logits ? "logits" : "values";
 
@@ -477,7 +477,8 @@ put_model(struct buf *to, const struct buf *graph, const char *encoding)
 
 int
 onnx_write(const char *path, const struct job *job, const float *params,
-           const struct meaning *m, const char *encoding, struct err *err)
+           const struct model_signature *m, const char *encoding,
+           struct err *err)
 {
     struct onnx w = {.graph = job->graph,
                      .segments = graph_get_segments(job->graph),

@@ -8,13 +8,14 @@
 #ifndef EBSP_EXPORT_ONNX_H
 #define EBSP_EXPORT_ONNX_H
 
-#include "predict/meaning.h"
+#include "predict/model_signature.h"
 
 #define ONNX_OPSET 13
 
 struct err;
 
 int onnx_write(const char *path, const struct job *job, const float *params,
-               const struct meaning *m, const char *encoding, struct err *err);
+               const struct model_signature *m, const char *encoding,
+               struct err *err);
 
 #endif

@@ -244,7 +244,7 @@ static const char rows[] =
     "        x = (x - mean) / deviation\n";
 
 static int
-put_input(struct buf *to, const struct meaning *m,
+put_input(struct buf *to, const struct model_signature *m,
           const struct augment_config *augment, struct err *err)
 {
     const struct dataset data = {.shape = m->shape, .type = m->type};
@@ -273,8 +273,8 @@ put_input(struct buf *to, const struct meaning *m,
 /* ---- all ----------------------------------------------------------------- */
 
 static int
-put_module(struct buf *to, const struct job *job, const struct meaning *m,
-           struct err *err)
+put_module(struct buf *to, const struct job *job,
+           const struct model_signature *m, struct err *err)
 {
     size_t last = graph_get_layers(job->graph) - 1;
 
@@ -306,7 +306,7 @@ write_to(const char *dir, const char *name, const struct buf *what,
 
 int
 pytorch_write(const char *dir, const char *file, const struct job *job,
-              const struct meaning *m, struct err *err)
+              const struct model_signature *m, struct err *err)
 {
     struct buf module = BUF_INIT(MAX_TEXT), model = BUF_INIT(MAX_MODEL);
     int r = put_module(&module, job, m, err);

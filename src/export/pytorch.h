@@ -3,13 +3,13 @@
 #ifndef EBSP_EXPORT_PYTORCH_H
 #define EBSP_EXPORT_PYTORCH_H
 
-#include "predict/meaning.h"
+#include "predict/model_signature.h"
 
 struct err;
 
 /* Writes model.py and a copy of the model file to a folder, which it creates if
  * necessary. */
 int pytorch_write(const char *dir, const char *file, const struct job *job,
-                  const struct meaning *m, struct err *err);
+                  const struct model_signature *m, struct err *err);
 
 #endif

@@ -4,7 +4,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"
-#include "base/shell.h"
+#include "base/os/shell.h"
 #include "job/job.h"
 
 #include <math.h>

@@ -4,12 +4,12 @@
 #include "config.h"
 
 #include "base/buf.h"
-#include "base/cache.h"
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/os/cache.h"
+#include "nn/cpu/tune.h"
 #include "nn/net.h"
-#include "nn/tune.h"
 
 #include <pthread.h>
 #include <stdlib.h>

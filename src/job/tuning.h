@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The ways of a job's network (nn/ways.h), measured on this machine or read
+/* The ways of a job's network (nn/cpu/ways.h), measured on this machine or read
  * from a cache.
  *
  * The cache is a folder of small files, one for each combination of network,

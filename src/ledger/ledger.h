@@ -6,7 +6,7 @@
 
 #include "data/assign.h"
 #include "job/job.h"
-#include "nn/parts.h"
+#include "nn/subnet.h"
 #include "policy/exchange.h"
 #include "policy/host.h"
 #include "policy/mix.h"

@@ -6,9 +6,9 @@
 #ifndef EBSP_NN_LAYER_H
 #define EBSP_NN_LAYER_H
 
+#include "nn/cpu/ways.h"
 #include "nn/graph.h"
 #include "nn/init.h"
-#include "nn/ways.h"
 
 #define LAYER_INPUTS 8
 #define LAYER_NAME   64

@@ -1,16 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
-	src/nn/dnn.c src/nn/dnn.h \
-	src/nn/dnn_release.h \
-	src/nn/dnn_v2.c \
-	src/nn/dnn_v3.c \
+	src/nn/cpu/dnn.c src/nn/cpu/dnn.h \
+	src/nn/cpu/dnn_release.h \
+	src/nn/cpu/dnn_v2.c \
+	src/nn/cpu/dnn_v3.c \
 	src/nn/dummy.c src/nn/dummy.h \
 	src/nn/freeze.c \
 	src/nn/graph.c src/nn/graph.h \
 	src/nn/graph_read.c \
 	src/nn/init.c src/nn/init.h \
-	src/nn/kernels.c src/nn/kernels.h \
-	src/nn/kernels_pool.c src/nn/kernels_pool.h \
+	src/nn/cpu/kernels.c src/nn/cpu/kernels.h \
+	src/nn/cpu/kernels_pool.c src/nn/cpu/kernels_pool.h \
 	src/nn/layer.c src/nn/layer.h \
 	src/nn/layers/activation.c \
 	src/nn/layers/add.c \
@@ -31,12 +31,12 @@ libebsp_a_SOURCES += \
 	src/nn/layers/window.c src/nn/layers/window.h \
 	src/nn/net.c src/nn/net.h \
 	src/nn/outline.c src/nn/outline.h \
-	src/nn/omp_places.c src/nn/omp_places.h \
+	src/nn/cpu/omp_places.c src/nn/cpu/omp_places.h \
 	src/nn/optim.c src/nn/optim.h \
 	src/nn/optim_kernels.c src/nn/optim_kernels.h \
-	src/nn/par.c src/nn/par.h \
-	src/nn/parts.c src/nn/parts.h \
-	src/nn/peak.c src/nn/peak.h \
+	src/nn/cpu/par.c src/nn/cpu/par.h \
+	src/nn/subnet.c src/nn/subnet.h \
+	src/nn/cpu/peak.c src/nn/cpu/peak.h \
 	src/nn/plan.c src/nn/plan.h \
 	src/nn/plan_choose.c \
 	src/nn/plan_describe.c \
@@ -45,21 +45,21 @@ libebsp_a_SOURCES += \
 	src/nn/plan_value.c \
 	src/nn/timing.c src/nn/timing.h \
 	src/nn/range.c src/nn/range.h \
-	src/nn/reorder.c src/nn/reorder.h \
+	src/nn/cpu/reorder.c src/nn/cpu/reorder.h \
 	src/nn/schedule.c src/nn/schedule.h \
 	src/nn/segment.c src/nn/segment.h \
 	src/nn/tensors.c src/nn/tensors.h \
 	src/nn/tensors_header.c src/nn/tensors_header.h \
 	src/nn/tensors_list.c src/nn/tensors_list.h \
 	src/nn/tensors_source.c src/nn/tensors_source.h \
-	src/nn/tune.c src/nn/tune.h \
-	src/nn/tune_times.c src/nn/tune_times.h \
-	src/nn/ways.c src/nn/ways.h \
-	src/nn/ways_taken.c \
-	src/nn/wino.c src/nn/wino.h \
-	src/nn/wino_avx2.c \
-	src/nn/wino_avx512.c \
-	src/nn/wino_kernels.h \
-	src/nn/wino_lanes.h \
-	src/nn/wino_product.h \
-	src/nn/wino_transform.h
+	src/nn/cpu/tune.c src/nn/cpu/tune.h \
+	src/nn/cpu/tune_times.c src/nn/cpu/tune_times.h \
+	src/nn/cpu/ways.c src/nn/cpu/ways.h \
+	src/nn/cpu/ways_taken.c \
+	src/nn/cpu/wino.c src/nn/cpu/wino.h \
+	src/nn/cpu/wino_avx2.c \
+	src/nn/cpu/wino_avx512.c \
+	src/nn/cpu/wino_kernels.h \
+	src/nn/cpu/wino_lanes.h \
+	src/nn/cpu/wino_product.h \
+	src/nn/cpu/wino_transform.h

@@ -5,7 +5,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/vec.h"
-#include "nn/par.h"
+#include "nn/cpu/par.h"
 #include "nn/plan.h"
 
 #include <math.h>

@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
-#include "nn/par.h"
+#include "nn/cpu/par.h"
 
 #include <string.h>
 #include <time.h>

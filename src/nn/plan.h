@@ -9,7 +9,7 @@
 #ifndef EBSP_NN_PLAN_H
 #define EBSP_NN_PLAN_H
 
-#include "nn/dnn.h"
+#include "nn/cpu/dnn.h"
 #include "nn/layer.h"
 #include "nn/net.h"
 

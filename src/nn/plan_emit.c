@@ -4,7 +4,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
-#include "nn/reorder.h"
+#include "nn/cpu/reorder.h"
 
 #include <string.h>
 

@@ -3,9 +3,9 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/vec.h"
-#include "nn/kernels.h"
+#include "nn/cpu/kernels.h"
+#include "nn/cpu/par.h"
 #include "nn/layers/types.h"
-#include "nn/par.h"
 #include "nn/plan.h"
 
 #include <string.h>

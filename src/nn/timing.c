@@ -4,11 +4,11 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "nn/cpu/par.h"
+#include "nn/cpu/peak.h"
 #include "nn/dummy.h"
 #include "nn/layers/conv2d.h"
 #include "nn/layers/types.h"
-#include "nn/par.h"
-#include "nn/peak.h"
 
 #include <math.h>
 #include <string.h>

@@ -4,8 +4,8 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/hint.h"
-#include "base/installed.h"
 #include "base/mem.h"
+#include "base/os/installed.h"
 #include "base/str.h"
 #include "policy/lib.h"
 

@@ -6,7 +6,7 @@ libebsp_a_SOURCES += \
 	src/policy/act_mix.c \
 	src/policy/clocks.c src/policy/clocks.h \
 	src/policy/commands.c \
-	src/policy/conform.c src/policy/conform.h \
+	src/policy/conform/conform.c src/policy/conform/conform.h \
 	src/policy/description.c src/policy/description.h \
 	src/policy/events.c \
 	src/policy/exchange.c src/policy/exchange.h \
@@ -18,7 +18,7 @@ libebsp_a_SOURCES += \
 	src/policy/services.c \
 	src/policy/spec.c src/policy/spec.h \
 	src/policy/watchdog.c src/policy/watchdog.h \
-	src/policy/workload.c src/policy/workload.h \
-	src/policy/workload_drive.c \
-	src/policy/workload_impl.h \
-	src/policy/workload_peers.c
+	src/policy/conform/workload.c src/policy/conform/workload.h \
+	src/policy/conform/workload_drive.c \
+	src/policy/conform/workload_impl.h \
+	src/policy/conform/workload_peers.c

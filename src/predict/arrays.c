@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "data/archive.h"
-#include "data/npy_samples.h"
+#include "data/formats/npy_samples.h"
 #include "predict/source.h"
 
 #include <string.h>
@@ -12,7 +12,7 @@
 struct array {
     struct source base;
     const char *name;
-    const struct meaning *m;
+    const struct model_signature *m;
     struct input *in;
     struct npy_header h;
     enum npy_layout layout;
@@ -21,7 +21,7 @@ struct array {
 };
 
 static size_t
-sample_bytes(const struct meaning *m)
+sample_bytes(const struct model_signature *m)
 {
     return shape_count(&m->shape) * (m->type == DATA_U8 ? 1 : sizeof(float));
 }
@@ -109,7 +109,7 @@ add_first_index(struct npy_header *h)
 }
 
 static int
-fit(struct array *a, const struct meaning *m, struct err *err)
+fit(struct array *a, const struct model_signature *m, struct err *err)
 {
     struct npy_header *h = &a->h;
     struct shape shape;
@@ -138,7 +138,7 @@ fit(struct array *a, const struct meaning *m, struct err *err)
 /* ---- files --------------------------------------------------------------- */
 
 static int
-open_member(struct array *a, const char *path, const struct meaning *m,
+open_member(struct array *a, const char *path, const struct model_signature *m,
             struct err *err)
 {
     const char *member;
@@ -161,7 +161,7 @@ open_member(struct array *a, const char *path, const struct meaning *m,
 }
 
 static int
-open_array(struct array *a, const char *path, const struct meaning *m,
+open_array(struct array *a, const char *path, const struct model_signature *m,
            struct err *err)
 {
     a->in = input_open_as(a->name, path, INPUT_GZIP, err);
@@ -181,7 +181,7 @@ close_array(struct source *s)
 
 struct source *
 source_array(const char *name, const char *path, bool is_zip,
-             const struct meaning *m, struct err *err)
+             const struct model_signature *m, struct err *err)
 {
     struct array *a = mem_alloc(1, sizeof *a);
 

@@ -14,7 +14,8 @@
 #include <unistd.h>
 
 void
-inputs_init(struct inputs *in, struct meaning *m, char *const *path, size_t n)
+inputs_init(struct inputs *in, struct model_signature *m, char *const *path,
+            size_t n)
 {
     *in = (struct inputs){.m = m, .path = path, .n = n, .kept = -1};
     in->stream.fd = -1;
@@ -65,7 +66,7 @@ recognize(const char *head, size_t n)
 }
 
 static const char *
-expected(const struct meaning *m)
+expected(const struct model_signature *m)
 {
     return m->takes_rows     ? "tables"
            : m->takes_photos ? "photos, or arrays of them"
@@ -88,7 +89,7 @@ static int
 open_form(struct inputs *in, const char *name, const char *path, enum form form,
           bool *is_photo, struct err *err)
 {
-    const struct meaning *m = in->m;
+    const struct model_signature *m = in->m;
     bool is_array = form == FORM_ARRAY || form == FORM_ARRAYS ||
                     (form == FORM_GZIP && !m->takes_rows);
 

@@ -8,7 +8,7 @@
 #include "predict/stream.h"
 
 struct inputs {
-    struct meaning *m;
+    struct model_signature *m;
     char *const *path; /* "-": standard input */
     size_t n, next;
     struct source *source; /* of path[next - 1] */
@@ -16,8 +16,8 @@ struct inputs {
     int kept; /* the stream as a file; -1: it is none */
 };
 
-void inputs_init(struct inputs *in, struct meaning *m, char *const *path,
-                 size_t n);
+void inputs_init(struct inputs *in, struct model_signature *m,
+                 char *const *path, size_t n);
 void inputs_release(struct inputs *in);
 /* Adds samples to `to`, which is empty; only live inputs make it wait.  1; 0:
  * there are no more; -1.  What cannot be read is a sample without numbers. */

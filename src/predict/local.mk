@@ -3,7 +3,7 @@ libebsp_a_SOURCES += \
 	src/predict/arrays.c \
 	src/predict/cifar_names.c src/predict/cifar_names.h \
 	src/predict/inputs.c src/predict/inputs.h \
-	src/predict/meaning.c src/predict/meaning.h \
+	src/predict/model_signature.c src/predict/model_signature.h \
 	src/predict/photos.c \
 	src/predict/predict.c src/predict/predict.h \
 	src/predict/print.c src/predict/print.h \

@@ -2,7 +2,7 @@
 /* Photos: those of a folder, and those whose names come line by line. */
 #include "base/err.h"
 #include "base/mem.h"
-#include "data/photo_folder.h"
+#include "data/formats/photo_folder.h"
 #include "predict/source.h"
 #include "predict/stream.h"
 

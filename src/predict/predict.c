@@ -3,7 +3,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
-#include "base/thread_pool.h"
+#include "base/os/thread_pool.h"
 #include "data/loader.h"
 #include "predict/inputs.h"
 
@@ -50,7 +50,7 @@ choose_batch(size_t n_inputs)
 static int
 init(struct predictor *r, const struct predict_job *p, struct err *err)
 {
-    const struct meaning *m = p->m;
+    const struct model_signature *m = p->m;
     struct net_options o = {.threads = p->threads};
     size_t n_inputs = shape_count(&m->shape), cap = choose_batch(n_inputs);
 
@@ -90,7 +90,7 @@ static int
 answer(struct predictor *r, size_t i, const float *output, struct err *err)
 {
     const struct predict_job *p = r->p;
-    const struct meaning *m = p->m;
+    const struct model_signature *m = p->m;
     size_t n = (size_t)m->n_outputs;
 
     if (r->samples.v[i].why)

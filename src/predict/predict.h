@@ -3,7 +3,7 @@
 #ifndef EBSP_PREDICT_PREDICT_H
 #define EBSP_PREDICT_PREDICT_H
 
-#include "predict/meaning.h"
+#include "predict/model_signature.h"
 
 struct err;
 struct sample;
@@ -16,7 +16,7 @@ typedef int predict_fn(void *ctx, const struct sample *s, const float *output,
 struct predict_job {
     const struct job *job;
     const float *params;
-    struct meaning *m;
+    struct model_signature *m;
     int threads;
     char *const *path; /* of inputs; "-": standard input */
     size_t n_paths;

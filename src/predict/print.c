@@ -253,7 +253,7 @@ put_json(struct printer *p, const struct sample *s, const float *output)
 static void
 put_titles(struct printer *p)
 {
-    const struct meaning *m = p->m;
+    const struct model_signature *m = p->m;
 
     buf_adds(&p->text, "file,place");
     for (size_t i = 1; i <= p->top; i++) {
@@ -302,8 +302,8 @@ put_csv(struct printer *p, const struct sample *s, const float *output)
 /* ---- all ----------------------------------------------------------------- */
 
 int
-printer_init(struct printer *p, const struct meaning *m, enum print_form form,
-             uint64_t top, struct err *err)
+printer_init(struct printer *p, const struct model_signature *m,
+             enum print_form form, uint64_t top, struct err *err)
 {
     size_t n = (size_t)m->n_outputs;
 

@@ -9,7 +9,7 @@
 enum print_form { PRINT_TEXT, PRINT_JSON, PRINT_CSV };
 
 struct printer {
-    const struct meaning *m;
+    const struct model_signature *m;
     enum print_form form;
     size_t top;        /* most probable classes that are named */
     uint64_t n, bad;   /* samples so far; of them, those that were not read */
@@ -21,7 +21,7 @@ struct printer {
 };
 
 /* top may be more than there are classes. */
-int printer_init(struct printer *p, const struct meaning *m,
+int printer_init(struct printer *p, const struct model_signature *m,
                  enum print_form form, uint64_t top, struct err *err);
 void printer_release(struct printer *p);
 predict_fn printer_answer;

@@ -107,7 +107,7 @@ open_rows(struct rows *r, struct sheet_source from, struct err *err)
 }
 
 static struct rows *
-new_rows(const char *name, struct meaning *m, struct err *err)
+new_rows(const char *name, struct model_signature *m, struct err *err)
 {
     struct rows *r = mem_alloc(1, sizeof *r);
 
@@ -122,7 +122,7 @@ new_rows(const char *name, struct meaning *m, struct err *err)
 }
 
 struct source *
-source_rows(const char *name, const char *path, struct meaning *m,
+source_rows(const char *name, const char *path, struct model_signature *m,
             struct err *err)
 {
     struct rows *r = new_rows(name, m, err);
@@ -139,8 +139,8 @@ source_rows(const char *name, const char *path, struct meaning *m,
 }
 
 struct source *
-source_live_rows(const char *name, struct stream *from, struct meaning *m,
-                 struct err *err)
+source_live_rows(const char *name, struct stream *from,
+                 struct model_signature *m, struct err *err)
 {
     struct rows *r = new_rows(name, m, err);
     struct sheet_source live = {

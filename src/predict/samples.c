@@ -3,7 +3,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
-#include "base/thread_pool.h"
+#include "base/os/thread_pool.h"
 #include "data/photo.h"
 
 #include <ctype.h>

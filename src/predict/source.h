@@ -3,7 +3,7 @@
 #ifndef EBSP_PREDICT_SOURCE_H
 #define EBSP_PREDICT_SOURCE_H
 
-#include "predict/meaning.h"
+#include "predict/model_signature.h"
 #include "predict/samples.h"
 
 struct err;
@@ -21,10 +21,10 @@ struct source {
 struct source *source_folder(const char *path, struct err *err);
 struct source *source_names(struct stream *from, struct err *err);
 struct source *source_rows(const char *name, const char *path,
-                           struct meaning *m, struct err *err);
+                           struct model_signature *m, struct err *err);
 struct source *source_live_rows(const char *name, struct stream *from,
-                                struct meaning *m, struct err *err);
+                                struct model_signature *m, struct err *err);
 struct source *source_array(const char *name, const char *path, bool is_zip,
-                            const struct meaning *m, struct err *err);
+                            const struct model_signature *m, struct err *err);
 
 #endif

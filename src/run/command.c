@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The command that continues a run. */
 #include "base/buf.h"
-#include "base/shell.h"
+#include "base/os/shell.h"
 #include "run/train.h"
 
 #include <inttypes.h>

@@ -3,7 +3,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
-#include "base/shell.h"
+#include "base/os/shell.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -3,10 +3,10 @@
 #ifndef EBSP_STEP_COMPUTE_H
 #define EBSP_STEP_COMPUTE_H
 
-#include "base/shm.h"
+#include "base/os/shm.h"
 #include "job/job.h"
 #include "nn/net.h"
-#include "nn/parts.h"
+#include "nn/subnet.h"
 #include "step/compressor.h"
 #include "step/gradient_progress.h"
 #include "step/model.h"

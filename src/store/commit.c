@@ -2,7 +2,7 @@
 /* Sums and updates: passes over memory. */
 #include "base/err.h"
 #include "base/mem.h"
-#include "base/thread_pool.h"
+#include "base/os/thread_pool.h"
 #include "base/vec.h"
 #include "store/store_impl.h"
 

@@ -2,10 +2,10 @@
 #include "store/store.h"
 
 #include "base/err.h"
-#include "base/machine.h"
 #include "base/mem.h"
+#include "base/os/machine.h"
+#include "base/os/thread_pool.h"
 #include "base/str.h"
-#include "base/thread_pool.h"
 #include "store/store_impl.h"
 #include "wire/frame.h"
 #include "wire/pieces.h"

@@ -4,7 +4,7 @@
 #ifndef EBSP_STORE_STORE_IMPL_H
 #define EBSP_STORE_STORE_IMPL_H
 
-#include "base/shm.h"
+#include "base/os/shm.h"
 #include "store/store.h"
 
 #include <stddef.h>

@@ -41,17 +41,17 @@ metrics     base io job rundir
 cluster     base job launch
 fetch       base data
 predict     base nn data image table job
-export      base nn data image table job predict/meaning.h
+export      base nn data image table job predict/model_signature.h
 check       base wire io nn data policy job launch cluster
 run         base wire io nn data policy job checkpoint rundir store coordinator launch sim metrics cluster check
 cmd         base wire io nn codec image table data policy job ledger checkpoint rundir speed store coordinator worker launch sim experiment chaos report metrics cluster check run fetch predict export ebsp plugins
-main        base cmd nn/omp_places.h
+main        base cmd nn/cpu/omp_places.h
 '
 
 # Header of a library, then the only places that may include it.
 doors='
 jansson[.]h                      src/base/json[.]h
-(oneapi/dnnl/)?dnnl[a-z_]*[.]h   src/nn/dnn[_.]
+(oneapi/dnnl/)?dnnl[a-z_]*[.]h   src/nn/cpu/dnn[_.]
 uv(/.*)?[.]h                     src/io/
 openssl/.*                       src/(io/|fetch/sha256[.]c)
 curl/.*                          src/fetch/libcurl[.]h

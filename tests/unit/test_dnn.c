@@ -3,9 +3,9 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "nn/dnn.h"
+#include "nn/cpu/dnn.h"
+#include "nn/cpu/reorder.h"
 #include "nn/layers/window.h"
-#include "nn/reorder.h"
 #include "tap.h"
 
 #include <string.h>

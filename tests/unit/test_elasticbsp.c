@@ -4,8 +4,8 @@
  * plan of each by trying out all there are. */
 #include "base/err.h"
 #include "plugins.h"
-#include "policy/conform.h"
-#include "policy/workload.h"
+#include "policy/conform/conform.h"
+#include "policy/conform/workload.h"
 #include "tap.h"
 
 #include <math.h>

@@ -3,8 +3,8 @@
  * topologies and options on random schedules. */
 #include "base/mem.h"
 #include "plugins.h"
+#include "policy/conform/workload.h"
 #include "policy/exchange.h"
-#include "policy/workload.h"
 #include "script.h"
 #include "tap.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Where an installation lies that was moved.  Finding files in it is tested by
  * tests/bats/names.bats and install.bats with whole installations. */
-#include "base/installed.h"
 #include "base/mem.h"
+#include "base/os/installed.h"
 #include "tap.h"
 
 static void

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The formulas of local work, on numbers that are exact in float32, and the
  * policies that use them, on random schedules. */
-#include "nn/parts.h"
+#include "nn/subnet.h"
 #include "plugins.h"
-#include "policy/workload.h"
+#include "policy/conform/workload.h"
 #include "script.h"
 #include "step/model.h"
 #include "store/store.h"

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Limits of control groups, read from made-up roots, and those of this
  * process. */
-#include "base/cgroup.h"
 #include "base/err.h"
 #include "base/fs.h"
-#include "base/machine.h"
 #include "base/mem.h"
+#include "base/os/cgroup.h"
+#include "base/os/machine.h"
 #include "tap.h"
 
 #include <math.h>

@@ -2,7 +2,7 @@
 /* What net.h promises beside right gradients (test_gradients). */
 #include "base/buf.h"
 #include "net_fixture.h"
-#include "nn/par.h"
+#include "nn/cpu/par.h"
 
 #include <malloc.h>
 #include <pthread.h>

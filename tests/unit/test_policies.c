@@ -6,8 +6,8 @@
  * the declared bounds hold; struct schedule, that nothing is lost. */
 #include "base/err.h"
 #include "plugins.h"
-#include "policy/conform.h"
-#include "policy/workload.h"
+#include "policy/conform/conform.h"
+#include "policy/conform/workload.h"
 #include "tap.h"
 
 #include <math.h>

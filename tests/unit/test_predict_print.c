@@ -11,7 +11,7 @@
 static bool
 prints(enum print_form form, float probability, const char *want)
 {
-    struct meaning m = {
+    struct model_signature m = {
         .n_outputs = 1, .are_classes = true, .are_logits = true};
     struct sample s = {.file = (char[]){"t"}, .kind = PLACE_LINE, .place = 10};
     struct printer p;

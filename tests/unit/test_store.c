@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/err.h"
 #include "base/mem.h"
-#include "base/shm.h"
+#include "base/os/shm.h"
 #include "store/store.h"
 #include "tap.h"
 

@@ -5,7 +5,7 @@
 #include "base/fs.h"
 #include "job/tuning.h"
 #include "net_fixture.h"
-#include "nn/ways.h"
+#include "nn/cpu/ways.h"
 
 #include <stdlib.h>
 #include <sys/stat.h>

@@ -10,8 +10,8 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "nn/par.h"
-#include "nn/wino.h"
+#include "nn/cpu/par.h"
+#include "nn/cpu/wino.h"
 #include "tap.h"
 
 #include <math.h>

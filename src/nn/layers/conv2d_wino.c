@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Convolutions by wino.h as operations of a plan. */
 #include "base/err.h"
+#include "nn/cpu/par.h"
+#include "nn/cpu/wino.h"
 #include "nn/layers/conv2d.h"
-#include "nn/par.h"
-#include "nn/wino.h"
 
 /* The constants of an operation. */
 struct own {

@@ -7,7 +7,7 @@
 
 #include "base/err.h"
 #include "base/vec.h"
-#include "nn/par.h"
+#include "nn/cpu/par.h"
 
 #include <string.h>
 

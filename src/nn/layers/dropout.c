@@ -4,9 +4,9 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "nn/kernels.h"
+#include "nn/cpu/kernels.h"
+#include "nn/cpu/par.h"
 #include "nn/layers/types.h"
-#include "nn/par.h"
 #include "nn/plan.h"
 
 struct dropout_options {

@@ -6,10 +6,10 @@
 #include "base/err.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "nn/kernels.h"
+#include "nn/cpu/kernels.h"
+#include "nn/cpu/par.h"
 #include "nn/layers/types.h"
 #include "nn/outline.h"
-#include "nn/par.h"
 #include "nn/plan.h"
 
 #include <math.h>

@@ -4,9 +4,9 @@
  * of a training step of LeNet on a machine with AVX2. */
 #include "base/err.h"
 #include "base/mem.h"
-#include "nn/kernels_pool.h"
+#include "nn/cpu/kernels_pool.h"
+#include "nn/cpu/par.h"
 #include "nn/layers/pool.h"
-#include "nn/par.h"
 #include "nn/plan.h"
 
 #include <string.h>

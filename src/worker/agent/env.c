@@ -2,8 +2,8 @@
 /* The environment of a program: the user's, and this worker's share of its
  * host. */
 #include "base/err.h"
-#include "base/machine.h"
 #include "base/mem.h"
+#include "base/os/machine.h"
 #include "base/str.h"
 #include "job/program_env.h"
 #include "wire/join.h"

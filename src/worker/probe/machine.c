@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes a machine and its load, from /proc. */
-#include "base/machine.h"
+#include "base/os/machine.h"
 #include "base/buf.h"
 #include "base/fs.h"
 #include "base/mem.h"

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What this process may use of its machine, within affinity masks (taskset,
+ * cpusets) and the limits of its control groups. */
+#ifndef EBSP_BASE_OS_MACHINE_H
+#define EBSP_BASE_OS_MACHINE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct err;
+
+/* Number of processors, at least 1; fractions, as with a quota of 1.5, are
+ * rounded up. */
+unsigned machine_count_cpus(void);
+/* Are these all processors of the machine?  Otherwise the machine's load says
+ * nothing about them. */
+bool machine_is_whole(void);
+
+struct machine_memory {
+    uint64_t total, available; /* bytes */
+};
+
+int machine_get_memory(struct machine_memory *to, struct err *err);
+
+#endif

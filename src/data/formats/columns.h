@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the columns of a table are, found out from its first rows. */
+#ifndef EBSP_DATA_FORMATS_COLUMNS_H
+#define EBSP_DATA_FORMATS_COLUMNS_H
+
+#include "data/row_code.h"
+
+struct buf;
+struct jcur;
+struct sheet;
+
+#define MAX_WORDS   1000  /* of a column */
+#define MAX_CLASSES 10000 /* of a label */
+
+/* Reads up to a megabyte of rows and sets everything of c but words, means and
+ * deviations.  `data` has the keys "label" and "columns", which come first.
+ * `note` gets what the user should know, the list `left_out` the columns that
+ * are in no sample (dataset.h).  ERR_CONFIG names line and column, or the
+ * key. */
+int columns_find(struct row_code *c, struct sheet *s, const char *name,
+                 const struct jcur *data, struct buf *note, json_t *left_out,
+                 struct err *err);
+/* The checks of these keys that need no table. */
+int columns_check(const struct jcur *data, struct err *err);
+
+#endif

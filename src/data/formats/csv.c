@@ -1,0 +1,287 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tables as spreadsheets and programs save them, plain or compressed by gzip:
+ * one sample a row, one column of it the label.
+ *
+ * The file is read three times: its beginning shows what the columns are, all
+ * of it which words there are and how large numbers are; then samples are made.
+ * So memory is needed for these alone. */
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/mem.h"
+#include "base/str.h"
+#include "data/archive.h"
+#include "data/formats/columns.h"
+#include "data/formats/csv_impl.h"
+#include "data/test_share.h"
+#include "table/separator.h"
+
+#include <string.h>
+#include <sys/stat.h>
+
+/* Grows when the same table becomes other samples. */
+#define MAKER    "csv 1"
+#define MIN_KEPT (4 << 20) /* bytes; smaller ones are read in no time */
+
+/* ---- keys ---------------------------------------------------------------- */
+
+static int
+parse_separator(const struct jcur *data, char *to, struct err *err)
+{
+    struct jcur at = jcur_key(data, "separator");
+    const char *text = NULL;
+
+    if (jcur_str_or(data, "separator", &text, err) != 0)
+        return -1;
+    if (!text)
+        return 0;
+    if (strcmp(text, "tab") == 0)
+        text = "\t";
+    if (strcmp(text, "space") == 0)
+        text = (char[]){SEPARATOR_BLANKS, '\0'};
+    if (strlen(text) != 1 || !strchr(",;|\t: ", *text))
+        return jcur_fail(
+            &at, err,
+            "expected \",\", \";\", \"|\", \":\", \"tab\" or \"space\"");
+    *to = *text;
+    return 0;
+}
+
+static int
+parse(struct csv_keys *k, const struct jcur *data, struct err *err)
+{
+    static const char *const known[] = {
+        DATA_KEYS, "path",      "label",   "columns", "test", "test_path",
+        "seed",    "separator", "decimal", "header",  NULL};
+    static const char *const decimals[] = {".", ",", NULL};
+    bool header = false;
+    int decimal = -1;
+
+    *k = (struct csv_keys){.test = TEST_SHARE_DEFAULT};
+    if (jcur_object(data, known, err) != 0 ||
+        jcur_str(data, "path", &k->path, err) != 0 ||
+        jcur_num_or(data, "test", TEST_SHARE_MIN, TEST_SHARE_MAX, &k->test,
+                    err) != 0 ||
+        jcur_str_or(data, "test_path", &k->test_path, err) != 0 ||
+        jcur_int_or(data, "seed", 0, INT64_MAX, &k->seed, err) != 0 ||
+        parse_separator(data, &k->dialect.separator, err) != 0 ||
+        jcur_enum_or(data, "decimal", decimals, &decimal, err) != 0 ||
+        jcur_bool_or(data, "header", &header, err) != 0)
+        return -1;
+    k->has_label = jcur_has(data, "label");
+    if (decimal >= 0)
+        k->dialect.decimal = *decimals[decimal];
+    if (jcur_has(data, "header"))
+        k->dialect.header = header ? HEADER_FIRST : HEADER_NONE;
+    return columns_check(data, err);
+}
+
+static int
+csv_check(const struct jcur *data, struct err *err)
+{
+    struct csv_keys k;
+
+    return parse(&k, data, err);
+}
+
+/* ---- files --------------------------------------------------------------- */
+
+static int
+read_input(void *ctx, void *to, size_t n, size_t *got, struct err *err)
+{
+    return input_read_some(ctx, to, n, got, err);
+}
+
+void
+csv_stop_reading(struct reading *r)
+{
+    sheet_close(r->sheet);
+    input_close(r->in);
+    *r = (struct reading){NULL, NULL};
+}
+
+int
+csv_start_reading(struct reading *r, const char *path, const struct dialect *d,
+                  struct err *err)
+{
+    *r = (struct reading){input_open(path, INPUT_GZIP, err), NULL};
+    if (r->in)
+        r->sheet = sheet_open(
+            path, (struct sheet_source){.read = read_input, .ctx = r->in}, d,
+            err);
+    if (r->sheet)
+        return 0;
+    csv_stop_reading(r);
+    return -1;
+}
+
+/* ---- all ----------------------------------------------------------------- */
+
+/* How the table was saved. */
+static int
+describe(const struct sheet *s, json_t *to, struct err *err)
+{
+    static const char *const charsets[] = {[CHARSET_UNKNOWN] = "UTF-8",
+                                           [CHARSET_UTF8] = "UTF-8",
+                                           [CHARSET_UTF16_LE] = "UTF-16",
+                                           [CHARSET_UTF16_BE] = "UTF-16",
+                                           [CHARSET_WINDOWS] = "Windows-1252"};
+    const struct dialect *d = sheet_get_dialect(s);
+    const char separator[] = {d->separator, '\0'};
+    const char *name = *separator == '\t'               ? "tab"
+                       : *separator == SEPARATOR_BLANKS ? "space"
+                                                        : separator;
+
+    return json_object_set_new(to, "separator", json_string(name)) == 0 &&
+                   json_object_set_new(
+                       to, "charset",
+                       json_string(charsets[sheet_get_charset(s)])) == 0 &&
+                   json_object_set_new(to, "first_line",
+                                       json_integer(d->n_lines + 1)) == 0
+               ? 0
+               : err_nomem(err);
+}
+
+/* Looks at the beginning, after which the dialect is known. */
+static int
+look(struct csv *c, struct dataset *d, const struct jcur *data,
+     struct buf *note, struct err *err)
+{
+    const char *source = d->source;
+    json_t *left_out = json_array();
+    struct reading r;
+    int result;
+
+    d->found = json_pack("{s:o}", "left_out", left_out);
+    if (!d->found)
+        return err_nomem(err);
+    if (csv_start_reading(&r, source, &c->keys.dialect, err) != 0)
+        return -1;
+    c->keys.dialect = *sheet_get_dialect(r.sheet);
+    result = columns_find(&c->code, r.sheet, source, data, note, left_out, err);
+    if (result == 0)
+        result = describe(r.sheet, d->found, err);
+    if (sheet_get_charset(r.sheet) == CHARSET_WINDOWS)
+        buf_adds(note, "; it is no UTF-8: read as Windows-1252");
+    csv_stop_reading(&r);
+    return result;
+}
+
+static int
+find_files(struct csv *c, struct dataset *d, const struct data_request *r,
+           struct err *err)
+{
+    d->source = data_find(r, c->keys.path, err);
+    if (!d->source)
+        return data_missing(r, "path", c->keys.path, err);
+    if (!c->keys.test_path)
+        return 0;
+    c->test_source = data_find(r, c->keys.test_path, err);
+    return c->test_source
+               ? 0
+               : data_missing(r, "test_path", c->keys.test_path, err);
+}
+
+static void
+tell(struct dataset *d, const struct csv *c, struct buf *note)
+{
+    const char *text;
+
+    if (c->n_unlabeled > 0)
+        buf_addf(note, "; rows without a label: %zu", c->n_unlabeled);
+    if (csv_ends_with_sums(c))
+        buf_addf(note,
+                 "; line %u has the sum of the rows above, and counts as a "
+                 "sample: remove it",
+                 c->last_line);
+    buf_add(note, "", 0);
+    text = note->data ? note->data : "";
+    text += strncmp(text, "; ", 2) == 0 ? 2 : 0;
+    str_escape(d->note, sizeof d->note, text, strlen(text));
+}
+
+/* Sets c->kept where the tables are large enough for it. */
+static int
+look_for_kept(struct csv *c, const struct dataset *d, const struct jcur *data,
+              struct err *err)
+{
+    const char *path[] = {d->source, c->test_source};
+    struct stat st[2] = {{0}, {0}};
+
+    for (int i = 0; i < 2; i++)
+        if (path[i] && stat(path[i], &st[i]) != 0)
+            return err_errno(err, "%s", path[i]);
+    if (st[0].st_size + st[1].st_size < MIN_KEPT)
+        return 0;
+    c->kept = prepared_new(MAKER, data, err);
+    for (int i = 0; c->kept && i < 2; i++)
+        prepared_add_file(c->kept, "", (uint64_t)st[i].st_size, &st[i].st_mtim);
+    return c->kept ? 0 : -1;
+}
+
+static void
+set_shape(struct dataset *d, const struct row_code *code)
+{
+    d->type = DATA_F32;
+    d->shape = (struct shape){1, {(int64_t)code->n_numbers, 0, 0}};
+    d->n_classes = code->is_target ? 0 : (int64_t)code->label.words.n;
+    d->n_targets = code->is_target;
+}
+
+/* All rows are for testing. */
+static int
+make_other(struct csv *c, struct dataset *d, const json_t *learned,
+           struct err *err)
+{
+    if (row_code_read(&c->code, learned, err) != 0)
+        return -1;
+    mem_free(c->test_source);
+    c->test_source = mem_strdup(d->source);
+    d->encoding = json_deep_copy(learned);
+    if (!c->test_source || !d->encoding)
+        return err_nomem(err);
+    set_shape(d, &c->code);
+    d->is_other = true;
+    return csv_make_samples(c, d, err);
+}
+
+static int
+make(struct csv *c, struct dataset *d, const struct data_request *r,
+     struct buf *note, struct err *err)
+{
+    if (look(c, d, r->data, note, err) != 0 ||
+        csv_survey(c, d->source, err) != 0)
+        return -1;
+    set_shape(d, &c->code);
+    if (csv_make_samples(c, d, err) != 0)
+        return -1;
+    tell(d, c, note);
+    d->encoding = row_code_write(&c->code);
+    if (!d->encoding)
+        return err_nomem(err);
+    return c->kept ? prepared_finish(c->kept, d, err) : 0;
+}
+
+static int
+csv_open(struct dataset *d, const struct data_request *r, struct err *err)
+{
+    struct csv c = {.limit = {r->limit[0], r->limit[1]}};
+    struct buf note = BUF_INIT((size_t)1 << 20);
+    int result = -1;
+
+    if (parse(&c.keys, r->data, err) != 0 || find_files(&c, d, r, err) != 0)
+        result = -1;
+    else if (r->learned)
+        result = make_other(&c, d, r->learned, err);
+    else if (look_for_kept(&c, d, r->data, err) == 0)
+        result =
+            c.kept && prepared_find(c.kept, d) ? 0 : make(&c, d, r, &note, err);
+    prepared_free(c.kept);
+    row_code_release(&c.code);
+    mem_free(c.test_source);
+    mem_free(c.scale);
+    mem_free(c.class);
+    buf_release(&note);
+    return result;
+}
+
+const struct data_kind data_csv = {"csv", csv_check, csv_open};

@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "base/err.h"
+#include "base/str.h"
+#include "data/formats/csv_impl.h"
+
+/* Where the rows of one file go. */
+struct filling {
+    struct csv *c;
+    const char *source;
+    bool is_test;         /* all of them are for testing */
+    struct data_room *to; /* of both splits; NULL: they are only counted */
+    size_t done[2];
+};
+
+static int
+refuse_cell(const struct filling *f, const struct code_column *column,
+            const struct table_cell *c, uint32_t line, struct err *err)
+{
+    struct scale bad = {.n_bad = 0};
+
+    csv_add_bad(&bad, c, line);
+    return csv_refuse_cells(f->c, f->source, column, &bad, err);
+}
+
+static int
+refuse_class(const struct filling *f, const struct table_cell *c, uint32_t line,
+             struct err *err)
+{
+    char shown[BAD_CHARS];
+
+    return err_set(
+        err, ERR_CONFIG, "%s:%u: the label \"%s\" is in no row for training",
+        f->source, line, str_escape(shown, sizeof shown, c->s, c->n));
+}
+
+static int
+fill_row(struct filling *f, const struct table_cell *row, uint32_t line,
+         struct err *err)
+{
+    const struct row_code *code = &f->c->code;
+    const struct code_column *bad;
+    int32_t id = 0;
+    float target = 0;
+    int split = f->is_test;
+    size_t at;
+
+    switch (row_code_label(code, row, &id, &target)) {
+    case LABEL_ABSENT:
+        return 0;
+    case LABEL_NEW:
+        return refuse_class(f, &row[code->label.at], line, err);
+    case LABEL_BAD:
+        return refuse_cell(f, &code->label, &row[code->label.at], line, err);
+    case LABEL_READ:
+        break;
+    }
+    if (!f->is_test &&
+        csv_choose_split(f->c, (size_t)id,
+                         code->is_target ? "" : code->label.words.text[id],
+                         &split, err) != 0)
+        return -1;
+    at = f->done[split];
+    if (at == (f->to ? f->c->n[split] : f->c->limit[split]))
+        return 0;
+    f->done[split]++;
+    if (!f->to)
+        return 0;
+    bad = row_code_sample(code, row,
+                          (float *)f->to[split].x + at * code->n_numbers);
+    if (bad)
+        return refuse_cell(f, bad, &row[bad->at], line, err);
+    if (code->is_target)
+        f->to[split].target[at] = target;
+    else
+        f->to[split].label[at] = id;
+    return 0;
+}
+
+static bool
+is_full(const struct filling *f)
+{
+    const struct csv *c = f->c;
+
+    if (!f->to)
+        return f->done[1] == c->limit[1];
+    return (f->is_test || f->done[0] == c->n[0]) &&
+           (f->done[1] == c->n[1] || (!f->is_test && c->test_source));
+}
+
+static int
+fill(struct filling *f, struct err *err)
+{
+    struct csv *c = f->c;
+    struct dialect other = {.usual = c->code.usual};
+    struct reading r;
+    const struct table_cell *row;
+    uint32_t line;
+    int more = -1;
+
+    if (csv_start_reading(&r, f->source, f->is_test ? &other : &c->keys.dialect,
+                          err) != 0)
+        return -1;
+    if (row_code_bind(&c->code, r.sheet, f->source, err) != 0)
+        goto out;
+    if (c->code.label.at == NO_COLUMN) {
+        err_set(err, ERR_CONFIG, "%s: no column with the label", f->source);
+        goto out;
+    }
+    more = 0;
+    while (!is_full(f) && (more = sheet_next(r.sheet, &row, &line, err)) == 1)
+        if ((more = fill_row(f, row, line, err)) != 0)
+            break;
+    if (more == 0 && f->to && !is_full(f))
+        more = err_set(err, ERR_CONFIG, "%s: it changed while it was read",
+                       f->source);
+out:
+    csv_stop_reading(&r);
+    return more < 0 ? -1 : 0;
+}
+
+/* A file for testing is counted before there is room for its samples. */
+int
+csv_make_samples(struct csv *c, struct dataset *d, struct err *err)
+{
+    struct data_room to[2];
+    struct filling test = {.c = c, .source = c->test_source, .is_test = true};
+    struct filling train = {.c = c, .source = d->source, .to = to};
+
+    if (c->test_source) {
+        if (fill(&test, err) != 0)
+            return -1;
+        c->n[1] = test.done[1];
+        test.done[1] = 0;
+        test.to = to;
+    }
+    if ((c->kept ? prepared_alloc(c->kept, d, c->n[0], c->n[1], to, err)
+                 : data_alloc(d, c->n[0], c->n[1], to, err)) != 0)
+        return -1;
+    csv_restart_split(c);
+    return fill(&train, err) == 0 && (!c->test_source || fill(&test, err) == 0)
+               ? 0
+               : -1;
+}

@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files that read tables share: csv.c has keys and files, csv_survey.c
+ * finds out what is in the columns, csv_fill.c makes samples of the rows. */
+#ifndef EBSP_DATA_FORMATS_CSV_IMPL_H
+#define EBSP_DATA_FORMATS_CSV_IMPL_H
+
+#include "data/kind.h"
+#include "data/prepared.h"
+#include "data/row_code.h"
+#include "data/test_share.h"
+#include "table/sheet.h"
+
+struct input;
+
+#define BAD_CHARS 60
+
+struct csv_keys {
+    const char *path, *test_path;
+    double test;
+    int64_t seed;
+    bool has_label;         /* the user says which column it is */
+    struct dialect dialect; /* what the user says */
+};
+
+/* The numbers of a column in all rows, to recognize a last row with sums. */
+struct total {
+    double sum, most; /* of those before the last; most: in magnitude */
+    double last;
+    uint32_t line; /* of the last */
+};
+
+/* What a column has in rows for training, and cells that it must not have. */
+struct scale {
+    double first, sum, squares; /* of what is added to the first */
+    size_t n;
+    struct total total;
+    size_t n_bad;
+    uint32_t bad_line;
+    char bad[BAD_CHARS];
+};
+
+/* Which of its rows are for testing. */
+struct csv_class {
+    struct test_share share;
+    uint64_t hash; /* of its name */
+};
+
+/* One reading of a file. */
+struct reading {
+    struct input *in;
+    struct sheet *sheet;
+};
+
+struct csv {
+    struct csv_keys keys;
+    struct row_code code;
+    struct prepared *kept; /* for the next run; NULL: too small for it */
+    char *test_source;
+    struct scale *scale; /* of each column, then the label */
+    struct csv_class *class;
+    size_t class_cap;
+    size_t n[2], limit[2]; /* samples for training, for testing */
+    size_t n_unlabeled;
+    uint32_t last_line; /* with a label */
+};
+
+/* ---- csv.c ---- */
+
+int csv_start_reading(struct reading *r, const char *path,
+                      const struct dialect *d, struct err *err);
+void csv_stop_reading(struct reading *r);
+
+/* ---- csv_survey.c ---- */
+
+/* Reads the table: words, means and deviations of its columns, and how many
+ * samples it has.  ERR_CONFIG for cells that are no numbers says how many. */
+int csv_survey(struct csv *c, const char *source, struct err *err);
+/* After the survey: has the last sample the sum of a column above it? */
+bool csv_ends_with_sums(const struct csv *c);
+/* For training (0) or testing (1)?  Asked once for each row in order, and again
+ * from the first one after csv_restart_split.  The class counts by its name,
+ * because its number is known only at the end. */
+int csv_choose_split(struct csv *c, size_t id, const char *name, int *split,
+                     struct err *err);
+void csv_restart_split(struct csv *c);
+int csv_refuse_cells(const struct csv *c, const char *source,
+                     const struct code_column *column, const struct scale *s,
+                     struct err *err);
+void csv_add_bad(struct scale *s, const struct table_cell *c, uint32_t line);
+
+/* ---- csv_fill.c ---- */
+
+/* Sets the splits of d. */
+int csv_make_samples(struct csv *c, struct dataset *d, struct err *err);
+
+#endif

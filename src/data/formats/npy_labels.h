@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Labels or targets from arrays of NumPy: whole numbers of any type, one-hot
+ * rows and texts are classes, other numbers targets. */
+#ifndef EBSP_DATA_FORMATS_NPY_LABELS_H
+#define EBSP_DATA_FORMATS_NPY_LABELS_H
+
+#include "data/formats/npy_header.h"
+#include "table/words.h"
+
+#include <stddef.h>
+#include <stdint.h>
+
+struct input;
+
+struct npy_labels {
+    struct words classes; /* their names; none: targets */
+    size_t n_targets;
+    /* Of the samples for training and, with an array of their own, for testing:
+     * n[i] * (n_targets or 1), of which one is used. */
+    size_t n[2];
+    int32_t *class[2];
+    float *target[2];
+};
+
+/* in[1] may be NULL.  Each is behind its header.  `are_targets`: numbers are no
+ * classes. */
+int npy_labels_read(struct npy_labels *l, struct input *const in[2],
+                    const struct npy_header h[2], bool are_targets,
+                    struct err *err);
+void npy_labels_release(struct npy_labels *l);
+
+#endif

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define WINO_LANES 8
+
+#include "nn/cpu/wino_product.h"
+#include "nn/cpu/wino_transform.h"
+
+const struct wino_kernels wino_avx2 = {
+    .lanes = WINO_LANES,
+    .from_input = from_input,
+    .from_grad = from_grad,
+    .to_output = to_output,
+    .from_filter = from_filter,
+    .to_filter = to_filter,
+    .product = product,
+    .product_add = product_add,
+    .add_pixels = add_pixels,
+};

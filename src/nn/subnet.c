@@ -1,0 +1,186 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "nn/subnet.h"
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "base/rng.h"
+#include "nn/layer.h"
+
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Of a unit: a third of 6 is 2, however the third was rounded. */
+#define SLACK 1e-3
+
+size_t
+parts_count_missing(const struct graph *g, double share)
+{
+    double flop = (share - PARTS_FORWARD) / (1 - PARTS_FORWARD) * g->flop;
+    size_t missing = g->segments.n_floats;
+
+    for (size_t i = g->n; i-- > 0 && (flop -= g->layer[i].flop) >= 0;)
+        if (g->layer[i].n_seg > 0)
+            missing = g->segments.seg[g->layer[i].seg].offset;
+    return missing;
+}
+
+/* ---- the network of a subnet ---- */
+
+/* The key for its number of units; NULL: it has those of its input. */
+static const char *
+get_units_key(const struct layer *l)
+{
+    if (!strcmp(l->type->name, "dense"))
+        return "units";
+    return strcmp(l->type->name, "conv2d") ? NULL : "filters";
+}
+
+/* Changes a copy of the job's layers.  The last one with units is the output.
+ */
+static int
+narrow(json_t *layers, const struct graph *g, double width, struct err *err)
+{
+    bool is_hidden = false;
+
+    for (size_t i = g->n; i-- > 0;) {
+        const struct layer *l = &g->layer[i];
+        const char *key = get_units_key(l);
+        json_t *v = json_array_get(layers, i);
+        double units = fmax(1, ceil(width * (double)l->out.dim[0] - SLACK));
+
+        if (l->n_in > 1 || !strcmp(l->type->name, "lrn") ||
+            json_number_value(json_object_get(v, "groups")) > 1)
+            return err_set(
+                err, ERR_CONFIG,
+                "no subnets: the channels of layer \"%s\" (%s) belong together",
+                l->name, l->type->name);
+        if (key && is_hidden &&
+            json_object_set_new(v, key, json_integer((json_int_t)units)) != 0)
+            return err_nomem(err);
+        is_hidden |= key != NULL;
+    }
+    return 0;
+}
+
+int
+subnet_set(struct subnet *s, const struct graph *g, const struct json_doc *job,
+           double width, struct err *err)
+{
+    struct json_doc doc = *job;
+    struct jcur root;
+
+    /* windows of one width share their network, wherever they begin */
+    width = fmax(1, round(width * 0x1p32)) / 0x1p32;
+    if (s->graph && s->width == width)
+        return 0;
+    subnet_release(s);
+    doc.root = json_deep_copy(job->root);
+    if (!doc.root)
+        return err_nomem(err);
+    (void)json_object_del(doc.root,
+                          "ways"); /* were measured for other shapes */
+    root = jcur_root(&doc);
+    if (narrow(json_object_get(doc.root, "layers"), g, width, err) == 0)
+        *s = (struct subnet){width, graph_new(&root, err)};
+    json_decref(doc.root);
+    return s->graph ? 0 : -1;
+}
+
+void
+subnet_release(struct subnet *s)
+{
+    graph_free(s->graph);
+    *s = (struct subnet){0};
+}
+
+/* ---- its place in the whole ---- */
+
+/* n of the units of a layer, in rising order. */
+struct units {
+    uint32_t *v;
+    size_t n, of;
+};
+
+static int
+by_number(const void *x, const void *y)
+{
+    const uint32_t *a = x, *b = y;
+
+    return *a < *b ? -1 : *a > *b;
+}
+
+/* v is NULL when out of memory. */
+static struct units
+draw_units(int64_t n, int64_t of, double begin, struct rng *rng)
+{
+    struct units u = {mem_alloc((size_t)of, sizeof *u.v), (size_t)n,
+                      (size_t)of};
+    size_t first = (size_t)fmin(begin * (double)of + SLACK, (double)(of - n));
+
+    if (!u.v)
+        return u;
+    for (uint32_t i = 0; i < u.of; i++)
+        u.v[i] = i;
+    rng_shuffle(rng, u.v, u.of);
+    memmove(u.v, u.v + first, u.n * sizeof *u.v);
+    qsort(u.v, u.n, sizeof *u.v, by_number);
+    return u;
+}
+
+/* `count` floats from `at` on belong to the units in equal stretches (a kernel,
+ * a flattened image).  Appends the places of those that u has. */
+static uint32_t *
+place_row(uint32_t *place, size_t at, size_t count, const struct units *u)
+{
+    size_t stretch = count / u->of;
+
+    for (size_t i = 0; i < u->n; i++)
+        for (size_t k = 0; k < stretch; k++)
+            *place++ = (uint32_t)(at + u->v[i] * stretch + k);
+    return place;
+}
+
+static void
+place_segment(uint32_t *place, const struct segment *whole,
+              const struct units *in, const struct units *out)
+{
+    size_t row = whole->count / out->of;
+
+    if (whole->n_dims == 1)
+        place_row(place, whole->offset, whole->count, out);
+    else
+        for (size_t i = 0; i < out->n; i++)
+            place = place_row(place, whole->offset + out->v[i] * row, row, in);
+}
+
+/* Without "add" a network is a chain. */
+int
+subnet_place(const struct subnet *s, const struct graph *g, double begin,
+             uint64_t draw, uint32_t *place, struct err *err)
+{
+    const struct segtab *t = &s->graph->segments;
+    struct units in = {.of = 1}, out;
+    struct rng rng;
+    int r;
+
+    rng_init(&rng, draw);
+    out = draw_units(1, 1, 0, &rng); /* the input is one stretch */
+    for (size_t i = 0; i < t->n_floats; i++)
+        place[i] = SUBNET_GAP;
+    for (const struct layer *l = g->layer; out.v && l < g->layer + g->n; l++) {
+        if (get_units_key(l)) {
+            mem_free(in.v);
+            in = out;
+            out = draw_units(s->graph->layer[l->index].out.dim[0],
+                             l->out.dim[0], begin, &rng);
+        }
+        for (size_t k = l->seg; out.v && k < l->seg + l->n_seg; k++)
+            place_segment(place + t->seg[k].offset, &g->segments.seg[k], &in,
+                          &out);
+    }
+    r = out.v ? 0 : err_nomem(err);
+    mem_free(in.v);
+    mem_free(out.v);
+    return r;
+}

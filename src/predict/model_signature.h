@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a trained network takes, and what its outputs mean: from the encoding
+ * of its data, which the model file has. */
+#ifndef EBSP_PREDICT_MODEL_SIGNATURE_H
+#define EBSP_PREDICT_MODEL_SIGNATURE_H
+
+#include "data/formats/npy_samples.h"
+#include "data/row_code.h"
+#include "image/resize.h"
+#include "job/job.h"
+
+struct model_signature {
+    struct shape shape;  /* of a sample */
+    enum data_type type; /* of its numbers */
+    bool has_type;       /* false: an array may have either */
+    /* Each input is possible or not. */
+    bool takes_photos, takes_rows, takes_arrays;
+    struct image_size photo;
+    struct row_code row;
+    enum npy_layout layout; /* of arrays, if they do not tell */
+    /* Outputs: one for each class, or values. */
+    int64_t n_outputs;
+    bool are_classes;
+    bool are_logits;        /* their softmax is probabilities */
+    char **class;           /* names, or NULL: numbers */
+    double mean, deviation; /* a value is mean + deviation * output */
+    const char *value_name; /* the column of the table, or NULL */
+};
+
+/* file: the model; job: what it was trained by. */
+int model_signature_read(struct model_signature *m, const char *file,
+                         const struct job *job, struct err *err);
+void model_signature_release(struct model_signature *m);
+
+#endif
