@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Where each shell looks for what completes `ebsp` (src/cmd/complete.c answers).
+# Where each shell looks for what completes `ebsp` (src/cmd/complete/complete.c answers).
 bashcompletiondir = $(datadir)/bash-completion/completions
 dist_bashcompletion_DATA = completions/bash/ebsp
 zshcompletiondir = $(datadir)/zsh/site-functions

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "base/os/shell.h"
 #include "base/str.h"
-#include "cmd/words.h"
+#include "cmd/options/words.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,78 +1,78 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
-	src/cmd/advise.c src/cmd/advise.h \
-	src/cmd/advise_print.c \
-	src/cmd/bench.c src/cmd/bench.h \
-	src/cmd/bench_memory.c src/cmd/bench_memory.h \
-	src/cmd/bench_print.c \
-	src/cmd/bench_report.c \
-	src/cmd/bench_sync.c src/cmd/bench_sync.h \
-	src/cmd/chaos.c src/cmd/chaos.h \
-	src/cmd/chaos_run.c \
-	src/cmd/check.c \
-	src/cmd/check_json.c \
-	src/cmd/check_options.h \
-	src/cmd/check_report.c \
-	src/cmd/cluster_options.c src/cmd/cluster_options.h \
+	src/cmd/advise/advise.c src/cmd/advise/advise.h \
+	src/cmd/advise/print.c \
+	src/cmd/bench/bench.c src/cmd/bench/bench.h \
+	src/cmd/bench/memory.c src/cmd/bench/memory.h \
+	src/cmd/bench/print.c \
+	src/cmd/bench/report.c \
+	src/cmd/bench/sync.c src/cmd/bench/sync.h \
+	src/cmd/chaos/chaos.c src/cmd/chaos/chaos.h \
+	src/cmd/chaos/run.c \
+	src/cmd/check/check.c \
+	src/cmd/check/json.c \
+	src/cmd/check/options.h \
+	src/cmd/check/report.c \
+	src/cmd/options/cluster.c src/cmd/options/cluster.h \
 	src/cmd/cmd.c src/cmd/cmd.h \
-	src/cmd/complete.c src/cmd/complete.h \
-	src/cmd/complete_kind.c \
-	src/cmd/complete_line.c \
-	src/cmd/complete_policy.c \
-	src/cmd/complete_set.c \
-	src/cmd/complete_usage.c \
-	src/cmd/ctl.c src/cmd/ctl.h \
-	src/cmd/ctl_status.c \
-	src/cmd/data.c src/cmd/data.h \
-	src/cmd/data_fetch.c \
-	src/cmd/data_list.c \
+	src/cmd/complete/complete.c src/cmd/complete/complete.h \
+	src/cmd/complete/kind.c \
+	src/cmd/complete/line.c \
+	src/cmd/complete/policy.c \
+	src/cmd/complete/set.c \
+	src/cmd/complete/usage.c \
+	src/cmd/ctl/ctl.c src/cmd/ctl/ctl.h \
+	src/cmd/ctl/status.c \
+	src/cmd/data/data.c src/cmd/data/data.h \
+	src/cmd/data/fetch.c \
+	src/cmd/data/list.c \
 	src/cmd/data_open.c src/cmd/data_open.h \
-	src/cmd/data_verify.c \
-	src/cmd/data_columns.c \
-	src/cmd/data_named.c src/cmd/data_named.h \
-	src/cmd/data_sheet.c \
-	src/cmd/data_show.c src/cmd/data_show.h \
-	src/cmd/data_where.c \
-	src/cmd/emulate.c src/cmd/emulate.h \
-	src/cmd/eval.c \
-	src/cmd/eval_classes.c src/cmd/eval_classes.h \
+	src/cmd/data/verify.c \
+	src/cmd/data/columns.c \
+	src/cmd/data/named.c src/cmd/data/named.h \
+	src/cmd/data/sheet.c \
+	src/cmd/data/show.c src/cmd/data/show.h \
+	src/cmd/data/where.c \
+	src/cmd/options/emulate.c src/cmd/options/emulate.h \
+	src/cmd/eval/eval.c \
+	src/cmd/eval/classes.c src/cmd/eval/classes.h \
 	src/cmd/export.c \
 	src/cmd/help.c \
-	src/cmd/inspect.c src/cmd/inspect.h \
-	src/cmd/inspect_json.c \
-	src/cmd/inspect_time.c \
+	src/cmd/inspect/inspect.c src/cmd/inspect/inspect.h \
+	src/cmd/inspect/json.c \
+	src/cmd/inspect/time.c \
 	src/cmd/model.c src/cmd/model.h \
-	src/cmd/numbers.c src/cmd/numbers.h \
-	src/cmd/overrides.c src/cmd/overrides.h \
+	src/cmd/options/numbers.c src/cmd/options/numbers.h \
+	src/cmd/options/overrides.c src/cmd/options/overrides.h \
 	src/cmd/plan.c src/cmd/plan.h \
-	src/cmd/policy.c src/cmd/policy.h \
-	src/cmd/policy_check.c \
-	src/cmd/policy_new.c \
-	src/cmd/policy_show.c \
-	src/cmd/policy_template.c \
+	src/cmd/policy/policy.c src/cmd/policy/policy.h \
+	src/cmd/policy/check.c \
+	src/cmd/policy/new.c \
+	src/cmd/policy/show.c \
+	src/cmd/policy/template.c \
 	src/cmd/predict.c \
 	src/cmd/print_json.c src/cmd/print_json.h \
-	src/cmd/program_options.c src/cmd/program_options.h \
+	src/cmd/options/program.c src/cmd/options/program.h \
 	src/cmd/replay.c \
 	src/cmd/report.c \
 	src/cmd/run.c \
 	src/cmd/session.c src/cmd/session.h \
-	src/cmd/simulate.c src/cmd/simulate.h \
-	src/cmd/simulate_run.c \
-	src/cmd/top.c src/cmd/top.h \
-	src/cmd/top_ask.c \
-	src/cmd/top_screen.c \
-	src/cmd/top_table.c \
-	src/cmd/top_view.c \
+	src/cmd/simulate/simulate.c src/cmd/simulate/simulate.h \
+	src/cmd/simulate/run.c \
+	src/cmd/top/top.c src/cmd/top/top.h \
+	src/cmd/top/ask.c \
+	src/cmd/top/screen.c \
+	src/cmd/top/table.c \
+	src/cmd/top/view.c \
 	src/cmd/trace.c \
 	src/cmd/train.c \
 	src/cmd/train_result.c src/cmd/train_result.h \
-	src/cmd/views_options.c src/cmd/views_options.h \
-	src/cmd/words.c src/cmd/words.h \
+	src/cmd/options/views.c src/cmd/options/views.h \
+	src/cmd/options/words.c src/cmd/options/words.h \
 	src/cmd/worker.c \
-	src/cmd/zipline.c src/cmd/zipline.h \
-	src/cmd/zipline_bench.c \
-	src/cmd/zipline_csv.c \
+	src/cmd/zipline/zipline.c src/cmd/zipline/zipline.h \
+	src/cmd/zipline/bench.c \
+	src/cmd/zipline/csv.c \
 	plugins/zipline/baseline.c plugins/zipline/baseline.h \
 	plugins/zipline/leap.c \
 	plugins/zipline/naive.c \

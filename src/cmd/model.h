@@ -6,7 +6,7 @@
 #ifndef EBSP_CMD_MODEL_H
 #define EBSP_CMD_MODEL_H
 
-#include "cmd/overrides.h"
+#include "cmd/options/overrides.h"
 #include "job/job.h"
 
 #include <stdio.h>

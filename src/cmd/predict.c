@@ -4,7 +4,7 @@
 #include "base/os/machine.h"
 #include "cmd/cmd.h"
 #include "cmd/model.h"
-#include "cmd/numbers.h"
+#include "cmd/options/numbers.h"
 #include "predict/print.h"
 
 enum { OPT_CSV = 0x100, OPT_JSON, OPT_THREADS, OPT_TOP };

@@ -4,8 +4,8 @@
 #ifndef EBSP_CMD_SESSION_H
 #define EBSP_CMD_SESSION_H
 
-#include "cmd/emulate.h"
-#include "cmd/overrides.h"
+#include "cmd/options/emulate.h"
+#include "cmd/options/overrides.h"
 #include "run/supervise.h"
 #include "run/train.h"
 

@@ -2,7 +2,7 @@
 /* Both ends of the control socket: the bytes as a request to a run, and as a
  * run's answer to "status". */
 #include "base/err.h"
-#include "cmd/ctl.h"
+#include "cmd/ctl/ctl.h"
 #include "coordinator/control/control.h"
 
 #include <stdint.h>

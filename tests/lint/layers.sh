@@ -62,7 +62,7 @@ webp/.*                          src/image/webp[.]c
 (xxhash|xxh_x86dispatch)[.]h     src/wire/
 dlfcn[.]h                        src/(policy/|fetch/libcurl[.]c)
 microhttpd[.]h                   src/metrics/http[.]c
-n?curses[.]h                     src/cmd/top_screen[.]c
+n?curses[.]h                     src/cmd/top/screen[.]c
 argp[.]h                         src/(cmd/|main[.]c)
 '
 

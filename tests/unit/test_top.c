@@ -7,7 +7,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "cmd/cmd.h"
-#include "cmd/top.h"
+#include "cmd/top/top.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -5,7 +5,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "cmd/zipline.h"
+#include "cmd/zipline/zipline.h"
 #include "tap.h"
 #include "zipline/baseline.h"
 #include "zipline/search.h"

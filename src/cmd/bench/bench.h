@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Shared by the files of ebsp bench. */
+#ifndef EBSP_CMD_BENCH_BENCH_H
+#define EBSP_CMD_BENCH_BENCH_H
+
+#include "cmd/options/overrides.h"
+#include "experiment/bench.h"
+
+#include <stdbool.h>
+#include <stdio.h>
+
+struct err;
+
+struct bench_options {
+    const char *job, *data_dir, *out, *baseline, *conventions;
+    char **policy; /* specs as given */
+    size_t n_policies;
+    const char **scenario;
+    size_t n_scenarios;
+    uint64_t workers, seeds, seed, jobs; /* jobs 0: one per processor */
+    bool has_seed, is_virtual, json, quiet;
+    double pace_ms, target; /* NAN: not given */
+    struct overrides overrides;
+};
+
+/* bench_report.c: runs all missing cells, with progress, and prints the
+ * results. */
+int bench_report(struct bench *b, const struct bench_options *o,
+                 struct err *err);
+/* bench_print.c: prints bench.json as tables. */
+void bench_print(FILE *to, const json_t *bench);
+
+#endif

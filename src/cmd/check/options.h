@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Options of ebsp check, and the functions that its files share. */
+#ifndef EBSP_CMD_CHECK_OPTIONS_H
+#define EBSP_CMD_CHECK_OPTIONS_H
+
+#include "check/check.h"
+#include "cmd/options/cluster.h"
+#include "cmd/options/emulate.h"
+#include "cmd/options/overrides.h"
+#include "cmd/options/program.h"
+
+#include <stdio.h>
+
+struct check_options {
+    const char *job, *data_dir;
+    struct overrides overrides;
+    struct program_options program;
+    struct emulate_options emulate;
+    struct cluster_options cluster;
+    bool json, verbose;
+};
+
+/* Loads the job and examines its machines.  Returns -1 also when interrupted
+ * (c->signal).  The caller releases *c in any case. */
+int check_machines(struct check *c, const struct check_options *o,
+                   struct err *err);
+
+/* check_report.c, check_json.c */
+void check_print(FILE *to, const struct check *c);
+int check_print_json(const struct check *c, struct err *err);
+
+#endif

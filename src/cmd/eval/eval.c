@@ -1,0 +1,279 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* ebsp eval: computes loss and accuracy of a trained model on its test data. */
+#include "base/err.h"
+#include "base/json.h"
+#include "base/mem.h"
+#include "base/str.h"
+#include "cmd/cmd.h"
+#include "cmd/data_open.h"
+#include "cmd/eval/classes.h"
+#include "cmd/model.h"
+#include "cmd/options/numbers.h"
+#include "cmd/print_json.h"
+#include "job/evaluate.h"
+#include "job/share.h"
+#include "nn/tensors.h"
+
+#include <math.h>
+#include <stdbool.h>
+#include <string.h>
+
+enum {
+    OPT_ALL = 0x100,
+    OPT_CLASSES,
+    OPT_DATA,
+    OPT_DATA_DIR,
+    OPT_JSON,
+    OPT_THREADS
+};
+
+struct options {
+    const char *path, *data, *data_dir;
+    uint64_t threads;
+    bool all, json, classes;
+};
+
+static const struct argp_option options[] = {
+    {"data", OPT_DATA, "PATH", 0, "file or folder with the data", 1},
+    {"data-dir", OPT_DATA_DIR, "DIR", 0,
+     "folder with one folder or archive per data set", 1},
+    {"all", OPT_ALL, NULL, 0,
+     "count all photos or rows, not only the test share", 2},
+    {"classes", OPT_CLASSES, NULL, 0,
+     "print the accuracy of each class, and what it is taken for", 2},
+    {"threads", OPT_THREADS, "T", 0, "threads to compute with, default 1", 3},
+    {"json", OPT_JSON, NULL, 0, "print JSON", 4},
+    {NULL, 0, NULL, 0, NULL, 0},
+};
+
+static error_t
+parse(int key, char *arg, struct argp_state *state)
+{
+    struct options *o = state->input;
+
+    switch (key) {
+    case OPT_ALL:
+        o->all = true;
+        return 0;
+    case OPT_CLASSES:
+        o->classes = true;
+        return 0;
+    case OPT_DATA:
+        o->data = arg;
+        return 0;
+    case OPT_DATA_DIR:
+        o->data_dir = arg;
+        return 0;
+    case OPT_THREADS:
+        cmd_count(state, "threads", arg, 1, 1024, &o->threads);
+        return 0;
+    case OPT_JSON:
+        o->json = true;
+        return 0;
+    default:
+        return cmd_argument(key, arg, state, &o->path,
+                            "a run, checkpoint or model file");
+    }
+}
+
+static const struct argp argp = {
+    .options = options,
+    .parser = parse,
+    .args_doc = "RUN_OR_MODEL",
+    .doc = "Evaluate a model on the test split of its data: the best or "
+           "newest one of a run directory, a checkpoint, or a safetensors file "
+           "written by ebsp train.\vSee ebsp-eval(1).",
+};
+
+/* What is found out about a model; `table` and `meaning` with --classes. */
+struct findings {
+    struct evaluation sum;
+    uint64_t *table;
+    struct model_signature signature;
+};
+
+/* The name needs escapes, as the user chose it; the loss of a bad model may
+ * be NaN. */
+static json_t *
+result_json(const char *name, const struct findings *f)
+{
+    const struct evaluation *e = &f->sum;
+    json_t *v = json_pack("{s:s, s:I, s:o, s:f}", "model", name, "samples",
+                          (json_int_t)e->samples, "test_loss",
+                          isfinite(e->loss) ? json_real(e->loss) : json_null(),
+                          "test_accuracy", e->accuracy);
+
+    if (v && f->table &&
+        json_object_set_new(v, "classes",
+                            eval_classes_json(&f->signature, f->table)) != 0) {
+        json_decref(v);
+        return NULL;
+    }
+    return v;
+}
+
+static int
+print(const struct options *o, const struct model *m, const struct dataset *d,
+      const struct findings *f, struct err *err)
+{
+    char shown[STR_SHOWN], text[96];
+
+    if (o->json)
+        return print_json(result_json(m->job.name, f), 0, err);
+    printf("%s: test %s, %llu samples\n", str_show(shown, m->file),
+           evaluation_text(text, d, "test", f->sum.accuracy, f->sum.loss),
+           (unsigned long long)f->sum.samples);
+    if (f->table)
+        eval_print_classes(&f->signature, f->table);
+    return 0;
+}
+
+static int
+prepare_classes(struct findings *f, const struct model *m,
+                const struct dataset *d, struct evaluator *e, struct err *err)
+{
+    size_t n = (size_t)d->n_classes;
+
+    if (n == 0)
+        return err_set(err, ERR_CONFIG, "%s: its data have no classes",
+                       m->file);
+    if (model_signature_read(&f->signature, m->file, &m->job, err) != 0)
+        return -1;
+    f->table = mem_alloc(n, n * sizeof *f->table);
+    if (!f->table)
+        return err_nomem(err);
+    evaluator_count(e, f->table);
+    return 0;
+}
+
+/* Opens all rows or photos, with the means, words and classes that the model
+ * has learned. */
+static int
+open_other(struct model *m, const json_t *learned, struct dataset **d,
+           struct augment_config *augment, struct err *err)
+{
+    struct jcur root = jcur_root(&m->job.doc), at = jcur_key(&root, "data");
+    const struct shape *input = graph_get_input(m->job.graph);
+
+    dataset_free(*d);
+    *d = dataset_open_other(&at, m->job.data_dir, m->job.dir, learned, err);
+    if (!*d)
+        return -1;
+    if (shape_count(&(*d)->shape) != shape_count(input))
+        return err_set(err, ERR_CONFIG, "%s: its data do not fit its input",
+                       m->file);
+    (*d)->shape = *input;
+    *augment = m->job.augment;
+    if (*(*d)->note)
+        fprintf(stderr, "ebsp eval: warning: %s\n", (*d)->note);
+    return 0;
+}
+
+static bool
+has_type(const json_t *learned, const char *name)
+{
+    const char *type = json_string_value(json_object_get(learned, "type"));
+
+    return type && strcmp(type, name) == 0;
+}
+
+/* The test samples of the model's data.  Means and words show that a table is
+ * another one, of which all rows count; nothing shows that of photos. */
+static int
+open_test(const struct options *o, struct model *m, const json_t *learned,
+          struct dataset **d, struct augment_config *augment, struct err *err)
+{
+    struct err why = ERR_INIT;
+    int r = cmd_open_data(&m->job, d, augment, &why);
+
+    if (o->data && has_type(learned, "csv") &&
+        (r != 0 || !json_equal(learned, (*d)->encoding)))
+        return open_other(m, learned, d, augment, err);
+    if (o->data && has_type(learned, "images"))
+        fputs("ebsp eval: note: the folder is split as for training; --all "
+              "counts all photos\n",
+              stderr);
+    if (r != 0)
+        return err_set(err, why.code, "%s", why.text);
+    if (learned && (*d)->encoding && !json_equal(learned, (*d)->encoding))
+        return err_set(
+            err, ERR_CONFIG,
+            "%s: columns, words, means or classes are not those that "
+            "this model has learned with",
+            (*d)->source);
+    return 0;
+}
+
+static int
+open_data(const struct options *o, struct model *m, struct dataset **d,
+          struct augment_config *augment, struct err *err)
+{
+    char *text = tensors_load_meta(m->file, "ebsp_data", NULL);
+    json_t *learned = text ? json_loads(text, 0, NULL) : NULL;
+    int r;
+
+    if (!o->all)
+        r = open_test(o, m, learned, d, augment, err);
+    else if (has_type(learned, "csv") || has_type(learned, "images"))
+        r = open_other(m, learned, d, augment, err);
+    else
+        r = err_set(err, ERR_USAGE,
+                    "--all: expected a model of photos or of a table");
+    json_decref(learned);
+    mem_free(text);
+    return r;
+}
+
+static int
+evaluate(const struct options *o, struct model *m, struct err *err)
+{
+    struct findings f = {.table = NULL};
+    struct augment_config augment;
+    struct dataset *d = NULL;
+    struct evaluator *e = NULL;
+    int r;
+
+    r = o->data_dir ? job_take_data_from(&m->job, o->data_dir, err) : 0;
+    if (r == 0 && o->data)
+        r = job_take_data_at(&m->job, o->data, err);
+    if (r == 0)
+        r = open_data(o, m, &d, &augment, err);
+    if (r == 0) {
+        e = evaluator_new(m->job.graph, d, &augment, (int)o->threads, err);
+        r = e ? 0 : -1;
+    }
+    if (r == 0 && o->classes)
+        r = prepare_classes(&f, m, d, e, err);
+    if (r == 0)
+        r = evaluator_run(e, m->params, NULL, &f.sum, err);
+    if (r == 0)
+        r = print(o, m, d, &f, err);
+    evaluator_free(e);
+    dataset_free(d);
+    mem_free(f.table);
+    model_signature_release(&f.signature);
+    return r;
+}
+
+static int
+run(int argc, char **argv, struct err *err)
+{
+    struct options o = {.threads = 1};
+    struct model m;
+    int r;
+
+    if (cmd_parse(&argp, argc, argv, &o, err) != 0 ||
+        model_open_trained(&m, o.path, err) != 0)
+        return -1;
+    r = evaluate(&o, &m, err);
+    model_release(&m);
+    return r;
+}
+
+const struct cmd cmd_eval = {
+    .name = "eval",
+    .args = "RUN_OR_MODEL",
+    .summary = "test accuracy of a run, a checkpoint or a model file",
+    .argp = &argp,
+    .run = run,
+};

@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* ebsp inspect: prints the layers of a job, a model file, a checkpoint or a
+ * run. */
+#include "cmd/inspect/inspect.h"
+#include "base/err.h"
+#include "base/fs.h"
+#include "base/os/installed.h"
+#include "base/str.h"
+#include "cmd/cmd.h"
+#include "cmd/options/overrides.h"
+#include "cmd/plan.h"
+
+#include <errno.h>
+#include <stdbool.h>
+
+enum { OPT_JSON = 0x100, OPT_TIME };
+
+struct options {
+    const char *path;
+    struct overrides overrides;
+    bool json, time;
+};
+
+static const struct argp_option options[] = {
+    {NULL, 0, NULL, 0, "Output:", GROUP_OUTPUT},
+    {"time", OPT_TIME, NULL, 0,
+     "measure each layer of a training step against the processor's limit",
+     GROUP_OUTPUT},
+    {"json", OPT_JSON, NULL, 0, "print JSON", GROUP_OUTPUT},
+    {NULL, 0, NULL, 0, NULL, 0},
+};
+
+static error_t
+parse(int key, char *arg, struct argp_state *state)
+{
+    struct options *o = state->input;
+
+    if (key == ARGP_KEY_INIT) {
+        state->child_inputs[0] = &o->overrides;
+        return 0;
+    }
+    if (key == OPT_JSON) {
+        o->json = true;
+        return 0;
+    }
+    if (key == OPT_TIME) {
+        o->time = true;
+        return 0;
+    }
+    return cmd_argument(key, arg, state, &o->path,
+                        "a job, model, checkpoint or run");
+}
+
+static const struct argp_child children[] = {{&job_argp, 0, NULL, 0},
+                                             {NULL, 0, NULL, 0}};
+
+static const struct argp argp = {
+    .options = options,
+    .parser = parse,
+    .children = children,
+    .args_doc = "JOB_OR_CHECKPOINT",
+    .doc = "Print the layers of a job (JSON), a model (safetensors), a "
+           "checkpoint or the best or newest one of a run."
+           "\vSee ebsp-inspect(1).",
+};
+
+static void
+print(const struct model *m, const struct timing *times)
+{
+    char a[STR_SHOWN], b[STR_SHOWN];
+
+    printf("job    %s (%s)\n", str_show(a, m->job.name),
+           str_show(b, m->job.doc.name));
+    if (m->file)
+        printf("model  %s\n", str_show(a, m->file));
+    if (times) {
+        inspect_print_time(m->job.graph, times);
+        return;
+    }
+    if (m->job.graph) {
+        putchar('\n');
+        plan_print_layers(stdout, m->job.graph);
+    }
+    if (m->file || !m->job.graph)
+        model_print_tensors(stdout, m);
+}
+
+static int
+open_model(struct model *m, const char *path, const struct overrides *o,
+           struct err *err)
+{
+    if (model_open(m, path, o, err) == 0)
+        return 0;
+    if (err->code == ERR_SYS && !fs_exists(path) && errno == ENOENT) {
+        err_clear(err);
+        installed_missing(INSTALLED_JOBS, path, ERR_SYS, err);
+    }
+    return -1;
+}
+
+static int
+inspect(struct model *m, const struct options *o, struct err *err)
+{
+    struct timing p = {.layer = NULL}, *times = o->time ? &p : NULL;
+    int r = times ? inspect_measure(&m->job, times, err) : 0;
+
+    if (r == 0 && o->json)
+        r = inspect_print_json(m, times, err);
+    else if (r == 0)
+        print(m, times);
+    timing_release(&p);
+    return r;
+}
+
+static int
+run(int argc, char **argv, struct err *err)
+{
+    struct options o = {.path = NULL};
+    struct model m;
+    int r = cmd_parse(&argp, argc, argv, &o, err);
+
+    if (r == 0)
+        r = open_model(&m, o.path, &o.overrides, err);
+    if (r == 0) {
+        r = inspect(&m, &o, err);
+        model_release(&m);
+    }
+    overrides_release(&o.overrides);
+    return r;
+}
+
+const struct cmd cmd_inspect = {
+    .name = "inspect",
+    .args = "JOB_OR_CHECKPOINT",
+    .summary = "print the layers of a job or a checkpoint",
+    .argp = &argp,
+    .run = run,
+};

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Options about the machines of a run, for all subcommands that start
+ * processes on them. */
+#ifndef EBSP_CMD_OPTIONS_CLUSTER_H
+#define EBSP_CMD_OPTIONS_CLUSTER_H
+
+#include "cluster/cluster.h"
+#include "cmd/options/overrides.h"
+
+#include <argp.h>
+
+struct err;
+
+/* For the `children` of a subcommand's argp; its parser puts a struct
+ * cluster_options into state->child_inputs. */
+extern const struct argp cluster_argp;
+extern const struct argp program_cluster_argp; /* without those about data */
+
+/* Turns --hosts into an override of the job's "hosts", so that the job of a
+ * run records where it ran, and of "workers", one per slot, unless that is
+ * overridden already. */
+int cluster_override(const struct cluster_options *o, struct overrides *to,
+                     struct err *err);
+
+#endif

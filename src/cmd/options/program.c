@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cmd/options/program.h"
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/fs.h"
+#include "base/mem.h"
+#include "cmd/cmd.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+enum {
+    OPT_CHDIR = 0x800, /* apart from the keys of the subcommands */
+    OPT_ENV,
+    OPT_JOIN_LIMIT
+};
+
+static const struct argp_option options[] = {
+    {NULL, 0, NULL, 0, "The program:", GROUP_PROGRAM},
+    {"chdir", OPT_CHDIR, "DIR", 0,
+     "its folder on every host; default the current one", GROUP_PROGRAM},
+    {"env", OPT_ENV, "NAME[=VALUE]", 0,
+     "a variable that it gets on every host; may be repeated", GROUP_PROGRAM},
+    {"join-limit", OPT_JOIN_LIMIT, "T", 0,
+     "seconds from its start until it has joined; default 600", GROUP_PROGRAM},
+    {NULL, 0, NULL, 0, NULL, 0},
+};
+
+static error_t
+parse(int key, char *arg, struct argp_state *state)
+{
+    struct program_options *o = state->input;
+
+    switch (key) {
+    case OPT_CHDIR:
+        o->dir = arg;
+        return 0;
+    case OPT_ENV:
+        if (!o->env)
+            o->env = json_array();
+        if (json_array_append_new(o->env, json_string(arg)) != 0)
+            argp_error(state, "--env: expected UTF-8");
+        return 0;
+    case OPT_JOIN_LIMIT:
+        o->join_limit = arg;
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
+const struct argp program_argp = {.options = options, .parser = parse};
+
+/* The name that the user's shell shows for the current folder is the one that
+ * other hosts have, too: /home/ada may lead to different mounts. */
+static int
+override_dir(const char *dir, struct overrides *to, struct err *err)
+{
+    char *here = get_current_dir_name(), *path;
+    int r = 0;
+
+    if (!here)
+        return err_errno(err, "the current folder");
+    path = dir ? fs_join(here, dir) : mem_strdup(here);
+    if (!path ||
+        overrides_add(to, "chdir", path, dir ? "--chdir" : "default") != 0)
+        r = err_nomem(err);
+    mem_free(path);
+    free(here);
+    return r;
+}
+
+static int
+override_env(const json_t *env, struct overrides *to, struct err *err)
+{
+    struct buf text = BUF_INIT(JSON_MAX_BYTES);
+    int r = json_dump(env, 0, &text, err);
+
+    if (r == 0 && overrides_add(to, "env", text.data, "--env") != 0)
+        r = err_nomem(err);
+    buf_release(&text);
+    return r;
+}
+
+int
+program_options_override(const struct program_options *o,
+                         struct overrides *overrides, struct err *err)
+{
+    if (((o->dir || o->argv) && override_dir(o->dir, overrides, err) != 0) ||
+        (o->env && override_env(o->env, overrides, err) != 0))
+        return -1;
+    if (o->join_limit && overrides_seconds(overrides, "join_limit",
+                                           "join-limit", o->join_limit) != 0)
+        return err_nomem(err);
+    return 0;
+}
+
+void
+program_options_release(struct program_options *o)
+{
+    json_decref(o->env);
+}

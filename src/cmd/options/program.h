@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The command of a program and the options about it, for the subcommands that
+ * take one. */
+#ifndef EBSP_CMD_OPTIONS_PROGRAM_H
+#define EBSP_CMD_OPTIONS_PROGRAM_H
+
+#include "cmd/options/overrides.h"
+
+struct program_options {
+    char **argv; /* ended by NULL; NULL: no command was given */
+    const char *dir, *join_limit;
+    json_t *env; /* list of the words of --env, or NULL */
+};
+
+/* For the `children` of a subcommand's argp; its input is the struct above. */
+extern const struct argp program_argp;
+
+/* Turns the options into overrides, for job_load_program. */
+int program_options_override(const struct program_options *o,
+                             struct overrides *overrides, struct err *err);
+void program_options_release(struct program_options *o);
+
+#endif
