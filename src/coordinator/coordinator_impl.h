@@ -241,7 +241,7 @@ coordinator_has_validation(const struct coordinator *co)
 
 /* Only when a program's model is known. */
 static inline struct prefetch_queue *
-slot_get_hand(const struct worker_slot *w)
+slot_get_queue(const struct worker_slot *w)
 {
     return &w->coordinator->program.dealer.queue[w->rank];
 }

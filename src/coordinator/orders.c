@@ -47,7 +47,7 @@ pull(struct worker_slot *w, struct params *p, struct msg_order *m)
     return NULL;
 }
 
-/* Sends the order in w->share. */
+/* Sends the order in w->order. */
 static int
 send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
            struct err *err)

@@ -136,7 +136,7 @@ slot_become_ready(struct worker_slot *w)
     w->held_since_ns = clock_now_ns();
     w->state = SLOT_READY;
     if (coordinator_has_programs(co))
-        slot_get_hand(w)->takes_part = true;
+        slot_get_queue(w)->takes_part = true;
     coordinator_worker_ready(co, w);
 }
 

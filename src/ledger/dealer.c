@@ -31,7 +31,7 @@ dealer_release(struct dealer *d)
 /* ---- one hand ------------------------------------------------------------ */
 
 static int
-hand_add(struct prefetch_queue *h, const struct dealt *x, struct err *err)
+queue_add(struct prefetch_queue *h, const struct dealt *x, struct err *err)
 {
     if (h->n == h->cap) {
         uint32_t cap = h->cap ? 2 * h->cap : 8;
@@ -81,7 +81,7 @@ deal_turn(struct dealer *d, struct prefetch_queue *needy, uint32_t epoch,
         if (h != needy && (!h->takes_part || h->n == WIRE_MAX_HAND ||
                            h->n >= h->wanted + needy->wanted))
             continue;
-        if (!assign_take(d->assign, 0, 1, &x.at) || hand_add(h, &x, err) != 0)
+        if (!assign_take(d->assign, 0, 1, &x.at) || queue_add(h, &x, err) != 0)
             return err_nomem(err);
     }
     return 0;
@@ -131,7 +131,7 @@ dealer_pass_on(struct dealer *d, uint32_t rank, struct err *err)
 
         if (other->takes_part && other->n < WIRE_MAX_HAND) {
             prefetch_queue_remove(&d->queue[rank], 1);
-            return hand_add(other, &x, err);
+            return queue_add(other, &x, err);
         }
     }
     return dealer_give_back(d, rank, 1, err);

@@ -167,7 +167,7 @@ reserve_steps(struct learner *l, const struct order *s, struct err *err)
     return 0;
 }
 
-/* Computes the contribution to the order in p->share. */
+/* Computes the contribution to the order in p->order. */
 static int
 compute_push(struct learner *l, struct learner_worker *p, struct err *err)
 {

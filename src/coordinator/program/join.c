@@ -140,7 +140,7 @@ program_on_cut(struct worker_slot *w)
         return;
     if (p->giver == w)
         p->giver = NULL;
-    slot_get_hand(w)->takes_part = false;
+    slot_get_queue(w)->takes_part = false;
     w->program.is_working = w->program.has_used = false;
     w->program.sent = 0;
 }
@@ -155,7 +155,7 @@ program_forget(struct worker_slot *w)
     if (!d->queue)
         return;
     program_on_cut(w);
-    h = slot_get_hand(w);
+    h = slot_get_queue(w);
     if (dealer_give_back(d, w->rank, h->n, &err) != 0)
         coordinator_fail(w->coordinator, &err);
     *h = (struct prefetch_queue){.v = h->v, .cap = h->cap};

@@ -40,7 +40,7 @@ static void
 send_deal(struct worker_slot *w, uint32_t flags)
 {
     const struct coordinator *co = w->coordinator;
-    const struct prefetch_queue *h = slot_get_hand(w);
+    const struct prefetch_queue *h = slot_get_queue(w);
     struct slot_program *p = &w->program;
     uint32_t known = p->sent > h->serial ? (uint32_t)(p->sent - h->serial) : 0;
     struct buf body = BUF_INIT(FRAME_MAX_BODY);
@@ -80,7 +80,7 @@ program_has_work(const struct worker_slot *w)
 {
     if (has_own_data(w->coordinator))
         return !w->program.is_finished;
-    return slot_get_hand(w)->n > 0 ||
+    return slot_get_queue(w)->n > 0 ||
            assign_has(w->coordinator->ledger.assign, 0);
 }
 
@@ -118,11 +118,11 @@ has_rounds(const struct coordinator *co)
  * worker for which the epoch has nothing left gets no order.  It leaves the
  * policy, and is invited back while the others finish the round. */
 static int
-fill_hand(struct worker_slot *w, uint32_t wanted, struct err *err)
+fill_queue(struct worker_slot *w, uint32_t wanted, struct err *err)
 {
     struct coordinator *co = w->coordinator;
     struct dealer *d = &co->program.dealer;
-    const struct prefetch_queue *h = slot_get_hand(w);
+    const struct prefetch_queue *h = slot_get_queue(w);
     uint64_t round = store_get_version(co->ledger.store) + 1;
 
     d->in_turns = has_rounds(co);
@@ -156,13 +156,13 @@ program_deal(struct worker_slot *w, const struct policy_host_release *how,
              bool *none, struct err *err)
 {
     struct coordinator *co = w->coordinator;
-    const struct prefetch_queue *h = slot_get_hand(w);
+    const struct prefetch_queue *h = slot_get_queue(w);
     struct slot_program *p = &w->program;
     uint32_t per_step = p->per_step ? p->per_step : 1;
     uint32_t steps = count_steps(co->c.job, how);
 
     if (check_release(co, how, err) != 0 ||
-        fill_hand(w, p->ahead + per_step * steps, err) != 0)
+        fill_queue(w, p->ahead + per_step * steps, err) != 0)
         return -1;
     *none = has_own_data(co) ? p->is_finished : h->n == 0;
     if (*none)
@@ -203,7 +203,7 @@ program_on_ask(struct worker_slot *w, const void *body, size_t n,
                struct err *err)
 {
     struct coordinator *co = w->coordinator;
-    const struct prefetch_queue *h = slot_get_hand(w);
+    const struct prefetch_queue *h = slot_get_queue(w);
     struct msg_ask m;
 
     if (msg_get_ask(&m, body, n, err) != 0)

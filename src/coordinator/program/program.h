@@ -66,7 +66,7 @@ void program_forget(struct worker_slot *w);
 
 /* program_orders.c */
 bool program_has_work(const struct worker_slot *w);
-/* Fills w->share and sends the DEAL in front of an order; *none: there is no
+/* Fills w->order and sends the DEAL in front of an order; *none: there is no
  * order. */
 int program_deal(struct worker_slot *w, const struct policy_host_release *how,
                  bool *none, struct err *err);
@@ -88,7 +88,7 @@ int program_on_used(struct worker_slot *w, const void *body, size_t n,
                     struct err *err);
 /* The mini-batches of its push as JSON; the caller releases b. */
 const char *program_list_used(const struct worker_slot *w, struct buf *b);
-/* The push is good: moves them from the hand into w->share. */
+/* The push is good: moves them from the hand into w->order. */
 int program_accept(struct worker_slot *w, struct err *err);
 /* After a bad push: leaves out mini-batches that were bad on another worker,
  * too.  False: there are none. */

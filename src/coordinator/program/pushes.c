@@ -10,7 +10,7 @@
 static uint32_t
 count_used(const struct worker_slot *w)
 {
-    return (uint32_t)(w->program.used.serial - slot_get_hand(w)->serial);
+    return (uint32_t)(w->program.used.serial - slot_get_queue(w)->serial);
 }
 
 /* The oldest n of a hand as JSON; the caller releases b. */
@@ -29,7 +29,7 @@ list_batches(const struct prefetch_queue *h, uint32_t n, struct buf *b)
 const char *
 program_list_used(const struct worker_slot *w, struct buf *b)
 {
-    return list_batches(slot_get_hand(w), count_used(w), b);
+    return list_batches(slot_get_queue(w), count_used(w), b);
 }
 
 /* The oldest n of the hand are done without a contribution. */
@@ -37,7 +37,7 @@ static void
 skip(struct worker_slot *w, uint32_t n, const char *why)
 {
     struct coordinator *co = w->coordinator;
-    struct prefetch_queue *h = slot_get_hand(w);
+    struct prefetch_queue *h = slot_get_queue(w);
     struct buf list;
 
     if (n == 0)
@@ -112,7 +112,7 @@ int
 program_on_used(struct worker_slot *w, const void *body, size_t n,
                 struct err *err)
 {
-    const struct prefetch_queue *h = slot_get_hand(w);
+    const struct prefetch_queue *h = slot_get_queue(w);
     struct slot_program *p = &w->program;
     struct msg_used m;
 
@@ -144,7 +144,7 @@ program_on_used(struct worker_slot *w, const void *body, size_t n,
 int
 program_accept(struct worker_slot *w, struct err *err)
 {
-    struct prefetch_queue *h = slot_get_hand(w);
+    struct prefetch_queue *h = slot_get_queue(w);
     struct order *s = &w->order;
     uint32_t n = count_used(w);
 
@@ -168,7 +168,7 @@ was_bad_elsewhere(const struct worker_slot *w, const struct dealt *x)
 static void
 leave_out_oldest(struct worker_slot *w)
 {
-    const struct dealt *x = slot_get_hand(w)->v;
+    const struct dealt *x = slot_get_queue(w)->v;
 
     log_warn(w->coordinator->c.log, "server",
              "mini-batch %u of epoch %u is left out: it was bad on workers %u "
@@ -184,7 +184,7 @@ program_pass_on(struct worker_slot *w)
     struct err err = ERR_INIT;
 
     while (count_used(w) > 0) {
-        if (was_bad_elsewhere(w, slot_get_hand(w)->v)) {
+        if (was_bad_elsewhere(w, slot_get_queue(w)->v)) {
             leave_out_oldest(w);
         } else if (dealer_pass_on(&co->program.dealer, w->rank, &err) != 0) {
             coordinator_fail(co, &err);
@@ -198,7 +198,7 @@ program_pass_on(struct worker_slot *w)
 bool
 program_blame_data(struct worker_slot *w)
 {
-    const struct prefetch_queue *h = slot_get_hand(w);
+    const struct prefetch_queue *h = slot_get_queue(w);
 
     for (uint32_t i = 0; i < count_used(w); i++)
         if (was_bad_elsewhere(w, &h->v[i])) {
