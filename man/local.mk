@@ -8,10 +8,12 @@ MAN_PODS = \
 	man/ebsp-chaos.1.pod \
 	man/ebsp-ctl.1.pod \
 	man/ebsp-data.1.pod \
+	man/ebsp-data.5.pod \
 	man/ebsp-eval.1.pod \
 	man/ebsp-export.1.pod \
 	man/ebsp-inspect.1.pod \
 	man/ebsp-job.5.pod \
+	man/ebsp-layers.5.pod \
 	man/ebsp-predict.1.pod \
 	man/ebsp-replay.1.pod \
 	man/ebsp-report.1.pod \

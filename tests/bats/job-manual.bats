@@ -1,13 +1,15 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# ebsp-job(5), the JSON Schema and the program say the same about jobs.
+# The manual (ebsp-job(5), ebsp-layers(5), ebsp-data(5)), the JSON Schema and the
+# program say the same about jobs.
 # shellcheck disable=SC2016 # jq has variables of its own, Markdown backquotes
 load ebsp
 load jobs
 
 setup() {
     ebsp_setup
-    page=$EBSP_SRCDIR/man/ebsp-job.5.pod
+    man=$EBSP_SRCDIR/man
+    pages=("$man"/ebsp-{job,layers,data}.5.pod)
     models=$EBSP_SRCDIR/models
     schema=$models/ebsp-job.schema.json
 }
@@ -16,10 +18,10 @@ job_keys() { "$EBSP_SRCDIR/tests/bats/job-keys" "$@"; }
 
 # --- keys ------------------------------------------------------------------
 
-@test "the page has the keys of the parser's tables" {
+@test "the pages have the keys of the parser's tables" {
     job_keys code "$EBSP_SRCDIR" >parser
     [ "$(wc -l <parser)" -gt 150 ]
-    job_keys page "$page" | cut -d ' ' -f 1,2 | diff parser -
+    job_keys page "${pages[@]}" | cut -d ' ' -f 1,2 | diff parser -
 }
 
 @test "the schema has the keys that the parser's tables have" {
@@ -41,8 +43,8 @@ job_keys() { "$EBSP_SRCDIR/tests/bats/job-keys" "$@"; }
     stderr_has 'unknown key, did you mean "batch"?'
 }
 
-@test "page and schema have the same types, ranges and defaults" {
-    diff <(job_keys page "$page") <(job_keys schema "$schema")
+@test "pages and schema have the same types, ranges and defaults" {
+    diff <(job_keys page "${pages[@]}") <(job_keys schema "$schema")
 }
 
 # Jobs at every limit of the schema and beyond it, without what is required,
@@ -104,7 +106,7 @@ reached() {
     [ "$(wc -l <keys)" -eq 13 ]
     while read -r key; do
         value=$(json run/job.json ".$key")
-        job_keys page "$page" | grep -q "^job $key .* default $value$" || {
+        job_keys page "${pages[@]}" | grep -q "^job $key .* default $value$" || {
             echo "default of $key is $value" && return 1
         }
     done <keys
@@ -135,13 +137,13 @@ reached() {
     done < <(perl -00 -ne '
         s/\s+/ /g;
         $type = $1 if /^=head2 (\w+)/;
-        print "$type $1\n" if $type && /Prefix C<(\w+)>/' "$page")
-    [ "$n" -eq "$(job_keys page "$page" | grep -c '^layer:[a-z0-9_]* type')" ]
+        print "$type $1\n" if $type && /Prefix C<(\w+)>/' "$man/ebsp-layers.5.pod")
+    [ "$n" -eq "$(job_keys page "${pages[@]}" | grep -c '^layer:[a-z0-9_]* type')" ]
 }
 
 # --- examples --------------------------------------------------------------
 
-# Every JSON text of the page into a file of its own.
+# Every JSON text of the pages into a file of its own.
 examples() {
     perl -00 -ne '
         if (!/^ /) {
@@ -150,7 +152,7 @@ examples() {
         } elsif (!$out && /^ +[{"]/) {
             open $out, ">", sprintf("example-%02d.json", ++$n) or die;
         }
-        print $out $_ if $out;' "$page"
+        print $out $_ if $out;' "${pages[@]}"
 }
 
 @test "the jobs among the examples are jobs, and their excerpts fit into one" {
@@ -170,7 +172,7 @@ examples() {
         expect 0 train --dry-run "$file"
         [ -z "$stderr" ] || [ "$(jq -r .data.type "$file")" = cifar10 ]
     done
-    [ "$n" -ge 6 ]
+    [ "$n" -ge 8 ]
 }
 
 @test "the residual network of the examples trains" {
@@ -212,7 +214,7 @@ examples() {
     done
     [ "$n" -eq 2 ]
     # every key of the header is documented
-    perl -ne 'print if /^=head2 raw/ .. /^=head2 blobs/' "$page" >section
+    perl -ne 'print if /^=head2 raw/ .. /^=head2 blobs/' "$man/ebsp-data.5.pod" >section
     for file in shape type classes n_targets train test x labels targets; do
         grep -q "C<$file>" section
     done

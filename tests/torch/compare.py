@@ -9,7 +9,7 @@ usage: compare.py step DUMP_STEP JOB.json...
 
 step    gradients of a training step, element by element; DUMP_STEP is the
         program of dump_step.c
-data    writes arrays to train and test on (see raw in ebsp-job(5))
+data    writes arrays to train and test on (see raw in ebsp-data(5))
 model   a trained model.safetensors gives the test loss and accuracy of its
         run's summary on those arrays
 nets    it gives the same outputs in modules that have other names

@@ -2,7 +2,7 @@
 """A job's network in PyTorch, and safetensors files without a library.
 
 JobNet reads the "layers" of a job and computes them with torch.nn, written
-from ebsp-job(5) and not from the engine: where both agree, both are right.
+from ebsp-layers(5) and not from the engine: where both agree, both are right.
 Modules have the layers' names, so that state_dict() has the names of
 model.safetensors.
 """

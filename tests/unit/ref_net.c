@@ -39,7 +39,7 @@ must(bool good, const char *what)
     exit(1);
 }
 
-/* Names as ebsp-job(5) has them. */
+/* Names as ebsp-layers(5) has them. */
 static void
 name_layer(struct ref_net *r, size_t i)
 {

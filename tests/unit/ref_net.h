@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A second implementation of every layer, to hold the engine against: naive
- * loops in double precision over plain (N, C, H, W), written from ebsp-job(5)
- * and sharing nothing with src/nn but the table of segments. */
+ * loops in double precision over plain (N, C, H, W), written from
+ * ebsp-layers(5) and sharing nothing with src/nn but the table of segments. */
 #ifndef EBSP_TEST_REF_NET_H
 #define EBSP_TEST_REF_NET_H
 
