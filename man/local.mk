@@ -65,3 +65,16 @@ SUFFIXES = .pod
 		--name="$$(echo "$${page%.*}" | tr a-z A-Z)" \
 		--release='$(PACKAGE) $(VERSION)' --center='$(PACKAGE) manual' \
 		--date='$(MAN_DATE)' $< $@.tmp && mv $@.tmp $@
+
+# `make html`: the same pages for a browser, starting at man/html/index.html.
+EXTRA_DIST += man/make-html man/manual.css
+html-local:
+	$(AM_V_GEN)rm -rf man/html && $(MKDIR_P) man/html && \
+	$(INSTALL_DATA) $(srcdir)/man/manual.css man/html && \
+	$(srcdir)/man/make-html man/html '$(VERSION)' \
+		$(addprefix $(srcdir)/,$(MAN_PODS))
+
+clean-local: clean-html
+clean-html:
+	rm -rf man/html
+.PHONY: clean-html

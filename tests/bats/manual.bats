@@ -131,3 +131,46 @@ page_options() {
         grep -qE "^${name%.*} - ." "$page"
     done
 }
+
+# --- make html ---------------------------------------------------------------
+
+# broken_links FOLDER: prints the links of its pages that lead to no file, or
+# to no anchor in it.
+broken_links() {
+    (cd "$1" && perl -0777 -ne '
+        $exists{"$ARGV#$_"} = 1 for /\bid="([^"]*)"/g;
+        push @links, map { [$ARGV, s/^#/$ARGV#/r] } /\bhref="([^"]*)"/g;
+        END {
+            for (@links) {
+                my ($page, $link) = @$_;
+                print "$page: $link\n"
+                    unless $link =~ /^https:/ || $exists{$link} || -f $link;
+            }
+        }' -- *.html)
+}
+
+# bats test_tags=heavy
+@test "make html builds every page and an index, and no link is broken" {
+    local html=$EBSP_BUILDDIR/man/html page
+    # This make is not a part of the one that runs the tests.
+    env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL make -s -C "$EBSP_BUILDDIR" html
+    for page in $(pages '*.pod'); do
+        grep -F "href=\"$(basename "$page" .pod).html\"" "$html/index.html"
+    done
+    grep -F '<a href="ebsp-job.5.html">ebsp-job(5)</a>' "$html/ebsp.1.html"
+    grep -F 'href="ebsp-job.5.html#FAULTS"' "$html/ebsp-chaos.1.html"
+    run -0 broken_links "$html"
+    echo "$output"
+    [ -z "$output" ]
+}
+
+@test "a link to a page or a section that does not exist counts as broken" {
+    printf '%s\n\n' '=head1 NAME' 'ebsp-a - a page' \
+        'L</NAME>, L</GONE>, L<ebsp-a(1)/NAME>, L<ebsp-b(1)>, L<ssh(1)>' >ebsp-a.1.pod
+    "$man/make-html" . 1 ebsp-a.1.pod
+    cp "$man/manual.css" .
+    diff <(broken_links .) - <<'END'
+ebsp-a.1.html: ebsp-a.1.html#GONE
+ebsp-a.1.html: ebsp-b.1.html
+END
+}
