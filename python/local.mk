@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # pip and debian/ install the Python package; make only packs it.
 EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
+	python/README.md \
 	python/ebsp/__init__.py \
 	python/ebsp/_abi.py \
 	python/ebsp/_arrays.py \
