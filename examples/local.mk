@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Programs for "ebsp run"; tests/bats/python-examples.bats runs them.
 dist_example_DATA = \
+	examples/README.md \
 	examples/classifier.py \
 	examples/linear.c \
 	examples/linear.f90 \

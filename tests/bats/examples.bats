@@ -192,34 +192,44 @@ readme=$EBSP_SRCDIR/README.md
     [ -z "$(comm -23 shown said)" ] || { comm -23 shown said && return 1; }
 }
 
-@test "the README lists the existing subcommands and options" {
-    sed -n '/^| command/,/^$/p' "$readme" | grep -oE '^\| `ebsp [a-z]+' |
-        awk '{ print $3 }' | sort >told
-    "$EBSP" help | sed -n 's/^  \([a-z]*\) .*/\1/p' | grep -vx help |
-        sort | diff told -
-    local row sub option
-    while IFS= read -r row; do
-        sub=$(grep -oE 'ebsp [a-z]+' <<<"$row" | head -n 1)
+@test "the README has at most 150 lines" {
+    [ "$(wc -l <"$readme")" -le 150 ]
+}
+
+@test "the picture of the README is what make timeline draws" {
+    grep -F '](docs/figures/timeline.svg)' "$readme"
+    EBSP_POLICY_PATH=$EBSP_BUILDDIR/plugins "$EBSP_BUILDDIR/docs/timeline" >drawn
+    diff "$EBSP_SRCDIR/docs/figures/timeline.svg" drawn
+}
+
+@test "the subcommands and options that the README uses exist" {
+    local command sub option n=0
+    while IFS= read -r command; do
+        read -r _ sub _ <<<"$command"
+        expect 0 "$sub" --help
         while IFS= read -r option; do
-            "$EBSP" "${sub#ebsp }" --help | grep -q -e "$option\b" || {
+            n=$((n + 1))
+            grep -q -e "$option\b" <<<"$output" || {
                 echo "$sub has no $option" && return 1
             }
-        done < <(grep -oE -- '--[a-z-]+' <<<"$row" || true)
-    done < <(grep -E '^\| `ebsp ' "$readme")
+        done < <(grep -oE -- '--[a-z][a-z-]*' <<<"$command" || true)
+    done < <(grep -oP '(^|^\$ |`)\Kebsp [a-z][^`]*' "$readme")
+    [ "$n" -ge 5 ]
 }
 
 @test "the policies of the README are there, with these options" {
     local spec n=0
-    for spec in $(sed -n '/^Policies:/,/^$/p' "$readme" |
-        grep -oE '`[a-z]+(:[a-z=0-9,]+)?`' | tr -d '`'); do
+    for spec in $(sed -n '/^| your problem/,/^$/s/^|[^|]*|//p' "$readme" |
+        grep -oE '`[a-z][^`]*`' | tr -d '`'); do
         expect 0 policy show "$spec"
         n=$((n + 1))
     done
     [ "$n" -ge 7 ]
 }
 
-@test "the README installs what quickstart installs" {
-    sed -n '/^sudo apt-get install/,/[^\\]$/p' "$readme" | tr '\134' ' ' |
+@test "docs/install.md installs what quickstart installs" {
+    sed -n '/^sudo apt-get install gcc/,/[^\\]$/p' \
+        "$EBSP_SRCDIR/docs/install.md" | tr '\134' ' ' |
         tr ' ' '\n' | grep -E '^[a-z].*' |
         grep -vxE 'sudo|apt-get|install' | sort >told
     sed -n "/^to_build='/,/^'/p" "$EBSP_SRCDIR/quickstart" |
@@ -229,15 +239,29 @@ readme=$EBSP_SRCDIR/README.md
     done
 }
 
-@test "the README names every page and nothing that is not there" {
-    local target
-    sed -n '/^## Manual/,/^## /p' "$readme" | grep -oE '`ebsp[a-z-]*`\([0-9]\)' |
-        tr -d '`' | sort >told
-    (cd "$EBSP_SRCDIR/man" && printf '%s\n' *.pod) |
-        sed '/^ebsp-policy-/d; s/\.\([0-9]\)\.pod$/(\1)/' | sort | diff told -
-    while IFS= read -r target; do
-        [ -e "$EBSP_SRCDIR/$target" ] || { echo "no $target" && return 1; }
-    done < <(grep -oE '\]\([^):]+\)' "$readme" | tr -d ']()')
+# links FILE: the files that a Markdown page links to, without anchors.
+links() { grep -oP '\]\(\K[^):#]+(?=[)#])' "$1" | sort -u; }
+
+@test "the README links every page of the manual and of docs/" {
+    diff <(links "$readme" | grep -E '^(man/|docs/.*\.md$)') \
+        <(cd "$EBSP_SRCDIR" && printf '%s\n' man/*.pod docs/*.md | sort)
+}
+
+@test "the index of examples/ links every program" {
+    diff <(links "$EBSP_SRCDIR/examples/README.md") \
+        <(find "$EBSP_SRCDIR/examples" -maxdepth 1 -type f ! -name README.md \
+            ! -name local.mk -printf '%f\n' | sort)
+}
+
+@test "the links of the Markdown pages lead to files that exist" {
+    local page target
+    for page in "$EBSP_SRCDIR"/{.,bench,docs,examples,models,python}/*.md; do
+        while IFS= read -r target; do
+            [ -e "${page%/*}/$target" ] || {
+                echo "$page: no $target" && return 1
+            }
+        done < <(links "$page")
+    done
 }
 
 @test "files that HACKING.md and README.md name exist" {
