@@ -119,6 +119,9 @@ AS_VAR_COPY([LIBS], [ebsp_libs])
 PKG_CHECK_MODULES([MHD], [libmicrohttpd >= 0.9.71], [], [EBSP_NEED([libmicrohttpd], [libmicrohttpd-dev])])
 PKG_CHECK_MODULES([CURL], [libcurl >= 7.74], [], [EBSP_NEED([libcurl], [libcurl4-openssl-dev])])
 PKG_CHECK_MODULES([NCURSES], [ncurses >= 6], [], [EBSP_NEED([ncurses], [libncurses-dev])])
+# libunistring has no file for pkg-config.
+AC_CHECK_LIB([unistring], [uc_composition], [UNISTRING_LIBS=-lunistring], [EBSP_NEED([libunistring], [libunistring-dev])])
+AC_SUBST([UNISTRING_LIBS])
 # oneDNN has no file for pkg-config, but its headers know what they are.
 AC_MSG_CHECKING([for oneDNN])
 AC_DEFUN([EBSP_DNNL], [AC_COMPUTE_INT([$1], [$2], [#include <dnnl.h>], [$1=none])])

@@ -1,20 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* "é" is one character, or an e with a mark behind it: they look the same and
- * are different bytes.  Mac OS stores names of files in the second way. */
+/* Unicode can store "é" as one character (composed), or as an e followed by a
+ * combining mark (decomposed).  Both look the same but are different bytes.
+ * People type the composed form; macOS decomposes the names of files. */
 #ifndef EBSP_BASE_COMPOSE_H
 #define EBSP_BASE_COMPOSE_H
 
 #include <stdbool.h>
 #include <stddef.h>
 
-/* The text in the first way, as almost everybody types it (Unicode's NFC);
- * what is not UTF-8 stays.  Free with mem_free; NULL: out of memory. */
+/* Joins each mark to the character directly before it, where Unicode's NFC has
+ * one character for the two.  Everything else is copied, also bytes that are
+ * not UTF-8.  Free the result with mem_free; NULL: out of memory. */
 char *compose_text(const char *text);
-/* May n bytes have a mark that compose_text would take away? */
+/* A quick test: false if compose_text would not change these n bytes. */
 bool compose_is_needed(const char *text, size_t n);
 
-/* The path of a file that exists, where `path` may have its names in the other
- * way.  Free with mem_free; NULL: there is none, or no memory. */
+/* Returns the path of the existing file that `path` names, whichever of the two
+ * forms its parts have.  Free it with mem_free; NULL: no such file, or out of
+ * memory. */
 char *compose_find(const char *path);
 
 #endif

@@ -2,36 +2,35 @@
 libebsp_a_SOURCES += \
 	src/base/adaptive_timeout.c src/base/adaptive_timeout.h \
 	src/base/buf.c src/base/buf.h \
-	src/base/os/cache.c src/base/os/cache.h \
-	src/base/os/cgroup.c src/base/os/cgroup.h \
 	src/base/clock.c src/base/clock.h \
-	src/base/err.c src/base/err.h \
 	src/base/compose.c src/base/compose.h \
-	src/base/compose_find.c \
+	src/base/err.c src/base/err.h \
 	src/base/exact.c src/base/exact.h \
 	src/base/fs.c src/base/fs.h \
 	src/base/hint.c src/base/hint.h \
-	src/base/os/installed.c src/base/os/installed.h \
 	src/base/json.c src/base/json.h \
 	src/base/json_cursor.c \
 	src/base/json_place.c src/base/json_place.h \
 	src/base/json_pos.c \
 	src/base/json_typed.c \
-	src/base/os/limits.c src/base/os/limits.h \
 	src/base/log.c src/base/log.h \
-	src/base/os/machine.c src/base/os/machine.h \
 	src/base/mem.c src/base/mem.h \
 	src/base/number.c src/base/number.h \
 	src/base/proto.c src/base/proto.h \
 	src/base/rd.c src/base/rd.h \
 	src/base/rng.c src/base/rng.h \
-	src/base/os/shell.c src/base/os/shell.h \
-	src/base/os/shm.c src/base/os/shm.h \
 	src/base/str.c src/base/str.h \
 	src/base/str_show.c \
 	src/base/synonym.c src/base/synonym.h \
 	src/base/table.c src/base/table.h \
 	src/base/text.c src/base/text.h \
-	src/base/os/thread_pool.c src/base/os/thread_pool.h \
 	src/base/time_queue.c src/base/time_queue.h \
-	src/base/vec.c src/base/vec.h
+	src/base/vec.c src/base/vec.h \
+	src/base/os/cache.c src/base/os/cache.h \
+	src/base/os/cgroup.c src/base/os/cgroup.h \
+	src/base/os/installed.c src/base/os/installed.h \
+	src/base/os/limits.c src/base/os/limits.h \
+	src/base/os/machine.c src/base/os/machine.h \
+	src/base/os/shell.c src/base/os/shell.h \
+	src/base/os/shm.c src/base/os/shm.h \
+	src/base/os/thread_pool.c src/base/os/thread_pool.h

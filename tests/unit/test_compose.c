@@ -32,5 +32,12 @@ main(void)
     check("q\xcc\x81", "q\xcc\x81"); /* no such letter */
     check("\xcc\x81 alone", "\xcc\x81 alone");
     check("latin-1: caf\xe9\xcc\x81", "latin-1: caf\xe9\xcc\x81");
+
+    /* Full NFC changes these, and with them the hashes of stored data sets. */
+    check("\xe2\x84\xa6", "\xe2\x84\xa6");          /* the ohm sign */
+    check("\xe0\xa5\x98", "\xe0\xa5\x98");          /* Devanagari qa */
+    check("e\xcc\x82\xcc\xa3", "\xc3\xaa\xcc\xa3"); /* marks out of order */
+    check("\xf0\x91\x82\x99\xf0\x91\x82\xba",       /* above U+FFFF */
+          "\xf0\x91\x82\x99\xf0\x91\x82\xba");
     return done();
 }
