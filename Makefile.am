@@ -48,15 +48,18 @@ PLUGIN_CFLAGS = $(WARN_CFLAGS) $(HARD_CFLAGS) $(SAN_CFLAGS) -fPIC -fvisibility=h
 EXTRA_PROGRAMS = bench/step bench/codec
 bench_step_LDADD = $(LIBEBSP)
 bench_codec_LDADD = $(LIBEBSP)
-EXTRA_DIST += bench/README.md bench/run bench/step.py bench/ddp.py bench/growth.py \
-	bench/own.py bench/own bench/layers.py bench/layers.md \
-	bench/jobs bench/cables.bash bench/wire.sh bench/overlap.sh bench/servers.sh \
-	bench/script.bash bench/start.py bench/memory.py bench/advice.py docs/performance.md docs/reproduce \
-	docs/reproduction.md docs/figures
-EXTRA_DIST += bench/gossip.sh bench/switch.bash
-EXTRA_DIST += bench/own_data.py bench/results
-EXTRA_DIST += bench/slow-link.sh docs/few-sync docs/few-sync.md
-EXTRA_DIST += docs/experiments.py docs/gossip docs/gossip-formulas docs/gossip.md
+EXTRA_DIST += bench/README.md bench/layers.md bench/jobs bench/results \
+	bench/run bench/tables bench/script.bash bench/script.py \
+	bench/advice.py bench/ddp.py bench/growth.py bench/layers.py \
+	bench/memory.py bench/own.py bench/own_data.py bench/start.py bench/step.py \
+	bench/cables.bash bench/switch.bash bench/gossip.sh bench/overlap.sh \
+	bench/servers.sh bench/slow-link.sh bench/wire.sh \
+	bench/pytorch/allreduce.py bench/pytorch/ddp.py bench/pytorch/gpt.py \
+	bench/pytorch/nets.py bench/pytorch/processes.py bench/pytorch/step.py \
+	bench/pytorch/turns.py
+EXTRA_DIST += docs/experiments.py docs/few-sync docs/few-sync.md \
+	docs/gossip docs/gossip-formulas docs/gossip.md docs/performance.md \
+	docs/reproduce docs/reproduction.md docs/figures
 
 bench: all $(EXTRA_PROGRAMS) tests/tools/photos$(EXEEXT)
 	$(srcdir)/bench/run $(BENCHFLAGS)

@@ -7,8 +7,8 @@
 Workers of one thread each on this machine, the same networks and mini-batches;
 both sides run in turn (A B A B ...).  ebsp also runs with one worker, for the
 scaling, and both run as many processes that do not communicate: how much less
-is done with communication is the loss.  The opponent is a folder with ddp.py
-and nets.py, as for step.py.
+is done with communication is the loss.  The opponent is
+bench/pytorch/ddp.py, run as by step.py.
 
   --quick            2 rounds of 2 seconds, resnet20 and mlp
   --cases NET:N,...  default resnet20:2,alexl:2,mlp:4,lenet:4
@@ -16,7 +16,8 @@ and nets.py, as for step.py.
   --seconds S        of each measurement, default 6; three times that for alexl
   --ebsp PROGRAM     default ./ebsp
   --step PROGRAM     default ./bench/step (`make bench/step`)
-  --opponent DIR     default EBSP_TORCH_BENCH; without one only ours is measured
+  --opponent DIR     the folder of PyTorch's ddp.py, or "" for none; default
+                     EBSP_TORCH_BENCH, or else bench/pytorch
   --json FILE        the same figures, and every single one, as JSON
 """
 import argparse
@@ -29,21 +30,12 @@ import statistics
 import sys
 import tempfile
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from step import (BATCH, JOBS, PYTHON, execute,  # noqa: E402
-                  opponent_at, positive)
+from script import (BATCH, JOBS, OPPONENT, PYTHON, TUNED, execute, positive,
+                    read_opponent, usable_opponent)
 
 WARM_UP = 3  # updates
 # Times --seconds, where a step takes a second.
 LONGER = {"alexl": 3, "resnet56": 2}
-
-TUNED = {
-    "OMP_NUM_THREADS": "1",
-    "MALLOC_MMAP_THRESHOLD_": "4000000000",
-    "MALLOC_TRIM_THRESHOLD_": "8000000000",
-    "GLIBC_TUNABLES": "glibc.malloc.hugetlb=1",
-    "LD_LIBRARY_PATH": "/usr/lib/x86_64-linux-gnu/openblas-openmp",
-}
 
 
 def options():
@@ -56,14 +48,14 @@ def options():
     p.add_argument("--seconds", type=positive(float), default=0)
     p.add_argument("--ebsp", default="./ebsp")
     p.add_argument("--step", default="./bench/step")
-    p.add_argument("--opponent", default=os.environ.get("EBSP_TORCH_BENCH"))
+    p.add_argument("--opponent", default=OPPONENT)
     p.add_argument("--json")
     o = p.parse_args()
     o.rounds = o.rounds or (2 if o.quick else 5)
     o.seconds = o.seconds or (2 if o.quick else 6)
     default = ("resnet20:2,mlp:4" if o.quick
                else "resnet20:2,alexl:2,mlp:4,lenet:4")
-    opponent_at(p, o.opponent, "ddp.py")
+    o.opponent = usable_opponent(p, o.opponent, "ddp.py")
     wanted, o.cases = o.cases or default, []
     for case in wanted.split(","):
         net, _, n = case.partition(":")
@@ -117,12 +109,15 @@ def run_silent(o, net, workers):
     return sum(BATCH[net] * int(m[1]) / float(m[2]) for m in found)
 
 
-def run_theirs(o, net, workers, mode):
+def run_theirs(o, row, mode):
+    net, workers = row["net"], row["workers"]
     text, _ = execute([PYTHON, "ddp.py", net, str(workers),
                        "--mode", mode, "--batch", str(BATCH[net]), "--layout",
                        "cl", "--secs", str(seconds(o, net))],
-                      {**os.environ, **TUNED}, o.opponent)
-    return float(re.search(r"img/s=([\d.]+)", text)[1])
+                      {**os.environ, **TUNED, "OMP_NUM_THREADS": "1"},
+                      o.opponent)
+    rate, row["opponent"] = read_opponent(text)
+    return rate
 
 
 def compare(o, net, workers):
@@ -130,8 +125,8 @@ def compare(o, net, workers):
              "ours_alone": lambda: run_ours(o, net, 1),
              "ours_silent": lambda: run_silent(o, net, workers)}
     if o.opponent:
-        kinds["theirs"] = lambda: run_theirs(o, net, workers, "ddp")
-        kinds["theirs_silent"] = lambda: run_theirs(o, net, workers, "none")
+        kinds["theirs"] = lambda: run_theirs(o, row, "ddp")
+        kinds["theirs_silent"] = lambda: run_theirs(o, row, "none")
     row = {"net": net, "workers": workers, "batch": BATCH[net],
            **{k: [] for k in kinds}}
     for _ in range(o.rounds):
@@ -165,6 +160,8 @@ def main():
               f"{row.get('ratio', nan):6.2f} {row['scaling']:7.2f} "
               f"{row['loss']:6.2f} "
               f"{row.get('their_loss', nan):10.2f}", flush=True)
+    if o.opponent:
+        print(rows[0]["opponent"])
     if o.json:
         with open(o.json, "w") as f:
             json.dump({"benchmark": "ddp", "rounds": o.rounds,

@@ -19,7 +19,7 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from step import BATCH, JOBS
+from script import BATCH, JOBS
 
 Json = dict[str, Any]
 PASSES = ("forward", "backward")

@@ -25,8 +25,7 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from step import BATCH, JOBS  # noqa: E402
+from script import BATCH, JOBS
 
 IN_PLACE = ("relu", "flatten", "dropout", "softmax_cross_entropy")
 MB = 1e6

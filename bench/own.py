@@ -33,8 +33,9 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
+from script import PYTHON, has_torch
+
 HERE = Path(__file__).resolve().parent
-PYTHON = os.environ.get("EBSP_TORCH_PYTHON", "/usr/bin/python3")
 NETS = ("cnn", "resnet18", "mlp")
 
 # Freed tensors stay in the process, so no contender pays for page faults.
@@ -73,19 +74,13 @@ def read_options() -> argparse.Namespace:
     return o
 
 
-def has_torch() -> bool:
-    probe = "import importlib.util as u; assert u.find_spec('torch')"
-    return subprocess.run(["env", PYTHON, "-c", probe],
-                          capture_output=True).returncode == 0
-
-
 def measure(o: argparse.Namespace, net: str, workers: int) -> dict[str, Any]:
     ebsp = o.ebsp.resolve()
     with tempfile.TemporaryDirectory(prefix="ebsp-own-") as folder:
         ran = subprocess.run(
             [ebsp, "run", "-n", str(workers), "-p", "bsp", "-q",
-             "--on-worker-loss", "abort", "--", PYTHON, HERE / "own/turns.py",
-             net, str(o.rounds), str(o.seconds)],
+             "--on-worker-loss", "abort", "--", PYTHON,
+             HERE / "pytorch/turns.py", net, str(o.rounds), str(o.seconds)],
             cwd=folder, text=True, capture_output=True,
             env={**os.environ, **TUNED,
                  "PYTHONPATH": str(HERE.parent / "python"),

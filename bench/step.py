@@ -5,10 +5,9 @@
   bench/step.py [options]          in a build folder, after `make bench/step`
 
 Both run in turn (A B A B ...), pinned to the same processors, and the medians
-over the rounds are compared.  The opponent is a folder with step.py and nets.py
-(see bench/README.md), given by --opponent or EBSP_TORCH_BENCH; without one only
-our own figures are taken.  EBSP_TORCH_PYTHON is the Python that has PyTorch,
-/usr/bin/python3 if it is not set.
+over the rounds are compared.  The opponent is bench/pytorch/step.py, run by
+the Python that EBSP_TORCH_PYTHON names (/usr/bin/python3).  If that has no
+PyTorch, only ebsp is measured.
 
   --quick            2 rounds of 1 second, one thread
   --nets A,B,...     of lenet alexs alexl mlp resnet20 resnet56
@@ -19,7 +18,8 @@ our own figures are taken.  EBSP_TORCH_PYTHON is the Python that has PyTorch,
                      threads, where other load disturbs the wall clock
   --tune HOW         off, quick (default) or full: see ebsp-train(1)
   --step PROGRAM     default ./bench/step
-  --opponent DIR
+  --opponent DIR     the folder of PyTorch's step.py, or "" for none; default
+                     EBSP_TORCH_BENCH, or else bench/pytorch
   --json FILE        the same figures, and every single one, as JSON
 """
 import argparse
@@ -27,13 +27,9 @@ import json
 import os
 import re
 import statistics
-import subprocess
-import sys
 
-BATCH = {"lenet": 64, "alexs": 128, "alexl": 128, "mlp": 128,
-         "resnet20": 128, "resnet56": 128}
-PYTHON = os.environ.get("EBSP_TORCH_PYTHON", "/usr/bin/python3")
-JOBS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "jobs")
+from script import (BATCH, JOBS, OPPONENT, PYTHON, TUNED, execute, positive,
+                    read_opponent, usable_opponent)
 
 # The opponent measures with time.perf_counter.
 RUN_OPPONENT = """
@@ -44,26 +40,6 @@ sys.path.insert(0, '.')
 sys.argv = ['step.py'] + {args!r}
 runpy.run_path('step.py', run_name='__main__')
 """
-
-
-def positive(kind):
-    """A type for argparse: a number above 0."""
-    def read(text):
-        try:
-            value = kind(text)
-        except ValueError:
-            value = 0
-        if not 0 < value < 1e9:
-            raise argparse.ArgumentTypeError(
-                f'expected a number above 0, got "{text}"')
-        return value
-    return read
-
-
-def opponent_at(p, folder, program):
-    """Refuses a folder without it; none is fine."""
-    if folder and not os.path.exists(os.path.join(folder, program)):
-        p.error(f"--opponent: no {program} in {folder}")
 
 
 def options():
@@ -78,7 +54,7 @@ def options():
     p.add_argument("--clock", choices=["wall", "processor"], default="wall")
     p.add_argument("--tune", choices=["off", "quick", "full"], default="quick")
     p.add_argument("--step", default="./bench/step")
-    p.add_argument("--opponent", default=os.environ.get("EBSP_TORCH_BENCH"))
+    p.add_argument("--opponent", default=OPPONENT)
     p.add_argument("--json")
     o = p.parse_args()
     o.rounds = o.rounds or (2 if o.quick else 5)
@@ -89,7 +65,7 @@ def options():
         o.threads = [positive(int)(t) for t in (o.threads or default).split(",")]
     except argparse.ArgumentTypeError as e:
         p.error(f"--threads: {e}")
-    opponent_at(p, o.opponent, "step.py")
+    o.opponent = usable_opponent(p, o.opponent, "step.py")
     o.nets = o.nets.split(",")
     for net in o.nets:
         if net not in BATCH:
@@ -103,27 +79,6 @@ def pinned(threads):
     """The last processors: the first serves most interrupts."""
     cores = sorted(os.sched_getaffinity(0))[-threads:]
     return ["taskset", "-c", ",".join(map(str, cores))]
-
-
-def busy():
-    """Seconds that all processors have worked so far."""
-    with open("/proc/stat") as f:
-        t = [int(x) for x in f.readline().split()[1:9]]
-    return (sum(t) - t[3] - t[4]) / os.sysconf("SC_CLK_TCK")
-
-
-def execute(command, env, cwd=None):
-    """Output, and how many processors others kept busy meanwhile."""
-    before, own = busy(), os.times()
-    start = own.elapsed
-    r = subprocess.run(command, env=env, cwd=cwd, text=True,
-                       capture_output=True)
-    if r.returncode != 0:
-        sys.exit(f"step.py: {' '.join(command[:6])} ...: exit status "
-                 f"{r.returncode}\n{r.stderr[-2000:]}")
-    now = os.times()
-    mine = sum(now[:4]) - sum(own[:4])
-    return r.stdout, max(0.0, busy() - before - mine) / (now.elapsed - start)
 
 
 def environment(o, **more):
@@ -145,20 +100,14 @@ def run_ours(o, net, threads, ways):
 
 
 def run_theirs(o, net, threads):
-    """With the settings that its README calls tuned."""
-    env = environment(
-        o, OMP_NUM_THREADS=str(threads),
-        MALLOC_MMAP_THRESHOLD_="4000000000",
-        MALLOC_TRIM_THRESHOLD_="8000000000",
-        GLIBC_TUNABLES="glibc.malloc.hugetlb=1",
-        LD_LIBRARY_PATH="/usr/lib/x86_64-linux-gnu/openblas-openmp")
+    env = environment(o, OMP_NUM_THREADS=str(threads), **TUNED)
     args = [net, "--threads", str(threads), "--layout", "cl", "--secs",
             str(o.seconds)]
     code = RUN_OPPONENT.format(processor=o.clock == "processor",
                                threads=threads, args=args)
     text, other = execute(pinned(threads) + [PYTHON, "-c", code],
                           env, o.opponent)
-    return float(re.search(r"img/s=([\d.]+)", text)[1]), other
+    return *read_opponent(text), other
 
 
 def compare(o, net, threads):
@@ -172,7 +121,7 @@ def compare(o, net, threads):
         row["ways"] = row["ways"] or ways
         row["other_load"] = max(row["other_load"], round(other, 2))
         if o.opponent:
-            rate, other = run_theirs(o, net, threads)
+            rate, row["opponent"], other = run_theirs(o, net, threads)
             row["theirs"].append(rate)
             row["other_load"] = max(row["other_load"], round(other, 2))
     row["ours_median"] = statistics.median(row["ours"])
@@ -197,6 +146,8 @@ def main():
                   f"{row.get('theirs_median', float('nan')):9.1f} "
                   f"{row.get('ratio', float('nan')):6.2f} "
                   f"{row['other_load']:6.2f}", flush=True)
+    if o.opponent:
+        print(rows[0]["opponent"])
     if o.json:
         with open(o.json, "w") as f:
             json.dump({"benchmark": "step", "rounds": o.rounds,

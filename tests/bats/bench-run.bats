@@ -29,8 +29,8 @@ instead_of_ebsp() {
     PATH=$PWD/bin:$PATH EBSP_TORCH_PYTHON=true run --separate-stderr -- \
         "$bench/run" --quick --out figures
     [ "$status" -eq 1 ]
-    [ "${stderr_lines[-1]}" = "failed: step layers ddp own sync start memory \
-policies growth zipline codecs own_data" ]
+    [ "${stderr_lines[-1]}" = "failed: step winograd layers ddp own sync start \
+memory policies growth zipline codecs codecs_cached own_data" ]
     [ "$(ls figures)" = $'gossip.json\noverlap.json\nservers.json\nwire.json' ]
     for part in wire overlap servers gossip; do
         json_true "figures/$part.json" ".benchmark == \"$part\" and
@@ -48,6 +48,7 @@ policies growth zipline codecs own_data" ]
 @test "every benchmark lists its options and refuses others" {
     local script options=0
     for script in "$bench"/run "$bench"/*.sh "$bench"/*.py; do
+        [ "$script" != "$bench/script.py" ] || continue # the others import it
         run "$script" --help
         [ "$status" -eq 0 ] || { echo "$script --help: $status" && return 1; }
         # shellcheck disable=SC2154 # set by run
@@ -77,4 +78,43 @@ policies growth zipline codecs own_data" ]
     json_true start.json '.job == "lenet5-digits" and
         all(.cold_seconds, .warm_seconds; . >= 0.05 and . < 50)'
     [ "$(cat caches)" = $'---\nremembered\n---' ]
+}
+
+@test "the tables of bench/README.md are those of its raw results" {
+    cat "$bench/README.md" >page.md
+    "$bench/tables" --page page.md
+    diff "$bench/README.md" page.md
+}
+
+@test "new results replace their table, and skipped ones do not" {
+    mkdir results
+    jq '.cold_seconds = 12.5' "$bench/results/start.json" >results/start.json
+    echo '{"benchmark": "wire", "skipped": "no root"}' >results/wire.json
+    cat "$bench/README.md" >page.md
+    "$bench/tables" results --page page.md
+    run -1 diff "$bench/README.md" page.md
+    [ "${#lines[@]}" -eq 4 ]
+    [ "${lines[3]}" = "> | measured first | 12.50 |" ]
+}
+
+@test "the opponent is the tree's, unless EBSP_TORCH_BENCH names another" {
+    # shellcheck disable=SC2016 # for the script
+    printf '%s\n' '#!/bin/sh' 'echo "$PWD" >>"$ASKED"' 'echo img/s=50' >python
+    instead_of_ebsp 'echo 100 samples/s'
+    chmod +x python
+    mkdir other
+    touch other/step.py
+    local step=("$bench/step.py" --quick --nets mlp --step ./ebsp --json s.json)
+    export EBSP_TORCH_PYTHON=$PWD/python ASKED=$PWD/asked
+
+    "${step[@]}"
+    [ "$(tail -1 asked)" -ef "$bench/pytorch" ]
+    json_true s.json '.rows[0].ratio == 2'
+
+    EBSP_TORCH_BENCH=other "${step[@]}"
+    [ "$(tail -1 asked)" -ef other ]
+
+    EBSP_TORCH_PYTHON=false run -0 "${step[@]}"
+    [[ $output == *"false has no PyTorch, so only ebsp is measured"* ]]
+    json_true s.json '.rows[0] | .ours_median == 100 and .ratio == null'
 }

@@ -54,8 +54,7 @@ trained_resnet() {
 
 # bats test_tags=heavy
 @test "a trained model fits modules with other names" {
-    local nets=$EBSP_SHARED/bench/nets.py
-    [ -e "$nets" ] || skip "no $nets"
+    local nets=$EBSP_SRCDIR/bench/pytorch/nets.py
     trained_resnet
     "$python" "$torch/compare.py" nets "$nets" "$model"
 }

@@ -123,12 +123,14 @@ def renamed(name):
     """The name in nets.py of a tensor of resnet20-cifar10."""
     layer, leaf = name.rsplit(".", 1)
     if not layer.startswith("layer"):
-        return {"conv1": "c", "bn1": "b"}.get(layer, layer) + "." + leaf
-    stage, block, *rest = layer.split(".")
+        stem = {"conv1": "stem.0", "bn1": "stem.1"}
+        return f"{stem.get(layer, layer)}.{leaf}"
+    stage, block, rest = layer.split(".", 2)
     number = 3 * (int(stage[-1]) - 1) + int(block)
-    rest = ".".join(rest).replace("downsample", "sc")
-    rest = rest.replace("conv", "c").replace("bn", "b")
-    return f"l.{number}.{rest}.{leaf}"
+    inner = {"conv1": "first.0", "bn1": "first.1",
+             "conv2": "second.0", "bn2": "second.1",
+             "downsample.0": "shortcut.0", "downsample.1": "shortcut.1"}
+    return f"blocks.{number}.{inner[rest]}.{leaf}"
 
 
 def compare_nets(path, model):
@@ -136,7 +138,7 @@ def compare_nets(path, model):
     nets = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(nets)
     tensors, _ = load_safetensors(model)
-    other = nets.NETS["resnet20"][0]()
+    other = nets.NETS["resnet20"].make()
     missing, unexpected = other.load_state_dict(
         {renamed(k): v for k, v in tensors.items()}, strict=False)
     check(not unexpected and all(k.endswith("num_batches_tracked")

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
-import re
 import sys
 import time
 from pathlib import Path
@@ -17,6 +15,7 @@ from torch.utils.data import DataLoader, TensorDataset
 
 import ebsp.torch as ebsp
 from nets import NETS
+from processes import find_blas, leave_group, slowest
 
 BATCH, SAMPLES = 64, 16384
 
@@ -46,15 +45,7 @@ def time_step(training: Iterator[None], steps: int) -> float:
     began = time.perf_counter()
     for _ in range(steps):
         next(training)
-    seconds = torch.tensor(time.perf_counter() - began)
-    dist.all_reduce(seconds, dist.ReduceOp.MAX)
-    return float(seconds) / steps
-
-
-def find_blas() -> str:
-    found = re.search(r"[^/\s]+/lib(open)?blas\S*",
-                      Path("/proc/self/maps").read_text())
-    return found[0] if found else "its own BLAS"
+    return slowest(time.perf_counter() - began) / steps
 
 
 def main(net: str, rounds: int, seconds: float) -> None:
@@ -62,7 +53,7 @@ def main(net: str, rounds: int, seconds: float) -> None:
     dist.init_process_group("gloo", Path("group").resolve().as_uri(),
                             rank=ebsp.rank(), world_size=workers)
     torch.manual_seed(0)
-    make, shape = NETS[net]
+    make, shape, _ = NETS[net]
     n = SAMPLES - SAMPLES % (BATCH * workers)  # all take equally many steps
     data = TensorDataset(torch.randn([n, *shape]), torch.randint(10, [n]))
     kinds = ["ebsp", "apart"] + (["ddp"] if workers > 1 else [])
@@ -78,8 +69,7 @@ def main(net: str, rounds: int, seconds: float) -> None:
         Path("rates.json").write_text(json.dumps({
             "torch": torch.__version__, "blas": find_blas(), "batch": BATCH,
             "rates": rates}))
-    dist.barrier()
-    os._exit(0)  # in PyTorch 1.13 the destructor of a group can deadlock
+    leave_group()
 
 
 if __name__ == "__main__":
