@@ -22,7 +22,6 @@ libebsp_a_SOURCES += \
 	src/base/str.c src/base/str.h \
 	src/base/str_show.c \
 	src/base/synonym.c src/base/synonym.h \
-	src/base/table.c src/base/table.h \
 	src/base/text.c src/base/text.h \
 	src/base/time_queue.c src/base/time_queue.h \
 	src/base/vec.c src/base/vec.h \

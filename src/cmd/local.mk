@@ -1,5 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
+	src/cmd/cmd.c src/cmd/cmd.h \
+	src/cmd/data_open.c src/cmd/data_open.h \
+	src/cmd/export.c \
+	src/cmd/help.c \
+	src/cmd/model.c src/cmd/model.h \
+	src/cmd/plan.c src/cmd/plan.h \
+	src/cmd/predict.c \
+	src/cmd/print_json.c src/cmd/print_json.h \
+	src/cmd/replay.c \
+	src/cmd/report.c \
+	src/cmd/run.c \
+	src/cmd/session.c src/cmd/session.h \
+	src/cmd/trace.c \
+	src/cmd/train.c \
+	src/cmd/train_result.c src/cmd/train_result.h \
+	src/cmd/worker.c \
 	src/cmd/advise/advise.c src/cmd/advise/advise.h \
 	src/cmd/advise/print.c \
 	src/cmd/bench/bench.c src/cmd/bench/bench.h \
@@ -13,8 +29,6 @@ libebsp_a_SOURCES += \
 	src/cmd/check/json.c \
 	src/cmd/check/options.h \
 	src/cmd/check/report.c \
-	src/cmd/options/cluster.c src/cmd/options/cluster.h \
-	src/cmd/cmd.c src/cmd/cmd.h \
 	src/cmd/complete/complete.c src/cmd/complete/complete.h \
 	src/cmd/complete/kind.c \
 	src/cmd/complete/line.c \
@@ -23,56 +37,41 @@ libebsp_a_SOURCES += \
 	src/cmd/complete/usage.c \
 	src/cmd/ctl/ctl.c src/cmd/ctl/ctl.h \
 	src/cmd/ctl/status.c \
+	src/cmd/data/columns.c \
 	src/cmd/data/data.c src/cmd/data/data.h \
 	src/cmd/data/fetch.c \
 	src/cmd/data/list.c \
-	src/cmd/data_open.c src/cmd/data_open.h \
-	src/cmd/data/verify.c \
-	src/cmd/data/columns.c \
 	src/cmd/data/named.c src/cmd/data/named.h \
 	src/cmd/data/sheet.c \
 	src/cmd/data/show.c src/cmd/data/show.h \
+	src/cmd/data/verify.c \
 	src/cmd/data/where.c \
-	src/cmd/options/emulate.c src/cmd/options/emulate.h \
-	src/cmd/eval/eval.c \
 	src/cmd/eval/classes.c src/cmd/eval/classes.h \
-	src/cmd/export.c \
-	src/cmd/help.c \
+	src/cmd/eval/eval.c \
 	src/cmd/inspect/inspect.c src/cmd/inspect/inspect.h \
 	src/cmd/inspect/json.c \
 	src/cmd/inspect/time.c \
-	src/cmd/model.c src/cmd/model.h \
+	src/cmd/options/cluster.c src/cmd/options/cluster.h \
+	src/cmd/options/emulate.c src/cmd/options/emulate.h \
 	src/cmd/options/numbers.c src/cmd/options/numbers.h \
 	src/cmd/options/overrides.c src/cmd/options/overrides.h \
-	src/cmd/plan.c src/cmd/plan.h \
-	src/cmd/policy/policy.c src/cmd/policy/policy.h \
+	src/cmd/options/program.c src/cmd/options/program.h \
+	src/cmd/options/views.c src/cmd/options/views.h \
+	src/cmd/options/words.c src/cmd/options/words.h \
 	src/cmd/policy/check.c \
 	src/cmd/policy/new.c \
+	src/cmd/policy/policy.c src/cmd/policy/policy.h \
 	src/cmd/policy/show.c \
 	src/cmd/policy/template.c \
-	src/cmd/predict.c \
-	src/cmd/print_json.c src/cmd/print_json.h \
-	src/cmd/options/program.c src/cmd/options/program.h \
-	src/cmd/replay.c \
-	src/cmd/report.c \
-	src/cmd/run.c \
-	src/cmd/session.c src/cmd/session.h \
-	src/cmd/simulate/simulate.c src/cmd/simulate/simulate.h \
 	src/cmd/simulate/run.c \
-	src/cmd/top/top.c src/cmd/top/top.h \
+	src/cmd/simulate/simulate.c src/cmd/simulate/simulate.h \
 	src/cmd/top/ask.c \
 	src/cmd/top/screen.c \
 	src/cmd/top/table.c \
+	src/cmd/top/top.c src/cmd/top/top.h \
 	src/cmd/top/view.c \
-	src/cmd/trace.c \
-	src/cmd/train.c \
-	src/cmd/train_result.c src/cmd/train_result.h \
-	src/cmd/options/views.c src/cmd/options/views.h \
-	src/cmd/options/words.c src/cmd/options/words.h \
-	src/cmd/worker.c \
-	src/cmd/zipline/zipline.c src/cmd/zipline/zipline.h \
 	src/cmd/zipline/bench.c \
-	src/cmd/zipline/csv.c \
+	src/cmd/zipline/zipline.c src/cmd/zipline/zipline.h \
 	plugins/zipline/baseline.c plugins/zipline/baseline.h \
 	plugins/zipline/leap.c \
 	plugins/zipline/naive.c \

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
+	src/speed/pushes.c src/speed/pushes.h \
 	src/speed/ranked.c src/speed/ranked.h \
 	src/speed/speed.c src/speed/speed.h \
 	src/speed/speed_parse.c \

@@ -3,9 +3,11 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/number.h"
 #include "base/str.h"
 #include "base/text.h"
 #include "speed/times_read.h"
+#include "table/loose.h"
 
 #include <ctype.h>
 #include <stdbool.h>
@@ -79,12 +81,12 @@ begins_as_number(const struct table_cell *c)
 
 /* True for a row of column names.  Words for a missing number are no names. */
 static bool
-is_header(const struct table *t)
+is_header(const struct row *row)
 {
     static const char *const missing[] = {"nan", "na", "n/a", "inf", "null"};
 
-    for (size_t i = 0; i < t->n; i++) {
-        const struct table_cell *c = &t->cell[i];
+    for (size_t i = 0; i < row->n; i++) {
+        const struct table_cell *c = &row->cell[i];
 
         if (begins_as_number(c))
             return false;
@@ -99,27 +101,19 @@ is_header(const struct table *t)
 /* Skips titles and the header above the first row of numbers.  `header` gets
  * the last of these rows, or no cells when there is none. */
 static int
-skip_names(struct table *t, struct table *header, struct err *err)
+skip_names(struct scan *t, struct row *header, struct err *err)
 {
-    struct table row;
+    struct scan ahead = scan_fork(t);
     int more;
 
-    do {
-        row = *t;
-        more = table_next(t, err);
-        if (more == 1 && is_header(t)) {
-            *header = row;
-            header->cell = NULL;
-            header->n = header->cap = 0;
-            continue;
-        }
-        break;
-    } while (true);
-    t->at = row.at;
-    t->next_line = row.next_line;
-    if (more < 0 || !header->at)
-        return more < 0 ? -1 : 0;
-    return table_next(header, err) < 0 ? -1 : 0;
+    while ((more = scan_next(&ahead, err)) == 1 && is_header(&ahead.row)) {
+        scan_catch_up(t, &ahead);
+        row_release(header);
+        *header = ahead.row; /* takes over the cells */
+        ahead = scan_fork(t);
+    }
+    scan_release(&ahead);
+    return more < 0 ? -1 : 0;
 }
 
 int
@@ -133,7 +127,8 @@ times_parse(struct times *to, const char *name, const char *text, size_t n,
                              .max = to->n + max,
                              .unit = 1,
                              .err = err};
-    struct table t = {.at = NULL}, header = {.at = NULL};
+    struct row header = {.n = 0};
+    struct scan t;
     size_t before = to->n;
     char *blanked;
     int result = -1;
@@ -144,14 +139,12 @@ times_parse(struct times *to, const char *name, const char *text, size_t n,
         r.text = blanked;
         r.whole = text;
     }
-    if (table_open(&t, name, r.text, n, err) == 0 &&
-        skip_names(&t, &header, err) == 0) {
-        r.decimal = t.decimal;
+    if (loose_open(&t, &r.decimal, name, r.text, n, err) == 0 &&
+        skip_names(&t, &header, err) == 0)
         result = header.n > 0 ? times_read_named(&r, &header, &t)
                               : times_read_list(&r, &t);
-    }
-    table_close(&header);
-    table_close(&t);
+    row_release(&header);
+    scan_release(&t);
     mem_free(blanked);
     if (result == 0 && to->n == before)
         return err_set(err, ERR_CONFIG, "%s: no number in this trace", name);

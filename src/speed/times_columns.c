@@ -2,6 +2,7 @@
 #include "speed/times_columns.h"
 
 #include "base/mem.h"
+#include "base/number.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -15,6 +16,7 @@
 
 /* Properties of the rows read so far. */
 struct look {
+    char decimal;
     size_t width, n_rows;
     double first, last; /* cells of the previous row */
     double low[FEW_COLUMNS], high[FEW_COLUMNS];
@@ -23,27 +25,26 @@ struct look {
 };
 
 static bool
-value(const struct table *t, size_t i, double *v)
+value(const struct look *l, const struct table_cell *c, double *v)
 {
     char plain[NUMBER_PLAIN_CHARS];
-    const struct table_cell *c = &t->cell[i];
 
-    if (t->decimal != ',' && number_real(c->s, c->n, NUMBER_BARE, v, NULL))
+    if (l->decimal != ',' && number_real(c->s, c->n, NUMBER_BARE, v, NULL))
         return true;
-    return number_plain(c->s, c->n, t->decimal, plain, NULL) &&
+    return number_plain(c->s, c->n, l->decimal, plain, NULL) &&
            number_real(plain, strlen(plain), NUMBER_BARE, v, NULL);
 }
 
 /* False when the row does not belong to a table of numbers. */
 static bool
-look_at_row(struct look *l, const struct table *t)
+look_at_row(struct look *l, const struct row *row)
 {
     double first, last;
 
     if (l->n_rows == 0)
-        l->width = t->n;
-    if (t->n != l->width || t->n < 2 || !value(t, 0, &first) ||
-        !value(t, t->n - 1, &last))
+        l->width = row->n;
+    if (row->n != l->width || row->n < 2 || !value(l, &row->cell[0], &first) ||
+        !value(l, &row->cell[row->n - 1], &last))
         return false;
     if (l->n_rows == 0) {
         l->start = first;
@@ -60,7 +61,7 @@ look_at_row(struct look *l, const struct table *t)
     for (size_t i = 0; i < l->width && l->width <= FEW_COLUMNS; i++) {
         double v;
 
-        if (!value(t, i, &v))
+        if (!value(l, &row->cell[i], &v))
             return false;
         if (l->n_rows == 0 || v < l->low[i])
             l->low[i] = v;
@@ -85,19 +86,19 @@ are_mixed(const struct look *l)
 }
 
 int
-columns_examine(struct table t, struct columns *to, struct err *err)
+columns_examine(const struct scan *rows, char decimal, struct columns *to,
+                struct err *err)
 {
-    struct look l = {.n_rows = 0};
+    struct look l = {.decimal = decimal};
+    struct scan t = scan_fork(rows);
     int more;
 
     *to = (struct columns){.n = 0};
-    t.cell = NULL;
-    t.cap = 0;
-    while ((more = table_next(&t, err)) == 1)
-        if (!look_at_row(&l, &t) || (l.width > FEW_COLUMNS && !l.rises) ||
+    while ((more = scan_next(&t, err)) == 1)
+        if (!look_at_row(&l, &t.row) || (l.width > FEW_COLUMNS && !l.rises) ||
             (!l.rises && !are_mixed(&l)))
             break;
-    mem_free(t.cell);
+    scan_release(&t);
     if (more != 0 || l.n_rows < 2)
         return more < 0 ? -1 : 0;
     *to = (struct columns){.n = l.width, .counts = l.counts};
@@ -177,7 +178,7 @@ names_time(const struct table_cell *name)
 }
 
 bool
-columns_find_time(const struct table *header, size_t *at)
+columns_find_time(const struct row *header, size_t *at)
 {
     size_t n = 0;
 

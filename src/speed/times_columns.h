@@ -3,7 +3,7 @@
 #ifndef EBSP_SPEED_TIMES_COLUMNS_H
 #define EBSP_SPEED_TIMES_COLUMNS_H
 
-#include "base/table.h"
+#include "table/scan.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -17,14 +17,15 @@ struct columns {
 };
 
 /* Examines the remaining rows, without consuming them; -1: out of memory. */
-int columns_examine(struct table t, struct columns *to, struct err *err);
+int columns_examine(const struct scan *rows, char decimal, struct columns *to,
+                    struct err *err);
 
 /* The unit named in a column's header, in milliseconds: 1000 for "time (s)"; 0:
  * none. */
 double columns_unit(const struct table_cell *name);
 /* True if exactly one column of the header is named as a time; *at: its
  * index. */
-bool columns_find_time(const struct table *header, size_t *at);
+bool columns_find_time(const struct row *header, size_t *at);
 /* True for names of other values of a run, such as "worker". */
 bool columns_is_other(const struct table_cell *name);
 

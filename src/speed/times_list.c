@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads numbers separated by white space, commas or semicolons. */
 #include "base/err.h"
+#include "base/number.h"
 #include "speed/times_columns.h"
 #include "speed/times_read.h"
+#include "table/separator.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -27,13 +29,13 @@ is_gap(const struct words *w)
 static bool
 next_word(struct words *w, const char **s, size_t *n)
 {
-    for (; w->at < w->end && (is_gap(w) || table_is_comment(w->at, w->end));
+    for (; w->at < w->end && (is_gap(w) || row_is_comment(w->at, w->end));
          w->at++)
         if (*w->at == '#')
             while (w->at + 1 < w->end && w->at[1] != '\n')
                 w->at++;
     for (*s = w->at;
-         w->at < w->end && !is_gap(w) && !table_is_comment(w->at, w->end);)
+         w->at < w->end && !is_gap(w) && !row_is_comment(w->at, w->end);)
         w->at++;
     *n = (size_t)(w->at - *s);
     return *n > 0;
@@ -82,7 +84,7 @@ look_at_commas(struct commas *c, const char *s, size_t n)
 }
 
 static struct commas
-find_commas(const struct table *t)
+find_commas(const struct scan *t)
 {
     struct words w = {t->at, t->end, false};
     struct commas c = {.word = NULL};
@@ -117,7 +119,7 @@ is_grouped(const char *s, size_t n, bool *is_odd)
 /* Refuses lines that would have one number each if spaces separated
  * thousands. */
 static int
-check_spaces(const struct times_reader *r, const struct table *t)
+check_spaces(const struct times_reader *r, const struct scan *t)
 {
     const char *found = NULL, *end;
     size_t n_found = 0, n_lines = 0;
@@ -156,13 +158,13 @@ check_spaces(const struct times_reader *r, const struct table *t)
 
 /* Refuses rows in which one column seems to hold no times. */
 static int
-check_columns(const struct times_reader *r, const struct table *t)
+check_columns(const struct times_reader *r, const struct scan *t)
 {
     static const char advice[] =
         "leave it out, or name the columns in the line before";
     struct columns c;
 
-    if (columns_examine(*t, &c, r->err) != 0)
+    if (columns_examine(t, r->decimal, &c, r->err) != 0)
         return -1;
     if (c.counts)
         return err_set(r->err, ERR_CONFIG,
@@ -185,7 +187,7 @@ check_columns(const struct times_reader *r, const struct table *t)
 }
 
 static int
-read_words(struct times_reader *r, const struct table *t, bool commas)
+read_words(struct times_reader *r, const struct scan *t, bool commas)
 {
     struct words w = {t->at, t->end, commas};
     const char *s;
@@ -210,13 +212,13 @@ is_one_number(const struct times_reader *r, const struct table_cell *c)
 }
 
 static int
-read_cells(struct times_reader *r, struct table *t)
+read_cells(struct times_reader *r, struct scan *t)
 {
     int more;
 
-    while ((more = table_next(t, r->err)) == 1)
-        for (size_t i = 0; i < t->n; i++) {
-            const struct table_cell *c = &t->cell[i];
+    while ((more = scan_next(t, r->err)) == 1)
+        for (size_t i = 0; i < t->row.n; i++) {
+            const struct table_cell *c = &t->row.cell[i];
 
             if (c->n > 0 && memchr(c->s, ' ', c->n) && !is_one_number(r, c))
                 return times_fail(r, c->s, c->n, one_or_two);
@@ -227,7 +229,7 @@ read_cells(struct times_reader *r, struct table *t)
 }
 
 int
-times_read_decimals(struct times_reader *r, struct table *t)
+times_read_decimals(struct times_reader *r, struct scan *t)
 {
     struct commas c = find_commas(t);
 
@@ -238,14 +240,14 @@ times_read_decimals(struct times_reader *r, struct table *t)
 }
 
 int
-times_read_list(struct times_reader *r, struct table *t)
+times_read_list(struct times_reader *r, struct scan *t)
 {
     struct commas c = {.word = NULL};
     size_t left = (size_t)(t->end - t->at);
     bool is_quoted = memchr(t->at, '"', left);
 
-    if (!is_quoted &&
-        (t->separator == ',' || (t->separator == '\t' && r->decimal != ',')))
+    if (!is_quoted && (t->row.separator == ',' ||
+                       (t->row.separator == '\t' && r->decimal != ',')))
         c = find_commas(t);
     if (c.decimal && !c.separate)
         return check_spaces(r, t) != 0 ? -1 : times_read_decimals(r, t);
@@ -253,8 +255,9 @@ times_read_list(struct times_reader *r, struct table *t)
         return -1;
     if (c.word && c.separate == c.decimal)
         return times_fail(r, c.word, c.n, one_or_two);
-    if (!is_quoted && (t->separator == ' ' || t->separator == ',' ||
-                       (t->separator == '\t' && r->decimal != ',')))
+    if (!is_quoted &&
+        (t->row.separator == SEPARATOR_BLANKS || t->row.separator == ',' ||
+         (t->row.separator == '\t' && r->decimal != ',')))
         return read_words(r, t, true);
     return read_cells(r, t);
 }

@@ -4,8 +4,8 @@
 #ifndef EBSP_SPEED_TIMES_READ_H
 #define EBSP_SPEED_TIMES_READ_H
 
-#include "base/table.h"
 #include "speed/times.h"
+#include "table/scan.h"
 
 struct times_reader {
     struct times *to;
@@ -33,11 +33,11 @@ int times_blank_units(const char *text, size_t n, char **to, struct err *err);
 double times_unit_behind(const struct times_reader *r, const char *s, size_t n);
 
 /* Reads rows under a header: the column named as times, or the only one. */
-int times_read_named(struct times_reader *r, const struct table *header,
-                     struct table *t);
+int times_read_named(struct times_reader *r, const struct row *header,
+                     struct scan *t);
 /* Reads numbers with any separators; refuses what may be a table. */
-int times_read_list(struct times_reader *r, struct table *t);
-/* The same for lines of one number each, if the commas can be decimal ones. */
-int times_read_decimals(struct times_reader *r, struct table *t);
+int times_read_list(struct times_reader *r, struct scan *t);
+/* Reads lines of one number each, if their commas can be decimal commas. */
+int times_read_decimals(struct times_reader *r, struct scan *t);
 
 #endif

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads times from a table with a header. */
 #include "base/err.h"
-#include "base/mem.h"
 #include "speed/times_columns.h"
 #include "speed/times_read.h"
+#include "table/separator.h"
 
 #include <string.h>
 
@@ -15,53 +15,39 @@ struct choice {
     double unit;
 };
 
-/* Only for cells below a header, so that there is text before the cell. */
+/* True if the row's first cell is in quotes.  The row must lie below a header,
+ * so that there is text before the cell. */
 static bool
-is_quoted_cell(const struct table_cell *c)
+begins_quoted(const struct row *row)
 {
-    return c->s[-1] == '"';
-}
-
-/* Reads the first row without consuming it; the caller frees its cells. */
-static struct table
-peek(const struct table *t)
-{
-    struct table first = *t;
-
-    first.cell = NULL;
-    first.n = first.cap = 0;
-    if (table_next(&first, NULL) != 1)
-        first.n = 0;
-    return first;
+    return row->cell[0].s[-1] == '"';
 }
 
 /* Refuses "about 100" under a name, which is no row of two columns. */
 static int
-check_numbers(const struct times_reader *r, const struct table *t)
+check_numbers(const struct times_reader *r, const struct row *row)
 {
-    struct table first = peek(t);
-    int result = 0;
-
-    for (size_t i = 0; result == 0 && i < first.n; i++)
-        if (first.cell[i].n > 0 && !table_cell_is_number(&first.cell[i]))
-            result = times_fail(r, first.cell[i].s, first.cell[i].n,
-                                "expected a number");
-    mem_free(first.cell);
-    return result;
+    for (size_t i = 0; i < row->n; i++)
+        if (row->cell[i].n > 0 && !table_cell_is_number(&row->cell[i]))
+            return times_fail(r, row->cell[i].s, row->cell[i].n,
+                              "expected a number");
+    return 0;
 }
 
-/* Chooses the column.  R writes row numbers without a column name. */
+/* Chooses among n columns; `first` is the first row of t.  R writes row numbers
+ * without a column name. */
 static int
-choose(const struct times_reader *r, const struct table *header,
-       const struct table *t, size_t n, bool is_quoted, struct choice *to)
+choose(const struct times_reader *r, const struct row *header,
+       const struct scan *t, const struct row *first, size_t n,
+       struct choice *to)
 {
     size_t shift, at = 0;
     struct columns c;
 
     *to = (struct choice){0, n, 1};
-    if (columns_examine(*t, &c, r->err) != 0)
+    if (columns_examine(t, r->decimal, &c, r->err) != 0)
         return -1;
-    shift = n == header->n + 1 && (c.counts || is_quoted);
+    shift = n == header->n + 1 && (c.counts || begins_quoted(first));
     if (n == header->n || shift) {
         if (columns_find_time(header, &at))
             to->at = at + shift;
@@ -74,7 +60,7 @@ choose(const struct times_reader *r, const struct table *header,
     } else if (n > 1) {
         n = 0;
     }
-    if (n == 0 && check_numbers(r, t) != 0)
+    if (n == 0 && check_numbers(r, first) != 0)
         return -1;
     if (n == 0)
         return err_set(r->err, ERR_CONFIG,
@@ -95,22 +81,23 @@ choose(const struct times_reader *r, const struct table *header,
 }
 
 static int
-read_rows(struct times_reader *r, struct table *t, const struct choice *c)
+read_rows(struct times_reader *r, struct scan *t, const struct choice *c)
 {
     size_t n_rows = 0, before = r->to->n;
     bool rises = c->n > 1;
     int more;
 
-    while ((more = table_next(t, r->err)) == 1) {
-        if (t->n > c->n)
+    while ((more = scan_next(t, r->err)) == 1) {
+        if (t->row.n > c->n)
             return err_set(r->err, ERR_CONFIG,
                            "%s:%u: %zu columns, expected %zu as in the rows "
                            "before",
-                           r->name, t->line, t->n, c->n);
-        if (t->n <= c->at)
+                           r->name, t->line, t->row.n, c->n);
+        if (t->row.n <= c->at)
             return err_set(r->err, ERR_CONFIG, "%s:%u: no time in column %zu",
                            r->name, t->line, c->at + 1);
-        if (times_read_number(r, t->cell[c->at].s, t->cell[c->at].n) != 0)
+        if (times_read_number(r, t->row.cell[c->at].s, t->row.cell[c->at].n) !=
+            0)
             return -1;
         if (n_rows++ > 0)
             rises &= r->to->v[r->to->n - 1] > r->to->v[r->to->n - 2];
@@ -125,27 +112,36 @@ read_rows(struct times_reader *r, struct table *t, const struct choice *c)
     return more;
 }
 
-int
-times_read_named(struct times_reader *r, const struct table *header,
-                 struct table *t)
+static int
+read_table(struct times_reader *r, const struct row *header, struct scan *t,
+           const struct row *first)
 {
-    struct table first = peek(t);
-    bool is_quoted = first.n > 0 && is_quoted_cell(&first.cell[0]);
-    size_t n = first.n;
+    size_t n = first->n;
     struct choice c;
 
-    mem_free(first.cell);
-    if (n == 0)
-        return 0;
-    if (n < header->n && t->separator != ' ') /* the last cells are empty */
-        n = header->n;
-    if (header->n == 1 && n == 2 && t->separator == ',' && !is_quoted) {
+    if (n < header->n && first->separator != SEPARATOR_BLANKS)
+        n = header->n; /* the last cells are empty */
+    if (header->n == 1 && n == 2 && first->separator == ',' &&
+        !begins_quoted(first)) {
         r->unit = columns_unit(&header->cell[0]);
         r->unit = r->unit > 0 ? r->unit : 1;
         return times_read_decimals(r, t);
     }
-    if (choose(r, header, t, n, is_quoted, &c) != 0)
+    if (choose(r, header, t, first, n, &c) != 0)
         return -1;
     r->unit = c.unit;
     return read_rows(r, t, &c);
+}
+
+int
+times_read_named(struct times_reader *r, const struct row *header,
+                 struct scan *t)
+{
+    struct scan first = scan_fork(t);
+    int result = scan_next(&first, r->err);
+
+    if (result == 1)
+        result = read_table(r, header, t, &first.row);
+    scan_release(&first);
+    return result;
 }

@@ -114,7 +114,7 @@ look_at_columns(const struct dialect *d, struct look *l,
                                  !memcmp(top->s, c->s, c->n);
         }
     }
-    row_release(&p.row);
+    scan_release(&p);
     return r;
 }
 
@@ -218,7 +218,7 @@ dialect_find(struct dialect *d, const char *name, const char *text,
 {
     struct look l = {name, text, end, is_all, NULL};
     const char *at = text;
-    char hint = table_read_hint(&at, end);
+    char hint = separator_read_hint(&at, end);
     struct scan first = {.at = NULL};
     int r;
 
@@ -250,6 +250,6 @@ dialect_find(struct dialect *d, const char *name, const char *text,
     if (r == 0)
         err_set(err, ERR_CONFIG, "%s: an empty table", name);
     mem_free(l.column);
-    row_release(&first.row);
+    scan_release(&first);
     return r == 1 ? 0 : -1;
 }

@@ -11,9 +11,9 @@
 #endif
 
 void
-row_init(struct row *r, char separator)
+row_init(struct row *r, char separator, enum row_syntax syntax)
 {
-    *r = (struct row){.separator = separator};
+    *r = (struct row){.separator = separator, .syntax = syntax};
 }
 
 void
@@ -28,7 +28,8 @@ row_release(struct row *r)
 
 /* ---- cells --------------------------------------------------------------- */
 
-/* Bytes of a space at p: a blank, or one that does not break. */
+/* Returns the length in bytes of the white space or no-break space at p, or 0.
+ */
 static size_t
 space_at(const char *p, const char *end)
 {
@@ -56,11 +57,9 @@ trim(struct table_cell *c)
     c->n = (size_t)(end - c->s);
 }
 
-static int
-add_cell(struct row *r, const char *from, const char *to, struct err *err)
+static inline int
+append(struct row *r, const char *from, const char *to, struct err *err)
 {
-    struct table_cell *c;
-
     if (r->n == r->cap) {
         size_t cap = r->cap ? 2 * r->cap : 16;
         struct table_cell *more =
@@ -71,26 +70,35 @@ add_cell(struct row *r, const char *from, const char *to, struct err *err)
         r->cell = more;
         r->cap = cap;
     }
-    c = &r->cell[r->n++];
-    *c = (struct table_cell){from, (size_t)(to - from)};
-    /* numbers and most words have no such characters at their ends */
-    if (from < to && ((signed char)*from <= ' ' || (signed char)to[-1] <= ' '))
-        trim(c);
+    r->cell[r->n++] = (struct table_cell){from, (size_t)(to - from)};
     return 0;
 }
 
-/* The quote that closes the one before p, or NULL. */
+static int
+add_cell(struct row *r, const char *from, const char *to, struct err *err)
+{
+    if (append(r, from, to, err) != 0)
+        return -1;
+    /* Most cells need no trimming, which their first and last byte show. */
+    if (from < to && ((signed char)*from <= ' ' || (signed char)to[-1] <= ' '))
+        trim(&r->cell[r->n - 1]);
+    return 0;
+}
+
+/* Returns the quote that closes the one before p, or NULL. */
 static const char *
 find_quote(const char *p, const char *end, bool *has_doubled)
 {
-    while ((p = memchr(p, '"', (size_t)(end - p))) && p[1] == '"') {
+    while ((p = memchr(p, '"', (size_t)(end - p))) && p + 1 < end &&
+           p[1] == '"') {
         *has_doubled = true;
         p += 2;
     }
     return p;
 }
 
-/* Takes one of each two quotes away, in a copy: the text may be read again. */
+/* Replaces each pair of quotes by one quote.  It copies the cells, because the
+ * text may be read again. */
 static int
 undouble(struct row *r, const char *row, const char *end, struct err *err)
 {
@@ -122,7 +130,7 @@ undouble(struct row *r, const char *row, const char *end, struct err *err)
     return 0;
 }
 
-/* ---- rows ---------------------------------------------------------------- */
+/* ---- CSV ----------------------------------------------------------------- */
 
 static uint32_t
 count_lines(const char *p, const char *end)
@@ -136,9 +144,9 @@ count_lines(const char *p, const char *end)
     return n;
 }
 
-/* The end of the cell at p: a separator, a line end, or `end`.  Most cells have
- * less than 16 characters, and one that is looked at as a whole costs no jump
- * that the processor has to guess. */
+/* Returns the end of the cell at p: a separator, a line end, or `end`.  Most
+ * cells are shorter than 16 bytes, so one vector comparison finds the end
+ * without a mispredicted branch. */
 static const char *
 find_end(const char *p, const char *end, char separator)
 {
@@ -160,7 +168,7 @@ find_end(const char *p, const char *end, char separator)
     return p;
 }
 
-/* The row at p, whose cells have one blank or tab between them, or many. */
+/* Reads a row whose cells are separated by one or more blanks or tabs. */
 static int
 read_aligned(struct row *r, const char *p, const char *end, bool is_last,
              const char **next, struct err *err)
@@ -199,18 +207,13 @@ read_aligned(struct row *r, const char *p, const char *end, bool is_last,
     return has_doubled && undouble(r, row, p, err) != 0 ? -1 : 1;
 }
 
-int
-row_read(struct row *r, const char *p, const char *end, bool is_last,
-         const char **next, struct err *err)
+static int
+read_separated(struct row *r, const char *p, const char *end, bool is_last,
+               const char **next, struct err *err)
 {
     const char *row = p;
     bool has_doubled = false;
 
-    r->n = 0;
-    r->n_lines = 1;
-    r->is_open = false;
-    if (r->separator == SEPARATOR_BLANKS)
-        return read_aligned(r, p, end, is_last, next, err);
     for (;; p++) {
         const char *from = p, *to;
 
@@ -243,6 +246,85 @@ row_read(struct row *r, const char *p, const char *end, bool is_last,
     }
     *next = p == end ? p : p + 1;
     return has_doubled && undouble(r, row, p, err) != 0 ? -1 : 1;
+}
+
+/* ---- loose rows ---------------------------------------------------------- */
+
+bool
+row_is_comment(const char *p, const char *end)
+{
+    static const char *const errors[] = {"#N/A",  "#DIV/0!", "#VALUE!", "#REF!",
+                                         "#NUM!", "#NAME?",  "#NULL!"};
+
+    if (*p != '#')
+        return false;
+    for (size_t i = 0; i < ARRAY_LEN(errors); i++)
+        if ((size_t)(end - p) >= strlen(errors[i]) &&
+            memcmp(p, errors[i], strlen(errors[i])) == 0)
+            return false;
+    return true;
+}
+
+static bool
+is_blank(char c)
+{
+    return c == ' ' || c == '\t';
+}
+
+static bool
+is_separator(const struct row *r, char c)
+{
+    return r->separator == SEPARATOR_BLANKS ? is_blank(c) : c == r->separator;
+}
+
+/* Reads the line [p, end).  Text after a closing quote is ignored. */
+static int
+read_loose(struct row *r, const char *p, const char *end, struct err *err)
+{
+    bool has_doubled; /* they stay doubled, since cells are not copied */
+
+    do {
+        const char *from, *to, *quote = NULL;
+
+        while (p < end && is_blank(*p) &&
+               (r->separator == SEPARATOR_BLANKS || *p != r->separator))
+            p++;
+        if (p < end && *p == '"')
+            quote = find_quote(p + 1, end, &has_doubled);
+        from = quote ? p + 1 : p;
+        p = quote ? quote + 1 : p;
+        while (p < end && !is_separator(r, *p) && !row_is_comment(p, end))
+            p++;
+        for (to = quote ? quote : p; to > from && is_blank(to[-1]);)
+            to--;
+        if (append(r, from, to, err) != 0)
+            return -1;
+    } while (p < end && *p++ != '#');
+    while (r->n > 0 && r->cell[r->n - 1].n == 0)
+        r->n--;
+    return 1;
+}
+
+/* ---- rows of any syntax -------------------------------------------------- */
+
+int
+row_read(struct row *r, const char *p, const char *end, bool is_last,
+         const char **next, struct err *err)
+{
+    const char *newline;
+
+    r->n = 0;
+    r->n_lines = 1;
+    r->is_open = false;
+    if (r->syntax == ROW_CSV)
+        return r->separator == SEPARATOR_BLANKS
+                   ? read_aligned(r, p, end, is_last, next, err)
+                   : read_separated(r, p, end, is_last, next, err);
+    newline = memchr(p, '\n', (size_t)(end - p));
+    if (!newline && !is_last)
+        return 0;
+    *next = newline ? newline + 1 : end;
+    return read_loose(r, p, newline ? newline : end, err);
 }
 
 size_t

@@ -7,17 +7,26 @@ struct scan
 scan_begin(const char *text, const char *end, bool is_all, uint32_t line,
            char separator)
 {
-    struct scan s = {
-        .end = end, .is_all = is_all, .at = text, .next_line = line};
+    struct scan s = {.end = end,
+                     .is_all = is_all,
+                     .at = text,
+                     .next_line = line,
+                     .max_rows = MAX_ROWS};
 
-    row_init(&s.row, separator);
+    row_init(&s.row, separator, ROW_CSV);
     return s;
+}
+
+void
+scan_release(struct scan *s)
+{
+    row_release(&s->row);
 }
 
 int
 scan_next(struct scan *s, struct err *err)
 {
-    while (s->at < s->end && s->n_rows < MAX_ROWS) {
+    while (s->at < s->end && s->n_rows < s->max_rows) {
         int r;
 
         s->from = s->at;
@@ -32,4 +41,21 @@ scan_next(struct scan *s, struct err *err)
         return 1;
     }
     return 0;
+}
+
+struct scan
+scan_fork(const struct scan *s)
+{
+    struct scan fork = *s;
+
+    row_init(&fork.row, s->row.separator, s->row.syntax);
+    return fork;
+}
+
+void
+scan_catch_up(struct scan *s, const struct scan *fork)
+{
+    s->at = fork->at;
+    s->next_line = fork->next_line;
+    s->n_rows = fork->n_rows;
 }

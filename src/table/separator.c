@@ -8,6 +8,7 @@
 
 #include <stdint.h>
 #include <string.h>
+#include <strings.h>
 
 #define MAX_WIDTH 65536
 
@@ -42,7 +43,7 @@ count_width(struct split *s, const struct text *t, struct err *err)
         }
     }
     mem_free(times);
-    row_release(&scan.row);
+    scan_release(&scan);
     return r;
 }
 
@@ -88,7 +89,7 @@ count_blanks(const struct split *s, const struct text *t, struct blanks *b,
     b->values = (double)n_values / (double)(n_cells ? n_cells : 1);
     b->texts = (double)n_texts / (double)(scan.n_rows ? scan.n_rows : 1);
     b->gaps = (double)n_gaps / (double)(scan.n_rows ? scan.n_rows : 1);
-    row_release(&scan.row);
+    scan_release(&scan);
     return r;
 }
 
@@ -140,4 +141,16 @@ separator_find(char *separator, size_t *width, const char *text,
     *separator = best.separator;
     *width = best.width;
     return 0;
+}
+
+char
+separator_read_hint(const char **at, const char *end)
+{
+    const char *p = *at;
+
+    if (end - p < 5 || strncasecmp(p, "sep=", 4) != 0 || p[4] == '\n' ||
+        (end - p > 5 && p[5] != '\n'))
+        return '\0';
+    *at += end - p > 5 ? 6 : 5;
+    return p[4];
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What separates the cells of a table, found out from its first rows. */
+/* Detects the character that separates the cells of a table. */
 #ifndef EBSP_TABLE_SEPARATOR_H
 #define EBSP_TABLE_SEPARATOR_H
 
@@ -8,12 +8,15 @@
 
 struct err;
 
-/* Blanks and tabs, as many as there are, between cells that have none. */
+/* Stands for any number of blanks and tabs between cells. */
 #define SEPARATOR_BLANKS ' '
 
 /* Finds *separator, unless it is set, and how many cells most rows have.
  * [text, end) begins the table and *end is zero. */
 int separator_find(char *separator, size_t *width, const char *text,
                    const char *end, bool is_all, struct err *err);
+/* If the text at *at begins with Excel's line "sep=;", returns the separator
+ * that it names and moves *at past the line.  Returns '\0' otherwise. */
+char separator_read_hint(const char **at, const char *end);
 
 #endif

@@ -205,7 +205,7 @@ begin(struct sheet *s, const struct dialect *d, struct err *err)
         return -1;
     s->feed.at = s->dialect.skip;
     s->line += s->dialect.n_lines;
-    row_init(&s->row, s->dialect.separator);
+    row_init(&s->row, s->dialect.separator, ROW_CSV);
     return read_names(s, err);
 }
 

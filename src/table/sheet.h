@@ -5,7 +5,7 @@
  * Encoding, separator, decimal mark, titles above the table and whether its
  * first row has the names are found out from its beginning (charset.h,
  * dialect.h). Empty rows are left out.  Small tables of other kinds, with
- * comments and without names, are read by base/table.h. */
+ * comments and without names, are read by loose.h. */
 #ifndef EBSP_TABLE_SHEET_H
 #define EBSP_TABLE_SHEET_H
 

@@ -3,7 +3,7 @@
 #ifndef EBSP_TABLE_VALUE_H
 #define EBSP_TABLE_VALUE_H
 
-#include "base/table.h"
+#include "table/cell.h"
 
 #include <stdbool.h>
 

@@ -22,7 +22,7 @@ table       base
 image       base
 data        base nn image table
 policy      base ebsp
-speed       base
+speed       base table plugins
 job         base nn codec data policy speed io/link.h wire/frame.h ebsp
 rundir      base data job
 store       base wire nn

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads pushes exactly, from lines of worker,previous_push,last_push. */
+#include "speed/pushes.h"
+
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/number.h"
 #include "base/str.h"
-#include "base/table.h"
 #include "base/text.h"
-#include "cmd/zipline/zipline.h"
+#include "table/loose.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -18,13 +19,8 @@
 
 static const char header[] = "worker,previous_push,last_push";
 
-struct text {
-    const char *s;
-    size_t n;
-};
-
 /* One line of the file, with numbers times 10^digits. */
-struct row {
+struct entry {
     int64_t id;
     wide_time push[2]; /* previous, last */
     int digits[2];
@@ -33,7 +29,7 @@ struct row {
 
 /* Reads [-]digits[.digits].  Returns NULL, or what is wrong. */
 static const char *
-read_number(struct text t, wide_time *value, int *digits)
+read_number(struct table_cell t, wide_time *value, int *digits)
 {
     static const char malformed[] = "is not a decimal number";
     wide_time limit = INT64_MAX, v = 0;
@@ -67,7 +63,7 @@ read_number(struct text t, wide_time *value, int *digits)
 }
 
 static int
-fail_field(const char *where, const char *field, struct text t,
+fail_field(const char *where, const char *field, struct table_cell t,
            const char *what, struct err *err)
 {
     char shown[64];
@@ -79,18 +75,18 @@ fail_field(const char *where, const char *field, struct text t,
 
 /* Reads a cell as a number in any spelling. */
 static int
-read_time(const struct table *t, size_t at, const char *where,
+read_time(struct table_cell cell, char decimal, const char *where,
           const char *field, wide_time *value, int *digits, struct err *err)
 {
-    struct text cell = {t->cell[at].s, t->cell[at].n}, plain;
+    struct table_cell plain;
     char digits_of[NUMBER_PLAIN_CHARS], what[160];
     const char *why, *wrong;
 
-    if (!number_plain(cell.s, cell.n, t->decimal, digits_of, &why)) {
+    if (!number_plain(cell.s, cell.n, decimal, digits_of, &why)) {
         (void)str_printf(what, sizeof what, "is not a decimal number%s", why);
         return fail_field(where, field, cell, what, err);
     }
-    plain = (struct text){digits_of, strlen(digits_of)};
+    plain = (struct table_cell){digits_of, strlen(digits_of)};
     wrong = read_number(plain, value, digits);
     return wrong ? fail_field(where, field, cell, wrong, err) : 0;
 }
@@ -101,25 +97,26 @@ struct columns {
     size_t at[3];
     size_t n; /* in a row */
     bool is_named;
+    char decimal; /* the mark of their numbers */
 };
 
 static const char *const names[] = {"worker", "previous_push", "last_push"};
 
 static bool
-read_names(const struct table *t, struct columns *c)
+read_names(const struct row *row, struct columns *c)
 {
     size_t found = 0;
 
     for (size_t k = 0; k < 3; k++)
-        for (size_t i = 0; i < t->n; i++)
-            if (table_cell_names(&t->cell[i], names[k])) {
+        for (size_t i = 0; i < row->n; i++)
+            if (table_cell_names(&row->cell[i], names[k])) {
                 c->at[k] = i;
                 found++;
                 break;
             }
     if (found < 3)
         return false;
-    c->n = t->n;
+    c->n = row->n;
     c->is_named = true;
     return true;
 }
@@ -127,35 +124,36 @@ read_names(const struct table *t, struct columns *c)
 /* Skips the header, and titles above it, if one of the first rows is a
  * header. */
 static int
-skip_header(struct table *t, struct columns *c, struct err *err)
+skip_header(struct scan *t, struct columns *c, struct err *err)
 {
-    struct table begin = *t;
-    int more = 1;
+    struct scan ahead = scan_fork(t);
+    int more = 0;
 
-    for (int i = 0; i < MAX_TITLES && more == 1; i++) {
-        more = table_next(t, err);
-        if (more == 1 && read_names(t, c))
-            return 0;
-        if (more == 1 && t->n >= 3 && table_cell_is_number(&t->cell[0]))
+    while (ahead.n_rows < MAX_TITLES && (more = scan_next(&ahead, err)) == 1) {
+        if (read_names(&ahead.row, c)) {
+            scan_catch_up(t, &ahead);
+            break;
+        }
+        if (ahead.row.n >= 3 && table_cell_is_number(&ahead.row.cell[0]))
             break;
     }
-    t->at = begin.at;
-    t->next_line = begin.next_line;
+    scan_release(&ahead);
     return more < 0 ? -1 : 0;
 }
 
 static int
-read_row(struct row *row, const struct table *t, const struct columns *c,
-         const char *where, struct err *err)
+read_entry(struct entry *entry, const struct row *row, const struct columns *c,
+           const char *where, struct err *err)
 {
     /* R writes row numbers without a column name. */
-    size_t shift = t->n == c->n + 1 && c->is_named ? 1 : 0;
-    const struct table_cell *first = &t->cell[0], *last = &t->cell[t->n - 1];
+    size_t shift = row->n == c->n + 1 && c->is_named ? 1 : 0;
+    const struct table_cell *first = &row->cell[0],
+                            *last = &row->cell[row->n - 1];
     wide_time id = 0;
     int digits = 0;
 
     for (size_t k = 0; k < 3; k++)
-        if (c->at[k] + shift >= t->n || (!c->is_named && t->n != 3)) {
+        if (c->at[k] + shift >= row->n || (!c->is_named && row->n != 3)) {
             char shown[64];
 
             str_escape(shown, sizeof shown, first->s,
@@ -163,18 +161,16 @@ read_row(struct row *row, const struct table *t, const struct columns *c,
             return err_set(err, ERR_CONFIG, "%s: expected %s, got \"%s\"",
                            where, header, shown);
         }
-    if (read_time(t, c->at[0] + shift, where, names[0], &id, &digits, NULL) !=
-            0 ||
-        digits > 0 || id < 0) {
-        const struct table_cell *cell = &t->cell[c->at[0] + shift];
-
-        return fail_field(where, names[0], (struct text){cell->s, cell->n},
+    if (read_time(row->cell[c->at[0] + shift], c->decimal, where, names[0], &id,
+                  &digits, NULL) != 0 ||
+        digits > 0 || id < 0)
+        return fail_field(where, names[0], row->cell[c->at[0] + shift],
                           "is not a whole number from 0 on", err);
-    }
-    row->id = (int64_t)id;
+    entry->id = (int64_t)id;
     for (size_t k = 0; k < 2; k++)
-        if (read_time(t, c->at[k + 1] + shift, where, names[k + 1],
-                      &row->push[k], &row->digits[k], err) != 0)
+        if (read_time(row->cell[c->at[k + 1] + shift], c->decimal, where,
+                      names[k + 1], &entry->push[k], &entry->digits[k],
+                      err) != 0)
             return -1;
     return 0;
 }
@@ -190,26 +186,27 @@ power_of_ten(int n)
 }
 
 static int
-compare_rows(const void *va, const void *vb)
+compare_entries(const void *va, const void *vb)
 {
-    const struct row *a = va, *b = vb;
+    const struct entry *a = va, *b = vb;
 
     if (a->id != b->id)
         return a->id < b->id ? -1 : 1;
     return a->line < b->line ? -1 : a->line > b->line;
 }
 
-/* Sorts a copy, as the rows keep the order of the file. */
+/* Sorts a copy, as the entries keep the order of the file. */
 static int
-check_unique(const struct pushes *p, const struct row *rows, struct err *err)
+check_unique(const struct pushes *p, const struct entry *entries,
+             struct err *err)
 {
-    const struct row *again = NULL, *before = NULL;
-    struct row *sorted = mem_alloc(p->n, sizeof *sorted);
+    const struct entry *again = NULL, *before = NULL;
+    struct entry *sorted = mem_alloc(p->n, sizeof *sorted);
 
     if (!sorted)
         return err_nomem(err);
-    memcpy(sorted, rows, p->n * sizeof *sorted);
-    qsort(sorted, p->n, sizeof *sorted, compare_rows);
+    memcpy(sorted, entries, p->n * sizeof *sorted);
+    qsort(sorted, p->n, sizeof *sorted, compare_entries);
     for (size_t i = 1; i < p->n; i++)
         if (sorted[i].id == sorted[i - 1].id &&
             (!again || sorted[i].line < again->line)) {
@@ -225,55 +222,56 @@ check_unique(const struct pushes *p, const struct row *rows, struct err *err)
 
 /* Converts all times to the finest unit, relative to the origin. */
 static int
-scale_rows(struct pushes *p, struct row *rows, struct err *err)
+scale_entries(struct pushes *p, struct entry *entries, struct err *err)
 {
     for (size_t i = 0; i < p->n; i++)
         for (int k = 0; k < 2; k++)
-            if (rows[i].digits[k] > p->digits)
-                p->digits = rows[i].digits[k];
+            if (entries[i].digits[k] > p->digits)
+                p->digits = entries[i].digits[k];
     for (size_t i = 0; i < p->n; i++) {
         for (int k = 0; k < 2; k++)
-            rows[i].push[k] *= power_of_ten(p->digits - rows[i].digits[k]);
-        if (i == 0 || rows[i].push[1] < p->origin)
-            p->origin = rows[i].push[1];
+            entries[i].push[k] *=
+                power_of_ten(p->digits - entries[i].digits[k]);
+        if (i == 0 || entries[i].push[1] < p->origin)
+            p->origin = entries[i].push[1];
     }
     for (size_t i = 0; i < p->n; i++) {
-        wide_time interval = rows[i].push[1] - rows[i].push[0];
-        wide_time last = rows[i].push[1] - p->origin;
+        wide_time interval = entries[i].push[1] - entries[i].push[0];
+        wide_time last = entries[i].push[1] - p->origin;
 
         if (interval <= 0)
             return err_set(err, ERR_CONFIG,
                            "%s:%u: last_push of worker %lld is not after its "
                            "previous_push",
-                           p->name, rows[i].line, (long long)rows[i].id);
+                           p->name, entries[i].line, (long long)entries[i].id);
         if (interval >= ZIPLINE_TIME_LIMIT || last >= ZIPLINE_TIME_LIMIT)
             return err_set(err, ERR_CONFIG,
                            "%s:%u: pushes lie too far apart for their number "
                            "of digits",
-                           p->name, rows[i].line);
+                           p->name, entries[i].line);
         p->workers[i].last_push = (int64_t)last;
         p->workers[i].interval = (int64_t)interval;
-        p->ids[i] = rows[i].id;
-        p->lines[i] = rows[i].line;
+        p->ids[i] = entries[i].id;
+        p->lines[i] = entries[i].line;
     }
     return 0;
 }
 
 static int
-add_row(struct row **rows, size_t *n, size_t *cap, const struct row *row,
-        struct err *err)
+add_entry(struct entry **entries, size_t *n, size_t *cap,
+          const struct entry *entry, struct err *err)
 {
     if (*n == *cap) {
         size_t more = *cap ? 2 * *cap : 64;
-        struct row *grown = mem_resize(*rows, *cap, more, sizeof *grown);
+        struct entry *grown = mem_resize(*entries, *cap, more, sizeof *grown);
 
         if (!grown)
             return err_nomem(err);
-        *rows = grown;
+        *entries = grown;
         *cap = more;
     }
-    assert(*rows);
-    (*rows)[(*n)++] = *row;
+    assert(*entries);
+    (*entries)[(*n)++] = *entry;
     return 0;
 }
 
@@ -282,8 +280,8 @@ pushes_parse(struct pushes *p, const char *name, const char *text, size_t len,
              struct err *err)
 {
     struct columns columns = {.at = {0, 1, 2}, .n = 3};
-    struct row *rows = NULL;
-    struct table t;
+    struct entry *entries = NULL;
+    struct scan t;
     size_t cap = 0;
     int r = -1, more;
 
@@ -291,16 +289,16 @@ pushes_parse(struct pushes *p, const char *name, const char *text, size_t len,
     p->name = mem_strdup(name);
     if (!p->name)
         return err_nomem(err);
-    if (table_open(&t, name, text, len, err) != 0 ||
+    if (loose_open(&t, &columns.decimal, name, text, len, err) != 0 ||
         skip_header(&t, &columns, err) != 0)
         goto out;
-    while ((more = table_next(&t, err)) == 1) {
-        struct row row = {.line = t.line};
+    while ((more = scan_next(&t, err)) == 1) {
+        struct entry entry = {.line = t.line};
         char where[300];
 
         snprintf(where, sizeof where, "%s:%u", name, t.line);
-        if (read_row(&row, &t, &columns, where, err) != 0 ||
-            add_row(&rows, &p->n, &cap, &row, err) != 0)
+        if (read_entry(&entry, &t.row, &columns, where, err) != 0 ||
+            add_entry(&entries, &p->n, &cap, &entry, err) != 0)
             goto out;
     }
     if (more < 0)
@@ -310,7 +308,7 @@ pushes_parse(struct pushes *p, const char *name, const char *text, size_t len,
                 header);
         goto out;
     }
-    assert(rows);
+    assert(entries);
     p->workers = mem_alloc(p->n, sizeof *p->workers);
     p->ids = mem_alloc(p->n, sizeof *p->ids);
     p->lines = mem_alloc(p->n, sizeof *p->lines);
@@ -318,11 +316,12 @@ pushes_parse(struct pushes *p, const char *name, const char *text, size_t len,
         err_nomem(err);
         goto out;
     }
-    if (check_unique(p, rows, err) == 0 && scale_rows(p, rows, err) == 0)
+    if (check_unique(p, entries, err) == 0 &&
+        scale_entries(p, entries, err) == 0)
         r = 0;
 out:
-    table_close(&t);
-    mem_free(rows);
+    scan_release(&t);
+    mem_free(entries);
     if (r != 0)
         pushes_release(p);
     return r;
