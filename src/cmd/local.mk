@@ -5,16 +5,15 @@ libebsp_a_SOURCES += \
 	src/cmd/export.c \
 	src/cmd/help.c \
 	src/cmd/model.c src/cmd/model.h \
-	src/cmd/plan.c src/cmd/plan.h \
 	src/cmd/predict.c \
 	src/cmd/print_json.c src/cmd/print_json.h \
+	src/cmd/print_layers.c src/cmd/print_layers.h \
 	src/cmd/replay.c \
 	src/cmd/report.c \
 	src/cmd/run.c \
 	src/cmd/session.c src/cmd/session.h \
+	src/cmd/session_result.c src/cmd/session_result.h \
 	src/cmd/trace.c \
-	src/cmd/train.c \
-	src/cmd/train_result.c src/cmd/train_result.h \
 	src/cmd/worker.c \
 	src/cmd/advise/advise.c src/cmd/advise/advise.h \
 	src/cmd/advise/print.c \
@@ -70,6 +69,8 @@ libebsp_a_SOURCES += \
 	src/cmd/top/table.c \
 	src/cmd/top/top.c src/cmd/top/top.h \
 	src/cmd/top/view.c \
+	src/cmd/train/plan.c src/cmd/train/plan.h \
+	src/cmd/train/train.c \
 	src/cmd/zipline/bench.c \
 	src/cmd/zipline/zipline.c src/cmd/zipline/zipline.h \
 	plugins/zipline/baseline.c plugins/zipline/baseline.h \

@@ -7,13 +7,9 @@
 #include "cmd/cmd.h"
 #include "cmd/options/cluster.h"
 #include "cmd/options/numbers.h"
-#include "cmd/train_result.h"
-#include "job/plugin.h"
-#include "job/policy_fit.h"
-#include "policy/watchdog.h"
+#include "cmd/session_result.h"
+#include "run/preflight.h"
 #include "run/requeue.h"
-#include "run/servers.h"
-#include "run/workers.h"
 #include "rundir/rundir.h"
 
 #include <signal.h>
@@ -155,8 +151,8 @@ print_summary(const char *run, struct err *err)
     return r;
 }
 
-/* Resumes the run in a job that Slurm has restarted.  1: the run is
- * complete. */
+/* Resumes the run in a job that Slurm has restarted.  Returns 1 if the run is
+ * complete already. */
 static int
 take_requeued(struct session_options *o, struct err *err)
 {
@@ -188,6 +184,13 @@ take_requeued(struct session_options *o, struct err *err)
 }
 
 static void
+on_note(void *ctx, const char *line)
+{
+    (void)ctx;
+    fprintf(stderr, "%s\n", line);
+}
+
+static void
 on_begin(void *ctx, const char *run)
 {
     const struct session_options *o = ctx;
@@ -201,11 +204,12 @@ session_begin(struct session_options *o, struct err *err)
     int r = cluster_override(&o->run.cluster, &o->overrides, err);
 
     o->run.owns_stdout = o->json;
+    o->handlers.on_note = on_note;
     o->handlers.on_begin = on_begin;
     if (o->json)
-        o->handlers.on_result = train_print_json;
+        o->handlers.on_result = session_print_json;
     else if (!o->run.quiet)
-        o->handlers.on_result = train_print_result;
+        o->handlers.on_result = session_print_result;
     if (r == 0)
         r = emulate_override(&o->emulate, &o->overrides, err);
     if (r == 0)
@@ -237,31 +241,6 @@ session_find_job(const struct session_options *o, struct err *err)
 
 /* ---- before any process -------------------------------------------------- */
 
-static int
-check_enough(const struct job *j, struct err *err)
-{
-    if (j->faults.min_workers <= j->workers)
-        return 0;
-    return err_set(err, ERR_CONFIG,
-                   "at least %u workers are wanted (faults.min_workers), "
-                   "but only %u are started",
-                   j->faults.min_workers, j->workers);
-}
-
-/* Checks the resources that the run needs on this machine. */
-static int
-check_system(struct train *t, struct err *err)
-{
-    const struct job *j = &t->job;
-
-    if (cluster_try_listen(&t->cluster, err) != 0 ||
-        views_listen(&t->views, &t->options->views, err) != 0)
-        return -1;
-    return cluster_make_room(
-        j->workers + t->servers,
-        faults_max_workers(&j->faults, j->workers) + t->servers, err);
-}
-
 /* Without remote workers nothing is encrypted, so --insecure has no effect. */
 static void
 warn_of_no_use(const struct train *t)
@@ -287,22 +266,10 @@ warn_of_loss(const struct session_options *o, const struct job *j)
 int
 session_check(const struct session_options *o, struct train *t, struct err *err)
 {
-    static const struct watchdog_limits limits = WATCHDOG_LIMITS;
-
     if (cluster_init(&t->cluster, &o->run.cluster, &t->job, err) != 0 ||
-        emulate_check(&o->emulate, t->job.workers, err) != 0 ||
-        check_enough(&t->job, err) != 0 ||
-        servers_choose(&t->cluster, &t->job, &t->servers, err) != 0 ||
-        (!o->dry_run && check_system(t, err) != 0))
+        emulate_check(&o->emulate, t->job.workers, err) != 0)
         return -1;
-    if (t->cluster.no_address.code != ERR_OK)
-        fprintf(stderr, "ebsp: warning: %s\n", t->cluster.no_address.text);
-    workers_share_cpus(&t->cluster, &t->job);
-    if (job_open_policy(&t->job, &t->policy, err) != 0 ||
-        watchdog_start(&limits, err) != 0)
-        return -1;
-    return policy_fit_rehearse(&t->job, &t->policy, t->servers > 0,
-                               &t->has_peers, err);
+    return preflight_check(t, err);
 }
 
 void

@@ -28,16 +28,18 @@ void session_init(struct session_options *o, struct train *t,
 #define SESSION_CHILDREN 6
 void session_set_inputs(struct session_options *o, struct argp_state *state);
 /* Completes the overrides.  After a restart by Slurm or --supervise it sets
- * run.resume.  1: the run is complete already. */
+ * run.resume.  Returns 1 if the run is complete already. */
 int session_begin(struct session_options *o, struct err *err);
-/* The job.json to resume; free it with mem_free. */
+/* Returns the path of the job.json to resume; free it with mem_free. */
 char *session_find_job(const struct session_options *o, struct err *err);
-/* Checks hosts, resources and policy for t->job. */
+/* Applies the options about hosts to t->job, then runs the checks of
+ * run/preflight.h. */
 int session_check(const struct session_options *o, struct train *t,
                   struct err *err);
 /* Prints what a user should know before the start. */
 void session_announce(const struct session_options *o, const struct train *t);
-/* Releases both.  Ends the process by the signal that interrupted the run. */
+/* Releases o and t.  If a signal interrupted the run, it ends the process by
+ * that signal. */
 void session_end(struct session_options *o, struct train *t);
 
 #endif

@@ -3,6 +3,8 @@ libebsp_a_SOURCES += \
 	src/run/command.c \
 	src/run/coordinator_node.c src/run/coordinator_node.h \
 	src/run/output.c src/run/output.h \
+	src/run/preflight.c src/run/preflight.h \
+	src/run/prepare.c src/run/prepare.h \
 	src/run/progress.c src/run/progress.h \
 	src/run/requeue.c src/run/requeue.h \
 	src/run/servers.c src/run/servers.h \

@@ -19,6 +19,10 @@ struct train_session;
 
 /* Each may be NULL. */
 struct run_handlers {
+    /* A check before the run (preflight.h) has a line for the user. */
+    void (*on_note)(void *ctx, const char *line);
+    /* The data is open, and the run is about to start (prepare.h). */
+    void (*on_announce)(void *ctx, const struct train *t);
     void (*on_begin)(void *ctx, const char *run); /* the training begins */
     /* The run was successful.  summary: the text of summary.json. */
     void (*on_result)(void *ctx, const struct train *t, const char *run,

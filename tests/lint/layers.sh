@@ -43,7 +43,7 @@ fetch       base data
 predict     base nn data image table job
 export      base nn data image table job predict/model_signature.h
 check       base wire io nn data policy job launch cluster
-run         base wire io nn data policy job checkpoint rundir store coordinator launch sim metrics cluster check
+run         base wire io nn data policy job ledger/init_from.h checkpoint rundir store coordinator launch sim metrics cluster check
 cmd         base wire io nn codec image table data policy job ledger checkpoint rundir speed store coordinator worker launch sim experiment chaos report metrics cluster check run fetch predict export ebsp plugins
 main        base cmd nn/cpu/omp_places.h
 '

@@ -8,7 +8,7 @@
 #include "base/str.h"
 #include "cmd/cmd.h"
 #include "cmd/options/overrides.h"
-#include "cmd/plan.h"
+#include "cmd/print_layers.h"
 
 #include <errno.h>
 #include <stdbool.h>
@@ -79,7 +79,7 @@ print(const struct model *m, const struct timing *times)
     }
     if (m->job.graph) {
         putchar('\n');
-        plan_print_layers(stdout, m->job.graph);
+        print_layers(stdout, m->job.graph);
     }
     if (m->file || !m->job.graph)
         model_print_tensors(stdout, m);

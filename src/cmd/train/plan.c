@@ -1,50 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cmd/plan.h"
+#include "cmd/train/plan.h"
 
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "cmd/print_layers.h"
 #include "codec/codec.h"
 #include "launch/hosts.h"
 #include "nn/cpu/ways.h"
-
-#include <string.h>
-
-void
-plan_print_layers(FILE *to, const struct graph *g)
-{
-    const struct segtab *t = graph_get_segments(g);
-    char shape[64], count[32], flop[32], bytes[32];
-    size_t width = 5, n_frozen = 0;
-
-    for (size_t i = 0; i < graph_get_layers(g); i++) {
-        struct layer_info info;
-
-        graph_get_layer(g, i, &info);
-        if (strlen(info.name) > width)
-            width = strlen(info.name);
-    }
-    fprintf(to, "%-*s  %-21s  %-14s  %10s  %10s  %s\n", (int)width, "layer",
-            "type", "output", "parameters", "FLOP", "inputs");
-    for (size_t i = 0; i < graph_get_layers(g); i++) {
-        struct layer_info info;
-
-        graph_get_layer(g, i, &info);
-        fprintf(to, "%-*s  %-21s  %-14s  %10zu  %10s  %s\n", (int)width,
-                info.name, info.type, shape_text(&info.out, shape),
-                info.n_params, str_count(flop, info.flop), info.inputs);
-        n_frozen += info.frozen ? info.n_params : 0;
-    }
-    fprintf(to,
-            "\n%zu layers, %zu parameters (%s), %s in the flat vector, "
-            "%s FLOP forward per sample\n",
-            graph_get_layers(g), t->n_params,
-            str_count(count, (double)t->n_params),
-            str_bytes(bytes, (double)t->n_floats * sizeof(float)),
-            str_count(flop, graph_get_flop(g)));
-    if (n_frozen)
-        fprintf(to, "%zu parameters are frozen\n", n_frozen);
-}
 
 int
 plan_print_ways(FILE *to, const struct job *j, enum tuning_source source,
@@ -73,7 +36,7 @@ plan_print_ways(FILE *to, const struct job *j, enum tuning_source source,
     return r;
 }
 
-/* The most bytes of one push. */
+/* Returns the largest size of one push, in bytes. */
 static size_t
 push_bytes(const struct job *j)
 {
@@ -108,7 +71,8 @@ print_traffic(FILE *to, const struct job *j, bool has_peers)
 
 #define SHOWN_HOSTS 16
 
-/* "node-a:2, node-b:1": the workers of each host; of many hosts, the first. */
+/* Prints how many workers each host gets, as in "node-a:2, node-b:1".  A long
+ * list is cut short. */
 static int
 print_hosts(FILE *to, const struct hosts *h, uint32_t n, struct err *err)
 {
@@ -171,6 +135,6 @@ plan_print(FILE *to, const struct job *j, const struct dataset *d,
             j->progress == PROGRESS_UPDATES ? " that counts updates" : "");
     print_traffic(to, j, has_peers);
     fprintf(to, "seed        %llu\n\n", (unsigned long long)j->seed);
-    plan_print_layers(to, j->graph);
+    print_layers(to, j->graph);
     return 0;
 }

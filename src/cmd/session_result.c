@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cmd/train_result.h"
+#include "cmd/session_result.h"
 #include "base/buf.h"
 #include "base/str.h"
 #include "job/evaluate.h"
@@ -137,8 +137,8 @@ print(const struct train *t, const char *run, const json_t *summary,
 }
 
 void
-train_print_result(void *ctx, const struct train *t, const char *run,
-                   const struct buf *summary, const struct train_session *s)
+session_print_result(void *ctx, const struct train *t, const char *run,
+                     const struct buf *summary, const struct train_session *s)
 {
     struct json_doc doc = {0};
 
@@ -151,8 +151,8 @@ train_print_result(void *ctx, const struct train *t, const char *run,
 }
 
 void
-train_print_json(void *ctx, const struct train *t, const char *run,
-                 const struct buf *summary, const struct train_session *s)
+session_print_json(void *ctx, const struct train *t, const char *run,
+                   const struct buf *summary, const struct train_session *s)
 {
     (void)ctx;
     (void)t;

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cmd/print_layers.h"
+
+#include "base/str.h"
+#include "nn/graph.h"
+#include "nn/segment.h"
+
+#include <string.h>
+
+void
+print_layers(FILE *to, const struct graph *g)
+{
+    const struct segtab *t = graph_get_segments(g);
+    char shape[64], count[32], flop[32], bytes[32];
+    size_t width = 5, n_frozen = 0;
+
+    for (size_t i = 0; i < graph_get_layers(g); i++) {
+        struct layer_info info;
+
+        graph_get_layer(g, i, &info);
+        if (strlen(info.name) > width)
+            width = strlen(info.name);
+    }
+    fprintf(to, "%-*s  %-21s  %-14s  %10s  %10s  %s\n", (int)width, "layer",
+            "type", "output", "parameters", "FLOP", "inputs");
+    for (size_t i = 0; i < graph_get_layers(g); i++) {
+        struct layer_info info;
+
+        graph_get_layer(g, i, &info);
+        fprintf(to, "%-*s  %-21s  %-14s  %10zu  %10s  %s\n", (int)width,
+                info.name, info.type, shape_text(&info.out, shape),
+                info.n_params, str_count(flop, info.flop), info.inputs);
+        n_frozen += info.frozen ? info.n_params : 0;
+    }
+    fprintf(to,
+            "\n%zu layers, %zu parameters (%s), %s in the flat vector, "
+            "%s FLOP forward per sample\n",
+            graph_get_layers(g), t->n_params,
+            str_count(count, (double)t->n_params),
+            str_bytes(bytes, (double)t->n_floats * sizeof(float)),
+            str_count(flop, graph_get_flop(g)));
+    if (n_frozen)
+        fprintf(to, "%zu parameters are frozen\n", n_frozen);
+}
