@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ebsp export: a trained network in the formats of other programs. */
 #include "base/err.h"
+#include "base/log.h"
 #include "base/mem.h"
+#include "checkpoint/model.h"
 #include "cmd/cmd.h"
-#include "cmd/model.h"
 #include "data/formats/npz.h"
 #include "export/onnx.h"
 #include "export/pytorch.h"
@@ -84,11 +85,12 @@ static int
 run(int argc, char **argv, struct err *err)
 {
     struct options o = {.model = NULL};
+    struct log log = {.console = stderr, .console_level = LOG_WARN};
     struct model m;
     int r;
 
     if (cmd_parse(&argp, argc, argv, &o, err) != 0 ||
-        model_open_trained(&m, o.model, err) != 0)
+        model_open_trained(&m, o.model, &log, err) != 0)
         return -1;
     r = write_all(&o, &m, err);
     model_release(&m);

@@ -4,7 +4,6 @@ libebsp_a_SOURCES += \
 	src/cmd/data_open.c src/cmd/data_open.h \
 	src/cmd/export.c \
 	src/cmd/help.c \
-	src/cmd/model.c src/cmd/model.h \
 	src/cmd/predict.c \
 	src/cmd/print_json.c src/cmd/print_json.h \
 	src/cmd/print_layers.c src/cmd/print_layers.h \
@@ -18,7 +17,6 @@ libebsp_a_SOURCES += \
 	src/cmd/advise/advise.c src/cmd/advise/advise.h \
 	src/cmd/advise/print.c \
 	src/cmd/bench/bench.c src/cmd/bench/bench.h \
-	src/cmd/bench/memory.c src/cmd/bench/memory.h \
 	src/cmd/bench/print.c \
 	src/cmd/bench/report.c \
 	src/cmd/bench/sync.c src/cmd/bench/sync.h \
@@ -40,8 +38,6 @@ libebsp_a_SOURCES += \
 	src/cmd/data/data.c src/cmd/data/data.h \
 	src/cmd/data/fetch.c \
 	src/cmd/data/list.c \
-	src/cmd/data/named.c src/cmd/data/named.h \
-	src/cmd/data/sheet.c \
 	src/cmd/data/show.c src/cmd/data/show.h \
 	src/cmd/data/verify.c \
 	src/cmd/data/where.c \

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ebsp predict: what a trained network says about photos, rows and arrays. */
 #include "base/err.h"
+#include "base/log.h"
 #include "base/os/machine.h"
+#include "checkpoint/model.h"
 #include "cmd/cmd.h"
-#include "cmd/model.h"
 #include "cmd/options/numbers.h"
 #include "predict/print.h"
 
@@ -108,11 +109,12 @@ static int
 run(int argc, char **argv, struct err *err)
 {
     struct options o = {.threads = machine_count_cpus(), .top = 1};
+    struct log log = {.console = stderr, .console_level = LOG_WARN};
     struct model m;
     int r;
 
     if (cmd_parse(&argp, argc, argv, &o, err) != 0 ||
-        model_open_trained(&m, o.model, err) != 0)
+        model_open_trained(&m, o.model, &log, err) != 0)
         return -1;
     r = answer_all(&o, &m, err);
     model_release(&m);

@@ -7,6 +7,7 @@ libebsp_a_SOURCES += \
 	src/experiment/folder.c \
 	src/experiment/live.c \
 	src/experiment/live_curve.c src/experiment/live_curve.h \
+	src/experiment/memory_bound.c src/experiment/memory_bound.h \
 	src/experiment/pool.c src/experiment/pool.h \
 	src/experiment/profile.c \
 	src/experiment/profile_check.c \

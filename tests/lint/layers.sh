@@ -23,7 +23,7 @@ image       base
 data        base nn image table
 policy      base ebsp
 speed       base table plugins
-job         base nn codec data policy speed io/link.h wire/frame.h ebsp
+job         base nn codec data policy speed io/link.h table/foreign.h wire/frame.h ebsp
 rundir      base data job
 store       base wire nn
 checkpoint  base nn policy job rundir store wire/frame.h

@@ -20,7 +20,7 @@ struct advise {
     int signal;         /* that interrupted it, or 0 */
 };
 
-/* advise_print.c */
+/* print.c */
 void advise_print(FILE *to, const struct advise *a);
 int advise_print_json(const struct advise *a, struct err *err);
 

@@ -23,11 +23,11 @@ struct bench_options {
     struct overrides overrides;
 };
 
-/* bench_report.c: runs all missing cells, with progress, and prints the
+/* report.c: runs all missing cells, with progress, and prints the
  * results. */
 int bench_report(struct bench *b, const struct bench_options *o,
                  struct err *err);
-/* bench_print.c: prints bench.json as tables. */
+/* print.c: prints bench.json as tables. */
 void bench_print(FILE *to, const json_t *bench);
 
 #endif

@@ -8,9 +8,9 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
-#include "cmd/bench/memory.h"
 #include "cmd/cmd.h"
 #include "cmd/options/numbers.h"
+#include "experiment/memory_bound.h"
 #include "rundir/events_read.h"
 
 #include <errno.h>
@@ -244,11 +244,11 @@ run(int argc, char **argv, struct err *err)
     } else {
         /* Measure the bound before and after: other processes may use the
          * machine. */
-        if (memory_measure(&before, o.params, (unsigned)o.workers, 5, err) ==
-                0 &&
+        if (memory_bound_measure(&before, o.params, (unsigned)o.workers, 5,
+                                 err) == 0 &&
             measure(&o, dir, s, &n, err) == 0 &&
-            memory_measure(&after, o.params, (unsigned)o.workers, 5, err) ==
-                0) {
+            memory_bound_measure(&after, o.params, (unsigned)o.workers, 5,
+                                 err) == 0) {
             before.workers_s = (before.workers_s + after.workers_s) / 2;
             before.server_s = (before.server_s + after.server_s) / 2;
             print(&o, s, n, &before);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Shared by the files of ebsp chaos: chaos.c reads the command line,
- * chaos_run.c runs the job and prints. */
+ * run.c runs the job and prints. */
 #ifndef EBSP_CMD_CHAOS_CHAOS_H
 #define EBSP_CMD_CHAOS_CHAOS_H
 

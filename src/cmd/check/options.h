@@ -25,7 +25,7 @@ struct check_options {
 int check_machines(struct check *c, const struct check_options *o,
                    struct err *err);
 
-/* check_report.c, check_json.c */
+/* report.c, json.c */
 void check_print(FILE *to, const struct check *c);
 int check_print_json(const struct check *c, struct err *err);
 

@@ -208,7 +208,7 @@ answer(int argc, char **argv, size_t head)
 
 /* ebsp complete words WORD...: a whole command line, the last word at the
  * cursor.
- * ebsp complete line LINE TEXT: from bash, see complete_line.c. */
+ * ebsp complete line LINE TEXT: from bash, see line.c. */
 static int
 run(int argc, char **argv, struct err *err)
 {

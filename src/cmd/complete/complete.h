@@ -26,21 +26,21 @@ void complete_offer(struct completion *c, const char *text, const char *about);
 /* Completes only the part behind the last comma, or other separator. */
 void complete_behind(struct completion *c, char separator);
 
-/* complete_kind.c: offers values of an option or argument that --help calls
+/* kind.c: offers values of an option or argument that --help calls
  * `name`: "JOB", "off|quick|full", "SCENARIO,...". */
 void complete_kind(struct completion *c, const char *name);
-/* complete_usage.c: offers values of the argument behind n others.  usage:
+/* usage.c: offers values of the argument behind n others.  usage:
  * the forms of the subcommand's arguments, one a line. */
 void complete_argument(struct completion *c, const char *usage,
                        const char *const *before, size_t n);
-/* complete_policy.c: offers "ssp", "ssp:staleness=3", "./my.so";
+/* policy.c: offers "ssp", "ssp:staleness=3", "./my.so";
  * complete_policies takes a list with commas. */
 void complete_policy(struct completion *c);
 void complete_policies(struct completion *c);
-/* complete_set.c: offers "optimizer.lr=0.1". */
+/* set.c: offers "optimizer.lr=0.1". */
 void complete_set(struct completion *c);
 
-/* complete_line.c: a command line of bash up to the cursor, split into
+/* line.c: a command line of bash up to the cursor, split into
  * words. */
 struct complete_line {
     char **word;

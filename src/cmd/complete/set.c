@@ -16,7 +16,7 @@
 
 /* Keys whose values the schema describes only as text. */
 static const struct {
-    const char *key, *kind; /* as in complete_kind.c */
+    const char *key, *kind; /* as in kind.c */
 } texts[] = {
     {"compress", "CODEC"},
     {"data_dir", "DIR"},

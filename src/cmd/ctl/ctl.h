@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Shared by ctl.c (requests) and ctl_status.c (printing). */
+/* Shared by ctl.c (requests) and status.c (printing). */
 #ifndef EBSP_CMD_CTL_CTL_H
 #define EBSP_CMD_CTL_CTL_H
 

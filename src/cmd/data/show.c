@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "cmd/data/data.h"
 #include "cmd/print_json.h"
+#include "data/contact_sheet.h"
 #include "predict/cifar_names.h"
 
 #include <math.h>
@@ -307,13 +308,14 @@ cmd_data_show(const struct data_args *args, struct err *err)
 {
     struct shown s = {.sheet = args->sheet};
     struct overrides set = args->set;
-    int r = named_data_open(&s.data, args->name[0], &set, err);
+    int r = named_data_open(&s.data, args->name[0], set.v, set.n, err);
 
     overrides_release(&set);
     if (r == 0)
         r = count(&s, err);
     if (r == 0 && args->sheet)
-        r = shown_write_sheet(&s, args->sheet, err);
+        r = contact_sheet_write(s.data.set, s.n_classes, s.n_of_class,
+                                args->sheet, err);
     if (r == 0 && args->json)
         r = print_document(&s, err);
     else if (r == 0)

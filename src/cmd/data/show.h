@@ -4,8 +4,8 @@
 #define EBSP_CMD_DATA_SHOW_H
 
 #include "base/str.h"
-#include "cmd/data/named.h"
 #include "data/row_code.h"
+#include "job/named_data.h"
 
 struct shown {
     struct named_data data;
@@ -16,27 +16,22 @@ struct shown {
     struct row_code code; /* of a table */
 };
 
-/* The class's name, or its number in `room`. */
+/* Returns the name of a class, or its number written into `room`. */
 const char *shown_class(const struct shown *s, int64_t class,
                         char room[STR_SHOWN]);
 
-/* ---- data_columns.c ---- */
+/* ---- columns.c ---- */
 
-/* What was decided about each column of a table. */
+/* Prints what was decided about each column of a table. */
 void shown_print_columns(const struct shown *s);
 json_t *shown_columns_json(const struct shown *s);
-/* A row as it was in the table: "size 1.5, place Wald". */
+/* Prints a sample as it was in the table: "size 1.5, place Wald". */
 void shown_print_row(const struct shown *s, const float *x);
-/* Its values by the names of their columns. */
+/* Returns the values of a sample by the names of their columns. */
 json_t *shown_row_json(const struct shown *s, const float *x);
-/* The number that the label was. */
+/* Returns a regression target in the unit of the table. */
 double shown_target(const struct shown *s, const float *target);
 const char *shown_target_text(const struct shown *s, const float *target,
                               char to[32]);
-
-/* ---- data_sheet.c ---- */
-
-/* Writes samples of each class as a PNG file, a row for each. */
-int shown_write_sheet(const struct shown *s, const char *path, struct err *err);
 
 #endif

@@ -2,12 +2,13 @@
 /* ebsp eval: computes loss and accuracy of a trained model on its test data. */
 #include "base/err.h"
 #include "base/json.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "checkpoint/model.h"
 #include "cmd/cmd.h"
 #include "cmd/data_open.h"
 #include "cmd/eval/classes.h"
-#include "cmd/model.h"
 #include "cmd/options/numbers.h"
 #include "cmd/print_json.h"
 #include "job/evaluate.h"
@@ -259,11 +260,12 @@ static int
 run(int argc, char **argv, struct err *err)
 {
     struct options o = {.threads = 1};
+    struct log log = {.console = stderr, .console_level = LOG_WARN};
     struct model m;
     int r;
 
     if (cmd_parse(&argp, argc, argv, &o, err) != 0 ||
-        model_open_trained(&m, o.path, err) != 0)
+        model_open_trained(&m, o.path, &log, err) != 0)
         return -1;
     r = evaluate(&o, &m, err);
     model_release(&m);

@@ -4,6 +4,7 @@
 #include "cmd/inspect/inspect.h"
 #include "base/err.h"
 #include "base/fs.h"
+#include "base/log.h"
 #include "base/os/installed.h"
 #include "base/str.h"
 #include "cmd/cmd.h"
@@ -64,6 +65,35 @@ static const struct argp argp = {
            "\vSee ebsp-inspect(1).",
 };
 
+const char *const inspect_kind_names[] = {"weight", "bias", "statistic"};
+
+/* Prints name, kind, shape, norm and range of each tensor. */
+static void
+print_tensors(FILE *to, const struct model *m)
+{
+    const struct segtab *t = job_get_segments(&m->job);
+
+    fprintf(to, "\n%-32s %-10s %-18s", "tensor", "kind", "shape");
+    if (m->params)
+        fprintf(to, " %12s %12s %12s", "norm", "least", "greatest");
+    fputc('\n', to);
+    for (size_t i = 0; i < t->n; i++) {
+        const struct segment *s = &t->seg[i];
+        struct tensor_range r = model_get_range(m, s);
+        char shape[64] = "", name[STR_SHOWN];
+        size_t len = 0;
+
+        for (int d = 0; d < s->n_dims; d++)
+            len += (size_t)snprintf(shape + len, sizeof shape - len, "%s%lld",
+                                    d ? "x" : "", (long long)s->dim[d]);
+        fprintf(to, "%-32s %-10s %-18s", str_show(name, s->name),
+                inspect_kind_names[s->kind], shape);
+        if (m->params)
+            fprintf(to, " %12.5g %12.5g %12.5g", r.norm, r.least, r.greatest);
+        fputc('\n', to);
+    }
+}
+
 static void
 print(const struct model *m, const struct timing *times)
 {
@@ -82,14 +112,16 @@ print(const struct model *m, const struct timing *times)
         print_layers(stdout, m->job.graph);
     }
     if (m->file || !m->job.graph)
-        model_print_tensors(stdout, m);
+        print_tensors(stdout, m);
 }
 
 static int
 open_model(struct model *m, const char *path, const struct overrides *o,
            struct err *err)
 {
-    if (model_open(m, path, o, err) == 0)
+    struct log log = {.console = stderr, .console_level = LOG_WARN};
+
+    if (model_open(m, path, o->v, o->n, &log, err) == 0)
         return 0;
     if (err->code == ERR_SYS && !fs_exists(path) && errno == ENOENT) {
         err_clear(err);

@@ -45,7 +45,7 @@ tensors_json(const struct model *m)
 
         json_array_append_new(
             all, json_pack("{s:s, s:s, s:o, s:o?, s:o?, s:o?}", "name", s->name,
-                           "kind", model_kind_names[s->kind], "shape",
+                           "kind", inspect_kind_names[s->kind], "shape",
                            shape_json(s->dim, s->n_dims), "norm",
                            json_real(r.norm), "least", json_real(r.least),
                            "greatest", json_real(r.greatest)));

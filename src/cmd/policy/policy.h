@@ -24,7 +24,7 @@ int policy_check(const struct policy_args *args, struct err *err);
 int policy_new(const struct policy_args *args, struct err *err);
 
 /* The lines of a new plugin, ended by NULL, with the placeholders of
- * policy_new.c. */
+ * new.c. */
 extern const char *const policy_template[];
 extern const char *const policy_readme[];
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Shared by simulate.c (options) and simulate_run.c. */
+/* Shared by simulate.c (options) and run.c. */
 #ifndef EBSP_CMD_SIMULATE_SIMULATE_H
 #define EBSP_CMD_SIMULATE_SIMULATE_H
 

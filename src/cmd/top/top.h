@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ebsp top:
  *  top.c         options; the loop
- *  top_ask.c     reads the events of a run and queries its coordinator
- *  top_view.c    turns these into a view (pure)
- *  top_table.c   turns the view into lines of text (pure)
- *  top_screen.c  draws lines on a terminal; the only file that uses ncurses */
+ *  ask.c     reads the events of a run and queries its coordinator
+ *  view.c    turns these into a view (pure)
+ *  table.c   turns the view into lines of text (pure)
+ *  screen.c  draws lines on a terminal; the only file that uses ncurses */
 #ifndef EBSP_CMD_TOP_TOP_H
 #define EBSP_CMD_TOP_TOP_H
 
@@ -17,7 +17,7 @@
 
 struct err;
 
-/* ---- top_ask.c ----------------------------------------------------------- */
+/* ---- ask.c --------------------------------------------------------------- */
 
 enum top_life {
     TOP_ALIVE,
@@ -44,7 +44,7 @@ void top_source_close(struct top_source *s);
  * coordinator. */
 int top_source_update(struct top_source *s, int64_t budget_ns, struct err *err);
 
-/* ---- top_view.c ---------------------------------------------------------- */
+/* ---- view.c -------------------------------------------------------------- */
 
 /* Sums at an earlier time; the view shows the increase since then. */
 struct top_past {
@@ -115,7 +115,7 @@ void top_view_release(struct top_view *v);
  * last.  Equal rows are sorted by rank. */
 void top_view_sort(struct top_view *v, enum top_column by, bool reverse);
 
-/* ---- top_table.c --------------------------------------------------------- */
+/* ---- table.c ------------------------------------------------------------- */
 
 #define TOP_LINE 512
 
@@ -135,7 +135,7 @@ void top_page_release(struct top_page *p);
 const char *top_decimal(char to[32], double x, int digits, double factor,
                         const char *unit);
 
-/* ---- top_screen.c -------------------------------------------------------- */
+/* ---- screen.c ------------------------------------------------------------ */
 
 enum top_key {
     TOP_KEY_NONE, /* timeout, or the window was resized */

@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cmd/model.h"
+#include "checkpoint/model.h"
 
 #include "base/err.h"
 #include "base/fs.h"
-#include "base/log.h"
 #include "base/mem.h"
 #include "base/os/installed.h"
-#include "base/str.h"
 #include "base/vec.h"
 #include "checkpoint/checkpoint.h"
 #include "job/share.h"
@@ -53,8 +51,8 @@ has_file(const char *dir, const char *name)
     return has;
 }
 
-/* True for a job file and for the name of an installed job.  A run or
- * checkpoint of the same name comes first, other folders do not. */
+/* Sets *is for a job file and for the name of an installed job.  A run or
+ * checkpoint of the same name takes precedence; other folders do not. */
 static int
 is_job(const char *path, bool *is, struct err *err)
 {
@@ -73,13 +71,12 @@ is_job(const char *path, bool *is, struct err *err)
 }
 
 static int
-open_trained(struct model *m, const char *path, struct err *err)
+open_trained(struct model *m, const char *path, struct log *log,
+             struct err *err)
 {
-    struct log log = {.console = stderr, .console_level = LOG_WARN};
-
     if (!fs_exists(path))
         return err_errno(err, "%s", path);
-    m->file = fs_is_dir(path) ? checkpoint_find_model(path, &log, err)
+    m->file = fs_is_dir(path) ? checkpoint_find_model(path, log, err)
                               : mem_strdup(path);
     if (m->file && open_file(m, err) == 0)
         return 0;
@@ -88,8 +85,8 @@ open_trained(struct model *m, const char *path, struct err *err)
 }
 
 int
-model_open(struct model *m, const char *path, const struct overrides *o,
-           struct err *err)
+model_open(struct model *m, const char *path, const struct job_override *o,
+           size_t n, struct log *log, struct err *err)
 {
     bool job;
 
@@ -97,12 +94,12 @@ model_open(struct model *m, const char *path, const struct overrides *o,
     if (is_job(path, &job, err) != 0)
         return -1;
     if (job)
-        return job_load_any(&m->job, path, o->v, o->n, err);
-    if (o->n > 0 && fs_exists(path))
+        return job_load_any(&m->job, path, o, n, err);
+    if (n > 0 && fs_exists(path))
         return err_set(err, ERR_USAGE,
                        "%s: %s changes a job file, not what has been trained",
-                       path, o->v[0].origin);
-    return open_trained(m, path, err);
+                       path, o[0].origin);
+    return open_trained(m, path, log, err);
 }
 
 static int
@@ -116,7 +113,8 @@ need_graph(struct model *m, struct err *err)
 }
 
 int
-model_open_trained(struct model *m, const char *path, struct err *err)
+model_open_trained(struct model *m, const char *path, struct log *log,
+                   struct err *err)
 {
     bool job;
 
@@ -124,7 +122,7 @@ model_open_trained(struct model *m, const char *path, struct err *err)
     if (is_job(path, &job, err) != 0)
         return -1;
     if (!job)
-        return open_trained(m, path, err) == 0 ? need_graph(m, err) : -1;
+        return open_trained(m, path, log, err) == 0 ? need_graph(m, err) : -1;
     return err_set(err, ERR_CONFIG,
                    "%s: %s; expected a run, checkpoint or model file", path,
                    ends_with(path, ".json") || !fs_exists(path) ||
@@ -141,8 +139,6 @@ model_release(struct model *m)
     mem_free(m->params);
     memset(m, 0, sizeof *m);
 }
-
-const char *const model_kind_names[] = {"weight", "bias", "statistic"};
 
 struct tensor_range
 model_get_range(const struct model *m, const struct segment *s)
@@ -161,30 +157,4 @@ model_get_range(const struct model *m, const struct segment *s)
         r.greatest = v[k] > r.greatest ? v[k] : r.greatest;
     }
     return r;
-}
-
-void
-model_print_tensors(FILE *to, const struct model *m)
-{
-    const struct segtab *t = job_get_segments(&m->job);
-
-    fprintf(to, "\n%-32s %-10s %-18s", "tensor", "kind", "shape");
-    if (m->params)
-        fprintf(to, " %12s %12s %12s", "norm", "least", "greatest");
-    fputc('\n', to);
-    for (size_t i = 0; i < t->n; i++) {
-        const struct segment *s = &t->seg[i];
-        struct tensor_range r = model_get_range(m, s);
-        char shape[64] = "", name[STR_SHOWN];
-        size_t len = 0;
-
-        for (int d = 0; d < s->n_dims; d++)
-            len += (size_t)snprintf(shape + len, sizeof shape - len, "%s%lld",
-                                    d ? "x" : "", (long long)s->dim[d]);
-        fprintf(to, "%-32s %-10s %-18s", str_show(name, s->name),
-                model_kind_names[s->kind], shape);
-        if (m->params)
-            fprintf(to, " %12.5g %12.5g %12.5g", r.norm, r.least, r.greatest);
-        fputc('\n', to);
-    }
 }

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Samples as a picture, for `ebsp data show -o`. */
+#include "data/contact_sheet.h"
+
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
-#include "cmd/data/show.h"
+#include "data/dataset.h"
 #include "image/image.h"
 
 #include <math.h>
@@ -17,16 +18,17 @@
 #define GAP       2
 #define COLUMNS   16
 
-struct sheet {
+struct contact_sheet {
     struct image image;
     const struct dataset *d;
-    int channels, height, width, times; /* of a sample; how much larger */
+    int channels, height, width; /* the shape of a sample */
+    int times;                   /* the factor by which samples are enlarged */
     int rows, columns;
-    double least, greatest; /* of float32 samples: black and white */
+    double least, greatest; /* the values drawn as black and white */
 };
 
 static double
-value_at(const struct sheet *s, size_t sample, size_t i)
+value_at(const struct contact_sheet *s, size_t sample, size_t i)
 {
     size_t at = sample * shape_count(&s->d->shape) + i;
 
@@ -35,7 +37,7 @@ value_at(const struct sheet *s, size_t sample, size_t i)
 }
 
 static void
-find_range(struct sheet *s, const size_t *place, size_t n)
+find_range(struct contact_sheet *s, const size_t *place, size_t n)
 {
     s->least = s->d->type == DATA_U8 ? 0 : INFINITY;
     s->greatest = s->d->type == DATA_U8 ? 255 : -INFINITY;
@@ -48,7 +50,7 @@ find_range(struct sheet *s, const size_t *place, size_t n)
 }
 
 static void
-draw(const struct sheet *s, size_t sample, int row, int column)
+draw(const struct contact_sheet *s, size_t sample, int row, int column)
 {
     int side = s->times, x0 = column * (s->width * side + GAP);
     int y0 = row * (s->height * side + GAP);
@@ -71,10 +73,10 @@ draw(const struct sheet *s, size_t sample, int row, int column)
             }
 }
 
-/* The first samples of each class; those that are not there are beyond the last
- * one. */
+/* Fills the places of the grid with the indices of the first samples of each
+ * class.  A place that stays empty gets an index past the last sample. */
 static void
-choose(const struct sheet *s, size_t *place)
+choose(const struct contact_sheet *s, size_t *place)
 {
     const struct data_split *from = &s->d->train;
     int *found = mem_alloc((size_t)s->rows, sizeof *found);
@@ -94,7 +96,8 @@ choose(const struct sheet *s, size_t *place)
 }
 
 static int
-lay_out(struct sheet *s, const struct shown *from, struct err *err)
+lay_out(struct contact_sheet *s, int64_t n_classes, const uint64_t *n_of_class,
+        struct err *err)
 {
     const struct shape *shape = &s->d->shape;
     uint64_t most = 0;
@@ -114,15 +117,14 @@ lay_out(struct sheet *s, const struct shown *from, struct err *err)
     s->columns = s->columns < 1         ? 1
                  : s->columns > COLUMNS ? COLUMNS
                                         : s->columns;
-    s->rows = from->n_classes > MAX_ROWS || from->n_classes == 0
-                  ? MAX_ROWS
-                  : (int)from->n_classes;
-    for (int64_t i = 0; i < s->rows && i < from->n_classes; i++)
-        if (from->n_of_class[i] > most)
-            most = from->n_of_class[i];
+    s->rows =
+        n_classes > MAX_ROWS || n_classes == 0 ? MAX_ROWS : (int)n_classes;
+    for (int64_t i = 0; i < s->rows && i < n_classes; i++)
+        if (n_of_class[i] > most)
+            most = n_of_class[i];
     if (most > 0 && most < (uint64_t)s->columns)
         s->columns = (int)most;
-    while (s->rows > 1 && from->n_classes == 0 &&
+    while (s->rows > 1 && n_classes == 0 &&
            (size_t)((s->rows - 1) * s->columns) >= s->d->train.n)
         s->rows--;
     s->image.width = s->columns * (s->width * s->times + GAP) - GAP;
@@ -131,14 +133,16 @@ lay_out(struct sheet *s, const struct shown *from, struct err *err)
 }
 
 int
-shown_write_sheet(const struct shown *from, const char *path, struct err *err)
+contact_sheet_write(const struct dataset *d, int64_t n_classes,
+                    const uint64_t *n_of_class, const char *path,
+                    struct err *err)
 {
-    struct sheet s = {.d = from->data.set};
+    struct contact_sheet s = {.d = d};
     struct buf png = BUF_INIT((size_t)1 << 30);
     size_t *place, n;
     int r;
 
-    if (lay_out(&s, from, err) != 0)
+    if (lay_out(&s, n_classes, n_of_class, err) != 0)
         return -1;
     n = (size_t)(s.rows * s.columns);
     place = mem_alloc(n, sizeof *place);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cmd/bench/memory.h"
+#include "experiment/memory_bound.h"
 
 #include "base/clock.h"
 #include "base/err.h"
@@ -84,8 +84,8 @@ allocate(struct bound *b, struct err *err)
 }
 
 int
-memory_measure(struct memory_bound *to, size_t n_floats, unsigned n_workers,
-               unsigned rounds, struct err *err)
+memory_bound_measure(struct memory_bound *to, size_t n_floats,
+                     unsigned n_workers, unsigned rounds, struct err *err)
 {
     struct bound b = {.n_floats = n_floats,
                       .n_blocks = (n_floats + BLOCK - 1) / BLOCK,

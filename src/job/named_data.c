@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cmd/data/named.h"
+#include "job/named_data.h"
 
 #include "base/buf.h"
 #include "base/compose.h"
@@ -12,17 +12,24 @@
 #include "data/catalogue.h"
 #include "data/formats/npy_samples.h"
 #include "data/sets.h"
+#include "job/job.h"
 #include "table/foreign.h"
 
 #include <string.h>
 
-#define KNOWN       1000 /* samples of a .npy file that are read */
-#define MAX_CLASSES 256  /* of idx */
+#define MAX_READ    1000 /* samples of a .npy file that are read */
+#define MAX_CLASSES 256  /* labels of the idx format are bytes */
+
+/* The overrides that the user has given. */
+struct settings {
+    const struct job_override *v;
+    size_t n;
+};
 
 /* ---- jobs ---------------------------------------------------------------- */
 
 static int
-open_job(struct named_data *d, const char *path, const struct overrides *set,
+open_job(struct named_data *d, const char *path, const struct settings *set,
          struct err *err)
 {
     const struct shape *input;
@@ -36,7 +43,8 @@ open_job(struct named_data *d, const char *path, const struct overrides *set,
         at = jcur_key(&root, "data");
         d->set = dataset_open(&at, j.data_dir, j.dir, j.seed, err);
     }
-    /* 784 numbers may be an image */
+    /* The samples take the shape of the network's input: 784 numbers may be an
+     * image. */
     input = graph_get_input(j.graph);
     if (d->set && shape_count(input) == shape_count(&d->set->shape))
         d->set->shape = *input;
@@ -46,7 +54,8 @@ open_job(struct named_data *d, const char *path, const struct overrides *set,
 
 /* ---- files and folders --------------------------------------------------- */
 
-/* What a file or a folder with such a file is. */
+/* Names of files that show the type of the data, or of the folder that holds
+ * them. */
 static const struct sign {
     const char *name, *type;
 } signs[] = {
@@ -83,10 +92,10 @@ find_type(const char *path, bool is_dir)
                                                                         : "csv";
 }
 
-/* As in a job with only this; key: "path", or another one that names it. */
+/* Opens the data of the job {"data": {"type": type, key: path}}. */
 static int
 open_data_as(struct named_data *d, const char *type, const char *key,
-             const char *path, const struct overrides *set, struct err *err)
+             const char *path, const struct settings *set, struct err *err)
 {
     struct buf text = BUF_INIT(JSON_MAX_BYTES);
     json_t *job =
@@ -94,7 +103,7 @@ open_data_as(struct named_data *d, const char *type, const char *key,
     struct json_doc doc = {0};
     int r;
 
-    if (!strcmp(type, "idx")) /* the labels show how many there are */
+    if (!strcmp(type, "idx")) /* the labels will show the real number */
         (void)json_object_set_new(json_object_get(job, "data"), "classes",
                                   json_integer(MAX_CLASSES));
     r = job ? json_dump(job, 0, &text, err) : err_nomem(err);
@@ -117,12 +126,13 @@ open_data_as(struct named_data *d, const char *type, const char *key,
 
 static int
 open_data(struct named_data *d, const char *type, const char *path,
-          const struct overrides *set, struct err *err)
+          const struct settings *set, struct err *err)
 {
     return open_data_as(d, type, "path", path, set, err);
 }
 
-/* Samples without labels; only some of them are read. */
+/* Reads the first samples of an array without labels; *n is the number of all.
+ */
 static int
 read_array(struct dataset *d, struct input *in, size_t *n, struct err *err)
 {
@@ -137,7 +147,7 @@ read_array(struct dataset *d, struct input *in, size_t *n, struct err *err)
         return -1;
     d->type = npy_samples_type(&h);
     *n = (size_t)h.dim[0];
-    d->train.n = *n < KNOWN ? *n : KNOWN;
+    d->train.n = *n < MAX_READ ? *n : MAX_READ;
     k = shape_count(&d->shape) * (d->type == DATA_U8 ? 1 : sizeof(float));
     d->memory = mem_alloc_aligned(d->train.n * k);
     to = mem_alloc(*n, sizeof *to);
@@ -185,7 +195,7 @@ is_raw(const char *path)
 }
 
 static int
-open_file(struct named_data *d, const char *path, const struct overrides *set,
+open_file(struct named_data *d, const char *path, const struct settings *set,
           struct err *err)
 {
     char head[FOREIGN_HEAD + 1] = "";
@@ -209,7 +219,8 @@ open_file(struct named_data *d, const char *path, const struct overrides *set,
     return open_data(d, find_type(path, false), path, set, err);
 }
 
-/* One of several files stands for its folder. */
+/* Returns the existing path for a name, or NULL.  One file of a data set that
+ * has several stands for its folder. */
 static char *
 find_path(const char *name)
 {
@@ -229,8 +240,8 @@ find_path(const char *name)
 /* ---- names --------------------------------------------------------------- */
 
 static int
-open_by_name(struct named_data *d, const char *name,
-             const struct overrides *set, struct err *err)
+open_by_name(struct named_data *d, const char *name, const struct settings *set,
+             struct err *err)
 {
     char *job = NULL;
     int r;
@@ -252,8 +263,9 @@ open_by_name(struct named_data *d, const char *name,
 
 int
 named_data_open(struct named_data *d, const char *name,
-                const struct overrides *set, struct err *err)
+                const struct job_override *o, size_t n, struct err *err)
 {
+    const struct settings set = {o, n};
     char *path = find_path(name), *run;
     int r;
 
@@ -262,13 +274,13 @@ named_data_open(struct named_data *d, const char *name,
         path = sets_find(name, NULL);
     run = path && fs_is_dir(path) ? fs_join(path, "job.json") : NULL;
     if (!path)
-        r = open_by_name(d, name, set, err);
+        r = open_by_name(d, name, &set, err);
     else if (run && fs_exists(run))
-        r = open_job(d, run, set, err);
+        r = open_job(d, run, &set, err);
     else if (run)
-        r = open_data(d, find_type(path, true), path, set, err);
+        r = open_data(d, find_type(path, true), path, &set, err);
     else
-        r = open_file(d, path, set, err);
+        r = open_file(d, path, &set, err);
     mem_free(run);
     mem_free(path);
     if (r != 0)
