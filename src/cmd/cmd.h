@@ -62,8 +62,9 @@ int cmd_parse(const struct argp *argp, int argc, char **argv, void *input,
 error_t cmd_argument(int key, char *arg, struct argp_state *state,
                      const char **to, const char *what);
 
-/* The same for a job.  When it is missing the message ends with a command
- * that works from an empty folder: this subcommand followed by `example`. */
+/* Parses the one argument of a subcommand that takes a job.  When it is
+ * missing, the message ends with a command that works from an empty folder:
+ * this subcommand followed by `example`. */
 error_t cmd_job(int key, char *arg, struct argp_state *state, const char **to,
                 const char *example);
 void cmd_no_job(const struct argp_state *state, const char *example);

@@ -91,11 +91,11 @@ read_time(struct table_cell cell, char decimal, const char *where,
     return wrong ? fail_field(where, field, cell, wrong, err) : 0;
 }
 
-/* Positions of the columns: by the names in a header, or these three in
- * order. */
+/* The positions of worker, previous_push and last_push.  A header gives them;
+ * without one, a row has just these three, in this order. */
 struct columns {
     size_t at[3];
-    size_t n; /* in a row */
+    size_t n; /* cells in a row */
     bool is_named;
     char decimal; /* the mark of their numbers */
 };
@@ -195,7 +195,8 @@ compare_entries(const void *va, const void *vb)
     return a->line < b->line ? -1 : a->line > b->line;
 }
 
-/* Sorts a copy, as the entries keep the order of the file. */
+/* Refuses a worker that occurs twice.  It sorts a copy, because the entries
+ * keep the order of the file. */
 static int
 check_unique(const struct pushes *p, const struct entry *entries,
              struct err *err)

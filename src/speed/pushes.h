@@ -28,7 +28,8 @@ struct pushes {
 #define PUSHES_MAX_BYTES  ((size_t)256 << 20)
 #define PUSHES_TIME_CHARS 48
 
-/* `path` "-" is standard input.  Malformed lines are ERR_CONFIG. */
+/* Reads a file, or standard input if `path` is "-".  Malformed lines are
+ * ERR_CONFIG. */
 int pushes_load(struct pushes *p, const char *path, struct err *err);
 int pushes_parse(struct pushes *p, const char *name, const char *text,
                  size_t len, struct err *err);

@@ -66,7 +66,7 @@ struct speeds {
  * or ERR_CONFIG for a file that cannot be read or parsed. */
 int speeds_parse(struct speeds *s, uint32_t n, const char *spec, uint64_t seed,
                  struct err *err);
-/* The same for one worker, from a SPEED without WHO. */
+/* Sets the speed of one worker, from a SPEED without WHO. */
 int speeds_parse_one(struct speeds *s, uint32_t worker, const char *speed,
                      uint64_t seed, struct err *err);
 /* Copies a spec, with each trace(FILE), looked for in `dir` (NULL: refused),

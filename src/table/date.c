@@ -95,7 +95,7 @@ to_days(int year, int month, int day, double *v)
     return true;
 }
 
-/* Of English and German months; three letters are enough. */
+/* Looks up the English or German name of a month; three letters are enough. */
 static int
 find_month(const char *s, size_t n)
 {

@@ -12,10 +12,10 @@
 
 #include <string.h>
 
-/* A column below the first row. */
+/* What the rows below the first one show about a column. */
 struct look_column {
-    uint32_t n_filled, n_values; /* not empty; of these, numbers and dates */
-    bool repeats_first;          /* has the text of the first row again */
+    uint32_t n_filled, n_values; /* cells with text; with numbers or dates */
+    bool repeats_first;          /* a cell repeats the text of the first row */
     /* Lines of cells that prove their decimal mark, and of one that can mean
      * two numbers; 0: none. */
     uint32_t point, comma, doubtful;
@@ -133,8 +133,9 @@ has_known_name(const struct dialect *d, const struct row *r)
     return false;
 }
 
-/* A text above numbers is a name.  Without numbers, names are those that no row
- * below has again. */
+/* True if the first row is a header.  A text above numbers is a name.  In a
+ * table without numbers, the first row is a header if no row below repeats one
+ * of its cells. */
 static bool
 is_header(const struct dialect *d, const struct look *l, const struct row *r)
 {
@@ -181,8 +182,8 @@ refuse_doubt(const struct look *l, size_t column, struct err *err)
                    l->name, c->doubtful, column + 1, shown);
 }
 
-/* One number that proves its mark tells about all.  Without one, points are
- * decimal where commas separate cells. */
+/* One number that proves its decimal mark decides for all.  Without such a
+ * number, points are decimal if commas or bars separate the cells. */
 static int
 find_decimal(struct dialect *d, const struct look *l, struct err *err)
 {

@@ -55,8 +55,8 @@ has_gap(const struct table_cell *c, const char *gap)
     return memmem(c->s, c->n, gap, strlen(gap));
 }
 
-/* Shares of cells below the first row that are numbers or dates, of rows with a
- * text that has blanks, and of rows in which two blanks follow each other. */
+/* The fractions of cells below the first row that are numbers or dates, of rows
+ * with a text that contains blanks, and of rows with two blanks in a row. */
 struct blanks {
     double values, texts, gaps;
 };
@@ -93,8 +93,9 @@ count_blanks(const struct split *s, const struct text *t, struct blanks *b,
     return r;
 }
 
-/* Blanks are in texts and dates, too.  They separate cells where that makes
- * mostly numbers of what was texts; beside tabs, if they align columns. */
+/* Texts and dates contain blanks, too.  So blanks count as the separator only
+ * if splitting at them turns texts into mostly numbers.  They replace tabs only
+ * if they also align the columns. */
 static int
 try_blanks(struct split *best, const struct text *t, struct err *err)
 {
@@ -116,8 +117,9 @@ try_blanks(struct split *best, const struct text *t, struct err *err)
 
 /* ---- all ----------------------------------------------------------------- */
 
-/* The one that gives most rows the same number of cells, and the first of
- * these, because a comma may be in numbers and a bar in words. */
+/* Chooses the separator that gives the most rows the same number of cells.  In
+ * a tie the earlier one in `usual` wins, because numbers may contain commas and
+ * words may contain bars. */
 int
 separator_find(char *separator, size_t *width, const char *text,
                const char *end, bool is_all, struct err *err)

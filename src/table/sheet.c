@@ -12,13 +12,13 @@
 #include <string.h>
 #include <strings.h>
 
-#define HEAD ((size_t)1 << 20) /* what the dialect is found out from */
+#define HEAD ((size_t)1 << 20) /* bytes read to detect the dialect */
 
 struct sheet {
     struct feed feed;
     struct dialect dialect;
     uint32_t line;   /* of the next row, from 1 */
-    bool is_row_bad; /* the last one had too many cells or too few */
+    bool is_row_bad; /* the last row had too many or too few cells */
     struct row row;
     char **column; /* names */
 };
@@ -65,7 +65,7 @@ refuse_width(const struct sheet *s, uint32_t line, struct err *err)
                    str_escape(shown, sizeof shown, c->s, c->n));
 }
 
-/* Cells behind the last column are nothing when they are empty. */
+/* True if the row has all columns, and only empty cells after them. */
 static bool
 fits(const struct sheet *s)
 {
@@ -75,7 +75,7 @@ fits(const struct sheet *s)
     return s->row.n >= s->dialect.width;
 }
 
-/* "# end", as numpy.savetxt writes it. */
+/* True for a footer such as "# end", which numpy.savetxt writes. */
 static bool
 is_remark(const struct sheet *s)
 {
@@ -147,7 +147,8 @@ add_name(struct sheet *s, size_t i, const struct table_cell *c, struct err *err)
     return name ? 0 : err_nomem(err);
 }
 
-/* R writes no name above the numbers of rows. */
+/* Reads or makes up the names of the columns.  R writes no name above its
+ * column of row numbers. */
 static int
 read_names(struct sheet *s, struct err *err)
 {

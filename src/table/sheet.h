@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tables of data as people and spreadsheets save them, read from front to back:
- * rows of any number, each with the same columns, in the memory of a few rows.
+/* Reads tables of data as people and spreadsheets save them, from front to
+ * back.  All rows have the same columns, and only a few are in memory at a
+ * time.
  *
- * Encoding, separator, decimal mark, titles above the table and whether its
- * first row has the names are found out from its beginning (charset.h,
- * dialect.h). Empty rows are left out.  Small tables of other kinds, with
- * comments and without names, are read by loose.h. */
+ * The beginning of the table shows its encoding, separator, decimal mark,
+ * titles and whether it has a header (charset.h, dialect.h).  Empty rows are
+ * skipped. loose.h opens small tables with comments and rows of different
+ * lengths. */
 #ifndef EBSP_TABLE_SHEET_H
 #define EBSP_TABLE_SHEET_H
 
@@ -15,9 +16,9 @@
 
 struct err;
 
-/* Where the bytes come from: up to n of them; fewer only at the end.  A live
- * source, such as a terminal, gives those that have come, and none at the end:
- * each of its rows is there as soon as its line is complete. */
+/* The source of the bytes.  `read` gives n bytes, and fewer only at the end.  A
+ * live source, such as a terminal, gives those that have arrived, and none at
+ * the end, so that a row can be read as soon as its line is complete. */
 struct sheet_source {
     int (*read)(void *ctx, void *to, size_t n, size_t *got, struct err *err);
     void *ctx;
@@ -26,25 +27,28 @@ struct sheet_source {
 
 struct sheet;
 
-/* What d says is not looked for.  `name` is for messages and stays the
- * caller's. ERR_CONFIG with NAME:LINE for everything wrong with the text. */
+/* Detects the parts of the dialect that d (may be NULL) leaves unknown.  `name`
+ * is borrowed for messages.  Errors in the text are ERR_CONFIG with NAME:LINE.
+ */
 struct sheet *sheet_open(const char *name, struct sheet_source source,
                          const struct dialect *d, struct err *err);
 void sheet_close(struct sheet *s);
 
 const struct dialect *sheet_get_dialect(const struct sheet *s);
 enum charset_kind sheet_get_charset(const struct sheet *s);
-/* The name of a column, never empty, and no other's: "column 3" where it has
- * none, "x (2)" for the second x. */
+/* Returns the name of a column, which is unique and never empty: "column 3" if
+ * the table gives none, "x (2)" for the second x. */
 const char *sheet_get_name(const struct sheet *s, size_t column);
-/* The column with this name, however its accents are composed, or else the only
- * one that has it in other letter case; dialect.width: there is none. */
+/* Returns the column with exactly this name, or else the only one whose name
+ * differs just in letter case or in the composition of accents.  Returns
+ * dialect.width if there is none. */
 size_t sheet_find(const struct sheet *s, const char *name);
-/* The next row, of dialect.width cells, valid until the following call; *line:
- * where it is.  1, 0 at the end, -1. */
+/* Reads the next row: dialect.width cells, which are valid until the next call,
+ * and its line.  Returns 1, 0 at the end, or -1. */
 int sheet_next(struct sheet *s, const struct table_cell **cells, uint32_t *line,
                struct err *err);
-/* After -1: is only this row wrong, so that the next one can be read? */
+/* After sheet_next has failed: true if only that row was wrong, so that the
+ * next one can be read. */
 bool sheet_goes_on(const struct sheet *s);
 /* Can the next row be had without waiting for a live source? */
 bool sheet_is_ready(const struct sheet *s);

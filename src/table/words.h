@@ -18,11 +18,11 @@ struct words {
 
 uint64_t words_hash(const char *s, size_t n);
 void words_release(struct words *w);
-/* Number of the word, -1: it is not there. */
+/* Returns the index of a word, or -1 if it is not in the set. */
 int words_find(const struct words *w, const char *s, size_t n);
-/* The same; a new word is added.  -1: no memory. */
+/* Returns the index of a word, and adds it if it is new; -1: no memory. */
 int words_add(struct words *w, const char *s, size_t n, struct err *err);
-/* By their bytes, or with `by_value` whole numbers by their values. */
+/* Sorts the words by their bytes, or with `by_value` as whole numbers. */
 void words_sort(struct words *w, int by_value);
 
 #endif

@@ -13,7 +13,7 @@ void cmd_count(struct argp_state *state, const char *option, const char *arg,
                uint64_t min, uint64_t max, uint64_t *to);
 void cmd_real(struct argp_state *state, const char *option, const char *arg,
               enum number_unit unit, double min, double max, double *to);
-/* The same for a number above 0. */
+/* Reads the value of an option as a number above 0 and up to `max`. */
 void cmd_positive(struct argp_state *state, const char *option, const char *arg,
                   enum number_unit unit, double max, double *to);
 

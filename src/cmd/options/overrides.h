@@ -20,22 +20,23 @@ struct overrides {
  * run_argp: further options, for subcommands that take the job for one run:
  * number of workers, policy, seed, end of the run, lost workers. */
 extern const struct argp job_argp, run_argp;
-/* The same without those that are a program's own business. */
+/* The variants for "ebsp run" lack the options that a program decides itself.
+ */
 extern const struct argp program_job_argp, program_run_argp;
 
 /* --FLAG=VALUE sets a key; the value is checked with the job. */
 int overrides_flag(struct overrides *o, const char *key, const char *flag,
                    const char *value);
-/* The same for a time, with a unit or in seconds. */
+/* --FLAG=VALUE sets a key to a time, given with a unit or in seconds. */
 int overrides_seconds(struct overrides *o, const char *key, const char *flag,
                       const char *value);
-/* The same with a given text of the origin; copies all strings. */
+/* Sets a key; messages name `origin` as the cause.  Copies all strings. */
 int overrides_add(struct overrides *o, const char *key, const char *value,
                   const char *origin);
 /* --set KEY.PATH=VALUE */
 int overrides_set(struct overrides *o, const char *arg,
                   struct argp_state *state);
-/* Forgets those of a key; false: there was none. */
+/* Removes the overrides of a key; returns false if there was none. */
 bool overrides_drop(struct overrides *o, const char *key);
 void overrides_release(struct overrides *o);
 
