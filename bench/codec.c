@@ -118,12 +118,10 @@ main(int argc, char **argv)
     struct bench b = {.seconds = 1};
     struct err err = ERR_INIT;
     uint64_t n = 10000000;
-    int status, bad = 0;
+    int status, bad = argc % 2 == 0; /* an option lacks its value */
 
     for (int i = 1; i < argc && !bad; i += 2) {
-        if (i + 1 == argc)
-            bad = 1;
-        else if (!strcmp(argv[i], "--params"))
+        if (!strcmp(argv[i], "--params"))
             bad = !str_u64(argv[i + 1], &n) || n < 1 || n > 1000000000;
         else if (!strcmp(argv[i], "--seconds"))
             bad = !str_f64(argv[i + 1], &b.seconds);

@@ -207,7 +207,7 @@ main(int argc, char **argv)
         else if (!strcmp(argv[i], "--exact"))
             how.exact = true;
         else if (i + 1 == argc)
-            bad = 1;
+            bad = 1; /* NOLINT(bugprone-branch-clone): the value is missing */
         else if (!strcmp(argv[i], "--threads"))
             bad = !str_u64(argv[++i], &threads) || threads < 1 || threads > 999;
         else if (!strcmp(argv[i], "--batch"))

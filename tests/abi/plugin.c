@@ -176,7 +176,7 @@ on_event(void *self, const struct ebsp_event *e)
 #ifdef FAULT_WAITS_FOR_EVER
         return wake_later(p);
 #else
-        return 0;
+        break;
 #endif
     default:
 #ifdef FAULT_KNOWS_EVERYTHING
@@ -185,6 +185,7 @@ on_event(void *self, const struct ebsp_event *e)
         return 0;
 #endif
     }
+    return 0;
 }
 
 #ifdef FAULT_BOUND

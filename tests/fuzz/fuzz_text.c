@@ -19,10 +19,9 @@ LLVMFuzzerTestOneInput(const unsigned char *data, size_t n)
     if (text_decode(&b, "text", &err) != 0) {
         if (strncmp(err.text, "text:", 5) != 0)
             abort();
-    } else if (strlen(b.data) != b.len || strchr(b.data, '\r')) {
-        abort();
-    } else if (text_check_utf8(b.data, b.len, "text", &err) != 0 &&
-               strncmp(err.text, "text:", 5) != 0) {
+    } else if (strlen(b.data) != b.len || strchr(b.data, '\r') ||
+               (text_check_utf8(b.data, b.len, "text", &err) != 0 &&
+                strncmp(err.text, "text:", 5) != 0)) {
         abort();
     }
     buf_release(&b);

@@ -61,6 +61,7 @@ must(int32_t r)
 static float *
 pushed(int tensor)
 {
+    /* NOLINTNEXTLINE(*.NullDereference): ebsp_open has filled `memory`. */
     return memory.push + memory.offset[tensor];
 }
 

@@ -73,6 +73,10 @@ nap(void)
     errno = saved;
 }
 
+/* The functions below replace those of the C library, whose parameters have
+ * reserved names; PARAMETERS comes with its parentheses.
+ * NOLINTBEGIN(readability-inconsistent-*,bugprone-macro-parentheses) */
+
 /* TYPE NAME PARAMETERS as the C library has it, called with ARGUMENTS. */
 #define NAPPING(type, name, parameters, arguments)                             \
     __attribute__((visibility("default"))) type name parameters                \
@@ -112,3 +116,4 @@ NAPPING(int, kill, (pid_t pid, int number), (pid, number))
 NAPPING(pid_t, fork, (void), ())
 NAPPING(pid_t, waitpid, (pid_t pid, int *status, int flags),
         (pid, status, flags))
+/* NOLINTEND(readability-inconsistent-*,bugprone-macro-parentheses) */

@@ -7,6 +7,8 @@
 #include "data/assign.h"
 #include "tap.h"
 
+#include <math.h>
+
 #define SCHEDULES   4000
 #define MAX_OUT     64
 #define MAX_SAMPLES 200
@@ -481,7 +483,8 @@ shards(void)
     ok(skew(&s, label) < 0.15, "and mixed");
     shards_release(&s);
     c.kind = ASSIGN_DIRICHLET;
-    for (c.alpha = 0.001; c.alpha < 2e5; c.alpha *= 100) {
+    for (int power = -3; power <= 5; power += 2) {
+        c.alpha = pow(10, power);
         ok(shards_init(&s, &c, 8, label, N, 10, 1, &e) == 0 &&
                is_partition(&s, N),
            "dirichlet(%g): each sample in one shard, none empty", c.alpha);

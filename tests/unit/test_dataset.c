@@ -246,9 +246,11 @@ bad_idx_is_refused(void)
     put_gz("x", x, 22);
     refused(IDX_TRAIN, "DIR/mnist/../x: size 2139062143 of dimension 1 at byte "
                        "8, expected 1 to 1048576");
+    /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): three sizes */
     memcpy(x + 4, "\x7f\xff\xff\xff\0\x0f\xff\xff\0\x0f\xff\xff", 12);
     put_gz("x", x, 22);
     refused(IDX_TRAIN, "DIR/mnist/../x: too large: at most 64 GiB");
+    /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): three sizes */
     memcpy(x + 4, "\0\x0f\xff\xff\0\0\0\x40\0\0\0\x40", 12);
     put_gz("x", x, 22);
     refused(IDX_TRAIN,

@@ -70,8 +70,8 @@ struct watch {
 
 #define VIOLATED(...) err_set(err, ERR_FAIL, __VA_ARGS__)
 #define EACH(x, t)                                                             \
-    for (struct worker *x = (t)->w; x < (t)->w + MAX_WORKERS; x++)             \
-        if (x->is_member)
+    for (struct worker * (x) = (t)->w; (x) < (t)->w + MAX_WORKERS; (x)++)      \
+        if ((x)->is_member)
 
 static uint32_t
 get_least(struct watch *t)

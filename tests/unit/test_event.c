@@ -24,7 +24,7 @@ static void
 values(void)
 {
     struct json_doc doc;
-    struct event e;
+    struct event e = {0};
 
     is_int(read_line(&e, &doc,
                      "{\"t\":1.5,\"event\":\"push\",\"rank\":3,\"base\":7,"

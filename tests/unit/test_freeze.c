@@ -224,7 +224,8 @@ frozen(const char *freeze)
              "{'input': [3, 14, 14], 'layers': [" NORMED "], 'freeze': %s}",
              freeze);
     for (char *c = job; *c; c++)
-        *c = *c == '\'' ? '"' : *c;
+        if (*c == '\'')
+            *c = '"';
     if (json_doc_parse(&d, "j", job, strlen(job), &e) != 0)
         die(e.text);
     root = jcur_root(&d);

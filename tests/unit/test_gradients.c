@@ -61,7 +61,7 @@ aim(double *d, const double *like, const struct segment *s, struct rng *rng)
     double norm = like ? length(like, s) : 0;
 
     for (size_t i = s->offset; i < s->offset + s->count; i++)
-        d[i] = norm > 0 ? like[i] : rng_normal(rng);
+        d[i] = like && norm > 0 ? like[i] : rng_normal(rng);
     norm = length(d, s);
     for (size_t i = s->offset; i < s->offset + s->count; i++)
         d[i] /= norm;

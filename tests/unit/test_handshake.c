@@ -228,7 +228,6 @@ test_deadline(void)
     /* One byte every now and then does not buy time. */
     peer = bare_connect(&w);
     bare_make_hello(&peer, &hello);
-    t = clock_now_ns();
     for (size_t i = 0; i < hello.len && w.n_refused < 2; i++) {
         int64_t next = clock_now_ns() + NS_PER_S / 200;
 

@@ -302,7 +302,7 @@ test_argument(void)
     unlink(name);
     r = hosts_parse(&h, name, &e);
     is_int(r != 0 && e.code == ERR_CONFIG, 1, "one that is not there: error");
-    r = chdir("/");
+    is_int(chdir("/"), 0, "in the root folder");
     is_str(show(&h, hosts_parse(&h, "tmp,b", &e), &e), "tmp 1, b 1",
            "a folder of that name is no file");
 }

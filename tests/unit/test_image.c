@@ -242,7 +242,7 @@ test_damaged(void)
             char kept = b.data[n % b.n];
 
             if (n >= b.n)
-                b.data[n - b.n] ^= (char)(1 << n % 8);
+                b.data[n - b.n] = (char)(kept ^ 1 << n % 8);
             if (image_decode(&m, b.data, n < b.n ? n : b.n, 8, &err) == 0)
                 image_release(&m);
             else if (err.code == ERR_CONFIG && !m.rgb)
@@ -275,7 +275,8 @@ test_huge(void)
     struct bytes b = save(&p, picture_put_jpeg);
     char *size = memmem(b.data, b.n, "\xff\xc0\0\x11\x08", 5);
 
-    if (ok(size != NULL, "the head of a frame")) {
+    ok(size != NULL, "the head of a frame");
+    if (size) {
         memset(size + 5, 0x7f, 4);
         refuses(b.data, b.n, "too many pixels");
     }

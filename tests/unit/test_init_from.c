@@ -78,7 +78,8 @@ take(float v[64])
                  notes.text.data ? notes.text.data : "");
     buf_release(&notes.text);
     for (char *c = said; *c; c++)
-        *c = *c == '\n' ? ';' : *c;
+        if (*c == '\n')
+            *c = ';';
     return said;
 }
 

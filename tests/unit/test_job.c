@@ -31,7 +31,7 @@ defaults_and_origins(void)
 {
     struct err e = ERR_INIT;
     struct buf b = BUF_INIT(JSON_MAX_BYTES);
-    struct job j, again;
+    struct job j, again = {0};
 
     if (!ok(job_parse(&j, "t.json", ".", text, sizeof text - 1, &e) == 0,
             "job %s", e.text))

@@ -460,10 +460,10 @@ dropout_keeps_the_mean(uint64_t seed)
     b = rig_batch(&g);
     net_step(g.net, &b, g.params, g.grads, NULL, &res, NULL);
     for (size_t i = 0; i < 4000; i++)
-        largest = fmax(largest, fabs(g.grads[i]));
+        largest = fmax(largest, fabsf(g.grads[i]));
     for (size_t i = 0; i < 4000; i++) {
         kept += g.grads[i] != 0;
-        wrong += g.grads[i] != 0 && fabs(g.grads[i]) < 0.999 * largest;
+        wrong += g.grads[i] != 0 && fabsf(g.grads[i]) < 0.999 * largest;
     }
     /* deviation of the share: sqrt(0.3 * 0.7 / 4000) = 0.007 */
     ok(fabs(kept / 4000 - 0.7) < 0.03, "dropout keeps %.3f of 0.7",

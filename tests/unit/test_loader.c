@@ -244,8 +244,10 @@ parts_are_enlarged(void)
     struct pixel_map m;
 
     for (int i = 0; i < PLANE; i++) {
-        image[i] = (float)(i % SIDE);
-        image[PLANE + i] = (float)(i / SIDE);
+        int column = i % SIDE, row = i / SIDE;
+
+        image[i] = (float)column;
+        image[PLANE + i] = (float)row;
     }
     pixel_map_init(&m, &d, &a, NULL);
     for (uint64_t key = 0; key < TRIES; key++) {

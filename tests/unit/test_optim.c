@@ -175,7 +175,7 @@ every_optimizer_follows_its_formula(uint64_t seed)
         for (size_t i = 0; i < table.n_floats; i++) {
             worst = fmax(worst, fabs(p[i] - ref.p[i]));
             if (!in_a_segment(i))
-                gaps += fabs(p[i]);
+                gaps += fabsf(p[i]);
         }
         ok(worst < 2e-5, "its updates, off by %.1e", worst);
         ok(gaps == 0, "gaps stay zero");
@@ -316,7 +316,7 @@ clipping_bounds_the_gradient(uint64_t seed)
     ok(fabs(optim_norm(&table, p) - 0.25) < 1e-6,
        "an update has the norm of the clipped gradient: %.8f",
        optim_norm(&table, p));
-    ok(fabs(p[496] - 0.1f * g[496]) < 1e-7, "statistics are not clipped");
+    ok(fabsf(p[496] - 0.1f * g[496]) < 1e-7, "statistics are not clipped");
     memset(p, 0, sizeof p);
     fill(&r, g, 0.001);
     before = optim_norm(&table, g);
@@ -336,7 +336,7 @@ clipping_bounds_the_gradient(uint64_t seed)
     optim_update(o, p, g, 1);
     ok(isnan(p[5]) && p[6] == 0.5f, "nor by clip_value");
     for (size_t i = 7; i < 427; i++)
-        largest = fmax(largest, fabs(p[i]));
+        largest = fmax(largest, fabsf(p[i]));
     ok(largest == 0.5, "clip_value bounds each element");
     optim_free(o);
 }

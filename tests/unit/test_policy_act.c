@@ -528,7 +528,8 @@ options_and_randomness(void)
     s.lib.numbers = numbers;
     s.lib.p.n_options = 2;
     s.config.seed = 3;
-    script_open(&s);
+    if (script_open(&s) != 0 || !s.lent)
+        abort();
     is_str(s.lent->option_text(s.lent->ctx, "mode"), "last", "a word");
     ok(s.lent->option_number(s.lent->ctx, "rate") == 0.5, "a number");
     is_str(s.lent->option_text(s.lent->ctx, "rate"), "0.50", "as text");

@@ -83,7 +83,8 @@ test_shared(struct dataset *d, const struct dataset *copy)
     is_same(copy, d);
     is_int(serialized_share(d, &err), 0, "once");
     e = serialized_attach(dup(d->shared.fd), d->hash, &err);
-    if (ok(e, "attached: %s", err.text)) {
+    ok(e, "attached: %s", err.text);
+    if (e) {
         is_same(copy, e);
         ok(e->memory != d->memory, "seen from elsewhere");
     }
@@ -110,7 +111,8 @@ test_same(const char *json, const char *what)
         return;
     write_blob(d, &b);
     e = serialized_open(path, d->hash, &err);
-    if (ok(e, "comes back: %s", err.text)) {
+    ok(e, "comes back: %s", err.text);
+    if (e) {
         is_same(d, e);
         test_shared(d, e);
     }

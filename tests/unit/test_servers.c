@@ -319,7 +319,7 @@ messages_survive(struct rng *r)
     struct buf b = BUF_INIT(FRAME_MAX_BODY), again = BUF_INIT(FRAME_MAX_BODY);
     struct err e = ERR_INIT;
 
-    for (uint16_t type = MSG_SERVE; type <= MSG_OPEN; type++) {
+    for (uint16_t type = MSG_SERVE; type <= (uint16_t)MSG_OPEN; type++) {
         int shorter = 0, odd = 0;
         size_t n;
         char *copy;
@@ -338,7 +338,7 @@ messages_survive(struct rng *r)
             free(copy);
         }
         ok(shorter == 0, "%s: nothing shorter", msg_name(type));
-        for (int i = 0; i < 2000; i++) {
+        for (int i = 0; n > 0 && i < 2000; i++) {
             copy = malloc(n);
             memcpy(copy, b.data, n);
             for (size_t k = 1 + rng_below(r, 3); k > 0; k--)

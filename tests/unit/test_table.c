@@ -64,7 +64,7 @@ read_all(const char *text, size_t n)
 }
 
 #define reads(text, want, what)                                                \
-    is_str(read_all(text, sizeof text - 1), want, what)
+    is_str(read_all(text, sizeof(text) - 1), want, what)
 
 static void
 dialects(void)

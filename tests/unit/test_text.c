@@ -32,7 +32,7 @@ decode(const char *bytes, size_t n)
 }
 
 #define reads(bytes, want, what)                                               \
-    is_str(decode(bytes, sizeof bytes - 1), want, what)
+    is_str(decode(bytes, sizeof(bytes) - 1), want, what)
 
 static void
 marks(void)

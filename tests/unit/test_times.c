@@ -151,7 +151,7 @@ main(void)
         size_t n = 0;
 
         for (const char *p = cases[i].text; *p && n < sizeof name - 1; p++)
-            name[n++] = *p == '\n' ? '/' : *p == '#' ? '~' : *p;
+            name[n++] = (char)(*p == '\n' ? '/' : *p == '#' ? '~' : *p);
         name[n] = '\0';
         is_str(read(cases[i].text), cases[i].is, name);
     }
