@@ -17,7 +17,8 @@ noinst_LIBRARIES = libebsp.a
 check_PROGRAMS =
 check_DATA =
 TESTS =
-EXTRA_DIST = README.md NEWS HACKING.md LICENSE SECURITY.md quickstart
+EXTRA_DIST = README.md NEWS HACKING.md LICENSE SECURITY.md quickstart \
+	.clang-format .clang-tidy
 CLEANFILES =
 BUILT_SOURCES =
 

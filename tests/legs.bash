@@ -4,6 +4,7 @@
 #
 #   legs_into FOLDER                  where logs go
 #   leg NAME FOLDER COMMAND...        as many as there are
+#   legs_of COMMAND...                those of another script that counts so
 #   legs_end                          the slowest tests, then "N passed, N failed";
 #                                     status 1 when any failed
 
@@ -29,7 +30,7 @@ explain() {
 # times_of TEST NAME: a line "SECONDS NAME: CASE" for each case that BATS has
 # timed in TEST.log, else one line "SECONDS NAME" for the whole test.
 times_of() {
-    awk -v name="$2" '
+    { cat "$1.log" "$1.trs" 2>/dev/null || true; } | awk -v name="$2" '
         /^(not )?ok / && match($0, / in [0-9]+ms/) {
             seconds = substr($0, RSTART + 4, RLENGTH - 6) / 1000
             $0 = substr($0, 1, RSTART - 1)
@@ -37,8 +38,7 @@ times_of() {
             printf "%6.1f %s: %s\n", seconds, name, $0
             cases++
         }
-        $1 == ":seconds:" && !cases { printf "%6.1f %s\n", $2, name }' \
-        "$1.log" "$1.trs"
+        $1 == ":seconds:" && !cases { printf "%6.1f %s\n", $2, name }'
 }
 
 # tally FOLDER: adds up the results below it, shows what failed.
@@ -86,6 +86,25 @@ leg() {
         failed=$((failed + 1))
         echo "--- exit status $status; the end of $log:"
         tail -n 40 "$log"
+    fi
+}
+
+# legs_of COMMAND...: its last line is a count like that of legs_end, which is
+# added up instead of printed.  A command that fails without a failed result is
+# one failed check; exit status 77 means "skipped".
+legs_of() {
+    local count='^([0-9]+) passed, ([0-9]+) failed(, ([0-9]+) skipped)?$'
+    local log=$logs/${1##*/}.log status=0
+    "$@" | tee "$log" | sed -uE "/$count/d" || status=${PIPESTATUS[0]}
+    if [[ $(tail -n 1 "$log") =~ $count ]]; then
+        passed=$((passed + BASH_REMATCH[1]))
+        failed=$((failed + BASH_REMATCH[2]))
+        skipped=$((skipped + ${BASH_REMATCH[4]:-0}))
+        ((status == 0 || status == 77 || BASH_REMATCH[2])) ||
+            failed=$((failed + 1))
+    else
+        echo "--- exit status $status without a count of results"
+        failed=$((failed + 1))
     fi
 }
 

@@ -2,7 +2,8 @@
 # `make check` runs everything in TESTS; each line below that adds a test says
 # all there is to know about it.
 TEST_EXTENSIONS = .bats .sh
-TESTS += $(UNIT_TESTS) $(NN_TESTS_AGAIN) $(FUZZERS) $(SYSTEM_TESTS)
+TESTS += $(UNIT_TESTS) $(NN_TESTS_AGAIN) $(FUZZERS) $(BATS_TESTS) \
+	tests/lint/layers.sh
 check_PROGRAMS += $(UNIT_TESTS) $(FUZZERS)
 
 # A unit test is one source file named like its program.
@@ -10,9 +11,8 @@ UNIT_TESTS =
 # A fuzz target is tests/fuzz/fuzz_NAME.c with LLVMFuzzerTestOneInput; its
 # corpus is tests/fuzz/corpus/NAME/.  Without libFuzzer replay.c is its main().
 FUZZERS =
-# End-to-end tests.  Those tagged "heavy" run in the plain build only.
+# End-to-end tests; tests/bats/tagged explains their tags.
 BATS_TESTS =
-SYSTEM_TESTS = $(BATS_TESTS) tests/lint/layers.sh
 
 # base
 UNIT_TESTS += tests/unit/test_base tests/unit/test_adaptive_timeout tests/unit/test_json \
@@ -281,15 +281,15 @@ BATS_TESTS += tests/bats/rogue.bats tests/bats/rogue-silence.bats \
 EXTRA_DIST += tests/tools/rogue.bash
 
 LINT_TESTS = \
+	tests/lint/tidy.sh tests/lint/cppcheck.sh tests/lint/shell.sh \
+	tests/lint/python.sh tests/lint/headers.sh tests/lint/selftest.sh \
 	tests/lint/layers.sh tests/lint/text.sh tests/lint/banned.sh \
-	tests/lint/headers.sh tests/lint/format.sh tests/lint/shell.sh \
-	tests/lint/cppcheck.sh tests/lint/dist.sh tests/lint/selftest.sh \
-	tests/lint/python.sh
-TIDY_TESTS = tests/lint/tidy.sh
+	tests/lint/format.sh tests/lint/dist.sh
 
-EXTRA_DIST += $(BATS_TESTS) $(LINT_TESTS) $(TIDY_TESTS) \
+EXTRA_DIST += $(BATS_TESTS) $(LINT_TESTS) \
 	tests/unit/tap.h tests/fuzz/corpus tests/timed tests/variant tests/suppressions \
-	tests/lint/lint.bash tests/lint/analyzer.h tests/bats/ebsp.bash tests/bats/run-bats
+	tests/lint/lint.bash tests/lint/analyzer.h tests/bats/ebsp.bash \
+	tests/bats/run-bats tests/bats/tagged tests/.clang-tidy
 
 if FUZZING
 LDADD = $(FUZZ_ENGINE) $(LIBEBSP)
@@ -314,7 +314,8 @@ SH_LOG_COMPILER = bash
 SUPPRESSIONS = $(abs_top_srcdir)/tests/suppressions
 AM_TESTS_ENVIRONMENT = \
 	EBSP_SRCDIR='$(abs_top_srcdir)' EBSP_BUILDDIR='$(abs_top_builddir)' \
-	EBSP='$(abs_top_builddir)/ebsp$(EXEEXT)' CC='$(CC)' \
+	EBSP='$(abs_top_builddir)/ebsp$(EXEEXT)' \
+	CC='$(filter-out ccache,$(CC))' \
 	EBSP_SHARED="$${EBSP_SHARED:-$(abs_top_srcdir)/../shared}" \
 	NN_TESTS='$(NN_TESTS)' \
 	OMP_WAIT_POLICY="$${OMP_WAIT_POLICY:-passive}" \
@@ -333,18 +334,19 @@ UNIT_PART = `test -n '$(EBSP_BATS_TAGS)' || echo $(NN_TESTS_AGAIN)` \
 	$(UNIT_TESTS) $(FUZZERS)
 check-unit:
 	$(MAKE) check TEST_SUITE_LOG=check-unit.log TESTS="$(UNIT_PART)"
-check-quick:
-	$(MAKE) check TEST_SUITE_LOG=check-quick.log \
-		TESTS='$(QUICK_TESTS) $(UNIT_TESTS) $(FUZZERS)'
-check-bats:
-	$(MAKE) check TEST_SUITE_LOG=check-bats.log \
-		TESTS='$(LONG_TESTS) $(filter-out $(LONG_TESTS),$(BATS_TESTS))'
-# The main commands on one machine.  Together with the unit tests they must stay
-# below two minutes on two cores.
+
+# The main commands on one machine, and the tests that a new option, key or event
+# must be added to.  Together with the unit tests they must stay below two minutes
+# on two cores.
 QUICK_TESTS = tests/bats/cli.bats tests/bats/train.bats tests/bats/stored.bats \
 	tests/bats/resume.bats tests/bats/predict.bats tests/bats/manual.bats \
 	tests/bats/policy.bats tests/bats/saved.bats tests/bats/simulate.bats \
-	tests/bats/table.bats tests/bats/hosts.bats tests/lint/layers.sh
+	tests/bats/table.bats tests/bats/hosts.bats tests/bats/complete.bats \
+	tests/bats/run-manual.bats tests/lint/layers.sh
+check-quick:
+	$(MAKE) check TEST_SUITE_LOG=check-quick.log \
+		TESTS='$(QUICK_TESTS) $(UNIT_TESTS) $(FUZZERS)'
+
 # Long tests begin first, so that none of them runs alone at the end.
 LONG_TESTS = tests/bats/chaos.bats tests/bats/ssh.bats tests/bats/torch.bats \
 	tests/bats/job-manual.bats tests/bats/rogue.bats \
@@ -352,41 +354,54 @@ LONG_TESTS = tests/bats/chaos.bats tests/bats/ssh.bats tests/bats/torch.bats \
 	tests/bats/cuts.bats tests/bats/strangers.bats \
 	tests/bats/rogue-silence.bats
 LONG_TESTS += $(PYTHON_TESTS)
-# Tests that compare times have the machine for themselves.
-ALONE_TESTS = tests/bats/reality.bats tests/bats/many.bats
+BATS_IN_ORDER = $(LONG_TESTS) $(filter-out $(LONG_TESTS),$(BATS_TESTS))
+
+# Runs the end-to-end cases that $tags and EBSP_BATS_TAGS both select.
+CHECK_TAGGED = tags=$$tags$${EBSP_BATS_TAGS:+,$$EBSP_BATS_TAGS} && \
+	files=`cd $(srcdir) && tests/bats/tagged "$$tags" $(BATS_IN_ORDER)` && \
+	EBSP_BATS_TAGS=$$tags $(MAKE) check TEST_SUITE_LOG=$@.log TESTS="$$files"
+check-together:
+	+tags='!alone,!slow' && $(CHECK_TAGGED)
+check-alone:
+	+tags=alone && $(CHECK_TAGGED) -j1
+check-slow:
+	+tags=slow && $(CHECK_TAGGED)
 check-system:
 	status=0; \
-	$(MAKE) check TESTS='$(LONG_TESTS) $(filter-out \
-		$(LONG_TESTS) $(ALONE_TESTS),$(SYSTEM_TESTS))' \
-		TEST_SUITE_LOG=check-system.log || status=$$?; \
-	$(MAKE) -j1 check TESTS='$(ALONE_TESTS)' \
-		TEST_SUITE_LOG=check-alone.log || status=$$?; \
+	$(MAKE) check-together || status=$$?; \
+	$(MAKE) check-alone || status=$$?; \
 	exit $$status
+check-live:
+	EBSP_BATS_TAGS=live $(MAKE) check-system
 
 # Lints look at the source only, so nothing is built for them.
 lint:
 	rm -f lint.log $(LINT_TESTS:.sh=.log) $(LINT_TESTS:.sh=.trs)
 	$(MAKE) TESTS='$(LINT_TESTS)' TEST_SUITE_LOG=lint.log lint.log
-lint-tidy:
-	rm -f lint-tidy.log $(TIDY_TESTS:.sh=.log) $(TIDY_TESTS:.sh=.trs)
-	$(MAKE) TESTS='$(TIDY_TESTS)' TEST_SUITE_LOG=lint-tidy.log lint-tidy.log
+# clang-tidy with the whole budget that its static analyzer has by default.
+lint-deep:
+	EBSP_TIDY_NODES=225000 $(MAKE) lint LINT_TESTS=tests/lint/tidy.sh
 
 # The same tests on other builds, each in a folder below variants/.
 VARIANT = +MAKE='$(MAKE)' bash $(srcdir)/tests/variant
+CLANG = CC='$(strip $(filter ccache,$(CC)) clang)'
+SANITIZED = CC='$(CC)' CFLAGS='-O1 -g1' --enable-sanitizers
 check-clang:
-	$(VARIANT) clang check-unit CC=clang CFLAGS=-O2
+	$(VARIANT) clang check-unit $(CLANG) CFLAGS=-O2
 check-asan:
-	$(VARIANT) asan 'check-unit check-bats' CFLAGS='-O1 -g1' \
-		--enable-sanitizers=address,undefined
+	$(VARIANT) asan check-unit $(SANITIZED)=address,undefined
+check-asan-system:
+	$(VARIANT) asan check-together $(SANITIZED)=address,undefined
 check-tsan:
-	$(VARIANT) tsan check-unit CFLAGS='-O1 -g1' --enable-sanitizers=thread
+	$(VARIANT) tsan check-unit $(SANITIZED)=thread
 check-valgrind:
 	$(MAKE) check TESTS='$(UNIT_TESTS)' TEST_SUITE_LOG=check-valgrind.log \
 		LOG_FLAGS='valgrind -q --error-exitcode=99 --leak-check=full \
 		--errors-for-leak-kinds=definite \
 		--suppressions=$(SUPPRESSIONS)/valgrind' \
 		EBSP_TEST_LIMIT=1800
-# With --enable-fuzzing: every target looks for new inputs for FUZZ_SECONDS.
+# Every fuzz target looks for new inputs for FUZZ_SECONDS, in a build with
+# libFuzzer.  What it finds goes to findings/ of that build.
 FUZZ_SECONDS = 60
 check-fuzz:
 if FUZZING
@@ -398,20 +413,19 @@ if FUZZING
 	        $(srcdir)/tests/fuzz/corpus/$$name || exit 1; \
 	done
 else
-	$(MAKE) check TESTS='$(FUZZERS)' TEST_SUITE_LOG=check-fuzz.log
+	$(VARIANT) fuzz check-fuzz $(CLANG) CFLAGS='-O1 -g1' --enable-fuzzing
 endif
 # What a release holds, one path per line, for dist.sh.
 print-dist:
 	@for file in $(DISTFILES); do echo "$${file#$(srcdir)/}"; done
 print-prefix:
 	@echo '$(prefix)'
-.PHONY: check-unit check-quick check-bats check-system check-clang check-asan \
-	check-tsan check-valgrind check-fuzz lint lint-tidy print-dist print-prefix
+.PHONY: check-unit check-quick check-together check-alone check-slow \
+	check-system check-live check-clang check-asan check-asan-system \
+	check-tsan check-valgrind check-fuzz lint lint-deep print-dist print-prefix
 
-CLEANFILES += check-unit.log check-quick.log check-bats.log \
-	check-system.log check-alone.log \
-	check-valgrind.log check-fuzz.log \
-	lint.log lint-tidy.log $(LINT_TESTS:.sh=.log) $(LINT_TESTS:.sh=.trs) \
-	$(TIDY_TESTS:.sh=.log) $(TIDY_TESTS:.sh=.trs)
+CLEANFILES += check-unit.log check-quick.log check-together.log \
+	check-alone.log check-slow.log check-valgrind.log \
+	lint.log $(LINT_TESTS:.sh=.log) $(LINT_TESTS:.sh=.trs)
 distclean-local:
-	rm -rf variants findings
+	rm -rf variants findings tests/lint/tidy.passed

@@ -56,6 +56,14 @@ END
     grep -q 'install .* bats$' ran
 }
 
+@test "only deps check-all installs what the long checks need" {
+    printf '%s\n' bats valgrind >absent
+    tree/quickstart deps check
+    grep -q 'recommends bats$' ran
+    tree/quickstart deps check-all
+    grep -q 'recommends bats valgrind$' ran
+}
+
 @test "deps deb installs what make deb needs, on Debian and its relatives" {
     printf '%s\n' debhelper dh-python bats >absent
     run tree/quickstart deps deb
@@ -181,23 +189,36 @@ if [ -z "\${target:-}" ]; then
     printf '#!/bin/sh\necho "run: \$*"\n' >ebsp && chmod +x ebsp
     exit 0
 fi
+echo "\$target" >>"$PWD/made"
 case \$target in
-check-clang | check-asan) out=variants/\${target#check-}/tests ;;
-lint) out=tests/lint ;;
-distcheck) cat "$PWD/distcheck.trs" && exit 0 || exit 2 ;;
+check-asan*) out=variants/asan/tests ;;
+check-clang | check-tsan) out=variants/\${target#check-}/tests ;;
+all | check-fuzz | distcheck) cat "$PWD/\$target.trs" && exit 0 || exit 2 ;;
 *) out=tests ;;
 esac
 mkdir -p "\$out"
 cat "$PWD/\$target.trs" >"\$out/\$target.trs" || exit 2
 echo 'not ok 1 - the reason' >"\$out/\$target.log"
+[ ! -e "$PWD/\$target.log" ] || cp "$PWD/\$target.log" "\$out"
 ! grep -q FAIL "\$out/\$target.trs"
 END
     chmod +x bin/make
     local target
-    touch distcheck.trs
-    for target in check-unit check-system check-clang check-asan lint; do
+    for target in "${of_check[@]}" "${of_check_all[@]}"; do
         echo ':test-result: PASS 1 - fine' >"$target.trs"
     done
+    distro 'echo "0 passed, 0 failed"'
+}
+
+# The targets that each command makes; each has one result.
+of_check=(lint all check-unit check-together check-alone check-asan)
+of_check_all=(check-slow check-asan-system check-clang check-tsan check-valgrind
+    check-fuzz lint-deep distcheck)
+
+# distro SCRIPT: takes the place of tests/distro.
+distro() {
+    printf '#!/bin/sh\n%s\n' "$1" >tree/tests/distro
+    chmod +x tree/tests/distro
 }
 
 @test "train builds, then trains with our arguments last" {
@@ -224,7 +245,7 @@ END
 
 @test "check lists failed and skipped parts" {
     fake_project
-    echo ':test-result: SKIP 2 - no data' >>check-system.trs
+    echo ':test-result: SKIP 2 - no data' >>check-together.trs
     echo ':test-result: FAIL 2 - broken' >>check-asan.trs
     run tree/quickstart check
     [ "$status" -eq 1 ]
@@ -234,19 +255,52 @@ END
 
 @test "a build that breaks is a failed check" {
     fake_project
-    rm check-clang.trs
+    rm check-asan.trs
     run tree/quickstart check
     [ "$status" -eq 1 ]
-    [[ $output == *"exit status 2"*"check-clang.trs: No such file"* ]]
+    [[ $output == *"exit status 2"*"check-asan.trs: No such file"* ]]
     [ "${lines[-1]}" = "5 passed, 1 failed" ]
 }
 
 @test "a release that does not build is a failed check" {
     fake_project
     rm distcheck.trs
-    run tree/quickstart check
+    run tree/quickstart check-all
     [ "$status" -eq 1 ]
-    [ "${lines[-1]}" = "5 passed, 1 failed" ]
+    [ "${lines[-1]}" = "13 passed, 1 failed" ]
+}
+
+@test "lint comes first, and a failed lint or build ends the check" {
+    fake_project
+    rm all.trs
+    run -1 tree/quickstart check
+    [ "${lines[-1]}" = "1 passed, 1 failed" ]
+    [ "$(xargs <made)" = "lint all" ]
+    rm made
+    echo ':test-result: FAIL 2 - untidy' >>lint.trs
+    run -1 tree/quickstart check-all
+    [ "${lines[-1]}" = "1 passed, 1 failed" ]
+    [ "$(xargs <made)" = lint ]
+}
+
+@test "check-all makes what check makes, and then what takes long" {
+    fake_project
+    tree/quickstart check-all
+    [ "$(xargs <made)" = "${of_check[*]} ${of_check_all[*]}" ]
+}
+
+@test "check ends with the 20 slowest tests: programs, and cases of BATS" {
+    fake_project
+    echo ':seconds: 24.5 3.0' >>check-unit.trs
+    echo ':seconds: 325.0 9.0' >>check-together.trs
+    seq 25 | sed 's/.*/ok & case & in &000ms/' >check-together.log
+    tree/quickstart check | sed -n '/slowest/,/^$/s/^ *\([0-9]\)/\1/p' >slowest
+    [ "$(wc -l <slowest)" -eq 20 ]
+    diff <(head -n 3 slowest) - <<'END'
+25.0 plain/tests/check-together: case 25
+24.5 plain/tests/check-unit
+24.0 plain/tests/check-together: case 24
+END
 }
 
 @test "a configured source folder is refused with the remedy" {
@@ -257,39 +311,53 @@ END
     [[ $output == *"make distclean"* ]]
 }
 
-# What continuous integration runs, with stand-ins for its two parts.
-fake_ci() { # OUTPUT-AND-STATUS of ./quickstart check, of tests/distro
-    mkdir -p tree/.ci
-    cp "$EBSP_SRCDIR/.ci/run" tree/.ci
-    printf '#!/bin/sh\n%s\n' "$1" >tree/quickstart
-    printf '#!/bin/sh\n%s\n' "$2" >tree/tests/distro
-    chmod +x tree/quickstart tree/tests/distro
-    run tree/.ci/run
+@test "CI runs the check, and ends with its count and its exit status" {
+    [ -e "$EBSP_SRCDIR/.ci/run" ] || skip "not in a release"
+    fake_project
+    cp -r "$EBSP_SRCDIR/.ci" tree
+    run -0 tree/.ci/run
+    [ "${lines[-1]}" = "6 passed, 0 failed" ]
+    echo ':test-result: FAIL 2 - broken' >>check-unit.trs
+    run -1 tree/.ci/run
+    [ "${lines[-1]}" = "6 passed, 1 failed" ]
 }
 
-@test "the last line of CI counts the results of all parts" {
-    [ -e "$EBSP_SRCDIR/.ci/run" ] || skip "not in a release"
-    fake_ci 'echo "7 passed, 0 failed, 1 skipped"' \
-        'echo "$1: fine"; echo "3 passed, 0 failed"'
-    [ "$status" -eq 0 ]
+@test "the last line of check-all counts the results on another system, too" {
+    fake_project
+    distro 'echo "$1: fine"; echo "3 passed, 0 failed, 1 skipped"'
+    run -0 tree/quickstart check-all
     [[ $output == *"trixie: fine"* ]]
-    [ "${lines[-1]}" = "10 passed, 0 failed, 1 skipped" ]
+    [ "${lines[-1]}" = "17 passed, 0 failed, 1 skipped" ]
     # one that cannot be tried
-    fake_ci 'echo "7 passed, 0 failed"' \
-        'echo "0 passed, 0 failed, 1 skipped"; exit 77'
-    [ "$status" -eq 0 ]
-    [ "${lines[-1]}" = "7 passed, 0 failed, 1 skipped" ]
+    distro 'echo "0 passed, 0 failed, 1 skipped"; exit 77'
+    run -0 tree/quickstart check-all
+    [ "${lines[-1]}" = "14 passed, 0 failed, 1 skipped" ]
 }
 
-@test "CI fails when any part does, and runs the others" {
-    [ -e "$EBSP_SRCDIR/.ci/run" ] || skip "not in a release"
-    fake_ci 'echo "7 passed, 2 failed"; exit 1' 'echo "3 passed, 0 failed"'
-    [ "$status" -eq 1 ]
-    [ "${lines[-1]}" = "10 passed, 2 failed" ]
-    fake_ci 'echo "no end"; kill -KILL $$' 'echo "3 passed, 0 failed"'
-    [ "$status" -eq 1 ]
-    [ "${lines[-1]}" = "3 passed, 1 failed" ]
-    fake_ci 'echo "7 passed, 0 failed"; exit 5' 'echo "3 passed, 0 failed"'
-    [ "$status" -eq 1 ]
-    [ "${lines[-1]}" = "10 passed, 1 failed" ]
+@test "check-all fails when the other system does, however that ends" {
+    fake_project
+    distro 'echo "7 passed, 2 failed"; exit 1'
+    run -1 tree/quickstart check-all
+    [ "${lines[-1]}" = "21 passed, 2 failed" ]
+    distro 'echo "no end"; kill -KILL $$'
+    run -1 tree/quickstart check-all
+    [ "${lines[-1]}" = "14 passed, 1 failed" ]
+    distro 'echo "7 passed, 0 failed"; exit 5'
+    run -1 tree/quickstart check-all
+    [ "${lines[-1]}" = "21 passed, 1 failed" ]
+}
+
+@test "tagged names the files in which bats finds a case with these tags" {
+    local tags file
+    printf '%s\n' '# bats file_tags=live' '@test "a" { :; }' >live.bats
+    printf '%s\n' '# bats file_tags=live, heavy' '# bats test_tags=alone' \
+        '@test "a" { :; }' >alone.bats
+    printf '%s\n' '# bats test_tags=alone' '@test "a" { :; }' '@test "b" { :; }' \
+        >both.bats
+    for tags in alone '!alone' 'live,!alone' 'alone,heavy' slow; do
+        diff <("$EBSP_SRCDIR/tests/bats/tagged" "$tags" ./*.bats | xargs) <(
+            for file in ./*.bats; do
+                [ "$(bats --count --filter-tags "$tags" "$file")" -eq 0 ] || echo "$file"
+            done | xargs)
+    done
 }

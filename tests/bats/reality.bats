@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
+# bats file_tags=alone,heavy
 # The simulator is held against reality: the same job with paced workers on
 # this machine and in virtual time.  Each run is simulated twice.
 #
@@ -147,24 +148,16 @@ agrees() {
     return 1
 }
 
-# bats test_tags=heavy
 @test "bsp: throughput and waiting as simulated" { compare bsp; }
-# bats test_tags=heavy
 @test "asp: throughput and waiting as simulated" { compare asp; }
-# bats test_tags=heavy
 @test "ssp: throughput and waiting as simulated" { compare ssp:staleness=2; }
-# bats test_tags=heavy
 @test "dssp: throughput and waiting as simulated" {
     # little to decide: near ties go this way or that, and few add up
     compare dssp:low=1,high=3
 }
-# bats test_tags=heavy
 @test "backup: throughput and waiting as simulated" { compare backup:backups=1; }
-# bats test_tags=heavy
 @test "kasync: throughput and waiting as simulated" { compare kasync:k=2; }
-# bats test_tags=heavy
 @test "elasticbsp: throughput and waiting as simulated" { compare elasticbsp; }
-# bats test_tags=heavy
 @test "elasticbsp with local steps: throughput and waiting as simulated" {
     # short orders: the last one would be a good part of the run
     compare elasticbsp:between=local,lookahead=3

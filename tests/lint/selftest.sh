@@ -94,6 +94,9 @@ expect_red text "src/base/b.c: no newline"
 clean_tree
 { echo "$spdx" && printf '\n%.0s' {1..800}; } >"$tree/src/base/b.c"
 expect_red text "src/base/b.c: 801 lines"
+clean_tree
+for i in {1..49}; do put "src/base/b$i.c"; done
+expect_red text "src/base: 51 files"
 red text "src/base/b.c:2:" src/base/b.c "/* TO""DO later */"
 red text "src/base/b.c:2:" src/base/b.c "/* see /wo""rk/x */"
 red text "man/x.1.pod:2:" man/x.1.pod "look into ../sha""red"
@@ -129,6 +132,12 @@ red format "src/base/b.c:2" src/base/b.c 'int  x;'
 red cppcheck "src/base/b.c:2" src/base/b.c 'int f(void); int f(void) { int a[2]; a[2] = 1; return a[0]; }'
 red tidy "src/base/b.c:4" src/base/b.c '#include <string.h>' \
     'int f(const char *s);' 'int f(const char *s) { return strlen(s) == 1 || strlen(s) == 1; }'
+red tidy "tests/unit/b.c:2" tests/unit/b.c 'int f(void) { int *p = 0; return *p; }'
+# A file that has passed is looked at again when one of its headers changes.
+clean_tree
+run_lint tidy
+echo '#define TWICE(x) x * 2' >>"$tree/src/base/a.h"
+expect_red tidy "src/base/a.h:8"
 clean_tree
 # shellcheck disable=SC2016 # the dollar signs are the bad example
 printf '#!/bin/sh\n# SPDX-License-Identifier: Apache-2.0\nrm $1\n' >"$tree/b.sh"

@@ -33,6 +33,10 @@ verdict "no file above 800 lines" "$(
         ((lines <= 800)) || printf '%s: %d lines\n' "$file" "$lines"
     done)"
 
+verdict "no folder of src has more than 50 files directly in it" "$(
+    files 'src/*' | sed 's|/[^/]*$||' | sort | uniq -c |
+        awk '$1 > 50 { print $2 ": " $1 " files" }')"
+
 # In pieces, so that this file does not contain them.
 verdict "no unfinished places" \
     "$(matches -nHwE 'TO''DO|FIX''ME|X''XX' "${text[@]}")"
