@@ -2,6 +2,7 @@
 #include "base/clock.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <time.h>
 
 int64_t
@@ -70,4 +71,13 @@ clock_sleep_until(int64_t t_ns)
 
     while (clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &t, NULL) == EINTR)
         continue;
+}
+
+int64_t
+clock_limit(int64_t limit)
+{
+    const char *set = getenv("EBSP_TEST_SECOND");
+    long ms = set ? strtol(set, NULL, 10) : 0;
+
+    return ms > 0 && ms < 1000 ? limit * ms / 1000 : limit;
 }

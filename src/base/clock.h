@@ -20,5 +20,8 @@ void clock_iso(char to[32]);
 void clock_stamp(char to[32]);
 /* Sleeps until the monotonic time t_ns. */
 void clock_sleep_until(int64_t t_ns);
+/* Returns a fixed time limit, in any unit, unchanged.  A test that must outlast
+ * the limit sets EBSP_TEST_SECOND=MS, which makes each second that short. */
+int64_t clock_limit(int64_t limit);
 
 #endif

@@ -7,9 +7,10 @@
 #define STOP_LIMIT_NS (10 * NS_PER_S) /* for BYE, then for the exit */
 #define FINISH_NS     (30 * NS_PER_S) /* of a program after a stop */
 #define EXIT_GRACE_NS (3 * NS_PER_S)  /* until a loss is explained */
-#define QUIET_NS      (10 * NS_PER_S) /* without event: log slow workers */
 #define BEAT_NS       NS_PER_S        /* between heartbeats to the workers */
 #define LATE_NS       NS_PER_S /* between ticks: this process did not run */
+/* After this time without an event, the log names the slow workers. */
+#define QUIET_NS clock_limit(10 * NS_PER_S)
 
 static double
 seconds(int64_t ns)

@@ -2,6 +2,7 @@
 #include "launch/launch.h"
 
 #include "base/buf.h"
+#include "base/clock.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "io/child.h"
@@ -456,6 +457,14 @@ on_alarm(void *ctx)
     refuse(p, &why);
 }
 
+static int64_t
+greeting_limit_ms(const struct process *p)
+{
+    if (is_step(p))
+        return SRUN_LIMIT_MS;
+    return is_remote(p) ? REMOTE_LIMIT_MS : LOCAL_LIMIT_MS;
+}
+
 static const struct child_handlers handlers = {.on_line = on_line,
                                                .on_bytes = on_bytes,
                                                .on_alarm = on_alarm,
@@ -501,9 +510,7 @@ spawn(struct process *p, struct err *err)
     close_shared(p);
     if (!p->child)
         return -1;
-    child_set_alarm(p->child, is_step(p)     ? SRUN_LIMIT_MS
-                              : is_remote(p) ? REMOTE_LIMIT_MS
-                                             : LOCAL_LIMIT_MS);
+    child_set_alarm(p->child, (uint64_t)clock_limit(greeting_limit_ms(p)));
     set_state(p, STARTING);
     return 0;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "policy/watchdog.h"
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
 
@@ -12,9 +13,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
-#include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 /* The current callback.  Contains a copy of the name, as the plugin may be
@@ -145,31 +144,18 @@ report_late(unsigned seconds, const char *and)
     write_line(&l);
 }
 
-/* Time between two checks.  Tests shorten it: EBSP_TEST_SECOND,
- * milliseconds. */
-static struct timespec
-a_second(void)
-{
-    const char *set = getenv("EBSP_TEST_SECOND");
-    long ms = set ? strtol(set, NULL, 10) : 0;
-
-    if (ms <= 0 || ms >= 1000)
-        return (struct timespec){.tv_sec = 1};
-    return (struct timespec){.tv_nsec = ms * 1000000};
-}
-
 /* Ends the process, because only the plugin could end its callback, and the
  * event loop waits for it. */
 static void *
 watch(void *arg)
 {
-    const struct timespec second = a_second();
+    const int64_t second_ns = clock_limit(NS_PER_S);
     uint64_t seen = 0;
     unsigned n = 0;
 
     (void)arg;
     for (;;) {
-        nanosleep(&second, NULL);
+        clock_sleep_until(clock_now_ns() + second_ns);
         if (!is_inside())
             continue;
         if (GET(turn) != seen) {
