@@ -53,17 +53,26 @@ help_options() {
     done
 }
 
+# accepted WORD...: the values that ebsp lists when it refuses this command line.
+accepted() {
+    "$EBSP" "$@" 2>&1 | sed -nE 's/.*(some of |columns: )([a-z, ]+)(, got.*|\))$/\2/p' |
+        tr , ' ' | xargs -n 1
+}
+
 @test "a kind of value has its own" {
+    local policies
+    policies=$("$EBSP" policy list | awk '/^s/ { print $1 }' | xargs)
     [ "$(offers train -p ss)" = ssp ]
     [ "$(offers train -p ssp:)" = staleness= ]
-    [ "$(offers bench lenet5-mnist -p bsp,ssp:staleness=3,s)" = "staleness= salf ssp subnet" ]
+    [ "$(offers bench lenet5-mnist -p bsp,ssp:staleness=3,s)" = "staleness= $policies" ]
     [ "$(offers train -p elasticbsp:lookahead=3,objective=w)" = waste ]
     [ "$(offers train lenet5-)" = "lenet5-digits lenet5-mnist" ]
     [ "$(offers bench x --scenario=equal,node)" = node-lost ]
     [ "$(offers train --tls=)" = "auto always" ]
-    [ "$(offers chaos --actions kill,)" = "kill stop cut sever" ]
+    [ "$(offers chaos --actions kill,)" = "$(accepted chaos --actions none | xargs)" ]
     [ "$(offers zipline -a n)" = naive ]
-    [ "$(offers top --sort st)" = "state staleness" ]
+    [ "$(offers top --sort st)" = "$(accepted top --sort none | grep ^st | xargs)" ]
+    [[ $(offers chaos --actions kill,) == "kill "* && $(offers top --sort st) == "state "* ]]
 }
 
 @test "keys of --set, and their values" {

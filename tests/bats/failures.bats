@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
 # Wrong input and broken workers: the exit status and the words.
 load ebsp
 load jobs
@@ -23,7 +24,7 @@ refused() { # JQ-FILTER TEXT...: exit 3, says each TEXT, starts nothing
 }
 
 @test "help, --help and --version answer on standard output" {
-    for sub in "" train chaos ctl eval inspect policy simulate replay zipline; do
+    for sub in "" $("$EBSP" help | sed -n 's/^  \([a-z][a-z]*\) .*/\1/p' | grep -vx help); do
         # shellcheck disable=SC2086 # no word for the overview
         expect 0 help $sub
         [ -n "$output" ]

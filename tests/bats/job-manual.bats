@@ -19,18 +19,18 @@ job_keys() { "$EBSP_SRCDIR/tests/bats/job-keys" "$@"; }
 # --- keys ------------------------------------------------------------------
 
 @test "the pages have the keys of the parser's tables" {
-    job_keys code "$EBSP_SRCDIR" >parser
+    job_keys program "$EBSP" >parser
     [ "$(wc -l <parser)" -gt 150 ]
     job_keys page "${pages[@]}" | cut -d ' ' -f 1,2 | diff parser -
 }
 
 @test "the schema has the keys that the parser's tables have" {
-    job_keys code "$EBSP_SRCDIR" >parser
+    job_keys program "$EBSP" >parser
     job_keys schema "$schema" | cut -d ' ' -f 1,2 | diff parser -
 }
 
 @test "the error for a key in the wrong place names the right one" {
-    job_keys code "$EBSP_SRCDIR" | sed -nE '/^(layer|init):/d
+    job_keys program "$EBSP" | sed -nE '/^(layer|init):/d
         /^outer:/{/scaled/!d}
         /^job (origin|\$schema)$/d; s/^job //
         s/^normalize /augment.normalize./; s/:[^ ]*//; s/ /./; p' | LC_ALL=C sort -u |

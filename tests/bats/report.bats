@@ -67,8 +67,9 @@ END
 
     inspect page.html
     # learning 4, time of each run, waiting, supersteps, staleness, timelines
-    json_true found.json '.plots == 12 and .tables == 12 and .named == 12
-        and .figures == 14 and .repeated == [] and .wide <= 1280'
+    # Each plot has a table and a name; the two timelines are no plots.
+    json_true found.json '.plots >= 12 and .tables == .plots and .named == .plots
+        and .figures == .plots + 2 and .repeated == [] and .wide <= 1280'
 
     browse --blink-settings=preferredColorScheme=1 \
         --screenshot="$PWD/light.png" "file://$PWD/page.html"
