@@ -277,7 +277,7 @@ tests_tools_rogue_SOURCES = tests/tools/rogue.c tests/tools/rogue.h \
 	tests/tools/rogue_wire.h
 tests_tools_rogue_LDADD = $(LIBEBSP)
 BATS_TESTS += tests/bats/rogue.bats tests/bats/rogue-silence.bats \
-	tests/bats/faults.bats
+	tests/bats/faults.bats tests/bats/virtual-faults.bats
 EXTRA_DIST += tests/tools/rogue.bash
 
 LINT_TESTS = \
@@ -348,11 +348,13 @@ check-quick:
 		TESTS='$(QUICK_TESTS) $(UNIT_TESTS) $(FUZZERS)'
 
 # Long tests begin first, so that none of them runs alone at the end.
-LONG_TESTS = tests/bats/chaos.bats tests/bats/ssh.bats tests/bats/torch.bats \
-	tests/bats/job-manual.bats tests/bats/rogue.bats \
-	tests/bats/check.bats tests/bats/faults.bats tests/bats/examples.bats \
-	tests/bats/cuts.bats tests/bats/strangers.bats \
-	tests/bats/rogue-silence.bats
+LONG_TESTS = tests/bats/faults.bats tests/bats/chaos.bats tests/bats/peers.bats \
+	tests/bats/examples.bats tests/bats/rogue.bats tests/bats/ssh.bats \
+	tests/bats/cuts.bats tests/bats/data-fetch.bats tests/bats/job-manual.bats \
+	tests/bats/torch.bats tests/bats/check.bats tests/bats/few-sync.bats \
+	tests/bats/links.bats tests/bats/slurm.bats tests/bats/ctl.bats \
+	tests/bats/strangers.bats tests/bats/rogue-silence.bats \
+	tests/bats/netns.bats tests/bats/peers-chaos.bats
 LONG_TESTS += $(PYTHON_TESTS)
 BATS_IN_ORDER = $(LONG_TESTS) $(filter-out $(LONG_TESTS),$(BATS_TESTS))
 

@@ -180,7 +180,7 @@ bench() {
     [ ! -e bench-blobs ]
 }
 
-# bats test_tags=heavy
+# bats test_tags=heavy,live
 @test "a failed cell is no measurement" {
     # well before the end: the test kills from outside and needs time
     blobs_job j.json '.epochs = 40 | .eval_every = 1 | .faults = {"min_workers": 4}'
@@ -238,7 +238,7 @@ bench() {
         .failure == "stopped by ebsp ctl, before the end" and .final_accuracy == null'
 }
 
-# bats test_tags=heavy
+# bats test_tags=heavy,live
 @test "live cells are runs, and one that is killed in the middle is made again" {
     blobs_job j.json '.epochs = 12' # some seconds, to be killed in
     args=(j.json -p "bsp,asp" --seeds 1 --pace 20 -o out)
@@ -253,7 +253,7 @@ bench() {
     json_true "out/runs/plain,job,asp,1/summary.json" '.policy == "asp"'
 }
 
-# bats test_tags=heavy
+# bats test_tags=heavy,live
 @test "in a live run the worker of a scenario is killed and not replaced" {
     # long after the kill: the test kills from outside and needs time
     blobs_job j.json '.epochs = 40'

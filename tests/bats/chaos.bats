@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# bats file_tags=heavy
+# bats file_tags=heavy,live
 # ebsp chaos: runs that are disturbed end like any other, and a check that
 # could not fail would be none.
 load ebsp

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# bats file_tags=heavy
+# bats file_tags=heavy,live
 # ebsp check: real sshds, faulty hosts, and no processes left behind.
 load ebsp
 load jobs
@@ -123,6 +123,7 @@ END
     diff have told
 }
 
+# bats test_tags=alone
 @test "only the slow host is named" {
     start_hosts
     json_check --slow 1:50
@@ -240,6 +241,7 @@ END
     finding 127.0.0.1 network 'no connection to this machine: '
 }
 
+# bats test_tags=alone
 @test "between machines: encrypted, and a slow cable is reported" {
     need_netns
     need_sshd

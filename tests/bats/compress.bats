@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
 # Compressed pushes, from a job to a replay.
 load ebsp
 load jobs

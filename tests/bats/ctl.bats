@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
 # ebsp ctl: shows the state of a running job, and changes it.
 load ebsp
 load jobs
@@ -298,13 +299,15 @@ has_asked() {
 is_past() { ((SECONDS > $1)); }
 # bats test_tags=heavy
 @test "a coordinator that was stopped itself blames no worker" {
-    begin
+    local logged
+    EBSP_TEST_SECOND=300 begin # a worker may be mute for 3 s
     kill -STOP "$pid"
-    within 20 is_past $((SECONDS + 11)) # longer than a worker may be mute
+    logged=$(wc -l <run/log)
+    within 20 is_past $((SECONDS + 4))
     kill -CONT "$pid"
     wait_for run/log 'was stopped for'
     end
-    run ! grep 'waiting .* for worker' run/log
+    run ! grep 'waiting .* for worker' <(tail -n "+$((logged + 1))" run/log)
 }
 
 @test "a long path is no problem" {

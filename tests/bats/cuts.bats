@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# bats file_tags=heavy
+# bats file_tags=heavy,live
 # Training through a bad network: its faults may cost time, but no sample, and
 # they never end the run.  Offsets are random, from a seed that is printed.
 load ebsp
@@ -40,7 +40,9 @@ survives() {
         return 1
     fi
     json_true run/summary.json ".status == \"done\" and
-        .samples == $((epochs * 480)) and .test_accuracy >= 0.95"
+        .samples == $((epochs * 480))"
+    expect 0 chaos --check run
+    replays_exactly run
 }
 
 # came_back: a worker has left, and joined again.

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
 # Validation samples, early stopping, and the best model that a run keeps.
 load ebsp
 load jobs
@@ -37,12 +38,6 @@ keeps_best() {
         $summary[0].best_model.samples == $event.samples' <<<"$output"
 }
 
-# replays RUN: to the same parameters.
-replays() {
-    expect 0 replay "$1"
-    stdout_has "parameters $(hash_of "$1"), identical with the run"
-}
-
 @test "a run ends when it learns nothing more, and keeps its best model" {
     local policy
     noisy_job j.json
@@ -53,7 +48,7 @@ replays() {
         stderr_has 'validation loss'
         stopped_early "$policy"
         keeps_best "$policy"
-        replays "$policy"
+        replays_exactly "$policy"
     done
 }
 
@@ -125,7 +120,7 @@ three_evaluations() { [ "$(grep -c '"event":"eval"' run/events.jsonl)" -ge 3 ]; 
         (.stopped | startswith("after epoch "))'
     [ "$(sed -n '/"resumed":1/,$p' run/events.jsonl | grep -c '"event":"eval"')" -eq 3 ]
     keeps_best run
-    replays run
+    replays_exactly run
     # it may be tried again
     expect 0 train --resume run -q
     [ "$(grep -c '"event":"run"' run/events.jsonl)" -eq 3 ]

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
 # Slow workers and slow links that a live run emulates.
 # shellcheck disable=SC2016 # jq has variables of its own
 load ebsp

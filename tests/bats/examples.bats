@@ -21,7 +21,7 @@ less=(--epochs 1 --set data.limit_train=512 --set data.limit_test=128)
 case " $* " in
 *" --resume "*) less=(--pace 0) ;;
 " bench sync "*) less=(--rounds 3) ;;
-" train "* | " bench "* | " simulate "*"--train "*) ;;
+" train "* | " bench "* | " simulate "*"--train "* | " simulate lenet5-"*) ;;
 " policy check "*) less=(--schedules 50) ;;
 *) less=() ;;
 esac

@@ -1,9 +1,10 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# bats file_tags=heavy
+# bats file_tags=heavy,live
 # Workers that are killed, stopped and continued at every state, and a
 # coordinator that sleeps: every run comes to its end, having applied every
-# sample of each epoch exactly once, and its model is as good as without.
+# sample of each epoch exactly once, and its events replay to its bits.  How well
+# such runs learn depends on the order of events: virtual-faults.bats asserts it.
 load ebsp
 load jobs
 load ../tools/rogue # applied_once and the like
@@ -48,7 +49,8 @@ good() {
         return 1
     }
     applied_once "$1"
-    json_true run/summary.json '.test_accuracy > 0.95 and .failure == null'
+    json_true run/summary.json '.failure == null'
+    replays_exactly run
 }
 
 @test "kill -9 while starting" {

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
 # Policies with few synchronizations: what must be equal, live runs, faults.
 # shellcheck disable=SC2034 # virtual.bash reads $speeds
 # shellcheck disable=SC2016 # jq has variables of its own

@@ -8,12 +8,12 @@ setup() {
     ebsp_setup
     export XDG_CACHE_HOME=$PWD/cache
     requires command -v jq
-    requires python3 -c ''
+    requires test -x /usr/bin/python3
 }
 
 # sums FILE: name and checksum of each tensor.
 sums() {
-    python3 - "$1" <<'EOF'
+    /usr/bin/python3 - "$1" <<'EOF'
 import hashlib, json, struct, sys
 with open(sys.argv[1], "rb") as f:
     head = json.loads(f.read(struct.unpack("<Q", f.read(8))[0]))

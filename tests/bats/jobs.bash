@@ -30,6 +30,13 @@ EOF
 # hash_of RUN: checksum of the parameters that a run reached.
 hash_of() { json "$1/summary.json" .params_hash; }
 
+# replays_exactly RUN: one process that repeats the events of the run reaches its
+# bits.  So the run has computed what its events say, in whatever order they came.
+replays_exactly() {
+    expect 0 replay "$1"
+    stdout_has "parameters $(hash_of "$1"), identical with the run"
+}
+
 # own_data NAME: sets `data`, the option that gives a job for data of one's own
 # some: three classes.
 # shellcheck disable=SC2034 # data is the caller's

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
 # Hosts behind a jump host: real sshds on the loopback, each with its own limit
 # of logins that have begun (MaxStartups).
 load ebsp

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# bats file_tags=heavy
+# bats file_tags=heavy,live
 # Parameter servers and decentralized policies need hosts that reach each other.
 # Machines are network namespaces, of which each reaches the coordinator.
 load ebsp

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# bats file_tags=alone,heavy
+# bats file_tags=alone,heavy,live
 # Many more workers than processors.
 load ebsp
 load jobs

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
 # What other programs can read of a running job: metrics, TensorBoard.
 load ebsp
 load jobs

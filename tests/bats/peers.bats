@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
 # Live runs whose workers exchange their models: transports, faults in the middle
 # of a mix, snapshots.  A replay computes in one process what these did in many.
 load ebsp

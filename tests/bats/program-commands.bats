@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
 # The other subcommands with a run of programs; programs on other hosts.
 # shellcheck disable=SC2016,SC2154 # scripts; variables of sshd.bash
 load ebsp

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
 # ebsp run: programs that fail, differ, or are killed.
 # shellcheck disable=SC2016,SC2154 # backquotes; variables of program.bash
 load ebsp

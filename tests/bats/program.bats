@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
 # ebsp run: what programs learn, what they find, and what they print.
 # shellcheck disable=SC2016 # the programs expand their variables
 load ebsp

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# bats file_tags=heavy
+# bats file_tags=heavy,live
 # Python programs that are killed, raise exceptions, or are stopped.
 load ebsp
 load python

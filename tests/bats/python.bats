@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# bats file_tags=heavy
+# bats file_tags=heavy,live
 # Training loops of PyTorch and NumPy under "ebsp run".  tests/distro repeats
 # those tagged "core" with a later PyTorch.
 load ebsp

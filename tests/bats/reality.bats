@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# bats file_tags=alone,heavy
+# bats file_tags=alone,heavy,live
 # The simulator is held against reality: the same job with paced workers on
 # this machine and in virtual time.  Each run is simulated twice.
 #

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
 # Replays: the policy gets the recorded events and must repeat its actions.
 load ebsp
 load jobs

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# bats file_tags=heavy
+# bats file_tags=heavy,live
 # Workers that send nothing, read nothing, take for ever or disconnect, and the
 # reactions that a job can choose.  rogue.bats has workers that send wrong data.
 load ebsp
@@ -51,6 +51,7 @@ setup() {
     lost 1 'it has read nothing for [2-9].* s, [0-9]* bytes wait'
 }
 
+# bats test_tags=alone
 @test "a run ends without waiting for a disconnected worker, and reports it" {
     # bsp does not end before it has had its second order
     goes_on bsp 'close@ordered'

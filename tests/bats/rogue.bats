@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
 # Workers that misbehave at every state, in every way that we could think of:
 # the run continues, reports once why it lost which worker, and applies every
 # sample of each epoch exactly once.
@@ -154,7 +155,7 @@ frames_at() {
         has_no_event '"event":"lost"'
         [[ $stderr == *"worker 4 (rogue): push 17 rejected: its norm "* ]]
         [[ $stderr == *"worker 1 (rogue): push 1 rejected: loss nan"* ]]
-        json_true run/summary.json '.test_accuracy > 0.9'
+        replays_exactly run
     done
 }
 
@@ -171,7 +172,8 @@ frames_at() {
         [ "$(grep -c '"event":"reject","rank":2,' run/events.jsonl)" -eq 3 ]
         has_no_event '"event":"spawn".*"life":1'
         json_true run/summary.json '.rejected_pushes == 6 and
-            .per_worker[1].bad_pushes == 3 and .test_accuracy > 0.9'
+            .per_worker[1].bad_pushes == 3'
+        replays_exactly run
     done
     rogue_train 'nan-loss,n=1,every=1' --max-bad-pushes 0 --min-workers 2
     [ "$status" -eq 8 ]

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# bats file_tags=heavy
+# bats file_tags=heavy,live
 # Workers over SSH: real sshds, real login shells, no processes left behind.
 load ebsp
 load jobs
@@ -377,16 +377,15 @@ cached() {
 }
 
 @test "a silent remote command is named, and given up once" {
-    local began=$SECONDS
     cat >silent <<'END'
 #!/bin/sh
 exec sleep 1000
 END
     chmod +x silent
-    run_ebsp train job.json -r run --ssh ./silent --hosts 127.0.0.1
+    EBSP_TEST_SECOND=300 run_ebsp train job.json -r run --ssh ./silent --hosts 127.0.0.1
     [ "$status" -eq 3 ]
     stderr_has 'for worker 0 (127.0.0.1): ssh runs, no greeting yet'
     stderr_has 'worker 0: 127.0.0.1: no word of "ebsp worker" within 20 s'
     [[ $stderr != *'starting it again'* ]]
-    [ $((SECONDS - began)) -lt 50 ]
+    [ "$(grep -c '"event":"spawn"' run/events.jsonl)" -eq 1 ]
 }

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
 # Foreign connections to the coordinator's port: whatever they send, the run
 # continues, and ends as without them.
 load ebsp

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# bats file_tags=heavy
+# bats file_tags=heavy,live
 # ebsp train --supervise: restarts a crashed coordinator.
 load ebsp
 load jobs

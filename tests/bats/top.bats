@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
 # A run in a table.  Its logic, and the terminal, are in tests/unit/test_top.c.
 load ebsp
 load jobs

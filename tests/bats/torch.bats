@@ -9,12 +9,12 @@ setup() {
     ebsp_setup
     torch=$EBSP_SRCDIR/tests/torch
     python=/usr/bin/python3
-    requires "$python" -c 'import torch, numpy'
+    requires "$python" -c 'import importlib.util as u; assert u.find_spec("torch")'
     # No compiled Python beside the sources, and one of two cores each.
     export PYTHONDONTWRITEBYTECODE=1 OMP_NUM_THREADS=1
 }
 
-# bats test_tags=heavy
+# bats test_tags=heavy,slow
 @test "the reference of the unit test equals PyTorch's results" {
     "$python" "$torch/make_reference.py" --check
 }

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
 # ebsp train, eval, inspect: what a run does and leaves behind.
 load ebsp
 load jobs
@@ -119,15 +120,15 @@ load jobs
 
 @test "the target accuracy ends a run early; missing it is exit status 10" {
     blobs_job j.json
-    expect 0 train j.json -r a -q --target-accuracy 0.5 --epochs 50 \
-        --pace 5 # evaluating takes time, too
+    expect 0 train j.json -r a -q --target-accuracy 0.5 --epochs 1000000
     json_true a/summary.json '.stopped == "target accuracy reached" and
-        .samples < 24000'
+        .samples < 480 * 1000000'
     expect 10 train j.json -r b -q --target-accuracy 1.0 --epochs 1 \
         --set optimizer.lr=1e-6
     stderr_has "was not reached"
 }
 
+# bats test_tags=alone
 @test "--max-seconds ends a run early with a checkpoint" {
     blobs_job j.json
     expect 0 train j.json -r run -q --max-seconds 1 --epochs 10000000 \

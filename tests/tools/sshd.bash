@@ -58,6 +58,8 @@ sshd_config() {
 HostKey $sshd_dir/host_key
 AuthorizedKeysFile $sshd_dir/user_key.pub
 PidFile none
+# The default, a post-quantum exchange, takes most of the time of a login.
+KexAlgorithms curve25519-sha256
 AuthenticationMethods publickey
 PermitRootLogin yes
 UsePAM no
