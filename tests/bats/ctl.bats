@@ -300,7 +300,8 @@ is_past() { ((SECONDS > $1)); }
 # bats test_tags=heavy
 @test "a coordinator that was stopped itself blames no worker" {
     local logged
-    EBSP_TEST_SECOND=300 begin # a worker may be mute for 3 s
+    # A worker may be mute for 3 s; a stop of that length is noticed.
+    EBSP_TEST_SECOND=300 begin --set faults.min_silence=3
     kill -STOP "$pid"
     logged=$(wc -l <run/log)
     within 20 is_past $((SECONDS + 4))
