@@ -26,7 +26,7 @@ table() {
 }
 
 # page NAME: the same from its page.  Below "=item B<name>=..." it says "integer
-# from 0 to 5, default 3" or "B<word> (default)".
+# from 0 to 5, default 3", "0 (default) or 1" or "B<word> (default)".
 page() {
     perl -00 -ne '
         sub done {
@@ -45,6 +45,7 @@ page() {
             s/[BICF]<([^<>]*)>/$1/g;
             $range = "$1 from $2 to $3"
                 if /(integer|number) from ([\d.]*\d) to (\d+)/;
+            $range = "integer from 0 to 1" if /\b0 (\(default\) )?or 1\b/;
             $default = $1 if !$default && /default ([\d.]*\d)/;
             $default = $1 if !$default && /([\w.]+) \(default[;)]/;
         }' "$man/ebsp-policy-$1.7.pod" | sort
