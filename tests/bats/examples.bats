@@ -138,15 +138,39 @@ sets_to_fetch() {
 
 tutorial=$EBSP_SRCDIR/man/ebsp-tutorial.7.pod
 
-@test "the commands of ebsp-tutorial(7) run, one after the other" {
-    local n=0
-    sed -n 's/^    \$ //p' "$tutorial" >commands
+# The section that needs PyTorch, as an address of sed.
+script_section='/^=head1 TRAIN YOUR OWN SCRIPT/,/^=head1/'
+
+# tutorial_runs ADDRESS LEAST: the commands in these lines, at least so many.
+tutorial_runs() {
+    local command n=0
+    sed -n "$1"'s/^    \$ //p' "$tutorial" >commands
     while IFS= read -r command; do
         n=$((n + 1))
         run --separate-stderr bash -euo pipefail -c "$command" </dev/null
         [ "$status" -eq 0 ] || { echo "$command: $stderr" && return 1; }
     done <commands
-    [ "$n" -ge 10 ]
+    [ "$n" -ge "$2" ]
+}
+
+@test "the commands of ebsp-tutorial(7) run, one after the other" {
+    tutorial_runs "$script_section!" 20
+}
+
+@test "the PyTorch script of ebsp-tutorial(7) runs" {
+    requires /usr/bin/python3 -c \
+        'import importlib.util as u; assert u.find_spec("torch")'
+    script_to_run
+    tutorial_runs "$script_section" 1
+    [ -s classifier.pt ]
+}
+
+@test "the loop that ebsp-tutorial(7) shows is that of the example" {
+    sed -n "$script_section"'{/^    import/,/^$/s/^  *//p}' "$tutorial" |
+        grep -vxF ... >shown
+    [ "$(grep -c ebsp shown)" -eq 4 ]
+    run grep -vxFf <(sed 's/^ *//' "$EBSP_SRCDIR/examples/classifier.py") shown
+    [ -z "$output" ]
 }
 
 @test "the policy that ebsp-tutorial(7) explains is the one that is written" {
