@@ -188,7 +188,7 @@ static const struct ebsp_option options[] = {
     {
         .name = "k",
         .fallback = "0",
-        .help = "pushes that end a round (K-sync); 0: workers less backups",
+        .help = "pushes that end a round (K-sync); 0: workers minus backups",
         .type = EBSP_OPTION_INTEGER,
         .minimum = 0,
         .maximum = 1e6,

@@ -257,7 +257,7 @@ static const struct ebsp_option options[] = {
     {
         .name = "gain",
         .fallback = "5",
-        .help = "percent of a round's time for which the sizes change",
+        .help = "sizes change if a round gets shorter by this many percent",
         .type = EBSP_OPTION_NUMBER,
         .minimum = 0,
         .maximum = 100,
@@ -265,8 +265,7 @@ static const struct ebsp_option options[] = {
     {
         .name = "leave_out",
         .fallback = "1",
-        .help = "1: a worker that costs a round more than it brings rests; 0: "
-                "all take part",
+        .help = "1: leave out workers that are too slow; 0: all take part",
         .type = EBSP_OPTION_INTEGER,
         .minimum = 0,
         .maximum = 1,

@@ -226,7 +226,7 @@ static const struct ebsp_option options[] = {
     {
         .name = "high",
         .fallback = "15",
-        .help = "iterations ahead that the controller may allow; from low on",
+        .help = "iterations ahead that the controller may allow; at least low",
         .type = EBSP_OPTION_INTEGER,
         .minimum = 0,
         .maximum = 10000,

@@ -183,7 +183,7 @@ static const struct ebsp_option options[] = {
     {
         .name = "predictor",
         .fallback = "last",
-        .help = "what an iteration's time is predicted by",
+        .help = "how the time of an iteration is predicted",
         .words = "last|ewma|median",
         .type = EBSP_OPTION_WORD,
     },
@@ -197,7 +197,7 @@ static const struct ebsp_option options[] = {
     {
         .name = "objective",
         .fallback = "distance",
-        .help = "what a plan makes small",
+        .help = "what a plan minimizes",
         .words = "distance|rate|waste",
         .type = EBSP_OPTION_WORD,
     },

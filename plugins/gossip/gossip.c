@@ -221,7 +221,7 @@ static const struct ebsp_option options[] = {
     {
         .name = "degree",
         .fallback = "1",
-        .help = "base, lattice: neighbours in a step, at most",
+        .help = "for base and lattice: most neighbours in a step",
         .type = EBSP_OPTION_INTEGER,
         .minimum = 1,
         .maximum = 1024,
@@ -229,7 +229,7 @@ static const struct ebsp_option options[] = {
     {
         .name = "shrink",
         .fallback = "0",
-        .help = "lattice: neighbours fewer with each epoch",
+        .help = "for lattice: reduces the degree by this in each epoch",
         .type = EBSP_OPTION_NUMBER,
         .maximum = 1024,
     },
@@ -259,7 +259,7 @@ static const struct ebsp_option options[] = {
     {
         .name = "merge_to",
         .fallback = "1",
-        .help = "progress at which that ends",
+        .help = "progress at which merge_from ends",
         .type = EBSP_OPTION_NUMBER,
         .maximum = 1,
     },
@@ -273,7 +273,7 @@ static const struct ebsp_option options[] = {
     {
         .name = "consensus_min",
         .fallback = "0",
-        .help = "the weight that such a mix has at least",
+        .help = "with consensus: the least weight of a mix",
         .type = EBSP_OPTION_NUMBER,
         .maximum = 1,
     },

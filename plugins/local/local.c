@@ -502,7 +502,7 @@ static const struct ebsp_option options[] = {
     {
         .name = "plateau",
         .fallback = "0",
-        .help = "double the round when the loss falls by a smaller share",
+        .help = "double the steps if the loss falls by less than this fraction",
         .type = EBSP_OPTION_NUMBER,
         .maximum = 1,
     },
@@ -516,7 +516,7 @@ static const struct ebsp_option options[] = {
     {
         .name = "threshold",
         .fallback = "0",
-        .help = "above 0: squared distance of a model that ends a round",
+        .help = "above 0: end a round when a model's squared drift exceeds it",
         .type = EBSP_OPTION_NUMBER,
         .maximum = 1000000000,
     },

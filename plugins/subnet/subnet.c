@@ -87,7 +87,7 @@ static const struct ebsp_option options[] = {
     {
         .name = "steps",
         .fallback = "20",
-        .help = "local steps behind a push",
+        .help = "local steps before each push",
         .type = EBSP_OPTION_INTEGER,
         .minimum = 1,
         .maximum = 4096,
@@ -110,7 +110,7 @@ static const struct ebsp_option options[] = {
     {
         .name = "rate",
         .fallback = "0.5",
-        .help = "with keep: how far the parameters move to a push",
+        .help = "with keep: how far the parameters move towards a push",
         .type = EBSP_OPTION_NUMBER,
         .minimum = 0.001,
         .maximum = 1,
