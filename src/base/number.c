@@ -15,9 +15,9 @@
 #define MAX_EXPONENT 100000
 
 static const char is_comma[] =
-    ": a thousand or a fraction? leave out the comma, or write a point";
+    ": ambiguous comma: write it like 1000 or like 1.0";
 static const char is_point[] =
-    ": a thousand or a fraction? leave out the point";
+    ": ambiguous point: write it like 1000 or like 1";
 static const char is_unit[] = ": no unit that is known here";
 static const char is_more[] = ": more than one number";
 static const char is_infinite[] = ": it must be finite";

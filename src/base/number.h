@@ -6,8 +6,8 @@
  *   1,234.5  1,000,000  1'000  1 000            with marks between thousands
  *   -1 with any dash                            as copied from a page
  *
- * 1,000 is refused: it is a thousand here and one there.  A point is always
- * the decimal one, but a whole number 1.000 is refused, too.
+ * 1,000 is refused: it means 1000 in some locales and 1.0 in others.  A point
+ * is always the decimal one, but a whole number 1.000 is refused, too.
  *
  * Text that programs write for each other is read by str_u64 and its kin. */
 #ifndef EBSP_BASE_NUMBER_H

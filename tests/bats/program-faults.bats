@@ -66,7 +66,7 @@ setup() { program_setup; }
     expect 3 run -n 2 ./client order@1=5
     stderr_has "other mini-batches in epoch 0"
     expect 0 run -n 2 ./client data@1=5
-    stderr_has "in another order?"
+    stderr_has "do its files or their order differ?"
     expect 1 run -n 1 ./client pad=0
     stderr_has 'tensor "pad" is empty'
 }

@@ -103,11 +103,11 @@ bench() {
     json_true two/job.json '.target_accuracy == 0.1 and .max_seconds == 5400 and
         .name == "5" and .policy == "ssp:staleness=+3"'
     expect 3 train --dry-run job.json --epochs 1,000
-    stderr_has 'got "1,000": a thousand or a fraction?'
+    stderr_has 'got "1,000": ambiguous comma'
     expect 2 zipline --lookahead 1,000 -
-    stderr_has '--lookahead: expected 1 to 1000000, got "1,000": a thousand'
+    stderr_has '--lookahead: expected 1 to 1000000, got "1,000": ambiguous'
     expect 2 simulate -n 1 -p bsp --speeds 'all:1,000'
-    stderr_has 'a thousand or a fraction?'
+    stderr_has 'ambiguous comma'
 }
 
 @test "data that differ from the expected ones are reported" {

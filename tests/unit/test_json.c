@@ -105,8 +105,7 @@ typed(void)
        "a word that is a boolean elsewhere");
     ok(set("1,000") && jcur_num(&root, "v", 0, 1e9, &x, &e) != 0, "in doubt");
     fails(&e, "--set v=1,000: v: expected a number from 0 to 1e+09, got "
-              "\"1,000\": a thousand or a fraction? leave out the comma, or "
-              "write a point");
+              "\"1,000\": ambiguous comma: write it like 1000 or like 1.0");
     err_clear(&e);
     ok(set("3,3") && jcur_int(&root, "v", 0, 9, &i, &e) != 0, "no integer");
     fails(&e, "--set v=3,3: v: expected an integer from 0 to 9, got 3,3");

@@ -39,9 +39,8 @@ whole(const char *text)
     return shown;
 }
 
-#define COMMA                                                                  \
-    "no: a thousand or a fraction? leave out the comma, or write a point"
-#define POINT "no: a thousand or a fraction? leave out the point"
+#define COMMA "no: ambiguous comma: write it like 1000 or like 1.0"
+#define POINT "no: ambiguous point: write it like 1000 or like 1"
 #define UNIT  "no: no unit that is known here"
 
 static void
@@ -187,8 +186,8 @@ ranges(void)
 
     is_int(number_get_count("1,000", 1, 64, &v, &err), -1, "a count in doubt");
     is_str(err.text,
-           "expected 1 to 64, got \"1,000\": a thousand or a fraction? leave "
-           "out the comma, or write a point",
+           "expected 1 to 64, got \"1,000\": ambiguous comma: write it like "
+           "1000 or like 1.0",
            "says what and why");
     is_str(range_error("90", NUMBER_PLAIN, 0, 1), "expected 0 to 1, got \"90\"",
            "90 is no share");

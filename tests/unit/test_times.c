@@ -71,8 +71,7 @@ static const struct {
     {"100,5\t120,25\n", "100.5 120.25"},
     {"1 234,5;2\n", "f:1:1: \"1 234,5\": " ONE_OR_TWO},
     {"1,234;2\n", "f:1:1: \"1,234\": " RANGE
-                  ": a thousand or a fraction? leave out the comma, or write a "
-                  "point"},
+                  ": ambiguous comma: write it like 1000 or like 1.0"},
     /* tables */
     {"time_ms\n100\n250\n", "100 250"},
     {"Monday's run\n\ntime\n100\n", "100"},

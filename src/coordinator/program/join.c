@@ -29,7 +29,7 @@ compare(const struct worker_slot *w, const struct jcur *root, struct err *err)
         log_warn(co->c.log, "server",
                  "worker %u (%s): its samples differ from those of %s: does "
                  "the program split its data without a seed (random_split), or "
-                 "are its files others, or in another order?",
+                 "do its files or their order differ?",
                  w->rank, w->host, owner);
     program_model_release(&m);
     return r;
