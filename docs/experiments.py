@@ -2,6 +2,7 @@
 """What docs/few-sync and docs/gossip share: MNIST runs in virtual time."""
 import argparse
 import json
+import re
 import statistics
 import subprocess
 from collections.abc import Iterable
@@ -30,6 +31,7 @@ class Variant:
 
 @dataclass
 class Experiment:
+    heading: str  # of its section in the page
     variants: list[Variant]
     target: float = 0  # accuracy; 0: only the end counts
     workers: int = 16
@@ -103,27 +105,38 @@ def print_row(cells: Iterable[str]) -> str:
     return line
 
 
-def print_table(head: list[str], rows: Iterable[list[str]],
+def replace_table(page: Path, heading: str, table: str) -> None:
+    """Replaces the table of the section that has this heading."""
+    text = page.read_text()
+    found = re.search(rf"^#+ {re.escape(heading)}\n(?:[^#|\n].*\n|\n)*"
+                      r"((?:\|.*\n)+)", text, re.MULTILINE)
+    if not found:
+        raise SystemExit(f'{page} has no table under "{heading}"')
+    page.write_text(text[:found.start(1)] + table + text[found.end(1):])
+
+
+def print_table(heading: str, head: list[str], rows: Iterable[list[str]],
                 page: Path | None) -> None:
-    """Prints rows as they come; they replace the table with this head."""
+    """Prints the rows as they come, and at the end enters them in `page`."""
+    print(f"### {heading}")
     rule = "|---" * len(head) + "|"
     lines = [print_row(head), rule]
     print(rule)
     lines += map(print_row, rows)
     print()
     if page:
-        blocks = page.read_text().rstrip().split("\n\n")
-        heads = [block.splitlines()[0].split() for block in blocks]
-        if lines[0].split() not in heads:
-            raise SystemExit(f"{page} has no table with this head")
-        blocks[heads.index(lines[0].split())] = "\n".join(lines)
-        page.write_text("\n\n".join(blocks) + "\n")
+        replace_table(page, heading, "\n".join(lines) + "\n")
 
 
 def read_arguments(name: str, description: str,
-                   numbers: list[int]) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description=description)
-    parser.add_argument("numbers", nargs="*", type=int, help="default: all")
+                   experiments: dict[int, Experiment]) -> argparse.Namespace:
+    listed = [f"  {number:2}  {e.heading}"
+              for number, e in experiments.items()]
+    parser = argparse.ArgumentParser(
+        description=description, epilog="\n".join(["experiments:", *listed]),
+        formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("numbers", nargs="*", type=int,
+                        help="the experiments to run; default: all")
     parser.add_argument("--ebsp", default="ebsp", help="the program")
     parser.add_argument("--data-dir", help="the folder that has mnist/")
     parser.add_argument("--output", type=Path, default=Path(f"{name}-results"))
@@ -131,9 +144,7 @@ def read_arguments(name: str, description: str,
     parser.add_argument("--seeds", type=int, choices=T95, default=3)
     parser.add_argument("--jobs", type=int, default=1, help="runs at a time")
     args = parser.parse_args()
-    if not set(args.numbers) <= set(numbers):
-        parser.error(f"the experiments are {numbers}")
-    if args.numbers and args.page:
-        parser.error("--page needs all experiments")
-    args.numbers = args.numbers or numbers
+    if not set(args.numbers) <= set(experiments):
+        parser.error(f"the experiments are {list(experiments)}")
+    args.numbers = args.numbers or list(experiments)
     return args

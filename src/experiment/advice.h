@@ -112,8 +112,8 @@ double advice_get_age(const struct candidate *c);
  * step then, and gains little for each sample.
  *
  * The numbers are fitted to runs in virtual time; bench/advice.py measures how
- * well they hold.  H local steps multiply it by H^0.4, as in the first
- * experiment of docs/few-sync.md. */
+ * well they hold.  H local steps multiply it by H^0.4, as in the section
+ * "Local steps" of docs/few-sync.md. */
 double advice_predict(const struct candidate *c);
 /* Chooses the shortest time; of equal ones the youngest contributions. Policies
  * that do not suit the job's assignment do not count. */
