@@ -158,8 +158,8 @@ struct ebsp_dealt {
     /* The caller sets the epoch of its loop, from 0, and the hash of that
      * epoch's list of mini-batches, which workers compare (0: unknown). */
     uint64_t epoch, order;
-    /* It gets mini-batch `index` of epoch `from`.  That is an earlier epoch if
-     * another worker has left the mini-batch undone. */
+    /* The caller gets mini-batch `index` of epoch `from`. That is an earlier
+     * epoch if another worker has left the mini-batch undone. */
     uint64_t from, index;
 };
 

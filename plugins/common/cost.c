@@ -40,7 +40,7 @@ struct level {
     uint64_t n;
 };
 
-/* Of the last n iterations except the newest `skip`. */
+/* Returns the level of the last n iterations, without the newest `skip`. */
 static struct level
 get_level(const struct cost *c, uint64_t skip, uint64_t n, double start)
 {

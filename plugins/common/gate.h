@@ -56,8 +56,8 @@ void gate_leave(struct gate *g, uint32_t w);
 
 /* The clock of w minus the lowest clock. */
 uint64_t gate_gap(const struct gate *g, uint32_t w);
-/* Of the workers with the lowest clock, the one released last: the others will
- * probably push earlier. */
+/* Returns the worker with the lowest clock. If there are several, it returns
+ * the one released last, because the others will probably push earlier. */
 uint32_t gate_slowest(const struct gate *g);
 
 void gate_hold(struct gate *g, uint32_t w);

@@ -7,8 +7,9 @@
 #include <stdlib.h>
 
 struct holder {
-    /* Of its model; larger is newer.  0: it has none; odd: its own result of a
-     * round; the next number: the mean of that round. */
+    /* Age stamp of the worker's model; larger is newer. 0: it has no model.
+     * Odd: its own result of a round. The next even number: that round's
+     * mean. */
     uint64_t stamp;
     double weight;                /* of its result */
     double transfer_ns, n_pushes; /* sums */
@@ -57,7 +58,8 @@ is_result(const struct holder *w)
     return w->stamp % 2 == 1;
 }
 
-/* Of those with the newest model, the one whose transfers took least. */
+/* Returns the worker whose transfers were fastest among those that have the
+ * newest model. */
 static uint32_t
 find_best(const struct handover *h)
 {

@@ -16,9 +16,11 @@ set_add(struct topology_set *s, uint32_t position)
  * member, and this is the weight of its edges, both ways. */
 double base_group(const struct topology *t, uint32_t i, struct topology_set *g);
 void random_pair(const struct topology *t, uint32_t i, struct topology_set *g);
-/* Of PULL. */
+/* For TOPOLOGY_PULL: adds to g the chain around position i, in which each
+ * position takes from the next. */
 void random_chain(const struct topology *t, uint32_t i, struct topology_set *g);
-/* Of PULL: whom i takes from; i: nobody. */
+/* For TOPOLOGY_PULL: returns the position that i takes from, or i if it takes
+ * from none. */
 uint32_t random_giver(const struct topology *t, uint32_t i);
 
 #endif

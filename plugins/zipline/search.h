@@ -81,7 +81,7 @@ void zl_plan_at(const struct zl_search *s, int64_t barrier,
  * last.  s->steps: how many workers may be checked one by one, per slow worker
  * and period, before a tournament takes over; it affects only the time. */
 int64_t zl_leap(const struct zl_search *s);
-/* The same by waste; s->steps is not used. */
+/* Like zl_leap, but returns the best barrier by waste. s->steps is not used. */
 int64_t zl_waste(const struct zl_search *s);
 
 #endif

@@ -8,7 +8,7 @@
 
 /* Monotonic time in nanoseconds; only differences have a meaning. */
 int64_t clock_now_ns(void);
-/* The same, including time while the machine is suspended. */
+/* Like clock_now_ns, but includes the time while the machine is suspended. */
 int64_t clock_boot_ns(void);
 /* CLOCK_REALTIME in nanoseconds, comparable between machines. */
 int64_t clock_real_ns(void);
@@ -16,7 +16,7 @@ int64_t clock_real_ns(void);
 double clock_unix(int64_t t_ns);
 /* CLOCK_REALTIME as "2026-01-31T12:00:00Z". */
 void clock_iso(char to[32]);
-/* The same for file names: "20260131-120000". */
+/* CLOCK_REALTIME in a form for file names: "20260131-120000". */
 void clock_stamp(char to[32]);
 /* Sleeps until the monotonic time t_ns. */
 void clock_sleep_until(int64_t t_ns);

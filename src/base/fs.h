@@ -12,12 +12,12 @@ struct buf;
 
 /* Appends the file to `to`; larger than to->max is an error. */
 int fs_read(const char *path, struct buf *to, struct err *err);
-/* The same for regular files only: never blocks on a pipe. */
+/* Like fs_read, but only for regular files, so it never blocks on a pipe. */
 int fs_read_regular(const char *path, struct buf *to, struct err *err);
 /* Replaces the file atomically: temporary file beside it, fsync, rename, fsync
  * of the folder.  On failure it removes the temporary file. */
 int fs_write(const char *path, const void *data, size_t n, struct err *err);
-/* The same with n parts, one after the other. */
+/* fs_write_parts is fs_write for n parts, written one after the other. */
 struct fs_part {
     const void *data;
     size_t n_bytes;

@@ -182,7 +182,8 @@ expected(const struct jcur *c, struct err *err, const char *what)
     return jcur_fail(c, err, "expected %s, got %s", what, got);
 }
 
-/* The same for a number; adds why text that looks like a number is none. */
+/* Fails like `expected`, where a number was expected. For text that looks like
+ * a number, the message adds why it is not one. */
 static int
 expected_number(const struct jcur *c, struct err *err, const char *what)
 {

@@ -21,13 +21,13 @@ bool str_is_formula(const char *text);
  * that are not UTF-8 become \xHH.  Escaping twice changes nothing more.  The
  * result is terminated, and truncated between characters.  Returns `to`. */
 const char *str_escape(char *to, size_t cap, const char *text, size_t n);
-/* The same for a message of several lines: '\n' stays. */
+/* Like str_escape, for a message of several lines: '\n' stays. */
 const char *str_escape_lines(char *to, size_t cap, const char *text);
-/* The same for a whole string in one line of output: names, words, paths. */
+/* Escapes a whole string, such as a name or a path, for one line of output. */
 #define STR_SHOWN 1024
 const char *str_show(char to[STR_SHOWN], const char *text);
-/* The same for a column: truncated or padded with spaces to `width`
- * characters. */
+/* Like str_show, for a column: truncates the text, or pads it with spaces, to
+ * `width` characters. */
 const char *str_cell(char to[STR_SHOWN], const char *text, int width);
 
 /* Reads the whole string as a number; false for anything else, including

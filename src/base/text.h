@@ -21,7 +21,8 @@ struct err;
 /* Reads a file of at most to->max bytes into `to`, which is empty.  ERR_SYS: it
  * cannot be read; ERR_CONFIG with NAME:LINE:COLUMN: it is not text. */
 int text_read(const char *path, struct buf *to, struct err *err);
-/* The same for bytes in memory; `name` is for messages. */
+/* Like text_read, for bytes that are already in memory. `name` is for
+ * messages. */
 int text_decode(struct buf *text, const char *name, struct err *err);
 
 /* ---- for readers that have only a part of a text ---- */

@@ -21,7 +21,7 @@ int
 process_table_init(struct process_table *s, struct err *err)
 {
     *s = (struct process_table){0};
-    /* The same name as in HELLO of the workers. */
+    /* Workers put this host name into their HELLO. */
     if (gethostname(s->host, sizeof s->host - 1) != 0)
         return err_errno(err, "name of this host");
     return 0;

@@ -152,7 +152,7 @@ on_skip(struct sample_audit *o, const struct event *e, struct err *err)
     return append_dealt(&o->applied, e, o->version + 1, err);
 }
 
-/* Of two checkpoints with one version the first stays. */
+/* If two checkpoints have the same version, the first one counts. */
 static int
 on_snapshot(struct sample_audit *o, const struct event *e, struct err *err)
 {

@@ -21,7 +21,8 @@ int sample_audit_take(struct sample_audit *o, const struct event *e,
  * with the first error, in ERR_FAIL.  *applied: mini-batches that count. */
 int sample_audit_check(struct sample_audit *o, uint64_t n, uint32_t epochs,
                        bool complete, size_t *applied, struct err *err);
-/* The same where shards repeat, each at its pace: only the total is known. */
+/* Like sample_audit_check, for shards that each repeat at their own pace. Only
+ * the total number of samples is known then. */
 int sample_audit_check_repeated(struct sample_audit *o, uint64_t total,
                                 bool complete, size_t *applied,
                                 struct err *err);

@@ -81,7 +81,7 @@ ask(struct reach_run *r, size_t i, const char *question)
         give_up_host(r, i);
 }
 
-/* The same choice as for connections of workers and servers. */
+/* Names the security that the connections of workers and servers will have. */
 static const char *
 describe_security(const struct cluster *c)
 {

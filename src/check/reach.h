@@ -37,8 +37,8 @@ struct reach {
  * then). */
 int reach_try(struct reach *r, const struct cluster *c, const struct job *j,
               uint32_t n, struct err *err);
-/* The same for all ordered pairs of hosts with workers.  workers[i]: how many
- * host i has. */
+/* Like reach_try, but tries the links between all ordered pairs of hosts that
+ * have workers. workers[i] is the number of workers on host i. */
 int reach_try_workers(struct reach *r, const struct cluster *c,
                       const struct job *j, const uint32_t *workers,
                       struct err *err);

@@ -23,7 +23,7 @@ enum input_form {
 
 struct input *input_open(const char *path, enum input_form form,
                          struct err *err);
-/* The same for a file that messages call by another name. */
+/* Like input_open, but messages call the file `name`. */
 struct input *input_open_as(const char *name, const char *path,
                             enum input_form form, struct err *err);
 void input_close(struct input *in);

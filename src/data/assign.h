@@ -54,7 +54,7 @@ struct shards {
 int shards_init(struct shards *s, const struct assign_config *c,
                 uint32_t n_workers, const int32_t *label, size_t n,
                 int64_t n_classes, uint64_t seed, struct err *err);
-/* The same for the training samples of a data set. */
+/* Calls shards_init for the training samples of a data set. */
 int shards_init_for(struct shards *s, const struct assign_config *c,
                     uint32_t n_workers, const struct dataset *d, uint64_t seed,
                     struct err *err);

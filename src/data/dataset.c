@@ -289,7 +289,8 @@ word(const unsigned char *p, size_t n)
     return v;
 }
 
-/* The same for 8 bytes.  Compilers do not see that it is one load. */
+/* Reads 8 bytes as a little-endian word. Compilers do not turn a loop over the
+ * bytes into this one load. */
 static uint64_t
 whole_word(const unsigned char *p)
 {

@@ -15,8 +15,9 @@ struct data_progress {
 
 struct data_progress data_progress_begin(const char *what, size_t n);
 void data_progress_show(struct data_progress *p, size_t done);
-/* The same for a file, `what`, of n bytes that is being fetched; n is 0 while
- * its size is unknown.  `begun`: bytes that were there before. */
+/* Shows the progress of fetching the file p->what, which has p->n bytes (0
+ * while its size is unknown). `begun` is the number of bytes that were there
+ * before. */
 void data_progress_show_bytes(struct data_progress *p, uint64_t done,
                               uint64_t begun);
 /* Removes the line. */

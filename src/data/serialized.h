@@ -44,8 +44,9 @@ int serialized_share(struct dataset *d, struct err *err);
 /* In the child: opens the data set with this hash without a copy.  Takes over
  * the descriptor. */
 struct dataset *serialized_attach(int fd, uint64_t hash, struct err *err);
-/* The same into a data set that is empty but for its kind and source, which
- * dataset_free frees also after a failure.  Only head and labels are read. */
+/* Like serialized_attach, but fills a data set that has only its kind and
+ * source. dataset_free frees it, also after a failure. Only the head and the
+ * labels are read. */
 int serialized_map(struct dataset *d, int fd, uint64_t hash, struct err *err);
 
 #endif

@@ -48,7 +48,8 @@ test_share_has(double share, uint64_t seed, uint64_t class, uint64_t k)
     return k == test_share_draw(share, seed, class, group, &end);
 }
 
-/* The same for one sample of the class after the other. */
+/* test_share_next answers as test_share_has does, for the samples of one class
+ * in their order. This is its state. */
 struct test_share {
     uint64_t k, group, drawn, end; /* of the group that k is in */
 };

@@ -13,7 +13,7 @@
 #define ITERATIONS 200 /* of each worker */
 #define SEED       1
 
-/* Of advice_predict. */
+/* The constants of the formula in advice_predict. */
 #define CROWD_COST        0.4
 #define SCALED_CROWD_COST 0.2
 #define STALE_COST        0.33

@@ -8,7 +8,7 @@
 
 struct live_curve {
     json_t *points;
-    /* Of a decentralized run. */
+    /* The members below are for a decentralized run. */
     bool has_peers;
     double distance;   /* at the last snapshot */
     json_t *distances; /* of those that wait for their evaluation */

@@ -14,7 +14,8 @@ static const char *const metrics[] = {
     "waiting_share",  "mean_staleness", "max_staleness", "bytes",
     "own_accuracy",   "distance"};
 
-/* Of the last evaluation; a run that has diverged has no final values. */
+/* Returns a value of the last evaluation, or NaN if there is none or the run
+ * has diverged. */
 static double
 get_final(const json_t *result, const char *key)
 {

@@ -26,8 +26,9 @@ struct fetch_options fetch_defaults(void (*say)(const char *text));
  * for each other; one that is killed leaves what it has for the next. */
 int fetch_set(const struct data_set *set, const struct fetch_options *o,
               struct err *err);
-/* The same for any file; url has "://".  An archive is unpacked.  *name
- * (mem_free): what the set is called, after the file. */
+/* Like fetch_set, for the file at any url, which must contain "://". An archive
+ * is unpacked. *name (mem_free) gets the name of the set, which is derived from
+ * the file's. */
 int fetch_url(const char *url, const struct fetch_options *o, char **name,
               struct err *err);
 

@@ -17,7 +17,7 @@ struct child_handlers {
     /* One line of stdout or stderr, without the newline, escaped (str_escape),
      * cut at 500 characters. */
     void (*on_line)(void *ctx, enum child_stream from, const char *line);
-    /* The same output as it comes, before its lines.  May be NULL. */
+    /* Gets the raw output as it arrives, before on_line does. May be NULL. */
     void (*on_bytes)(void *ctx, enum child_stream from, const char *bytes,
                      size_t n);
     /* The time of child_set_alarm has passed.  May be NULL. */
@@ -37,7 +37,8 @@ struct child_handlers {
 struct child *child_new(uv_loop_t *loop, const char *const *argv,
                         const struct child_handlers *h, void *ctx,
                         struct err *err);
-/* The same; fd[0] .. fd[n - 1] become its descriptors 3 and following. */
+/* Like child_new, but fd[0] .. fd[n - 1] become the child's descriptors from 3
+ * on. */
 #define CHILD_MAX_FDS 3
 struct child *child_new_with(uv_loop_t *loop, const char *const *argv,
                              const int *fd, int n,

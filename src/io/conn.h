@@ -81,19 +81,21 @@ typedef void conn_sent_fn(void *ctx, int status);
 int conn_send(struct conn *c, uint16_t type, const void *body, size_t body_len,
               const void *bulk, size_t bulk_len, conn_sent_fn *done, void *ctx,
               struct err *err);
-/* The same for a frame that is its type alone. */
+/* Queues a frame that has only a type. */
 int conn_send_type(struct conn *c, uint16_t type);
-/* The same for a frame without bulk; an incomplete body is a failure, too. */
+/* Queues a frame without bulk. Fails like conn_send, and also if the body is
+ * incomplete. */
 int conn_send_body(struct conn *c, uint16_t type, const struct buf *body,
                    struct err *err);
-/* The same; a failure closes the connection: on_closed follows. */
+/* Like conn_send_body, but a failure closes the connection, and on_closed
+ * follows. */
 void conn_send_or_close(struct conn *c, uint16_t type, const struct buf *body);
 /* Sends ERROR: why this side gives up. */
 void conn_send_error(struct conn *c, const struct err *why);
 /* Sends BEAT, unless something is queued: that serves as a heartbeat, too. */
 void conn_beat(struct conn *c);
-/* The same with the bulk's wire_hash given, to hash a bulk for many peers
- * once. */
+/* Like conn_send, but takes the bulk's wire_hash, so that a bulk for many peers
+ * is hashed only once. */
 int conn_send_summed(struct conn *c, uint16_t type, const void *body,
                      size_t body_len, const void *bulk, size_t bulk_len,
                      uint64_t bulk_sum, conn_sent_fn *done, void *ctx,

@@ -315,7 +315,7 @@ pump_in(struct conn *c)
         conn_on_end(c, s->status);
     } else if (s->paused && s->in.n_bytes < get_window(&s->in)) {
         s->paused = false;
-        /* It could be read before, so this cannot fail. */
+        /* This cannot fail: the socket was being read before the pause. */
         uv_read_start((uv_stream_t *)&c->tcp, conn_on_alloc, conn_on_read);
     }
 }

@@ -44,8 +44,8 @@ struct tls *conn_get_tls(struct conn *c); /* NULL: plain */
 
 struct listener_limits {
     int64_t auth_ms; /* from accept to a valid HELLO */
-    /* The same while all places are taken and others wait; less when many
-     * wait. */
+    /* Replaces auth_ms while all places are taken and other connections wait.
+     * The limit is shorter still when many wait. */
     int64_t grace_ms;
     uint32_t max_pending; /* places */
 };

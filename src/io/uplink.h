@@ -61,7 +61,7 @@ void uplink_release(struct uplink *u);
 /* Ends the process: at once without a connection, else when what is queued is
  * sent.  why: NULL or the reason; the first one counts. */
 void uplink_end(struct uplink *u, const struct err *why);
-/* The same, and sends the coordinator the reason. */
+/* Like uplink_end, but also sends the reason to the coordinator. */
 void uplink_fail(struct uplink *u, const struct err *why);
 
 /* The coordinator treats this connection as a good one: if it is lost, the time

@@ -36,8 +36,8 @@ void emulation_release(struct emulation *e);
  * ERR_CONFIG for a trace. */
 int emulation_set(struct emulation *e, enum emulation_key key, const char *text,
                   const char *dir, struct err *err);
-/* The same, but appends slow and net to the current entries, so that only the
- * workers that they name change. */
+/* Like emulation_set, but appends slow and net to the current entries, so that
+ * only the workers that they name change. */
 int emulation_change(struct emulation *e, enum emulation_key key,
                      const char *text, const char *dir, struct err *err);
 /* Reads the keys "slow", "pace", "fixed" and "net" of an object that may have

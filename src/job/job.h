@@ -82,14 +82,15 @@ struct job_override {
  * two refuse the job of a program. */
 int job_load(struct job *j, const char *path, const struct job_override *o,
              size_t n, struct err *err);
-/* The same for a name from the user: the path of a job file, or an installed
- * job, whose data is looked for in the current folder. */
+/* Like job_load, for a name from the user: the path of a job file, or an
+ * installed job, whose data is looked for in the current folder. */
 int job_load_named(struct job *j, const char *name,
                    const struct job_override *o, size_t n, struct err *err);
 /* Reads the text of an effective job; dir as above. */
 int job_parse(struct job *j, const char *name, const char *dir,
               const char *text, size_t len, struct err *err);
-/* The same for callers that can do without a graph. */
+/* Like job_load_named and job_parse, but these also accept the job of a
+ * program, which has no graph. */
 int job_load_any(struct job *j, const char *name, const struct job_override *o,
                  size_t n, struct err *err);
 int job_parse_any(struct job *j, const char *name, const char *dir,
@@ -148,8 +149,9 @@ uint64_t job_codec_key(const struct job *j, uint32_t epoch, uint32_t shard,
 /* Writes the effective job as pretty JSON, with "origin": the source of each
  * value that is not from the job file. */
 int job_dump(const struct job *j, struct buf *to, struct err *err);
-/* The same without "emulate", of which each worker gets only its own part:
- * traces of all workers may be megabytes.  Its "fixed" stays. */
+/* Like job_dump, but without "emulate" except for its "fixed". Each worker gets
+ * its own part of "emulate" separately, because the traces of all workers may
+ * be megabytes. */
 int job_dump_for_workers(const struct job *j, struct buf *to, struct err *err);
 
 /* The progress that schedules use, in samples, after `samples` samples and

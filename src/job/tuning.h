@@ -37,9 +37,9 @@ enum tuning_source {
  * already has.  Call it before any net of the graph exists. */
 int tuning_choose(struct job *j, const struct tuning *t,
                   enum tuning_source *source, struct err *err);
-/* The same in two halves.  Between them a thread may measure: the caller must
- * not change the job or the environment, or use the ways.  Free the task
- * whether it was ended or not. */
+/* These do the work of tuning_choose in two halves. Between them a thread may
+ * measure: the caller must not change the job or the environment, or use the
+ * ways. Free the task whether it was ended or not. */
 struct tuning_task *tuning_begin(struct job *j, const struct tuning *t,
                                  struct err *err);
 int tuning_end(struct tuning_task *k, enum tuning_source *source,

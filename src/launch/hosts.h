@@ -64,8 +64,8 @@ void host_address(char *to, const char *name);
  * ERR_CONFIG, with the text and what is expected, for anything else. */
 int hosts_parse_line(struct hosts *h, const char *line, size_t len,
                      struct err *err);
-/* The same, and an error when `h` is still empty.  Several lines are read like
- * those of a file. */
+/* Like hosts_parse_line, but fails if `h` is still empty afterwards. Several
+ * lines are read like those of a file. */
 int hosts_parse_list(struct hosts *h, const char *list, struct err *err);
 /* Reads the lines of a file, which must name a host.  `file` is for messages,
  * FILE:LINE: ...; NULL: the text comes from no file. */

@@ -30,8 +30,8 @@ const char *ssh_get_remote_path(const struct ssh *s);
  * process. */
 const char **ssh_argv(const struct ssh *s, const char *host, bool jumps,
                       const char *const *words, struct err *err);
-/* The same for "ssh -G HOST", which prints the configuration for a host.  NULL:
- * the command may not be OpenSSH's, or out of memory. */
+/* Like ssh_argv, for "ssh -G HOST", which prints the configuration for a host.
+ * NULL: the command may not be OpenSSH's, or out of memory. */
 const char **ssh_config_argv(const struct ssh *s, const char *host);
 
 /* ssh has ended with this status: appends the reason and a remedy if ssh or the

@@ -119,7 +119,7 @@ ssh_path_read_line(struct ssh_path_found *found, const char *line)
     if ((value = get_value(line, "proxyjump"))) {
         read_jump(found, value);
     } else if ((value = get_value(line, "proxycommand"))) {
-        /* The same command is the same gateway: ssh prints %h unexpanded. */
+        /* Equal commands mean the same gateway: ssh prints %h unexpanded. */
         (void)str_printf(found->gateway, sizeof found->gateway, "%s", value);
         found->proxied = true;
     } else if ((value = get_value(line, "hostname")) && !found->proxied) {

@@ -60,7 +60,7 @@ struct run_stats_worker {
     uint64_t mixed;   /* mixes that wrote its model since its release */
 };
 
-/* Of a decentralized run. */
+/* The statistics that only a decentralized run has. */
 struct run_stats_peers {
     uint64_t mixes, bytes; /* between workers */
     uint64_t cuts;         /* edges that broken links took out of mixes */

@@ -24,7 +24,7 @@ struct optim {
     float *plane[MAX_PLANES];
     int n_planes;
     uint64_t count; /* updates done */
-    /* Of a program, else NULL. */
+    /* Only the optimizer of a program has these; otherwise they are NULL. */
     struct optim_config *group; /* [config.n_groups] */
     uint64_t *counts;           /* [table.n] */
     bool *is_pushed;            /* [table.n], for the next update */

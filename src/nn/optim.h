@@ -54,9 +54,9 @@ void optim_free(struct optim *o);
  * zero.  The same input gives the same bits on every machine. */
 void optim_update(struct optim *o, float *params, float *grad, double lr);
 
-/* The same update in pieces, which several threads may compute.  The caller
- * applies clip_norm: it computes the norm after optim_clip_value and gives
- * optim_begin the factor (optim_clip_factor), or 1 without clip_norm. */
+/* The work of optim_update in pieces, which several threads may compute. The
+ * caller applies clip_norm: it computes the norm after optim_clip_value and
+ * gives optim_begin the factor (optim_clip_factor), or 1 without clip_norm. */
 struct optim_step {
     struct sgd_factors sgd;
     struct adam_factors adam;

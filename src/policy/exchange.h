@@ -54,8 +54,8 @@ struct exchange {
     struct exchange *before, *next;
 };
 
-/* Of the edges, flags, weight, range and cookie of a MIX.  ERR_POLICY with what
- * is wrong. */
+/* Makes an exchange from the edges, flags, weight, range and cookie of a MIX.
+ * Fails with ERR_POLICY, which says what is wrong with them. */
 struct exchange *exchange_new(const struct ebsp_action *mix, struct err *err);
 void exchange_free(struct exchange *x);
 

@@ -43,7 +43,8 @@ run_data_sum(const struct run_data *a, double *wait_s)
     return all_s;
 }
 
-/* Of the last session, as in its summary and in ebsp top. */
+/* Returns the fraction of time spent waiting in the last session, as its
+ * summary and ebsp top show it. */
 static double
 get_waiting(const struct run_data *a)
 {

@@ -16,7 +16,8 @@
 #define SIDE   448.0
 #define FAINT  0.1 /* opacity of the least amount */
 
-/* Of an amount, as its share of the greatest. */
+/* Returns the opacity for an amount, which is given as a fraction of the
+ * greatest amount. */
 static double
 get_opacity(double share)
 {
@@ -56,7 +57,7 @@ get_point(const struct peer_graph *g, uint32_t node, double radius)
                           MID_Y - radius * cos(angle)};
 }
 
-/* Of the two directions the greater. */
+/* Returns what a took from b or b from a, whichever is greater. */
 static double
 get_amount(const struct peer_graph *g, uint32_t a, uint32_t b)
 {

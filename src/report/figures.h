@@ -11,7 +11,8 @@
 void figures_overview(struct page *p, const struct run_data *a, size_t n);
 /* Accuracy and loss against time and samples. */
 void figures_learning(struct page *p, const struct run_data *a, size_t n);
-/* Of decentralized runs: how far models differ, their accuracy, the graphs. */
+/* Draws the figures of decentralized runs: how far the models differ, their
+ * accuracy, and the graphs. */
 void figures_consensus(struct page *p, const struct run_data *a, size_t n);
 /* Who took how much from whom; `of`: see struct figure. */
 void figures_graph(struct page *p, const struct run_data_peers *peers,

@@ -72,7 +72,8 @@ struct figure {
  * drawing the figure has only its table. */
 void html_figure(struct page *p, const struct figure *f,
                  const struct buf *script);
-/* The same for SVG elements that the caller writes between the two. */
+/* Like html_figure, but the caller writes the SVG elements itself, between this
+ * call and html_drawing_end. */
 void html_drawing(struct page *p, const struct figure *f);
 void html_drawing_end(struct page *p);
 /* Then call the functions for a legend, if any, and for the table. */

@@ -87,7 +87,7 @@ plot_sample_unit(double max, double *unit)
 
 /* ---- figures ------------------------------------------------------------- */
 
-/* Of the element "svg". */
+/* The attributes and the first children of the element "svg". */
 struct root {
     char attributes[160], inside[400];
 };

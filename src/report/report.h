@@ -16,7 +16,7 @@ struct err;
  * has only their tables. */
 void report_write(const struct run_data *a, size_t n, FILE *f, struct err *why);
 
-/* The same as text, for a terminal. */
+/* Writes the report as text, for a terminal. */
 void report_write_text(const struct run_data *a, size_t n, FILE *f);
 
 #endif

@@ -62,7 +62,8 @@ struct run_data_facts {
     double bytes_pushed, bytes_pulled, bytes_exchanged;
 };
 
-/* Of a decentralized run.  x of the curves: seconds of training, samples. */
+/* The data that only a decentralized run has. The x values of the curves are
+ * seconds of training, and samples. */
 struct run_data_peers {
     struct peer_graph *graph;      /* NULL: it is none, or has had no mix yet */
     struct curve distance;         /* from consensus, at snapshots */

@@ -34,7 +34,8 @@ void progress_tick(struct progress *p, const struct coordinator_status *st);
 void progress_news(struct progress *p, const struct coordinator_status *st);
 /* Removes the live line; call it before other output. */
 void progress_clear(void *ctx);
-/* The same before a line of a program; is_bar: it stays away after it. */
+/* Removes the live line before a program's output is printed. If that output is
+ * a progress bar (is_bar), the live line stays away afterwards. */
 void progress_yield(struct progress *p, bool is_bar);
 
 #endif

@@ -107,9 +107,10 @@ void store_make_local(struct store *s);
  * must not change until then, or until store_flush_push. */
 int store_add(struct store *s, const float *push, uint32_t kind, double weight,
               struct err *err);
-/* The same for a push that covers only a part of the vector; it is read at
- * once. Its floats first .. end - 1 count.  place: where each of them belongs,
- * or beyond the vector; NULL: where it is. */
+/* store_add_part is store_add for a push that covers only a part of the vector.
+ * It reads the push at once, and uses its floats first .. end - 1. place[i] is
+ * the index in the vector that float i belongs to, or an index beyond the
+ * vector. With place NULL each float keeps its index. */
 struct store_part {
     size_t first, end;
     const uint32_t *place;
@@ -131,7 +132,7 @@ double store_get_weight(const struct store *s);
  * the pushes); delta: parameters += weight * sum; model: parameters = weight *
  * sum.  For these two lr is the mean rate of the local steps. */
 int store_commit(struct store *s, double weight, double lr, struct err *err);
-/* The same without the outer optimizer. */
+/* Like store_commit, but without the outer optimizer. */
 int store_commit_plain(struct store *s, double weight, double lr,
                        struct err *err);
 /* Empties the accumulator. */

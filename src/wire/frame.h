@@ -54,8 +54,8 @@ int frame_check_body(const struct frame_head *h,
 /* sum: of the bulk that was received. */
 int frame_check_bulk(const struct frame_head *h, uint64_t sum, struct err *err);
 
-/* The same hash for files and parameters: of a whole, or of bytes as they
- * arrive, while they are still in the cache. */
+/* The hash of frames, which files and parameters use, too. It is computed at
+ * once, or over bytes as they arrive, while they are still in the cache. */
 uint64_t wire_hash(const void *p, size_t n);
 struct wire_sum;
 struct wire_sum *wire_sum_new(void); /* NULL: out of memory */

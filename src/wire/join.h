@@ -93,7 +93,7 @@ struct join {
     double age_ms;
     /* For a job with a command: JSON of job/program_env.h; else NULL. */
     char *program_env;
-    /* It is worker `local_rank` of `local_workers` on its host. */
+    /* This is worker `local_rank` of the `local_workers` on its host. */
     uint32_t local_rank, local_workers;
 };
 

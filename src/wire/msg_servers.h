@@ -80,7 +80,8 @@ enum server_command {
 struct msg_command {
     uint32_t command;
     uint32_t rank, life;
-    /* Of the worker's order; GATHER: number of the answer. */
+    /* The iteration of the worker's order; for GATHER, the number of the
+     * answer. */
     uint64_t iteration;
     bool keep;
     uint32_t kind, plane;

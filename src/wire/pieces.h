@@ -41,7 +41,8 @@ bool pieces_next(const struct pieces *p, size_t ready, struct piece *next);
  * vector.  first and count are hostile. */
 int pieces_check(const struct pieces *p, const struct piece *x,
                  struct err *err);
-/* The same for a frame whose bulk has n_bytes, which are hostile, too. */
+/* Like pieces_check, for a frame whose bulk has n_bytes. That length is
+ * hostile, too. */
 int pieces_check_frame(const struct pieces *p, const struct piece *x,
                        uint64_t n_bytes, struct err *err);
 void pieces_add(struct pieces *p, const struct piece *x);
