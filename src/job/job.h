@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A job: everything about a run that does not depend on this machine.
- * Documented in ebsp-job(5), and for editors in models/ebsp-job.schema.json. */
+ * Documented in ebsp-job(5), ebsp-layers(5) and ebsp-data(5), and for editors
+ * in models/ebsp-job.schema.json. */
 #ifndef EBSP_JOB_JOB_H
 #define EBSP_JOB_JOB_H
 

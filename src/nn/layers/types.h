@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* All kinds of layers; see ebsp-job(5) for what each computes. */
+/* All kinds of layers; see ebsp-layers(5) for what each computes. */
 #ifndef EBSP_NN_LAYERS_TYPES_H
 #define EBSP_NN_LAYERS_TYPES_H
 
