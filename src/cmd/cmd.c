@@ -16,20 +16,44 @@
 #define MAX_COMMANDS 32
 #define MAX_CHILDREN 8 /* of a subcommand's parser */
 
-const struct cmd *const cmd_table[] = {
-    &cmd_advise,  &cmd_bench,    &cmd_chaos,   &cmd_check,  &cmd_complete,
-    &cmd_ctl,     &cmd_data,     &cmd_eval,    &cmd_export, &cmd_help,
-    &cmd_inspect, &cmd_policy,   &cmd_predict, &cmd_replay, &cmd_report,
-    &cmd_run,     &cmd_simulate, &cmd_top,     &cmd_trace,  &cmd_train,
-    &cmd_worker,  &cmd_zipline,  NULL,
+const struct cmd_row cmd_table[] = {
+    {.heading = "Train", .cmd = &cmd_train},
+    {.cmd = &cmd_run},
+    {.cmd = &cmd_data},
+    {.cmd = &cmd_check},
+    {.cmd = &cmd_ctl},
+    {.cmd = &cmd_top},
+    {.cmd = &cmd_eval},
+    {.cmd = &cmd_predict},
+    {.cmd = &cmd_export},
+    {.cmd = &cmd_inspect},
+
+    {.heading = "Choose a policy", .cmd = &cmd_advise},
+    {.cmd = &cmd_simulate},
+    {.cmd = &cmd_bench},
+    {.cmd = &cmd_report},
+    {.cmd = &cmd_replay},
+    {.cmd = &cmd_trace},
+
+    {.heading = "Write a policy", .cmd = &cmd_policy},
+
+    {.heading = "Research and test", .cmd = &cmd_zipline},
+    {.cmd = &cmd_chaos},
+
+    {.heading = "Help", .cmd = &cmd_help},
+
+    /* These two are hidden. */
+    {.cmd = &cmd_complete},
+    {.cmd = &cmd_worker},
+    {.cmd = NULL},
 };
 
 const struct cmd *
 cmd_find(const char *name)
 {
-    for (size_t i = 0; cmd_table[i]; i++)
-        if (!strcmp(cmd_table[i]->name, name))
-            return cmd_table[i];
+    for (const struct cmd_row *row = cmd_table; row->cmd; row++)
+        if (!strcmp(row->cmd->name, name))
+            return row->cmd;
     return NULL;
 }
 
@@ -47,9 +71,9 @@ cmd_unknown(const char *name, struct err *err)
     char known[HINT_CAP];
     size_t n = 0;
 
-    for (size_t i = 0; cmd_table[i]; i++)
-        if (!cmd_table[i]->hidden)
-            names[n++] = cmd_table[i]->name;
+    for (const struct cmd_row *row = cmd_table; row->cmd; row++)
+        if (!row->cmd->hidden)
+            names[n++] = row->cmd->name;
     return err_set(err, ERR_USAGE, "unknown subcommand \"%.100s\"%s", name,
                    hint(known, name, "subcommands", names));
 }

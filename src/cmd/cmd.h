@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The subcommands, one file each, and their table. */
+/* The subcommands, one file or folder each, and their table. */
 #ifndef EBSP_CMD_CMD_H
 #define EBSP_CMD_CMD_H
 
@@ -38,8 +38,14 @@ enum {
     GROUP_OUTPUT
 };
 
-/* Ended by NULL, sorted by name. */
-extern const struct cmd *const cmd_table[];
+struct cmd_row {
+    const char *heading; /* set in the first row of a group; else NULL */
+    const struct cmd *cmd;
+};
+
+/* All subcommands, grouped and ordered as in `ebsp help`, ebsp(1) and the
+ * README.  The last row has no subcommand. */
+extern const struct cmd_row cmd_table[];
 const struct cmd *cmd_find(const char *name);
 /* --help or one of its short forms. */
 bool cmd_is_help(const char *word);

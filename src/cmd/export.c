@@ -100,7 +100,7 @@ run(int argc, char **argv, struct err *err)
 const struct cmd cmd_export = {
     .name = "export",
     .args = "RUN_OR_MODEL",
-    .summary = "a trained network for other programs: ONNX, PyTorch, NumPy",
+    .summary = "export a trained network to ONNX, PyTorch or NumPy",
     .argp = &argp,
     .run = run,
 };

@@ -12,12 +12,16 @@ overview(void)
     puts("usage: ebsp SUBCOMMAND [options]\n"
          "\n"
          "Trains neural networks data-parallel on machines that are not "
-         "equally fast.\n");
-    for (size_t i = 0; cmd_table[i]; i++)
-        if (!cmd_table[i]->hidden)
-            printf("  %-9s %s\n", cmd_table[i]->name, cmd_table[i]->summary);
+         "equally fast.");
+    for (const struct cmd_row *row = cmd_table; row->cmd; row++) {
+        if (row->heading)
+            printf("\n%s:\n", row->heading);
+        if (!row->cmd->hidden)
+            printf("  %-9s %s\n", row->cmd->name, row->cmd->summary);
+    }
     puts("\n\"ebsp help SUB\" or \"ebsp SUB --help\" lists the options of a "
-         "subcommand, \"man ebsp\" more.");
+         "subcommand.\nThe manual begins at \"man ebsp\" and "
+         "\"man ebsp-tutorial\".");
 }
 
 /* Prints the output of `ebsp SUB [PART] --help`. */
@@ -56,6 +60,6 @@ run(int argc, char **argv, struct err *err)
 const struct cmd cmd_help = {
     .name = "help",
     .args = "[SUB]",
-    .summary = "tell about ebsp or about a subcommand",
+    .summary = "list the subcommands, or the options of one",
     .run = run,
 };

@@ -124,7 +124,7 @@ run(int argc, char **argv, struct err *err)
 const struct cmd cmd_predict = {
     .name = "predict",
     .args = "RUN_OR_MODEL FILE...",
-    .summary = "what a trained network says about photos, rows and arrays",
+    .summary = "apply a trained network to photos, table rows or arrays",
     .argp = &argp,
     .run = run,
 };

@@ -259,8 +259,8 @@ way_out() {
 
 @test "the error for an unknown word names the nearest one and all valid ones" {
     blobs_job j.json
-    way_out 2 'did you mean "train"? (subcommands: advise, bench,' trian
-    way_out 2 '(subcommands: advise, bench,' frobnicate
+    way_out 2 'did you mean "train"? (subcommands: train, run,' trian
+    way_out 2 '(subcommands: train, run,' frobnicate
     way_out 2 'did you mean "--workers"? (options: --' train --wrokers 3 j.json
     way_out 2 'unknown option "-Z" (options: --' train -Z j.json
     way_out 2 'did you mean "--epochs"?' train -epochs 3 j.json

@@ -66,7 +66,7 @@ static const struct argp argp = {
     .parser = parse,
     .children = children,
     .args_doc = "JOB\n-- COMMAND...",
-    .doc = "Find out what would be in the way of a run, before it begins: "
+    .doc = "Check hosts, data and network before a run: "
            "reach every host, compare versions, data and clocks, look at "
            "processors, memory and disks, measure the network and how fast "
            "each host computes."
@@ -172,7 +172,7 @@ run(int argc, char **argv, struct err *err)
 const struct cmd cmd_check = {
     .name = "check",
     .args = "[options] JOB",
-    .summary = "find out what would be in the way of a run",
+    .summary = "check hosts, data and network before a run",
     .argp = &argp,
     .run = run,
 };

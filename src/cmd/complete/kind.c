@@ -47,9 +47,9 @@ offer_scenarios(struct completion *c)
 static void
 offer_subcommands(struct completion *c)
 {
-    for (size_t i = 0; cmd_table[i]; i++)
-        if (!cmd_table[i]->hidden)
-            complete_offer(c, cmd_table[i]->name, cmd_table[i]->summary);
+    for (const struct cmd_row *row = cmd_table; row->cmd; row++)
+        if (!row->cmd->hidden)
+            complete_offer(c, row->cmd->name, row->cmd->summary);
 }
 
 static void

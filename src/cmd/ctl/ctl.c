@@ -453,7 +453,7 @@ run(int argc, char **argv, struct err *err)
 const struct cmd cmd_ctl = {
     .name = "ctl",
     .args = "RUN status|checkpoint|stop|...",
-    .summary = "ask a running job, or tell it what to do",
+    .summary = "query or control a running job",
     .argp = &argp,
     .run = run,
 };

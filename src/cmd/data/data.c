@@ -136,7 +136,7 @@ const struct cmd cmd_data = {
     .name = "data",
     .args =
         "list | fetch SET|URL... | verify [SET...] | show DATA | where [SET]",
-    .summary = "fetch public data sets, show what is in data",
+    .summary = "fetch public data sets, and show what your data contain",
     .argp = &argp,
     .run = run,
 };

@@ -275,7 +275,7 @@ run(int argc, char **argv, struct err *err)
 const struct cmd cmd_eval = {
     .name = "eval",
     .args = "RUN_OR_MODEL",
-    .summary = "test accuracy of a run, a checkpoint or a model file",
+    .summary = "measure the test accuracy of a run, checkpoint or model file",
     .argp = &argp,
     .run = run,
 };

@@ -302,7 +302,7 @@ run(int argc, char **argv, struct err *err)
 const struct cmd cmd_zipline = {
     .name = "zipline",
     .args = "[options] [FILE.csv|-]",
-    .summary = "tell when workers of unequal speed should meet",
+    .summary = "plan one barrier for workers of unequal speed",
     .argp = &argp,
     .run = run,
 };
