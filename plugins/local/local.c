@@ -16,9 +16,9 @@
 #include <stdlib.h>
 
 #define CYCLE_STAGES 8 /* learning rates within a round */
-#define HEADROOM                                                               \
-    4 /* with a limit: steps ordered for each one done last time               \
-       */
+/* With a limit, a worker is ordered so many steps for each that it did last
+ * time. */
+#define HEADROOM 4
 
 enum state {
     ABSENT,

@@ -22,7 +22,7 @@ class Loop:
         self._source = source
         self._epochs: int = worker.client.start.epochs  # 0: unknown
         self._epoch = 0
-        # It outlives a `break`, and with it what a loader has read ahead.
+        # The stream outlives a `break`, and so does what it has read ahead.
         self._stream: Iterator[tuple[Any, int]] | None = None
         self._turn: object = None  # the iteration that has read last
         self._evaluated: int = worker.client.order.version

@@ -19,7 +19,7 @@ measure_job(struct check *c, struct err *err)
     struct dataset *data;
     struct optim *o;
 
-    if (job_is_program(&c->job)) { /* its sizes are not known */
+    if (job_is_program(&c->job)) { /* a program's sizes are unknown */
         c->data_bytes = c->model_bytes = c->checkpoint_bytes = NAN;
         c->program_env.max = JSON_MAX_BYTES;
         return program_env_describe(&c->job.program, &c->program_env, err);

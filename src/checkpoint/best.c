@@ -61,7 +61,8 @@ best_new(const struct checkpoint_place *place, const struct stopping *stopping,
     if (resumed)
         b->patience = *resumed;
     if (b->patience.n >= stopping->patience)
-        b->patience.n = 0; /* it had ended the run */
+        /* The patience had run out and ended the run, so it starts again. */
+        b->patience.n = 0;
     if (!resumed)
         r = fs_remove(b->path, err);
     else if (fs_exists(b->path))
@@ -131,8 +132,8 @@ keep(struct best *b, const float *params, const struct score *s,
     return r;
 }
 
-/* Few validation samples have few accuracies: the first model with one of them
- * is seldom the best of those that have it. */
+/* Breaks a tie in accuracy by the loss. With few validation samples many models
+ * have the same accuracy, and the first of them is seldom the best. */
 static bool
 is_surer(const struct best *b, const struct score *s)
 {

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The best model of a run so far, in RUN/best.safetensors.  A better one
- * replaces the file at once, so the file itself says how good it is: a run that
- * was cut off continues from an older checkpoint.  Evaluations that come after
- * the patience is over ("early_stopping") no longer count.
- *
- * For one thread at a time. */
+/* The best model of a run so far, in RUN/best.safetensors. A better one
+ * replaces the file at once. The file records its own score, because a run that
+ * was cut off continues from a checkpoint that may be older. Evaluations that
+ * come after the patience has run out ("early_stopping") no longer count. Only
+ * one thread at a time may use it. */
 #ifndef EBSP_CHECKPOINT_BEST_H
 #define EBSP_CHECKPOINT_BEST_H
 
@@ -20,9 +19,10 @@ struct best *best_new(const struct checkpoint_place *place,
                       const struct stopping *stopping, bool has_classes,
                       const struct patience *resumed, struct err *err);
 void best_free(struct best *b);
-/* For a run that keeps none: an earlier session may have left one. */
+/* Removes the best model that an earlier session may have left. Call it for a
+ * run that keeps none. */
 int best_remove(const char *run, struct err *err);
-/* SCORE_NONE before the first. */
+/* Returns the score of the best model, or SCORE_NONE if there is none yet. */
 struct score best_get_score(const struct best *b);
 struct patience best_get_patience(const struct best *b);
 bool best_is_over(const struct best *b);

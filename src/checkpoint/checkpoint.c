@@ -159,7 +159,9 @@ snapshot_get_version(const struct snapshot *s)
     return s->version;
 }
 
-/* By the rule of checkpoint_load.  False: the snapshot lacks this state. */
+/* Copies a plane of the optimizer from the snapshot. Returns false if it is
+ * missing and needed: as in checkpoint_load, an optimizer that has made no
+ * update needs none. */
 static bool
 restore_plane(const struct snapshot *s, struct store_plane to, size_t n_bytes)
 {

@@ -18,13 +18,13 @@ struct log;
  * sessions. */
 struct checkpoint_state {
     uint64_t data_hash;  /* dataset.hash */
-    double wall_seconds; /* of training */
+    double wall_seconds; /* time spent training */
     uint64_t bytes_pushed, bytes_pulled, bytes_exchanged;
     uint64_t pushes, dropped, applied;
     uint64_t max_staleness, sum_staleness; /* of applied pushes */
     uint64_t max_gap;
     uint64_t failed_checkpoints;
-    uint64_t samples, steps;  /* of a program: as in struct ledger */
+    uint64_t samples, steps;  /* for a program, as in struct ledger */
     double best_accuracy;     /* NaN: none yet */
     struct patience patience; /* best.samples 0: no evaluation yet */
     uint64_t histogram[POLICY_HOST_HISTOGRAM];
@@ -54,10 +54,12 @@ uint64_t snapshot_get_version(const struct snapshot *s);
 
 /* Where to write.  Everything is borrowed. */
 struct checkpoint_place {
-    const char *run;        /* run directory */
-    const char *job_text;   /* job_dump_shared: goes into the model file */
-    const char *encoding;   /* of the data set, JSON, for the same; or NULL */
-    const struct segtab *t; /* of the parameters */
+    const char *run;      /* run directory */
+    const char *job_text; /* job_dump_shared: goes into the model file */
+    /* The encoding of the data set as JSON, which also goes into the model
+     * file; or NULL. */
+    const char *encoding;
+    const struct segtab *t; /* the layout of the parameters */
     uint32_t keep;          /* checkpoints, including the new one; at least 1 */
     const uint64_t *last_good; /* the last one known to be whole, or NULL */
 };
@@ -75,9 +77,10 @@ int checkpoint_check(const char *path, struct err *err);
  * an error when all are damaged. */
 int checkpoint_find(const char *run, struct log *log, char **path,
                     struct err *err);
-/* The model file of a folder, freed with mem_free.  A folder with a model is a
- * checkpoint; any other is taken as a run, of which the best model is meant if
- * it keeps that, else the newest whole checkpoint.  NULL: an error. */
+/* Returns the path of the model file for a folder, or NULL on an error. Free it
+ * with mem_free. A folder that contains a model is a checkpoint. Any other
+ * folder is taken as a run, which stands for its best model if it keeps one,
+ * and else for its newest whole checkpoint. */
 char *checkpoint_find_model(const char *path, struct log *log, struct err *err);
 /* Fills store, assign and state from a checked checkpoint folder.  The caller
  * sets state->data_hash.  Refuses other data, another seed, other shards and

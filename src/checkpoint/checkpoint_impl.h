@@ -12,9 +12,9 @@
 #define CHECKPOINT_MODEL  "model.safetensors"
 #define CHECKPOINT_STATE  "state.json"
 
-/* What a model file says about itself: its job and the encoding of its data, so
- * that "ebsp eval" and "ebsp predict" need nothing else.  Returns how many
- * entries there are. */
+/* Fills in what a model file says about itself: its job and the encoding of its
+ * data, so that "ebsp eval" and "ebsp predict" need nothing else. Returns how
+ * many entries there are. */
 #define CHECKPOINT_META 3
 size_t checkpoint_fill_meta(const struct checkpoint_place *place,
                             struct tensors_meta meta[CHECKPOINT_META]);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* manifest.json of a checkpoint: names, sizes and checksums (XXH3-64) of its
- * files.  It is written last, so a folder whose manifest holds is whole. */
+ * files. It is written last, so a folder that matches its manifest is whole. */
 #ifndef EBSP_CHECKPOINT_MANIFEST_H
 #define EBSP_CHECKPOINT_MANIFEST_H
 

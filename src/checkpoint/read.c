@@ -65,7 +65,8 @@ checkpoint_find(const char *run, struct log *log, char **path, struct err *err)
     return r;
 }
 
-/* The checkpoint that a folder is or has; NULL: an error. */
+/* Returns `path` if it is a checkpoint, and else the checkpoint to use from
+ * that run. NULL: an error. */
 static char *
 find_folder(const char *path, struct log *log, struct err *err)
 {
@@ -126,7 +127,7 @@ check_hash(const struct jcur *root, const char *key, uint64_t hash,
     return 0;
 }
 
-/* Older checkpoints have none. */
+/* Reads the state of early stopping, which older checkpoints do not have. */
 static int
 read_patience(const struct jcur *root, struct patience *p, struct err *err)
 {
@@ -283,8 +284,8 @@ read_state(const struct json_doc *doc, const struct job *job,
     return 0;
 }
 
-/* Optimizers that have made no update, as in a decentralized run, have no state
- * to miss. */
+/* Loads a plane of the optimizer. Its file may be missing if the optimizer has
+ * made no update, as in a decentralized run. */
 static int
 load_plane(const char *path, const struct job *job, struct store *store,
            float *to, struct err *err)

@@ -82,7 +82,8 @@ print_scores(const struct train *t, const json_t *summary,
         printf("not evaluated\n");
 }
 
-/* What a program has told of the final parameters. */
+/* Prints the accuracy and the loss that a program has reported for the final
+ * parameters. */
 static void
 print_told(const json_t *summary)
 {

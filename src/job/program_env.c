@@ -17,7 +17,8 @@
 
 #define MAX_FILE ((size_t)16 << 20) /* larger ones are data, not compared */
 
-/* 0: nothing to compare.  An executable is built for its host. */
+/* Returns the hash of a file, or 0 if it is not to be compared. An executable
+ * is not, because it is built for its host. */
 static json_int_t
 hash_file(const char *dir, const char *name)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a program finds around it on every host: its folder, variables of the
- * user's environment, and the files that its command names.  The values travel
+/* The environment of a program on every host: its folder, variables of the
+ * user's environment, and the files that its command names. The values travel
  * in the join and are never stored, because they may be secret. */
 #ifndef EBSP_JOB_PROGRAM_ENV_H
 #define EBSP_JOB_PROGRAM_ENV_H
@@ -11,16 +11,16 @@ struct buf;
 struct err;
 struct program;
 
-/* On the coordinator's machine: describes them as JSON. */
+/* Describes the environment as JSON. Call it on the coordinator's machine. */
 int program_env_describe(const struct program *p, struct buf *to,
                          struct err *err);
-/* On a worker's: changes this process' folder and environment, and looks for
- * the executable.  With `compare`, a script that differs from the coordinator's
- * is an error; each other file that differs adds a line to `notes`.
- * ERR_CONFIG. */
+/* On a worker's machine: changes this process' folder and environment, and
+ * looks for the executable. With `compare`, a script that differs from the
+ * coordinator's is an error; each other file that differs adds a line to
+ * `notes`. ERR_CONFIG. */
 int program_env_enter(const struct program *p, const char *text, bool compare,
                       struct buf *notes, struct err *err);
-/* Would execvp start it? */
+/* Fails unless execvp would find an executable of this name. */
 int program_env_find_executable(const char *name, struct err *err);
 
 #endif

@@ -10,7 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Of a unit: a third of 6 is 2, however the third was rounded. */
+/* The tolerance, in units, when a number of units is rounded up: a third of 6
+ * must be 2, however the third was rounded. */
 #define SLACK 1e-3
 
 size_t
@@ -27,7 +28,8 @@ parts_count_missing(const struct graph *g, double share)
 
 /* ---- the network of a subnet ---- */
 
-/* The key for its number of units; NULL: it has those of its input. */
+/* Returns the key that sets the layer's number of units, or NULL if the layer
+ * has as many as its input. */
 static const char *
 get_units_key(const struct layer *l)
 {
@@ -70,7 +72,8 @@ subnet_set(struct subnet *s, const struct graph *g, const struct json_doc *job,
     struct json_doc doc = *job;
     struct jcur root;
 
-    /* windows of one width share their network, wherever they begin */
+    /* Round the width, so that subnets of equal width share one network,
+     * wherever they begin. */
     width = fmax(1, round(width * 0x1p32)) / 0x1p32;
     if (s->graph && s->width == width)
         return 0;
@@ -78,8 +81,7 @@ subnet_set(struct subnet *s, const struct graph *g, const struct json_doc *job,
     doc.root = json_deep_copy(job->root);
     if (!doc.root)
         return err_nomem(err);
-    (void)json_object_del(doc.root,
-                          "ways"); /* were measured for other shapes */
+    (void)json_object_del(doc.root, "ways"); /* measured for other shapes */
     root = jcur_root(&doc);
     if (narrow(json_object_get(doc.root, "layers"), g, width, err) == 0)
         *s = (struct subnet){width, graph_new(&root, err)};
@@ -154,7 +156,7 @@ place_segment(uint32_t *place, const struct segment *whole,
             place = place_row(place, whole->offset + out->v[i] * row, row, in);
 }
 
-/* Without "add" a network is a chain. */
+/* A subnet has no "add" layer, so the network is a chain. */
 int
 subnet_place(const struct subnet *s, const struct graph *g, double begin,
              uint64_t draw, uint32_t *place, struct err *err)

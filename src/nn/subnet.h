@@ -6,13 +6,13 @@
 
 #include "nn/graph.h"
 
-/* The floats at the start of a gradient that are missing after this share of a
- * step's time.  The forward pass takes PARTS_FORWARD, the layers divide the
- * rest by FLOP. */
+/* Returns how many floats at the start of a gradient are still missing after
+ * this fraction of a step's time. The forward pass takes PARTS_FORWARD, the
+ * layers divide the rest by FLOP. */
 #define PARTS_FORWARD (1.0 / 3)
 size_t parts_count_missing(const struct graph *g, double share);
 
-/* Zero is an empty one. */
+/* A struct of zeros is an empty subnet. */
 struct subnet {
     double width; /* share of the hidden units; their number is rounded up */
     struct graph *graph;
@@ -25,9 +25,9 @@ int subnet_set(struct subnet *s, const struct graph *g,
 void subnet_release(struct subnet *s);
 
 #define SUBNET_GAP UINT32_MAX
-/* For each float of the subnet's vector its place in g's, or SUBNET_GAP. `draw`
- * shuffles the units of each layer; the subnet has those from the share `begin`
- * on. */
+/* Gives each float of the subnet's vector its index in g's vector, or
+ * SUBNET_GAP. `draw` shuffles the units of each layer; the subnet has those
+ * from the share `begin` on. */
 int subnet_place(const struct subnet *s, const struct graph *g, double begin,
                  uint64_t draw, uint32_t *place, struct err *err);
 

@@ -50,8 +50,8 @@ read_classes(struct model_signature *m, const json_t *list, const char *file,
 
 /* ---- data without an encoding -------------------------------------------- */
 
-/* Photos of the size of the samples: the job may have made a row of numbers of
- * them. */
+/* Makes the model take photos, with the size of its samples. The job may have
+ * flattened them into a row of numbers. */
 static void
 take_pictures(struct model_signature *m)
 {

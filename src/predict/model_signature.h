@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a trained network takes, and what its outputs mean: from the encoding
- * of its data, which the model file has. */
+/* What a trained network takes, and what its outputs mean. Both come from the
+ * encoding of its data, which is in the model file. */
 #ifndef EBSP_PREDICT_MODEL_SIGNATURE_H
 #define EBSP_PREDICT_MODEL_SIGNATURE_H
 
@@ -13,7 +13,7 @@ struct model_signature {
     struct shape shape;  /* of a sample */
     enum data_type type; /* of its numbers */
     bool has_type;       /* false: an array may have either */
-    /* Each input is possible or not. */
+    /* The kinds of input that the model accepts. */
     bool takes_photos, takes_rows, takes_arrays;
     struct image_size photo;
     struct row_code row;
@@ -27,7 +27,7 @@ struct model_signature {
     const char *value_name; /* the column of the table, or NULL */
 };
 
-/* file: the model; job: what it was trained by. */
+/* Reads the signature of the model in `file`, which `job` has trained. */
 int model_signature_read(struct model_signature *m, const char *file,
                          const struct job *job, struct err *err);
 void model_signature_release(struct model_signature *m);

@@ -407,7 +407,7 @@ event_read(struct event *e, const struct json_doc *line, struct err *err)
     if (kind->has_rank && read_rank(e, err) != 0)
         return -1;
     if (e->kind == EVENT_OTHER && jcur_has(&e->at, "rank"))
-        (void)read_rank(e, NULL); /* what it means by it is unknown, too */
+        (void)read_rank(e, NULL); /* an unknown event may mean anything */
     return kind->read && kind->read(e, err) != 0 ? -1 : 0;
 }
 

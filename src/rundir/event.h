@@ -57,18 +57,19 @@ enum event_kind {
 #define EVENT_SET(kind) (UINT64_C(1) << (kind))
 
 #define EVENT_NO_RANK   UINT32_MAX
-#define EVENT_MAX_STEPS 4096 /* of an order */
+#define EVENT_MAX_STEPS 4096 /* most steps of an order */
 
-/* The mean training loss that a run shows: what it keeps at each push. */
+/* The factor by which the displayed moving average of the training loss decays
+ * at each push. */
 #define EVENT_LOSS_FADE 0.98
 
 struct event_run {
     const char *name;  /* of the job */
-    const char *build; /* that the bits of the parameters depend on */
+    const char *build; /* the build, on which the bits depend */
     uint32_t job;      /* number of job-NUMBER.json */
 };
 
-struct event_hello { /* also of "ready" */
+struct event_hello { /* also for "ready" */
     const char *host;
     int32_t pid;
 };
@@ -78,7 +79,7 @@ struct event_policy { /* all are required */
     uint32_t max_workers;
     int64_t clock_ns;  /* the policy's clock at this event */
     bool has_peers;    /* it is decentralized; absent: false */
-    uint32_t n_peers;  /* that scale its learning rate */
+    uint32_t n_peers;  /* workers that scale the learning rate */
     bool is_recounted; /* that number follows the workers; absent: false */
 };
 
@@ -94,7 +95,7 @@ struct event_start {
 struct event_release {
     int64_t iteration;
     int64_t version; /* of the parameters */
-    double held_s;   /* for which the policy held the worker */
+    double held_s;   /* how long the policy held the worker */
     bool keep;
     bool fresh, levels, partial;
     double begin, end; /* of the hidden units; end 0: all */
@@ -118,7 +119,7 @@ struct event_push {
     double push_s, pull_s; /* transfer while the worker did nothing else */
     double push_hidden_s, pull_hidden_s; /* transfer while it computed */
     uint32_t steps;                      /* absent: 1 */
-    double away_s;                       /* it has evaluated */
+    double away_s; /* time that the worker spent evaluating */
 };
 
 struct event_add {
@@ -138,7 +139,8 @@ struct event_commit {
 struct event_mix {
     size_t n_edges; /* event_get_edge returns them */
     bool is_outer;
-    /* Of an exchange between workers, or a snapshot of their models. */
+    /* The members below are for an exchange between workers, or for a snapshot
+     * of their models. */
     int64_t id; /* 0: it is a mix through the server */
     bool is_packed, keeps_mean;
     uint32_t generation;
@@ -161,7 +163,7 @@ struct event_snapshot {
 
 struct event_eval {
     int64_t samples;
-    double at_s; /* seconds of training of the snapshot */
+    double at_s; /* seconds of training at the snapshot */
     double took_s;
     double loss, accuracy;
     double own_accuracy; /* mean of the workers' models */
@@ -207,14 +209,16 @@ struct event {
 /* Reads a line.  ERR_CONFIG with its position when it is no event, or has a
  * value that cannot be.  Texts and `at` stay valid as long as the document. */
 int event_read(struct event *e, const struct json_doc *line, struct err *err);
-/* What the event leaves of the samples that were done. */
+/* Returns how many of `samples` remain done after the event has taken back its
+ * `undone`. */
 uint64_t event_undo(const struct event *e, uint64_t samples);
 /* EVENT_OTHER for an unknown name, which need not end with a zero. */
 enum event_kind event_find_kind(const char *name, size_t len);
 /* Mini-batch i of the release->steps of a release. */
 int event_get_batch(const struct event *e, uint32_t i, struct data_cursor *to,
                     struct err *err);
-/* The mini-batches of a program's push or skip; `first` is their number. */
+/* Count and return the mini-batches of a program's push or skip. In the cursor,
+ * `first` is the number of the mini-batch. */
 size_t event_count_dealt(const struct event *e);
 int event_get_dealt(const struct event *e, size_t i, struct data_cursor *to,
                     struct err *err);

@@ -164,7 +164,7 @@ events_begin(struct events *e, int64_t now_ns, const char *kind)
 {
     int64_t t = e ? now_ns - e->start_ns : 0;
 
-    /* Exact, because a replay passes it to the policy. */
+    /* The time is written exactly, because a replay passes it to the policy. */
     if (e)
         buf_addf(&e->b, "{\"t\":%" PRId64 ".%09" PRId64 ",\"event\":\"%s\"",
                  t / NS_PER_S, t % NS_PER_S, kind);

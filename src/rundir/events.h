@@ -27,7 +27,7 @@ struct events *events_open(const char *path, bool append, int64_t start_ns,
                            struct err *err);
 /* Writes what is buffered, and syncs; -1 when anything was lost. */
 int events_sync(struct events *e, struct err *err);
-/* The same, and frees. */
+/* Like events_sync, and then frees the stream. */
 int events_close(struct events *e, struct err *err);
 void events_flush(struct events *e);
 int events_check(const struct events *e, struct err *err);

@@ -46,7 +46,7 @@ events_reader_skip_to_last(struct events_reader *r, uint64_t n_bytes,
         return err_errno(err, "%s", r->path);
     if (st.st_size < 0 || (uint64_t)st.st_size <= n_bytes)
         return 0;
-    /* The byte before may end a line: then no event is skipped. */
+    /* Start one byte early: if that byte ends a line, no event is skipped. */
     if (fseeko(r->f, st.st_size - (off_t)n_bytes - 1, SEEK_SET) != 0 ||
         (getline(&r->line, &r->cap, r->f) < 0 && ferror(r->f)))
         return err_errno(err, "%s", r->path);

@@ -199,7 +199,8 @@ read_cuts(struct mix_effect *m, const struct event *e, struct err *err)
     return 0;
 }
 
-/* Keeps the edges along which a model came to another one. */
+/* Sums the weights of each row, and keeps only the edges along which a model
+ * really reached another one. */
 static void
 sum_rows(struct mix_effect *m, bool is_whole)
 {

@@ -20,12 +20,14 @@ struct mix_role {
     bool gives;       /* to another worker, or to the server */
     bool is_written;  /* it has a row */
     double ordered;   /* sum of its row as ordered */
-    double cut, left; /* the same of broken edges, of those in effect */
+    double cut, left; /* row sums of broken edges; of edges in effect */
     double own;       /* weight of its old model in its new one */
-    double spread;    /* the same in all models of workers that had one */
+    /* Its old model's total weight in the new models of all workers that had
+     * one. */
+    double spread;
 };
 
-/* All zero at first; its memory serves one event after the other. */
+/* Start with all zeros. The memory is reused for one event after the other. */
 struct mix_effect {
     struct mix_role *member;
     size_t n;

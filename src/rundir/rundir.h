@@ -59,7 +59,7 @@ char *rundir_best(const char *run);
 /* Versions of all checkpoint folders, oldest first; freed with mem_free. */
 int rundir_list_checkpoints(const char *run, uint64_t **version, size_t *n,
                             struct err *err);
-/* Succeeds when there is none. */
+/* Removes a checkpoint. Succeeds also if it does not exist. */
 int rundir_remove_checkpoint(const char *run, uint64_t version,
                              struct err *err);
 

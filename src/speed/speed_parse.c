@@ -290,7 +290,7 @@ speeds_parse_one(struct speeds *s, uint32_t worker, const char *speed,
     if (speeds_parse(s, 1, speed, seed, err) != 0)
         return -1;
     s->worker[0].worker = worker;
-    speeds_rewind(s, seed); /* again, with its rank */
+    speeds_rewind(s, seed); /* seed again, now with its rank */
     return 0;
 }
 

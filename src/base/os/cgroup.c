@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define MAX_TEXT ((size_t)4 << 20) /* mountinfo of a host of containers */
+#define MAX_TEXT ((size_t)4 << 20) /* fits mountinfo with many containers */
 
 /* Names of the files with the limits, which differ between the versions. */
 struct names {
@@ -200,9 +200,9 @@ unescape(char *s)
     *to = '\0';
 }
 
-/* The part of the path below `top`, because a mount may show only a part of the
- * hierarchy.  A group outside of it, as a container sees its own, is the
- * mount's root. */
+/* Returns the part of the path below `top`, because a mount may show only a
+ * part of the hierarchy. A group outside of `top`, which is how a container
+ * sees its own, is taken as the mount's root. */
 static const char *
 below(const char *top, const char *path)
 {

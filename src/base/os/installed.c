@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define MAX_TEXT ((size_t)1 << 16) /* of a message; err_set truncates it */
+#define MAX_TEXT ((size_t)1 << 16) /* longest message; err_set cuts it */
 #define MIN_PART 3                 /* letters needed to recognize a name */
 
 static const struct part {
@@ -21,7 +21,7 @@ static const struct part {
     const char *suffix;
     const char *variable; /* environment: folders, separated by colons */
     const char *other;    /* a file in the folder to ignore */
-    const char *intro;    /* of their names in a message */
+    const char *intro;    /* precedes their names in a message */
 } parts[] = {
     [INSTALLED_JOBS] = {"models", EBSP_JOB_DIR, ".json",
                         .other = "ebsp-job.schema.json",
@@ -57,7 +57,8 @@ add_path(struct paths *p, char *path, struct err *err)
     return 0;
 }
 
-/* The same for a folder; skips it if it does not exist or is in the list. */
+/* Like add_path, for a folder. Skips one that does not exist or is already in
+ * the list. */
 static int
 add_folder(struct paths *p, char *path, struct err *err)
 {
@@ -71,7 +72,7 @@ add_folder(struct paths *p, char *path, struct err *err)
     return 0;
 }
 
-/* Folders separated by colons. */
+/* Adds the folders of a list that is separated by colons. */
 static int
 add_named(struct paths *p, const char *list, struct err *err)
 {
@@ -89,8 +90,8 @@ add_named(struct paths *p, const char *list, struct err *err)
     return r;
 }
 
-/* Length of the folders that two absolute paths begin with: 4 of "/usr/bin" and
- * "/usr/share". */
+/* Returns the length of the leading folders that two absolute paths share: 4
+ * for "/usr/bin" and "/usr/share". */
 static size_t
 get_common(const char *a, const char *b)
 {
@@ -303,7 +304,8 @@ installed_resolve(enum installed what, const char *arg, struct err *err)
     return path;
 }
 
-/* "models/mnist.json" is near to "lenet5-mnist", "vgg-16" to "vgg16". */
+/* Returns the name that is most similar to `arg`: "lenet5-mnist" for
+ * "models/mnist.json", "vgg16" for "vgg-16". */
 static const char *
 get_nearest(const struct part *part, const char *arg, char **names)
 {

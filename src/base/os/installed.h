@@ -33,7 +33,8 @@ char *installed_relocate(const char *exe_dir, const char *bin, const char *dir);
  * first one found.  Free them with fs_names_free. */
 int installed_list(enum installed what, char ***paths, size_t *n,
                    struct err *err);
-/* The same as names without folder and suffix, ended by NULL. */
+/* Like installed_list, but gives the names without folder and suffix, ended by
+ * NULL. */
 int installed_names(enum installed what, char ***names, size_t *n,
                     struct err *err);
 
@@ -41,7 +42,7 @@ int installed_names(enum installed what, char ***names, size_t *n,
  * with mem_free. */
 int installed_find(enum installed what, const char *name, char **path,
                    struct err *err);
-/* The same for the folder of the file. */
+/* Like installed_find, but gives the folder that holds the file. */
 int installed_find_folder(enum installed what, const char *name, char **folder,
                           struct err *err);
 

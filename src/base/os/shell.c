@@ -12,7 +12,7 @@ static const char plain[] =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
     "0123456789_@%+=:,./-";
 
-/* UTF-8 without control characters, those of U+0080 to U+009F among them. */
+/* True for UTF-8 without control characters, which include U+0080 to U+009F. */
 static bool
 is_printable(const char *word)
 {

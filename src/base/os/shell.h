@@ -9,7 +9,8 @@ struct buf;
  * quotes, or, if it has control characters or is not UTF-8, in $'...' of bash,
  * zsh and ksh. */
 void shell_add_word(struct buf *to, const char *word);
-/* The same as a new string; free it with mem_free.  NULL: out of memory. */
+/* Returns the word, quoted as by shell_add_word, as a new string. Free it with
+ * mem_free. NULL: out of memory. */
 char *str_quote(const char *word);
 
 #endif

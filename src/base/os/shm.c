@@ -118,8 +118,9 @@ shm_attach_named(struct shm *m, uint32_t pid, uint32_t fd, const char *name)
     return own >= 0 && shm_attach(m, own, SHM_PEERS_READ, NULL) == 0;
 }
 
-/* All at once, which takes a fraction of the time of one after the other.  More
- * of them might be written to the disk before there is anything in them. */
+/* Allocates the pages in one call, which is much faster than one page fault
+ * after the other. It stops at MAX_AHEAD, because more pages might be written
+ * to the disk while they are still empty. */
 static void
 make_pages(const struct shm *m)
 {

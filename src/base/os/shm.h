@@ -33,8 +33,9 @@ size_t shm_stride(size_t n_bytes);
  * only. */
 int shm_new(struct shm *m, const char *name, size_t n_bytes,
             enum shm_peers peers, struct err *err);
-/* The same in two steps, for memory that a process inherits before its size is
- * known.  shm_reserve returns a descriptor or -1; shm_new_in takes it over. */
+/* These do the work of shm_new in two steps, for memory that a process inherits
+ * before its size is known. shm_reserve returns a descriptor or -1; shm_new_in
+ * takes it over. */
 int shm_reserve(const char *name);
 int shm_new_in(struct shm *m, int fd, size_t n_bytes, enum shm_peers peers,
                struct err *err);
@@ -48,9 +49,9 @@ int shm_attach(struct shm *m, int fd, enum shm_peers peers, struct err *err);
 bool shm_attach_named(struct shm *m, uint32_t pid, uint32_t fd,
                       const char *name);
 
-/* The same for a file, which keeps what is written: n_bytes > 0 zeros on disk,
- * mapped for writing.  A full disk is an error here, not a signal during the
- * writes.  Takes over the descriptor. */
+/* Like shm_new, but backed by a file, which keeps what is written: n_bytes > 0
+ * zeros on disk, mapped for writing. A full disk is an error here, not a signal
+ * during the writes. Takes over the descriptor. */
 int shm_new_file(struct shm *m, int fd, size_t n_bytes, struct err *err);
 /* Maps a whole file for reading.  No process may change it in place. */
 int shm_map_file(struct shm *m, int fd, struct err *err);

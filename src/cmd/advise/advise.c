@@ -105,7 +105,8 @@ static const struct argp argp = {
            "\vSee ebsp-advise(1), ebsp-bench(1).",
 };
 
-/* The cost of an iteration depends on these keys. */
+/* Compares the job with the run's, in the keys that the cost of an iteration
+ * depends on. */
 static int
 compare_jobs(struct advise *a, const char *run, struct err *err)
 {
@@ -184,7 +185,8 @@ get_profile(struct advise *a, const struct options *o, struct err *err)
     return profile_load(&a->profile, (uint32_t)o->workers, o->trace, err);
 }
 
-/* The options change the job, but no profile comes from the job. */
+/* Warns that the options for emulation have no effect: they change the job, but
+ * the speeds are never taken from the job. */
 static void
 warn_of_emulation(const struct emulate_options *o)
 {
@@ -207,7 +209,8 @@ advise(struct advise *a, const struct options *o, struct err *err)
         job_set_workers(&a->job, a->profile.n, a->source ? a->source : "hosts",
                         err) != 0)
         return -1;
-    /* Not earlier: with global_batch, the batch follows from the workers. */
+    /* This cannot be done earlier: with global_batch, the size of a mini-batch
+     * depends on the number of workers. */
     if (o->trace && compare_jobs(a, o->trace, err) != 0)
         return -1;
     warn_of_emulation(&o->check.emulate);

@@ -17,7 +17,7 @@ struct advise {
     const char *source; /* run of the profile; NULL: measured */
     bool crowded;       /* hosts have more threads to run than processors */
     bool foreign;       /* iterations of the run and of the job differ */
-    int signal;         /* that interrupted it, or 0 */
+    int signal;         /* the signal that interrupted it, or 0 */
 };
 
 /* print.c */

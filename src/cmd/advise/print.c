@@ -31,7 +31,7 @@ static const char unknown_emulation[] =
 
 #define N_UNKNOWN 5
 
-/* NULL: item i is known. */
+/* Returns item i of `unknown`, or NULL if the figures do cover it. */
 static const char *
 get_unknown(const struct advise *a, size_t i)
 {

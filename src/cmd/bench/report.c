@@ -13,7 +13,7 @@ struct reporter {
     const struct bench *bench;
     bool quiet, live; /* live: one line that is redrawn */
     size_t n_missing; /* at the start */
-    size_t n_done;    /* of those */
+    size_t n_done;    /* how many of those are done */
     int64_t begin_ns;
 };
 

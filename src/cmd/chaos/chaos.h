@@ -16,7 +16,7 @@ struct chaos_options {
     bool compare, replay, json, quiet, verbose;
     char **train; /* options for `ebsp train` */
     int n_train;
-    char **command; /* of a program, in the place of the job; or NULL */
+    char **command; /* a program in place of the job, or NULL */
     int n_command;
 };
 

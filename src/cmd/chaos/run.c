@@ -9,7 +9,8 @@
 #include <signal.h>
 #include <stdio.h>
 
-/* Prints a line to standard output, or to standard error when that has JSON. */
+/* Prints a line to standard output, or to standard error if standard output is
+ * for JSON. */
 static void
 print_line(void *ctx, const char *line)
 {

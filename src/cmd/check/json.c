@@ -11,7 +11,7 @@
 #include <math.h>
 #include <string.h>
 
-/* null: unknown */
+/* Returns v as JSON, or null if it is unknown. */
 static json_t *
 number(double v)
 {

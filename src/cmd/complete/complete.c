@@ -28,7 +28,7 @@ complete_fits(const struct completion *c, const char *text)
     return strncmp(text, c->value, strlen(c->value)) == 0;
 }
 
-/* True if it has been offered already. */
+/* True if `text` has been offered already. */
 static bool
 is_there(const struct buf *offers, const char *text)
 {
@@ -140,7 +140,7 @@ find_dashes(int argc, char **argv)
     return 0;
 }
 
-/* c: the subcommand argv[0]. */
+/* Completes the words of the subcommand c, whose name is argv[0]. */
 static void
 complete_command(struct completion *to, const struct cmd *c, int argc,
                  char **argv)
@@ -169,7 +169,7 @@ complete_command(struct completion *to, const struct cmd *c, int argc,
     complete_words(to, &table, usage, argc, argv);
 }
 
-/* argv[0] is the program. */
+/* Completes a whole command line; argv[0] is the program. */
 static void
 complete(struct completion *to, int argc, char **argv)
 {
@@ -185,7 +185,8 @@ complete(struct completion *to, int argc, char **argv)
 
 /* ---- the output ---------------------------------------------------------- */
 
-/* head: bytes of the word that the shell keeps. */
+/* Prints the offers. `head` is the number of bytes of the word that the shell
+ * keeps. */
 static void
 print(const struct completion *c, size_t head)
 {

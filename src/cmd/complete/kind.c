@@ -88,7 +88,7 @@ offer_local(struct completion *c)
 
 /* ---- runs ---------------------------------------------------------------- */
 
-/* begin: put in front of the names offered. */
+/* Offers the runs in a folder, with `begin` in front of each name. */
 static void
 offer_runs_in(struct completion *c, const char *folder, const char *begin)
 {

@@ -78,7 +78,8 @@ offer_words(struct completion *c, const struct policy_lib *lib)
     }
 }
 
-/* name: n bytes, the policy or its file. */
+/* Completes the options of a policy. The n bytes at `name` are its name or its
+ * file. */
 static void
 offer_inside(struct completion *c, const char *name, size_t n)
 {

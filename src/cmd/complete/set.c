@@ -12,7 +12,7 @@
 
 #define SCHEMA    "ebsp-job.schema.json"
 #define MAX_KEY   64
-#define MAX_DEPTH 16 /* of references inside the schema */
+#define MAX_DEPTH 16 /* for references inside the schema */
 
 /* Keys whose values the schema describes only as text. */
 static const struct {
@@ -87,7 +87,8 @@ offer_values(struct completion *c, const json_t *node)
         complete_kind(c, "true|false");
 }
 
-/* path: what is typed, from this node on: "optimizer.lr=". */
+/* Follows `path` from this node of the schema, and makes the offers. `path` is
+ * the rest of what was typed, such as "optimizer.lr=". */
 static void
 follow(struct completion *c, const json_t *schema, const json_t *node,
        const char *path, int depth)
@@ -131,7 +132,7 @@ complete_text(struct completion *c, const char *path)
     return false;
 }
 
-/* Loads it from the first folder that has it. */
+/* Loads the schema from the first folder that has it. */
 static int
 load_schema(struct json_doc *doc)
 {

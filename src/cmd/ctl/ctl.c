@@ -340,7 +340,8 @@ static const struct argp argp = {
            "\vSee ebsp-ctl(1).",
 };
 
-/* Checked here because trace files are on this machine. */
+/* Checks the value of slow, pace or net here, because trace files are on this
+ * machine. */
 static int
 check_emulation(struct ctl *c, const struct verb *v, struct err *err)
 {
@@ -351,7 +352,8 @@ check_emulation(struct ctl *c, const struct verb *v, struct err *err)
 
     if (*c->arg && emulation_set(&c->emulation, key, c->arg, "", &why) == 0)
         return 0;
-    if (key == EMULATE_PACE && why.code) /* it repeats what is expected */
+    /* `why` already says what is expected. */
+    if (key == EMULATE_PACE && why.code)
         return err_set(err, why.code, "%s: %s", v->name, why.text);
     return err_set(err, why.code ? why.code : ERR_USAGE,
                    "%s: expected %s, got \"%s\"%s%s", v->name, v->arg, c->arg,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tables in `ebsp data show`: what became of each column, and rows as they
- * were. */
+/* Prints tables for `ebsp data show`: what became of each column, and samples
+ * as the rows that they came from. */
 #include "base/json.h"
 #include "cmd/data/show.h"
 
@@ -9,8 +9,8 @@
 #include <string.h>
 #include <time.h>
 
-#define MAX_LINES 30 /* columns for people */
-#define MAX_CELLS 8  /* of a row */
+#define MAX_LINES 30 /* most columns printed as text */
+#define MAX_CELLS 8  /* most cells printed for a row */
 #define MAX_WORDS 5
 #define NAME      20 /* characters of a column's name */
 #define DAY_MIN   1440
@@ -47,7 +47,8 @@ find_word(const struct code_column *c, const float *x)
     return NULL;
 }
 
-/* The number of the table, without digits that float32 has lost. */
+/* Converts a normalized input back to the number in the table, rounded to the
+ * digits that float32 has kept. */
 static double
 restore(const struct code_column *c, float x)
 {
@@ -150,7 +151,8 @@ print_label(const struct row_code *c)
         printf("%zu classes", c->label.words.n);
 }
 
-/* The column of the table at this place, if no sample has it. */
+/* Returns the entry for the column at position `at` if that column was left out
+ * of the samples, else NULL. */
 static json_t *
 find_left_out(const struct shown *s, size_t at)
 {

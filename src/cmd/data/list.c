@@ -20,7 +20,7 @@ print_set(const struct data_set *s)
     mem_free(path);
 }
 
-/* What was fetched by its address. */
+/* Prints the data sets that were fetched by their address. */
 static void
 print_others(void)
 {

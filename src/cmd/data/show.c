@@ -13,10 +13,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#define MAX_LINES 20   /* classes for people */
-#define SAMPLES   5    /* that are printed */
-#define NUMBERS   8    /* of one of them */
-#define LOOKED_AT 1000 /* samples for the range of their numbers */
+#define MAX_LINES 20   /* most classes printed as text */
+#define SAMPLES   5    /* samples that are printed */
+#define NUMBERS   8    /* numbers printed for each sample */
+#define LOOKED_AT 1000 /* samples read to find the range of values */
 
 /* ---- counting ------------------------------------------------------------ */
 
@@ -127,7 +127,8 @@ print_numbers(const struct dataset *d, size_t sample)
     printf("%s", n > NUMBERS ? ", ..." : "");
 }
 
-/* The numbers of pictures say nothing. */
+/* Prints the classes of the first pictures instead of their pixels, which would
+ * tell a reader nothing. */
 static void
 print_pictures(const struct shown *s)
 {

@@ -5,9 +5,9 @@
 
 #include <stdio.h>
 
-#define MAX_COLUMNS 20 /* classes in a table for people */
+#define MAX_COLUMNS 20 /* most classes in a printed table */
 #define NAME_WIDTH  20
-#define MISTAKES    3 /* that are named when there are more classes */
+#define MISTAKES    3 /* mistakes named if there are more classes */
 
 struct class_sum {
     const uint64_t *taken_for;
@@ -38,8 +38,8 @@ print_name(const struct model_signature *m, int64_t class, int width)
     printf("%s", str_cell(shown, m->class ? m->class[class] : number, width));
 }
 
-/* The classes that it is taken for most often, the first of equal ones first.
- */
+/* Prints the classes that `class` is most often mistaken for. On a tie the
+ * lower class comes first. */
 static void
 print_mistakes(const struct model_signature *m, const struct class_sum *s,
                int64_t class)

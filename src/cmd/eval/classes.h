@@ -8,7 +8,7 @@
 
 #include <stdint.h>
 
-/* `table` is that of evaluator_count. */
+/* Prints the result for each class. `table` comes from evaluator_count. */
 void eval_print_classes(const struct model_signature *m, const uint64_t *table);
 /* [{"class": "cat", "samples": 10, "accuracy": 0.9, "taken_for": [0, 9, 1]},
  * ...]; NULL: no memory. */

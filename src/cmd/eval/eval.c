@@ -93,8 +93,8 @@ struct findings {
     struct model_signature signature;
 };
 
-/* The name needs escapes, as the user chose it; the loss of a bad model may
- * be NaN. */
+/* Builds the result as JSON. The name needs escaping, because the user chose
+ * it, and the loss of a bad model may be NaN. */
 static json_t *
 result_json(const char *name, const struct findings *f)
 {
@@ -178,8 +178,9 @@ has_type(const json_t *learned, const char *name)
     return type && strcmp(type, name) == 0;
 }
 
-/* The test samples of the model's data.  Means and words show that a table is
- * another one, of which all rows count; nothing shows that of photos. */
+/* Opens the test samples of the model's data. If --data names a table whose
+ * means or words differ from the model's, it is another table, and all its rows
+ * are used. Another folder of photos cannot be recognized in that way. */
 static int
 open_test(const struct options *o, struct model *m, const json_t *learned,
           struct dataset **d, struct augment_config *augment, struct err *err)

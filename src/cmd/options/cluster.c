@@ -28,7 +28,7 @@ static const struct argp_option options[] = {
     {"push-data", OPT_PUSH_DATA, NULL, 0,
      "send the data set to hosts that do not have it in their cache",
      GROUP_MACHINES},
-    /* from here on also for a program */
+    /* The options from here on also apply to a program. */
     {"hosts", OPT_HOSTS, "FILE|HOST[:N],...", 0,
      "where workers run, N of them on a host; a file has lines \"HOST "
      "slots=N\"; \"local\" is this machine without ssh (job: hosts)",

@@ -12,7 +12,7 @@ enum { OPT_SLOW = 0x500, OPT_PACE, OPT_NET }; /* keys of no other parser */
 static const char *const names[] = {
     [EMULATE_SLOW] = "slow", [EMULATE_PACE] = "pace", [EMULATE_NET] = "net"};
 
-/* The expected form of each. */
+/* The form that each option expects. */
 static const char *const forms[] = {
     [EMULATE_SLOW] =
         ("RANK:FACTOR with a factor from 1 to 1e6, or RANK:DISTRIBUTION, and "

@@ -38,7 +38,7 @@ static const struct argp_option job_options[] = {
      "per host when there are other hosts and it is worth it); default auto "
      "(job: servers)",
      GROUP_JOB},
-    /* from here on also for a program */
+    /* The options from here on also apply to a program. */
     {NULL, 0, NULL, 0, "The job:", GROUP_JOB},
     {"threads", OPT_THREADS, "T", 0, "threads per worker (job: threads)",
      GROUP_JOB},
@@ -57,7 +57,7 @@ static const struct argp_option run_options[] = {
      "begin with the parameters of a trained model: a run, a checkpoint or a "
      "safetensors file (job: init_from)",
      GROUP_JOB},
-    /* from here on also for a program */
+    /* The options from here on also apply to a program. */
     {"workers", 'n', "N", 0, "worker processes to start (job: workers)", 1},
     {"policy", 'p', "SPEC", 0,
      "synchronization policy, for example bsp or ssp:staleness=3 (job: policy)",
@@ -163,7 +163,8 @@ overrides_seconds(struct overrides *o, const char *key, const char *flag,
 {
     double seconds;
 
-    /* the job refuses what is no time, as with other flags */
+    /* A value that is not a time is passed on, and the job refuses it as it
+     * does for other flags. */
     if (number_get_real(value, NUMBER_SECONDS, 0, INFINITY, &seconds, NULL) !=
         0)
         return overrides_flag(o, key, flag, value);

@@ -52,8 +52,9 @@ parse(int key, char *arg, struct argp_state *state)
 
 const struct argp program_argp = {.options = options, .parser = parse};
 
-/* The name that the user's shell shows for the current folder is the one that
- * other hosts have, too: /home/ada may lead to different mounts. */
+/* Sets the program's folder. The current folder gets the name that the user's
+ * shell shows, because other hosts have that name, too, whereas /home/ada may
+ * resolve to different mounts. */
 static int
 override_dir(const char *dir, struct overrides *to, struct err *err)
 {

@@ -57,7 +57,7 @@ struct words {
         .table = (t), .argv = (vector), .argc = (count), .next = 1             \
     }
 
-/* False at the end. */
+/* Reads the next option or argument. Returns false at the end. */
 bool words_next(struct words *w, struct word *word);
 /* Sets ERR_USAGE for an unknown option, and suggests the nearest one. */
 int words_check(const struct words *words, const struct word *w,

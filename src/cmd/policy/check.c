@@ -18,7 +18,7 @@
 struct outcome {
     struct conform_report report;
     struct err err;
-    uint64_t schedule; /* that is running */
+    uint64_t schedule; /* the schedule that is running */
     unsigned limit_s;  /* for one schedule */
     bool is_complete;  /* conform_run has returned */
 };

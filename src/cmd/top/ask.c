@@ -58,8 +58,9 @@ read_events(struct top_source *s, int64_t budget_ns, struct err *err)
     return r;
 }
 
-/* Seconds since the last event.  The coordinator writes out its events
- * before it waits, so the time of the last write is that of the last event. */
+/* Returns the seconds since the last event. The coordinator flushes its events
+ * before it waits, so the time of the file's last write is that of the last
+ * event. */
 static double
 get_quiet(const struct top_source *s)
 {

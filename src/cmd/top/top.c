@@ -119,7 +119,7 @@ print_once(struct top *t, struct err *err)
     return 0;
 }
 
-/* False: quit. */
+/* Handles a key. Returns false if the user quits. */
 static bool
 handle(struct top *t, enum top_key key, size_t rows)
 {

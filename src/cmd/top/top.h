@@ -68,7 +68,8 @@ struct top_history {
 /* Adds the current sums. */
 int top_history_take(struct top_history *h, const struct run_stats *t,
                      double now, struct err *err);
-/* The begin of the window; NULL: the begin of the run. */
+/* Returns the sums at the beginning of the window, or NULL if the window begins
+ * with the run. */
 const struct top_past *top_history_get(const struct top_history *h, double now);
 void top_history_release(struct top_history *h);
 
@@ -153,8 +154,9 @@ enum top_key {
 bool top_screen_is_possible(void);
 int top_screen_open(struct err *err);
 void top_screen_close(void);
-/* first: index of the first row below the head.  Returns it, less when the
- * page would end before the screen does.  *rows: rows that fit. */
+/* Draws the page, with row `first` as the first one below the head. Returns
+ * `first`, lowered if the page would otherwise end before the screen does.
+ * *rows gets the number of rows that fit. */
 size_t top_screen_draw(const struct top_page *p, size_t first, size_t *rows);
 enum top_key top_screen_wait(int ms);
 

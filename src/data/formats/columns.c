@@ -12,23 +12,23 @@
 #include <string.h>
 
 #define LOOK_BYTES ((size_t)1 << 20)
-#define FEW_BAD    3  /* cells that are mistakes in a column of numbers */
-#define FEW_VALUES 20 /* whole numbers that are classes */
+#define FEW_BAD    3  /* bad cells allowed in a column of numbers */
+#define FEW_VALUES 20 /* so few whole numbers are classes */
 #define MANY_WORDS                                                             \
     50             /* in a column of names and the like, if most rows differ */
-#define MIN_ROWS 5 /* from which on a column can count them */
+#define MIN_ROWS 5 /* fewest rows to take a column for identifiers */
 
 /* As the user calls them; the first ones are those of enum value_type. */
 static const char *const settings[] = {"number", "ymd",   "dmy",    "mdy",
                                        "time",   "words", "ignore", NULL};
 enum { SET_WORDS = VALUE_TYPES, SET_IGNORE, SET_NOTHING };
 
-/* What the cells of a column are like. */
+/* What the examined cells of a column contain. */
 struct looked {
-    uint32_t n, n_of[VALUE_TYPES]; /* with something in them; each type's */
+    uint32_t n, n_of[VALUE_TYPES]; /* cells that are not empty: all; by type */
     uint32_t n_two_dates;          /* day and month could change places */
     uint32_t doubtful;             /* line of the first of these */
-    bool counts;                   /* 0, 1, 2 ... or 1, 2, 3 ... */
+    bool counts; /* the column is 0, 1, 2 ... or 1, 2, 3 ... */
     double first;
     bool has_fractions, is_infinite; /* some numbers */
     struct words words;              /* different texts */
@@ -216,7 +216,8 @@ refuse_dates(const struct look *l, size_t i, struct err *err)
                    l->name, l->column[i].doubtful, name, name);
 }
 
-/* What the cells show; the label is never ignored. */
+/* Chooses the setting of column i from its cells. The label is never
+ * ignored. */
 static int
 judge(const struct look *l, size_t i, int *set, struct err *err)
 {
@@ -247,7 +248,8 @@ judge(const struct look *l, size_t i, int *set, struct err *err)
     return 0;
 }
 
-/* Columns that follow each other in the note have one heading. */
+/* Adds column i to the note. Only the first column of a list gets the
+ * heading. */
 static void
 note_column(const struct look *l, size_t i, const char *heading,
             const char *why, bool *is_first)
@@ -343,8 +345,9 @@ name_column(const struct look *l, size_t i, struct code_column *to,
     return to->name ? 0 : err_nomem(err);
 }
 
-/* Whole numbers are classes when there are few of them and each comes often; a
- * user who says "number" wants a number. */
+/* Decides whether the label is a class or a number. Whole numbers are classes
+ * if there are few different ones and each occurs often, unless the user has
+ * set the column to "number". */
 static int
 choose_label(struct look *l, struct err *err)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the columns of a table are, found out from its first rows. */
+/* Finds out from the first rows of a table what its columns are. */
 #ifndef EBSP_DATA_FORMATS_COLUMNS_H
 #define EBSP_DATA_FORMATS_COLUMNS_H
 
@@ -9,8 +9,8 @@ struct buf;
 struct jcur;
 struct sheet;
 
-#define MAX_WORDS   1000  /* of a column */
-#define MAX_CLASSES 10000 /* of a label */
+#define MAX_WORDS   1000  /* most different words in a column */
+#define MAX_CLASSES 10000 /* most classes of a label */
 
 /* Reads up to a megabyte of rows and sets everything of c but words, means and
  * deviations.  `data` has the keys "label" and "columns", which come first.

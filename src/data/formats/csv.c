@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tables as spreadsheets and programs save them, plain or compressed by gzip:
- * one sample a row, one column of it the label.
- *
- * The file is read three times: its beginning shows what the columns are, all
- * of it which words there are and how large numbers are; then samples are made.
- * So memory is needed for these alone. */
+/* Reads tables as spreadsheets and programs save them, plain or compressed by
+ * gzip. Each row is a sample, and one column is the label. The file is read
+ * three times. Its beginning shows what the columns are. A pass over all of it
+ * collects the words and the scale of the numbers. The last pass makes the
+ * samples, so only they need memory. */
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -18,7 +17,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-/* Grows when the same table becomes other samples. */
+/* Raise this number when a change makes other samples from the same table, so
+ * that cached samples are not used. */
 #define MAKER    "csv 1"
 #define MIN_KEPT (4 << 20) /* bytes; smaller ones are read in no time */
 
@@ -116,7 +116,7 @@ csv_start_reading(struct reading *r, const char *path, const struct dialect *d,
 
 /* ---- all ----------------------------------------------------------------- */
 
-/* How the table was saved. */
+/* Describes the dialect in which the table was saved. */
 static int
 describe(const struct sheet *s, json_t *to, struct err *err)
 {
@@ -199,7 +199,8 @@ tell(struct dataset *d, const struct csv *c, struct buf *note)
     str_escape(d->note, sizeof d->note, text, strlen(text));
 }
 
-/* Sets c->kept where the tables are large enough for it. */
+/* Sets c->kept, the cache of prepared samples, if the tables are large enough
+ * to be worth caching. */
 static int
 look_for_kept(struct csv *c, const struct dataset *d, const struct jcur *data,
               struct err *err)
@@ -227,7 +228,8 @@ set_shape(struct dataset *d, const struct row_code *code)
     d->n_targets = code->is_target;
 }
 
-/* All rows are for testing. */
+/* Opens a table other than the one that a model has learned from. All its rows
+ * are for testing. */
 static int
 make_other(struct csv *c, struct dataset *d, const json_t *learned,
            struct err *err)

@@ -7,7 +7,7 @@
 struct filling {
     struct csv *c;
     const char *source;
-    bool is_test;         /* all of them are for testing */
+    bool is_test;         /* all rows of the file are for testing */
     struct data_room *to; /* of both splits; NULL: they are only counted */
     size_t done[2];
 };

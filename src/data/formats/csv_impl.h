@@ -24,14 +24,15 @@ struct csv_keys {
 
 /* The numbers of a column in all rows, to recognize a last row with sums. */
 struct total {
-    double sum, most; /* of those before the last; most: in magnitude */
+    /* The sum and the largest magnitude of the numbers before the last. */
+    double sum, most;
     double last;
-    uint32_t line; /* of the last */
+    uint32_t line; /* the line of the last number */
 };
 
-/* What a column has in rows for training, and cells that it must not have. */
+/* The statistics of a column over the training rows, and its bad cells. */
 struct scale {
-    double first, sum, squares; /* of what is added to the first */
+    double first, sum, squares; /* sums are of differences from `first` */
     size_t n;
     struct total total;
     size_t n_bad;
@@ -39,7 +40,7 @@ struct scale {
     char bad[BAD_CHARS];
 };
 
-/* Which of its rows are for testing. */
+/* A class, and the state that decides which of its rows are for testing. */
 struct csv_class {
     struct test_share share;
     uint64_t hash; /* of its name */
@@ -54,7 +55,7 @@ struct reading {
 struct csv {
     struct csv_keys keys;
     struct row_code code;
-    struct prepared *kept; /* for the next run; NULL: too small for it */
+    struct prepared *kept; /* cache for the next run; NULL: table too small */
     char *test_source;
     struct scale *scale; /* of each column, then the label */
     struct csv_class *class;
@@ -75,7 +76,8 @@ void csv_stop_reading(struct reading *r);
 /* Reads the table: words, means and deviations of its columns, and how many
  * samples it has.  ERR_CONFIG for cells that are no numbers says how many. */
 int csv_survey(struct csv *c, const char *source, struct err *err);
-/* After the survey: has the last sample the sum of a column above it? */
+/* True if the last sample seems to be a row of totals: it holds the sum of a
+ * column above it. Call it after csv_survey. */
 bool csv_ends_with_sums(const struct csv *c);
 /* For training (0) or testing (1)?  Asked once for each row in order, and again
  * from the first one after csv_restart_split.  The class counts by its name,

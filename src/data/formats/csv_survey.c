@@ -11,7 +11,9 @@
 #include <string.h>
 
 #define SUM_ROUNDING 1e-4 /* a spreadsheet adds more digits than it saves */
-#define SUM_TIMES    3    /* the largest number: a smaller sum may be chance */
+/* A total must be at least so many times the largest number of its column; a
+ * smaller one may match by chance. */
+#define SUM_TIMES 3
 
 static void
 add_to_total(struct total *t, double v, uint32_t line)

@@ -153,7 +153,8 @@ get_format(size_t width)
     return &formats[width == 2 ? 0 : width == 4 ? 1 : 2];
 }
 
-/* Counts nothing without memory. */
+/* Counts the usual numbers in a sample of the file. All counts are 0 if memory
+ * runs out. */
 static struct sample_counts
 count_file(const struct format *f, const char *path)
 {
@@ -193,8 +194,9 @@ dtype_guess(const char *path, size_t width)
     return name;
 }
 
-/* In that case both halves of a word are usual float16 numbers, and its
- * exponent as a float32 has bits of a mantissa: any magnitude. */
+/* In a file of float16, both halves of each word are usual float16 numbers.
+ * Read as a float32, the word has bits of a mantissa in its exponent, and so
+ * may have any magnitude. */
 bool
 dtype_is_half(const char *path)
 {

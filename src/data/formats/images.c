@@ -15,10 +15,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Grows when the same photos become other samples. */
+/* Raise this number when a change makes other samples from the same photos, so
+ * that cached samples are not used. */
 #define MAKER "images 1"
 #define TOLD  3  /* broken photos that are named */
-#define AHEAD 64 /* photos for each thread between two looks at the clock */
+#define AHEAD 64 /* photos per thread between looks at the clock */
 
 struct images_config {
     const char *path;
@@ -32,7 +33,7 @@ struct sample {
     const struct photo_file *file;
     uint64_t rank; /* samples are in this order */
     bool is_test;
-    char *why; /* it could not be read */
+    char *why; /* why it could not be read, or NULL */
 };
 
 struct images {
@@ -84,8 +85,9 @@ by_rank(const void *a, const void *b)
     return strcmp(x->file->name, y->file->name);
 }
 
-/* The same share of each class, but of two photos one.  What is drawn depends
- * on names: where photos are added, most of the others stay where they are. */
+/* Holds out the same fraction of each class, and at least one photo if the
+ * class has two. The draw depends on the names, so when photos are added most
+ * of the others stay in their split. */
 static int
 draw_test(struct images *m, struct err *err)
 {
@@ -191,8 +193,8 @@ read_all(struct images *m, struct err *err)
 
 /* ---- broken photos ------------------------------------------------------- */
 
-/* The last sample takes the place of one that is missing.  How many are left.
- */
+/* Fills the place of each unreadable photo with the last sample. Returns the
+ * number of samples that are left. */
 static size_t
 close_gaps(struct images *m, int split)
 {
@@ -294,7 +296,7 @@ make(struct images *m, struct dataset *d, const struct data_request *r,
      struct prepared *p, struct err *err)
 {
     set_shape(m, d, m->folder.n_classes);
-    /* those beyond a limit are not read */
+    /* Photos beyond a limit are not read. */
     memmove(m->sample + data_min(m->n[0], r->limit[0]), m->sample + m->n[0],
             m->n[1] * sizeof *m->sample);
     for (int i = 0; i < 2; i++)
@@ -344,7 +346,8 @@ find_learned(const json_t *classes, const char *name)
     return i;
 }
 
-/* All photos are for testing, with the model's numbers of their classes. */
+/* Opens photos other than those that a model has learned from. All are for
+ * testing, and their classes get the model's numbers. */
 static int
 open_other(struct images *m, struct dataset *d, const json_t *learned,
            struct err *err)

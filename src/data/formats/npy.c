@@ -18,7 +18,7 @@
 enum { X, Y, TEST_X, TEST_Y, N_ARRAYS };
 static const char *const array_keys[] = {"x", "y", "test_x", "test_y"};
 
-/* What people call them in a .npz; the last two may be absent. */
+/* The usual names of the arrays in a .npz. The last two may be absent. */
 static const char *const usual_names[][N_ARRAYS] = {
     {"x_train", "y_train", "x_test", "y_test"},
     {"train_x", "train_y", "test_x", "test_y"},

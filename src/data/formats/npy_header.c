@@ -11,7 +11,7 @@
 #include <string.h>
 
 #define MAX_HEADER 65536
-#define MAX_CHARS  4096 /* of a string */
+#define MAX_CHARS  4096 /* most characters of a string */
 
 /* A dictionary as Python writes it:
  * {'descr': '<f8', 'fortran_order': False, 'shape': (3, 4), } */

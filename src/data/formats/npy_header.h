@@ -14,7 +14,8 @@ struct input;
 #define NPY_MAX_DIMS 32
 
 struct npy_header {
-    /* Of numbers; or strings: kind 'S' (bytes), 'U' (characters of 4 bytes). */
+    /* The type of the numbers. Strings have the kind 'S' (bytes) or 'U'
+     * (characters of 4 bytes). */
     struct numtype type;
     uint32_t n_chars; /* of a string */
     bool is_fortran;  /* the first index runs fastest */

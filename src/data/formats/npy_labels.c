@@ -12,12 +12,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#define FEW_VALUES 20 /* as many different ones are classes in any case */
+#define FEW_VALUES 20 /* so few different values are always classes */
 #define MAX_WHOLE  1e15
 
 /* An array as numbers, or as the numbers of its texts in `classes`. */
 struct values {
-    size_t n, width; /* numbers of a sample */
+    size_t n, width; /* samples; numbers in each */
     double *v;
 };
 
@@ -165,8 +165,9 @@ add_number(struct words *to, double v, struct err *err)
     return words_add(to, name, strlen(name), err);
 }
 
-/* Makes the numbers numbers of classes.  Where they begin with 0 and most are
- * there, so are those between them: a part of the data has the same classes. */
+/* Replaces each label by the number of its class. If the labels begin at 0 and
+ * most whole numbers up to the largest occur, the missing ones become classes,
+ * too, so that a part of the data has the same classes as the whole. */
 static int
 add_numbers(struct words *to, struct values *v, size_t n_values,
             struct err *err)
@@ -192,7 +193,7 @@ add_numbers(struct words *to, struct values *v, size_t n_values,
 
 /* ---- results ------------------------------------------------------------- */
 
-/* In the sorted order of their names. */
+/* Numbers the classes in the sorted order of their names. */
 static int
 make_classes(struct npy_labels *l, const struct values *v, size_t n_values,
              bool by_value, struct err *err)

@@ -15,15 +15,16 @@ struct input;
 struct npy_labels {
     struct words classes; /* their names; none: targets */
     size_t n_targets;
-    /* Of the samples for training and, with an array of their own, for testing:
-     * n[i] * (n_targets or 1), of which one is used. */
+    /* Index 0 is for the training samples, index 1 for the test samples if they
+     * have an array of their own. Either `class` (n[i] numbers) or `target`
+     * (n[i] * n_targets numbers) is used. */
     size_t n[2];
     int32_t *class[2];
     float *target[2];
 };
 
-/* in[1] may be NULL.  Each is behind its header.  `are_targets`: numbers are no
- * classes. */
+/* Reads the labels from inputs whose headers have been read; in[1] may be NULL.
+ * With `are_targets`, numbers are never taken as classes. */
 int npy_labels_read(struct npy_labels *l, struct input *const in[2],
                     const struct npy_header h[2], bool are_targets,
                     struct err *err);

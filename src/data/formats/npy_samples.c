@@ -19,7 +19,8 @@ npy_samples_type(const struct npy_header *h)
 
 /* ---- shape --------------------------------------------------------------- */
 
-/* Images have few channels; else their height and width are equal. */
+/* Guesses where the channels are: images have few channels, and failing that,
+ * their height and width are equal. */
 static enum npy_layout
 guess_layout(const int64_t *d)
 {
@@ -64,14 +65,14 @@ npy_samples_shape(const struct npy_header *h, const char *name,
 
 /* ---- order --------------------------------------------------------------- */
 
-/* The indexes of the array in the order in which they run, the fastest first,
- * and how far the place in a sample moves with each; one of them counts
- * samples. */
+/* Walks through an array in the order of its file. The dimensions are listed
+ * with the fastest first. step[i] is how far the position within a sample moves
+ * along dimension i. */
 struct walk {
     int n;
     size_t size[NPY_MAX_DIMS], step[NPY_MAX_DIMS], index[NPY_MAX_DIMS];
-    int samples; /* which one */
-    size_t at;   /* in the sample */
+    int samples; /* the dimension that counts the samples */
+    size_t at;   /* the position within the sample */
 };
 
 static struct walk
@@ -108,7 +109,7 @@ start_walk(const struct npy_header *h, enum npy_layout layout)
     return w;
 }
 
-/* On by n items, which do not lead past the end of the fastest index. */
+/* Advances by n items, which must not pass the end of the fastest dimension. */
 static void
 move_on(struct walk *w, size_t n)
 {

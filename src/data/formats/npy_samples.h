@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Samples from an array of NumPy, however it lies in its file. */
+/* Reads samples from a NumPy array, in whatever order its file stores them. */
 #ifndef EBSP_DATA_FORMATS_NPY_SAMPLES_H
 #define EBSP_DATA_FORMATS_NPY_SAMPLES_H
 
@@ -14,9 +14,9 @@ enum npy_layout {
     NPY_HWC  /* channels last, as in images and TensorFlow */
 };
 
-/* The shape of a sample, and where it has its channels, if the array does not
- * tell (NPY_UNKNOWN).  ERR_CONFIG: both are possible, or there are no samples.
- */
+/* Finds the shape of a sample. If *layout is NPY_UNKNOWN, it also guesses where
+ * the channels are. ERR_CONFIG if both layouts are possible, or if there are no
+ * samples. */
 int npy_samples_shape(const struct npy_header *h, const char *name,
                       enum npy_layout *layout, struct shape *to,
                       struct err *err);

@@ -34,7 +34,7 @@ is_one_of(const char *name, const char *const *words)
     return false;
 }
 
-/* What systems leave in folders. */
+/* True for files that operating systems leave in folders. */
 static bool
 is_hidden(const char *name)
 {
@@ -44,8 +44,8 @@ is_hidden(const char *name)
     return name[0] == '.' || is_one_of(name, left);
 }
 
-/* By its name, or else by how it begins: a list of labels is no photo, but a
- * broken photo is one. */
+/* Decides by the name, or else by the first bytes. So a list of labels is not a
+ * photo, but a broken photo is one. */
 static bool
 is_photo(const char *path, const char *name)
 {
@@ -69,7 +69,8 @@ is_photo(const char *path, const char *name)
 
 /* ---- reading folders ----------------------------------------------------- */
 
-/* The folders around one that is read: a link may lead back into them. */
+/* The folders that enclose the one being read. A link may lead back into
+ * them. */
 struct around {
     const struct around *up;
     dev_t dev;
@@ -134,7 +135,8 @@ add_file(struct reading *r, char *path, const struct stat *st, struct err *err)
 static int read_folder(struct reading *r, const char *path,
                        const struct around *up, struct err *err);
 
-/* A link that leads nowhere is a photo that is missing, and said to be. */
+/* Reads one entry of a folder. A dangling link is added as a photo, so that it
+ * is reported as missing. */
 static int
 look_at(struct reading *r, const char *folder, const char *name,
         const struct around *around, struct err *err)
@@ -228,7 +230,7 @@ find_class(struct photo_folder *f, const char *name)
     return (int32_t)f->n_classes++;
 }
 
-/* A folder with a folder for each class. */
+/* Reads a folder that has a subfolder for each class. */
 static int
 read_classes(struct reading *r, const char *path, struct err *err)
 {
@@ -254,7 +256,7 @@ by_text(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-/* What is the matter with a folder. */
+/* Adds a note that says what is wrong with a folder. */
 static void
 add_note(struct photo_folder *f, const char *name, const char *what)
 {
@@ -265,7 +267,7 @@ add_note(struct photo_folder *f, const char *name, const char *what)
                      n ? "; " : "", str_show(shown, name), what);
 }
 
-/* A class is what there are photos to learn from; classes are sorted. */
+/* Drops the classes that have no training photos, and sorts the others. */
 static int
 settle_classes(struct photo_folder *f, const char *path, struct err *err)
 {
@@ -346,8 +348,8 @@ has_splits(char **names, size_t n)
            (n == 1 || find_name(names, n, tests));
 }
 
-/* The first of the test folders that has photos of classes is taken: others
- * have often none. */
+/* Reads the training folder, and the first test folder whose photos are sorted
+ * into classes. Other test folders often have no classes. */
 static int
 read_splits(struct reading *r, const char *path, char **names, size_t n,
             struct err *err)
@@ -376,7 +378,8 @@ read_splits(struct reading *r, const char *path, char **names, size_t n,
 
 /* ---- all of it ----------------------------------------------------------- */
 
-/* An archive often unpacks to a folder in a folder. */
+/* Fails for a folder without usable classes. A common cause is an archive that
+ * has unpacked to a folder within a folder. */
 static int
 refuse(const struct photo_folder *f, const char *path, struct err *err)
 {

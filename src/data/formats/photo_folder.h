@@ -14,7 +14,7 @@ struct err;
 struct photo_file {
     char *path;
     const char *name; /* the end of path, below the folder */
-    uint64_t key;     /* a hash of the name, however it is composed */
+    uint64_t key;     /* hash of the name in any Unicode form */
     int32_t label;
     bool is_test; /* it lies in `test` */
     uint64_t n_bytes;

@@ -105,8 +105,9 @@ check_width(const struct dataset *d, const struct numtype *said,
 
 /* ---- values -------------------------------------------------------------- */
 
-/* Any 16 bits can be a whole number, and the float16 number 1
- * looks like one of the other byte order. */
+/* Refuses a file whose values suggest another type than `said`. For 16 bits the
+ * guess is mostly not trusted: any 16 bits can be a whole number, and the
+ * float16 number 1 looks like a number of the other byte order. */
 static int
 check_values(const struct numtype *said, const char *name, struct err *err)
 {

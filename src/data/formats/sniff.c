@@ -152,7 +152,8 @@ sniff_halved(const char *path)
     return found;
 }
 
-/* By chance, 1 label in `times` is at the right place; this many never are. */
+/* Returns how many labels are needed for a proof. One label in `times` is at
+ * the right place by chance, but this many never all are. */
 static size_t
 enough_labels(size_t times)
 {

@@ -579,7 +579,7 @@ dnn_lanes(void)
                                                                         : 8;
 }
 
-/* Requests one with a suitable shape. */
+/* Asks oneDNN for a Winograd convolution of a suitable shape. */
 bool
 dnn_has_winograd(void)
 {

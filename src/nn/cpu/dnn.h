@@ -68,7 +68,7 @@ enum dnn_order {
 /* The layout of a float32 array with these dimensions. */
 int dnn_layout(struct dnn *d, const struct dnn_layout **to, int n_dims,
                const int64_t *dim, enum dnn_order order, struct err *err);
-/* Like `like`, in another order. */
+/* Makes a layout with the dimensions of `like`, in another order. */
 int dnn_relayout(struct dnn *d, const struct dnn_layout **to,
                  const struct dnn_layout *like, enum dnn_order order,
                  struct err *err);
@@ -209,7 +209,7 @@ int dnn_multiply(char trans_a, size_t m, size_t n, size_t k,
 
 /* Channels per block: the floats of a vector register. */
 int64_t dnn_lanes(void);
-/* Has oneDNN Winograd convolutions on this processor? */
+/* True if oneDNN has Winograd convolutions on this processor. */
 bool dnn_has_winograd(void);
 /* Appends processor, instruction set and version of oneDNN. */
 void dnn_machine(struct buf *to);

@@ -20,7 +20,7 @@ typedef const dnnl_memory_desc_t *const_dnnl_memory_desc_t;
 
 /* Fills l from md, and copies md. */
 dnnl_status_t release_read(struct dnn_layout *l, const_dnnl_memory_desc_t md);
-/* The same for a float32 array in the order of a tag. */
+/* Like release_read, for a float32 array in the order of a tag. */
 dnnl_status_t release_tagged(struct dnn_layout *l, int n_dims,
                              const int64_t *dim, dnnl_format_tag_t tag);
 void release_free(void *native);

@@ -13,7 +13,7 @@ int par_limit_threads(int threads);
  * thread.  Returns the previous number, for the caller to restore. */
 int par_set_threads(int threads);
 
-/* Returns that number. */
+/* Returns the number that par_set_threads has set. */
 int par_get_threads(void);
 
 /* Calls fn(ctx, begin, end) on ranges that cover 0 .. n - 1; the length of all

@@ -23,7 +23,7 @@
 #define QUICK_FLOP    1e10
 #define QUICK_SAMPLES ((size_t)16)
 #define QUICK_STEPS   4
-#define LONG_NS       (NS_PER_S / 4) /* after that, only two */
+#define LONG_NS       (NS_PER_S / 4) /* slower plans run only twice */
 #define FULL_STEPS    8
 /* Time for all measurements.  On a busy machine, wall-clock time may be BUSY
  * times as long. */

@@ -11,7 +11,7 @@
 
 struct buf;
 
-#define TUNE_SLOW_S 1.0 /* of tune_seconds: `slow` is called above it */
+#define TUNE_SLOW_S 1.0 /* `slow` is called above this estimate */
 
 struct tune_options {
     size_t batch; /* samples of a mini-batch */

@@ -27,7 +27,7 @@ tune_times_release(struct tune_times *t)
     mem_free(t->wino);
 }
 
-/* The time that an operation counts towards. */
+/* Returns the sum that the time of an operation is added to. */
 static double *
 account(struct tune_times *t, const struct op *o)
 {

@@ -37,7 +37,7 @@ void tune_times_enter(struct tune_times *t, const struct plan *p,
 bool tune_times_wins(const struct tune_times *trial,
                      const struct tune_times *than, size_t i, int k,
                      double part);
-/* The same for any pass of any layer. */
+/* True if tune_times_wins holds for any pass of any layer. */
 bool tune_times_wins_any(const struct tune_times *trial,
                          const struct tune_times *than, double part);
 /* Takes over the passes that are faster in `trial`, which uses one way for

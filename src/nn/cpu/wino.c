@@ -11,7 +11,8 @@
  */
 #define MIN_BLOCK ((size_t)24)
 #define MAX_BLOCK ((size_t)48)
-/* All threads meet twice for a chunk, so it is larger. */
+/* All threads synchronize twice for each chunk, so a chunk is larger than a
+ * block. */
 #define CHUNK_FLOATS ((size_t)192 * 1024)
 #define MIN_CHUNK    ((size_t)96)
 #define MAX_CHUNK    ((size_t)512)

@@ -18,8 +18,8 @@
 /* Width of the range, from its low end, that numbers are drawn from: large
  * look-aheads and the like would only slow the suite down. */
 #define MAX_SPAN 8
-/* Options drawn for most schedules, about: a policy with many would
- * refuse nearly all combinations of half of them. */
+/* Most schedules draw about this many options. A policy with many options would
+ * refuse nearly every combination of half of them. */
 #define MEAN_OPTIONS 3
 
 /* One policy with one choice of options and its schedule. */
@@ -93,7 +93,7 @@ draw_lib(const struct policy_lib *given, uint64_t seed, struct policy_lib *to,
     struct rng rng;
     int r = -1;
 
-    if (one_in < 2 || seed % 4 == 0) /* some schedules do try half */
+    if (one_in < 2 || seed % 4 == 0) /* some schedules set half */
         one_in = 2;
     rng_init_key(&rng, seed, RNG_TEST, 3, 0);
     buf_addf(&b, "%s%s", given->path, options ? options : "");
@@ -213,7 +213,7 @@ prepare(const struct conform_config *c, const struct policy_lib *given,
     uint64_t seed = rng_hash(c->seed, i, 0);
 
     *r = (struct run){0};
-    /* number 0 uses the given options only */
+    /* Schedule 0 uses only the given options. */
     if (i == 0 ? policy_lib_open(&r->lib, c->spec, err)
                : draw_lib(given, seed, &r->lib, err))
         return -1;

@@ -112,7 +112,7 @@ struct workload {
     uint8_t *uses;      /* [n_batches]: how often each was added */
     uint32_t *used;     /* stack of those that were */
     uint64_t n_used;
-    uint64_t n_saved;   /* the first of them, which the last snapshot has */
+    uint64_t n_saved;   /* how many of them the last snapshot has */
     uint32_t n_present; /* workers that have not left */
     uint32_t n_joined;  /* joins so far */
     uint32_t n_uncommitted;

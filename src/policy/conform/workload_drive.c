@@ -288,7 +288,7 @@ drive_note(void *ctx, const char *name, const struct policy_host_value *values,
         s->has_failed = true;
 }
 
-/* Of a job with a falling learning rate. */
+/* Reports the progress of an imagined job with a falling learning rate. */
 static struct policy_host_progress
 drive_get_progress(void *ctx, uint32_t worker)
 {

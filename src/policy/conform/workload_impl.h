@@ -21,9 +21,10 @@ bool workload_has_work(const struct workload *s);
 /* Returns a worker's mini-batches to the queue, all but the first n. */
 void workload_give_back(struct workload *s, struct workload_worker *w,
                         size_t n);
-/* Returns those that it carries; an order that runs keeps its own. */
+/* Returns the mini-batches that a worker carries to the queue. A running order
+ * keeps its own. */
 void workload_give_back_carried(struct workload *s, struct workload_worker *w);
-/* What the worker carries is done. */
+/* Counts the mini-batches that the worker carries as done. */
 int workload_use_carried(struct workload *s, struct workload_worker *w,
                          struct err *err);
 /* Adds a part of an action to s->digest. */
@@ -35,7 +36,8 @@ int workload_start_exchange(void *ctx, struct exchange *x, struct err *err);
 struct exchange *workload_find_exchange(const struct workload *s);
 int workload_end_exchange(struct workload *s, struct exchange *x,
                           struct err *err);
-/* With the last model goes all work that no snapshot has. */
+/* Takes away a worker's model. If it was the last one, all work that no
+ * snapshot holds is lost. */
 void workload_lose_model(struct workload *s, struct workload_worker *w);
 /* After the last snapshot: ERR_POLICY if work is still carried. */
 int workload_check_collected(const struct workload *s, struct err *err);

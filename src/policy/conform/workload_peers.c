@@ -14,7 +14,7 @@ digest_exchange(struct workload *s, const struct exchange *x)
         workload_digest(s, (uint64_t)e->to << 32 | e->from, e->weight);
 }
 
-/* It takes no time, or a part of a step, or several steps. */
+/* An exchange takes no time, a part of a step, or several steps, at random. */
 int
 workload_start_exchange(void *ctx, struct exchange *x, struct err *err)
 {

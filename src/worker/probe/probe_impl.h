@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files of a probe share: probe.c (questions and output),
- * probe_machine.c, probe_speed.c and probe_link.c (answers). */
+ * machine.c, program.c, speed.c and link.c (answers). */
 #ifndef EBSP_WORKER_PROBE_PROBE_IMPL_H
 #define EBSP_WORKER_PROBE_PROBE_IMPL_H
 
@@ -10,23 +10,23 @@
 
 #include <stdbool.h>
 
-/* Prints a line of an answer.  Ignores a failure: without a reader stdin ends,
- * too. */
+/* Prints a line of an answer. A failure is ignored: if the reader is gone,
+ * stdin ends, too, and with it the probe. */
 void probe_print(const char *key, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 /* Ends an answer. */
 void probe_done(const char *question);
 void probe_failed(const char *question, const struct err *why);
 
-/* ---- probe_machine.c ----------------------------------------------------- */
+/* ---- machine.c ----------------------------------------------------------- */
 
 void probe_machine(const struct join *j);
 
-/* ---- probe_program.c ----------------------------------------------------- */
+/* ---- program.c ----------------------------------------------------------- */
 
 int probe_program(const struct join *j, struct err *err);
 
-/* ---- probe_speed.c: data and computing ----------------------------------- */
+/* ---- speed.c: data and computing ----------------------------------------- */
 
 struct speed_probe;
 struct speed_probe *speed_probe_new(const struct join *j, struct err *err);
@@ -34,7 +34,7 @@ void speed_probe_free(struct speed_probe *s);
 int speed_probe_open_data(struct speed_probe *s, struct err *err);
 int speed_probe_run(struct speed_probe *s, struct err *err);
 
-/* ---- probe_link.c: answers later, from the loop -------------------------- */
+/* ---- link.c: answers later, from the loop -------------------------------- */
 
 struct links;
 struct links *links_new(uv_loop_t *loop, const struct join *j, struct err *err);

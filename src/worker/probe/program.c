@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Could the program of a job start on this host, and join?  The program itself
- * does not run. */
+/* Checks whether the program of a job could start on this host, and join. The
+ * program itself is not run. */
 #include "base/buf.h"
 #include "base/str.h"
 #include "io/child.h"
@@ -11,7 +11,7 @@
 #include <string.h>
 
 struct trial {
-    char line[300]; /* the last that it has printed */
+    char line[300]; /* the last line that it has printed */
     bool has_failed;
 };
 
@@ -33,8 +33,8 @@ on_end(void *ctx, int64_t status, int signal)
     t->has_failed = status != 0 || signal != 0;
 }
 
-/* Asks Python for the package and its library, the loader for those of any
- * other executable. */
+/* Checks that the program can load its libraries. Python is asked to load the
+ * package and libebsp; any other executable is checked with ldd. */
 static int
 find_library(const char *executable, struct err *err)
 {
