@@ -46,7 +46,8 @@ act_drop(const struct ebsp_host *host, uint32_t worker)
     return host->act(host->ctx, &a);
 }
 
-/* With fresh parameters, for one gradient on one mini-batch. */
+/* Releases a worker with fresh parameters, for one gradient on one
+ * mini-batch. */
 static inline int32_t
 act_release(const struct ebsp_host *host, uint32_t worker)
 {
@@ -56,7 +57,7 @@ act_release(const struct ebsp_host *host, uint32_t worker)
     return host->act(host->ctx, &a);
 }
 
-/* `how` has what differs from act_release. */
+/* Releases a worker with the settings in `how` that differ from act_release. */
 static inline int32_t
 act_order(const struct ebsp_host *host, uint32_t worker, struct ebsp_action how)
 {

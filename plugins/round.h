@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who is where, for policies whose rounds wait for all members. */
+/* Tracks the state of each worker, for policies whose rounds wait for all
+ * members. */
 #ifndef EBSP_PLUGINS_ROUND_H
 #define EBSP_PLUGINS_ROUND_H
 

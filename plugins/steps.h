@@ -23,15 +23,15 @@ steps_count(const struct ebsp_host *host, const struct ebsp_event *join)
     return (uint64_t)ceil(epochs * (double)join->batches);
 }
 
-/* A worker's way from a pull to its delta: orders of nearly equal length, all
- * but the last of them LOCAL. */
+/* The local steps of a worker from a pull to its delta. They are split into
+ * orders of nearly equal length, all but the last of them LOCAL. */
 struct stint {
     uint64_t steps, orders; /* in all */
     uint64_t given;         /* orders so far */
 };
 
-/* In `orders` orders if there are steps for them, in more if they are too long.
- */
+/* Splits the steps into `orders` orders: fewer if there are not enough steps,
+ * more if the orders would be too long. */
 static inline struct stint
 stint_plan(uint64_t steps, uint64_t orders)
 {

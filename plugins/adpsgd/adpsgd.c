@@ -16,7 +16,7 @@ struct adpsgd {
     bool swaps;
     double loss;
     uint32_t *rank;     /* the present workers, in order */
-    uint32_t *position; /* of each of them in `rank` */
+    uint32_t *position; /* each worker's index in `rank` */
     bool is_counted;    /* these two are up to date */
 };
 
@@ -64,7 +64,7 @@ count_positions(struct adpsgd *s)
     s->is_counted = true;
 }
 
-/* To a neighbour among n > 1 positions: from 1 to n - 1. */
+/* Draws the distance to a neighbour among n > 1 positions: from 1 to n - 1. */
 static uint32_t
 pick_distance(enum neighbours neighbours, uint32_t n, uint64_t lot)
 {
@@ -79,7 +79,8 @@ pick_distance(enum neighbours neighbours, uint32_t n, uint64_t lot)
     return UINT32_C(1) << lot % powers;
 }
 
-/* The worker itself if it is alone, or if the exchange fails. */
+/* Draws a worker's partner. Returns the worker itself if it is alone, or if the
+ * exchange fails. */
 static uint32_t
 draw_partner(struct adpsgd *s, uint32_t worker)
 {

@@ -98,7 +98,8 @@ release(struct balance *b, uint32_t i, enum state state)
     return b->host->act(b->host->ctx, &a);
 }
 
-/* Is it this worker's turn?  If the others have left, those that rest are. */
+/* True if the worker is to be released now. If no other worker is left, a
+ * resting one is released, too. */
 static int
 is_due(struct worker *w, int has_others)
 {

@@ -25,18 +25,18 @@ struct worker {
     uint64_t samples; /* of its push */
     struct cost cost;
     uint32_t rest;  /* rounds until a worker that was left out is tried again */
-    uint32_t pause; /* length of its last rest */
+    uint32_t pause; /* the length of its last rest */
     int is_recovering; /* its last try was much faster than expected */
 };
 
 struct balance {
     const struct ebsp_host *host;
-    uint32_t most;     /* samples for one worker; 0: any number */
-    uint32_t smallest; /* mini-batch of a worker that takes part */
-    int leaves_out;    /* a worker whose fixed time is too long */
+    uint32_t most;     /* most samples for one worker; 0: no limit */
+    uint32_t smallest; /* fewest samples for a worker that takes part */
+    int leaves_out;    /* leave out a worker whose fixed time is too long */
     int is_version_1_0;
-    int tries_again; /* at once, a worker that is recovering */
-    double gain;     /* of time, for which sizes change */
+    int tries_again; /* try a recovering worker again at once */
+    double gain;     /* sizes change to save this fraction of the time */
 
     struct worker *workers; /* by number */
     struct part *parts;     /* memory for share.c */

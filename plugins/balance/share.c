@@ -18,7 +18,7 @@ set_orders(struct balance *b, uint32_t n)
             w->pause = 0;
             continue;
         }
-        if (w->is_recovering) /* its cost follows only after COST_FEW tries */
+        if (w->is_recovering) /* its cost needs COST_FEW tries to catch up */
             continue;
         w->pause = w->pause == 0          ? FIRST_REST
                    : w->pause < MOST_REST ? 2 * w->pause
@@ -27,7 +27,8 @@ set_orders(struct balance *b, uint32_t n)
     }
 }
 
-/* These samples belong to a worker whose mini-batch does not change. */
+/* Subtracts the samples of a worker whose mini-batch does not change from the
+ * total. */
 static void
 take_off(struct split_goal *goal, uint64_t samples)
 {

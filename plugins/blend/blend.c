@@ -13,10 +13,10 @@ enum { ABSENT, FINISHED, READY, BEFORE_REFRESH, BEFORE_MERGE };
 
 struct blend {
     const struct ebsp_host *host;
-    uint32_t steps, early_steps; /* early: of them before the refresh */
+    uint32_t steps, early_steps; /* early_steps: those before the refresh */
     double server, age, worker, elastic, refresh;
-    /* With those that are out of work: else the last model of a run would
-     * replace most of the parameters. */
+    /* This count includes workers that have run out of work. Otherwise the last
+     * model of a run would replace most of the parameters. */
     uint32_t n_workers;
     bool is_started;
     unsigned char state[]; /* of each worker */
@@ -64,8 +64,8 @@ release(struct blend *s, uint32_t i, uint32_t flags)
     return act_order(s->host, i, how);
 }
 
-/* Moves the server so far to the model of worker i, and that so far to the
- * server. */
+/* Moves the server's parameters the fraction `server` towards the model of
+ * worker i, and that model the fraction `worker` towards the parameters. */
 static int32_t
 attract(const struct blend *s, uint32_t i, double server, double worker)
 {

@@ -3,12 +3,13 @@
 
 #include <math.h>
 
-#define LEAST_CHANGE 0.05 /* of the speed */
-#define NOISE        2  /* standard deviations that three in a row never are */
-#define MANY         10 /* iterations whose spread is known */
-#define MOST_START   20 /* times the samples of an iteration */
+#define LEAST_CHANGE 0.05 /* smallest change of speed that counts */
+#define NOISE        2    /* standard deviations that mark a change */
+#define MANY         10   /* so many iterations show their spread */
+#define MOST_START   20   /* limit of `start`, in mini-batches */
 
-/* Errors that a difference must exceed to say something about the start. */
+/* A difference must exceed so many standard errors to say something about
+ * `start`. */
 #define SURPRISE 3
 
 static const struct cost_point *
@@ -17,8 +18,8 @@ get_recent(const struct cost *c, uint64_t back)
     return &c->recent[(c->n - 1 - back) % COST_MEMORY];
 }
 
-/* The lower median of n numbers, which it sorts: of two the smaller one, for
- * the first iteration of a size is slow. */
+/* Sorts n numbers and returns their median. Of two middle ones it takes the
+ * smaller, because the first iteration with a new size is slow. */
 static double
 get_median(double *v, uint64_t n)
 {
@@ -57,8 +58,9 @@ get_level(const struct cost *c, uint64_t skip, uint64_t n, double start)
     l.median = get_median(v, l.n);
     for (uint64_t i = 0; i < l.n; i++)
         v[i] = fabs(v[i] - l.median);
-    /* The median deviation of normal numbers is 0.67 of their standard one.  Of
-     * few numbers it says little: the second largest is on the safe side. */
+    /* For normally distributed numbers the median deviation is 0.67 times the
+     * standard deviation. With few numbers it is unreliable, and the second
+     * largest deviation is on the safe side. */
     (void)get_median(v, l.n);
     l.spread =
         (l.n < MANY ? v[l.n - 1 - (l.n > COST_FEW)] : v[(l.n - 1) / 2] / 0.67) /
@@ -66,7 +68,8 @@ get_level(const struct cost *c, uint64_t skip, uint64_t n, double start)
     return l;
 }
 
-/* Few iterations vary by chance less than they do later. */
+/* Returns the standard error of a level. A few iterations may by chance vary
+ * less than usual, so they get at least the spread that was seen before. */
 static double
 get_error(const struct cost *c, const struct level *l)
 {
@@ -75,7 +78,8 @@ get_error(const struct cost *c, const struct level *l)
     return spread / sqrt((double)l->n);
 }
 
-/* Are the last iterations all on one side of those before? */
+/* True if the last COST_FEW iterations are all clearly slower, or all clearly
+ * faster, than those before. */
 static int
 has_changed(struct cost *c)
 {
@@ -110,7 +114,8 @@ get_size(const struct cost *c)
     return (struct cost_point){samples, l.median * samples, get_error(c, &l)};
 }
 
-/* Draws the line through two sizes where it is not the expected one. */
+/* Estimates `start` from the line through the times of the last two sizes, if
+ * they differ from what the current estimate predicts. */
 static void
 learn_start(struct cost *c)
 {

@@ -39,7 +39,8 @@ struct cost_line {
     double fixed, each;
     double error; /* standard error, as a share of the time */
 };
-/* Needs an iteration. */
+/* Returns the cost of the worker. At least one iteration must have been
+ * observed. */
 struct cost_line cost_get(const struct cost *c);
 
 static inline int

@@ -46,8 +46,9 @@ start(struct peers *p)
     return 0;
 }
 
-/* The next one at work, or else one that has finished, or EBSP_NO_WORKER.  Each
- * further try goes one worker on, because a link may be broken. */
+/* Chooses the worker that gives its model to a newcomer: the next one that is
+ * at work, or else one that has finished, or EBSP_NO_WORKER. Each further try
+ * takes the worker after that, because a link may be broken. */
 static uint32_t
 find_giver(const struct peers *p, uint32_t newcomer)
 {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What policies share whose workers all keep a model of their own: who has one,
- * the first orders, the model of a newcomer, and the mean as the snapshot. */
+/* Code shared by the policies whose workers each keep a model of their own. It
+ * tracks which workers have a model, gives the first orders, gives a newcomer
+ * its model, and makes the mean the snapshot. */
 #ifndef EBSP_PLUGINS_PEERS_H
 #define EBSP_PLUGINS_PEERS_H
 
@@ -22,7 +23,7 @@
 struct peer {
     bool is_present;
     bool has_model;   /* also after it has finished */
-    uint32_t n_tries; /* to give it a model, since its last push */
+    uint32_t n_tries; /* tries to give it a model since its last push */
 };
 
 struct peers {
@@ -35,7 +36,7 @@ struct peers {
     bool is_version_1_0; /* a newcomer always asks the next worker */
 };
 
-/* False: out of memory.  To be released in either case. */
+/* Returns false if memory runs out. Call peers_release in either case. */
 bool peers_init(struct peers *p, const struct ebsp_host *host);
 void peers_release(struct peers *p);
 /* Does all of the above at START, JOIN, LEAVE and SNAPSHOT, in O(workers). */

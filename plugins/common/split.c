@@ -4,9 +4,9 @@
 #include <math.h>
 #include <stdlib.h>
 
-#define HALVINGS   60  /* of the time: below a part in 10^15 */
-#define ERRORS     6   /* that equal workers may differ by */
-#define CORRECTION 0.2 /* of the gain */
+#define HALVINGS   60  /* bisections of the time: to a part in 10^15 */
+#define ERRORS     6   /* standard errors that equal workers may differ by */
+#define CORRECTION 0.2 /* fraction of `gain` enough to correct a size */
 
 /* ---- equal workers ------------------------------------------------------- */
 

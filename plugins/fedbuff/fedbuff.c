@@ -16,7 +16,7 @@
 struct worker {
     bool is_running, has_finished;
     struct stint stint;
-    uint64_t most_samples; /* behind one of its pushes */
+    uint64_t most_samples; /* the most samples in one of its pushes */
 };
 
 /* A push that waits for the end of a period. */
@@ -198,8 +198,9 @@ by_priority(const void *x, const void *y)
     return a->worker > b->worker ? -1 : a->worker < b->worker;
 }
 
-/* A push's part of the divisor.  A short rest of the data counts as a whole
- * push: alone in its period, a step on two samples would be a whole update. */
+/* Returns a push's part of the divisor. A push on a small remainder of the data
+ * counts as a whole one. Otherwise a step on two samples, alone in its period,
+ * would make a full-sized update. */
 static uint64_t
 count_samples(const struct fedbuff *s, const struct push *p)
 {

@@ -51,7 +51,7 @@ read_options(const struct ebsp_host *host)
     return o;
 }
 
-/* NULL, or why the options do not go together. */
+/* Returns why the options do not go together, or NULL if they do. */
 static const char *
 find_conflict(const struct gossip_options *o)
 {
@@ -114,8 +114,8 @@ allocate(struct gossip *s, uint32_t n)
            s->from && s->weight;
 }
 
-/* For one more worker.  Fewer workers may have a longer sequence, so the gap
- * never shrinks. */
+/* Widens the promised gap for n workers. Fewer workers may have a longer
+ * sequence of mixes, so the gap never shrinks. */
 static void
 widen_gap(struct gossip *s, uint32_t n)
 {
@@ -149,7 +149,7 @@ gossip_create(const struct ebsp_host *host)
     return NULL;
 }
 
-/* About options that do not suit the n workers of the start. */
+/* Warns of options that do not suit the n workers that the run starts with. */
 static void
 warn(const struct gossip *s, uint32_t n)
 {
@@ -165,7 +165,8 @@ warn(const struct gossip *s, uint32_t n)
                      "try topology=ring");
 }
 
-/* A policy does not see the schedule, so it can tell only near the end. */
+/* Warns that `consensus` has no effect if the learning rate does not fall. A
+ * policy does not see the schedule, so it knows that only near the end. */
 static void
 warn_of_constant_rate(struct gossip *s, const struct ebsp_event *push)
 {

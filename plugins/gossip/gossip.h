@@ -11,7 +11,7 @@
 #include "common/peers.h"
 #include "topology/topology.h"
 
-/* As in the manual. */
+/* The options; ebsp-policy-gossip(7) describes them. */
 struct gossip_options {
     enum topology_kind kind;
     bool is_hypercube, overlap;
@@ -25,10 +25,10 @@ struct gossip_worker {
     uint32_t position;
     bool has_position;
     bool is_ready;  /* its model waits for that mix */
-    bool has_push;  /* overlap: so does its next push */
+    bool has_push;  /* overlap: its next push waits, too */
     bool is_due;    /* it is in `due` */
     bool is_member; /* of the mix whose edges are being made */
-    double length;  /* of the way that its last order went */
+    double length;  /* how far its last order moved the model */
 };
 
 /* Workers that mix now. */
@@ -48,7 +48,7 @@ struct gossip {
     uint64_t seed;
     uint64_t max_gap;      /* the promise; 0: none */
     double epochs;         /* at the last push */
-    double lr, largest_lr; /* then, and until then */
+    double lr, largest_lr; /* at the last push; the largest so far */
     bool has_checked_rate; /* whether it falls, which consensus needs */
 
     uint32_t *rank; /* of each position */
@@ -80,10 +80,10 @@ gossip_joins_all(const struct gossip_options *o)
 
 int32_t gossip_meet(struct gossip *s, const struct ebsp_event *e);
 
-/* The part of a mix that comes before the next orders of its members. */
+/* Orders the part of a mix that comes before the next orders of its members. */
 int32_t gossip_mix(struct gossip *s, const struct gossip_group *g,
                    uint32_t flags);
-/* The rest of the same mix. */
+/* Orders the rest of the mix that gossip_mix has begun. */
 int32_t gossip_mix_late(struct gossip *s, const struct gossip_group *g);
 
 #endif

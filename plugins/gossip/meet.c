@@ -10,7 +10,7 @@
 
 #include <math.h>
 
-#define MAX_REPEATS 10 /* of a mix, under control */
+#define MAX_REPEATS 10 /* most repetitions of a mix, with `control` */
 /* A clock is at most so far ahead of its worker's step: by the push that made
  * it ready, and with overlap by the next one. */
 #define CLOCK_LEAD 2
@@ -77,7 +77,7 @@ add_push(struct gossip *s, uint32_t i)
     return s->o.overlap ? peers_order(&s->peers, i) : 0;
 }
 
-/* After its mix. */
+/* Moves worker i on to its next step, after its mix. */
 static int32_t
 go_on(struct gossip *s, uint32_t i)
 {
@@ -125,8 +125,8 @@ end_step(struct gossip *s, const struct gossip_group *g)
     return 0;
 }
 
-/* Leaves only those in the group that are ready for its step.  False: another
- * one is still to come. */
+/* Keeps only those workers in the group that are ready for its step. Returns
+ * false if another member is still to come. */
 static bool
 keep_ready(const struct gossip *s, struct gossip_group *g)
 {
@@ -169,8 +169,8 @@ meet_group(struct gossip *s, struct gossip_worker *w)
     return gossip_mix(s, &g, 0) == 0 ? end_step(s, &g) : -1;
 }
 
-/* All that are ready, at whatever step; at least one is.  A merge takes in the
- * models of finished workers, too. */
+/* Makes a group of all workers that are ready, at whatever step; there is at
+ * least one. A merge includes the models of finished workers, too. */
 static struct gossip_group
 gather_all(struct gossip *s, bool is_merge)
 {

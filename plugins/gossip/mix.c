@@ -83,7 +83,8 @@ make_edges(struct gossip *s, const struct gossip_group *g)
     return r;
 }
 
-/* How far models move towards their sums. */
+/* Returns the fraction of the way that models move towards their weighted
+ * sums. */
 static double
 get_weight(const struct gossip *s)
 {

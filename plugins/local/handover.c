@@ -11,11 +11,11 @@ struct holder {
      * Odd: its own result of a round. The next even number: that round's
      * mean. */
     uint64_t stamp;
-    double weight;                /* of its result */
+    double weight;                /* the weight of its result in the mean */
     double transfer_ns, n_pushes; /* sums */
     struct ebsp_action order;
-    bool has_order; /* that waits for the model */
-    bool is_taker;  /* of the copy that is under way */
+    bool has_order; /* an order waits for the model to arrive */
+    bool is_taker;  /* it receives the copy that is under way */
 };
 
 struct handover {
@@ -24,7 +24,7 @@ struct handover {
     uint64_t rounds;        /* that have begun */
     bool has_orders;
     bool is_mixing; /* MIXED is due */
-    uint32_t giver; /* of that mix */
+    uint32_t giver; /* the source of that mix */
     struct holder holder[];
 };
 
@@ -105,7 +105,8 @@ snapshot(struct handover *h)
     return best->stamp > 0 ? act_mix(h->host, &copy, 1, 0) : 0;
 }
 
-/* If the giver was lost, the takers have what they had. */
+/* Notes that the takers now have the giver's model. If the giver was lost, they
+ * keep what they had. */
 static void
 on_mixed(struct handover *h)
 {
@@ -119,7 +120,8 @@ on_mixed(struct handover *h)
     }
 }
 
-/* Who finishes at an order that was to pull has got no model. */
+/* Forgets the model of a worker that leaves. A finished worker keeps its model,
+ * unless its last order was to pull one, which it then never got. */
 static void
 on_leave(struct holder *w, uint32_t reason)
 {
@@ -182,7 +184,8 @@ list_takers(struct handover *h)
     return n;
 }
 
-/* If nobody has a model, the members pull the last snapshot. */
+/* Gives the members their orders. If no worker has a model, they pull the last
+ * snapshot. */
 static int32_t
 give_orders(struct handover *h)
 {

@@ -16,8 +16,8 @@
 #include <stdlib.h>
 
 #define CYCLE_STAGES 8 /* learning rates within a round */
-/* With a limit, a worker is ordered so many steps for each that it did last
- * time. */
+/* With a limit, an order has HEADROOM times the steps that the worker managed
+ * last time. */
 #define HEADROOM 4
 
 enum state {
@@ -56,7 +56,7 @@ struct local {
     bool is_early;      /* the round began before `from` */
     bool is_ending;     /* threshold: members stop at their next push */
     double progress;    /* at the end of the last round */
-    double rounds_left; /* then, estimated */
+    double rounds_left; /* estimated at the end of the last round */
     double stride;      /* the most progress that a round has made */
     uint64_t stretch;   /* factor of the steps, from plateaus */
     double loss_sum, loss_steps; /* of this round */
@@ -75,7 +75,7 @@ local_destroy(void *self)
     free(s);
 }
 
-/* NULL, or why the server cannot be left out. */
+/* Sets up via=worker. Returns why that is not possible, or NULL if it is. */
 static const char *
 go_via_worker(struct local *s, const struct ebsp_host *host)
 {
@@ -90,7 +90,8 @@ go_via_worker(struct local *s, const struct ebsp_host *host)
     return s->handover ? NULL : "out of memory";
 }
 
-/* NULL, or why the options do not go together. */
+/* Reads the options. Returns why they do not go together, or NULL if they
+ * do. */
 static const char *
 read_options(struct local *s, const struct ebsp_host *host)
 {
@@ -184,8 +185,9 @@ count_steps(const struct local *s, const struct worker *w)
     return w->steps * s->stretch < most ? w->steps * s->stretch : most;
 }
 
-/* All members share the rest of the run.  Otherwise the first few would take
- * it, and the final model would lean to their data. */
+/* Shortens the last round, so that all members share the remaining samples.
+ * Otherwise the first few would take them all, and the final model would be
+ * biased towards their data. */
 static uint64_t
 shorten_last(const struct local *s, const struct worker *w, uint64_t steps)
 {
@@ -197,7 +199,8 @@ shorten_last(const struct local *s, const struct worker *w, uint64_t steps)
                           fmax(1, ceil(s->rounds_left * (double)usual - 1e-6)));
 }
 
-/* push: its last one in this round, or NULL. */
+/* Gives a member its next order. `push` is its last push in this round, or
+ * NULL. */
 static int32_t
 order(struct local *s, uint32_t worker, const struct ebsp_event *push)
 {
@@ -252,8 +255,8 @@ watch_loss(struct local *s)
     s->last_loss = loss;
 }
 
-/* The progress of an event does not count the pushes that wait yet: the last of
- * a round's orders. */
+/* Estimates how many rounds are left. The progress of an event does not yet
+ * count the waiting pushes, which answer the last of a round's orders. */
 static void
 watch_progress(struct local *s, double progress, uint64_t orders)
 {

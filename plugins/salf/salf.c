@@ -97,8 +97,8 @@ next_round(struct salf *s)
         return -1;
     if (s->deadline_ns == 0 && s->n_pushes > 0)
         choose_deadline(s);
-    /* A round in vain would repeat for ever where only slow workers are left.
-     */
+    /* After a round without any layer the next one has no deadline. Otherwise
+     * such rounds would repeat for ever when only slow workers are left. */
     if (n > 0 || s->n_pushes == 0)
         how.limit_ns = s->deadline_ns;
     s->n_pushes = 0;

@@ -50,7 +50,7 @@ permute(const struct topology *t, uint32_t x, bool backwards)
     return x;
 }
 
-/* Who sits so many seats behind i. */
+/* Returns the position that sits `seats` seats behind i. */
 static uint32_t
 beside(const struct topology *t, uint32_t i, uint32_t seats)
 {

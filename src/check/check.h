@@ -136,7 +136,7 @@ struct check {
     bool verbose;         /* also print other output of the hosts */
 };
 
-/* ---- look.c -------------------------------------------------------------- */
+/* ---- run.c  -------------------------------------------------------------- */
 
 /* Finds the machines of c->job, which the caller has loaded; all else in *c is
  * zero. */

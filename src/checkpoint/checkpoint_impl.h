@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Shared by writing (checkpoint.c) and reading (checkpoint_read.c). */
+/* Shared by writing (checkpoint.c) and reading (read.c). */
 #ifndef EBSP_CHECKPOINT_CHECKPOINT_IMPL_H
 #define EBSP_CHECKPOINT_CHECKPOINT_IMPL_H
 

@@ -14,9 +14,10 @@
 #define LOOK_BYTES ((size_t)1 << 20)
 #define FEW_BAD    3  /* bad cells allowed in a column of numbers */
 #define FEW_VALUES 20 /* so few whole numbers are classes */
-#define MANY_WORDS                                                             \
-    50             /* in a column of names and the like, if most rows differ */
-#define MIN_ROWS 5 /* fewest rows to take a column for identifiers */
+/* A column with more different words than this is taken for names or the like
+ * and ignored, if most of its rows differ. */
+#define MANY_WORDS 50
+#define MIN_ROWS   5 /* fewest rows to take a column for identifiers */
 
 /* As the user calls them; the first ones are those of enum value_type. */
 static const char *const settings[] = {"number", "ymd",   "dmy",    "mdy",
