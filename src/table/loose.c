@@ -45,7 +45,7 @@ find_separator(const char *text, const char *end)
         bar |= *p == '|';
         comma |= *p == ',';
     }
-    return tab ? '\t' : bar ? '|' : comma ? ',' : SEPARATOR_BLANKS;
+    return (char)(tab ? '\t' : bar ? '|' : comma ? ',' : SEPARATOR_BLANKS);
 }
 
 /* The first number that proves its decimal mark decides for all. */
@@ -84,17 +84,19 @@ loose_open(struct scan *s, char *decimal, const char *name, const char *text,
            size_t n, struct err *err)
 {
     const char *at = text, *end = text + n;
-    char hint = separator_read_hint(&at, end);
+    char separator = separator_read_hint(&at, end);
 
     *s = (struct scan){.at = at,
                        .end = end,
                        .is_all = true,
-                       .next_line = hint ? 2 : 1,
+                       .next_line = separator ? 2 : 1,
                        .max_rows = SIZE_MAX};
-    row_init(&s->row, hint ? hint : find_separator(text, end), ROW_LOOSE);
+    if (!separator)
+        separator = find_separator(text, end);
+    row_init(&s->row, separator, ROW_LOOSE);
     *decimal = '\0';
     /* The mark is in doubt only if a number can contain a comma. */
-    if (!memchr(text, s->row.separator == ',' ? '"' : ',', n))
+    if (!memchr(text, separator == ',' ? '"' : ',', n))
         return 0;
     return find_decimal(s, name, decimal, err);
 }
