@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What was made of a user's files is kept, so that the next run need not decode
- * them.  The folder is that of worker/dataset_fetch.h; in it are
+ * them.  The folder is that of worker/network/dataset_fetch.h; in it are
  *
  *   HASH              a data set (data/serialized.h), mapped and never read
  *                     whole: memory need not hold it

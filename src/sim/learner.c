@@ -16,7 +16,7 @@ learner_new(const struct job *job, struct err *err)
     struct learner *l = mem_alloc(1, sizeof *l);
     struct buf text = BUF_INIT(JSON_MAX_BYTES);
     struct store_options store = {.threads = (unsigned)job->threads};
-    struct compute_setup setup;
+    struct network_setup setup;
     int r;
 
     if (!l) {
@@ -25,21 +25,21 @@ learner_new(const struct job *job, struct err *err)
     }
     l->job = job;
     r = job_dump_for_workers(job, &text, err);
-    setup = (struct compute_setup){
+    setup = (struct network_setup){
         .job = text.data, .job_dir = job->dir, .threads = (int)job->threads};
     if (r == 0)
-        r = compute_init(&l->compute, &setup, err);
+        r = network_init(&l->network, &setup, err);
     buf_release(&text);
     if (r == 0)
         r = learner_reserve(l, job->workers, err);
     if (r == 0)
-        r = ledger_init(&l->ledger, job, l->compute.data, &store, err);
+        r = ledger_init(&l->ledger, job, l->network.data, &store, err);
     if (r == 0)
         r = ledger_init_from(&l->ledger, err);
     if (r == 0) {
         l->evaluator =
-            evaluator_new(l->compute.job.graph, l->compute.data,
-                          &l->compute.augment, (int)job->threads, err);
+            evaluator_new(l->network.job.graph, l->network.data,
+                          &l->network.augment, (int)job->threads, err);
         r = l->evaluator ? 0 : -1;
     }
     if (r == 0)
@@ -59,16 +59,13 @@ learner_free(struct learner *l)
         if (p->pulled)
             store_unref(p->pulled);
         order_release(&p->order);
-        worker_model_release(&p->model);
-        replica_release(&p->replica);
-        residual_clear(&p->residual);
-        mem_free(p->push);
+        step_state_release(&p->state);
     }
     mem_free(l->worker);
     mem_free(l->step);
     ledger_release(&l->ledger);
     evaluator_free(l->evaluator);
-    compute_release(&l->compute);
+    network_release(&l->network);
     mem_free(l);
 }
 
@@ -84,8 +81,8 @@ learner_reserve(struct learner *l, uint32_t workers, struct err *err)
         return err_nomem(err);
     l->worker = more;
     for (; l->n_workers < workers; l->n_workers++)
-        replica_init(&more[l->n_workers].replica, &l->compute.job,
-                     l->compute.compressor.codec, l->n_workers);
+        replica_init(&more[l->n_workers].state.replica, &l->network.job,
+                     l->network.order.compressor.codec, l->n_workers);
     return 0;
 }
 
@@ -119,37 +116,13 @@ pull(struct learner *l, struct learner_worker *p, bool keep)
     struct params *params = ledger_pull(&l->ledger, &p->order, keep);
 
     if (p->order.narrow.n > 0)
-        p->params = p->order.narrow.params;
+        p->state.params = p->order.narrow.params;
     if (!params)
         return;
     if (p->pulled)
         store_unref(p->pulled);
     p->pulled = params;
-    p->params = params->v;
-}
-
-/* Lend the worker's own parts to the network, and take them back. */
-static void
-lend(struct learner *l, struct learner_worker *p)
-{
-    l->compute.params = p->params;
-    l->compute.push = p->push;
-    l->compute.model = p->model;
-    l->compute.replica = l->ledger.has_peers ? &p->replica : NULL;
-    l->compute.compressor.residual = p->residual;
-}
-
-static void
-take_back(struct learner *l, struct learner_worker *p)
-{
-    p->params = l->compute.params;
-    p->push = l->compute.push;
-    p->model = l->compute.model;
-    p->residual = l->compute.compressor.residual;
-    l->compute.params = NULL;
-    l->compute.push = NULL;
-    l->compute.model = (struct worker_model){0};
-    l->compute.compressor.residual = (struct residual){0};
+    p->state.params = params->v;
 }
 
 static int
@@ -167,27 +140,24 @@ reserve_steps(struct learner *l, const struct order *s, struct err *err)
     return 0;
 }
 
-/* Computes the contribution to the order in p->order. */
+/* Computes the contribution to the order in p->order.  missing: as for
+ * network_run. */
 static int
-compute_push(struct learner *l, struct learner_worker *p, struct err *err)
+compute_push(struct learner *l, struct learner_worker *p, size_t missing,
+             struct err *err)
 {
+    const struct step_order *done = &l->network.order;
     struct msg_order order;
-    struct msg_push result;
-    const float *push;
-    int r;
 
-    if (!p->params && !p->replica.work)
+    if (!step_state_has_params(&p->state))
         return err_set(err, ERR_BUG, "a worker has no parameters to keep");
     if (reserve_steps(l, &p->order, err) != 0 ||
-        store_flush_push(l->ledger.store, p->push, err) != 0)
+        store_flush_push(l->ledger.store, p->state.push, err) != 0)
         return -1;
     order = order_get_message(&p->order, l->step);
-    lend(l, p);
-    r = compute_order(&l->compute, &order, NULL, &result, &push, err);
-    take_back(l, p);
-    if (r != 0)
+    if (network_run(&l->network, &p->state, &order, missing, err) != 0)
         return -1;
-    p->result = order_take_push(&p->order, l->compute.t, &result);
+    p->result = order_take_push(&p->order, done->tensors, &done->result);
     return 0;
 }
 
@@ -197,11 +167,11 @@ begin_order(struct learner *l, struct learner_worker *p, bool keep,
 {
     if (!l->ledger.has_peers)
         pull(l, p, keep);
-    else if (replica_begin(&p->replica,
+    else if (replica_begin(&p->state.replica,
                            keep ? NULL : store_peek(l->ledger.store),
                            p->order.flags & MSG_ORDER_FRESH, err) != 0)
         return -1;
-    return p->order.terms.limit_ns > 0 ? 0 : compute_push(l, p, err);
+    return p->order.terms.limit_ns > 0 ? 0 : compute_push(l, p, 0, err);
 }
 
 int
@@ -221,12 +191,11 @@ learner_finish(struct learner *l, uint32_t worker, uint32_t steps, double begin,
                struct err *err)
 {
     struct learner_worker *p = &l->worker[worker];
+    double n_floats = (double)l->network.order.tensors->n_floats;
 
-    l->compute.missing =
-        (size_t)llround(begin * (double)l->compute.t->n_floats);
     if (ledger_trim(&l->ledger, &p->order, steps, err) != 0)
         return -1;
-    return compute_push(l, p, err);
+    return compute_push(l, p, (size_t)llround(begin * n_floats), err);
 }
 
 int
@@ -239,7 +208,7 @@ int
 learner_lose(struct learner *l, uint32_t worker, struct err *err)
 {
     learner_reset_worker(l, worker);
-    replica_reset(&l->worker[worker].replica);
+    replica_reset(&l->worker[worker].state.replica);
     return ledger_lose(&l->ledger, &l->worker[worker].order, err);
 }
 
@@ -275,9 +244,9 @@ learner_add(struct learner *l, uint32_t worker, double weight, struct err *err)
 
     if (learner_check(l, worker, err) != 0)
         return -1;
-    if (p->replica.work)
-        replica_add(&p->replica, weight);
-    return ledger_add(&l->ledger, &p->order, p->push, weight, err);
+    if (p->state.replica.work)
+        replica_add(&p->state.replica, weight);
+    return ledger_add(&l->ledger, &p->order, p->state.push, weight, err);
 }
 
 int
@@ -297,7 +266,8 @@ learner_mix(struct learner *l, const struct mix *m, struct err *err)
 
         if ((ledger_fetch(&l->ledger, &p->order, x) &&
              begin_order(l, p, true, err) != 0) ||
-            ledger_mix_member(&l->ledger, &p->order, m, x, p->push, err) != 0)
+            ledger_mix_member(&l->ledger, &p->order, m, x, p->state.push,
+                              err) != 0)
             return -1;
     }
     return mix_count_givers(m) > 0 ? ledger_mix_commit(&l->ledger, m, &lr, err)
@@ -309,16 +279,15 @@ learner_drop(struct learner *l, uint32_t worker, struct err *err)
 {
     struct learner_worker *p = &l->worker[worker];
 
-    if (p->replica.work)
-        replica_add(&p->replica, 0);
+    if (p->state.replica.work)
+        replica_add(&p->state.replica, 0);
     return ledger_give_back(&l->ledger, &p->order, err);
 }
 
 void
 learner_reset_worker(struct learner *l, uint32_t worker)
 {
-    worker_model_reset_optim(&l->worker[worker].model);
-    residual_clear(&l->worker[worker].residual);
+    step_state_reset(&l->worker[worker].state);
 }
 
 int

@@ -35,14 +35,15 @@ int learner_finish(struct learner *l, uint32_t worker, uint32_t steps,
 /* A pull overwrites the worker's model: returns the mini-batches that it
  * carries. */
 int learner_forget(struct learner *l, uint32_t worker, struct err *err);
-/* The same for a worker that is lost, with all its state. */
+/* A worker is lost with all its state: returns the mini-batches that it carries
+ * or computes. */
 int learner_lose(struct learner *l, uint32_t worker, struct err *err);
 /* Repeats the worker's order on the current parameters. */
 int learner_retry(struct learner *l, uint32_t worker, struct err *err);
 /* ERR_DIVERGED when the worker's contribution is not finite; learner_add
  * refuses it, too. */
 int learner_check(const struct learner *l, uint32_t worker, struct err *err);
-/* For the contribution computed at the release. */
+/* Describes the contribution that was computed at the release. */
 const struct policy_host_push *learner_get_push(const struct learner *l,
                                                 uint32_t worker);
 const struct order *learner_get_order(const struct learner *l, uint32_t worker);
@@ -64,8 +65,9 @@ int learner_evaluate(struct learner *l, struct evaluation *e, struct err *err);
 int learner_exchange(struct learner *l, struct exchange *x, struct err *err);
 /* Bytes of a packed difference of the worker: as many as its last one had. */
 size_t learner_count_packed(const struct learner *l, uint32_t worker);
-/* Of the last snapshot: the consensus distance, and the accuracy of the model
- * that a worker below "eval_workers" gave to it, or NAN. */
+/* These return what the last snapshot has measured: the consensus distance, and
+ * the accuracy of the model that a worker below "eval_workers" gave to it, or
+ * NAN. */
 double learner_get_distance(const struct learner *l);
 double learner_get_own_accuracy(const struct learner *l, uint32_t worker);
 /* Lets snapshots measure those accuracies. */

@@ -4,25 +4,20 @@
 #define EBSP_SIM_LEARNER_IMPL_H
 
 #include "sim/learner.h"
-#include "step/compute.h"
+#include "step/network.h"
 
-/* An emulated worker: its own parts of `compute`, which it lends to the shared
- * network for its turn. */
+/* One worker of the run. */
 struct learner_worker {
     struct order order;
     struct params *pulled; /* reference */
-    const float *params;
-    float *push;
-    struct worker_model model;
-    struct replica replica; /* in its place under a decentralized policy */
-    struct residual residual;
+    struct step_state state;
     struct policy_host_push result;
     double accuracy; /* at the last snapshot */
 };
 
 struct learner {
     const struct job *job;
-    struct compute compute; /* one network for all workers */
+    struct network network; /* all workers share it */
     struct ledger ledger;
     struct evaluator *evaluator;
     struct learner_worker *worker; /* [n_workers] */

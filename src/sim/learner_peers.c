@@ -22,7 +22,7 @@ open_all(struct learner *l, const struct exchange *x, struct err *err)
         if (!m->is_lost &&
             (policy_fit_check_exchange(l->ledger.job, x, m,
                                        order_is_pending(&p->order), err) != 0 ||
-             replica_open(&p->replica, &mix, m->takes, err) != 0))
+             replica_open(&p->state.replica, &mix, m->takes, err) != 0))
             return -1;
     }
     return 0;
@@ -38,14 +38,14 @@ sum_all(struct learner *l, struct exchange *x, struct replica_term *term)
 
     for (const struct exchange_member *m = x->member; m < x->member + x->n;
          m++) {
-        struct replica *r = &l->worker[m->worker].replica;
+        struct replica *r = &l->worker[m->worker].state.replica;
         size_t n = common ? 0 : exchange_make_row(x, m);
 
         if (!m->takes)
             continue;
         for (size_t i = 0; i < n; i++)
             term[i] = (struct replica_term){
-                replica_get_offer(&l->worker[x->row[i].from].replica) +
+                replica_get_offer(&l->worker[x->row[i].from].state.replica) +
                     r->first,
                 x->row[i].weight};
         if (common)
@@ -67,7 +67,8 @@ mix_models(struct learner *l, struct exchange *x, struct err *err)
         sum_all(l, x, term);
     for (size_t i = 0; r == 0 && i < x->n; i++)
         if (!x->member[i].is_lost)
-            r = replica_install(&l->worker[x->member[i].worker].replica, err);
+            r = replica_install(&l->worker[x->member[i].worker].state.replica,
+                                err);
     mem_free(term);
     return r;
 }
@@ -77,7 +78,7 @@ get_model(void *ctx, uint32_t worker)
 {
     const struct learner *l = ctx;
 
-    return l->worker[worker].replica.model;
+    return l->worker[worker].state.replica.model;
 }
 
 static int
@@ -115,7 +116,7 @@ learner_exchange(struct learner *l, struct exchange *x, struct err *err)
 size_t
 learner_count_packed(const struct learner *l, uint32_t worker)
 {
-    const struct replica *r = &l->worker[worker].replica;
+    const struct replica *r = &l->worker[worker].state.replica;
 
     return r->known.n_bytes ? r->known.n_bytes
                             : codec_bound(r->codec, 0, r->t->n_floats);

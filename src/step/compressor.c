@@ -27,7 +27,6 @@ compressor_init(struct compressor *p, const struct job *job, struct err *err)
 void
 compressor_release(struct compressor *p)
 {
-    residual_clear(&p->residual);
     codec_free(p->codec);
     mem_free(p->bytes);
 }
@@ -46,8 +45,9 @@ compressor_is_for(const struct compressor *p, const struct msg_order *o)
 }
 
 int
-compressor_run(struct compressor *p, const struct msg_order *o, float *push,
-               size_t n, struct err *err)
+compressor_run(struct compressor *p, struct residual *residual,
+               const struct msg_order *o, float *push, size_t n,
+               struct err *err)
 {
     struct msg_cursor at = o->n_steps ? o->step[0] : (struct msg_cursor){0};
     uint64_t key = job_codec_key(p->job, at.epoch, at.shard, at.first);
@@ -56,13 +56,13 @@ compressor_run(struct compressor *p, const struct msg_order *o, float *push,
     if (!compressor_is_for(p, o))
         return 0;
     /* A residual only fits contributions of its own kind. */
-    if (p->residual.contribution != o->contribution)
-        residual_clear(&p->residual);
-    p->residual.contribution = o->contribution;
-    if (!p->residual.memory &&
-        !(p->residual.memory = codec_memory_new(p->codec, err)))
+    if (residual->contribution != o->contribution)
+        residual_clear(residual);
+    residual->contribution = o->contribution;
+    if (!residual->memory &&
+        !(residual->memory = codec_memory_new(p->codec, err)))
         return -1;
     p->n_bytes =
-        codec_encode(p->codec, p->residual.memory, key, 0, n, push, p->bytes);
+        codec_encode(p->codec, residual->memory, key, 0, n, push, p->bytes);
     return codec_decode(p->codec, key, 0, n, p->bytes, p->n_bytes, push, err);
 }

@@ -25,7 +25,6 @@ struct residual {
 struct compressor {
     const struct job *job;
     struct codec *codec; /* NULL: contributions are not compressed */
-    struct residual residual;
     uint8_t *bytes;
     size_t n_bytes; /* of the last contribution; 0: not compressed */
 };
@@ -35,11 +34,13 @@ int compressor_init(struct compressor *p, const struct job *job,
                     struct err *err);
 void compressor_release(struct compressor *p);
 
-/* Is the contribution to this order compressed? */
+/* Returns whether the contribution to this order is compressed. */
 bool compressor_is_for(const struct compressor *p, const struct msg_order *o);
-/* If so, encodes and decodes a contribution of `n` floats in place. */
-int compressor_run(struct compressor *p, const struct msg_order *o, float *push,
-                   size_t n, struct err *err);
+/* Encodes and decodes a contribution of `n` floats in place, if it is one that
+ * is compressed.  `residual` belongs to the worker that has computed it. */
+int compressor_run(struct compressor *p, struct residual *residual,
+                   const struct msg_order *o, float *push, size_t n,
+                   struct err *err);
 void residual_clear(struct residual *d);
 
 #endif

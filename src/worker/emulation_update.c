@@ -7,7 +7,7 @@
 #include "base/rng.h"
 #include "io/link.h"
 
-/* The same seed loses the same segments; every process loses different ones. */
+/* A seed decides which segments are lost; each process loses different ones. */
 static int
 set_link(struct worker *w, struct conn *c, const struct link_spec *s,
          struct err *err)
@@ -41,22 +41,23 @@ replace(char **to, const char *text, uint32_t n, struct err *err)
     return 0;
 }
 
-/* Updates the join, too: a compute thread that starts later reads it. */
+/* The new settings replace those of the join, where the engine reads them. */
 int
-worker_on_emulate(struct worker *w, const void *body, size_t n, struct err *err)
+worker_on_emulate(struct worker *w, const struct frame_head *h,
+                  const void *body, struct err *err)
 {
     struct join *j = &w->join;
     struct link_spec s = {0};
     struct msg_emulate m;
 
-    if (msg_get_emulate(&m, body, n, err) != 0 ||
+    if (msg_get_emulate(&m, body, h->body_len, err) != 0 ||
         replace(&j->slow, m.slow, m.slow_len, err) != 0 ||
         replace(&j->net, m.net, m.net_len, err) != 0)
         return -1;
     j->pace_ms = m.pace_ms;
     if (j->net && link_parse(&s, j->net, err) != 0)
         return -1;
-    if (engine_emulate(w, j->slow, j->pace_ms, err) != 0)
+    if (w->engine->emulate(w, err) != 0)
         return -1;
     w->n_emulations++;
     return set_link(w, w->up.conn, &s, err);

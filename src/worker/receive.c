@@ -1,25 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Handles the frames from the coordinator. */
-#include "wire/vector_in.h"
-#include "worker/agent/agent.h"
-#include "worker/peers/peers.h"
+/* Handles the frames from the coordinator that every worker gets, and passes
+ * the others on to the engine or the placement. */
+#include "worker/worker_impl.h"
 
 #include "base/clock.h"
+#include "base/mem.h"
+#include "wire/vector_in.h"
 
 #include <ebsp/policy.h>
 
-static int
-on_piece(struct worker *w, const struct frame_head *h, const void *body,
-         struct err *err)
+/* The flags by which an order says where its parameters come from. */
+#define PULL_FLAGS                                                             \
+    (MSG_ORDER_PARAMS | MSG_ORDER_SHARED | MSG_ORDER_PIECES | MSG_ORDER_SERVED)
+
+int
+worker_refuse(const struct frame_head *h, struct err *err)
 {
-    if (vector_in_add(&w->coming, w->iteration, h, body, err) != 0)
-        return -1;
-    w->pulled_ns = clock_now_ns();
-    engine_feed(w, w->coming.done);
-    return 0;
+    return err_set(err, ERR_PROTO, "unexpected %s", msg_name(h->type));
 }
 
-/* Such an ORDER brings fewer parameters. */
+/* ---- an order ------------------------------------------------------------ */
+
+/* An ORDER for a subnet brings fewer parameters than the model has. */
 static bool
 is_for_subnet(const struct worker *w, const struct frame_head *h,
               const void *body)
@@ -34,96 +36,73 @@ is_for_subnet(const struct worker *w, const struct frame_head *h,
 }
 
 static int
-on_body(void *ctx, struct conn *c, const struct frame_head *h, const void *body,
-        void **bulk, struct err *err)
+place_params(struct worker *w, const struct frame_head *h, const void *body,
+             void **bulk, struct err *err)
 {
-    struct worker *w = ctx;
-
-    (void)c;
-    if (h->type == MSG_DATA && w->dataset_fetch)
-        return dataset_fetch_on_body(w->dataset_fetch, h, body, bulk, err);
-    if (h->type == MSG_PIECE)
-        return vector_in_place(&w->coming, w->iteration, h, body, w->params,
-                               bulk, err);
-    if (h->type != MSG_ORDER)
-        return vector_in_refuse(h, err);
-    if (!w->ready || engine_is_busy(w) || w->due)
-        return err_set(err, ERR_PROTO, "unexpected ORDER");
-    if (h->bulk_len != 0 && h->bulk_len != worker_vector_bytes(w) &&
-        !is_for_subnet(w, h, body))
-        return err_set(err, ERR_PROTO, "parameters of %llu bytes, expected %zu",
-                       (unsigned long long)h->bulk_len, worker_vector_bytes(w));
+    if (!w->ready || w->engine->is_busy(w))
+        return worker_refuse(h, err);
     if (h->bulk_len == 0)
         return 0;
-    *bulk = compute_own(engine_get_compute(w), err);
-    return *bulk ? 0 : -1;
+    if (h->bulk_len != worker_vector_bytes(w) && !is_for_subnet(w, h, body))
+        return err_set(err, ERR_PROTO, "parameters of %llu bytes, expected %zu",
+                       (unsigned long long)h->bulk_len, worker_vector_bytes(w));
+    if (worker_use_pulled(w, err) != 0)
+        return -1;
+    *bulk = w->pulled;
+    return 0;
 }
 
+/* Points w->state.params at the order's parameters.  An order that brings none
+ * keeps those that the worker has. */
 static int
 choose_params(struct worker *w, const struct frame_head *h,
               const struct msg_order *o, struct err *err)
 {
-    bool shared = o->flags & MSG_ORDER_SHARED;
-    bool bulk = o->flags & MSG_ORDER_PARAMS;
-    bool pieces = o->flags & MSG_ORDER_PIECES;
-    bool served = o->flags & MSG_ORDER_SERVED;
-    struct compute *c = engine_get_compute(w);
+    uint32_t way = o->flags & PULL_FLAGS;
+    bool is_in_bulk = way & MSG_ORDER_PARAMS;
+    bool has_two_ways = way & (way - 1);
 
-    if (bulk != (h->bulk_len > 0) || bulk + shared + pieces + served > 1 ||
-        (w->join.served ? bulk || shared || pieces : served))
+    if (is_in_bulk != (h->bulk_len > 0) || has_two_ways ||
+        (way & ~w->placement->pull_flags))
         return err_set(err, ERR_PROTO, "ORDER: flags and bulk disagree");
-    if (o->terms.width > 0 && (!bulk || o->contribution != EBSP_PUSH_MODEL))
+    if (o->terms.width > 0 &&
+        (!is_in_bulk || o->contribution != EBSP_PUSH_MODEL))
         return err_set(err, ERR_PROTO,
                        "ORDER: a subnet is pulled, and pushed as a model");
-    if (shared)
-        return compute_use_slot(c, o->slot, err);
-    if (pieces) {
-        w->params = compute_own(c, err);
-        pieces_begin(&w->coming, c->t->n_floats, false);
-        return w->params ? 0 : -1;
-    }
-    if (served) {
-        w->params = compute_own(c, err);
-        return w->params ? 0 : -1;
-    }
-    if (!c->params && !c->replica)
+    if (way == MSG_ORDER_SHARED)
+        return worker_use_slot(w, o->slot, err);
+    return way ? worker_use_pulled(w, err) : 0;
+}
+
+/* Sets *have as the placement's pull does. */
+static int
+accept_order(struct worker *w, const struct frame_head *h,
+             const struct msg_order *o, size_t *have, struct err *err)
+{
+    if (choose_params(w, h, o, err) != 0)
+        return -1;
+    /* A repeated order: its first result was bad, and so may be what local
+     * steps have left behind. */
+    if (o->iteration == w->iteration)
+        step_state_reset(&w->state);
+    w->iteration = o->iteration;
+    if (w->placement->pull(w, o, have, err) != 0)
+        return -1;
+    if (!step_state_has_params(&w->state))
         return err_set(err, ERR_PROTO,
-                       "ORDER: the first one has no "
-                       "parameters");
+                       "ORDER: the first one has no parameters");
     return 0;
 }
 
-static int
-on_order(struct worker *w, struct conn *c, const struct frame_head *h,
-         const void *body, struct err *err)
+/* The worker was idle from the last byte that it sent to the first byte of the
+ * order.  The policy held it for held_ns; the rest is transfer and queues. */
+static void
+account(struct worker *w, int64_t held_ns)
 {
-    int64_t first = conn_get_frame_start(c), idle;
-    struct msg_order order;
-    size_t have;
+    int64_t first = conn_get_frame_start(w->up.conn);
+    int64_t idle = first > w->push_sent_ns ? first - w->push_sent_ns : 0;
 
-    w->coming = (struct pieces){0};
-    if (w->leaving) /* the reply can arrive before the send callback */
-        delivery_end(w->leaving);
-    if (msg_get_order(&order, body, h->body_len, err) != 0)
-        return -1;
-    if (choose_params(w, h, &order, err) != 0 ||
-        peers_on_order(w->peers, &order, err) != 0) {
-        msg_order_release(&order);
-        return -1;
-    }
-    /* A repeated order: its first result was bad, and so may be what local
-     * steps have left behind. */
-    if (order.iteration == w->iteration)
-        compute_reset(engine_get_compute(w));
-    w->iteration = order.iteration;
-    uplink_settle(&w->up);
-    /* The worker was idle from the last byte sent to the first one received.
-     * The order says how long the policy held it; the rest is transfer and
-     * queues. */
-    idle = first - w->push_sent_ns;
-    if (idle < 0)
-        idle = 0;
-    w->exchange.wait_ns = order.held_ns < idle ? order.held_ns : idle;
+    w->exchange.wait_ns = held_ns < idle ? held_ns : idle;
     w->exchange.push_ns += idle - w->exchange.wait_ns;
     w->ordered_ns = first;
     w->pulled_ns = clock_now_ns();
@@ -131,62 +110,107 @@ on_order(struct worker *w, struct conn *c, const struct frame_head *h,
     w->total.times.push_ns += idle - w->exchange.wait_ns;
     w->total.times.wait_ns += w->exchange.wait_ns;
     w->total.times.pull_ns += w->exchange.pull_ns;
-    w->given = false;
-    w->leaving_ns = 0;
-    if (w->join.served)
-        have = server_links_begin(w, !(order.flags & MSG_ORDER_SERVED));
-    else
-        have = w->coming.n ? 0 : SIZE_MAX;
-    engine_order(w, &order, have);
+}
+
+static int
+on_order(struct worker *w, const struct frame_head *h, const void *body,
+         struct err *err)
+{
+    struct msg_order order;
+    size_t have;
+
+    if (msg_get_order(&order, body, h->body_len, err) != 0)
+        return -1;
+    if (accept_order(w, h, &order, &have, err) != 0) {
+        msg_order_release(&order);
+        return -1;
+    }
+    uplink_settle(&w->up);
+    account(w, order.held_ns);
+    w->engine->order(w, &order, have);
     return 0;
 }
 
-static void
-on_beat(struct worker *w)
+/* ---- the other common frames --------------------------------------------- */
+
+static int
+on_beat(struct worker *w, const struct frame_head *h, const void *body,
+        struct err *err)
 {
     int64_t now = clock_now_ns();
 
+    (void)h;
+    (void)body;
+    (void)err;
     adaptive_timeout_add(&w->silence, now - w->heard_ns);
     w->heard_ns = now;
     if (w->ready)
         uplink_settle(&w->up);
+    return 0;
+}
+
+static int
+on_stop(struct worker *w, const struct frame_head *h, const void *body,
+        struct err *err)
+{
+    (void)h;
+    (void)body;
+    (void)err;
+    worker_send_bye(w);
+    return 0;
+}
+
+static int
+on_error(struct worker *w, const struct frame_head *h, const void *body,
+         struct err *err)
+{
+    return uplink_on_error(&w->up, body, h->body_len, err);
+}
+
+static const struct worker_frame common_frames[] = {
+    {MSG_ORDER, on_order, place_params},
+    {MSG_BEAT, on_beat, NULL},
+    {MSG_EMULATE, worker_on_emulate, NULL},
+    {MSG_STOP, on_stop, NULL},
+    {MSG_ERROR, on_error, NULL},
+    {0},
+};
+
+/* ---- the connection ------------------------------------------------------ */
+
+static const struct worker_frame *
+find_handler(const struct worker *w, uint16_t type)
+{
+    const struct worker_frame *lists[] = {common_frames, w->placement->frames,
+                                          w->engine->frames};
+
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++)
+        for (const struct worker_frame *f = lists[i]; f->type; f++)
+            if (f->type == type)
+                return f;
+    return NULL;
+}
+
+static int
+on_body(void *ctx, struct conn *c, const struct frame_head *h, const void *body,
+        void **bulk, struct err *err)
+{
+    const struct worker_frame *f = find_handler(ctx, h->type);
+
+    (void)c;
+    return f && f->on_body ? f->on_body(ctx, h, body, bulk, err)
+                           : vector_in_refuse(h, err);
 }
 
 static int
 on_frame(void *ctx, struct conn *c, const struct frame_head *h,
          const void *body, void *bulk, struct err *err)
 {
-    struct worker *w = ctx;
+    const struct worker_frame *f = find_handler(ctx, h->type);
 
+    (void)c;
     (void)bulk;
-    if (h->type >= MSG_PEERS)
-        return peers_on_frame(w, h->type, body, h->body_len, err);
-    if (w->agent && h->type >= MSG_MODEL)
-        return agent_on_frame(w->agent, h->type, body, h->body_len, err);
-    switch (h->type) {
-    case MSG_ORDER:
-        return on_order(w, c, h, body, err);
-    case MSG_PIECE:
-        return on_piece(w, h, body, err);
-    case MSG_DATA:
-        if (w->dataset_fetch)
-            dataset_fetch_on_frame(w->dataset_fetch, h);
-        return 0;
-    case MSG_SERVERS:
-        return server_links_on_servers(w, body, h->body_len, err);
-    case MSG_EMULATE:
-        return worker_on_emulate(w, body, h->body_len, err);
-    case MSG_STOP:
-        worker_send_bye(w);
-        return 0;
-    case MSG_BEAT:
-        on_beat(w);
-        return 0;
-    case MSG_ERROR:
-        return uplink_on_error(&w->up, body, h->body_len, err);
-    default:
-        return err_set(err, ERR_PROTO, "unexpected %s", msg_name(h->type));
-    }
+    return f ? f->on_frame(ctx, h, body, err) : worker_refuse(h, err);
 }
 
 static void

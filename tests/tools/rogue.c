@@ -41,6 +41,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/vec.h"
 #include "worker/handshake.h"
 
 #include <signal.h>
@@ -122,15 +123,16 @@ rogue_end(struct rogue *r)
 size_t
 rogue_vector_bytes(const struct rogue *r)
 {
-    return r->c.t->n_floats * sizeof(float);
+    return r->network.order.tensors->n_floats * sizeof(float);
 }
 
 struct msg_ready
 rogue_make_ready(const struct rogue *r)
 {
-    return (struct msg_ready){.segments_hash = segtab_fingerprint(r->c.t),
-                              .n_floats = r->c.t->n_floats,
-                              .data_hash = r->c.data->hash,
+    return (struct msg_ready){.segments_hash =
+                                  segtab_fingerprint(r->network.order.tensors),
+                              .n_floats = r->network.order.tensors->n_floats,
+                              .data_hash = r->network.data->hash,
                               .setup_ns = 1};
 }
 
@@ -158,8 +160,10 @@ answer(struct rogue *r)
     float *copy = mem_alloc(1, n + 4);
     struct msg_push m;
 
-    if (!copy || compute_order(&r->c, &r->order, NULL, &m, &push, &err) != 0)
+    if (!copy || network_run(&r->network, &r->state, &r->order, 0, &err) != 0)
         rogue_die(err.text);
+    m = r->network.order.result;
+    push = r->state.push;
     usleep((useconds_t)(r->join.pace_ms * 1000 *
                         (r->join.slow ? strtod(r->join.slow, NULL) : 1)));
     if (m.flags & MSG_PUSH_STAYS)
@@ -203,7 +207,7 @@ serve(struct rogue *r)
     for (;;) {
         uint64_t last = r->order.iteration;
         int got = wire_next(&r->wire, pushed ? IDLE_MS : -1, &h, &body,
-                            r->c.own, rogue_vector_bytes(r));
+                            r->pulled, rogue_vector_bytes(r));
 
         if (got == 0) {
             pushed = false;
@@ -220,9 +224,9 @@ serve(struct rogue *r)
         if (msg_get_order(&r->order, body.data, h.body_len, NULL) != 0)
             rogue_die("what an order");
         if (r->order.flags & MSG_ORDER_PARAMS)
-            r->c.params = r->c.own;
+            r->state.params = r->pulled;
         if (r->order.iteration == last)
-            compute_reset(&r->c);
+            step_state_reset(&r->state);
         r->orders++;
         r->given_back = false;
         rogue_strike(r, "ordered");
@@ -237,7 +241,7 @@ serve(struct rogue *r)
 static void
 begin(struct rogue *r)
 {
-    struct compute_setup setup = {.threads = 1};
+    struct network_setup setup = {.threads = 1};
     struct err err = ERR_INIT;
     struct msg_ready ready;
 
@@ -246,7 +250,8 @@ begin(struct rogue *r)
         rogue_die(err.text);
     setup.job = r->join.job;
     setup.job_dir = r->join.job_dir;
-    if (compute_init(&r->c, &setup, &err) != 0 || !compute_own(&r->c, &err))
+    if (network_init(&r->network, &setup, &err) != 0 ||
+        vec_need(&r->pulled, r->network.order.tensors->n_floats, &err) != 0)
         rogue_die(err.text);
     if (!wire_meet(&r->wire, &r->join, r->join.rank, r->join.life,
                    rogue_does(r, "deaf")))

@@ -4,7 +4,7 @@
 #define EBSP_ROGUE_H
 
 #include "rogue_wire.h"
-#include "step/compute.h"
+#include "step/network.h"
 
 #include <stdbool.h>
 
@@ -17,7 +17,9 @@ struct rogue {
     struct deed deed;
     struct join join;
     struct wire wire;
-    struct compute c;
+    struct network network;
+    struct step_state state;
+    float *pulled;   /* parameters of the last order */
     unsigned orders; /* so far */
     struct msg_order order;
     bool given_back; /* it was cut off since it got its order */

@@ -35,7 +35,7 @@ send_frame(struct rogue *r, const char *type)
     struct msg_push push = {
         .iteration = r->orders + 1, .samples = 20, .n_steps = 1};
     struct msg_ready ready = rogue_make_ready(r);
-    struct msg_fetch fetch = {.data_hash = r->c.data->hash};
+    struct msg_fetch fetch = {.data_hash = r->network.data->hash};
     struct msg_data data = {.total = 4};
     struct msg_piece piece = {.iteration = r->orders + 1, .count = 1};
     struct buf body = BUF_INIT(4096);
@@ -69,7 +69,7 @@ send_frame(struct rogue *r, const char *type)
         n = rogue_vector_bytes(r);
     if (t == MSG_DATA || t == MSG_PIECE)
         n = 4;
-    if (!wire_send(&r->wire, t, &body, r->c.own, n))
+    if (!wire_send(&r->wire, t, &body, r->pulled, n))
         rogue_end(r);
     buf_release(&body);
 }
@@ -129,7 +129,7 @@ come_back(struct rogue *r)
 static void
 fetch_for_ever(struct rogue *r)
 {
-    struct msg_fetch m = {.data_hash = r->c.data->hash};
+    struct msg_fetch m = {.data_hash = r->network.data->hash};
     struct buf body = BUF_INIT(4096);
     struct frame_head h;
 
@@ -226,7 +226,7 @@ size_t
 rogue_push_pieces(struct rogue *r, struct msg_push *m, const float *v)
 {
     const char *how = r->deed.value[0];
-    size_t n = r->c.t->n_floats, half = n / 2;
+    size_t n = r->network.order.tensors->n_floats, half = n / 2;
     struct msg_piece last = {m->iteration, half, n - half};
     struct msg_piece first = {m->iteration, 0, half};
     bool well = strcmp(how, "well") == 0;

@@ -3,6 +3,8 @@
  * that can send anything at any time. */
 #include "pair.h"
 
+#include "wire/pieces.h"
+#include "worker/network/compute_thread.h"
 #include "worker/worker_impl.h"
 
 #include <ebsp/policy.h>
@@ -138,13 +140,14 @@ static void
 on_thought(void *ctx)
 {
     struct process_table *s = ctx;
-    const struct err *e = compute_thread_get_error(s->w.compute_thread);
+    const struct err *e = compute_thread_get_error(s->w.engine_state);
 
     if (e->code != ERR_OK) {
         printf("# %s\n", e->text);
         s->n_wrong++;
     } else if (!s->w.ready) {
-        s->n = compute_thread_get_compute(s->w.compute_thread)->t->n_floats;
+        s->w.order = &compute_thread_get_network(s->w.engine_state)->order;
+        s->n = worker_vector_floats(&s->w);
         s->params = mem_alloc_aligned(s->n * sizeof *s->params);
         s->got = mem_alloc_aligned(s->n * sizeof *s->got);
         for (size_t i = 0; i < s->n; i++)
@@ -158,10 +161,27 @@ on_thought(void *ctx)
 }
 
 static void
-on_final(void *ctx)
+on_final(void *ctx, const float *v, size_t n)
 {
-    worker_send_pieces(&((struct process_table *)ctx)->w);
+    worker_send_early(&((struct process_table *)ctx)->w, v, n);
 }
+
+static bool
+is_busy(const struct worker *w)
+{
+    return compute_thread_is_busy(w->engine_state);
+}
+
+static void
+start_order(struct worker *w, const struct msg_order *o, size_t have)
+{
+    compute_thread_order(w->engine_state, &w->state, o, have);
+}
+
+/* The test has an engine of its own, so that it hears when an order is done. */
+static const struct worker_frame no_frames[] = {{0}};
+static const struct engine engine = {
+    .frames = no_frames, .is_busy = is_busy, .order = start_order};
 
 /* A worker that only communicates: it answers with a fraction of the
  * parameters. */
@@ -185,11 +205,14 @@ begin(struct process_table *s)
                               .job_dir = (char *)(uintptr_t) "/",
                               .threads = 1,
                               .echo = true};
-    s->w.compute_thread =
-        compute_thread_new(&s->world.loop, &s->w.join, NULL, 0, &h, s, &e);
-    if (!s->w.compute_thread)
+    s->w.engine = &engine;
+    s->w.placement = &worker_direct_placement;
+    if (s->w.placement->init(&s->w, &e) == 0)
+        s->w.engine_state =
+            compute_thread_new(&s->world.loop, &s->w.join, NULL, 0, &h, s, &e);
+    if (!s->w.engine_state)
         printf("# %s\n", e.text);
-    return s->w.compute_thread;
+    return s->w.engine_state;
 }
 
 static bool
@@ -201,10 +224,11 @@ end(struct process_table *s)
         conn_close(s->c, false);
     conn_set_handlers(s->w.up.conn, NULL, NULL);
     conn_close(s->w.up.conn, false);
-    if (s->w.leaving)
-        delivery_stop(s->w.leaving);
-    r = compute_thread_stop(s->w.compute_thread);
+    s->w.placement->detach(&s->w);
+    r = compute_thread_stop(s->w.engine_state);
     r &= world_end(&s->world);
+    s->w.placement->release(&s->w);
+    worker_release_vectors(&s->w);
     mem_free(s->params);
     mem_free(s->got);
     return r;

@@ -2,8 +2,10 @@
 #include "worker/agent/agent.h"
 
 #include "base/mem.h"
+#include "base/str.h"
 #include "worker/worker_impl.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -36,14 +38,16 @@ agent_send_told(struct agent *a)
         buf_clear(&a->told);
 }
 
-void
-agent_on_connected(struct agent *a)
+static void
+on_connected(struct worker *w)
 {
+    struct agent *a = w->engine_state;
+
     agent_send_told(a);
     if (a->ask.wants)
         agent_send_ask(a, &a->ask);
     if (a->has_ended)
-        worker_send_bye(a->w);
+        worker_send_bye(w);
     else if (a->stage == AGENT_DESCRIBED)
         agent_send(a, MSG_MODEL, &a->model_text);
     else if (a->stage == AGENT_WAITING)
@@ -57,21 +61,33 @@ on_values_sent(void *ctx, int status)
     (void)status; /* a failure closes the connection */
 }
 
-int
-agent_on_frame(struct agent *a, uint16_t type, const void *body, size_t n,
-               struct err *err)
+/* The coordinator accepts the model.  The one byte says whether it shares its
+ * memory. */
+static int
+on_accept(struct worker *w, const struct frame_head *h, const void *body,
+          struct err *err)
 {
-    if (type == MSG_ACCEPT && a->stage == AGENT_DESCRIBED && n == 1) {
-        if (agent_give_memory(a, *(const uint8_t *)body, err) != 0)
-            uplink_end(&a->w->up, err);
-        return 0;
-    }
-    if (type == MSG_INITIAL && a->stage == AGENT_WAITING)
-        return conn_send(a->w->up.conn, type, NULL, 0, a->compute.push,
-                         worker_vector_bytes(a->w), on_values_sent, a, err);
-    if (type == MSG_DEAL && a->stage >= AGENT_WAITING)
-        return agent_on_deal(a, body, n, err);
-    return err_set(err, ERR_PROTO, "unexpected %s", msg_name(type));
+    struct agent *a = w->engine_state;
+
+    if (a->stage != AGENT_DESCRIBED || h->body_len != 1)
+        return worker_refuse(h, err);
+    if (agent_give_memory(a, *(const uint8_t *)body, err) != 0)
+        uplink_end(&w->up, err);
+    return 0;
+}
+
+/* The coordinator asks for the program's initial values. */
+static int
+on_initial(struct worker *w, const struct frame_head *h, const void *body,
+           struct err *err)
+{
+    struct agent *a = w->engine_state;
+
+    (void)body;
+    if (a->stage != AGENT_WAITING)
+        return worker_refuse(h, err);
+    return conn_send(w->up.conn, MSG_INITIAL, NULL, 0, w->state.push,
+                     worker_vector_bytes(w), on_values_sent, a, err);
 }
 
 /* ---- the program's process ----------------------------------------------- */
@@ -81,7 +97,7 @@ agent_on_frame(struct agent *a, uint16_t type, const void *body, size_t n,
 static int
 judge_end(const struct agent *a, int status, struct err *err)
 {
-    const char *command = a->compute.job.program.text;
+    const char *command = a->job.program.text;
 
     if (WIFSIGNALED(status))
         return err_set(err, ERR_WORKERS,
@@ -90,7 +106,7 @@ judge_end(const struct agent *a, int status, struct err *err)
     if (WEXITSTATUS(status) != 0)
         return err_set(err, ERR_FAIL, "`%.200s` ended with exit status %d",
                        command, WEXITSTATUS(status));
-    if (a->order.iteration == 0)
+    if (a->message.iteration == 0)
         return err_set(
             err, ERR_CONFIG,
             "`%.200s` ended and never joined: does it call `ebsp.join`?",
@@ -119,36 +135,37 @@ on_program_end(uv_poll_t *p, int status, int events)
         worker_send_bye(a->w);
 }
 
-struct agent *
-agent_new(struct worker *w, struct err *err)
+/* ---- the table ----------------------------------------------------------- */
+
+/* Starts the program. */
+static int
+init(struct worker *w, struct err *err)
 {
     struct agent *a = mem_alloc(1, sizeof *a);
     const struct join *j = &w->join;
     struct job *job;
 
-    if (!a) {
-        err_nomem(err);
-        return NULL;
-    }
-    job = &a->compute.job;
+    if (!a)
+        return err_nomem(err);
+    w->engine_state = a;
+    job = &a->job;
     a->w = w;
     a->listen_fd = a->fd = a->deal_fd = -1;
     a->model_text.max = a->told.max = a->arrays.max = FRAME_MAX_BODY;
     emulator_init(&a->emulator, j->rank, j->seed, w->zero_ns);
-    if (emulator_set(&a->emulator, j->slow, j->pace_ms, err) == 0 &&
+    if (emulator_set(&a->emulator, j->slow, j->pace_ms, err) != 0 ||
         job_parse_any(job, "job.json", j->job_dir, j->job, strlen(j->job),
-                      err) == 0 &&
-        agent_set_environment(job, j, err) == 0 && agent_listen(a, err) == 0 &&
-        guard_start(&a->guard, job->program.argv, err) == 0)
-        return a;
-    agent_free(a);
-    return NULL;
+                      err) != 0 ||
+        agent_set_environment(job, j, err) != 0 || agent_listen(a, err) != 0)
+        return -1;
+    return guard_start(&a->guard, job->program.argv, err);
 }
 
-void
-agent_open(struct agent *a)
+static void
+open_handles(struct worker *w)
 {
-    uv_loop_t *loop = &a->w->up.loop;
+    struct agent *a = w->engine_state;
+    uv_loop_t *loop = &w->up.loop;
 
     a->guard_poll.data = a->listen_poll.data = a->timer.data = a;
     uv_timer_init(loop, &a->timer);
@@ -158,9 +175,18 @@ agent_open(struct agent *a)
     uv_poll_start(&a->listen_poll, UV_READABLE, agent_on_peer);
 }
 
-void
-agent_close(struct agent *a)
+static bool
+is_busy(const struct worker *w)
 {
+    const struct agent *a = w->engine_state;
+
+    return a->stage != AGENT_WAITING;
+}
+
+static void
+close_handles(struct worker *w)
+{
+    struct agent *a = w->engine_state;
     uv_handle_t *all[] = {(uv_handle_t *)&a->guard_poll,
                           (uv_handle_t *)&a->listen_poll,
                           (uv_handle_t *)&a->poll, (uv_handle_t *)&a->timer};
@@ -177,7 +203,8 @@ close_socket(int fd)
         close(fd);
 }
 
-void
+/* Waits until all processes of the program have ended. */
+static void
 agent_free(struct agent *a)
 {
     if (!a)
@@ -186,15 +213,52 @@ agent_free(struct agent *a)
     close_socket(a->listen_fd);
     close_socket(a->fd);
     close_socket(a->deal_fd);
-    a->compute.own = a->compute.push = NULL;
-    compute_release(&a->compute);
+    step_order_release(&a->order);
+    job_release(&a->job);
+    a->w->pulled = NULL; /* it was lent to the worker */
     shm_release(&a->pulled);
     shm_release(&a->pushed);
     emulator_release(&a->emulator);
     model_in_clear(&a->model);
-    msg_order_release(&a->order);
+    msg_order_release(&a->message);
     buf_release(&a->model_text);
     buf_release(&a->told);
     buf_release(&a->arrays);
     mem_free(a);
 }
+
+/* Standard error is the program's, so a failure is a marked line on stdout.  It
+ * is no ERROR either: the coordinator would kill the ssh that still carries the
+ * program's traceback. */
+static void
+release(struct worker *w, struct err *failure)
+{
+    char shown[STR_SHOWN];
+
+    agent_free(w->engine_state);
+    if (!failure)
+        return;
+    dprintf(STDOUT_FILENO, JOIN_FAILED "%s\n", str_show(shown, failure->text));
+    *failure->text = '\0';
+}
+
+static const struct worker_frame frames[] = {
+    {MSG_DEAL, agent_on_deal, NULL},
+    {MSG_ACCEPT, on_accept, NULL},
+    {MSG_INITIAL, on_initial, NULL},
+    {0},
+};
+
+const struct engine worker_agent_engine = {
+    .frames = frames,
+    .init = init,
+    .open = open_handles,
+    .on_connected = on_connected,
+    .is_busy = is_busy,
+    .order = agent_order,
+    .feed = agent_feed,
+    .end_feed = agent_end_feed,
+    .emulate = agent_emulate,
+    .close = close_handles,
+    .release = release,
+};

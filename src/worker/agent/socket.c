@@ -37,15 +37,14 @@ take_model(struct agent *a, struct err *err)
     char name[] = "ebsp_open";
     struct json_doc doc = {.name = name, .root = a->model.v};
     struct jcur root = jcur_root(&doc);
-    struct compute *c = &a->compute;
 
-    if (program_take_model(&c->job, &root, err) != 0 ||
-        compressor_init(&c->compressor, &c->job, err) != 0)
+    if (program_take_model(&a->job, &root, err) != 0 ||
+        step_order_init(&a->order, &a->job, STEP_CONTRIBUTION, err) != 0)
         return -1;
     if (json_dump(a->model.v, 0, &a->model_text, NULL) != 0)
         return err_set(err, ERR_CONFIG,
                        "names and shapes of the tensors take more than 1 MiB");
-    c->t = job_get_segments(&c->job);
+    a->w->order = &a->order;
     a->stage = AGENT_DESCRIBED;
     agent_send(a, MSG_MODEL, &a->model_text);
     return 0;
@@ -66,22 +65,23 @@ on_description(struct agent *a, size_t n)
 static int
 make_memory(struct agent *a, bool is_shared, int *fds, struct err *err)
 {
-    size_t n_bytes = worker_vector_bytes(a->w);
-    struct compute *c = &a->compute;
+    struct worker *w = a->w;
+    size_t n_bytes = worker_vector_bytes(w);
 
     if (shm_new(&a->pulled, "ebsp-pulled", n_bytes, SHM_PEERS_READ, err) != 0)
         return -1;
-    c->own = (void *)a->pulled.base;
+    w->pulled = (void *)a->pulled.base;
     fds[PACKET_FD_PULLED] = fds[PACKET_FD_PUBLISHED] = a->pulled.fd;
     if (is_shared) {
         fds[PACKET_FD_PUBLISHED] = JOIN_FD_PARAMS;
         fds[PACKET_FD_PUSH] = JOIN_FD_PUSH;
-        return compute_attach(c, fcntl(JOIN_FD_PARAMS, F_DUPFD_CLOEXEC, 0),
-                              fcntl(JOIN_FD_PUSH, F_DUPFD_CLOEXEC, 0), err);
+        return worker_attach_memory(
+            w, fcntl(JOIN_FD_PARAMS, F_DUPFD_CLOEXEC, 0),
+            fcntl(JOIN_FD_PUSH, F_DUPFD_CLOEXEC, 0), err);
     }
     if (shm_new(&a->pushed, "ebsp-push", n_bytes, SHM_PEERS_WRITE, err) != 0)
         return -1;
-    c->push = (void *)a->pushed.base;
+    step_state_lend_push(&w->state, a->pushed.base);
     fds[PACKET_FD_PUSH] = a->pushed.fd;
     return 0;
 }
@@ -89,12 +89,11 @@ make_memory(struct agent *a, bool is_shared, int *fds, struct err *err)
 int
 agent_give_memory(struct agent *a, bool is_shared, struct err *err)
 {
-    const struct compute *c = &a->compute;
     struct packet_memory p = {.head = {PACKET_MEMORY, sizeof p},
                               .rank = a->w->join.rank,
-                              .workers = c->job.workers,
-                              .n_floats = c->t->n_floats,
-                              .seed = c->job.seed};
+                              .workers = a->job.workers,
+                              .n_floats = worker_vector_floats(a->w),
+                              .seed = a->job.seed};
     int fds[PACKET_FDS], pair[2];
 
     if (make_memory(a, is_shared && a->w->join.shared, fds, err) != 0)
@@ -137,7 +136,7 @@ on_packet(struct agent *a, size_t n, struct err *err)
         agent_finish(a);
     } else if (type == PACKET_PUSH && a->stage == AGENT_WORKING) {
         return agent_on_push(a, n, err);
-    } else if (type == PACKET_ASK && a->order.iteration > 0) {
+    } else if (type == PACKET_ASK && a->message.iteration > 0) {
         on_ask(a, n);
     } else if (type == PACKET_TELL && a->stage >= AGENT_ACCEPTED) {
         if (packet_in_tell(a->packet, n, &a->told, err) != 0)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One iteration of an agent, from the bottom up: mini-batches and order go to
- * the program, its push goes to the coordinator. */
+/* One iteration of an agent: the mini-batches and the order go to the program,
+ * and its push goes to the coordinator.  In between the order follows the rules
+ * of step/order.h.  The file reads from the bottom up. */
 #include "base/clock.h"
-#include "base/vec.h"
 #include "worker/agent/agent.h"
 #include "worker/worker_impl.h"
 
@@ -65,16 +65,17 @@ emulate(uv_timer_t *t)
     uv_timer_stop(t);
     if (left > 0)
         (void)nanosleep(&(struct timespec){.tv_nsec = left}, NULL);
-    a->result.times.compute_ns += clock_now_ns() - a->timing.computed_ns;
-    a->result.factor = emulator_round(factor);
+    a->order.result.times.compute_ns += clock_now_ns() - a->timing.computed_ns;
+    a->order.result.factor = emulator_round(factor);
     agent_finish(a);
 }
 
 int
-agent_emulate(struct agent *a, const char *slow, double pace_ms,
-              struct err *err)
+agent_emulate(struct worker *w, struct err *err)
 {
-    if (emulator_set(&a->emulator, slow, pace_ms, err) != 0)
+    struct agent *a = w->engine_state;
+
+    if (emulator_set(&a->emulator, w->join.slow, w->join.pace_ms, err) != 0)
         return -1;
     if (a->stage == AGENT_EMULATING)
         emulate(&a->timer);
@@ -88,13 +89,14 @@ agent_emulate(struct agent *a, const char *slow, double pace_ms,
 static void
 complete_push(struct agent *a)
 {
-    const struct compute *c = &a->compute;
-    char *absent = a->arrays.data + a->arrays.len - c->t->n;
+    const struct segtab *t = a->order.t;
+    const struct step_state *state = a->order.state;
+    char *absent = a->arrays.data + a->arrays.len - t->n;
 
-    for (size_t i = 0; i < c->t->n; i++) {
-        const struct segment *s = &c->t->seg[i];
-        void *pushed = c->push + s->offset;
-        const void *pulled = c->params + s->offset;
+    for (size_t i = 0; i < t->n; i++) {
+        const struct segment *s = &t->seg[i];
+        void *pushed = state->push + s->offset;
+        const void *pulled = state->params + s->offset;
         size_t n_bytes = s->count * sizeof(float);
 
         if (s->is_level && absent[i])
@@ -116,10 +118,10 @@ clamp(int64_t ns, int64_t most)
 static void
 account(struct agent *a, const struct packet_push *p)
 {
-    struct work_times *t = &a->result.times;
+    struct work_times *t = &a->order.result.times;
     struct emulator_order *o = &a->timing;
 
-    o->n_steps = a->result.n_steps;
+    o->n_steps = a->order.result.n_steps;
     o->computed_ns = clock_now_ns();
     a->used.away_ns = clamp(p->away_ns, o->computed_ns - o->start_ns);
     o->start_ns += a->used.away_ns;
@@ -127,12 +129,11 @@ account(struct agent *a, const struct packet_push *p)
     t->compute_ns = o->compute_ns = o->computed_ns - o->start_ns - t->data_ns;
 }
 
-/* a->arrays has those of the push. */
+/* a->arrays has the push's optimizer settings and its absent tensors. */
 static int
 take_push(struct agent *a, const struct packet_push *p, struct err *err)
 {
-    struct compute *c = &a->compute;
-    struct msg_push *m = &a->result;
+    struct msg_push *m = &a->order.result;
 
     if (p->batches > a->n_dealt - a->n_used)
         return err_set(
@@ -145,18 +146,16 @@ take_push(struct agent *a, const struct packet_push *p, struct err *err)
         return 0;
     }
     complete_push(a);
-    if (compressor_run(&c->compressor, &a->order, c->push, c->t->n_floats,
-                       err) != 0)
+    if (step_order_end(&a->order, err) != 0)
         return -1;
     a->used.kind = MSG_USED_PUSHED;
     a->used.has_loss = p->has_loss;
-    a->used.n_groups = c->job.program.model.n_groups;
-    a->used.n_tensors = (uint32_t)c->t->n;
+    a->used.n_groups = a->job.program.model.n_groups;
+    a->used.n_tensors = (uint32_t)a->order.t->n;
     m->samples = p->samples;
     m->n_steps =
         p->steps > 0 && p->steps < a->deal.steps ? p->steps : a->deal.steps;
     m->loss = p->has_loss ? p->loss : 0;
-    m->norm = optim_norm(c->t, c->push);
     account(a, p);
     a->stage = AGENT_EMULATING;
     emulate(&a->timer);
@@ -168,27 +167,27 @@ agent_on_push(struct agent *a, size_t n, struct err *err)
 {
     struct packet_push p;
 
-    if (packet_in_push(&p, &a->compute.job.program.model, a->packet, n,
-                       &a->arrays, err) != 0)
+    if (packet_in_push(&p, &a->job.program.model, a->packet, n, &a->arrays,
+                       err) != 0)
         return -1;
     return take_push(a, &p, err);
 }
 
-/* --echo: answers in the place of the program, with zeros. */
+/* Under --echo the agent makes up the push that the program would send. */
 static int
 echo(struct agent *a, struct err *err)
 {
-    const struct compute *c = &a->compute;
-    const struct program_model *m = &c->job.program.model;
+    const struct segtab *t = a->order.t;
+    const struct program_model *m = &a->job.program.model;
     struct packet_push p = {.batches = m->batches ? a->deal.steps : 0,
-                            .samples = (uint64_t)a->deal.steps * c->job.batch};
+                            .samples = (uint64_t)a->deal.steps * a->job.batch};
 
-    vec_set_scaled(c->push, 0, c->params, c->t->n_floats);
+    step_order_echo(&a->order);
     buf_clear(&a->arrays);
     for (uint32_t g = 0; g < m->n_groups; g++)
         msg_put_setting(&a->arrays, &(struct msg_setting){.epsilon = 1});
-    for (size_t i = 0; i < c->t->n; i++)
-        buf_u8(&a->arrays, c->t->seg[i].is_level);
+    for (size_t i = 0; i < t->n; i++)
+        buf_u8(&a->arrays, t->seg[i].is_level);
     return buf_ok(&a->arrays, err) == 0 ? take_push(a, &p, err) : -1;
 }
 
@@ -199,89 +198,107 @@ get_flags(const struct agent *a)
 {
     const uint32_t pulls =
         MSG_ORDER_PARAMS | MSG_ORDER_SHARED | MSG_ORDER_PIECES;
-    bool is_local = a->order.contribution != EBSP_PUSH_GRADIENT ||
-                    a->compute.job.program.model.optimizer == PROGRAM_OWN;
-    bool is_fresh =
-        (a->deal.flags & MSG_DEAL_FRESH) || (a->order.flags & MSG_ORDER_FRESH);
+    bool is_local = a->message.contribution != EBSP_PUSH_GRADIENT ||
+                    a->job.program.model.optimizer == PROGRAM_OWN;
+    bool is_fresh = (a->deal.flags & MSG_DEAL_FRESH) ||
+                    (a->message.flags & MSG_ORDER_FRESH);
 
     if (a->deal.flags & MSG_DEAL_OVER)
         return EBSP_ORDER_OVER;
-    return (a->order.flags & pulls ? 0 : EBSP_ORDER_KEEP) |
+    return (a->message.flags & pulls ? 0 : EBSP_ORDER_KEEP) |
            (is_local ? EBSP_ORDER_LOCAL : 0) |
            (is_fresh ? EBSP_ORDER_FRESH : 0);
 }
 
 static void
-hand_over(struct agent *a)
+hand_over(struct agent *a, const float *params)
 {
-    const struct compute *c = &a->compute;
+    const struct worker *w = a->w;
     struct packet_order p = {.head = {PACKET_ORDER, sizeof p},
                              .flags = get_flags(a),
                              .steps = a->deal.steps,
                              .evaluates =
                                  (a->deal.flags & MSG_DEAL_EVALUATES) != 0,
                              .region = PACKET_FD_PULLED,
-                             .lr_factor = a->order.lr,
-                             .limit_ns = a->order.terms.limit_ns,
-                             .version = a->order.version,
+                             .lr_factor = a->message.lr,
+                             .limit_ns = a->message.terms.limit_ns,
+                             .version = a->message.version,
                              .steps_done = a->deal.steps_done};
 
-    if (c->params != c->own) {
+    if (params != w->pulled) {
         p.region = PACKET_FD_PUBLISHED;
-        p.offset = (uint64_t)((const char *)c->params - c->published.base);
+        p.offset = (uint64_t)((const char *)params - w->published.base);
     }
     (void)packet_send(a->fd, &p.head, NULL, 0, NULL); /* else it has ended */
 }
 
-void
-agent_feed(struct agent *a, size_t have)
+/* All parameters have arrived. */
+static int
+begin_order(struct agent *a, struct err *err)
 {
-    struct err err = ERR_INIT;
-    int64_t now = clock_now_ns();
+    const float *params =
+        step_order_begin(&a->order, &a->w->state, &a->message, NULL, err);
 
-    if (a->stage != AGENT_PULLING || have < a->compute.t->n_floats)
-        return;
-    a->result.times.pull_ns = now - a->timing.start_ns;
-    a->timing.start_ns = now;
+    if (!params)
+        return -1;
+    a->order.result.times.pull_ns = a->order.start_ns - a->timing.start_ns;
+    a->timing.start_ns = a->order.start_ns;
     a->stage = a->deal.flags & MSG_DEAL_OVER ? AGENT_OVER : AGENT_WORKING;
-    if (a->stage == AGENT_OVER || !a->w->join.echo)
-        hand_over(a);
-    else if (echo(a, &err) != 0)
-        uplink_end(&a->w->up, &err);
+    if (a->stage == AGENT_WORKING && a->w->join.echo)
+        return echo(a, err);
+    hand_over(a, params);
+    return 0;
 }
 
 void
-agent_end_feed(struct agent *a)
+agent_feed(struct worker *w, size_t have)
 {
+    struct agent *a = w->engine_state;
+    struct err err = ERR_INIT;
+
+    if (a->stage == AGENT_PULLING && have >= worker_vector_floats(w) &&
+        begin_order(a, &err) != 0)
+        uplink_end(&w->up, &err);
+}
+
+void
+agent_end_feed(struct worker *w)
+{
+    struct agent *a = w->engine_state;
+
     if (a->stage == AGENT_PULLING)
         a->stage = AGENT_WAITING;
 }
 
 void
-agent_order(struct agent *a, const struct msg_order *o, size_t have)
+agent_order(struct worker *w, const struct msg_order *o, size_t have)
 {
-    msg_order_release(&a->order);
-    a->order = *o;
-    a->result =
-        (struct msg_push){.iteration = o->iteration, .version = o->version};
+    struct agent *a = w->engine_state;
+
+    msg_order_release(&a->message);
+    a->message = *o;
     a->timing = (struct emulator_order){
         .iteration = o->iteration, .size = 1, .start_ns = clock_now_ns()};
     a->stage = AGENT_PULLING;
     if (a->deal.flags & MSG_DEAL_FRESH)
-        compute_reset(&a->compute);
-    agent_feed(a, have);
+        step_state_reset(&w->state);
+    agent_feed(w, have);
 }
 
 /* After a lost connection a DEAL repeats mini-batches that the program has. */
 int
-agent_on_deal(struct agent *a, const void *body, size_t n, struct err *err)
+agent_on_deal(struct worker *w, const struct frame_head *h, const void *body,
+              struct err *err)
 {
+    struct agent *a = w->engine_state;
     struct packet_deal p = {.head = {PACKET_DEAL, sizeof p}};
     struct packet_batch b;
     struct msg_deal m;
     size_t n_new = 0;
 
-    if (msg_get_deal(&m, body, n, err) != 0)
+    if (a->stage < AGENT_WAITING)
+        return worker_refuse(h, err);
+    if (msg_get_deal(&m, body, h->body_len, err) != 0)
         return -1;
     if (m.serial > a->n_dealt)
         return err_set(err, ERR_PROTO, "DEAL: mini-batches are missing");

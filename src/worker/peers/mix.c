@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "base/vec.h"
+#include "wire/pieces.h"
 
 #include <string.h>
 
@@ -27,7 +28,7 @@ get_partner(const struct peers *p, uint32_t k)
 static struct piece
 get_part(const struct peers *p, uint32_t k)
 {
-    size_t first = p->replica.first, n = p->replica.end - first;
+    size_t first = p->replica->first, n = p->replica->end - first;
 
     if (p->mix.way != MSG_MIX_SPLIT)
         return (struct piece){first, n};
@@ -98,7 +99,7 @@ peer_mix_get_place(struct peer *x, struct err *err)
     size_t n = p->n_sources * want->count; /* the same for all of a mix */
 
     if (want->is_sum)
-        return p->replica.sum + want->first;
+        return p->replica->sum + want->first;
     if (n > p->cap_inbox) {
         mem_free(p->inbox);
         p->inbox = NULL;
@@ -118,10 +119,10 @@ add_up(struct peers *p)
     for (uint32_t k = 0; k < p->mix.n; k++)
         if (p->mix.partner[k].weight > 0)
             p->term[n++] = (struct replica_term){
-                k == p->self ? replica_get_offer(&p->replica) + part.first
+                k == p->self ? replica_get_offer(p->replica) + part.first
                              : get_partner(p, k)->source.got,
                 p->mix.partner[k].weight};
-    replica_sum(&p->replica, p->term, n, part.first, part.first + part.count);
+    replica_sum(p->replica, p->term, n, part.first, part.first + part.count);
 }
 
 /* Parts that came over a connection are in their place already. */
@@ -131,8 +132,8 @@ join_parts(struct peers *p)
     for (uint32_t k = 0; k < p->mix.n; k++) {
         const struct peer_source *s = &get_partner(p, k)->source;
 
-        if (k != p->self && s->got != p->replica.sum + s->want.first)
-            memcpy(p->replica.sum + s->want.first, s->got,
+        if (k != p->self && s->got != p->replica->sum + s->want.first)
+            memcpy(p->replica->sum + s->want.first, s->got,
                    s->want.count * sizeof *s->got);
     }
 }
@@ -142,13 +143,13 @@ peer_mix_on_answer(struct peers *p)
 {
     if (--p->n_asked > 0)
         return;
-    if (p->replica.sum)
+    if (p->replica->sum)
         (p->stage == PEERS_SUMMING ? add_up : join_parts)(p);
     if (p->stage == PEERS_SUMMING && p->mix.way == MSG_MIX_SPLIT)
         enter(p, PEERS_GATHERING);
     else
         report(p, PEERS_SUMMED,
-               &(struct msg_summed){.square = replica_get_square(&p->replica),
+               &(struct msg_summed){.square = replica_get_square(p->replica),
                                     .broken = MSG_NO_RANK});
 }
 
@@ -162,13 +163,13 @@ find_partners(struct peers *p, struct err *err)
 
         if (!x)
             return -1;
-        if (x->rank == p->replica.rank)
+        if (x->rank == p->replica->rank)
             p->self = k;
         if (is_source(p, k))
             x->source.place = p->n_sources++;
     }
     if (p->self == p->mix.n ||
-        (p->mix.partner[p->self].weight > 0 && !p->replica.model))
+        (p->mix.partner[p->self].weight > 0 && !p->replica->model))
         return err_set(err, ERR_PROTO, "MIX: it is not for this worker");
     return 0;
 }
@@ -189,7 +190,7 @@ peer_mix_begin(struct peers *p, const void *body, size_t n, struct err *err)
                                m->begin,      m->end,   m->generation};
     takes = m->way != MSG_MIX_TRIAL &&
             (p->n_sources > 0 || m->partner[p->self].weight > 0);
-    if (replica_open(&p->replica, &mix, takes, err) != 0)
+    if (replica_open(p->replica, &mix, takes, err) != 0)
         return -1;
     enter(p, PEERS_SUMMING);
     return 0;
@@ -199,5 +200,5 @@ int
 peer_mix_install(struct peers *p, struct err *err)
 {
     p->stage = PEERS_IDLE;
-    return replica_install(&p->replica, err);
+    return replica_install(p->replica, err);
 }

@@ -4,6 +4,7 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "wire/msg_servers.h"
 
 #include <ebsp/policy.h>
 
@@ -48,10 +49,14 @@ peer_conn_close(struct peer_conn *c)
     c->conn = NULL;
 }
 
-void
-peers_on_beat(struct peers *p, int64_t now_ns, int64_t limit_ns)
+/* Sends heartbeats.  A source that is silent for limit_ns is broken. */
+static void
+on_beat(struct worker *w, int64_t now_ns, int64_t limit_ns, int64_t most_ns)
 {
-    for (uint32_t i = 0; p && i < p->n_ranks; i++) {
+    struct peers *p = w->placement_state;
+
+    (void)most_ns;
+    for (uint32_t i = 0; i < p->n_ranks; i++) {
         struct peer *x = p->peer[i];
 
         if (x && x->taker.from.conn && x->taker.has_want)
@@ -81,7 +86,7 @@ peers_name_memory(char to[PEER_NAME_CAP], uint64_t token)
 static void
 share_vectors(struct peers *p)
 {
-    size_t stride = shm_stride(p->replica.n_floats * sizeof(float));
+    size_t stride = shm_stride(p->replica->n_floats * sizeof(float));
     char name[PEER_NAME_CAP];
 
     if (uv_random(NULL, NULL, &p->token, sizeof p->token, 0, NULL) != 0)
@@ -89,14 +94,35 @@ share_vectors(struct peers *p)
     peers_name_memory(name, p->token);
     if (shm_new(&p->memory, name, REPLICA_VECTORS * stride, SHM_PEERS_READ,
                 NULL) == 0)
-        replica_lend(&p->replica, p->memory.base, stride);
+        replica_lend(p->replica, p->memory.base, stride);
 }
 
-static int
-create(struct worker *w, bool may_share, struct err *err)
+static void
+peers_free(struct peers *p)
 {
-    struct compute *c = engine_get_compute(w);
-    uint32_t n = faults_max_workers(&c->job.faults, c->job.workers);
+    if (!p)
+        return;
+    for (uint32_t i = 0; p->peer && i < p->n_ranks; i++) {
+        if (p->peer[i])
+            peer_source_release(p->peer[i]);
+        mem_free(p->peer[i]);
+    }
+    msg_mix_release(&p->mix);
+    shm_release(&p->memory);
+    mem_free(p->inbox);
+    mem_free(p->term);
+    mem_free(p->peer);
+    mem_free(p);
+}
+
+static const struct placement peers_placement;
+
+/* Replaces the placement with which the worker has started. */
+static int
+take_over(struct worker *w, bool may_share, struct err *err)
+{
+    const struct job *job = w->order->job;
+    uint32_t n = faults_max_workers(&job->faults, job->workers);
     struct peers *p = mem_alloc(1, sizeof *p);
 
     if (!p || !(p->peer = mem_alloc(n, sizeof(struct peer *))) ||
@@ -106,31 +132,47 @@ create(struct worker *w, bool may_share, struct err *err)
     }
     p->w = w;
     p->n_ranks = n;
-    replica_init(&p->replica, &c->job, c->compressor.codec, w->join.rank);
+    p->replica = &w->state.replica;
+    replica_init(p->replica, job, w->order->compressor.codec, w->join.rank);
     if (may_share)
         share_vectors(p);
-    c->replica = &p->replica;
-    w->peers = p;
+    w->placement->release(w);
+    w->placement = &peers_placement;
+    w->placement_state = p;
     return 0;
 }
 
-/* On each connection to the coordinator, which takes the worker for a new one.
- */
-static int
-on_peers(struct worker *w, const void *body, size_t n, struct err *err)
+/* PEERS comes once on each connection, before its first order: the coordinator
+ * takes a worker that reconnects for a new one. */
+static bool
+may_be_invited(const struct worker *w)
+{
+    const struct peers *p = w->placement_state;
+
+    if (!w->ready || !w->engine->can_use_replica || w->engine->is_busy(w))
+        return false;
+    return w->placement == &peers_placement ? !p->listener : w->iteration == 0;
+}
+
+int
+peers_on_invitation(struct worker *w, const struct frame_head *h,
+                    const void *body, struct err *err)
 {
     struct buf answer = BUF_INIT(16);
     char own[CONN_CAP_HOST];
     struct msg_peers m;
     struct peers *p;
 
-    if (msg_get_peers(&m, body, n, err) != 0 ||
-        (!w->peers && create(w, m.may_share, err) != 0))
+    if (!may_be_invited(w))
+        return worker_refuse(h, err);
+    if (msg_get_peers(&m, body, h->body_len, err) != 0 ||
+        (w->placement != &peers_placement &&
+         take_over(w, m.may_share, err) != 0))
         return -1;
-    p = w->peers;
+    p = w->placement_state;
     p->setup = m;
     p->must_sever = false;
-    replica_reset(&p->replica);
+    replica_reset(p->replica);
     conn_get_own_host(w->up.conn, own);
     /* The coordinator has warned the user about a run without TLS. */
     p->listener = listener_new(
@@ -146,10 +188,13 @@ on_peers(struct worker *w, const void *body, size_t n, struct err *err)
     return 0;
 }
 
-void
-peers_detach(struct peers *p)
+/* Closes the listener and all connections. */
+static void
+detach(struct worker *w)
 {
-    if (!p || !p->listener)
+    struct peers *p = w->placement_state;
+
+    if (!p->listener)
         return;
     listener_close(p->listener);
     p->listener = NULL;
@@ -162,95 +207,133 @@ peers_detach(struct peers *p)
     }
 }
 
-void
-peers_free(struct peers *p)
+static void
+release(struct worker *w)
 {
-    if (!p)
-        return;
-    for (uint32_t i = 0; p->peer && i < p->n_ranks; i++) {
-        if (p->peer[i])
-            peer_source_release(p->peer[i]);
-        mem_free(p->peer[i]);
-    }
-    msg_mix_release(&p->mix);
-    replica_release(&p->replica);
-    shm_release(&p->memory);
-    mem_free(p->inbox);
-    mem_free(p->term);
-    mem_free(p->peer);
-    mem_free(p);
+    peers_free(w->placement_state);
+}
+
+/* ---- orders ---- */
+
+/* Pulled parameters replace the replica's model. */
+static int
+pull(struct worker *w, const struct msg_order *o, size_t *have, struct err *err)
+{
+    struct peers *p = w->placement_state;
+    bool pulls = o->flags & peers_placement.pull_flags;
+
+    if (p->stage != PEERS_IDLE || o->contribution != EBSP_PUSH_LOCAL ||
+        o->n_steps == 0)
+        return err_set(err, ERR_PROTO, "unexpected ORDER");
+    *have = SIZE_MAX;
+    return replica_begin(p->replica, pulls ? w->state.params : NULL,
+                         o->flags & MSG_ORDER_FRESH, err);
+}
+
+/* The work stays in the replica until SETTLE gives it a weight. */
+static void
+push(struct worker *w)
+{
+    worker_send_push_frame(w, NULL, 0, true);
 }
 
 /* ---- commands ---- */
 
-int
-peers_on_order(struct peers *p, const struct msg_order *o, struct err *err)
+static bool
+is_between_mixes(const struct peers *p)
 {
-    bool pulls = o->flags & (MSG_ORDER_PARAMS | MSG_ORDER_SHARED);
-
-    if (!p)
-        return 0;
-    if (p->stage != PEERS_IDLE || o->contribution != EBSP_PUSH_LOCAL ||
-        o->n_steps == 0 || (o->flags & (MSG_ORDER_PIECES | MSG_ORDER_SERVED)))
-        return err_set(err, ERR_PROTO, "unexpected ORDER");
-    return replica_begin(&p->replica,
-                         pulls ? engine_get_compute(p->w)->params : NULL,
-                         o->flags & MSG_ORDER_FRESH, err);
+    return p->listener && p->stage == PEERS_IDLE;
 }
 
 static int
-on_settle(struct peers *p, const void *body, size_t n, struct err *err)
+on_settle(struct worker *w, const struct frame_head *h, const void *body,
+          struct err *err)
 {
+    struct peers *p = w->placement_state;
     double weight;
 
-    if (msg_get_settle(&weight, body, n, err) != 0)
+    if (!is_between_mixes(p) || !p->replica->work || w->engine->is_busy(w))
+        return worker_refuse(h, err);
+    if (msg_get_settle(&weight, body, h->body_len, err) != 0)
         return -1;
-    replica_add(&p->replica, weight);
+    replica_add(p->replica, weight);
     return 0;
 }
 
-/* A snapshot.  No command comes before the coordinator has the model. */
 static int
-on_want(struct peers *p, const void *body, size_t n, struct err *err)
+on_mix(struct worker *w, const struct frame_head *h, const void *body,
+       struct err *err)
 {
-    const struct compute *c = engine_get_compute(p->w);
-    size_t n_bytes = worker_vector_bytes(p->w);
+    struct peers *p = w->placement_state;
+
+    return p->listener ? peer_mix_begin(p, body, h->body_len, err)
+                       : worker_refuse(h, err);
+}
+
+static int
+on_install(struct worker *w, const struct frame_head *h, const void *body,
+           struct err *err)
+{
+    struct peers *p = w->placement_state;
+
+    (void)body;
+    return p->stage == PEERS_SUMMED ? peer_mix_install(p, err)
+                                    : worker_refuse(h, err);
+}
+
+/* The coordinator wants the model for a snapshot.  It sends no other command
+ * until it has the model. */
+static int
+on_want(struct worker *w, const struct frame_head *h, const void *body,
+        struct err *err)
+{
+    struct peers *p = w->placement_state;
     struct msg_give give = {.form = MSG_GIVE_BULK};
+    size_t n_bytes = worker_vector_bytes(w);
     struct msg_want want;
 
-    if (msg_get_want(&want, body, n, err) != 0)
+    if (!is_between_mixes(p) || !p->replica->model)
+        return worker_refuse(h, err);
+    if (msg_get_want(&want, body, h->body_len, err) != 0)
         return -1;
-    if (want.may_share && compute_is_shared(c) && peers_may_share(p)) {
-        memcpy(c->contribution.base, p->replica.model, n_bytes);
+    if (want.may_share && worker_shares_memory(w) && peers_may_share(p)) {
+        memcpy(w->contribution.base, p->replica->model, n_bytes);
         give.form = MSG_GIVE_SHARED;
         n_bytes = 0;
     }
-    peer_taker_send(p->w->up.conn, &give, p->replica.model, n_bytes);
+    peer_taker_send(w->up.conn, &give, p->replica->model, n_bytes);
     return 0;
 }
 
-int
-peers_on_frame(struct worker *w, uint16_t type, const void *body, size_t n,
-               struct err *err)
+static int
+on_sever(struct worker *w, const struct frame_head *h, const void *body,
+         struct err *err)
 {
-    struct peers *p = w->peers;
-    bool listens = p && p->listener,
-         is_idle = listens && p->stage == PEERS_IDLE;
+    struct peers *p = w->placement_state;
 
-    if (type == MSG_PEERS && !listens && w->ready && !w->agent &&
-        !engine_is_busy(w))
-        return on_peers(w, body, n, err);
-    if (type == MSG_MIX && listens)
-        return peer_mix_begin(p, body, n, err);
-    if (type == MSG_INSTALL && listens && p->stage == PEERS_SUMMED)
-        return peer_mix_install(p, err);
-    if (type == MSG_SETTLE && is_idle && p->replica.work && !engine_is_busy(w))
-        return on_settle(p, body, n, err);
-    if (type == MSG_WANT && is_idle && p->replica.model)
-        return on_want(p, body, n, err);
-    if (type == MSG_SEVER && listens) {
-        p->must_sever = true;
-        return 0;
-    }
-    return err_set(err, ERR_PROTO, "unexpected %s", msg_name(type));
+    (void)body;
+    if (!p->listener)
+        return worker_refuse(h, err);
+    p->must_sever = true;
+    return 0;
 }
+
+static const struct worker_frame frames[] = {
+    {MSG_PEERS, peers_on_invitation, NULL},
+    {MSG_SETTLE, on_settle, NULL},
+    {MSG_MIX, on_mix, NULL},
+    {MSG_INSTALL, on_install, NULL},
+    {MSG_WANT, on_want, NULL},
+    {MSG_SEVER, on_sever, NULL},
+    {0},
+};
+
+static const struct placement peers_placement = {
+    .frames = frames,
+    .pull_flags = MSG_ORDER_PARAMS | MSG_ORDER_SHARED,
+    .pull = pull,
+    .push = push,
+    .on_beat = on_beat,
+    .detach = detach,
+    .release = release,
+};

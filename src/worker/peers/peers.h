@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A worker under a decentralized policy, on its main thread (wire/msg_peers.h):
- *   peers.c        set-up, and the coordinator's frames
- *   peer_mix.c     one mix, from MIX to INSTALL
- *   peer_source.c  fetches floats from another worker
- *   peer_taker.c   answers another worker
+/* The placement in which the workers hold the parameters, under a decentralized
+ * policy (wire/msg_peers.h).  All of it runs on the main thread:
+ *   peers.c   the placement's table: set-up, and the coordinator's frames
+ *   mix.c     one mix, from MIX to INSTALL
+ *   source.c  fetches floats from another worker
+ *   taker.c   answers another worker
  *
  * The taker connects to its source and asks, so a pair has a connection for
  * each direction.  Only the taker gives one up, or reports it as broken. */
@@ -43,7 +44,7 @@ struct peer_source {
     uint8_t *packed;
 };
 
-/* And as a taker. */
+/* Another worker as a taker from this one. */
 struct peer_taker {
     struct peer_conn from;
     bool has_want; /* that cannot be answered yet */
@@ -71,10 +72,10 @@ struct peers {
     struct worker *w;
     struct msg_peers setup;
     struct listener *listener;
-    struct replica replica;
-    struct shm memory;  /* of its vectors, if others may map them */
-    uint64_t token;     /* in the name of that memory */
-    struct peer **peer; /* [n_ranks]; NULL until it is needed */
+    struct replica *replica; /* that of w->state */
+    struct shm memory;       /* of its vectors, if others may map them */
+    uint64_t token;          /* in the name of that memory */
+    struct peer **peer;      /* [n_ranks]; NULL until it is needed */
     uint32_t n_ranks;
     bool must_sever; /* the next connection that it would give over */
 
@@ -89,16 +90,7 @@ struct peers {
     uint64_t received;         /* bytes, since the last SUMMED */
 };
 
-/* peers.c, for the rest of the worker.  `p` may be NULL. */
-int peers_on_frame(struct worker *w, uint16_t type, const void *body, size_t n,
-                   struct err *err);
-int peers_on_order(struct peers *p, const struct msg_order *o, struct err *err);
-/* Sends heartbeats; a source that is silent for limit_ns is broken. */
-void peers_on_beat(struct peers *p, int64_t now_ns, int64_t limit_ns);
-/* Closes the listener and all connections. */
-void peers_detach(struct peers *p);
-void peers_free(struct peers *p); /* when the loop has ended */
-
+/* peers.c */
 struct peer *peers_get(struct peers *p, uint32_t rank, struct err *err);
 bool peers_may_share(const struct peers *p);
 void peers_name_memory(char to[PEER_NAME_CAP], uint64_t token);
@@ -107,7 +99,7 @@ void peer_conn_emulate(struct peer_conn *c, struct worker *w);
 /* None of its handlers run again. */
 void peer_conn_close(struct peer_conn *c);
 
-/* peer_mix.c */
+/* mix.c */
 int peer_mix_begin(struct peers *p, const void *body, size_t n,
                    struct err *err);
 int peer_mix_install(struct peers *p, struct err *err);
@@ -116,14 +108,14 @@ float *peer_mix_get_place(struct peer *x, struct err *err);
 void peer_mix_on_answer(struct peers *p);
 void peer_mix_on_broken(struct peer *x, const char *why);
 
-/* peer_source.c: leads to one of the last two. */
+/* source.c; a question ends in peer_mix_on_answer or peer_mix_on_broken. */
 void peer_source_ask(struct peer *x, const struct msg_partner *partner,
                      const struct msg_want *want);
 void peer_source_watch(struct peer *x, int64_t now_ns, int64_t limit_ns);
 void peer_source_close(struct peer *x);
 void peer_source_release(struct peer *x);
 
-/* peer_taker.c */
+/* taker.c */
 extern const struct listener_handlers
     peer_taker_handlers; /* ctx: struct peers */
 /* Answers the partners' wants, as far as the mix has come. */

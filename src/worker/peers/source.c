@@ -60,7 +60,7 @@ send_want(struct peer *x)
 static size_t
 get_packed_bound(const struct peer *x)
 {
-    return codec_bound(x->all->replica.codec, 0, x->source.want.count);
+    return codec_bound(x->all->replica->codec, 0, x->source.want.count);
 }
 
 static bool
@@ -135,7 +135,7 @@ take_shared(struct peer *x, const struct msg_give *m, struct err *err)
 static int
 unpack(struct peer *x, size_t n_bytes, struct err *err)
 {
-    const struct replica *r = &x->all->replica;
+    const struct replica *r = x->all->replica;
     struct peer_source *s = &x->source;
     float *difference = r->sum; /* free until all sources have answered */
 

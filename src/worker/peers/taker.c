@@ -34,7 +34,7 @@ peer_taker_send(struct conn *c, const struct msg_give *m, const void *bulk,
 static void
 give(const struct peers *p, const struct peer_taker *t, const float *v)
 {
-    const struct replica_known *k = &p->replica.known;
+    const struct replica_known *k = &p->replica->known;
     bool is_packed = p->mix.flags & EBSP_MIX_PACKED;
     struct msg_give m = {.form = MSG_GIVE_BULK};
 
@@ -47,7 +47,7 @@ give(const struct peers *p, const struct peer_taker *t, const float *v)
                               .pid = (uint32_t)getpid(),
                               .fd = (uint32_t)p->memory.fd,
                               .token = p->token,
-                              .offset = (uint64_t)(v - p->replica.vector[0])};
+                              .offset = (uint64_t)(v - p->replica->vector[0])};
         peer_taker_send(t->from.conn, &m, NULL, 0);
     } else {
         peer_taker_send(t->from.conn, &m, v, t->want.count * sizeof *v);
@@ -71,7 +71,7 @@ severs(struct peers *p, struct peer *x)
 static void
 answer(struct peers *p, const struct msg_partner *partner)
 {
-    const struct replica *r = &p->replica;
+    const struct replica *r = p->replica;
     struct peer_taker *t = &p->peer[partner->rank]->taker;
     const float *v = t->want.is_sum ? r->sum : replica_get_offer(r);
 

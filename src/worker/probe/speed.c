@@ -7,8 +7,9 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "base/vec.h"
 #include "data/prepared.h"
-#include "step/compute.h"
+#include "step/network.h"
 #include "worker/probe/probe_impl.h"
 
 #include <ebsp/policy.h>
@@ -24,8 +25,10 @@
 
 struct speed_probe {
     const struct join *join;
-    struct compute compute;
-    bool opened; /* compute_release is needed */
+    struct network network;
+    struct step_state state;
+    float *params; /* initial values; NULL until it computes */
+    bool opened;   /* network_release is needed */
     bool ready;
     double factor; /* mean of the emulated slow-down; 1: none */
     int64_t step_ns[MAX_STEPS];
@@ -49,8 +52,12 @@ speed_probe_new(const struct join *j, struct err *err)
 void
 speed_probe_free(struct speed_probe *s)
 {
-    if (s && s->opened)
-        compute_release(&s->compute);
+    if (!s)
+        return;
+    step_state_release(&s->state);
+    if (s->opened)
+        network_release(&s->network);
+    mem_free(s->params);
     mem_free(s);
 }
 
@@ -61,7 +68,7 @@ set_up(struct speed_probe *s, const char *job, const char *blob,
        struct err *err)
 {
     const struct join *j = s->join;
-    struct compute_setup setup = {.job = job,
+    struct network_setup setup = {.job = job,
                                   .job_dir = j->job_dir,
                                   .data_dir = j->data_dir,
                                   .blob = blob,
@@ -70,7 +77,7 @@ set_up(struct speed_probe *s, const char *job, const char *blob,
     int64_t start = clock_now_ns();
 
     s->opened = true;
-    if (compute_init(&s->compute, &setup, err) != 0)
+    if (network_init(&s->network, &setup, err) != 0)
         return -1;
     s->ready = true;
     probe_print("setup_s", "%.6f", (double)(clock_now_ns() - start) / NS_PER_S);
@@ -133,7 +140,7 @@ open_cached(struct speed_probe *s, struct err *err)
     if (path && fs_exists(path)) {
         r = set_up(s, s->join->job, path, err);
         if (r == 0)
-            probe_print("data_hash", "%016" PRIx64, s->compute.data->hash);
+            probe_print("data_hash", "%016" PRIx64, s->network.data->hash);
     } else if (path) {
         probe_print("data_cached", "0");
         r = 0;
@@ -155,7 +162,7 @@ speed_probe_open_data(struct speed_probe *s, struct err *err)
         return open_cached(s, err);
     if (set_up(s, s->join->job, NULL, err) != 0)
         return -1;
-    probe_print("data_hash", "%016" PRIx64, s->compute.data->hash);
+    probe_print("data_hash", "%016" PRIx64, s->network.data->hash);
     return 0;
 }
 
@@ -174,7 +181,7 @@ compare(const void *a, const void *b)
 static int
 step(struct speed_probe *s, uint64_t i, int64_t *ns, struct err *err)
 {
-    struct compute *c = &s->compute;
+    struct network *c = &s->network;
     uint32_t n = c->shards.start[1], batch = c->job.batch;
     struct msg_cursor at = {.count = batch < n ? batch : n};
     struct msg_order o = {.iteration = i + 1,
@@ -182,14 +189,12 @@ step(struct speed_probe *s, uint64_t i, int64_t *ns, struct err *err)
                           .lr = c->job.optim.lr,
                           .n_steps = 1,
                           .step = &at};
-    struct msg_push stats;
-    const float *push;
+    const struct work_times *t = &c->order.result.times;
 
     at.first = i % (n / at.count) * at.count;
-    if (compute_order(c, &o, NULL, &stats, &push, err) != 0)
+    if (network_run(c, &s->state, &o, 0, err) != 0)
         return -1;
-    *ns = (int64_t)((double)(stats.times.data_ns + stats.times.compute_ns) *
-                    s->factor);
+    *ns = (int64_t)((double)(t->data_ns + t->compute_ns) * s->factor);
     return 0;
 }
 
@@ -198,14 +203,13 @@ speed_probe_run(struct speed_probe *s, struct err *err)
 {
     int64_t start, spent = 0, first, median;
     size_t n = 0;
-    float *params;
 
     if (!s->ready)
         return err_set(err, ERR_PROTO, "there is nothing to compute on");
-    params = compute_own(&s->compute, err);
-    if (!params)
+    if (vec_need(&s->params, s->network.order.tensors->n_floats, err) != 0)
         return -1;
-    graph_init_params(s->compute.job.graph, s->compute.job.seed, params);
+    graph_init_params(s->network.job.graph, s->network.job.seed, s->params);
+    s->state.params = s->params;
     if (step(s, 0, &first, err) != 0) /* warms up */
         return -1;
     start = clock_now_ns();

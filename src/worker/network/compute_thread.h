@@ -3,11 +3,11 @@
  * answer the coordinator.  It sets up the network, then executes one order
  * after another.  All functions are called on the loop; the state of the
  * computation belongs to the thread while it is busy. */
-#ifndef EBSP_WORKER_COMPUTE_THREAD_H
-#define EBSP_WORKER_COMPUTE_THREAD_H
+#ifndef EBSP_WORKER_NETWORK_COMPUTE_THREAD_H
+#define EBSP_WORKER_NETWORK_COMPUTE_THREAD_H
 
 #include "io/loop.h"
-#include "step/compute.h"
+#include "step/network.h"
 
 #include <stdbool.h>
 
@@ -17,8 +17,10 @@ struct compute_thread;
 
 /* Called on the loop. */
 struct compute_thread_handlers {
-    void (*on_done)(void *ctx);  /* set-up or order is done, or has failed */
-    void (*on_final)(void *ctx); /* see compute_thread_get_final */
+    void (*on_done)(void *ctx); /* set-up or order is done, or has failed */
+    /* The last n floats of the contribution v are final, while the others are
+     * still being computed. */
+    void (*on_final)(void *ctx, const float *v, size_t n);
 };
 
 /* Starts the set-up.  Borrows the join.  blob: file with the data set, copied,
@@ -30,27 +32,24 @@ compute_thread_new(uv_loop_t *loop, const struct join *j, const char *blob,
 bool compute_thread_is_busy(const struct compute_thread *t);
 /* Returns the failure, or ERR_OK; only while it is not busy. */
 const struct err *compute_thread_get_error(const struct compute_thread *t);
-/* Only after the set-up, and while it is not busy. */
-struct compute *compute_thread_get_compute(struct compute_thread *t);
-/* Executes an order on the parameters of `compute`, of which the first `have`
- * floats have arrived.  Takes ownership of o->step. */
-void compute_thread_order(struct compute_thread *t, const struct msg_order *o,
-                          size_t have);
+/* Returns the network, which has the result of the last order.  Only use it
+ * after the set-up, and while the thread is not busy. */
+const struct network *
+compute_thread_get_network(const struct compute_thread *t);
+/* Executes an order on state->params, of which the first `have` floats have
+ * arrived.  Borrows the state while it is busy, and takes ownership of
+ * o->step. */
+void compute_thread_order(struct compute_thread *t, struct step_state *state,
+                          const struct msg_order *o, size_t have);
 /* More parameters have arrived: `have` floats in all. */
 void compute_thread_feed(struct compute_thread *t, size_t have);
 /* The other parameters will not come.  An order that waits for them ends
  * without a result, which is no failure. */
 void compute_thread_end_feed(struct compute_thread *t);
-/* Returns how many floats at the end of the contribution *v are final while it
- * is being computed. */
-size_t compute_thread_get_final(struct compute_thread *t, const float **v);
 /* Changes the emulation, also of an order that is being computed.  slow: a
  * SPEED (speed/speed.h), or NULL. */
 int compute_thread_emulate(struct compute_thread *t, const char *slow,
                            double pace_ms, struct err *err);
-/* Returns the result of the last order; *push is valid until the next one. */
-const struct msg_push *compute_thread_get_result(const struct compute_thread *t,
-                                                 const float **push);
 /* Stops the thread; no handler is called afterwards.  Returns false when it
  * still computes after half a second, as a step of a large network may: then
  * everything stays in use until the process ends.  After true it frees itself

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "worker/dataset_fetch.h"
+#include "worker/network/dataset_fetch.h"
 
 #include "base/err.h"
 #include "base/fs.h"

@@ -11,8 +11,8 @@
  * Where the file system has no locks each worker receives the data set, as
  * HASH.part-XXXXXX, and the last one to finish replaces the files of the
  * others. */
-#ifndef EBSP_WORKER_DATASET_FETCH_H
-#define EBSP_WORKER_DATASET_FETCH_H
+#ifndef EBSP_WORKER_NETWORK_DATASET_FETCH_H
+#define EBSP_WORKER_NETWORK_DATASET_FETCH_H
 
 #include "io/loop.h"
 #include "wire/msg.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "worker/compute_thread.h"
+#include "worker/network/compute_thread.h"
 
 #include "base/clock.h"
 #include "base/err.h"
@@ -34,25 +34,31 @@ struct compute_thread {
 
     /* The rest belongs to the thread while it is busy. */
     struct err err;
-    struct compute compute;
+    struct network network;
+    struct step_state *state;
     struct msg_order order;
-    struct msg_push stats;
-    const float *push;
     uint64_t n_limited; /* steps of orders with a time limit, so far */
 };
 
 /* ---- the thread ---------------------------------------------------------- */
 
-/* Only a size that the policy chose changes the pace: the last mini-batch of an
- * epoch, which may be shorter, takes the full time. */
+/* Returns the time of a step as a share of that of an ordinary one.  A subnet
+ * or a size that the policy chose changes it; the last mini-batch of an epoch,
+ * which may be shorter, takes the full time. */
 static double
 get_size(const struct compute_thread *t)
 {
-    return t->order.flags & MSG_ORDER_SIZED
-               ? speed_size_factor(t->compute.job.emulation.fixed,
-                                   (double)t->stats.samples / t->stats.n_steps,
-                                   t->compute.job.batch)
-               : 1;
+    const struct network *n = &t->network;
+    const struct msg_push *done = &n->order.result;
+    double size = 1;
+
+    if (t->order.flags & MSG_ORDER_SIZED)
+        size = speed_size_factor(n->job.emulation.fixed,
+                                 (double)done->samples / done->n_steps,
+                                 n->job.batch);
+    if (t->order.terms.width > 0)
+        size *= graph_get_flop(n->subnet.graph) / graph_get_flop(n->job.graph);
+    return size;
 }
 
 /* Sleeps for as long as a slower machine would still compute.  Returns early
@@ -62,38 +68,35 @@ get_size(const struct compute_thread *t)
 static int64_t
 emulate(struct compute_thread *t, struct emulator_order o)
 {
-    const struct compute *c = &t->compute;
+    struct step_order *s = &t->network.order;
     int64_t now, end, until;
     double factor = 1;
 
     o.size = get_size(t);
-    if (c->is_narrow)
-        o.size *=
-            graph_get_flop(c->subnet.graph) / graph_get_flop(c->job.graph);
     o.computed_ns = clock_now_ns();
     uv_mutex_lock(&t->lock);
     for (;;) {
         end = emulator_get_end(&t->emulator, &o, &factor);
         until =
-            c->deadline_ns > 0 && c->deadline_ns < end ? c->deadline_ns : end;
+            s->deadline_ns > 0 && s->deadline_ns < end ? s->deadline_ns : end;
         now = clock_now_ns();
         if (t->stage == STAGE_STOP || now >= until)
             break;
         uv_cond_timedwait(&t->turn, &t->lock, (uint64_t)(until - now));
     }
     uv_mutex_unlock(&t->lock);
-    t->stats.times.compute_ns += now - o.computed_ns;
-    t->stats.factor = emulator_round(factor);
+    s->result.times.compute_ns += now - o.computed_ns;
+    s->result.factor = emulator_round(factor);
     return end > o.computed_ns ? end : 0;
 }
 
-/* Under a time limit each step is emulated like an order of its own.  Of a
- * partial gradient only that counts which the slower machine would have. */
+/* Under a time limit each step is emulated like an order of its own.  A partial
+ * gradient keeps only what the slower machine would have computed in time. */
 static void
 emulate_step(void *ctx, int64_t start_ns, int64_t compute_ns)
 {
     struct compute_thread *t = ctx;
-    struct compute *c = &t->compute;
+    struct step_order *s = &t->network.order;
     int64_t end =
         emulate(t, (struct emulator_order){.iteration = ++t->n_limited,
                                            .n_steps = 1,
@@ -101,13 +104,13 @@ emulate_step(void *ctx, int64_t start_ns, int64_t compute_ns)
                                            .compute_ns = compute_ns});
     size_t missing;
 
-    if (c->deadline_ns == 0 || end <= c->deadline_ns)
+    if (s->deadline_ns == 0 || end <= s->deadline_ns)
         return;
     missing =
-        parts_count_missing(c->job.graph, (double)(c->deadline_ns - start_ns) /
-                                              (double)(end - start_ns));
-    if (missing > c->missing)
-        c->missing = missing;
+        parts_count_missing(s->job->graph, (double)(s->deadline_ns - start_ns) /
+                                               (double)(end - start_ns));
+    if (missing > s->missing)
+        s->missing = missing;
 }
 
 /* Waits for the first `end` floats of the parameters. */
@@ -133,7 +136,7 @@ publish(void *ctx, const float *v, size_t n)
     struct compute_thread *t = ctx;
     bool enough;
 
-    if (compute_is_shared(&t->compute) || t->compute.t->n_floats <= PIECE_MAX)
+    if (t->join->shared || t->network.order.tensors->n_floats <= PIECE_MAX)
         return;
     uv_mutex_lock(&t->lock);
     enough = n >= t->final + PIECE_MIN;
@@ -149,18 +152,18 @@ publish(void *ctx, const float *v, size_t n)
 static void
 execute(struct compute_thread *t)
 {
-    const struct compute_flow flow = {
+    const struct network_flow flow = {
         .need = await, .final = publish, .stepped = emulate_step, .ctx = t};
+    const struct work_times *times = &t->network.order.result.times;
     int64_t start = clock_now_ns();
 
-    if (compute_order(&t->compute, &t->order, &flow, &t->stats, &t->push,
-                      &t->err) == 0 &&
+    if (network_run_live(&t->network, t->state, &t->order, &flow, &t->err) ==
+            0 &&
         t->order.n_steps > 0 && t->order.terms.limit_ns == 0)
         emulate(t, (struct emulator_order){.iteration = t->order.iteration,
                                            .n_steps = t->order.n_steps,
                                            .start_ns = start,
-                                           .compute_ns =
-                                               t->stats.times.compute_ns});
+                                           .compute_ns = times->compute_ns});
 }
 
 static void
@@ -195,7 +198,7 @@ compute_loop(void *arg)
 {
     struct compute_thread *t = arg;
     const struct join *j = t->join;
-    struct compute_setup setup = {.job = j->job,
+    struct network_setup setup = {.job = j->job,
                                   .job_dir = j->job_dir,
                                   .data_dir = j->data_dir,
                                   .blob = t->blob,
@@ -205,7 +208,7 @@ compute_loop(void *arg)
                                   .echo = j->echo};
 
     linger(t);
-    (void)compute_init(&t->compute, &setup, &t->err);
+    (void)network_init(&t->network, &setup, &t->err);
     finish(t);
     for (;;) {
         bool stop;
@@ -230,16 +233,20 @@ on_done(uv_async_t *a)
 {
     struct compute_thread *t = a->data;
     enum stage stage;
+    const float *filled;
+    size_t final;
 
     uv_mutex_lock(&t->lock);
     stage = t->stage;
+    filled = t->filled;
+    final = t->final;
     if (stage == STAGE_DONE)
         t->stage = STAGE_IDLE;
     if (stage == STAGE_DONE && t->gave_up)
         t->err = (struct err)ERR_INIT;
     uv_mutex_unlock(&t->lock);
-    if (stage == STAGE_BUSY)
-        t->h->on_final(t->ctx);
+    if (stage == STAGE_BUSY && final > 0)
+        t->h->on_final(t->ctx, filled, final);
     if (stage != STAGE_DONE)
         return;
     t->busy = false;
@@ -253,7 +260,7 @@ on_closed(uv_handle_t *handle)
 
     emulator_release(&t->emulator);
     msg_order_release(&t->order);
-    compute_release(&t->compute);
+    network_release(&t->network);
     uv_cond_destroy(&t->turn);
     uv_mutex_destroy(&t->lock);
     mem_free(t->blob);
@@ -308,17 +315,18 @@ compute_thread_get_error(const struct compute_thread *t)
     return &t->err;
 }
 
-struct compute *
-compute_thread_get_compute(struct compute_thread *t)
+const struct network *
+compute_thread_get_network(const struct compute_thread *t)
 {
-    return &t->compute;
+    return &t->network;
 }
 
 void
-compute_thread_order(struct compute_thread *t, const struct msg_order *o,
-                     size_t have)
+compute_thread_order(struct compute_thread *t, struct step_state *state,
+                     const struct msg_order *o, size_t have)
 {
     msg_order_release(&t->order);
+    t->state = state;
     t->order = *o;
     t->busy = true;
     uv_mutex_lock(&t->lock);
@@ -359,25 +367,6 @@ compute_thread_end_feed(struct compute_thread *t)
     t->starved = true;
     uv_cond_signal(&t->turn);
     uv_mutex_unlock(&t->lock);
-}
-
-size_t
-compute_thread_get_final(struct compute_thread *t, const float **v)
-{
-    size_t n;
-
-    uv_mutex_lock(&t->lock);
-    n = t->final;
-    *v = t->filled;
-    uv_mutex_unlock(&t->lock);
-    return n;
-}
-
-const struct msg_push *
-compute_thread_get_result(const struct compute_thread *t, const float **push)
-{
-    *push = t->push;
-    return &t->stats;
 }
 
 bool

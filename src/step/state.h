@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What one worker owns from one order to the next.  A worker process has one
+ * such state; a simulation or a replay has one for each of its workers. */
+#ifndef EBSP_STEP_STATE_H
+#define EBSP_STEP_STATE_H
+
+#include "step/compressor.h"
+#include "step/model.h"
+#include "step/replica.h"
+
+/* An all-zero struct is the state of a new worker. */
+struct step_state {
+    /* The parameters of the next order, borrowed.  A pull points this at the
+     * pulled vector; local steps point it at the model that they move. */
+    const float *params;
+    float *push;       /* the contribution; NULL until it is needed */
+    bool is_push_lent; /* `push` is shared memory, which its owner releases */
+    struct worker_model model;
+    /* Under a decentralized policy this takes the place of `model`.  The owner
+     * of the state calls replica_init, and replica_begin before each order. */
+    struct replica replica;
+    struct residual residual;
+};
+
+void step_state_release(struct step_state *s);
+/* Makes the worker write its contributions into the caller's memory. */
+void step_state_lend_push(struct step_state *s, void *memory);
+/* Returns whether the next order has parameters to compute on. */
+bool step_state_has_params(const struct step_state *s);
+/* Drops what earlier orders have left behind: the momentum of local steps and
+ * the residual of compression.  This is due when an order is repeated, and when
+ * a worker reconnects, because the coordinator treats it as a new one. */
+void step_state_reset(struct step_state *s);
+
+#endif

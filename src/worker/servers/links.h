@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A worker's links to the parameter servers.  Each server has a range of the
+ * vector: it sends these parameters and receives this part of the contribution.
+ *   links.c     the placement's table, and the connections
+ *   transfer.c  the pulls and pushes over them */
+#ifndef EBSP_WORKER_SERVERS_LINKS_H
+#define EBSP_WORKER_SERVERS_LINKS_H
+
+#include "io/deliver.h"
+#include "wire/msg_servers.h"
+#include "worker/worker_impl.h"
+
+/* The link to one parameter server. */
+struct server_link {
+    struct worker *w;
+    struct msg_server server;
+    struct conn *conn;      /* NULL: not connected */
+    bool connecting, stale; /* stale: to a previous server */
+    uint64_t open;          /* iteration that the server has opened; 0: none */
+    struct pieces coming;   /* the server's parameters */
+    struct delivery *leaving;
+    bool given;      /* all of its contribution is queued */
+    int64_t busy_ns; /* how long some of its contribution was being sent */
+};
+
+struct server_links {
+    uint32_t n;
+    bool tls;
+    bool ordered;   /* an order has come, and no server has repeated it */
+    const float *v; /* the contribution */
+    size_t final;   /* floats at the end of `v` that can be sent */
+    bool complete;  /* all of `v` can be sent */
+    bool accounted; /* all of `v` is sent and accounted for */
+    struct server_link link[];
+};
+
+/* Returns NULL until SERVERS has come. */
+static inline struct server_links *
+server_links_of(const struct worker *w)
+{
+    return w->placement_state;
+}
+
+/* transfer.c: the frames of a server.  ctx is its link. */
+int server_link_on_body(void *ctx, struct conn *c, const struct frame_head *h,
+                        const void *body, void **bulk, struct err *err);
+int server_link_on_open(struct server_link *p, const void *body, size_t n,
+                        struct err *err);
+int server_link_on_piece(struct server_link *p, const struct frame_head *h,
+                         const void *body, struct err *err);
+
+/* transfer.c: entries of struct placement. */
+int server_links_pull(struct worker *w, const struct msg_order *o, size_t *have,
+                      struct err *err);
+void server_links_push_early(struct worker *w, const float *v, size_t n);
+void server_links_push(struct worker *w);
+int64_t server_links_get_sending_ns(const struct worker *w, int64_t now_ns);
+
+#endif
