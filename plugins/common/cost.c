@@ -45,7 +45,7 @@ struct level {
 static struct level
 get_level(const struct cost *c, uint64_t skip, uint64_t n, double start)
 {
-    double v[COST_MEMORY];
+    double v[COST_MEMORY] = {0};
     struct level l;
 
     l.n = n < COST_MEMORY ? n : COST_MEMORY;

@@ -60,6 +60,7 @@ block_at(uint32_t first, uint32_t n, uint32_t b)
 {
     uint32_t rest = n - first, part = 1;
 
+    /* NOLINTNEXTLINE(*DivideZero): b is at least 2. */
     while (rest / part >= b)
         part *= b;
     return (struct block){first, rest - rest % part, part};

@@ -89,6 +89,7 @@ is_grouped(const char *text, size_t n, char mark)
 {
     size_t first = 0, at;
 
+    /* NOLINTNEXTLINE(*UndefinedBinary*): text has n characters. */
     while (first < n && text[first] != mark)
         first++;
     if (first < 1 || first > 3 || *text == '0')

@@ -79,7 +79,7 @@ int hold_out_read(const struct jcur *data, double *share, struct err *err);
 /* The hash of a filled data set.  Reads all of it. */
 uint64_t data_fingerprint(const struct dataset *d);
 /* Fast; not safe against deliberate collisions. */
-uint64_t data_hash_bytes(uint64_t h, const void *bytes, size_t n);
+uint64_t data_hash_bytes(uint64_t h, const void *data, size_t n);
 
 static inline size_t
 data_min(size_t a, size_t b)

@@ -63,7 +63,7 @@ row_code_sample(const struct row_code *c, const struct table_cell *row,
             int word = words_find(&column->words, cell->s, cell->n);
 
             for (size_t k = 0; k < column->words.n; k++)
-                *x++ = (int)k == word;
+                *x++ = (int)k == word ? 1.0f : 0.0f;
             continue;
         }
         if (value_read(cell, column->type, c->decimal, &v))

@@ -16,7 +16,7 @@ struct memory_bound {
 
 /* Measures the fastest of `rounds` rounds, with n_workers vectors of n_floats
  * each. */
-int memory_bound_measure(struct memory_bound *b, size_t n_floats,
+int memory_bound_measure(struct memory_bound *to, size_t n_floats,
                          unsigned n_workers, unsigned rounds, struct err *err);
 
 #endif

@@ -11,9 +11,9 @@
 
 static const struct format {
     const char *name;
-    int at; /* where its mark begins */
+    size_t at; /* where its mark begins */
     const char *mark;
-    int n;
+    size_t n;
     image_decoder *decode; /* NULL: only its name is known */
 } formats[] = {
     {"JPEG", 0, "\xff\xd8\xff", 3, image_decode_jpeg},
@@ -37,7 +37,7 @@ static bool
 is_text(const uint8_t *bytes, size_t n)
 {
     for (size_t i = 0; i < n && i < 512; i++)
-        if (bytes[i] < ' ' && !memchr("\t\n\r", bytes[i], 3))
+        if (bytes[i] < ' ' && !(bytes[i] && strchr("\t\n\r", bytes[i])))
             return false;
     return true;
 }
@@ -49,8 +49,7 @@ find_format(const uint8_t *head, size_t n)
     for (size_t i = 0; i < ARRAY_LEN(formats); i++) {
         const struct format *f = &formats[i];
 
-        if (n >= (size_t)(f->at + f->n) &&
-            memcmp(head + f->at, f->mark, (size_t)f->n) == 0)
+        if (n >= f->at + f->n && memcmp(head + f->at, f->mark, f->n) == 0)
             return is_text(head, n) ? NULL : f;
     }
     return NULL;

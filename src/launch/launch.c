@@ -293,6 +293,7 @@ was_refused(struct process *p, int64_t status, int signal)
     if (p->state != STARTING || !is_remote(p) || is_step(p) || signal != 0 ||
         p->refused.code != ERR_OK || !ssh_was_refused(p->child, (int)status))
         return false;
+    /* NOLINTNEXTLINE(*NullDereference): ssh starts only with a path. */
     if (g->limit >= g->n_starting)
         g->limit = g->n_starting > 1 ? g->n_starting - 1 : 1;
     return p->n_refusals < MAX_REFUSALS;

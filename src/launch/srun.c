@@ -131,8 +131,6 @@ srun_argv(const struct srun *s, const char *node, const char *const *words,
 
 /* ---- the environment ----------------------------------------------------- */
 
-extern char **environ;
-
 /* Variables that srun needs to find the cluster and the job. */
 static bool
 is_kept(const char *name, size_t n)

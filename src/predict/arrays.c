@@ -34,6 +34,7 @@ read_part(struct array *a, void *const *to, size_t n, struct err *err)
 {
     struct npy_header part = a->h;
 
+    /* NOLINTNEXTLINE(*DivideZero): an array without samples is not read. */
     part.n_items = a->h.n_items / a->n * n;
     part.dim[0] = (int64_t)n;
     return npy_samples_read(a->in, &part, a->layout, to, err);

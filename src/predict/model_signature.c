@@ -59,7 +59,7 @@ take_pictures(struct model_signature *m)
 
     for (int channels = 1; m->shape.n_dims == 1 && channels <= 3;
          channels += 2) {
-        int64_t side = llround(sqrt((double)(n / channels)));
+        int64_t side = llround(sqrt((double)n / channels));
 
         if (channels * side * side == n)
             m->photo = (struct image_size){

@@ -27,6 +27,7 @@ void
 samples_drop(struct samples *s, size_t first)
 {
     for (size_t i = first; i < s->n; i++) {
+        /* NOLINTNEXTLINE(*NullDereference): n is 0 where v is NULL. */
         mem_free(s->v[i].file);
         mem_free(s->v[i].why);
     }

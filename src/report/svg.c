@@ -119,6 +119,7 @@ colour_of(const struct word *v)
         return -1;
     memcpy(text, v->s, v->n);
     text[v->n] = '\0';
+    /* NOLINTNEXTLINE(cert-err34-c): the range is checked here. */
     if (sscanf(text, "rgb(%d,%d,%d)", &r, &g, &b) != 3 || r || g || b < 0 ||
         b >= SVG_MAX_COLOURS)
         return -1;

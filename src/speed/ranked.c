@@ -213,7 +213,7 @@ ranked_join(const char *old, const char *spec, char **text,
         r = buf_ok(&b, err);
     }
     if (r == 0) {
-        for (uint32_t i = 0; i <= n; i++)
+        for (uint32_t i = 0; l.v && i <= n; i++)
             x->at[i] = x->at[i] ? l.v[x->at[i] - 1].at : 0;
         *text = buf_take(&b, NULL);
         *index = x;
@@ -243,7 +243,8 @@ ranked_find(const struct ranked_index *x, const char *text, uint32_t rank,
     if (at == 0)
         return NULL;
     text += at - 1;
-    (void)ranked_next(&text, &r, NULL);
+    if (ranked_next(&text, &r, err) != 1)
+        return NULL;
     what = mem_alloc(r.len + 1, 1);
     if (what)
         memcpy(what, r.what, r.len);

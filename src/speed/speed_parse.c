@@ -297,7 +297,7 @@ speeds_parse_one(struct speeds *s, uint32_t worker, const char *speed,
 static void
 put_steps(struct buf *to, const double *v, size_t n)
 {
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; v && i < n; i++)
         buf_addf(to, "%s%.9g", i ? "," : "steps(", v[i]);
     buf_adds(to, ")");
 }

@@ -66,7 +66,7 @@ have() { command -v "$1" >/dev/null; }
 
 # The flags that every source file needs, for tools that look at it alone.
 lint_cflags() {
-    echo '-D_GNU_SOURCE -DEBSP_POLICY_DIR=""'
+    echo -D_GNU_SOURCE -DEBSP_{BIN,INCLUDE,JOB,POLICY,SCENARIO}_DIR='""'
     echo "-Isrc -Iinclude -Iplugins -Itests/unit"
     [ ! -e "${EBSP_BUILDDIR:-}/config.h" ] ||
         echo "-DHAVE_CONFIG_H -I$EBSP_BUILDDIR"

@@ -27,8 +27,6 @@
 #define MAX_ROUNDS  10000
 #define WARM_UP     3 /* rounds not counted, in which pages are mapped */
 
-extern char **environ;
-
 struct options {
     uint64_t params, workers, rounds;
     const char *transport;

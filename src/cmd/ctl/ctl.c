@@ -350,6 +350,7 @@ check_emulation(struct ctl *c, const struct verb *v, struct err *err)
                                                     : EMULATE_NET;
     struct err why = ERR_INIT;
 
+    /* NOLINTNEXTLINE(*NullDereference): these requests have an argument. */
     if (*c->arg && emulation_set(&c->emulation, key, c->arg, "", &why) == 0)
         return 0;
     /* `why` already says what is expected. */

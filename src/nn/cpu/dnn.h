@@ -156,7 +156,7 @@ struct dnn_desc {
 /* The implementation that oneDNN ranks first among those with right results;
  * NULL with an error if there is none.  `forward`: the descriptor of the
  * forward pass, for backward passes. */
-struct dnn_desc *dnn_describe(struct dnn *d, const struct dnn_operation *o,
+struct dnn_desc *dnn_describe(struct dnn *d, const struct dnn_operation *asked,
                               enum dnn_pass pass,
                               const struct dnn_desc *forward, struct err *err);
 /* Copies DNN_SRC to DNN_DST. */

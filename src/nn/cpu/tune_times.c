@@ -57,7 +57,8 @@ static bool
 is_like(const struct layer *a, const struct layer *b)
 {
     return a->type == b->type && !memcmp(a->opt, b->opt, a->type->opt_size) &&
-           !memcmp(&a->out, &b->out, sizeof a->out);
+           a->out.n_dims == b->out.n_dims &&
+           !memcmp(a->out.dim, b->out.dim, sizeof a->out.dim);
 }
 
 bool

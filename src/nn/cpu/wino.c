@@ -269,8 +269,8 @@ struct filter_job {
  * A panel has (input channels, columns), where columns are the outputs of up to
  * two groups. */
 #define PANEL_PLACE(w, c, g)                                                   \
-    ((g) / 2 * 2 * w->lanes * (w)->in.channels +                               \
-     (c)*panel_columns(&(w)->out, (g) / 2) + (g) % 2 * w->lanes)
+    ((g) / 2 * 2 * (w)->lanes * (w)->in.channels +                             \
+     (c)*panel_columns(&(w)->out, (g) / 2) + (g) % 2 * (w)->lanes)
 
 static void
 filter_groups(void *ctx, size_t begin, size_t end)

@@ -51,8 +51,8 @@ static void
 destroy(struct dataset_fetch *f)
 {
     close_fd(&f->part_fd);
-    close_fd(&f->lock_fd); /* releases the lock */
-    if (f->is_own)         /* a complete file has been renamed */
+    close_fd(&f->lock_fd);    /* releases the lock */
+    if (f->is_own && f->part) /* a complete file has been renamed */
         (void)unlink(f->part);
     mem_free(f->dir);
     mem_free(f->path);
