@@ -21,17 +21,11 @@ verdict "the licence line comes first" "$(awk '
 verdict "no trailing white space" \
     "$(matches -nH '[[:space:]]$' "${text[@]}")"
 
-verdict "every file ends with a newline" "$(
-    for file in "${text[@]}"; do
-        [ ! -s "$file" ] || [ -z "$(tail -c 1 "$file")" ] ||
-            printf '%s: no newline at the end\n' "$file"
-    done)"
+verdict "every file ends with a newline" "$(perl -0777 -ne '
+    print "$ARGV: no newline at the end\n" if /[^\n]\z/' -- "${text[@]}")"
 
-verdict "no file above 800 lines" "$(
-    for file in "${code[@]}"; do
-        lines=$(wc -l <"$file")
-        ((lines <= 800)) || printf '%s: %d lines\n' "$file" "$lines"
-    done)"
+verdict "no file above 800 lines" "$(wc -l -- "${code[@]}" |
+    awk '$1 > 800 && $2 != "total" { print $2 ": " $1 " lines" }')"
 
 verdict "no folder of src has more than 50 files directly in it" "$(
     files 'src/*' | sed 's|/[^/]*$||' | sort | uniq -c |
