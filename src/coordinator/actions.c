@@ -1,20 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the coordinator does with the actions of a policy. */
-#include "base/buf.h"
 #include "base/clock.h"
-#include "base/mem.h"
 #include "base/str.h"
 #include "coordinator/coordinator_impl.h"
-#include "rundir/event.h"
 
 #include <ebsp/policy.h>
 
 #include <stdio.h>
 #include <string.h>
-
-#define MAX_REST ((size_t)WIRE_MAX_STEPS * 64) /* bytes of JSON */
-
-_Static_assert(WIRE_MAX_STEPS <= EVENT_MAX_STEPS, "readers refuse the event");
 
 void
 coordinator_add_event(const struct worker_slot *w, double weight)
@@ -37,7 +30,7 @@ coordinator_commit_event(struct coordinator *co, double weight, double lr,
     events_begin(co->c.events, co->clock.now_ns, "commit");
     events_uint(co->c.events, "version", store_get_version(co->ledger.store));
     events_num(co->c.events, "weight", weight);
-    events_num(co->c.events, "lr", coordinator_show_rate(co, lr));
+    events_num(co->c.events, "lr", co->engine->show_rate(co, lr));
     events_uint(co->c.events, "pushes", pushes);
     events_uint(co->c.events, "samples", samples);
     if (is_covered)
@@ -86,25 +79,11 @@ driver_drop(void *ctx, uint32_t worker, struct err *err)
     return ledger_give_back(&co->ledger, &w->order, err);
 }
 
-/* The mini-batches of an order after the first one, as JSON. */
-static void
-add_rest(struct buf *b, const struct order *order)
-{
-    for (uint32_t i = 1; i < order->n; i++) {
-        const struct data_cursor *c = &order->cursor[i];
-
-        buf_addf(b, "%s[%u,%llu,%u,%u]", i > 1 ? "," : "[", c->epoch,
-                 (unsigned long long)c->first, c->count, c->shard);
-    }
-    buf_adds(b, "]");
-}
-
 static void
 release_event(struct coordinator *co, const struct worker_slot *w,
               const struct policy_host_release *how)
 {
     struct events *e = co->c.events;
-    struct buf rest = BUF_INIT(MAX_REST);
     char part[96];
 
     events_begin(e, co->clock.now_ns, "release");
@@ -133,20 +112,8 @@ release_event(struct coordinator *co, const struct worker_slot *w,
         events_uint(e, "batch", how->batch);
         events_uint(e, "of", co->c.job->batch);
     }
-    if (w->order.n > 0) { /* those of a program stand in its push */
-        events_uint(e, "epoch", w->order.cursor[0].epoch);
-        events_uint(e, "first", w->order.cursor[0].first);
-        events_uint(e, "count", w->order.cursor[0].count);
-        if (w->order.cursor[0].shard)
-            events_uint(e, "shard", w->order.cursor[0].shard);
-    }
-    events_uint(e, "steps", w->order.n > 0 ? w->order.n : w->program.steps);
-    if (w->order.n > 1) {
-        add_rest(&rest, &w->order);
-        events_json(e, "rest", rest.bad ? "null" : rest.data);
-    }
+    co->engine->describe_order(w, e);
     events_end(e);
-    buf_release(&rest);
 }
 
 static int

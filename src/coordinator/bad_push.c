@@ -45,7 +45,7 @@ static void
 fail_diverged(struct coordinator *co, const struct worker_slot *w)
 {
     const struct msg_push *m;
-    double lr = coordinator_show_rate(
+    double lr = co->engine->show_rate(
         co, ledger_rate(&co->ledger, assign_get_done(co->ledger.assign), 1));
     char now[48] = "";
     bool loss;
@@ -67,34 +67,21 @@ fail_diverged(struct coordinator *co, const struct worker_slot *w)
                       ledger_epochs(&co->ledger), now);
 }
 
-/* The worker is at fault: it repeats its order or is removed. */
+/* The worker is at fault: its work is done again, or it is removed. */
 static void
 retry_or_remove(struct coordinator *co, struct worker_slot *w)
 {
-    struct err err = ERR_INIT;
-
     w->trust.parked = false;
     if (w->trust.bad_pushes > coordinator_faults(co)->max_bad_pushes) {
         err_set(&co->first_loss, ERR_WORKERS,
                 "worker %u (%s): too many bad pushes", w->rank, w->host);
         coordinator_worker_dismiss(co, w, "too many bad pushes");
-        return;
-    }
-    if (coordinator_has_programs(co)) {
-        program_pass_on(w);
-        return;
-    }
-    if (w->order.has_replica) { /* it comes back, and gets a sound model */
+    } else if (w->order
+                   .has_replica) { /* it comes back, and gets a sound model */
         coordinator_worker_cut(co, w, "its push was rejected");
-        return;
+    } else {
+        co->engine->retry(w);
     }
-    events_begin(co->c.events, co->clock.now_ns, "retry");
-    events_uint(co->c.events, "rank", w->rank);
-    events_uint(co->c.events, "iteration", w->order.iteration);
-    events_uint(co->c.events, "version", store_get_version(co->ledger.store));
-    events_end(co->c.events);
-    if (slot_repeat(w, &err) != 0)
-        coordinator_fail(co, &err);
 }
 
 /* The norms of all workers have grown, so the training is like this: accepts
@@ -109,7 +96,7 @@ accept_all(struct coordinator *co, struct worker_slot *w)
         if ((v == w || v->trust.parked) && co->phase == COORDINATOR_TRAINING) {
             v->trust.parked = v->trust.bad = false;
             if (!mixing_defer(v, NEWS_PUSH))
-                coordinator_accept(co, v);
+                push_accept(v);
         }
     }
 }
@@ -165,7 +152,7 @@ coordinator_judge(struct coordinator *co, struct worker_slot *w)
                  "worker %u (%s): push %llu rejected: loss %g, norm %g",
                  w->rank, w->host, (unsigned long long)m->iteration, m->loss,
                  m->norm);
-    if (!coordinator_has_programs(co) || !program_blame_data(w))
+    if (!ASK_OPTIONAL(co->engine->blame_data, w))
         decide(co, w);
     return false;
 }

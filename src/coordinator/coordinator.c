@@ -5,13 +5,10 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "coordinator/coordinator_impl.h"
-#include "coordinator/dataset_sender.h"
 #include "job/policy_fit.h"
-#include "rundir/rundir.h"
 
 #include <math.h>
 #include <string.h>
-#include <unistd.h>
 
 /* Published vectors besides one for each worker: the newest one and those being
  * evaluated or saved. */
@@ -146,20 +143,18 @@ coordinator_log_refused(struct coordinator *co, int64_t now)
     co->refused.logged_ns = now;
 }
 
-/* Parameters, cursors and sums: from the start or from a checkpoint. */
-static int
-load_state(struct coordinator *co, bool share, struct err *err)
+int
+coordinator_load(struct coordinator *co, bool share, int reserved_fd,
+                 struct err *err)
 {
     const struct job *job = co->c.job;
-    int reserved = co->program.reserved_fd;
     struct store_options store = {
         .n_slots = share ? co->n_slots + SPARE_SLOTS : 0,
-        .reserved = reserved >= 0 ? &reserved : NULL,
+        .reserved = reserved_fd >= 0 ? &reserved_fd : NULL,
         .threads = store_choose_threads(co->t->n_floats),
         .is_remote = co->c.servers > 0,
     };
 
-    co->program.reserved_fd = -1;
     if (ledger_init(&co->ledger, job, co->c.data, &store, err) != 0)
         return -1;
     if (share && store_get_fd(co->ledger.store) < 0) {
@@ -168,8 +163,6 @@ load_state(struct coordinator *co, bool share, struct err *err)
                  "no shared memory for the parameters, see \"ulimit -f\"; "
                  "workers here use connections");
     }
-    if (co->c.data)
-        co->before.data_hash = dataset_get_split_hash(co->c.data);
     if (!co->c.resume)
         return ledger_init_from(&co->ledger, err);
     if (checkpoint_load(co->c.resume, job, co->ledger.store, co->ledger.assign,
@@ -179,54 +172,12 @@ load_state(struct coordinator *co, bool share, struct err *err)
     co->ledger.samples = co->before.samples;
     co->ledger.steps = co->before.steps;
     co->samples_before = ledger_get_samples(&co->ledger);
-    co->program.has_values = true;
-    /* A run that was interrupted after its last update still has to write its
-     * end. */
-    if (!job_is_program(job) && ledger_is_done(&co->ledger) &&
-        rundir_has_ended(co->c.run))
-        return err_set(err, ERR_USAGE,
-                       "resume: all %u epochs are done; ask for more with "
-                       "--epochs",
-                       job->epochs);
+    co->has_params = true;
     return 0;
 }
 
-/* A job with validation samples or early stopping keeps its best model. */
-static int
-keep_best(struct coordinator *co, struct err *err)
-{
-    const struct stopping *s = &co->c.job->stopping;
-    const struct dataset *d = co->c.data;
-
-    if (d->validation.n == 0 && s->patience == 0)
-        return best_remove(co->c.run, err);
-    co->kept.best =
-        best_new(checkpoint_writer_get_place(co->writer), s, d->n_classes > 0,
-                 co->c.resume ? &co->before.patience : NULL, err);
-    if (!co->kept.best)
-        return -1;
-    co->kept.score = best_get_score(co->kept.best);
-    co->kept.patience = best_get_patience(co->kept.best);
-    return 0;
-}
-
-/* What needs the data set: sending it, and evaluations. */
-static int
-open_data(struct coordinator *co, struct err *err)
-{
-    const struct coordinator_config *c = &co->c;
-
-    co->dataset_sender = dataset_sender_new(c->data, err);
-    if (!co->dataset_sender || keep_best(co, err) != 0)
-        return -1;
-    co->eval_thread = eval_thread_new(
-        co->loop, c->job->graph, c->data, c->augment, (int)c->job->threads,
-        co->kept.best, coordinator_on_evaluated, co, err);
-    return co->eval_thread ? 0 : -1;
-}
-
-static int
-open_writer(struct coordinator *co, struct err *err)
+int
+coordinator_open_writer(struct coordinator *co, struct err *err)
 {
     const struct coordinator_config *c = &co->c;
     struct checkpoint_writer *writer = checkpoint_writer_new(
@@ -238,32 +189,6 @@ open_writer(struct coordinator *co, struct err *err)
     checkpoint_writer_close(co->writer);
     co->writer = writer;
     return 0;
-}
-
-/* Until here the ledger has had no tensors, or those of a checkpoint: enough
- * for a status, and for the summary of a run that ends early. */
-int
-coordinator_take_model(struct coordinator *co, const struct jcur *model,
-                       struct err *err)
-{
-    struct program_model *now = &co->c.job->program.model, before = *now;
-    struct ledger old = co->ledger;
-
-    *now = (struct program_model){0};
-    co->ledger = (struct ledger){0};
-    if (program_take_model(co->c.job, model, err) != 0 ||
-        load_state(co, co->c.share, err) != 0) {
-        ledger_release(&co->ledger);
-        program_model_release(now);
-        co->ledger = old;
-        *now = before;
-        return -1;
-    }
-    ledger_release(&old);
-    program_model_release(&before);
-    codec_free(co->codec);
-    return job_codec(co->c.job, &co->codec, err) == 0 ? open_writer(co, err)
-                                                      : -1;
 }
 
 struct coordinator *
@@ -287,7 +212,7 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
     co->kept.score = co->kept.test = SCORE_NONE;
     co->clock.made_ns = clock_now_ns();
     co->timer_at_ns = INT64_MAX;
-    co->program.reserved_fd = -1;
+    co->engine = job_is_program(c->job) ? &program_engine : &network_engine;
     co->slot = mem_alloc(co->n_slots, sizeof *co->slot);
     if (!co->slot) {
         err_nomem(err);
@@ -298,7 +223,7 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
         co->slot[i].rank = i;
         co->slot[i].shared = SHM_NONE;
     }
-    if (load_state(co, c->share && c->data, err) != 0 ||
+    if (co->engine->load(co, err) != 0 ||
         job_codec(c->job, &co->codec, err) != 0)
         goto fail;
     if (c->servers > 0) {
@@ -337,12 +262,8 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
         if (!co->remote)
             goto fail;
     }
-    if (open_writer(co, err) != 0 || (c->data && open_data(co, err) != 0))
+    if (coordinator_open_writer(co, err) != 0 || co->engine->open(co, err) != 0)
         goto fail;
-    if (!c->data && c->share) {
-        co->program.reserved_fd = shm_reserve("ebsp-parameters");
-        co->c.share = co->program.reserved_fd >= 0;
-    }
     co->tick.data = co->timer.data = co;
     uv_timer_init(loop, &co->tick);
     uv_timer_init(loop, &co->timer);
@@ -438,11 +359,8 @@ coordinator_free(struct coordinator *co)
     param_servers_free(co->servers);
     for (uint32_t i = 0; co->slot && i < co->n_slots; i++)
         slot_release(&co->slot[i]);
-    dealer_release(&co->program.dealer);
-    if (co->program.reserved_fd >= 0)
-        close(co->program.reserved_fd);
+    CALL_OPTIONAL(co->engine->release, co);
     ledger_release(&co->ledger);
-    dataset_sender_free(co->dataset_sender);
     codec_free(co->codec);
     mem_free(co->peering.partner);
     mem_free(co->slot);

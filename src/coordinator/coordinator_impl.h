@@ -26,6 +26,7 @@
 #include "base/os/shm.h"
 #include "coordinator/checkpoint_writer.h"
 #include "coordinator/coordinator.h"
+#include "coordinator/engine.h"
 #include "coordinator/eval_thread.h"
 #include "coordinator/peers/peering.h"
 #include "coordinator/program/program.h"
@@ -66,6 +67,9 @@ struct worker_slot {
 
     bool has_link; /* it emulates a link: everything goes over its connection */
     bool fetched;  /* it has requested the data set */
+    bool has_sent_ready; /* over this connection */
+    bool
+        may_finish; /* the run has ended, but it gets time to finish its work */
     uint32_t n_emulations; /* setting changes that it has got */
 
     struct order order; /* its current order */
@@ -76,8 +80,10 @@ struct worker_slot {
     struct pieces coming;     /* pieces received of its current push */
     uint64_t answered;        /* iteration that these pieces belong to */
     struct msg_push push_msg; /* its last PUSH message */
-    bool pushed;           /* `push_msg` has arrived and is not handled yet */
-    uint64_t ranges;       /* bits of the servers that have their part */
+    bool lacks_loss;          /* that push reports no loss */
+    int64_t away_ns; /* of that iteration, spent on other work than training */
+    bool pushed;     /* `push_msg` has arrived and is not handled yet */
+    uint64_t ranges; /* bits of the servers that have their part */
     int64_t held_since_ns; /* when its push was complete or it became ready */
     int64_t ordered_ns;    /* when its order was sent */
 
@@ -131,6 +137,7 @@ struct worker_slot {
 
 struct coordinator {
     struct coordinator_config c;
+    const struct engine_ops *engine;
     uv_loop_t *loop;
     struct listener *listener, *remote;
     uv_timer_t tick;     /* runs deadlines, rate and flush */
@@ -140,6 +147,9 @@ struct coordinator {
     const struct segtab *t;
     struct codec *codec; /* compression of contributions; NULL: none */
     struct ledger ledger;
+    bool has_params; /* the store has initial values, or a checkpoint's */
+    uint32_t
+        lead; /* the rank that speaks for the run: see coordinator_get_lead */
     uint32_t n_emulations; /* changes to the emulation settings */
     struct policy_host *host;
     struct eval_thread *eval_thread;
@@ -180,6 +190,7 @@ struct coordinator {
         int64_t woke_ns;       /* when the coordinator resumed after a stop long
                                   enough for workers to give it up; 0: never */
         int64_t beat_ns;       /* when BEAT was last sent */
+        int64_t stop_asked_ns; /* when a user asked for the end; 0: never */
     } clock;
     bool concluded;        /* the final parameters are known */
     bool hasty;            /* interrupted: pending evaluations are skipped */
@@ -228,22 +239,9 @@ coordinator_faults(const struct coordinator *co)
 }
 
 static inline bool
-coordinator_has_programs(const struct coordinator *co)
-{
-    return job_is_program(co->c.job);
-}
-
-static inline bool
 coordinator_has_validation(const struct coordinator *co)
 {
     return co->c.data && co->c.data->validation.n > 0;
-}
-
-/* Only when a program's model is known. */
-static inline struct prefetch_queue *
-slot_get_queue(const struct worker_slot *w)
-{
-    return &w->coordinator->program.dealer.queue[w->rank];
 }
 
 /* coordinator.c: stops accepting connections. */
@@ -253,10 +251,13 @@ void coordinator_close_listeners(struct coordinator *co);
  * on the address that all workers reach the coordinator at. */
 struct msg_address coordinator_get_address(const struct coordinator *co,
                                            const struct conn *c);
-/* Makes everything anew that depends on the tensors, for those of a program.
- * After a failure the coordinator has the old ones. */
-int coordinator_take_model(struct coordinator *co, const struct jcur *model,
-                           struct err *err);
+/* Fills the ledger and the sums of earlier sessions, from the job or from a
+ * checkpoint.  share: the parameters lie in shared memory, which is reserved_fd
+ * unless that is -1. */
+int coordinator_load(struct coordinator *co, bool share, int reserved_fd,
+                     struct err *err);
+/* Makes a checkpoint writer for the job's tensors, in place of the old one. */
+int coordinator_open_writer(struct coordinator *co, struct err *err);
 
 /* worker_slot.c */
 extern const struct conn_handlers slot_handlers;
@@ -264,14 +265,36 @@ void slot_attach(struct worker_slot *w, struct conn *c,
                  const struct msg_hello *hello);
 /* Closes the connection; none of its handlers run again. */
 void slot_detach(struct worker_slot *w);
-/* Of the frames that the worker may send. */
+/* Limits the size of the frames that the worker may send. */
 void slot_set_limits(const struct worker_slot *w);
-/* The worker can take part. */
-void slot_become_ready(struct worker_slot *w);
-/* Is a push or a model expected of it? */
+/* Is a push or a model expected of the worker? */
 bool slot_owes_answer(const struct worker_slot *w);
-/* Handles the worker's push once all of it has arrived. */
-void slot_complete(struct worker_slot *w);
+/* Limits a duration that a worker reports to the time that has passed. */
+void slot_limit_time(int64_t *ns, int64_t since_ns);
+/* Sets ERR_PROTO for a frame that must not come now, and returns -1. */
+int slot_fail_unexpected(const struct frame_head *h, struct err *err);
+/* Is the worker connected, and has not sent READY yet? */
+bool slot_is_preparing(const struct worker_slot *w);
+/* Decodes READY, and checks that the worker has the run's tensors. */
+int slot_read_ready(struct worker_slot *w, const struct frame_head *h,
+                    const void *body, struct msg_ready *m, struct err *err);
+/* Continues after the engine has accepted READY. */
+void slot_take_ready(struct worker_slot *w, const struct msg_ready *m);
+/* Lets the worker take part. */
+void slot_become_ready(struct worker_slot *w);
+/* Decodes BYE, and adds its times to those of the rank's earlier processes. */
+int slot_read_bye(struct worker_slot *w, const struct frame_head *h,
+                  const void *body, struct err *err);
+
+/* push.c: the steps of a push, in their order.  Each calls the next. */
+int push_on_frame(struct worker_slot *w, const struct frame_head *h,
+                  const void *body, struct err *err);
+/* Continues if both the message and all numbers have arrived. */
+void push_complete(struct worker_slot *w);
+/* Accepts or rejects a complete push. */
+void push_judge(struct worker_slot *w);
+/* Passes a good push to the policy. */
+void push_accept(struct worker_slot *w);
 
 /* orders.c */
 /* *none: no mini-batch is left for the worker. */
@@ -279,14 +302,12 @@ int slot_order(struct worker_slot *w, const struct policy_host_release *how,
                bool *none, struct err *err);
 /* Allocates memory for the rank's next process, shared with it or not. */
 int slot_prepare(struct worker_slot *w, bool share, struct err *err);
-/* Its second half, which for a program waits until the model is known. */
+/* Allocates `push`, for which the tensors must be known. */
 int slot_alloc_push(struct worker_slot *w, struct err *err);
 /* Sends the order of ledger_fetch. */
 int slot_fetch(struct worker_slot *w, struct err *err);
 /* Orders the same mini-batches again, on the newest parameters. */
 int slot_repeat(struct worker_slot *w, struct err *err);
-/* Is a mini-batch left for the worker? */
-bool slot_has_work(const struct worker_slot *w);
 void slot_stop(struct worker_slot *w);
 void slot_release(struct worker_slot *w);
 
@@ -300,18 +321,15 @@ int transfer_params(struct worker_slot *w, const struct buf *order,
 void transfer_expect(struct worker_slot *w);
 /* PIECE: returns the place for its numbers, then records its arrival. ERR_PROTO
  * when it is not the next expected piece. */
-int transfer_on_body(struct worker_slot *w, const struct frame_head *h,
-                     const void *body, void **bulk, struct err *err);
+int transfer_place_piece(struct worker_slot *w, const struct frame_head *h,
+                         const void *body, void **bulk, struct err *err);
 int transfer_on_piece(struct worker_slot *w, const struct frame_head *h,
                       const void *body, struct err *err);
-/* The mini-batch that seeds the compression of a contribution; for a program,
- * whose ORDER has none, one that stands for the order. */
-struct msg_cursor transfer_get_key(const struct worker_slot *w);
 /* Largest bulk that a worker may send, in bytes. */
 uint64_t transfer_max_bulk(const struct coordinator *co);
 /* PUSH: returns the place for its bulk. */
-int transfer_on_push(struct worker_slot *w, const struct frame_head *h,
-                     void **bulk, struct err *err);
+int transfer_place_push(struct worker_slot *w, const struct frame_head *h,
+                        const void *body, void **bulk, struct err *err);
 /* Checks that the contribution has arrived the way PUSH announces; decodes it
  * into w->push. */
 int transfer_take_push(struct worker_slot *w, const struct msg_push *m,
@@ -357,14 +375,11 @@ bool mixing_defer(struct worker_slot *w, enum deferred_events what);
 /* Completes a MIX that has its models, and tells the policy the news. */
 void mixing_catch_up(struct coordinator *co);
 
-/* pushes.c */
+/* training.c */
 /* Starts the training: all expected workers are ready. */
 void coordinator_begin_training(struct coordinator *co);
 /* Adds a ready worker to the policy; -1: the run has failed. */
 int coordinator_join_policy(struct coordinator *co, struct worker_slot *w);
-void coordinator_pushed(struct coordinator *co, struct worker_slot *w);
-/* Passes an accepted push to the policy. */
-void coordinator_accept(struct coordinator *co, struct worker_slot *w);
 /* After each event: decides pending pushes, gives idle workers returned work,
  * starts due evaluations and checkpoints, ends a finished run. */
 void coordinator_settle(struct coordinator *co);
@@ -407,6 +422,9 @@ void coordinator_worker_dismiss(struct coordinator *co, struct worker_slot *w,
 /* The worker has sent BYE, or the coordinator stops waiting for it. */
 void coordinator_worker_left(struct coordinator *co, struct worker_slot *w);
 void coordinator_worker_start(struct coordinator *co, struct worker_slot *w);
+/* Writes "worker 2 (host): why". */
+void slot_describe(const struct worker_slot *w, const char *why, char *to,
+                   size_t cap);
 uint32_t coordinator_count(const struct coordinator *co, enum slot_state first,
                            enum slot_state last);
 uint32_t coordinator_count_remaining(const struct coordinator *co);
@@ -447,9 +465,6 @@ extern const struct checkpoint_writer_handlers coordinator_writer_handlers;
 
 /* summary.c: the epoch in which so many samples had been used. */
 double coordinator_epoch_of(const struct coordinator *co, uint64_t samples);
-/* The learning rate to show for a rate of the ledger, which for a program only
- * multiplies its own. */
-double coordinator_show_rate(const struct coordinator *co, double lr);
 
 /* coordinator.c: logs the number of refused connections that were not logged
  * one by one. */
@@ -461,5 +476,19 @@ void coordinator_on_tick(uv_timer_t *t); /* data: the coordinator */
  * last tick.  Call it before a delay counts against a worker: the loop may
  * report the end of a worker before the next tick. */
 void coordinator_notice_sleep(struct coordinator *co, int64_t now);
+/* The time since since_ns, without the time that this process was stopped. */
+int64_t deadline_get_elapsed(const struct coordinator *co, int64_t since_ns,
+                             int64_t now);
+/* Cuts off a worker that sends nothing: it is stopped or disconnected, or its
+ * host is down.  True: it was cut off. */
+bool deadline_is_silent(struct coordinator *co, struct worker_slot *w,
+                        int64_t now);
+/* Gives up a worker that sends heartbeats but does not finish its iteration.
+ * True: it was given up. */
+bool deadline_is_stuck(struct coordinator *co, struct worker_slot *w,
+                       int64_t now);
+/* Gives up a worker that is not ready in time.  may_compute: it has
+ * reconnected, and first finishes the iteration that it had begun. */
+void deadline_check_ready(struct worker_slot *w, bool may_compute, int64_t now);
 
 #endif

@@ -5,7 +5,6 @@
 #include "coordinator/coordinator_impl.h"
 
 #define STOP_LIMIT_NS (10 * NS_PER_S) /* for BYE, then for the exit */
-#define FINISH_NS     (30 * NS_PER_S) /* of a program after a stop */
 #define EXIT_GRACE_NS (3 * NS_PER_S)  /* until a loss is explained */
 #define BEAT_NS       NS_PER_S        /* between heartbeats to the workers */
 #define LATE_NS       NS_PER_S /* between ticks: this process did not run */
@@ -18,8 +17,7 @@ seconds(int64_t ns)
     return (double)ns / (double)NS_PER_S;
 }
 
-/* Logs the workers that the policy waits for.  A long step of a program is no
- * reason for a warning. */
+/* Logs the workers that the policy waits for. */
 static void
 log_running(struct coordinator *co, int64_t now)
 {
@@ -30,8 +28,7 @@ log_running(struct coordinator *co, int64_t now)
             (policy_host_get_state(co->host, i) != POLICY_HOST_RUNNING &&
              !w->peering.owes_answer))
             continue;
-        log_line(co->c.log, coordinator_has_programs(co) ? LOG_INFO : LOG_WARN,
-                 "server",
+        log_line(co->c.log, co->engine->long_step_level, "server",
                  "update %llu: waiting %.1f s for worker %u (%s), last push "
                  "%llu, heartbeat %.1f s ago",
                  (unsigned long long)store_get_version(co->ledger.store),
@@ -53,11 +50,8 @@ log_starting(struct coordinator *co, int64_t now)
         if ((w->state != SLOT_EXPECTED && w->state != SLOT_JOINED) ||
             w->start_at_ns || now - w->since_ns <= QUIET_NS)
             continue;
-        if (w->state == SLOT_JOINED && coordinator_has_programs(co))
-            str_printf(how, sizeof how, "(%s): `%.200s` has not joined yet",
-                       w->host, co->c.job->program.text);
-        else if (w->state == SLOT_JOINED)
-            str_printf(how, sizeof how, "(%s): it reads job and data", w->host);
+        if (w->state == SLOT_JOINED)
+            co->engine->describe_joined(w, how, sizeof how);
         else
             co->c.starter->describe(co->c.starter_ctx, i, how, sizeof how);
         log_warn(co->c.log, "server", "waiting %.0f s for worker %u %s",
@@ -68,21 +62,20 @@ log_starting(struct coordinator *co, int64_t now)
 
 /* ---- one worker ---------------------------------------------------------- */
 
-/* Time since since_ns, without the time that this process was stopped. */
-static int64_t
-get_elapsed(const struct coordinator *co, int64_t since_ns, int64_t now)
+int64_t
+deadline_get_elapsed(const struct coordinator *co, int64_t since_ns,
+                     int64_t now)
 {
     return now -
            (since_ns > co->clock.excused_ns ? since_ns : co->clock.excused_ns);
 }
 
-/* The worker sends nothing: it is stopped, disconnected, or its host is
- * down. */
-static bool
-is_silent(struct coordinator *co, struct worker_slot *w, int64_t now)
+bool
+deadline_is_silent(struct coordinator *co, struct worker_slot *w, int64_t now)
 {
     const struct adaptive_timeout_bounds *b = &coordinator_faults(co)->silence;
-    int64_t silence = get_elapsed(co, conn_get_last_heard(w->conn), now);
+    int64_t silence =
+        deadline_get_elapsed(co, conn_get_last_heard(w->conn), now);
     char limit[160], why[320];
 
     if (silence <= adaptive_timeout_limit_ns(&w->beats, b))
@@ -117,15 +110,14 @@ is_not_reading(struct coordinator *co, struct worker_slot *w, int64_t now)
     return true;
 }
 
-/* The worker sends heartbeats but does not finish its iteration. */
-static bool
-is_stuck(struct coordinator *co, struct worker_slot *w, int64_t now)
+bool
+deadline_is_stuck(struct coordinator *co, struct worker_slot *w, int64_t now)
 {
     const struct adaptive_timeout_bounds *b =
         &coordinator_faults(co)->iteration;
     char limit[160], why[320];
 
-    if (!slot_owes_answer(w) || get_elapsed(co, w->ordered_ns, now) <=
+    if (!slot_owes_answer(w) || deadline_get_elapsed(co, w->ordered_ns, now) <=
                                     adaptive_timeout_limit_ns(&w->steps, b))
         return false;
     str_printf(
@@ -140,7 +132,7 @@ is_stuck(struct coordinator *co, struct worker_slot *w, int64_t now)
 static bool
 is_stuck_mixing(struct coordinator *co, struct worker_slot *w, int64_t now)
 {
-    int64_t took = get_elapsed(co, w->peering.asked_ns, now);
+    int64_t took = deadline_get_elapsed(co, w->peering.asked_ns, now);
     char why[96];
 
     if (!w->peering.owes_answer ||
@@ -152,54 +144,37 @@ is_stuck_mixing(struct coordinator *co, struct worker_slot *w, int64_t now)
     return true;
 }
 
-static void
-check_join(struct coordinator *co, struct worker_slot *w, int64_t now)
+void
+deadline_check_ready(struct worker_slot *w, bool may_compute, int64_t now)
 {
-    const struct program *p = &co->c.job->program;
-    char why[320];
-
-    if (seconds(get_elapsed(co, w->since_ns, now)) <= p->join_limit)
-        return;
-    str_printf(why, sizeof why,
-               "`%.200s` has not joined within %g s: does it call `ebsp.join`? "
-               " --join-limit gives it more time",
-               p->text, p->join_limit);
-    coordinator_worker_lost(co, w, ERR_CONFIG, why);
-}
-
-static void
-check_start(struct coordinator *co, struct worker_slot *w, int64_t now)
-{
+    struct coordinator *co = w->coordinator;
     int64_t limit = co->c.start_timeout_ms * (NS_PER_S / 1000), iteration;
-    bool reads = w->state == SLOT_JOINED;
     char why[120];
 
-    if (w->start_at_ns) {
-        /* the policy may use the old process's push until it hears of the loss
-         */
-        if (now >= w->start_at_ns && !w->news.what)
-            coordinator_worker_start(co, w);
-        return;
-    }
-    if (reads && coordinator_has_programs(co) && !w->program.has_trained) {
-        check_join(co, w, now);
-        return;
-    }
-    if (reads &&
-        (w->steps.n > 0 ||
-         w->program.has_trained)) { /* it first finishes its iteration */
+    if (may_compute) {
         iteration = adaptive_timeout_limit_ns(
             &w->steps, &coordinator_faults(co)->iteration);
         limit = iteration > limit ? iteration : limit;
     }
-    if (get_elapsed(co, w->since_ns, now) <= limit)
+    if (deadline_get_elapsed(co, w->since_ns, now) <= limit)
         return;
     str_printf(why, sizeof why, "it is not ready after %.0f s: %s",
                seconds(now - w->since_ns),
-               !reads           ? "it has not connected"
-               : w->steps.n > 0 ? "it still computes"
-                                : "it still reads job and data");
+               w->state != SLOT_JOINED ? "it has not connected"
+               : w->steps.n > 0        ? "it still computes"
+                                       : "it still reads job and data");
     coordinator_worker_lost(co, w, ERR_WORKERS, why);
+}
+
+/* A replacement waits until the policy has heard of the loss, because the
+ * policy may use the push of the old process until then. */
+static void
+check_expected(struct coordinator *co, struct worker_slot *w, int64_t now)
+{
+    if (!w->start_at_ns)
+        deadline_check_ready(w, false, now);
+    else if (now >= w->start_at_ns && !w->news.what)
+        coordinator_worker_start(co, w);
 }
 
 static void
@@ -210,34 +185,14 @@ check_cut(struct coordinator *co, struct worker_slot *w, int64_t now)
 
     if (f->on_loss == ON_LOSS_ABORT && limit > EXIT_GRACE_NS)
         limit = EXIT_GRACE_NS; /* its end may give a better reason */
-    if (get_elapsed(co, w->since_ns, now) > limit)
+    if (deadline_get_elapsed(co, w->since_ns, now) > limit)
         coordinator_worker_lost(co, w, ERR_WORKERS, w->why);
-}
-
-/* After the training a program tests and saves, for as long as it likes unless
- * a user has asked for the end. */
-static void
-check_finishing(struct coordinator *co, struct worker_slot *w, int64_t now)
-{
-    int64_t asked = co->program.stop_asked_ns;
-
-    if (co->hasty) {
-        slot_stop(w);
-    } else if (asked && get_elapsed(co, asked, now) > FINISH_NS) {
-        log_warn(co->c.log, "server",
-                 "worker %u (%s): its program is ended: it still runs %.0f s "
-                 "after the stop",
-                 w->rank, w->host, seconds(FINISH_NS));
-        slot_stop(w);
-    } else if (w->conn && !is_silent(co, w, now) && w->program.is_working) {
-        (void)is_stuck(co, w, now);
-    }
 }
 
 static void
 check_stopping(struct coordinator *co, struct worker_slot *w, int64_t now)
 {
-    if (get_elapsed(co, w->since_ns, now) <= STOP_LIMIT_NS)
+    if (deadline_get_elapsed(co, w->since_ns, now) <= STOP_LIMIT_NS)
         return;
     log_warn(co->c.log, "server", "worker %u did not say goodbye", w->rank);
     if (w->has_process)
@@ -249,7 +204,8 @@ check_stopping(struct coordinator *co, struct worker_slot *w, int64_t now)
 static void
 check_gone(struct coordinator *co, struct worker_slot *w, int64_t now)
 {
-    if (!w->has_process || get_elapsed(co, w->since_ns, now) <= STOP_LIMIT_NS)
+    if (!w->has_process ||
+        deadline_get_elapsed(co, w->since_ns, now) <= STOP_LIMIT_NS)
         return;
     w->since_ns = now;
     co->c.starter->kill(co->c.starter_ctx, w->rank);
@@ -263,23 +219,27 @@ check_worker(struct coordinator *co, struct worker_slot *w, int64_t now)
         check_gone(co, w, now);
         break;
     case SLOT_EXPECTED:
-        check_start(co, w, now);
+        check_expected(co, w, now);
         break;
     case SLOT_JOINED:
-        if (!w->conn || (!is_silent(co, w, now) && !is_not_reading(co, w, now)))
-            check_start(co, w, now);
+        if (!w->conn ||
+            (!deadline_is_silent(co, w, now) && !is_not_reading(co, w, now)))
+            co->engine->check_joined(w, now);
         break;
     case SLOT_READY:
     case SLOT_IDLE:
-        if (w->conn && !is_silent(co, w, now) && !is_not_reading(co, w, now) &&
-            !is_stuck_mixing(co, w, now))
-            (void)is_stuck(co, w, now);
+        if (w->conn && !deadline_is_silent(co, w, now) &&
+            !is_not_reading(co, w, now) && !is_stuck_mixing(co, w, now))
+            (void)deadline_is_stuck(co, w, now);
         break;
     case SLOT_CUT:
         check_cut(co, w, now);
         break;
     case SLOT_STOPPING:
-        (w->program.may_finish ? check_finishing : check_stopping)(co, w, now);
+        if (w->may_finish)
+            co->engine->check_finishing(w, now);
+        else
+            check_stopping(co, w, now);
         break;
     }
 }

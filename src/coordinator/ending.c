@@ -172,8 +172,7 @@ conclude(struct coordinator *co)
         eval_thread_test_best(co->eval_thread, &err) != 0)
         coordinator_fail(co, &err);
     coordinator_notify(co);
-    if (co->phase == COORDINATOR_ENDING &&
-        (!coordinator_has_programs(co) || co->program.has_values))
+    if (co->phase == COORDINATOR_ENDING && co->has_params)
         coordinator_save_checkpoint(co, true);
     coordinator_check_over(co);
 }
@@ -207,10 +206,10 @@ coordinator_begin_ending(struct coordinator *co, const char *why)
     }
     peering_tell_cuts(co);
     log_info(co->c.log, "server", "ending: %s", why ? why : "all epochs done");
-    if (coordinator_has_programs(co) && !co->hasty)
-        program_let_finish(co);
+    if (!co->hasty)
+        CALL_OPTIONAL(co->engine->let_finish, co);
     for (uint32_t i = 0; i < co->n_slots; i++)
-        if (!co->slot[i].program.may_finish)
+        if (!co->slot[i].may_finish)
             slot_stop(&co->slot[i]);
     coordinator_close_listeners(co);
     if (!store_is_remote(co->ledger.store))
@@ -222,8 +221,8 @@ coordinator_begin_ending(struct coordinator *co, const char *why)
 void
 coordinator_stop(struct coordinator *co, const char *why)
 {
-    if (co->program.stop_asked_ns == 0)
-        co->program.stop_asked_ns = clock_now_ns();
+    if (co->clock.stop_asked_ns == 0)
+        co->clock.stop_asked_ns = clock_now_ns();
     if (co->phase == COORDINATOR_STARTING) /* nothing was trained */
         co->hasty = true;
     coordinator_begin_ending(co, why);

@@ -1,39 +1,49 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
 	src/coordinator/actions.c \
-	src/coordinator/control/admin.c \
 	src/coordinator/bad_push.c \
 	src/coordinator/checkpoint_writer.c src/coordinator/checkpoint_writer.h \
 	src/coordinator/checkpointing.c \
-	src/coordinator/control/control.c src/coordinator/control/control.h \
-	src/coordinator/control/read.c \
-	src/coordinator/control/status.c \
 	src/coordinator/coordinator.c src/coordinator/coordinator.h \
 	src/coordinator/coordinator_impl.h \
-	src/coordinator/dataset_sender.c src/coordinator/dataset_sender.h \
 	src/coordinator/deadlines.c \
 	src/coordinator/emulation.c \
 	src/coordinator/ending.c \
+	src/coordinator/engine.h \
 	src/coordinator/eval_thread.c src/coordinator/eval_thread.h \
 	src/coordinator/membership.c \
 	src/coordinator/mix_event.c src/coordinator/mix_event.h \
 	src/coordinator/mixing.c \
+	src/coordinator/ops.h \
 	src/coordinator/orders.c \
-	src/coordinator/servers/param_servers.c src/coordinator/servers/param_servers.h \
-	src/coordinator/servers/param_servers_impl.h \
-	src/coordinator/servers/param_servers_receive.c \
-	src/coordinator/peers/peering.c src/coordinator/peers/peering.h \
+	src/coordinator/push.c \
+	src/coordinator/push_limits.c src/coordinator/push_limits.h \
+	src/coordinator/summary.c \
+	src/coordinator/training.c \
+	src/coordinator/transfer.c \
+	src/coordinator/worker_slot.c \
+	src/coordinator/control/admin.c \
+	src/coordinator/control/control.c src/coordinator/control/control.h \
+	src/coordinator/control/read.c \
+	src/coordinator/control/status.c \
+	src/coordinator/network/dataset_sender.c \
+	src/coordinator/network/dataset_sender.h \
+	src/coordinator/network/engine.c \
+	src/coordinator/network/network.h \
+	src/coordinator/network/orders.c \
 	src/coordinator/peers/cuts.c \
 	src/coordinator/peers/exchange.c \
+	src/coordinator/peers/peering.c src/coordinator/peers/peering.h \
 	src/coordinator/peers/snapshot.c \
-	src/coordinator/program/program.h \
+	src/coordinator/program/ending.c \
+	src/coordinator/program/engine.c \
 	src/coordinator/program/frames.c \
 	src/coordinator/program/join.c \
 	src/coordinator/program/orders.c \
+	src/coordinator/program/program.h \
 	src/coordinator/program/pushes.c \
-	src/coordinator/push_limits.c src/coordinator/push_limits.h \
-	src/coordinator/pushes.c \
-	src/coordinator/servers/remote_store.c \
-	src/coordinator/summary.c \
-	src/coordinator/transfer.c \
-	src/coordinator/worker_slot.c
+	src/coordinator/servers/param_servers.c \
+	src/coordinator/servers/param_servers.h \
+	src/coordinator/servers/param_servers_impl.h \
+	src/coordinator/servers/param_servers_receive.c \
+	src/coordinator/servers/remote_store.c

@@ -44,9 +44,7 @@ coordinator_begin_if_complete(struct coordinator *co)
         coordinator_count(co, SLOT_EXPECTED, SLOT_JOINED) > 0 ||
         coordinator_count(co, SLOT_CUT, SLOT_CUT) > 0)
         return;
-    if (coordinator_has_programs(co) && !co->program.has_values)
-        program_ask_values(co);
-    else if (!peering_try_hosts(co))
+    if (!ASK_OPTIONAL(co->engine->delays_start, co) && !peering_try_hosts(co))
         coordinator_begin_training(co);
 }
 
@@ -137,7 +135,7 @@ take_out(struct coordinator *co, struct worker_slot *w, const char *why)
 {
     slot_detach(w);
     remote_store_forget(w);
-    program_on_cut(w);
+    CALL_OPTIONAL(co->engine->on_cut, w);
     coordinator_leave_policy(co, w, why);
     if (co->phase < COORDINATOR_ENDING)
         return true;
@@ -173,16 +171,13 @@ static bool
 is_hopeless(const struct coordinator *co, const struct worker_slot *w,
             enum err_code code)
 {
-    struct policy_host_stats hs;
-
-    policy_host_get_stats(co->host, &hs);
-    return (co->phase == COORDINATOR_STARTING ||
-            (coordinator_has_programs(co) && hs.pushes == 0)) &&
-           w->life == 0 && code != ERR_WORKERS && code != ERR_SYS;
+    return !co->engine->is_proven(co) && w->life == 0 && code != ERR_WORKERS &&
+           code != ERR_SYS;
 }
 
-static void
-describe(const struct worker_slot *w, const char *why, char *to, size_t cap)
+void
+slot_describe(const struct worker_slot *w, const char *why, char *to,
+              size_t cap)
 {
     str_printf(to, cap, "worker %u%s%s%s: %s", w->rank, *w->host ? " (" : "",
                w->host, *w->host ? ")" : "", why);
@@ -278,9 +273,9 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
     char text[sizeof err.text];
     bool again;
 
-    describe(w, why, text, sizeof text);
+    slot_describe(w, why, text, sizeof text);
     coordinator_notice_sleep(co, clock_now_ns());
-    program_forget(w);
+    CALL_OPTIONAL(co->engine->forget, w);
     if (!take_out(co, w, why))
         return;
     co->n_lost++;
@@ -322,7 +317,7 @@ coordinator_worker_missed(struct coordinator *co, struct worker_slot *w)
 {
     char text[sizeof co->first_loss.text];
 
-    describe(w, w->why, text, sizeof text);
+    slot_describe(w, w->why, text, sizeof text);
     co->n_lost++;
     err_set(&co->first_loss, ERR_WORKERS, "%s", text);
     lost_event(co, w, w->why, "end");
@@ -338,9 +333,7 @@ coordinator_worker_dismiss(struct coordinator *co, struct worker_slot *w,
     log_warn(co->c.log, "server", "worker %u (%s) is removed: %s", w->rank,
              w->host, why);
     lost_event(co, w, why, "remove");
-    if (co->program.giver == w) /* its values may be arriving in the store */
-        slot_detach(w);
-    program_forget(w);
+    CALL_OPTIONAL(co->engine->forget, w);
     coordinator_leave_policy(co, w, why);
     if (co->phase >= COORDINATOR_ENDING)
         return;
@@ -358,16 +351,8 @@ coordinator_worker_left(struct coordinator *co, struct worker_slot *w)
         return;
     slot_detach(w);
     remote_store_forget(w);
-    if (co->phase == COORDINATOR_TRAINING && w->state != SLOT_STOPPING) {
-        program_on_exit(w);
-        program_forget(w);
-        coordinator_leave_policy(co, w, "its program has ended");
-    }
     w->state = SLOT_ABSENT;
     w->since_ns = clock_now_ns();
-    if (co->program.lead_has_ended && co->phase == COORDINATOR_TRAINING)
-        coordinator_begin_ending(
-            co, "the evaluating program has ended before its last epoch");
     coordinator_check_over(co);
 }
 
@@ -395,12 +380,9 @@ coordinator_worker_start(struct coordinator *co, struct worker_slot *w)
     events_uint(co->c.events, "life", w->life);
     events_end(co->c.events);
     if (slot_prepare(w, shares(co, w), &err) == 0) {
-        int params = co->program.reserved_fd >= 0
-                         ? co->program.reserved_fd
-                         : store_get_fd(co->ledger.store);
-        int shared[JOIN_FDS] = {params, w->shared.fd,
-                                co->c.data ? co->c.data->shared.fd : params};
+        int shared[JOIN_FDS];
 
+        co->engine->get_shared(w, shared);
         if (co->c.starter->start(co->c.starter_ctx, w->rank, w->life,
                                  w->shared.fd >= 0 ? shared : NULL, &err) == 0)
             return;
@@ -428,20 +410,6 @@ coordinator_start_workers(struct coordinator *co)
             coordinator_worker_start(co, &co->slot[i]);
 }
 
-/* A program has failed after the training: it may not have saved its model. */
-static void
-fail_late(struct coordinator *co, const struct worker_slot *w,
-          enum err_code code, const char *how)
-{
-    struct err err = {.code = ERR_FAIL};
-
-    describe(w, how, err.text, sizeof err.text);
-    if (code == ERR_FAIL || w->rank == co->program.lead)
-        coordinator_remember_failure(co, &err);
-    else
-        log_warn(co->c.log, "server", "after the training: %s", err.text);
-}
-
 void
 coordinator_worker_exited(struct coordinator *co, uint32_t rank, uint32_t life,
                           enum err_code code, const char *how)
@@ -456,8 +424,7 @@ coordinator_worker_exited(struct coordinator *co, uint32_t rank, uint32_t life,
     if (life != w->life) /* another process has the rank */
         return;
     w->has_process = false;
-    if (w->program.may_finish && !w->has_bye)
-        fail_late(co, w, code, how);
+    CALL_OPTIONAL(co->engine->on_exit, w, code, how);
     if (co->phase == COORDINATOR_OVER || w->state == SLOT_ABSENT)
         return;
     if (co->phase == COORDINATOR_ENDING || w->state == SLOT_STOPPING)

@@ -123,7 +123,7 @@ tell_next(struct coordinator *co)
     if (what & NEWS_READY)
         coordinator_worker_ready(co, w);
     if (what & NEWS_PUSH)
-        coordinator_pushed(co, w);
+        push_judge(w);
     return true;
 }
 

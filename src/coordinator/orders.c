@@ -67,10 +67,7 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
     sent = ledger_pull(&w->coordinator->ledger, &w->order, !with_params);
     m = order_get_message(&w->order, step);
     m.held_ns = held_ns;
-    if (coordinator_has_programs(w->coordinator)) { /* DEAL has its numbers */
-        *step = transfer_get_key(w);
-        m.n_steps = 1;
-    }
+    CALL_OPTIONAL(w->coordinator->engine->amend_order, w, &m, step);
     if (sent)
         sent = pull(w, sent, &m);
     if (w->order.narrow.n > 0)
@@ -113,38 +110,6 @@ end_hold(struct worker_slot *w, bool with_params, struct err *err)
     return send_order(w, with_params, held_ns, err);
 }
 
-/* Is there a worker, present or expected, that owns this shard? */
-static bool
-has_owner(const struct coordinator *co, uint32_t shard)
-{
-    for (uint32_t i = shard; i < co->n_slots; i += co->ledger.shards.n)
-        if (co->slot[i].state >= SLOT_EXPECTED && co->slot[i].state <= SLOT_CUT)
-            return true;
-    return false;
-}
-
-/* Returns the rank whose shard the worker takes its next mini-batch from: its
- * own, or when that is empty the shard of a worker that is gone for good. */
-static uint32_t
-find_work(const struct worker_slot *w)
-{
-    const struct coordinator *co = w->coordinator;
-
-    if (!assign_has(co->ledger.assign, w->rank))
-        for (uint32_t i = 0; i < co->ledger.shards.n; i++)
-            if (assign_has(co->ledger.assign, i) && !has_owner(co, i))
-                return i;
-    return w->rank;
-}
-
-bool
-slot_has_work(const struct worker_slot *w)
-{
-    if (coordinator_has_programs(w->coordinator))
-        return program_has_work(w);
-    return assign_has(w->coordinator->ledger.assign, find_work(w));
-}
-
 int
 slot_order(struct worker_slot *w, const struct policy_host_release *how,
            bool *none, struct err *err)
@@ -163,10 +128,7 @@ slot_order(struct worker_slot *w, const struct policy_host_release *how,
                        policy_host_get_policy(co->host));
     if (!how->keep)
         co->n_given_back += w->order.carried.n;
-    if ((coordinator_has_programs(co)
-             ? program_deal(w, how, none, err)
-             : ledger_take(&co->ledger, &w->order, find_work(w), how, none,
-                           err)) != 0)
+    if (co->engine->take(w, how, none, err) != 0)
         return -1;
     return *none ? 0 : end_hold(w, !how->keep, err);
 }
@@ -197,14 +159,14 @@ slot_stop(struct worker_slot *w)
         w->state = SLOT_ABSENT;
         return;
     }
-    w->program.may_finish = false;
+    w->may_finish = false;
     w->state = SLOT_STOPPING;
     w->since_ns = clock_now_ns();
     if (reads || conn_send_type(w->conn, MSG_STOP) != 0)
         conn_close(w->conn, false);
 }
 
-/* It may be only reserved. */
+/* The shared memory may have a descriptor but no mapping yet. */
 static void
 release_shared(struct worker_slot *w)
 {
@@ -242,8 +204,7 @@ slot_prepare(struct worker_slot *w, bool share, struct err *err)
         return -1;
     if (share)
         w->shared.fd = shm_reserve("ebsp-push");
-    return coordinator_has_programs(w->coordinator) ? 0
-                                                    : slot_alloc_push(w, err);
+    return ASK_OPTIONAL(w->coordinator->engine->alloc_push, w, err);
 }
 
 int

@@ -75,16 +75,6 @@ coordinator_epoch_of(const struct coordinator *co, uint64_t samples)
     return per_epoch ? (double)samples / (double)per_epoch : 0;
 }
 
-double
-coordinator_show_rate(const struct coordinator *co, double lr)
-{
-    if (!coordinator_has_programs(co))
-        return lr;
-    if (co->c.job->program.model.optimizer == PROGRAM_OWN)
-        return NAN;
-    return lr * optim_get_group(store_get_optim(co->ledger.store), 0)->lr;
-}
-
 void
 coordinator_get_status(const struct coordinator *co,
                        struct coordinator_status *st)
@@ -109,8 +99,7 @@ coordinator_get_status(const struct coordinator *co,
     st->samples = ledger_get_samples(&co->ledger);
     st->samples_total = ledger_get_total(&co->ledger);
     st->samples_session = st->samples - co->samples_before;
-    st->epochs = coordinator_has_programs(co) ? co->c.job->program.model.epochs
-                                              : co->c.job->epochs;
+    st->epochs = co->engine->get_epochs(co);
     st->epoch = ledger_epochs(&co->ledger);
     st->updates = store_get_version(co->ledger.store);
     st->seconds = trained;

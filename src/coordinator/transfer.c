@@ -120,11 +120,12 @@ transfer_expect(struct worker_slot *w)
 }
 
 int
-transfer_on_push(struct worker_slot *w, const struct frame_head *h, void **bulk,
-                 struct err *err)
+transfer_place_push(struct worker_slot *w, const struct frame_head *h,
+                    const void *body, void **bulk, struct err *err)
 {
     uint64_t most = n_floats(w) * sizeof *w->push, least = most;
 
+    (void)body;
     if (h->bulk_len == 0)
         return 0; /* in pieces, in shared memory or at parameter servers */
     if (is_packed(w)) {
@@ -141,23 +142,11 @@ transfer_on_push(struct worker_slot *w, const struct frame_head *h, void **bulk,
     return 0;
 }
 
-struct msg_cursor
-transfer_get_key(const struct worker_slot *w)
-{
-    const struct data_cursor *at = w->order.cursor;
-
-    if (coordinator_has_programs(w->coordinator))
-        return (struct msg_cursor){0, w->rank, w->order.iteration, 1};
-    if (w->order.is_empty)
-        return (struct msg_cursor){0};
-    return (struct msg_cursor){at->epoch, at->shard, at->first, at->count};
-}
-
 static int
 unpack(struct worker_slot *w, size_t n_bytes, struct err *err)
 {
     const struct coordinator *co = w->coordinator;
-    struct msg_cursor at = transfer_get_key(w);
+    struct msg_cursor at = co->engine->get_key(w);
     uint64_t key = job_codec_key(co->c.job, at.epoch, at.shard, at.first);
 
     if (codec_decode(co->codec, key, 0, n_floats(w), w->packed, n_bytes,
@@ -167,8 +156,8 @@ unpack(struct worker_slot *w, size_t n_bytes, struct err *err)
 }
 
 int
-transfer_on_body(struct worker_slot *w, const struct frame_head *h,
-                 const void *body, void **bulk, struct err *err)
+transfer_place_piece(struct worker_slot *w, const struct frame_head *h,
+                     const void *body, void **bulk, struct err *err)
 {
     return vector_in_place(&w->coming, w->answered, h, body, w->push, bulk,
                            err);

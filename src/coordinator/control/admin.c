@@ -125,7 +125,7 @@ coordinator_get_worker_count(const struct coordinator *co)
 uint32_t
 coordinator_get_lead(const struct coordinator *co)
 {
-    return co->program.lead;
+    return co->lead;
 }
 
 void

@@ -74,7 +74,7 @@ peering_invite(struct worker_slot *w)
     if (!co->ledger.has_peers)
         return false;
     m.own = coordinator_get_address(co, w->conn);
-    w->peering = (struct slot_peering){.address = m.own, .is_invited = true};
+    w->peering = (struct slot_peering){.address = m.own};
     msg_put_peers(&body, &m);
     send_frame(w, MSG_PEERS, &body);
     return true;
@@ -147,46 +147,54 @@ on_tried(struct worker_slot *w, const struct msg_summed *m)
 
 /* ---- frames ---- */
 
-bool
-peering_has_frame(const struct coordinator *co, uint16_t type)
-{
-    return co->ledger.has_peers &&
-           (type == MSG_SERVING || type == MSG_SUMMED || type == MSG_GIVE);
-}
-
-/* An answer may still arrive when the worker is stopped. */
 static bool
-is_expected(const struct worker_slot *w, uint16_t type)
+may_serve(const struct worker_slot *w)
 {
-    const struct slot_peering *p = &w->peering;
-    bool is_snapshot = p->exchange && p->exchange->is_snapshot;
-
-    if (type == MSG_SERVING)
-        return w->state == SLOT_JOINED && p->is_invited;
-    return w->state == SLOT_STOPPING ||
-           (p->owes_answer && is_snapshot == (type == MSG_GIVE));
+    return w->state == SLOT_JOINED && w->has_sent_ready;
 }
 
-int
-peering_on_body(struct worker_slot *w, const struct frame_head *h, void **bulk,
-                struct err *err)
+static bool
+is_in_snapshot(const struct worker_slot *w)
 {
-    size_t n_bytes =
-        h->type == MSG_GIVE ? w->coordinator->t->n_floats * sizeof(float) : 0;
+    return w->peering.exchange && w->peering.exchange->is_snapshot;
+}
 
-    if (!is_expected(w, h->type) ||
-        (h->bulk_len != 0 && h->bulk_len != n_bytes))
-        return err_set(err, ERR_PROTO, "unexpected %s", msg_name(h->type));
+/* An answer may still arrive when the worker is stopped, and is ignored then.
+ */
+static bool
+may_sum(const struct worker_slot *w)
+{
+    return w->state == SLOT_STOPPING ||
+           (w->peering.owes_answer && !is_in_snapshot(w));
+}
+
+static bool
+may_give(const struct worker_slot *w)
+{
+    return w->state == SLOT_STOPPING ||
+           (w->peering.owes_answer && is_in_snapshot(w));
+}
+
+/* A model in shared memory comes without bulk. */
+static int
+place_model(struct worker_slot *w, const struct frame_head *h, const void *body,
+            void **bulk, struct err *err)
+{
+    (void)body;
+    if (h->bulk_len != 0 &&
+        h->bulk_len != w->coordinator->t->n_floats * sizeof(float))
+        return slot_fail_unexpected(h, err);
     *bulk = w->push;
     return 0;
 }
 
 static int
-on_serving(struct worker_slot *w, const void *body, size_t n, struct err *err)
+on_serving(struct worker_slot *w, const struct frame_head *h, const void *body,
+           struct err *err)
 {
     struct msg_serving m;
 
-    if (msg_get_serving(&m, body, n, err) != 0)
+    if (msg_get_serving(&m, body, h->body_len, err) != 0)
         return -1;
     w->peering.address.port = m.port;
     slot_become_ready(w);
@@ -212,12 +220,15 @@ note_broken(struct worker_slot *w, const struct msg_summed *m, struct err *err)
 }
 
 static int
-on_summed(struct worker_slot *w, const void *body, size_t n, struct err *err)
+on_summed(struct worker_slot *w, const struct frame_head *h, const void *body,
+          struct err *err)
 {
     struct exchange *x = w->peering.exchange;
     struct msg_summed m;
 
-    if (msg_get_summed(&m, body, n, err) != 0 ||
+    if (w->state == SLOT_STOPPING)
+        return 0;
+    if (msg_get_summed(&m, body, h->body_len, err) != 0 ||
         (m.broken != MSG_NO_RANK && note_broken(w, &m, err) != 0))
         return -1;
     if (!x) {
@@ -244,6 +255,8 @@ on_give(struct worker_slot *w, const struct frame_head *h, const void *body,
 {
     struct msg_give m;
 
+    if (w->state == SLOT_STOPPING)
+        return 0;
     if (msg_get_give(&m, body, h->body_len, err) != 0)
         return -1;
     if (h->bulk_len ? m.form != MSG_GIVE_BULK
@@ -253,14 +266,9 @@ on_give(struct worker_slot *w, const struct frame_head *h, const void *body,
     return 0;
 }
 
-int
-peering_on_frame(struct worker_slot *w, const struct frame_head *h,
-                 const void *body, struct err *err)
-{
-    if (w->state == SLOT_STOPPING)
-        return 0;
-    if (h->type == MSG_GIVE)
-        return on_give(w, h, body, err);
-    return (h->type == MSG_SERVING ? on_serving : on_summed)(w, body,
-                                                             h->body_len, err);
-}
+const struct slot_frame peering_frames[] = {
+    {MSG_SUMMED, may_sum, NULL, on_summed},
+    {MSG_GIVE, may_give, place_model, on_give},
+    {MSG_SERVING, may_serve, NULL, on_serving},
+    {0},
+};

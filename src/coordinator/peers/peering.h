@@ -7,15 +7,12 @@
 #ifndef EBSP_COORDINATOR_PEERS_PEERING_H
 #define EBSP_COORDINATOR_PEERS_PEERING_H
 
+#include "coordinator/ops.h"
 #include "policy/exchange.h"
 #include "wire/msg_peers.h"
 
-struct coordinator;
-struct worker_slot;
-
 struct slot_peering {
     struct msg_address address; /* port 0: it does not listen yet */
-    bool is_invited;            /* it got PEERS */
     struct exchange *exchange;  /* under way, or NULL */
     bool owes_answer;           /* to that, or to the trial before the start */
     int64_t asked_ns;
@@ -60,11 +57,7 @@ bool peering_try_hosts(struct coordinator *co);
 /* Tells the worker the weight of its order's work. */
 void peering_settle_order(struct worker_slot *w, double weight);
 
-bool peering_has_frame(const struct coordinator *co, uint16_t type);
-int peering_on_body(struct worker_slot *w, const struct frame_head *h,
-                    void **bulk, struct err *err);
-int peering_on_frame(struct worker_slot *w, const struct frame_head *h,
-                     const void *body, struct err *err);
+extern const struct slot_frame peering_frames[];
 /* Sends a frame that the worker has to answer, and releases the body. */
 void peering_ask(struct worker_slot *w, uint16_t type, struct buf *body);
 struct msg_partner peering_describe(const struct worker_slot *w, double weight);

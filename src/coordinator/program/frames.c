@@ -6,6 +6,8 @@
 #include <math.h>
 #include <string.h>
 
+/* ---- TELL ---------------------------------------------------------------- */
+
 static void
 tell_event(const struct worker_slot *w, const struct msg_number *m)
 {
@@ -37,7 +39,8 @@ is_accuracy(struct coordinator *co, const struct msg_number *m)
 
 /* Accuracy and loss of one model may come one after the other. */
 static int
-on_tell(struct worker_slot *w, const void *body, size_t n, struct err *err)
+on_tell(struct worker_slot *w, const struct frame_head *h, const void *body,
+        struct err *err)
 {
     struct coordinator *co = w->coordinator;
     bool is_same = co->eval.version == w->order.version, is_evaluation = false;
@@ -50,7 +53,7 @@ on_tell(struct worker_slot *w, const void *body, size_t n, struct err *err)
     struct msg_number m;
     struct rd r;
 
-    for (rd_init(&r, body, n); !rd_done(&r);) {
+    for (rd_init(&r, body, h->body_len); !rd_done(&r);) {
         double *score = NULL;
 
         if (msg_get_number(&m, &r, err) != 0)
@@ -71,52 +74,72 @@ on_tell(struct worker_slot *w, const void *body, size_t n, struct err *err)
     return 0;
 }
 
-int
-program_on_body(struct worker_slot *w, const struct frame_head *h, void **bulk,
-                struct err *err)
-{
-    struct coordinator *co = w->coordinator;
-    uint64_t n_bytes = 0;
-    bool may = false;
+/* ---- the other frames ---------------------------------------------------- */
 
-    switch (h->type) {
-    case MSG_MODEL:
-        may = w->state == SLOT_JOINED;
-        break;
-    case MSG_INITIAL:
-        may = co->program.giver == w;
-        n_bytes = co->t->n_floats * sizeof(float);
-        break;
-    case MSG_ASK:
-    case MSG_USED:
-    case MSG_TELL:
-        may = w->program.is_accepted;
-        break;
-    default:
-        break;
-    }
-    if (!may || h->bulk_len != n_bytes)
-        return err_set(err, ERR_PROTO, "unexpected %s", msg_name(h->type));
-    if (n_bytes > 0)
-        *bulk = store_edit(co->ledger.store);
+static bool
+is_joined(const struct worker_slot *w)
+{
+    return w->state == SLOT_JOINED;
+}
+
+static bool
+is_accepted(const struct worker_slot *w)
+{
+    return w->program.is_accepted;
+}
+
+static bool
+may_be_ready(const struct worker_slot *w)
+{
+    return slot_is_preparing(w) && is_accepted(w);
+}
+
+static int
+on_ready(struct worker_slot *w, const struct frame_head *h, const void *body,
+         struct err *err)
+{
+    struct msg_ready m;
+
+    if (slot_read_ready(w, h, body, &m, err) != 0)
+        return -1;
+    program_get_queue(w)->takes_part = true;
+    slot_take_ready(w, &m);
     return 0;
 }
 
-int
-program_on_frame(struct worker_slot *w, const struct frame_head *h,
-                 const void *body, struct err *err)
+static bool
+is_giver(const struct worker_slot *w)
 {
-    switch (h->type) {
-    case MSG_MODEL:
-        return program_on_model(w, body, h->body_len, err);
-    case MSG_INITIAL:
-        program_on_values(w->coordinator);
-        return 0;
-    case MSG_ASK:
-        return program_on_ask(w, body, h->body_len, err);
-    case MSG_USED:
-        return program_on_used(w, body, h->body_len, err);
-    default:
-        return on_tell(w, body, h->body_len, err);
-    }
+    return w->coordinator->program.giver == w;
 }
+
+static int
+place_values(struct worker_slot *w, const struct frame_head *h,
+             const void *body, void **bulk, struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+
+    (void)body;
+    if (h->bulk_len != co->t->n_floats * sizeof(float))
+        return slot_fail_unexpected(h, err);
+    *bulk = store_edit(co->ledger.store);
+    return 0;
+}
+
+/* A program may end before the run does. */
+static bool
+may_say_bye(const struct worker_slot *w)
+{
+    return w->state == SLOT_STOPPING || w->program.has_trained;
+}
+
+const struct slot_frame program_frames[] = {
+    {MSG_USED, is_accepted, NULL, program_on_used},
+    {MSG_ASK, is_accepted, NULL, program_on_ask},
+    {MSG_TELL, is_accepted, NULL, on_tell},
+    {MSG_MODEL, is_joined, NULL, program_on_model},
+    {MSG_READY, may_be_ready, NULL, on_ready},
+    {MSG_INITIAL, is_giver, place_values, program_on_values},
+    {MSG_BYE, may_say_bye, NULL, program_on_bye},
+    {0},
+};

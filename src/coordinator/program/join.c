@@ -35,13 +35,51 @@ compare(const struct worker_slot *w, const struct jcur *root, struct err *err)
     return r;
 }
 
+/* The store takes over the descriptor that workers have inherited. */
+static int
+load_state(struct coordinator *co, struct err *err)
+{
+    int reserved_fd = co->program.reserved_fd;
+
+    co->program.reserved_fd = -1;
+    return coordinator_load(co, co->c.share, reserved_fd, err);
+}
+
+/* Rebuilds all that depends on the tensor table, once a program has sent its
+ * own.  Until here the ledger has had no tensors, or those of a checkpoint,
+ * which is enough for a status and for the summary of a run that ends early.
+ * After a failure the coordinator still has the old ledger. */
+static int
+take_model(struct coordinator *co, const struct jcur *model, struct err *err)
+{
+    struct program_model *now = &co->c.job->program.model, before = *now;
+    struct ledger old = co->ledger;
+
+    *now = (struct program_model){0};
+    co->ledger = (struct ledger){0};
+    if (program_take_model(co->c.job, model, err) != 0 ||
+        load_state(co, err) != 0) {
+        ledger_release(&co->ledger);
+        program_model_release(now);
+        co->ledger = old;
+        *now = before;
+        return -1;
+    }
+    ledger_release(&old);
+    program_model_release(&before);
+    codec_free(co->codec);
+    return job_codec(co->c.job, &co->codec, err) == 0
+               ? coordinator_open_writer(co, err)
+               : -1;
+}
+
 static int
 take_first(struct worker_slot *w, const struct jcur *root, struct err *err)
 {
     struct coordinator *co = w->coordinator;
     struct run_program *p = &co->program;
 
-    if (coordinator_take_model(co, root, err) != 0 ||
+    if (take_model(co, root, err) != 0 ||
         dealer_init(&p->dealer, co->ledger.assign, co->n_slots, err) != 0) {
         coordinator_fail(co, err);
         return -1;
@@ -73,8 +111,8 @@ send_accept(struct worker_slot *w, struct err *err)
 }
 
 int
-program_on_model(struct worker_slot *w, const void *body, size_t n,
-                 struct err *err)
+program_on_model(struct worker_slot *w, const struct frame_head *h,
+                 const void *body, struct err *err)
 {
     const struct coordinator *co = w->coordinator;
     bool is_first = !co->program.dealer.queue;
@@ -83,7 +121,7 @@ program_on_model(struct worker_slot *w, const void *body, size_t n,
     int64_t ahead = 0;
     int r;
 
-    if (json_doc_parse(&doc, "MODEL", body, n, err) != 0)
+    if (json_doc_parse(&doc, "MODEL", body, h->body_len, err) != 0)
         return -1;
     root = jcur_root(&doc);
     r = jcur_int(&root, "ahead", 0, UINT32_MAX, &ahead, err);
@@ -98,35 +136,42 @@ program_on_model(struct worker_slot *w, const void *body, size_t n,
 
 /* ---- initial values ------------------------------------------------------ */
 
-void
+bool
 program_ask_values(struct coordinator *co)
 {
     const struct worker_slot *w = co->slot;
 
+    if (co->has_params)
+        return false;
     if (co->program.giver)
-        return;
+        return true;
     while (w->state != SLOT_READY)
         w++;
     co->program.giver = w;
     if (conn_send_type(w->conn, MSG_INITIAL) != 0)
         conn_close(w->conn, false);
+    return true;
 }
 
-void
-program_on_values(struct coordinator *co)
+int
+program_on_values(struct worker_slot *w, const struct frame_head *h,
+                  const void *body, struct err *err)
 {
+    struct coordinator *co = w->coordinator;
     float *v = store_edit(co->ledger.store);
     const struct segtab *t = co->t;
 
+    (void)h, (void)body, (void)err;
     for (size_t i = 0; i < t->n; i++) { /* gaps are always zero */
         size_t end = t->seg[i].offset + t->seg[i].count;
         size_t next = i + 1 < t->n ? t->seg[i + 1].offset : t->n_floats;
 
         memset(v + end, 0, (next - end) * sizeof *v);
     }
-    co->program.has_values = true;
+    co->has_params = true;
     co->program.giver = NULL;
     coordinator_begin_if_complete(co);
+    return 0;
 }
 
 /* ---- leaving ------------------------------------------------------------- */
@@ -140,7 +185,7 @@ program_on_cut(struct worker_slot *w)
         return;
     if (p->giver == w)
         p->giver = NULL;
-    slot_get_queue(w)->takes_part = false;
+    program_get_queue(w)->takes_part = false;
     w->program.is_working = w->program.has_used = false;
     w->program.sent = 0;
 }
@@ -150,14 +195,17 @@ program_forget(struct worker_slot *w)
 {
     struct dealer *d = &w->coordinator->program.dealer;
     struct err err = ERR_INIT;
-    struct prefetch_queue *h;
+    struct prefetch_queue *q;
 
     if (!d->queue)
         return;
+    if (w->coordinator->program.giver == w)
+        slot_detach(w); /* its values may be arriving in the store */
     program_on_cut(w);
-    h = slot_get_queue(w);
-    if (dealer_give_back(d, w->rank, h->n, &err) != 0)
+    q = program_get_queue(w);
+    if (dealer_give_back(d, w->rank, q->n, &err) != 0)
         coordinator_fail(w->coordinator, &err);
-    *h = (struct prefetch_queue){.v = h->v, .cap = h->cap};
+    *q = (struct prefetch_queue){.v = q->v, .cap = q->cap};
     w->program = (struct slot_program){0};
+    w->may_finish = false;
 }

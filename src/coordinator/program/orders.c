@@ -5,8 +5,14 @@
 
 #include <ebsp/policy.h>
 
-static bool
-has_own_data(const struct coordinator *co)
+struct prefetch_queue *
+program_get_queue(const struct worker_slot *w)
+{
+    return &w->coordinator->program.dealer.queue[w->rank];
+}
+
+bool
+program_has_own_data(const struct coordinator *co)
 {
     return co->c.job->program.model.batches == 0;
 }
@@ -26,11 +32,11 @@ choose_lead(struct coordinator *co)
 
         if (w->program.has_trained &&
             (is_there || co->phase == COORDINATOR_TRAINING)) {
-            co->program.lead = i;
+            co->lead = i;
             return;
         }
         if (is_there && !found)
-            co->program.lead = i;
+            co->lead = i;
         found |= is_there;
     }
 }
@@ -40,24 +46,24 @@ static void
 send_deal(struct worker_slot *w, uint32_t flags)
 {
     const struct coordinator *co = w->coordinator;
-    const struct prefetch_queue *h = slot_get_queue(w);
+    const struct prefetch_queue *q = program_get_queue(w);
     struct slot_program *p = &w->program;
-    uint32_t known = p->sent > h->serial ? (uint32_t)(p->sent - h->serial) : 0;
+    uint32_t known = p->sent > q->serial ? (uint32_t)(p->sent - q->serial) : 0;
     struct buf body = BUF_INIT(FRAME_MAX_BODY);
     struct msg_deal m = {.flags = flags,
                          .steps = p->steps,
                          .steps_done = co->ledger.steps,
-                         .serial = h->serial + known,
-                         .n = h->n - known};
+                         .serial = q->serial + known,
+                         .n = q->n - known};
 
-    if (w->rank == co->program.lead)
+    if (w->rank == co->lead)
         m.flags |= MSG_DEAL_EVALUATES;
     msg_put_deal(&body, &m);
-    for (uint32_t i = known; i < h->n; i++) {
-        buf_u32(&body, h->v[i].at.epoch);
-        buf_u32(&body, (uint32_t)h->v[i].at.first);
+    for (uint32_t i = known; i < q->n; i++) {
+        buf_u32(&body, q->v[i].at.epoch);
+        buf_u32(&body, (uint32_t)q->v[i].at.first);
     }
-    p->sent = h->serial + h->n;
+    p->sent = q->serial + q->n;
     conn_send_or_close(w->conn, MSG_DEAL, &body);
     buf_release(&body);
 }
@@ -78,9 +84,9 @@ begin_order(struct worker_slot *w, uint32_t flags)
 bool
 program_has_work(const struct worker_slot *w)
 {
-    if (has_own_data(w->coordinator))
+    if (program_has_own_data(w->coordinator))
         return !w->program.is_finished;
-    return slot_get_queue(w)->n > 0 ||
+    return program_get_queue(w)->n > 0 ||
            assign_has(w->coordinator->ledger.assign, 0);
 }
 
@@ -122,18 +128,18 @@ fill_queue(struct worker_slot *w, uint32_t wanted, struct err *err)
 {
     struct coordinator *co = w->coordinator;
     struct dealer *d = &co->program.dealer;
-    const struct prefetch_queue *h = slot_get_queue(w);
+    const struct prefetch_queue *q = program_get_queue(w);
     uint64_t round = store_get_version(co->ledger.store) + 1;
 
     d->in_turns = has_rounds(co);
-    if (dealer_fill(d, w->rank, wanted, h->epoch, err) != 0)
+    if (dealer_fill(d, w->rank, wanted, q->epoch, err) != 0)
         return -1;
-    if (h->n == 0 && d->in_turns && dealer_has_dealt(d) &&
+    if (q->n == 0 && d->in_turns && dealer_has_dealt(d) &&
         w->program.sat_out != round) {
         w->program.sat_out = round;
         return 0;
     }
-    while (h->n == 0 && assign_has(d->assign, 0))
+    while (q->n == 0 && assign_has(d->assign, 0))
         if (dealer_fill(d, w->rank, wanted, assign_peek_epoch(d->assign, 0),
                         err) != 0)
             return -1;
@@ -156,7 +162,7 @@ program_deal(struct worker_slot *w, const struct policy_host_release *how,
              bool *none, struct err *err)
 {
     struct coordinator *co = w->coordinator;
-    const struct prefetch_queue *h = slot_get_queue(w);
+    const struct prefetch_queue *q = program_get_queue(w);
     struct slot_program *p = &w->program;
     uint32_t per_step = p->per_step ? p->per_step : 1;
     uint32_t steps = count_steps(co->c.job, how);
@@ -164,12 +170,12 @@ program_deal(struct worker_slot *w, const struct policy_host_release *how,
     if (check_release(co, how, err) != 0 ||
         fill_queue(w, p->ahead + per_step * steps, err) != 0)
         return -1;
-    *none = has_own_data(co) ? p->is_finished : h->n == 0;
+    *none = program_has_own_data(co) ? p->is_finished : q->n == 0;
     if (*none)
         return 0;
     p->steps = steps;
-    if (h->n > 0 && h->n < per_step * steps) /* the epoch ends */
-        p->steps = h->n > per_step ? h->n / per_step : 1;
+    if (q->n > 0 && q->n < per_step * steps) /* the epoch ends */
+        p->steps = q->n > per_step ? q->n / per_step : 1;
     p->has_trained = p->is_working = true;
     order_begin(&w->order, how);
     w->order.lr = how->contribution == EBSP_PUSH_GRADIENT ? 1 : how->lr_factor;
@@ -177,6 +183,29 @@ program_deal(struct worker_slot *w, const struct policy_host_release *how,
     begin_order(w, p->is_fresh ? MSG_DEAL_FRESH : 0);
     p->is_fresh = false;
     return 0;
+}
+
+/* The agent learns its mini-batches from DEAL, so ORDER names only one position
+ * that stands for the whole order. */
+struct msg_cursor
+program_get_key(const struct worker_slot *w)
+{
+    return (struct msg_cursor){0, w->rank, w->order.iteration, 1};
+}
+
+void
+program_amend_order(const struct worker_slot *w, struct msg_order *m,
+                    struct msg_cursor *step)
+{
+    *step = program_get_key(w);
+    m->n_steps = 1;
+}
+
+/* The mini-batches stand in the event of the push. */
+void
+program_describe_order(const struct worker_slot *w, struct events *e)
+{
+    events_uint(e, "steps", w->program.steps);
 }
 
 /* Numbers name the same samples only if all programs shuffle alike. */
@@ -199,21 +228,21 @@ compare_order(const struct worker_slot *w, const struct msg_ask *m)
 }
 
 int
-program_on_ask(struct worker_slot *w, const void *body, size_t n,
-               struct err *err)
+program_on_ask(struct worker_slot *w, const struct frame_head *h,
+               const void *body, struct err *err)
 {
     struct coordinator *co = w->coordinator;
-    const struct prefetch_queue *h = slot_get_queue(w);
+    const struct prefetch_queue *q = program_get_queue(w);
     struct msg_ask m;
 
-    if (msg_get_ask(&m, body, n, err) != 0)
+    if (msg_get_ask(&m, body, h->body_len, err) != 0)
         return -1;
     if (m.order && co->phase == COORDINATOR_TRAINING)
         compare_order(w, &m);
     if (!m.wants)
         return 0;
-    if (w->state != SLOT_STOPPING && m.serial >= h->serial + h->n &&
-        dealer_fill(&co->program.dealer, w->rank, h->n + 1, m.epoch, err) != 0)
+    if (w->state != SLOT_STOPPING && m.serial >= q->serial + q->n &&
+        dealer_fill(&co->program.dealer, w->rank, q->n + 1, m.epoch, err) != 0)
         return -1;
     send_deal(w, MSG_DEAL_ANSWERS);
     return 0;
@@ -222,38 +251,10 @@ program_on_ask(struct worker_slot *w, const void *body, size_t n,
 /* ---- the end ------------------------------------------------------------- */
 
 void
-program_on_exit(const struct worker_slot *w)
-{
-    struct coordinator *co = w->coordinator;
-
-    /* Without a known end, programs finish their loops one after the other. */
-    if (w->rank == co->program.lead && !has_own_data(co) &&
-        co->c.job->epochs != PROGRAM_ENDLESS)
-        co->program.lead_has_ended = true;
-}
-
-bool
-program_end_if_done(struct coordinator *co)
-{
-    for (uint32_t i = 0; i < co->n_slots; i++) {
-        const struct worker_slot *w = &co->slot[i];
-
-        if (w->state >= SLOT_EXPECTED && w->state <= SLOT_CUT &&
-            !w->program.is_finished)
-            return false;
-    }
-    coordinator_begin_ending(
-        co, co->c.job->epochs == PROGRAM_ENDLESS
-                ? NULL
-                : "the programs have ended before their last epoch");
-    return true;
-}
-
-void
 program_on_answer(struct worker_slot *w)
 {
     w->program.is_working = false;
-    if (!w->program.may_finish)
+    if (!w->may_finish)
         return;
     begin_order(w, MSG_DEAL_OVER);
     if (slot_repeat(w, NULL) != 0)
@@ -270,7 +271,7 @@ program_let_finish(struct coordinator *co)
         if (!w->conn || (w->state != SLOT_READY && w->state != SLOT_IDLE))
             continue;
         w->state = SLOT_STOPPING;
-        w->program.may_finish = true;
+        w->may_finish = true;
         if (!w->program.is_working)
             program_on_answer(w);
     }

@@ -1,27 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the coordinator does besides when programs compute (job/program.h):
- *   program_join.c    their tensors and initial values
- *   program_orders.c  orders and mini-batches, to the last order
- *   program_pushes.c  what a push stands for; mini-batches of a bad one
- *   program_frames.c  which of wire/msg_program.h may come when; TELL */
+/* The engine of `ebsp run`: a user's program computes (job/program.h), and is
+ * dealt its mini-batches ahead of their use.
+ *   engine.c  the table
+ *   join.c    the programs' tensors and initial values
+ *   orders.c  orders and mini-batches, to the last order
+ *   pushes.c  what a push stands for; the mini-batches of a bad one
+ *   frames.c  which frames of wire/msg_program.h may come when; TELL
+ *   ending.c  programs that end, early or after the run */
 #ifndef EBSP_COORDINATOR_PROGRAM_PROGRAM_H
 #define EBSP_COORDINATOR_PROGRAM_PROGRAM_H
 
+#include "coordinator/engine.h"
 #include "ledger/dealer.h"
 #include "wire/msg_program.h"
 
-struct coordinator;
-struct policy_host_release;
-struct worker_slot;
-
-/* Of the process that has a rank. */
+/* The state of the program that has a rank. */
 struct slot_program {
     bool is_accepted;  /* its model */
     bool has_trained;  /* it has got an order */
     bool is_working;   /* on an order */
     bool is_finished;  /* its own data are at their end */
     bool is_fresh;     /* its last push was bad */
-    bool may_finish;   /* the run has ended, the program may finish */
     uint32_t ahead;    /* mini-batches that it reads in advance */
     uint32_t per_step; /* and that a step of its last push took; 0: one */
     uint32_t steps;    /* of its order */
@@ -35,71 +34,79 @@ struct slot_program {
 #define PROGRAM_EPOCHS_COMPARED 64
 
 struct run_program {
-    struct dealer dealer; /* no hands: no model yet */
-    int reserved_fd;      /* for the parameters until then; or -1 */
-    uint32_t owner;       /* rank whose model the others must have */
-    bool has_values;      /* the initial ones, or those of a checkpoint */
+    struct dealer dealer;            /* no hands: no model yet */
+    int reserved_fd;                 /* for the parameters until then; or -1 */
+    uint32_t owner;                  /* rank whose model the others must have */
     const struct worker_slot *giver; /* was asked for them; or NULL */
     bool has_settings;
-    bool was_warned;       /* of an accuracy outside of 0 to 1 */
-    uint32_t lead;         /* rank that evaluates, and whose settings count */
-    bool lead_has_ended;   /* no successor may overwrite what it has saved */
-    int64_t stop_asked_ns; /* by a user; 0: never */
+    bool was_warned;     /* of an accuracy outside of 0 to 1 */
+    bool lead_has_ended; /* no successor may overwrite what it has saved */
     struct epoch_order {
         uint32_t epoch, rank;
         uint64_t hash; /* of its mini-batches, as that rank has told; or 0 */
     } order[PROGRAM_EPOCHS_COMPARED];
 };
 
-/* program_join.c */
-int program_on_model(struct worker_slot *w, const void *body, size_t n,
-                     struct err *err);
-/* All workers are ready: asks the lowest rank for its initial values. */
-void program_ask_values(struct coordinator *co);
-/* They have arrived in the store. */
-void program_on_values(struct coordinator *co);
-/* The worker has lost its connection.  It keeps its hand, because the program
- * may have read those mini-batches already. */
+/* Functions without a comment are entries of struct engine_ops or of struct
+ * slot_frame. */
+
+/* join.c */
+int program_on_model(struct worker_slot *w, const struct frame_head *h,
+                     const void *body, struct err *err);
+/* Asks the lowest rank for its initial values, unless the store has them. */
+bool program_ask_values(struct coordinator *co);
+int program_on_values(struct worker_slot *w, const struct frame_head *h,
+                      const void *body, struct err *err);
+/* The worker keeps its prefetch queue, because the program may have read those
+ * mini-batches already. */
 void program_on_cut(struct worker_slot *w);
-/* The process is gone: its hand returns to the queue. */
+/* The mini-batches of its prefetch queue return to the run's queue. */
 void program_forget(struct worker_slot *w);
 
-/* program_orders.c */
+/* orders.c */
+/* The queues exist from when the first program has described its model. */
+struct prefetch_queue *program_get_queue(const struct worker_slot *w);
+/* Does each program read its own data, instead of being dealt mini-batches? */
+bool program_has_own_data(const struct coordinator *co);
 bool program_has_work(const struct worker_slot *w);
-/* Fills w->order and sends the DEAL in front of an order; *none: there is no
- * order. */
+/* Fills w->order, and sends the DEAL that comes before its ORDER. */
 int program_deal(struct worker_slot *w, const struct policy_host_release *how,
                  bool *none, struct err *err);
-int program_on_ask(struct worker_slot *w, const void *body, size_t n,
-                   struct err *err);
-/* Ends the run if no program will push again; true: it has. */
-bool program_end_if_done(struct coordinator *co);
-/* A program has ended well amid the training.  If it is the lead, it has
- * stopped early: sets lead_has_ended. */
-void program_on_exit(const struct worker_slot *w);
-/* The run has ended: programs get its parameters as soon as they wait for an
- * order, and time to finish. */
-void program_let_finish(struct coordinator *co);
-/* The worker has answered its order. */
+struct msg_cursor program_get_key(const struct worker_slot *w);
+void program_amend_order(const struct worker_slot *w, struct msg_order *m,
+                         struct msg_cursor *step);
+void program_describe_order(const struct worker_slot *w, struct events *e);
+int program_on_ask(struct worker_slot *w, const struct frame_head *h,
+                   const void *body, struct err *err);
+/* The worker has answered its order.  If the run has ended, it gets the final
+ * parameters now. */
 void program_on_answer(struct worker_slot *w);
+/* Programs get the final parameters as soon as they wait for an order. */
+void program_let_finish(struct coordinator *co);
 
-/* program_pushes.c */
-int program_on_used(struct worker_slot *w, const void *body, size_t n,
-                    struct err *err);
-/* The mini-batches of its push as JSON; the caller releases b. */
-const char *program_list_used(const struct worker_slot *w, struct buf *b);
-/* The push is good: moves them from the hand into w->order. */
+/* pushes.c */
+int program_on_used(struct worker_slot *w, const struct frame_head *h,
+                    const void *body, struct err *err);
+bool program_take_answer(struct worker_slot *w);
+void program_on_late_push(struct worker_slot *w);
+void program_describe_push(const struct worker_slot *w, struct events *e);
+/* Moves the mini-batches of a good push from the prefetch queue to w->order. */
 int program_accept(struct worker_slot *w, struct err *err);
-/* After a bad push: leaves out mini-batches that were bad on another worker,
+/* Leaves out the mini-batches of a bad push that were bad on another worker,
  * too.  False: there are none. */
 bool program_blame_data(struct worker_slot *w);
-/* A program cannot compute its mini-batches again: another worker does. */
+/* A program cannot compute its mini-batches again, so another worker does. */
 void program_pass_on(struct worker_slot *w);
 
-/* program_frames.c: as in struct conn_handlers */
-int program_on_body(struct worker_slot *w, const struct frame_head *h,
-                    void **bulk, struct err *err);
-int program_on_frame(struct worker_slot *w, const struct frame_head *h,
-                     const void *body, struct err *err);
+/* frames.c */
+extern const struct slot_frame program_frames[];
+
+/* ending.c */
+int program_on_bye(struct worker_slot *w, const struct frame_head *h,
+                   const void *body, struct err *err);
+bool program_end_if_done(struct coordinator *co);
+void program_check_finishing(struct worker_slot *w, int64_t now);
+void program_on_exit(struct worker_slot *w, enum err_code code,
+                     const char *how);
 
 #endif

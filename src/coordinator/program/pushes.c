@@ -10,26 +10,32 @@
 static uint32_t
 count_used(const struct worker_slot *w)
 {
-    return (uint32_t)(w->program.used.serial - slot_get_queue(w)->serial);
+    return (uint32_t)(w->program.used.serial - program_get_queue(w)->serial);
 }
 
 /* The oldest n of a hand as JSON; the caller releases b. */
 static const char *
-list_batches(const struct prefetch_queue *h, uint32_t n, struct buf *b)
+list_batches(const struct prefetch_queue *q, uint32_t n, struct buf *b)
 {
     *b = (struct buf)BUF_INIT((size_t)WIRE_MAX_HAND * 32);
     buf_adds(b, "[");
     for (uint32_t i = 0; i < n; i++)
-        buf_addf(b, "%s[%u,%u]", i ? "," : "", h->v[i].at.epoch,
-                 (unsigned)h->v[i].at.first);
+        buf_addf(b, "%s[%u,%u]", i ? "," : "", q->v[i].at.epoch,
+                 (unsigned)q->v[i].at.first);
     buf_adds(b, "]");
     return b->bad ? "null" : b->data;
 }
 
-const char *
-program_list_used(const struct worker_slot *w, struct buf *b)
+void
+program_describe_push(const struct worker_slot *w, struct events *e)
 {
-    return list_batches(slot_get_queue(w), count_used(w), b);
+    struct buf list;
+
+    events_uint(e, "steps", w->push_msg.n_steps);
+    events_seconds(e, "away", w->away_ns);
+    events_json(e, "batches",
+                list_batches(program_get_queue(w), count_used(w), &list));
+    buf_release(&list);
 }
 
 /* The oldest n of the hand are done without a contribution. */
@@ -37,20 +43,20 @@ static void
 skip(struct worker_slot *w, uint32_t n, const char *why)
 {
     struct coordinator *co = w->coordinator;
-    struct prefetch_queue *h = slot_get_queue(w);
+    struct prefetch_queue *q = program_get_queue(w);
     struct buf list;
 
     if (n == 0)
         return;
     events_begin(co->c.events, clock_now_ns(), "skip");
     events_uint(co->c.events, "rank", w->rank);
-    events_json(co->c.events, "batches", list_batches(h, n, &list));
+    events_json(co->c.events, "batches", list_batches(q, n, &list));
     events_str(co->c.events, "why", why);
     events_end(co->c.events);
     buf_release(&list);
     for (uint32_t i = 0; i < n; i++)
-        assign_done(co->ledger.assign, &h->v[i].at);
-    prefetch_queue_remove(h, n);
+        assign_done(co->ledger.assign, &q->v[i].at);
+    prefetch_queue_remove(q, n);
 }
 
 /* ---- USED ---------------------------------------------------------------- */
@@ -64,7 +70,7 @@ take_settings(const struct worker_slot *w, struct msg_used *m, struct err *err)
     struct optim *o = store_get_optim(co->ledger.store);
     struct msg_setting s;
 
-    if (co->program.has_settings && w->rank != co->program.lead)
+    if (co->program.has_settings && w->rank != co->lead)
         return 0;
     for (uint32_t g = 0; g < m->n_groups; g++) {
         struct optim_config *c = optim_get_group(o, g);
@@ -109,14 +115,14 @@ on_skipped(struct worker_slot *w)
 }
 
 int
-program_on_used(struct worker_slot *w, const void *body, size_t n,
-                struct err *err)
+program_on_used(struct worker_slot *w, const struct frame_head *h,
+                const void *body, struct err *err)
 {
-    const struct prefetch_queue *h = slot_get_queue(w);
+    const struct prefetch_queue *q = program_get_queue(w);
     struct slot_program *p = &w->program;
     struct msg_used m;
 
-    if (msg_get_used(&m, body, n, err) != 0)
+    if (msg_get_used(&m, body, h->body_len, err) != 0)
         return -1;
     if (w->state == SLOT_STOPPING) {
         if (m.kind == MSG_USED_SKIPPED)
@@ -126,7 +132,7 @@ program_on_used(struct worker_slot *w, const void *body, size_t n,
     if (m.kind == MSG_USED_IN_VAIN ? w->state != SLOT_JOINED
                                    : !p->is_working || p->has_used)
         return err_set(err, ERR_PROTO, "unexpected USED");
-    if (m.serial < h->serial || m.serial - h->serial > h->n)
+    if (m.serial < q->serial || m.serial - q->serial > q->n)
         return err_set(err, ERR_PROTO,
                        "USED: mini-batches that it was not dealt");
     p->used = m;
@@ -141,21 +147,45 @@ program_on_used(struct worker_slot *w, const void *body, size_t n,
 
 /* ---- good and bad pushes ------------------------------------------------- */
 
+/* A program decides itself how many samples it takes. */
+bool
+program_take_answer(struct worker_slot *w)
+{
+    const struct msg_push *m = &w->push_msg;
+    struct slot_program *p = &w->program;
+
+    if (!p->has_used || m->is_long || m->n_steps > p->steps ||
+        m->samples > UINT32_MAX)
+        return false;
+    p->is_working = p->has_used = false;
+    w->lacks_loss = !p->used.has_loss;
+    w->away_ns = p->used.away_ns;
+    slot_limit_time(&w->away_ns, w->ordered_ns);
+    return true;
+}
+
+void
+program_on_late_push(struct worker_slot *w)
+{
+    if (w->program.is_working)
+        program_on_answer(w);
+}
+
 int
 program_accept(struct worker_slot *w, struct err *err)
 {
-    struct prefetch_queue *h = slot_get_queue(w);
+    struct prefetch_queue *q = program_get_queue(w);
     struct order *s = &w->order;
     uint32_t n = count_used(w);
 
     if (order_reserve(s, n, err) != 0)
         return -1;
     for (s->n = 0; s->n < n; s->n++)
-        s->cursor[s->n] = h->v[s->n].at;
+        s->cursor[s->n] = q->v[s->n].at;
     s->samples = w->push_msg.samples;
     s->steps = w->push_msg.n_steps;
     w->program.per_step = n / s->steps;
-    prefetch_queue_remove(h, n);
+    prefetch_queue_remove(q, n);
     return 0;
 }
 
@@ -168,7 +198,7 @@ was_bad_elsewhere(const struct worker_slot *w, const struct dealt *x)
 static void
 leave_out_oldest(struct worker_slot *w)
 {
-    const struct dealt *x = slot_get_queue(w)->v;
+    const struct dealt *x = program_get_queue(w)->v;
 
     log_warn(w->coordinator->c.log, "server",
              "mini-batch %u of epoch %u is left out: it was bad on workers %u "
@@ -184,7 +214,7 @@ program_pass_on(struct worker_slot *w)
     struct err err = ERR_INIT;
 
     while (count_used(w) > 0) {
-        if (was_bad_elsewhere(w, slot_get_queue(w)->v)) {
+        if (was_bad_elsewhere(w, program_get_queue(w)->v)) {
             leave_out_oldest(w);
         } else if (dealer_pass_on(&co->program.dealer, w->rank, &err) != 0) {
             coordinator_fail(co, &err);
@@ -198,12 +228,12 @@ program_pass_on(struct worker_slot *w)
 bool
 program_blame_data(struct worker_slot *w)
 {
-    const struct prefetch_queue *h = slot_get_queue(w);
+    const struct prefetch_queue *q = program_get_queue(w);
 
     for (uint32_t i = 0; i < count_used(w); i++)
-        if (was_bad_elsewhere(w, &h->v[i])) {
+        if (was_bad_elsewhere(w, &q->v[i])) {
             struct worker_slot *first =
-                &w->coordinator->slot[h->v[i].bad_on - 1];
+                &w->coordinator->slot[q->v[i].bad_on - 1];
 
             first->trust.bad_pushes -= first->trust.bad_pushes > 0;
             w->trust.bad_pushes--;

@@ -126,7 +126,7 @@ on_have(void *ctx, uint32_t k, const struct msg_have *m)
         policy_host_get_state(co->host, w->rank) != POLICY_HOST_RUNNING)
         return;
     w->ranges |= UINT64_C(1) << k;
-    slot_complete(w);
+    push_complete(w);
 }
 
 static void

@@ -2,8 +2,8 @@
 /* Sends the data set to workers that have no copy of it: answers FETCH with
  * DATA, one chunk at a time for each worker, straight from the memory of the
  * data set. */
-#ifndef EBSP_COORDINATOR_DATASET_SENDER_H
-#define EBSP_COORDINATOR_DATASET_SENDER_H
+#ifndef EBSP_COORDINATOR_NETWORK_DATASET_SENDER_H
+#define EBSP_COORDINATOR_NETWORK_DATASET_SENDER_H
 
 #include <stddef.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "coordinator/dataset_sender.h"
+#include "coordinator/network/dataset_sender.h"
 
 #include "base/buf.h"
 #include "base/err.h"

@@ -1,12 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* From the first release to the last push: feeds the policy, and does what is
- * due after each event.  Every call that feeds the policy writes an event, so
- * that a replay can repeat it: join, start, push, leave, wake. */
-#include "base/buf.h"
+/* Starts the training, and does what is due after each event.  Every call that
+ * feeds the policy writes an event, so that a replay can repeat it: join,
+ * start, push, leave, wake. */
 #include "base/clock.h"
-#include "base/str.h"
 #include "coordinator/coordinator_impl.h"
-#include "rundir/event.h"
 
 int
 coordinator_join_policy(struct coordinator *co, struct worker_slot *w)
@@ -27,8 +24,7 @@ coordinator_join_policy(struct coordinator *co, struct worker_slot *w)
 }
 
 /* Gives returned mini-batches to idle workers: invites one worker for each, or
- * all of them if no other worker could take the work.  Programs also pause for
- * other reasons. */
+ * all of them if no other worker could take the work. */
 static void
 invite_idle(struct coordinator *co)
 {
@@ -37,7 +33,7 @@ invite_idle(struct coordinator *co)
 
     co->n_given_back = 0;
     policy_host_get_stats(co->host, &hs);
-    if (hs.running + hs.held == 0 || coordinator_has_programs(co))
+    if (hs.running + hs.held == 0 || co->engine->wakes_idle)
         invite = co->n_slots;
     for (uint32_t i = 0; invite > 0 && i < co->n_slots; i++) {
         struct worker_slot *w = &co->slot[i];
@@ -46,7 +42,7 @@ invite_idle(struct coordinator *co)
             co->n_given_back += invite;
             return;
         }
-        if (w->state != SLOT_IDLE || !slot_has_work(w))
+        if (w->state != SLOT_IDLE || !co->engine->has_work(w))
             continue;
         w->state = SLOT_READY;
         invite--;
@@ -109,7 +105,7 @@ coordinator_settle(struct coordinator *co)
         coordinator_begin_ending(co, NULL);
         return;
     }
-    if (coordinator_has_programs(co) && program_end_if_done(co))
+    if (ASK_OPTIONAL(co->engine->end_if_done, co))
         return;
     err_clear(&err);
     if (check_committed(co, &err) != 0)
@@ -162,9 +158,7 @@ coordinator_begin_training(struct coordinator *co)
     events_uint(co->c.events, "total", st.samples_total);
     if (st.epochs > 0)
         events_uint(co->c.events, "epochs", st.epochs);
-    if (coordinator_has_programs(co))
-        events_uint(co->c.events, "per_epoch",
-                    ledger_get_per_epoch(&co->ledger));
+    CALL_OPTIONAL(co->engine->describe_start, co, co->c.events);
     events_end(co->c.events);
     log_info(co->c.log, "server", "training workers=%u policy=%s version=%llu",
              ready, co->c.policy->spec,
@@ -174,99 +168,5 @@ coordinator_begin_training(struct coordinator *co)
         return;
     }
     coordinator_notify(co);
-    coordinator_settle(co);
-}
-
-static bool
-has_loss(const struct worker_slot *w)
-{
-    return !coordinator_has_programs(w->coordinator) ||
-           w->program.used.has_loss;
-}
-
-static void
-push_event(struct coordinator *co, const struct worker_slot *w,
-           const struct policy_host_push *push)
-{
-    struct events *e = co->c.events;
-    const struct msg_push *m = &w->push_msg;
-    char factor[24];
-
-    events_begin(e, co->clock.now_ns, "push");
-    events_uint(e, "rank", w->rank);
-    events_uint(e, "iteration", m->iteration);
-    events_uint(e, "base", m->version);
-    events_uint(e, "version", store_get_version(co->ledger.store));
-    events_uint(e, "samples", m->samples);
-    if (has_loss(w))
-        events_num(e, "loss", m->loss);
-    events_num(e, "norm", m->norm);
-    if (m->is_long) {
-        events_uint(e, "steps", m->n_steps);
-        events_num(e, "distance", push->distance);
-    }
-    if (push->begin > 0)
-        events_num(e, "begin", push->begin);
-    events_seconds(e, "data", m->times.data_ns);
-    events_seconds(e, "compute", m->times.compute_ns);
-    events_seconds(e, "push", m->times.push_ns);
-    events_seconds(e, "pull", m->times.pull_ns);
-    events_seconds(e, "push_hidden", m->times.push_hidden_ns);
-    events_seconds(e, "pull_hidden", m->times.pull_hidden_ns);
-    if (m->factor &&
-        str_printf(factor, sizeof factor, "%.10g", m->factor / 1000.0))
-        events_json(e, "factor", factor); /* emulated slowness */
-    if (coordinator_has_programs(co)) {
-        struct buf list;
-
-        events_uint(e, "steps", m->n_steps);
-        events_seconds(e, "away", w->program.used.away_ns);
-        events_json(e, "batches", program_list_used(w, &list));
-        buf_release(&list);
-    }
-    events_end(e);
-}
-
-/* The steps that a time limit has left undone. */
-static int
-return_undone(struct worker_slot *w, struct err *err)
-{
-    struct coordinator *co = w->coordinator;
-
-    co->n_given_back += w->order.n - w->push_msg.n_steps;
-    return ledger_trim(&co->ledger, &w->order, w->push_msg.n_steps, err);
-}
-
-void
-coordinator_accept(struct coordinator *co, struct worker_slot *w)
-{
-    const struct msg_push *m = &w->push_msg;
-    struct err err = ERR_INIT;
-    struct policy_host_push push = order_take_push(&w->order, co->t, m);
-
-    push.away_ns = w->program.used.away_ns;
-    w->held_since_ns = co->clock.now_ns;
-    push_event(co, w, &push);
-    if (has_loss(w)) {
-        co->loss_sum =
-            EVENT_LOSS_FADE * co->loss_sum + (1 - EVENT_LOSS_FADE) * m->loss;
-        co->loss_weight =
-            EVENT_LOSS_FADE * co->loss_weight + (1 - EVENT_LOSS_FADE);
-    }
-    if ((coordinator_has_programs(co) ? program_accept(w, &err)
-                                      : return_undone(w, &err)) != 0 ||
-        policy_host_push(co->host, co->clock.now_ns, w->rank, &push, &err) != 0)
-        coordinator_fail(co, &err);
-}
-
-void
-coordinator_pushed(struct coordinator *co, struct worker_slot *w)
-{
-    if (co->phase != COORDINATOR_TRAINING || mixing_defer(w, NEWS_PUSH))
-        return;
-    co->clock.now_ns = co->clock.last_event_ns = clock_now_ns();
-    adaptive_timeout_add(&w->steps, co->clock.now_ns - w->ordered_ns);
-    if (coordinator_judge(co, w))
-        coordinator_accept(co, w);
     coordinator_settle(co);
 }

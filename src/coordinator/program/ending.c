@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* How programs end: early by themselves, or after the run has ended. */
+#include "base/clock.h"
+#include "coordinator/coordinator_impl.h"
+
+#define FINISH_S 30 /* seconds for a program to finish after a user's stop */
+
+/* The program has ended without an error while the run trains.  If it is the
+ * lead, it has stopped early, and the run has to end, too. */
+static void
+leave_early(struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+
+    /* Without a known end, programs finish their loops one after the other. */
+    if (w->rank == co->lead && !program_has_own_data(co) &&
+        co->c.job->epochs != PROGRAM_ENDLESS)
+        co->program.lead_has_ended = true;
+    slot_detach(w);
+    program_forget(w);
+    coordinator_leave_policy(co, w, "its program has ended");
+}
+
+int
+program_on_bye(struct worker_slot *w, const struct frame_head *h,
+               const void *body, struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+
+    if (slot_read_bye(w, h, body, err) != 0)
+        return -1;
+    if (co->phase == COORDINATOR_TRAINING && w->state != SLOT_STOPPING)
+        leave_early(w);
+    coordinator_worker_left(co, w);
+    if (co->program.lead_has_ended && co->phase == COORDINATOR_TRAINING)
+        coordinator_begin_ending(
+            co, "the evaluating program has ended before its last epoch");
+    coordinator_settle(co);
+    return 0;
+}
+
+bool
+program_end_if_done(struct coordinator *co)
+{
+    for (uint32_t i = 0; i < co->n_slots; i++) {
+        const struct worker_slot *w = &co->slot[i];
+
+        if (w->state >= SLOT_EXPECTED && w->state <= SLOT_CUT &&
+            !w->program.is_finished)
+            return false;
+    }
+    coordinator_begin_ending(
+        co, co->c.job->epochs == PROGRAM_ENDLESS
+                ? NULL
+                : "the programs have ended before their last epoch");
+    return true;
+}
+
+/* After the training a program tests and saves, for as long as it likes unless
+ * a user has asked for the end. */
+void
+program_check_finishing(struct worker_slot *w, int64_t now)
+{
+    struct coordinator *co = w->coordinator;
+    int64_t asked = co->clock.stop_asked_ns;
+
+    if (co->hasty) {
+        slot_stop(w);
+    } else if (asked &&
+               deadline_get_elapsed(co, asked, now) > FINISH_S * NS_PER_S) {
+        log_warn(co->c.log, "server",
+                 "worker %u (%s): its program is ended: it still runs %d s "
+                 "after the stop",
+                 w->rank, w->host, FINISH_S);
+        slot_stop(w);
+    } else if (w->conn && !deadline_is_silent(co, w, now) &&
+               w->program.is_working) {
+        (void)deadline_is_stuck(co, w, now);
+    }
+}
+
+/* A program that fails after the training may not have saved its model. */
+void
+program_on_exit(struct worker_slot *w, enum err_code code, const char *how)
+{
+    struct coordinator *co = w->coordinator;
+    struct err err = {.code = ERR_FAIL};
+
+    if (!w->may_finish || w->has_bye)
+        return;
+    slot_describe(w, how, err.text, sizeof err.text);
+    if (code == ERR_FAIL || w->rank == co->lead)
+        coordinator_remember_failure(co, &err);
+    else
+        log_warn(co->c.log, "server", "after the training: %s", err.text);
+}

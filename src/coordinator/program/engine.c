@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The table of the engine of `ebsp run`, and its small entries. */
+#include "base/clock.h"
+#include "base/str.h"
+#include "coordinator/coordinator_impl.h"
+
+#include <math.h>
+#include <unistd.h>
+
+/* ---- the run ------------------------------------------------------------- */
+
+/* The ledger is made again when the first program has described its tensors. */
+static int
+load(struct coordinator *co, struct err *err)
+{
+    co->program.reserved_fd = -1;
+    return coordinator_load(co, false, -1, err);
+}
+
+/* Workers on this machine inherit the memory of the parameters before its size
+ * is known. */
+static int
+reserve_params(struct coordinator *co, struct err *err)
+{
+    (void)err;
+    if (co->c.share)
+        co->program.reserved_fd = shm_reserve("ebsp-parameters");
+    co->c.share = co->program.reserved_fd >= 0;
+    return 0;
+}
+
+static void
+release(struct coordinator *co)
+{
+    dealer_release(&co->program.dealer);
+    if (co->program.reserved_fd >= 0)
+        close(co->program.reserved_fd);
+}
+
+static void
+describe_start(const struct coordinator *co, struct events *e)
+{
+    events_uint(e, "per_epoch", ledger_get_per_epoch(&co->ledger));
+}
+
+/* Most errors of a script show only in its first step. */
+static bool
+is_proven(const struct coordinator *co)
+{
+    struct policy_host_stats hs;
+
+    policy_host_get_stats(co->host, &hs);
+    return hs.pushes > 0;
+}
+
+static uint32_t
+get_epochs(const struct coordinator *co)
+{
+    return co->c.job->program.model.epochs;
+}
+
+/* The rate of the ledger only multiplies the program's own rate. */
+static double
+show_rate(const struct coordinator *co, double lr)
+{
+    if (co->c.job->program.model.optimizer == PROGRAM_OWN)
+        return NAN;
+    return lr * optim_get_group(store_get_optim(co->ledger.store), 0)->lr;
+}
+
+/* ---- workers ------------------------------------------------------------- */
+
+/* A program has no data set here, so the parameters take its place. */
+static void
+get_shared(const struct worker_slot *w, int fd[JOIN_FDS])
+{
+    const struct coordinator *co = w->coordinator;
+
+    fd[0] = fd[2] = co->program.reserved_fd >= 0
+                        ? co->program.reserved_fd
+                        : store_get_fd(co->ledger.store);
+    fd[1] = w->shared.fd;
+}
+
+static void
+check_joined(struct worker_slot *w, int64_t now_ns)
+{
+    struct coordinator *co = w->coordinator;
+    const struct program *p = &co->c.job->program;
+    int64_t waited_ns = deadline_get_elapsed(co, w->since_ns, now_ns);
+    char why[320];
+
+    if (w->program.has_trained) {
+        deadline_check_ready(w, true, now_ns);
+    } else if ((double)waited_ns / (double)NS_PER_S > p->join_limit) {
+        str_printf(
+            why, sizeof why,
+            "`%.200s` has not joined within %g s: does it call `ebsp.join`? "
+            " --join-limit gives it more time",
+            p->text, p->join_limit);
+        coordinator_worker_lost(co, w, ERR_CONFIG, why);
+    }
+}
+
+static void
+describe_joined(const struct worker_slot *w, char *to, size_t cap)
+{
+    str_printf(to, cap, "(%s): `%.200s` has not joined yet", w->host,
+               w->coordinator->c.job->program.text);
+}
+
+const struct engine_ops program_engine = {
+    .load = load,
+    .open = reserve_params,
+    .release = release,
+    .delays_start = program_ask_values,
+    .describe_start = describe_start,
+    .is_proven = is_proven,
+    .end_if_done = program_end_if_done,
+    .let_finish = program_let_finish,
+    .get_epochs = get_epochs,
+    .show_rate = show_rate,
+
+    .frames = program_frames,
+    .max_body = FRAME_MAX_BODY,
+    .get_shared = get_shared,
+    .check_joined = check_joined,
+    .describe_joined = describe_joined,
+    .check_finishing = program_check_finishing,
+    .on_cut = program_on_cut,
+    .forget = program_forget,
+    .on_exit = program_on_exit,
+
+    .has_work = program_has_work,
+    .wakes_idle = true,
+    .take = program_deal,
+    .get_key = program_get_key,
+    .amend_order = program_amend_order,
+    .describe_order = program_describe_order,
+    .long_step_level = LOG_INFO, /* a script may test and save between steps */
+
+    .take_answer = program_take_answer,
+    .describe_push = program_describe_push,
+    .accept = program_accept,
+    .blame_data = program_blame_data,
+    .retry = program_pass_on,
+    .on_late_push = program_on_late_push,
+};

@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The way of a push, from its frame to the policy.  The policy then answers
+ * with ADD, COMMIT and RELEASE, which actions.c carries out. */
+#include "base/clock.h"
+#include "base/str.h"
+#include "coordinator/coordinator_impl.h"
+#include "rundir/event.h"
+
+/* ---- 1. The message has arrived ------------------------------------------ */
+
+static int
+read_push(struct worker_slot *w, const struct frame_head *h, const void *body,
+          struct err *err)
+{
+    const struct coordinator *co = w->coordinator;
+    struct msg_push *m = &w->push_msg;
+
+    if (msg_get_push(m, body, h->body_len, err) != 0)
+        return -1;
+    if (m->iteration != w->order.iteration || m->version != w->order.version ||
+        !co->engine->take_answer(w))
+        return err_set(err, ERR_PROTO, "push does not answer its order");
+    work_times_clamp(&m->times, clock_now_ns() - co->clock.made_ns);
+    slot_limit_time(&m->times.data_ns, w->ordered_ns);
+    slot_limit_time(&m->times.compute_ns, w->ordered_ns);
+    return transfer_take_push(w, m, h, err);
+}
+
+int
+push_on_frame(struct worker_slot *w, const struct frame_head *h,
+              const void *body, struct err *err)
+{
+    if (w->state != SLOT_STOPPING && !w->owes_model) {
+        if (read_push(w, h, body, err) != 0)
+            return -1;
+        w->pushed = true;
+        push_complete(w);
+        return 0;
+    }
+    if (w->state != SLOT_STOPPING) /* it has the model that a MIX waits for */
+        return read_push(w, h, body, err) == 0 ? mixing_take_model(w, err) : -1;
+    CALL_OPTIONAL(w->coordinator->engine->on_late_push, w);
+    return 0;
+}
+
+/* ---- 2. All its numbers have arrived ------------------------------------- */
+
+void
+push_complete(struct worker_slot *w)
+{
+    if (!w->pushed || !remote_store_is_whole(w))
+        return;
+    w->pushed = false;
+    w->sums.iterations++;
+    w->cuts = 0;
+    push_judge(w);
+}
+
+/* ---- 3. It is good or bad ------------------------------------------------ */
+
+void
+push_judge(struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+
+    if (co->phase != COORDINATOR_TRAINING || mixing_defer(w, NEWS_PUSH))
+        return;
+    co->clock.now_ns = co->clock.last_event_ns = clock_now_ns();
+    adaptive_timeout_add(&w->steps, co->clock.now_ns - w->ordered_ns);
+    if (coordinator_judge(co, w))
+        push_accept(w);
+    coordinator_settle(co);
+}
+
+/* ---- 4. The policy gets it ----------------------------------------------- */
+
+static void
+push_event(struct coordinator *co, const struct worker_slot *w,
+           const struct policy_host_push *push)
+{
+    struct events *e = co->c.events;
+    const struct msg_push *m = &w->push_msg;
+    char factor[24];
+
+    events_begin(e, co->clock.now_ns, "push");
+    events_uint(e, "rank", w->rank);
+    events_uint(e, "iteration", m->iteration);
+    events_uint(e, "base", m->version);
+    events_uint(e, "version", store_get_version(co->ledger.store));
+    events_uint(e, "samples", m->samples);
+    if (!w->lacks_loss)
+        events_num(e, "loss", m->loss);
+    events_num(e, "norm", m->norm);
+    if (m->is_long) {
+        events_uint(e, "steps", m->n_steps);
+        events_num(e, "distance", push->distance);
+    }
+    if (push->begin > 0)
+        events_num(e, "begin", push->begin);
+    events_seconds(e, "data", m->times.data_ns);
+    events_seconds(e, "compute", m->times.compute_ns);
+    events_seconds(e, "push", m->times.push_ns);
+    events_seconds(e, "pull", m->times.pull_ns);
+    events_seconds(e, "push_hidden", m->times.push_hidden_ns);
+    events_seconds(e, "pull_hidden", m->times.pull_hidden_ns);
+    if (m->factor &&
+        str_printf(factor, sizeof factor, "%.10g", m->factor / 1000.0))
+        events_json(e, "factor", factor); /* emulated slowness */
+    CALL_OPTIONAL(co->engine->describe_push, w, e);
+    events_end(e);
+}
+
+/* Updates the fading mean of the training loss. */
+static void
+count_loss(struct coordinator *co, double loss)
+{
+    co->loss_sum =
+        EVENT_LOSS_FADE * co->loss_sum + (1 - EVENT_LOSS_FADE) * loss;
+    co->loss_weight = EVENT_LOSS_FADE * co->loss_weight + (1 - EVENT_LOSS_FADE);
+}
+
+void
+push_accept(struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+    struct policy_host_push push =
+        order_take_push(&w->order, co->t, &w->push_msg);
+    struct err err = ERR_INIT;
+
+    push.away_ns = w->away_ns;
+    w->held_since_ns = co->clock.now_ns;
+    push_event(co, w, &push);
+    if (!w->lacks_loss)
+        count_loss(co, w->push_msg.loss);
+    if (co->engine->accept(w, &err) != 0 ||
+        policy_host_push(co->host, co->clock.now_ns, w->rank, &push, &err) != 0)
+        coordinator_fail(co, &err);
+}
