@@ -45,8 +45,7 @@ driver_add(void *ctx, uint32_t worker, double weight, struct err *err)
     struct worker_slot *w = &co->slot[worker];
 
     coordinator_add_event(w, weight);
-    remote_store_add(w, weight);
-    peering_settle_order(w, weight);
+    CALL_OPTIONAL(co->placement->on_add, w, weight);
     return ledger_add(&co->ledger, &w->order, w->push, weight, err);
 }
 
@@ -59,7 +58,7 @@ driver_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
 
     if (ledger_commit(&co->ledger, weight, pushes, is_covered, &lr, err) != 0)
         return -1;
-    remote_store_commit(co, weight, lr);
+    CALL_OPTIONAL(co->placement->on_commit, co, weight, lr);
     coordinator_commit_event(co, weight, lr, pushes, samples, is_covered);
     return 0;
 }
@@ -75,7 +74,7 @@ driver_drop(void *ctx, uint32_t worker, struct err *err)
     events_uint(co->c.events, "iteration", w->order.iteration);
     events_end(co->c.events);
     co->n_given_back += w->order.n + w->order.carried.n;
-    peering_settle_order(w, 0);
+    CALL_OPTIONAL(co->placement->on_drop, w);
     return ledger_give_back(&co->ledger, &w->order, err);
 }
 

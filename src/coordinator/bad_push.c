@@ -76,10 +76,7 @@ retry_or_remove(struct coordinator *co, struct worker_slot *w)
         err_set(&co->first_loss, ERR_WORKERS,
                 "worker %u (%s): too many bad pushes", w->rank, w->host);
         coordinator_worker_dismiss(co, w, "too many bad pushes");
-    } else if (w->order
-                   .has_replica) { /* it comes back, and gets a sound model */
-        coordinator_worker_cut(co, w, "its push was rejected");
-    } else {
+    } else if (!ASK_OPTIONAL(co->placement->on_bad_push, w)) {
         co->engine->retry(w);
     }
 }

@@ -26,7 +26,6 @@ coordinator_get_sums(const struct coordinator *co, struct checkpoint_state *st)
     if (co->clock.start_ns)
         st->wall_seconds +=
             (double)(end_ns - co->clock.start_ns) / (double)NS_PER_S;
-    st->bytes_exchanged += co->peering.bytes;
     st->pushes += hs.pushes;
     st->dropped += hs.dropped;
     st->applied += hs.applied;
@@ -40,13 +39,7 @@ coordinator_get_sums(const struct coordinator *co, struct checkpoint_state *st)
     st->steps = co->ledger.steps;
     for (int i = 0; i < POLICY_HOST_HISTOGRAM; i++)
         st->histogram[i] += bins[i];
-    for (uint32_t k = 0; k < param_servers_get_size(co->servers); k++) {
-        struct param_servers_server m;
-
-        param_servers_get_server(co->servers, k, &m);
-        st->bytes_pushed += m.received;
-        st->bytes_pulled += m.sent;
-    }
+    CALL_OPTIONAL(co->placement->add_sums, co, st);
     for (uint32_t i = 0; i < co->n_slots; i++) {
         const struct worker_slot *w = &co->slot[i];
 
@@ -64,7 +57,7 @@ coordinator_save_checkpoint(struct coordinator *co, bool final)
     struct checkpoint_state st;
     struct snapshot *snap;
 
-    if (peering_defer(co, WISH_CHECKPOINT, NULL))
+    if (ASK_OPTIONAL(co->placement->defer, co, REQUEST_CHECKPOINT, NULL))
         return;
     events_begin(co->c.events, clock_now_ns(), "snapshot");
     events_str(co->c.events, "of", "checkpoint");
@@ -74,11 +67,7 @@ coordinator_save_checkpoint(struct coordinator *co, bool final)
     coordinator_get_sums(co, &st);
     snap =
         snapshot_new(co->c.job, co->ledger.store, co->ledger.assign, &st, &err);
-    if (snap && !store_is_remote(co->ledger.store)) {
-        checkpoint_writer_submit(co->writer, snap, final);
-        return;
-    }
-    if (snap && remote_store_save(co, snap, &err) == 0)
+    if (snap && co->placement->save(co, snap, final, &err) == 0)
         return;
     snapshot_free(snap);
     err_wrap(&err, "checkpoint");

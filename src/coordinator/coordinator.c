@@ -49,15 +49,6 @@ coordinator_get_address(const struct coordinator *co, const struct conn *c)
     return a;
 }
 
-static int
-attach_server(struct coordinator *co, struct conn *c,
-              const struct msg_hello *hello, struct err *err)
-{
-    struct msg_address a = coordinator_get_address(co, c);
-
-    return param_servers_attach(co->servers, c, hello, a.host, a.tls, err);
-}
-
 /* ---- life ---------------------------------------------------------------- */
 
 /* Is a process with this life expected?  Not before the coordinator has started
@@ -74,11 +65,13 @@ on_peer(void *ctx, struct conn *c, const struct msg_hello *hello,
         struct err *err)
 {
     struct coordinator *co = ctx;
-
     struct worker_slot *w;
 
     if (hello->rank >= WIRE_SERVER_RANK)
-        return attach_server(co, c, hello, err);
+        return co->placement->attach_server
+                   ? co->placement->attach_server(co, c, hello, err)
+                   : err_set(err, ERR_FAIL,
+                             "no such parameter server is waited for");
     if (hello->rank >= co->n_slots)
         return err_set(err, ERR_PROTO, "rank %u of %u workers", hello->rank,
                        co->n_slots);
@@ -152,7 +145,7 @@ coordinator_load(struct coordinator *co, bool share, int reserved_fd,
         .n_slots = share ? co->n_slots + SPARE_SLOTS : 0,
         .reserved = reserved_fd >= 0 ? &reserved_fd : NULL,
         .threads = store_choose_threads(co->t->n_floats),
-        .is_remote = co->c.servers > 0,
+        .is_remote = co->placement->is_bypassed,
     };
 
     if (ledger_init(&co->ledger, job, co->c.data, &store, err) != 0)
@@ -191,6 +184,30 @@ coordinator_open_writer(struct coordinator *co, struct err *err)
     return 0;
 }
 
+/* Creates the policy.  Only then is it known whether it is decentralized, and
+ * with that where the parameters live. */
+static int
+open_policy(struct coordinator *co, struct err *err)
+{
+    const struct coordinator_config *c = &co->c;
+    struct policy_host_config config = {
+        .lib = c->policy,
+        .driver = &coordinator_driver,
+        .ctx = co,
+        .max_workers = co->n_slots,
+        .lacks = policy_fit_get_lacks(c->job, c->servers > 0),
+        .seed = c->job->seed,
+        .version = store_get_version(co->ledger.store),
+        .log = c->log};
+
+    co->host = policy_host_new(&config, err);
+    if (!co->host || ledger_set_policy(&co->ledger, co->host, err) != 0)
+        return -1;
+    if (co->ledger.has_peers)
+        co->placement = &peers_placement;
+    return co->placement->open(co, err);
+}
+
 struct coordinator *
 coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
                 struct err *err)
@@ -198,7 +215,6 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
     static const struct listener_handlers handlers = {.on_peer = on_peer,
                                                       .on_refused = on_refused};
     struct coordinator *co = mem_alloc(1, sizeof *co);
-    struct policy_host_config hc;
 
     if (!co) {
         err_nomem(err);
@@ -209,10 +225,12 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
     co->t = job_get_segments(c->job);
     co->n_slots = faults_max_workers(&c->job->faults, c->job->workers);
     co->eval.accuracy = co->eval.best_accuracy = co->eval.loss = NAN;
+    co->eval.own.accuracy = NAN;
     co->kept.score = co->kept.test = SCORE_NONE;
     co->clock.made_ns = clock_now_ns();
     co->timer_at_ns = INT64_MAX;
     co->engine = job_is_program(c->job) ? &program_engine : &network_engine;
+    co->placement = c->servers > 0 ? &servers_placement : &central_placement;
     co->slot = mem_alloc(co->n_slots, sizeof *co->slot);
     if (!co->slot) {
         err_nomem(err);
@@ -224,25 +242,7 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
         co->slot[i].shared = SHM_NONE;
     }
     if (co->engine->load(co, err) != 0 ||
-        job_codec(c->job, &co->codec, err) != 0)
-        goto fail;
-    if (c->servers > 0) {
-        co->servers = param_servers_new(co->ledger.store, co->t, c->servers,
-                                        &coordinator_servers_handlers, co, err);
-        if (!co->servers)
-            goto fail;
-    }
-    hc = (struct policy_host_config){.lib = c->policy,
-                                     .driver = &coordinator_driver,
-                                     .ctx = co,
-                                     .max_workers = co->n_slots,
-                                     .seed = c->job->seed,
-                                     .version =
-                                         store_get_version(co->ledger.store),
-                                     .log = c->log};
-    hc.lacks = policy_fit_get_lacks(c->job, c->servers > 0);
-    co->host = policy_host_new(&hc, err);
-    if (!co->host || peering_init(co, err) != 0)
+        job_codec(c->job, &co->codec, err) != 0 || open_policy(co, err) != 0)
         goto fail;
     epoch_timer_start(&co->eval.timer, c->job->eval_every,
                       ledger_epochs(&co->ledger));
@@ -340,7 +340,7 @@ coordinator_close(struct coordinator *co)
     for (uint32_t i = 0; i < co->n_slots; i++)
         if (co->slot[i].conn)
             conn_close(co->slot[i].conn, false);
-    param_servers_close(co->servers);
+    CALL_OPTIONAL(co->placement->close, co);
     eval_thread_close(co->eval_thread);
     co->eval_thread = NULL;
     best_free(co->kept.best);
@@ -356,13 +356,12 @@ coordinator_free(struct coordinator *co)
     if (!co)
         return;
     policy_host_free(co->host);
-    param_servers_free(co->servers);
+    CALL_OPTIONAL(co->placement->release, co);
     for (uint32_t i = 0; co->slot && i < co->n_slots; i++)
         slot_release(&co->slot[i]);
     CALL_OPTIONAL(co->engine->release, co);
     ledger_release(&co->ledger);
     codec_free(co->codec);
-    mem_free(co->peering.partner);
     mem_free(co->slot);
     mem_free(co->saved.path);
     mem_free(co);

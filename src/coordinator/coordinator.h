@@ -186,7 +186,7 @@ struct coordinator_worker {
     uint32_t restarts, bad_pushes;
     bool is_mixing; /* an exchange under way waits for its answer */
 };
-/* Of programs: the rank that evaluates. */
+/* The rank that evaluates where programs compute; else 0. */
 uint32_t coordinator_get_lead(const struct coordinator *co);
 /* Workers have ranks 0..count-1; some may be absent. */
 uint32_t coordinator_get_worker_count(const struct coordinator *co);

@@ -1,23 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the files of the coordinator share:
- *   coordinator.c    life, listeners
+/* What the files of the coordinator share.  These files serve every run:
+ *   coordinator.c    its life, and the listeners
  *   membership.c     workers that join, are lost or are replaced
- *   admin.c          requests of ebsp-ctl(1)
- *   emulation.c      what workers emulate, changed on demand
- *   worker_slot.c    frames of one worker
- *   orders.c         orders to it, memory for its answers
+ *   worker_slot.c    the connection of one worker, and its frames
+ *   training.c       the start, and what is due after each event
+ *   orders.c         orders to a worker, and memory for its answers
  *   transfer.c       vectors to and from a worker
- *   remote_store.c   parameters that lie with parameter servers
- *   pushes.c         pushes, and what is due after each event
+ *   push.c           a push, from its frame to the policy
  *   bad_push.c       rejected pushes
- *   actions.c        actions of the policy
- *   mixing.c         MIX, and what happens while it waits for models
+ *   actions.c        the actions of the policy
+ *   mixing.c         MIX, and the events that wait while it fetches models
  *   deadlines.c      deadlines and heartbeats
- *   ending.c         the end of a run, evaluations
- *   checkpointing.c  when checkpoints are taken
- *   peering*.c       see peering.h
- *   program_*.c      see program.h
- *   summary.c        status and summary.json */
+ *   evaluation.c     evaluations
+ *   checkpointing.c  checkpoints
+ *   ending.c         the end of a run
+ *   emulation.c      what workers emulate, changed on demand
+ *   summary.c        status and summary.json
+ *   control/         the requests of ebsp-ctl(1)
+ * They reach all that differs between runs through two tables:
+ *   engine.h         what computes: network/, program/
+ *   placement.h      where the parameters live: central/, servers/, peers/ */
 #ifndef EBSP_COORDINATOR_COORDINATOR_IMPL_H
 #define EBSP_COORDINATOR_COORDINATOR_IMPL_H
 
@@ -29,9 +31,10 @@
 #include "coordinator/engine.h"
 #include "coordinator/eval_thread.h"
 #include "coordinator/peers/peering.h"
+#include "coordinator/placement.h"
 #include "coordinator/program/program.h"
 #include "coordinator/push_limits.h"
-#include "coordinator/servers/param_servers.h"
+#include "coordinator/servers/servers.h"
 #include "job/epoch_timer.h"
 #include "ledger/ledger.h"
 #include "policy/host.h"
@@ -83,7 +86,6 @@ struct worker_slot {
     bool lacks_loss;          /* that push reports no loss */
     int64_t away_ns; /* of that iteration, spent on other work than training */
     bool pushed;     /* `push_msg` has arrived and is not handled yet */
-    uint64_t ranges; /* bits of the servers that have their part */
     int64_t held_since_ns; /* when its push was complete or it became ready */
     int64_t ordered_ns;    /* when its order was sent */
 
@@ -126,11 +128,14 @@ struct worker_slot {
         int64_t since_ns;
         char why[WIRE_TEXT_CAP]; /* it has left */
     } news;
-    struct slot_peering peering;
-    struct slot_program program;
     bool sent_error; /* it has sent ERROR with the reason of its failure */
     bool has_bye;
     struct msg_bye bye; /* sum over the rank's processes */
+
+    /* Only the folder of an engine or a placement uses its member here. */
+    struct slot_program program;
+    struct slot_peering peering;
+    uint64_t ranges; /* bits of the servers that have their part of the push */
 };
 
 #define RATE_SLOTS 32 /* ticks over which the rate is averaged */
@@ -138,6 +143,7 @@ struct worker_slot {
 struct coordinator {
     struct coordinator_config c;
     const struct engine_ops *engine;
+    const struct placement_ops *placement;
     uv_loop_t *loop;
     struct listener *listener, *remote;
     uv_timer_t tick;     /* runs deadlines, rate and flush */
@@ -153,10 +159,8 @@ struct coordinator {
     uint32_t n_emulations; /* changes to the emulation settings */
     struct policy_host *host;
     struct eval_thread *eval_thread;
-    struct dataset_sender *dataset_sender;
     struct checkpoint_writer *writer;
-    struct param_servers *servers; /* NULL: none */
-    struct worker_slot *slot;      /* [n_slots], by rank */
+    struct worker_slot *slot; /* [n_slots], by rank */
     uint32_t n_slots;
     struct {
         bool has_asked;  /* for the models of the MIX that waits */
@@ -164,15 +168,14 @@ struct coordinator {
         uint32_t n_owed; /* models */
     } mixing;
     struct push_limits limits;
-    struct run_peering peering;
-    struct run_program program;
 
     enum coordinator_phase phase;
     char stopped[96]; /* why the run was stopped early; "" if it was not */
     struct err failure;
     struct err first_loss; /* why the first worker was lost */
     uint32_t n_lost;
-    uint64_t n_rejected; /* rejected pushes */
+    uint64_t n_rejected;  /* rejected pushes */
+    uint64_t n_cut_edges; /* that broken links have taken out of mixes */
     struct {
         uint64_t shown;  /* refusals since logged_ns */
         uint64_t hidden; /* those of them that were not logged */
@@ -212,6 +215,10 @@ struct coordinator {
         uint64_t samples; /* consumed by the newest evaluated model */
         uint64_t version; /* of that model */
         int64_t ns;
+        struct {
+            double sum, n;   /* accuracies that wait for the run's evaluation */
+            double accuracy; /* their last mean; NAN: there is none */
+        } own;               /* the workers' own models, see "eval_workers" */
     } eval;
     struct {
         struct best *best;  /* NULL: the last model counts, not the best one */
@@ -230,6 +237,12 @@ struct coordinator {
     coordinator_news_fn *news;
     void *news_ctx;
     bool log_lost; /* the event stream failed, and a warning was logged */
+
+    /* Only the folder of an engine or a placement uses its member here. */
+    struct dataset_sender *dataset_sender;
+    struct run_program program;
+    struct param_servers *servers;
+    struct run_peering peering;
 };
 
 static inline const struct faults *
@@ -300,6 +313,10 @@ void push_accept(struct worker_slot *w);
 /* *none: no mini-batch is left for the worker. */
 int slot_order(struct worker_slot *w, const struct policy_host_release *how,
                bool *none, struct err *err);
+/* placement_ops.pull for parameters in the store: a worker that shares its
+ * memory is told their slot, and w->pulled keeps the reference meanwhile. */
+struct params *slot_pull(struct worker_slot *w, struct params *p,
+                         struct msg_order *m);
 /* Allocates memory for the rank's next process, shared with it or not. */
 int slot_prepare(struct worker_slot *w, bool share, struct err *err);
 /* Allocates `push`, for which the tensors must be known. */
@@ -335,29 +352,6 @@ int transfer_place_push(struct worker_slot *w, const struct frame_head *h,
 int transfer_take_push(struct worker_slot *w, const struct msg_push *m,
                        const struct frame_head *h, struct err *err);
 
-/* remote_store.c: for runs with parameter servers; these functions do nothing
- * without them.  Context of the handlers: the coordinator. */
-extern const struct param_servers_handlers coordinator_servers_handlers;
-/* Sends a connected worker the addresses of the parameter servers, once they
- * are ready. */
-void remote_store_announce(struct worker_slot *w);
-void remote_store_order(const struct worker_slot *w, bool keep);
-void remote_store_forget(const struct worker_slot *w);
-void remote_store_add(const struct worker_slot *w, double weight);
-void remote_store_commit(const struct coordinator *co, double weight,
-                         double lr);
-/* True when every parameter server has its range of the contribution. */
-bool remote_store_is_whole(const struct worker_slot *w);
-/* These gather numbers from the parameter servers: the current parameters for
- * the evaluation thread; the vectors that a snapshot of a remote store lacks,
- * for the checkpoint writer; the whole store, followed by
- * coordinator_take_final_params. */
-int remote_store_evaluate(struct coordinator *co, int64_t now_ns,
-                          struct err *err);
-int remote_store_save(struct coordinator *co, struct snapshot *snapshot,
-                      struct err *err);
-int remote_store_end(struct coordinator *co, struct err *err);
-
 /* actions.c */
 extern const struct policy_host_driver coordinator_driver;
 void coordinator_add_event(const struct worker_slot *w, double weight);
@@ -383,6 +377,9 @@ int coordinator_join_policy(struct coordinator *co, struct worker_slot *w);
 /* After each event: decides pending pushes, gives idle workers returned work,
  * starts due evaluations and checkpoints, ends a finished run. */
 void coordinator_settle(struct coordinator *co);
+/* Starts the evaluation and the checkpoint that are due after so many epochs.
+ */
+void coordinator_start_due(struct coordinator *co, double epochs);
 
 /* bad_push.c */
 /* True when the push that has just arrived is good.  Else it is rejected, and
@@ -429,7 +426,7 @@ uint32_t coordinator_count(const struct coordinator *co, enum slot_state first,
                            enum slot_state last);
 uint32_t coordinator_count_remaining(const struct coordinator *co);
 
-/* ending.c: failure, end, evaluations */
+/* ending.c */
 int coordinator_failf(struct coordinator *co, enum err_code code,
                       const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
@@ -438,20 +435,23 @@ int coordinator_failf(struct coordinator *co, enum err_code code,
 void coordinator_give_up(struct coordinator *co, const struct err *why);
 /* why: reason of an early end, for the log; NULL: all epochs are done. */
 void coordinator_begin_ending(struct coordinator *co, const char *why);
-/* The parameter servers have returned the final parameters: logs, evaluates and
- * saves them. */
+/* The placement has gathered the final parameters: logs, evaluates and saves
+ * them. */
 void coordinator_take_final_params(struct coordinator *co);
 void coordinator_check_over(struct coordinator *co);
-void coordinator_submit_snapshot(struct coordinator *co, bool final);
-/* The result for this version of the parameters; it may end the run. */
-void coordinator_take_evaluation(struct coordinator *co,
-                                 const struct eval_thread_result *r,
-                                 uint64_t version);
 /* Keeps the first failure: the run ends with it. */
 void coordinator_remember_failure(struct coordinator *co,
                                   const struct err *why);
-eval_thread_fn coordinator_on_evaluated; /* ctx: the coordinator */
 void coordinator_notify(struct coordinator *co);
+
+/* evaluation.c */
+/* Starts an evaluation of the current parameters. */
+void coordinator_evaluate(struct coordinator *co, bool final);
+/* Takes the result for this version of the parameters; it may end the run. */
+void coordinator_take_evaluation(struct coordinator *co,
+                                 const struct eval_thread_result *r,
+                                 uint64_t version);
+eval_thread_fn coordinator_on_evaluated; /* ctx: the coordinator */
 
 /* checkpointing.c */
 /* Takes a checkpoint now; it is written while the training continues. final:

@@ -26,7 +26,7 @@ log_running(struct coordinator *co, int64_t now)
 
         if (!w->conn ||
             (policy_host_get_state(co->host, i) != POLICY_HOST_RUNNING &&
-             !w->peering.owes_answer))
+             !ASK_OPTIONAL(co->placement->is_mixing, w)))
             continue;
         log_line(co->c.log, co->engine->long_step_level, "server",
                  "update %llu: waiting %.1f s for worker %u (%s), last push "
@@ -128,22 +128,6 @@ deadline_is_stuck(struct coordinator *co, struct worker_slot *w, int64_t now)
     return true;
 }
 
-/* The worker sends heartbeats but does not answer in an exchange. */
-static bool
-is_stuck_mixing(struct coordinator *co, struct worker_slot *w, int64_t now)
-{
-    int64_t took = deadline_get_elapsed(co, w->peering.asked_ns, now);
-    char why[96];
-
-    if (!w->peering.owes_answer ||
-        took <= coordinator_faults(co)->iteration.most_ns)
-        return false;
-    str_printf(why, sizeof why, "its part of a mix has taken %.1f s so far",
-               seconds(took));
-    coordinator_worker_lost(co, w, ERR_WORKERS, why);
-    return true;
-}
-
 void
 deadline_check_ready(struct worker_slot *w, bool may_compute, int64_t now)
 {
@@ -229,7 +213,8 @@ check_worker(struct coordinator *co, struct worker_slot *w, int64_t now)
     case SLOT_READY:
     case SLOT_IDLE:
         if (w->conn && !deadline_is_silent(co, w, now) &&
-            !is_not_reading(co, w, now) && !is_stuck_mixing(co, w, now))
+            !is_not_reading(co, w, now) &&
+            !ASK_OPTIONAL(co->placement->is_overdue, w, now))
             (void)deadline_is_stuck(co, w, now);
         break;
     case SLOT_CUT:
@@ -311,9 +296,7 @@ coordinator_on_tick(uv_timer_t *t)
     events_flush(co->c.events);
     coordinator_log_refused(co, now);
     send_heartbeats(co, now);
-    param_servers_tick(co->servers, now, co->clock.excused_ns,
-                       coordinator_faults(co)->silence.most_ns,
-                       co->c.start_timeout_ms * (NS_PER_S / 1000));
+    CALL_OPTIONAL(co->placement->check_servers, co, now);
     for (uint32_t i = 0; i < co->n_slots && co->phase != COORDINATOR_OVER; i++)
         check_worker(co, &co->slot[i], now);
     coordinator_settle(co);

@@ -108,7 +108,7 @@ coordinator_emulate(struct coordinator *co, enum emulation_key key,
 
     if (co->phase >= COORDINATOR_ENDING)
         return err_set(err, ERR_FAIL, "the run is ending");
-    if (key == EMULATE_NET && co->servers)
+    if (key == EMULATE_NET && co->placement->is_bypassed)
         return err_set(err, ERR_FAIL,
                        "net: links are not emulated in a run with parameter "
                        "servers");

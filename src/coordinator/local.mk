@@ -11,17 +11,20 @@ libebsp_a_SOURCES += \
 	src/coordinator/ending.c \
 	src/coordinator/engine.h \
 	src/coordinator/eval_thread.c src/coordinator/eval_thread.h \
+	src/coordinator/evaluation.c \
 	src/coordinator/membership.c \
 	src/coordinator/mix_event.c src/coordinator/mix_event.h \
 	src/coordinator/mixing.c \
 	src/coordinator/ops.h \
 	src/coordinator/orders.c \
+	src/coordinator/placement.h \
 	src/coordinator/push.c \
 	src/coordinator/push_limits.c src/coordinator/push_limits.h \
 	src/coordinator/summary.c \
 	src/coordinator/training.c \
 	src/coordinator/transfer.c \
 	src/coordinator/worker_slot.c \
+	src/coordinator/central/central.c src/coordinator/central/central.h \
 	src/coordinator/control/admin.c \
 	src/coordinator/control/control.c src/coordinator/control/control.h \
 	src/coordinator/control/read.c \
@@ -34,6 +37,7 @@ libebsp_a_SOURCES += \
 	src/coordinator/peers/cuts.c \
 	src/coordinator/peers/exchange.c \
 	src/coordinator/peers/peering.c src/coordinator/peers/peering.h \
+	src/coordinator/peers/placement.c \
 	src/coordinator/peers/snapshot.c \
 	src/coordinator/program/ending.c \
 	src/coordinator/program/engine.c \
@@ -42,8 +46,10 @@ libebsp_a_SOURCES += \
 	src/coordinator/program/orders.c \
 	src/coordinator/program/program.h \
 	src/coordinator/program/pushes.c \
+	src/coordinator/servers/gather.c \
 	src/coordinator/servers/param_servers.c \
 	src/coordinator/servers/param_servers.h \
 	src/coordinator/servers/param_servers_impl.h \
 	src/coordinator/servers/param_servers_receive.c \
-	src/coordinator/servers/remote_store.c
+	src/coordinator/servers/placement.c \
+	src/coordinator/servers/servers.h

@@ -44,7 +44,8 @@ coordinator_begin_if_complete(struct coordinator *co)
         coordinator_count(co, SLOT_EXPECTED, SLOT_JOINED) > 0 ||
         coordinator_count(co, SLOT_CUT, SLOT_CUT) > 0)
         return;
-    if (!ASK_OPTIONAL(co->engine->delays_start, co) && !peering_try_hosts(co))
+    if (!ASK_OPTIONAL(co->engine->delays_start, co) &&
+        !ASK_OPTIONAL(co->placement->delays_start, co))
         coordinator_begin_training(co);
 }
 
@@ -90,7 +91,7 @@ coordinator_leave_policy(struct coordinator *co, struct worker_slot *w,
         w->sums.present_ns += now - w->sums.present_since_ns;
     w->sums.present_since_ns = 0;
     w->trust.bad = w->trust.parked = false;
-    w->peering = (struct slot_peering){.address = w->peering.address};
+    CALL_OPTIONAL(co->placement->on_leave, w);
     if (mixing_defer(w, NEWS_LEAVE)) {
         str_printf(w->news.why, sizeof w->news.why, "%s", why);
         return;
@@ -102,8 +103,7 @@ coordinator_leave_policy(struct coordinator *co, struct worker_slot *w,
     events_begin(co->c.events, now, "leave");
     events_uint(co->c.events, "rank", w->rank);
     events_str(co->c.events, "why", why);
-    if (w->order.has_replica && co->ledger.n_replicas == 1)
-        peering_tell_undone(co);
+    CALL_OPTIONAL(co->placement->describe_loss, co, w);
     events_end(co->c.events);
     if (policy_host_get_state(co->host, w->rank) == POLICY_HOST_RUNNING) {
         co->n_given_back += w->order.n;
@@ -134,7 +134,7 @@ static bool
 take_out(struct coordinator *co, struct worker_slot *w, const char *why)
 {
     slot_detach(w);
-    remote_store_forget(w);
+    CALL_OPTIONAL(co->placement->on_detach, w);
     CALL_OPTIONAL(co->engine->on_cut, w);
     coordinator_leave_policy(co, w, why);
     if (co->phase < COORDINATOR_ENDING)
@@ -350,7 +350,7 @@ coordinator_worker_left(struct coordinator *co, struct worker_slot *w)
     if (w->state == SLOT_ABSENT)
         return;
     slot_detach(w);
-    remote_store_forget(w);
+    CALL_OPTIONAL(co->placement->on_detach, w);
     w->state = SLOT_ABSENT;
     w->since_ns = clock_now_ns();
     coordinator_check_over(co);
@@ -379,7 +379,7 @@ coordinator_worker_start(struct coordinator *co, struct worker_slot *w)
     events_uint(co->c.events, "rank", w->rank);
     events_uint(co->c.events, "life", w->life);
     events_end(co->c.events);
-    if (slot_prepare(w, shares(co, w), &err) == 0) {
+    if (ASK_OPTIONAL(co->placement->prepare, w, shares(co, w), &err) == 0) {
         int shared[JOIN_FDS];
 
         co->engine->get_shared(w, shared);
@@ -396,11 +396,10 @@ coordinator_start_workers(struct coordinator *co)
 {
     struct err err = ERR_INIT;
 
-    for (uint32_t k = 0; k < param_servers_get_size(co->servers); k++)
-        if (co->c.starter->serve(co->c.starter_ctx, k, &err) != 0) {
-            coordinator_fail(co, &err);
-            return;
-        }
+    if (ASK_OPTIONAL(co->placement->start_servers, co, &err) != 0) {
+        coordinator_fail(co, &err);
+        return;
+    }
     for (uint32_t i = 0; i < co->c.job->workers; i++) {
         co->slot[i].state = SLOT_EXPECTED;
         co->slot[i].start_at_ns = co->clock.made_ns;
@@ -417,7 +416,8 @@ coordinator_worker_exited(struct coordinator *co, uint32_t rank, uint32_t life,
     struct worker_slot *w;
 
     if (rank >= WIRE_SERVER_RANK) {
-        param_servers_exited(co->servers, rank - WIRE_SERVER_RANK, how);
+        CALL_OPTIONAL(co->placement->on_server_exit, co,
+                      rank - WIRE_SERVER_RANK, how);
         return;
     }
     w = &co->slot[rank];

@@ -25,18 +25,10 @@ release_params(struct worker_slot *w)
     w->pulled = NULL;
 }
 
-/* Puts parameters into an order: names their slot if the worker
- * shares memory, or marks them as sent or as held by parameter servers.  The
- * reference is kept in w->pulled or, for parameters to be sent, returned. */
-static struct params *
-pull(struct worker_slot *w, struct params *p, struct msg_order *m)
+struct params *
+slot_pull(struct worker_slot *w, struct params *p, struct msg_order *m)
 {
     release_params(w);
-    if (w->coordinator->servers) {
-        m->flags |= MSG_ORDER_SERVED;
-        store_unref(p);
-        return NULL;
-    }
     if (!w->shared.base || w->has_link || p->slot == STORE_PRIVATE) {
         m->flags |= transfer_flag(w);
         return p;
@@ -52,6 +44,7 @@ static int
 send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
            struct err *err)
 {
+    struct coordinator *co = w->coordinator;
     struct buf body = BUF_INIT(FRAME_MAX_BODY);
     struct err why = ERR_INIT;
     struct msg_cursor small[16];
@@ -64,12 +57,12 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
 
     if (!step)
         return err_nomem(err);
-    sent = ledger_pull(&w->coordinator->ledger, &w->order, !with_params);
+    sent = ledger_pull(&co->ledger, &w->order, !with_params);
     m = order_get_message(&w->order, step);
     m.held_ns = held_ns;
-    CALL_OPTIONAL(w->coordinator->engine->amend_order, w, &m, step);
+    CALL_OPTIONAL(co->engine->amend_order, w, &m, step);
     if (sent)
-        sent = pull(w, sent, &m);
+        sent = co->placement->pull(w, sent, &m);
     if (w->order.narrow.n > 0)
         m.flags |= MSG_ORDER_PARAMS;
     msg_put_order(&body, &m);
@@ -78,7 +71,7 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
     r = buf_ok(&body, err);
     w->ordered_ns = clock_now_ns();
     transfer_expect(w);
-    remote_store_order(w, !with_params);
+    CALL_OPTIONAL(co->placement->on_order, w, !with_params);
     /* A failed send closes the connection: on_closed follows. */
     if (r != 0 || (w->news.what & NEWS_LEAVE) || conn_is_closing(w->conn)) {
         if (sent)
@@ -121,7 +114,7 @@ slot_order(struct worker_slot *w, const struct policy_host_release *how,
                        "policy \"%s\": %u local steps, at most %d are possible",
                        policy_host_get_policy(co->host), how->steps,
                        WIRE_MAX_STEPS);
-    if (how->contribution == EBSP_PUSH_LOCAL && co->servers)
+    if (how->contribution == EBSP_PUSH_LOCAL && co->placement->is_bypassed)
         return err_set(err, ERR_POLICY,
                        "policy \"%s\" leaves work with the workers, which "
                        "parameter servers cannot do: use --servers 0",
@@ -195,8 +188,6 @@ int
 slot_prepare(struct worker_slot *w, bool share, struct err *err)
 {
     release_params(w); /* held for the rank's previous process */
-    if (w->coordinator->servers)
-        return 0; /* contributions go to the parameter servers */
     if (!share && w->push && !w->shared.base)
         return 0;
     /* New memory for each process: the previous one may still run and write. */

@@ -48,7 +48,7 @@ push_on_frame(struct worker_slot *w, const struct frame_head *h,
 void
 push_complete(struct worker_slot *w)
 {
-    if (!w->pushed || !remote_store_is_whole(w))
+    if (!w->pushed || ASK_OPTIONAL(w->coordinator->placement->is_incomplete, w))
         return;
     w->pushed = false;
     w->sums.iterations++;

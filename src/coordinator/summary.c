@@ -106,7 +106,7 @@ coordinator_get_status(const struct coordinator *co,
     st->rate = recent_rate(co, trained, st->samples_session);
     st->loss = co->loss_weight > 0 ? co->loss_sum / co->loss_weight : NAN;
     st->accuracy = co->eval.accuracy;
-    st->own_accuracy = co->peering.own_accuracy;
+    st->own_accuracy = co->eval.own.accuracy;
     st->test_loss = co->eval.loss;
     st->eval_epoch = coordinator_epoch_of(co, co->eval.samples);
     st->measured = coordinator_has_validation(co) ? "validation" : "test";
@@ -152,28 +152,6 @@ worker_json(const struct worker_slot *w)
         (json_int_t)w->sums.bytes_pushed, "bytes_pulled",
         (json_int_t)w->sums.bytes_pulled, "restarts", (int)w->restarts,
         "rejoins", (int)w->rejoins, "bad_pushes", (int)w->trust.bad_pushes);
-}
-
-/* null: the coordinator held the parameters. */
-static json_t *
-servers_json(const struct coordinator *co)
-{
-    uint32_t n = param_servers_get_size(co->servers);
-    json_t *v = n ? json_array() : json_null();
-
-    for (uint32_t k = 0; k < n; k++) {
-        struct param_servers_server m;
-
-        param_servers_get_server(co->servers, k, &m);
-        json_array_append_new(
-            v, json_pack("{s:s, s:s, s:I, s:f, s:I, s:I}", "host", m.host,
-                         "address", m.address, "bytes",
-                         (json_int_t)(m.range.count * sizeof(float)), "share",
-                         (double)m.range.count / (double)co->t->n_floats,
-                         "bytes_received", (json_int_t)m.received, "bytes_sent",
-                         (json_int_t)m.sent));
-    }
-    return v;
 }
 
 static json_t *
@@ -264,8 +242,8 @@ fill(const struct coordinator *co, json_t *v)
     PUT("train_loss", number(st.loss));
     PUT("test_loss", number(test.loss));
     PUT("test_accuracy", number(test.accuracy));
-    if (!isnan(co->peering.own_accuracy))
-        PUT("own_accuracy", number(co->peering.own_accuracy));
+    if (!isnan(co->eval.own.accuracy))
+        PUT("own_accuracy", number(co->eval.own.accuracy));
     PUT("best_accuracy", number(sums.best_accuracy));
     if (co->kept.best)
         PUT("best_model", best_json(co));
@@ -280,8 +258,10 @@ fill(const struct coordinator *co, json_t *v)
     PUT("bytes_pushed", INT(sums.bytes_pushed));
     PUT("bytes_pulled", INT(sums.bytes_pulled));
     PUT("bytes_exchanged", INT(sums.bytes_exchanged));
-    PUT("cut_edges", INT(co->peering.n_cut));
-    PUT("servers", servers_json(co));
+    PUT("cut_edges", INT(co->n_cut_edges));
+    PUT("servers", co->placement->describe_servers
+                       ? co->placement->describe_servers(co)
+                       : json_null());
     PUT("params_hash", json_string(hash));
     PUT("resumed", co->c.resume ? json_true() : json_false());
     PUT("checkpoint", co->saved.path ? json_text(co->saved.path) : json_null());

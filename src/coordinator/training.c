@@ -66,18 +66,12 @@ check_committed(struct coordinator *co, struct err *err)
     return policy_host_check_committed(co->host, err);
 }
 
-static void
-check_due(struct coordinator *co)
+void
+coordinator_start_due(struct coordinator *co, double epochs)
 {
-    const struct ledger *l = &co->ledger;
-    double epochs =
-        l->has_peers ? ledger_get_progress(l, 0).epochs : ledger_epochs(l);
-
-    if (l->has_peers && ledger_is_computed(l)) /* the end does both */
-        return;
     if (epoch_timer_is_due(&co->eval.timer, epochs))
-        coordinator_submit_snapshot(co, false);
-    /* After a failure the writer asks for the next one. */
+        coordinator_evaluate(co, false);
+    /* After a failure the writer asks for the next checkpoint itself. */
     if (epoch_timer_is_due(&co->saved.timer, epochs) &&
         !checkpoint_writer_is_holding_off(co->writer))
         coordinator_save_checkpoint(co, false);
@@ -94,25 +88,19 @@ coordinator_settle(struct coordinator *co)
         co->log_lost = true;
         log_warn(co->c.log, "events", "%s; training continues", err.text);
     }
-    mixing_catch_up(co);
-    peering_install(co);
+    CALL_OPTIONAL(co->placement->catch_up, co);
     coordinator_judge_parked(co);
     if (co->phase == COORDINATOR_TRAINING)
         invite_idle(co);
-    if (co->phase != COORDINATOR_TRAINING)
-        return;
-    if (ledger_is_done(&co->ledger) && !co->ledger.has_peers) {
-        coordinator_begin_ending(co, NULL);
-        return;
-    }
-    if (ASK_OPTIONAL(co->engine->end_if_done, co))
+    if (co->phase != COORDINATOR_TRAINING ||
+        ASK_OPTIONAL(co->placement->end_if_done, co) ||
+        ASK_OPTIONAL(co->engine->end_if_done, co))
         return;
     err_clear(&err);
     if (check_committed(co, &err) != 0)
         coordinator_fail(co, &err);
     else
-        check_due(co);
-    peering_gather(co);
+        co->placement->start_due(co);
 }
 
 /* What a replay needs to create the same policy.  `clock` is the time of the
@@ -127,10 +115,7 @@ policy_event(struct coordinator *co)
     events_str(e, "plugin_version", co->c.policy->p.version);
     events_uint(e, "max_workers", policy_host_get_max_workers(co->host));
     events_int(e, "clock", co->clock.now_ns);
-    if (co->ledger.has_peers)
-        events_uint(e, "peers", co->ledger.n_peers);
-    if (co->ledger.scales_by_replicas)
-        events_uint(e, "recounted", 1);
+    CALL_OPTIONAL(co->placement->describe_policy, co);
     events_end(e);
 }
 

@@ -103,7 +103,7 @@ transfer_max_bulk(const struct coordinator *co)
 {
     uint64_t plain = (uint64_t)co->t->n_floats * sizeof(float);
 
-    if (co->servers)
+    if (co->placement->is_bypassed)
         return 0;
     return packed_bound(co) > plain ? packed_bound(co) : plain;
 }
@@ -111,11 +111,11 @@ transfer_max_bulk(const struct coordinator *co)
 void
 transfer_expect(struct worker_slot *w)
 {
-    bool elsewhere = is_packed(w) || stays(w) || w->coordinator->servers;
+    bool elsewhere =
+        is_packed(w) || stays(w) || w->coordinator->placement->is_bypassed;
 
     w->answered = w->order.iteration;
     w->pushed = false;
-    w->ranges = 0;
     pieces_begin(&w->coming, elsewhere ? 0 : n_floats(w), true);
 }
 
@@ -177,7 +177,7 @@ transfer_take_push(struct worker_slot *w, const struct msg_push *m,
     if ((m->flags == MSG_PUSH_BULK) != (h->bulk_len > 0) ||
         (m->flags == MSG_PUSH_STAYS) != stays(w) ||
         (m->flags == MSG_PUSH_SHARED && !w->shared.base) ||
-        (m->flags == MSG_PUSH_SERVED) != (w->coordinator->servers != NULL))
+        (m->flags == MSG_PUSH_SERVED) != w->coordinator->placement->is_bypassed)
         return err_set(err, ERR_PROTO, "PUSH: flags and bulk disagree");
     if (m->flags == MSG_PUSH_PIECES ? !pieces_is_whole(&w->coming)
                                     : w->coming.done > 0)

@@ -31,7 +31,7 @@ slot_attach(struct worker_slot *w, struct conn *c,
     w->pushed = false;
     conn_set_handlers(c, &slot_handlers, w);
     slot_set_limits(w);
-    remote_store_announce(w);
+    CALL_OPTIONAL(w->coordinator->placement->on_attach, w);
 }
 
 void
@@ -93,8 +93,7 @@ slot_take_ready(struct worker_slot *w, const struct msg_ready *m)
     w->has_sent_ready = true;
     w->sums.setup_ns = m->setup_ns;
     slot_limit_time(&w->sums.setup_ns, w->coordinator->clock.made_ns);
-    if (!peering_invite(w))
-        slot_become_ready(w);
+    w->coordinator->placement->on_ready(w);
 }
 
 void
@@ -180,8 +179,7 @@ static const struct slot_frame *
 find_frame(const struct coordinator *co, uint16_t type)
 {
     const struct slot_frame *lists[] = {common_frames, co->engine->frames,
-                                        co->ledger.has_peers ? peering_frames
-                                                             : NULL};
+                                        co->placement->frames};
 
     for (size_t i = 0; i < ARRAY_LEN(lists); i++)
         for (const struct slot_frame *f = lists[i]; f && f->type; f++)

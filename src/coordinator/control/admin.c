@@ -80,13 +80,12 @@ coordinator_sever_link(struct coordinator *co, uint32_t rank, struct err *err)
 {
     const struct worker_slot *w = rank < co->n_slots ? &co->slot[rank] : NULL;
 
-    if (!co->ledger.has_peers)
+    if (!co->placement->sever)
         return err_set(err, ERR_USAGE,
                        "this policy has no links between workers");
     if (!w || (w->state != SLOT_READY && w->state != SLOT_IDLE))
         return err_set(err, ERR_USAGE, "worker %u takes no part", rank);
-    if (conn_send_type(w->conn, MSG_SEVER) != 0)
-        conn_close(w->conn, false);
+    co->placement->sever(w);
     return 0;
 }
 
@@ -157,7 +156,7 @@ coordinator_get_worker(const struct coordinator *co, uint32_t rank,
         .iteration_limit_s = NAN,
         .restarts = w->restarts,
         .bad_pushes = w->trust.bad_pushes,
-        .is_mixing = w->peering.exchange && w->peering.owes_answer,
+        .is_mixing = ASK_OPTIONAL(co->placement->is_mixing, w),
     };
     if (w->state == SLOT_READY &&
         policy_host_get_state(co->host, rank) == POLICY_HOST_RUNNING)

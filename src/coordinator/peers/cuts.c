@@ -27,21 +27,11 @@ peering_count_cuts(struct coordinator *co, const struct exchange *x)
 
         if (exchange_find(x, a)->is_lost || exchange_find(x, b)->is_lost)
             continue;
-        p->n_cut++;
+        co->n_cut_edges++;
         if (may_warn(co, &p->quiet_until.cut_ns))
             log_warn(co->c.log, "server",
                      "%s; mixing goes on without this edge", p->broken);
     }
-}
-
-void
-peering_tell_cuts(const struct coordinator *co)
-{
-    if (co->peering.n_cut > 1)
-        log_warn(co->c.log, "server",
-                 "broken links have taken %llu edges out of mixes, so models "
-                 "may have drifted apart; see `ebsp check`",
-                 (unsigned long long)co->peering.n_cut);
 }
 
 void

@@ -209,7 +209,7 @@ record(struct coordinator *co, struct exchange *x, struct err *err)
 
 /* A snapshot whose models were all lost is asked for again. */
 static bool
-is_answer_to_wishes(struct exchange *x)
+answers_requests(struct exchange *x)
 {
     return x->is_snapshot &&
            (!exchange_has_loss(x) || exchange_make_row(x, NULL) > 0);
@@ -218,7 +218,7 @@ is_answer_to_wishes(struct exchange *x)
 static void
 install(struct coordinator *co, struct exchange *x)
 {
-    bool grants = is_answer_to_wishes(x);
+    bool grants = answers_requests(x);
     struct err err = ERR_INIT;
 
     co->clock.now_ns = clock_now_ns();

@@ -3,31 +3,10 @@
  * reads their answers. */
 #include "base/buf.h"
 #include "base/clock.h"
-#include "base/mem.h"
 #include "base/str.h"
 #include "coordinator/coordinator_impl.h"
 
-#include <math.h>
 #include <string.h>
-
-int
-peering_init(struct coordinator *co, struct err *err)
-{
-    co->peering.own_accuracy = NAN;
-    if (ledger_set_policy(&co->ledger, co->host, err) != 0)
-        return -1;
-    if (co->ledger.has_peers) {
-        co->peering.partner =
-            mem_alloc(co->n_slots, sizeof *co->peering.partner);
-        return co->peering.partner ? 0 : err_nomem(err);
-    }
-    if (co->c.job->eval_workers > 0)
-        log_warn(co->c.log, "evaluation",
-                 "eval_workers has no effect: policy \"%s\" trains one central "
-                 "model",
-                 policy_host_get_policy(co->host));
-    return 0;
-}
 
 static void
 send_frame(struct worker_slot *w, uint16_t type, struct buf *body)
@@ -64,20 +43,17 @@ peering_settle_order(struct worker_slot *w, double weight)
 
 /* ---- before the start ---- */
 
-bool
+void
 peering_invite(struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
     struct buf body = BUF_INIT(256);
     struct msg_peers m = {.may_share = co->c.share};
 
-    if (!co->ledger.has_peers)
-        return false;
     m.own = coordinator_get_address(co, w->conn);
     w->peering = (struct slot_peering){.address = m.own};
     msg_put_peers(&body, &m);
     send_frame(w, MSG_PEERS, &body);
-    return true;
 }
 
 /* Fills the partners with the first worker of each address. */
@@ -121,7 +97,7 @@ send_trials(struct coordinator *co)
 bool
 peering_try_hosts(struct coordinator *co)
 {
-    if (co->ledger.has_peers && !co->peering.has_tried)
+    if (!co->peering.has_tried)
         send_trials(co);
     co->peering.has_tried = true;
     for (uint32_t i = 0; i < co->n_slots; i++)

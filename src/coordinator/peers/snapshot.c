@@ -3,12 +3,13 @@
  * evaluations, checkpoints and the end of the run wait for a new one. */
 #include "base/clock.h"
 #include "base/str.h"
+#include "coordinator/central/central.h"
 #include "coordinator/coordinator_impl.h"
 
 #include <string.h>
 
 bool
-peering_defer(struct coordinator *co, enum snapshot_request wish,
+peering_defer(struct coordinator *co, enum snapshot_request what,
               const char *why)
 {
     struct run_peering *p = &co->peering;
@@ -16,24 +17,25 @@ peering_defer(struct coordinator *co, enum snapshot_request wish,
     if (co->ledger.n_replicas == 0 || p->is_granting ||
         co->phase != COORDINATOR_TRAINING)
         return false;
-    if (why && !(p->wishes & wish))
+    if (why && !(p->requests & what))
         str_printf(p->why, sizeof p->why, "%s", why);
-    p->wishes |= (unsigned)wish;
+    p->requests |= (unsigned)what;
     return true;
 }
 
-void
-peering_gather(struct coordinator *co)
+/* Asks the policy for a snapshot, if something waits for one. */
+static void
+gather(struct coordinator *co)
 {
     struct err err = ERR_INIT;
 
-    if (!co->ledger.has_peers || co->phase != COORDINATOR_TRAINING)
+    if (co->phase != COORDINATOR_TRAINING)
         return;
     if (!ledger_is_computed(&co->ledger)) /* a loss may have returned work */
-        co->peering.wishes &= ~(unsigned)WISH_FINISH;
+        co->peering.requests &= ~(unsigned)REQUEST_FINISH;
     else if (policy_host_is_drained(co->host))
-        co->peering.wishes |= WISH_FINISH;
-    if (!co->peering.wishes || policy_host_has_snapshot(co->host))
+        co->peering.requests |= REQUEST_FINISH;
+    if (!co->peering.requests || policy_host_has_snapshot(co->host))
         return;
     for (uint32_t i = 0; i < co->n_slots; i++)
         co->slot[i].peering.is_in_snapshot = false;
@@ -46,13 +48,22 @@ peering_gather(struct coordinator *co)
         peering_grant(co);
 }
 
+/* When all mini-batches are computed, the end evaluates and saves anyway. */
+void
+peering_start_due(struct coordinator *co)
+{
+    if (!ledger_is_computed(&co->ledger))
+        coordinator_start_due(co, ledger_get_progress(&co->ledger, 0).epochs);
+    gather(co);
+}
+
 /* The policy cannot know that a broken link has kept work from a mean. */
 static void
 fail_uncollected(struct coordinator *co)
 {
     struct err err = ERR_INIT;
 
-    if (co->peering.n_cut > 0)
+    if (co->n_cut_edges > 0)
         err_set(&err, ERR_SYS, "some work has not reached the model: %s",
                 co->peering.broken);
     else
@@ -65,29 +76,33 @@ peering_grant(struct coordinator *co)
 {
     struct run_peering *p = &co->peering;
     const struct ledger *l = &co->ledger;
-    bool finishes = (p->wishes & WISH_FINISH) && ledger_is_computed(l);
+    bool finishes = (p->requests & REQUEST_FINISH) && ledger_is_computed(l);
 
     p->is_granting = true;
     if (l->unsaved.n > 0 || (finishes && !ledger_is_done(l))) {
         fail_uncollected(co);
-    } else if (finishes || (p->wishes & WISH_STOP)) {
-        coordinator_begin_ending(co, p->wishes & WISH_STOP ? p->why : NULL);
+    } else if (finishes || (p->requests & REQUEST_STOP)) {
+        coordinator_begin_ending(co,
+                                 p->requests & REQUEST_STOP ? p->why : NULL);
     } else {
-        if (p->wishes & WISH_EVALUATION)
-            coordinator_submit_snapshot(co, false);
-        if (p->wishes & WISH_CHECKPOINT)
+        if (p->requests & REQUEST_EVALUATION)
+            coordinator_evaluate(co, false);
+        if (p->requests & REQUEST_CHECKPOINT)
             coordinator_save_checkpoint(co, false);
     }
     p->is_granting = false;
-    p->wishes = 0;
+    p->requests = 0;
 }
 
+/* The work since the last snapshot is lost with the last replica, and at an end
+ * that could not wait for a snapshot. */
 void
-peering_tell_undone(struct coordinator *co)
+peering_describe_loss(struct coordinator *co, const struct worker_slot *w)
 {
     const struct batch_list *unsaved = &co->ledger.unsaved;
 
-    if (unsaved->n == 0)
+    if (unsaved->n == 0 ||
+        (w && !(w->order.has_replica && co->ledger.n_replicas == 1)))
         return;
     co->n_given_back += unsaved->n;
     events_uint(co->c.events, "undone", unsaved->samples);
@@ -97,8 +112,9 @@ peering_tell_undone(struct coordinator *co)
              (unsigned long long)unsaved->samples);
 }
 
-int
-peering_evaluate(struct coordinator *co, bool is_final, struct err *err)
+/* Submits the models of the first "eval_workers" ranks. */
+static int
+evaluate_own(struct coordinator *co, bool is_final, struct err *err)
 {
     const struct job *j = co->c.job;
 
@@ -123,4 +139,12 @@ peering_evaluate(struct coordinator *co, bool is_final, struct err *err)
         }
     }
     return 0;
+}
+
+int
+peering_evaluate(struct coordinator *co, bool is_final, struct err *err)
+{
+    if (evaluate_own(co, is_final, err) != 0)
+        return -1;
+    return central_evaluate(co, is_final, err);
 }

@@ -65,8 +65,6 @@ param_servers_end_gathers(struct param_servers *f)
 void
 param_servers_close(struct param_servers *f)
 {
-    if (!f)
-        return;
     f->over = true;
     for (uint32_t k = 0; k < f->n; k++)
         if (f->member[k].conn) {
@@ -85,7 +83,7 @@ param_servers_close(struct param_servers *f)
 void
 param_servers_stop(struct param_servers *f)
 {
-    for (uint32_t k = 0; f && k < f->n; k++) {
+    for (uint32_t k = 0; k < f->n; k++) {
         struct conn *c = f->member[k].conn;
 
         if (!c)
@@ -95,8 +93,7 @@ param_servers_stop(struct param_servers *f)
         conn_close(c, true);
         f->member[k].conn = NULL;
     }
-    if (f)
-        f->over = true;
+    f->over = true;
 }
 
 void
@@ -136,7 +133,7 @@ param_servers_cut(struct member *m, const char *why)
 void
 param_servers_settle(struct param_servers *f)
 {
-    for (uint32_t k = 0; f && k < f->n; k++)
+    for (uint32_t k = 0; k < f->n; k++)
         if (f->member[k].cut.code != ERR_OK)
             param_servers_lose(&f->member[k], ERR_SYS, f->member[k].cut.text);
 }
@@ -144,7 +141,7 @@ param_servers_settle(struct param_servers *f)
 void
 param_servers_exited(struct param_servers *f, uint32_t k, const char *how)
 {
-    const struct err *cut = f && k < f->n ? &f->member[k].cut : NULL;
+    const struct err *cut = k < f->n ? &f->member[k].cut : NULL;
     char why[sizeof cut->text];
 
     if (!cut)
@@ -167,7 +164,7 @@ param_servers_tick(struct param_servers *f, int64_t now_ns, int64_t excused_ns,
 {
     char why[96];
 
-    for (uint32_t k = 0; f && k < f->n && !f->over; k++) {
+    for (uint32_t k = 0; k < f->n && !f->over; k++) {
         struct member *m = &f->member[k];
         int64_t silence = m->conn ? get_elapsed(conn_get_last_heard(m->conn),
                                                 excused_ns, now_ns)
@@ -193,7 +190,7 @@ param_servers_tick(struct param_servers *f, int64_t now_ns, int64_t excused_ns,
             continue;
         param_servers_lose(m, ERR_SYS, why);
     }
-    for (uint32_t k = 0; f && k < f->n && !f->over; k++) {
+    for (uint32_t k = 0; k < f->n && !f->over; k++) {
         if (f->member[k].conn)
             conn_beat(f->member[k].conn);
     }
@@ -204,13 +201,13 @@ param_servers_tick(struct param_servers *f, int64_t now_ns, int64_t excused_ns,
 bool
 param_servers_is_ready(const struct param_servers *f)
 {
-    return f && f->n_serving == f->n && !f->over;
+    return f->n_serving == f->n && !f->over;
 }
 
 uint32_t
 param_servers_get_size(const struct param_servers *f)
 {
-    return f ? f->n : 0;
+    return f->n;
 }
 
 void
@@ -258,7 +255,7 @@ param_servers_command(struct param_servers *f, const struct msg_command *c)
 {
     struct buf body = BUF_INIT(256);
 
-    if (!f || f->over)
+    if (f->over)
         return;
     msg_put_command(&body, c);
     for (uint32_t k = 0; k < f->n; k++)

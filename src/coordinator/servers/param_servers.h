@@ -44,8 +44,6 @@ struct param_servers *param_servers_new(struct store *store,
                                         void *ctx, struct err *err);
 /* Call it when the loop is empty. */
 void param_servers_free(struct param_servers *f);
-/* The following functions accept NULL, for a run without parameter servers, and
- * then do nothing. */
 
 /* No handler is called from here on. */
 void param_servers_close(struct param_servers *f);
@@ -70,7 +68,7 @@ void param_servers_exited(struct param_servers *f, uint32_t k, const char *how);
  * ending. */
 void param_servers_settle(struct param_servers *f);
 
-bool param_servers_is_ready(const struct param_servers *f); /* false for NULL */
+bool param_servers_is_ready(const struct param_servers *f);
 uint32_t param_servers_get_size(const struct param_servers *f);
 void param_servers_describe(const struct param_servers *f,
                             struct msg_servers *to);

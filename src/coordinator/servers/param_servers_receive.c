@@ -210,7 +210,7 @@ param_servers_attach(struct param_servers *f, struct conn *c,
     struct buf body = BUF_INIT(256);
     struct member *m;
 
-    if (!f || k >= f->n || f->over || f->member[k].state != MEMBER_ABSENT)
+    if (k >= f->n || f->over || f->member[k].state != MEMBER_ABSENT)
         return err_set(err, ERR_FAIL, "no such parameter server is waited for");
     m = &f->member[k];
     str_escape(m->host, sizeof m->host, hello->host, strlen(hello->host));
