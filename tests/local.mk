@@ -151,7 +151,7 @@ EXTRA_DIST += tests/unit/plugins.h tests/unit/script.h
 # coordinator, sim, cmd
 UNIT_TESTS += tests/unit/test_control
 FUZZERS += tests/fuzz/fuzz_control
-BATS_TESTS += tests/bats/ctl.bats
+BATS_TESTS += tests/bats/ctl.bats tests/bats/ways-to-run.bats
 UNIT_TESTS += tests/unit/test_servers tests/unit/test_param_server
 BATS_TESTS += tests/bats/servers.bats
 UNIT_TESTS += tests/unit/test_emulation tests/unit/test_worker

@@ -9,7 +9,6 @@
 #include "cmd/options/views.h"
 #include "cmd/options/words.h"
 #include "cmd/session.h"
-#include "job/policy_fit.h"
 #include "job/program_env.h"
 
 #include <stdio.h>
@@ -138,12 +137,6 @@ run_program(struct options *o, struct train *t, struct err *err)
         program_env_describe(&t->job.program, &t->program_env, err) != 0 ||
         session_check(&o->session, t, err) != 0)
         return -1;
-    if (policy_fit_chooses_sizes(t->policy.spec))
-        return err_set(
-            err, ERR_POLICY,
-            "policy \"%s\" chooses the size of mini-batches, but they are the "
-            "program's; for unequal machines try -p elasticbsp",
-            t->job.policy);
     if (o->session.dry_run) {
         print_plan(t);
         return 0;

@@ -139,13 +139,13 @@ coordinator_judge(struct coordinator *co, struct worker_slot *w)
     events_num(co->c.events, "norm", m->norm);
     events_end(co->c.events);
     if (v == PUSH_OUTLIER)
-        log_warn(co->c.log, "server",
+        log_warn(co->c.log, "run",
                  "worker %u (%s): push %llu rejected: its norm %g is more than "
                  "%g times the largest one before, %g",
                  w->rank, w->host, (unsigned long long)m->iteration, m->norm,
                  factor, co->limits.largest);
     else
-        log_warn(co->c.log, "server",
+        log_warn(co->c.log, "run",
                  "worker %u (%s): push %llu rejected: loss %g, norm %g",
                  w->rank, w->host, (unsigned long long)m->iteration, m->loss,
                  m->norm);

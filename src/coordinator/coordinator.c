@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "coordinator/coordinator_impl.h"
-#include "job/policy_fit.h"
 
 #include <math.h>
 #include <string.h>
@@ -111,13 +110,13 @@ on_refused(void *ctx, const char *peer, const struct err *why)
                why->text);
     coordinator_notice_sleep(co, clock_now_ns());
     if (co->clock.woke_ns && clock_now_ns() - co->clock.woke_ns < JUST_NS) {
-        log_info(co->c.log, "server", "refused %s", co->refused.last);
+        log_info(co->c.log, "run", "refused %s", co->refused.last);
         return; /* a worker that tried to reconnect meanwhile */
     }
     if (co->refused.shown == 0)
         co->refused.logged_ns = clock_now_ns();
     if (co->refused.shown++ < REFUSED_SHOWN)
-        log_warn(co->c.log, "server", "refused %s", co->refused.last);
+        log_warn(co->c.log, "run", "refused %s", co->refused.last);
     else
         co->refused.hidden++;
 }
@@ -128,7 +127,7 @@ coordinator_log_refused(struct coordinator *co, int64_t now)
     if (co->refused.shown == 0 || now - co->refused.logged_ns < REFUSED_NS)
         return;
     if (co->refused.hidden)
-        log_warn(co->c.log, "server", "refused %llu more, the last one %s",
+        log_warn(co->c.log, "run", "refused %llu more, the last one %s",
                  (unsigned long long)co->refused.hidden, co->refused.last);
     /* While connections keep being refused they are only counted. */
     co->refused.shown = co->refused.hidden ? REFUSED_SHOWN : 0;
@@ -152,7 +151,7 @@ coordinator_load(struct coordinator *co, bool share, int reserved_fd,
         return -1;
     if (share && store_get_fd(co->ledger.store) < 0) {
         co->c.share = false;
-        log_warn(co->c.log, "server",
+        log_warn(co->c.log, "run",
                  "no shared memory for the parameters, see \"ulimit -f\"; "
                  "workers here use connections");
     }
@@ -184,27 +183,45 @@ coordinator_open_writer(struct coordinator *co, struct err *err)
     return 0;
 }
 
+static void
+set_mode(struct coordinator *co, struct run_mode mode)
+{
+    static const struct engine_ops *const engines[] = {
+        [ENGINE_NETWORK] = &network_engine,
+        [ENGINE_PROGRAM] = &program_engine,
+    };
+    static const struct placement_ops *const placements[] = {
+        [PLACEMENT_CENTRAL] = &central_placement,
+        [PLACEMENT_SERVERS] = &servers_placement,
+        [PLACEMENT_PEERS] = &peers_placement,
+    };
+
+    co->mode = mode;
+    co->engine = engines[mode.engine];
+    co->placement = placements[mode.placement];
+}
+
 /* Creates the policy.  Only then is it known whether it is decentralized, and
  * with that where the parameters live. */
 static int
 open_policy(struct coordinator *co, struct err *err)
 {
     const struct coordinator_config *c = &co->c;
-    struct policy_host_config config = {
-        .lib = c->policy,
-        .driver = &coordinator_driver,
-        .ctx = co,
-        .max_workers = co->n_slots,
-        .lacks = policy_fit_get_lacks(c->job, c->servers > 0),
-        .seed = c->job->seed,
-        .version = store_get_version(co->ledger.store),
-        .log = c->log};
+    struct policy_host_config config = {.lib = c->policy,
+                                        .driver = &coordinator_driver,
+                                        .ctx = co,
+                                        .max_workers = co->n_slots,
+                                        .lacks = policy_fit_get_lacks(co->mode),
+                                        .seed = c->job->seed,
+                                        .version =
+                                            store_get_version(co->ledger.store),
+                                        .log = c->log};
 
     co->host = policy_host_new(&config, err);
     if (!co->host || ledger_set_policy(&co->ledger, co->host, err) != 0)
         return -1;
     if (co->ledger.has_peers)
-        co->placement = &peers_placement;
+        set_mode(co, (struct run_mode){co->mode.engine, PLACEMENT_PEERS});
     return co->placement->open(co, err);
 }
 
@@ -229,8 +246,7 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
     co->kept.score = co->kept.test = SCORE_NONE;
     co->clock.made_ns = clock_now_ns();
     co->timer_at_ns = INT64_MAX;
-    co->engine = job_is_program(c->job) ? &program_engine : &network_engine;
-    co->placement = c->servers > 0 ? &servers_placement : &central_placement;
+    set_mode(co, policy_fit_get_mode(c->job, c->servers > 0));
     co->slot = mem_alloc(co->n_slots, sizeof *co->slot);
     if (!co->slot) {
         err_nomem(err);

@@ -36,6 +36,7 @@
 #include "coordinator/push_limits.h"
 #include "coordinator/servers/servers.h"
 #include "job/epoch_timer.h"
+#include "job/policy_fit.h"
 #include "ledger/ledger.h"
 #include "policy/host.h"
 #include "policy/lib.h"
@@ -142,6 +143,7 @@ struct worker_slot {
 
 struct coordinator {
     struct coordinator_config c;
+    struct run_mode mode; /* chooses the two tables */
     const struct engine_ops *engine;
     const struct placement_ops *placement;
     uv_loop_t *loop;

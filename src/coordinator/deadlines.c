@@ -28,7 +28,7 @@ log_running(struct coordinator *co, int64_t now)
             (policy_host_get_state(co->host, i) != POLICY_HOST_RUNNING &&
              !ASK_OPTIONAL(co->placement->is_mixing, w)))
             continue;
-        log_line(co->c.log, co->engine->long_step_level, "server",
+        log_line(co->c.log, co->engine->long_step_level, "run",
                  "update %llu: waiting %.1f s for worker %u (%s), last push "
                  "%llu, heartbeat %.1f s ago",
                  (unsigned long long)store_get_version(co->ledger.store),
@@ -54,7 +54,7 @@ log_starting(struct coordinator *co, int64_t now)
             co->engine->describe_joined(w, how, sizeof how);
         else
             co->c.starter->describe(co->c.starter_ctx, i, how, sizeof how);
-        log_warn(co->c.log, "server", "waiting %.0f s for worker %u %s",
+        log_warn(co->c.log, "run", "waiting %.0f s for worker %u %s",
                  seconds(now - w->since_ns), i, how);
         co->clock.logged_ns = now;
     }
@@ -178,7 +178,7 @@ check_stopping(struct coordinator *co, struct worker_slot *w, int64_t now)
 {
     if (deadline_get_elapsed(co, w->since_ns, now) <= STOP_LIMIT_NS)
         return;
-    log_warn(co->c.log, "server", "worker %u did not say goodbye", w->rank);
+    log_warn(co->c.log, "run", "worker %u did not say goodbye", w->rank);
     if (w->has_process)
         co->c.starter->kill(co->c.starter_ctx, w->rank);
     coordinator_worker_left(co, w);
@@ -280,7 +280,7 @@ coordinator_notice_sleep(struct coordinator *co, int64_t now)
     if (slept <= coordinator_faults(co)->silence.least_ns)
         return;
     co->clock.woke_ns = now;
-    log_info(co->c.log, "server", "was stopped for %.1f s", seconds(slept));
+    log_info(co->c.log, "run", "was stopped for %.1f s", seconds(slept));
 }
 
 void

@@ -68,8 +68,8 @@ coordinator_send_emulation(struct worker_slot *w)
     struct err err = ERR_INIT;
 
     if (w->n_emulations != co->n_emulations && send_settings(w, &err) != 0)
-        log_warn(co->c.log, "server", "worker %u emulates as before: %s",
-                 w->rank, err.text);
+        log_warn(co->c.log, "run", "worker %u emulates as before: %s", w->rank,
+                 err.text);
 }
 
 /* Absent workers get the settings when they connect. */

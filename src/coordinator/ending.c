@@ -31,7 +31,7 @@ coordinator_remember_failure(struct coordinator *co, const struct err *why)
     if (co->failure.code != ERR_OK)
         return;
     co->failure = *why;
-    log_line(co->c.log, LOG_DEBUG, "server", "failed: %s", why->text);
+    log_line(co->c.log, LOG_DEBUG, "run", "failed: %s", why->text);
     events_begin(co->c.events, clock_now_ns(), "failure");
     events_int(co->c.events, "code", why->code);
     events_str(co->c.events, "text", why->text);
@@ -162,7 +162,7 @@ coordinator_begin_ending(struct coordinator *co, const char *why)
         return;
     if (!is_gathering)
         end_event(co, co->clock.end_ns);
-    log_info(co->c.log, "server", "ending: %s", why ? why : "all epochs done");
+    log_info(co->c.log, "run", "ending: %s", why ? why : "all epochs done");
     if (!co->hasty)
         CALL_OPTIONAL(co->engine->let_finish, co);
     for (uint32_t i = 0; i < co->n_slots; i++)

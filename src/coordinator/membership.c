@@ -63,7 +63,7 @@ coordinator_worker_ready(struct coordinator *co, struct worker_slot *w)
     events_uint(co->c.events, "pid", w->pid);
     events_seconds(co->c.events, "setup", w->sums.setup_ns);
     events_end(co->c.events);
-    log_info(co->c.log, "server",
+    log_info(co->c.log, "run",
              "ready rank=%u life=%u host=%s pid=%llu setup=%.3fs", w->rank,
              w->life, w->host, (unsigned long long)w->pid,
              (double)w->sums.setup_ns / (double)NS_PER_S);
@@ -162,7 +162,7 @@ coordinator_worker_cut(struct coordinator *co, struct worker_slot *w,
     w->state = SLOT_CUT;
     w->since_ns = clock_now_ns();
     str_printf(w->why, sizeof w->why, "%s", why);
-    log_info(co->c.log, "server", "cut rank=%u host=%s: %s", w->rank, w->host,
+    log_info(co->c.log, "run", "cut rank=%u host=%s: %s", w->rank, w->host,
              why);
 }
 
@@ -255,11 +255,11 @@ drop(struct coordinator *co, struct worker_slot *w, const char *text)
     check_enough(co);
     if (co->phase >= COORDINATOR_ENDING ||
         co->failure.code) { /* the failure names the loss */
-        log_info(co->c.log, "server", "%s", text);
+        log_info(co->c.log, "run", "%s", text);
         return;
     }
     left = coordinator_count_remaining(co);
-    log_warn(co->c.log, "server", "%s\ngoing on with %u worker%s", text, left,
+    log_warn(co->c.log, "run", "%s\ngoing on with %u worker%s", text, left,
              left == 1 ? "" : "s");
     coordinator_begin_if_complete(co);
 }
@@ -284,7 +284,7 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
         co->c.starter->kill(co->c.starter_ctx, w->rank);
     if (is_excused(co, w, code)) {
         lost_event(co, w, why, "replace");
-        log_warn(co->c.log, "server",
+        log_warn(co->c.log, "run",
                  "%s\nstarting it again: it was the coordinator that was "
                  "stopped, so this counts as no restart",
                  text);
@@ -303,7 +303,7 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
     again = f->on_loss == ON_LOSS_REPLACE && w->tries < f->max_restarts;
     lost_event(co, w, why, again ? "replace" : "drop");
     if (again) {
-        log_warn(co->c.log, "server", "%s\nstarting it again (%u of %u)", text,
+        log_warn(co->c.log, "run", "%s\nstarting it again (%u of %u)", text,
                  w->tries + 1, f->max_restarts);
         replace(w);
         w->tries++;
@@ -321,7 +321,7 @@ coordinator_worker_missed(struct coordinator *co, struct worker_slot *w)
     co->n_lost++;
     err_set(&co->first_loss, ERR_WORKERS, "%s", text);
     lost_event(co, w, w->why, "end");
-    log_warn(co->c.log, "server", "%s\nit has not come back by the end", text);
+    log_warn(co->c.log, "run", "%s\nit has not come back by the end", text);
     if (w->has_process)
         co->c.starter->kill(co->c.starter_ctx, w->rank);
 }
@@ -330,7 +330,7 @@ void
 coordinator_worker_dismiss(struct coordinator *co, struct worker_slot *w,
                            const char *why)
 {
-    log_warn(co->c.log, "server", "worker %u (%s) is removed: %s", w->rank,
+    log_warn(co->c.log, "run", "worker %u (%s) is removed: %s", w->rank,
              w->host, why);
     lost_event(co, w, why, "remove");
     CALL_OPTIONAL(co->engine->forget, w);

@@ -5,8 +5,6 @@
 #include "base/mem.h"
 #include "coordinator/coordinator_impl.h"
 
-#include <ebsp/policy.h>
-
 #include <unistd.h>
 
 static uint64_t
@@ -114,11 +112,8 @@ slot_order(struct worker_slot *w, const struct policy_host_release *how,
                        "policy \"%s\": %u local steps, at most %d are possible",
                        policy_host_get_policy(co->host), how->steps,
                        WIRE_MAX_STEPS);
-    if (how->contribution == EBSP_PUSH_LOCAL && co->placement->is_bypassed)
-        return err_set(err, ERR_POLICY,
-                       "policy \"%s\" leaves work with the workers, which "
-                       "parameter servers cannot do: use --servers 0",
-                       policy_host_get_policy(co->host));
+    if (policy_fit_check_release(co->c.job, co->mode, how, err) != 0)
+        return -1;
     if (!how->keep)
         co->n_given_back += w->order.carried.n;
     if (co->engine->take(w, how, none, err) != 0)

@@ -90,6 +90,8 @@ struct placement_ops {
 
     /* True: workers send their vectors to others than the coordinator. */
     bool is_bypassed;
+    /* True: parameters go with their order as one piece, however many. */
+    bool pulls_whole;
     /* Says in an order how the worker gets the parameters p.  Takes over the
      * reference, and returns it if they have to be sent with the order. */
     struct params *(*pull)(struct worker_slot *w, struct params *p,

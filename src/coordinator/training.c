@@ -145,7 +145,7 @@ coordinator_begin_training(struct coordinator *co)
         events_uint(co->c.events, "epochs", st.epochs);
     CALL_OPTIONAL(co->engine->describe_start, co, co->c.events);
     events_end(co->c.events);
-    log_info(co->c.log, "server", "training workers=%u policy=%s version=%llu",
+    log_info(co->c.log, "run", "training workers=%u policy=%s version=%llu",
              ready, co->c.policy->spec,
              (unsigned long long)store_get_version(co->ledger.store));
     if (policy_host_start(co->host, co->clock.now_ns, &err) != 0) {

@@ -18,12 +18,12 @@ n_floats(const struct worker_slot *w)
 
 /* ---- parameters ---------------------------------------------------------- */
 
-/* A replica is whole before the next command may mix it. */
 uint32_t
 transfer_flag(const struct worker_slot *w)
 {
-    return n_floats(w) > PIECE_MAX && !w->order.has_replica ? MSG_ORDER_PIECES
-                                                            : MSG_ORDER_PARAMS;
+    return n_floats(w) > PIECE_MAX && !w->coordinator->placement->pulls_whole
+               ? MSG_ORDER_PIECES
+               : MSG_ORDER_PARAMS;
 }
 
 static void

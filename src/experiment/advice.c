@@ -163,11 +163,18 @@ is_policy(const char *spec, const char *name)
     return !strncmp(spec, name, n) && (spec[n] == '\0' || spec[n] == ':');
 }
 
+/* Is it an installed policy that chooses the size of mini-batches? */
+static bool
+chooses_sizes(const char *spec)
+{
+    return is_policy(spec, "balance") ||
+           (is_policy(spec, "elasticbsp") && strstr(spec, "balance=1"));
+}
+
 bool
 advice_starves_batchnorm(const struct job *j, const char *spec)
 {
-    return policy_fit_chooses_sizes(spec) && !strstr(spec, "min=") &&
-           has_batchnorm(j);
+    return chooses_sizes(spec) && !strstr(spec, "min=") && has_batchnorm(j);
 }
 
 /* Must each worker compute its own samples, however slow it is? */
@@ -227,7 +234,7 @@ advice_warn(const struct job *j, const struct candidate *c,
         w |= 1u << ADVICE_DRIFT;
     if (c->r.dropped > 0 && j->assign.kind != ASSIGN_DYNAMIC)
         w |= 1u << ADVICE_DROPS;
-    if (policy_fit_chooses_sizes(c->spec) &&
+    if (chooses_sizes(c->spec) &&
         (has_fixed_work(j) || j->assign.kind == ASSIGN_DIRICHLET))
         w |= 1u << ADVICE_OWN_SAMPLES;
     if (spread > UNEQUAL && advice_starves_batchnorm(j, c->spec))
@@ -395,6 +402,21 @@ is_server_bound(const struct profile *p, double bytes)
     return true;
 }
 
+/* Would a run of the job refuse the policy?  A plugin that cannot be opened is
+ * left to the simulation, which reports that. */
+static bool
+is_refused(const struct job *j, const char *spec)
+{
+    struct policy_lib lib;
+    bool has_peers, refused;
+
+    if (policy_lib_open(&lib, spec, NULL) != 0)
+        return false;
+    refused = policy_fit_rehearse(j, &lib, false, &has_peers, NULL) != 0;
+    policy_lib_close(&lib);
+    return refused;
+}
+
 int
 advice_make(struct advice *a, const struct job *j, const struct profile *p,
             struct err *err)
@@ -412,8 +434,7 @@ advice_make(struct advice *a, const struct job *j, const struct profile *p,
         /* a single worker has no use for other policies */
         if (i > 0 && p->n == 1)
             break;
-        if (!j->graph && (policy_fit_chooses_sizes(ladder[i]) ||
-                          is_policy(ladder[i], "blend")))
+        if (job_is_program(j) && is_refused(j, ladder[i]))
             continue;
         c->spec = ladder[i];
         c->steps = count_steps(c->spec);

@@ -12,6 +12,7 @@ libebsp_a_SOURCES += \
 	src/job/named_data.c src/job/named_data.h \
 	src/job/plugin.c src/job/plugin.h \
 	src/job/policy_fit.c src/job/policy_fit.h \
+	src/job/policy_rehearsal.c \
 	src/job/program.c src/job/program.h \
 	src/job/program_env.c src/job/program_env.h \
 	src/job/program_model.c \

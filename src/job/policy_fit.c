@@ -1,33 +1,111 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "job/policy_fit.h"
 
-#include "base/clock.h"
 #include "base/err.h"
 #include "job/job.h"
 #include "policy/exchange.h"
 #include "policy/host.h"
 
-#include <string.h>
+#include <ebsp/policy.h>
 
-#define REHEARSED_WORKERS 4
-#define REHEARSED_STEPS   3
+/* ---- engines and placements ---- */
+
+/* What an engine or a placement can do for a policy.  A run can do what both of
+ * its own can. */
+struct abilities {
+    uint64_t can; /* EBSP_CAN_* */
+    /* Says what the policy does with this release that cannot be carried out,
+     * or returns NULL.  Without the function every release can be. */
+    const char *(*refuse)(const struct policy_host_release *how);
+    const char *way_out; /* follows that text */
+};
+
+static const char *
+program_refuses(const struct policy_host_release *how)
+{
+    if (how->batch)
+        return "chooses the size of mini-batches, but they are the program's";
+    if (how->contribution == EBSP_PUSH_MODEL)
+        return "asks for whole models, but a program pushes what has moved";
+    if (how->contribution == EBSP_PUSH_LOCAL)
+        return "leaves work with the workers, but a program pushes all of it";
+    if (how->contribution == EBSP_PUSH_GRADIENT && how->steps > 1)
+        return "adds up gradients, but a program decides that itself";
+    return NULL;
+}
+
+static const char *
+servers_refuse(const struct policy_host_release *how)
+{
+    return how->contribution == EBSP_PUSH_LOCAL
+               ? "leaves work with the workers, which parameter servers cannot "
+                 "do"
+               : NULL;
+}
+
+/* Some releases that these bits allow are refused all the same: see `refuse`.
+ */
+#define CAN_STEP (EBSP_CAN_LOCAL_STEPS | EBSP_CAN_ELASTIC | EBSP_CAN_STAY)
+#define CAN_ALL  (CAN_STEP | EBSP_CAN_MIX | EBSP_CAN_PEERS | EBSP_CAN_PARTS)
+
+static const struct abilities engines[] = {
+    [ENGINE_NETWORK] = {.can = CAN_ALL},
+    [ENGINE_PROGRAM] = {.can = CAN_STEP,
+                        .refuse = program_refuses,
+                        .way_out = "; for unequal machines try -p elasticbsp"},
+};
+
+static const struct abilities placements[] = {
+    [PLACEMENT_CENTRAL] = {.can = CAN_ALL},
+    [PLACEMENT_SERVERS] = {.can = CAN_STEP,
+                           .refuse = servers_refuse,
+                           .way_out = ": use --servers 0"},
+    [PLACEMENT_PEERS] = {.can = CAN_ALL},
+};
+
+struct run_mode
+policy_fit_get_mode(const struct job *j, bool has_servers)
+{
+    return (struct run_mode){
+        .engine = job_is_program(j) ? ENGINE_PROGRAM : ENGINE_NETWORK,
+        .placement = has_servers ? PLACEMENT_SERVERS : PLACEMENT_CENTRAL};
+}
 
 uint64_t
-policy_fit_get_lacks(const struct job *j, bool has_servers)
+policy_fit_get_lacks(struct run_mode mode)
 {
-    return has_servers || job_is_program(j)
-               ? EBSP_CAN_MIX | EBSP_CAN_PEERS | EBSP_CAN_PARTS
-               : 0;
+    return CAN_ALL &
+           ~(engines[mode.engine].can & placements[mode.placement].can);
 }
 
 bool
-policy_fit_chooses_sizes(const char *spec)
+policy_fit_limits_releases(struct run_mode mode)
 {
-    return !strcmp(spec, "balance") || !strncmp(spec, "balance:", 8) ||
-           (!strncmp(spec, "elasticbsp:", 11) && strstr(spec, "balance=1"));
+    return engines[mode.engine].refuse || placements[mode.placement].refuse;
 }
 
-/* ---- actions ---- */
+static int
+check_release(const struct abilities *a, const struct job *j,
+              const struct policy_host_release *how, struct err *err)
+{
+    const char *why = a->refuse ? a->refuse(how) : NULL;
+
+    if (!why)
+        return 0;
+    return err_set(err, ERR_POLICY, "policy \"%s\" %s%s", j->policy, why,
+                   a->way_out);
+}
+
+int
+policy_fit_check_release(const struct job *j, struct run_mode mode,
+                         const struct policy_host_release *how, struct err *err)
+{
+    if (check_release(&engines[mode.engine], j, how, err) != 0)
+        return -1;
+    return check_release(&placements[mode.placement], j, how, err);
+}
+
+/* ---- settings of the job ---- */
 
 int
 policy_fit_check_central(const struct job *j, struct err *err)
@@ -76,95 +154,4 @@ policy_fit_check_exchange(const struct job *j, const struct exchange *x,
             "optimizer.tracking needs whole models that are mixed "
             "between two steps: gossip without overlap, late and packed");
     return 0;
-}
-
-/* ---- the rehearsal ---- */
-
-/* Equal workers that compute nothing; an exchange takes no time. */
-struct rehearsal {
-    const struct job *job;
-    struct policy_host *host;
-    bool is_computing[REHEARSED_WORKERS];
-};
-
-static int
-on_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
-           bool *finished, struct err *err)
-{
-    struct rehearsal *r = ctx;
-
-    *finished = false;
-    r->is_computing[worker] = true;
-    return policy_fit_check_order(r->job, how, err);
-}
-
-static int
-on_exchange(void *ctx, struct exchange *x, struct err *err)
-{
-    const struct rehearsal *r = ctx;
-
-    for (const struct exchange_member *m = x->member; m < x->member + x->n; m++)
-        if (policy_fit_check_exchange(r->job, x, m, r->is_computing[m->worker],
-                                      err) != 0)
-            return -1;
-    return 0;
-}
-
-/* The oldest exchange waits for no other, so it is under way. */
-static int
-take_turn(struct rehearsal *r, uint32_t worker, int64_t now_ns, struct err *err)
-{
-    static const struct policy_host_push push = {.samples = 1, .steps = 1};
-    struct exchange *x;
-
-    while ((x = policy_host_get_exchanges(r->host)))
-        if (policy_host_exchanged(r->host, now_ns, x, err) != 0)
-            return -1;
-    if (!r->is_computing[worker])
-        return 0;
-    r->is_computing[worker] = false;
-    return policy_host_push(r->host, now_ns, worker, &push, err);
-}
-
-/* Only conflicts with the job count: the policy itself may fail at so few
- * workers. */
-static int
-take_steps(struct rehearsal *r, struct err *err)
-{
-    uint32_t n = r->job->workers < REHEARSED_WORKERS ? r->job->workers
-                                                     : REHEARSED_WORKERS;
-    struct err why = ERR_INIT;
-
-    for (uint32_t i = 0; i < n; i++)
-        (void)policy_host_join(r->host, 0, i, &why);
-    (void)policy_host_start(r->host, 0, &why);
-    for (uint32_t t = 0; why.code == ERR_OK && t < REHEARSED_STEPS * n; t++)
-        (void)take_turn(r, t % n, (t + 1) * NS_PER_S, &why);
-    return why.code == ERR_CONFIG ? err_set(err, why.code, "%s", why.text) : 0;
-}
-
-int
-policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
-                    bool has_servers, bool *has_peers, struct err *err)
-{
-    static const struct policy_host_driver driver = {.release = on_release,
-                                                     .exchange = on_exchange};
-    struct rehearsal r = {.job = j};
-    struct policy_host_config config = {
-        .lib = lib,
-        .driver = &driver,
-        .ctx = &r,
-        .max_workers = faults_max_workers(&j->faults, j->workers),
-        .lacks = policy_fit_get_lacks(j, has_servers),
-        .seed = j->seed};
-    int result;
-
-    r.host = policy_host_new(&config, err);
-    if (!r.host)
-        return -1;
-    *has_peers = policy_host_has_peers(r.host);
-    result =
-        *has_peers ? take_steps(&r, err) : policy_fit_check_central(j, err);
-    policy_host_free(r.host);
-    return result;
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Whether a job and a policy go together.  A plugin does not see the job, and
- * tells what it does only by doing it.  So the checks look at its actions. */
+/* Whether a policy goes together with a job and the way it is run.  A plugin
+ * does not see the job, and tells what it does only by doing it.  So the checks
+ * look at its actions: in a rehearsal before any process starts, and again
+ * during the run, for an action that the rehearsal has not brought about. */
 #ifndef EBSP_JOB_POLICY_FIT_H
 #define EBSP_JOB_POLICY_FIT_H
 
@@ -14,11 +16,28 @@ struct job;
 struct policy_host_release;
 struct policy_lib;
 
-/* The EBSP_CAN_* that a live run of the job cannot offer. */
-uint64_t policy_fit_get_lacks(const struct job *j, bool has_servers);
-/* Is it an installed policy that chooses the size of mini-batches?  Of other
- * plugins the coordinator learns that from their first such order. */
-bool policy_fit_chooses_sizes(const char *spec);
+/* What computes in the workers. */
+enum engine_kind { ENGINE_NETWORK, ENGINE_PROGRAM };
+/* Where the parameters live: in the coordinator, in parameter servers, or in
+ * the workers. */
+enum placement_kind { PLACEMENT_CENTRAL, PLACEMENT_SERVERS, PLACEMENT_PEERS };
+
+struct run_mode {
+    enum engine_kind engine;
+    enum placement_kind placement;
+};
+
+/* The mode of a live run before its policy exists.  A decentralized policy then
+ * changes the placement to PLACEMENT_PEERS. */
+struct run_mode policy_fit_get_mode(const struct job *j, bool has_servers);
+/* The EBSP_CAN_* that the engine or the placement cannot offer. */
+uint64_t policy_fit_get_lacks(struct run_mode mode);
+/* Is there any release that policy_fit_check_release refuses? */
+bool policy_fit_limits_releases(struct run_mode mode);
+/* ERR_POLICY if the engine or the placement cannot carry out this release. */
+int policy_fit_check_release(const struct job *j, struct run_mode mode,
+                             const struct policy_host_release *how,
+                             struct err *err);
 
 /* ERR_CONFIG if the job rules out a policy with one central model, this order,
  * or what the exchange does to this member. */
@@ -30,8 +49,8 @@ int policy_fit_check_exchange(const struct job *j, const struct exchange *x,
                               const struct exchange_member *m,
                               bool is_computing, struct err *err);
 
-/* Finds these conflicts before any process starts: creates the policy, and
- * leads a decentralized one through its first steps. */
+/* policy_rehearsal.c: makes all these checks before any process starts.
+ * *has_peers: the policy is decentralized. */
 int policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
                         bool has_servers, bool *has_peers, struct err *err);
 

@@ -571,7 +571,7 @@ share_data(struct running *r)
         return false;
     if (!r->t->data || serialized_share(r->t->data, &err) == 0)
         return true;
-    log_warn(&r->log, "server", "%s; workers here use connections", err.text);
+    log_warn(&r->log, "run", "%s; workers here use connections", err.text);
     return false;
 }
 
@@ -614,7 +614,7 @@ run_all(struct running *r, struct err *err)
     uv_timer_start(&r->tick, on_tick, TICK_MS, TICK_MS);
     watch_signals(r);
     if (c.remote_host && c.remote_insecure)
-        log_warn(&r->log, "server",
+        log_warn(&r->log, "run",
                  "--insecure: anyone on the path to the workers can read and "
                  "change data and model");
     on_news(r);

@@ -26,10 +26,11 @@ told() {
 
 @test "the page has the events and keys that the source writes" {
     find "$EBSP_SRCDIR/src" -name '*.c' -exec cat {} + | perl -0777 -ne '
-        %helper = /^(put_outcome|peering_tell_undone)\((.*?)^}/gms;
+        # All entries "describe_..." of engines and placements add their keys.
+        $helper{$1} .= $2 while /^\w*?(put_outcome|describe_\w+)\((.*?)^}/gms;
         while (/events_begin\([^;]*?,\s*"(\w+)"\)(.*?)events_end/gs) {
             ($event, $body) = ($1, $2);
-            $body .= $helper{$_} for $body =~ /(\w+)\(/g;
+            $body .= $helper{$_} for $body =~ /(\w+)[(,]/g;
             print "$event\n";
             print "$event $1\n"
                 while $body =~ /(?:events_\w+|put_list)\([^;]*?"(\w+)"/g;

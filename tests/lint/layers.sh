@@ -125,6 +125,16 @@ verdict "plugins include nothing of src" "$(awk '
             print $1 ":" $2 ": " $3 " is not below plugins/"
     }' <<<"$all")"
 
+# Only the folder of an engine or of a placement knows its state and functions;
+# the other files of the coordinator go through the two tables.
+mapfile -t common < <(files 'src/coordinator/*.c' |
+    matches -vE '^src/coordinator/(network|program|central|servers|peers)/')
+verdict "the coordinator's common files know no engine and no placement" "$(
+    matches -nHE -e '(co|w|coordinator|\])(->|[.])(program|peering|servers)\b' \
+        -e '\b(network|program|central|servers|param_servers|peering)_\w+\(' \
+        -e '\b(job_is_program|store_is_remote|has_replica)\b' \
+        /dev/null "${common[@]}")"
+
 verdict "the ABI header needs only the C library" "$(awk '
     $1 ~ /^include\// && $3 !~ /^<std[a-z]*[.]h>$/ {
         print $1 ":" $2 ": " $3

@@ -71,6 +71,8 @@ red layers "wire must not include nn/" src/wire/b.c '  # include "nn/n.h"'
 red layers "module new is not in the table" src/new/b.c '#include "base/a.h"'
 red layers "not written from src/" src/base/b.c '#include "a.h"'
 red layers "not written from src/" src/base/b.c '#include "../base/a.h"'
+red layers "src/coordinator/b.c:2:int b = w->program" src/coordinator/b.c \
+    'int b = w->program.steps;'
 red layers "no module nowhere" src/cmd/b.c '#include "nowhere/a.h"'
 red layers "plugins/p/p.c:2" plugins/p/p.c '#include "base/a.h"'
 red layers "src/nn/b.c:2: <jansson.h>" src/nn/b.c '#include <jansson.h>'

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "cmd/cmd.h"
 #include "job/program_env.h"
+#include "policy/watchdog.h"
 #include "run/servers.h"
 
 #include <signal.h>
@@ -114,10 +115,14 @@ report(const struct check *c, bool json, struct err *err)
 static int
 check_job(const struct check_options *o, struct err *err)
 {
+    static const struct watchdog_limits limits = WATCHDOG_LIMITS;
     struct check c;
     uint32_t servers = 0;
-    int signal_got, r = check_machines(&c, o, err);
+    int signal_got, r;
 
+    if (watchdog_start(&limits, err) != 0) /* the policy is rehearsed */
+        return -1;
+    r = check_machines(&c, o, err);
     if (r == 0)
         r = servers_choose(&c.cluster, &c.job, &servers, err);
     if (r == 0)

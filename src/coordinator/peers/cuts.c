@@ -29,8 +29,8 @@ peering_count_cuts(struct coordinator *co, const struct exchange *x)
             continue;
         co->n_cut_edges++;
         if (may_warn(co, &p->quiet_until.cut_ns))
-            log_warn(co->c.log, "server",
-                     "%s; mixing goes on without this edge", p->broken);
+            log_warn(co->c.log, "run", "%s; mixing goes on without this edge",
+                     p->broken);
     }
 }
 
@@ -47,7 +47,6 @@ peering_start_over(struct worker_slot *w)
         return;
     }
     if (may_warn(co, &co->peering.quiet_until.start_over_ns))
-        log_warn(co->c.log, "server", "worker %u joins anew: %s", w->rank,
-                 text);
+        log_warn(co->c.log, "run", "worker %u joins anew: %s", w->rank, text);
     coordinator_worker_cut(co, w, text);
 }

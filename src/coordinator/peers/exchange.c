@@ -130,19 +130,19 @@ warn_of_job(struct coordinator *co, const struct exchange *x)
         return;
     co->peering.has_mixed = true;
     if (co->codec && !(x->flags & EBSP_MIX_PACKED))
-        log_warn(co->c.log, "server",
+        log_warn(co->c.log, "run",
                  "\"compress\" has no effect: the policy mixes whole models "
                  "(gossip packs them with its option \"packed\")");
     if (!policy_host_averages_all(co->host))
         return;
     if (co->c.job->global_batch && (o->clip_norm > 0 || o->kind != OPTIM_SGD))
-        log_warn(co->c.log, "server",
+        log_warn(co->c.log, "run",
                  "%s acts on each worker's own part of global_batch, so more "
                  "workers learn less in an epoch: see ebsp-policy-gossip(7)",
                  o->clip_norm > 0 ? "optimizer.clip_norm" : "adam");
     if (co->c.job->outer.momentum > 0 && (x->flags & EBSP_MIX_OUTER) &&
         ((x->flags & EBSP_MIX_PACKED) || !is_symmetric(co, x)))
-        log_warn(co->c.log, "server",
+        log_warn(co->c.log, "run",
                  "outer.momentum may diverge with packed models, or on a graph "
                  "that changes or is directed; it is made for "
                  "gossip:topology=ring, torus or complete");

@@ -47,7 +47,7 @@ static bool
 on_ending(struct coordinator *co)
 {
     if (co->n_cut_edges > 1)
-        log_warn(co->c.log, "server",
+        log_warn(co->c.log, "run",
                  "broken links have taken %llu edges out of mixes, so models "
                  "may have drifted apart; see `ebsp check`",
                  (unsigned long long)co->n_cut_edges);
@@ -127,6 +127,7 @@ const struct placement_ops peers_placement = {
     .is_overdue = is_overdue,
     .sever = sever,
 
+    .pulls_whole = true, /* the next command may mix the replica */
     .pull = slot_pull,
     .on_bad_push = on_bad_push,
     .on_add = peering_settle_order,

@@ -106,7 +106,7 @@ peering_describe_loss(struct coordinator *co, const struct worker_slot *w)
         return;
     co->n_given_back += unsaved->n;
     events_uint(co->c.events, "undone", unsaved->samples);
-    log_warn(co->c.log, "server",
+    log_warn(co->c.log, "run",
              "the workers' models are lost: the %llu samples since the last "
              "evaluation or checkpoint count as not done",
              (unsigned long long)unsaved->samples);

@@ -68,7 +68,7 @@ program_check_finishing(struct worker_slot *w, int64_t now)
         slot_stop(w);
     } else if (asked &&
                deadline_get_elapsed(co, asked, now) > FINISH_S * NS_PER_S) {
-        log_warn(co->c.log, "server",
+        log_warn(co->c.log, "run",
                  "worker %u (%s): its program is ended: it still runs %d s "
                  "after the stop",
                  w->rank, w->host, FINISH_S);
@@ -92,5 +92,5 @@ program_on_exit(struct worker_slot *w, enum err_code code, const char *how)
     if (code == ERR_FAIL || w->rank == co->lead)
         coordinator_remember_failure(co, &err);
     else
-        log_warn(co->c.log, "server", "after the training: %s", err.text);
+        log_warn(co->c.log, "run", "after the training: %s", err.text);
 }

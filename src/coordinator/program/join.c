@@ -26,7 +26,7 @@ compare(const struct worker_slot *w, const struct jcur *root, struct err *err)
     if (r == 0)
         r = program_model_compare(&m, known, owner, err);
     if (r == 0 && m.data != known->data)
-        log_warn(co->c.log, "server",
+        log_warn(co->c.log, "run",
                  "worker %u (%s): its samples differ from those of %s: does "
                  "the program split its data without a seed (random_split), or "
                  "do its files or their order differ?",
@@ -86,7 +86,7 @@ take_first(struct worker_slot *w, const struct jcur *root, struct err *err)
     }
     p->owner = w->rank;
     if (co->c.job->program.model.batches == 0)
-        log_info(co->c.log, "server",
+        log_info(co->c.log, "run",
                  "each program reads data of its own: nothing makes sure that "
                  "a sample is used once");
     return 0;

@@ -90,27 +90,6 @@ program_has_work(const struct worker_slot *w)
            assign_has(w->coordinator->ledger.assign, 0);
 }
 
-static int
-check_release(const struct coordinator *co,
-              const struct policy_host_release *how, struct err *err)
-{
-    const char *wish = NULL;
-
-    if (how->batch)
-        wish = "chooses the size of mini-batches, but they are the program's";
-    else if (how->contribution == EBSP_PUSH_MODEL)
-        wish = "asks for whole models, but a program pushes what has moved";
-    else if (how->contribution == EBSP_PUSH_LOCAL)
-        wish = "leaves work with the workers, but a program pushes all of it";
-    else if (how->contribution == EBSP_PUSH_GRADIENT && how->steps > 1)
-        wish = "adds up gradients, but a program decides that itself";
-    if (!wish)
-        return 0;
-    return err_set(err, ERR_POLICY,
-                   "policy \"%s\" %s; for unequal machines try -p elasticbsp",
-                   policy_host_get_policy(co->host), wish);
-}
-
 static bool
 has_rounds(const struct coordinator *co)
 {
@@ -167,8 +146,7 @@ program_deal(struct worker_slot *w, const struct policy_host_release *how,
     uint32_t per_step = p->per_step ? p->per_step : 1;
     uint32_t steps = count_steps(co->c.job, how);
 
-    if (check_release(co, how, err) != 0 ||
-        fill_queue(w, p->ahead + per_step * steps, err) != 0)
+    if (fill_queue(w, p->ahead + per_step * steps, err) != 0)
         return -1;
     *none = program_has_own_data(co) ? p->is_finished : q->n == 0;
     if (*none)

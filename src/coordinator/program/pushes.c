@@ -200,7 +200,7 @@ leave_out_oldest(struct worker_slot *w)
 {
     const struct dealt *x = program_get_queue(w)->v;
 
-    log_warn(w->coordinator->c.log, "server",
+    log_warn(w->coordinator->c.log, "run",
              "mini-batch %u of epoch %u is left out: it was bad on workers %u "
              "and %u, so look at its samples",
              (unsigned)x->at.first, x->at.epoch, x->bad_on - 1, w->rank);

@@ -1,0 +1,94 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# What does not go together is refused before any process starts.
+load ebsp
+load jobs
+
+setup() {
+    ebsp_setup
+    blobs_job j.json
+}
+
+# own_policy STATEMENT: builds own.so, an asynchronous policy for two workers.
+# From its 20th push on, STATEMENT changes each release `a`.
+own_policy() {
+    cat >own.c <<'EOF'
+#include <ebsp/policy.h>
+#include <stdlib.h>
+struct own { const struct ebsp_host *host; int pushes; };
+static void *create(const struct ebsp_host *host)
+{
+    struct own *self = calloc(1, sizeof *self);
+    self->host = host;
+    return self;
+}
+static int32_t act(struct own *self, uint32_t kind, uint32_t worker, double weight)
+{
+    struct ebsp_action a = {.struct_size = sizeof a, .kind = kind,
+                            .worker = worker, .weight = weight};
+    if (kind == EBSP_ACTION_RELEASE && self->pushes >= 20) { LATER; }
+    return self->host->act(self->host->ctx, &a);
+}
+static int32_t on_event(void *state, const struct ebsp_event *e)
+{
+    struct own *self = state;
+    if (e->kind == EBSP_EVENT_START)
+        return -(act(self, EBSP_ACTION_RELEASE, 0, 0) ||
+                 act(self, EBSP_ACTION_RELEASE, 1, 0));
+    if (e->kind != EBSP_EVENT_PUSH)
+        return 0;
+    self->pushes++;
+    return -(act(self, EBSP_ACTION_ADD, e->worker, 1) ||
+             act(self, EBSP_ACTION_COMMIT, 0, 1) ||
+             act(self, EBSP_ACTION_RELEASE, e->worker, 0));
+}
+static const struct ebsp_policy own_policy = {
+    EBSP_POLICY_HEAD, .name = "own", .version = "1.0", .summary = "a user's",
+    .needs = EBSP_CAN_LOCAL_STEPS | EBSP_CAN_STAY,
+    .create = create, .destroy = free, .on_event = on_event};
+EBSP_POLICY_EXPORT(own_policy);
+EOF
+    # CC may hold flags, too.
+    # shellcheck disable=SC2086
+    ${CC:-cc} -I"$EBSP_SRCDIR/include" -shared -fPIC -o own.so -DLATER="$1" own.c
+}
+
+@test "the page has what the program answers today" {
+    "$EBSP_SRCDIR/docs/ways-to-run" "$EBSP" >page.md
+    diff "$EBSP_SRCDIR/docs/ways-to-run.md" page.md
+}
+
+@test "a user's plugin is refused for a program before that starts" {
+    local case
+    for case in 'a.batch = 7:chooses the size' 'a.steps = 2:adds up gradients' \
+        'a.contribution = EBSP_PUSH_MODEL:asks for whole models' \
+        'a.contribution = EBSP_PUSH_LOCAL:leaves work with the workers'; do
+        own_policy "${case%:*}"
+        expect 7 run -r run -n 2 -p ./own.so -- touch started
+        stderr_has "${case#*:}"
+        expect 7 run --dry-run -n 2 -p ./own.so -- touch started
+        stderr_has "${case#*:}"
+    done
+    expect 7 check -n 2 -p ./own.so -- touch started
+    [ ! -e run ] && [ ! -e started ]
+}
+
+@test "a user's plugin is refused for parameter servers before they start" {
+    own_policy 'a.contribution = EBSP_PUSH_LOCAL'
+    expect 7 train j.json -r run -n 2 --servers 2 -p ./own.so
+    stderr_has "use --servers 0"
+    [ ! -e run ]
+    expect 0 train j.json --dry-run -n 2 -p ./own.so
+}
+
+@test "a user's plugin passes where all its orders can be carried out" {
+    own_policy 'a.batch = 7'
+    expect 0 train j.json --dry-run -n 2 --servers 2 -p ./own.so
+    own_policy 'a.steps = 2, a.contribution = EBSP_PUSH_DELTA'
+    expect 0 run --dry-run -n 2 -p ./own.so -- true
+}
+
+@test "one worker is refused what a second one would bring about" {
+    expect 7 run --dry-run -n 1 -p balance -- true
+    stderr_has "chooses the size"
+}
