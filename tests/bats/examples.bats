@@ -299,7 +299,7 @@ links() { grep -oP '\]\(\K[^):#]+(?=[)#])' "$1" | sort -u; }
             echo "no $word" && return 1
         }
     done < <(cat "$EBSP_SRCDIR/HACKING.md" "$readme" |
-        grep -oE '\b[a-z]+/[A-Za-z0-9_./-]+(\[ch\])?' | grep -v '[A-Z]' |
+        grep -oE '\b[a-z][a-z-]*/[A-Za-z0-9_./-]+(\[ch\])?' | grep -v '[A-Z]' |
         grep -E "^(src|$(cd "$EBSP_SRCDIR/src" && echo */ | sed 's|/ *|\||g')\
 plugins|include|models|tests|man)/" | sed 's/[.]$//' | sort -u)
     [ "$n" -gt 20 ]
