@@ -40,6 +40,13 @@ verdict "only tests look beside the source" "$(
     printf '%s\n' "${text[@]}" | matches -v '^tests/' |
         xargs -d '\n' grep -nHF '../sha''red' || [ $? -eq 123 ])"
 
+# "ledger/ledger.c" is below src/.
+verdict "the sources that HACKING.md names exist" "$(
+    [ ! -e HACKING.md ] || matches -oP '\x60\K\w+(/[\w-]+)+\.[ch](?=\x60)' HACKING.md |
+        matches -v NAME | while read -r file; do
+        [ -e "$file" ] || [ -e "src/$file" ] || echo "HACKING.md: no $file"
+    done)"
+
 if have jq; then
     mapfile -t documents < <(files '*.json')
     verdict "JSON files parse" "$(
