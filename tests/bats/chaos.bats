@@ -207,7 +207,7 @@ END
 
 @test "a worse accuracy is noticed" {
     blobs '.epochs = 8 | .optimizer.lr = 1e-9'
-    bg log ebsp chaos -r run --mtbf 1000 --compare j.json -- --pace 10
+    bg log ebsp chaos -r run --mtbf 1000 --compare j.json -- --pace 30
     pid=$!
     wait_for run/events.jsonl '"event":"push"'
     # what it is compared with learns something

@@ -42,6 +42,7 @@ pushes() {
 
 # good SAMPLES: the run has ended well.
 good() {
+    hurry
     finish "$train"
     [ "$status" -eq 0 ] || {
         echo "exit status $status:"
@@ -54,7 +55,7 @@ good() {
 }
 
 @test "kill -9 while starting" {
-    start -n 3 --pace 4 --set epochs=10
+    start -n 3 --pace 200 --set epochs=10
     within 10 pgrep -P "$train" >first
     kill -KILL "$(head -n 1 first)"
     good 4800
@@ -67,7 +68,7 @@ good() {
     for policy in bsp elasticbsp; do
         # worker 0 is slow, so worker 1 waits for it; no other worker does its
         # part
-        start -n 2 -p "$policy" --pace 5 --slow 0:4 --set epochs=12 "${own[@]}"
+        start -n 2 -p "$policy" --pace 25 --slow 0:4 --set epochs=12 "${own[@]}"
         within 10 pushes 1 3
         kill -KILL "$(pid_of 0)"
         within 10 pushes 1 9
@@ -84,10 +85,10 @@ good() {
 @test "kill -9 of all at once" {
     local policy
     for policy in bsp asp; do
-        # paced for 2 s, which is what the words of a test may take
-        start -n 3 -p "$policy" --pace 60 --set epochs=5
+        start -n 3 -p "$policy" --pace 200 --set epochs=5
         within 10 pushes 2 5
         kill -KILL "$(pid_of 0)" "$(pid_of 1)" "$(pid_of 2)"
+        within 20 events 3 '"event":"ready".*"life":1'
         good 2400
         json_true run/summary.json '.workers_lost == 3 and
             ([.per_worker[].restarts] == [1, 1, 1])'
@@ -108,8 +109,8 @@ good() {
 
 @test "killed again and again: replaced --max-restarts times, then dropped" {
     local life
-    # worker 1 would need 7 s for its part, which no other worker does
-    start -n 2 --pace 10 --slow 1:5 --max-restarts 2 --set epochs=12 "${own[@]}"
+    # worker 1 would need 36 s for its part, which no other worker does
+    start -n 2 --pace 50 --slow 1:5 --max-restarts 2 --set epochs=12 "${own[@]}"
     for life in 0 1 2; do
         within 10 events 1 "\"event\":\"ready\",\"rank\":1,\"life\":$life,"
         kill -KILL "$(pid_of 1)"
@@ -123,7 +124,7 @@ good() {
 
 @test "stopped: cut off, killed and replaced" {
     local stopped
-    start -n 2 --pace 10 "${soon[@]}" --set epochs=15
+    start -n 2 --pace 100 "${soon[@]}" --set epochs=15
     within 10 pushes 1 3
     stopped=$(pid_of 1)
     kill -STOP "$stopped"
@@ -135,7 +136,7 @@ good() {
 
 @test "stopped and continued in time: the same process takes part again" {
     local stopped
-    start -n 2 --pace 10 --set faults.max_silence=2.5 --set epochs=15
+    start -n 2 --pace 100 --set faults.max_silence=2.5 --set epochs=15
     within 10 pushes 1 3
     stopped=$(pid_of 1)
     kill -STOP "$stopped"
@@ -151,7 +152,7 @@ good() {
 @test "a suspended coordinator loses no worker" {
     local before
     requires command -v ss
-    start -n 3 --pace 10 --set faults.max_silence=2.5 --set epochs=15 \
+    start -n 3 --pace 100 --set faults.max_silence=2.5 --set epochs=15 \
         --set faults.max_iteration=2.5
     within 10 pushes 1 3
     before=$(connections)
@@ -159,6 +160,7 @@ good() {
     kill -STOP "$train"
     within 20 others_than "$before" # the workers try to come back
     kill -CONT "$train"
+    within 20 events 6 '"event":"ready"' # all have come back
     good 7200
     json_true run/summary.json '.workers_lost == 0 and
         ([.per_worker[].restarts] == [0, 0, 0])'
@@ -206,7 +208,7 @@ lasted() { [ "$(ps -o etimes= -p "$train")" -ge "$1" ]; }
     local before mode
     requires command -v ss
     for mode in replace abort; do
-        start -n 2 --pace 10 --on-worker-loss "$mode" --max-restarts 0 \
+        start -n 2 --pace 100 --on-worker-loss "$mode" --max-restarts 0 \
             --set faults.max_silence=1.5 --set faults.min_silence=0.5 \
             --set epochs=15
         within 10 pushes 1 3
@@ -224,7 +226,7 @@ lasted() { [ "$(ps -o etimes= -p "$train")" -ge "$1" ]; }
 }
 
 @test "a dropped worker's own shard is done by the others" {
-    start -n 3 --pace 50 --on-worker-loss drop --set epochs=5 "${own[@]}"
+    start -n 3 --pace 200 --on-worker-loss drop --set epochs=5 "${own[@]}"
     within 10 pushes 1 3
     kill -KILL "$(pid_of 1)"
     good 2400

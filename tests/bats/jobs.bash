@@ -37,6 +37,13 @@ replays_exactly() {
     stdout_has "parameters $(hash_of "$1"), identical with the run"
 }
 
+# hurry: the run in run/ has had a slow pace, so that it could not end before the
+# test had disturbed it.  Now it may; it may also have ended already.
+hurry() {
+    wait_for run/events.jsonl '"event":"start"' 60
+    ebsp ctl run pace 1 || true
+}
+
 # own_data NAME: sets `data`, the option that gives a job for data of one's own
 # some: three classes.
 # shellcheck disable=SC2034 # data is the caller's

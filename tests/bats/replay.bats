@@ -40,7 +40,7 @@ alone() {
     blobs_job j.json '.checkpoint_every = 0.5 | .schedule = {"type": "cosine"}'
     expect 0 train j.json -r run -q -p asp
     # other values, killed between two checkpoints, and the same once more
-    bg log ebsp train --resume run --epochs 1000 --pace 2 -p ssp \
+    bg log ebsp train --resume run --epochs 1000 --pace 20 -p ssp \
         --set optimizer.lr=0.05
     pid=$!
     wait_for run/events.jsonl '"event":"checkpoint","version":1[2-9][0-9]'

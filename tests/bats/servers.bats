@@ -73,10 +73,12 @@ worker_pid() {
 
 @test "a worker that is killed between pieces is replaced" {
     wide_job job.json
-    bg log ebsp train job.json -r run --servers 2 --pace 20 --epochs 8
+    bg log ebsp train job.json -r run --servers 2 --pace 300 --epochs 8
     train=$!
     wait_for run/events.jsonl '"event":"push","rank":1'
     kill -KILL "$(worker_pid 1)"
+    wait_for run/events.jsonl '"event":"ready","rank":1,"life":1'
+    hurry
     finish "$train"
     [ "$status" -eq 0 ]
     applied_once 960
