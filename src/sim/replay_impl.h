@@ -98,8 +98,8 @@ int replay_on_exchange(struct replay *p, struct err *err);
 /* Carries out the current event, which is an action. */
 int replay_follow(struct replay *p, struct err *err);
 
-/* The same for a "mix".  of_policy: must be equal to it, and learns who was
- * lost; or NULL. */
+/* Carries out the current event, which is a "mix".  Unless of_policy is NULL,
+ * it must equal that mix, and is told which members were lost. */
 int replay_mix(struct replay *p, struct mix *of_policy, struct err *err);
 
 /* The edges of a "mix", to be freed; or NULL. */

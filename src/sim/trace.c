@@ -11,8 +11,9 @@
 
 #define MAX_TIMES ((size_t)1 << 16) /* kept of a rank; even */
 
-/* Of a long run one time of each 2^joined successive ones, drawn at random: so
- * their distribution stays, and so do its slow parts. */
+/* The iteration times of one rank.  A long run keeps one time, drawn at random,
+ * from each 2^joined successive ones; that preserves their distribution and the
+ * slow parts of the run. */
 struct times {
     int64_t *ns;
     size_t n, cap;

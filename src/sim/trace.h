@@ -21,8 +21,8 @@ struct trace_listener {
  * n 0: one worker per rank.  `listener` may be NULL. */
 int speeds_load_trace(struct speeds *s, uint32_t n, const char *path,
                       const struct trace_listener *listener, struct err *err);
-/* The same for the pushes in the last n_bytes of the stream; *n_times: their
- * number of iterations, over all workers. */
+/* Reads only the times of the pushes in the last n_bytes of the stream.  Sets
+ * *n_times to their number of iterations, over all workers. */
 int speeds_load_last(struct speeds *s, uint32_t n, const char *path,
                      uint64_t n_bytes, uint64_t *n_times, struct err *err);
 
