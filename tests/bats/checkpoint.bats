@@ -125,7 +125,7 @@ no_drafts() {
 
 @test "a full disk costs a warning, not the run" {
     requires command -v prlimit
-    wide_job j.json '.epochs = 100000 | .checkpoint_every = 0.1 |
+    wide_job j.json '.epochs = 100000 | .checkpoint_every = 1 |
         .eval_every = 0'
     (
         ulimit -S -f 300 # kB: less than the model
@@ -139,7 +139,8 @@ no_drafts() {
     within 20 tried_twice
     [ -z "$(checkpoints run)" ]
     prlimit --pid "$pid" --fsize=unlimited
-    wait_for run/events.jsonl '"event":"checkpoint",'
+    # Each failed try doubles the pause before the next, up to a minute.
+    wait_for run/events.jsonl '"event":"checkpoint",' 90
     kill -TERM "$pid"
     ended "$pid"
     [ "$(grep -c "File too large.* free; training continues, next try in" log)" -eq 1 ]
@@ -168,7 +169,7 @@ no_drafts() {
 
 @test "a disk that is really full" {
     requires unshare -m true
-    wide_job j.json '.epochs = 100000 | .checkpoint_every = 0.1 |
+    wide_job j.json '.epochs = 100000 | .checkpoint_every = 1 |
         .eval_every = 0'
     mkdir disk
     export -f wait_for within
@@ -180,7 +181,7 @@ no_drafts() {
         "$EBSP" train j.json -q -r disk/run --pace 20 2>log &
         wait_for log "No space left on device"
         rm disk/theirs
-        wait_for disk/run/events.jsonl "\"event\":\"checkpoint\","
+        wait_for disk/run/events.jsonl "\"event\":\"checkpoint\"," 90
         kill $!
         wait $! || status=$?
         cp disk/run/summary.json disk/run/events.jsonl .
