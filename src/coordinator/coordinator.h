@@ -100,8 +100,8 @@ int coordinator_remove_worker(struct coordinator *co, uint32_t rank,
 /* Closes a worker's connection, as a network failure would. */
 int coordinator_cut_worker(struct coordinator *co, uint32_t rank,
                            struct err *err);
-/* The same for the next connection over which it gives its model to a worker.
- */
+/* Breaks the next connection over which the worker gives its model to another
+ * worker. */
 int coordinator_sever_link(struct coordinator *co, uint32_t rank,
                            struct err *err);
 /* Changes what workers emulate, including those that start later: appends text

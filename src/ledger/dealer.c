@@ -28,7 +28,7 @@ dealer_release(struct dealer *d)
     *d = (struct dealer){0};
 }
 
-/* ---- one hand ------------------------------------------------------------ */
+/* ---- one queue ----------------------------------------------------------- */
 
 static int
 queue_add(struct prefetch_queue *h, const struct dealt *x, struct err *err)
@@ -57,7 +57,7 @@ prefetch_queue_remove(struct prefetch_queue *h, uint32_t n)
         memmove(h->v, h->v + n, h->n * sizeof *h->v);
 }
 
-/* ---- all of them --------------------------------------------------------- */
+/* ---- all queues ---------------------------------------------------------- */
 
 static bool
 has_more(const struct dealer *d, uint32_t epoch)
@@ -65,8 +65,9 @@ has_more(const struct dealer *d, uint32_t epoch)
     return assign_has(d->assign, 0) && assign_peek_epoch(d->assign, 0) <= epoch;
 }
 
-/* One mini-batch for this hand, and in turns one for each other.  A hand that
- * falls behind, as that of a worker that has just joined, is passed over. */
+/* Deals one mini-batch to the queue `needy` and, when dealing in turns, one to
+ * each other queue. A queue whose worker falls behind, such as one that has
+ * just joined, is passed over. */
 static int
 deal_turn(struct dealer *d, struct prefetch_queue *needy, uint32_t epoch,
           struct err *err)

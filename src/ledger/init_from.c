@@ -77,7 +77,8 @@ static const struct {
     {"BF16", {'f', 2, false}},
 };
 
-/* The upper half of a float32. */
+/* Converts bfloat16 numbers, each of which is the upper half of a float32.
+ * Returns n, or 0 if one is not finite. */
 static size_t
 convert_bfloat16(const unsigned char *from, size_t n, float *to)
 {
@@ -109,7 +110,7 @@ convert(const struct tensors_list *l, const struct stored_tensor *x,
     return r == 0 && good < n ? 1 : r;
 }
 
-/* to: NULL to check type and size only. */
+/* Reads a tensor into `to`. If `to` is NULL, it only checks type and size. */
 static int
 read_tensor(const struct tensors_list *l, const struct stored_tensor *x,
             const struct segment *s, const char *file, float *to,
@@ -152,12 +153,12 @@ struct start {
     const struct segtab *t;
     const char *file;
     struct tensors_list *list;
-    const struct stored_tensor *x; /* all of the file */
+    const struct stored_tensor *x; /* all tensors of the file */
     size_t n;
-    const struct stored_tensor **of; /* of each segment, or NULL */
+    const struct stored_tensor **of; /* the tensor for each segment, or NULL */
     struct buf anew, left;           /* texts for notes */
     size_t n_anew, n_left, n_taken;
-    const struct segment *missed; /* the first that is frozen, or NULL */
+    const struct segment *missed; /* first frozen segment not found, or NULL */
 };
 
 static void
@@ -177,8 +178,9 @@ put_name(struct buf *to, const struct stored_tensor *x)
     buf_adds(to, str_escape(shown, sizeof shown, x->name, strlen(x->name)));
 }
 
-/* A layer is taken as a whole: a bias of other weights is worth nothing.  What
- * the file lacks besides the first tensor keeps its initial value. */
+/* Takes a layer as a whole or not at all, because a bias is worthless with
+ * other weights. The file may lack any tensor but the layer's first; such a
+ * tensor keeps its initial value. */
 static void
 take_layer(struct start *b, size_t first, size_t end, size_t len)
 {
@@ -209,8 +211,9 @@ take_layer(struct start *b, size_t first, size_t end, size_t len)
         b->of[i] = NULL;
 }
 
-/* Tensors that no layer is called by.  PyTorch counts mini-batches of batch
- * normalization in a tensor that has no use here. */
+/* Lists the tensors of the file whose names match no layer. It leaves out the
+ * tensor in which PyTorch counts the mini-batches of batch normalization, which
+ * has no use here. */
 static void
 find_left(struct start *b, const struct stored_tensor *const *named)
 {
@@ -328,7 +331,8 @@ take(struct start *b, float *params, struct err *err)
     return r;
 }
 
-/* Frozen layers are wanted for what they have learned. */
+/* Notes that the job freezes layers without "init_from", so that they keep
+ * random values. */
 static void
 note_random(const struct job *job, struct buf *to)
 {

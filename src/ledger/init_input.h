@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Does a model of ebsp get the inputs that it was trained with? */
+/* Checks whether a model that ebsp has saved gets the same kind of inputs as it
+ * was trained with. */
 #ifndef EBSP_LEDGER_INIT_INPUT_H
 #define EBSP_LEDGER_INIT_INPUT_H
 

@@ -43,7 +43,7 @@ find(const struct sorted *s, const char *name)
 struct prefix {
     const char *text;
     size_t len;
-    size_t n; /* names of segments that follow it */
+    size_t n; /* how many names match with this prefix */
 };
 
 static void
@@ -62,7 +62,7 @@ count(struct prefix known[MAX_PREFIXES], size_t *n, const char *text,
     known[i].n++;
 }
 
-/* The prefix that most names fit with; of equal ones the shortest. */
+/* Returns the prefix with which most names match; on a tie the shortest. */
 static struct prefix
 choose_prefix(const struct sorted *s, const struct stored_tensor *file,
               size_t n)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which tensors of a foreign file belong to which of a network: those of the
- * same name.  A prefix that the names of the file have in common ("model.",
- * "module.") is skipped. */
+/* Matches the tensors of a foreign file with those of a network by name. A
+ * prefix that the names in the file have in common ("model.", "module.") is
+ * skipped. */
 #ifndef EBSP_LEDGER_INIT_MATCH_H
 #define EBSP_LEDGER_INIT_MATCH_H
 

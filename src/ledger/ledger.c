@@ -64,7 +64,7 @@ ledger_release(struct ledger *l)
     mem_free(l->unsaved.v);
 }
 
-/* ---- piles ---- */
+/* ---- lists of mini-batches ---- */
 
 int
 batch_list_add(struct batch_list *p, const struct data_cursor *v, size_t n,
@@ -138,7 +138,8 @@ count_steps(const struct ledger *l, const struct policy_host_release *how)
     return how->limit_ns > 0 && part < how->steps ? (uint32_t)part : how->steps;
 }
 
-/* The k of lr_scaling.  At a first order the other workers may have no replica
+/* Returns the k of lr_scaling for a local step. A first order uses the
+ * configured number of peers, because the other workers may have no replica
  * yet. */
 static uint32_t
 count_averaged(const struct ledger *l, const struct policy_host_release *how)
@@ -218,8 +219,8 @@ ledger_forget(struct ledger *l, struct order *s, struct err *err)
     return 0;
 }
 
-/* An empty order would stand for nothing then, so it gets a mini-batch of those
- * that were carried. */
+/* The carried mini-batches return to the queue. An empty order would then stand
+ * for nothing, so it keeps one of them. */
 int
 ledger_repeat(struct ledger *l, struct order *s, struct err *err)
 {
@@ -382,7 +383,9 @@ ledger_rate(const struct ledger *l, uint64_t samples, double k)
 {
     uint64_t updates = store_get_version(l->store) + 1;
 
-    if (!l->has_peers) /* whose updates are mixes, any number for a step */
+    /* With peers the version counts mixes, not steps, so schedules use
+     * samples. */
+    if (!l->has_peers)
         samples = job_progress(l->job, samples, updates);
     return job_learning_rate(l->job, samples, assign_get_total(l->assign), k);
 }
@@ -456,7 +459,7 @@ ledger_get_progress(const struct ledger *l, uint32_t worker)
 {
     const struct job *j = l->job;
     uint64_t done = ledger_get_samples(l) + l->carried;
-    /* pushes of an update whose rate is not scaled */
+    /* k is the number of pushes in an update whose rate is not scaled. */
     double k = j->global_batch ? (double)j->global_batch / j->batch : 1;
 
     if (job_is_program(j))

@@ -24,7 +24,7 @@ struct batch_list {
     struct data_cursor *v;
     size_t n, cap;
     uint64_t samples;
-    double lr_sum; /* of their local steps */
+    double lr_sum; /* sum of the rates of their local steps */
 };
 
 /* A worker's current order. */
@@ -37,24 +37,27 @@ struct order {
     struct data_cursor *cursor; /* n mini-batches; 0: settled */
     uint32_t n, cap;
     uint64_t samples; /* samples in these mini-batches */
-    bool is_sized;    /* the policy chose their number */
+    bool is_sized;    /* the policy chose the number of samples */
     bool is_empty;    /* it has no mini-batches, and is not settled */
     uint32_t flags;   /* MSG_ORDER_FRESH, _TERMS, _PARTIAL, _LEVELS */
     struct msg_terms terms;
-    struct batch_list
-        carried;      /* of earlier LOCAL orders, in the worker's model */
-    bool has_replica; /* a model under a decentralized policy */
-    /* The server's part of a MIX into that model: it travels with the next
-     * order.  A reference, or NULL. */
+    /* The mini-batches of earlier LOCAL orders, whose work is in the
+     * worker's model. */
+    struct batch_list carried;
+    bool has_replica; /* the worker has a replica of the model */
+    /* The server's part of a MIX into the worker's model, which travels with
+     * the next order. It is a reference, or NULL. */
     struct params *mixed;
-    /* Of a subnet; the arrays have room for the whole network. */
+    /* The subnet that the order is for. The arrays have room for the whole
+     * network. */
     struct {
         size_t n;        /* floats; 0: the order is for the whole network */
         uint32_t *place; /* as subnet_place tells */
         float *params;
     } narrow;
-    size_t missing; /* floats at the start of its push */
-    /* Of a program, whose mini-batches are known when it has pushed. */
+    size_t missing; /* floats that are missing at the start of its push */
+    /* These are for a program, whose mini-batches are known only when it has
+     * pushed. */
     uint32_t steps;
     uint8_t *absent; /* [segments], as for optim_mark_push */
 };
@@ -65,21 +68,24 @@ struct ledger {
     struct store *store;
     struct shards shards;
     struct assign *assign;
-    struct subnet subnet;    /* of the last order that had one */
-    uint64_t carried;        /* samples, of all workers */
+    struct subnet subnet;    /* that of the last order that had one */
+    uint64_t carried;        /* samples that all workers carry */
     struct batch_list added; /* ADDed since the last commit */
     bool has_moves;          /* these are deltas or models */
-    /* Of these the contributions whose size the policy chose. */
+    /* The added contributions whose size the policy chose, and their
+     * samples. */
     uint64_t n_sized, sized_samples;
-    /* Of a program, for which `assign` counts mini-batches: what its updates
-     * have used, and what was ADDed since. */
+    /* These are for a program, for which `assign` counts mini-batches instead
+     * of samples: what its updates have used, and what was ADDed since the last
+     * one. */
     uint64_t samples, steps, added_samples, added_steps;
     /* Under a decentralized policy the store holds the last snapshot. */
     bool has_peers;
-    uint32_t n_peers;        /* the k of lr_scaling for a step ... */
-    bool scales_by_replicas; /* ... or only for a first one */
+    uint32_t n_peers;        /* the k of lr_scaling for a step */
+    bool scales_by_replicas; /* after a first order, k is n_replicas instead */
     uint32_t n_replicas;
-    struct batch_list unsaved; /* done since then: in the replicas only */
+    /* Done since the snapshot, so only in replicas. */
+    struct batch_list unsaved;
 };
 
 /* Parameters are initialized from the job's seed.  Everything is borrowed.  A
@@ -97,20 +103,22 @@ void ledger_release(struct ledger *l);
 int ledger_take(struct ledger *l, struct order *s, uint32_t worker,
                 const struct policy_host_release *how, bool *none,
                 struct err *err);
-/* A reference to the parameters that go with the order; NULL: none do, or
- * s->narrow has them. */
+/* Returns a reference to the parameters that go with the order. NULL: no
+ * parameters go with it, or s->narrow has them. */
 struct params *ledger_pull(struct ledger *l, struct order *s, bool keep);
-/* A time limit has ended the order after n steps: returns the others. */
+/* Gives the mini-batches after the first n back to the queue, because a time
+ * limit has ended the order after n steps. */
 int ledger_trim(struct ledger *l, struct order *s, uint32_t n, struct err *err);
-/* The worker's model is lost or overwritten: returns what it carries. */
+/* Gives the mini-batches that the worker carries back to the queue, because its
+ * model is lost or overwritten. */
 int ledger_forget(struct ledger *l, struct order *s, struct err *err);
 /* Prepares to compute the order again, on the newest parameters. */
 int ledger_repeat(struct ledger *l, struct order *s, struct err *err);
 /* Converts a policy's weight of a contribution to its weight in the
  * accumulator. */
 double order_weight(const struct order *s, double weight);
-/* Adds the order's contribution to the accumulator, a LOCAL one to what the
- * worker carries; the share is settled. */
+/* Adds the order's contribution to the accumulator, or a LOCAL one to what the
+ * worker carries. This settles the order. */
 int ledger_add(struct ledger *l, struct order *s, const float *push,
                double weight, struct err *err);
 /* Applies one update of `pushes` contributions and marks their mini-batches as
@@ -118,37 +126,43 @@ int ledger_add(struct ledger *l, struct order *s, const float *push,
  * another size counts as a part of the job's. */
 int ledger_commit(struct ledger *l, double weight, uint32_t pushes,
                   bool is_covered, double *lr, struct err *err);
-/* Returns the order's mini-batches to the queue, and those that a delta or
- * model stands for; the share is settled. */
+/* Returns the order's mini-batches to the queue, and the carried ones that a
+ * delta or a model stands for. This settles the order. */
 int ledger_give_back(struct ledger *l, struct order *s, struct err *err);
 
-/* A MIX has three phases.  First, for each member: if the mix needs its model,
- * makes the order that fetches it and returns true. */
+/* The first of the three phases of a MIX; call it for each member. If the mix
+ * needs the member's model, it makes the order that fetches it and returns
+ * true. */
 bool ledger_fetch(struct ledger *l, struct order *s,
                   const struct mix_member *x);
-/* Then, for each member by rank.  model: what was fetched. */
+/* The second phase of a MIX; call it for each member, by rank. `model` is what
+ * was fetched. */
 int ledger_mix_member(struct ledger *l, struct order *s, const struct mix *m,
                       const struct mix_member *x, const float *model,
                       struct err *err);
-/* At last, if a member gives its model: the update.  *lr: of their steps. */
+/* The last phase of a MIX, if any member gives its model: makes the update. *lr
+ * gets the mean rate of the members' steps. */
 int ledger_mix_commit(struct ledger *l, const struct mix *m, double *lr,
                       struct err *err);
 
 /* ledger_peers.c: decentralized policies. */
-/* Before the first order.  ERR_CONFIG if the job needs such a policy. */
+/* Says whether the run is decentralized (n_peers above 0). Call it before the
+ * first order. ERR_CONFIG if the job needs a decentralized policy and has
+ * none. */
 int ledger_set_peers(struct ledger *l, uint32_t n_peers,
                      bool scales_by_replicas, struct err *err);
-/* The same, as a new session does it. */
+/* Calls ledger_set_peers with what the policy says, as a new session does. */
 int ledger_set_policy(struct ledger *l, const struct policy_host *h,
                       struct err *err);
 void ledger_count_replica(struct ledger *l, struct order *s);
 
-/* An exchange has ended.  First, for each member. */
+/* Accounts for one member of an exchange that has ended. Call it for each
+ * member, and then ledger_exchange. */
 int ledger_exchange_member(struct ledger *l, struct order *s,
                            const struct exchange_member *m, struct err *err);
-/* Then the update.  A snapshot takes the models from `get_model`, and sets
- * x->distance to their consensus distance.  *lr: of the steps that it counts.
- */
+/* Makes the update of an exchange. A snapshot takes the models from
+ * `get_model`, and sets x->distance to their consensus distance. *lr gets the
+ * mean rate of the steps that the update counts. */
 typedef const float *ledger_model_fn(void *ctx, uint32_t worker);
 int ledger_exchange(struct ledger *l, struct exchange *x,
                     ledger_model_fn *get_model, void *ctx, double *lr,
@@ -168,22 +182,22 @@ uint64_t ledger_get_samples(const struct ledger *l); /* consumed so far */
 uint64_t
 ledger_get_total(const struct ledger *l); /* of all epochs; 0: unknown */
 uint64_t ledger_get_per_epoch(const struct ledger *l); /* samples; 0: unknown */
-bool ledger_is_done(const struct ledger *l);  /* all mini-batches are */
+bool ledger_is_done(const struct ledger *l);  /* all mini-batches are done */
 double ledger_epochs(const struct ledger *l); /* epochs consumed so far */
 uint64_t ledger_params_hash(const struct ledger *l);
 struct policy_host_progress ledger_get_progress(const struct ledger *l,
                                                 uint32_t worker);
-/* The same for a program, after so many samples; a replay has no ledger for it.
- */
+/* Like ledger_get_progress, for a program that has used so many samples. It
+ * takes no ledger, because a replay of a program has none. */
 struct policy_host_progress ledger_get_program_progress(const struct job *j,
                                                         uint64_t samples);
 
-/* share.c */
+/* order.c */
 /* Takes the settings of a release; the caller chooses mini-batches and rate. */
 void order_begin(struct order *s, const struct policy_host_release *how);
-/* Of its push, as store_add takes it. */
+/* Returns the EBSP_PUSH_* kind to pass to store_add for the order's push. */
 uint32_t order_get_kind(const struct order *s);
-/* Then, for a release with a part of the units: chooses them. */
+/* Chooses the units for a release of a subnet. Call it after order_begin. */
 int order_narrow(struct order *s, struct ledger *l,
                  const struct policy_host_release *how, struct err *err);
 /* Fills s->narrow.params. */
@@ -194,10 +208,12 @@ uint64_t order_count_samples(const struct order *s, uint32_t n);
 /* The order as a message, without parameters.  step: room for s->n. */
 struct msg_order order_get_message(const struct order *s,
                                    struct msg_cursor *step);
-/* Notes the answer, and returns what the policy is told of it. */
+/* Notes the answer to the order, and returns what the policy is told about
+ * it. */
 struct policy_host_push order_take_push(struct order *s, const struct segtab *t,
                                         const struct msg_push *m);
-int order_reserve(struct order *s, uint32_t n, struct err *err); /* cursors */
+/* Room for n cursors. */
+int order_reserve(struct order *s, uint32_t n, struct err *err);
 void order_release(struct order *s);
 
 #endif

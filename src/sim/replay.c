@@ -249,7 +249,8 @@ on_mix(struct replay *p, struct err *err)
     return (p->has_peers ? replay_on_exchange : on_action)(p, err);
 }
 
-/* It only tells the policy's driver that no more actions were recorded. */
+/* This event only tells the policy's driver that no more actions were
+ * recorded. */
 static int
 on_failure(struct replay *p, struct err *err)
 {

@@ -44,7 +44,8 @@ settle(struct worker_model *m, float weight, size_t n)
             m->now[i] = m->start[i] + weight * (m->now[i] - m->start[i]);
 }
 
-/* The worker's row of a MIX. */
+/* Applies the worker's row of a MIX: a weighted sum of its own model and the
+ * pulled parameters. */
 static void
 blend(struct worker_model *m, const struct segtab *t,
       const struct msg_terms *terms, const float *pulled)

@@ -10,7 +10,8 @@
 #include "nn/optim.h"
 #include "wire/msg.h"
 
-/* Zero is an empty one.  Vectors are allocated when they are needed. */
+/* A struct of zeros is an empty model. Vectors are allocated when they are
+ * needed. */
 struct worker_model {
     float *now; /* what local steps move */
     /* `now` at the last exchange: pulled parameters, or `base_copy`.  NULL: it
@@ -25,15 +26,15 @@ struct worker_model {
 void worker_model_release(struct worker_model *m);
 void worker_model_reset_optim(struct worker_model *m);
 
-/* Carries out what an order says before its steps.  *params: those that were
- * pulled, which must stay until the next pull, or m->now; becomes what the
- * steps are computed on. */
+/* Carries out what an order says before its steps. On entry *params is m->now
+ * or the pulled parameters, which must stay valid until the next pull. On
+ * return it is what the steps are computed on. */
 int worker_model_begin(struct worker_model *m, const struct segtab *t,
                        const struct msg_order *o, const float **params,
                        struct err *err);
-/* After local steps: writes the contribution, which for LOCAL is what the steps
- * have moved.  Returns the distance from the base, but 0 for a delta, whose
- * norm that is. */
+/* Writes the contribution after local steps; for LOCAL that is the movement of
+ * these steps. Returns the model's distance from the base, but 0 for a delta,
+ * because the distance is then the norm of the contribution. */
 double worker_model_end(struct worker_model *m, const struct segtab *t,
                         uint32_t contribution, float *push);
 

@@ -60,7 +60,7 @@ replica_find_spare(struct replica *r, struct err *err)
 
     while (*v &&
            (*v == r->model || *v == r->start || *v == r->work || *v == r->sum))
-        v++; /* the role that it is for has none, so one is left */
+        v++; /* the role to fill has no vector, so one is free */
     return vec_need(v, r->n_floats, err) == 0 ? *v : NULL;
 }
 
@@ -123,7 +123,8 @@ replica_load(struct replica *r)
     return memcpy(r->work, r->start, r->n_floats * sizeof *r->work);
 }
 
-/* The tracked gradient follows the change of the own one, and replaces it. */
+/* Adds the change of the worker's own gradient to the tracked gradient, and
+ * replaces the own one by the result. */
 static void
 track(float *restrict tracked, float *restrict last, float *restrict g,
       size_t n)
@@ -163,9 +164,9 @@ replica_measure(const struct replica *r)
         optim_square_distance(r->t, r->work, r->start, 0, r->t->n_floats));
 }
 
-/* Running statistics are no sum of steps: on top of a model that was mixed
- * meanwhile, a variance could become negative.  They move towards the order's.
- */
+/* Adds an order's movement to a model that was mixed meanwhile. Running
+ * statistics move towards the order's values instead, because they are not a
+ * sum of steps: adding their change could make a variance negative. */
 static void
 add_on_top(struct replica *r, float weight)
 {

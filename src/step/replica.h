@@ -26,7 +26,7 @@ struct replica_mix {
     uint64_t id;
     uint32_t flags;          /* EBSP_MIX_* */
     double rate, begin, end; /* as in struct exchange */
-    uint32_t generation;     /* too */
+    uint32_t generation;     /* as in struct exchange */
 };
 
 struct replica_term {
@@ -36,8 +36,8 @@ struct replica_term {
 
 /* EBSP_MIX_PACKED: what the other workers know of the model. */
 struct replica_known {
-    float *before, *after; /* this mix */
-    uint64_t id;           /* of the mix that made `before`; 0: none has */
+    float *before, *after; /* before and after this mix */
+    uint64_t id;           /* the mix that made `before`; 0: none has */
     uint8_t *bytes;        /* the compressed difference of the two */
     size_t n_bytes;
 };
@@ -49,10 +49,10 @@ struct replica {
     uint32_t rank;
     size_t n_floats;                   /* of a vector, both halves */
     float *vector[REPLICA_VECTORS];    /* NULL until it is needed */
-    bool is_lent;                      /* their memory */
+    bool is_lent;                      /* the vectors' memory is borrowed */
     float *model, *start, *work, *sum; /* NULL: there is none */
 
-    /* The computing thread's while an order runs. */
+    /* These belong to the computing thread while an order runs. */
     struct optim *optim;
     float *last_gradient; /* tracking */
     struct replica_rates {
@@ -61,11 +61,11 @@ struct replica {
     } ordered; /* learning rates of the order's steps */
 
     float *base; /* the model after the last mix, if it is needed */
-    struct replica_rates added; /* since then */
+    struct replica_rates added; /* rates of the steps since the last mix */
     struct optim *outer;
     uint32_t generation; /* of the tracked gradient */
 
-    struct replica_mix mix; /* the open one */
+    struct replica_mix mix; /* the mix that is open */
     size_t first, end;      /* its floats */
     struct replica_known known;
 };
@@ -73,23 +73,23 @@ struct replica {
 /* Borrows the job and its codec. */
 void replica_init(struct replica *r, const struct job *job,
                   const struct codec *codec, uint32_t rank);
-/* Then: lends it the memory of its vectors, which begin every `stride` bytes.
- */
+/* Lends the replica the memory for its vectors, which begin every `stride`
+ * bytes. Call it after replica_init. */
 void replica_lend(struct replica *r, char *memory, size_t stride);
 /* Forgets the model and all that it has learned.  What a mix has offered stays
  * readable. */
 void replica_reset(struct replica *r);
 void replica_release(struct replica *r); /* an all-zero struct is fine */
 
-/* pulled: parameters that replace the model, or NULL. */
+/* Begins an order. `pulled` is NULL, or parameters that replace the model. */
 int replica_begin(struct replica *r, const float *pulled, bool is_fresh,
                   struct err *err);
 /* Returns the parameters to compute on. */
 const float *replica_load(struct replica *r);
-/* Overwrites the gradient. */
+/* Takes one step with this gradient, which it overwrites. */
 void replica_step(struct replica *r, float *gradient, double lr);
 double replica_measure(const struct replica *r);
-/* Weight 0 drops the order's work. */
+/* Adds the order's work to the model with this weight; 0 drops it. */
 void replica_add(struct replica *r, double weight);
 
 /* Begins a mix, in the place of one that was not installed.  takes: the mix
@@ -103,12 +103,14 @@ uint64_t replica_get_key(const struct replica *r, uint32_t rank);
 /* Computes the floats first .. end - 1 of the sum, term by term. */
 void replica_sum(struct replica *r, const struct replica_term *term, size_t n,
                  size_t first, size_t end);
-/* When the sum is whole: the square of how far it moves the model. */
+/* Returns the square of how far the sum moves the model. The sum must be
+ * complete. */
 double replica_get_square(const struct replica *r);
 int replica_install(struct replica *r, struct err *err);
 
-/* For replica_mix.c: a vector without a role, or NULL; and what a new model
- * starts with. */
+/* For replica_mix.c. replica_find_spare returns a vector that has no role, or
+ * NULL. replica_adopt makes a vector the model, and resets the state that goes
+ * with it. */
 float *replica_find_spare(struct replica *r, struct err *err);
 int replica_adopt(struct replica *r, float *model, struct err *err);
 

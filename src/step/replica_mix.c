@@ -57,8 +57,9 @@ pack(struct replica *r, struct err *err)
     return 0;
 }
 
-/* Tracking needs the tracked gradients to add up to the last own ones.  A fault
- * breaks that for good, unless every worker starts from its own one again. */
+/* Gradient tracking needs the sum of the tracked gradients to equal that of the
+ * workers' last own gradients. A fault breaks this for good, unless every
+ * worker starts again from its own gradient. */
 static void
 restart_tracking(struct replica *r)
 {
@@ -213,8 +214,8 @@ apply_momentum(struct replica *r, struct err *err)
     return 0;
 }
 
-/* A mix without steps before it is no movement that momentum could go on with.
- */
+/* Applies the momentum, and makes the sum the new base. A mix with no steps
+ * before it gives the momentum no movement to continue. */
 static int
 rebase(struct replica *r, struct err *err)
 {

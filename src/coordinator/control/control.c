@@ -25,7 +25,7 @@ struct wait {
     enum control_verb verb;
     double wait_s;
     int64_t until_ns;
-    uint64_t version;  /* of the parameters that the checkpoint must have */
+    uint64_t version;  /* least version that the checkpoint must have */
     uint64_t failures; /* failed checkpoints before the request */
 };
 
@@ -217,7 +217,8 @@ do_with_rank(struct control *c, struct local_peer *p,
         answer_json(p, json_pack("{s:b}", "ok", 1));
 }
 
-/* Writes a note if no worker has the ranks in `text` yet; "": one has. */
+/* Writes a note into `to` if no worker has the ranks in `text` yet, and else
+ * "". */
 static void
 note_absent(const struct control *c, const char *text, char *to, size_t cap)
 {

@@ -44,7 +44,7 @@ struct control_request {
     double wait_s;
     char host[CONTROL_HOST_CAP]; /* add-worker */
     uint32_t slots;              /* add-worker: number of workers */
-    uint32_t rank;               /* remove-worker, cut */
+    uint32_t rank;               /* remove-worker, cut, sever */
     char *text;                  /* slow, pace, net: what to emulate */
 };
 

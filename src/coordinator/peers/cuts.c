@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What follows from a broken link between two workers that both live. */
+/* Handles a broken link between two workers that are both alive. */
 #include "base/clock.h"
 #include "base/str.h"
 #include "coordinator/coordinator_impl.h"
 
 #define QUIET_NS        (60 * NS_PER_S) /* between two warnings of a kind */
-#define MAX_START_OVERS 3               /* without a push */
+#define MAX_START_OVERS 3               /* rejoins in a row without a push */
 
 static bool
 may_warn(const struct coordinator *co, int64_t *quiet_until_ns)
@@ -16,7 +16,8 @@ may_warn(const struct coordinator *co, int64_t *quiet_until_ns)
     return true;
 }
 
-/* A connection to a worker that was lost afterwards is no news. */
+/* An edge to a worker that was lost afterwards does not count: the loss
+ * explains it. */
 void
 peering_count_cuts(struct coordinator *co, const struct exchange *x)
 {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* An exchange in a live run.  Members add up their rows and say so; when all
- * have, they get INSTALL.  After a loss or a broken connection they get the
- * next try instead.  So a mix is installed by all its members or by none. */
+/* An exchange in a live run. Each member adds up its row of the mix and reports
+ * that. When all have, they get INSTALL. After a loss or a broken connection
+ * they get the next try instead. So a mix is installed by all its members or by
+ * none. */
 #include "base/buf.h"
 #include "base/clock.h"
 #include "coordinator/coordinator_impl.h"
@@ -20,7 +21,8 @@ may_take(const struct exchange *x, const struct exchange_member *m,
     return x->is_group;
 }
 
-/* The worker itself, its sources and its takers. */
+/* Lists the partners of member `of`: itself, the workers whose models it
+ * fetches, and those that fetch its model. Returns their number. */
 static uint32_t
 list_partners(struct coordinator *co, struct exchange *x,
               const struct exchange_member *of)
@@ -120,7 +122,8 @@ is_symmetric(const struct coordinator *co, const struct exchange *x)
     return x->n == co->ledger.n_replicas;
 }
 
-/* By the first mix that moves a model. */
+/* Warns of settings of the job that do not suit the policy, once, at the first
+ * mix that moves a model. */
 static void
 warn_of_job(struct coordinator *co, const struct exchange *x)
 {
@@ -231,8 +234,9 @@ install(struct coordinator *co, struct exchange *x)
         peering_grant(co);
 }
 
-/* A stranded member would go on from an old model, and spoil the others with
- * it. Its leave starts the next try. */
+/* Installs an exchange, unless a member could not fetch its model. That member
+ * would continue from an old model and spoil the others with it, so it rejoins,
+ * and its leave starts the next try. */
 static void
 conclude(struct coordinator *co, struct exchange *x)
 {

@@ -56,7 +56,8 @@ peering_invite(struct worker_slot *w)
     send_frame(w, MSG_PEERS, &body);
 }
 
-/* Fills the partners with the first worker of each address. */
+/* Fills the list of partners with the first worker on each host. Returns their
+ * number. */
 static uint32_t
 list_hosts(struct coordinator *co)
 {

@@ -16,33 +16,33 @@
 struct slot_peering {
     struct msg_address address; /* port 0: it does not listen yet */
     struct exchange *exchange;  /* under way, or NULL */
-    bool owes_answer;           /* to that, or to the trial before the start */
+    bool owes_answer; /* to the exchange, or to the trial before the start */
     int64_t asked_ns;
-    double square;       /* of its answer */
-    bool is_in_snapshot; /* `push` has the model that it gave to the last one */
-    char broken[2 * WIRE_TEXT_CAP]; /* the last link that it has reported */
+    double square;       /* squared distance that its mix moves the model */
+    bool is_in_snapshot; /* `push` has its model from the last snapshot */
+    char broken[2 * WIRE_TEXT_CAP]; /* the last broken link it reported */
 };
 
 struct run_peering {
     struct msg_partner *partner;    /* [n_slots], for a MIX */
-    bool has_tried;                 /* the links between hosts */
+    bool has_tried;                 /* the links between hosts were tried */
     bool has_complete;              /* an exchange may have all its answers */
-    bool has_mixed;                 /* models that were there */
+    bool has_mixed;                 /* a mix has moved a model */
     char broken[2 * WIRE_TEXT_CAP]; /* the last link that broke */
-    uint64_t bytes;                 /* between workers */
+    uint64_t bytes;                 /* sent between workers */
     unsigned requests;              /* REQUEST_* */
     bool is_granting;               /* the store is as new as it can be */
-    char why[96];                   /* of REQUEST_STOP */
+    char why[96];                   /* the reason for REQUEST_STOP */
     struct {
         int64_t cut_ns, start_over_ns;
-    } quiet_until; /* no such warning before */
+    } quiet_until; /* each warning is suppressed until then */
 };
 
 /* peering.c */
 /* Tells the worker where to listen.  It is ready when it does. */
 void peering_invite(struct worker_slot *w);
-/* True: the training cannot begin yet, because workers try to reach the other
- * hosts. */
+/* Has the workers try to reach the other hosts. Returns true while the training
+ * has to wait for that. */
 bool peering_try_hosts(struct coordinator *co);
 /* Tells the worker the weight of its order's work. */
 void peering_settle_order(struct worker_slot *w, double weight);
@@ -62,12 +62,11 @@ void peering_install(struct coordinator *co);
 /* cuts.c */
 /* Counts the edges that an installed exchange has lost, and warns of them. */
 void peering_count_cuts(struct coordinator *co, const struct exchange *x);
-/* Cuts off a worker that cannot get its model, so that it joins anew.  After
- * some tries in a row it is lost. */
+/* Cuts off a worker that cannot fetch its model, so that it rejoins. After a
+ * few failures in a row it counts as lost. */
 void peering_start_over(struct worker_slot *w);
 
-/* snapshot.c: but for the last one, these are entries of struct placement_ops.
- */
+/* snapshot.c: all but peering_grant are entries of struct placement_ops. */
 bool peering_defer(struct coordinator *co, enum snapshot_request what,
                    const char *why);
 void peering_start_due(struct coordinator *co);

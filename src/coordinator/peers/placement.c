@@ -68,7 +68,8 @@ is_mixing(const struct worker_slot *w)
     return w->peering.exchange && w->peering.owes_answer;
 }
 
-/* The worker sends heartbeats but does not answer in an exchange. */
+/* Gives up a worker that sends heartbeats but does not answer in an exchange.
+ * Returns whether it did. */
 static bool
 is_overdue(struct worker_slot *w, int64_t now_ns)
 {

@@ -57,7 +57,9 @@ peering_start_due(struct coordinator *co)
     gather(co);
 }
 
-/* The policy cannot know that a broken link has kept work from a mean. */
+/* Fails the run because some work is missing from the final model. If links
+ * have broken they are blamed, since the policy cannot know that they kept work
+ * out of a mean. */
 static void
 fail_uncollected(struct coordinator *co)
 {
@@ -94,8 +96,9 @@ peering_grant(struct coordinator *co)
     p->requests = 0;
 }
 
-/* The work since the last snapshot is lost with the last replica, and at an end
- * that could not wait for a snapshot. */
+/* Records in the open event that the work since the last snapshot is lost. That
+ * happens when the last replica is lost, and at an end that could not wait for
+ * a snapshot. */
 void
 peering_describe_loss(struct coordinator *co, const struct worker_slot *w)
 {

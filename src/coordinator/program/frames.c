@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The frames of an agent, and the numbers that its program tells. */
+/* The frames of an agent, and the numbers that its program reports. */
 #include "base/clock.h"
 #include "coordinator/coordinator_impl.h"
 
@@ -37,7 +37,8 @@ is_accuracy(struct coordinator *co, const struct msg_number *m)
     return false;
 }
 
-/* Accuracy and loss of one model may come one after the other. */
+/* Records the numbers that a program reports. The accuracy and the loss of one
+ * model may come in separate frames. */
 static int
 on_tell(struct worker_slot *w, const struct frame_head *h, const void *body,
         struct err *err)

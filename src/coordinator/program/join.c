@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Programs that come and go.  The first one to join tells the coordinator what
- * it trains; all others must have the same. */
+/* Handles programs that join and leave. The first one to join describes its
+ * model to the coordinator, and all others must have the same model. */
 #include "base/buf.h"
 #include "base/mem.h"
 #include "base/str.h"

@@ -17,8 +17,9 @@ program_has_own_data(const struct coordinator *co)
     return co->c.job->program.model.batches == 0;
 }
 
-/* The lowest rank that trains, or else that is ready.  It stays the lead while
- * it reconnects, unless the run ends. */
+/* Chooses the lead, the program that evaluates: the lowest rank that trains, or
+ * else the lowest that is ready. It stays the lead while it reconnects, unless
+ * the run ends. */
 static void
 choose_lead(struct coordinator *co)
 {
@@ -41,7 +42,7 @@ choose_lead(struct coordinator *co)
     }
 }
 
-/* Sends the part of the hand that the worker does not know. */
+/* Sends the part of the prefetch queue that the worker does not know yet. */
 static void
 send_deal(struct worker_slot *w, uint32_t flags)
 {
@@ -125,8 +126,8 @@ fill_queue(struct worker_slot *w, uint32_t wanted, struct err *err)
     return 0;
 }
 
-/* An order with a time limit asks for more steps than it will do: its hand must
- * not take the whole epoch. */
+/* An order with a time limit asks for more steps than it will do: its prefetch
+ * queue must not take the whole epoch. */
 static uint32_t
 count_steps(const struct job *j, const struct policy_host_release *how)
 {
@@ -179,14 +180,15 @@ program_amend_order(const struct worker_slot *w, struct msg_order *m,
     m->n_steps = 1;
 }
 
-/* The mini-batches stand in the event of the push. */
+/* The mini-batches are recorded in the event of the push instead. */
 void
 program_describe_order(const struct worker_slot *w, struct events *e)
 {
     events_uint(e, "steps", w->program.steps);
 }
 
-/* Numbers name the same samples only if all programs shuffle alike. */
+/* Fails the run if two programs have different lists of mini-batches for an
+ * epoch. A number names the same samples only if all programs shuffle alike. */
 static void
 compare_order(const struct worker_slot *w, const struct msg_ask *m)
 {

@@ -16,15 +16,15 @@
 
 /* The state of the program that has a rank. */
 struct slot_program {
-    bool is_accepted;  /* its model */
+    bool is_accepted;  /* its model was accepted */
     bool has_trained;  /* it has got an order */
-    bool is_working;   /* on an order */
-    bool is_finished;  /* its own data are at their end */
+    bool is_working;   /* it is computing an order */
+    bool is_finished;  /* its own data are used up */
     bool is_fresh;     /* its last push was bad */
     uint32_t ahead;    /* mini-batches that it reads in advance */
-    uint32_t per_step; /* and that a step of its last push took; 0: one */
-    uint32_t steps;    /* of its order */
-    uint64_t samples;  /* of the run, at its order */
+    uint32_t per_step; /* mini-batches per step in its last push; 0: one */
+    uint32_t steps;    /* steps of its order */
+    uint64_t samples;  /* samples that the run had used at its order */
     uint64_t sent;    /* serial of the first mini-batch that it does not know */
     uint64_t sat_out; /* version + 1 of the last round that it left out */
     bool has_used;    /* USED has come, its PUSH not yet */
@@ -34,16 +34,16 @@ struct slot_program {
 #define PROGRAM_EPOCHS_COMPARED 64
 
 struct run_program {
-    struct dealer dealer;            /* no hands: no model yet */
-    int reserved_fd;                 /* for the parameters until then; or -1 */
-    uint32_t owner;                  /* rank whose model the others must have */
-    const struct worker_slot *giver; /* was asked for them; or NULL */
+    struct dealer dealer; /* has no queues until a model is known */
+    int reserved_fd;      /* memory for the parameters until then, or -1 */
+    uint32_t owner;       /* rank whose model the others must have */
+    const struct worker_slot *giver; /* asked for initial values, or NULL */
     bool has_settings;
-    bool was_warned;     /* of an accuracy outside of 0 to 1 */
+    bool was_warned;     /* about an accuracy outside of 0 to 1 */
     bool lead_has_ended; /* no successor may overwrite what it has saved */
     struct epoch_order {
         uint32_t epoch, rank;
-        uint64_t hash; /* of its mini-batches, as that rank has told; or 0 */
+        uint64_t hash; /* hash of that rank's mini-batches, or 0 */
     } order[PROGRAM_EPOCHS_COMPARED];
 };
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the push of a program stands for: its mini-batches, the settings of its
- * optimizer, the tensors that it lacks. */
+/* Reads what a program reports with a push: the mini-batches that it has used,
+ * the settings of its optimizer, and the tensors that have no gradient. */
 #include "base/buf.h"
 #include "base/clock.h"
 #include "coordinator/coordinator_impl.h"
@@ -13,7 +13,8 @@ count_used(const struct worker_slot *w)
     return (uint32_t)(w->program.used.serial - program_get_queue(w)->serial);
 }
 
-/* The oldest n of a hand as JSON; the caller releases b. */
+/* Returns the oldest n mini-batches of a prefetch queue as JSON. The caller
+ * releases b. */
 static const char *
 list_batches(const struct prefetch_queue *q, uint32_t n, struct buf *b)
 {
@@ -38,7 +39,8 @@ program_describe_push(const struct worker_slot *w, struct events *e)
     buf_release(&list);
 }
 
-/* The oldest n of the hand are done without a contribution. */
+/* Marks the oldest n mini-batches of the prefetch queue as done, although they
+ * have contributed nothing. */
 static void
 skip(struct worker_slot *w, uint32_t n, const char *why)
 {
@@ -61,8 +63,8 @@ skip(struct worker_slot *w, uint32_t n, const char *why)
 
 /* ---- USED ---------------------------------------------------------------- */
 
-/* The lead's settings count: a scheduler that follows evaluations runs there
- * alone. */
+/* Takes the optimizer's settings from the lead only, because a scheduler that
+ * follows the evaluations runs only there. */
 static int
 take_settings(const struct worker_slot *w, struct msg_used *m, struct err *err)
 {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Gathers the numbers from the parameter servers, for evaluations, checkpoints
- * and the end of the run.  From the end on the coordinator's store has them. */
+/* Gathers the parameters and the optimizer's state from the parameter servers,
+ * for evaluations, checkpoints and the end of the run. After the end the
+ * coordinator's store has them. */
 #include "base/clock.h"
 #include "base/mem.h"
 #include "coordinator/central/central.h"

@@ -121,8 +121,9 @@ param_servers_lose(struct member *m, enum err_code code, const char *why)
     f->h->on_lost(f->ctx, m->k, &err);
 }
 
-/* When a process is killed, its connection closes before its end is reported,
- * but the way it ended explains more: waits for that. */
+/* Notes that a server's connection is lost, but does not report it yet. When a
+ * process is killed, its connection closes before its end is reported, and the
+ * way it ended explains more. */
 void
 param_servers_cut(struct member *m, const char *why)
 {

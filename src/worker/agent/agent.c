@@ -92,8 +92,9 @@ on_initial(struct worker *w, const struct frame_head *h, const void *body,
 
 /* ---- the program's process ----------------------------------------------- */
 
-/* A signal may spare the next process, an exception will not: the codes tell
- * the coordinator which it was. */
+/* Turns the way the program ended into an error. After a signal a replacement
+ * may succeed, but after an exception it will not, so the error codes
+ * differ. */
 static int
 judge_end(const struct agent *a, int status, struct err *err)
 {
@@ -209,7 +210,8 @@ agent_free(struct agent *a)
 {
     if (!a)
         return;
-    (void)guard_end(&a->guard); /* first: the program would report a lost run */
+    /* This comes first, or the program would report that the run is lost. */
+    (void)guard_end(&a->guard);
     close_socket(a->listen_fd);
     close_socket(a->fd);
     close_socket(a->deal_fd);
@@ -227,9 +229,9 @@ agent_free(struct agent *a)
     mem_free(a);
 }
 
-/* Standard error is the program's, so a failure is a marked line on stdout.  It
- * is no ERROR either: the coordinator would kill the ssh that still carries the
- * program's traceback. */
+/* Reports a failure as a marked line on stdout, because standard error belongs
+ * to the program. It sends no ERROR frame: the coordinator would then kill the
+ * ssh that still carries the program's traceback. */
 static void
 release(struct worker *w, struct err *failure)
 {

@@ -43,7 +43,7 @@ struct agent {
     struct emulator emulator;
 
     struct guard guard;
-    bool has_ended;             /* the program, with success */
+    bool has_ended;             /* the program has ended with success */
     int listen_fd, fd, deal_fd; /* -1: none */
     pid_t peer;                 /* process that has connected; 0: none */
     uv_poll_t guard_poll, listen_poll, poll;
@@ -53,7 +53,7 @@ struct agent {
     char packet[PACKET_MAX_BYTES];
 
     uint64_t n_dealt, n_used; /* mini-batches */
-    struct msg_ask ask;       /* `wants`: not answered yet */
+    struct msg_ask ask;       /* `wants` is set until it is answered */
     struct buf told;          /* numbers that wait for a connection */
     struct msg_deal deal;     /* that came with the order */
     struct msg_order message; /* the last ORDER */
@@ -90,8 +90,8 @@ int agent_on_deal(struct worker *w, const struct frame_head *h,
                   const void *body, struct err *err);
 /* Handles the program's PUSH, which is n bytes in a->packet. */
 int agent_on_push(struct agent *a, size_t n, struct err *err);
-/* The program waits for an order: sends its result, or READY on a connection
- * that has not ordered it. */
+/* Called when the program waits for its next order. Sends the result of the
+ * last one, or READY if that order came over an earlier connection. */
 void agent_finish(struct agent *a);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads the packets of a program (client/packet.h), which are hostile, into
- * what the coordinator is sent.  No sockets. */
+/* Translates the packets of a program (client/packet.h), which are untrusted,
+ * into the bodies of messages to the coordinator. It uses no sockets. */
 #ifndef EBSP_WORKER_AGENT_PACKET_IN_H
 #define EBSP_WORKER_AGENT_PACKET_IN_H
 
@@ -22,7 +22,8 @@ int packet_in_model(struct model_in *m, const void *bytes, size_t n,
                     struct err *err);
 void model_in_clear(struct model_in *m);
 
-/* PUSH.  If it has samples, `arrays` gets those of USED. */
+/* Reads a PUSH packet. If it has samples, `arrays` gets the arrays for the
+ * message USED. */
 int packet_in_push(struct packet_push *p, const struct program_model *m,
                    const void *bytes, size_t n, struct buf *arrays,
                    struct err *err);

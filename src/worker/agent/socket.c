@@ -50,7 +50,8 @@ take_model(struct agent *a, struct err *err)
     return 0;
 }
 
-/* A mistake is the program's to report: it knows the line. */
+/* Reads a packet that describes the model. A mistake is sent back for the
+ * program to report, because it knows the line of its source. */
 static void
 on_description(struct agent *a, size_t n)
 {
@@ -102,7 +103,8 @@ agent_give_memory(struct agent *a, bool is_shared, struct err *err)
         return err_errno(err, "socket for the program");
     a->deal_fd = pair[0];
     fds[PACKET_FD_DEALS] = pair[1];
-    (void)packet_send(a->fd, &p.head, NULL, 0, fds); /* else it has ended */
+    /* Fails only if it has ended. */
+    (void)packet_send(a->fd, &p.head, NULL, 0, fds);
     close(pair[1]);
     a->stage = AGENT_ACCEPTED;
     return 0;
@@ -128,7 +130,7 @@ on_packet(struct agent *a, size_t n, struct err *err)
 {
     uint32_t type = packet_get_type(a->packet, n);
 
-    if (type > PACKET_TELL) /* of a later version */
+    if (type > PACKET_TELL) /* a packet of a later version */
         return 0;
     if (a->stage == AGENT_STARTED) {
         on_description(a, n);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One iteration of an agent: the mini-batches and the order go to the program,
- * and its push goes to the coordinator.  In between the order follows the rules
- * of step/order.h.  The file reads from the bottom up. */
+ * and its push goes to the coordinator. In between the order follows the rules
+ * of step/order.h. Read the file from the bottom up. */
 #include "base/clock.h"
 #include "worker/agent/agent.h"
 #include "worker/worker_impl.h"
@@ -229,7 +229,8 @@ hand_over(struct agent *a, const float *params)
         p.region = PACKET_FD_PUBLISHED;
         p.offset = (uint64_t)((const char *)params - w->published.base);
     }
-    (void)packet_send(a->fd, &p.head, NULL, 0, NULL); /* else it has ended */
+    /* Fails only if it has ended. */
+    (void)packet_send(a->fd, &p.head, NULL, 0, NULL);
 }
 
 /* All parameters have arrived. */

@@ -61,10 +61,10 @@ get_size(const struct compute_thread *t)
     return size;
 }
 
-/* Sleeps for as long as a slower machine would still compute.  Returns early
+/* Sleeps for as long as a slower machine would still compute. Returns early
  * when the worker stops, and calculates the end again when the emulation
- * changes.  Returns that end, which may lie behind a deadline; 0: it is not
- * slower. */
+ * changes. Returns that end, which may lie after a deadline, or 0 if the
+ * emulated machine is not slower. */
 static int64_t
 emulate(struct compute_thread *t, struct emulator_order o)
 {

@@ -36,7 +36,7 @@ get_part(const struct peers *p, uint32_t k)
                           n * (k + 1) / p->mix.n - n * k / p->mix.n};
 }
 
-/* A connection whose answer is not wanted any more is of no use. */
+/* Closes the connections whose answers are no longer wanted. */
 static void
 stop_asking(struct peers *p)
 {
@@ -69,8 +69,8 @@ peer_mix_on_broken(struct peer *x, const char *why)
     report(x->all, PEERS_BROKEN, &m);
 }
 
-/* The stage waits for this function like for a source, because an answer or a
- * failure may come at once. */
+/* Enters a stage and asks all sources. n_asked counts this function as one more
+ * source, because an answer or a failure may come at once. */
 static void
 enter(struct peers *p, enum peers_stage stage)
 {

@@ -68,7 +68,8 @@ on_beat(struct worker *w, int64_t now_ns, int64_t limit_ns, int64_t most_ns)
 
 /* ---- set-up ---- */
 
-/* An emulated link has to carry the floats itself. */
+/* Workers do not share memory over an emulated link, which has to carry the
+ * floats itself. */
 bool
 peers_may_share(const struct peers *p)
 {
@@ -81,8 +82,9 @@ peers_name_memory(char to[PEER_NAME_CAP], uint64_t token)
     str_printf(to, PEER_NAME_CAP, "ebsp-model-%016" PRIx64, token);
 }
 
-/* The token tells this memory from that of a process with the same number on
- * another machine.  Without the memory everything goes over connections. */
+/* Puts the replica's vectors into shared memory; if that fails, everything goes
+ * over connections. The token distinguishes this memory from that of a process
+ * with the same pid on another machine. */
 static void
 share_vectors(struct peers *p)
 {

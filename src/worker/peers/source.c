@@ -185,8 +185,8 @@ on_closed(void *ctx, struct conn *c, const struct err *why)
 
 static void reach(struct peer *x);
 
-/* A failure that took long is believed for ten times as long, so that a dead
- * link costs the run a tenth of its time at most. */
+/* After a failure, the source counts as unreachable for ten times as long as
+ * the try took. So a dead link costs the run at most a tenth of its time. */
 static void
 on_connected(void *ctx, struct conn *c, const struct err *why)
 {

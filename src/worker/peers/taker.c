@@ -9,8 +9,8 @@
 
 #include <unistd.h>
 
-/* The vectors stay as long as the process, and unchanged as long as the taker
- * is a member. */
+/* There is nothing to free: the vectors live as long as the process, and stay
+ * unchanged as long as the taker is a member of the mix. */
 static void
 on_sent(void *ctx, int status)
 {
@@ -54,9 +54,9 @@ give(const struct peers *p, const struct peer_taker *t, const float *v)
     }
 }
 
-/* The fault comes as late as it can: in a split mix when parts of the sum are
- * on their way.  It lasts for all tries of the mix, so that no other one hides
- * it. */
+/* True if SEVER cuts this taker's connection now. The fault comes as late as it
+ * can: in a split mix, when parts of the sum are on their way. It lasts for all
+ * tries of the mix, so that no later try hides it. */
 static bool
 severs(struct peers *p, struct peer *x)
 {

@@ -7,8 +7,8 @@
 
 #define CONNECT_LIMIT_MS 10000
 
-/* One lost server is as bad as all: closes the connection to the coordinator,
- * which starts over with this worker. */
+/* Closes the connection to the coordinator, which then starts over with this
+ * worker. Losing one server is as bad as losing all. */
 static void
 close_coordinator(struct worker *w)
 {
@@ -31,8 +31,8 @@ detach_link(struct server_link *p)
     p->conn = NULL;
 }
 
-/* Ends the worker if it was never ready: a network that has not connected it to
- * a server so far is not made for servers, and retrying would not help. */
+/* Ends the worker if it has never been ready: if the network has not let it
+ * reach a server so far, retrying would not help. */
 static void
 on_unreachable(struct server_link *p, const struct err *why)
 {
