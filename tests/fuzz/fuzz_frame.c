@@ -46,7 +46,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     if (frame_check_body(&h, head, body, &err) == 0)
         check(&h, head, body);
-    /* The same with the right sum, which no fuzzer guesses. */
+    /* Try again with the right sum, which no fuzzer guesses. */
     frame_encode_summed(head, h.type, body, h.body_len, h.bulk_len, h.bulk_sum);
     if (frame_decode(&h, head, MAX_BODY, MAX_BULK, &err) < 0 ||
         frame_check_body(&h, head, body, &err) < 0)

@@ -99,6 +99,8 @@ expect_red text "src/base/b.c: 801 lines"
 clean_tree
 for i in {1..49}; do put "src/base/b$i.c"; done
 expect_red text "src/base: 51 files"
+red text "src/base/b.c:2:" src/base/b.c "/* Of a program. */"
+red text "src/base/b.h:2:" src/base/b.h "/* The same, and frees. */"
 red text "src/base/b.c:2:" src/base/b.c "/* TO""DO later */"
 red text "src/base/b.c:2:" src/base/b.c "/* see /wo""rk/x */"
 red text "man/x.1.pod:2:" man/x.1.pod "look into ../sha""red"

@@ -31,6 +31,11 @@ verdict "no folder of src has more than 50 files directly in it" "$(
     files 'src/*' | sed 's|/[^/]*$||' | sort | uniq -c |
         awk '$1 > 50 { print $2 ": " $1 " files" }')"
 
+# Such a comment lacks its subject, or leans on the one before it.
+mapfile -t sources < <(files '*.c' '*.h')
+verdict 'no comment begins with "Of" or "The same"' \
+    "$(matches -nHE '/\* (Of|The same)\b' "${sources[@]}")"
+
 # In pieces, so that this file does not contain them.
 verdict "no unfinished places" \
     "$(matches -nHwE 'TO''DO|FIX''ME|X''XX' "${text[@]}")"

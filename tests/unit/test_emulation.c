@@ -234,7 +234,8 @@ by_value(const void *a, const void *b)
     return (*x > *y) - (*x < *y);
 }
 
-/* Of factors of one worker that begins an iteration every second. */
+/* Returns a sample of the factors of one worker that begins an iteration every
+ * second. */
 static struct sample
 draw(const char *spec, uint32_t rank)
 {

@@ -420,7 +420,8 @@ impostor_for(int64_t timeout_ms, const void *p, size_t n, bool reflect,
     return fake_end(&f);
 }
 
-/* The same without a short limit, for tests that do not wait for it. */
+/* Like impostor_for, without a short limit, for tests that do not wait for
+ * it. */
 static const char *
 impostor(const void *p, size_t n, bool reflect, bool close_it)
 {

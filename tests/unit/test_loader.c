@@ -230,8 +230,8 @@ crops_and_flips(void)
     shards_release(&s);
 }
 
-/* Of an image whose pixels are their own places: how fast they change tells how
- * large the part is. */
+/* Each pixel of the image holds its own position, so how fast the values change
+ * shows how large the part is. */
 static void
 parts_are_enlarged(void)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The same array in every form in which NumPy saves it is the same data set. */
+/* An array gives the same data set in every form in which NumPy saves it. */
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/fs.h"

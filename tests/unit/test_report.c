@@ -60,7 +60,7 @@ static const char two_workers[] =
          "\"accuracy\":0.75,\"took\":0.5}")
     "{\"t\":5,\"event\":\"pu"; /* torn */
 
-/* The same run continues from a checkpoint at version 1. */
+/* The run above continues from a checkpoint at version 1. */
 static const char resumed[] =
     LINE("{\"t\":0,\"event\":\"run\",\"name\":\"t\",\"seed\":1,\"resumed\":0}")
     LINE("{\"t\":1,\"event\":\"start\",\"version\":0,\"samples\":0}")

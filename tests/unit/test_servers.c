@@ -117,7 +117,8 @@ random_vector(size_t n, struct rng *r)
     return v;
 }
 
-/* The same commands for a store of everything, or of a range. */
+/* Gives a fixed sequence of commands to a store of all parameters, or of a
+ * range. */
 static struct store *
 train(const struct whole *w, const struct segtab *t, size_t first,
       const float *start)

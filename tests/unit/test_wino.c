@@ -275,7 +275,7 @@ agrees(const struct trial *t, double worst[4])
     return good;
 }
 
-/* The same bits with any number of threads. */
+/* True if any number of threads gives the same bits. */
 static bool
 threads_agree(struct trial *t)
 {

@@ -27,7 +27,7 @@ struct process_table {
     float *params, *got;
     size_t n;
     bool hasty; /* the first answer is read before anything else happens */
-    /* Of the coordinator. */
+    /* These belong to the coordinator's side. */
     struct conn *c;
     struct pieces coming;
     uint64_t n_ready, n_pushes, n_wrong;
