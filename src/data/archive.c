@@ -9,6 +9,7 @@
 #include <archive_entry.h>
 #include <errno.h>
 #include <locale.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -21,8 +22,9 @@
 /* Deflate's best ratio: 258 bytes in 2 bits. */
 #define MAX_EXPANSION 1032
 
-/* A tar archive is always read to its end, up to this size. */
-#define MAX_TAR_GIB 8
+/* A tar archive is always read to its end. Headers, padding and members that
+ * nobody asks for may take this many bytes. */
+#define MAX_TAR_REST ((uint64_t)8 << 30)
 
 struct input {
     char *path;
@@ -30,6 +32,8 @@ struct input {
     uint64_t size;         /* of the file */
     uint64_t at;           /* next byte of the file or member */
     uint64_t member_bytes; /* tar: size of the member */
+    uint64_t allowed;      /* tar: see input_allow */
+    bool has_failed;       /* a read has reported an error */
     FILE *plain;
     gzFile gz;
     struct archive *tar;  /* or zip, which libarchive reads itself: no gz */
@@ -153,12 +157,23 @@ announces_too_much(const struct input *in, uint64_t n_bytes, struct err *err)
 static int
 pull_chunk(struct input *in, size_t *got, struct err *err)
 {
+    char size[32], limit[32];
+    uint64_t at;
+
     if (pull(in, in->chunk, CHUNK, got, err) != 0)
         return -1;
-    if (gztell(in->gz) >> 30 < MAX_TAR_GIB)
+    at = (uint64_t)gztell(in->gz);
+    if (at < MAX_TAR_REST || at - MAX_TAR_REST < in->allowed)
         return 0;
-    return err_set(err, ERR_CONFIG, "%s: expands to more than %d GiB", in->path,
-                   MAX_TAR_GIB);
+    return err_set(err, ERR_CONFIG, "%s: its %s expand to more than %s",
+                   in->path, str_bytes(size, (double)in->size),
+                   str_bytes(limit, (double)(MAX_TAR_REST + in->allowed)));
+}
+
+void
+input_allow(struct input *in, uint64_t n_bytes)
+{
+    in->allowed = n_bytes;
 }
 
 /* libarchive can expand gzip, but ignores the checksum.  So it gets expanded
@@ -182,6 +197,7 @@ tar_failed(struct input *in, struct err *err)
 {
     const char *what = archive_error_string(in->tar);
 
+    in->has_failed = true;
     if (in->why.code != ERR_OK)
         return err_set(err, in->why.code, "%s", in->why.text);
     if (!in->gz)
@@ -329,6 +345,7 @@ input_read_some(struct input *in, void *to, size_t n, size_t *got,
 
     if (r == 0)
         in->at += *got;
+    in->has_failed |= r != 0;
     return r;
 }
 
@@ -343,6 +360,18 @@ input_read(struct input *in, void *to, size_t n, struct err *err)
         return 0;
     return err_set(err, ERR_CONFIG, "%s: ends at byte %llu, expected %zu more",
                    in->name, (unsigned long long)in->at, n - got);
+}
+
+int
+input_verify(struct input *in, struct err *err)
+{
+    char rest[4096];
+    size_t got = sizeof rest;
+
+    while (got == sizeof rest && !in->plain && !in->has_failed)
+        if (input_read_some(in, rest, sizeof rest, &got, err) != 0)
+            return -1;
+    return 0;
 }
 
 int

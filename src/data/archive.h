@@ -27,6 +27,8 @@ struct input *input_open(const char *path, enum input_form form,
 struct input *input_open_as(const char *name, const char *path,
                             enum input_form form, struct err *err);
 void input_close(struct input *in);
+/* INPUT_TAR: lets the archive expand to n_bytes more than the usual 8 GiB. */
+void input_allow(struct input *in, uint64_t n_bytes);
 
 /* INPUT_TAR, INPUT_ZIP: moves to the next regular file and returns its name
  * (valid until the next call) and size.  1; 0 after the last one, when the
@@ -38,6 +40,10 @@ int input_read(struct input *in, void *to, size_t n, struct err *err);
 /* Reads up to n bytes; *got is less only at the end. */
 int input_read_some(struct input *in, void *to, size_t n, size_t *got,
                     struct err *err);
+/* Reads the rest of the file or member. Its checksum is compared only after its
+ * last byte, so whoever has read all that it needs must call this. It does
+ * nothing after a read that has failed. */
+int input_verify(struct input *in, struct err *err);
 /* Checks a length that the file states in its own header: it must be exact, or
  * for gzip at least possible.  Call it before allocating memory for that
  * length. */

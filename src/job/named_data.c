@@ -157,7 +157,7 @@ read_array(struct dataset *d, struct input *in, size_t *n, struct err *err)
     r = to && d->memory ? npy_samples_read(in, &h, layout, to, err)
                         : err_nomem(err);
     mem_free(to);
-    return r;
+    return r == 0 ? input_verify(in, err) : -1;
 }
 
 static int

@@ -84,6 +84,8 @@ next_of_array(struct source *s, struct samples *to, struct err *err)
     else if (r == 0)
         r = read_part(a, x, n, err);
     mem_free(x);
+    if (r == 0 && a->done + n == a->n)
+        r = input_verify(a->in, err);
     if (r != 0)
         samples_drop(to, first);
     a->done += n;

@@ -289,6 +289,25 @@ add_member(struct archive *a, const char *name, const char *file)
     mem_free(path);
 }
 
+/* Copies an archive that is not compressed, and flips a bit of its last array.
+ */
+static void
+damage(const char *name, const char *copy)
+{
+    char *path = fs_join(dir, name), *last = NULL;
+    struct buf b = BUF_INIT(1 << 20);
+
+    (void)fs_read(path, &b, NULL);
+    for (size_t i = 0; i + 4 < b.len; i++)
+        if (!memcmp(b.data + i, ", }\n", 4))
+            last = b.data + i + 4;
+    if (last)
+        *last ^= 1;
+    put(copy, &b);
+    buf_release(&b);
+    mem_free(path);
+}
+
 static void
 archives(void)
 {
@@ -311,6 +330,8 @@ archives(void)
     }
     refused("\"path\": \"set.npz\", \"x\": \"data\", \"y\": \"labels\"",
             "it has target.npy, data.npy");
+    damage("set.npz", "bad.npz");
+    refused("\"path\": \"bad.npz\"", "data.npy: damaged zip archive");
     mem_free(path);
 }
 

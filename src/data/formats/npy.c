@@ -387,32 +387,51 @@ open_arrays(struct npy *n, struct err *err)
     return 0;
 }
 
+/* Damage shows in the checksums. It may also have caused the error `why`, which
+ * is reported only if the arrays are whole. */
+static int
+verify_arrays(const struct npy *n, const struct err *why, struct err *err)
+{
+    for (int i = 0; i < N_ARRAYS && why->code != ERR_NOMEM; i++)
+        if (n->array[i].in && input_verify(n->array[i].in, err) != 0)
+            return -1;
+    return why->code ? err_set(err, why->code, "%s", why->text) : 0;
+}
+
+static int
+read_arrays(struct npy *n, struct dataset *d, const struct data_request *r,
+            struct err *err)
+{
+    struct data_room to[2];
+
+    if (open_arrays(n, err) != 0 || check_shapes(n, d, err) != 0 ||
+        npy_labels_read(
+            &n->labels, (struct input *[]){n->array[Y].in, n->array[TEST_Y].in},
+            (struct npy_header[]){n->array[Y].h, n->array[TEST_Y].h},
+            n->keys.are_targets, err) != 0 ||
+        choose_samples(n, r, err) != 0)
+        return -1;
+    d->n_classes = (int64_t)n->labels.classes.n;
+    d->n_targets = (int64_t)n->labels.n_targets;
+    if (data_alloc(d, n->n[0], n->n[1], to, err) != 0 ||
+        read_samples(n, d, 0, to, err) != 0 ||
+        (n->has_test && read_samples(n, d, 1, to, err) != 0))
+        return -1;
+    d->encoding = make_encoding(n, d);
+    return d->encoding ? 0 : err_nomem(err);
+}
+
 static int
 npy_open(struct dataset *d, const struct data_request *r, struct err *err)
 {
     struct npy n = {.has_test = false};
-    struct data_room to[2];
-    int result = -1;
+    struct err why = ERR_INIT;
+    int result;
 
-    if (parse(&n.keys, r->data, err) != 0 ||
-        (n.keys.path ? find_members(&n, d, r, err)
-                     : find_files(&n, d, r, err)) != 0 ||
-        open_arrays(&n, err) != 0 || check_shapes(&n, d, err) != 0 ||
-        npy_labels_read(&n.labels,
-                        (struct input *[]){n.array[Y].in, n.array[TEST_Y].in},
-                        (struct npy_header[]){n.array[Y].h, n.array[TEST_Y].h},
-                        n.keys.are_targets, err) != 0 ||
-        choose_samples(&n, r, err) != 0)
-        goto out;
-    d->n_classes = (int64_t)n.labels.classes.n;
-    d->n_targets = (int64_t)n.labels.n_targets;
-    if (data_alloc(d, n.n[0], n.n[1], to, err) != 0 ||
-        read_samples(&n, d, 0, to, err) != 0 ||
-        (n.has_test && read_samples(&n, d, 1, to, err) != 0))
-        goto out;
-    d->encoding = make_encoding(&n, d);
-    result = d->encoding ? 0 : err_nomem(err);
-out:
+    if (parse(&n.keys, r->data, &why) == 0 &&
+        (n.keys.path ? find_members : find_files)(&n, d, r, &why) == 0)
+        (void)read_arrays(&n, d, r, &why);
+    result = verify_arrays(&n, &why, err);
     for (int i = 0; i < N_ARRAYS; i++) {
         input_close(n.array[i].in);
         mem_free(n.array[i].path);
