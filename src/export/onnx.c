@@ -61,12 +61,17 @@ enum tensor_field {
 };
 enum element { ELEMENT_FLOAT = 1, ELEMENT_UINT8 = 2, ELEMENT_INT64 = 7 };
 
+struct name {
+    char text[MAX_NAME];
+};
+
 struct onnx {
     const struct graph *graph;
     const struct segtab *segments;
     const float *params;
     const struct model_signature *m;
-    struct buf to; /* the message of the graph */
+    struct name *value; /* of the input, then of the output of each layer */
+    struct buf to;      /* the message of the graph */
     struct buf node, inner;
 };
 
@@ -150,11 +155,7 @@ put_channels(struct onnx *w, const char *name, const struct shape *shape,
 
 /* ---- layers that ONNX has no operator for, in this version --------------- */
 
-/* Names of values within a layer: "gn1:scaled". */
-struct name {
-    char text[MAX_NAME];
-};
-
+/* Names a value within a layer: "gn1:scaled". */
 static struct name
 inner_name(const struct outline *o, const char *what)
 {
@@ -238,14 +239,59 @@ put_groupnorm(struct onnx *w, const struct outline *o, const char *x,
     return 0;
 }
 
+/* ONNX Runtime refuses an alpha or beta of 0. With either, the layer only
+ * multiplies by bias^-beta. */
+static void
+put_lrn(struct onnx *w, const struct outline *o, const char *x)
+{
+    float alpha = (float)o->attribute[1].real,
+          beta = (float)o->attribute[2].real;
+    struct name factor = inner_name(o, "factor");
+
+    if (alpha > 0 && beta > 0) {
+        put_node(w, o->op, IN(x), o->name, o);
+        return;
+    }
+    put_scalar(w, factor.text, pow(o->attribute[3].real, -(double)beta));
+    put_node(w, "Mul", IN(x, factor.text), o->name, NULL);
+}
+
 /* ---- layers -------------------------------------------------------------- */
 
 static const char input_name[] = "input:numbers";
 
-static const char *
-value_name(const struct onnx *w, size_t value)
+/* Is the name of a layer needed for something else? */
+static bool
+is_taken(const struct onnx *w, const char *name)
 {
-    return value ? graph_outline(w->graph, value - 1).name : input_name;
+    static const char *const own[] = {"logits", "probabilities", "values"};
+
+    for (size_t i = 0; i < ARRAY_LEN(own); i++)
+        if (!strcmp(name, own[i]))
+            return true;
+    for (size_t i = 0; i < w->segments->n; i++)
+        if (!strcmp(name, w->segments->seg[i].name))
+            return true;
+    return false;
+}
+
+/* Each value needs a name of its own. That of a layer has no colon. */
+static int
+name_values(struct onnx *w, struct err *err)
+{
+    size_t n = graph_get_layers(w->graph);
+
+    w->value = mem_alloc(n, sizeof *w->value);
+    if (!w->value)
+        return err_nomem(err);
+    (void)str_printf(w->value[0].text, MAX_NAME, "%s", input_name);
+    for (size_t i = 1; i < n; i++) {
+        const char *name = graph_outline(w->graph, i - 1).name;
+
+        (void)str_printf(w->value[i].text, MAX_NAME, "%s%s", name,
+                         is_taken(w, name) ? ":layer" : "");
+    }
+    return 0;
 }
 
 static int
@@ -278,7 +324,7 @@ put_layer(struct onnx *w, struct outline *o, struct err *err)
     size_t n = 0;
 
     while (n < o->n_in) {
-        in[n] = value_name(w, o->in[n]);
+        in[n] = w->value[o->in[n]].text;
         n++;
     }
     if (!strcmp(o->op, "GroupNormalization"))
@@ -289,6 +335,8 @@ put_layer(struct onnx *w, struct outline *o, struct err *err)
     }
     if (!strcmp(o->op, "Gelu")) {
         put_gelu(w, o, in[0]);
+    } else if (!strcmp(o->op, "LRN")) {
+        put_lrn(w, o, in[0]);
     } else if (!strcmp(o->op, "Gemm")) {
         put_dense(w, o, in);
     } else if (!strcmp(o->op, "GlobalAveragePool")) {
@@ -442,15 +490,16 @@ put_graph(struct onnx *w, const struct job *job, struct err *err)
     size_t last = graph_get_layers(w->graph) - 1;
 
     proto_text(&w->to, GRAPH_NAME, job->name);
-    if (put_input(w, &job->augment, err) != 0)
+    if (name_values(w, err) != 0 || put_input(w, &job->augment, err) != 0)
         return -1;
     for (size_t i = 0; i < last; i++) {
         struct outline o = graph_outline(w->graph, i);
 
+        o.name = w->value[i + 1].text;
         if (put_layer(w, &o, err) != 0)
             return -1;
     }
-    put_outputs(w, value_name(w, graph_outline(w->graph, last).in[0]));
+    put_outputs(w, w->value[graph_outline(w->graph, last).in[0]].text);
     return 0;
 }
 
@@ -506,6 +555,7 @@ onnx_write(const char *path, const struct job *job, const float *params,
             path,
             (struct fs_part[]){{head.data, head.len}, {w.to.data, w.to.len}}, 2,
             err);
+    mem_free(w.value);
     buf_release(&head);
     buf_release(&w.to);
     buf_release(&w.node);

@@ -38,6 +38,11 @@ const char pytorch_begin[] =
     "    return tensors, meta\n"
     "\n"
     "\n"
+    "# Names that a module needs for itself.  A layer with such a name gets a \"~\".\n"
+    "TAKEN = {*dir(nn.Module()), \"\", \"told\", \"weight\", \"bias\", \"running_mean\",\n"
+    "         \"running_var\"}\n"
+    "\n"
+    "\n"
     "class Model(nn.Module):\n"
     "    \"\"\"Its state_dict() has the names of model.safetensors.\"\"\"\n"
     "\n"
@@ -50,6 +55,8 @@ const char pytorch_begin[] =
     "            *path, leaf = name.split(\".\")\n"
     "            at = self\n"
     "            for part in path:\n"
+    "                if part in TAKEN:\n"
+    "                    part += \"~\"\n"
     "                if not hasattr(at, part):\n"
     "                    at.add_module(part, nn.Module())\n"
     "                at = getattr(at, part)\n"
@@ -59,7 +66,8 @@ const char pytorch_begin[] =
     "                at.register_parameter(leaf, nn.Parameter(tensor))\n"
     "\n"
     "    def forward(self, x):\n"
-    "        t = {**dict(self.named_parameters()), **dict(self.named_buffers())}\n";
+    "        t = {name.replace(\"~\", \"\"): tensor for name, tensor\n"
+    "             in [*self.named_parameters(), *self.named_buffers()]}\n";
 
 const char pytorch_end[] =
     "\n"

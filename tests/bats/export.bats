@@ -9,20 +9,23 @@ setup() {
     requires command -v jq
 }
 
-# A network with a layer of each type, and what each can be told.
+# A network with a layer of each type, and what each can be told.  Some layers have
+# names that mean something else in ONNX or PyTorch.
 all_layers() {
     cat <<'EOF'
 {"input": [1, 28, 28], "layers": [
    {"type": "conv2d", "filters": 8, "kernel": [3, 5], "padding": "same", "stride": 2},
    {"type": "lrn", "size": 3, "alpha": 0.1, "k": 2},
-   {"type": "gelu"},
+   {"type": "lrn", "alpha": 0, "k": 1.5, "name": "training"},
+   {"type": "lrn", "beta": 0, "name": "values"},
+   {"type": "gelu", "name": "conv1.weight"},
    {"type": "conv2d", "filters": 8, "kernel": 3, "padding": 2, "dilation": 2,
     "groups": 2, "bias": false},
-   {"type": "batchnorm"},
+   {"type": "batchnorm", "name": "forward"},
    {"type": "leaky_relu", "slope": 0.2, "name": "a"},
    {"type": "maxpool", "kernel": 3, "stride": 1, "padding": 1, "name": "b"},
    {"type": "add", "input": ["a", "b"]},
-   {"type": "groupnorm", "groups": 4},
+   {"type": "groupnorm", "groups": 4, "name": "probabilities"},
    {"type": "gelu", "approximate": "tanh"},
    {"type": "avgpool", "kernel": 3, "stride": 2, "padding": 1, "count_include_pad": false},
    {"type": "avgpool", "kernel": 2, "stride": 1, "padding": 1},
@@ -34,10 +37,10 @@ all_layers() {
    {"type": "add", "input": ["fc1", "mean"]},
    {"type": "tanh"},
    {"type": "dropout"},
-   {"type": "groupnorm", "groups": 8},
+   {"type": "groupnorm", "groups": 8, "name": "training..told"},
    {"type": "batchnorm"},
    {"type": "sigmoid"},
-   {"type": "dense", "units": 10},
+   {"type": "dense", "units": 10, "name": "logits"},
    {"type": "softmax_cross_entropy"}],
  "data": {"type": "digits", "train": 600, "test": 100},
  "augment": {"normalize": {"mean": 0.2, "std": 0.4}},
