@@ -31,8 +31,7 @@ const struct data_set catalogue[] = {
      .about = "handwritten digits, 28x28",
      .samples = "60,000 + 10,000",
      .licence = "CC BY-SA 3.0",
-     .address = {"http://yann.lecun.com/exdb/mnist/",
-                 "https://ossci-datasets.s3.amazonaws.com/mnist/",
+     .address = {"https://ossci-datasets.s3.amazonaws.com/mnist/",
                  "https://storage.googleapis.com/cvdf-datasets/mnist/"},
      .file =
          {{"train-images-idx3-ubyte.gz", 9912422,
@@ -90,8 +89,7 @@ const struct data_set catalogue[] = {
      .about = "handwritten letters and digits, 28x28",
      .samples = "up to 697,932 + 116,323",
      .licence = "none stated (NIST)",
-     .address = {"https://biometrics.nist.gov/cs_links/EMNIST/",
-                 "https://www.itl.nist.gov/iaui/vip/cs_links/EMNIST/"},
+     .address = {"https://biometrics.nist.gov/cs_links/EMNIST/"},
      .file =
          {{"gzip.zip", 561753746,
            "fb9bb67e33772a9cc0b895e4ecf36d2cf35be8b709693c3564cea2a019fcda8e",

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "fetch/download.h"
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "data/progress.h"
 #include "fetch/http.h"
 #include "fetch/sha256.h"
@@ -13,6 +15,7 @@
 #include <strings.h>
 
 #define MAX_CUTS 100 /* of one address */
+#define MAX_BUSY 5   /* pauses in a row for a server that is busy */
 
 static int
 check_sum(const struct download *d, struct err *err)
@@ -44,7 +47,26 @@ has_bytes(const char *path)
     return fs_exists(path) && fs_size(path, &n, NULL) == 0 && n > 0;
 }
 
-/* Continues after each cut as long as bytes come. */
+/* Waits as long as a busy server has asked, or else 1, 2, 4 ... seconds.
+ * Returns false if that is too long. `why` has the answer of the server. */
+static bool
+wait_for_server(const struct download *d, unsigned asked_s, unsigned n_before,
+                const struct err *why)
+{
+    unsigned wait_s = asked_s ? asked_s : 1u << n_before;
+    char text[sizeof why->text + 400];
+
+    if (n_before >= MAX_BUSY || wait_s > d->timeout_s)
+        return false;
+    (void)str_printf(text, sizeof text, "%.300s: %s; trying again in %u s",
+                     d->name, why->text, wait_s);
+    d->warn(text);
+    clock_sleep_until(clock_now_ns() + (int64_t)wait_s * 1000000000);
+    return true;
+}
+
+/* Continues after each cut as long as bytes come. A busy server is waited for
+ * only at the last address. */
 static int
 get_part(const struct download *d, const char *url,
          struct data_progress *progress, struct err *err)
@@ -56,11 +78,27 @@ get_part(const struct download *d, const char *url,
                                  .timeout_s = d->timeout_s,
                                  .sum_is_known = d->sha256 != NULL,
                                  .progress = progress};
+    bool is_last = url == d->url[d->n_urls - 1];
     enum http_result r = HTTP_CUT;
+    struct http_answer answer = {0};
+    unsigned n_busy = 0;
 
-    for (int i = 0; r == HTTP_CUT && i < MAX_CUTS; i++) {
+    for (int i = 0; i < MAX_CUTS; i++) {
         err_clear(err);
-        r = http_get(&get, err);
+        r = http_get(&get, &answer, err);
+        if (r == HTTP_CUT) {
+            n_busy = 0;
+            continue;
+        }
+        if (r != HTTP_BUSY || !is_last)
+            break;
+        data_progress_end(progress);
+        if (!wait_for_server(d, answer.wait_s, n_busy++, err))
+            break;
+    }
+    if (r == HTTP_WHOLE && answer.is_page && check_sum(d, NULL) != 0) {
+        http_forget(d->part);
+        return err_set(err, ERR_SYS, HTTP_PAGE_TEXT);
     }
     return r == HTTP_WHOLE ? 0 : -1;
 }

@@ -18,6 +18,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -30,6 +31,7 @@
 
 struct transfer {
     const struct http_get *get;
+    struct http_answer *answer;
     const struct libcurl *lib;
     CURL *curl;
     int fd;
@@ -116,7 +118,8 @@ copy_value(char *to, size_t cap, const char *line)
 static size_t
 take_header(char *bytes, size_t size, size_t n, void *ctx)
 {
-    static const char range[] = "content-range: bytes ";
+    static const char range[] = "content-range: bytes ",
+                      retry[] = "retry-after:";
     struct transfer *t = ctx;
     char line[512];
 
@@ -127,10 +130,15 @@ take_header(char *bytes, size_t size, size_t n, void *ctx)
 
         t->version[0] = '\0';
         t->range = 0;
+        t->answer->wait_s = 0;
         str_escape(t->status, sizeof t->status, status ? status + 1 : "",
                    status ? strcspn(status + 1, "\r\n") : 0);
     } else if (begins(line, range)) {
         t->range = strtoull(line + sizeof range - 1, NULL, 10);
+    } else if (begins(line, retry)) { /* a date counts as 0 */
+        unsigned long seconds = strtoul(line + sizeof retry - 1, NULL, 10);
+
+        t->answer->wait_s = seconds < UINT_MAX ? (unsigned)seconds : UINT_MAX;
     } else if ((begins(line, "etag:") && !strstr(line, " W/\"")) || /* strong */
                (begins(line, "last-modified:") && !t->version[0])) {
         copy_value(t->version, sizeof t->version, line);
@@ -185,9 +193,11 @@ begin(struct transfer *t, const char *bytes, size_t n)
     }
     if (code != 206)
         t->begun = t->at = 0;
-    if (t->at == 0 && is_web_page(t, bytes, n))
-        return err_set(&t->why, ERR_SYS,
-                       "the address answered with a web page, not a file");
+    t->answer->is_page = t->at == 0 && is_web_page(t, bytes, n);
+    /* Servers only guess the type of a file, so a known sum decides instead,
+     * unless that would overwrite the bytes of an earlier call. */
+    if (t->answer->is_page && (!t->get->sum_is_known || t->had > 0))
+        return err_set(&t->why, ERR_SYS, HTTP_PAGE_TEXT);
     if (length > 0 && check_size(t, t->at + (uint64_t)length) != 0)
         return -1;
     if (length > 0 && !t->get->n_bytes)
@@ -312,6 +322,14 @@ ask_for_rest(struct transfer *t, struct curl_slist **headers)
     return t->lib->easy_setopt(t->curl, CURLOPT_RANGE, range);
 }
 
+/* Statuses that pass: timeouts, too many requests, and servers that are
+ * overloaded or restart. */
+static bool
+is_busy(long code)
+{
+    return code == 408 || code == 429 || (code >= 502 && code <= 504);
+}
+
 static enum http_result
 judge(struct transfer *t, CURLcode r, const char *message, struct err *err)
 {
@@ -336,6 +354,8 @@ judge(struct transfer *t, CURLcode r, const char *message, struct err *err)
     else
         err_set(err, ERR_SYS, "%s",
                 *message ? message : t->lib->easy_strerror(r));
+    if (r == CURLE_HTTP_RETURNED_ERROR && is_busy(code))
+        return HTTP_BUSY;
     return t->has_begun && t->at > t->had ? HTTP_CUT : HTTP_FAILED;
 }
 
@@ -365,7 +385,8 @@ request(struct transfer *t, bool *again, struct err *err)
 }
 
 enum http_result
-http_get(const struct http_get *get, struct err *err)
+http_get(const struct http_get *get, struct http_answer *answer,
+         struct err *err)
 {
     struct libcurl lib;
     enum http_result result;
@@ -380,8 +401,11 @@ http_get(const struct http_get *get, struct err *err)
         return HTTP_FAILED;
     }
     do {
-        struct transfer t = {
-            .get = get, .fd = fd, .lib = &lib, .curl = lib.easy_init()};
+        struct transfer t = {.get = get,
+                             .answer = answer,
+                             .fd = fd,
+                             .lib = &lib,
+                             .curl = lib.easy_init()};
         off_t size = lseek(fd, 0, SEEK_END);
 
         t.had = t.begun = t.at = size > 0 ? (uint64_t)size : 0;

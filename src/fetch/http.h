@@ -23,9 +23,18 @@ struct http_get {
     struct data_progress *progress;
 };
 
-/* HTTP_CUT: the part has grown, then the connection broke; err says how. */
-enum http_result { HTTP_WHOLE, HTTP_CUT, HTTP_FAILED };
-enum http_result http_get(const struct http_get *get, struct err *err);
+/* What the server has said besides the bytes. */
+struct http_answer {
+    unsigned wait_s; /* by Retry-After; 0: it does not say */
+    bool is_page;    /* it looks like a web page; the sum has to decide */
+};
+#define HTTP_PAGE_TEXT "the address answered with a web page, not a file"
+
+/* HTTP_CUT: the part has grown, then the connection broke.  HTTP_BUSY: the
+ * server may answer later.  err says more. */
+enum http_result { HTTP_WHOLE, HTTP_CUT, HTTP_BUSY, HTTP_FAILED };
+enum http_result http_get(const struct http_get *get,
+                          struct http_answer *answer, struct err *err);
 
 /* Forgets what is left in a part. */
 void http_forget(const char *part);

@@ -93,6 +93,18 @@ write_member(struct input *in, char *path, uint64_t n_bytes, void *block,
     return r;
 }
 
+/* macOS keeps the attributes of a file NAME in a member "._NAME", which its zip
+ * puts below "__MACOSX". Its Finder leaves ".DS_Store" in folders. */
+static bool
+is_litter(const char *member)
+{
+    const char *slash = strrchr(member, '/'),
+               *name = slash ? slash + 1 : member;
+
+    return !strncmp(member, "__MACOSX/", 9) || !strncmp(name, "._", 2) ||
+           !strcmp(name, ".DS_Store");
+}
+
 static int
 unpack_members(struct input *in, const char *folder, set_place_fn *place,
                uint64_t max_bytes, struct err *err)
@@ -103,20 +115,26 @@ unpack_members(struct input *in, const char *folder, set_place_fn *place,
     const char *member;
     int r = block ? 1 : err_nomem(err);
 
+    input_allow(in, max_bytes);
     for (size_t n = 0; r > 0; n++) {
         r = input_next(in, &member, &n_bytes, err);
         if (r <= 0)
             break;
-        if (!strncmp(member, "__MACOSX/", 9))
+        if (is_litter(member))
             continue;
         if (!is_inside(member))
             r = err_set(err, ERR_CONFIG, "%s: would lie outside its folder",
                         input_name(in));
-        else if (n >= MAX_MEMBERS || n_bytes > max_bytes - sum)
+        else if (n >= MAX_MEMBERS)
             r = err_set(err, ERR_CONFIG,
-                        "%s: unpacked, the archive has more than %d files or "
-                        "the %llu bytes allowed",
-                        input_name(in), MAX_MEMBERS,
+                        "%s: the archive has more than %d files",
+                        input_name(in), MAX_MEMBERS);
+        else if (n_bytes > max_bytes - sum)
+            r = err_set(err, ERR_CONFIG,
+                        "%s: with this file the archive unpacks to %llu bytes, "
+                        "more than "
+                        "the %llu bytes allowed (see --max-size)",
+                        input_name(in), (unsigned long long)(sum + n_bytes),
                         (unsigned long long)max_bytes);
         else if (place && !place(member, to, sizeof to))
             continue;

@@ -191,6 +191,20 @@ has_size() { [ "$(stat -c %s "$2")" -eq "$1" ]; }
     is_nothing
 }
 
+@test "a file with the right sum is taken, whatever type the server names" {
+    fetch 0 typed
+    is_whole
+}
+
+@test "a busy server is asked again, unless it wants too long a pause" {
+    fetch 5 closed
+    stderr_has 'the server answered "429'
+    [ "$(grep -c /closed/ requests)" = 1 ]
+    fetch 0 busy
+    stderr_has 'trying again in 1 s'
+    is_whole
+}
+
 @test "an address without https needs a sum" {
     expect 2 data fetch "$url/ok/data.bin"
     stderr_has "an address without https needs --sha256"
@@ -258,6 +272,9 @@ has_size() { [ "$(stat -c %s "$2")" -eq "$1" ]; }
         "flowers/Gänseblümchen/2 b.jpg" ]
     [ "$(ls "$sets/flowers")" = "Gänseblümchen
 rose" ]
+    archive mac.tgz ._mac .DS_Store mac/._oak mac/oak/1.jpg mac/oak/._1.jpg
+    fetch_archive 0 mac.tgz
+    [ "$(ls -A "$sets/mac/oak")" = 1.jpg ]
     archive trees.tar.gz oak/1.jpg 'é/2.jpg'
     fetch_archive 0 trees.tar.gz
     [ "$(cd "$sets/trees" && echo */*)" = 'oak/1.jpg é/2.jpg' ]

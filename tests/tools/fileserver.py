@@ -16,6 +16,9 @@ served:
     /new/      it has changed whenever it is asked for
     /more/     the file, and then zeros without an end
     /page/     as a web page, with status 200
+    /typed/    as it should be, but with the type of a web page
+    /busy/     "503", and "Retry-After: 1", the first time
+    /closed/   "429", and "Retry-After: 3600", each time
     /to/PORT/  redirected to http://127.0.0.1:PORT/ok/
 
 """
@@ -64,6 +67,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if how == "page":
             self.send_body(b"<!DOCTYPE html><p>Log in first", "text/html")
             return
+        if how == "closed" or how == "busy" and times == 0:
+            self.send_response(503 if how == "busy" else 429)
+            self.send_header("Retry-After", "1" if how == "busy" else "3600")
+            self.end_headers()
+            return
         path = pathlib.Path(urllib.parse.unquote(name, errors="surrogateescape"))
         if not path.is_file():
             self.send_error(404)
@@ -93,6 +101,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
                              f"bytes {begin}-{len(body) - 1}/{len(body)}")
         if how != "old":
             self.send_header("ETag", version)
+        if how == "typed":
+            self.send_header("Content-Type", "text/html")
         if how != "more":
             self.send_header("Content-Length", str(len(body) - begin))
         self.end_headers()
