@@ -13,6 +13,7 @@
 struct sorted {
     const struct segment **seg;
     size_t n;
+    const struct segment *first; /* in the order of the network */
 };
 
 static int
@@ -43,13 +44,19 @@ find(const struct sorted *s, const char *name)
 struct prefix {
     const char *text;
     size_t len;
-    size_t n; /* how many names match with this prefix */
+    size_t n;         /* names of segments that follow it */
+    size_t n_fitting; /* those of them that have the right shape, too */
+    bool has_first;   /* the first segment is one of these */
 };
 
+/* Counts the tensor x, whose name is `len` bytes and then that of `seg`. */
 static void
-count(struct prefix known[MAX_PREFIXES], size_t *n, const char *text,
-      size_t len)
+count(struct prefix known[MAX_PREFIXES], size_t *n,
+      const struct stored_tensor *x, size_t len, const struct segment *seg,
+      bool is_first)
 {
+    bool fits = init_match_shape(seg, x);
+    const char *text = x->name;
     size_t i = 0;
 
     while (i < *n &&
@@ -58,8 +65,24 @@ count(struct prefix known[MAX_PREFIXES], size_t *n, const char *text,
     if (i == MAX_PREFIXES)
         return;
     if (i == *n)
-        known[(*n)++] = (struct prefix){text, len, 0};
+        known[(*n)++] = (struct prefix){.text = text, .len = len};
     known[i].n++;
+    known[i].n_fitting += fits;
+    known[i].has_first |= fits && is_first;
+}
+
+/* A prefix that only some names have may be that of a block within another
+ * network, whose layers are called like ours by chance. It counts only if the
+ * beginning of our network or most of it is found behind it. */
+static bool
+is_credible(const struct prefix *p, size_t n_segments,
+            const struct stored_tensor *file, size_t n)
+{
+    size_t i = 0;
+
+    while (i < n && strncmp(file[i].name, p->text, p->len) == 0)
+        i++;
+    return i == n || p->has_first || 2 * p->n_fitting > n_segments;
 }
 
 /* Returns the prefix with which most names match; on a tie the shortest. */
@@ -67,7 +90,7 @@ static struct prefix
 choose_prefix(const struct sorted *s, const struct stored_tensor *file,
               size_t n)
 {
-    struct prefix known[MAX_PREFIXES], best = {"", 0, 0};
+    struct prefix known[MAX_PREFIXES], best = {.text = ""};
     size_t n_known = 0;
 
     for (size_t i = 0; i < n; i++) {
@@ -75,16 +98,18 @@ choose_prefix(const struct sorted *s, const struct stored_tensor *file,
 
         while (rest) {
             const char *dot = strchr(rest, '.');
+            const struct segment *seg = find(s, rest);
 
-            if (find(s, rest))
-                count(known, &n_known, file[i].name,
-                      (size_t)(rest - file[i].name));
+            if (seg)
+                count(known, &n_known, &file[i], (size_t)(rest - file[i].name),
+                      seg, seg == s->first);
             rest = dot ? dot + 1 : NULL;
         }
     }
     for (size_t i = 0; i < n_known; i++)
-        if (known[i].n > best.n ||
-            (known[i].n == best.n && known[i].len < best.len))
+        if (is_credible(&known[i], s->n, file, n) &&
+            (known[i].n > best.n ||
+             (known[i].n == best.n && known[i].len < best.len)))
             best = known[i];
     return best;
 }
@@ -93,7 +118,7 @@ int
 init_match(const struct segtab *t, const struct stored_tensor *file, size_t n,
            const struct stored_tensor **of, struct err *err)
 {
-    struct sorted s = {mem_alloc(t->n, sizeof *s.seg), t->n};
+    struct sorted s = {mem_alloc(t->n, sizeof *s.seg), t->n, t->seg};
     struct prefix prefix;
 
     if (!s.seg)

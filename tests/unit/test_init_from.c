@@ -163,6 +163,11 @@ names(void)
     ok(strstr(said, "not used of") && strstr(said, ": head.weight;"),
        "what is left over is said: %s", said);
     ok(v[48] == -9, "a bias without its weights is not taken");
+    put_file("{" F32("backbone.fc1.weight", "[2,2]", 0,
+                     16) "," F32("head.weight", "[2]", 16, 24) "}",
+             numbers, 24);
+    said = take(v);
+    ok(is_fc1(v), "a part that begins as our network does is taken: %s", said);
 }
 
 static void
@@ -186,6 +191,10 @@ errors(void)
 
     refused("{" F32("0.weight", "[2,2]", 0, 16) "}", 16,
             "has 0.weight 2x2; this network has fc1.weight 2x2, fc1.bias 2, ");
+    /* "block." is a part of another network, not a prefix of all its names. */
+    refused("{" F32("stem.weight", "[2]", 0, 8) "," F32("block.fc2.weight",
+                                                        "[3,2]", 8, 32) "}",
+            32, "no tensor fits");
     refused("{}", 0, "has nothing; this network has fc1.weight");
     refused("{'fc1.weight':{'dtype':'I8','shape':[2,2],'data_offsets':[0,4]}}",
             4, "expected dtype F32, F64, F16 or BF16");
