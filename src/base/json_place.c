@@ -106,13 +106,17 @@ read_index(struct walk *w)
                    w->origin, w->done.data, n, n == 1 ? "" : "s", n);
 }
 
+/* The keys of "columns" are the user's own names, such as "Sepal.Length" or
+ * "length [mm]", and their values are words, so the rest of the path is one
+ * key. */
 static int
 read_key(struct walk *w)
 {
+    bool is_name = !strcmp(w->to->key, "columns") && *w->p == '.';
     size_t n;
 
     w->p += *w->p == '.' && w->p > w->path;
-    n = strcspn(w->p, ".[");
+    n = is_name ? strlen(w->p) : strcspn(w->p, ".[");
     if (n == 0 || n >= sizeof w->to->key)
         return malformed(w);
     memcpy(w->to->key, w->p, n);

@@ -29,6 +29,9 @@ const char *str_show(char to[STR_SHOWN], const char *text);
 /* Like str_show, for a column: truncates the text, or pads it with spaces, to
  * `width` characters. */
 const char *str_cell(char to[STR_SHOWN], const char *text, int width);
+/* Returns the width that str_cell needs for the whole text, if that is more
+ * than `width`, else `width`. */
+int str_widen(int width, const char *text);
 
 /* Reads the whole string as a number; false for anything else, including
  * overflow. */

@@ -109,3 +109,15 @@ str_cell(char to[STR_SHOWN], const char *text, int width)
     to[n] = '\0';
     return to;
 }
+
+int
+str_widen(int width, const char *text)
+{
+    char shown[STR_SHOWN];
+    const char *p = str_show(shown, text), *end = p + strlen(p);
+    int n = 0;
+
+    for (; p < end; n++)
+        p += text_character(p, end);
+    return n > width ? n : width;
+}

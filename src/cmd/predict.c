@@ -75,6 +75,16 @@ static const struct argp argp = {
         "\vSee ebsp-predict(1).",
 };
 
+static void
+warn_of_unknown(const struct row_code *code)
+{
+    char text[WHY_CHARS];
+
+    for (size_t i = 0; i < code->n_columns; i++)
+        if (row_code_tell_unknown(&code->column[i], text))
+            fprintf(stderr, "ebsp predict: warning: %s\n", text);
+}
+
 static int
 answer_all(const struct options *o, struct model *m, struct err *err)
 {
@@ -96,6 +106,7 @@ answer_all(const struct options *o, struct model *m, struct err *err)
     r = printer_init(&printer, &signature, o->form, o->top, err);
     if (r == 0)
         r = predict(&p, err);
+    warn_of_unknown(&signature.row);
     if (r == 0 && printer.bad > 0)
         r = err_set(err, ERR_CONFIG, "%llu of %llu inputs could not be read",
                     (unsigned long long)printer.bad,

@@ -202,6 +202,15 @@ dataset_free(struct dataset *d)
     mem_free(d);
 }
 
+const char *
+dataset_get_warning(const struct dataset *d, size_t i)
+{
+    if (*d->note && i-- == 0)
+        return d->note;
+    return json_string_value(
+        json_array_get(json_object_get(d->found, "warnings"), i));
+}
+
 /* ---- files ---- */
 
 char *

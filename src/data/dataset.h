@@ -50,7 +50,8 @@ struct dataset {
     json_t *encoding;
     /* What was found out about a table besides its encoding, or NULL:
      * {"separator": ";", "charset": "UTF-8", "first_line": 3, "left_out":
-     * [{"name": "id", "at": 0, "why": "counts the rows"}, ...]}. */
+     * [{"name": "id", "at": 0, "why": "counts the rows"}, ...], "warnings":
+     * ["column ...", ...]}. */
     json_t *found;
 };
 
@@ -74,6 +75,8 @@ const struct data_set *dataset_absent(const struct jcur *data,
 /* Checks the keys only; reads no file. */
 int dataset_check(const struct jcur *data, struct err *err);
 void dataset_free(struct dataset *d);
+/* Returns warning i for the user, from 0, or NULL.  d->note is the first. */
+const char *dataset_get_warning(const struct dataset *d, size_t i);
 
 /* Moves the share "validation" of the training samples, if `data` has one, to
  * d->validation: the same share of each class, at random by `seed`, or by the

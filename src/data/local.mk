@@ -22,6 +22,8 @@ libebsp_a_SOURCES += \
 	src/data/shards.c \
 	src/data/test_share.h \
 	src/data/formats/cifar.c \
+	src/data/formats/column_guess.c src/data/formats/column_guess.h \
+	src/data/formats/csv_warning.c src/data/formats/csv_warning.h \
 	src/data/formats/columns.c src/data/formats/columns.h \
 	src/data/formats/csv.c \
 	src/data/formats/csv_fill.c \

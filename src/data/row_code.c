@@ -3,7 +3,9 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/number.h"
 #include "base/str.h"
+#include "table/date.h"
 #include "table/sheet.h"
 
 #include <math.h>
@@ -22,6 +24,7 @@ release_column(struct code_column *c)
 {
     mem_free(c->name);
     words_release(&c->words);
+    alike_release(&c->alike);
 }
 
 void
@@ -31,15 +34,32 @@ row_code_release(struct row_code *c)
         release_column(&c->column[i]);
     mem_free(c->column);
     release_column(&c->label);
+    words_release(&c->missing);
+    alike_release(&c->missing_alike);
+    words_release(&c->names);
     *c = (struct row_code){.n_columns = 0};
 }
 
-void
-row_code_measure(struct row_code *c)
+static int
+index_words(const struct row_code *c, struct code_column *to, struct err *err)
+{
+    return c->has_old_rules ? 0 : alike_init(&to->alike, &to->words, err);
+}
+
+int
+row_code_finish(struct row_code *c, struct err *err)
 {
     c->n_numbers = 0;
-    for (size_t i = 0; i < c->n_columns; i++)
-        c->n_numbers += c->column[i].has_words ? c->column[i].words.n : 1;
+    for (size_t i = 0; i < c->n_columns; i++) {
+        struct code_column *column = &c->column[i];
+
+        c->n_numbers += column->has_words ? column->words.n : 1;
+        if (index_words(c, column, err) != 0 ||
+            (c->has_names &&
+             words_add(&c->names, column->name, strlen(column->name), err) < 0))
+            return -1;
+    }
+    return index_words(c, &c->label, err);
 }
 
 const char *
@@ -48,25 +68,103 @@ row_code_type_name(const struct code_column *c)
     return type_names[c->has_words ? VALUE_TYPES : c->type];
 }
 
+/* ---- cells --------------------------------------------------------------- */
+
+static bool
+is_doubtful(const struct row_code *c, const struct table_cell *cell)
+{
+    return c->doubtful_mark && memchr(cell->s, c->doubtful_mark, cell->n) &&
+           value_is_doubtful(cell);
+}
+
+bool
+row_code_value(const struct row_code *c, const struct code_column *column,
+               const struct table_cell *cell, double *v)
+{
+    if (value_read(cell, column->type, c->decimal, v))
+        return column->type != VALUE_NUMBER || !is_doubtful(c, cell);
+    return column->type != VALUE_NUMBER && column->type != VALUE_TIME &&
+           date_read_other(cell, column->type, v);
+}
+
+const char *
+row_code_why_not(const struct row_code *c, const struct code_column *column,
+                 const struct table_cell *cell, char to[WHY_CHARS])
+{
+    static const char *const forms[] = {
+        [VALUE_NUMBER] = "",
+        [VALUE_YMD] = " like 2024-12-31",
+        [VALUE_DMY] = " like 31/12/2024 or 2024-12-31",
+        [VALUE_MDY] = " like 12/31/2024 or 2024-12-31",
+        [VALUE_TIME] = " like 18:30"};
+    const char *form = forms[column->type];
+    char mark = number_decimal_mark(cell->s, cell->n), shown[CELL_SHOWN];
+
+    str_escape(shown, sizeof shown, cell->s, cell->n);
+    if (column->type == VALUE_NUMBER && mark && mark != c->decimal)
+        form = c->decimal == ',' ? " with a decimal comma"
+                                 : " with a decimal point";
+    if (column->type == VALUE_NUMBER && is_doubtful(c, cell))
+        (void)str_printf(to, WHY_CHARS,
+                         "\"%s\": a thousand or a fraction? write it with the "
+                         "decimal mark \"%c\" and no mark between thousands",
+                         shown, c->decimal);
+    else
+        (void)str_printf(to, WHY_CHARS, "\"%s\" is no %s%s", shown,
+                         value_noun(column->type), form);
+    return to;
+}
+
+/* Returns the index of the word in the cell, or a negative number. */
+static int
+find_word(const struct code_column *column, const struct table_cell *cell)
+{
+    int word = words_find(&column->words, cell->s, cell->n);
+
+    return word >= 0 || value_is_absent(cell, false)
+               ? word
+               : alike_find(&column->alike, cell);
+}
+
+const char *
+row_code_tell_unknown(const struct code_column *column, char to[WHY_CHARS])
+{
+    char name[CELL_SHOWN];
+
+    if (column->n_unknown == 0)
+        return NULL;
+    (void)str_printf(
+        to, WHY_CHARS,
+        "column \"%s\": %zu %s not learned, such as \"%s\"; %s as empty",
+        str_escape(name, sizeof name, column->name, strlen(column->name)),
+        column->n_unknown,
+        column->n_unknown == 1 ? "row has a word that was"
+                               : "rows have words that were",
+        column->unknown, column->n_unknown == 1 ? "it counts" : "they count");
+    return to;
+}
+
 /* ---- rows ---------------------------------------------------------------- */
 
 const struct code_column *
-row_code_sample(const struct row_code *c, const struct table_cell *row,
-                float *x)
+row_code_sample(struct row_code *c, const struct table_cell *row, float *x)
 {
     for (size_t i = 0; i < c->n_columns; i++) {
-        const struct code_column *column = &c->column[i];
+        struct code_column *column = &c->column[i];
         const struct table_cell *cell = &row[column->at];
         double v;
 
         if (column->has_words) {
-            int word = words_find(&column->words, cell->s, cell->n);
+            int word = find_word(column, cell);
 
+            if (word < 0 && !value_is_absent(cell, false) &&
+                column->n_unknown++ == 0)
+                str_escape(column->unknown, CELL_SHOWN, cell->s, cell->n);
             for (size_t k = 0; k < column->words.n; k++)
                 *x++ = (int)k == word ? 1.0f : 0.0f;
             continue;
         }
-        if (value_read(cell, column->type, c->decimal, &v))
+        if (row_code_value(c, column, cell, &v))
             *x++ = (float)((v - column->mean) / column->deviation);
         else if (value_is_absent(cell, true))
             *x++ = 0;
@@ -104,7 +202,7 @@ row_code_label(const struct row_code *c, const struct table_cell *row,
     double v;
 
     if (c->label.has_words) {
-        *label = words_find(&c->label.words, cell->s, cell->n);
+        *label = find_word(&c->label, cell);
         return *label >= 0                    ? LABEL_READ
                : value_is_absent(cell, false) ? LABEL_ABSENT
                                               : LABEL_NEW;
@@ -112,7 +210,7 @@ row_code_label(const struct row_code *c, const struct table_cell *row,
     if (value_is_absent(cell, true))
         return LABEL_ABSENT;
     if (c->is_target) {
-        if (!value_read(cell, c->label.type, c->decimal, &v))
+        if (!row_code_value(c, &c->label, cell, &v))
             return LABEL_BAD;
         *target = (float)((v - c->label.mean) / c->label.deviation);
         return LABEL_READ;
@@ -124,6 +222,27 @@ row_code_label(const struct row_code *c, const struct table_cell *row,
 }
 
 /* ---- another table ------------------------------------------------------- */
+
+struct dialect
+row_code_dialect(const struct row_code *c)
+{
+    return (struct dialect){.has_old_rules = c->has_old_rules,
+                            .missing = c->missing.n ? &c->missing_alike : NULL,
+                            .usual = c->usual,
+                            .usual_separator = c->separator,
+                            .names = c->has_names ? &c->names : NULL};
+}
+
+/* Where no number shows the decimal mark, 1,234 is a thousand only if the model
+ * has learned from numbers that were written so. */
+static char
+find_doubtful_mark(const struct row_code *c, const struct dialect *d)
+{
+    if (c->has_old_rules || !d->is_decimal_assumed ||
+        (c->has_thousands && d->decimal == c->usual))
+        return '\0';
+    return d->decimal == ',' ? '.' : ',';
+}
 
 static size_t
 find_name(const struct sheet *s, const char *name)
@@ -162,6 +281,7 @@ row_code_bind(struct row_code *c, const struct sheet *s, const char *name,
     const struct dialect *d = sheet_get_dialect(s);
 
     c->decimal = d->decimal;
+    c->doubtful_mark = find_doubtful_mark(c, d);
     if (!c->has_names || d->header != HEADER_FIRST)
         return bind_by_place(c, d->width, name, err);
     for (size_t i = 0; i < c->n_columns; i++) {
@@ -206,6 +326,22 @@ write_column(const struct code_column *c, bool has_scale)
     return v;
 }
 
+/* Adds what the first rules did not have.  Their encodings stay as they were,
+ * because they are compared with those of stored models. */
+static bool
+write_rules(const struct row_code *c, json_t *to)
+{
+    char separator[2] = {c->separator, '\0'};
+
+    return c->has_old_rules ||
+           (json_object_set_new(to, "rules", json_integer(TABLE_RULES)) == 0 &&
+            (!c->separator ||
+             json_object_set_new(to, "separator", json_string(separator)) ==
+                 0) &&
+            (!c->has_thousands ||
+             json_object_set_new(to, "thousands", json_true()) == 0));
+}
+
 json_t *
 row_code_write(const struct row_code *c)
 {
@@ -215,8 +351,10 @@ row_code_write(const struct row_code *c)
         "{s:s, s:s, s:I, s:b, s:o, s:o}", "type", "csv", "decimal", decimal,
         "width", (json_int_t)c->n_table, "header", c->has_names, "label",
         write_column(&c->label, c->is_target), "columns", columns);
-    bool good = v;
+    bool good = v && write_rules(c, v);
 
+    if (good && c->missing.n > 0)
+        good = json_object_set_new(v, "missing", write_words(&c->missing)) == 0;
     if (good && !c->is_target)
         good = json_object_set_new(v, "classes",
                                    write_words(&c->label.words)) == 0;
@@ -308,6 +446,8 @@ row_code_read(struct row_code *c, const json_t *encoding, struct err *err)
 {
     const char *decimal =
         json_string_value(json_object_get(encoding, "decimal"));
+    const char *separator =
+        json_string_value(json_object_get(encoding, "separator"));
     const json_t *classes = json_object_get(encoding, "classes");
     json_int_t width = json_integer_value(json_object_get(encoding, "width"));
 
@@ -319,13 +459,19 @@ row_code_read(struct row_code *c, const json_t *encoding, struct err *err)
     c->n_table = (size_t)width;
     c->has_names = json_is_true(json_object_get(encoding, "header"));
     c->is_target = !classes;
+    c->has_old_rules = !json_object_get(encoding, "rules");
+    c->separator = separator ? *separator : '\0';
+    c->has_thousands = json_is_true(json_object_get(encoding, "thousands"));
     if (read_column(&c->label, json_object_get(encoding, "label"), c->n_table,
                     err) != 0 ||
         (classes && read_words(&c->label.words, classes, err) != 0) ||
-        read_columns(c, json_object_get(encoding, "columns"), err) != 0) {
+        read_columns(c, json_object_get(encoding, "columns"), err) != 0 ||
+        read_words(&c->missing, json_object_get(encoding, "missing"), err) !=
+            0 ||
+        alike_init(&c->missing_alike, &c->missing, err) != 0 ||
+        row_code_finish(c, err) != 0) {
         row_code_release(c);
         return -1;
     }
-    row_code_measure(c);
     return 0;
 }

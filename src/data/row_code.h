@@ -6,6 +6,8 @@
 #define EBSP_DATA_ROW_CODE_H
 
 #include "base/json.h"
+#include "table/alike.h"
+#include "table/dialect.h"
 #include "table/value.h"
 #include "table/words.h"
 
@@ -16,7 +18,11 @@
 struct err;
 struct sheet;
 
-#define NO_COLUMN SIZE_MAX
+#define NO_COLUMN  SIZE_MAX
+#define CELL_SHOWN 80 /* bytes of a cell in a message */
+/* The newest value of the key "rules".  It rises when a new guess makes other
+ * samples from a table that could be read before. */
+#define TABLE_RULES 2
 
 struct code_column {
     char *name;
@@ -24,6 +30,14 @@ struct code_column {
     size_t at;    /* in the rows; NO_COLUMN: there is none (the label) */
     bool has_words;
     struct words words; /* one number each: 1 where the row has it */
+    struct alike alike; /* finds them in other spellings */
+    /* For collecting the words: "NA" and the like are among them if the user
+     * has said that the column has words.  Otherwise only `na` is, or none. */
+    bool is_told;
+    const char *na;
+    /* How many cells had a word that is not among them, and the first one. */
+    size_t n_unknown;
+    char unknown[CELL_SHOWN];
     /* Numbers and dates: (v - mean) / deviation.  No value counts as the mean.
      */
     enum value_type type;
@@ -38,29 +52,50 @@ struct row_code {
      */
     struct code_column label;
     bool is_target;
-    char usual;       /* decimal mark of the table that it was made from */
-    char decimal;     /* of the one that is read */
-    size_t n_table;   /* columns of that table */
-    bool has_names;   /* that table had them */
-    size_t n_numbers; /* of a sample */
+    char usual;         /* decimal mark of the table that it was made from */
+    char decimal;       /* of the one that is read */
+    size_t n_table;     /* columns of that table */
+    bool has_names;     /* that table had them */
+    size_t n_numbers;   /* of a sample */
+    bool has_old_rules; /* see struct dialect */
+    char separator;     /* of that table, if the user has named it */
+    bool has_thousands; /* that table had marks between thousands */
+    /* A number such as 1,234 with this mark cannot be read; '\0': all can. */
+    char doubtful_mark;
+    struct words missing; /* the user's own words for "no value" */
+    struct alike missing_alike;
+    struct words names; /* of the columns, if has_names */
 };
 
 void row_code_release(struct row_code *c);
-/* Sets n_numbers. */
-void row_code_measure(struct row_code *c);
+/* Sets what follows from the columns and their words, such as n_numbers. */
+int row_code_finish(struct row_code *c, struct err *err);
 json_t *row_code_write(const struct row_code *c);
 /* ERR_CONFIG when it is not what row_code_write makes. */
 int row_code_read(struct row_code *c, const json_t *encoding, struct err *err);
 
+/* Returns the dialect with which to open another table.  It borrows from c. */
+struct dialect row_code_dialect(const struct row_code *c);
 /* Finds the columns in another table: by name in any order, or by place when
  * one of the two has no names.  ERR_CONFIG names the column that is missing. */
 int row_code_bind(struct row_code *c, const struct sheet *s, const char *name,
                   struct err *err);
 
-/* The n_numbers of a row.  NULL, or the column whose cell is no such value. */
-const struct code_column *row_code_sample(const struct row_code *c,
-                                          const struct table_cell *row,
-                                          float *x);
+/* Reads a cell of a column of numbers or dates. */
+bool row_code_value(const struct row_code *c, const struct code_column *column,
+                    const struct table_cell *cell, double *v);
+/* Says why that has failed: "\"x\" is no number". */
+#define WHY_CHARS 256
+const char *row_code_why_not(const struct row_code *c,
+                             const struct code_column *column,
+                             const struct table_cell *cell, char to[WHY_CHARS]);
+/* Writes the n_numbers of a row, and counts its unknown words.  Returns NULL,
+ * or the column whose cell is no such value. */
+const struct code_column *
+row_code_sample(struct row_code *c, const struct table_cell *row, float *x);
+/* Returns a warning about the unknown words of a column, or NULL. */
+const char *row_code_tell_unknown(const struct code_column *column,
+                                  char to[WHY_CHARS]);
 enum label_result {
     LABEL_ABSENT,
     LABEL_READ,

@@ -77,6 +77,20 @@ batch_adapt_global(struct json_doc *doc, json_int_t workers, struct err *err)
 }
 
 int
+batch_fit_global(struct json_doc *doc, size_t n_samples, struct err *err)
+{
+    json_int_t global =
+        json_integer_value(json_object_get(doc->root, "global_batch"));
+    size_t half = (n_samples + 1) / 2;
+
+    if (json_doc_origin(doc, "global_batch") ||
+        json_object_get(doc->root, "batch") || half == 0 ||
+        global <= (json_int_t)half)
+        return 0;
+    return json_doc_set_count(doc, "global_batch", half, BATCH_SMALL_DATA, err);
+}
+
+int
 job_set_workers(struct job *j, uint32_t n, const char *origin, struct err *err)
 {
     j->workers = n;

@@ -17,4 +17,9 @@ void batch_forget_share(json_t *job);
 int batch_adapt_global(struct json_doc *doc, json_int_t workers,
                        struct err *err);
 
+/* Lowers "global_batch" so that an epoch of n_samples has two updates, unless
+ * an option has chosen the mini-batch.  The key then has this origin. */
+#define BATCH_SMALL_DATA "a small data set"
+int batch_fit_global(struct json_doc *doc, size_t n_samples, struct err *err);
+
 #endif

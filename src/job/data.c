@@ -5,6 +5,8 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "data/row_code.h"
+#include "job/batch.h"
 #include "job/fit.h"
 
 #include <errno.h>
@@ -142,7 +144,21 @@ set_outputs(json_t *job, const struct dataset *d, struct err *err)
 }
 
 int
-fit_to_data(struct json_doc *doc, const char *job_dir, struct err *err)
+fit_new_rules(struct json_doc *doc, struct err *err)
+{
+    json_t *data = json_object_get(doc->root, "data");
+
+    if (!is_word(json_object_get(data, "type"), "csv") ||
+        json_object_get(data, "rules"))
+        return 0;
+    return json_object_set_new(data, "rules", json_integer(TABLE_RULES)) == 0
+               ? 0
+               : err_nomem(err);
+}
+
+int
+fit_to_data(struct json_doc *doc, const char *job_dir, bool is_installed,
+            struct err *err)
 {
     struct jcur root = jcur_root(doc), at = jcur_key(&root, "data");
     int64_t seed = 1;
@@ -165,6 +181,10 @@ fit_to_data(struct json_doc *doc, const char *job_dir, struct err *err)
         r = set_input(doc->root, &d->shape, err);
     if (r == 0)
         r = set_outputs(doc->root, d, err);
+    if (r == 0 && is_installed)
+        r = dataset_hold_out(d, &at, (uint64_t)seed, err);
+    if (r == 0 && is_installed)
+        r = batch_fit_global(doc, d->train.n, err);
     dataset_free(d);
     return r;
 }
@@ -188,22 +208,37 @@ refuse_batch(const struct job *j, size_t n, struct err *err)
                      j->batch);
 }
 
+/* The number of inputs that a table gives depends on how its columns are
+ * read, which the job's author may not have seen. */
+static int
+refuse_input(const struct job *j, const struct dataset *d, struct err *err)
+{
+    struct jcur root = jcur_root(&j->doc), input = jcur_key(&root, "input");
+    char want[64], have[64];
+
+    return jcur_fail(&input, err, "the data has samples of %s, not %s%s",
+                     shape_text(&d->shape, have),
+                     shape_text(graph_get_input(j->graph), want),
+                     json_object_get(d->encoding, "columns")
+                         ? "; \"ebsp data show\" tells what the columns "
+                           "become, and --set data.rules=1 reads them as "
+                           "earlier versions did"
+                         : "");
+}
+
 static int
 check_fit(const struct job *j, const struct dataset *d, struct err *err)
 {
     struct jcur root = jcur_root(&j->doc), data = jcur_key(&root, "data");
-    struct jcur input = jcur_key(&root, "input");
     struct jcur layers = jcur_key(&root, "layers");
     struct jcur best_by = jcur_key(&root, "best_by");
     const struct shape *in = graph_get_input(j->graph);
     int64_t outputs = graph_get_outputs(j->graph);
-    char want[64], have[64];
 
     if (shape_count(in) != shape_count(&d->shape) ||
         (in->n_dims == 3 && d->shape.n_dims == 3 &&
          memcmp(in->dim, d->shape.dim, sizeof in->dim) != 0))
-        return jcur_fail(&input, err, "the data has samples of %s, not %s",
-                         shape_text(&d->shape, have), shape_text(in, want));
+        return refuse_input(j, d, err);
     if (d->n_classes > 0 && d->n_classes != outputs)
         return jcur_fail(&layers, err,
                          "the last layer has %lld outputs, the data %lld "

@@ -299,7 +299,8 @@ override(struct job *j, const struct job_override *o, size_t n, struct err *err)
 
 /* Completes what depends on other files.  workers: before the overrides. */
 static int
-prepare_network(struct job *j, json_int_t workers, struct err *err)
+prepare_network(struct job *j, json_int_t workers, bool is_installed,
+                struct err *err)
 {
     struct jcur root = jcur_root(&j->doc);
 
@@ -308,17 +309,18 @@ prepare_network(struct job *j, json_int_t workers, struct err *err)
         jcur_object(&root, job_keys, err) != 0 || /* before data is read */
         start_find(&j->doc, j->dir, err) != 0)
         return -1;
-    return fit_to_data(&j->doc, j->dir, err);
+    return fit_to_data(&j->doc, j->dir, is_installed, err);
 }
 
 /* Makes a job of j->doc, or releases it.  dir: folder searched for its data. */
 static int
-complete(struct job *j, const char *dir, const struct job_override *o, size_t n,
-         struct err *err)
+complete(struct job *j, const char *dir, bool is_installed,
+         const struct job_override *o, size_t n, struct err *err)
 {
     const json_t *workers = json_object_get(j->doc.root, "workers");
     json_int_t given = json_is_integer(workers) ? json_integer_value(workers)
                                                 : JOB_DEFAULT_WORKERS;
+    bool is_saved = json_object_get(j->doc.root, "origin");
 
     /* The origins in a saved job do not apply to this one. */
     if (json_is_object(j->doc.root)) {
@@ -329,7 +331,9 @@ complete(struct job *j, const char *dir, const struct job_override *o, size_t n,
     if (!j->dir)
         err_nomem(err);
     else if (override(j, o, n, err) == 0 &&
-             (has_command(j) || prepare_network(j, given, err) == 0) &&
+             (is_saved || fit_new_rules(&j->doc, err) == 0) &&
+             (has_command(j) ||
+              prepare_network(j, given, is_installed, err) == 0) &&
              read_job(j, err) == 0 && job_find_policy(j, err) == 0)
         return 0;
     job_release(j);
@@ -350,7 +354,7 @@ load(struct job *j, const char *path, bool is_installed,
     memset(j, 0, sizeof *j);
     r = dir ? json_doc_load(&j->doc, path, err) : err_nomem(err);
     if (r == 0)
-        r = complete(j, dir, o, n, err);
+        r = complete(j, dir, is_installed, o, n, err);
     mem_free(dir);
     return r;
 }
@@ -397,7 +401,7 @@ job_load_program(struct job *j, const char *path, char *const *argv,
                 "%s has a network, not a program: see \"ebsp train --resume\"",
                 path);
     else if (!argv || program_set_command(j->doc.root, argv, err) == 0)
-        return complete(j, ".", o, n, err);
+        return complete(j, ".", false, o, n, err);
     job_release(j);
     return -1;
 }

@@ -12,6 +12,7 @@
 #include "data/catalogue.h"
 #include "data/formats/npy_samples.h"
 #include "data/sets.h"
+#include "job/fit.h"
 #include "job/job.h"
 #include "table/foreign.h"
 
@@ -113,6 +114,8 @@ open_data_as(struct named_data *d, const char *type, const char *key,
     for (size_t i = 0; r == 0 && i < set->n; i++)
         r = json_doc_set(&doc, set->v[i].path, set->v[i].value,
                          set->v[i].origin, err);
+    if (r == 0)
+        r = fit_new_rules(&doc, err);
     if (r == 0) {
         struct jcur root = jcur_root(&doc), at = jcur_key(&root, "data");
 
@@ -181,17 +184,29 @@ open_array(struct named_data *d, const char *path, struct err *err)
     return r;
 }
 
-/* An object with "shape" and "train" describes raw arrays. */
-static bool
-is_raw(const char *path)
+/* Opens a file that begins as a JSON object does.  With "shape" and "train" it
+ * describes raw arrays.  Without any key that a job needs it has the data
+ * itself, and the reader of tables says what to do with such a file. */
+static int
+open_object(struct named_data *d, const char *path, const struct settings *set,
+            struct err *err)
 {
     struct json_doc doc = {0};
-    bool is = json_doc_load(&doc, path, NULL) == 0 &&
-              json_object_get(doc.root, "shape") &&
-              json_object_get(doc.root, "train");
+    const char *type = NULL;
 
+    if (json_doc_load(&doc, path, NULL) == 0) {
+        if (json_object_get(doc.root, "shape") &&
+            json_object_get(doc.root, "train"))
+            type = "raw";
+        else if (json_object_size(doc.root) > 0 &&
+                 !json_object_get(doc.root, "layers") &&
+                 !json_object_get(doc.root, "command") &&
+                 !json_object_get(json_object_get(doc.root, "data"), "type"))
+            type = "csv";
+    }
     json_doc_release(&doc);
-    return is;
+    return type ? open_data(d, type, path, set, err)
+                : open_job(d, path, set, err);
 }
 
 static int
@@ -213,9 +228,9 @@ open_file(struct named_data *d, const char *path, const struct settings *set,
     if (f && f->kind == FOREIGN_NPY)
         return set->n ? open_data_as(d, "npy", "x", path, set, err)
                       : open_array(d, path, err);
-    if (n > 0 && head[strspn(head, " \t\r\n")] == '{')
-        return is_raw(path) ? open_data(d, "raw", path, set, err)
-                            : open_job(d, path, set, err);
+    if (n > 0 && head[strspn(head, " \t\r\n")] == '{' &&
+        !(f && f->kind == FOREIGN_LINES))
+        return open_object(d, path, set, err);
     return open_data(d, find_type(path, false), path, set, err);
 }
 

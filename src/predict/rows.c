@@ -8,30 +8,24 @@
 #include "predict/stream.h"
 #include "table/sheet.h"
 
-#include <string.h>
-
-#define SHOWN 80 /* of a cell in a message */
-
 struct rows {
     struct source base;
     const char *name;
     struct row_code *code;
-    struct words columns; /* names that the model knows */
-    struct input *in;     /* NULL: a live table */
+    struct input *in; /* NULL: a live table */
     struct sheet *sheet;
 };
 
 static int
-refuse_cell(struct samples *to, const struct code_column *column,
-            const struct table_cell *cell, struct err *err)
+refuse_cell(const struct rows *r, struct samples *to,
+            const struct code_column *column, const struct table_cell *row,
+            struct err *err)
 {
-    char name[STR_SHOWN], text[SHOWN];
+    char name[STR_SHOWN], text[WHY_CHARS];
     struct err why = ERR_INIT;
 
-    err_set(&why, ERR_CONFIG, "column \"%s\": \"%s\" is no %s",
-            str_show(name, column->name),
-            str_escape(text, sizeof text, cell->s, cell->n),
-            value_noun(column->type));
+    err_set(&why, ERR_CONFIG, "column \"%s\": %s", str_show(name, column->name),
+            row_code_why_not(r->code, column, &row[column->at], text));
     return samples_refuse(to, &why, err);
 }
 
@@ -57,7 +51,7 @@ next_of_rows(struct source *s, struct samples *to, struct err *err)
             return -1;
         bad = more < 0 ? NULL : row_code_sample(r->code, row, x);
         if ((more < 0 && samples_refuse(to, &why, err) != 0) ||
-            (bad && refuse_cell(to, bad, &row[bad->at], err) != 0))
+            (bad && refuse_cell(r, to, bad, row, err) != 0))
             return -1;
     }
     return 1;
@@ -70,7 +64,6 @@ close_rows(struct source *s)
 
     sheet_close(r->sheet);
     input_close(r->in);
-    words_release(&r->columns);
     mem_free(r);
 }
 
@@ -80,19 +73,11 @@ read_input(void *ctx, void *to, size_t n, size_t *got, struct err *err)
     return input_read_some(ctx, to, n, got, err);
 }
 
-/* A table may have one row only, which does not tell whether it is a header. */
 static int
 open_sheet(struct rows *r, struct sheet_source from, struct err *err)
 {
-    struct dialect d = {.usual = r->code->usual};
-    const struct row_code *c = r->code;
+    struct dialect d = row_code_dialect(r->code);
 
-    for (size_t i = 0; c->has_names && i < c->n_columns; i++)
-        if (words_add(&r->columns, c->column[i].name, strlen(c->column[i].name),
-                      err) < 0)
-            return -1;
-    if (c->has_names)
-        d.names = &r->columns;
     r->sheet = sheet_open(r->name, from, &d, err);
     return r->sheet ? row_code_bind(r->code, r->sheet, r->name, err) : -1;
 }

@@ -4,6 +4,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/str.h"
+#include "job/batch.h"
 #include "ledger/init_from.h"
 #include "run/preflight.h"
 #include "run/servers.h"
@@ -94,9 +95,17 @@ check_start(const struct train *t, struct log *log, struct err *err)
 static void
 warn_of_data(const struct train *t)
 {
-    if (*t->data->note)
+    const char *origin = json_doc_origin(&t->job.doc, "global_batch"), *text;
+
+    for (size_t i = 0; (text = dataset_get_warning(t->data, i)); i++)
         preflight_note(t, "%s: warning: %s: %s", t->options->command,
-                       t->data->source, t->data->note);
+                       t->data->source, text);
+    if (!t->options->quiet && origin && !strcmp(origin, BATCH_SMALL_DATA))
+        preflight_note(t,
+                       "%s: note: there are only %zu samples for training, so "
+                       "global_batch is lowered to %u",
+                       t->options->command, t->data->train.n,
+                       t->job.global_batch);
     if (!t->options->quiet && !t->options->resume)
         warn_of_fewer_updates(t);
 }

@@ -3,6 +3,8 @@
 
 #include "base/mem.h"
 
+#include <ctype.h>
+#include <math.h>
 #include <string.h>
 #include <strings.h>
 
@@ -214,4 +216,134 @@ date_read(const struct table_cell *c, enum value_type type, double *v)
         return c->n <= MAX_CHARS && read_time(&t, v);
     return c->n >= 6 && c->n <= MAX_CHARS &&
            (read_numeric(c, type, v) || read_named(c, type, v));
+}
+
+/* ---- months, quarters and weeks ------------------------------------------ */
+
+/* Two numbers and a word at most, in any order. */
+struct period {
+    int number[2], digits[2], n;
+    const char *word;
+    size_t n_letters;
+};
+
+static bool
+split_period(const struct table_cell *c, struct period *p)
+{
+    struct text t = {c->s, c->s + c->n};
+
+    *p = (struct period){.word = NULL};
+    while (t.p < t.end) {
+        if (isdigit((unsigned char)*t.p)) {
+            if (p->n == 2)
+                return false;
+            p->digits[p->n] = read_digits(&t, 5, &p->number[p->n]);
+            p->n++;
+        } else if (strchr(" -/.", *t.p) && t.p > c->s) {
+            t.p++;
+        } else if (p->word) {
+            return false;
+        } else {
+            p->word = t.p++;
+            while (t.p < t.end && !strchr(" -./0123456789", *t.p))
+                t.p++;
+            p->n_letters = (size_t)(t.p - p->word);
+        }
+    }
+    return p->n > 0;
+}
+
+/* The whole word must be a month: "Mark 2020" and "Junior 2021" are no dates.
+ */
+static int
+find_whole_month(const struct period *p)
+{
+    static const char *const names[] = {
+        "january",  "february", "march",  "april",     "may",
+        "june",     "july",     "august", "september", "october",
+        "november", "december", "januar", "februar",   "m\xc3\xa4rz",
+        "mai",      "juni",     "juli",   "oktober",   "dezember"};
+
+    for (size_t i = 0; p->word && i < ARRAY_LEN(names); i++)
+        if (!strncasecmp(p->word, names[i], p->n_letters))
+            return find_month(p->word, p->n_letters);
+    return 0;
+}
+
+/* The first week of a year begins on the Monday before or on 4 January.  Day 0
+ * was a Thursday. */
+static bool
+week_to_days(int year, int week, double *v)
+{
+    if (week < 1 || week > 53 || !to_days(year, 1, 4, v))
+        return false;
+    *v = 7 * (floor((*v + 3) / 7) + week - 1) - 3;
+    return true;
+}
+
+bool
+date_read_period(const struct table_cell *c, double *v)
+{
+    struct period p;
+    int year, part, at;
+
+    if (c->n > MAX_CHARS || !split_period(c, &p))
+        return false;
+    at = p.n == 2 && p.digits[0] != 4;
+    year = p.number[at];
+    if (p.n == 1 && p.digits[0] == 2 && p.word == c->s &&
+        p.word[p.n_letters] == '-') /* as Excel saves a month */
+        year += year < 69 ? 2000 : 1900;
+    else if (p.digits[at] != 4 || year < 1600 || year > 2400)
+        return false;
+    if (p.n == 1)
+        return to_days(year, find_whole_month(&p), 1, v);
+    part = p.number[!at];
+    if (p.digits[!at] > 2 || p.n_letters > 1)
+        return false;
+    switch (p.word ? tolower((unsigned char)*p.word) : 'm') {
+    case 'm':
+        return to_days(year, part, 1, v);
+    case 'q':
+        return to_days(year, 3 * part - 2, 1, v);
+    case 'w':
+        return week_to_days(year, part, v);
+    default:
+        return false;
+    }
+}
+
+/* ---- dates in another form than their column ----------------------------- */
+
+static bool
+has_whole_year(const struct table_cell *c)
+{
+    size_t n_digits = 0;
+
+    for (size_t i = 0; i < c->n && n_digits < 4; i++)
+        n_digits = isdigit((unsigned char)c->s[i]) ? n_digits + 1 : 0;
+    return n_digits == 4;
+}
+
+/* A column that has the day first does not take 12/31/2024, because the
+ * 01/02/2024 of the same table would be misread, and the other way round. */
+bool
+date_read_other(const struct table_cell *c, enum value_type type, double *v)
+{
+    bool is_dmy, is_mdy;
+    double mdy;
+
+    if (date_read(c, VALUE_YMD, v) ||
+        (!table_cell_is_number(c) && date_read_period(c, v)) ||
+        (c->n <= MAX_CHARS &&
+         (read_named(c, VALUE_DMY, v) || read_named(c, VALUE_MDY, v))))
+        return true;
+    if (!has_whole_year(c) ||
+        (type != VALUE_YMD && !memchr(c->s, '.', c->n < 3 ? c->n : 3)))
+        return false;
+    is_dmy = date_read(c, VALUE_DMY, v);
+    is_mdy = date_read(c, VALUE_MDY, &mdy);
+    if (is_mdy && !is_dmy)
+        *v = mdy;
+    return is_mdy ? *v == mdy : is_dmy;
 }

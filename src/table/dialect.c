@@ -5,12 +5,16 @@
 #include "base/mem.h"
 #include "base/number.h"
 #include "base/str.h"
+#include "table/alike.h"
+#include "table/header.h"
 #include "table/scan.h"
 #include "table/separator.h"
 #include "table/value.h"
 #include "table/words.h"
 
 #include <string.h>
+
+#define DECIMAL_OPTIONS "--set data.decimal=, or --set data.decimal=."
 
 /* What the rows below the first one show about a column. */
 struct look_column {
@@ -71,7 +75,6 @@ skip_titles(struct dialect *d, const struct look *l, struct scan *first,
 static void
 look_at_mark(struct look_column *to, const struct table_cell *c, uint32_t line)
 {
-    char one[NUMBER_PLAIN_CHARS], other[NUMBER_PLAIN_CHARS];
     struct table_cell bare = value_bare(c);
     char mark = number_decimal_mark(bare.s, bare.n);
 
@@ -81,10 +84,7 @@ look_at_mark(struct look_column *to, const struct table_cell *c, uint32_t line)
         to->point = line;
     else if (mark == ',' && !to->comma)
         to->comma = line;
-    else if (!mark && !to->doubtful &&
-             number_plain(bare.s, bare.n, '.', one, NULL) &&
-             number_plain(bare.s, bare.n, ',', other, NULL) &&
-             strcmp(one, other) != 0) {
+    else if (!mark && !to->doubtful && value_is_doubtful(c)) {
         to->doubtful = line;
         to->doubt = *c;
     }
@@ -103,7 +103,8 @@ look_at_columns(const struct dialect *d, struct look *l,
                                     *top = &first->row.cell[i];
             struct look_column *to = &l->column[i];
 
-            if (value_is_absent(c, true))
+            if (value_is_absent(c, true) ||
+                (d->missing && alike_find(d->missing, c) != ALIKE_NONE))
                 continue;
             look_at_mark(to, c, p.line);
             if (p.n_rows == 1)
@@ -124,13 +125,21 @@ has_values(const struct look_column *c)
     return c->n_filled > 0 && c->n_values >= c->n_filled - c->n_filled / 10;
 }
 
+/* One name that is a word is enough.  Names that are numbers occur in rows of
+ * data, too, so all of them must be there. */
 static bool
 has_known_name(const struct dialect *d, const struct row *r)
 {
-    for (size_t i = 0; i < r->n; i++)
-        if (words_find(d->names, r->cell[i].s, r->cell[i].n) >= 0)
+    size_t n = 0;
+
+    for (size_t i = 0; i < r->n; i++) {
+        if (words_find(d->names, r->cell[i].s, r->cell[i].n) < 0)
+            continue;
+        if (d->has_old_rules || !value_is_any(&r->cell[i]))
             return true;
-    return false;
+        n++;
+    }
+    return n >= d->names->n;
 }
 
 /* True if the first row is a header.  A text above numbers is a name.  In a
@@ -153,7 +162,25 @@ is_header(const struct dialect *d, const struct look *l, const struct row *r)
         repeats |= c->repeats_first;
         is_alone &= c->n_filled == 0;
     }
+    if (d->usual && !d->names && !d->has_old_rules)
+        return false; /* the model has learned from a table without names */
     return !numbers && !repeats && !(d->names && is_alone);
+}
+
+static int
+find_header(struct dialect *d, const struct look *l, const struct scan *first,
+            struct err *err)
+{
+    enum header_odds odds = HEADER_UNLIKELY;
+
+    if (is_header(d, l, &first->row))
+        odds = HEADER_LIKELY;
+    else if (!d->has_old_rules && !d->usual &&
+             header_weigh(first, d->width, &odds, err) != 0)
+        return -1;
+    d->header = odds == HEADER_LIKELY ? HEADER_FIRST : HEADER_NONE;
+    d->may_have_header = odds == HEADER_POSSIBLE;
+    return 0;
 }
 
 /* ---- decimal mark -------------------------------------------------------- */
@@ -164,7 +191,7 @@ refuse_marks(const struct look *l, uint32_t point, uint32_t comma,
 {
     return err_set(err, ERR_CONFIG,
                    "%s:%u: a decimal point, in line %u a decimal comma: say "
-                   "which it is by \"decimal\"",
+                   "which it is by " DECIMAL_OPTIONS,
                    l->name, point, comma);
 }
 
@@ -177,8 +204,7 @@ refuse_doubt(const struct look *l, size_t column, struct err *err)
     str_escape(shown, sizeof shown, c->doubt.s, c->doubt.n);
     return err_set(err, ERR_CONFIG,
                    "%s:%u: column %zu: \"%s\": a thousand or a fraction? say "
-                   "which mark is the decimal one: \"decimal\": \",\" or "
-                   "\".\"",
+                   "which mark is the decimal one: " DECIMAL_OPTIONS,
                    l->name, c->doubtful, column + 1, shown);
 }
 
@@ -200,6 +226,11 @@ find_decimal(struct dialect *d, const struct look *l, struct err *err)
         if (c->doubtful && doubtful == d->width)
             doubtful = i;
     }
+    d->is_decimal_assumed = !point == !comma;
+    if (d->is_decimal_assumed && d->usual && !d->has_old_rules) {
+        d->decimal = d->separator == ',' && !comma ? '.' : d->usual;
+        return 0;
+    }
     if (point && comma)
         return refuse_marks(l, point, comma, err);
     d->decimal = comma ? ',' : point || !d->usual ? '.' : d->usual;
@@ -212,6 +243,47 @@ find_decimal(struct dialect *d, const struct look *l, struct err *err)
 }
 
 /* ---- all ----------------------------------------------------------------- */
+
+/* True for one name above numbers with a decimal comma.  It differs from a
+ * table of R with one column and no name above the row numbers, because R puts
+ * those in quotes. */
+static bool
+is_one_column(const struct dialect *d, const char *at, const char *end)
+{
+    const char *second = memchr(at, '\n', (size_t)(end - at));
+
+    return d->names && d->separator == ',' && d->width == 2 && second &&
+           second[1] != '"' && !memchr(at, ',', (size_t)(second - at)) &&
+           d->names->n == 1 &&
+           memmem(at, (size_t)(second - at), d->names->text[0],
+                  d->names->length[0]);
+}
+
+static int
+find_separator(struct dialect *d, const char *at, const struct look *l,
+               struct err *err)
+{
+    bool is_known = d->separator;
+    char usual = d->usual_separator;
+    size_t width = 0;
+
+    if (separator_find(&d->separator, &d->width, at, l->end, l->is_all, err) !=
+        0)
+        return -1;
+    if (is_known || d->has_old_rules)
+        return 0;
+    if (usual &&
+        separator_find(&usual, &width, at, l->end, l->is_all, err) != 0)
+        return -1;
+    if (width > d->width) {
+        d->separator = usual;
+        d->width = width;
+    } else if (is_one_column(d, at, l->end)) {
+        d->separator = ';';
+        d->width = 1;
+    }
+    return 0;
+}
 
 int
 dialect_find(struct dialect *d, const char *name, const char *text,
@@ -227,7 +299,7 @@ dialect_find(struct dialect *d, const char *name, const char *text,
     d->n_lines = hint ? 1 : 0;
     if (!d->separator)
         d->separator = hint;
-    if (separator_find(&d->separator, &d->width, at, end, is_all, err) != 0)
+    if (find_separator(d, at, &l, err) != 0)
         return -1;
     r = skip_titles(d, &l, &first, err);
     l.column = mem_alloc(d->width, sizeof *l.column);
@@ -240,7 +312,7 @@ dialect_find(struct dialect *d, const char *name, const char *text,
         l.column[d->width - 1].n_filled == 0)
         d->width--;
     if (r == 1 && d->header == HEADER_UNKNOWN)
-        d->header = is_header(d, &l, &first.row) ? HEADER_FIRST : HEADER_NONE;
+        r = find_header(d, &l, &first, err) == 0 ? 1 : -1;
     /* spreadsheets save empty columns behind the table */
     while (r == 1 && d->header == HEADER_FIRST && d->width > 1 &&
            d->width <= first.row.n && first.row.cell[d->width - 1].n == 0 &&

@@ -7,6 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct alike;
 struct err;
 struct words;
 
@@ -15,10 +16,21 @@ enum dialect_header { HEADER_UNKNOWN, HEADER_NONE, HEADER_FIRST };
 struct dialect {
     char separator; /* '\0': unknown, as all below */
     char decimal;   /* mark of numbers; '\0' also where no number tells */
-    char usual;     /* the decimal mark where no number of the table tells */
     enum dialect_header header;
-    const struct words *names; /* that a header may have; NULL: unknown */
-    size_t width;              /* cells of a row */
+    /* Use the rules by which earlier versions guessed, so that their runs and
+     * models go on reading what they have learned from. */
+    bool has_old_rules;
+    const struct alike *missing; /* cells that count as empty, or NULL */
+
+    /* These describe the table that a model has learned from, if any. */
+    char usual;           /* its decimal mark, used where no number tells */
+    char usual_separator; /* its separator, if the user had to name it */
+    const struct words *names; /* its names of columns, if it had a header */
+
+    /* These are only results. */
+    bool is_decimal_assumed; /* no number has shown the mark */
+    bool may_have_header;    /* the first row counts as data, but is unusual */
+    size_t width;            /* cells of a row */
     size_t skip;      /* bytes before header or first row: titles, empty rows */
     uint32_t n_lines; /* in these bytes */
 };

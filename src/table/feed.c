@@ -36,12 +36,35 @@ count_lines(const char *p, const char *end)
     return n;
 }
 
+/* The text ends with a zero byte, so p[n] can be read. */
 static void
 mend_old_ends(char *p, size_t n)
 {
     for (size_t i = 0; i < n; i++)
-        if (p[i] == '\r')
+        if (p[i] == '\r' && p[i + 1] != '\n')
             p[i] = '\n';
+}
+
+/* True if most lines end with "\r" alone.  An editor may have added a "\n" at
+ * the end, and cells in quotes may contain any line ends. */
+static bool
+has_old_ends(const char *p, size_t n)
+{
+    size_t n_old = 0, n_new = 0;
+    bool is_quoted = false;
+
+    if (!memchr(p, '\r', n))
+        return false;
+    if (!memchr(p, '\n', n))
+        return true;
+    for (size_t i = 0; i < n; i++) {
+        if (p[i] == '"' &&
+            (is_quoted || i == 0 || strchr("\"\r\n\t ,;|:", p[i - 1])))
+            is_quoted = !is_quoted;
+        n_old += !is_quoted && p[i] == '\r' && !strchr("\r\n\t,;|", p[i + 1]);
+        n_new += !is_quoted && p[i] == '\n' && i + 1 < n;
+    }
+    return n_old > n_new + n_new / 2;
 }
 
 /* Accents as Mac OS stores them become those that people type, so that a word
@@ -146,7 +169,7 @@ feed_mend(struct feed *f)
 {
     char *text = f->text.data;
 
-    if (memchr(text, '\r', f->text.len) && !memchr(text, '\n', f->text.len)) {
+    if (has_old_ends(text, f->text.len)) {
         f->has_old_ends = true;
         mend_old_ends(text, f->text.len);
     }

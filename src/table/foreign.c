@@ -34,6 +34,15 @@ static const struct format {
     {"\x28\xb5\x2f\xfd", 4, {"compressed by zstd", "expand it", 0}},
     {"7z\xbc\xaf", 4, {"a 7z archive", "unpack it", 0}},
     {"Rar!", 4, {"a RAR archive", "unpack it", 0}},
+    {"X\n\0\0\0", 5, {"a file of R (.rds)", "save it by write.csv()", 0}},
+    {"<stata_dta>", 11, {"a file of Stata (.dta)", save, 0}},
+    {"$FL", 3, {"a file of SPSS (.sav)", save, 0}},
+    {"HEADER RECORD*", 14, {"a file of SAS (.xpt)", save, 0}},
+    {"\0\0\0\0\0\0\0\0\0\0\0\0\xc2\xea\x81\x60",
+     16,
+     {"a file of SAS (.sas7bdat)", save, 0}},
+    {"MATLAB ", 7, {"a file of MATLAB (.mat)", save, 0}},
+    {"Obj\1", 4, {"an Avro file", save, 0}},
     {"RDX", 3, {"a file of R (.RData)", "save it by write.csv()", 0}},
     {"\x80\4\x95", 3, {"a pickle of Python", "save it as CSV", 0}},
 };
@@ -54,10 +63,38 @@ static const struct format texts[] = {
     {"<html", 5, {"an HTML page", save_table, 0}},
     {"<table", 6, {"an HTML page", save_table, 0}},
     {"<?xml", 5, {"an XML document", save_table, 0}},
-    {"{\"", 2, {"a JSON document", save, 0}},
-    {"[{", 2, {"a JSON document", save, 0}},
+    {"version https://git-lfs",
+     23,
+     {"a pointer of Git LFS", "get the file by \"git lfs pull\"", 0}},
     {"{\\rtf", 5, {"a document (.rtf)", save_table, 0}},
 };
+
+static const struct foreign json = {"a JSON document", save, FOREIGN_OTHER};
+static const struct foreign json_lines = {"JSON lines", save, FOREIGN_LINES};
+
+static size_t
+skip_space(const char *head, size_t at, size_t n)
+{
+    while (at < n && strchr(" \t\r\n", head[at]))
+        at++;
+    return at;
+}
+
+/* JSON lines have a whole object in each line. */
+static const struct foreign *
+find_json(const char *p, size_t n)
+{
+    size_t second = skip_space(p, 1, n);
+    const char *end = memchr(p, '\n', n);
+
+    if (second >= n || !((*p == '{' && p[second] == '"') ||
+                         (*p == '[' && strchr("{[", p[second]))))
+        return NULL;
+    if (*p == '{' && end && end + 1 < p + n && end[1] == '{' &&
+        end[end[-1] == '\r' ? -2 : -1] == '}')
+        return &json_lines;
+    return &json;
+}
 
 const struct foreign *
 foreign_find(const char *head, size_t n)
@@ -71,11 +108,10 @@ foreign_find(const char *head, size_t n)
         for (size_t i = 0; i < ARRAY_LEN(members); i++)
             if (memmem(head, n, members[i].magic, members[i].n))
                 return &members[i].is;
-    while (at < n && strchr(" \t\r\n", head[at]))
-        at++;
+    at = skip_space(head, at, n);
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         if (n - at >= texts[i].n &&
             !strncasecmp(head + at, texts[i].magic, texts[i].n))
             return &texts[i].is;
-    return NULL;
+    return find_json(head + at, n - at);
 }

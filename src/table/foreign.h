@@ -7,7 +7,7 @@
 
 #define FOREIGN_HEAD 4096 /* bytes that tell it */
 
-enum foreign_kind { FOREIGN_OTHER, FOREIGN_NPY, FOREIGN_NPZ };
+enum foreign_kind { FOREIGN_OTHER, FOREIGN_NPY, FOREIGN_NPZ, FOREIGN_LINES };
 
 struct foreign {
     const char *what; /* "an Excel workbook (.xlsx)" */

@@ -10,8 +10,6 @@
 #include <string.h>
 #include <strings.h>
 
-#define MAX_WIDTH 65536
-
 struct text {
     const char *from, *end;
     bool is_all;
@@ -26,7 +24,7 @@ struct split {
 static int
 count_width(struct split *s, const struct text *t, struct err *err)
 {
-    uint16_t *times = mem_alloc(MAX_WIDTH, sizeof *times);
+    uint16_t *times = mem_alloc(SEPARATOR_MAX_WIDTH, sizeof *times);
     struct scan scan = scan_begin(t->from, t->end, t->is_all, 1, s->separator);
     int r;
 
@@ -37,9 +35,11 @@ count_width(struct split *s, const struct text *t, struct err *err)
     while ((r = scan_next(&scan, err)) == 1) {
         size_t k = scan.row.n;
 
-        if (k > 1 && k < MAX_WIDTH && ++times[k] >= s->n) {
+        if (k >= SEPARATOR_MAX_WIDTH) /* all that are too wide count as one */
+            k = 0;
+        if (k != 1 && ++times[k] >= s->n) {
             s->n = times[k];
-            s->width = k;
+            s->width = scan.row.n;
         }
     }
     mem_free(times);

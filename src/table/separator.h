@@ -10,6 +10,8 @@ struct err;
 
 /* Stands for any number of blanks and tabs between cells. */
 #define SEPARATOR_BLANKS ' '
+/* A table has fewer columns than this. */
+#define SEPARATOR_MAX_WIDTH 65536
 
 /* Finds *separator, unless it is set, and how many cells most rows have.
  * [text, end) begins the table and *end is zero. */

@@ -6,13 +6,14 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "table/alike.h"
 #include "table/feed.h"
 #include "table/separator.h"
 
 #include <string.h>
-#include <strings.h>
 
-#define HEAD ((size_t)1 << 20) /* bytes read to detect the dialect */
+#define HEAD       ((size_t)1 << 20) /* bytes read to detect the dialect */
+#define HEAD_LINES 4                 /* line ends that they contain at least */
 
 struct sheet {
     struct feed feed;
@@ -20,7 +21,8 @@ struct sheet {
     uint32_t line;   /* of the next row, from 1 */
     bool is_row_bad; /* the last row had too many or too few cells */
     struct row row;
-    char **column; /* names */
+    struct words names; /* of the columns, in their order */
+    struct alike alike; /* of the names */
 };
 
 /* ---- rows ---------------------------------------------------------------- */
@@ -58,6 +60,13 @@ refuse_width(const struct sheet *s, uint32_t line, struct err *err)
     char shown[STR_SHOWN / 8];
     const struct table_cell *c = &s->row.cell[0];
 
+    for (size_t i = 0; i < s->row.n; i++)
+        if (s->row.n > s->dialect.width &&
+            memchr(s->row.cell[i].s, '\r', s->row.cell[i].n))
+            return err_set(err, ERR_CONFIG,
+                           "%s:%u: some lines end with CR and others with LF: "
+                           "save it with one kind of line end",
+                           s->feed.name, line);
     return err_set(err, ERR_CONFIG,
                    "%s:%u: %zu cells, expected %zu as in the other rows (it "
                    "begins with \"%s\")",
@@ -86,9 +95,9 @@ is_remark(const struct sheet *s)
                       : c->s[1] == ' ' && s->row.n != s->dialect.width);
 }
 
-int
-sheet_next(struct sheet *s, const struct table_cell **cells, uint32_t *line,
-           struct err *err)
+static int
+next_of_table(struct sheet *s, const struct table_cell **cells, uint32_t *line,
+              struct err *err)
 {
     int r;
 
@@ -104,6 +113,18 @@ sheet_next(struct sheet *s, const struct table_cell **cells, uint32_t *line,
         s->is_row_bad = !fits(s);
         return s->is_row_bad ? refuse_width(s, *line, err) : 1;
     }
+    return r;
+}
+
+int
+sheet_next(struct sheet *s, const struct table_cell **cells, uint32_t *line,
+           struct err *err)
+{
+    int r = next_of_table(s, cells, line, err);
+
+    for (size_t i = 0; r == 1 && s->dialect.missing && i < s->row.n; i++)
+        if (alike_find(s->dialect.missing, &s->row.cell[i]) != ALIKE_NONE)
+            s->row.cell[i].n = 0;
     return r;
 }
 
@@ -123,28 +144,24 @@ sheet_is_ready(const struct sheet *s)
 
 /* ---- names --------------------------------------------------------------- */
 
-static bool
-has_name(const struct sheet *s, const char *name, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        if (strcmp(s->column[i], name) == 0)
-            return true;
-    return false;
-}
-
+/* Adds the name of the next column; c may be NULL.  n_copies[i] counts the
+ * names that were derived from name i to make them unique. */
 static int
-add_name(struct sheet *s, size_t i, const struct table_cell *c, struct err *err)
+add_name(struct sheet *s, const struct table_cell *c, size_t *n_copies,
+         struct err *err)
 {
     char *name = c && c->n > 0 ? mem_printf("%.*s", (int)c->n, c->s)
-                               : mem_printf("column %zu", i + 1);
+                               : mem_printf("column %zu", s->names.n + 1);
+    int first = name ? words_find(&s->names, name, strlen(name)) : -1, r;
 
-    for (size_t k = 2; name && has_name(s, name, i); k++) {
+    while (name && words_find(&s->names, name, strlen(name)) >= 0) {
         mem_free(name);
-        name = c && c->n > 0 ? mem_printf("%.*s (%zu)", (int)c->n, c->s, k)
-                             : mem_printf("column %zu (%zu)", i + 1, k);
+        name =
+            mem_printf("%s (%zu)", s->names.text[first], ++n_copies[first] + 1);
     }
-    s->column[i] = name;
-    return name ? 0 : err_nomem(err);
+    r = name ? words_add(&s->names, name, strlen(name), err) : err_nomem(err);
+    mem_free(name);
+    return r < 0 ? -1 : 0;
 }
 
 /* Reads or makes up the names of the columns.  R writes no name above its
@@ -152,29 +169,27 @@ add_name(struct sheet *s, size_t i, const struct table_cell *c, struct err *err)
 static int
 read_names(struct sheet *s, struct err *err)
 {
-    size_t width = s->dialect.width, shift = 0, n = 0;
+    size_t width = s->dialect.width, shift = 0, n = 0, *n_copies;
     uint32_t line;
-    int r;
+    int r = 0;
 
-    s->column = mem_alloc(width, sizeof *s->column);
-    if (!s->column)
-        return err_nomem(err);
     if (s->dialect.header == HEADER_FIRST) {
-        r = next_row(s, &line, err);
-        if (r != 1)
-            return r;
+        if (next_row(s, &line, err) < 0)
+            return -1;
         n = s->row.n;
         shift = n + 1 == width;
         if (!shift && !fits(s))
             return refuse_width(s, line, err);
     }
-    for (size_t i = 0; i < width; i++)
-        if (add_name(s, i,
-                     i >= shift && i - shift < n ? &s->row.cell[i - shift]
-                                                 : NULL,
-                     err) != 0)
-            return -1;
-    return 0;
+    n_copies = mem_alloc(width, sizeof *n_copies);
+    if (!n_copies)
+        return err_nomem(err);
+    for (size_t i = 0; r == 0 && i < width; i++)
+        r = add_name(
+            s, i >= shift && i - shift < n ? &s->row.cell[i - shift] : NULL,
+            n_copies, err);
+    mem_free(n_copies);
+    return r == 0 ? alike_init(&s->alike, &s->names, err) : -1;
 }
 
 /* ---- all ----------------------------------------------------------------- */
@@ -188,6 +203,20 @@ has_live_row(const struct sheet *s)
            memchr(s->feed.text.data, '\n', s->feed.text.len);
 }
 
+/* The dialect shows only in whole rows, however long they are. */
+static bool
+has_head(const struct sheet *s)
+{
+    const char *p = s->feed.text.data, *end = p + s->feed.text.len;
+    size_t n_lines = 0;
+
+    if (s->feed.text.len < HEAD)
+        return false;
+    for (; p < end && n_lines < HEAD_LINES; p++)
+        n_lines += *p == '\n' || *p == '\r';
+    return n_lines == HEAD_LINES;
+}
+
 static int
 begin(struct sheet *s, const struct dialect *d, struct err *err)
 {
@@ -196,7 +225,7 @@ begin(struct sheet *s, const struct dialect *d, struct err *err)
     do {
         if (feed_more(&s->feed, s->line, err) != 0)
             return -1;
-    } while (!s->feed.is_all && s->feed.text.len < HEAD && !has_live_row(s));
+    } while (!s->feed.is_all && !has_head(s) && !has_live_row(s));
     text = s->feed.text.data;
     feed_mend(&s->feed);
     if (d)
@@ -204,6 +233,10 @@ begin(struct sheet *s, const struct dialect *d, struct err *err)
     if (dialect_find(&s->dialect, s->feed.name, text, text + s->feed.text.len,
                      s->feed.is_all, err) != 0)
         return -1;
+    if (s->dialect.width >= SEPARATOR_MAX_WIDTH)
+        return err_set(err, ERR_CONFIG,
+                       "%s: %zu columns, but a table may have at most %d",
+                       s->feed.name, s->dialect.width, SEPARATOR_MAX_WIDTH - 1);
     s->feed.at = s->dialect.skip;
     s->line += s->dialect.n_lines;
     row_init(&s->row, s->dialect.separator, ROW_CSV);
@@ -234,9 +267,8 @@ sheet_close(struct sheet *s)
 {
     if (!s)
         return;
-    for (size_t i = 0; s->column && i < s->dialect.width; i++)
-        mem_free(s->column[i]);
-    mem_free(s->column);
+    words_release(&s->names);
+    alike_release(&s->alike);
     row_release(&s->row);
     feed_release(&s->feed);
     mem_free(s);
@@ -257,32 +289,18 @@ sheet_get_charset(const struct sheet *s)
 const char *
 sheet_get_name(const struct sheet *s, size_t column)
 {
-    return s->column[column];
-}
-
-static bool
-is_same_text(const char *a, const char *b)
-{
-    char *x = compose_text(a), *y = compose_text(b);
-    bool same = x && y && strcasecmp(x, y) == 0;
-
-    mem_free(x);
-    mem_free(y);
-    return same;
+    return s->names.text[column];
 }
 
 size_t
 sheet_find(const struct sheet *s, const char *name)
 {
-    size_t width = s->dialect.width, found = width, n = 0;
+    int i = words_find(&s->names, name, strlen(name));
+    char *composed = i < 0 ? compose_text(name) : NULL;
 
-    for (size_t i = 0; i < width; i++)
-        if (strcmp(s->column[i], name) == 0)
-            return i;
-    for (size_t i = 0; i < width; i++)
-        if (is_same_text(s->column[i], name)) {
-            found = i;
-            n++;
-        }
-    return n == 1 ? found : width;
+    if (composed)
+        i = alike_find(&s->alike,
+                       &(struct table_cell){composed, strlen(composed)});
+    mem_free(composed);
+    return i < 0 ? s->dialect.width : (size_t)i;
 }

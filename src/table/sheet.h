@@ -40,7 +40,7 @@ enum charset_kind sheet_get_charset(const struct sheet *s);
  * the table gives none, "x (2)" for the second x. */
 const char *sheet_get_name(const struct sheet *s, size_t column);
 /* Returns the column with exactly this name, or else the only one whose name
- * differs just in letter case or in the composition of accents.  Returns
+ * is like it (alike.h), however its accents are composed.  Returns
  * dialect.width if there is none. */
 size_t sheet_find(const struct sheet *s, const char *name);
 /* Reads the next row: dialect.width cells, which are valid until the next call,

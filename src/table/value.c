@@ -150,6 +150,34 @@ read_number(const struct table_cell *c, char decimal, double *v)
     return true;
 }
 
+bool
+value_is_bound(const struct table_cell *c)
+{
+    static const char *const relations[] = {
+        "<=", ">=", "<", ">", "\xe2\x89\xa4", "\xe2\x89\xa5"};
+
+    for (size_t i = 0; i < ARRAY_LEN(relations); i++) {
+        size_t n = strlen(relations[i]);
+
+        if (c->n > n && !memcmp(c->s, relations[i], n))
+            return table_cell_is_number(
+                &(struct table_cell){c->s + n, c->n - n});
+    }
+    return false;
+}
+
+bool
+value_is_doubtful(const struct table_cell *c)
+{
+    char one[NUMBER_PLAIN_CHARS], other[NUMBER_PLAIN_CHARS];
+    struct table_cell bare = value_bare(c);
+
+    return !value_has_exponent(c) && !number_decimal_mark(bare.s, bare.n) &&
+           number_plain(bare.s, bare.n, '.', one, NULL) &&
+           number_plain(bare.s, bare.n, ',', other, NULL) &&
+           strcmp(one, other) != 0;
+}
+
 /* ---- all ----------------------------------------------------------------- */
 
 bool

@@ -33,6 +33,11 @@ bool value_has_exponent(const struct table_cell *c);
 struct table_cell value_bare(const struct table_cell *c);
 /* Is it an infinite number?  That has no place on any scale. */
 bool value_is_infinite(const struct table_cell *c);
+/* True for the limit of a measurement, such as "<0.5" or ">= 100". */
+bool value_is_bound(const struct table_cell *c);
+/* True for a number such as 1,234, which is another one with the other decimal
+ * mark. */
+bool value_is_doubtful(const struct table_cell *c);
 
 /* "number", "date", "time" */
 const char *value_noun(enum value_type type);

@@ -10,7 +10,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     char path[FUZZ_PATH], json[128];
     int fd = fuzz_file(path, data, size);
 
-    snprintf(json, sizeof json, "{\"type\": \"csv\", \"path\": \"%s\"}", path);
+    snprintf(json, sizeof json,
+             "{\"type\": \"csv\", \"path\": \"%s\", \"rules\": %d}", path,
+             size % 4 ? 2 : 1);
     fuzz_open(json);
     close(fd);
     return 0;

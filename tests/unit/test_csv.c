@@ -6,6 +6,7 @@
 #include "base/fs.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "csv_files.h"
 #include "data/archive.h"
 #include "data/dataset.h"
 #include "data/row_code.h"
@@ -17,52 +18,6 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <zlib.h>
-
-static char dir[] = "/tmp/ebsp-test-XXXXXX";
-
-static void
-put(const char *name, const char *text)
-{
-    char *path = fs_join(dir, name);
-
-    if (!path || fs_write(path, text, strlen(text), NULL) != 0)
-        printf("Bail out! cannot write %s\n", name);
-    mem_free(path);
-}
-
-static struct dataset *
-open_set(const char *keys, struct err *err)
-{
-    char *json = mem_printf("{\"type\": \"csv\", \"path\": \"t.csv\"%s}", keys);
-    struct json_doc doc;
-    struct dataset *d = NULL;
-
-    err_clear(err);
-    if (json && json_doc_parse(&doc, "j", json, strlen(json), err) == 0) {
-        struct jcur root = jcur_root(&doc);
-
-        d = dataset_open(&root, dir, "", 7, err);
-        json_doc_release(&doc);
-    }
-    mem_free(json);
-    return d;
-}
-
-/* The error of opening t.csv with this text; the folder is left out. */
-static const char *
-error_of(const char *text, const char *keys)
-{
-    static char shown[sizeof(((struct err *)0)->text)];
-    struct err err = ERR_INIT;
-    char *at;
-
-    put("t.csv", text);
-    dataset_free(open_set(keys, &err));
-    snprintf(shown, sizeof shown, "%s", err.text);
-    while ((at = strstr(shown, dir)))
-        memmove(at, at + sizeof dir, strlen(at + sizeof dir) + 1);
-    return shown;
-}
 
 /* ---- samples ------------------------------------------------------------- */
 
@@ -321,23 +276,25 @@ static void
 errors(void)
 {
     is_str(error_of("a,y\n1,u\n2,v\nx,u\n4,v\n5,u\n", ""),
-           "t.csv:4: column \"a\": \"x\" is no number: correct it, or say what "
-           "the column is by \"columns\"",
+           "t.csv:4: column \"a\": \"x\" is no number: correct it, or count it "
+           "as empty by --set data.missing=x, or read the column as words by "
+           "--set data.columns.a=words",
            "a text among numbers");
     is_str(error_of("a,y\n1,u\n2,v\nx,u\n4,v\n5,u\nz,u\n6,v\n", ""),
            "t.csv:4: column \"a\": \"x\" is no number, and 1 more like it: "
-           "correct it, or say what the column is by \"columns\"",
+           "correct it, or count it as empty by --set data.missing=x, or read "
+           "the column as words by --set data.columns.a=words",
            "several");
     is_str(error_of("d,y\n01/02/2024,u\n03/04/2024,v\n", ""),
-           "t.csv:2: column \"d\": which is the month? say \"columns\": "
-           "{\"d\": \"dmy\"}, or \"mdy\"",
+           "t.csv:2: column \"d\": which is the month? say --set "
+           "data.columns.d=dmy, or --set data.columns.d=mdy",
            "a date that can be two");
     is_str(error_of("a,y\n1,u\n2,v\n", ", \"label\": \"z\""),
            "j:1:43: label: t.csv has no such column, did you mean \"a\"?",
            "no such label");
     is_str(error_of("a,y\n1,u\n2,u\n", ""),
            "t.csv: all rows have the label \"u\": nothing to learn; "
-           "which column is the label? (\"label\")",
+           "which column is the label? (--set data.label=NAME)",
            "one class");
     is_str(error_of("a,y\n", ""), "t.csv: a table without rows", "no rows");
 }

@@ -189,12 +189,12 @@ marks(void)
 {
     reads("a;b\n1,234;x\n5,678;y\n",
           "t:2: column 1: \"1,234\": a thousand or a fraction? say which mark "
-          "is the decimal one: \"decimal\": \",\" or \".\"",
+          "is the decimal one: --set data.decimal=, or --set data.decimal=.",
           "1,234 can be two numbers");
     reads("a;b\n1,234;0,5\n", "a|b/1,234|0,5/", "another column proves it");
     reads("a;b\n1,5;2\n1.5;2\n",
           "t:3: a decimal point, in line 2 a decimal comma: say which it is by "
-          "\"decimal\"",
+          "--set data.decimal=, or --set data.decimal=.",
           "two decimal marks");
     reads("a,b\n1.234,2\n", "a|b/1.234|2/",
           "a point is decimal where commas separate");

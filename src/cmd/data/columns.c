@@ -12,7 +12,7 @@
 #define MAX_LINES 30 /* most columns printed as text */
 #define MAX_CELLS 8  /* most cells printed for a row */
 #define MAX_WORDS 5
-#define NAME      20 /* characters of a column's name */
+#define NAME      20 /* least width of the names of columns */
 #define DAY_MIN   1440
 #define MAX_DAYS  1e6
 
@@ -176,17 +176,29 @@ find_column(const struct row_code *c, size_t at)
     return at == c->label.place ? &c->label : NULL;
 }
 
+static const char *
+find_name(const struct shown *s, size_t at)
+{
+    const struct code_column *c = find_column(&s->code, at);
+    const char *name =
+        c ? c->name
+          : json_string_value(json_object_get(find_left_out(s, at), "name"));
+
+    return name ? name : "";
+}
+
 void
 shown_print_columns(const struct shown *s)
 {
     const struct row_code *code = &s->code;
+    int width = NAME;
 
-    printf("\n%-*s becomes\n", NAME, "column");
+    for (size_t at = 0; at < code->n_table && at < MAX_LINES; at++)
+        width = str_widen(width, find_name(s, at));
+    printf("\n%-*s becomes\n", width, "column");
     for (size_t at = 0; at < code->n_table; at++) {
         const struct code_column *c = find_column(code, at);
         const json_t *left_out = c ? NULL : find_left_out(s, at);
-        const char *name =
-            c ? c->name : json_string_value(json_object_get(left_out, "name"));
         char shown[STR_SHOWN];
 
         if (at == MAX_LINES) {
@@ -194,7 +206,7 @@ shown_print_columns(const struct shown *s)
                    code->n_table - at);
             return;
         }
-        printf("%s ", str_cell(shown, name ? name : "", NAME));
+        printf("%s ", str_cell(shown, find_name(s, at), width));
         if (c == &code->label)
             print_label(code);
         else if (c && c->has_words)
@@ -216,8 +228,9 @@ shown_columns_json(const struct shown *s)
     json_t *all = json_array();
     const json_t *code = s->data.set->encoding;
     const json_t *used = json_object_get(code, "columns");
+    const json_t *left_out = json_object_get(s->data.set->found, "left_out");
 
-    for (size_t at = 0, next = 0; at < s->code.n_table; at++) {
+    for (size_t at = 0, next = 0, n_left_out = 0; at < s->code.n_table; at++) {
         json_t *from = json_array_get(used, next), *column;
 
         if (at == s->code.label.place) {
@@ -228,7 +241,7 @@ shown_columns_json(const struct shown *s)
             column = json_incref(from);
             next++;
         } else {
-            column = json_incref(find_left_out(s, at));
+            column = json_incref(json_array_get(left_out, n_left_out++));
         }
         (void)json_array_append_new(all, column);
     }

@@ -13,10 +13,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#define MAX_LINES 20   /* most classes printed as text */
-#define SAMPLES   5    /* samples that are printed */
-#define NUMBERS   8    /* numbers printed for each sample */
-#define LOOKED_AT 1000 /* samples read to find the range of values */
+#define MAX_LINES  20   /* most classes printed as text */
+#define NAME_WIDTH 20   /* least width of the names of classes */
+#define SAMPLES    5    /* samples that are printed */
+#define NUMBERS    8    /* numbers printed for each sample */
+#define LOOKED_AT  1000 /* samples read to find the range of values */
 
 /* ---- counting ------------------------------------------------------------ */
 
@@ -100,18 +101,20 @@ static void
 print_classes(const struct shown *s)
 {
     const uint64_t *n = s->n_of_class;
+    char name[STR_SHOWN], cell[STR_SHOWN];
+    int width = NAME_WIDTH;
 
-    printf("\n%-20s %10s %10s\n", "class", "training", "test");
+    for (int64_t i = 0; i < s->n_classes && i < MAX_LINES; i++)
+        width = str_widen(width, shown_class(s, i, name));
+    printf("\n%-*s %10s %10s\n", width, "class", "training", "test");
     for (int64_t i = 0; i < s->n_classes; i++) {
-        char name[STR_SHOWN], cell[STR_SHOWN];
-
         if (i == MAX_LINES) {
             printf("... %lld more classes; --json has all\n",
                    (long long)(s->n_classes - i));
             return;
         }
         printf("%s %10llu %10llu\n",
-               str_cell(cell, shown_class(s, i, name), 20),
+               str_cell(cell, shown_class(s, i, name), width),
                (unsigned long long)n[i],
                (unsigned long long)n[s->data.set->n_classes + i]);
     }
@@ -176,6 +179,7 @@ print_text(const struct shown *s)
 {
     const struct dataset *d = s->data.set;
     char shown[STR_SHOWN], shape[64];
+    const char *note;
 
     printf("%-11s %s (%s)\n", "data", str_show(shown, d->source), d->kind);
     printf("%-11s %zu", "samples", s->data.n[0]);
@@ -202,8 +206,8 @@ print_text(const struct shown *s)
         printf("%-11s %.4g to %.4g, mean %.4g, deviation %.4g\n", "numbers",
                r.least, r.greatest, r.mean, r.deviation);
     }
-    if (*d->note)
-        printf("%-11s %s\n", "note", d->note);
+    for (size_t i = 0; (note = dataset_get_warning(d, i)); i++)
+        printf("%-11s %s\n", "note", note);
     if (s->is_table)
         shown_print_columns(s);
     if (s->n_classes > 0)

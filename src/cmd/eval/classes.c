@@ -6,8 +6,8 @@
 #include <stdio.h>
 
 #define MAX_COLUMNS 20 /* most classes in a printed table */
-#define NAME_WIDTH  20
-#define MISTAKES    3 /* mistakes named if there are more classes */
+#define NAME_WIDTH  20 /* at least */
+#define MISTAKES    3  /* mistakes named if there are more classes */
 
 struct class_sum {
     const uint64_t *taken_for;
@@ -72,8 +72,11 @@ void
 eval_print_classes(const struct model_signature *m, const uint64_t *table)
 {
     bool has_columns = m->n_outputs <= MAX_COLUMNS;
+    int width = NAME_WIDTH;
 
-    printf("\n%4s %-*s %8s %9s  taken for", "", NAME_WIDTH, "class", "samples",
+    for (int64_t i = 0; m->class && i < m->n_outputs; i++)
+        width = str_widen(width, m->class[i]);
+    printf("\n%4s %-*s %8s %9s  taken for", "", width, "class", "samples",
            "accuracy");
     for (int64_t i = 0; has_columns && i < m->n_outputs; i++)
         printf(" %5lld", (long long)i);
@@ -82,7 +85,7 @@ eval_print_classes(const struct model_signature *m, const uint64_t *table)
         struct class_sum s = sum_up(m, table, class);
 
         printf("%4lld ", (long long)class);
-        print_name(m, class, NAME_WIDTH);
+        print_name(m, class, width);
         printf(" %8llu ", (unsigned long long)s.samples);
         if (s.samples > 0)
             printf("%8.2f%%", 100 * s.accuracy);

@@ -155,6 +155,7 @@ open_other(struct model *m, const json_t *learned, struct dataset **d,
 {
     struct jcur root = jcur_root(&m->job.doc), at = jcur_key(&root, "data");
     const struct shape *input = graph_get_input(m->job.graph);
+    const char *text;
 
     dataset_free(*d);
     *d = dataset_open_other(&at, m->job.data_dir, m->job.dir, learned, err);
@@ -165,8 +166,8 @@ open_other(struct model *m, const json_t *learned, struct dataset **d,
                        m->file);
     (*d)->shape = *input;
     *augment = m->job.augment;
-    if (*(*d)->note)
-        fprintf(stderr, "ebsp eval: warning: %s\n", (*d)->note);
+    for (size_t i = 0; (text = dataset_get_warning(*d, i)); i++)
+        fprintf(stderr, "ebsp eval: warning: %s\n", text);
     return 0;
 }
 

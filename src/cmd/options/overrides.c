@@ -182,7 +182,10 @@ overrides_add(struct overrides *o, const char *key, const char *value,
 int
 overrides_set(struct overrides *o, const char *arg, struct argp_state *state)
 {
-    const char *eq = strchr(arg, '=');
+    static const char columns[] = "data.columns."; /* a name may have a '=' */
+    const char *eq = strncmp(arg, columns, sizeof columns - 1) == 0
+                         ? strrchr(arg, '=')
+                         : strchr(arg, '=');
 
     if (!eq || eq == arg)
         argp_error(state, "--set: expected KEY.PATH=VALUE, got \"%s\"", arg);

@@ -5,35 +5,25 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "data/formats/column_guess.h"
+#include "data/formats/csv_warning.h"
 #include "table/sheet.h"
 
-#include <math.h>
-#include <stdio.h>
 #include <string.h>
 
 #define LOOK_BYTES ((size_t)1 << 20)
-#define FEW_BAD    3  /* bad cells allowed in a column of numbers */
+#define LOOK_ROWS  30 /* rows that are examined however long they are */
 #define FEW_VALUES 20 /* so few whole numbers are classes */
-/* A column with more different words than this is taken for names or the like
- * and ignored, if most of its rows differ. */
-#define MANY_WORDS 50
-#define MIN_ROWS   5 /* fewest rows to take a column for identifiers */
+#define MAX_NOTED  5  /* columns in one list of the note */
 
 /* As the user calls them; the first ones are those of enum value_type. */
 static const char *const settings[] = {"number", "ymd",   "dmy",    "mdy",
                                        "time",   "words", "ignore", NULL};
-enum { SET_WORDS = VALUE_TYPES, SET_IGNORE, SET_NOTHING };
 
-/* What the examined cells of a column contain. */
 struct looked {
-    uint32_t n, n_of[VALUE_TYPES]; /* cells that are not empty: all; by type */
-    uint32_t n_two_dates;          /* day and month could change places */
-    uint32_t doubtful;             /* line of the first of these */
-    bool counts; /* the column is 0, 1, 2 ... or 1, 2, 3 ... */
-    double first;
-    bool has_fractions, is_infinite; /* some numbers */
-    struct words words;              /* different texts */
-    int set;                         /* index into `settings` */
+    struct column_cells cells;
+    int set;      /* index into `settings` */
+    bool is_told; /* the user has chosen it */
 };
 
 struct look {
@@ -43,6 +33,7 @@ struct look {
     const struct jcur *data;
     struct buf *note;
     json_t *left_out;
+    struct csv_warnings *warnings;
     struct looked *column;
     size_t width, label;
     uint32_t n_rows;
@@ -131,49 +122,12 @@ read_keys(struct look *l, struct err *err)
             return -1;
         if (i == l->label && l->column[i].set == SET_IGNORE)
             return jcur_fail(&at, err, "this column is the label");
+        l->column[i].is_told = true;
     }
     return 0;
 }
 
 /* ---- cells --------------------------------------------------------------- */
-
-static int
-look_at_cell(struct look *l, size_t i, const struct table_cell *c,
-             uint32_t line, struct err *err)
-{
-    struct looked *to = &l->column[i];
-    char decimal = l->to->decimal;
-    bool is_date[VALUE_TYPES] = {false};
-    double v;
-
-    if (value_is_absent(c, false))
-        return 0;
-    to->is_infinite |= value_is_infinite(c);
-    if (value_is_absent(c, true)) /* a word, if it is a column of words */
-        return words_add(&to->words, c->s, c->n, err) < 0 ? -1 : 0;
-    to->n++;
-    if (value_read(c, VALUE_NUMBER, decimal, &v)) {
-        if (to->n == 1) {
-            to->first = v - (l->n_rows - 1);
-            to->counts = to->first == 0 || to->first == 1;
-        }
-        to->counts &= v == to->first + (l->n_rows - 1);
-        to->n_of[VALUE_NUMBER]++;
-        to->has_fractions |= v != floor(v);
-    } else {
-        to->counts = false;
-        for (int type = VALUE_YMD; type < VALUE_TYPES; type++) {
-            is_date[type] = value_read(c, (enum value_type)type, decimal, &v);
-            to->n_of[type] += is_date[type];
-        }
-        to->n_two_dates += is_date[VALUE_DMY] && is_date[VALUE_MDY];
-        if (is_date[VALUE_DMY] && is_date[VALUE_MDY] && !to->doubtful)
-            to->doubtful = line;
-        if (i != l->label)
-            return words_add(&to->words, c->s, c->n, err) < 0 ? -1 : 0;
-    }
-    return i == l->label && words_add(&to->words, c->s, c->n, err) < 0 ? -1 : 0;
-}
 
 static int
 look_at_rows(struct look *l, struct err *err)
@@ -183,14 +137,19 @@ look_at_rows(struct look *l, struct err *err)
     uint32_t line;
     int r = 0;
 
-    while (n_bytes < LOOK_BYTES &&
+    for (size_t i = 0; i < l->width; i++)
+        l->column[i].cells = (struct column_cells){
+            .is_label = i == l->label, .has_old_rules = l->to->has_old_rules};
+    while ((n_bytes < LOOK_BYTES ||
+            (l->n_rows < LOOK_ROWS && !l->to->has_old_rules)) &&
            (r = sheet_next(l->sheet, &row, &line, err)) == 1) {
-        l->n_rows++;
         for (size_t i = 0; i < l->width; i++) {
             n_bytes += row[i].n + 1;
-            if (look_at_cell(l, i, &row[i], line, err) != 0)
+            if (column_cells_add(&l->column[i].cells, &row[i], l->to->decimal,
+                                 l->n_rows, line, err) != 0)
                 return -1;
         }
+        l->n_rows++;
     }
     if (r == 0 && l->n_rows == 0)
         return err_set(err, ERR_CONFIG, "%s: a table without rows", l->name);
@@ -199,72 +158,58 @@ look_at_rows(struct look *l, struct err *err)
 
 /* ---- decisions ----------------------------------------------------------- */
 
-static bool
-are_most(const struct looked *c, uint32_t n)
-{
-    return 2 * n > c->n && (c->n - n <= FEW_BAD || c->n - n <= c->n / 10);
-}
-
 static int
 refuse_dates(const struct look *l, size_t i, struct err *err)
 {
-    char shown[STR_SHOWN];
-    const char *name = str_show(shown, sheet_get_name(l->sheet, i));
+    const char *name = sheet_get_name(l->sheet, i);
+    char shown[STR_SHOWN], dmy[OPTION_CHARS], mdy[OPTION_CHARS];
 
     return err_set(err, ERR_CONFIG,
-                   "%s:%u: column \"%s\": which is the month? say \"columns\": "
-                   "{\"%s\": \"dmy\"}, or \"mdy\"",
-                   l->name, l->column[i].doubtful, name, name);
+                   "%s:%u: column \"%s\": which is the month? say %s, or %s",
+                   l->name, l->column[i].cells.doubtful, str_show(shown, name),
+                   csv_column_option(dmy, name, "dmy"),
+                   csv_column_option(mdy, name, "mdy"));
 }
 
-/* Chooses the setting of column i from its cells. The label is never
- * ignored. */
+/* Chooses the setting of column i from its cells; *why says why it is ignored,
+ * or is NULL. */
 static int
-judge(const struct look *l, size_t i, int *set, struct err *err)
+guess(const struct look *l, size_t i, const char **why, struct err *err)
 {
-    const struct looked *c = &l->column[i];
-    size_t n_words = c->words.n;
+    const char *name = sheet_get_name(l->sheet, i);
+    bool is_unnamed = l->to->has_names && i == 0 && !strcmp(name, "column 1");
+    struct column_guess g =
+        column_guess(&l->column[i].cells, is_unnamed ? "" : name);
+    char option[OPTION_CHARS];
 
-    if (are_most(c, c->n_of[VALUE_NUMBER])) {
-        *set = VALUE_NUMBER;
-    } else if (are_most(c, c->n_of[VALUE_TIME])) {
-        *set = VALUE_TIME;
-    } else if (are_most(c, c->n_of[VALUE_YMD])) {
-        *set = VALUE_YMD;
-    } else if (are_most(c, c->n_of[VALUE_DMY]) &&
-               c->n_of[VALUE_DMY] > c->n_of[VALUE_MDY]) {
-        *set = VALUE_DMY;
-    } else if (are_most(c, c->n_of[VALUE_MDY]) &&
-               c->n_of[VALUE_MDY] > c->n_of[VALUE_DMY]) {
-        *set = VALUE_MDY;
-    } else if (c->n_two_dates > 0 && are_most(c, c->n_two_dates)) {
+    if (g.set == SET_NOTHING)
         return refuse_dates(l, i, err);
-    } else {
-        *set = SET_WORDS;
-        n_words += c->n_of[VALUE_NUMBER];
-        if (i != l->label && ((n_words >= c->n && c->n >= MIN_ROWS) ||
-                              (n_words > MANY_WORDS && 2 * n_words > c->n)))
-            *set = SET_IGNORE;
-    }
+    if (g.doubt)
+        csv_warn(l->warnings, WARNING_GUESS, "column \"%s\" %s: %s", name,
+                 g.doubt, csv_column_option(option, name, g.instead));
+    l->column[i].set = g.set;
+    *why = g.why;
     return 0;
 }
 
-/* Adds column i to the note. Only the first column of a list gets the
- * heading. */
+/* Adds column i to a list in the note, which has *n columns so far. */
 static void
 note_column(const struct look *l, size_t i, const char *heading,
-            const char *why, bool *is_first)
+            const char *why, size_t *n)
 {
     char shown[STR_SHOWN];
 
-    buf_addf(l->note, "%s%s\"%s\"%s%s%s",
-             !*is_first     ? ", "
-             : l->note->len ? "; "
-                            : "",
-             *is_first ? heading : "",
-             str_show(shown, sheet_get_name(l->sheet, i)), *why ? " (" : "",
-             why, *why ? ")" : "");
-    *is_first = false;
+    if (*n < MAX_NOTED)
+        buf_addf(l->note, "%s%s\"%s\"%s%s%s",
+                 *n > 0         ? ", "
+                 : l->note->len ? "; "
+                                : "",
+                 *n > 0 ? "" : heading,
+                 str_show(shown, sheet_get_name(l->sheet, i)), *why ? " (" : "",
+                 why, *why ? ")" : "");
+    else if (*n == MAX_NOTED)
+        buf_adds(l->note, " and more");
+    ++*n;
 }
 
 static int
@@ -282,52 +227,43 @@ leave_out(const struct look *l, size_t i, const char *why, struct err *err)
 static void
 note_infinite(const struct look *l)
 {
-    bool is_first = true;
+    size_t n = 0;
 
     for (size_t i = 0; i < l->width; i++)
-        if (l->column[i].set < SET_WORDS && l->column[i].is_infinite)
-            note_column(l, i, "infinite numbers count as none: ", "",
-                        &is_first);
+        if (l->column[i].set < SET_WORDS && l->column[i].cells.is_infinite)
+            note_column(l, i, "infinite numbers count as none: ", "", &n);
 }
 
 /* Chooses the columns that are read. */
 static int
 choose(struct look *l, struct err *err)
 {
-    bool is_first = true;
+    size_t n_noted = 0;
 
     for (size_t i = 0; i < l->width; i++) {
         struct looked *c = &l->column[i];
-        bool is_told = c->set != SET_NOTHING;
         const char *why = c->set == SET_IGNORE ? "as told" : NULL;
 
         if (i == l->label)
             continue;
-        if (!is_told) {
-            if (judge(l, i, &c->set, err) != 0)
-                return -1;
-            if (c->set == SET_IGNORE)
-                why = "another text in each row";
-            if (c->n == 0)
-                why = "empty";
-            if (c->counts && c->n >= MIN_ROWS)
-                why = "counts the rows";
-        }
-        if (why && !is_told)
-            note_column(l, i, "ignored: ", why, &is_first);
+        if (!c->is_told && guess(l, i, &why, err) != 0)
+            return -1;
+        if (why && !c->is_told)
+            note_column(l, i, "ignored: ", why, &n_noted);
         if (why && leave_out(l, i, why, err) != 0)
             return -1;
-        if (why)
-            c->set = SET_IGNORE;
         l->to->n_columns += c->set != SET_IGNORE;
     }
     if (l->to->n_columns == 0 && l->width > 1)
-        return err_set(err, ERR_CONFIG, "%s: no column to learn from: %s",
+        return err_set(err, ERR_CONFIG,
+                       "%s: no column to learn from: %s; --set "
+                       "data.columns.NAME=number or =words keeps one",
                        l->name, l->note->data ? l->note->data : "");
     if (l->to->n_columns == 0)
         return err_set(err, ERR_CONFIG,
                        "%s: no column to learn from but the label: are its "
-                       "cells separated by something else (\"separator\")?",
+                       "cells separated by something else? (for example "
+                       "--set data.separator=:)",
                        l->name);
     return 0;
 }
@@ -341,6 +277,8 @@ name_column(const struct look *l, size_t i, struct code_column *to,
     to->place = to->at = i;
     to->has_words = set == SET_WORDS;
     to->type = to->has_words ? VALUE_NUMBER : (enum value_type)set;
+    to->is_told = l->column[i].is_told && !l->to->has_old_rules;
+    to->na = column_guess_na(&l->column[i].cells);
     to->deviation = 1;
     to->name = mem_strdup(sheet_get_name(l->sheet, i));
     return to->name ? 0 : err_nomem(err);
@@ -352,23 +290,25 @@ name_column(const struct look *l, size_t i, struct code_column *to,
 static int
 choose_label(struct look *l, struct err *err)
 {
-    struct looked *c = &l->column[l->label];
-    bool is_told = c->set != SET_NOTHING;
+    const struct looked *label = &l->column[l->label];
+    const struct column_cells *c = &label->cells;
+    const char *unused;
 
     if (c->n == 0)
         return err_set(err, ERR_CONFIG, "%s: the label's column is empty",
                        l->name);
-    if (!is_told && judge(l, l->label, &c->set, err) != 0)
+    if (!label->is_told && guess(l, l->label, &unused, err) != 0)
         return -1;
-    l->to->is_target = c->set != SET_WORDS &&
-                       (is_told || c->set != VALUE_NUMBER || c->has_fractions ||
-                        c->words.n > FEW_VALUES || 3 * c->words.n > c->n);
+    l->to->is_target =
+        label->set != SET_WORDS &&
+        (label->is_told || label->set != VALUE_NUMBER || c->has_fractions ||
+         c->words.n > FEW_VALUES || 3 * c->words.n > c->n);
     return name_column(l, l->label, &l->to->label, err);
 }
 
 int
 columns_find(struct row_code *c, struct sheet *s, const char *name,
-             const struct jcur *data, struct buf *note, json_t *left_out,
+             const struct jcur *data, const struct columns_report *report,
              struct err *err)
 {
     const struct dialect *d = sheet_get_dialect(s);
@@ -376,8 +316,9 @@ columns_find(struct row_code *c, struct sheet *s, const char *name,
                      .sheet = s,
                      .name = name,
                      .data = data,
-                     .note = note,
-                     .left_out = left_out,
+                     .note = report->note,
+                     .left_out = report->left_out,
+                     .warnings = report->warnings,
                      .width = d->width};
     int r = -1;
 
@@ -402,7 +343,7 @@ columns_find(struct row_code *c, struct sheet *s, const char *name,
             r = name_column(&l, i, &c->column[k++], err);
 out:
     for (size_t i = 0; i < l.width; i++)
-        words_release(&l.column[i].words);
+        column_cells_release(&l.column[i].cells);
     mem_free(l.column);
     return r;
 }

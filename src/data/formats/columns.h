@@ -6,19 +6,25 @@
 #include "data/row_code.h"
 
 struct buf;
+struct csv_warnings;
 struct jcur;
 struct sheet;
 
 #define MAX_WORDS   1000  /* most different words in a column */
 #define MAX_CLASSES 10000 /* most classes of a label */
 
-/* Reads up to a megabyte of rows and sets everything of c but words, means and
+/* Where columns_find says what it has decided. */
+struct columns_report {
+    struct buf *note;
+    json_t *left_out; /* the columns that are in no sample (dataset.h) */
+    struct csv_warnings *warnings;
+};
+
+/* Reads the first rows and sets everything of c but words, means and
  * deviations.  `data` has the keys "label" and "columns", which come first.
- * `note` gets what the user should know, the list `left_out` the columns that
- * are in no sample (dataset.h).  ERR_CONFIG names line and column, or the
- * key. */
+ * ERR_CONFIG names line and column, or the key. */
 int columns_find(struct row_code *c, struct sheet *s, const char *name,
-                 const struct jcur *data, struct buf *note, json_t *left_out,
+                 const struct jcur *data, const struct columns_report *report,
                  struct err *err);
 /* The checks of these keys that need no table. */
 int columns_check(const struct jcur *data, struct err *err);

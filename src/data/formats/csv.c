@@ -17,8 +17,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-/* Raise this number when a change makes other samples from the same table, so
- * that cached samples are not used. */
+/* Raise this number when a change makes other samples from the same table and
+ * keys, so that cached samples are not used. */
 #define MAKER    "csv 1"
 #define MIN_KEPT (4 << 20) /* bytes; smaller ones are read in no time */
 
@@ -47,14 +47,55 @@ parse_separator(const struct jcur *data, char *to, struct err *err)
 }
 
 static int
+add_missing(struct words *to, const struct jcur *at, struct err *err)
+{
+    const char *word = json_string_value(at->v);
+    char number[32];
+
+    if (json_is_number(at->v)) {
+        (void)str_printf(number, sizeof number, "%.15g",
+                         json_number_value(at->v));
+        word = number;
+    }
+    if (!word)
+        return jcur_fail(at, err, "expected a word or a number");
+    return to && words_add(to, word, strlen(word), err) < 0 ? -1 : 0;
+}
+
+/* Reads "missing": a word, a number, or a list of them.  `to` is NULL to check
+ * the key only. */
+static int
+parse_missing(const struct jcur *data, struct words *to, struct err *err)
+{
+    struct jcur at = jcur_key(data, "missing");
+    const char *typed;
+
+    if (json_is_boolean(at.v) && /* --set data.missing=no is a word */
+        jcur_str(data, "missing", &typed, err) != 0)
+        return -1;
+    at = jcur_key(data, "missing");
+    if (at.v && !json_is_array(at.v))
+        return add_missing(to, &at, err);
+    for (size_t i = 0; i < json_array_size(at.v); i++) {
+        struct jcur one = jcur_at(&at, i);
+
+        if (add_missing(to, &one, err) != 0)
+            return -1;
+    }
+    return 0;
+}
+
+static int
 parse(struct csv_keys *k, const struct jcur *data, struct err *err)
 {
     static const char *const known[] = {
-        DATA_KEYS, "path",      "label",   "columns", "test", "test_path",
-        "seed",    "separator", "decimal", "header",  NULL};
+        DATA_KEYS,   "path",  "label",     "columns", "test",
+        "test_path", "seed",  "separator", "decimal", "header",
+        "missing",   "rules", NULL};
     static const char *const decimals[] = {".", ",", NULL};
     bool header = false;
     int decimal = -1;
+    int64_t rules = 1;
 
     *k = (struct csv_keys){.test = TEST_SHARE_DEFAULT};
     if (jcur_object(data, known, err) != 0 ||
@@ -65,8 +106,11 @@ parse(struct csv_keys *k, const struct jcur *data, struct err *err)
         jcur_int_or(data, "seed", 0, INT64_MAX, &k->seed, err) != 0 ||
         parse_separator(data, &k->dialect.separator, err) != 0 ||
         jcur_enum_or(data, "decimal", decimals, &decimal, err) != 0 ||
-        jcur_bool_or(data, "header", &header, err) != 0)
+        jcur_bool_or(data, "header", &header, err) != 0 ||
+        parse_missing(data, NULL, err) != 0 ||
+        jcur_int_or(data, "rules", 1, TABLE_RULES, &rules, err) != 0)
         return -1;
+    k->dialect.has_old_rules = rules < TABLE_RULES;
     k->has_label = jcur_has(data, "label");
     if (decimal >= 0)
         k->dialect.decimal = *decimals[decimal];
@@ -147,17 +191,29 @@ look(struct csv *c, struct dataset *d, const struct jcur *data,
      struct buf *note, struct err *err)
 {
     const char *source = d->source;
-    json_t *left_out = json_array();
+    struct row_code *code = &c->code;
+    struct columns_report report = {note, json_array(), &c->warnings};
     struct reading r;
     int result;
 
-    d->found = json_pack("{s:o}", "left_out", left_out);
-    if (!d->found)
+    if (json_object_set_new(d->found, "left_out", report.left_out) != 0)
         return err_nomem(err);
+    code->has_old_rules = c->keys.dialect.has_old_rules;
+    code->separator = c->keys.dialect.separator;
+    if (parse_missing(data, &code->missing, err) != 0 ||
+        alike_init(&code->missing_alike, &code->missing, err) != 0)
+        return -1;
+    c->keys.dialect.missing = row_code_dialect(code).missing;
     if (csv_start_reading(&r, source, &c->keys.dialect, err) != 0)
         return -1;
     c->keys.dialect = *sheet_get_dialect(r.sheet);
-    result = columns_find(&c->code, r.sheet, source, data, note, left_out, err);
+    c->keys.dialect.is_decimal_assumed = false; /* it holds for this table */
+    if (c->keys.dialect.may_have_header)
+        csv_warn(&c->warnings, WARNING_ROWS,
+                 "line %u counts as a sample, but is unlike the others; if it "
+                 "names the columns: --set data.header=true",
+                 c->keys.dialect.n_lines + 1);
+    result = columns_find(code, r.sheet, source, data, &report, err);
     if (result == 0)
         result = describe(r.sheet, d->found, err);
     if (sheet_get_charset(r.sheet) == CHARSET_WINDOWS)
@@ -219,6 +275,14 @@ look_for_kept(struct csv *c, const struct dataset *d, const struct jcur *data,
     return c->kept ? 0 : -1;
 }
 
+static int
+begin_found(struct csv *c, struct dataset *d, struct err *err)
+{
+    c->warnings.list = json_array();
+    d->found = json_pack("{s:o}", "warnings", c->warnings.list);
+    return d->found ? 0 : err_nomem(err);
+}
+
 static void
 set_shape(struct dataset *d, const struct row_code *code)
 {
@@ -234,7 +298,8 @@ static int
 make_other(struct csv *c, struct dataset *d, const json_t *learned,
            struct err *err)
 {
-    if (row_code_read(&c->code, learned, err) != 0)
+    if (begin_found(c, d, err) != 0 ||
+        row_code_read(&c->code, learned, err) != 0)
         return -1;
     mem_free(c->test_source);
     c->test_source = mem_strdup(d->source);
@@ -243,14 +308,19 @@ make_other(struct csv *c, struct dataset *d, const json_t *learned,
         return err_nomem(err);
     set_shape(d, &c->code);
     d->is_other = true;
-    return csv_make_samples(c, d, err);
+    if (csv_make_samples(c, d, err) != 0)
+        return -1;
+    if (c->n_unlabeled > 0)
+        (void)str_printf(d->note, sizeof d->note, "rows without a label: %zu",
+                         c->n_unlabeled);
+    return 0;
 }
 
 static int
 make(struct csv *c, struct dataset *d, const struct data_request *r,
      struct buf *note, struct err *err)
 {
-    if (look(c, d, r->data, note, err) != 0 ||
+    if (begin_found(c, d, err) != 0 || look(c, d, r->data, note, err) != 0 ||
         csv_survey(c, d->source, err) != 0)
         return -1;
     set_shape(d, &c->code);

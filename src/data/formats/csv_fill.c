@@ -10,23 +10,25 @@ struct filling {
     bool is_test;         /* all rows of the file are for testing */
     struct data_room *to; /* of both splits; NULL: they are only counted */
     size_t done[2];
+    bool is_other; /* a trained model reads the file */
 };
 
 static int
 refuse_cell(const struct filling *f, const struct code_column *column,
             const struct table_cell *c, uint32_t line, struct err *err)
 {
-    struct scale bad = {.n_bad = 0};
+    struct bad_cells bad = {.n = 0};
 
-    csv_add_bad(&bad, c, line);
-    return csv_refuse_cells(f->c, f->source, column, &bad, err);
+    csv_add_bad(f->c, column, &bad, c, line);
+    return csv_refuse_cells(f->source, column, &bad,
+                            !f->is_other && !f->c->code.doubtful_mark, err);
 }
 
 static int
 refuse_class(const struct filling *f, const struct table_cell *c, uint32_t line,
              struct err *err)
 {
-    char shown[BAD_CHARS];
+    char shown[CELL_SHOWN];
 
     return err_set(
         err, ERR_CONFIG, "%s:%u: the label \"%s\" is in no row for training",
@@ -37,7 +39,7 @@ static int
 fill_row(struct filling *f, const struct table_cell *row, uint32_t line,
          struct err *err)
 {
-    const struct row_code *code = &f->c->code;
+    struct row_code *code = &f->c->code;
     const struct code_column *bad;
     int32_t id = 0;
     float target = 0;
@@ -46,6 +48,7 @@ fill_row(struct filling *f, const struct table_cell *row, uint32_t line,
 
     switch (row_code_label(code, row, &id, &target)) {
     case LABEL_ABSENT:
+        f->c->n_unlabeled += f->is_test && !f->to;
         return 0;
     case LABEL_NEW:
         return refuse_class(f, &row[code->label.at], line, err);
@@ -91,12 +94,14 @@ static int
 fill(struct filling *f, struct err *err)
 {
     struct csv *c = f->c;
-    struct dialect other = {.usual = c->code.usual};
+    struct dialect other = row_code_dialect(&c->code);
     struct reading r;
     const struct table_cell *row;
     uint32_t line;
     int more = -1;
 
+    if (other.has_old_rules)
+        other.names = NULL;
     if (csv_start_reading(&r, f->source, f->is_test ? &other : &c->keys.dialect,
                           err) != 0)
         return -1;
@@ -118,12 +123,34 @@ out:
     return more < 0 ? -1 : 0;
 }
 
+/* Fills in the table for testing, and warns of its unknown words.  Those in the
+ * test share of the training table are just rare, and are not counted. */
+static int
+fill_test(struct filling *f, struct err *err)
+{
+    struct row_code *code = &f->c->code;
+    char text[WHY_CHARS];
+
+    for (size_t i = 0; i < code->n_columns; i++)
+        code->column[i].n_unknown = 0;
+    if (fill(f, err) != 0)
+        return -1;
+    for (size_t i = 0; i < code->n_columns; i++)
+        if (row_code_tell_unknown(&code->column[i], text))
+            csv_warn(&f->c->warnings, WARNING_UNKNOWN, "%s%s",
+                     f->is_other ? "" : "in the table for testing, ", text);
+    return 0;
+}
+
 /* A file for testing is counted before there is room for its samples. */
 int
 csv_make_samples(struct csv *c, struct dataset *d, struct err *err)
 {
     struct data_room to[2];
-    struct filling test = {.c = c, .source = c->test_source, .is_test = true};
+    struct filling test = {.c = c,
+                           .source = c->test_source,
+                           .is_test = true,
+                           .is_other = d->is_other};
     struct filling train = {.c = c, .source = d->source, .to = to};
 
     if (c->test_source) {
@@ -137,7 +164,8 @@ csv_make_samples(struct csv *c, struct dataset *d, struct err *err)
                  : data_alloc(d, c->n[0], c->n[1], to, err)) != 0)
         return -1;
     csv_restart_split(c);
-    return fill(&train, err) == 0 && (!c->test_source || fill(&test, err) == 0)
+    return fill(&train, err) == 0 &&
+                   (!c->test_source || fill_test(&test, err) == 0)
                ? 0
                : -1;
 }

@@ -4,6 +4,7 @@
 #ifndef EBSP_DATA_FORMATS_CSV_IMPL_H
 #define EBSP_DATA_FORMATS_CSV_IMPL_H
 
+#include "data/formats/csv_warning.h"
 #include "data/kind.h"
 #include "data/prepared.h"
 #include "data/row_code.h"
@@ -11,8 +12,6 @@
 #include "table/sheet.h"
 
 struct input;
-
-#define BAD_CHARS 60
 
 struct csv_keys {
     const char *path, *test_path;
@@ -30,14 +29,19 @@ struct total {
     uint32_t line; /* the line of the last number */
 };
 
+/* The cells of a column that are no values of its type, and the first one. */
+struct bad_cells {
+    size_t n;
+    uint32_t line;
+    char text[CELL_SHOWN], why[WHY_CHARS];
+};
+
 /* The statistics of a column over the training rows, and its bad cells. */
 struct scale {
     double first, sum, squares; /* sums are of differences from `first` */
     size_t n;
     struct total total;
-    size_t n_bad;
-    uint32_t bad_line;
-    char bad[BAD_CHARS];
+    struct bad_cells bad;
 };
 
 /* A class, and the state that decides which of its rows are for testing. */
@@ -62,6 +66,8 @@ struct csv {
     size_t class_cap;
     size_t n[2], limit[2]; /* samples for training, for testing */
     size_t n_unlabeled;
+    char unlabeled[CELL_SHOWN]; /* a word that one of them has instead, or "" */
+    struct csv_warnings warnings;
     uint32_t last_line; /* with a label */
 };
 
@@ -85,10 +91,13 @@ bool csv_ends_with_sums(const struct csv *c);
 int csv_choose_split(struct csv *c, size_t id, const char *name, int *split,
                      struct err *err);
 void csv_restart_split(struct csv *c);
-int csv_refuse_cells(const struct csv *c, const char *source,
-                     const struct code_column *column, const struct scale *s,
+void csv_add_bad(const struct csv *c, const struct code_column *column,
+                 struct bad_cells *to, const struct table_cell *cell,
+                 uint32_t line);
+/* has_options: the command takes --set, so the message may advise it. */
+int csv_refuse_cells(const char *source, const struct code_column *column,
+                     const struct bad_cells *bad, bool has_options,
                      struct err *err);
-void csv_add_bad(struct scale *s, const struct table_cell *c, uint32_t line);
 
 /* ---- csv_fill.c ---- */
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/err.h"
 #include "base/mem.h"
-#include "base/number.h"
 #include "base/str.h"
 #include "data/formats/columns.h"
 #include "data/formats/csv_impl.h"
@@ -50,12 +49,36 @@ add_value(struct scale *s, double v)
 }
 
 void
-csv_add_bad(struct scale *s, const struct table_cell *c, uint32_t line)
+csv_add_bad(const struct csv *c, const struct code_column *column,
+            struct bad_cells *to, const struct table_cell *cell, uint32_t line)
 {
-    if (s->n_bad++ > 0)
+    if (to->n++ > 0)
         return;
-    s->bad_line = line;
-    str_escape(s->bad, sizeof s->bad, c->s, c->n);
+    to->line = line;
+    str_escape(to->text, sizeof to->text, cell->s, cell->n);
+    row_code_why_not(&c->code, column, cell, to->why);
+}
+
+/* Reads a number or a date, and notes a mark between thousands. */
+static bool
+read_value(struct csv *c, const struct code_column *column,
+           const struct table_cell *cell, double *v)
+{
+    struct row_code *code = &c->code;
+
+    if (!row_code_value(code, column, cell, v))
+        return false;
+    code->has_thousands |=
+        column->type == VALUE_NUMBER && fabs(*v) >= 1000 &&
+        memchr(cell->s, code->decimal == ',' ? '.' : ',', cell->n);
+    return true;
+}
+
+static bool
+is_word(const struct code_column *column, const struct table_cell *cell)
+{
+    return !value_is_absent(cell, false) || (column->is_told && cell->n > 0) ||
+           (column->na && cell->n == 2 && !memcmp(cell->s, column->na, 2));
 }
 
 static void
@@ -73,16 +96,22 @@ add_word(const struct csv *c, struct code_column *to,
          const struct table_cell *cell, size_t max, uint32_t line,
          struct err *err)
 {
-    char shown[STR_SHOWN];
+    char shown[STR_SHOWN], option[OPTION_CHARS];
 
     if (words_add(&to->words, cell->s, cell->n, err) < 0)
         return -1;
     if (to->words.n <= max)
         return 0;
+    if (to == &c->code.label)
+        return err_set(err, ERR_CONFIG,
+                       "%s:%u: the label \"%s\" has more than %zu different "
+                       "words: name another column by --set data.label=NAME",
+                       c->keys.path, line, str_show(shown, to->name), max);
     return err_set(err, ERR_CONFIG,
                    "%s:%u: column \"%s\" has more than %zu different words: "
-                   "say what it is by \"columns\" (\"ignore\", \"number\")",
-                   c->keys.path, line, str_show(shown, to->name), max);
+                   "leave it out by %s",
+                   c->keys.path, line, str_show(shown, to->name), max,
+                   csv_column_option(option, to->name, "ignore"));
 }
 
 static int
@@ -143,18 +172,21 @@ survey_label(struct csv *c, const struct table_cell *row, uint32_t line,
     if (id >= 0)
         return csv_choose_split(c, (size_t)id, label->words.text[id], split,
                                 err);
-    if (value_is_absent(cell, !label->has_words)) {
+    if (label->has_words ? !is_word(label, cell)
+                         : value_is_absent(cell, true)) {
+        if (label->has_words && cell->n > 0)
+            str_escape(c->unlabeled, sizeof c->unlabeled, cell->s, cell->n);
         c->n_unlabeled++;
         return 0;
     }
     if (c->code.is_target) {
-        if (value_read(cell, label->type, c->code.decimal, v))
+        if (read_value(c, label, cell, v))
             return csv_choose_split(c, 0, "", split, err);
-        csv_add_bad(scale, cell, line);
+        csv_add_bad(c, label, &scale->bad, cell, line);
         return 0;
     }
     if (!row_code_class_name(label, c->code.decimal, cell, room, &name)) {
-        csv_add_bad(scale, cell, line);
+        csv_add_bad(c, label, &scale->bad, cell, line);
         return 0;
     }
     if (add_word(c, label, &name, MAX_CLASSES, line, err) != 0)
@@ -188,40 +220,96 @@ survey_row(struct csv *c, const struct table_cell *row, uint32_t line,
 
         if (column->has_words) {
             if (is_used && words_find(&column->words, cell->s, cell->n) < 0 &&
-                !value_is_absent(cell, false) &&
+                is_word(column, cell) &&
                 add_word(c, column, cell, MAX_WORDS, line, err) != 0)
                 return -1;
-        } else if (value_read(cell, column->type, c->code.decimal, &v)) {
+        } else if (read_value(c, column, cell, &v)) {
             add_to_total(&c->scale[i].total, v, line);
             if (is_used)
                 add_value(&c->scale[i], v);
         } else if (!value_is_absent(cell, true)) {
-            csv_add_bad(&c->scale[i], cell, line);
+            csv_add_bad(c, column, &c->scale[i].bad, cell, line);
         }
     }
     return 0;
 }
 
 int
-csv_refuse_cells(const struct csv *c, const char *source,
-                 const struct code_column *column, const struct scale *s,
-                 struct err *err)
+csv_refuse_cells(const char *source, const struct code_column *column,
+                 const struct bad_cells *bad, bool has_options, struct err *err)
 {
-    char shown[STR_SHOWN], more[64] = "";
-    char mark = number_decimal_mark(s->bad, strlen(s->bad));
+    char shown[STR_SHOWN], more[64] = "", advice[3 * OPTION_CHARS] = "";
+    char missing[OPTION_CHARS], words[OPTION_CHARS];
 
-    if (s->n_bad > 1)
+    if (bad->n > 1)
         (void)str_printf(more, sizeof more, ", and %zu more like it",
-                         s->n_bad - 1);
-    return err_set(err, ERR_CONFIG,
-                   "%s:%u: column \"%s\": \"%s\" is no %s%s%s: correct it, or "
-                   "say what the column is by \"columns\"",
-                   source, s->bad_line, str_show(shown, column->name), s->bad,
-                   value_noun(column->type),
-                   !mark || mark == c->code.decimal ? ""
-                   : c->code.decimal == ','         ? " with a decimal comma"
-                                                    : " with a decimal point",
-                   more);
+                         bad->n - 1);
+    if (has_options)
+        (void)str_printf(advice, sizeof advice,
+                         ": correct it, or count it as empty by %s, or read "
+                         "the column as words by %s",
+                         csv_option(missing, "missing", bad->text),
+                         csv_column_option(words, column->name, "words"));
+    return err_set(err, ERR_CONFIG, "%s:%u: column \"%s\": %s%s%s", source,
+                   bad->line, str_show(shown, column->name), bad->why, more,
+                   advice);
+}
+
+/* An empty cell counts as the mean.  In a column that has one value or none,
+ * that would be this value, so another one takes the place of the mean. */
+static void
+treat_one_value(struct csv *c, const struct scale *s, struct code_column *to)
+{
+    bool is_number = to->type == VALUE_NUMBER;
+
+    if (s->n == 0 || s->squares > 0 || c->code.has_old_rules)
+        return;
+    if (s->n == c->n[0]) {
+        csv_warn(&c->warnings, WARNING_CONSTANT,
+                 "column \"%s\" is the same in all rows for training, so "
+                 "nothing is learned from it",
+                 to->name);
+        return;
+    }
+    to->mean = is_number ? s->first == 0 : s->first - 1;
+    to->deviation = fabs(s->first - to->mean);
+    csv_warn(&c->warnings, WARNING_ONE_VALUE,
+             "column \"%s\" has one value or none: an empty cell counts as %s",
+             to->name,
+             !is_number      ? "a day earlier"
+             : s->first == 0 ? "1"
+                             : "0");
+}
+
+static void
+warn_of_classes(struct csv *c)
+{
+    const struct code_column *label = &c->code.label;
+    char option[OPTION_CHARS];
+
+    if (*c->unlabeled && !c->code.has_old_rules)
+        csv_warn(
+            &c->warnings, WARNING_ROWS,
+            "rows with the label \"%s\" are left out; if it is a class: %s",
+            c->unlabeled, csv_column_option(option, label->name, "words"));
+    if (label->na && !label->is_told &&
+        words_find(&label->words, label->na, 2) >= 0)
+        csv_warn(&c->warnings, WARNING_ROWS,
+                 "the label \"%s\" counts as a class, because the others look "
+                 "like it; if it means no label: %s",
+                 label->na, csv_option(option, "missing", label->na));
+    for (size_t i = 0; i < label->words.n; i++) {
+        struct table_cell class = {label->words.text[i],
+                                   label->words.length[i]};
+
+        if (alike_find(&label->alike, &class) == ALIKE_SEVERAL) {
+            csv_warn(&c->warnings, WARNING_ROWS,
+                     "the label \"%s\" is also spelled in another way, which "
+                     "counts as another class",
+                     class.s);
+            break;
+        }
+    }
 }
 
 static int
@@ -233,20 +321,35 @@ finish_survey(struct csv *c, const char *source, struct err *err)
         struct code_column *column =
             i < code->n_columns ? &code->column[i] : &code->label;
 
-        if (c->scale[i].n_bad > 0)
-            return csv_refuse_cells(c, source, column, &c->scale[i], err);
+        if (c->scale[i].bad.n > 0)
+            return csv_refuse_cells(source, column, &c->scale[i].bad, true,
+                                    err);
         words_sort(&column->words, !column->has_words);
         if (!column->has_words && (i < code->n_columns || code->is_target))
             use_scale(&c->scale[i], column);
+        if (!column->has_words && i < code->n_columns)
+            treat_one_value(c, &c->scale[i], column);
+    }
+    if (!code->is_target && code->label.words.n < 2 && *c->unlabeled) {
+        char option[OPTION_CHARS];
+
+        return err_set(err, ERR_CONFIG,
+                       "%s: all rows have one label or \"%s\", which means "
+                       "none; if it is a class: %s",
+                       source, c->unlabeled,
+                       csv_column_option(option, code->label.name, "words"));
     }
     if (!code->is_target && code->label.words.n < 2)
         return err_set(
             err, ERR_CONFIG,
             "%s: all rows have the label \"%s\": nothing to learn%s", source,
             code->label.words.n ? code->label.words.text[0] : "",
-            c->keys.has_label ? ""
-                              : "; which column is the label? (\"label\")");
-    row_code_measure(code);
+            c->keys.has_label
+                ? ""
+                : "; which column is the label? (--set data.label=NAME)");
+    if (row_code_finish(code, err) != 0)
+        return -1;
+    warn_of_classes(c);
     return code->n_numbers > 0
                ? 0
                : err_set(err, ERR_CONFIG, "%s: all columns are empty", source);
