@@ -57,6 +57,7 @@ EXTRA_DIST += tests/torch/jobnet.py tests/torch/refdata.py \
 
 # data
 UNIT_TESTS += tests/unit/test_table tests/unit/test_csv tests/unit/test_npy
+UNIT_TESTS += tests/unit/test_csv_guess tests/unit/test_baseline
 UNIT_TESTS += tests/unit/test_exact tests/unit/test_dataset \
 	tests/unit/test_assign tests/unit/test_loader tests/unit/test_prepared \
 	tests/unit/test_hold_out tests/unit/test_stopping
@@ -287,6 +288,7 @@ LINT_TESTS = \
 	tests/lint/format.sh tests/lint/dist.sh
 
 EXTRA_DIST += $(BATS_TESTS) $(LINT_TESTS) \
+	tests/unit/csv_files.h \
 	tests/unit/tap.h tests/fuzz/corpus tests/timed tests/variant tests/suppressions \
 	tests/lint/lint.bash tests/lint/analyzer.h tests/bats/ebsp.bash \
 	tests/bats/run-bats tests/bats/tagged tests/.clang-tidy

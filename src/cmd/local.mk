@@ -66,6 +66,7 @@ libebsp_a_SOURCES += \
 	src/cmd/top/top.c src/cmd/top/top.h \
 	src/cmd/top/view.c \
 	src/cmd/train/plan.c src/cmd/train/plan.h \
+	src/cmd/train/task.c src/cmd/train/task.h \
 	src/cmd/train/train.c \
 	src/cmd/zipline/bench.c \
 	src/cmd/zipline/zipline.c src/cmd/zipline/zipline.h \

@@ -2,6 +2,7 @@
 #include "cmd/session_result.h"
 #include "base/buf.h"
 #include "base/str.h"
+#include "job/baseline.h"
 #include "job/evaluate.h"
 #include "sim/whatif.h"
 
@@ -56,6 +57,32 @@ print_best(const struct train *t, const json_t *best)
                            train_get_number(best, "loss")));
 }
 
+/* Prints what guessing reaches, and warns if the model does no better. */
+static void
+print_baseline(const struct train *t, double accuracy, double loss)
+{
+    const struct dataset *d = t->data;
+    const char *guess = d->n_classes ? "the commonest class" : "the mean";
+    struct evaluation base;
+    char error[32];
+
+    if (!isfinite(d->n_classes ? accuracy : loss) ||
+        baseline_evaluate(d, &base, NULL) != 0)
+        return;
+    if (d->n_classes)
+        printf("always guessing %s gives %.2f%%\n", guess, 100 * base.accuracy);
+    else
+        printf("always guessing %s gives an error of %s\n", guess,
+               evaluation_error_text(error, d, base.loss));
+    if (baseline_is_beaten(d, &base, accuracy, loss))
+        return;
+    fflush(stdout); /* the result first, when both go to the same file */
+    fprintf(stderr,
+            "%s: warning: the model is no better than always guessing %s, as "
+            "far as %zu test samples can tell\n",
+            t->options->command, guess, d->test.n);
+}
+
 static void
 print_scores(const struct train *t, const json_t *summary,
              const struct train_session *s)
@@ -80,6 +107,7 @@ print_scores(const struct train *t, const json_t *summary,
                s->eval_epoch, 100 * s->accuracy);
     else
         printf("not evaluated\n");
+    print_baseline(t, accuracy, loss);
 }
 
 /* Prints the accuracy and the loss that a program has reported for the final

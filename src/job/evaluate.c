@@ -136,18 +136,25 @@ get_unit(const struct dataset *d)
 }
 
 const char *
+evaluation_error_text(char to[32], const struct dataset *d, double loss)
+{
+    double error = sqrt(loss) * get_unit(d);
+
+    snprintf(to, 32, error >= 1000 && error < 1e20 ? "%.0f" : "%.4g", error);
+    return to;
+}
+
+const char *
 evaluation_text(char to[96], const struct dataset *d, const char *of,
                 double accuracy, double loss)
 {
-    double error = sqrt(loss) * get_unit(d);
+    char error[32];
 
     if (d->n_classes)
         snprintf(to, 96, "accuracy %.2f%%, %s loss %.4f", 100 * accuracy, of,
                  loss);
     else
-        snprintf(to, 96,
-                 error < 1000 ? "error %.4g, %s loss %.4f"
-                              : "error %.0f, %s loss %.4f",
-                 error, of, loss);
+        snprintf(to, 96, "error %s, %s loss %.4f",
+                 evaluation_error_text(error, d, loss), of, loss);
     return to;
 }

@@ -23,6 +23,10 @@ struct evaluation {
 const char *evaluation_text(char to[96], const struct dataset *d,
                             const char *of, double accuracy, double loss);
 
+/* Only that error, for a mean squared error of `loss`: "12.34". */
+const char *evaluation_error_text(char to[32], const struct dataset *d,
+                                  double loss);
+
 struct evaluator;
 
 /* Borrows all arguments.  For one thread at a time. */

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
+	src/job/baseline.c src/job/baseline.h \
 	src/job/batch.c src/job/batch.h \
 	src/job/data.c \
 	src/job/emulation.c src/job/emulation.h \

@@ -138,9 +138,77 @@ npy() {
 @test "a table that is smaller than a mini-batch is told what fits" {
     local data
     own_data table
-    expect 3 train table "${data[@]}"
+    cp "$EBSP_SRCDIR/models/table.json" mine.json
+    expect 3 train mine.json "${data[@]}"
     [[ $stderr =~ only\ [0-9]+\ for\ training:\ try\ (--set)\ (global_batch=[0-9]+) ]]
-    expect 0 train table "${data[@]}" "${BASH_REMATCH[@]:1:2}" --epochs 1
+    local advice=("${BASH_REMATCH[@]:1:2}")
+    expect 0 train mine.json "${data[@]}" "${advice[@]}" --epochs 1
+    # an installed job does that by itself, unless the user has chosen
+    expect 0 train table "${data[@]}" --epochs 1 -r run
+    stderr_has "so global_batch is lowered to ${advice[1]#*=}"
+    json_true run/job.json ".global_batch == ${advice[1]#*=}"
+    expect 3 train table "${data[@]}" --set global_batch=32
+}
+
+# members: the label follows from the second column; the first one is an identifier.
+members() {
+    seq 80 | awk 'BEGIN { print "member_id,Is.Member,age [years],renews" }
+        { print 1000 + 3 * $1 "," ($1 % 4 ? "True" : "False") "," 20 + $1 % 7 "," \
+            ($1 % 4 ? "yes" : "no") }'
+}
+
+@test "train says what it learns, and what guessing would reach" {
+    members >t.csv
+    expect 0 train table --data t.csv -r run
+    stderr_has 'learning 2 classes (no, yes) from 2 columns of 64 rows; left out: member_id'
+    stdout_has 'always guessing the commonest class gives 75.00%'
+    [[ $stderr != *"no better"* ]]
+    expect 0 train table --data t.csv -r blind --set data.columns.Is.Member=ignore
+    stderr_has 'warning: the model is no better than always guessing the commonest class'
+    set -- --set 'data.label=age [years]' --set 'data.columns.age [years]=number' --epochs 1
+    expect 0 train table --data t.csv -r number "$@"
+    stderr_has 'learning a number, age [years], from 2 columns'
+    stdout_has 'always guessing the mean gives an error of '
+    expect 0 train table --data t.csv -r quiet -q "$@"
+    [[ $output$stderr != *learning* && $output$stderr != *guessing* ]]
+}
+
+@test "predict and eval count the words that were not learned" {
+    members | sed 's/yes$/renews_the_subscription_yes/; s/no$/renews_the_subscription_no/' >t.csv
+    expect 0 train table --data t.csv -r run -q
+    sed 's/True/TRUE/; s/False/FALSE/' t.csv >saved.csv
+    expect 0 eval run --data saved.csv --all --classes
+    stdout_has 'accuracy 100.00%'
+    stdout_has renews_the_subscription_yes
+    [ -z "$stderr" ]
+    expect 0 data show t.csv
+    [[ $output =~ renews_the_subscription_yes\ +48\ +12 ]]
+    sed s/False/FALSCH/ t.csv >german.csv
+    local told='column "Is.Member": 20 rows have words that were not learned, such as "FALSCH"'
+    expect 0 eval run --data german.csv
+    stderr_has "$told"
+    expect 0 predict run german.csv
+    stderr_has "$told"
+}
+
+@test "a run from before the rules had a number keeps its columns" {
+    members >t.csv
+    expect 0 train table --data t.csv -r run -q --epochs 1 --set data.rules=1
+    jq 'del(.data.rules, .origin["data.rules"])' run/job.json >old.json
+    mv old.json run/job.json
+    expect 0 replay run
+    expect 0 train --resume run --epochs 2
+    stderr_has 'from 3 columns'
+    expect 0 eval run
+}
+
+@test "JSON with data in it is not taken for a job" {
+    printf '{"x": 1, "y": "a"}\n{"x": 2, "y": "b"}\n' >t.jsonl
+    expect 3 data show t.jsonl
+    stderr_has 't.jsonl: JSON lines, no table of text: save it as CSV'
+    printf '{\n "x": {"0": 1},\n "y": {"0": "a"}\n}\n' >t.json
+    expect 3 data show t.json
+    stderr_has 't.json: a JSON document, no table of text: save it as CSV'
 }
 
 @test "what a table can mean in two ways is refused with the key that decides" {

@@ -11,6 +11,7 @@
 #include "cmd/options/views.h"
 #include "cmd/session.h"
 #include "cmd/train/plan.h"
+#include "cmd/train/task.h"
 #include "experiment/advice.h"
 #include "run/prepare.h"
 #include "run/servers.h"
@@ -152,6 +153,7 @@ announce(void *session, const struct train *t)
     session_announce(session, t);
     if (t->options->quiet)
         return;
+    task_print(stderr, t->data);
     /* Without parameter servers all traffic loads one machine. */
     (void)servers_print_obstacle(
         stderr, "ebsp train: note: parameter servers: ", &t->cluster, &t->job);
