@@ -71,6 +71,12 @@ row_code_type_name(const struct code_column *c)
 /* ---- cells --------------------------------------------------------------- */
 
 static bool
+is_date(const struct code_column *column)
+{
+    return column->type != VALUE_NUMBER && column->type != VALUE_TIME;
+}
+
+static bool
 is_doubtful(const struct row_code *c, const struct table_cell *cell)
 {
     return c->doubtful_mark && memchr(cell->s, c->doubtful_mark, cell->n) &&
@@ -81,10 +87,11 @@ bool
 row_code_value(const struct row_code *c, const struct code_column *column,
                const struct table_cell *cell, double *v)
 {
-    if (value_read(cell, column->type, c->decimal, v))
-        return column->type != VALUE_NUMBER || !is_doubtful(c, cell);
-    return column->type != VALUE_NUMBER && column->type != VALUE_TIME &&
-           date_read_other(cell, column->type, v);
+    enum value_type type = column->order ? column->order : column->type;
+
+    if (value_read(cell, type, c->decimal, v))
+        return type != VALUE_NUMBER || !is_doubtful(c, cell);
+    return is_date(column) && date_read_other(cell, type, v);
 }
 
 const char *
@@ -274,16 +281,10 @@ bind_by_place(struct row_code *c, size_t width, const char *name,
     return 0;
 }
 
-int
-row_code_bind(struct row_code *c, const struct sheet *s, const char *name,
-              struct err *err)
+static int
+bind_by_name(struct row_code *c, const struct sheet *s, const char *name,
+             struct err *err)
 {
-    const struct dialect *d = sheet_get_dialect(s);
-
-    c->decimal = d->decimal;
-    c->doubtful_mark = find_doubtful_mark(c, d);
-    if (!c->has_names || d->header != HEADER_FIRST)
-        return bind_by_place(c, d->width, name, err);
     for (size_t i = 0; i < c->n_columns; i++) {
         char shown[STR_SHOWN];
 
@@ -294,6 +295,44 @@ row_code_bind(struct row_code *c, const struct sheet *s, const char *name,
     }
     c->label.at = find_name(s, c->label.name);
     return 0;
+}
+
+/* Another table may have day and month in another order. */
+static int
+bind_dates(struct row_code *c, const struct sheet *s, struct err *err)
+{
+    enum value_type *order = NULL;
+    int r = 0;
+
+    for (size_t i = 0; r == 0 && i <= c->n_columns; i++) {
+        struct code_column *to = i < c->n_columns ? &c->column[i] : &c->label;
+
+        if (!is_date(to) || to->at == NO_COLUMN)
+            continue;
+        if (!order) {
+            order = mem_alloc(sheet_get_dialect(s)->width, sizeof *order);
+            r = order ? sheet_find_date_orders(s, order, err) : err_nomem(err);
+        }
+        if (r == 0)
+            to->order =
+                order[to->at] == VALUE_YMD ? VALUE_NUMBER : order[to->at];
+    }
+    mem_free(order);
+    return r;
+}
+
+int
+row_code_bind(struct row_code *c, const struct sheet *s, const char *name,
+              struct err *err)
+{
+    const struct dialect *d = sheet_get_dialect(s);
+    int r = c->has_names && d->header == HEADER_FIRST
+                ? bind_by_name(c, s, name, err)
+                : bind_by_place(c, d->width, name, err);
+
+    c->decimal = d->decimal;
+    c->doubtful_mark = find_doubtful_mark(c, d);
+    return r == 0 && !c->has_old_rules ? bind_dates(c, s, err) : r;
 }
 
 /* ---- JSON ---------------------------------------------------------------- */

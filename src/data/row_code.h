@@ -42,6 +42,9 @@ struct code_column {
      */
     enum value_type type;
     double mean, deviation;
+    /* For dates: the order of day and month that the rows prove, which takes
+     * the place of `type`; VALUE_NUMBER if they prove none. */
+    enum value_type order;
 };
 
 struct row_code {

@@ -347,3 +347,16 @@ date_read_other(const struct table_cell *c, enum value_type type, double *v)
         *v = mdy;
     return is_mdy ? *v == mdy : is_dmy;
 }
+
+/* 24-12-31 may have the year first. */
+enum value_type
+date_prove_order(const struct table_cell *c)
+{
+    double v;
+    bool is_dmy = read_numeric(c, VALUE_DMY, &v);
+
+    if (is_dmy == read_numeric(c, VALUE_MDY, &v) ||
+        (!has_whole_year(c) && memchr(c->s, '-', c->n)))
+        return VALUE_YMD;
+    return is_dmy ? VALUE_DMY : VALUE_MDY;
+}

@@ -16,5 +16,8 @@ bool date_read_period(const struct table_cell *c, double *v);
  * can mean only one day. */
 bool date_read_other(const struct table_cell *c, enum value_type type,
                      double *v);
+/* Returns VALUE_DMY for a date such as 31/12/24 and VALUE_MDY for 12/31/24,
+ * which have only this order, and VALUE_YMD for any other cell. */
+enum value_type date_prove_order(const struct table_cell *c);
 
 #endif

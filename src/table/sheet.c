@@ -7,7 +7,9 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "table/alike.h"
+#include "table/date.h"
 #include "table/feed.h"
+#include "table/scan.h"
 #include "table/separator.h"
 
 #include <string.h>
@@ -303,4 +305,34 @@ sheet_find(const struct sheet *s, const char *name)
                        &(struct table_cell){composed, strlen(composed)});
     mem_free(composed);
     return i < 0 ? s->dialect.width : (size_t)i;
+}
+
+int
+sheet_find_date_orders(const struct sheet *s, enum value_type *order,
+                       struct err *err)
+{
+    const struct buf *text = &s->feed.text;
+    size_t width = s->dialect.width;
+    unsigned *seen = mem_alloc(width, sizeof *seen); /* a bit for each order */
+    struct scan rows =
+        scan_begin(text->data + s->feed.at, text->data + text->len,
+                   s->feed.is_all, s->line, s->dialect.separator);
+    int r;
+
+    if (!seen)
+        return err_nomem(err);
+    while ((r = scan_next(&rows, err)) == 1)
+        for (size_t i = 0; i < width && i < rows.row.n; i++)
+            seen[i] |= 1U << date_prove_order(&rows.row.cell[i]);
+    for (size_t i = 0; i < width; i++) {
+        bool is_dmy = seen[i] >> VALUE_DMY & 1,
+             is_mdy = seen[i] >> VALUE_MDY & 1;
+
+        order[i] = is_dmy == is_mdy ? VALUE_YMD
+                   : is_dmy         ? VALUE_DMY
+                                    : VALUE_MDY;
+    }
+    scan_release(&rows);
+    mem_free(seen);
+    return r;
 }

@@ -13,6 +13,7 @@
 #include "table/charset.h"
 #include "table/dialect.h"
 #include "table/row.h"
+#include "table/value.h"
 
 struct err;
 
@@ -43,6 +44,11 @@ const char *sheet_get_name(const struct sheet *s, size_t column);
  * is like it (alike.h), however its accents are composed.  Returns
  * dialect.width if there is none. */
 size_t sheet_find(const struct sheet *s, const char *name);
+/* Before the first row is read: sets order[i] to VALUE_DMY or VALUE_MDY if the
+ * first rows of column i have dates that prove this order and none that prove
+ * the other, else to VALUE_YMD.  Fails only if memory runs out. */
+int sheet_find_date_orders(const struct sheet *s, enum value_type *order,
+                           struct err *err);
 /* Reads the next row: dialect.width cells, which are valid until the next call,
  * and its line.  Returns 1, 0 at the end, or -1. */
 int sheet_next(struct sheet *s, const struct table_cell **cells, uint32_t *line,

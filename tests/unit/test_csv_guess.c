@@ -137,6 +137,10 @@ columns(void)
         snprintf(want, sizeof want, "%s, 2 classes", cases[i].before);
         is_str(describe(OLD_RULES), want, "by the old rules");
     }
+    put("t.csv", "id,z,y\n"
+                 "11,1,u\n13,2,v\n15,1,u\n17,2,v\n19,1,u\nTotal,7,\n");
+    has(describe(", \"test\": 0.5"), "identifies the rows",
+        "ids above a total");
     put_column("a", bounded);
     has(describe(""), "--set 'data.missing=<0.5'", "limits among measurements");
     is_str(describe(", \"missing\": \"<0.5\""), "number, 2 classes",
@@ -296,7 +300,11 @@ dates(void)
     has(read_other("", "a,z\n21-04-01,1\n"), "no date", "a short year");
     put_column("a", day_first);
     is_str(read_other("", "a,z\n2021-04-01,1\n"), "18718", "ISO");
-    has(read_other("", "a,z\n4/13/2021,1\n"), "no date", "the other order");
+    is_str(read_other("", "a,z\n1/4/2021,1\n"), "18718", "the learned order");
+    is_str(read_other("", "a,z\n4/1/21,1\n4/13/21,1\n"), "18718",
+           "a table that proves the other order");
+    has(read_other("", "a,z\n4/13/2021,1\n13/4/2021,1\n"), "no date",
+        "a table with both orders");
 }
 
 /* ---- the first row, lines and columns ------------------------------------ */
@@ -333,6 +341,7 @@ headers(void)
            "a row of data");
     put_below("0.5,0.2,0.7,kind", "\n");
     has(describe(""), "--set data.header=true", "a row that may be either");
+    has(describe(""), "only one row has the label \"kind\"", "its class");
     put_below("0,1,2,kind", "\n");
     is_str(read_other("", "0,1,2\n0.5,1,0\n"), "0.5", "these names again");
     is_str(read_other("", "0.25,1,0\n0.5,1,0\n"), "0.25", "cells like names");

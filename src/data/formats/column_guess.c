@@ -208,7 +208,8 @@ static struct column_guess
 guess_whole(const struct column_cells *c, const char *name)
 {
     size_t n = count_numbers(c);
-    bool is_unique = c->numbers.n == c->n_compared && n >= MIN_DISTINCT;
+    bool repeats = c->numbers.n < c->n_compared;
+    bool is_unique = !repeats && n >= MIN_DISTINCT;
     bool is_code = c->has_leading_zeros || names_code(name);
     bool are_few = !are_many(c, n) && n <= MAX_WORDS / 2;
 
@@ -216,7 +217,7 @@ guess_whole(const struct column_cells *c, const char *name)
         return (struct column_guess){
             .set = c->has_leading_zeros && 3 * n <= c->n ? SET_WORDS
                                                          : VALUE_NUMBER};
-    if ((names_id(name) && !are_few) ||
+    if ((names_id(name) && (!are_few || (!repeats && n >= MIN_ROWS))) ||
         (is_unique && (is_code || may_name_id(name))))
         return ignore("identifies the rows");
     if (is_unique && (c->least == 0 || c->least == 1) &&

@@ -12,7 +12,8 @@
 #define SUM_ROUNDING 1e-4 /* a spreadsheet adds more digits than it saves */
 /* A total must be at least so many times the largest number of its column; a
  * smaller one may match by chance. */
-#define SUM_TIMES 3
+#define SUM_TIMES   3
+#define LARGE_CLASS 10 /* rows for training */
 
 static void
 add_to_total(struct total *t, double v, uint32_t line)
@@ -281,6 +282,26 @@ treat_one_value(struct csv *c, const struct scale *s, struct code_column *to)
                              : "0");
 }
 
+/* A class with one row among large ones is often a slip of the pen.  Call this
+ * before the classes are sorted. */
+static void
+warn_of_lone_class(struct csv *c)
+{
+    const struct words *classes = &c->code.label.words;
+
+    if (!c->class || c->code.has_old_rules ||
+        c->n[0] < LARGE_CLASS * classes->n)
+        return;
+    for (size_t i = 0; i < classes->n; i++)
+        if (c->class[i].share.k == 1) {
+            csv_warn(&c->warnings, WARNING_ROWS,
+                     "only one row has the label \"%s\", which counts as a "
+                     "class of its own",
+                     classes->text[i]);
+            return;
+        }
+}
+
 static void
 warn_of_classes(struct csv *c)
 {
@@ -317,6 +338,7 @@ finish_survey(struct csv *c, const char *source, struct err *err)
 {
     struct row_code *code = &c->code;
 
+    warn_of_lone_class(c);
     for (size_t i = 0; i <= code->n_columns; i++) {
         struct code_column *column =
             i < code->n_columns ? &code->column[i] : &code->label;
