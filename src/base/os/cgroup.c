@@ -19,12 +19,14 @@ struct names {
     const char *quota; /* "QUOTA PERIOD", or QUOTA and the next file */
     const char *period;
     const char *memory, *used, *reclaimable;
+    const char *throttle; /* a limit above which processes are slowed down */
 };
-static const struct names v1 = {"cpu.cfs_quota_us", "cpu.cfs_period_us",
-                                "memory.limit_in_bytes",
-                                "memory.usage_in_bytes", "total_inactive_file"};
-static const struct names v2 = {"cpu.max", NULL, "memory.max", "memory.current",
-                                "inactive_file"};
+static const struct names v1 = {
+    "cpu.cfs_quota_us",      "cpu.cfs_period_us",   "memory.limit_in_bytes",
+    "memory.usage_in_bytes", "total_inactive_file", NULL};
+static const struct names v2 = {"cpu.max",       NULL,
+                                "memory.max",    "memory.current",
+                                "inactive_file", "memory.high"};
 
 /* ---- files --------------------------------------------------------------- */
 
@@ -117,6 +119,8 @@ read_memory(const char *root, const char *dir, const struct names *f,
     double limit = read_number(root, dir, f->memory, INFINITY), used;
     uint64_t left;
 
+    if (f->throttle)
+        limit = fmin(limit, read_number(root, dir, f->throttle, INFINITY));
     if (limit >= 0x1p62) /* version 1: a huge number means no limit */
         return;
     used = read_number(root, dir, f->used, 0) -
