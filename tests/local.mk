@@ -16,7 +16,8 @@ BATS_TESTS =
 
 # base
 UNIT_TESTS += tests/unit/test_base tests/unit/test_adaptive_timeout tests/unit/test_json \
-	tests/unit/test_machine tests/unit/test_time_queue
+	tests/unit/test_machine tests/unit/test_gpus tests/unit/test_time_queue
+EXTRA_DIST += tests/unit/made_up_root.h
 UNIT_TESTS += tests/unit/test_number tests/unit/test_text \
 	tests/unit/test_json_place
 FUZZERS += tests/fuzz/fuzz_text tests/fuzz/fuzz_json_set \

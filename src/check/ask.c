@@ -274,6 +274,7 @@ start(struct check_run *r, size_t i)
                      .job = r->job.data,
                      .program_env = c->program_env.data,
                      .is_elsewhere = !here,
+                     .local_workers = n->workers,
                      .slow = n->slow_text};
     struct err err = ERR_INIT;
 

@@ -6,6 +6,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/os/gpus.h"
 #include "cluster/cluster.h"
 #include "job/job.h"
 
@@ -45,7 +46,10 @@ void check_findings_release(struct check_findings *f);
 struct check_facts {
     char version[32], kernel[128], machine[64];
     char cpu_model[128], cpu_features[256], data_hash[17], no_speed[256];
-    char other_file[256]; /* that a program's command names */
+    char other_file[256];              /* that a program's command names */
+    double gpus;                       /* how many a program sees */
+    char gpu[GPUS_MAX][GPUS_CAP_NAME]; /* the workers take these in turn */
+    size_t n_named;                    /* entries of `gpu` */
     double cpus, load, memory_total, memory_available;
     double disk_here, disk_data, disk_cache; /* free bytes */
     double data_cached;                      /* 0: the data set will be sent */
@@ -129,6 +133,7 @@ struct check {
     double data_bytes, model_bytes, checkpoint_bytes; /* size of each */
     struct check_node *node;
     size_t n_nodes;
+    size_t *node_of_rank; /* [job.workers] */
     struct check_link *link;
     size_t n_links;
     double median_step_s; /* NAN: unknown */
@@ -144,6 +149,11 @@ int check_begin(struct check *c, const struct cluster_options *o, bool verbose,
                 struct err *err);
 /* Runs the whole check.  -1 also when it was interrupted (c->signal). */
 int check_execute(struct check *c, struct err *err);
+/* Calls `each` for the workers of a node whose program would get a GPU. */
+void check_list_gpus(const struct check *c, const struct check_node *n,
+                     void (*each)(void *ctx, const struct check_node *n,
+                                  uint32_t rank, const char *gpu),
+                     void *ctx);
 /* Call it in any case, also after errors. */
 void check_release(struct check *c);
 

@@ -31,7 +31,7 @@ static const struct fact {
     NUMBER(data_cached), NUMBER(setup_s),        NUMBER(steps),
     NUMBER(step_s),      NUMBER(port),           NUMBER(rtt_s),
     NUMBER(rtt_min_s),   NUMBER(up_bytes_per_s), NUMBER(down_bytes_per_s),
-    NUMBER(clock_ns),    TEXT(other_file),
+    NUMBER(clock_ns),    TEXT(other_file),       NUMBER(gpus),
 };
 
 void
@@ -99,6 +99,10 @@ check_read(struct check_facts *f, const char *line, struct check_end *end,
             return CHECK_DONE;
     } else if (n == 6 && memcmp(line, "failed", 6) == 0) {
         return read_failure(value, end, err);
+    } else if (n == 3 && memcmp(line, "gpu", 3) == 0) {
+        if (f->n_named < GPUS_MAX)
+            (void)str_printf(f->gpu[f->n_named++], GPUS_CAP_NAME, "%s", value);
+        return CHECK_FACT;
     }
     for (size_t i = 0; i < sizeof facts / sizeof *facts; i++)
         if (strlen(facts[i].key) == n && memcmp(facts[i].key, line, n) == 0)

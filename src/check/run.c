@@ -80,6 +80,7 @@ place(struct check *c, uint32_t *host_of_rank, size_t *node_of_host,
         if (emulation_mean_factor(&c->job.emulation, rank, c->job.seed, &slow,
                                   err) != 0)
             return -1;
+        c->node_of_rank[rank] = (size_t)(n - c->node);
         n->workers++;
         n->slow = slow > n->slow ? slow : n->slow;
     }
@@ -95,7 +96,8 @@ make_nodes(struct check *c, struct err *err)
     int r = -1;
 
     c->node = mem_alloc(n + 1, sizeof *c->node);
-    if (c->node && host_of_rank && node_of_host)
+    c->node_of_rank = mem_alloc(c->job.workers, sizeof *c->node_of_rank);
+    if (c->node && c->node_of_rank && host_of_rank && node_of_host)
         r = place(c, host_of_rank, node_of_host, err);
     else
         err_nomem(err);
@@ -119,11 +121,28 @@ check_policy(struct check *c, struct err *err)
 }
 
 void
+check_list_gpus(const struct check *c, const struct check_node *n,
+                void (*each)(void *ctx, const struct check_node *n,
+                             uint32_t rank, const char *gpu),
+                void *ctx)
+{
+    const struct check_facts *f = &n->facts;
+    size_t k = 0;
+
+    if (f->n_named == 0 || isnan(f->gpus))
+        return;
+    for (uint32_t rank = 0; rank < c->job.workers; rank++)
+        if (&c->node[c->node_of_rank[rank]] == n)
+            each(ctx, n, rank, f->gpu[k++ % f->n_named]);
+}
+
+void
 check_release(struct check *c)
 {
     for (size_t i = 0; i < c->n_nodes; i++)
         check_findings_release(&c->node[i].findings);
     mem_free(c->node);
+    mem_free(c->node_of_rank);
     mem_free(c->link);
     buf_release(&c->program_env);
     cluster_release(&c->cluster);

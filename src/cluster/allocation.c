@@ -92,17 +92,39 @@ fit_job(struct cluster *c, struct job *j, struct err *err)
                : -1;
 }
 
+static bool
+takes_allocation(const struct job *j)
+{
+    return is_asked_for(j) ||
+           (!json_object_get(j->doc.root, "hosts") && slurm_is_here(getenv));
+}
+
+bool
+cluster_is_spare_task(const struct job *j, const char *command, FILE *to)
+{
+    uint32_t task = slurm_get_task(getenv);
+
+    if (task == 0 || !takes_allocation(j))
+        return false;
+    fprintf(to,
+            "%s: note: task %u of srun ends, because task 0 starts all "
+            "workers (--hosts local:N: each task on its own)\n",
+            command, task);
+    return true;
+}
+
 int
 cluster_take_allocation(struct cluster *c, struct job *j, struct err *err)
 {
     bool asked = is_asked_for(j);
 
-    if (!asked &&
-        (json_object_get(j->doc.root, "hosts") || !slurm_is_here(getenv)))
+    if (!takes_allocation(j))
         return 0;
     if (slurm_read(&c->slurm, getenv, err) != 0)
         return asked ? err_wrap(err, "hosts \"" HOST_SLURM "\"")
                      : err_wrap(err, "%s", "Slurm (--hosts local: without it)");
+    (void)srun_find_gpus(&c->slurm,
+                         slurm_needs_gpu_counts(getenv) ? &c->no_gpus : NULL);
     c->srun = srun_new(&c->slurm, c->options->remote_path, err);
     return c->srun ? fit_job(c, j, err) : -1;
 }
@@ -136,4 +158,9 @@ cluster_print_allocation(FILE *to, const char *before, const struct cluster *c,
             before, c->slurm.job, j->workers, j->workers == 1 ? "" : "s",
             c->slurm.n, c->slurm.n == 1 ? "" : "s", j->threads,
             j->threads == 1 ? "" : "s");
+    if (c->no_gpus.code != ERR_OK)
+        fprintf(to,
+                "%swarning: the workers may not get all GPUs of the job: %s; "
+                "sbatch --gpus-per-node works without scontrol\n",
+                before, c->no_gpus.text);
 }

@@ -47,6 +47,7 @@ struct cluster {
                                on other machines; "": there are none */
     uint16_t remote_port;   /* 0: any */
     struct err no_address;  /* with is_dry: why a run would have no `remote` */
+    struct err no_gpus;     /* why the GPUs of the allocation are not known */
 };
 
 /* Reads the job's hosts; sets the number of workers to the hosts' slots unless
@@ -64,6 +65,10 @@ void cluster_release(struct cluster *c);
  * c->srun NULL.  Sets the job's workers and threads to match, unless the user
  * has set them on the command line. */
 int cluster_take_allocation(struct cluster *c, struct job *j, struct err *err);
+/* "srun ebsp ..." starts the command once for each task, but only the first one
+ * may take the allocation.  In the other tasks this prints a note and returns
+ * true; the command then ends with success. */
+bool cluster_is_spare_task(const struct job *j, const char *command, FILE *to);
 /* The address of this machine that a node connects to; "": the node is this
  * machine. */
 int cluster_find_source(const char *node, char source[ROUTE_CAP],

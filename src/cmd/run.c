@@ -132,11 +132,15 @@ load_job(struct options *o, struct job *j, struct err *err)
 static int
 run_program(struct options *o, struct train *t, struct err *err)
 {
+    int r;
+
     t->program_env.max = JSON_MAX_BYTES;
     if (load_job(o, &t->job, err) != 0 ||
-        program_env_describe(&t->job.program, &t->program_env, err) != 0 ||
-        session_check(&o->session, t, err) != 0)
+        program_env_describe(&t->job.program, &t->program_env, err) != 0)
         return -1;
+    r = session_check(&o->session, t, err);
+    if (r != 0)
+        return r;
     if (o->session.dry_run) {
         print_plan(t);
         return 0;

@@ -266,6 +266,8 @@ warn_of_loss(const struct session_options *o, const struct job *j)
 int
 session_check(const struct session_options *o, struct train *t, struct err *err)
 {
+    if (cluster_is_spare_task(&t->job, o->run.command, stderr))
+        return 1;
     if (cluster_init(&t->cluster, &o->run.cluster, &t->job, err) != 0 ||
         emulate_check(&o->emulate, t->job.workers, err) != 0)
         return -1;

@@ -33,7 +33,7 @@ int session_begin(struct session_options *o, struct err *err);
 /* Returns the path of the job.json to resume; free it with mem_free. */
 char *session_find_job(const struct session_options *o, struct err *err);
 /* Applies the options about hosts to t->job, then runs the checks of
- * run/preflight.h. */
+ * run/preflight.h.  Returns 1 if another task of srun makes the run. */
 int session_check(const struct session_options *o, struct train *t,
                   struct err *err);
 /* Prints what a user should know before the start. */

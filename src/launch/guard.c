@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "launch/proc.h"
+#include "launch/slurm.h"
 #include "wire/join.h"
 
 #include <errno.h>
@@ -11,6 +12,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
@@ -21,6 +23,8 @@
 #define TITLE      "ebsp-guard"
 #define LOOK_MS    10  /* between two looks at processes that are to end */
 #define CANNOT_RUN 127 /* exit status, as of a shell */
+/* Within this time Slurm has signalled all processes of a step. */
+#define SPREAD_NS (NS_PER_S / 4)
 
 /* Collects children that have ended; *status gets that of `program`.  False:
  * no child is left. */
@@ -92,12 +96,56 @@ become_program(const char *const *argv)
     _exit(CANNOT_RUN);
 }
 
+/* What the guard waits for. */
+struct watch {
+    struct pollfd p[2]; /* the parent's socket, and the guard's signals */
+    bool is_signalled;  /* with one of the signals by which Slurm ends a run */
+};
+
+static bool
+is_parent_done(const struct watch *w)
+{
+    return w->p[0].revents != 0;
+}
+
+/* Waits for the parent or for a signal; -1 is no limit. */
+static void
+wait_once(struct watch *w, int ms)
+{
+    struct signalfd_siginfo info;
+
+    (void)poll(w->p, 2, ms);
+    while (read(w->p[1].fd, &info, sizeof info) == sizeof info)
+        w->is_signalled |=
+            info.ssi_signo == SIGTERM || info.ssi_signo == SIGINT ||
+            info.ssi_signo == SIGUSR1 || info.ssi_signo == SIGUSR2;
+}
+
+/* Slurm signals all processes of a step, in any order, so the program may end
+ * before the coordinator has heard of the signal.  That is no lost worker: the
+ * guard keeps the end to itself until the coordinator has stopped the parent.
+ */
+static void
+wait_for_stop(struct watch *w, int status)
+{
+    int64_t begin_ns = clock_now_ns();
+
+    while (!is_parent_done(w)) {
+        int64_t limit_ns = status != 0 ? SPREAD_NS : 0;
+
+        if (w->is_signalled)
+            limit_ns = JOIN_GRACE_S * NS_PER_S;
+        if (clock_now_ns() - begin_ns >= limit_ns)
+            return;
+        wait_once(w, LOOK_MS);
+    }
+}
+
 /* fd: to the parent, and the highest descriptor that the parent has opened. */
 static _Noreturn void
 become_guard(int fd, const char *const *argv)
 {
-    struct pollfd p[] = {{.fd = fd, .events = POLLIN}, {.events = POLLIN}};
-    struct signalfd_siginfo info;
+    struct watch w = {.p = {{.fd = fd, .events = POLLIN}, {.events = POLLIN}}};
     int status = -1;
     pid_t program;
     sigset_t all;
@@ -111,18 +159,18 @@ become_guard(int fd, const char *const *argv)
         if (i != STDOUT_FILENO && i != STDERR_FILENO)
             close(i);
     (void)!open("/dev/null", O_RDONLY);
-    p[1].fd = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
-    program = p[1].fd < 0 ? -1 : fork();
+    w.p[1].fd = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
+    program = w.p[1].fd < 0 ? -1 : fork();
     if (program == 0)
         become_program(argv);
     if (program < 0) {
         fprintf(stderr, "%s: %s\n", argv[0], strerror(errno));
         _exit(CANNOT_RUN);
     }
-    while (reap(program, &status) && status < 0 && !p[0].revents) {
-        (void)poll(p, 2, -1);
-        (void)!read(p[1].fd, &info, sizeof info);
-    }
+    while (reap(program, &status) && status < 0 && !is_parent_done(&w))
+        wait_once(&w, -1);
+    if (slurm_is_here(getenv))
+        wait_for_stop(&w, status);
     end_descendants(program, &status);
     (void)send(fd, &status, sizeof status, MSG_NOSIGNAL);
     _exit(0);

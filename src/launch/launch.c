@@ -15,6 +15,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -223,7 +224,8 @@ add_last_lines(struct buf *to, const struct child *c)
 
     for (int i = 0; (line = child_get_last_line(c, i)); i++)
         if (!join_is_greeting(line, &protocol, version) &&
-            strncmp(line, JOIN_ANSWER, strlen(JOIN_ANSWER)) != 0)
+            strncmp(line, JOIN_ANSWER, strlen(JOIN_ANSWER)) != 0 &&
+            strncmp(line, JOIN_GPU, strlen(JOIN_GPU)) != 0)
             shown[n++] = line;
     for (int i = n > SHOWN_LINES ? n - SHOWN_LINES : 0; i < n; i++)
         buf_addf(to, "\n  | %.100s", shown[i]);
@@ -397,6 +399,20 @@ take_signal(const struct process *p, const char *line)
 }
 
 static void
+take_gpu(const struct process *p, const char *line)
+{
+    const struct launcher *l = p->launcher;
+    unsigned long n;
+    char *name;
+
+    if (!l->h.on_gpu || strncmp(line, JOIN_GPU, strlen(JOIN_GPU)) != 0)
+        return;
+    n = strtoul(line + strlen(JOIN_GPU), &name, 10);
+    if (n > 0 && *name == ' ')
+        l->h.on_gpu(l->ctx, p->join.rank, n, name + 1);
+}
+
+static void
 on_line(void *ctx, enum child_stream from, const char *line)
 {
     struct process *p = ctx;
@@ -418,6 +434,8 @@ on_line(void *ctx, enum child_stream from, const char *line)
             refuse(p, &why);
         }
     }
+    if (from == CHILD_OUT && runs_program(p))
+        take_gpu(p, line);
     if (*line && (from != CHILD_OUT || !take_signal(p, line)) &&
         !runs_program(p))
         p->launcher->h.on_line(p->launcher->ctx, p->join.rank, line);

@@ -37,6 +37,9 @@ struct launch_handlers {
     /* A scheduler has sent this signal to a worker: the job will end.  May be
      * NULL. */
     void (*on_signal)(void *ctx, uint32_t rank, int signum);
+    /* An agent has given its program one of the n GPUs of its host.  May be
+     * NULL. */
+    void (*on_gpu)(void *ctx, uint32_t rank, size_t n, const char *name);
     /* A worker's process has ended, or could not be started: once for each
      * launch_start that has returned 0, never from within a call below.  `life`
      * is that of the join, which tells a replaced process from its successor.

@@ -10,6 +10,7 @@ libebsp_a_SOURCES += \
 	src/launch/proc_tcp.c \
 	src/launch/route.c src/launch/route.h \
 	src/launch/slurm.c src/launch/slurm.h \
+	src/launch/slurm_gpus.c \
 	src/launch/srun.c src/launch/srun.h \
 	src/launch/ssh.c src/launch/ssh.h \
 	src/launch/ssh_path.c src/launch/ssh_path.h \

@@ -123,18 +123,34 @@ add_node(struct slurm *s, const char *name, const struct slurm_node *like,
     return s->node[s->n++].name ? 0 : err_nomem(err);
 }
 
-/* Returns whether the user has set the number of tasks.  Otherwise Slurm counts
- * processors, or, in a step of one task, this process. */
+/* Returns whether srun has started this process as a task. */
 static bool
-has_tasks(slurm_getenv_fn *get, uint32_t group)
+is_task(slurm_getenv_fn *get)
 {
-    const char *step = get("SLURM_STEP_ID"), *n = get("SLURM_STEP_NUM_TASKS");
+    const char *step = get("SLURM_STEP_ID");
     uint64_t id;
 
-    if (step && n && strcmp(n, "1") == 0 && str_u64(step, &id) &&
-        id < SPECIAL_STEPS)
-        return false;
-    return get_var(get, "SLURM_NTASKS", group) != NULL;
+    return step && str_u64(step, &id) && id < SPECIAL_STEPS;
+}
+
+/* Returns the numbers of tasks that the user has asked for, or none.  Without
+ * such a request Slurm counts processors, or, in a step of one task, this
+ * process.  Slurm 23.02 before 23.02.5 does not set SLURM_NTASKS for
+ * --ntasks-per-node. */
+static struct counts
+find_tasks(slurm_getenv_fn *get, uint32_t group)
+{
+    const char *n = get("SLURM_STEP_NUM_TASKS");
+    const char *each = get_var(get, "SLURM_NTASKS_PER_NODE", group);
+    struct counts tasks = {NULL, 0, 0};
+
+    if (is_task(get) && n && strcmp(n, "1") == 0)
+        return tasks;
+    if (get_var(get, "SLURM_NTASKS", group))
+        tasks.rest = get_var(get, "SLURM_TASKS_PER_NODE", group);
+    else if (each && read_digits(&each, &tasks.value))
+        tasks.left = UINT32_MAX;
+    return tasks;
 }
 
 static int
@@ -143,8 +159,7 @@ add_nodes(struct slurm *s, slurm_getenv_fn *get, uint32_t group,
 {
     const char *list = get_var(get, "SLURM_JOB_NODELIST", group);
     struct counts cpus = {get_var(get, "SLURM_JOB_CPUS_PER_NODE", group), 0, 0};
-    struct counts tasks = {get_var(get, "SLURM_TASKS_PER_NODE", group), 0, 0};
-    bool chosen = has_tasks(get, group);
+    struct counts tasks = find_tasks(get, group);
     char name[HOST_MAX_NAME + 2]; /* a longer name is cut, and still too long */
     struct expand e;
     size_t left, n;
@@ -158,7 +173,7 @@ add_nodes(struct slurm *s, slurm_getenv_fn *get, uint32_t group,
         while (expand_next(&e, name, sizeof name)) {
             struct slurm_node node = {.group = group};
 
-            node.tasks = chosen ? next_count(&tasks) : 0;
+            node.tasks = next_count(&tasks);
             node.cpus = next_count(&cpus);
             if (node.cpus == 0)
                 node.cpus = 1;
@@ -185,6 +200,23 @@ slurm_is_restarted(slurm_getenv_fn *get)
     const char *n = get("SLURM_RESTART_COUNT");
 
     return slurm_is_here(get) && n && strcmp(n, "0") != 0;
+}
+
+uint32_t
+slurm_get_task(slurm_getenv_fn *get)
+{
+    uint32_t task = 0;
+
+    if (slurm_is_here(get) && is_task(get))
+        (void)get_number(get, "SLURM_PROCID", SLURM_NO_GROUP, 0, &task, NULL);
+    return task;
+}
+
+bool
+slurm_needs_gpu_counts(slurm_getenv_fn *get)
+{
+    return get("SLURM_GPUS") || get("SLURM_GPUS_PER_TASK") ||
+           get("SLURM_GPUS_PER_SOCKET") || get("SLURM_NTASKS_PER_GPU");
 }
 
 /* Takes the smallest number of all components: a job has one number of
@@ -232,8 +264,11 @@ slurm_read(struct slurm *s, slurm_getenv_fn *get, struct err *err)
 void
 slurm_release(struct slurm *s)
 {
-    for (size_t i = 0; i < s->n; i++)
+    for (size_t i = 0; i < s->n; i++) {
         mem_free(s->node[i].name);
+        mem_free(s->node[i].ask_gpus);
+        mem_free(s->node[i].ask_others);
+    }
     mem_free(s->node);
     *s = (struct slurm)SLURM_INIT;
 }

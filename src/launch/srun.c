@@ -15,7 +15,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define ADDRESS_LIMIT_MS 10000
+#define SCONTROL_LIMIT_MS  10000
+#define SCONTROL_MAX_BYTES ((size_t)64 << 20)
 
 struct srun {
     const struct slurm *of;
@@ -99,7 +100,7 @@ srun_argv(const struct srun *s, const char *node, const char *const *words,
     static const char *const guard[] = {"/proc/self/exe", "worker",
                                         "--exec-step"};
     const struct slurm_node *of = slurm_find(s->of, node);
-    size_t n = ARRAY_LEN(guard) + ARRAY_LEN(options) + 5, i = 0;
+    size_t n = ARRAY_LEN(guard) + ARRAY_LEN(options) + 7, i = 0;
     size_t cap = strlen(node) + sizeof "--nodelist=";
     char group[32] = "", *text;
     const char **argv;
@@ -122,6 +123,10 @@ srun_argv(const struct srun *s, const char *node, const char *const *words,
     argv[i++] = text;
     if (*group)
         argv[i++] = memcpy(text + cap, group, sizeof group);
+    if (of && of->ask_gpus)
+        argv[i++] = of->ask_gpus;
+    if (of && of->ask_others)
+        argv[i++] = of->ask_others;
     argv[i++] = "--";
     argv[i++] = s->remote_path;
     for (size_t k = 0; words[k]; k++)
@@ -135,9 +140,12 @@ srun_argv(const struct srun *s, const char *node, const char *const *words,
 static bool
 is_kept(const char *name, size_t n)
 {
-    static const char *const kept[] = {"SLURM_CONF", "SLURM_JOB_ID",
-                                       "SLURM_JWT", "SLURM_CLUSTERS",
-                                       "SLURM_WORKING_CLUSTER"};
+    static const char *const kept[] = {
+        "SLURM_JOB_ID",          "SLURM_CONF",
+        "SLURM_CONF_SERVER",     "SLURM_CLUSTERS",
+        "SLURM_WORKING_CLUSTER", "SLURM_JWT",
+        "SLURM_SACK_SOCKET",     "SLURM_SACK_KEY",
+        "SLURM_SACK_JWKS"};
 
     for (size_t i = 0; i < ARRAY_LEN(kept); i++)
         if (strlen(kept[i]) == n && strncmp(kept[i], name, n) == 0)
@@ -173,7 +181,7 @@ srun_become(const char *job, const char *node, bool terminal, char **words,
 {
     char *path = choose_path(NULL, err);
     char *where = mem_printf("--nodelist=%s", node);
-    size_t n = ARRAY_LEN(options) + 5, i = 0;
+    size_t n = ARRAY_LEN(options) + 6, i = 0;
     const char **argv;
 
     for (size_t k = 0; words[k]; k++)
@@ -184,6 +192,7 @@ srun_become(const char *job, const char *node, bool terminal, char **words,
     for (size_t k = 0; k < ARRAY_LEN(options); k++)
         argv[i++] = options[k];
     argv[i++] = where;
+    argv[i++] = "--gres=none"; /* one node may not have all that the job has */
     if (terminal)
         argv[i++] = "--pty";
     argv[i++] = "--";
@@ -213,6 +222,9 @@ static const struct meaning {
      "the program cannot be executed on the node: see --remote-path"},
     {"Requested node configuration is not available", ERR_CONFIG,
      "the job has no such node"},
+    {"Invalid generic resource", ERR_CONFIG,
+     "Slurm does not give a step the job's GPUs on this node: ask sbatch or "
+     "salloc for them with --gpus-per-node"},
     {"Invalid job id", ERR_SYS, "the job has ended"},
     {"already completing", ERR_SYS, "the job is ending"},
     {"Node failure", ERR_WORKERS, "the node has failed"},
@@ -254,26 +266,21 @@ srun_explain(const struct srun *s, int status, bool greeted,
     return m ? m->code : greeted ? ERR_WORKERS : ERR_SYS;
 }
 
-/* ---- addresses ----------------------------------------------------------- */
+/* ---- questions to scontrol ----------------------------------------------- */
 
 struct question {
     struct child *child;
-    char *address; /* empty until found */
+    struct buf *answer;
+    bool has_failed;
 };
 
-/* "   NodeAddr=10.0.0.7 NodeHostName=..." */
 static void
-on_line(void *ctx, enum child_stream from, const char *line)
+on_bytes(void *ctx, enum child_stream from, const char *bytes, size_t n)
 {
     struct question *q = ctx;
-    const char *at = strstr(line, " NodeAddr=");
 
-    (void)from;
-    if (!at)
-        return;
-    at += strlen(" NodeAddr=");
-    (void)str_printf(q->address, HOST_MAX_NAME + 1, "%.*s",
-                     (int)strcspn(at, " "), at);
+    if (from == CHILD_OUT)
+        buf_add(q->answer, bytes, n);
 }
 
 static void
@@ -284,26 +291,70 @@ on_alarm(void *ctx)
     (void)child_kill(q->child, SIGKILL);
 }
 
-int
-srun_find_address(const char *node, char *to, struct err *err)
+static void
+on_end(void *ctx, int64_t status, int signal)
 {
-    static const struct child_handlers h = {.on_line = on_line,
-                                            .on_alarm = on_alarm};
-    const char *const argv[] = {"scontrol", "show", "node", node, NULL};
-    struct question q = {.address = to};
+    struct question *q = ctx;
+
+    q->has_failed = status != 0 || signal != 0;
+}
+
+/* Collects the output of "scontrol --details show WHAT NAME". */
+static int
+ask_scontrol(const char *what, const char *name, struct buf *answer,
+             struct err *err)
+{
+    static const struct child_handlers h = {
+        .on_bytes = on_bytes, .on_alarm = on_alarm, .on_exit = on_end};
+    const char *const argv[] = {"scontrol", "--details", "show",
+                                what,       name,        NULL};
+    struct question q = {.answer = answer};
     uv_loop_t loop;
 
-    *to = '\0';
     if (uv_loop_init(&loop) != 0)
         return err_set(err, ERR_SYS, "no event loop");
     q.child = child_new(&loop, argv, &h, &q, err);
     if (q.child)
-        child_set_alarm(q.child, ADDRESS_LIMIT_MS);
+        child_set_alarm(q.child, SCONTROL_LIMIT_MS);
     uv_run(&loop, UV_RUN_DEFAULT);
     uv_loop_close(&loop);
     if (!q.child)
         return -1;
-    return *to ? 0
-               : err_set(err, ERR_CONFIG,
-                         "\"scontrol show node %s\" shows no address", node);
+    if (q.has_failed || answer->len == 0)
+        return err_set(err, ERR_SYS, "\"scontrol show %s %s\" has failed", what,
+                       name);
+    return buf_ok(answer, err);
+}
+
+int
+srun_find_address(const char *node, char *to, struct err *err)
+{
+    static const char key[] = " NodeAddr=";
+    struct buf answer = BUF_INIT(SCONTROL_MAX_BYTES);
+    int r = ask_scontrol("node", node, &answer, err);
+    const char *at = r == 0 ? strstr(answer.data, key) : NULL;
+
+    *to = '\0';
+    if (at) {
+        at += strlen(key);
+        (void)str_printf(to, HOST_MAX_NAME + 1, "%.*s", (int)strcspn(at, " \n"),
+                         at);
+    }
+    buf_release(&answer);
+    if (r == 0 && !*to)
+        return err_set(err, ERR_CONFIG,
+                       "\"scontrol show node %s\" shows no address", node);
+    return r;
+}
+
+int
+srun_find_gpus(struct slurm *of, struct err *err)
+{
+    struct buf answer = BUF_INIT(SCONTROL_MAX_BYTES);
+    int r = ask_scontrol("job", of->job, &answer, err);
+
+    if (r == 0)
+        r = slurm_read_gpus(of, answer.data, err);
+    buf_release(&answer);
+    return r;
 }

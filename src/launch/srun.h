@@ -51,5 +51,8 @@ enum err_code srun_explain(const struct srun *s, int status, bool greeted,
  * resolve: asks scontrol, for some seconds at most.  `to` holds HOST_MAX_NAME +
  * 1. */
 int srun_find_address(const char *node, char *to, struct err *err);
+/* Asks scontrol, for some seconds at most, which GPUs the job has on each node,
+ * so that every step gets all of them. */
+int srun_find_gpus(struct slurm *of, struct err *err);
 
 #endif

@@ -150,6 +150,9 @@ take_marked(struct output *o, uint32_t rank, struct buf *line)
                  line->data + strlen(JOIN_WARNING));
         return true;
     }
+    /* The launcher reads this line. */
+    if (!strncmp(line->data, JOIN_GPU, strlen(JOIN_GPU)))
+        return true;
     failed = strstr(line->data, JOIN_FAILED); /* behind an unfinished line? */
     if (!failed)
         return !strncmp(line->data, JOIN_SIGNAL, strlen(JOIN_SIGNAL));

@@ -109,6 +109,21 @@ on_output(void *ctx, uint32_t rank, bool is_stderr, const char *bytes, size_t n)
     output_add(r->output, rank, is_stderr, is_shown, bytes, n);
 }
 
+static void
+on_gpu(void *ctx, uint32_t rank, size_t n, const char *name)
+{
+    struct running *r = ctx;
+    struct buf line = BUF_INIT(1 << 16);
+
+    log_info(&r->log, "worker", "rank=%u gpu=%s", rank, name);
+    workers_note_gpu(r->workers, rank, n, name, &line);
+    if (line.len > 0 && !r->t->options->quiet) {
+        progress_clear(&r->progress);
+        fprintf(stderr, "%s: %s\n", r->t->options->command, line.data);
+    }
+    buf_release(&line);
+}
+
 /* The last lines of a program follow the message about its end: the warning, or
  * the failure of the run, which names the first loss. */
 static void
@@ -423,6 +438,7 @@ make_workers(struct running *r, struct err *err)
     static const struct launch_handlers handlers = {.on_line = on_line,
                                                     .on_output = on_output,
                                                     .on_signal = on_signal_of,
+                                                    .on_gpu = on_gpu,
                                                     .on_exit = on_exit_of};
     struct workers_config c = {
         .job = &r->t->job,

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/os/gpus.h"
 #include "base/os/machine.h"
 #include "base/str.h"
 #include "cluster/cluster.h"
@@ -27,6 +28,8 @@ struct place {
     char *host; /* NULL: none */
     bool is_remote;
     struct settings *settings; /* newest first */
+    char gpu[GPUS_CAP_NAME];   /* of its program; "": none, or not known yet */
+    bool is_gpu_told;          /* to the user */
 };
 
 struct workers {
@@ -60,6 +63,7 @@ set_place(struct workers *w, uint32_t rank, const char *host, bool is_remote,
     mem_free(w->place[rank].host);
     w->place[rank].host = name;
     w->place[rank].is_remote = is_remote;
+    w->place[rank].gpu[0] = '\0';
     return 0;
 }
 
@@ -179,6 +183,29 @@ count_neighbours(const struct workers *w, struct join *j)
             j->local_rank += i < j->rank;
             j->local_workers++;
         }
+}
+
+void
+workers_note_gpu(struct workers *w, uint32_t rank, size_t n, const char *name,
+                 struct buf *line)
+{
+    struct place *own = &w->place[rank];
+
+    if (strcmp(own->gpu, name) == 0) /* a replacement of the worker */
+        return;
+    (void)str_printf(own->gpu, sizeof own->gpu, "%s", name);
+    own->is_gpu_told = false;
+    for (uint32_t i = 0; i < w->n; i++)
+        if (is_same(w->place[i].host, own->host) && !*w->place[i].gpu)
+            return;
+    for (uint32_t i = 0; i < w->n; i++) {
+        struct place *p = &w->place[i];
+
+        if (is_same(p->host, own->host) && !p->is_gpu_told) {
+            gpus_describe(line, p->host, n, i, p->gpu);
+            p->is_gpu_told = true;
+        }
+    }
 }
 
 static int

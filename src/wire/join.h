@@ -45,6 +45,9 @@ enum join_task {
 #define JOIN_FAILED "ebsp-failed "
 /* And of one with a warning. */
 #define JOIN_WARNING "ebsp-warning "
+/* And of one that says how many GPUs the host has and which one the program
+ * gets: "ebsp-gpu 4 2". */
+#define JOIN_GPU "ebsp-gpu "
 /* Seconds from SIGTERM to SIGKILL for the processes of a program. */
 #define JOIN_GRACE_S 5
 
@@ -93,7 +96,8 @@ struct join {
     double age_ms;
     /* For a job with a command: JSON of job/program_env.h; else NULL. */
     char *program_env;
-    /* This is worker `local_rank` of the `local_workers` on its host. */
+    /* This is worker `local_rank` of the `local_workers` on its host.  A probe
+     * reports the GPUs of that many workers. */
     uint32_t local_rank, local_workers;
 };
 

@@ -64,6 +64,10 @@ END
 }
 
 @test "check looks for folder and program" {
+    CUDA_VISIBLE_DEVICES=3,5 expect 0 check -n 3 --json -- ./client
+    echo "$output" >check.json
+    json_true check.json '.hosts[0].gpus ==
+        {count: 2, by_rank: {"0": "3", "1": "5", "2": "3"}}'
     expect 0 check -n 1 -- ./client
     expect 3 check -n 1 -- ./absent --lr 1
     stdout_has '"./absent": no such program'

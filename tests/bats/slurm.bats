@@ -4,12 +4,13 @@
 # Runs in allocations of a real Slurm: one slurmctld and two nodes.
 load ebsp
 load jobs
+load program
 load ../tools/slurm
 
 setup_file() { start_slurm; }
 teardown_file() { stop_slurm; }
 setup() {
-    ebsp_setup
+    program_setup
     blobs_job job.json
 }
 
@@ -183,6 +184,75 @@ EOF
         "rank=0 n1: rank=1 n2: rank=2 n2:" ]
 }
 
+# gpus_of ALLOCATION...: the GPU that the program of each rank sees.
+gpus_of() {
+    rm -rf run gpu-*
+    within 30 slurm_has_no_jobs
+    # shellcheck disable=SC2016 # the program expands them
+    salloc --quiet "$@" "$EBSP" run -r run sh -c \
+        'echo "$SLURMD_NODENAME:$CUDA_VISIBLE_DEVICES" >gpu-$EBSP_RANK
+        exec ./client' >out 2>&1 || cat out
+    cat gpu-* | xargs
+}
+
+@test "workers share out the GPUs of their node, however the job asks for them" {
+    diff - <(
+        gpus_of -N2 --gpus=3 --ntasks-per-node=2
+        gpus_of -N1 -n2 --gpus=a:1,b:1
+        gpus_of -N1 -n2 --gres=gpu:a:2
+        gpus_of -n2 --ntasks-per-gpu=1
+        gpus_of -N1 --gpus=a:2 : -N1 -n2 --gpus-per-task=1
+        gpus_of -N2 -n4 --gpus-per-task=1
+    ) <<'EOF'
+n1:0 n2:0 n1:1 n2:0
+n2:0 n2:1
+n1:0 n1:1
+n1:0 n1:1
+n1:0 n2:0 n2:1
+n1:0 n2:0 n1:1 n2:1
+EOF
+    local line='host n2 has 2 GPUs: worker 1 gets GPU 0, worker 3 gets GPU 1'
+    grep -x "ebsp run: $line" out
+    in_job -N2 --ntasks-per-node=2 --gpus=4 -- check -- ./client
+    [ "$status" -eq 0 ]
+    stdout_has "$line"
+}
+
+@test "srun ebsp makes one run, unless each task names hosts of its own" {
+    run -0 --separate-stderr -- srun -N2 -n4 --gpus-per-task=1 \
+        "$EBSP" run -r run ./client
+    stderr_has 'task 3 of srun ends, because task 0 starts all workers'
+    stderr_has 'host n1 has 2 GPUs: worker 0 gets GPU 0, worker 2 gets GPU 1'
+    [ "$(nodes_of run | wc -l)" -eq 4 ]
+    run -0 srun -n2 "$EBSP" train job.json -r trained
+    [ "$(nodes_of trained | wc -l)" -eq 2 ]
+    # shellcheck disable=SC2016 # each task expands it
+    run -0 srun -n2 sh -c '"$EBSP" train job.json --hosts local -r $SLURM_PROCID'
+    [ "$(hash_of 0)" = "$(hash_of 1)" ]
+}
+
+@test "programs that end by Slurm's signal are no lost workers" {
+    batch "'$EBSP' run -r run --pace 20 --max-restarts 0 ./client epochs=9999
+        echo \"status \$?\"" -N2 -n2
+    wait_for run/events.jsonl '"push"' 40
+    # Slurm signals the processes in any order.  This one is the worst.
+    local program
+    program=$(pid_of 1)
+    kill -TERM "$(ps -o ppid= -p "$program" | xargs)" "$program"
+    within 10 is_dead "$program"
+    scancel --signal=TERM "$job"
+    within 40 job_ended "$job"
+    stopped run
+    grep -x 'status 143' out
+    run ! grep -i -e lost -e warning out
+}
+
+@test "a step keeps the variables by which srun finds its cluster" {
+    run -0 env SLURM_CONF_SERVER=a SLURM_SACK_SOCKET=b \
+        "$EBSP" worker --exec-step printenv SLURM_CONF_SERVER SLURM_SACK_SOCKET
+    [ "$output" = $'a\nb' ]
+}
+
 # on_login_node ARG...: ebsp on a machine of another name, which sees the files
 # of the run but cannot reach its socket.  srun looks that name up.
 on_login_node() {
@@ -200,7 +270,7 @@ on_login_node() {
     requires unshare --mount --uts sh -c \
         'hostname x && mount -t overlay -o lowerdir=run,upperdir=upper,workdir=work overlay run'
     rmdir run
-    batch_run "" -N2 -n2
+    batch_run "" -N2 -n2 --gpus=4
     on_login_node ctl run status
     [ "$status" -eq 0 ]
     stdout_has training

@@ -16,6 +16,7 @@ LLVMFuzzerTestOneInput(const unsigned char *data, size_t n)
     struct hosts h = HOSTS_INIT;
     struct slurm s = SLURM_INIT;
     struct err err = ERR_INIT;
+    char *text;
 
     set_variables((const char *)data, n);
     if (slurm_read(&s, get_variable, &err) != 0) {
@@ -31,6 +32,10 @@ LLVMFuzzerTestOneInput(const unsigned char *data, size_t n)
     if (slurm_get_hosts(&s, 2, &h, &err) == 0 &&
         (h.n_slots < h.n || h.n_max_slots < h.n_slots))
         abort();
+    text = strndup((const char *)data, n); /* as if scontrol had printed it */
+    if (text)
+        (void)slurm_read_gpus(&s, text, NULL);
+    free(text);
     hosts_release(&h);
     slurm_release(&s);
     return 0;

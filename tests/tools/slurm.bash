@@ -50,6 +50,17 @@ slurm_configure() {
         "$EBSP_SRCDIR/tests/tools/slurm.conf.in" >"$SLURM_CONF"
 }
 
+# Slurm hands out any device file as a GPU.  Those of n2 are of two types.
+slurm_make_gpus() {
+    ln -s /dev/null "$slurm_dir/gpu0"
+    ln -s /dev/zero "$slurm_dir/gpu1"
+    cat >"$slurm_dir/gres.conf" <<EOF
+NodeName=n1 Name=gpu Type=a File=$slurm_dir/gpu[0-1]
+NodeName=n2 Name=gpu Type=a File=$slurm_dir/gpu0
+NodeName=n2 Name=gpu Type=b File=$slurm_dir/gpu1
+EOF
+}
+
 slurm_is_up() {
     [ "$(sinfo -h -N -t idle -o %N 2>/dev/null | sort | xargs)" = "n1 n2" ]
 }
@@ -63,6 +74,7 @@ start_slurm() {
     export SLURM_CONF=$slurm_dir/slurm.conf
     mkdir -p "$slurm_dir/state"
     slurm_munged
+    slurm_make_gpus
     # The daemons cannot take port 0, so ports are tried.
     for _ in {1..20}; do
         slurm_configure $((20000 + (SRANDOM % 12000)))

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/os/cgroup.h"
 #include "base/os/machine.h"
+#include "made_up_root.h"
 #include "tap.h"
 
 #include <math.h>
@@ -13,32 +14,6 @@
 #include <unistd.h>
 
 #define MIB (1024 * 1024)
-
-static char root[] = "/tmp/ebsp-machine-XXXXXX";
-
-/* ROOT/DIR/NAME holds the text. */
-static void
-put(const char *dir, const char *name, const char *text)
-{
-    char *folder = mem_printf("%s%s", root, dir);
-    char *path = mem_printf("%s/%s", folder, name);
-    struct err err = ERR_INIT;
-
-    if (fs_mkdir(folder, true, &err) != 0 ||
-        fs_write(path, text, strlen(text), &err) != 0) {
-        printf("Bail out! %s\n", err.text);
-        exit(1);
-    }
-    mem_free(path);
-    mem_free(folder);
-}
-
-static void
-start_over(void)
-{
-    fs_remove(root, NULL);
-    fs_mkdir(root, false, NULL);
-}
 
 static void
 nothing_is_no_limit(void)
@@ -84,6 +59,11 @@ smallest_on_the_way_up_counts(void)
     is_int(l.memory, 512 * MIB, "memory: of the group above");
     is_int(l.available, 1073741824 - 900000000,
            "what is left is less in another one, cached files not counted");
+    put("/sys/fs/cgroup/system.slice/job", "memory.high", "max\n");
+    put("/sys/fs/cgroup/system.slice/job/step", "memory.high", "4194304\n");
+    cgroup_read(root, &l);
+    ok(l.memory == 4 * MIB && l.available == 4 * MIB,
+       "the limit above which the kernel throttles counts, too");
 }
 
 static void

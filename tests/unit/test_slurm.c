@@ -53,6 +53,11 @@ test_tasks(void)
                     "SLURM_JOB_CPUS_PER_NODE=4,2\n",
                 2),
            "a 2-4, b 1-2; 2 each", "processors for each task");
+    is_str(show(JOB "SLURM_JOB_NODELIST=a,b\nSLURM_NTASKS_PER_NODE=2\n"
+                    "SLURM_TASKS_PER_NODE=8(x2)\n"
+                    "SLURM_JOB_CPUS_PER_NODE=8(x2)\n",
+                1),
+           "a 2-8, b 2-8", "tasks per node, without their sum");
 }
 
 static void
@@ -83,6 +88,77 @@ test_steps(void)
                     "SLURM_STEP_ID=4294967290\nSLURM_STEP_NUM_TASKS=1\n",
                 1),
            "n1 1-3, n2 1-1", "the interactive step has the tasks of the job");
+}
+
+static uint32_t
+task_of(const char *text)
+{
+    set_variables(text, strlen(text));
+    return slurm_get_task(get_variable);
+}
+
+static void
+test_task_numbers(void)
+{
+    is_int(task_of(JOB "SLURM_JOB_NODELIST=a\nSLURM_STEP_ID=0\nSLURM_PROCID=3"),
+           3, "a task of srun");
+    is_int(task_of(JOB "SLURM_JOB_NODELIST=a\nSLURM_PROCID=3"), 0,
+           "a batch script is no task");
+}
+
+/* The options of srun for the nodes n1 to n3, when scontrol prints `text`. */
+static const char *
+show_gpus(const char *text)
+{
+    static const char job[] = JOB "SLURM_JOB_NODELIST=n[1-3]\n";
+    static char shown[256];
+    struct slurm s = SLURM_INIT;
+    char copy[1024];
+    size_t n = 0;
+
+    set_variables(job, strlen(job));
+    snprintf(copy, sizeof copy, "%s", text);
+    if (slurm_read(&s, get_variable, NULL) != 0)
+        return "no job";
+    if (slurm_read_gpus(&s, copy, NULL) != 0)
+        n = (size_t)snprintf(shown, sizeof shown, "failed ");
+    for (size_t i = 0; i < s.n; i++) {
+        const struct slurm_node *node = &s.node[i];
+
+        n += (size_t)snprintf(shown + n, sizeof shown - n, "%s%s%s",
+                              i ? " " : "",
+                              node->ask_gpus ? node->ask_gpus : "-",
+                              node->ask_others ? node->ask_others : "");
+    }
+    slurm_release(&s);
+    return shown;
+}
+
+#define NODES                                                                  \
+    "   NumNodes=3 NumCPUs=3\n"                                                \
+    "     Nodes=n[1,3] CPU_IDs=0 Mem=0 GRES=gpu:a:2(IDX:0,2),gpu:b:1(IDX:3)\n" \
+    "     Nodes=n2 CPU_IDs=0 Mem=0 "                                           \
+    "GRES=disk(CNT:5),gpu:a:1(IDX:0),gpu:b:0(IDX:)\n"
+
+static void
+test_gpus(void)
+{
+    is_str(show_gpus("JobId=7 x\n" NODES "   TresPerJob=gres:gpu:7\n"),
+           "--gpus=3 --gpus=1 --gpus=3", "the GPUs of each node");
+    is_str(show_gpus("JobId=7 x\n" NODES "   TresPerTask=cpu=4,gres/gpu=1\n"),
+           "--gpus=3 --gpus=1 --gpus=3", "as newer versions write a request");
+    is_str(show_gpus("JobId=7 x\n" NODES "   TresPerNode=gres:gpu:1\n"),
+           "- - -", "a request per node is inherited");
+    is_str(show_gpus("JobId=7 x\n" NODES
+                     "   TresPerJob=gres/gpu:a:5,gres/gpu:b:2\n"),
+           "--gpus=a:2,b:1 --gpus=a:1 --gpus=a:2,b:1", "several types");
+    is_str(show_gpus("JobId=7 x\n     Nodes=n2 GRES=gpu:2(IDX:0-1)\n"
+                     "   TresPerJob=gres/gpu:2\n   TresPerNode=gres/disk:5\n"),
+           "- --gpus=2--gres=disk:5 -", "other resources are asked for, too");
+    is_str(show_gpus("JobId=71 ArrayJobId=7\n" NODES "   TresPerJob=gpu:7\n\n"
+                     "JobId=7 ArrayJobId=7\n     Nodes=n1 GRES=gpu:1(IDX:1)\n"
+                     "   TresPerJob=gpu:1\n"),
+           "--gpus=1 - -", "other jobs of an array do not count");
 }
 
 static void
@@ -129,6 +205,8 @@ main(void)
     test_tasks();
     test_processors();
     test_steps();
+    test_task_numbers();
+    test_gpus();
     test_components();
     test_errors();
     return done();

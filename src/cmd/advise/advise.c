@@ -203,10 +203,14 @@ warn_of_emulation(const struct emulate_options *o)
 static int
 advise(struct advise *a, const struct options *o, struct err *err)
 {
-    if (job_load_any(&a->job, o->check.job, o->check.overrides.v,
-                     o->check.overrides.n, err) != 0 ||
-        get_profile(a, o, err) != 0 ||
-        job_set_workers(&a->job, a->profile.n, a->source ? a->source : "hosts",
+    int r = job_load_any(&a->job, o->check.job, o->check.overrides.v,
+                         o->check.overrides.n, err);
+
+    if (r == 0)
+        r = get_profile(a, o, err);
+    if (r != 0)
+        return r;
+    if (job_set_workers(&a->job, a->profile.n, a->source ? a->source : "hosts",
                         err) != 0)
         return -1;
     /* This cannot be done earlier: with global_batch, the size of a mini-batch
@@ -250,7 +254,7 @@ run(int argc, char **argv, struct err *err)
         signal(a.signal, SIG_DFL);
         raise(a.signal);
     }
-    return r;
+    return r > 0 ? 0 : r;
 }
 
 const struct cmd cmd_advise = {

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/os/machine.h"
 #include "base/str.h"
+#include "cluster/cluster.h"
 #include "cmd/bench/sync.h"
 #include "cmd/cmd.h"
 #include "cmd/options/numbers.h"
@@ -258,6 +259,9 @@ bench(const struct bench_options *o, struct err *err)
     char *out = NULL, name[RUNDIR_SAFE_CAP];
     int r = make_experiment(&b.experiment, o, err);
 
+    if (r == 0 && !o->is_virtual &&
+        cluster_is_spare_task(&b.experiment.job, "ebsp bench", stderr))
+        r = 1;
     if (r == 0)
         r = experiment_count_samples(&b.experiment, &b.samples, err);
     if (r == 0) {
@@ -275,7 +279,7 @@ bench(const struct bench_options *o, struct err *err)
         signal(b.signal, SIG_DFL);
         raise(b.signal);
     }
-    return r;
+    return r > 0 ? 0 : r;
 }
 
 /* ---- other benchmarks ---------------------------------------------------- */

@@ -92,8 +92,11 @@ int
 check_machines(struct check *c, const struct check_options *o, struct err *err)
 {
     *c = (struct check){0};
-    if (load_job(o, &c->job, err) != 0 ||
-        check_begin(c, &o->cluster, o->verbose, err) != 0 ||
+    if (load_job(o, &c->job, err) != 0)
+        return -1;
+    if (cluster_is_spare_task(&c->job, "ebsp", stderr))
+        return 1;
+    if (check_begin(c, &o->cluster, o->verbose, err) != 0 ||
         emulate_check(&o->emulate, c->job.workers, err) != 0)
         return -1;
     return check_execute(c, err);
@@ -137,7 +140,7 @@ check_job(const struct check_options *o, struct err *err)
         signal(signal_got, SIG_DFL);
         raise(signal_got);
     }
-    return r;
+    return r > 0 ? 0 : r;
 }
 
 /* A single word behind "--" is a job, unless it can be executed. */

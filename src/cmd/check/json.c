@@ -76,6 +76,26 @@ data(const struct check *c, const struct check_node *n)
                      "to_send", f->data_cached == 0);
 }
 
+static void
+add_gpu(void *all, const struct check_node *n, uint32_t rank, const char *gpu)
+{
+    char key[12];
+
+    (void)n;
+    snprintf(key, sizeof key, "%u", rank);
+    (void)json_object_set_new(all, key, text(gpu));
+}
+
+static json_t *
+gpus(const struct check *c, const struct check_node *n)
+{
+    json_t *by_rank = json_object();
+
+    check_list_gpus(c, n, add_gpu, by_rank);
+    return json_pack("{s:o, s:o}", "count", integer(n->facts.gpus), "by_rank",
+                     by_rank);
+}
+
 static json_t *
 host(const struct check *c, const struct check_node *n)
 {
@@ -105,6 +125,7 @@ host(const struct check *c, const struct check_node *n)
         v, "clock",
         json_pack("{s:o, s:o}", "offset_s", number(n->clock_s), "error_s",
                   isnan(n->clock_s) ? json_null() : number(n->clock_error_s)));
+    (void)json_object_set_new(v, "gpus", gpus(c, n));
     (void)json_object_set_new(v, "data", data(c, n));
     (void)json_object_set_new(
         v, "compute",

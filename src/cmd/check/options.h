@@ -21,7 +21,8 @@ struct check_options {
 };
 
 /* Loads the job and examines its machines.  Returns -1 also when interrupted
- * (c->signal).  The caller releases *c in any case. */
+ * (c->signal), and 1 if another task of srun examines them.  The caller
+ * releases *c in any case. */
 int check_machines(struct check *c, const struct check_options *o,
                    struct err *err);
 

@@ -181,6 +181,30 @@ print_finding(FILE *to, const struct check_node *n,
 }
 
 static void
+add_gpu(void *line, const struct check_node *n, uint32_t rank, const char *gpu)
+{
+    gpus_describe(line, n->name, (size_t)n->facts.gpus, rank, gpu);
+}
+
+/* Returns whether any host has GPUs. */
+static bool
+print_gpus(FILE *to, const struct check *c)
+{
+    struct buf line = BUF_INIT(1 << 16);
+    bool any = false;
+
+    for (size_t i = 0; i < c->n_nodes; i++) {
+        buf_clear(&line);
+        check_list_gpus(c, &c->node[i], add_gpu, &line);
+        if (line.len > 0)
+            fprintf(to, "%s\n", line.data);
+        any |= line.len > 0;
+    }
+    buf_release(&line);
+    return any;
+}
+
+static void
 print_totals(FILE *to, const struct check *c)
 {
     size_t n[3] = {0}, hosts = 0;
@@ -213,6 +237,8 @@ check_print(FILE *to, const struct check *c)
     for (size_t i = 0; i < c->n_links; i++)
         print_link(to, c, &c->link[i]);
     fputc('\n', to);
+    if (print_gpus(to, c))
+        fputc('\n', to);
     for (size_t i = 0; i < c->n_nodes; i++)
         for (size_t k = 0; k < c->node[i].findings.n; k++) {
             print_finding(to, &c->node[i], &c->node[i].findings.v[k]);

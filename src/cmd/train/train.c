@@ -186,11 +186,14 @@ run_job(const struct train_options *o, struct train *t, struct err *err)
     struct log log = {.console = stderr, .console_level = LOG_WARN};
     struct prepare_options prepare = {
         .tuning = o->tuning, .retune = o->retune, .log = &log};
+    int r;
 
     if (load_job(o, &t->job, err) != 0 ||
-        job_set_data_dir(&t->job, o->data_dir, err) != 0 ||
-        session_check(&o->session, t, err) != 0)
+        job_set_data_dir(&t->job, o->data_dir, err) != 0)
         return -1;
+    r = session_check(&o->session, t, err);
+    if (r != 0)
+        return r;
     if (!o->session.run.quiet)
         prepare.tuning.slow = print_slow;
     if (o->session.dry_run)

@@ -3,19 +3,18 @@
  * host. */
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/os/gpus.h"
 #include "base/os/machine.h"
 #include "base/str.h"
 #include "job/program_env.h"
 #include "wire/join.h"
 #include "worker/agent/agent.h"
 
-#include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#define GPUS    "CUDA_VISIBLE_DEVICES"
 #define THREADS "OMP_NUM_THREADS"
 
 static int
@@ -38,32 +37,18 @@ share_processors(const struct job *job, const struct join *j)
     return set_count(THREADS, n ? n : 1, false);
 }
 
-static size_t
-count_gpus(void)
-{
-    glob_t found = {0};
-    size_t n = glob("/dev/nvidia[0-9]*", 0, NULL, &found) ? 0 : found.gl_pathc;
-
-    globfree(&found);
-    return n;
-}
-
-/* One GPU for each worker of the host in turn, of those that are visible. */
+/* Gives the program one GPU, and tells the coordinator which one. */
 static int
 choose_gpu(uint32_t local_rank)
 {
-    const char *list = getenv(GPUS);
-    char name[128];
-    size_t n = list ? 1 : count_gpus();
+    char name[GPUS_CAP_NAME];
+    struct gpus g;
 
-    if (!list)
-        return n ? set_count(GPUS, local_rank % n, true) : 0;
-    for (const char *c = list; *c; c++)
-        n += *c == ',' && c[1];
-    for (size_t i = 0; i < local_rank % n; i++)
-        list += strcspn(list, ",") + 1;
-    str_printf(name, sizeof name, "%.*s", (int)strcspn(list, ","), list);
-    return setenv(GPUS, name, true);
+    gpus_find("", &g);
+    if (g.n > 0)
+        dprintf(STDOUT_FILENO, JOIN_GPU "%zu %s\n", g.n,
+                gpus_name(&g, local_rank, name));
+    return gpus_take(&g, local_rank);
 }
 
 static int
@@ -83,10 +68,11 @@ int
 agent_set_environment(const struct job *job, const struct join *j,
                       struct err *err)
 {
-    /* With these, frameworks would open a process group of their own. */
-    static const char *const foreign[] = {"RANK",        "WORLD_SIZE",
-                                          "LOCAL_RANK",  "LOCAL_WORLD_SIZE",
-                                          "MASTER_ADDR", "MASTER_PORT"};
+    /* With these, frameworks would open a process group of their own.  With
+     * SLURM_NTASKS, Lightning would requeue the job from every worker. */
+    static const char *const foreign[] = {
+        "RANK",        "WORLD_SIZE",  "LOCAL_RANK",  "LOCAL_WORLD_SIZE",
+        "MASTER_ADDR", "MASTER_PORT", "SLURM_NTASKS"};
 
     for (size_t i = 0; i < ARRAY_LEN(foreign); i++)
         (void)unsetenv(foreign[i]);

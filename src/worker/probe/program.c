@@ -2,6 +2,7 @@
 /* Checks whether the program of a job could start on this host, and join. The
  * program itself is not run. */
 #include "base/buf.h"
+#include "base/os/gpus.h"
 #include "base/str.h"
 #include "io/child.h"
 #include "job/job.h"
@@ -64,6 +65,21 @@ find_library(const char *executable, struct err *err)
                    is_python ? "ebsp-python(7)" : "ebsp-client(3)");
 }
 
+/* Reports how many GPUs the host has, and which ones its workers would get. */
+static void
+print_gpus(uint32_t workers)
+{
+    char name[GPUS_CAP_NAME];
+    struct gpus g;
+
+    gpus_find("", &g);
+    if (workers == 0 || g.n == 0)
+        return;
+    probe_print("gpus", "%zu", g.n);
+    for (uint32_t k = 0; k < workers && k < g.n; k++)
+        probe_print("gpu", "%s", gpus_name(&g, k, name));
+}
+
 int
 probe_program(const struct join *j, struct err *err)
 {
@@ -79,8 +95,10 @@ probe_program(const struct join *j, struct err *err)
     if (r == 0 && notes.len > 0)
         probe_print("other_file", "%.*s", (int)strcspn(notes.data, "\n"),
                     notes.data);
-    if (r == 0)
+    if (r == 0) {
+        print_gpus(j->local_workers);
         r = find_library(job.program.argv[0], err);
+    }
     buf_release(&notes);
     job_release(&job);
     return r;

@@ -1,0 +1,303 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "base/os/gpus.h"
+
+#include "base/buf.h"
+#include "base/fs.h"
+#include "base/mem.h"
+#include "base/str.h"
+
+#include <fcntl.h>
+#include <glob.h>
+#include <limits.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define CUDA "CUDA_VISIBLE_DEVICES"
+#define HIP  "HIP_VISIBLE_DEVICES"
+#define ROCR "ROCR_VISIBLE_DEVICES"
+#define ZE   "ZE_AFFINITY_MASK"
+
+#define MAX_TEXT ((size_t)1 << 16)
+
+/* ---- lists such as "0,2" ------------------------------------------------- */
+
+/* A list ends before an entry that names no GPU.  Users hide all GPUs with ""
+ * or "-1", and Slurm does so with "NoDevFiles". */
+static size_t
+count_entries(const char *list)
+{
+    size_t n = 0;
+
+    while (*list && *list != ',' && *list != '-' &&
+           strcmp(list, "NoDevFiles") != 0) {
+        list += strcspn(list, ",");
+        list += *list == ',';
+        n++;
+    }
+    return n;
+}
+
+/* Copies entry k of a list that is not empty; k wraps around. */
+static const char *
+get_entry(const char *list, size_t k, char *to, size_t cap)
+{
+    size_t n = count_entries(list);
+
+    for (k = n ? k % n : 0; k > 0; k--)
+        list += strcspn(list, ",") + 1;
+    list += strspn(list, " ");
+    (void)str_printf(to, cap, "%.*s", (int)strcspn(list, ","), list);
+    return to;
+}
+
+static void
+add_index(struct gpus *g, size_t index)
+{
+    size_t n = strlen(g->list);
+
+    if (index < GPUS_MAX)
+        (void)str_printf(g->list + n, sizeof g->list - n, "%s%zu", n ? "," : "",
+                         index);
+}
+
+/* ---- the devices of each vendor ------------------------------------------ */
+
+static void
+find_files(const char *root, const char *pattern, glob_t *found)
+{
+    char path[PATH_MAX];
+
+    *found = (glob_t){0};
+    if (str_printf(path, sizeof path, "%s%s", root, pattern))
+        (void)glob(path, 0, NULL, found);
+}
+
+/* A container or a control group may forbid a device that /sys shows.  The
+ * vendors' libraries then leave it out when they number the GPUs. */
+static bool
+may_use(const char *root, unsigned long render_node)
+{
+    char path[PATH_MAX];
+
+    return str_printf(path, sizeof path, "%s/dev/dri/renderD%lu", root,
+                      render_node) &&
+           access(path, R_OK | W_OK) == 0;
+}
+
+/* Returns the number behind `key` in a text, or 0. */
+static unsigned long
+find_number(const char *text, const char *key)
+{
+    const char *at = text ? strstr(text, key) : NULL;
+
+    return at ? strtoul(at + strlen(key), NULL, 10) : 0;
+}
+
+static void
+list_nvidia(const char *root, struct gpus *to)
+{
+    glob_t found;
+
+    find_files(root, "/dev/nvidia[0-9]*", &found);
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        add_index(to, i);
+    globfree(&found);
+}
+
+/* Starts a program whose standard output is `out`.  Returns -1 if it fails. */
+static pid_t
+spawn(char *const *argv, int out)
+{
+    posix_spawn_file_actions_t actions;
+    pid_t pid;
+
+    if (posix_spawn_file_actions_init(&actions) != 0)
+        return -1;
+    if (posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO) != 0 ||
+        posix_spawn(&pid, argv[0], &actions, NULL, argv, environ) != 0)
+        pid = -1;
+    posix_spawn_file_actions_destroy(&actions);
+    return pid;
+}
+
+/* WSL has one device file for all GPUs.  NVIDIA's driver brings a program that
+ * prints a line "GPU 0: ..." for each. */
+static void
+list_wsl(const char *root, struct gpus *to)
+{
+    char path[PATH_MAX], option[] = "-L", line[256];
+    char *const argv[] = {path, option, NULL};
+    size_t n = 0;
+    FILE *in;
+    pid_t pid;
+    int fd[2];
+
+    if (!str_printf(path, sizeof path, "%s/usr/lib/wsl/lib/nvidia-smi", root) ||
+        access(path, X_OK) != 0 || pipe2(fd, O_CLOEXEC) != 0)
+        return;
+    pid = spawn(argv, fd[1]);
+    close(fd[1]);
+    in = fdopen(fd[0], "r");
+    while (in && fgets(line, sizeof line, in))
+        if (strncmp(line, "GPU ", 4) == 0)
+            add_index(to, n++);
+    (void)(in ? fclose(in) : close(fd[0]));
+    if (pid > 0)
+        (void)waitpid(pid, NULL, 0);
+}
+
+/* AMD's driver lists processors and GPUs as nodes.  Only GPUs with the
+ * architecture of the largest one count, which leaves out the small GPU inside
+ * a processor that has a graphics card beside it. */
+static void
+list_amd(const char *root, struct gpus *to)
+{
+    unsigned long architecture[GPUS_MAX], wanted = 0, largest = 0;
+    struct buf text = BUF_INIT(MAX_TEXT);
+    char path[PATH_MAX];
+    size_t n = 0;
+
+    for (int node = 0; n < GPUS_MAX; node++) {
+        unsigned long size;
+
+        if (!str_printf(path, sizeof path,
+                        "%s/sys/class/kfd/kfd/topology/nodes/%d/properties",
+                        root, node) ||
+            !fs_exists(path))
+            break;
+        buf_clear(&text);
+        if (fs_read(path, &text, NULL) != 0)
+            continue;
+        size = find_number(text.data, "simd_count ");
+        if (size == 0 ||
+            !may_use(root, find_number(text.data, "drm_render_minor ")))
+            continue;
+        architecture[n] = find_number(text.data, "gfx_target_version ");
+        if (size > largest) {
+            largest = size;
+            wanted = architecture[n];
+        }
+        n++;
+    }
+    for (size_t i = 0; i < n; i++)
+        if (architecture[i] == wanted)
+            add_index(to, i);
+    buf_release(&text);
+}
+
+/* Only Intel's cards count.  The GPU inside a processor always has the same PCI
+ * address, and Level Zero numbers it after the cards. */
+static void
+list_intel(const char *root, struct gpus *to)
+{
+    struct buf text = BUF_INIT(MAX_TEXT);
+    glob_t found;
+
+    find_files(root, "/sys/class/drm/renderD*/device/uevent", &found);
+    for (size_t i = 0, n = 0; i < found.gl_pathc; i++) {
+        const char *path = found.gl_pathv[i];
+
+        buf_clear(&text);
+        if (fs_read(path, &text, NULL) == 0 && text.len > 0 &&
+            strstr(text.data, "PCI_ID=8086:") &&
+            !strstr(text.data, "PCI_SLOT_NAME=0000:00:02.") &&
+            may_use(root, find_number(path, "/renderD")))
+            add_index(to, n++);
+    }
+    globfree(&found);
+    buf_release(&text);
+}
+
+/* ---- calls --------------------------------------------------------------- */
+
+/* The first row that applies says which GPUs there are.  A row with a function
+ * applies if that finds devices, and one without if its variable is set.  A
+ * variable that is set always takes the place of the devices. */
+static const struct source {
+    const char *variable;
+    void (*list)(const char *root, struct gpus *to);
+} sources[] = {
+    {CUDA, list_nvidia}, {CUDA, list_wsl}, {HIP, NULL}, {CUDA, NULL},
+    {ROCR, NULL},        {HIP, list_amd},  {ZE, NULL},  {ZE, list_intel},
+};
+
+void
+gpus_find(const char *root, struct gpus *to)
+{
+    *to = (struct gpus){0};
+    for (size_t i = 0; i < ARRAY_LEN(sources) && !to->variable; i++) {
+        const struct source *s = &sources[i];
+        const char *given = getenv(s->variable);
+
+        if (s->list)
+            s->list(root, to);
+        if (s->list ? !*to->list : !given)
+            continue;
+        to->variable = s->variable;
+        if (given)
+            (void)str_printf(to->list, sizeof to->list, "%s", given);
+    }
+    to->n = count_entries(to->list);
+}
+
+/* Sets a variable to entry k of a list, unless the list is missing or empty. */
+static int
+narrow(const char *variable, const char *list, size_t k)
+{
+    char entry[128];
+
+    if (!list || count_entries(list) == 0)
+        return 0;
+    return setenv(variable, get_entry(list, k, entry, sizeof entry), true);
+}
+
+/* On AMD's GPUs two lists apply one after the other: the indexes in HIP, or
+ * else in CUDA, count within ROCR.  Slurm writes the same list into the
+ * variables of all vendors, though, and then ROCR is the one to narrow. */
+static bool
+is_rocr_deciding(void)
+{
+    const char *rocr = getenv(ROCR), *within = getenv(getenv(HIP) ? HIP : CUDA);
+
+    return rocr && count_entries(rocr) > 0 &&
+           (!within || strcmp(rocr, within) == 0);
+}
+
+int
+gpus_take(const struct gpus *g, size_t k)
+{
+    static const char *const variables[] = {CUDA, HIP, ZE};
+    bool by_rocr = is_rocr_deciding();
+    int r = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(variables); i++)
+        r |= narrow(variables[i], getenv(variables[i]), k);
+    if (by_rocr) {
+        r |= narrow(ROCR, getenv(ROCR), k);
+        r |= setenv(HIP, "0", true);
+    }
+    if (g->n > 0 && !getenv(g->variable))
+        r |= narrow(g->variable, g->list, k);
+    return r;
+}
+
+const char *
+gpus_name(const struct gpus *g, size_t k, char to[GPUS_CAP_NAME])
+{
+    return get_entry(g->list, k, to, GPUS_CAP_NAME);
+}
+
+void
+gpus_describe(struct buf *line, const char *host, size_t n, unsigned rank,
+              const char *name)
+{
+    if (line->len > 0)
+        buf_adds(line, ", ");
+    else
+        buf_addf(line, "host %s has %zu GPU%s: ", host, n, n == 1 ? "" : "s");
+    buf_addf(line, "worker %u gets GPU %s", rank, name);
+}

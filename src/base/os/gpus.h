@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The GPUs that this process may use, and the variables of the environment that
+ * restrict a program to one of them.  No library of a vendor is loaded. */
+#ifndef EBSP_BASE_OS_GPUS_H
+#define EBSP_BASE_OS_GPUS_H
+
+#include <stddef.h>
+
+struct buf;
+
+#define GPUS_MAX      256
+#define GPUS_CAP_LIST 4096
+#define GPUS_CAP_NAME 13 /* enough for the beginning of a UUID */
+
+struct gpus {
+    size_t n;
+    const char *variable;     /* chooses among them; NULL: there are none */
+    char list[GPUS_CAP_LIST]; /* their indexes or UUIDs, as in the variable */
+};
+
+/* Reads the environment, ROOT/dev and ROOT/sys; root is "" except in tests.
+ * Under WSL it runs a program and waits for its end. */
+void gpus_find(const char *root, struct gpus *to);
+/* Changes the environment so that only one GPU is visible: the one that worker
+ * k of this host gets when the workers take turns.  Returns -1 when it is out
+ * of memory. */
+int gpus_take(const struct gpus *g, size_t k);
+/* Returns the name of that GPU, for users.  There must be a GPU. */
+const char *gpus_name(const struct gpus *g, size_t k, char to[GPUS_CAP_NAME]);
+/* Adds a worker to a line about a host that has n GPUs.  The line is empty at
+ * first, and becomes "host n1 has 2 GPUs: worker 0 gets GPU 0, worker 2 ...".
+ */
+void gpus_describe(struct buf *line, const char *host, size_t n, unsigned rank,
+                   const char *name);
+
+#endif
