@@ -97,7 +97,7 @@ tests_tools_fetch_set_LDADD = $(LIBEBSP)
 UNIT_TESTS += tests/unit/test_image tests/unit/test_compose \
 	tests/unit/test_images
 FUZZERS += tests/fuzz/fuzz_image
-BATS_TESTS += tests/bats/photos.bats
+BATS_TESTS += tests/bats/photos.bats tests/bats/arrays.bats
 check_PROGRAMS += tests/tools/photos
 tests_tools_photos_SOURCES = tests/tools/photos.c tests/unit/pictures.h
 tests_tools_photos_LDADD = $(LIBEBSP)

@@ -350,6 +350,8 @@ data_fingerprint(const struct dataset *d)
     for (int i = 0; i < d->shape.n_dims; i++)
         h = rng_hash(h, (uint64_t)d->shape.dim[i], (uint64_t)i);
     h = rng_hash(h, d->train.n, d->test.n);
+    if (d->n_set_aside > 0)
+        h = rng_hash(h, d->n_set_aside, 0);
     return hash_split(hash_split(h, d, &d->train), d, &d->test);
 }
 

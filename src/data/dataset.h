@@ -36,6 +36,8 @@ struct dataset {
     int64_t n_targets;
     struct data_split train, test;
     struct data_split validation; /* held out of train; n = 0: nothing */
+    /* The files set the last so many samples of train aside for validation. */
+    size_t n_set_aside;
     uint32_t *held; /* the rows of train and validation, or NULL */
     uint64_t hash; /* of shape, labels and samples; the same on every machine */
     void *memory;  /* x, label and target point into it */
@@ -63,7 +65,8 @@ struct dataset *dataset_open(const struct jcur *data, const char *data_dir,
                              const char *job_dir, uint64_t seed,
                              struct err *err);
 /* Opens another table or folder of photos than the one that a model has
- * learned: `learned` is the encoding of that.  All samples are for testing. */
+ * learned: `learned` is the encoding of that.  All samples are for testing.
+ * Arrays are split as usual, and only get the model's scale. */
 struct dataset *dataset_open_other(const struct jcur *data,
                                    const char *data_dir, const char *job_dir,
                                    const json_t *learned, struct err *err);
@@ -80,8 +83,9 @@ const char *dataset_get_warning(const struct dataset *d, size_t i);
 
 /* Moves the share "validation" of the training samples, if `data` has one, to
  * d->validation: the same share of each class, at random by `seed`, or by the
- * "seed" of the data.  The samples themselves stay where they are.  Call it
- * once, when the samples are complete. */
+ * "seed" of the data.  Those that the files set aside take their place.  The
+ * samples themselves stay where they are.  Call it once, when the samples are
+ * complete. */
 int dataset_hold_out(struct dataset *d, const struct jcur *data, uint64_t seed,
                      struct err *err);
 /* d->hash and which samples are held out. */

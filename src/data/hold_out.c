@@ -32,6 +32,29 @@ divide(const struct data_split *all, double share, uint64_t seed,
     return n_stay;
 }
 
+/* The first n_stay samples of d->held are for training. */
+static void
+part(struct dataset *d, size_t n_stay)
+{
+    d->validation = d->train;
+    d->validation.n = d->train.n - n_stay;
+    d->validation.row = d->held + n_stay;
+    d->train.n = n_stay;
+    d->train.row = d->held;
+}
+
+static int
+take_set_aside(struct dataset *d, struct err *err)
+{
+    d->held = mem_alloc(d->train.n, sizeof *d->held);
+    if (!d->held)
+        return err_nomem(err);
+    for (uint32_t i = 0; i < d->train.n; i++)
+        d->held[i] = i;
+    part(d, d->train.n - d->n_set_aside);
+    return 0;
+}
+
 int
 dataset_hold_out(struct dataset *d, const struct jcur *data, uint64_t seed,
                  struct err *err)
@@ -45,6 +68,8 @@ dataset_hold_out(struct dataset *d, const struct jcur *data, uint64_t seed,
     if (hold_out_read(data, &share, err) != 0 ||
         jcur_int_or(data, "seed", 0, INT64_MAX, &own, err) != 0)
         return -1;
+    if (d->n_set_aside > 0)
+        return take_set_aside(d, err);
     if (share == 0)
         return 0;
     if (share * (double)n < 1)
@@ -62,11 +87,7 @@ dataset_hold_out(struct dataset *d, const struct jcur *data, uint64_t seed,
     if (n_stay == n)
         return jcur_fail(
             &at, err, "no class has enough samples for a share of %g", share);
-    d->validation = d->train;
-    d->validation.n = n - n_stay;
-    d->validation.row = d->held + n_stay;
-    d->train.n = n_stay;
-    d->train.row = d->held;
+    part(d, n_stay);
     return 0;
 }
 

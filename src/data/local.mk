@@ -17,6 +17,8 @@ libebsp_a_SOURCES += \
 	src/data/prepared.c src/data/prepared.h \
 	src/data/progress.c src/data/progress.h \
 	src/data/row_code.c src/data/row_code.h \
+	src/data/rules.c src/data/rules.h \
+	src/data/scale.c src/data/scale.h \
 	src/data/serialized.c src/data/serialized.h \
 	src/data/sets.c src/data/sets.h \
 	src/data/shards.c \
@@ -42,6 +44,8 @@ libebsp_a_SOURCES += \
 	src/data/formats/npy_samples.c src/data/formats/npy_samples.h \
 	src/data/formats/npz.c src/data/formats/npz.h \
 	src/data/formats/photo_folder.c src/data/formats/photo_folder.h \
+	src/data/formats/photo_labels.c src/data/formats/photo_labels.h \
+	src/data/formats/photo_split.c src/data/formats/photo_split.h \
 	src/data/formats/raw.c \
 	src/data/formats/raw_types.c src/data/formats/raw_types.h \
 	src/data/formats/sniff.c src/data/formats/sniff.h

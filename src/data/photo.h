@@ -7,19 +7,20 @@
 #include "image/resize.h"
 
 /* First in a table of keys that has those of photo_size. */
-#define PHOTO_KEYS "size", "resize", "channels"
+#define PHOTO_KEYS "size", "resize", "channels", "range", "rules"
 
-/* "size", "resize" and "channels": of the "data" of a job, or of the encoding
+/* Reads these keys: of the "data" of a job, or of the encoding
  * that a model file keeps. */
 int photo_size(struct image_size *to, const struct jcur *keys, struct err *err);
 /* Adds them to an encoding; -1: out of memory. */
 int photo_describe(const struct image_size *size, json_t *encoding);
 
-/* Writes channels * height * width bytes.  The second one is given what is in
- * the file. */
+/* Writes channels * height * width bytes. */
 int photo_read(const char *path, const struct image_size *size, uint8_t *to,
                struct err *err);
-int photo_convert(const void *bytes, size_t n, const struct image_size *size,
-                  uint8_t *to, struct err *err);
+/* The same, and sets *found to the values of a photo of 16 bits. For other
+ * photos it stays as it is. */
+int photo_read_range(const char *path, const struct image_size *size,
+                     uint8_t *to, struct image_range *found, struct err *err);
 
 #endif

@@ -373,7 +373,8 @@ write_rules(const struct row_code *c, json_t *to)
     char separator[2] = {c->separator, '\0'};
 
     return c->has_old_rules ||
-           (json_object_set_new(to, "rules", json_integer(TABLE_RULES)) == 0 &&
+           (json_object_set_new(to, "rules", json_integer(DATA_RULES_SECOND)) ==
+                0 &&
             (!c->separator ||
              json_object_set_new(to, "separator", json_string(separator)) ==
                  0) &&

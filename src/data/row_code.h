@@ -6,6 +6,7 @@
 #define EBSP_DATA_ROW_CODE_H
 
 #include "base/json.h"
+#include "data/rules.h"
 #include "table/alike.h"
 #include "table/dialect.h"
 #include "table/value.h"
@@ -20,9 +21,6 @@ struct sheet;
 
 #define NO_COLUMN  SIZE_MAX
 #define CELL_SHOWN 80 /* bytes of a cell in a message */
-/* The newest value of the key "rules".  It rises when a new guess makes other
- * samples from a table that could be read before. */
-#define TABLE_RULES 2
 
 struct code_column {
     char *name;

@@ -15,6 +15,7 @@
 
 #define VERSION     1
 #define SUM_AT      24
+#define ASIDE_AT    120
 #define DIMS        3
 #define MAX_NUMBERS ((int64_t)1 << 36) /* of a sample */
 
@@ -62,6 +63,7 @@ serialized_make_head(const struct dataset *d,
     to = put(to, 0, 4);
     for (int i = 0; i < d->shape.n_dims; i++)
         to = put(to, (uint64_t)d->shape.dim[i], 8);
+    put(head + ASIDE_AT, d->n_set_aside, 8);
     put(head + SUM_AT, sum_of(head, d), 8);
 }
 
@@ -114,7 +116,10 @@ read_head(struct dataset *d, struct head *h, const uint8_t *raw,
     (void)rd_u32(&r);
     for (int i = 0; i < DIMS; i++)
         d->shape.dim[i] = rd_i64(&r);
-    if (type > 1 || d->n_classes < 0 || d->n_classes > DATA_MAX_CLASSES ||
+    rd_init(&r, raw + ASIDE_AT, SERIALIZED_HEAD_BYTES - ASIDE_AT);
+    d->n_set_aside = (size_t)rd_u64(&r);
+    if (type > 1 || (d->n_set_aside > 0 && d->n_set_aside >= h->n_train) ||
+        d->n_classes < 0 || d->n_classes > DATA_MAX_CLASSES ||
         d->n_targets < 0 || d->n_targets > 1 << 20 ||
         !d->n_classes == !d->n_targets || h->n_train > DATA_MAX_SAMPLES ||
         h->n_test > DATA_MAX_SAMPLES || h->n_bytes > DATA_MAX_BYTES ||

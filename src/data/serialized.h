@@ -15,9 +15,9 @@
  *       72    4  number of dimensions
  *       76    4  zero
  *       80   40  dimensions, those that are not used are zero
- *      120    8  zero
- *      128       train x, labels, targets, test x, labels, targets, each filled
- *                up with zeros to a multiple of 64 bytes
+ *      120    8  samples at the end of those for training that are for
+ * validation 128       train x, labels, targets, test x, labels, targets, each
+ * filled up with zeros to a multiple of 64 bytes
  *
  * All little endian. */
 #ifndef EBSP_DATA_SERIALIZED_H

@@ -300,6 +300,17 @@ put(struct job_override *to, size_t *n, const char *path, char *value,
     return to[*n - 1].path && value && to[*n - 1].origin ? 0 : err_nomem(err);
 }
 
+/* Photos may come with a folder for validation. */
+static bool
+may_validate(const struct job *job)
+{
+    const json_t *data = json_object_get(job->doc.root, "data");
+    const char *type = json_string_value(json_object_get(data, "type"));
+
+    return json_object_get(data, "validation") ||
+           (type && !strcmp(type, "images"));
+}
+
 int
 experiment_get_overrides(const struct experiment *s, const struct cell *c,
                          struct job_override to[EXPERIMENT_OVERRIDES],
@@ -319,7 +330,7 @@ experiment_get_overrides(const struct experiment *s, const struct cell *c,
     if (s->job.stopping.patience)
         r |= put(to, n, "early_stopping", mem_strdup("0"), err);
     /* live and virtual cells measure the test samples */
-    if (json_object_get(json_object_get(s->job.doc.root, "data"), "validation"))
+    if (may_validate(&s->job))
         r |= put(to, n, "data.validation", mem_strdup("0"), err);
     if (how != CONVENTION_JOB) {
         bool samples = how == CONVENTION_SAMPLES;
@@ -385,7 +396,9 @@ experiment_count_samples(const struct experiment *s, uint64_t *samples,
 
     if (job_open_data(&s->job, s->data_dir, &data, &augment, err) != 0)
         return -1;
-    *samples = (uint64_t)(data->train.n + data->validation.n) * s->job.epochs;
+    *samples =
+        (uint64_t)(data->train.n + data->validation.n - data->n_set_aside) *
+        s->job.epochs;
     dataset_free(data);
     return 0;
 }

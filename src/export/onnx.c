@@ -376,17 +376,11 @@ put_value(struct onnx *w, enum graph_field field, const char *name,
 }
 
 /* Columns of numbers are standardized; words are ones and zeros. */
-static int
-put_row_scale(struct onnx *w, const char *in, const char *out, struct err *err)
+static void
+get_row_scale(const struct row_code *c, float *mean, float *deviation)
 {
-    const struct row_code *c = &w->m->row;
-    int64_t n = (int64_t)c->n_numbers;
-    float *mean = mem_alloc(c->n_numbers, 2 * sizeof *mean), *deviation;
     size_t at = 0;
 
-    if (!mean)
-        return err_nomem(err);
-    deviation = mean + n;
     for (size_t i = 0; i < c->n_columns; i++) {
         const struct code_column *from = &c->column[i];
 
@@ -397,10 +391,30 @@ put_row_scale(struct onnx *w, const char *in, const char *out, struct err *err)
             deviation[at++] = (float)from->deviation;
         }
     }
-    put_tensor(w, "input:mean", ELEMENT_FLOAT, 1, &n, mean,
-               c->n_numbers * sizeof *mean);
-    put_tensor(w, "input:deviation", ELEMENT_FLOAT, 1, &n, deviation,
-               c->n_numbers * sizeof *mean);
+}
+
+/* Standardizes the rows of a table or the samples of an array. */
+static int
+put_standardize(struct onnx *w, const char *in, const char *out,
+                struct err *err)
+{
+    const struct model_signature *m = w->m;
+    size_t n = shape_count(&m->shape);
+    float *mean = mem_alloc(n, 2 * sizeof *mean), *deviation;
+
+    if (!mean)
+        return err_nomem(err);
+    deviation = mean + n;
+    if (m->takes_rows)
+        get_row_scale(&m->row, mean, deviation);
+    for (size_t i = 0; m->scale.n > 0 && i < n; i++) {
+        mean[i] = (float)m->scale.mean[i / (n / m->scale.n)];
+        deviation[i] = (float)m->scale.deviation[i / (n / m->scale.n)];
+    }
+    put_tensor(w, "input:mean", ELEMENT_FLOAT, m->shape.n_dims, m->shape.dim,
+               mean, n * sizeof *mean);
+    put_tensor(w, "input:deviation", ELEMENT_FLOAT, m->shape.n_dims,
+               m->shape.dim, deviation, n * sizeof *mean);
     mem_free(mean);
     put_node(w, "Sub", IN(in, "input:mean"), "input:centred", NULL);
     put_node(w, "Div", IN("input:centred", "input:deviation"), out, NULL);
@@ -450,8 +464,8 @@ put_input(struct onnx *w, const struct augment_config *augment, struct err *err)
         put_node(w, "Cast", IN(from), "input:real", &cast);
         from = "input:real";
     }
-    if (w->m->takes_rows) {
-        if (put_row_scale(w, from, "input:row", err) != 0)
+    if (w->m->takes_rows || w->m->scale.n > 0) {
+        if (put_standardize(w, from, "input:row", err) != 0)
             return -1;
         from = "input:row";
     }

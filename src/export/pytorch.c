@@ -243,6 +243,14 @@ static const char rows[] =
     "        mean, deviation = torch.tensor(columns, device=x.device).T\n"
     "        x = (x - mean) / deviation\n";
 
+/* Arrays have a mean and a deviation for each of their equal parts. */
+static const char arrays[] =
+    "        mean, deviation = torch.tensor(\n"
+    "            [self.told[\"mean\"], self.told[\"deviation\"]], "
+    "device=x.device)[..., None]\n"
+    "        x = ((x.reshape(len(x), len(mean), -1) - mean) / "
+    "deviation).reshape(x.shape)\n";
+
 static int
 put_input(struct buf *to, const struct model_signature *m,
           const struct augment_config *augment, struct err *err)
@@ -258,6 +266,8 @@ put_input(struct buf *to, const struct model_signature *m,
     buf_adds(to, ")\n");
     if (m->takes_rows)
         buf_adds(to, rows);
+    if (m->scale.n > 0)
+        buf_adds(to, arrays);
     plain.cut = 0;
     r = pixel_map_init(&map, &data, &plain, err);
     if (r == 0 && !map.identity) {
@@ -286,7 +296,7 @@ put_module(struct buf *to, const struct job *job,
             return -1;
     buf_addf(to, "        return x%zu.flatten(1)",
              graph_outline(job->graph, last).in[0]);
-    if (m->value_name)
+    if (m->deviation != 1 || m->mean != 0)
         buf_addf(to, " * %.17g + %.17g", m->deviation, m->mean);
     buf_adds(to, "\n");
     buf_adds(to, pytorch_end);

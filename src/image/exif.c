@@ -42,3 +42,14 @@ exif_orientation(const uint8_t *exif, size_t n)
     }
     return 0;
 }
+
+int
+exif_orientation_prefixed(const uint8_t *exif, size_t n)
+{
+    static const char prefix[6] = "Exif\0";
+    size_t skip = n >= sizeof prefix && !memcmp(exif, prefix, sizeof prefix)
+                      ? sizeof prefix
+                      : 0;
+
+    return exif_orientation(exif + skip, n - skip);
+}

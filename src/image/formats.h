@@ -8,7 +8,8 @@
 /* One decoder: fills `to`, not yet turned.  *orientation is EXIF's and stays as
  * it is where the file does not say. */
 typedef int image_decoder(struct image *to, const uint8_t *bytes, size_t n,
-                          int least, int *orientation, struct err *err);
+                          int least, const struct image_style *style,
+                          int *orientation, struct err *err);
 image_decoder image_decode_jpeg, image_decode_png, image_decode_webp;
 
 /* Room for width * height pixels of so many bytes, unless that is too many. */
@@ -19,5 +20,7 @@ void image_flatten(struct image *m);
 
 /* 1 to 8 from an EXIF block (a TIFF file); 0: it does not say. */
 int exif_orientation(const uint8_t *exif, size_t n);
+/* The same, but the block may begin with the prefix that it has in JPEG. */
+int exif_orientation_prefixed(const uint8_t *exif, size_t n);
 
 #endif

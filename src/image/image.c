@@ -33,6 +33,37 @@ static const struct format {
     {"Photoshop", 0, "8BPS", 4, NULL},
 };
 
+/* The marks of these formats are weak: a table may begin in the same way. They
+ * only serve to explain why a photo cannot be read. */
+static const struct format rare_formats[] = {
+    {"PBM", 0, "P1", 2, NULL},
+    {"PBM", 0, "P4", 2, NULL},
+    {"PGM", 0, "P2", 2, NULL},
+    {"PGM", 0, "P5", 2, NULL},
+    {"PPM", 0, "P3", 2, NULL},
+    {"PPM", 0, "P6", 2, NULL},
+    {"PAM", 0, "P7", 2, NULL},
+    {"DICOM", 128, "DICM", 4, NULL},
+    {"FITS", 0, "SIMPLE  =", 9, NULL},
+    {"OpenEXR", 0, "v/1\1", 4, NULL},
+    {"Radiance HDR", 0, "#?RADIANCE", 10, NULL},
+    {"QOI", 0, "qoif", 4, NULL},
+    {"DDS", 0, "DDS ", 4, NULL},
+    {"ICO", 0, "\0\0\1\0", 4, NULL},
+    {"SVG", 0, "<svg", 4, NULL},
+};
+
+static const struct format *
+find_mark(const struct format *f, size_t n_formats, const uint8_t *head,
+          size_t n)
+{
+    for (; n_formats > 0; n_formats--, f++)
+        if (n >= (size_t)(f->at + f->n) &&
+            memcmp(head + f->at, f->mark, (size_t)f->n) == 0)
+            return f;
+    return NULL;
+}
+
 static bool
 is_text(const uint8_t *bytes, size_t n)
 {
@@ -46,13 +77,9 @@ is_text(const uint8_t *bytes, size_t n)
 static const struct format *
 find_format(const uint8_t *head, size_t n)
 {
-    for (size_t i = 0; i < ARRAY_LEN(formats); i++) {
-        const struct format *f = &formats[i];
+    const struct format *f = find_mark(formats, ARRAY_LEN(formats), head, n);
 
-        if (n >= f->at + f->n && memcmp(head + f->at, f->mark, f->n) == 0)
-            return is_text(head, n) ? NULL : f;
-    }
-    return NULL;
+    return f && !is_text(head, n) ? f : NULL;
 }
 
 bool
@@ -64,6 +91,8 @@ image_is_one(const void *head, size_t n)
 static int
 refuse(const struct format *f, const uint8_t *bytes, size_t n, struct err *err)
 {
+    if (!f)
+        f = find_mark(rare_formats, ARRAY_LEN(rare_formats), bytes, n);
     if (f)
         return err_set(err, ERR_CONFIG, "%s: save it as JPEG or PNG", f->name);
     return err_set(err, ERR_CONFIG, "%s, not a picture",
@@ -122,12 +151,13 @@ turn(struct image *m, int orientation, struct err *err)
                       orientation == 7 || orientation == 8;
     bool from_below = orientation == 3 || orientation == 4 ||
                       orientation == 6 || orientation == 7;
-    struct image to = {aside ? m->height : m->width,
-                       aside ? m->width : m->height, NULL};
+    struct image to = *m;
     uint8_t *at;
 
     if (orientation <= 1)
         return 0;
+    to.width = aside ? m->height : m->width;
+    to.height = aside ? m->width : m->height;
     to.rgb = at = mem_alloc((size_t)to.width * (size_t)to.height, 3);
     if (!at)
         return err_nomem(err);
@@ -152,7 +182,7 @@ turn(struct image *m, int orientation, struct err *err)
 
 int
 image_decode(struct image *to, const void *bytes, size_t n, int least,
-             struct err *err)
+             const struct image_style *style, struct err *err)
 {
     const struct format *f = find_format(bytes, n);
     int orientation = 1;
@@ -160,7 +190,7 @@ image_decode(struct image *to, const void *bytes, size_t n, int least,
     memset(to, 0, sizeof *to);
     if (!f || !f->decode)
         return refuse(f, bytes, n, err);
-    if (f->decode(to, bytes, n, least, &orientation, err) == 0 &&
+    if (f->decode(to, bytes, n, least, style, &orientation, err) == 0 &&
         turn(to, orientation, err) == 0)
         return 0;
     image_release(to);

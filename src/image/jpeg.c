@@ -152,11 +152,13 @@ decode(struct reader *r, struct image *to, const uint8_t *bytes, size_t n,
 
 int
 image_decode_jpeg(struct image *to, const uint8_t *bytes, size_t n, int least,
-                  int *orientation, struct err *err)
+                  const struct image_style *style, int *orientation,
+                  struct err *err)
 {
     struct reader r = {.progress.progress_monitor = on_progress, .err = err};
     int result;
 
+    (void)style;
     r.in.err = jpeg_std_error(&r.errors);
     r.in.client_data = &r;
     r.errors.error_exit = on_error;

@@ -11,12 +11,15 @@
 
 #include <png.h>
 
-#define MAX_CHUNK 8000000 /* bytes of a profile or text, expanded */
+#define MAX_CHUNK   8000000 /* bytes of a profile or text, expanded */
+#define SIGNATURE   8       /* bytes before the first chunk */
+#define CHUNK_FRAME 12      /* bytes of a chunk's length, name and checksum */
 
 struct reader {
     png_structp png;
     png_infop info;
     const uint8_t *at, *end;
+    const struct image_style *style;
     uint8_t **row;
     struct err *err;
 };
@@ -60,12 +63,65 @@ find_orientation(const struct reader *r, int *orientation)
 #endif
 }
 
+/* Looks for the chunk "eXIf" in the whole file. libpng would read on behind the
+ * pixels only if all the rest is whole. */
+static void
+find_late_orientation(const uint8_t *bytes, size_t n, int *orientation)
+{
+    for (size_t at = SIGNATURE; n - at >= CHUNK_FRAME;) {
+        size_t size = png_get_uint_32(bytes + at);
+
+        if (size > n - at - CHUNK_FRAME)
+            return;
+        if (memcmp(bytes + at + 4, "eXIf", 4) == 0)
+            *orientation = exif_orientation_prefixed(bytes + at + 8, size);
+        at += CHUNK_FRAME + size;
+    }
+}
+
+static uint8_t
+to_byte(int v, struct image_range range)
+{
+    int span = range.high - range.low;
+
+    v = v < range.low ? 0 : v > range.high ? span : v - range.low;
+    return (uint8_t)((255 * v + span / 2) / span);
+}
+
+/* Values of 16 bits become bytes, in place. */
+static void
+narrow(struct image *m, int channels, struct image_range range)
+{
+    static const struct image_range full = {0, IMAGE_MAX_VALUE};
+    size_t n = (size_t)m->width * (size_t)m->height;
+    const uint8_t *from = m->rgb;
+    uint8_t *to = m->rgb;
+
+    m->is_deep = true;
+    m->found = (struct image_range){IMAGE_MAX_VALUE, 0};
+    for (; n > 0; n--, from += 2 * channels, to += channels) {
+        int alpha = channels == 4 ? from[6] << 8 | from[7] : IMAGE_MAX_VALUE;
+
+        for (int c = 0; c < 3; c++) {
+            int v = from[2 * c] << 8 | from[2 * c + 1];
+
+            if (alpha > 0 && v < m->found.low)
+                m->found.low = v;
+            if (alpha > 0 && v > m->found.high)
+                m->found.high = v;
+            to[c] = to_byte(v, range.high ? range : full);
+        }
+        if (channels == 4)
+            to[3] = to_byte(alpha, full);
+    }
+}
+
 static int
 decode(struct reader *r, struct image *to, int *orientation)
 {
     uint32_t width, height;
     size_t row_bytes;
-    int channels;
+    int channels, bytes;
 
     if (setjmp(png_jmpbuf(r->png)))
         return -1;
@@ -75,7 +131,6 @@ decode(struct reader *r, struct image *to, int *orientation)
     png_read_info(r->png, r->info);
     find_orientation(r, orientation);
     png_set_expand(r->png);
-    png_set_scale_16(r->png);
     png_set_gray_to_rgb(r->png);
     (void)png_set_interlace_handling(r->png);
     png_read_update_info(r->png, r->info);
@@ -83,7 +138,8 @@ decode(struct reader *r, struct image *to, int *orientation)
     height = png_get_image_height(r->png, r->info);
     channels = png_get_channels(r->png, r->info);
     row_bytes = png_get_rowbytes(r->png, r->info);
-    if (image_alloc(to, width, height, channels, r->err) != 0)
+    bytes = png_get_bit_depth(r->png, r->info) / 8;
+    if (image_alloc(to, width, height, channels * bytes, r->err) != 0)
         return -1;
     r->row = mem_alloc(height, sizeof *r->row);
     if (!r->row)
@@ -91,6 +147,8 @@ decode(struct reader *r, struct image *to, int *orientation)
     for (uint32_t y = 0; y < height; y++)
         r->row[y] = to->rgb + y * row_bytes;
     png_read_image(r->png, r->row);
+    if (bytes == 2)
+        narrow(to, channels, r->style->range);
     if (channels == 4)
         image_flatten(to);
     return 0;
@@ -98,9 +156,11 @@ decode(struct reader *r, struct image *to, int *orientation)
 
 int
 image_decode_png(struct image *to, const uint8_t *bytes, size_t n, int least,
-                 int *orientation, struct err *err)
+                 const struct image_style *style, int *orientation,
+                 struct err *err)
 {
-    struct reader r = {.at = bytes, .end = bytes + n, .err = err};
+    struct reader r = {
+        .at = bytes, .end = bytes + n, .style = style, .err = err};
     int result = -1;
 
     (void)least;
@@ -111,6 +171,8 @@ image_decode_png(struct image *to, const uint8_t *bytes, size_t n, int least,
         result = decode(&r, to, orientation);
     else
         err_nomem(err);
+    if (result == 0 && !style->is_exif_strict)
+        find_late_orientation(bytes, n, orientation);
     png_destroy_read_struct(&r.png, &r.info, NULL);
     mem_free(r.row);
     return result;

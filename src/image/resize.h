@@ -15,6 +15,7 @@ struct image_size {
     int width, height;
     int channels; /* 3: red, green, blue; 1: grey */
     enum image_fill fill;
+    struct image_style style; /* for image_decode */
 };
 
 /* Writes channels * height * width bytes.  A smaller picture is the mean of

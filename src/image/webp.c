@@ -13,7 +13,8 @@
 
 /* The chunk "EXIF" of the RIFF file. */
 static void
-find_orientation(const uint8_t *bytes, size_t n, int *orientation)
+find_orientation(const uint8_t *bytes, size_t n, bool is_strict,
+                 int *orientation)
 {
     size_t at = RIFF_HEAD;
 
@@ -26,14 +27,17 @@ find_orientation(const uint8_t *bytes, size_t n, int *orientation)
         if (size > n - at)
             return;
         if (memcmp(chunk, "EXIF", 4) == 0)
-            *orientation = exif_orientation(chunk + CHUNK_HEAD, size);
+            *orientation =
+                (is_strict ? exif_orientation : exif_orientation_prefixed)(
+                    chunk + CHUNK_HEAD, size);
         at += size + size % 2;
     }
 }
 
 int
 image_decode_webp(struct image *to, const uint8_t *bytes, size_t n, int least,
-                  int *orientation, struct err *err)
+                  const struct image_style *style, int *orientation,
+                  struct err *err)
 {
     WebPBitstreamFeatures about;
     const uint8_t *done;
@@ -48,7 +52,7 @@ image_decode_webp(struct image *to, const uint8_t *bytes, size_t n, int least,
     if (image_alloc(to, (uint32_t)about.width, (uint32_t)about.height,
                     about.has_alpha ? 4 : 3, err) != 0)
         return -1;
-    find_orientation(bytes, n, orientation);
+    find_orientation(bytes, n, style->is_exif_strict, orientation);
     row = (size_t)about.width * (about.has_alpha ? 4 : 3);
     done = about.has_alpha
                ? WebPDecodeRGBAInto(bytes, n, to->rgb,

@@ -5,9 +5,13 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
-#include "data/row_code.h"
+#include "base/str.h"
+#include "data/archive.h"
+#include "data/kind.h"
+#include "data/rules.h"
 #include "job/batch.h"
 #include "job/fit.h"
+#include "table/foreign.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -24,6 +28,8 @@ has_data_here(const struct json_doc *doc)
     char *found;
     bool is_here;
 
+    if (!path) /* --data has named the samples of arrays */
+        path = json_string_value(json_object_get(data, "x"));
     if (!path || !json_doc_origin(doc, "data.path") || *path == '/')
         return false;
     found = compose_find(path);
@@ -81,6 +87,77 @@ is_word(const json_t *v, const char *word)
     const char *s = json_string_value(v);
 
     return s && strcmp(s, word) == 0;
+}
+
+/* Finds out whether the file that an option has named holds arrays. */
+static enum foreign_kind
+look_at_named(const struct json_doc *doc, const char *job_dir)
+{
+    const json_t *data = json_object_get(doc->root, "data");
+    const char *name = json_string_value(json_object_get(data, "path"));
+    const struct data_request r = {.data_dir = choose_dir(doc, job_dir),
+                                   .job_dir = job_dir};
+    bool is_named = name && json_doc_origin(doc, "data.path");
+    char *path = is_named ? data_find(&r, name, NULL) : NULL,
+         head[FOREIGN_HEAD];
+    struct input *in = path ? input_open(path, INPUT_PLAIN, NULL) : NULL;
+    const struct foreign *f = NULL;
+    size_t n;
+
+    if (in && input_read_some(in, head, sizeof head, &n, NULL) == 0)
+        f = foreign_find(head, n);
+    input_close(in);
+    mem_free(path);
+    return f ? f->kind : FOREIGN_OTHER;
+}
+
+/* Of the keys of the former type, those stay that every type has and those that
+ * an option has set. */
+static int
+change_to_arrays(struct json_doc *doc, json_t *data, struct err *err)
+{
+    static const char *const common[] = {DATA_KEYS};
+    const char *key;
+    json_t *v;
+    void *next;
+
+    json_object_foreach_safe(data, next, key, v)
+    {
+        char path[64];
+        bool stays = str_printf(path, sizeof path, "data.%s", key) &&
+                     json_doc_origin(doc, path);
+
+        for (size_t i = 0; i < ARRAY_LEN(common); i++)
+            stays |= !strcmp(key, common[i]);
+        if (!stays)
+            (void)json_object_del(data, key);
+    }
+    return json_doc_set(doc, "data.type", "npy",
+                        json_doc_origin(doc, "data.path"), err);
+}
+
+int
+fit_new_data(struct json_doc *doc, const char *job_dir, struct err *err)
+{
+    json_t *data = json_object_get(doc->root, "data");
+    const json_t *augment = json_object_get(doc->root, "augment");
+    enum foreign_kind named = look_at_named(doc, job_dir);
+    int r = 0;
+
+    if (is_word(json_object_get(data, "type"), "npy")) {
+        /* The job's own means and deviations are those of the plain numbers. */
+        if (json_object_get(augment, "normalize") &&
+            !json_object_get(data, "standardize"))
+            r = json_doc_set(doc, "data.standardize", "false", "default", err);
+    } else if (named != FOREIGN_OTHER && !json_doc_origin(doc, "data.type")) {
+        r = change_to_arrays(doc, data, err);
+    }
+    if (r == 0 && named == FOREIGN_NPY &&
+        is_word(json_object_get(data, "type"), "npy") &&
+        (json_object_set(data, "x", json_object_get(data, "path")) != 0 ||
+         json_object_del(data, "path") != 0))
+        r = err_nomem(err);
+    return r == 0 ? data_rules_set_newest(data, err) : -1;
 }
 
 static bool
@@ -141,19 +218,6 @@ set_outputs(json_t *job, const struct dataset *d, struct err *err)
             return err_nomem(err);
     }
     return 0;
-}
-
-int
-fit_new_rules(struct json_doc *doc, struct err *err)
-{
-    json_t *data = json_object_get(doc->root, "data");
-
-    if (!is_word(json_object_get(data, "type"), "csv") ||
-        json_object_get(data, "rules"))
-        return 0;
-    return json_object_set_new(data, "rules", json_integer(TABLE_RULES)) == 0
-               ? 0
-               : err_nomem(err);
 }
 
 int

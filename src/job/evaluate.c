@@ -3,6 +3,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "data/scale.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -125,14 +126,15 @@ evaluator_run(struct evaluator *e, const float *params, const atomic_bool *stop,
     return 0;
 }
 
-/* What a target of 1 is in the data's own unit: a table standardizes them. */
+/* What a target of 1 is in the data's own unit: tables and arrays are
+ * standardized. */
 static double
 get_unit(const struct dataset *d)
 {
-    const json_t *label = json_object_get(d->encoding, "label");
-    double deviation = json_number_value(json_object_get(label, "deviation"));
+    double mean, deviation;
 
-    return deviation > 0 ? deviation : 1;
+    scale_read_target(d->encoding, &mean, &deviation);
+    return deviation;
 }
 
 const char *

@@ -331,7 +331,7 @@ complete(struct job *j, const char *dir, bool is_installed,
     if (!j->dir)
         err_nomem(err);
     else if (override(j, o, n, err) == 0 &&
-             (is_saved || fit_new_rules(&j->doc, err) == 0) &&
+             (is_saved || fit_new_data(&j->doc, j->dir, err) == 0) &&
              (has_command(j) ||
               prepare_network(j, given, is_installed, err) == 0) &&
              read_job(j, err) == 0 && job_find_policy(j, err) == 0)

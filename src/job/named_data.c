@@ -11,8 +11,8 @@
 #include "data/archive.h"
 #include "data/catalogue.h"
 #include "data/formats/npy_samples.h"
+#include "data/rules.h"
 #include "data/sets.h"
-#include "job/fit.h"
 #include "job/job.h"
 #include "table/foreign.h"
 
@@ -27,6 +27,23 @@ struct settings {
     size_t n;
 };
 
+/* Arrays are opened with their plain numbers, which the user knows. */
+static struct dataset *
+open_plain(struct json_doc *doc, const char *data_dir, const char *job_dir,
+           uint64_t seed, struct err *err)
+{
+    json_t *data = json_object_get(doc->root, "data");
+    const char *type = json_string_value(json_object_get(data, "type"));
+    struct jcur root = jcur_root(doc), at = jcur_key(&root, "data");
+
+    if (type && !strcmp(type, "npy") &&
+        json_object_set_new(data, "standardize", json_false()) != 0) {
+        err_nomem(err);
+        return NULL;
+    }
+    return dataset_open(&at, data_dir, job_dir, seed, err);
+}
+
 /* ---- jobs ---------------------------------------------------------------- */
 
 static int
@@ -35,15 +52,11 @@ open_job(struct named_data *d, const char *path, const struct settings *set,
 {
     const struct shape *input;
     struct job j;
-    struct jcur root, at;
 
     if (job_load_named(&j, path, set->v, set->n, err) != 0)
         return -1;
-    if (job_set_data_dir(&j, NULL, err) == 0) {
-        root = jcur_root(&j.doc);
-        at = jcur_key(&root, "data");
-        d->set = dataset_open(&at, j.data_dir, j.dir, j.seed, err);
-    }
+    if (job_set_data_dir(&j, NULL, err) == 0)
+        d->set = open_plain(&j.doc, j.data_dir, j.dir, j.seed, err);
     /* The samples take the shape of the network's input: 784 numbers may be an
      * image. */
     input = graph_get_input(j.graph);
@@ -115,11 +128,9 @@ open_data_as(struct named_data *d, const char *type, const char *key,
         r = json_doc_set(&doc, set->v[i].path, set->v[i].value,
                          set->v[i].origin, err);
     if (r == 0)
-        r = fit_new_rules(&doc, err);
+        r = data_rules_set_newest(json_object_get(doc.root, "data"), err);
     if (r == 0) {
-        struct jcur root = jcur_root(&doc), at = jcur_key(&root, "data");
-
-        d->set = dataset_open(&at, NULL, "", 1, err);
+        d->set = open_plain(&doc, NULL, "", 1, err);
         r = d->set ? 0 : -1;
     }
     json_doc_release(&doc);
@@ -298,9 +309,12 @@ named_data_open(struct named_data *d, const char *name,
         r = open_file(d, path, &set, err);
     mem_free(run);
     mem_free(path);
-    if (r != 0)
+    if (r != 0) {
         named_data_release(d);
-    else if (d->n[0] == 0)
+        return r;
+    }
+    d->set->train.n -= d->set->n_set_aside;
+    if (d->n[0] == 0)
         memcpy(d->n, (size_t[]){d->set->train.n, d->set->test.n}, sizeof d->n);
     return r;
 }

@@ -81,6 +81,21 @@ compare_columns(const json_t *now, const json_t *then, const char *file,
     }
 }
 
+/* ---- arrays -------------------------------------------------------------- */
+
+static void
+compare_scales(const json_t *now, const json_t *then, const char *file,
+               struct buf *to)
+{
+    bool is = json_object_get(now, "mean"), was = json_object_get(then, "mean");
+
+    if (json_object_get(now, "numbers") && is != was)
+        buf_addf(to,
+                 "%s has learned from numbers that were %sstandardized; see "
+                 "--set data.standardize=%s\n",
+                 file, was ? "" : "not ", was ? "true" : "false");
+}
+
 /* ---- all ----------------------------------------------------------------- */
 
 void
@@ -99,6 +114,7 @@ init_input_compare(const struct job *job, const json_t *encoding,
     if (data && json_doc_parse(&doc, file, data, strlen(data), NULL) == 0) {
         compare_columns(json_object_get(encoding, "columns"),
                         json_object_get(doc.root, "columns"), file, to);
+        compare_scales(encoding, doc.root, file, to);
         json_doc_release(&doc);
     }
     mem_free(text);

@@ -83,6 +83,8 @@ next_of_array(struct source *s, struct samples *to, struct err *err)
                n * sample_bytes(a->m));
     else if (r == 0)
         r = read_part(a, x, n, err);
+    for (size_t i = 0; i < n && r == 0; i++)
+        scale_sample(&a->m->scale, x[i], shape_count(&a->m->shape));
     mem_free(x);
     if (r == 0 && a->done + n == a->n)
         r = input_verify(a->in, err);
@@ -122,6 +124,7 @@ fit(struct array *a, const struct model_signature *m, struct err *err)
         (h->n_dims == 0 || h->dim[0] != 1))
         add_first_index(h);
     a->layout = m->layout;
+    h->as_floats = m->scale.n > 0;
     if (npy_samples_shape(h, input_name(a->in), &a->layout, &shape, err) != 0)
         return -1;
     if (!is_same(&shape, &m->shape))

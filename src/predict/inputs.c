@@ -53,11 +53,14 @@ begins(const char *head, size_t n, const char *mark, size_t n_mark)
 }
 
 static enum form
-recognize(const char *head, size_t n)
+recognize(const struct model_signature *m, const char *head, size_t n)
 {
     const struct foreign *f = foreign_find(head, n);
     enum foreign_kind kind = f ? f->kind : FOREIGN_OTHER;
 
+    /* The head is too short to show the names in a zip archive. */
+    if (m->takes_arrays && begins(head, n, "PK\3\4", 4))
+        return FORM_ARRAYS;
     return kind == FOREIGN_NPY              ? FORM_ARRAY
            : kind == FOREIGN_NPZ            ? FORM_ARRAYS
            : begins(head, n, "\x1f\x8b", 2) ? FORM_GZIP
@@ -145,7 +148,7 @@ open_stream(struct inputs *in, const char *name, int fd, struct samples *to,
 
     if (stream_init(s, fd, err) != 0 || look(s, err) != 0)
         return -1;
-    form = recognize(s->piece, s->n);
+    form = recognize(in->m, s->piece, s->n);
     if (form != FORM_OTHER)
         return open_kept(in, name, form, to, err);
     if (in->m->takes_rows)
@@ -186,7 +189,7 @@ open_file(struct inputs *in, const char *path, struct samples *to,
                                     "%s: a folder; the model reads %s", path,
                                     expected(in->m));
     }
-    if (open_form(in, path, path, recognize(head, n < 0 ? 0 : (size_t)n),
+    if (open_form(in, path, path, recognize(in->m, head, n < 0 ? 0 : (size_t)n),
                   &is_photo, err) != 0)
         return -1;
     return is_photo ? samples_add_photo(to, path, err) : 0;

@@ -126,11 +126,16 @@ read_encoding(struct model_signature *m, const char *file,
         if (m->row.is_target) {
             m->mean = m->row.label.mean;
             m->deviation = m->row.label.deviation;
-            m->value_name = m->row.label.name;
         }
         return 0;
     }
     m->takes_arrays = true;
+    scale_read_target(doc->root, &m->mean, &m->deviation);
+    if (type != 0 &&
+        scale_read(&m->scale, doc->root, shape_count(&m->shape), err) != 0)
+        return err_wrap(err, "%s", file);
+    if (m->scale.n > 0)
+        number = 0; /* bytes that were standardized have become floats */
     if (type == 0 || number == 1)
         m->type = DATA_U8;
     m->layout = layout == 1 ? NPY_HWC : NPY_CHW;
@@ -193,5 +198,6 @@ model_signature_release(struct model_signature *m)
         mem_free(m->class[i]);
     mem_free(m->class);
     row_code_release(&m->row);
+    scale_release(&m->scale);
     *m = (struct model_signature){.class = NULL};
 }

@@ -6,6 +6,7 @@
 
 #include "data/formats/npy_samples.h"
 #include "data/row_code.h"
+#include "data/scale.h"
 #include "image/resize.h"
 #include "job/job.h"
 
@@ -18,13 +19,13 @@ struct model_signature {
     struct image_size photo;
     struct row_code row;
     enum npy_layout layout; /* of arrays, if they do not tell */
+    struct scale scale;     /* of arrays */
     /* Outputs: one for each class, or values. */
     int64_t n_outputs;
     bool are_classes;
     bool are_logits;        /* their softmax is probabilities */
     char **class;           /* names, or NULL: numbers */
     double mean, deviation; /* a value is mean + deviation * output */
-    const char *value_name; /* the column of the table, or NULL */
 };
 
 /* Reads the signature of the model in `file`, which `job` has trained. */

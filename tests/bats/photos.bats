@@ -141,6 +141,92 @@ kept() { cat cache/ebsp/data/*.json; }
     stderr_has 'no photos of this class to train with'
 }
 
+# shows FILTER [ARGUMENT...]: a value of what ebsp data show finds in `photos`.
+shows() { "$EBSP" data show photos --json "${@:2}" | jq -r "$1"; }
+found='"\([.classes[].class] | join(",")) \(.training) \(.validation) \(.test)"'
+
+@test "folders for training and testing are known by a word of their names" {
+    local names train test class
+    draw a 12
+    draw b 6
+    for names in training_set:test_set seg_train/seg_train:seg_test/seg_test \
+        TrainData:ValData trainset:testset; do
+        train=photos/${names%:*} test=photos/${names#*:}
+        rm -rf photos
+        mkdir -p "$train" "$test"
+        cp -r a/* "$train"
+        cp -r b/* "$test"
+        [ "$(shows "$found")" = 'discs,squares,triangles 12 null 6' ]
+    done
+    [[ $(shows "$found" --set data.rules=1) == testset,trainset* ]]
+    mv photos/trainset photos/one
+    mv photos/testset photos/two
+    [[ $(shows .note) == *'all have the same folders in them ("discs", '* ]]
+    rm -r photos
+    for class in discs squares; do
+        mkdir -p "photos/$class"
+        cp -r "a/$class" "photos/$class/train"
+        cp -r "b/$class" "photos/$class/test"
+    done
+    [ "$(shows "$found")" = 'discs,squares 8 null 4' ]
+    rm -r photos
+    mv a photos
+    mv photos/discs photos/bullet_train
+    mv photos/squares photos/test_tube
+    [[ $(shows "$found") == bullet_train,test_tube,triangles* ]]
+}
+
+@test "a folder for validation is used for that" {
+    draw photos/train 36
+    draw photos/val 9
+    draw photos/test 6
+    touch photos/{train,val}/discs/broken.jpg
+    photos_job j.json
+    opens 0 -n 2
+    grep -q '"of":"validation"' run/events.jsonl
+    [ -e run/best.safetensors ]
+    [ "$(shows "$found")" = 'discs,squares,triangles 36 9 6' ]
+    [[ $(shows .note --set data.validation=0.2) == *'"val" is not used'* ]]
+    [[ $(shows .note --set data.rules=1) == *'"val" is not used'* ]]
+}
+
+@test "a table gives the photos of a flat folder their classes" {
+    local file i=0
+    draw drawn 18
+    mkdir -p photos/{train,test}_images
+    echo ,id,kind >photos/train.csv
+    for file in drawn/*/*; do
+        cp "$file" "photos/train_images/$((17 - i)).${file##*.}"
+        cp "$file" "photos/test_images/$i.${file##*.}"
+        echo "$i,$((17 - i)),$(cut -d/ -f2 <<<"$file")" >>photos/train.csv
+        i=$((i + 1))
+    done
+    echo id,kind >photos/sample_submission.csv
+    [ "$(shows "$found")" = 'discs,squares,triangles 15 null 3' ]
+    [[ $(shows .note) == 'photos without a class in train.csv are not used: 18, '* ]]
+    sed -i s/discs/rings/ photos/train.csv # the cache must notice
+    [[ $(shows "$found") == rings,* ]]
+    sed 's/^/x/; $a x,99,rings' photos/train.csv >other.csv
+    expect 3 data show photos --set data.labels=other.csv
+    stderr_has "--set 'data.label=kind'"
+    [[ $(shows .note --set data.labels=other.csv --set data.label=kind) == \
+        *'photos of other.csv are absent: 1, such as "99"' ]]
+    echo 18,0,rings >>photos/train.csv
+    expect 3 data show photos
+    stderr_has 'train.csv:20: an earlier row gives "0" another class'
+}
+
+@test "pictures in other formats are not passed over in silence" {
+    mkdir -p photos/{a,b}
+    printf 'P6\n1 1\n255\nabc' | tee photos/{a,b}/{1,2}.ppm >/dev/null
+    expect 3 data show photos
+    stderr_has '(PPM: save it as JPEG or PNG)'
+    rm -r photos
+    draw photos 6
+    echo film >photos/discs/1.mp4
+    [[ $(shows .note) == *'passed over: 1, such as "discs/1.mp4"' ]]
+}
+
 @test "what is no folder of classes is told" {
     photos_job j.json
     opens 3

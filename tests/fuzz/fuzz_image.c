@@ -13,7 +13,7 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     uint8_t to[3 * SIDE * SIDE];
-    struct image_size small = {SIDE, SIDE, 3, IMAGE_CROP};
+    struct image_size small = {.width = SIDE, .height = SIDE, .channels = 3};
     struct err err = ERR_INIT;
     struct image m;
 
@@ -23,7 +23,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         small.fill = IMAGE_FIT;
     if (data[0] & 2)
         small.channels = 1;
-    if (image_decode(&m, data + 1, size - 1, data[0] >> 2, &err) == 0) {
+    if (image_decode(&m, data + 1, size - 1, data[0] >> 2, &small.style,
+                     &err) == 0) {
         if (m.width < 1 || m.height < 1 ||
             image_resize(&m, &small, to, &err) != 0)
             abort();

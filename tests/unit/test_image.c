@@ -33,6 +33,9 @@ save(const struct picture *p, void (*put)(const struct picture *, FILE *))
     return b;
 }
 
+/* How the next pictures are decoded. */
+static struct image_style style;
+
 /* The largest difference between a decoded picture and `want`, RGB. */
 static int
 differ(const struct bytes *b, int width, int height, const uint8_t *want)
@@ -41,7 +44,7 @@ differ(const struct bytes *b, int width, int height, const uint8_t *want)
     struct image m;
     int most = 0;
 
-    if (image_decode(&m, b->data, b->n, 1 << 20, &err) != 0) {
+    if (image_decode(&m, b->data, b->n, 1 << 20, &style, &err) != 0) {
         printf("# %s\n", err.text);
         return 999;
     }
@@ -210,14 +213,60 @@ test_webp(void)
     WebPFree(data);
 }
 
+/* Appends a chunk with EXIF that has the prefix of JPEG, and turns the picture
+ * upside down. `head` is the name and size of the chunk. */
+static void
+test_odd_exif(const char *what, const struct bytes *b, const char head[8])
+{
+    uint8_t rgb[3 * W * H], turned[3 * W * H], exif[32 + 4] = "Exif";
+    struct bytes all = {.data = calloc(b->n + 8 + sizeof exif, 1),
+                        .n = b->n + 8 + sizeof exif};
+
+    if (!all.data)
+        abort();
+    paint(rgb);
+    for (size_t i = 0; i < (size_t)W * H; i++)
+        memcpy(turned + 3 * i, rgb + sizeof rgb - 3 * (i + 1), 3);
+    picture_exif(exif + 6, 3);
+    memcpy(all.data, b->data, b->n);
+    memcpy(all.data + b->n, head, 8);
+    memcpy(all.data + b->n + 8, exif, sizeof exif);
+    ok(differ(&all, W, H, turned) == 0, "%s: late EXIF with a prefix counts",
+       what);
+    style.is_exif_strict = true;
+    is_int(differ(&all, W, H, rgb), 0, "but not for older models");
+    style.is_exif_strict = false;
+    free(all.data);
+}
+
+static void
+test_late_exif(void)
+{
+    uint8_t rgb[3 * W * H], *data = NULL;
+    struct picture p = {W, H, 3, .pixel = rgb};
+    struct bytes b;
+    FILE *to = open_memstream(&b.data, &b.n);
+
+    paint(rgb);
+    picture_put_png(&p, to);
+    fclose(to);
+    b.n -= 12; /* the chunk that ends the file */
+    test_odd_exif("PNG", &b, "\0\0\0\40eXIf");
+    free(b.data);
+    b.n = WebPEncodeLosslessRGB(rgb, W, H, 3 * W, &data);
+    b.data = (char *)data;
+    test_odd_exif("WebP", &b, "EXIF\40\0\0\0");
+    WebPFree(data);
+}
+
 static void
 refuses(const void *data, size_t n, const char *why)
 {
     struct err err = ERR_INIT;
     struct image m;
 
-    ok(image_decode(&m, data, n, 8, &err) != 0 && err.code == ERR_CONFIG &&
-           strstr(err.text, why) && !m.rgb,
+    ok(image_decode(&m, data, n, 8, &style, &err) != 0 &&
+           err.code == ERR_CONFIG && strstr(err.text, why) && !m.rgb,
        "%s", err.text);
 }
 
@@ -243,7 +292,8 @@ test_damaged(void)
 
             if (n >= b.n)
                 b.data[n - b.n] = (char)(kept ^ 1 << n % 8);
-            if (image_decode(&m, b.data, n < b.n ? n : b.n, 8, &err) == 0)
+            if (image_decode(&m, b.data, n < b.n ? n : b.n, 8, &style, &err) ==
+                0)
                 image_release(&m);
             else if (err.code == ERR_CONFIG && !m.rgb)
                 cut += n < b.n;
@@ -303,12 +353,13 @@ test_sizes(unsigned long long seed)
 
     rng_init_key(&r, seed, RNG_TEST, 0, 0);
     for (int t = 0; t < tried; t++) {
-        struct image m = {1 + (int)rng_below(&r, 90),
-                          1 + (int)rng_below(&r, 90), NULL};
-        struct image_size s = {1 + (int)rng_below(&r, 60),
-                               1 + (int)rng_below(&r, 60),
-                               rng_below(&r, 2) ? 3 : 1,
-                               rng_below(&r, 2) ? IMAGE_FIT : IMAGE_CROP};
+        struct image m = {.width = 1 + (int)rng_below(&r, 90),
+                          .height = 1 + (int)rng_below(&r, 90)};
+        struct image_size s = {.width = 1 + (int)rng_below(&r, 60),
+                               .height = 1 + (int)rng_below(&r, 60),
+                               .channels = rng_below(&r, 2) ? 3 : 1,
+                               .fill =
+                                   rng_below(&r, 2) ? IMAGE_FIT : IMAGE_CROP};
         size_t n = (size_t)(s.channels * s.width * s.height);
         size_t pixels = (size_t)m.width * (size_t)m.height;
         uint8_t *to = mem_alloc(n + 1, 1);
@@ -330,7 +381,10 @@ test_sizes(unsigned long long seed)
         dark += sum_of(to, n) != 201 * n;
         for (size_t i = 0; i < 3 * pixels; i++)
             m.rgb[i] = (uint8_t)rng_u64(&r);
-        s = (struct image_size){m.width, m.height, 3, IMAGE_FIT};
+        s = (struct image_size){.width = m.width,
+                                .height = m.height,
+                                .channels = 3,
+                                .fill = IMAGE_FIT};
         mem_free(to);
         to = mem_alloc(pixels, 3);
         image_resize(&m, &s, to, &err);
@@ -350,7 +404,8 @@ static void
 resize(const struct image *m, int width, int height, enum image_fill fill,
        const char *want, const char *what)
 {
-    struct image_size s = {width, height, 1, fill};
+    struct image_size s = {
+        .width = width, .height = height, .channels = 1, .fill = fill};
     struct err err = ERR_INIT;
     char text[200] = "";
     uint8_t to[32];
@@ -367,7 +422,7 @@ static void
 test_resize(void)
 {
     uint8_t rgb[3 * 6 * 2];
-    struct image m = {6, 2, rgb};
+    struct image m = {.width = 6, .height = 2, .rgb = rgb};
 
     for (int i = 0; i < 3 * 6 * 2; i++)
         rgb[i] = (uint8_t)(10 * (i / 3)); /* 0 to 50, 60 to 110 */
@@ -387,6 +442,7 @@ main(void)
     test_jpeg();
     test_png();
     test_webp();
+    test_late_exif();
     test_damaged();
     test_huge();
     test_sizes(tap_seed(1));

@@ -153,6 +153,59 @@ test_names(void)
     ok(hash[0] && hash[0] == hash[1], "the same data set");
 }
 
+/* A picture of 16 bits whose halves have these two values. */
+static void
+put_deep(const char *name, int upper, int lower)
+{
+    uint8_t pixel[2 * SIDE * SIDE];
+    struct picture p = {SIDE, SIDE, 1, .bits = 16, .pixel = pixel};
+    char *path = mem_printf("%s/photos/%s.png", home, name);
+    FILE *to = fopen(path, "wb");
+
+    for (size_t i = 0; i < sizeof pixel; i++)
+        pixel[i] = (uint8_t)((i < sizeof pixel / 2 ? upper : lower) >>
+                             (i % 2 ? 0 : 8));
+    picture_put_png(&p, to);
+    fclose(to);
+    mem_free(path);
+}
+
+/* Do all training samples have these two values, and is there such a note? */
+static bool
+has_levels(const char *keys, int upper, int lower, const char *note)
+{
+    struct dataset *d = open_photos(keys, NULL);
+    bool has = d && (note ? strstr(d->note, note) != NULL : !*d->note);
+
+    for (size_t i = 0; has && i < d->train.n; i++) {
+        const uint8_t *x = (const uint8_t *)d->train.x + 4 * i;
+
+        has = x[0] == upper && x[3] == lower;
+    }
+    dataset_free(d);
+    return has;
+}
+
+static void
+test_range(void)
+{
+    static const char *const names[] = {"a/1", "a/2", "b/1", "b/2"};
+    char *photos = fs_join(home, "photos");
+
+    fs_remove(photos, NULL);
+    put("a", "1", 0); /* makes the folders */
+    put("b", "1", 0);
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        put_deep(names[i], 30010, 30190);
+    ok(has_levels(", \"rules\": 2", 0, 255, NULL),
+       "a narrow range of 16 bits is stretched");
+    ok(has_levels(", \"rules\": 2, \"range\": [30000, 30100]", 26, 255, NULL),
+       "or the range that the job names");
+    ok(has_levels("", 117, 117, "hardly any contrast"),
+       "a stored run keeps its pixels, and is warned");
+    mem_free(photos);
+}
+
 /* A step that can be left out may fail, too; nothing else. */
 static void
 test_memory(void)
@@ -184,6 +237,7 @@ main(void)
         return 1;
     setenv("XDG_CACHE_HOME", home, 1);
     test_split();
+    test_range();
     test_names();
     test_memory();
     fs_remove(home, NULL);

@@ -185,6 +185,8 @@ print_text(const struct shown *s)
     printf("%-11s %zu", "samples", s->data.n[0]);
     if (s->data.n[1] > 0)
         printf(" for training, %zu for testing", s->data.n[1]);
+    if (d->n_set_aside > 0)
+        printf(", %zu for validation", d->n_set_aside);
     printf("\n%-11s %s %s%s\n", "shape", shape_text(&d->shape, shape),
            d->type == DATA_U8 ? "byte" : "number",
            shape_count(&d->shape) == 1 ? "" : "s");
@@ -293,6 +295,9 @@ print_document(const struct shown *s, struct err *err)
                   (json_int_t)d->n_targets, "classes", classes_json(s), "note",
                   json_text(d->note), "columns",
                   s->is_table ? shown_columns_json(s) : NULL);
+    if (v && d->n_set_aside > 0)
+        (void)json_object_set_new(v, "validation",
+                                  json_integer((json_int_t)d->n_set_aside));
     if (v && s->is_table) {
         (void)json_object_update_missing(v, d->found);
         (void)json_object_del(v, "left_out");

@@ -147,8 +147,8 @@ prepare_classes(struct findings *f, const struct model *m,
     return 0;
 }
 
-/* Opens all rows or photos, with the means, words and classes that the model
- * has learned. */
+/* Opens other data than the model's, with the means, words and classes that the
+ * model has learned. */
 static int
 open_other(struct model *m, const json_t *learned, struct dataset **d,
            struct augment_config *augment, struct err *err)
@@ -161,9 +161,10 @@ open_other(struct model *m, const json_t *learned, struct dataset **d,
     *d = dataset_open_other(&at, m->job.data_dir, m->job.dir, learned, err);
     if (!*d)
         return -1;
-    if (shape_count(&(*d)->shape) != shape_count(input))
-        return err_set(err, ERR_CONFIG, "%s: its data do not fit its input",
-                       m->file);
+    if (shape_count(&(*d)->shape) != shape_count(input) ||
+        (*d)->n_classes + (*d)->n_targets != graph_get_outputs(m->job.graph))
+        return err_set(err, ERR_CONFIG,
+                       "%s: its data do not fit its input or output", m->file);
     (*d)->shape = *input;
     *augment = m->job.augment;
     for (size_t i = 0; (text = dataset_get_warning(*d, i)); i++)
@@ -187,7 +188,9 @@ open_test(const struct options *o, struct model *m, const json_t *learned,
           struct dataset **d, struct augment_config *augment, struct err *err)
 {
     struct err why = ERR_INIT;
-    int r = cmd_open_data(&m->job, d, augment, &why);
+    int r = has_type(learned, "npy") && o->data
+                ? open_other(m, learned, d, augment, &why)
+                : cmd_open_data(&m->job, d, augment, &why);
 
     if (o->data && has_type(learned, "csv") &&
         (r != 0 || !json_equal(learned, (*d)->encoding)))
@@ -207,6 +210,20 @@ open_test(const struct options *o, struct model *m, const json_t *learned,
     return 0;
 }
 
+/* Other photos of 16 bits must get the model's range, not one of their own. */
+static int
+keep_range(struct job *job, const json_t *learned, struct err *err)
+{
+    json_t *range = json_object_get(learned, "range");
+
+    range =
+        range ? json_incref(range) : json_pack("[i, i]", 0, IMAGE_MAX_VALUE);
+    if (json_object_set_new(json_object_get(job->doc.root, "data"), "range",
+                            range) != 0)
+        return err_nomem(err);
+    return 0;
+}
+
 static int
 open_data(const struct options *o, struct model *m, struct dataset **d,
           struct augment_config *augment, struct err *err)
@@ -215,7 +232,10 @@ open_data(const struct options *o, struct model *m, struct dataset **d,
     json_t *learned = text ? json_loads(text, 0, NULL) : NULL;
     int r;
 
-    if (!o->all)
+    if ((o->all || o->data) && has_type(learned, "images") &&
+        keep_range(&m->job, learned, err) != 0)
+        r = -1;
+    else if (!o->all)
         r = open_test(o, m, learned, d, augment, err);
     else if (has_type(learned, "csv") || has_type(learned, "images"))
         r = open_other(m, learned, d, augment, err);

@@ -48,7 +48,7 @@ print_outputs(FILE *to, const struct dataset *d)
         print_names(to, " (", json_object_get(d->encoding, "classes"), ")");
     } else if (d->n_targets > 1) {
         fprintf(to, "%lld numbers", (long long)d->n_targets);
-    } else if (label) {
+    } else if (json_object_get(label, "name")) {
         fputs("a number, ", to);
         print_name(to, label);
         fputs(",", to);

@@ -95,7 +95,7 @@ parse(struct csv_keys *k, const struct jcur *data, struct err *err)
     static const char *const decimals[] = {".", ",", NULL};
     bool header = false;
     int decimal = -1;
-    int64_t rules = 1;
+    enum data_rules rules;
 
     *k = (struct csv_keys){.test = TEST_SHARE_DEFAULT};
     if (jcur_object(data, known, err) != 0 ||
@@ -108,9 +108,9 @@ parse(struct csv_keys *k, const struct jcur *data, struct err *err)
         jcur_enum_or(data, "decimal", decimals, &decimal, err) != 0 ||
         jcur_bool_or(data, "header", &header, err) != 0 ||
         parse_missing(data, NULL, err) != 0 ||
-        jcur_int_or(data, "rules", 1, TABLE_RULES, &rules, err) != 0)
+        data_rules_read(data, &rules, err) != 0)
         return -1;
-    k->dialect.has_old_rules = rules < TABLE_RULES;
+    k->dialect.has_old_rules = rules == DATA_RULES_FIRST;
     k->has_label = jcur_has(data, "label");
     if (decimal >= 0)
         k->dialect.decimal = *decimals[decimal];

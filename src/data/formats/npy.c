@@ -10,6 +10,8 @@
 #include "data/formats/npy_samples.h"
 #include "data/formats/sniff.h"
 #include "data/kind.h"
+#include "data/rules.h"
+#include "data/scale.h"
 #include "data/test_share.h"
 
 #include <string.h>
@@ -42,6 +44,7 @@ struct npy_keys {
     int64_t seed;
     enum npy_layout layout;
     bool are_targets;
+    enum scale_choice scale;
 };
 
 struct array {
@@ -63,11 +66,28 @@ struct npy {
 /* ---- keys ---------------------------------------------------------------- */
 
 static int
+parse_scale(enum scale_choice *to, const struct jcur *data, struct err *err)
+{
+    enum data_rules rules;
+    bool is_wanted = false;
+
+    if (data_rules_read(data, &rules, err) != 0 ||
+        jcur_bool_or(data, "standardize", &is_wanted, err) != 0)
+        return -1;
+    if (json_object_get(data->v, "standardize"))
+        *to = is_wanted ? SCALE_ALWAYS : SCALE_NEVER;
+    else
+        *to = rules == DATA_RULES_FIRST ? SCALE_NEVER : SCALE_IF_NEEDED;
+    return 0;
+}
+
+static int
 parse(struct npy_keys *k, const struct jcur *data, struct err *err)
 {
-    static const char *const known[] = {DATA_KEYS, "path",    "x",    "y",
-                                        "test_x",  "test_y",  "test", "seed",
-                                        "layout",  "targets", NULL};
+    static const char *const known[] = {
+        DATA_KEYS,     "path",  "x",    "y",      "test_x",
+        "test_y",      "test",  "seed", "layout", "targets",
+        "standardize", "rules", NULL};
     static const char *const layouts[] = {"chw", "hwc", NULL};
     int layout = -1;
 
@@ -78,7 +98,8 @@ parse(struct npy_keys *k, const struct jcur *data, struct err *err)
                     err) != 0 ||
         jcur_int_or(data, "seed", 0, INT64_MAX, &k->seed, err) != 0 ||
         jcur_enum_or(data, "layout", layouts, &layout, err) != 0 ||
-        jcur_bool_or(data, "targets", &k->are_targets, err) != 0)
+        jcur_bool_or(data, "targets", &k->are_targets, err) != 0 ||
+        parse_scale(&k->scale, data, err) != 0)
         return -1;
     for (int i = 0; i < N_ARRAYS; i++)
         if (jcur_str_or(data, array_keys[i], &k->name[i], err) != 0)
@@ -87,7 +108,9 @@ parse(struct npy_keys *k, const struct jcur *data, struct err *err)
     if (!k->path && (!k->name[X] || !k->name[Y]))
         return jcur_fail(data, err,
                          "expected \"x\" and \"y\", two .npy files, or "
-                         "\"path\", a .npz file");
+                         "\"path\", a .npz file%s",
+                         k->name[X] ? "; name the labels by --set data.y=FILE"
+                                    : "");
     if (!k->name[TEST_X] != !k->name[TEST_Y])
         return jcur_fail(data, err,
                          "expected \"test_x\" and \"test_y\", or none of them");
@@ -171,7 +194,7 @@ refuse_members(const struct words *members, const char *path, struct err *err)
                  str_show(shown, members->text[i]));
     err_set(err, ERR_CONFIG,
             "%s: say which of its arrays have the samples and the labels by "
-            "\"x\" and \"y\"%s%s",
+            "\"x\" and \"y\" (--set data.x=NAME --set data.y=NAME)%s%s",
             path, names.len ? ": it has " : "", names.len ? names.data : "");
     buf_release(&names);
     return -1;
@@ -418,7 +441,12 @@ read_arrays(struct npy *n, struct dataset *d, const struct data_request *r,
         (n->has_test && read_samples(n, d, 1, to, err) != 0))
         return -1;
     d->encoding = make_encoding(n, d);
-    return d->encoding ? 0 : err_nomem(err);
+    if (!d->encoding)
+        return err_nomem(err);
+    if ((r->learned ? scale_adopt(d, r->learned, err)
+                    : scale_choose(d, n->keys.scale, err)) != 0)
+        return -1;
+    return scale_data(d, to, err);
 }
 
 static int

@@ -23,6 +23,7 @@ struct npy_header {
     int64_t dim[NPY_MAX_DIMS];
     uint64_t n_items;
     uint32_t item_bytes;
+    bool as_floats; /* set by a caller that wants floats from bytes, too */
 };
 
 /* Leaves the input at the first item.  ERR_CONFIG also for types that are no

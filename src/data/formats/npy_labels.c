@@ -264,7 +264,7 @@ judge(struct npy_labels *l, struct values *v, size_t n_values, bool are_texts,
         return make_classes(l, v, n_values, true, err);
     return err_set(err, ERR_CONFIG,
                    "%s: %zu different whole numbers: say that they are no "
-                   "classes by \"targets\": true",
+                   "classes by \"targets\": true (--set data.targets=true)",
                    input_name(in[0]), l->classes.n);
 }
 

@@ -14,7 +14,9 @@
 enum data_type
 npy_samples_type(const struct npy_header *h)
 {
-    return h->type.kind == 'u' && h->type.n_bytes == 1 ? DATA_U8 : DATA_F32;
+    return h->type.kind == 'u' && h->type.n_bytes == 1 && !h->as_floats
+               ? DATA_U8
+               : DATA_F32;
 }
 
 /* ---- shape --------------------------------------------------------------- */
@@ -54,10 +56,11 @@ npy_samples_shape(const struct npy_header *h, const char *name,
     if (*layout == NPY_UNKNOWN)
         *layout = guess_layout(d);
     if (*layout == NPY_UNKNOWN)
-        return err_set(err, ERR_CONFIG,
-                       "%s: samples of %lldx%lldx%lld: say where the channels "
-                       "are by \"layout\": \"chw\" or \"hwc\"",
-                       name, (long long)d[0], (long long)d[1], (long long)d[2]);
+        return err_set(
+            err, ERR_CONFIG,
+            "%s: samples of %lldx%lldx%lld: say where the channels "
+            "are by \"layout\": \"chw\" or \"hwc\" (--set data.layout=hwc)",
+            name, (long long)d[0], (long long)d[1], (long long)d[2]);
     *to = *layout == NPY_CHW ? (struct shape){3, {d[0], d[1], d[2]}}
                              : (struct shape){3, {d[2], d[0], d[1]}};
     return 0;

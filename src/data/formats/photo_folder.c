@@ -6,10 +6,12 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "data/formats/photo_labels.h"
 #include "data/kind.h"
 #include "image/image.h"
 
 #include <fcntl.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +20,8 @@
 #include <unistd.h>
 
 #define MAX_DEPTH 32
+#define MAX_SPLITS                                                             \
+    6 /* more folders are classes, unless one is called "train" */
 
 static const char *const trains[] = {"train", "training", NULL};
 static const char *const tests[] = {"test",  "testing",    "val",
@@ -44,20 +48,42 @@ is_hidden(const char *name)
     return name[0] == '.' || is_one_of(name, left);
 }
 
+static bool
+has_ending(const char *name, const char *const *endings)
+{
+    const char *dot = strrchr(name, '.');
+
+    return dot && is_one_of(dot + 1, endings);
+}
+
+/* True for files that describe photos, and that nobody would take for one. */
+static bool
+is_companion(const char *name)
+{
+    static const char *const endings[] = {"txt", "md",  "xml",  "json",
+                                          "csv", "tsv", "yaml", "yml",
+                                          "xmp", "aae", NULL};
+
+    return has_ending(name, endings);
+}
+
 /* Decides by the name, or else by the first bytes. So a list of labels is not a
  * photo, but a broken photo is one. */
 static bool
-is_photo(const char *path, const char *name)
+is_photo(const char *path, const char *name, enum data_rules rules)
 {
     static const char *const endings[] = {
         "jpg", "jpeg", "jpe",  "jfif", "png",  "webp", "gif", "bmp",
         "tif", "tiff", "heic", "heif", "avif", "jxl",  "jp2", NULL};
-    const char *dot = strrchr(name, '.');
+    static const char *const rare[] = {
+        "ppm", "pgm", "pbm", "pnm", "pam", "dcm", "dicom", "fits", "exr",
+        "hdr", "qoi", "dds", "ico", "svg", "tga", "pcx",   NULL};
     char head[IMAGE_HEAD];
     ssize_t n;
     int fd;
 
-    if (dot && is_one_of(dot + 1, endings))
+    if (has_ending(name, endings) ||
+        (rules > DATA_RULES_FIRST && has_ending(name, rare)))
         return true;
     fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0)
@@ -83,8 +109,12 @@ struct reading {
     struct photo_folder *f;
     struct around top;
     size_t room, root; /* files there is room for; bytes of the path to `top` */
-    bool is_test;
+    enum data_rules rules;
+    enum photo_split split;
     int32_t label;
+    size_t
+        n_passed; /* files that are no photos, though they might be meant so */
+    char passed[STR_SHOWN]; /* the first of them */
 };
 
 static bool
@@ -126,7 +156,7 @@ add_file(struct reading *r, char *path, const struct stat *st, struct err *err)
                                           .name = path + r->root,
                                           .key = key,
                                           .label = r->label,
-                                          .is_test = r->is_test,
+                                          .split = r->split,
                                           .n_bytes = (uint64_t)st->st_size,
                                           .changed = st->st_mtim};
     return 0;
@@ -149,8 +179,11 @@ look_at(struct reading *r, const char *folder, const char *name,
         return err_nomem(err);
     if (stat(path, &st) == 0 && S_ISDIR(st.st_mode))
         result = read_folder(r, path, around, err);
-    else if ((S_ISREG(st.st_mode) || st.st_mode == 0) && is_photo(path, name))
+    else if ((S_ISREG(st.st_mode) || st.st_mode == 0) &&
+             is_photo(path, name, r->rules))
         return add_file(r, path, &st, err);
+    else if (S_ISREG(st.st_mode) && !is_companion(name) && r->n_passed++ == 0)
+        str_show(r->passed, path + r->root);
     mem_free(path);
     return result;
 }
@@ -180,27 +213,46 @@ read_folder(struct reading *r, const char *path, const struct around *up,
     return result;
 }
 
-/* The folders in a folder that may be classes. */
-static int
-list_folders(const char *path, char ***names, size_t *n, struct err *err)
+/* The folders in a folder, which may be classes. */
+struct folders {
+    char *path;
+    char **name;
+    size_t n;
+};
+
+static void
+folders_release(struct folders *f)
 {
-    size_t all, kept = 0;
+    fs_names_free(f->name, f->n);
+    mem_free(f->path);
+    *f = (struct folders){.n = 0};
+}
+
+/* Lists those in `path`, or in its folder `below` unless that is NULL. */
+static int
+folders_list(struct folders *f, const char *path, const char *below,
+             struct err *err)
+{
+    size_t all;
     int result = 0;
 
-    if (fs_list(path, names, &all, err) != 0)
+    *f = (struct folders){.path =
+                              below ? fs_join(path, below) : mem_strdup(path)};
+    if (!f->path)
+        return err_nomem(err);
+    if (fs_list(f->path, &f->name, &all, err) != 0)
         return -1;
     for (size_t i = 0; i < all; i++) {
-        char *name = (*names)[i], *at = fs_join(path, name);
+        char *name = f->name[i], *at = fs_join(f->path, name);
 
         if (!at)
             result = err_nomem(err);
         if (at && !is_hidden(name) && fs_is_dir(at))
-            (*names)[kept++] = name;
+            f->name[f->n++] = name;
         else
             mem_free(name);
         mem_free(at);
     }
-    *n = kept;
     return result;
 }
 
@@ -230,24 +282,29 @@ find_class(struct photo_folder *f, const char *name)
     return (int32_t)f->n_classes++;
 }
 
+/* Reads the folder `name` in `path`, all of whose photos are of one class. */
+static int
+read_class(struct reading *r, const char *path, const char *name,
+           const char *class, struct err *err)
+{
+    char *at = fs_join(path, name);
+    int result;
+
+    r->label = find_class(r->f, class);
+    result =
+        at && r->label >= 0 ? read_folder(r, at, &r->top, err) : err_nomem(err);
+    mem_free(at);
+    return result;
+}
+
 /* Reads a folder that has a subfolder for each class. */
 static int
-read_classes(struct reading *r, const char *path, struct err *err)
+read_classes(struct reading *r, const struct folders *in, struct err *err)
 {
-    char **names = NULL;
-    size_t n = 0;
-    int result = list_folders(path, &names, &n, err);
-
-    for (size_t i = 0; i < n && result == 0; i++) {
-        char *at = fs_join(path, names[i]);
-
-        r->label = find_class(r->f, names[i]);
-        result = at && r->label >= 0 ? read_folder(r, at, &r->top, err)
-                                     : err_nomem(err);
-        mem_free(at);
-    }
-    fs_names_free(names, n);
-    return result;
+    for (size_t i = 0; i < in->n; i++)
+        if (read_class(r, in->path, in->name[i], in->name[i], err) != 0)
+            return -1;
+    return 0;
 }
 
 static int
@@ -256,15 +313,27 @@ by_text(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
+void
+photo_folder_note(struct photo_folder *f, const char *format, ...)
+{
+    size_t n = strlen(f->note);
+    char text[sizeof f->note];
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    (void)str_printf(f->note + n, sizeof f->note - n, "%s%s", n ? "; " : "",
+                     text);
+}
+
 /* Adds a note that says what is wrong with a folder. */
 static void
 add_note(struct photo_folder *f, const char *name, const char *what)
 {
-    size_t n = strlen(f->note);
     char shown[STR_SHOWN];
 
-    (void)str_printf(f->note + n, sizeof f->note - n, "%s\"%s\" %s",
-                     n ? "; " : "", str_show(shown, name), what);
+    photo_folder_note(f, "\"%s\" %s", str_show(shown, name), what);
 }
 
 /* Drops the classes that have no training photos, and sorts the others. */
@@ -283,7 +352,7 @@ settle_classes(struct photo_folder *f, const char *path, struct err *err)
     }
     memcpy(old, f->class, n_old * sizeof *old);
     for (size_t i = 0; i < f->n; i++)
-        n_train[f->file[i].label] += !f->file[i].is_test;
+        n_train[f->file[i].label] += f->file[i].split == PHOTO_TRAIN;
     for (size_t i = 0; i < n_old; i++) {
         if (n_train[i] > 0)
             f->class[n++] = old[i];
@@ -319,101 +388,356 @@ settle_classes(struct photo_folder *f, const char *path, struct err *err)
 /* ---- train and test ------------------------------------------------------ */
 
 static const char *
-find_name(char **names, size_t n, const char *const *words)
+find_name(const struct folders *in, const char *const *words)
 {
     for (; *words; words++)
-        for (size_t i = 0; i < n; i++)
-            if (!strcasecmp(names[i], *words))
-                return names[i];
+        for (size_t i = 0; i < in->n; i++)
+            if (!strcasecmp(in->name[i], *words))
+                return in->name[i];
     return NULL;
 }
 
+/* Lists the classes in the folder `name`. Archives often unpack to a folder
+ * within a folder, as in "seg_train/seg_train/forest". */
 static int
-read_below(struct reading *r, const char *path, const char *name,
-           struct err *err)
+list_split(const struct reading *r, struct folders *to,
+           const struct folders *top, const char *name, struct err *err)
 {
-    char *below = fs_join(path, name);
-    int result = below ? read_classes(r, below, err) : err_nomem(err);
+    struct folders inner;
+    int result = folders_list(to, top->path, name, err);
 
-    mem_free(below);
+    if (result != 0 || to->n != 1 || r->rules == DATA_RULES_FIRST)
+        return result;
+    for (size_t i = 0; i < r->f->n_classes; i++)
+        if (!strcmp(r->f->class[i], to -> name[0]))
+            return 0;
+    result = folders_list(&inner, to->path, to->name[0], err);
+    if (inner.n < 2) {
+        folders_release(&inner);
+        return result;
+    }
+    folders_release(to);
+    *to = inner;
     return result;
 }
 
-/* "train" alone is a class beside "car", and a train set when it stands alone
- * or beside "test". */
-static bool
-has_splits(char **names, size_t n)
+/* Sets *train to the folder for training, or to NULL if the folders are
+ * classes. "train" is a class beside "car", and so is "bullet_train". */
+static int
+find_train(const struct reading *r, const struct folders *top,
+           const char **train, struct err *err)
 {
-    return find_name(names, n, trains) &&
-           (n == 1 || find_name(names, n, tests));
+    size_t n[PHOTO_SPLITS + 1] = {0};
+    const char *found = NULL;
+    struct folders classes;
+    int result;
+
+    *train = find_name(top, trains);
+    if (*train && (top->n == 1 || find_name(top, tests)))
+        return 0;
+    for (size_t i = 0; i < top->n; i++) {
+        enum photo_split split = photo_split_find(top->name[i]);
+
+        if (n[split]++ == 0 && split == PHOTO_TRAIN)
+            found = *train ? *train : top->name[i];
+    }
+    *train = NULL;
+    if (r->rules == DATA_RULES_FIRST || !found || top->n > MAX_SPLITS ||
+        (top->n > 1 && n[PHOTO_TEST] + n[PHOTO_VALIDATION] == 0))
+        return 0;
+    result = list_split(r, &classes, top, found, err);
+    if (classes.n > 1 || n[PHOTO_SPLITS] == 0)
+        *train = found;
+    folders_release(&classes);
+    return result;
 }
 
-/* Reads the training folder, and the first test folder whose photos are sorted
- * into classes. Other test folders often have no classes. */
-static int
-read_splits(struct reading *r, const char *path, char **names, size_t n,
-            struct err *err)
+/* Forgets all photos and classes but the first ones. */
+static void
+keep_first(struct photo_folder *f, size_t n_files, size_t n_classes)
 {
-    const char *train = find_name(names, n, trains), *test = NULL;
+    while (f->n > n_files)
+        mem_free(f->file[--f->n].path);
+    while (f->n_classes > n_classes)
+        mem_free(f->class[--f->n_classes]);
+}
+
+/* Reads the folder `name` as the split r->split. Returns 1, or 0 if its photos
+ * are not sorted into the classes, as those for testing often are not. */
+static int
+read_split(struct reading *r, const struct folders *top, const char *name,
+           struct err *err)
+{
     struct photo_folder *f = r->f;
-    size_t n_train;
+    size_t n_files = f->n, n_classes = f->n_classes;
+    bool is_sorted = r->split == PHOTO_TRAIN || r->rules == DATA_RULES_FIRST;
+    struct folders classes;
+    int result = list_split(r, &classes, top, name, err);
 
-    if (read_below(r, path, train, err) != 0)
-        return -1;
-    n_train = f->n;
-    r->is_test = true;
-    for (size_t i = 0; tests[i] && f->n == n_train; i++) {
-        const char *const word[] = {tests[i], NULL};
+    if (result == 0)
+        result = read_classes(r, &classes, err);
+    folders_release(&classes);
+    for (size_t i = n_files; i < f->n; i++)
+        is_sorted |= (size_t)f->file[i].label < n_classes;
+    if (!is_sorted)
+        keep_first(f, n_files, n_classes);
+    return result == 0 ? f->n > n_files : -1;
+}
 
-        test = find_name(names, n, word);
-        if (test && read_below(r, path, test, err) != 0)
-            return -1;
+/* Reads the first folder with classes whose name says `named`, and sets *used
+ * to it. The plain names come first. */
+static int
+read_held_out(struct reading *r, const struct folders *top,
+              enum photo_split named, const char **used, struct err *err)
+{
+    const size_t n_plain = ARRAY_LEN(tests) - 1;
+    size_t n = n_plain + (r->rules == DATA_RULES_FIRST ? 0 : top->n);
+    int result = 0;
+
+    for (size_t i = 0; i < n && result == 0; i++) {
+        const char *const word[] = {i < n_plain ? tests[i] : NULL, NULL};
+        const char *name =
+            *word ? find_name(top, word) : top->name[i - n_plain];
+
+        if (name && photo_split_find(name) == named)
+            result = read_split(r, top, name, err);
+        if (result > 0)
+            *used = name;
     }
-    f->has_test = f->n > n_train;
-    for (size_t i = 0; i < n; i++)
-        if (names[i] != train && !(f->has_test && names[i] == test))
-            add_note(f, names[i], "is not used");
+    return result < 0 ? -1 : 0;
+}
+
+/* Without a folder for testing, that for validation takes its place. */
+static int
+read_splits(struct reading *r, const struct folders *top, const char *train,
+            bool takes_validation, struct err *err)
+{
+    const char *test = NULL, *validation = NULL;
+
+    if (read_split(r, top, train, err) < 0)
+        return -1;
+    r->split = PHOTO_TEST;
+    if (read_held_out(r, top, PHOTO_TEST, &test, err) != 0)
+        return -1;
+    r->split = test ? PHOTO_VALIDATION : PHOTO_TEST;
+    if ((!test || takes_validation) &&
+        read_held_out(r, top, PHOTO_VALIDATION, &validation, err) != 0)
+        return -1;
+    for (size_t i = 0; i < top->n; i++)
+        if (top->name[i] != train && top->name[i] != test &&
+            top->name[i] != validation)
+            add_note(r->f, top->name[i], "is not used");
     return 0;
+}
+
+/* ---- the same folders in each class -------------------------------------- */
+
+/* Lists the folders that each class has; none if they differ. */
+static int
+list_shared(struct folders *to, const struct folders *top, struct err *err)
+{
+    int result = folders_list(to, top->path, top->name[0], err);
+
+    for (size_t i = 1; i < top->n && to->n > 1 && result == 0; i++) {
+        struct folders other;
+        size_t k = 0;
+
+        result = folders_list(&other, top->path, top->name[i], err);
+        while (k < to->n && k < other.n && !strcmp(to->name[k], other.name[k]))
+            k++;
+        if (k < to->n || k < other.n)
+            folders_release(to);
+        folders_release(&other);
+    }
+    return result;
+}
+
+/* Reads "cats/train", "cats/test", "dogs/train" and so on. */
+static int
+read_splits_in_classes(struct reading *r, const struct folders *top,
+                       const struct folders *shared, struct err *err)
+{
+    int result = 0;
+
+    for (size_t i = 0; i < top->n && result == 0; i++) {
+        char *class = fs_join(top->path, top->name[i]);
+
+        for (size_t k = 0; k < shared->n && result == 0; k++) {
+            r->split = photo_split_find(shared->name[k]);
+            result =
+                class ? read_class(r, class, shared->name[k], top->name[i], err)
+                      : err_nomem(err);
+        }
+        mem_free(class);
+    }
+    return result;
+}
+
+static bool
+are_splits(const struct folders *in)
+{
+    for (size_t i = 0; i < in->n; i++)
+        if (photo_split_find(in->name[i]) == PHOTO_SPLITS)
+            return false;
+    return in->n > 1 && find_name(in, trains);
+}
+
+/* Reads folders that are taken for classes. */
+static int
+read_top(struct reading *r, const struct folders *top, struct err *err)
+{
+    struct folders shared = {.n = 0};
+    char a[STR_SHOWN], b[STR_SHOWN], c[STR_SHOWN];
+    int result = 0;
+
+    if (top->n > 1 && r->rules > DATA_RULES_FIRST)
+        result = list_shared(&shared, top, err);
+    if (result == 0 && are_splits(&shared)) {
+        result = read_splits_in_classes(r, top, &shared, err);
+    } else if (result == 0) {
+        result = read_classes(r, top, err);
+        if (shared.n > 1)
+            photo_folder_note(
+                r->f,
+                "folders such as \"%s\" are taken for classes, but all have "
+                "the same folders in them (\"%s\", \"%s\"%s): if these are the "
+                "classes, call the outer folders \"train\" and \"test\"",
+                str_show(a, top->name[0]), str_show(b, shared.name[0]),
+                str_show(c, shared.name[1]), shared.n > 2 ? " ..." : "");
+    }
+    folders_release(&shared);
+    return result;
 }
 
 /* ---- all of it ----------------------------------------------------------- */
 
+static int
+read_by_folders(struct reading *r, const char *path, bool takes_validation,
+                struct err *err)
+{
+    const char *train = NULL;
+    struct folders top;
+    int result = folders_list(&top, path, NULL, err);
+
+    if (result == 0)
+        result = find_train(r, &top, &train, err);
+    if (result == 0)
+        result = train ? read_splits(r, &top, train, takes_validation, err)
+                       : read_top(r, &top, err);
+    folders_release(&top);
+    return result;
+}
+
+static int
+read_by_table(struct reading *r, const char *path, const char *table,
+              const char *label, struct err *err)
+{
+    photo_folder_release(r->f);
+    *r = (struct reading){.f = r->f, .root = r->root, .rules = r->rules};
+    if (read_folder(r, path, NULL, err) != 0)
+        return -1;
+    return photo_labels_read(r->f, table, label, err);
+}
+
+/* Photos for validation are for testing where no others are. Otherwise they
+ * are left out if the job holds out its own. */
+static void
+settle_splits(struct photo_folder *f, bool takes_validation)
+{
+    size_t n[PHOTO_SPLITS] = {0}, kept = 0;
+
+    for (size_t i = 0; i < f->n; i++)
+        n[f->file[i].split]++;
+    for (size_t i = 0; i < f->n; i++) {
+        struct photo_file *file = &f->file[i];
+
+        if (file->split == PHOTO_VALIDATION && n[PHOTO_TEST] == 0)
+            file->split = PHOTO_TEST;
+        if (file->split == PHOTO_VALIDATION && !takes_validation)
+            mem_free(file->path);
+        else
+            f->file[kept++] = *file;
+    }
+    if (kept < f->n)
+        photo_folder_note(f, "%zu photos for validation are not used",
+                          f->n - kept);
+    f->n = kept;
+    f->has_test = n[PHOTO_TEST] + n[PHOTO_VALIDATION] > 0;
+}
+
+/* Does more than one class have photos? */
+static bool
+has_classes(const struct photo_folder *f)
+{
+    for (size_t i = 1; i < f->n; i++)
+        if (f->file[i].label != f->file[0].label)
+            return true;
+    return false;
+}
+
+/* A table gives the classes where the folders do not. */
+static int
+read_photos(struct reading *r, const char *path,
+            const struct photo_folder_options *o, struct err *err)
+{
+    char *table = NULL, shown[STR_SHOWN];
+    int result;
+
+    if (o->table)
+        return read_by_table(r, path, o->table, o->label, err);
+    result = read_by_folders(r, path, o->takes_validation, err);
+    if (result == 0 && o->rules > DATA_RULES_FIRST)
+        result = photo_labels_find(&table, path, err);
+    if (table && (o->label || !has_classes(r->f)))
+        result = read_by_table(r, path, table, o->label, err);
+    else if (table)
+        photo_folder_note(r->f,
+                          "the classes are folders; --set data.labels=%s takes "
+                          "them from that table",
+                          str_show(shown, table + r->root));
+    mem_free(table);
+    return result;
+}
+
 /* Fails for a folder without usable classes. A common cause is an archive that
  * has unpacked to a folder within a folder. */
 static int
-refuse(const struct photo_folder *f, const char *path, struct err *err)
+refuse(const struct reading *r, const char *path, struct err *err)
 {
-    char **names = NULL, *inner;
+    const struct photo_folder *f = r->f;
+    struct folders inner;
     bool is_meant;
-    size_t n = 0;
 
+    if (f->n_classes == 0 && r->n_passed > 0)
+        return err_set(
+            err, ERR_CONFIG,
+            "%s: expected a folder with photos for each class, found none: "
+            "files such as \"%s\" are no JPEG, PNG or WebP",
+            path, r->passed);
     if (f->n_classes == 0)
-        return err_set(err, ERR_CONFIG,
-                       "%s: expected a folder with photos for each class, "
-                       "found none",
-                       path);
-    inner = fs_join(path, f->class[0]);
-    if (!inner)
-        return err_nomem(err);
-    is_meant = list_folders(inner, &names, &n, NULL) == 0 && n > 1;
-    fs_names_free(names, n);
+        return err_set(
+            err, ERR_CONFIG,
+            "%s: expected a folder with photos for each class, "
+            "found none; or name a table of labels by --set data.labels=FILE",
+            path);
+    is_meant =
+        folders_list(&inner, path, f->class[0], NULL) == 0 && inner.n > 1;
     err_set(err, ERR_CONFIG,
             "%s: expected a folder with photos for each class, found only "
             "\"%s\"%s%s%s",
-            path, f->class[0], is_meant ? "; is \"" : "", is_meant ? inner : "",
+            path, f->class[0], is_meant ? "; is \"" : "",
+            is_meant ? inner.path : "",
             is_meant ? "\" the folder of them all?" : "");
-    mem_free(inner);
+    folders_release(&inner);
     return -1;
 }
 
 int
-photo_folder_read(struct photo_folder *f, const char *path, struct err *err)
+photo_folder_read(struct photo_folder *f, const char *path,
+                  const struct photo_folder_options *o, struct err *err)
 {
-    struct reading r = {.f = f, .root = strlen(path) + 1};
-    char **names = NULL;
+    struct reading r = {.f = f, .root = strlen(path) + 1, .rules = o->rules};
     struct stat st;
-    size_t n = 0;
-    int result;
 
     memset(f, 0, sizeof *f);
     if (stat(path, &st) != 0)
@@ -423,22 +747,24 @@ photo_folder_read(struct photo_folder *f, const char *path, struct err *err)
                        "%s: expected a folder with a folder for each class",
                        path);
     r.top = (struct around){.dev = st.st_dev, .ino = st.st_ino};
-    result = list_folders(path, &names, &n, err);
-    if (result == 0)
-        result = has_splits(names, n) ? read_splits(&r, path, names, n, err)
-                                      : read_classes(&r, path, err);
-    fs_names_free(names, n);
-    if (result == 0 && f->n_classes > 0)
-        result = settle_classes(f, path, err);
-    if (result == 0 && f->n_classes < 2)
-        result = refuse(f, path, err);
-    return result;
+    if (read_photos(&r, path, o, err) != 0)
+        return -1;
+    settle_splits(f, o->takes_validation);
+    if (f->n_classes > 0 && settle_classes(f, path, err) != 0)
+        return -1;
+    if (r.n_passed > 0)
+        photo_folder_note(f,
+                          "files that are no JPEG, PNG or WebP are passed "
+                          "over: %zu, such as \"%s\"",
+                          r.n_passed, r.passed);
+    return f->n_classes < 2 ? refuse(&r, path, err) : 0;
 }
 
 int
 photo_folder_list(struct photo_folder *f, const char *path, struct err *err)
 {
-    struct reading r = {.f = f, .root = strlen(path) + 1};
+    struct reading r = {
+        .f = f, .root = strlen(path) + 1, .rules = DATA_RULES_NEWEST};
 
     memset(f, 0, sizeof *f);
     return read_folder(&r, path, NULL, err);
@@ -447,10 +773,7 @@ photo_folder_list(struct photo_folder *f, const char *path, struct err *err)
 void
 photo_folder_release(struct photo_folder *f)
 {
-    for (size_t i = 0; i < f->n; i++)
-        mem_free(f->file[i].path);
-    for (size_t i = 0; i < f->n_classes; i++)
-        mem_free(f->class[i]);
+    keep_first(f, 0, 0);
     mem_free(f->file);
     mem_free(f->class);
     memset(f, 0, sizeof *f);

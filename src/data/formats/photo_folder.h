@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The photos in a folder, which has one folder for each class, or `train` and
- * `test` with the classes in them. */
+/* The photos in a folder, with their classes. These are the names of its
+ * folders, or of those in `train` and `test`, or they come from a table. */
 #ifndef EBSP_DATA_FORMATS_PHOTO_FOLDER_H
 #define EBSP_DATA_FORMATS_PHOTO_FOLDER_H
+
+#include "data/formats/photo_split.h"
+#include "data/rules.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -16,7 +19,7 @@ struct photo_file {
     const char *name; /* the end of path, below the folder */
     uint64_t key;     /* hash of the name in any Unicode form */
     int32_t label;
-    bool is_test; /* it lies in `test` */
+    enum photo_split split; /* by the folder that it lies in */
     uint64_t n_bytes;
     struct timespec changed;
 };
@@ -27,14 +30,25 @@ struct photo_folder {
     struct photo_file *file;
     size_t n;
     bool has_test;
-    char note[120]; /* what was left out, or "" */
+    char note[400]; /* what was left out, or "" */
+};
+
+struct photo_folder_options {
+    enum data_rules rules;
+    bool takes_validation; /* a folder for validation is used as that */
+    const char *table;     /* path of the table of labels; NULL: found out */
+    const char *label;     /* its column with the classes; NULL: found out */
 };
 
 int photo_folder_read(struct photo_folder *f, const char *path,
-                      struct err *err);
+                      const struct photo_folder_options *o, struct err *err);
 /* All photos in and below any folder, sorted by their names; no classes. */
 int photo_folder_list(struct photo_folder *f, const char *path,
                       struct err *err);
 void photo_folder_release(struct photo_folder *f);
+
+/* Adds a sentence to the note. */
+void photo_folder_note(struct photo_folder *f, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 
 #endif
