@@ -173,11 +173,14 @@ read_names(struct sheet *s, struct err *err)
 {
     size_t width = s->dialect.width, shift = 0, n = 0, *n_copies;
     uint32_t line;
-    int r = 0;
+    int r;
 
     if (s->dialect.header == HEADER_FIRST) {
-        if (next_row(s, &line, err) < 0)
-            return -1;
+        r = next_row(s, &line, err);
+        if (r != 1)
+            return r < 0 ? -1
+                         : err_set(err, ERR_CONFIG, "%s: an empty table",
+                                   s->feed.name);
         n = s->row.n;
         shift = n + 1 == width;
         if (!shift && !fits(s))
@@ -186,6 +189,7 @@ read_names(struct sheet *s, struct err *err)
     n_copies = mem_alloc(width, sizeof *n_copies);
     if (!n_copies)
         return err_nomem(err);
+    r = 0;
     for (size_t i = 0; r == 0 && i < width; i++)
         r = add_name(
             s, i >= shift && i - shift < n ? &s->row.cell[i - shift] : NULL,
