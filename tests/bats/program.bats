@@ -112,10 +112,10 @@ setup() { program_setup; }
 
 @test "a program finds its folder, its variables, its GPU and no input" {
     mkdir there
-    RANK=5 SLURM_NTASKS=1 TOKEN=hush CUDA_VISIBLE_DEVICES=3,5 \
+    RANK=5 TOKEN=hush CUDA_VISIBLE_DEVICES=3,5 \
         expect 0 run -r run -n 3 --chdir there --env TOKEN --env 'A=b c' \
         --threads 7 sh -c '
-        echo "$EBSP_WORKERS$RANK$SLURM_NTASKS $TOKEN $A $OMP_NUM_THREADS" \
+        echo "$EBSP_WORKERS$RANK $TOKEN $A $OMP_NUM_THREADS" \
             "$CUDA_VISIBLE_DEVICES$(cat)" >$EBSP_RANK; ../client'
     diff <(cat there/{0,1,2}) <(printf '3 hush b c 7 %d\n' 3 5 3)
     stderr_has 'host local has 2 GPUs: worker 0 gets GPU 3, worker 1 gets GPU 5,'

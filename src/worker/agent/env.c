@@ -68,11 +68,10 @@ int
 agent_set_environment(const struct job *job, const struct join *j,
                       struct err *err)
 {
-    /* With these, frameworks would open a process group of their own.  With
-     * SLURM_NTASKS, Lightning would requeue the job from every worker. */
-    static const char *const foreign[] = {
-        "RANK",        "WORLD_SIZE",  "LOCAL_RANK",  "LOCAL_WORLD_SIZE",
-        "MASTER_ADDR", "MASTER_PORT", "SLURM_NTASKS"};
+    /* With these, frameworks would open a process group of their own. */
+    static const char *const foreign[] = {"RANK",        "WORLD_SIZE",
+                                          "LOCAL_RANK",  "LOCAL_WORLD_SIZE",
+                                          "MASTER_ADDR", "MASTER_PORT"};
 
     for (size_t i = 0; i < ARRAY_LEN(foreign); i++)
         (void)unsetenv(foreign[i]);
