@@ -27,6 +27,7 @@ struct checkpoint_writer {
     uv_timer_t retry;
     bool timer_closed;
     unsigned failures; /* consecutive */
+    unsigned pauses;   /* that these failures have caused */
     struct task next;
 
     /* While `now` is being written, only the pool thread uses the following
@@ -63,10 +64,11 @@ hold_off(struct checkpoint_writer *k)
 {
     unsigned ms = RETRY_FIRST_MS;
 
-    for (unsigned i = 1; i < k->failures && ms < RETRY_LAST_MS; i++)
+    for (unsigned i = 0; i < k->pauses && ms < RETRY_LAST_MS; i++)
         ms *= 2;
     if (ms > RETRY_LAST_MS)
         ms = RETRY_LAST_MS;
+    k->pauses++;
     uv_timer_start(&k->retry, on_retry, ms, 0);
     return (int64_t)ms * (NS_PER_S / 1000);
 }
@@ -120,7 +122,7 @@ on_written(uv_work_t *w, int status)
     if (k->err.code == ERR_OK) {
         k->good = version;
         k->place.last_good = &k->good;
-        k->failures = 0;
+        k->failures = k->pauses = 0;
     } else {
         k->failures++;
     }

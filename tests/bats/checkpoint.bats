@@ -139,7 +139,7 @@ no_drafts() {
     within 20 tried_twice
     [ -z "$(checkpoints run)" ]
     prlimit --pid "$pid" --fsize=unlimited
-    # Each failed try doubles the pause before the next, up to a minute.
+    # Each pause before another try is twice as long, up to a minute.
     wait_for run/events.jsonl '"event":"checkpoint",' 90
     kill -TERM "$pid"
     ended "$pid"
