@@ -44,7 +44,8 @@ MAN_PODS += man/ebsp-policy-asp.7.pod man/ebsp-policy-backup.7.pod \
 MAN_PODS += man/ebsp-client.3.pod man/ebsp-python.7.pod
 
 # to learn from
-MAN_PODS += man/ebsp-glossary.7.pod man/ebsp-tutorial.7.pod
+MAN_PODS += man/ebsp-glossary.7.pod man/ebsp-tutorial.7.pod \
+	man/ebsp-ways-to-run.7.pod
 
 # wire, io
 MAN_PODS += man/ebsp-protocol.7.pod man/ebsp-security.7.pod
@@ -78,3 +79,10 @@ clean-local: clean-html
 clean-html:
 	rm -rf man/html
 .PHONY: clean-html
+
+# `make ways-to-run` writes the table of policies against ways to run again.
+EXTRA_DIST += man/ways-to-run
+ways-to-run: ebsp$(EXEEXT) $(policy_PROGRAMS)
+	$(srcdir)/man/ways-to-run ./ebsp$(EXEEXT) >ways-to-run.tmp
+	mv ways-to-run.tmp $(srcdir)/man/ebsp-ways-to-run.7.pod
+.PHONY: ways-to-run

@@ -207,15 +207,16 @@ static int
 open_policy(struct coordinator *co, struct err *err)
 {
     const struct coordinator_config *c = &co->c;
-    struct policy_host_config config = {.lib = c->policy,
-                                        .driver = &coordinator_driver,
-                                        .ctx = co,
-                                        .max_workers = co->n_slots,
-                                        .lacks = policy_fit_get_lacks(co->mode),
-                                        .seed = c->job->seed,
-                                        .version =
-                                            store_get_version(co->ledger.store),
-                                        .log = c->log};
+    struct policy_host_config config = {
+        .lib = c->policy,
+        .driver = &coordinator_driver,
+        .ctx = co,
+        .max_workers = co->n_slots,
+        .lacks = policy_fit_get_lacks(co->mode),
+        .lacking = policy_fit_get_lacking(co->mode),
+        .seed = c->job->seed,
+        .version = store_get_version(co->ledger.store),
+        .log = c->log};
 
     co->host = policy_host_new(&config, err);
     if (!co->host || ledger_set_policy(&co->ledger, co->host, err) != 0)

@@ -13,7 +13,8 @@
 /* What an engine or a placement can do for a policy.  A run can do what both of
  * its own can. */
 struct abilities {
-    uint64_t can; /* EBSP_CAN_* */
+    uint64_t can;     /* EBSP_CAN_* */
+    const char *name; /* in refusals, if `can` lacks something */
     /* Says what the policy does with this release that cannot be carried out,
      * or returns NULL.  Without the function every release can be. */
     const char *(*refuse)(const struct policy_host_release *how);
@@ -51,6 +52,7 @@ servers_refuse(const struct policy_host_release *how)
 static const struct abilities engines[] = {
     [ENGINE_NETWORK] = {.can = CAN_ALL},
     [ENGINE_PROGRAM] = {.can = CAN_STEP,
+                        .name = "a program",
                         .refuse = program_refuses,
                         .way_out = "; for unequal machines try -p elasticbsp"},
 };
@@ -58,6 +60,7 @@ static const struct abilities engines[] = {
 static const struct abilities placements[] = {
     [PLACEMENT_CENTRAL] = {.can = CAN_ALL},
     [PLACEMENT_SERVERS] = {.can = CAN_STEP,
+                           .name = "parameter servers (--servers)",
                            .refuse = servers_refuse,
                            .way_out = ": use --servers 0"},
     [PLACEMENT_PEERS] = {.can = CAN_ALL},
@@ -76,6 +79,15 @@ policy_fit_get_lacks(struct run_mode mode)
 {
     return CAN_ALL &
            ~(engines[mode.engine].can & placements[mode.placement].can);
+}
+
+const char *
+policy_fit_get_lacking(struct run_mode mode)
+{
+    const struct abilities *engine = &engines[mode.engine];
+
+    return engine->can != CAN_ALL ? engine->name
+                                  : placements[mode.placement].name;
 }
 
 bool

@@ -32,6 +32,8 @@ struct run_mode {
 struct run_mode policy_fit_get_mode(const struct job *j, bool has_servers);
 /* The EBSP_CAN_* that the engine or the placement cannot offer. */
 uint64_t policy_fit_get_lacks(struct run_mode mode);
+/* The name of the one that lacks them, or NULL. */
+const char *policy_fit_get_lacking(struct run_mode mode);
 /* Is there any release that policy_fit_check_release refuses? */
 bool policy_fit_limits_releases(struct run_mode mode);
 /* ERR_POLICY if the engine or the placement cannot carry out this release. */

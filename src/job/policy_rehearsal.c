@@ -13,6 +13,7 @@
 #define STEP_NS         (NS_PER_S / 10)
 #define SLOWNESS        3 /* of worker 0: some policies act only on differences */
 #define SAMPLES_OF_STEP 32
+#define BATCHES_OF_PASS 10 /* mini-batches of a worker in an epoch */
 
 struct rehearsal {
     const struct job *job;
@@ -45,6 +46,7 @@ on_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
     struct rehearsal *r = ctx;
     uint64_t samples = how->batch ? how->batch : SAMPLES_OF_STEP;
     int64_t ns = (worker == 0 ? SLOWNESS : 1) * STEP_NS;
+    double falling = 1 / (1 + (double)r->n_events / r->n_workers);
 
     *finished = false;
     r->worker[worker] =
@@ -52,7 +54,10 @@ on_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
                                   .done_ns = r->now_ns + ns,
                                   .push = {.samples = samples * how->steps,
                                            .steps = how->steps,
-                                           .compute_ns = ns}};
+                                           .compute_ns = ns,
+                                           .loss = falling,
+                                           .gradient_norm = falling,
+                                           .distance = falling}};
     if (policy_fit_check_release(r->job, r->mode, how, &r->conflict) != 0 ||
         policy_fit_check_order(r->job, how, &r->conflict) != 0)
         return fail_with_conflict(r, err);
@@ -92,7 +97,7 @@ get_progress(void *ctx, uint32_t worker)
     return (struct policy_host_progress){.share = share,
                                          .epochs = share * r->job->epochs,
                                          .lr = 1,
-                                         .batches = 1};
+                                         .batches = BATCHES_OF_PASS};
 }
 
 /* ---- events ---- */
@@ -134,16 +139,15 @@ send_event(struct rehearsal *r, struct err *err)
     return policy_host_advance(r->host, r->now_ns, err);
 }
 
-/* A run of one worker is rehearsed with two, because workers can be added. */
 static void
-play(struct rehearsal *r)
+play(struct rehearsal *r, uint32_t n_workers)
 {
     uint32_t most = policy_host_get_max_workers(r->host);
     struct err ignored = ERR_INIT;
 
-    r->n_workers = r->job->workers < 2 && most >= 2 ? 2 : r->job->workers;
-    if (r->n_workers > MOST_WORKERS)
-        r->n_workers = MOST_WORKERS;
+    if (most > MOST_WORKERS)
+        most = MOST_WORKERS;
+    r->n_workers = n_workers < most ? n_workers : most;
     for (uint32_t i = 0; i < r->n_workers; i++)
         (void)policy_host_join(r->host, 0, i, &ignored);
     if (policy_host_start(r->host, 0, &ignored) != 0)
@@ -171,6 +175,7 @@ policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
         .ctx = &r,
         .max_workers = faults_max_workers(&j->faults, j->workers),
         .lacks = policy_fit_get_lacks(r.mode),
+        .lacking = policy_fit_get_lacking(r.mode),
         .seed = j->seed};
 
     r.host = policy_host_new(&config, err);
@@ -179,10 +184,12 @@ policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
     *has_peers = policy_host_has_peers(r.host);
     if (*has_peers) {
         r.mode.placement = PLACEMENT_PEERS;
-        play(&r);
+        play(&r, j->workers);
     } else if (policy_fit_check_central(j, &r.conflict) == 0 &&
                policy_fit_limits_releases(r.mode)) {
-        play(&r);
+        /* A single worker would not show what a policy does about differences.
+         */
+        play(&r, j->workers < 2 ? 2 : j->workers);
     }
     policy_host_free(r.host);
     return r.conflict.code == ERR_OK ? 0 : fail_with_conflict(&r, err);

@@ -82,13 +82,18 @@ policy_host_read_bounds(struct policy_host *h)
 }
 
 static int
+refuse(struct policy_host *h, const char *deed)
+{
+    return policy_host_fail(h, "%s, which %s cannot do", deed,
+                            h->config.lacking ? h->config.lacking
+                                              : "this way of running");
+}
+
+static int
 decentralize(struct policy_host *h)
 {
     if (h->config.lacks & EBSP_CAN_PEERS)
-        return policy_host_fail(
-            h, "lets workers exchange their models, so it does not go with "
-               "a program, which keeps its model inside its process, "
-               "nor with --servers");
+        return refuse(h, "lets workers exchange their models");
     h->peers = mem_alloc(h->config.max_workers, sizeof *h->peers);
     h->has_peers = h->peers != NULL;
     return h->has_peers ? 0 : err_nomem(&h->err);
@@ -102,9 +107,7 @@ create_policy(struct policy_host *h)
     if ((p->needs & EBSP_CAN_PEERS) && decentralize(h) != 0)
         return -1;
     if (p->needs & h->config.lacks & (EBSP_CAN_MIX | EBSP_CAN_PARTS))
-        return policy_host_fail(
-            h, "works on the models of the workers, which programs and "
-               "parameter servers (--servers) cannot do");
+        return refuse(h, "works on the models of the workers");
     if (p->needs & h->config.lacks)
         return policy_host_fail(
             h,

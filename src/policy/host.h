@@ -107,7 +107,8 @@ struct policy_host_config {
     const struct policy_host_driver *driver;
     void *ctx; /* of the driver */
     uint32_t max_workers;
-    uint64_t lacks; /* EBSP_CAN_* that the driver lacks; usually 0 */
+    uint64_t lacks;      /* EBSP_CAN_* that the driver lacks; usually 0 */
+    const char *lacking; /* what lacks them, for messages; may be NULL */
     uint64_t seed;
     uint64_t version; /* of the parameters at the start or resume */
     struct log *log;  /* may be NULL */

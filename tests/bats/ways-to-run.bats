@@ -10,6 +10,7 @@ setup() {
 }
 
 # own_policy STATEMENT: builds own.so, an asynchronous policy for two workers.
+# It weighs pushes by loss and norm, which must be plausible in a rehearsal, too.
 # From its 20th push on, STATEMENT changes each release `a`.
 own_policy() {
     cat >own.c <<'EOF'
@@ -38,7 +39,7 @@ static int32_t on_event(void *state, const struct ebsp_event *e)
     if (e->kind != EBSP_EVENT_PUSH)
         return 0;
     self->pushes++;
-    return -(act(self, EBSP_ACTION_ADD, e->worker, 1) ||
+    return -(act(self, EBSP_ACTION_ADD, e->worker, e->loss / e->gradient_norm) ||
              act(self, EBSP_ACTION_COMMIT, 0, 1) ||
              act(self, EBSP_ACTION_RELEASE, e->worker, 0));
 }
@@ -54,8 +55,8 @@ EOF
 }
 
 @test "the page has what the program answers today" {
-    "$EBSP_SRCDIR/docs/ways-to-run" "$EBSP" >page.md
-    diff "$EBSP_SRCDIR/docs/ways-to-run.md" page.md
+    "$EBSP_SRCDIR/man/ways-to-run" "$EBSP" >page.pod
+    diff "$EBSP_SRCDIR/man/ebsp-ways-to-run.7.pod" page.pod
 }
 
 @test "a user's plugin is refused for a program before that starts" {
@@ -91,4 +92,15 @@ EOF
 @test "one worker is refused what a second one would bring about" {
     expect 7 run --dry-run -n 1 -p balance -- true
     stderr_has "chooses the size"
+}
+
+@test "steps that are counted in epochs are rehearsed, too" {
+    expect 7 train j.json --dry-run -n 2 --servers 2 -p local:epochs=1,cycle=0.5
+    stderr_has "use --servers 0"
+}
+
+@test "one decentralized worker is not refused for mixes that it never makes" {
+    blobs_job j.json '.optimizer = {lr: 0.2, tracking: true}'
+    expect 0 train j.json --dry-run -n 1 -p adpsgd
+    expect 3 train j.json --dry-run -n 2 -p adpsgd
 }
