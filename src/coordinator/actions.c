@@ -126,7 +126,7 @@ driver_release(void *ctx, uint32_t worker,
     if (slot_order(w, how, finished, err) != 0)
         return -1;
     if (*finished) {
-        if (!(w->news.what & NEWS_LEAVE))
+        if (!(w->deferred.what & DEFERRED_LEAVE))
             w->state = SLOT_IDLE;
         w->sums.held_ns += co->clock.now_ns - w->held_since_ns;
         events_begin(co->c.events, co->clock.now_ns, "idle");

@@ -248,6 +248,8 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
     co->clock.made_ns = clock_now_ns();
     co->timer_at_ns = INT64_MAX;
     set_mode(co, policy_fit_get_mode(c->job, c->servers > 0));
+    if (co->engine->load(co, err) != 0)
+        goto fail;
     co->slot = mem_alloc(co->n_slots, sizeof *co->slot);
     if (!co->slot) {
         err_nomem(err);
@@ -258,8 +260,7 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
         co->slot[i].rank = i;
         co->slot[i].shared = SHM_NONE;
     }
-    if (co->engine->load(co, err) != 0 ||
-        job_codec(c->job, &co->codec, err) != 0 || open_policy(co, err) != 0)
+    if (job_codec(c->job, &co->codec, err) != 0 || open_policy(co, err) != 0)
         goto fail;
     epoch_timer_start(&co->eval.timer, c->job->eval_every,
                       ledger_epochs(&co->ledger));

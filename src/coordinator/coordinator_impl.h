@@ -54,7 +54,11 @@ enum slot_state {
 };
 
 /* What the policy is told of a worker when a MIX no longer waits. */
-enum deferred_events { NEWS_LEAVE = 1, NEWS_READY = 2, NEWS_PUSH = 4 };
+enum deferred_events {
+    DEFERRED_LEAVE = 1,
+    DEFERRED_READY = 2,
+    DEFERRED_PUSH = 4
+};
 
 /* The coordinator's state of one rank.  Several processes may have the rank one
  * after the other: see life. */
@@ -125,10 +129,10 @@ struct worker_slot {
     } sums;
     bool owes_model; /* a MIX waits for it */
     struct {
-        unsigned what; /* NEWS_* */
+        unsigned what; /* DEFERRED_* */
         int64_t since_ns;
         char why[WIRE_TEXT_CAP]; /* it has left */
-    } news;
+    } deferred;
     bool sent_error; /* it has sent ERROR with the reason of its failure */
     bool has_bye;
     struct msg_bye bye; /* sum over the rank's processes */
@@ -165,9 +169,9 @@ struct coordinator {
     struct worker_slot *slot; /* [n_slots], by rank */
     uint32_t n_slots;
     struct {
-        bool has_asked;  /* for the models of the MIX that waits */
-        bool has_news;   /* a slot may have some */
-        uint32_t n_owed; /* models */
+        bool has_asked;    /* for the models of the MIX that waits */
+        bool has_deferred; /* a slot may have some */
+        uint32_t n_owed;   /* models */
     } mixing;
     struct push_limits limits;
 

@@ -157,7 +157,7 @@ check_expected(struct coordinator *co, struct worker_slot *w, int64_t now)
 {
     if (!w->start_at_ns)
         deadline_check_ready(w, false, now);
-    else if (now >= w->start_at_ns && !w->news.what)
+    else if (now >= w->start_at_ns && !w->deferred.what)
         coordinator_worker_start(co, w);
 }
 

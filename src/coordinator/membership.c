@@ -52,7 +52,7 @@ coordinator_begin_if_complete(struct coordinator *co)
 void
 coordinator_worker_ready(struct coordinator *co, struct worker_slot *w)
 {
-    if (mixing_defer(w, NEWS_READY))
+    if (mixing_defer(w, DEFERRED_READY))
         return;
     co->clock.now_ns = clock_now_ns();
     w->trust.bad = w->trust.parked = false;
@@ -92,8 +92,8 @@ coordinator_leave_policy(struct coordinator *co, struct worker_slot *w,
     w->sums.present_since_ns = 0;
     w->trust.bad = w->trust.parked = false;
     CALL_OPTIONAL(co->placement->on_leave, w);
-    if (mixing_defer(w, NEWS_LEAVE)) {
-        str_printf(w->news.why, sizeof w->news.why, "%s", why);
+    if (mixing_defer(w, DEFERRED_LEAVE)) {
+        str_printf(w->deferred.why, sizeof w->deferred.why, "%s", why);
         return;
     }
     if (co->phase != COORDINATOR_TRAINING ||

@@ -19,7 +19,7 @@ ask(struct coordinator *co, const struct mix *m, struct err *err)
 
         if (!ledger_fetch(&co->ledger, &w->order, x))
             continue;
-        w->owes_model = !(w->news.what & NEWS_LEAVE);
+        w->owes_model = !(w->deferred.what & DEFERRED_LEAVE);
         co->mixing.n_owed += w->owes_model;
         if (slot_fetch(w, err) != 0)
             return -1;
@@ -35,7 +35,7 @@ install(struct coordinator *co, struct mix *m, struct err *err)
     double lr;
 
     for (struct mix_member *x = m->member; x < m->member + m->n; x++)
-        x->is_lost = co->slot[x->worker].news.what & NEWS_LEAVE;
+        x->is_lost = co->slot[x->worker].deferred.what & DEFERRED_LEAVE;
     mix_event(co->c.events, co->clock.now_ns, m);
     for (const struct mix_member *x = m->member; x < m->member + m->n; x++) {
         struct worker_slot *w = &co->slot[x->worker];
@@ -91,16 +91,16 @@ mixing_defer(struct worker_slot *w, enum deferred_events what)
 {
     struct coordinator *co = w->coordinator;
 
-    if (what == NEWS_LEAVE) { /* its other news are void */
-        w->news.what = 0;
+    if (what == DEFERRED_LEAVE) { /* its other news are void */
+        w->deferred.what = 0;
         stop_waiting_for(w);
     }
     if (co->phase != COORDINATOR_TRAINING || !policy_host_is_waiting(co->host))
         return false;
-    if (!w->news.what)
-        w->news.since_ns = what == NEWS_LEAVE ? 0 : clock_now_ns();
-    w->news.what |= (unsigned)what;
-    co->mixing.has_news = true;
+    if (!w->deferred.what)
+        w->deferred.since_ns = what == DEFERRED_LEAVE ? 0 : clock_now_ns();
+    w->deferred.what |= (unsigned)what;
+    co->mixing.has_deferred = true;
     return true;
 }
 
@@ -112,17 +112,18 @@ tell_next(struct coordinator *co)
     unsigned what;
 
     for (struct worker_slot *v = co->slot; v < co->slot + co->n_slots; v++)
-        if (v->news.what && (!w || v->news.since_ns < w->news.since_ns))
+        if (v->deferred.what &&
+            (!w || v->deferred.since_ns < w->deferred.since_ns))
             w = v;
     if (!w)
         return false;
-    what = w->news.what;
-    w->news.what = 0;
-    if (what & NEWS_LEAVE)
-        coordinator_leave_policy(co, w, w->news.why);
-    if (what & NEWS_READY)
+    what = w->deferred.what;
+    w->deferred.what = 0;
+    if (what & DEFERRED_LEAVE)
+        coordinator_leave_policy(co, w, w->deferred.why);
+    if (what & DEFERRED_READY)
         coordinator_worker_ready(co, w);
-    if (what & NEWS_PUSH)
+    if (what & DEFERRED_PUSH)
         push_judge(w);
     return true;
 }
@@ -145,8 +146,8 @@ mixing_catch_up(struct coordinator *co)
     while (co->phase == COORDINATOR_TRAINING && co->mixing.n_owed == 0) {
         if (policy_host_is_waiting(co->host)) {
             resume(co);
-        } else if (!co->mixing.has_news || !tell_next(co)) {
-            co->mixing.has_news = false;
+        } else if (!co->mixing.has_deferred || !tell_next(co)) {
+            co->mixing.has_deferred = false;
             return;
         }
     }

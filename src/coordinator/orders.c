@@ -71,7 +71,8 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
     transfer_expect(w);
     CALL_OPTIONAL(co->placement->on_order, w, !with_params);
     /* A failed send closes the connection: on_closed follows. */
-    if (r != 0 || (w->news.what & NEWS_LEAVE) || conn_is_closing(w->conn)) {
+    if (r != 0 || (w->deferred.what & DEFERRED_LEAVE) ||
+        conn_is_closing(w->conn)) {
         if (sent)
             store_unref(sent);
     } else if ((sent ? transfer_params(w, &body, sent, &why)

@@ -26,18 +26,28 @@ read_push(struct worker_slot *w, const struct frame_head *h, const void *body,
     return transfer_take_push(w, m, h, err);
 }
 
+static int
+take_contribution(struct worker_slot *w, const struct frame_head *h,
+                  const void *body, struct err *err)
+{
+    if (read_push(w, h, body, err) != 0)
+        return -1;
+    w->pushed = true;
+    push_complete(w);
+    return 0;
+}
+
+/* A PUSH has a contribution.  Seldom it has the model that a MIX waits for, or
+ * comes when the worker is being stopped. */
 int
 push_on_frame(struct worker_slot *w, const struct frame_head *h,
               const void *body, struct err *err)
 {
-    if (w->state != SLOT_STOPPING && !w->owes_model) {
-        if (read_push(w, h, body, err) != 0)
-            return -1;
-        w->pushed = true;
-        push_complete(w);
-        return 0;
-    }
-    if (w->state != SLOT_STOPPING) /* it has the model that a MIX waits for */
+    bool is_late = w->state == SLOT_STOPPING;
+
+    if (!is_late && !w->owes_model)
+        return take_contribution(w, h, body, err);
+    if (!is_late)
         return read_push(w, h, body, err) == 0 ? mixing_take_model(w, err) : -1;
     CALL_OPTIONAL(w->coordinator->engine->on_late_push, w);
     return 0;
@@ -63,7 +73,7 @@ push_judge(struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
 
-    if (co->phase != COORDINATOR_TRAINING || mixing_defer(w, NEWS_PUSH))
+    if (co->phase != COORDINATOR_TRAINING || mixing_defer(w, DEFERRED_PUSH))
         return;
     co->clock.now_ns = co->clock.last_event_ns = clock_now_ns();
     adaptive_timeout_add(&w->steps, co->clock.now_ns - w->ordered_ns);

@@ -52,7 +52,7 @@ slot_owes_answer(const struct worker_slot *w)
     return w->owes_model ||
            (policy_host_get_state(w->coordinator->host, w->rank) ==
                 POLICY_HOST_RUNNING &&
-            !w->trust.parked && !w->news.what);
+            !w->trust.parked && !w->deferred.what);
 }
 
 void

@@ -79,7 +79,7 @@ deal_turn(struct dealer *d, struct prefetch_queue *needy, uint32_t epoch,
     for (; h < end && has_more(d, epoch); h++) {
         struct dealt x = {0};
 
-        if (h != needy && (!h->takes_part || h->n == WIRE_MAX_HAND ||
+        if (h != needy && (!h->takes_part || h->n == WIRE_MAX_DEALT ||
                            h->n >= h->wanted + needy->wanted))
             continue;
         if (!assign_take(d->assign, 0, 1, &x.at) || queue_add(h, &x, err) != 0)
@@ -94,7 +94,7 @@ dealer_fill(struct dealer *d, uint32_t rank, uint32_t wanted, uint32_t epoch,
 {
     struct prefetch_queue *h = &d->queue[rank];
 
-    h->wanted = wanted < WIRE_MAX_HAND ? wanted : WIRE_MAX_HAND;
+    h->wanted = wanted < WIRE_MAX_DEALT ? wanted : WIRE_MAX_DEALT;
     while (h->n < h->wanted && has_more(d, epoch))
         if (deal_turn(d, h, epoch, err) != 0)
             return -1;
@@ -130,7 +130,7 @@ dealer_pass_on(struct dealer *d, uint32_t rank, struct err *err)
     for (uint32_t i = 1; i < d->n_queues; i++) {
         struct prefetch_queue *other = &d->queue[(rank + i) % d->n_queues];
 
-        if (other->takes_part && other->n < WIRE_MAX_HAND) {
+        if (other->takes_part && other->n < WIRE_MAX_DEALT) {
             prefetch_queue_remove(&d->queue[rank], 1);
             return queue_add(other, &x, err);
         }

@@ -95,7 +95,7 @@ msg_get_deal(struct msg_deal *m, const void *p, size_t n, struct err *err)
     m->n = rd_u32(&r);
     m->batches = take(&r, (size_t)m->n * BATCH_BYTES);
     return check(rd_done(&r) && m->flags < 2 * MSG_DEAL_OVER &&
-                     m->steps <= WIRE_MAX_STEPS && m->n <= WIRE_MAX_HAND,
+                     m->steps <= WIRE_MAX_STEPS && m->n <= WIRE_MAX_DEALT,
                  MSG_DEAL, err);
 }
 

@@ -24,7 +24,7 @@
 #include "base/rd.h"
 #include "wire/msg.h"
 
-#define WIRE_MAX_HAND 8192 /* mini-batches dealt and not yet used */
+#define WIRE_MAX_DEALT 8192 /* mini-batches dealt and not yet used */
 
 enum {
     MSG_DEAL_ANSWERS = 1u << 0, /* an ASK; else an ORDER follows, with: */

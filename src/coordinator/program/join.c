@@ -130,7 +130,8 @@ program_on_model(struct worker_slot *w, const struct frame_head *h,
     if (r == 0 && is_first)
         r = take_first(w, &root, err);
     json_doc_release(&doc);
-    w->program.ahead = ahead < WIRE_MAX_HAND ? (uint32_t)ahead : WIRE_MAX_HAND;
+    w->program.ahead =
+        ahead < WIRE_MAX_DEALT ? (uint32_t)ahead : WIRE_MAX_DEALT;
     return r == 0 ? send_accept(w, err) : -1;
 }
 

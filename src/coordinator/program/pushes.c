@@ -18,7 +18,7 @@ count_used(const struct worker_slot *w)
 static const char *
 list_batches(const struct prefetch_queue *q, uint32_t n, struct buf *b)
 {
-    *b = (struct buf)BUF_INIT((size_t)WIRE_MAX_HAND * 32);
+    *b = (struct buf)BUF_INIT((size_t)WIRE_MAX_DEALT * 32);
     buf_adds(b, "[");
     for (uint32_t i = 0; i < n; i++)
         buf_addf(b, "%s[%u,%u]", i ? "," : "", q->v[i].at.epoch,

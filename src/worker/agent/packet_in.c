@@ -13,7 +13,7 @@
 #include <string.h>
 
 _Static_assert(PACKET_ALIGN == SEGMENT_ALIGN, "both sides compute offsets");
-_Static_assert(PACKET_MAX_HAND == WIRE_MAX_HAND, "both sides hold a hand");
+_Static_assert(PACKET_MAX_HAND == WIRE_MAX_DEALT, "both sides queue as many");
 _Static_assert(PACKET_MAX_GROUPS == PROGRAM_MAX_GROUPS, "a PUSH has to fit");
 
 static int
