@@ -372,7 +372,7 @@ int mixing_run(void *ctx, struct mix *m, bool *waits, struct err *err);
 int mixing_take_model(struct worker_slot *w, struct err *err);
 /* True: a MIX waits, and mixing_catch_up will repeat the caller. */
 bool mixing_defer(struct worker_slot *w, enum deferred_events what);
-/* Completes a MIX that has its models, and tells the policy the news. */
+/* Completes a MIX that has its models, and handles the deferred events. */
 void mixing_catch_up(struct coordinator *co);
 
 /* training.c */

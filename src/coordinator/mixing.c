@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* MIX in a live run.  An order without steps fetches each model that it needs.
  * Until all have arrived, or their workers are lost, the policy hears nothing:
- * pushes, losses and newcomers wait as news of their slots.  So a mix is one
+ * pushes, losses and newcomers are deferred in their slots.  So a mix is one
  * point in the order of events, and is installed wholly or not at all. */
 #include "base/clock.h"
 #include "coordinator/coordinator_impl.h"
@@ -91,7 +91,7 @@ mixing_defer(struct worker_slot *w, enum deferred_events what)
 {
     struct coordinator *co = w->coordinator;
 
-    if (what == DEFERRED_LEAVE) { /* its other news are void */
+    if (what == DEFERRED_LEAVE) { /* its other events are void */
         w->deferred.what = 0;
         stop_waiting_for(w);
     }
@@ -104,7 +104,8 @@ mixing_defer(struct worker_slot *w, enum deferred_events what)
     return true;
 }
 
-/* A loss, or else the oldest news; false: there are none. */
+/* Handles a deferred loss, or else the oldest deferred event.  False: there is
+ * none. */
 static bool
 tell_next(struct coordinator *co)
 {
