@@ -71,7 +71,7 @@ BATS_TESTS += tests/bats/data-show.bats
 # predictions, exported networks
 UNIT_TESTS += tests/unit/test_predict_print
 BATS_TESTS += tests/bats/predict.bats tests/bats/export.bats
-EXTRA_DIST += tests/tools/export_agrees.py
+EXTRA_DIST += tests/tools/export_agrees.py tests/tools/odd_photos.py
 
 # policies with few synchronizations
 UNIT_TESTS += tests/unit/test_local_work

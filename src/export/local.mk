@@ -2,4 +2,6 @@
 libebsp_a_SOURCES += \
 	src/export/onnx.c src/export/onnx.h \
 	src/export/pytorch.c src/export/pytorch.h \
+	src/export/pytorch_photos.c \
+	src/export/pytorch_rows.c \
 	src/export/pytorch_template.c src/export/pytorch_template.h

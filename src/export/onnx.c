@@ -393,7 +393,8 @@ get_row_scale(const struct row_code *c, float *mean, float *deviation)
     }
 }
 
-/* Standardizes the rows of a table or the samples of an array. */
+/* Standardizes the rows of a table or the samples of an array. NaN stands for
+ * an empty cell, and becomes the mean. */
 static int
 put_standardize(struct onnx *w, const char *in, const char *out,
                 struct err *err)
@@ -417,7 +418,12 @@ put_standardize(struct onnx *w, const char *in, const char *out,
                m->shape.dim, deviation, n * sizeof *mean);
     mem_free(mean);
     put_node(w, "Sub", IN(in, "input:mean"), "input:centred", NULL);
-    put_node(w, "Div", IN("input:centred", "input:deviation"), out, NULL);
+    put_node(w, "Div", IN("input:centred", "input:deviation"), "input:standard",
+             NULL);
+    put_scalar(w, "input:zero", 0);
+    put_node(w, "IsNaN", IN(in), "input:empty", NULL);
+    put_node(w, "Where", IN("input:empty", "input:zero", "input:standard"), out,
+             NULL);
     return 0;
 }
 

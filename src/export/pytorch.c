@@ -6,6 +6,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "data/augment.h"
+#include "data/photo.h"
 #include "export/pytorch_template.h"
 #include "nn/outline.h"
 
@@ -235,19 +236,19 @@ put_list(struct buf *to, const char *name, const float *v, size_t n,
              shape->n_dims == 3 ? ".reshape(-1, 1, 1)" : "");
 }
 
-/* Rows are standardized by the columns of the metadata. */
+/* Rows are standardized by the columns of the metadata. NaN is an empty cell.
+ */
 static const char rows[] =
     "        columns = [(c.get(\"mean\", 0.0), c.get(\"deviation\", 1.0))\n"
     "                   for c in self.told[\"columns\"]\n"
     "                   for _ in c.get(\"words\", [0])]\n"
-    "        mean, deviation = torch.tensor(columns, device=x.device).T\n"
-    "        x = (x - mean) / deviation\n";
+    "        mean, deviation = x.new_tensor(columns).T\n"
+    "        x = ((x - mean) / deviation).masked_fill(x.isnan(), 0)\n";
 
 /* Arrays have a mean and a deviation for each of their equal parts. */
 static const char arrays[] =
-    "        mean, deviation = torch.tensor(\n"
-    "            [self.told[\"mean\"], self.told[\"deviation\"]], "
-    "device=x.device)[..., None]\n"
+    "        mean, deviation = x.new_tensor(\n"
+    "            [self.told[\"mean\"], self.told[\"deviation\"]])[..., None]\n"
     "        x = ((x.reshape(len(x), len(mean), -1) - mean) / "
     "deviation).reshape(x.shape)\n";
 
@@ -260,7 +261,8 @@ put_input(struct buf *to, const struct model_signature *m,
     struct pixel_map map;
     int r;
 
-    buf_adds(to, "        x = x.float().reshape(len(x)");
+    buf_adds(to, "        x = x if x.dtype == torch.float64 else x.float()\n"
+                 "        x = x.reshape(len(x)");
     for (int i = 0; i < m->shape.n_dims; i++)
         buf_addf(to, ", %lld", (long long)m->shape.dim[i]);
     buf_adds(to, ")\n");
@@ -276,7 +278,53 @@ put_input(struct buf *to, const struct model_signature *m,
         buf_adds(to, "        x = x * scale + offset\n");
     }
     pixel_map_release(&map);
-    buf_adds(to, "        x0 = x\n");
+    buf_adds(to, "        x0 = x.float()\n");
+    return r;
+}
+
+/* ---- what it takes and gives --------------------------------------------- */
+
+static json_t *
+list_classes(const struct model_signature *m)
+{
+    json_t *list = json_array();
+
+    for (int64_t i = 0; i < m->n_outputs; i++)
+        if (json_array_append_new(list, m->class ? json_text(m->class[i])
+                                                 : json_integer(i)) != 0) {
+            json_decref(list);
+            return NULL;
+        }
+    return list;
+}
+
+/* JSON without true, false and null is Python, too. */
+static int
+put_signature(struct buf *to, const struct model_signature *m, struct err *err)
+{
+    static const char *const layouts[] = {
+        [NPY_UNKNOWN] = "any", [NPY_CHW] = "chw", [NPY_HWC] = "hwc"};
+    const char *numbers = m->type == DATA_U8 ? "uint8" : "float32";
+    json_t *v = json_pack("{s:[], s:s, s:s, s:s}", "shape", "numbers",
+                          m->scale.n > 0 ? "any" : numbers, "layout",
+                          layouts[m->layout], "outputs",
+                          m->are_logits ? "logits" : "values");
+    int r = 0;
+
+    for (int i = 0; i < m->shape.n_dims; i++)
+        r |= json_array_append_new(json_object_get(v, "shape"),
+                                   json_integer(m->shape.dim[i]));
+    if (m->takes_photos) {
+        r |= json_object_set_new(v, "photo", json_object());
+        r |= photo_describe(&m->photo, json_object_get(v, "photo"));
+    }
+    if (m->are_classes)
+        r |= json_object_set_new(v, "classes", list_classes(m));
+    buf_adds(to, "\n\n# What the network takes, and what its outputs "
+                 "mean.\nSIGNATURE = ");
+    r = r == 0 ? json_dump(v, 4, to, err) : err_nomem(err);
+    buf_adds(to, "\n");
+    json_decref(v);
     return r;
 }
 
@@ -286,6 +334,9 @@ static int
 put_module(struct buf *to, const struct job *job,
            const struct model_signature *m, struct err *err)
 {
+    static const char *const readers[2][3] = {
+        {pytorch_resize, pytorch_decode, pytorch_arrays},
+        {pytorch_cells, pytorch_dates, pytorch_rows}};
     size_t last = graph_get_layers(job->graph) - 1;
 
     buf_adds(to, pytorch_begin);
@@ -299,7 +350,11 @@ put_module(struct buf *to, const struct job *job,
     if (m->deviation != 1 || m->mean != 0)
         buf_addf(to, " * %.17g + %.17g", m->deviation, m->mean);
     buf_adds(to, "\n");
-    buf_adds(to, pytorch_end);
+    if (put_signature(to, m, err) != 0)
+        return -1;
+    for (size_t i = 0; i < ARRAY_LEN(readers[0]); i++)
+        buf_adds(to, readers[m->takes_rows][i]);
+    buf_adds(to, pytorch_main);
     return buf_ok(to, err);
 }
 

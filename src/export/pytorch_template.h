@@ -3,6 +3,11 @@
 #ifndef EBSP_EXPORT_PYTORCH_TEMPLATE_H
 #define EBSP_EXPORT_PYTORCH_TEMPLATE_H
 
-extern const char pytorch_begin[], pytorch_end[];
+extern const char pytorch_begin[]; /* ends in the function `forward` */
+/* Then come these, for a network of photos or arrays. */
+extern const char pytorch_resize[], pytorch_decode[], pytorch_arrays[];
+/* Or these, for one of tables. */
+extern const char pytorch_cells[], pytorch_dates[], pytorch_rows[];
+extern const char pytorch_main[];
 
 #endif

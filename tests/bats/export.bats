@@ -80,6 +80,47 @@ numpy.save("x.npy", numpy.random.default_rng(1).integers(0, 256, (100, 28, 28), 
     agrees pytorch net
 }
 
+# answers_alike INPUT...: net/model.py names the classes that ebsp predict names, with
+# the same probabilities but for rounding.
+answers_alike() {
+    "$EBSP" predict run "$@" --json | jq -r '"\(.class) \(100 * .probability)"' >want
+    python3 net/model.py "$@" >have
+    [ "$(wc -l <have)" = "$(wc -l <want)" ]
+    paste -d ' ' have want |
+        awk '$2 != $4 || ($3 - $5) ^ 2 > 1e-4 {print; bad = 1} END {exit bad}'
+}
+
+@test "model.py reads photos and arrays as ebsp predict does" {
+    requires python3 -c 'import PIL, numpy, importlib.util as u; assert u.find_spec("torch")'
+    python3 "$EBSP_SRCDIR/tests/tools/odd_photos.py" .
+    python3 -c 'import numpy
+numpy.savez("x.npz", numpy.arange(3), numpy.arange(576, dtype="uint8").reshape(2, 8, 12, 3))'
+    # A linear network that has hardly learned answers to every pixel.
+    jq -n '{layers: [{type: "dense", units: 2}, {type: "softmax_cross_entropy"}],
+        data: {type: "images", path: "deep", size: [8, 12]}, batch: 4, workers: 1,
+        optimizer: {lr: 1e-6}}' >j.json
+    XDG_CACHE_HOME=$PWD/cache expect 0 train j.json -q -r run
+    expect 0 export run --pytorch net
+    answers_alike odd x.npz
+}
+
+@test "model.py reads tables as ebsp predict does, or names the cell" {
+    local i
+    requires python3 -c 'import importlib.util as u; assert u.find_spec("torch")'
+    echo day,hour,price,ok,kind >t.csv
+    for i in {10..29}; do
+        echo "2021-02-$((10 + i % 9)),$((i % 7)):30,$((i % 11)).25,$((i % 3))x,k$((i % 2))"
+    done >>t.csv
+    expect 0 train table --data t.csv --set data.missing=-999 -q -n 1 --epochs 1 -r run
+    expect 0 export run --pytorch net
+    printf '%s\n' 'ok;price;day;hour' '1X;2,5;26.02.2021;6:30 PM' 'NA;2,125;2021-02;' \
+        '2x;-999;2021-02-11T18:00:00Z;03:00:10' 'new;50%;Feb 3, 2021;NA' \
+        '0x;-1,5 €;2021-W07;1:00' >new.csv
+    answers_alike new.csv
+    run ! python3 net/model.py day=tomorrow
+    [[ $output == *'column "day": "tomorrow": expected a date like 2024-12-31' ]]
+}
+
 @test "the module for PyTorch is Python, and nobody's folders are in it" {
     requires python3 -c ''
     blobs_job j.json
