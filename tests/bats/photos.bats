@@ -225,6 +225,8 @@ found='"\([.classes[].class] | join(",")) \(.training) \(.validation) \(.test)"'
     draw photos 6
     echo film >photos/discs/1.mp4
     [[ $(shows .note) == *'passed over: 1, such as "discs/1.mp4"' ]]
+    touch photos/loose.jpg
+    [[ $(shows .note) == *'are not used: 1, such as "loose.jpg"'* ]]
 }
 
 @test "what is no folder of classes is told" {

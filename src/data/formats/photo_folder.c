@@ -297,6 +297,35 @@ read_class(struct reading *r, const char *path, const char *name,
     return result;
 }
 
+/* Counts the photos that lie beside the folders of the classes. */
+static int
+note_loose(const struct reading *r, const char *path, struct err *err)
+{
+    char **names, first[STR_SHOWN] = "";
+    size_t n, n_loose = 0;
+    int result = 0;
+
+    if (fs_list(path, &names, &n, err) != 0)
+        return -1;
+    for (size_t i = 0; i < n && result == 0; i++) {
+        char *at = fs_join(path, names[i]);
+
+        if (!at)
+            result = err_nomem(err);
+        else if (!is_hidden(names[i]) && !fs_is_dir(at) &&
+                 is_photo(at, names[i], r->rules) && n_loose++ == 0)
+            str_show(first, at + r->root);
+        mem_free(at);
+    }
+    fs_names_free(names, n);
+    if (n_loose > 0)
+        photo_folder_note(r->f,
+                          "photos outside the folders of the classes are not "
+                          "used: %zu, such as \"%s\"",
+                          n_loose, first);
+    return result;
+}
+
 /* Reads a folder that has a subfolder for each class. */
 static int
 read_classes(struct reading *r, const struct folders *in, struct err *err)
@@ -304,7 +333,7 @@ read_classes(struct reading *r, const struct folders *in, struct err *err)
     for (size_t i = 0; i < in->n; i++)
         if (read_class(r, in->path, in->name[i], in->name[i], err) != 0)
             return -1;
-    return 0;
+    return in->n > 0 ? note_loose(r, in->path, err) : 0;
 }
 
 static int
