@@ -46,6 +46,7 @@ libebsp_a_SOURCES += \
 	src/data/formats/photo_folder.c src/data/formats/photo_folder.h \
 	src/data/formats/photo_labels.c src/data/formats/photo_labels.h \
 	src/data/formats/photo_split.c src/data/formats/photo_split.h \
+	src/data/formats/photo_walk.c src/data/formats/photo_walk.h \
 	src/data/formats/raw.c \
 	src/data/formats/raw_types.c src/data/formats/raw_types.h \
 	src/data/formats/sniff.c src/data/formats/sniff.h

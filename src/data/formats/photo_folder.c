@@ -7,254 +7,21 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "data/formats/photo_labels.h"
-#include "data/kind.h"
-#include "image/image.h"
+#include "data/formats/photo_walk.h"
 
-#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
-#define MAX_DEPTH 32
 #define MAX_SPLITS                                                             \
     6 /* more folders are classes, unless one is called "train" */
 
 static const char *const trains[] = {"train", "training", NULL};
 static const char *const tests[] = {"test",  "testing",    "val",
                                     "valid", "validation", NULL};
-
-/* ---- names --------------------------------------------------------------- */
-
-static bool
-is_one_of(const char *name, const char *const *words)
-{
-    for (; *words; words++)
-        if (!strcasecmp(name, *words))
-            return true;
-    return false;
-}
-
-/* True for files that operating systems leave in folders. */
-static bool
-is_hidden(const char *name)
-{
-    static const char *const left[] = {"Thumbs.db", "desktop.ini", "__MACOSX",
-                                       "@eaDir", NULL};
-
-    return name[0] == '.' || is_one_of(name, left);
-}
-
-static bool
-has_ending(const char *name, const char *const *endings)
-{
-    const char *dot = strrchr(name, '.');
-
-    return dot && is_one_of(dot + 1, endings);
-}
-
-/* True for files that describe photos, and that nobody would take for one. */
-static bool
-is_companion(const char *name)
-{
-    static const char *const endings[] = {"txt", "md",  "xml",  "json",
-                                          "csv", "tsv", "yaml", "yml",
-                                          "xmp", "aae", NULL};
-
-    return has_ending(name, endings);
-}
-
-/* Decides by the name, or else by the first bytes. So a list of labels is not a
- * photo, but a broken photo is one. */
-static bool
-is_photo(const char *path, const char *name, enum data_rules rules)
-{
-    static const char *const endings[] = {
-        "jpg", "jpeg", "jpe",  "jfif", "png",  "webp", "gif", "bmp",
-        "tif", "tiff", "heic", "heif", "avif", "jxl",  "jp2", NULL};
-    static const char *const rare[] = {
-        "ppm", "pgm", "pbm", "pnm", "pam", "dcm", "dicom", "fits", "exr",
-        "hdr", "qoi", "dds", "ico", "svg", "tga", "pcx",   NULL};
-    char head[IMAGE_HEAD];
-    ssize_t n;
-    int fd;
-
-    if (has_ending(name, endings) ||
-        (rules > DATA_RULES_FIRST && has_ending(name, rare)))
-        return true;
-    fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd < 0)
-        return false;
-    n = read(fd, head, sizeof head);
-    close(fd);
-    return n > 0 && image_is_one(head, (size_t)n);
-}
-
-/* ---- reading folders ----------------------------------------------------- */
-
-/* The folders that enclose the one being read. A link may lead back into
- * them. */
-struct around {
-    const struct around *up;
-    dev_t dev;
-    ino_t ino;
-    int depth;
-};
-
-/* What the files that are found next belong to. */
-struct reading {
-    struct photo_folder *f;
-    struct around top;
-    size_t room, root; /* files there is room for; bytes of the path to `top` */
-    enum data_rules rules;
-    enum photo_split split;
-    int32_t label;
-    size_t
-        n_passed; /* files that are no photos, though they might be meant so */
-    char passed[STR_SHOWN]; /* the first of them */
-};
-
-static bool
-is_around(const struct around *a, const struct stat *st)
-{
-    for (; a; a = a->up)
-        if (a->dev == st->st_dev && a->ino == st->st_ino)
-            return true;
-    return false;
-}
-
-/* Takes the path over. */
-static int
-add_file(struct reading *r, char *path, const struct stat *st, struct err *err)
-{
-    struct photo_folder *f = r->f;
-    uint64_t key;
-    char *name;
-
-    if (f->n == r->room) {
-        size_t room = 2 * f->n + 64;
-        struct photo_file *more = mem_resize(f->file, f->n, room, sizeof *more);
-
-        if (!more) {
-            mem_free(path);
-            return err_nomem(err);
-        }
-        f->file = more;
-        r->room = room;
-    }
-    name = compose_text(path + r->root);
-    if (!name) {
-        mem_free(path);
-        return err_nomem(err);
-    }
-    key = data_hash_bytes(0, name, strlen(name));
-    mem_free(name);
-    f->file[f->n++] = (struct photo_file){.path = path,
-                                          .name = path + r->root,
-                                          .key = key,
-                                          .label = r->label,
-                                          .split = r->split,
-                                          .n_bytes = (uint64_t)st->st_size,
-                                          .changed = st->st_mtim};
-    return 0;
-}
-
-static int read_folder(struct reading *r, const char *path,
-                       const struct around *up, struct err *err);
-
-/* Reads one entry of a folder. A dangling link is added as a photo, so that it
- * is reported as missing. */
-static int
-look_at(struct reading *r, const char *folder, const char *name,
-        const struct around *around, struct err *err)
-{
-    char *path = fs_join(folder, name);
-    struct stat st = {0};
-    int result = 0;
-
-    if (!path)
-        return err_nomem(err);
-    if (stat(path, &st) == 0 && S_ISDIR(st.st_mode))
-        result = read_folder(r, path, around, err);
-    else if ((S_ISREG(st.st_mode) || st.st_mode == 0) &&
-             is_photo(path, name, r->rules))
-        return add_file(r, path, &st, err);
-    else if (S_ISREG(st.st_mode) && !is_companion(name) && r->n_passed++ == 0)
-        str_show(r->passed, path + r->root);
-    mem_free(path);
-    return result;
-}
-
-static int
-read_folder(struct reading *r, const char *path, const struct around *up,
-            struct err *err)
-{
-    struct around around = {.up = up, .depth = up ? up->depth + 1 : 0};
-    char **names = NULL;
-    struct stat st;
-    size_t n = 0;
-    int result = 0;
-
-    if (stat(path, &st) != 0)
-        return err_errno(err, "%s", path);
-    if (is_around(up, &st) || around.depth > MAX_DEPTH)
-        return 0;
-    around.dev = st.st_dev;
-    around.ino = st.st_ino;
-    if (fs_list(path, &names, &n, err) != 0)
-        return -1;
-    for (size_t i = 0; i < n && result == 0; i++)
-        if (!is_hidden(names[i]))
-            result = look_at(r, path, names[i], &around, err);
-    fs_names_free(names, n);
-    return result;
-}
-
-/* The folders in a folder, which may be classes. */
-struct folders {
-    char *path;
-    char **name;
-    size_t n;
-};
-
-static void
-folders_release(struct folders *f)
-{
-    fs_names_free(f->name, f->n);
-    mem_free(f->path);
-    *f = (struct folders){.n = 0};
-}
-
-/* Lists those in `path`, or in its folder `below` unless that is NULL. */
-static int
-folders_list(struct folders *f, const char *path, const char *below,
-             struct err *err)
-{
-    size_t all;
-    int result = 0;
-
-    *f = (struct folders){.path =
-                              below ? fs_join(path, below) : mem_strdup(path)};
-    if (!f->path)
-        return err_nomem(err);
-    if (fs_list(f->path, &f->name, &all, err) != 0)
-        return -1;
-    for (size_t i = 0; i < all; i++) {
-        char *name = f->name[i], *at = fs_join(f->path, name);
-
-        if (!at)
-            result = err_nomem(err);
-        if (at && !is_hidden(name) && fs_is_dir(at))
-            f->name[f->n++] = name;
-        else
-            mem_free(name);
-        mem_free(at);
-    }
-    return result;
-}
 
 /* ---- classes ------------------------------------------------------------- */
 
@@ -284,7 +51,7 @@ find_class(struct photo_folder *f, const char *name)
 
 /* Reads the folder `name` in `path`, all of whose photos are of one class. */
 static int
-read_class(struct reading *r, const char *path, const char *name,
+read_class(struct photo_walk *r, const char *path, const char *name,
            const char *class, struct err *err)
 {
     char *at = fs_join(path, name);
@@ -292,48 +59,19 @@ read_class(struct reading *r, const char *path, const char *name,
 
     r->label = find_class(r->f, class);
     result =
-        at && r->label >= 0 ? read_folder(r, at, &r->top, err) : err_nomem(err);
+        at && r->label >= 0 ? photo_walk(r, at, &r->top, err) : err_nomem(err);
     mem_free(at);
-    return result;
-}
-
-/* Counts the photos that lie beside the folders of the classes. */
-static int
-note_loose(const struct reading *r, const char *path, struct err *err)
-{
-    char **names, first[STR_SHOWN] = "";
-    size_t n, n_loose = 0;
-    int result = 0;
-
-    if (fs_list(path, &names, &n, err) != 0)
-        return -1;
-    for (size_t i = 0; i < n && result == 0; i++) {
-        char *at = fs_join(path, names[i]);
-
-        if (!at)
-            result = err_nomem(err);
-        else if (!is_hidden(names[i]) && !fs_is_dir(at) &&
-                 is_photo(at, names[i], r->rules) && n_loose++ == 0)
-            str_show(first, at + r->root);
-        mem_free(at);
-    }
-    fs_names_free(names, n);
-    if (n_loose > 0)
-        photo_folder_note(r->f,
-                          "photos outside the folders of the classes are not "
-                          "used: %zu, such as \"%s\"",
-                          n_loose, first);
     return result;
 }
 
 /* Reads a folder that has a subfolder for each class. */
 static int
-read_classes(struct reading *r, const struct folders *in, struct err *err)
+read_classes(struct photo_walk *r, const struct subfolders *in, struct err *err)
 {
     for (size_t i = 0; i < in->n; i++)
         if (read_class(r, in->path, in->name[i], in->name[i], err) != 0)
             return -1;
-    return in->n > 0 ? note_loose(r, in->path, err) : 0;
+    return in->n > 0 ? photo_walk_note_loose(r, in->path, err) : 0;
 }
 
 static int
@@ -417,7 +155,7 @@ settle_classes(struct photo_folder *f, const char *path, struct err *err)
 /* ---- train and test ------------------------------------------------------ */
 
 static const char *
-find_name(const struct folders *in, const char *const *words)
+find_name(const struct subfolders *in, const char *const *words)
 {
     for (; *words; words++)
         for (size_t i = 0; i < in->n; i++)
@@ -429,23 +167,23 @@ find_name(const struct folders *in, const char *const *words)
 /* Lists the classes in the folder `name`. Archives often unpack to a folder
  * within a folder, as in "seg_train/seg_train/forest". */
 static int
-list_split(const struct reading *r, struct folders *to,
-           const struct folders *top, const char *name, struct err *err)
+list_split(const struct photo_walk *r, struct subfolders *to,
+           const struct subfolders *top, const char *name, struct err *err)
 {
-    struct folders inner;
-    int result = folders_list(to, top->path, name, err);
+    struct subfolders inner;
+    int result = subfolders_list(to, top->path, name, err);
 
     if (result != 0 || to->n != 1 || r->rules == DATA_RULES_FIRST)
         return result;
     for (size_t i = 0; i < r->f->n_classes; i++)
         if (!strcmp(r->f->class[i], to -> name[0]))
             return 0;
-    result = folders_list(&inner, to->path, to->name[0], err);
+    result = subfolders_list(&inner, to->path, to->name[0], err);
     if (inner.n < 2) {
-        folders_release(&inner);
+        subfolders_release(&inner);
         return result;
     }
-    folders_release(to);
+    subfolders_release(to);
     *to = inner;
     return result;
 }
@@ -453,12 +191,12 @@ list_split(const struct reading *r, struct folders *to,
 /* Sets *train to the folder for training, or to NULL if the folders are
  * classes. "train" is a class beside "car", and so is "bullet_train". */
 static int
-find_train(const struct reading *r, const struct folders *top,
+find_train(const struct photo_walk *r, const struct subfolders *top,
            const char **train, struct err *err)
 {
     size_t n[PHOTO_SPLITS + 1] = {0};
     const char *found = NULL;
-    struct folders classes;
+    struct subfolders classes;
     int result;
 
     *train = find_name(top, trains);
@@ -477,7 +215,7 @@ find_train(const struct reading *r, const struct folders *top,
     result = list_split(r, &classes, top, found, err);
     if (classes.n > 1 || n[PHOTO_SPLITS] == 0)
         *train = found;
-    folders_release(&classes);
+    subfolders_release(&classes);
     return result;
 }
 
@@ -494,18 +232,18 @@ keep_first(struct photo_folder *f, size_t n_files, size_t n_classes)
 /* Reads the folder `name` as the split r->split. Returns 1, or 0 if its photos
  * are not sorted into the classes, as those for testing often are not. */
 static int
-read_split(struct reading *r, const struct folders *top, const char *name,
+read_split(struct photo_walk *r, const struct subfolders *top, const char *name,
            struct err *err)
 {
     struct photo_folder *f = r->f;
     size_t n_files = f->n, n_classes = f->n_classes;
     bool is_sorted = r->split == PHOTO_TRAIN || r->rules == DATA_RULES_FIRST;
-    struct folders classes;
+    struct subfolders classes;
     int result = list_split(r, &classes, top, name, err);
 
     if (result == 0)
         result = read_classes(r, &classes, err);
-    folders_release(&classes);
+    subfolders_release(&classes);
     for (size_t i = n_files; i < f->n; i++)
         is_sorted |= (size_t)f->file[i].label < n_classes;
     if (!is_sorted)
@@ -516,7 +254,7 @@ read_split(struct reading *r, const struct folders *top, const char *name,
 /* Reads the first folder with classes whose name says `named`, and sets *used
  * to it. The plain names come first. */
 static int
-read_held_out(struct reading *r, const struct folders *top,
+read_held_out(struct photo_walk *r, const struct subfolders *top,
               enum photo_split named, const char **used, struct err *err)
 {
     const size_t n_plain = ARRAY_LEN(tests) - 1;
@@ -538,8 +276,8 @@ read_held_out(struct reading *r, const struct folders *top,
 
 /* Without a folder for testing, that for validation takes its place. */
 static int
-read_splits(struct reading *r, const struct folders *top, const char *train,
-            bool takes_validation, struct err *err)
+read_splits(struct photo_walk *r, const struct subfolders *top,
+            const char *train, bool takes_validation, struct err *err)
 {
     const char *test = NULL, *validation = NULL;
 
@@ -563,28 +301,29 @@ read_splits(struct reading *r, const struct folders *top, const char *train,
 
 /* Lists the folders that each class has; none if they differ. */
 static int
-list_shared(struct folders *to, const struct folders *top, struct err *err)
+list_shared(struct subfolders *to, const struct subfolders *top,
+            struct err *err)
 {
-    int result = folders_list(to, top->path, top->name[0], err);
+    int result = subfolders_list(to, top->path, top->name[0], err);
 
     for (size_t i = 1; i < top->n && to->n > 1 && result == 0; i++) {
-        struct folders other;
+        struct subfolders other;
         size_t k = 0;
 
-        result = folders_list(&other, top->path, top->name[i], err);
+        result = subfolders_list(&other, top->path, top->name[i], err);
         while (k < to->n && k < other.n && !strcmp(to->name[k], other.name[k]))
             k++;
         if (k < to->n || k < other.n)
-            folders_release(to);
-        folders_release(&other);
+            subfolders_release(to);
+        subfolders_release(&other);
     }
     return result;
 }
 
 /* Reads "cats/train", "cats/test", "dogs/train" and so on. */
 static int
-read_splits_in_classes(struct reading *r, const struct folders *top,
-                       const struct folders *shared, struct err *err)
+read_splits_in_classes(struct photo_walk *r, const struct subfolders *top,
+                       const struct subfolders *shared, struct err *err)
 {
     int result = 0;
 
@@ -603,7 +342,7 @@ read_splits_in_classes(struct reading *r, const struct folders *top,
 }
 
 static bool
-are_splits(const struct folders *in)
+are_splits(const struct subfolders *in)
 {
     for (size_t i = 0; i < in->n; i++)
         if (photo_split_find(in->name[i]) == PHOTO_SPLITS)
@@ -613,9 +352,9 @@ are_splits(const struct folders *in)
 
 /* Reads folders that are taken for classes. */
 static int
-read_top(struct reading *r, const struct folders *top, struct err *err)
+read_top(struct photo_walk *r, const struct subfolders *top, struct err *err)
 {
-    struct folders shared = {.n = 0};
+    struct subfolders shared = {.n = 0};
     char a[STR_SHOWN], b[STR_SHOWN], c[STR_SHOWN];
     int result = 0;
 
@@ -634,36 +373,36 @@ read_top(struct reading *r, const struct folders *top, struct err *err)
                 str_show(a, top->name[0]), str_show(b, shared.name[0]),
                 str_show(c, shared.name[1]), shared.n > 2 ? " ..." : "");
     }
-    folders_release(&shared);
+    subfolders_release(&shared);
     return result;
 }
 
 /* ---- all of it ----------------------------------------------------------- */
 
 static int
-read_by_folders(struct reading *r, const char *path, bool takes_validation,
+read_by_folders(struct photo_walk *r, const char *path, bool takes_validation,
                 struct err *err)
 {
     const char *train = NULL;
-    struct folders top;
-    int result = folders_list(&top, path, NULL, err);
+    struct subfolders top;
+    int result = subfolders_list(&top, path, NULL, err);
 
     if (result == 0)
         result = find_train(r, &top, &train, err);
     if (result == 0)
         result = train ? read_splits(r, &top, train, takes_validation, err)
                        : read_top(r, &top, err);
-    folders_release(&top);
+    subfolders_release(&top);
     return result;
 }
 
 static int
-read_by_table(struct reading *r, const char *path, const char *table,
+read_by_table(struct photo_walk *r, const char *path, const char *table,
               const char *label, struct err *err)
 {
     photo_folder_release(r->f);
-    *r = (struct reading){.f = r->f, .root = r->root, .rules = r->rules};
-    if (read_folder(r, path, NULL, err) != 0)
+    *r = (struct photo_walk){.f = r->f, .root = r->root, .rules = r->rules};
+    if (photo_walk(r, path, NULL, err) != 0)
         return -1;
     return photo_labels_read(r->f, table, label, err);
 }
@@ -706,7 +445,7 @@ has_classes(const struct photo_folder *f)
 
 /* A table gives the classes where the folders do not. */
 static int
-read_photos(struct reading *r, const char *path,
+read_photos(struct photo_walk *r, const char *path,
             const struct photo_folder_options *o, struct err *err)
 {
     char *table = NULL, shown[STR_SHOWN];
@@ -731,10 +470,10 @@ read_photos(struct reading *r, const char *path,
 /* Fails for a folder without usable classes. A common cause is an archive that
  * has unpacked to a folder within a folder. */
 static int
-refuse(const struct reading *r, const char *path, struct err *err)
+refuse(const struct photo_walk *r, const char *path, struct err *err)
 {
     const struct photo_folder *f = r->f;
-    struct folders inner;
+    struct subfolders inner;
     bool is_meant;
 
     if (f->n_classes == 0 && r->n_passed > 0)
@@ -750,14 +489,14 @@ refuse(const struct reading *r, const char *path, struct err *err)
             "found none; or name a table of labels by --set data.labels=FILE",
             path);
     is_meant =
-        folders_list(&inner, path, f->class[0], NULL) == 0 && inner.n > 1;
+        subfolders_list(&inner, path, f->class[0], NULL) == 0 && inner.n > 1;
     err_set(err, ERR_CONFIG,
             "%s: expected a folder with photos for each class, found only "
             "\"%s\"%s%s%s",
             path, f->class[0], is_meant ? "; is \"" : "",
             is_meant ? inner.path : "",
             is_meant ? "\" the folder of them all?" : "");
-    folders_release(&inner);
+    subfolders_release(&inner);
     return -1;
 }
 
@@ -765,7 +504,7 @@ int
 photo_folder_read(struct photo_folder *f, const char *path,
                   const struct photo_folder_options *o, struct err *err)
 {
-    struct reading r = {.f = f, .root = strlen(path) + 1, .rules = o->rules};
+    struct photo_walk r = {.f = f, .root = strlen(path) + 1, .rules = o->rules};
     struct stat st;
 
     memset(f, 0, sizeof *f);
@@ -775,7 +514,7 @@ photo_folder_read(struct photo_folder *f, const char *path,
         return err_set(err, ERR_CONFIG,
                        "%s: expected a folder with a folder for each class",
                        path);
-    r.top = (struct around){.dev = st.st_dev, .ino = st.st_ino};
+    r.top = (struct photo_around){.dev = st.st_dev, .ino = st.st_ino};
     if (read_photos(&r, path, o, err) != 0)
         return -1;
     settle_splits(f, o->takes_validation);
@@ -792,11 +531,11 @@ photo_folder_read(struct photo_folder *f, const char *path,
 int
 photo_folder_list(struct photo_folder *f, const char *path, struct err *err)
 {
-    struct reading r = {
+    struct photo_walk r = {
         .f = f, .root = strlen(path) + 1, .rules = DATA_RULES_NEWEST};
 
     memset(f, 0, sizeof *f);
-    return read_folder(&r, path, NULL, err);
+    return photo_walk(&r, path, NULL, err);
 }
 
 void
