@@ -96,7 +96,7 @@ choose_prefix(const struct sorted *s, const struct stored_tensor *file,
     for (size_t i = 0; i < n; i++) {
         const char *rest = file[i].name;
 
-        while (rest) {
+        do {
             const char *dot = strchr(rest, '.');
             const struct segment *seg = find(s, rest);
 
@@ -104,7 +104,7 @@ choose_prefix(const struct sorted *s, const struct stored_tensor *file,
                 count(known, &n_known, &file[i], (size_t)(rest - file[i].name),
                       seg, seg == s->first);
             rest = dot ? dot + 1 : NULL;
-        }
+        } while (rest);
     }
     for (size_t i = 0; i < n_known; i++)
         if (is_credible(&known[i], s->n, file, n) &&

@@ -4,8 +4,8 @@
 
 usage: odd_photos.py FOLDER
 
-FOLDER/deep has two classes of 16 bits with a narrow range; FOLDER/odd has one photo
-of each form.
+FOLDER/deep has two classes of 16 bits with a narrow range; FOLDER/odd has one
+photo of each form.
 """
 import pathlib
 import random
@@ -42,7 +42,8 @@ def noise(mode: str, width: int, height: int) -> Image.Image:
 
 
 def exif(orientation: int) -> bytes:
-    return b"Exif\0\0MM\0*" + struct.pack(">IHHHIH6x", 8, 1, 274, 3, 1, orientation)
+    directory = struct.pack(">IHHHIH6x", 8, 1, 274, 3, 1, orientation)
+    return b"Exif\0\0MM\0*" + directory
 
 
 def main(folder: str) -> None:
@@ -55,9 +56,10 @@ def main(folder: str) -> None:
     odd.mkdir()
     for channels in 1, 2, 3, 4:
         (odd / f"deep{channels}.png").write_bytes(deep_png(channels))
-    (odd / "late.png").write_bytes(deep_png(1, late=chunk(b"eXIf", exif(6)[6:])))
-    for orientation in range(1, 9):
-        noise("RGB", 70, 45).save(odd / f"{orientation}.jpg", exif=exif(orientation))
+    late = chunk(b"eXIf", exif(6)[6:])
+    (odd / "late.png").write_bytes(deep_png(1, late=late))
+    for i in range(1, 9):
+        noise("RGB", 70, 45).save(odd / f"{i}.jpg", exif=exif(i))
     noise("CMYK", 30, 40).save(odd / "ink.jpg")
     noise("RGBA", 5, 7).save(odd / "small.png")
     noise("LA", 50, 9).save(odd / "wide.png")
