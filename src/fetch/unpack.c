@@ -132,8 +132,7 @@ unpack_members(struct input *in, const char *folder, set_place_fn *place,
         else if (n_bytes > max_bytes - sum)
             r = err_set(err, ERR_CONFIG,
                         "%s: with this file the archive unpacks to %llu bytes, "
-                        "more than "
-                        "the %llu bytes allowed (see --max-size)",
+                        "more than the %llu bytes allowed (see --max-size)",
                         input_name(in), (unsigned long long)(sum + n_bytes),
                         (unsigned long long)max_bytes);
         else if (place && !place(member, to, sizeof to))
