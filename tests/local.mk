@@ -334,9 +334,16 @@ AM_TESTS_ENVIRONMENT = \
 # EBSP_BATS_TAGS, leave out what the plain build has shown.  (A line that goes on
 # within quotes would give the shell a test called "\".)
 UNIT_PART = `test -n '$(EBSP_BATS_TAGS)' || echo $(NN_TESTS_AGAIN)` \
-	$(UNIT_TESTS) $(FUZZERS)
+	$(filter-out $(TIMED_UNIT_TESTS),$(UNIT_TESTS)) $(FUZZERS)
+# These assert that something happens before a time limit, so each runs alone.
+TIMED_UNIT_TESTS = tests/unit/test_child tests/unit/test_conn \
+	tests/unit/test_handshake tests/unit/test_http tests/unit/test_tuning_time
 check-unit:
-	$(MAKE) check TEST_SUITE_LOG=check-unit.log TESTS="$(UNIT_PART)"
+	status=0; \
+	$(MAKE) check TEST_SUITE_LOG=check-unit.log TESTS="$(UNIT_PART)" || status=$$?; \
+	$(MAKE) -j1 check TEST_SUITE_LOG=check-timed.log \
+		TESTS='$(TIMED_UNIT_TESTS)' || status=$$?; \
+	exit $$status
 
 # The main commands on one machine, and the tests that a new option, key or event
 # must be added to.  Together with the unit tests they must stay below two minutes
@@ -429,7 +436,7 @@ print-prefix:
 	check-system check-live check-clang check-asan check-asan-system \
 	check-tsan check-valgrind check-fuzz lint lint-deep print-dist print-prefix
 
-CLEANFILES += check-unit.log check-quick.log check-together.log \
+CLEANFILES += check-unit.log check-timed.log check-quick.log check-together.log \
 	check-alone.log check-slow.log check-valgrind.log \
 	lint.log $(LINT_TESTS:.sh=.log) $(LINT_TESTS:.sh=.trs)
 distclean-local:

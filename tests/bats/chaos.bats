@@ -121,10 +121,11 @@ END
         # a slow machine takes all of the first three seconds to recover
         for seconds in 3 30; do
             rm -rf run run.whole
-            chaos --mtbf 0.3 -s 3 --duration "$seconds" --compare j.json -- \
-                --pace 20 -p "$policy" "${strict[@]}"
+            # virtual-faults.bats holds the accuracy, which depends on the order
+            chaos --mtbf 0.3 -s 3 --duration "$seconds" --replay \
+                --compare --tolerance 1 j.json -- --pace 20 -p "$policy" "${strict[@]}"
             [ "$status" -eq 0 ]
-            checked end samples processes accuracy
+            checked end samples processes accuracy replay
             ! jq -e '.faults | length > 2' report || break
         done
         checked faults
