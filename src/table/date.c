@@ -313,6 +313,15 @@ date_read_period(const struct table_cell *c, double *v)
     }
 }
 
+bool
+date_is_season(const struct table_cell *c)
+{
+    struct period p;
+
+    return split_period(c, &p) && !p.word && p.digits[0] == 4 &&
+           p.digits[1] == 2 && p.number[1] == (p.number[0] + 1) % 100;
+}
+
 /* ---- dates in another form than their column ----------------------------- */
 
 static bool

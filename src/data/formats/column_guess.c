@@ -72,6 +72,7 @@ add_text(struct column_cells *to, const struct table_cell *c, uint32_t line,
         to->n_of[type] += is_date[type];
     }
     to->n_of[VALUE_YMD] += !to->has_old_rules && date_read_period(c, &v);
+    to->n_seasons += date_is_season(c);
     to->n_two_dates += is_date[VALUE_DMY] && is_date[VALUE_MDY];
     if (is_date[VALUE_DMY] && is_date[VALUE_MDY] && !to->doubtful)
         to->doubtful = line;
@@ -273,6 +274,8 @@ guess_type(const struct column_cells *c)
 
     if (are_most(c, n[VALUE_NUMBER]))
         return VALUE_NUMBER;
+    if (are_most(c, c->n_seasons) && c->n_texts > 1)
+        return SET_WORDS; /* although those up to 2011-12 look like months */
     if (are_most(c, n[VALUE_TIME]))
         return VALUE_TIME;
     if (are_most(c, n[VALUE_YMD]))

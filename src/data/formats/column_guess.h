@@ -16,6 +16,7 @@ struct column_cells {
     uint32_t n, n_of[VALUE_TYPES]; /* cells that are not empty: all; by type */
     uint32_t n_two_dates;          /* day and month could change places */
     uint32_t doubtful;             /* line of the first of these */
+    uint32_t n_seasons;            /* cells like "2023-24" */
     /* The different texts; for the label the numbers, too. */
     struct words words;
     uint32_t n_texts, n_bounds; /* different ones: no numbers; like "<0.5" */
