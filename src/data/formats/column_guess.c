@@ -157,19 +157,23 @@ names_id(const char *name)
            !strncasecmp(name, "id ", 3);
 }
 
-/* These names are also those of quantities, such as "UV index".  pandas writes
- * no name above its index, and calls it "Unnamed: 0" when it reads it again. */
-static bool
-may_name_id(const char *name)
-{
-    static const char *const words[] = {"index",  "idx",    "nr",  "no",
-                                        "number", "nummer", "key", "row",
-                                        "serial", NULL};
+/* These words also end the names of quantities, such as "Reynolds number". */
+static const char *const index_words[] = {"index",  "idx",    "nr",  "no",
+                                          "number", "nummer", "key", "row",
+                                          "serial", NULL};
 
-    return ends_with_word(name, words) || !strncmp(name, "Unnamed: ", 9) ||
-           !strcmp(name, "#") || !*name;
+/* pandas writes no name above its index, and calls it "Unnamed: 0" when it
+ * reads it again. */
+static bool
+names_index(const char *name)
+{
+    for (const char *const *word = index_words; *word; word++)
+        if (!strcasecmp(name, *word))
+            return true;
+    return !strncmp(name, "Unnamed: ", 9) || !strcmp(name, "#") || !*name;
 }
 
+/* "Lines of code" are a quantity. */
 static bool
 names_code(const char *name)
 {
@@ -177,7 +181,7 @@ names_code(const char *name)
                                         "postcode", "postalcode", "plz",
                                         "fips",     NULL};
 
-    return ends_with_word(name, words);
+    return ends_with_word(name, words) && !strcasestr(name, "lines");
 }
 
 /* ---- whole numbers ------------------------------------------------------- */
@@ -194,15 +198,19 @@ doubt(int set, const char *text, const char *instead)
     return (struct column_guess){.set = set, .doubt = text, .instead = instead};
 }
 
-/* Whole numbers that are all different identify the rows if they keep rising or
- * falling, or lie so close together that measurements would repeat. */
+/* True if the numbers lie so close together that measurements would repeat. */
 static bool
-may_be_id(const struct column_cells *c)
+are_dense(const struct column_cells *c)
 {
     double n = c->n_compared;
 
-    return c->n_rising == 0 || c->n_falling == 0 ||
-           n * n > 10 * (c->greatest - c->least);
+    return n * n > 10 * (c->greatest - c->least);
+}
+
+static bool
+are_equally_long(const struct column_cells *c)
+{
+    return c->least > 0 && floor(log10(c->least)) == floor(log10(c->greatest));
 }
 
 static struct column_guess
@@ -212,6 +220,7 @@ guess_whole(const struct column_cells *c, const char *name)
     bool repeats = c->numbers.n < c->n_compared;
     bool is_unique = !repeats && n >= MIN_DISTINCT;
     bool is_code = c->has_leading_zeros || names_code(name);
+    bool may_be_index = ends_with_word(name, index_words);
     bool are_few = !are_many(c, n) && n <= MAX_WORDS / 2;
 
     if (c->is_label)
@@ -219,12 +228,14 @@ guess_whole(const struct column_cells *c, const char *name)
             .set = c->has_leading_zeros && 3 * n <= c->n ? SET_WORDS
                                                          : VALUE_NUMBER};
     if ((names_id(name) && (!are_few || (!repeats && n >= MIN_ROWS))) ||
-        (is_unique && (is_code || may_name_id(name))))
+        (is_unique && (is_code || names_index(name))) ||
+        (is_unique && may_be_index && (are_dense(c) || are_equally_long(c))))
         return ignore("identifies the rows");
     if (is_unique && (c->least == 0 || c->least == 1) &&
         c->greatest - c->least + 1 == (double)n)
         return ignore("numbers the rows");
-    if (is_unique && may_be_id(c))
+    if (is_unique &&
+        (may_be_index || are_dense(c) || c->n_rising == 0 || c->n_falling == 0))
         return doubt(VALUE_NUMBER,
                      "has another whole number in each row, and is learned "
                      "from; if it is an identifier",
