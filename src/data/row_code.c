@@ -90,7 +90,8 @@ row_code_value(const struct row_code *c, const struct code_column *column,
     enum value_type type = column->order ? column->order : column->type;
 
     if (value_read(cell, type, c->decimal, v))
-        return type != VALUE_NUMBER || !is_doubtful(c, cell);
+        return type != VALUE_NUMBER || c->has_old_rules ||
+               !is_doubtful(c, cell);
     return is_date(column) && date_read_other(cell, type, v);
 }
 
@@ -140,10 +141,18 @@ row_code_tell_unknown(const struct code_column *column, char to[WHY_CHARS])
 
     if (column->n_unknown == 0)
         return NULL;
+    str_escape(name, sizeof name, column->name, strlen(column->name));
+    if (!column->has_words) {
+        (void)str_printf(to, WHY_CHARS,
+                         "column \"%s\": the mark in \"%s\" counts as one "
+                         "between thousands, not as a decimal one (in %zu %s)",
+                         name, column->unknown, column->n_unknown,
+                         column->n_unknown == 1 ? "row" : "rows");
+        return to;
+    }
     (void)str_printf(
         to, WHY_CHARS,
-        "column \"%s\": %zu %s not learned, such as \"%s\"; %s as empty",
-        str_escape(name, sizeof name, column->name, strlen(column->name)),
+        "column \"%s\": %zu %s not learned, such as \"%s\"; %s as empty", name,
         column->n_unknown,
         column->n_unknown == 1 ? "row has a word that was"
                                : "rows have words that were",
@@ -152,6 +161,13 @@ row_code_tell_unknown(const struct code_column *column, char to[WHY_CHARS])
 }
 
 /* ---- rows ---------------------------------------------------------------- */
+
+static void
+count_unknown(struct code_column *column, const struct table_cell *cell)
+{
+    if (column->n_unknown++ == 0)
+        str_escape(column->unknown, CELL_SHOWN, cell->s, cell->n);
+}
 
 const struct code_column *
 row_code_sample(struct row_code *c, const struct table_cell *row, float *x)
@@ -164,9 +180,8 @@ row_code_sample(struct row_code *c, const struct table_cell *row, float *x)
         if (column->has_words) {
             int word = find_word(column, cell);
 
-            if (word < 0 && !value_is_absent(cell, false) &&
-                column->n_unknown++ == 0)
-                str_escape(column->unknown, CELL_SHOWN, cell->s, cell->n);
+            if (word < 0 && !value_is_absent(cell, false))
+                count_unknown(column, cell);
             for (size_t k = 0; k < column->words.n; k++)
                 *x++ = (int)k == word ? 1.0f : 0.0f;
             continue;
@@ -177,6 +192,8 @@ row_code_sample(struct row_code *c, const struct table_cell *row, float *x)
             *x++ = 0;
         else
             return column;
+        if (column->type == VALUE_NUMBER && is_doubtful(c, cell))
+            count_unknown(column, cell);
     }
     return NULL;
 }
@@ -245,8 +262,7 @@ row_code_dialect(const struct row_code *c)
 static char
 find_doubtful_mark(const struct row_code *c, const struct dialect *d)
 {
-    if (c->has_old_rules || !d->is_decimal_assumed ||
-        (c->has_thousands && d->decimal == c->usual))
+    if (!d->is_decimal_assumed || (c->has_thousands && d->decimal == c->usual))
         return '\0';
     return d->decimal == ',' ? '.' : ',';
 }

@@ -33,7 +33,8 @@ struct code_column {
      * has said that the column has words.  Otherwise only `na` is, or none. */
     bool is_told;
     const char *na;
-    /* How many cells had a word that is not among them, and the first one. */
+    /* How many cells had a word that is not among them, or a number with the
+     * doubtful mark, and the first one. */
     size_t n_unknown;
     char unknown[CELL_SHOWN];
     /* Numbers and dates: (v - mean) / deviation.  No value counts as the mean.
@@ -61,7 +62,8 @@ struct row_code {
     bool has_old_rules; /* see struct dialect */
     char separator;     /* of that table, if the user has named it */
     bool has_thousands; /* that table had marks between thousands */
-    /* A number such as 1,234 with this mark cannot be read; '\0': all can. */
+    /* A number such as 1,234 with this mark is refused; by the old rules it is
+     * read, with a warning.  '\0': there is no doubt. */
     char doubtful_mark;
     struct words missing; /* the user's own words for "no value" */
     struct alike missing_alike;
@@ -94,7 +96,7 @@ const char *row_code_why_not(const struct row_code *c,
  * or the column whose cell is no such value. */
 const struct code_column *
 row_code_sample(struct row_code *c, const struct table_cell *row, float *x);
-/* Returns a warning about the unknown words of a column, or NULL. */
+/* Returns a warning about the cells that n_unknown counts, or NULL. */
 const char *row_code_tell_unknown(const struct code_column *column,
                                   char to[WHY_CHARS]);
 enum label_result {

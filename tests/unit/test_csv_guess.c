@@ -260,6 +260,10 @@ other_numbers(void)
     put_column("a", weight);
     has(read_other("", "a;z\n2,125;1\n"), doubt, "semicolons");
     has(read_other("", "a,z\n\"2,125\",1\n"), doubt, "quotes");
+    has(read_other(OLD_RULES, "a;z\n2,125;1\n"),
+        "the mark in \"2,125\" counts as one between thousands", "old rules");
+    is_str(read_other(OLD_RULES, "a;z\n2,125;1\n1,5;1\n"), "2.125",
+           "no warning where a number shows the mark");
     is_str(read_other("", "a;z\n2,125;1\n1,5;1\n"), "2.125", "a proof");
     is_str(read_other("", "a\tz\n2.125\t1\n"), "2.125", "the learned mark");
     is_str(read_other(", \"columns\": {\"z\": \"ignore\"}", "a\n2,5\n1,5\n"),
