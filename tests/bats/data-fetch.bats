@@ -305,9 +305,15 @@ with zipfile.ZipFile("bomb.zip", "w", zipfile.ZIP_DEFLATED) as z:
     fetch_archive 3 bomb.zip --max-size 4M
     stderr_has "4000000 bytes allowed"
     is_nothing
+    python3 -m zipfile -e bomb.zip bomb
+    tar czf bomb.tgz bomb
+    fetch_archive 3 bomb.tgz --max-size 4M
+    stderr_has "unpacks to 5000000 bytes, more than the 4000000 bytes allowed"
+    is_nothing
     echo 'no archive' >bad.zip
     fetch_archive 3 bad.zip
     is_nothing
+    fetch_archive 0 bomb.tgz --max-size 5M
 }
 
 @test "something else with the same name stays" {
