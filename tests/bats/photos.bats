@@ -236,6 +236,11 @@ found='"\([.classes[].class] | join(",")) \(.training) \(.validation) \(.test)"'
     mkdir photos
     opens 3
     stderr_has 'expected a folder with photos for each class, found none'
+    mkdir photos/{training_manual,test_report}
+    touch photos/{training_manual,test_report}/1.jpg
+    opens 3
+    stderr_has 'found none in "training_manual", whose name says'
+    rm -r photos/*
     draw photos/photos 6
     opens 3
     stderr_has 'photos/photos" the folder of them all?'

@@ -467,6 +467,29 @@ read_photos(struct photo_walk *r, const char *path,
     return result;
 }
 
+/* A class such as "training_manual" may have been taken for the folder for
+ * training, so the message names that folder. */
+static int
+refuse_no_class(const struct photo_walk *r, const char *path, struct err *err)
+{
+    const char *train = NULL;
+    char shown[STR_SHOWN], where[2 * STR_SHOWN] = "";
+    struct subfolders top;
+
+    if (subfolders_list(&top, path, NULL, NULL) == 0 &&
+        find_train(r, &top, &train, NULL) == 0 && train)
+        (void)str_printf(where, sizeof where,
+                         " in \"%s\", whose name says that it is for "
+                         "training; rename it if it is a class",
+                         str_show(shown, train));
+    subfolders_release(&top);
+    return err_set(
+        err, ERR_CONFIG,
+        "%s: expected a folder with photos for each class, found "
+        "none%s; or name a table of labels by --set data.labels=FILE",
+        path, where);
+}
+
 /* Fails for a folder without usable classes. A common cause is an archive that
  * has unpacked to a folder within a folder. */
 static int
@@ -483,11 +506,7 @@ refuse(const struct photo_walk *r, const char *path, struct err *err)
             "files such as \"%s\" are no JPEG, PNG or WebP",
             path, r->passed);
     if (f->n_classes == 0)
-        return err_set(
-            err, ERR_CONFIG,
-            "%s: expected a folder with photos for each class, "
-            "found none; or name a table of labels by --set data.labels=FILE",
-            path);
+        return refuse_no_class(r, path, err);
     is_meant =
         subfolders_list(&inner, path, f->class[0], NULL) == 0 && inner.n > 1;
     err_set(err, ERR_CONFIG,
