@@ -55,7 +55,8 @@ name_of(const json_t *column, char to[STR_SHOWN])
     return str_show(to, name ? name : "");
 }
 
-static void
+/* Tells of the first column that differs, and returns whether one does. */
+static bool
 compare_columns(const json_t *now, const json_t *then, const char *file,
                 struct buf *to)
 {
@@ -77,8 +78,22 @@ compare_columns(const json_t *now, const json_t *then, const char *file,
                      b, file);
         else
             buf_addf(to, "column \"%s\" has other words than in %s\n", a, file);
-        return;
+        return true;
     }
+    return false;
+}
+
+static void
+compare_tables(const json_t *now, const json_t *then, const char *file,
+               struct buf *to)
+{
+    if (compare_columns(json_object_get(now, "columns"),
+                        json_object_get(then, "columns"), file, to) &&
+        json_object_get(now, "rules") && !json_object_get(then, "rules"))
+        buf_addf(to,
+                 "%s has read its table by earlier rules; see --set "
+                 "data.rules=1\n",
+                 file);
 }
 
 /* ---- arrays -------------------------------------------------------------- */
@@ -112,8 +127,7 @@ init_input_compare(const struct job *job, const json_t *encoding,
         job_release(&then);
     }
     if (data && json_doc_parse(&doc, file, data, strlen(data), NULL) == 0) {
-        compare_columns(json_object_get(encoding, "columns"),
-                        json_object_get(doc.root, "columns"), file, to);
+        compare_tables(encoding, doc.root, file, to);
         compare_scales(encoding, doc.root, file, to);
         json_doc_release(&doc);
     }

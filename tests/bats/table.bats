@@ -46,6 +46,14 @@ birds() {
     [ "$(json run/summary.json .params_hash)" = "$(json run2/summary.json .params_hash)" ]
 }
 
+@test "--init-from names the rules by which a model has read other columns" {
+    awk 'BEGIN { print "store_id,x,y"; while (i++ < 60) print i % 4 "," i % 7 "," i % 2 }' >t.csv
+    local table=(train "$EBSP_SRCDIR/models/table.json" --data t.csv -n 1 --epochs 1)
+    expect 0 "${table[@]}" -r old -q --set data.rules=1
+    expect 0 "${table[@]}" -r new --init-from old
+    stderr_has 'by earlier rules; see --set data.rules=1'
+}
+
 @test "accents are the same however a computer composes them" {
     birds >birds.csv
     expect 0 data show birds.csv --set "data.label=Länge (cm)" --json
