@@ -35,6 +35,8 @@ CELLS(bounded, "%s%d.5", i % 3 ? "" : "<", i % 3 ? i % 17 : 0)
 CELLS(grade, "%s%d", i % 4 == 3 ? ">" : "", i % 4)
 CELLS(month, "%d-%02d", 2010 + i / 12, 1 + i % 12)
 CELLS(season, "%d-%02d", 2000 + i % 13, 1 + i % 13)
+CELLS(march_day, "Mar-%02d", 1 + i % 31)
+CELLS(march_year, "Mar-%02d", (90 + i % 35) % 100)
 CELLS(day, "2021-%02d-%02d", 1 + i % 12, 1 + i % 28)
 CELLS(day_first, "%02d/%02d/2021", 1 + i % 28, 1 + i % 12)
 CELLS(region, "%s", i % 3 == 0 ? "NA" : i % 3 == 1 ? "EU" : "AS")
@@ -126,6 +128,8 @@ columns(void)
         {"a", constant, "number", "the same in all rows", "number"},
         {"a", grade, "words", NULL, "too many different texts"},
         {"a", season, "words", NULL, "words"},
+        {"a", march_day, "words", NULL, "words"},
+        {"a", march_year, "ymd", NULL, "words"},
         {"a", month, "ymd", NULL, "another text in each row"},
     };
 

@@ -17,6 +17,7 @@
 #define MIN_ROWS     5  /* fewest rows to take a column for identifiers */
 #define MIN_DISTINCT 20 /* fewer numbers are often all different by chance */
 #define MIN_MEASURED 10 /* fewer different numbers may be grades or sizes */
+#define MONTH_DAYS   28 /* that every month has */
 #define FEW_TEXTS    5  /* different remarks among measurements */
 /* How many numbers of a column are compared with each other. */
 #define COMPARED_WHOLE     2000
@@ -58,6 +59,24 @@ add_number(struct column_cells *to, const struct table_cell *c, double v,
     return add_word(&to->numbers, c, err);
 }
 
+static void
+add_period(struct column_cells *to, const struct table_cell *c)
+{
+    const char *end = c->s + c->n;
+    double v;
+
+    to->n_seasons += date_is_season(c);
+    if (!date_read_period(c, &v))
+        return;
+    to->n_of[VALUE_YMD]++;
+    if (isalpha((unsigned char)*c->s) && end[-3] == '-') {
+        int number = 10 * (end[-2] - '0') + (end[-1] - '0');
+
+        if (number >= 1 && number <= 31)
+            to->days |= UINT32_C(1) << number;
+    }
+}
+
 static int
 add_text(struct column_cells *to, const struct table_cell *c, uint32_t line,
          struct err *err)
@@ -71,8 +90,8 @@ add_text(struct column_cells *to, const struct table_cell *c, uint32_t line,
         is_date[type] = date_read(c, (enum value_type)type, &v);
         to->n_of[type] += is_date[type];
     }
-    to->n_of[VALUE_YMD] += !to->has_old_rules && date_read_period(c, &v);
-    to->n_seasons += date_is_season(c);
+    if (!to->has_old_rules)
+        add_period(to, c);
     to->n_two_dates += is_date[VALUE_DMY] && is_date[VALUE_MDY];
     if (is_date[VALUE_DMY] && is_date[VALUE_MDY] && !to->doubtful)
         to->doubtful = line;
@@ -278,6 +297,15 @@ has_remarks(const struct column_cells *c)
                                   (c->has_fractions || n > MANY_WORDS)));
 }
 
+/* Seasons up to "2011-12" look like months.  So do days such as "Dec-24", but
+ * a column of months seldom spans as many years as a month has days. */
+static bool
+are_false_months(const struct column_cells *c)
+{
+    return (are_most(c, c->n_seasons) && c->n_texts > 1) ||
+           __builtin_popcount(c->days) >= MONTH_DAYS;
+}
+
 static int
 guess_type(const struct column_cells *c)
 {
@@ -285,8 +313,8 @@ guess_type(const struct column_cells *c)
 
     if (are_most(c, n[VALUE_NUMBER]))
         return VALUE_NUMBER;
-    if (are_most(c, c->n_seasons) && c->n_texts > 1)
-        return SET_WORDS; /* although those up to 2011-12 look like months */
+    if (are_false_months(c))
+        return SET_WORDS;
     if (are_most(c, n[VALUE_TIME]))
         return VALUE_TIME;
     if (are_most(c, n[VALUE_YMD]))

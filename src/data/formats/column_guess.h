@@ -17,6 +17,8 @@ struct column_cells {
     uint32_t n_two_dates;          /* day and month could change places */
     uint32_t doubtful;             /* line of the first of these */
     uint32_t n_seasons;            /* cells like "2023-24" */
+    /* A bit for each number from 1 to 31 in cells like "Dec-24". */
+    uint32_t days;
     /* The different texts; for the label the numbers, too. */
     struct words words;
     uint32_t n_texts, n_bounds; /* different ones: no numbers; like "<0.5" */
