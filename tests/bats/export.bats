@@ -2,10 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # Trained networks in the formats of other programs.
 load ebsp
+load python
 load jobs
 
 setup() {
     ebsp_setup
+    use_test_python
     requires command -v jq
 }
 

@@ -48,3 +48,14 @@ each_batch_once() {
 each_sample() {
     diff <(seq -f "$1 %g" 0 49) <(sort -n trained | uniq -c | sed 's/^ *//')
 }
+
+# use_test_python: makes "python3" the interpreter that has NumPy and PyTorch,
+# which need not be the first one in PATH.
+use_test_python() {
+    local bin=$BATS_TEST_TMPDIR/.python
+    mkdir "$bin"
+    printf '#!/bin/sh\nexec "%s" "$@"\n' "${EBSP_TORCH_PYTHON:-/usr/bin/python3}" \
+        >"$bin/python3"
+    chmod +x "$bin/python3"
+    PATH=$bin:$PATH
+}
