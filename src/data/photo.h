@@ -18,8 +18,8 @@ int photo_describe(const struct image_size *size, json_t *encoding);
 /* Writes channels * height * width bytes. */
 int photo_read(const char *path, const struct image_size *size, uint8_t *to,
                struct err *err);
-/* The same, and sets *found to the values of a photo of 16 bits. For other
- * photos it stays as it is. */
+/* Reads a photo like photo_read, and sets *found to the range of its values if
+ * it has 16 bits.  Other photos leave *found unchanged. */
 int photo_read_range(const char *path, const struct image_size *size,
                      uint8_t *to, struct image_range *found, struct err *err);
 

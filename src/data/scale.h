@@ -29,7 +29,7 @@ int scale_data(struct dataset *d, const struct data_room room[2],
 /* Reads the scale of samples with `count` numbers from an encoding. */
 int scale_read(struct scale *s, const json_t *encoding, size_t count,
                struct err *err);
-/* The same for targets, which have one mean and deviation for all. */
+/* Reads the one mean and deviation of all targets from an encoding. */
 void scale_read_target(const json_t *encoding, double *mean, double *deviation);
 void scale_sample(const struct scale *s, float *x, size_t count);
 void scale_release(struct scale *s);

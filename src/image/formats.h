@@ -20,7 +20,7 @@ void image_flatten(struct image *m);
 
 /* 1 to 8 from an EXIF block (a TIFF file); 0: it does not say. */
 int exif_orientation(const uint8_t *exif, size_t n);
-/* The same, but the block may begin with the prefix that it has in JPEG. */
+/* Like exif_orientation, but the block may begin with JPEG's prefix. */
 int exif_orientation_prefixed(const uint8_t *exif, size_t n);
 
 #endif

@@ -111,8 +111,8 @@ look_at_named(const struct json_doc *doc, const char *job_dir)
     return f ? f->kind : FOREIGN_OTHER;
 }
 
-/* Of the keys of the former type, those stay that every type has and those that
- * an option has set. */
+/* Changes the type of the data to arrays.  A key of the former type stays only
+ * if every type has it, or if an option has set it. */
 static int
 change_to_arrays(struct json_doc *doc, json_t *data, struct err *err)
 {
