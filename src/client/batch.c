@@ -27,7 +27,8 @@ receive_deal(struct ebsp_run *run, int64_t timeout_ms)
     return EBSP_OK;
 }
 
-/* EBSP_OK: the hand has a mini-batch, or the coordinator has none. */
+/* Returns EBSP_OK once a dealt mini-batch waits in `run->hand`, or the
+ * coordinator has none to deal. */
 static int32_t
 fill_hand(struct ebsp_run *run, const struct packet_ask *ask,
           int64_t timeout_ms)

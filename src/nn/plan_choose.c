@@ -64,8 +64,8 @@ plan_choose_dense_weights(bool image)
     return image ? DNN_ANY : DNN_PLAIN;
 }
 
-/* Rows a multiple of 2 KiB apart are twice as slow as others;
- * docs/performance.md has the figures. */
+/* Matrix products are twice as slow when rows lie a multiple of 2 KiB apart;
+ * layers/dense_padded.c explains why. */
 bool
 plan_choose_padding(int64_t n)
 {

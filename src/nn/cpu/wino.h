@@ -10,7 +10,7 @@
  *
  * Rounding: the transforms add and subtract numbers with factors up to 10 along
  * each axis, so errors are two to seven times those of a direct sum;
- * docs/performance.md has the figures. */
+ * docs/performance.md says how the tests bound them. */
 #ifndef EBSP_NN_CPU_WINO_H
 #define EBSP_NN_CPU_WINO_H
 
