@@ -9,7 +9,7 @@
 static int32_t
 receive_deal(struct ebsp_run *run, int64_t timeout_ms)
 {
-    const size_t size = sizeof *run->hand;
+    const size_t size = sizeof *run->queue;
     struct packet_arrays batches;
     struct packet_deal p;
     size_t n = 0;
@@ -20,18 +20,18 @@ receive_deal(struct ebsp_run *run, int64_t timeout_ms)
         return r;
     batches = packet_read(&p, sizeof p, run->deal, n);
     for (size_t i = 0; i < batches.n / size; i++)
-        memcpy(&run->hand[run->n_dealt++ % PACKET_MAX_HAND],
+        memcpy(&run->queue[run->n_dealt++ % PACKET_MAX_HAND],
                batches.bytes + i * size, size);
     if (p.answers)
         run->asked.wants = false;
     return EBSP_OK;
 }
 
-/* Returns EBSP_OK once a dealt mini-batch waits in `run->hand`, or the
+/* Returns EBSP_OK once a dealt mini-batch waits in `run->queue`, or the
  * coordinator has none to deal. */
 static int32_t
-fill_hand(struct ebsp_run *run, const struct packet_ask *ask,
-          int64_t timeout_ms)
+fill_queue(struct ebsp_run *run, const struct packet_ask *ask,
+           int64_t timeout_ms)
 {
     bool has_asked = run->asked.wants && run->asked.epoch == ask->epoch;
     int32_t r;
@@ -88,10 +88,10 @@ ebsp_batch(struct ebsp_run *run, struct ebsp_dealt *dealt, int64_t timeout_ms)
     ask.order = dealt->order;
     r = tell_order(run, &ask);
     if (r == EBSP_OK)
-        r = fill_hand(run, &ask, timeout_ms);
+        r = fill_queue(run, &ask, timeout_ms);
     if (r != EBSP_OK)
         return r;
-    next = &run->hand[run->n_taken % PACKET_MAX_HAND];
+    next = &run->queue[run->n_taken % PACKET_MAX_HAND];
     if (run->n_taken == run->n_dealt || next->epoch > ask.epoch)
         return EBSP_END;
     dealt->from = next->epoch;

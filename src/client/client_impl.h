@@ -40,7 +40,7 @@ struct ebsp_run {
     char packet[PACKET_MAX_BYTES];
 
     /* The rest belongs to ebsp_batch. */
-    struct packet_batch hand[PACKET_MAX_HAND]; /* ring of dealt mini-batches */
+    struct packet_batch queue[PACKET_MAX_HAND]; /* ring of dealt mini-batches */
     uint64_t n_dealt, n_taken;
     struct packet_ask asked; /* `wants`: the answer is still to come */
     struct packet_ask told;  /* the last hash of an epoch */
