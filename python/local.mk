@@ -7,6 +7,7 @@ EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
 	python/ebsp/_arrays.py \
 	python/ebsp/_checkpoint.py \
 	python/ebsp/_client.py \
+	python/ebsp/_dealt.py \
 	python/ebsp/_digest.py \
 	python/ebsp/_error.py \
 	python/ebsp/_loop.py \
@@ -15,6 +16,7 @@ EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
 	python/ebsp/_watch.py \
 	python/ebsp/_worker.py \
 	python/ebsp/torch/__init__.py \
+	python/ebsp/torch/_dealt.py \
 	python/ebsp/torch/_loader.py \
 	python/ebsp/torch/_memory.py \
 	python/ebsp/torch/_optimizer.py \

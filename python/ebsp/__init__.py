@@ -16,14 +16,16 @@ from typing import (TYPE_CHECKING, Any, Iterable, Mapping, Protocol, Sized,
                     TypeVar, overload)
 
 from ._error import Error, Lost
-from ._process import evaluates, over, rank, step, tell, workers
+from ._process import (epoch, evaluates, mean, no_sync, over, position, rank,
+                       share, step, steps, sum, tell, weigh, workers)
 
 # The functions import NumPy late, because ebsp.torch works without it.
 if TYPE_CHECKING:
     from ._arrays import Arrays
 
-__all__ = ["Batches", "Error", "Lost", "evaluates", "join", "load", "over",
-           "rank", "step", "tell", "workers"]
+__all__ = ["Batches", "Error", "Lost", "epoch", "evaluates", "join", "load",
+           "mean", "no_sync", "over", "position", "rank", "share", "step",
+           "steps", "sum", "tell", "weigh", "workers"]
 
 _Batch = TypeVar("_Batch")
 

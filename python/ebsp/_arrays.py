@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 
 from . import _checkpoint, _process
 from ._client import Client, Entry
+from ._dealt import DealtRun
 from ._digest import derive_seed, digest
 from ._error import Error
 from ._loop import Loop
@@ -87,7 +88,7 @@ def join_dealt(model: Arrays, samples: int, batch: int,
     worker = _join(model, epochs, batches=len(batches),
                    samples=batches.samples)
     source = DealtSource(worker.client, batches.plan, lambda indices: indices)
-    return _process.enter(Loop(worker, source))
+    return _enter(Loop(worker, source))
 
 
 def join_own(model: Arrays, batches: Iterable[Any],
@@ -95,7 +96,12 @@ def join_own(model: Arrays, batches: Iterable[Any],
     if _process.is_alone():
         return batches
     worker = _join(model, epochs)
-    return _process.enter(Loop(worker, OwnSource(worker.client, batches)))
+    return _enter(Loop(worker, OwnSource(worker.client, batches)))
+
+
+def _enter(loop: Loop) -> Loop:
+    _process.enter(DealtRun(loop))
+    return loop
 
 
 def _join(model: Arrays, epochs: int | None, **start: int) -> Worker:

@@ -21,7 +21,7 @@ class Loop:
         self.worker = worker
         self._source = source
         self._epochs: int = worker.client.start.epochs  # 0: unknown
-        self._epoch = 0
+        self.epoch = 0
         # The stream outlives a `break`, and so does what it has read ahead.
         self._stream: Iterator[tuple[Any, int]] | None = None
         self._turn: object = None  # the iteration that has read last
@@ -37,12 +37,12 @@ class Loop:
         return int(self.worker.client.start.batches)
 
     def __iter__(self) -> Iterator[Any]:
-        me, epoch = object(), self._epoch
+        me, epoch = object(), self.epoch
         self._is_evaluating = False
         self.worker.watch.check()
         self._check_epoch()
         self.is_empty = True
-        while self._epoch == epoch:
+        while self.epoch == epoch:
             if self._turn is me:
                 self.worker.use_last()
             elif self.worker.take_back():
@@ -61,13 +61,13 @@ class Loop:
                 self.worker.wait()
             else:
                 self.worker.watch.end_epoch()
-                self._epoch += 1
+                self.epoch += 1
                 self._stream = self._turn = None
 
     def evaluates(self) -> bool:
         client = self.worker.client
         # Where the number of epochs is unknown, any may be the last one.
-        is_final = self.worker.is_over and self._epoch >= self._epochs
+        is_final = self.worker.is_over and self.epoch >= self._epochs
         is_due = (is_final or self._is_evaluating
                   or client.order.version != self._evaluated)
         if not (is_due and client.evaluates()):
@@ -78,7 +78,7 @@ class Loop:
         return True
 
     def _check_epoch(self) -> None:
-        if self._epoch < self._epochs or not self.worker.is_over:
+        if self.epoch < self._epochs or not self.worker.is_over:
             return
         if self._epochs:
             warn(f"the loop goes on after the {self._epochs} epochs that "
@@ -90,7 +90,7 @@ class Loop:
 
     def _read(self) -> tuple[Any, int] | None:
         began_ns = monotonic_ns()
-        stream = self._stream or self._source.read(self._epoch)
+        stream = self._stream or self._source.read(self.epoch)
         self._stream = None  # stays so if the stream ends or raises
         item = next(stream, None)
         if item:

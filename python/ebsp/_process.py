@@ -7,15 +7,37 @@ import contextlib
 import operator
 import os
 import sys
-from typing import Sequence, SupportsFloat
+from typing import ContextManager, Protocol, Sequence, SupportsFloat, TypeVar
 
 from . import _abi
 from ._client import Client, Entry
-from ._error import Error, Lost
-from ._loop import Loop
-from ._worker import Worker
+from ._error import Error
 
-_loop: Loop | None = None
+_T = TypeVar("_T")
+
+
+class Run(Protocol):
+    """A way to take part in a run. The functions of this module that have the
+    same names say what the methods do."""
+
+    def over(self) -> bool: ...
+    def evaluates(self) -> bool: ...
+    def tell(self, numbers: dict[str, float]) -> None: ...
+    def step(self) -> None: ...
+    def epoch(self) -> int: ...
+    def steps(self) -> int: ...
+    def position(self) -> int: ...
+    def weigh(self, n: float) -> None: ...
+    def sum(self, x: _T) -> _T: ...
+    def mean(self, x: _T) -> _T: ...
+    def share(self, rows: _T) -> _T: ...
+    def no_sync(self) -> ContextManager[None]: ...
+
+    def leave(self, error: BaseException | None) -> None:
+        """The process ends, with this exception or without one."""
+
+
+_run: Run | None = None
 
 
 def is_alone() -> bool:
@@ -30,7 +52,7 @@ def positive(name: str, value: int) -> int:
 
 def connect(entries: Sequence[Entry], epochs: int | None,
             **start: int) -> Client:
-    if _loop is not None:
+    if _run is not None:
         raise Error(f"process {os.getpid()} has joined already")
     if not any(entry.kind == _abi.TENSOR_TRAINED for entry in entries):
         raise Error("the model has no parameter to train")
@@ -39,27 +61,16 @@ def connect(entries: Sequence[Entry], epochs: int | None,
     return Client(entries, **start)
 
 
-def enter(loop: Loop) -> Loop:
-    global _loop
-    _loop = loop
-    atexit.register(_leave, loop, os.getpid())
-    return loop
+def enter(run: Run) -> None:
+    """From now on the functions of this module refer to `run`."""
+    global _run
+    _run = run
+    atexit.register(_leave, run, os.getpid())
 
 
-def _leave(loop: Loop, pid: int) -> None:
-    if os.getpid() != pid:
-        return
-    error = getattr(sys, "last_value", None)
-    # After an exception other workers repeat what this one has not pushed.
-    if error is None:
-        with contextlib.suppress(Lost):
-            loop.worker.leave()
-    elif isinstance(error, StopIteration) or (
-            loop.is_empty
-            and isinstance(error, (ZeroDivisionError, NameError))):
-        print("ebsp: a worker gets only some mini-batches of an epoch, and "
-              "none of one that is done; see THE LOOP in ebsp-python(7)",
-              file=sys.stderr)
+def _leave(run: Run, pid: int) -> None:
+    if os.getpid() == pid:  # and not a process of a loader
+        run.leave(getattr(sys, "last_value", None))
 
 
 def rank() -> int:
@@ -74,33 +85,73 @@ def workers() -> int:
 
 def over() -> bool:
     """Whether the run has ended. Alone it never does."""
-    return _loop is not None and _loop.worker.is_over
+    return _run is not None and _run.over()
 
 
 def evaluates() -> bool:
     """Whether this process should evaluate and save now: it has the lowest
     rank, and the model has changed or the last epoch has ended."""
-    return rank() == 0 if _loop is None else _loop.evaluates()
+    return rank() == 0 if _run is None else _run.evaluates()
 
 
 def tell(**numbers: SupportsFloat) -> None:
     """Records test_accuracy (0 to 1), test_loss, train_loss or any other."""
-    if worker := _joined("tell"):
-        worker.tell({name: float(x) for name, x in numbers.items()})
+    if run := _joined("tell"):
+        run.tell({name: float(x) for name, x in numbers.items()})
 
 
 def step() -> None:
     """Pushes what the parameters have moved by, and takes those of the run."""
-    if worker := _joined("step"):
-        if worker.client.start.optimizer != _abi.OPTIMIZER_OWN:
-            raise Error("ebsp.join was given an optimizer, whose step() is "
-                        "the exchange: leave out ebsp.step()")
-        worker.count_local_step()
+    if run := _joined("step"):
+        run.step()
 
 
-def _joined(call: str) -> Worker | None:
-    if _loop is not None:
-        return _loop.worker
-    if is_alone():
-        return None
-    raise Error(f"ebsp.{call} comes after ebsp.join")
+def epoch() -> int:
+    """The epoch that the run is in, from 0. Alone it is always 0."""
+    return run.epoch() if (run := _joined("epoch")) else 0
+
+
+def steps() -> int:
+    """The steps that the run has taken. Alone it is always 0."""
+    return run.steps() if (run := _joined("steps")) else 0
+
+
+def position() -> int:
+    """The number at which a count of this epoch's mini-batches goes on. Alone
+    it is always 0."""
+    return run.position() if (run := _joined("position")) else 0
+
+
+def weigh(n: SupportsFloat) -> None:
+    """Says that the loss of the next backward pass is a mean over `n` things,
+    such as tokens, and not over its samples."""
+    if run := _joined("weigh"):
+        run.weigh(float(n))
+
+
+def sum(x: _T) -> _T:
+    """The sum of `x` over the workers."""
+    return run.sum(x) if (run := _joined("sum")) else x
+
+
+def mean(x: _T) -> _T:
+    """The mean of `x` over the workers, each weighed by its samples since the
+    last call."""
+    return run.mean(x) if (run := _joined("mean")) else x
+
+
+def share(rows: _T) -> _T:
+    """This worker's part of a count, a tensor or a list."""
+    return run.share(rows) if (run := _joined("share")) else rows
+
+
+def no_sync() -> ContextManager[None]:
+    """A context in which backward passes only accumulate their gradients."""
+    run = _joined("no_sync")
+    return run.no_sync() if run else contextlib.nullcontext()
+
+
+def _joined(call: str) -> Run | None:
+    if _run is None and not is_alone():
+        raise Error(f"ebsp.{call} comes after ebsp.join")
+    return _run

@@ -8,6 +8,8 @@ from torch.utils.data import DataLoader
 
 import ebsp.torch as ebsp
 from common import passed, refused
+from ebsp.torch._table import Table
+from ebsp.torch._watch import check_loader, check_plateau
 
 model = torch.nn.Linear(1, 1)
 opt = torch.optim.SGD(model.parameters(), lr=0.1)
@@ -44,12 +46,12 @@ with refused("while not ebsp.over"):
         list(loader)
 
 with warned("all of its list"):
-    ebsp.check_loader([1, 2])
-ebsp.check_plateau()
+    check_loader([1, 2])
+check_plateau()
 plateau = torch.optim.lr_scheduler.ReduceLROnPlateau(opt)
 with warned("begins again at its first rate"):
-    ebsp.check_plateau()
-table = ebsp.Table(model, opt)
+    check_plateau()
+table = Table(model, opt)
 before = table.digest_constants()
 model.register_buffer("permutation", torch.arange(3))
 assert table.digest_constants() != before

@@ -54,6 +54,11 @@ def alone_nothing_is_loaded_or_touched():
         ebsp.tell(test_loss=1)
         assert (ebsp.rank(), ebsp.workers()) == (0, 1)
         assert ebsp.evaluates() and not ebsp.over()
+        assert (ebsp.epoch(), ebsp.steps(), ebsp.position()) == (0, 0, 0)
+        with ebsp.no_sync():
+            ebsp.weigh(3)
+        assert (ebsp.sum(2), ebsp.mean(3), ebsp.share(4)) == (2, 3, 4)
+        assert ebsp.join([model], [opt], keep=[opt]) is None
     assert vars(opt) == before and torch.get_rng_state().equal(random)
     with open("/proc/self/maps") as maps:
         assert "libebsp" not in maps.read()
@@ -85,6 +90,10 @@ def join_refuses_what_it_cannot_do():
             NUMBERS, sampler=DistributedSampler(NUMBERS, 2, 0)))
     with refused("no mini-batch"):
         ebsp.join(model, opt, DataLoader(NUMBERS, 8, drop_last=True))
+    with refused("without a loader .* -p balance"):
+        ebsp.join(model, opt)
+    with refused("a list of optimizers .* -p balance"):
+        ebsp.join(model, [opt, opt], plain)
     with refused("epochs=0"):
         ebsp.join(model, opt, plain, epochs=0)
     with refused("ebsp.step comes after ebsp.join"):
@@ -144,6 +153,8 @@ def mistakes_are_named(loader):
         ebsp.join(model, opt, plain)
     with refused(r"leave out ebsp.step\(\)"):
         ebsp.step()
+    with refused("ebsp.share .* -p balance"):
+        ebsp.share(8)
     with refused("give it all epochs as one"):
         eval("list(loader)", {"__name__": "transformers.trainer"}, locals())
     with refused("a step without a new mini-batch"):

@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A run in which each worker is dealt whole mini-batches."""
+from __future__ import annotations
+
+import contextlib
+import sys
+from typing import ContextManager, NoReturn, TypeVar
+
+from . import _abi
+from ._error import Error, Lost
+from ._loop import Loop
+
+_T = TypeVar("_T")
+
+
+def needs_balance(what: str) -> NoReturn:
+    raise Error(f"{what} needs a run in which all workers take every step: "
+                "use ebsp run -p balance")
+
+
+class DealtRun:
+    """See _process.Run."""
+
+    def __init__(self, loop: Loop) -> None:
+        self._loop = loop
+        self._worker = loop.worker
+
+    def over(self) -> bool:
+        return self._worker.is_over
+
+    def evaluates(self) -> bool:
+        return self._loop.evaluates()
+
+    def tell(self, numbers: dict[str, float]) -> None:
+        self._worker.tell(numbers)
+
+    def step(self) -> None:
+        if self._worker.client.start.optimizer != _abi.OPTIMIZER_OWN:
+            raise Error("ebsp.join was given an optimizer, whose step() is "
+                        "the exchange: leave out ebsp.step()")
+        self._worker.count_local_step()
+
+    def epoch(self) -> int:
+        return self._loop.epoch
+
+    def steps(self) -> int:
+        worker = self._worker
+        return int(worker.client.order.steps_done) + worker.local_steps
+
+    def position(self) -> int:
+        """A worker counts only the mini-batches that it gets itself."""
+        return 0
+
+    def weigh(self, n: float) -> None:
+        needs_balance("ebsp.weigh")
+
+    def sum(self, x: _T) -> _T:
+        needs_balance("ebsp.sum")
+
+    def mean(self, x: _T) -> _T:
+        needs_balance("ebsp.mean")
+
+    def share(self, rows: _T) -> _T:
+        needs_balance("ebsp.share")
+
+    def no_sync(self) -> ContextManager[None]:
+        """Only a step exchanges anything, so there is nothing to hold back."""
+        return contextlib.nullcontext()
+
+    def leave(self, error: BaseException | None) -> None:
+        # After an exception other workers repeat what this one has not pushed.
+        if error is None:
+            with contextlib.suppress(Lost):
+                self._worker.leave()
+        elif isinstance(error, StopIteration) or (
+                self._loop.is_empty
+                and isinstance(error, (ZeroDivisionError, NameError))):
+            print("ebsp: a worker gets only some mini-batches of an epoch, "
+                  "and none of one that is done; see THE LOOP in "
+                  "ebsp-python(7)", file=sys.stderr)
