@@ -71,6 +71,7 @@ include src/base/local.mk
 include src/nn/local.mk
 include src/table/local.mk
 include src/image/local.mk
+include src/text/local.mk
 include src/data/local.mk
 include src/wire/local.mk
 include src/client/local.mk

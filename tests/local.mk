@@ -68,6 +68,9 @@ EXTRA_DIST += tests/fuzz/fuzz_data.h
 BATS_TESTS += tests/bats/table.bats tests/bats/early-stopping.bats
 BATS_TESTS += tests/bats/data-show.bats
 
+# tokenizers
+UNIT_TESTS += tests/unit/test_tokenizer
+
 # predictions, exported networks
 UNIT_TESTS += tests/unit/test_predict_print
 BATS_TESTS += tests/bats/predict.bats tests/bats/export.bats

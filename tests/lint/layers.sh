@@ -20,7 +20,8 @@ codec       base
 io          base wire
 table       base
 image       base
-data        base nn image table
+text        base
+data        base nn image table text
 policy      base ebsp
 speed       base table plugins
 job         base nn codec data policy speed io/link.h table/foreign.h wire/frame.h ebsp
@@ -40,11 +41,11 @@ report      base job rundir
 metrics     base io job rundir
 cluster     base job launch
 fetch       base data
-predict     base nn data image table job
-export      base nn data image table job predict/model_signature.h
+predict     base nn data image table text job
+export      base nn data image table text job predict/model_signature.h
 check       base wire io nn data policy job launch cluster
 run         base wire io nn data policy job ledger/init_from.h checkpoint rundir store coordinator launch sim metrics cluster check
-cmd         base wire io nn codec image table data policy job ledger checkpoint rundir speed store coordinator worker launch sim experiment chaos report metrics cluster check run fetch predict export ebsp plugins
+cmd         base wire io nn codec image table text data policy job ledger checkpoint rundir speed store coordinator worker launch sim experiment chaos report metrics cluster check run fetch predict export ebsp plugins
 main        base cmd nn/cpu/omp_places.h
 '
 

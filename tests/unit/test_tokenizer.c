@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tokenizers: their numbers, texts in pieces, decoding, and the stored form. */
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/mem.h"
+#include "tap.h"
+#include "text/tokenizer.h"
+
+#define BAD "\xef\xbf\xbd" /* U+FFFD */
+
+static const char mixed[] =
+    "It's a naïve café,\n\n  if (x)  {\t中文 🙂👍🏽 42 }  ";
+
+/* The tokens as "1 2 3", or the error.  The text arrives `step` bytes at a
+ * time. */
+static const char *
+encoded(const struct tokenizer *t, const char *text, size_t step)
+{
+    static char shown[4096];
+    struct buf tokens = BUF_INIT(1 << 20), list = BUF_INIT(sizeof shown);
+    struct err err = ERR_INIT;
+    size_t n = strlen(text), at = 0, end = 0, used;
+
+    do {
+        end = n - end > step ? end + step : n;
+        tokenizer_encode(t, text + at, end - at, end == n, &used, &tokens,
+                         &err);
+        at += used;
+    } while (end < n && !err.code);
+    buf_adds(&list, "");
+    for (size_t i = 0; i < tokens.len / 4; i++)
+        buf_addf(&list, i ? " %u" : "%u", ((uint32_t *)tokens.data)[i]);
+    snprintf(shown, sizeof shown, "%s", err.code ? err.text : list.data);
+    buf_release(&tokens);
+    buf_release(&list);
+    return shown;
+}
+
+/* The text of "1 2 3", with `between` behind that of each token. */
+static const char *
+decoded(const struct tokenizer *t, const char *tokens, const char *between)
+{
+    static char shown[4096];
+    struct buf text = BUF_INIT(sizeof shown);
+    struct token_rest rest = {0};
+
+    for (char *end; *tokens; tokens = end) {
+        tokenizer_decode(t, (uint32_t)strtoul(tokens, &end, 10), &rest, &text);
+        buf_adds(&text, between);
+    }
+    tokenizer_decode_end(&rest, &text);
+    snprintf(shown, sizeof shown, "%s", text.data);
+    buf_release(&text);
+    return shown;
+}
+
+static struct tokenizer *
+restored(const char *stored, struct err *err)
+{
+    struct tokenizer *t = NULL;
+    struct json_doc doc;
+
+    if (json_doc_parse(&doc, "model", stored, strlen(stored), err) == 0) {
+        struct jcur root = jcur_root(&doc);
+
+        t = tokenizer_restore(&root, err);
+        json_doc_release(&doc);
+    }
+    return t;
+}
+
+/* What holds for every kind. */
+static void
+test_round_trip(const struct tokenizer *t, const char *text, const char *name)
+{
+    char *whole = mem_strdup(encoded(t, text, SIZE_MAX));
+    struct buf dump = BUF_INIT(1 << 20);
+    json_t *stored = tokenizer_store(t);
+    struct tokenizer *again;
+    bool same = true;
+
+    ok(!strcmp(decoded(t, whole, ""), text), "%s: decoding gives the text",
+       name);
+    for (size_t step = 1; step < strlen(text); step++)
+        same &= !strcmp(encoded(t, text, step), whole);
+    ok(same, "%s: pieces of any size give the same tokens", name);
+    json_dump(stored, 0, &dump, NULL);
+    again = restored(dump.data, NULL);
+    ok(again && !tokenizer_learns(again) &&
+           tokenizer_get_count(again) == tokenizer_get_count(t) &&
+           !strcmp(encoded(again, text, SIZE_MAX), whole),
+       "%s: the restored tokenizer gives the same tokens", name);
+    tokenizer_free(again);
+    json_decref(stored);
+    buf_release(&dump);
+    mem_free(whole);
+}
+
+static void
+test_bytes(void)
+{
+    struct tokenizer *t = tokenizer_open("bytes", NULL);
+
+    is_int(tokenizer_get_count(t), 256, "there are 256 bytes");
+    is_str(encoded(t, "aé", 9), "97 195 169", "a token is a byte of UTF-8");
+    is_str(encoded(t, "a\xc3", 9), "the text is not UTF-8: byte 0xc3",
+           "a text must not end within a character");
+    is_str(encoded(t, "\xed\xa0\x80 ", 1), "the text is not UTF-8: byte 0xed",
+           "a surrogate is refused");
+    is_str(decoded(t, "97 240 159 153 130", "|"), "a||||🙂|",
+           "a character is decoded with its last byte");
+    is_str(decoded(t, "240 159 97 128 224 128 195 195 169 999 226 130", ""),
+           BAD "a" BAD BAD BAD BAD "é" BAD,
+           "bytes that are not UTF-8 are replaced as in Python");
+    test_round_trip(t, mixed, "bytes");
+    tokenizer_free(t);
+}
+
+static void
+test_characters(void)
+{
+    struct tokenizer *t = tokenizer_open("characters", NULL);
+    struct err err = ERR_INIT;
+
+    tokenizer_learn(t, "céc", 4, NULL);
+    tokenizer_learn(t, "ba\n", 3, NULL);
+    is_int(tokenizer_get_count(t), 5, "each character counts once");
+    is_str(encoded(t, "\nabcé", 9), "0 1 2 3 4",
+           "characters are numbered in the order of Unicode");
+    ok(strstr(encoded(t, "aü", 9), "\"ü\" (U+00FC) has no token"),
+       "an unknown character is named");
+    ok(tokenizer_learn(t, "a", 2, NULL) != 0, "a zero byte is refused");
+    tokenizer_learn(t, mixed, strlen(mixed), NULL);
+    test_round_trip(t, mixed, "characters");
+    tokenizer_free(t);
+    ok(!restored("{\"type\": \"words\"}", &err) && strstr(err.text, "words"),
+       "an unknown type is named");
+}
+
+int
+main(void)
+{
+    test_bytes();
+    test_characters();
+    return done();
+}
