@@ -13,7 +13,8 @@
 
 #define SEED        1
 #define MAX_STEPS   2e9 /* algorithms with more steps are skipped */
-#define ROUND_STEPS 1e8 /* per round: slow algorithms get fewer inputs */
+#define PASS_STEPS  1e8 /* per pass: slow algorithms get fewer inputs */
+#define ROUND_NS    (NS_PER_S / 100)
 #define MIN_NS      (NS_PER_S / 10)
 #define MAX_INPUTS  32
 #define MAX_WORKERS 100000 /* in all inputs of one size */
@@ -88,42 +89,58 @@ cpu_now_ns(void)
     return (int64_t)t.tv_sec * NS_PER_S + t.tv_nsec;
 }
 
-/* Measures the fastest round over all inputs, because disturbances only ever
- * add time.  Runs at least one round, and rounds until MIN_NS is over. */
+/* Decides once for each input, checks the plans, and sets row->excess. */
+static int
+run_pass(struct bench *b, struct row *row, struct err *err)
+{
+    double excess = 0;
+
+    for (uint64_t i = 0; i < row->inputs; i++) {
+        const struct zipline_worker *w = &b->workers[i * row->n];
+        struct zipline_plan plan;
+        enum zipline_status status =
+            row->algorithm->decide(&b->z, w, row->n, b->points, &plan);
+
+        if (status != ZIPLINE_OK)
+            return fail(status, err);
+        if (b->best[i] < 0)
+            b->best[i] = plan.distance;
+        if (row->algorithm->exact ? plan.distance != b->best[i]
+                                  : plan.distance < b->best[i])
+            return err_set(err, ERR_BUG,
+                           "%s disagrees: distance %lld instead of %lld",
+                           row->algorithm->name, (long long)plan.distance,
+                           (long long)b->best[i]);
+        if (b->best[i] > 0)
+            excess += (double)(plan.distance - b->best[i]) / (double)b->best[i];
+    }
+    row->excess = excess / (double)row->inputs;
+    return 0;
+}
+
+/* Measures the fastest round, because disturbances add time.  A round repeats
+ * passes for at least ROUND_NS: on a virtual machine the clock can stand still
+ * for the whole of a short pass.  Rounds go on until MIN_NS is over. */
 static int
 measure(struct bench *b, struct row *row, struct err *err)
 {
-    int64_t least = INT64_MAX, begin = cpu_now_ns(), now = begin, end;
-    double excess = 0;
+    const int64_t begin = cpu_now_ns();
+    int64_t now = begin;
+    double least_ns = INFINITY; /* of a pass */
 
     do {
-        excess = 0;
-        for (uint64_t i = 0; i < row->inputs; i++) {
-            const struct zipline_worker *w = &b->workers[i * row->n];
-            struct zipline_plan plan;
-            enum zipline_status status =
-                row->algorithm->decide(&b->z, w, row->n, b->points, &plan);
+        const int64_t start = now;
+        uint64_t passes = 0;
 
-            if (status != ZIPLINE_OK)
-                return fail(status, err);
-            if (b->best[i] < 0)
-                b->best[i] = plan.distance;
-            if (row->algorithm->exact ? plan.distance != b->best[i]
-                                      : plan.distance < b->best[i])
-                return err_set(err, ERR_BUG,
-                               "%s disagrees: distance %lld instead of %lld",
-                               row->algorithm->name, (long long)plan.distance,
-                               (long long)b->best[i]);
-            if (b->best[i] > 0)
-                excess +=
-                    (double)(plan.distance - b->best[i]) / (double)b->best[i];
-        }
-        end = cpu_now_ns();
-        least = end - now < least ? end - now : least;
-        now = end;
+        do {
+            if (run_pass(b, row, err) != 0)
+                return -1;
+            passes++;
+            now = cpu_now_ns();
+        } while (now - start < ROUND_NS);
+        least_ns = fmin(least_ns, (double)(now - start) / (double)passes);
     } while (now - begin < MIN_NS);
-    row->seconds = (double)least / (double)NS_PER_S / (double)row->inputs;
-    row->excess = excess / (double)row->inputs;
+    row->seconds = least_ns / (double)NS_PER_S / (double)row->inputs;
     return 0;
 }
 
@@ -179,9 +196,9 @@ bench_size(struct bench *b, enum family family, size_t n, uint32_t lookahead,
 
         if (!wanted && a != zipline_algorithms)
             continue;
-        if (a != zipline_algorithms && steps * (double)inputs > ROUND_STEPS)
+        if (a != zipline_algorithms && steps * (double)inputs > PASS_STEPS)
             row.inputs =
-                steps < ROUND_STEPS ? (uint64_t)(ROUND_STEPS / steps) : 1;
+                steps < PASS_STEPS ? (uint64_t)(PASS_STEPS / steps) : 1;
         if (steps <= MAX_STEPS && measure(b, &row, err) != 0)
             return -1;
         if (wanted) {
