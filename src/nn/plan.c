@@ -225,6 +225,15 @@ plan_clock_ns(void)
     return (int64_t)t.tv_sec * NS_PER_S + t.tv_nsec;
 }
 
+void
+plan_keep_best(const struct plan *p, int64_t *best_ns)
+{
+    for (size_t i = 0; i < p->n_ran; i++)
+        if (p->spent_ns[i] > 0 &&
+            (best_ns[i] == 0 || p->spent_ns[i] < best_ns[i]))
+            best_ns[i] = p->spent_ns[i];
+}
+
 static int
 run_op(const struct plan *p, const struct op *o)
 {

@@ -139,6 +139,9 @@ struct plan {
 /* The clock of spent_ns: processor time if one thread computes everything,
  * because other load disturbs it less than wall-clock time. */
 int64_t plan_clock_ns(void);
+/* Lowers best_ns[i] to the time of operation i in the last run.  A time of 0
+ * means "not measured": on a virtual machine the clock can stand still. */
+void plan_keep_best(const struct plan *p, int64_t *best_ns);
 
 /* The number of threads (par.h) must be the same in plan_new and plan_run:
  * oneDNN divides the work when it makes a primitive. */

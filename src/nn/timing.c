@@ -85,9 +85,7 @@ run_round(struct timing *p, struct rig *r, struct err *err)
     for (int s = 0; s < STEPS; s++) {
         if (dummy_step(&r->dummy, r->plan, r->arena, err) != 0)
             return -1;
-        for (size_t i = 0; i < r->plan->n_ops; i++)
-            if (r->best_ns[i] == 0 || r->spent_ns[i] < r->best_ns[i])
-                r->best_ns[i] = r->spent_ns[i];
+        plan_keep_best(r->plan, r->best_ns);
     }
     return 0;
 }

@@ -20,7 +20,8 @@
 #    define SUMS 12
 #endif
 #define ROUNDS     500000
-#define MIN_FLOATS ((size_t)1 << 22) /* of one measurement of memory */
+#define MIN_NS     2000000
+#define MIN_FLOATS ((size_t)1 << 22) /* of one run over memory */
 #define LINE       ((size_t)16)      /* floats */
 
 #define EACH_SUM _Pragma("GCC unroll 24") for (int i = 0; i < SUMS; i++)
@@ -60,23 +61,31 @@ __attribute__((target("avx512f"), no_sanitize_address))
 MULTIPLIER(multiply_16, 16, _mm512_fmadd_ps)
 #endif
 
+/* Returns how often this par_for runs in a second.  It is repeated for at least
+ * MIN_NS, because the clock can stand still during a single one. */
 static double
-per_second(double amount, int64_t start)
+runs_per_second(size_t n, size_t grain, void (*work)(void *, size_t, size_t),
+                void *ctx)
 /* clang-format on */
 {
-    int64_t ns = plan_clock_ns() - start;
+    const int64_t start = plan_clock_ns();
+    int64_t ns, runs = 0;
 
-    return amount * 1e9 / (double)(ns > 0 ? ns : 1);
+    do {
+        par_for(n, grain, work, ctx);
+        runs++;
+        ns = plan_clock_ns() - start;
+    } while (ns < MIN_NS);
+    return (double)runs * 1e9 / (double)ns;
 }
 
 static double
 time_multiplier(void (*multiply)(void *, size_t, size_t), int lanes)
 {
     const int threads = par_get_threads();
-    const int64_t start = plan_clock_ns();
 
-    par_for((size_t)threads, 1, multiply, NULL);
-    return per_second(2.0 * lanes * SUMS * ROUNDS * threads, start);
+    return 2.0 * lanes * SUMS * ROUNDS * threads *
+           runs_per_second((size_t)threads, 1, multiply, NULL);
 }
 
 double
@@ -109,8 +118,7 @@ double
 peak_bytes(float *zeros, size_t n)
 {
     struct halves h = {zeros, n / 2 / LINE * LINE, MIN_FLOATS / n + 1};
-    const int64_t start = plan_clock_ns();
 
-    par_for(h.half, LINE, add_halves, &h);
-    return per_second((double)(3 * sizeof *zeros * h.half * h.passes), start);
+    return (double)(3 * sizeof *zeros * h.half * h.passes) *
+           runs_per_second(h.half, LINE, add_halves, &h);
 }

@@ -194,9 +194,8 @@ time_plan(struct tuner *t, struct plan *p, char *arena,
     p->stop_ctx = t;
     for (int s = 0; r == 0 && goes_on(t, s, start, share, than); s++) {
         r = dummy_step(&t->dummy, p, arena, err);
-        for (size_t i = 0; r == 0 && i < p->n_ran; i++)
-            if (s == 0 || spent[i] < best[i])
-                best[i] = spent[i];
+        if (r == 0)
+            plan_keep_best(p, best);
         n_ran = s == 0 ? p->n_ran : n_ran;
         tune_times_enter(&t->trial, p, best, n_ran);
     }
