@@ -42,15 +42,14 @@ fits_line() {
 }
 
 @test "Lightning" {
-    needs lightning
+    need_newest_python
     learns with_lightning.py test_accuracy '> 0.9'
     each_batch_once 3 63
 }
 
 @test "the Trainer of Hugging Face" {
-    needs transformers
-    needs accelerate
-    HF_HUB_OFFLINE=1 learns with_hf_trainer.py test_loss '< 1' # guessing: 3.5
+    need_newest_python
+    learns with_hf_trainer.py test_loss '< 1' # guessing: 3.5
     each_batch_once 3 32
 }
 

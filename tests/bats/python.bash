@@ -3,6 +3,9 @@
 # For tests of the Python package; their programs are in tests/python.
 # Importing PyTorch takes seconds, so one program checks many things.
 
+# Looked up here, because each test gets a home folder of its own.
+newest_python=$("$EBSP_SRCDIR/tests/newest-python" --installed) || true
+
 setup() {
     ebsp_setup
     python=${EBSP_TORCH_PYTHON:-/usr/bin/python3}
@@ -17,6 +20,15 @@ setup() {
 needs() {
     "$python" -c "import importlib.util as u; assert u.find_spec('$1')" \
         2>/dev/null || skip "needs: $1 for $python"
+}
+
+# need_newest_python: from here on $python has the newest PyTorch, transformers,
+# PEFT, accelerate and Lightning.  Skips if they are not installed.
+need_newest_python() {
+    [ -n "$newest_python" ] ||
+        skip "needs: the newest PyTorch, which tests/newest-python installs"
+    python=$newest_python
+    export HF_HUB_OFFLINE=1
 }
 
 # passes WORKERS 'PROGRAM ARG...' OPTION...: runs it into run/, and every worker

@@ -207,18 +207,20 @@ END
     for target in "${of_check[@]}" "${of_check_all[@]}"; do
         echo ':test-result: PASS 1 - fine' >"$target.trs"
     done
-    distro 'echo "0 passed, 0 failed"'
+    instead_of distro 'echo "0 passed, 0 failed"'
+    instead_of newest-python 'echo python'
 }
 
-# The targets that each command makes; each has one result.
-of_check=(lint all check-unit check-together check-alone check-asan)
-of_check_all=(check-slow check-asan-system check-clang check-tsan check-valgrind
-    check-fuzz lint-deep distcheck)
+# The targets that each command makes; each has one result.  The installation of
+# PyTorch is one more.
+of_check=(lint all check-unit check-together check-alone)
+of_check_all=(check-slow check-asan check-asan-system check-clang check-tsan
+    check-valgrind check-fuzz lint-deep distcheck)
 
-# distro SCRIPT: takes the place of tests/distro.
-distro() {
-    printf '#!/bin/sh\n%s\n' "$1" >tree/tests/distro
-    chmod +x tree/tests/distro
+# instead_of NAME SCRIPT: takes the place of tests/NAME.
+instead_of() {
+    printf '#!/bin/sh\n%s\n' "$2" >"tree/tests/$1"
+    chmod +x "tree/tests/$1"
 }
 
 @test "train builds, then trains with our arguments last" {
@@ -246,7 +248,7 @@ distro() {
 @test "check lists failed and skipped parts" {
     fake_project
     echo ':test-result: SKIP 2 - no data' >>check-together.trs
-    echo ':test-result: FAIL 2 - broken' >>check-asan.trs
+    echo ':test-result: FAIL 2 - broken' >>check-alone.trs
     run tree/quickstart check
     [ "$status" -eq 1 ]
     [[ $output == *"FAIL 2 - broken"*"the reason"* ]]
@@ -255,11 +257,37 @@ distro() {
 
 @test "a build that breaks is a failed check" {
     fake_project
-    rm check-asan.trs
+    rm check-alone.trs
     run tree/quickstart check
     [ "$status" -eq 1 ]
-    [[ $output == *"exit status 2"*"check-asan.trs: No such file"* ]]
+    [[ $output == *"exit status 2"*"check-alone.trs: No such file"* ]]
     [ "${lines[-1]}" = "5 passed, 1 failed" ]
+}
+
+@test "PyTorch that cannot be installed is a failed check" {
+    fake_project
+    instead_of newest-python 'echo "no index" >&2; exit 1'
+    run -1 tree/quickstart check
+    [[ $output == *"newest PyTorch"*"exit status 1"*"no index"* ]]
+    [ "${lines[-1]}" = "5 passed, 1 failed" ]
+}
+
+@test "the download of PyTorch ends with a check that fails early" {
+    fake_project
+    instead_of newest-python "echo \$\$ >'$PWD/download'; exec sleep 300"
+    tool make 'until [ -s download ]; do sleep 0.05; done; exit 2'
+    run -1 tree/quickstart check
+    ended "$(<download)"
+}
+
+@test "the newest Python is found only when its installation is complete" {
+    local script=$EBSP_SRCDIR/tests/newest-python
+    unset EBSP_NEWEST_PYTHON XDG_CACHE_HOME
+    mkdir -p .cache/ebsp/newest
+    run -1 "$script" --installed
+    touch .cache/ebsp/newest/complete
+    [ "$("$script" --installed)" = "$PWD/.cache/ebsp/newest/bin/python" ]
+    [ "$(EBSP_NEWEST_PYTHON=mine "$script")" = mine ]
 }
 
 @test "a release that does not build is a failed check" {
@@ -267,7 +295,7 @@ distro() {
     rm distcheck.trs
     run tree/quickstart check-all
     [ "$status" -eq 1 ]
-    [ "${lines[-1]}" = "13 passed, 1 failed" ]
+    [ "${lines[-1]}" = "14 passed, 1 failed" ]
 }
 
 @test "lint comes first, and a failed lint or build ends the check" {
@@ -324,27 +352,27 @@ END
 
 @test "the last line of check-all counts the results on another system, too" {
     fake_project
-    distro 'echo "$1: fine"; echo "3 passed, 0 failed, 1 skipped"'
+    instead_of distro 'echo "$1: fine"; echo "3 passed, 0 failed, 1 skipped"'
     run -0 tree/quickstart check-all
     [[ $output == *"trixie: fine"* ]]
-    [ "${lines[-1]}" = "17 passed, 0 failed, 1 skipped" ]
+    [ "${lines[-1]}" = "18 passed, 0 failed, 1 skipped" ]
     # one that cannot be tried
-    distro 'echo "0 passed, 0 failed, 1 skipped"; exit 77'
+    instead_of distro 'echo "0 passed, 0 failed, 1 skipped"; exit 77'
     run -0 tree/quickstart check-all
-    [ "${lines[-1]}" = "14 passed, 0 failed, 1 skipped" ]
+    [ "${lines[-1]}" = "15 passed, 0 failed, 1 skipped" ]
 }
 
 @test "check-all fails when the other system does, however that ends" {
     fake_project
-    distro 'echo "7 passed, 2 failed"; exit 1'
+    instead_of distro 'echo "7 passed, 2 failed"; exit 1'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "21 passed, 2 failed" ]
-    distro 'echo "no end"; kill -KILL $$'
+    [ "${lines[-1]}" = "22 passed, 2 failed" ]
+    instead_of distro 'echo "no end"; kill -KILL $$'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "14 passed, 1 failed" ]
-    distro 'echo "7 passed, 0 failed"; exit 5'
+    [ "${lines[-1]}" = "15 passed, 1 failed" ]
+    instead_of distro 'echo "7 passed, 0 failed"; exit 5'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "21 passed, 1 failed" ]
+    [ "${lines[-1]}" = "22 passed, 1 failed" ]
 }
 
 @test "tagged names the files in which bats finds a case with these tags" {
