@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Every wait has a deadline and a printed reason. */
+#include "base/buf.h"
 #include "base/clock.h"
 #include "base/str.h"
 #include "coordinator/coordinator_impl.h"
@@ -9,7 +10,8 @@
 #define BEAT_NS       NS_PER_S        /* between heartbeats to the workers */
 #define LATE_NS       NS_PER_S /* between ticks: this process did not run */
 /* After this time without an event, the log names the slow workers. */
-#define QUIET_NS clock_limit(10 * NS_PER_S)
+#define QUIET_NS  clock_limit(10 * NS_PER_S)
+#define MAX_NAMED 8 /* workers in one line of the log */
 
 static double
 seconds(int64_t ns)
@@ -38,6 +40,41 @@ log_running(struct coordinator *co, int64_t now)
     }
 }
 
+static bool
+is_late(const struct worker_slot *w, enum slot_state state, int64_t now)
+{
+    return w->state == state && !w->start_at_ns && now - w->since_ns > QUIET_NS;
+}
+
+/* Logs the workers that have connected but are not ready, all in one line. */
+static void
+log_joined(struct coordinator *co, int64_t now)
+{
+    struct buf names = BUF_INIT(1 << 16);
+    int64_t since_ns = now;
+    uint32_t n = 0;
+    char how[512];
+
+    for (uint32_t i = 0; i < co->n_slots; i++) {
+        const struct worker_slot *w = &co->slot[i];
+
+        if (!is_late(w, SLOT_JOINED, now))
+            continue;
+        if (++n <= MAX_NAMED)
+            buf_addf(&names, "%s%u (%s)", n > 1 ? ", " : "", i, w->host);
+        since_ns = w->since_ns < since_ns ? w->since_ns : since_ns;
+    }
+    if (n > MAX_NAMED)
+        buf_addf(&names, " and %u more", n - MAX_NAMED);
+    if (n > 0 && !names.bad) {
+        co->engine->describe_joined(co, how, sizeof how);
+        log_warn(co->c.log, "run", "waiting %.0f s for worker%s %s: %s",
+                 seconds(now - since_ns), n > 1 ? "s" : "", names.data, how);
+        co->clock.logged_ns = now;
+    }
+    buf_release(&names);
+}
+
 /* Logs the workers that the start of the run waits for. */
 static void
 log_starting(struct coordinator *co, int64_t now)
@@ -47,17 +84,14 @@ log_starting(struct coordinator *co, int64_t now)
     for (uint32_t i = 0; i < co->n_slots; i++) {
         const struct worker_slot *w = &co->slot[i];
 
-        if ((w->state != SLOT_EXPECTED && w->state != SLOT_JOINED) ||
-            w->start_at_ns || now - w->since_ns <= QUIET_NS)
+        if (!is_late(w, SLOT_EXPECTED, now))
             continue;
-        if (w->state == SLOT_JOINED)
-            co->engine->describe_joined(w, how, sizeof how);
-        else
-            co->c.starter->describe(co->c.starter_ctx, i, how, sizeof how);
+        co->c.starter->describe(co->c.starter_ctx, i, how, sizeof how);
         log_warn(co->c.log, "run", "waiting %.0f s for worker %u %s",
                  seconds(now - w->since_ns), i, how);
         co->clock.logged_ns = now;
     }
+    log_joined(co, now);
 }
 
 /* ---- one worker ---------------------------------------------------------- */

@@ -54,8 +54,8 @@ struct engine_ops {
     void (*get_shared)(const struct worker_slot *w, int fd[JOIN_FDS]);
     /* Gives up a connected worker that takes too long to become ready. */
     void (*check_joined)(struct worker_slot *w, int64_t now_ns);
-    /* Says what such a worker is doing, for the log. */
-    void (*describe_joined)(const struct worker_slot *w, char *to, size_t cap);
+    /* Says what such workers are doing, for the log. */
+    void (*describe_joined)(const struct coordinator *co, char *to, size_t cap);
     /* With `let_finish`: checks the deadlines of a worker that may finish. */
     void (*check_finishing)(struct worker_slot *w, int64_t now_ns);
     /* Optional.  The worker has lost its connection, and may come back. */

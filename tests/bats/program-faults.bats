@@ -48,6 +48,11 @@ setup() { program_setup; }
     stderr_has "has joined already"
 }
 
+@test "one line names all workers that have not joined yet" {
+    EBSP_TEST_SECOND=20 bg log ebsp run -r run -n 3 tail -f /dev/null
+    wait_for log 'for workers 0 (.*), 1 (.*), 2 (.*): `tail .*` has not joined yet'
+}
+
 @test "only a descendant of the agent can join" {
     start_held -n 1 sh -c 'echo "$EBSP_WORKER" >name; ./client hold=1'
     run -1 env EBSP_RANK=0 EBSP_WORKER="$(cat name)" ./client

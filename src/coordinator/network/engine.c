@@ -106,9 +106,10 @@ check_joined(struct worker_slot *w, int64_t now_ns)
 }
 
 static void
-describe_joined(const struct worker_slot *w, char *to, size_t cap)
+describe_joined(const struct coordinator *co, char *to, size_t cap)
 {
-    str_printf(to, cap, "(%s): it reads job and data", w->host);
+    (void)co;
+    str_printf(to, cap, "job and data are not read yet");
 }
 
 /* ---- frames -------------------------------------------------------------- */

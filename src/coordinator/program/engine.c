@@ -103,10 +103,9 @@ check_joined(struct worker_slot *w, int64_t now_ns)
 }
 
 static void
-describe_joined(const struct worker_slot *w, char *to, size_t cap)
+describe_joined(const struct coordinator *co, char *to, size_t cap)
 {
-    str_printf(to, cap, "(%s): `%.200s` has not joined yet", w->host,
-               w->coordinator->c.job->program.text);
+    str_printf(to, cap, "`%.200s` has not joined yet", co->c.job->program.text);
 }
 
 const struct engine_ops program_engine = {
