@@ -25,7 +25,7 @@ extern "C" {
 #endif
 
 #define EBSP_CLIENT_ABI_MAJOR 1
-#define EBSP_CLIENT_ABI_MINOR 0
+#define EBSP_CLIENT_ABI_MINOR 1
 
 /* Results.  After a negative one ebsp_client_error has the reason. */
 enum {
@@ -108,6 +108,8 @@ struct ebsp_setting {
     uint32_t nesterov, reserved;
 };
 
+#define EBSP_MAX_NOTICE 8000 /* bytes */
+
 /* What a contribution stands for. */
 struct ebsp_done {
     uint32_t struct_size, setting_stride;
@@ -121,6 +123,12 @@ struct ebsp_done {
     int64_t data_ns; /* waited for data since the order */
     const struct ebsp_setting *setting; /* [n_groups] */
     const uint8_t *absent; /* [n_tensors], 1: it has no gradient; or NULL */
+    /* Since 1.1.  What the contribution counts among those of its update, if
+     * its loss is a mean over other things than samples; 0: `samples`. */
+    double weight;
+    /* Since 1.1.  Bytes that the worker which evaluates tells the others. */
+    const void *notice;
+    uint64_t notice_size;
 };
 
 /* Go on with the parameters that you have. */
@@ -139,6 +147,14 @@ struct ebsp_order {
     uint64_t version;    /* updates so far */
     uint64_t steps_done; /* by all workers so far: the clock of schedules */
     int64_t limit_ns; /* no local step begins later after the first; 0: none */
+    /* Since 1.1.  The steps of a worker of average speed that has taken part
+     * from the start: where a loop that counts its own steps goes on. */
+    uint64_t steps_each;
+    uint64_t workers; /* that take part now */
+    /* The last notice of the worker that evaluates, until the next ebsp_wait.
+     * That worker itself gets none. */
+    const void *notice;
+    uint64_t notice_size;
 };
 
 /* Hands over memory.push and returns at once.  The first call hands over the

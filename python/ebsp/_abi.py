@@ -12,6 +12,7 @@ OK, ALONE, AGAIN, END, FAILED, LOST = 0, 1, 2, 3, -1, -2
 TENSOR_TRAINED, TENSOR_LEVEL = 0, 1
 OPTIMIZER_OWN, OPTIMIZER_SGD, OPTIMIZER_ADAM, OPTIMIZER_ADAMW = 0, 1, 2, 3
 ORDER_KEEP, ORDER_LOCAL, ORDER_OVER, ORDER_FRESH = 1, 2, 4, 8
+MAX_NOTICE = 8000
 
 
 class Tensor(Structure):
@@ -49,7 +50,9 @@ class Done(Structure):
                 ("batches", c_uint64), ("samples", c_uint64),
                 ("loss", c_double), ("has_loss", c_uint32),
                 ("steps", c_uint32), ("data_ns", c_int64),
-                ("setting", POINTER(Setting)), ("absent", POINTER(c_uint8))]
+                ("setting", POINTER(Setting)), ("absent", POINTER(c_uint8)),
+                ("weight", c_double),
+                ("notice", c_char_p), ("notice_size", c_uint64)]
 
 
 class Order(Structure):
@@ -57,7 +60,9 @@ class Order(Structure):
                 ("steps", c_uint32), ("reserved", c_uint32),
                 ("params", c_void_p), ("lr_factor", c_double),
                 ("version", c_uint64), ("steps_done", c_uint64),
-                ("limit_ns", c_int64)]
+                ("limit_ns", c_int64),
+                ("steps_each", c_uint64), ("workers", c_uint64),
+                ("notice", c_void_p), ("notice_size", c_uint64)]
 
 
 class Dealt(Structure):

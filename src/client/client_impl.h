@@ -37,6 +37,8 @@ struct ebsp_run {
     uint64_t n_pushed;               /* mini-batches that pushes stood for */
     int64_t away_since_ns;           /* 0: it does not evaluate */
     int64_t away_ns;                 /* since the order */
+    char notice[PACKET_MAX_NOTICE];  /* of the newest order */
+    size_t notice_size;
     char packet[PACKET_MAX_BYTES];
 
     /* The rest belongs to ebsp_batch. */

@@ -8,14 +8,31 @@
 _Static_assert(sizeof(struct packet_setting) ==
                    SIZE_UP_TO(ebsp_setting, reserved),
                "settings travel as ABI 1.0 has them");
+_Static_assert(EBSP_MAX_NOTICE == PACKET_MAX_NOTICE &&
+                   sizeof(struct packet_push) +
+                           PACKET_MAX_GROUPS * sizeof(struct packet_setting) +
+                           PACKET_MAX_TENSORS + PACKET_MAX_NOTICE <=
+                       PACKET_MAX_BYTES,
+               "a PUSH has to fit");
 
+/* Copies and checks the caller's struct.  `d` is zero, and stays so in the
+ * fields that the caller's version lacks. */
 static int32_t
-check_done(const struct ebsp_run *run, const struct ebsp_done *d)
+read_done(const struct ebsp_run *run, const struct ebsp_done *given,
+          struct ebsp_done *d)
 {
     uint64_t taken = run->n_taken - run->n_pushed;
 
-    if (client_check_size(d, "ebsp_done", SIZE_UP_TO(ebsp_done, absent)))
+    if (client_check_size(given, "ebsp_done", SIZE_UP_TO(ebsp_done, absent)))
         return EBSP_FAILED;
+    memcpy(d, given,
+           given->struct_size < sizeof *d ? given->struct_size : sizeof *d);
+    if (!(d->weight >= 0))
+        return client_fail("a push with the weight %g", d->weight);
+    if (d->notice_size > (d->notice ? EBSP_MAX_NOTICE : 0))
+        return client_fail("a notice of %" PRIu64
+                           " bytes, expected a pointer to at most %d",
+                           d->notice_size, EBSP_MAX_NOTICE);
     if (run->start.batches > 0 &&
         (d->batches > taken || (d->batches == 0 && d->samples > 0)))
         return client_fail("a push for %" PRIu64 " mini-batches, but %" PRIu64
@@ -38,13 +55,16 @@ put_arrays(struct ebsp_run *run, const struct ebsp_done *d)
         memcpy(to, (const char *)d->setting + g * d->setting_stride, size);
     for (size_t i = 0; i < run->start.n_tensors; i++)
         *to++ = (char)(d->absent && d->absent[i]);
-    return (size_t)(to - run->packet);
+    if (d->notice_size > 0)
+        memcpy(to, d->notice, d->notice_size);
+    return (size_t)(to - run->packet) + d->notice_size;
 }
 
 int32_t
 ebsp_push(struct ebsp_run *run, const struct ebsp_done *done)
 {
     struct packet_push p = {.head = {PACKET_PUSH, sizeof p}};
+    struct ebsp_done d = {0};
 
     if (client_check(run))
         return EBSP_FAILED;
@@ -53,34 +73,39 @@ ebsp_push(struct ebsp_run *run, const struct ebsp_done *done)
     if (run->awaits_order)
         return client_fail("two pushes without ebsp_wait between them");
     if (run->has_joined) {
-        if (check_done(run, done))
+        if (read_done(run, done, &d))
             return EBSP_FAILED;
-        p.batches = run->start.batches > 0 ? done->batches : 0;
-        p.samples = done->samples;
-        p.loss = done->loss;
-        p.has_loss = done->has_loss;
-        p.steps = done->steps;
-        p.data_ns = done->data_ns;
+        p.batches = run->start.batches > 0 ? d.batches : 0;
+        p.samples = d.samples;
+        p.loss = d.loss;
+        p.has_loss = d.has_loss;
+        p.steps = d.steps;
+        p.data_ns = d.data_ns;
         p.away_ns = run->away_ns;
+        p.weight = d.weight;
+        p.notice_size = d.notice_size;
     }
     run->n_pushed += p.batches;
     run->away_ns = run->away_since_ns = 0;
     run->awaits_order = true;
     return client_send(run, &p.head, run->packet,
-                       p.samples > 0 ? put_arrays(run, done) : 0);
+                       p.samples > 0 ? put_arrays(run, &d) : 0);
 }
 
 static int32_t
 receive_order(struct ebsp_run *run, int64_t timeout_ms)
 {
     struct packet_order *p = &run->order;
+    struct packet_arrays notice;
     size_t n = 0;
     int32_t r = client_receive(run->fd, PACKET_ORDER, timeout_ms, run->packet,
                                &n, NULL);
 
     if (r != EBSP_OK)
         return r;
-    (void)packet_read(p, sizeof *p, run->packet, n);
+    notice = packet_read(p, sizeof *p, run->packet, n);
+    run->notice_size = notice.n <= sizeof run->notice ? notice.n : 0;
+    memcpy(run->notice, notice.bytes, run->notice_size);
     if (p->region >= PACKET_FD_DEALS ||
         p->offset >
             run->region[p->region].n_bytes - run->n_floats * sizeof(float))
@@ -115,7 +140,11 @@ ebsp_wait(struct ebsp_run *run, struct ebsp_order *order, int64_t timeout_ms)
         .lr_factor = p->lr_factor,
         .version = p->version,
         .steps_done = p->steps_done,
-        .limit_ns = p->limit_ns};
+        .limit_ns = p->limit_ns,
+        .steps_each = p->steps_each,
+        .workers = p->workers,
+        .notice = run->notice,
+        .notice_size = run->notice_size};
     client_fill(order, &o, sizeof o);
     return EBSP_OK;
 }

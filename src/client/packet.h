@@ -28,6 +28,7 @@
 #define PACKET_MAX_DIMS    8
 #define PACKET_MAX_GROUPS  1024
 #define PACKET_MAX_NUMBERS 256
+#define PACKET_MAX_NOTICE  8000
 #define PACKET_MAX_HAND    8192 /* mini-batches dealt and not yet pushed */
 #define PACKET_ALIGN       16   /* floats: each tensor begins at a multiple */
 
@@ -83,16 +84,19 @@ struct packet_setting {
     uint32_t nesterov, reserved;
 };
 
-/* Then, if it has samples: struct packet_setting[n_groups], and a byte for each
- * tensor, 1: absent. */
+/* Then, if it has samples: struct packet_setting[n_groups], a byte for each
+ * tensor (1: absent), and the notice. */
 struct packet_push {
     struct packet_head head;
     uint64_t batches, samples;
     double loss;
     uint32_t has_loss, steps;
     int64_t data_ns, away_ns; /* away: evaluating */
+    double weight;
+    uint64_t notice_size;
 };
 
+/* Then the notice. */
 struct packet_order {
     struct packet_head head;
     uint32_t flags, steps;
@@ -102,6 +106,7 @@ struct packet_order {
     double lr_factor;
     uint64_t version, steps_done;
     int64_t limit_ns;
+    uint64_t steps_each, workers;
 };
 
 struct packet_ask {

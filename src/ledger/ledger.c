@@ -276,6 +276,9 @@ ledger_add(struct ledger *l, struct order *s, const float *push, double weight,
         optim_mark_push(store_get_optim(l->store), s->absent);
         l->added_samples += s->samples;
         l->added_steps += s->steps;
+        l->policy_weight += order_weight(s, weight);
+        l->is_weighed |= s->weight_per_sample != 1;
+        weight *= s->weight_per_sample;
         if (l->job->program.model.optimizer == PROGRAM_OWN)
             kind = EBSP_PUSH_DELTA; /* whatever was ordered */
     }
@@ -288,20 +291,31 @@ ledger_add(struct ledger *l, struct order *s, const float *push, double weight,
     return accumulate(l, s, push, kind, order_weight(s, weight), err);
 }
 
+/* The weights of programs shift the shares of the pushes in an update.  Its
+ * size stays that which the policy has chosen. */
+static double
+normalize_weight(const struct ledger *l, double weight)
+{
+    double sum = store_get_weight(l->store);
+
+    return l->is_weighed && sum != 0 ? weight * l->policy_weight / sum : weight;
+}
+
 int
 ledger_commit(struct ledger *l, double weight, uint32_t pushes, bool is_covered,
               double *lr, struct err *err)
 {
+    double factor = is_covered ? weight : normalize_weight(l, weight);
     /* Pushes per unit of weight: all of them in a mean, one in a sum, which is
      * scaled by their number already. */
-    double total = fabs(weight * (is_covered ? 1 : store_get_weight(l->store)));
+    double total = fabs(factor * (is_covered ? 1 : store_get_weight(l->store)));
     double n = (double)(pushes - l->n_sized) +
                (double)l->sized_samples / l->job->batch;
     double k = total > 0.0 ? n / total : n;
 
     *lr = ledger_rate(l, assign_get_done(l->assign) + l->added.samples, k);
     if ((is_covered && store_average(l->store, err) != 0) ||
-        store_commit(l->store, weight,
+        store_commit(l->store, factor,
                      l->has_moves ? ledger_get_local_rate(l) : *lr, err) != 0)
         return -1;
     ledger_mark_done(l);
@@ -309,6 +323,8 @@ ledger_commit(struct ledger *l, double weight, uint32_t pushes, bool is_covered,
     l->samples += l->added_samples;
     l->steps += l->added_steps;
     l->added_samples = l->added_steps = 0;
+    l->policy_weight = 0;
+    l->is_weighed = false;
     return 0;
 }
 

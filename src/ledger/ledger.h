@@ -59,7 +59,8 @@ struct order {
     /* These are for a program, whose mini-batches are known only when it has
      * pushed. */
     uint32_t steps;
-    uint8_t *absent; /* [segments], as for optim_mark_push */
+    double weight_per_sample; /* multiplies the weight that the policy gives */
+    uint8_t *absent;          /* [segments], as for optim_mark_push */
 };
 
 struct ledger {
@@ -79,6 +80,8 @@ struct ledger {
      * of samples: what its updates have used, and what was ADDed since the last
      * one. */
     uint64_t samples, steps, added_samples, added_steps;
+    double policy_weight; /* of what was ADDed, without weight_per_sample */
+    bool is_weighed;      /* any weight_per_sample of that was not 1 */
     /* Under a decentralized policy the store holds the last snapshot. */
     bool has_peers;
     uint32_t n_peers;        /* the k of lr_scaling for a step */

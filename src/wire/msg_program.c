@@ -18,8 +18,11 @@ msg_put_deal(struct buf *b, const struct msg_deal *m)
     buf_u32(b, m->flags);
     buf_u32(b, m->steps);
     buf_u64(b, m->steps_done);
+    buf_u64(b, m->steps_each);
+    buf_u32(b, m->workers);
     buf_u64(b, m->serial);
     buf_u32(b, m->n);
+    buf_u32(b, m->notice_size);
 }
 
 void
@@ -38,8 +41,10 @@ msg_put_used(struct buf *b, const struct msg_used *m)
     buf_u64(b, m->serial);
     buf_u8(b, m->has_loss);
     buf_i64(b, m->away_ns);
+    buf_f64(b, m->weight);
     buf_u32(b, m->n_groups);
     buf_u32(b, m->n_tensors);
+    buf_u32(b, m->notice_size);
 }
 
 void
@@ -91,11 +96,16 @@ msg_get_deal(struct msg_deal *m, const void *p, size_t n, struct err *err)
     m->flags = rd_u32(&r);
     m->steps = rd_u32(&r);
     m->steps_done = rd_u64(&r);
+    m->steps_each = rd_u64(&r);
+    m->workers = rd_u32(&r);
     m->serial = rd_u64(&r);
     m->n = rd_u32(&r);
+    m->notice_size = rd_u32(&r);
     m->batches = take(&r, (size_t)m->n * BATCH_BYTES);
+    m->notice = rd_skip(&r, m->notice_size);
     return check(rd_done(&r) && m->flags < 2 * MSG_DEAL_OVER &&
-                     m->steps <= WIRE_MAX_STEPS && m->n <= WIRE_MAX_DEALT,
+                     m->steps <= WIRE_MAX_STEPS && m->n <= WIRE_MAX_DEALT &&
+                     m->notice_size <= WIRE_MAX_NOTICE,
                  MSG_DEAL, err);
 }
 
@@ -124,11 +134,15 @@ msg_get_used(struct msg_used *m, const void *p, size_t n, struct err *err)
     m->serial = rd_u64(&r);
     m->has_loss = rd_u8(&r);
     m->away_ns = rd_i64(&r);
+    m->weight = rd_f64(&r);
     m->n_groups = rd_u32(&r);
     m->n_tensors = rd_u32(&r);
+    m->notice_size = rd_u32(&r);
     m->settings = take(&r, (size_t)m->n_groups * SETTING_BYTES);
     m->absent = rd_skip(&r, m->n_tensors);
-    return check(rd_done(&r) && kind <= MSG_USED_IN_VAIN && m->away_ns >= 0,
+    m->notice = rd_skip(&r, m->notice_size);
+    return check(rd_done(&r) && kind <= MSG_USED_IN_VAIN && m->away_ns >= 0 &&
+                     m->weight >= 0 && m->notice_size <= WIRE_MAX_NOTICE,
                  MSG_USED, err);
 }
 

@@ -24,7 +24,8 @@
 #include "base/rd.h"
 #include "wire/msg.h"
 
-#define WIRE_MAX_DEALT 8192 /* mini-batches dealt and not yet used */
+#define WIRE_MAX_DEALT  8192 /* mini-batches dealt and not yet used */
+#define WIRE_MAX_NOTICE 8000 /* bytes that the lead tells the others */
 
 enum {
     MSG_DEAL_ANSWERS = 1u << 0, /* an ASK; else an ORDER follows, with: */
@@ -35,11 +36,13 @@ enum {
 
 struct msg_deal {
     uint32_t flags;
-    uint32_t steps; /* local ones */
-    uint64_t steps_done;
+    uint32_t steps;                  /* local ones */
+    uint64_t steps_done, steps_each; /* as in struct ebsp_order */
+    uint32_t workers;
     uint64_t serial; /* of the first mini-batch */
-    uint32_t n;
+    uint32_t n, notice_size;
     struct rd batches; /* n times u32 epoch, u32 index */
+    const uint8_t *notice;
 };
 
 struct msg_ask {
@@ -66,9 +69,11 @@ struct msg_used {
     uint64_t serial;
     bool has_loss;
     int64_t away_ns; /* it has evaluated */
-    uint32_t n_groups, n_tensors;
+    double weight;   /* as in struct ebsp_done */
+    uint32_t n_groups, n_tensors, notice_size;
     struct rd settings;    /* n_groups */
     const uint8_t *absent; /* [n_tensors] */
+    const uint8_t *notice;
 };
 
 /* TELL is any number of these. */

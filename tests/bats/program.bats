@@ -32,6 +32,14 @@ setup() { program_setup; }
     agree whole few
 }
 
+@test "weights shift the shares of pushes, and not the size of an update" {
+    expect 0 run -r plain -n 2 ./client
+    expect 0 run -r equal -n 2 ./client weigh=7
+    agree plain equal
+    expect 0 run -r unequal -n 2 ./client weigh@1=7
+    run ! agree plain unequal
+}
+
 @test "connections, pieces, TLS and a slow link give the bits of shared memory" {
     local how n=0
     for how in --transport={auto,tcp} --tls=always --net=1:delay=1; do

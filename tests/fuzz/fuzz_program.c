@@ -37,6 +37,8 @@ relay(const struct program_model *m, const void *bytes, size_t n)
     struct rd r;
 
     if (packet_in_push(&p, m, bytes, n, &arrays, NULL) == 0 && p.samples > 0) {
+        used.weight = p.weight;
+        used.notice_size = (uint32_t)p.notice_size;
         msg_put_used(&body, &used);
         buf_add(&body, arrays.data, arrays.len);
         if (msg_get_used(&used, body.data, body.len, NULL) != 0)

@@ -118,6 +118,7 @@ push(unsigned epoch)
     *pushed(MEAN) = (float)(mean / (double)done.samples);
     done.loss /= (double)done.samples;
     done.has_loss = option("loss", 1);
+    done.weight = option("weigh", 0) * (double)done.samples;
     done.setting = both;
     done.setting_stride = sizeof s;
     done.absent = absent;

@@ -51,9 +51,13 @@ test_bytes(void)
     static const char deal[] = "\2\0\0\0"
                                "\3\0\0\0"
                                "\4\0\0\0\0\0\0\0"
+                               "\2\0\0\0\0\0\0\0"
+                               "\11\0\0\0"
                                "\5\0\0\0\0\0\0\0"
                                "\1\0\0\0"
-                               "\6\0\0\0\7\0\0\0";
+                               "\2\0\0\0"
+                               "\6\0\0\0\7\0\0\0"
+                               "lr";
     struct buf b = BUF_INIT(256);
     struct err e = ERR_INIT;
     struct msg_setting s;
@@ -63,10 +67,12 @@ test_bytes(void)
     is_int(msg_get_deal(&m, deal, sizeof deal - 2, NULL), -1, "a short DEAL");
     ok(msg_get_deal(&m, deal, sizeof deal - 1, NULL) == 0 &&
            m.flags == MSG_DEAL_EVALUATES && m.steps == 3 && m.steps_done == 4 &&
-           m.serial == 5 && rd_u32(&m.batches) == 6,
+           m.steps_each == 2 && m.workers == 9 && m.notice_size == 2 &&
+           !memcmp(m.notice, "lr", 2) && m.serial == 5 &&
+           rd_u32(&m.batches) == 6,
        "the fields of DEAL");
     msg_put_deal(&b, &m);
-    ok(b.len == 28 && !memcmp(b.data, deal, b.len), "and its bytes");
+    ok(b.len == 44 && !memcmp(b.data, deal, b.len), "and its bytes");
     buf_clear(&b);
     msg_put_setting(&b, &(struct msg_setting){.beta2 = 1});
     rd_init(&r, b.data, b.len);

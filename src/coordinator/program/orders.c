@@ -42,6 +42,25 @@ choose_lead(struct coordinator *co)
     }
 }
 
+static bool
+has_rounds(const struct coordinator *co)
+{
+    const struct ebsp_bounds *b = policy_host_get_bounds(co->host);
+
+    return (b->flags & EBSP_BOUND_STALENESS) && b->max_staleness == 0 &&
+           (b->flags & EBSP_BOUND_GAP);
+}
+
+/* A round is a step of each worker, also of one that has missed it. */
+static uint64_t
+count_steps_each(const struct coordinator *co)
+{
+    uint64_t mean = co->ledger.steps / co->c.job->workers;
+    uint64_t rounds = has_rounds(co) ? store_get_version(co->ledger.store) : 0;
+
+    return rounds > mean ? rounds : mean;
+}
+
 /* Sends the part of the prefetch queue that the worker does not know yet. */
 static void
 send_deal(struct worker_slot *w, uint32_t flags)
@@ -54,16 +73,22 @@ send_deal(struct worker_slot *w, uint32_t flags)
     struct msg_deal m = {.flags = flags,
                          .steps = p->steps,
                          .steps_done = co->ledger.steps,
+                         .steps_each = count_steps_each(co),
+                         .workers =
+                             coordinator_count(co, SLOT_READY, SLOT_IDLE),
                          .serial = q->serial + known,
                          .n = q->n - known};
 
     if (w->rank == co->lead)
         m.flags |= MSG_DEAL_EVALUATES;
+    else
+        m.notice_size = co->program.notice_size;
     msg_put_deal(&body, &m);
     for (uint32_t i = known; i < q->n; i++) {
         buf_u32(&body, q->v[i].at.epoch);
         buf_u32(&body, (uint32_t)q->v[i].at.first);
     }
+    buf_add(&body, co->program.notice, m.notice_size);
     p->sent = q->serial + q->n;
     conn_send_or_close(w->conn, MSG_DEAL, &body);
     buf_release(&body);
@@ -89,15 +114,6 @@ program_has_work(const struct worker_slot *w)
         return !w->program.is_finished;
     return program_get_queue(w)->n > 0 ||
            assign_has(w->coordinator->ledger.assign, 0);
-}
-
-static bool
-has_rounds(const struct coordinator *co)
-{
-    const struct ebsp_bounds *b = policy_host_get_bounds(co->host);
-
-    return (b->flags & EBSP_BOUND_STALENESS) && b->max_staleness == 0 &&
-           (b->flags & EBSP_BOUND_GAP);
 }
 
 /* A round never mixes two epochs, as a mini-batch of one process would not: a

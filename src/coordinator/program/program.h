@@ -39,6 +39,8 @@ struct run_program {
     uint32_t owner;       /* rank whose model the others must have */
     const struct worker_slot *giver; /* asked for initial values, or NULL */
     bool has_settings;
+    uint8_t notice[WIRE_MAX_NOTICE]; /* the lead's last one */
+    uint32_t notice_size;
     bool was_warned;     /* about an accuracy outside of 0 to 1 */
     bool lead_has_ended; /* no successor may overwrite what it has saved */
     struct epoch_order {

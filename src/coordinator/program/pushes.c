@@ -5,7 +5,11 @@
 #include "base/clock.h"
 #include "coordinator/coordinator_impl.h"
 
+#include <math.h>
 #include <string.h>
+
+/* Keeps weighed sums of gradients far from the limits of a float. */
+#define MAX_WEIGHT_PER_SAMPLE 1e9
 
 static uint32_t
 count_used(const struct worker_slot *w)
@@ -63,8 +67,8 @@ skip(struct worker_slot *w, uint32_t n, const char *why)
 
 /* ---- USED ---------------------------------------------------------------- */
 
-/* Takes the optimizer's settings from the lead only, because a scheduler that
- * follows the evaluations runs only there. */
+/* Takes the optimizer's settings and the notice from the lead only, because a
+ * scheduler that follows the evaluations runs only there. */
 static int
 take_settings(const struct worker_slot *w, struct msg_used *m, struct err *err)
 {
@@ -74,6 +78,10 @@ take_settings(const struct worker_slot *w, struct msg_used *m, struct err *err)
 
     if (co->program.has_settings && w->rank != co->lead)
         return 0;
+    if (w->rank == co->lead) {
+        co->program.notice_size = m->notice_size;
+        memcpy(co->program.notice, m->notice, m->notice_size);
+    }
     for (uint32_t g = 0; g < m->n_groups; g++) {
         struct optim_config *c = optim_get_group(o, g);
 
@@ -173,6 +181,16 @@ program_on_late_push(struct worker_slot *w)
         program_on_answer(w);
 }
 
+static double
+get_weight_per_sample(const struct worker_slot *w)
+{
+    double x = w->program.used.weight / (double)w->push_msg.samples;
+
+    return x > 0
+               ? fmin(fmax(x, 1 / MAX_WEIGHT_PER_SAMPLE), MAX_WEIGHT_PER_SAMPLE)
+               : 1;
+}
+
 int
 program_accept(struct worker_slot *w, struct err *err)
 {
@@ -186,6 +204,7 @@ program_accept(struct worker_slot *w, struct err *err)
         s->cursor[s->n] = q->v[s->n].at;
     s->samples = w->push_msg.samples;
     s->steps = w->push_msg.n_steps;
+    s->weight_per_sample = get_weight_per_sample(w);
     w->program.per_step = n / s->steps;
     prefetch_queue_remove(q, n);
     return 0;

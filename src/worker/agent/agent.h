@@ -52,11 +52,12 @@ struct agent {
     struct buf model_text;
     char packet[PACKET_MAX_BYTES];
 
-    uint64_t n_dealt, n_used; /* mini-batches */
-    struct msg_ask ask;       /* `wants` is set until it is answered */
-    struct buf told;          /* numbers that wait for a connection */
-    struct msg_deal deal;     /* that came with the order */
-    struct msg_order message; /* the last ORDER */
+    uint64_t n_dealt, n_used;        /* mini-batches */
+    struct msg_ask ask;              /* `wants` is set until it is answered */
+    struct buf told;                 /* numbers that wait for a connection */
+    struct msg_deal deal;            /* that came with the order */
+    uint8_t notice[WIRE_MAX_NOTICE]; /* of `deal` */
+    struct msg_order message;        /* the last ORDER */
     struct emulator_order timing;
     struct msg_used used;
     struct buf arrays; /* of `used` */

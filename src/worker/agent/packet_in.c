@@ -14,6 +14,7 @@
 
 _Static_assert(PACKET_ALIGN == SEGMENT_ALIGN, "both sides compute offsets");
 _Static_assert(PACKET_MAX_HAND == WIRE_MAX_DEALT, "both sides queue as many");
+_Static_assert(PACKET_MAX_NOTICE == WIRE_MAX_NOTICE, "a notice is passed on");
 _Static_assert(PACKET_MAX_GROUPS == PROGRAM_MAX_GROUPS, "a PUSH has to fit");
 
 static int
@@ -112,7 +113,9 @@ packet_in_push(struct packet_push *p, const struct program_model *m,
     buf_clear(arrays);
     if (p->samples == 0)
         return 0;
-    if (p->samples > UINT32_MAX || in.n < m->n_groups * sizeof s + m->t.n)
+    if (p->samples > UINT32_MAX || !(p->weight >= 0) ||
+        p->notice_size > PACKET_MAX_NOTICE ||
+        in.n < m->n_groups * sizeof s + m->t.n + p->notice_size)
         return fail_malformed(err);
     for (uint32_t g = 0; g < m->n_groups; g++, in.bytes += sizeof s) {
         memcpy(&s, in.bytes, sizeof s);
@@ -120,7 +123,7 @@ packet_in_push(struct packet_push *p, const struct program_model *m,
             arrays, &(struct msg_setting){s.lr, s.decay, s.momentum, s.beta1,
                                           s.beta2, s.epsilon, s.nesterov != 0});
     }
-    buf_add(arrays, in.bytes, m->t.n);
+    buf_add(arrays, in.bytes, m->t.n + p->notice_size);
     return buf_ok(arrays, err);
 }
 

@@ -87,11 +87,11 @@ agent_emulate(struct worker *w, struct err *err)
 /* Zeroes absent gradients.  A level that has not changed is absent, too, so
  * that a constant keeps its bits: even a mean of equal numbers is rounded. */
 static void
-complete_push(struct agent *a)
+complete_push(struct agent *a, size_t notice_size)
 {
     const struct segtab *t = a->order.t;
     const struct step_state *state = a->order.state;
-    char *absent = a->arrays.data + a->arrays.len - t->n;
+    char *absent = a->arrays.data + a->arrays.len - notice_size - t->n;
 
     for (size_t i = 0; i < t->n; i++) {
         const struct segment *s = &t->seg[i];
@@ -129,7 +129,7 @@ account(struct agent *a, const struct packet_push *p)
     t->compute_ns = o->compute_ns = o->computed_ns - o->start_ns - t->data_ns;
 }
 
-/* a->arrays has the push's optimizer settings and its absent tensors. */
+/* a->arrays has the push's optimizer settings, absent tensors and notice. */
 static int
 take_push(struct agent *a, const struct packet_push *p, struct err *err)
 {
@@ -145,13 +145,15 @@ take_push(struct agent *a, const struct packet_push *p, struct err *err)
         agent_finish(a);
         return 0;
     }
-    complete_push(a);
+    complete_push(a, p->notice_size);
     if (step_order_end(&a->order, err) != 0)
         return -1;
     a->used.kind = MSG_USED_PUSHED;
     a->used.has_loss = p->has_loss;
     a->used.n_groups = a->job.program.model.n_groups;
     a->used.n_tensors = (uint32_t)a->order.t->n;
+    a->used.weight = p->weight;
+    a->used.notice_size = (uint32_t)p->notice_size;
     m->samples = p->samples;
     m->n_steps =
         p->steps > 0 && p->steps < a->deal.steps ? p->steps : a->deal.steps;
@@ -223,14 +225,16 @@ hand_over(struct agent *a, const float *params)
                              .lr_factor = a->message.lr,
                              .limit_ns = a->message.terms.limit_ns,
                              .version = a->message.version,
-                             .steps_done = a->deal.steps_done};
+                             .steps_done = a->deal.steps_done,
+                             .steps_each = a->deal.steps_each,
+                             .workers = a->deal.workers};
 
     if (params != w->pulled) {
         p.region = PACKET_FD_PUBLISHED;
         p.offset = (uint64_t)((const char *)params - w->published.base);
     }
     /* Fails only if it has ended. */
-    (void)packet_send(a->fd, &p.head, NULL, 0, NULL);
+    (void)packet_send(a->fd, &p.head, a->notice, a->deal.notice_size, NULL);
 }
 
 /* All parameters have arrived. */
@@ -311,10 +315,12 @@ agent_on_deal(struct worker *w, const struct frame_head *h, const void *body,
     }
     a->n_dealt += n_new;
     p.answers = m.flags & MSG_DEAL_ANSWERS;
-    if (p.answers)
+    if (p.answers) {
         a->ask.wants = false;
-    else
+    } else {
         a->deal = m;
+        memcpy(a->notice, m.notice, m.notice_size);
+    }
     if ((n_new == 0 && !p.answers) || a->w->join.echo)
         return 0;
     if (packet_send(a->deal_fd, &p.head, a->packet, n_new * sizeof b, NULL) !=
