@@ -18,6 +18,7 @@
 #include "base/vec.h"
 #include "nn/cpu/tune.h"
 #include "nn/net.h"
+#include "nn/repeat.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -148,7 +149,8 @@ run(struct bench *b, const char *path, int threads, size_t batch,
     size_t steps;
     double ms, total_ms;
 
-    if (json_doc_load(&b->doc, path, err) != 0)
+    if (json_doc_load(&b->doc, path, err) != 0 ||
+        repeat_unroll(&b->doc, err) != 0)
         return -1;
     root = jcur_root(&b->doc);
     b->graph = graph_new(&root, err);

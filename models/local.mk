@@ -16,4 +16,4 @@ dist_models_DATA = \
 	models/table.json \
 	models/vgg16.json \
 	models/ebsp-job.schema.json
-EXTRA_DIST += models/README.md models/make-deep
+EXTRA_DIST += models/README.md

@@ -88,6 +88,7 @@ void
 json_doc_release(struct json_doc *d)
 {
     json_decref(d->root);
+    json_decref(d->sources);
     for (size_t i = 0; i < d->n_set; i++)
         release_set(&d->set[i]);
     mem_free(d->set);

@@ -33,6 +33,9 @@ struct json_doc {
     /* Paths of all keys that the reader knows, ended by NULL, or NULL.
      * Messages suggest them for a key in the wrong place. */
     const char *const *places;
+    /* For values that were moved or copied after parsing: an object from their
+     * paths to the jcur_steps of their places in the text.  Owned, or NULL. */
+    json_t *sources;
 };
 
 #define JSON_MAX_BYTES ((size_t)16 << 20)
@@ -112,6 +115,8 @@ int jcur_fail(const struct jcur *c, struct err *err, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 /* "layers[3].kernel" */
 void jcur_path(const struct jcur *c, char *to, size_t cap);
+/* ["layers", 3, "kernel"]; NULL: out of memory. */
+json_t *jcur_steps(const struct jcur *c);
 
 /* Finds line and column (from 1, in characters) where the value begins in the
  * text of its document, or with `of_key` its key; false if there is no such

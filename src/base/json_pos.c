@@ -124,10 +124,44 @@ enter(struct scan *s, const char *key, size_t key_len, long index,
     }
 }
 
+json_t *
+jcur_steps(const struct jcur *c)
+{
+    json_t *steps = c->up ? jcur_steps(c->up) : json_array();
+
+    if (!c->up || json_array_append_new(
+                      steps, c->key ? json_string(c->key)
+                                    : json_integer((json_int_t)c->index)) == 0)
+        return steps;
+    json_decref(steps);
+    return NULL;
+}
+
+static bool
+follow_steps(struct scan *s, const json_t *steps, const char **at)
+{
+    for (size_t i = 0; i < json_array_size(steps); i++) {
+        const json_t *step = json_array_get(steps, i);
+
+        if (!enter(s, json_string_value(step), json_string_length(step),
+                   json_is_string(step) ? -1 : (long)json_integer_value(step),
+                   at))
+            return false;
+    }
+    return true;
+}
+
 /* Moves to the value of a cursor, from the root. */
 static bool
 follow(struct scan *s, const struct jcur *c, const char **at)
 {
+    const json_t *source;
+    char path[256];
+
+    jcur_path(c, path, sizeof path);
+    source = json_object_get(c->doc->sources, path);
+    if (source)
+        return follow_steps(s, source, at);
     if (!c->up) {
         skip_space(s);
         *at = s->p;

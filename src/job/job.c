@@ -13,6 +13,7 @@
 #include "job/key_paths.h"
 #include "job/plugin.h"
 #include "job/start.h"
+#include "nn/repeat.h"
 
 #include <errno.h>
 #include <math.h>
@@ -280,21 +281,41 @@ job_parse_any(struct job *j, const char *name, const char *dir,
     return -1;
 }
 
-/* Names the layers first for "layers.fc1.units", as fc1 may be a default
- * name. */
+/* Is it meant for one of the layers that the groups become? */
+static bool
+is_for_layer(const json_t *job, const char *path)
+{
+    return (!strncmp(path, "layers.", 7) || !strncmp(path, "layers[", 7)) &&
+           !repeat_has_path(job, path);
+}
+
+/* Overrides of single layers come last, when the groups are unrolled.  The
+ * layers are named for "layers.fc1.units", as fc1 may be a default name. */
 static int
 override(struct job *j, const struct job_override *o, size_t n, struct err *err)
 {
-    static const char layers[] = "layers.";
+    bool *waits = mem_alloc(n, sizeof *waits);
+    int r = 0;
 
-    for (size_t i = 0; i < n; i++) {
-        if (strncmp(o[i].path, layers, sizeof layers - 1) == 0 &&
-            graph_name_layers(json_object_get(j->doc.root, "layers"), err) != 0)
-            return -1;
-        if (json_doc_set(&j->doc, o[i].path, o[i].value, o[i].origin, err) != 0)
-            return -1;
+    if (!waits)
+        return err_nomem(err);
+    for (size_t i = 0; r == 0 && i < n; i++) {
+        waits[i] = is_for_layer(j->doc.root, o[i].path);
+        if (!strcmp(o[i].path, "layers")) /* replaces earlier changes, too */
+            memset(waits, 0, n * sizeof *waits);
+        if (!waits[i])
+            r = json_doc_set(&j->doc, o[i].path, o[i].value, o[i].origin, err);
     }
-    return 0;
+    if (r == 0)
+        r = repeat_unroll(&j->doc, err);
+    for (size_t i = 0; r == 0 && i < n; i++) {
+        if (waits[i] && !strncmp(o[i].path, "layers.", 7))
+            r = graph_name_layers(json_object_get(j->doc.root, "layers"), err);
+        if (waits[i] && r == 0)
+            r = json_doc_set(&j->doc, o[i].path, o[i].value, o[i].origin, err);
+    }
+    mem_free(waits);
+    return r;
 }
 
 /* Completes what depends on other files.  workers: before the overrides. */

@@ -37,7 +37,8 @@ struct layer_info {
 
 /* Reads "input", "layers", "freeze" and "ways" of a job (see ebsp-layers(5))
  * and checks keys, types, ranges, names, branches and shapes.  The last layer
- * must be a loss.  Errors are ERR_CONFIG with position and path. */
+ * must be a loss, and groups must be unrolled (repeat.h).  Errors are
+ * ERR_CONFIG with position and path. */
 struct graph *graph_new(const struct jcur *job, struct err *err);
 void graph_free(struct graph *g);
 /* Adds the names that graph_new gives to unnamed layers to the job's "layers".

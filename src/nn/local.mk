@@ -45,6 +45,7 @@ libebsp_a_SOURCES += \
 	src/nn/plan_value.c \
 	src/nn/timing.c src/nn/timing.h \
 	src/nn/range.c src/nn/range.h \
+	src/nn/repeat.c src/nn/repeat.h \
 	src/nn/cpu/reorder.c src/nn/cpu/reorder.h \
 	src/nn/schedule.c src/nn/schedule.h \
 	src/nn/segment.c src/nn/segment.h \

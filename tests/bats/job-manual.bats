@@ -30,7 +30,7 @@ job_keys() { "$EBSP_SRCDIR/tests/bats/job-keys" "$@"; }
 }
 
 @test "the error for a key in the wrong place names the right one" {
-    job_keys program "$EBSP" | sed -nE '/^(layer|init):/d
+    job_keys program "$EBSP" | sed -nE '/^(layer:|init:|group )/d
         /^outer:/{/scaled/!d}
         /^job (origin|\$schema)$/d; s/^job //
         s/^normalize /augment.normalize./; s/:[^ ]*//; s/ /./; p' | LC_ALL=C sort -u |
@@ -423,9 +423,21 @@ jobs() {
     done
 }
 
-@test "the deep networks are what make-deep writes" {
-    requires python3 --version
-    python3 "$models/make-deep" --check
+# Stored models and --set name these layers.  The sums are those of the jobs when
+# each layer was written out.
+@test "the deep networks keep their layers and the names of their tensors" {
+    local name sum
+    while read -r name sum; do
+        expect 0 inspect "$name" --json
+        [ "$(jq -c '[.layers[] | .name, .type, .inputs, .output, .parameters]' \
+            <<<"$output" | cksum)" = "$sum" ]
+    done <<END
+resnet20-cifar10 415347235 4056
+resnet56-cifar10 1858557377 11142
+resnet110-cifar10 1351779458 22130
+resnet50-cifar100 3744389993 10051
+vgg16 2290916462 2060
+END
 }
 
 @test "input and classes follow the data" {

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "nn/net.h"
+#include "nn/repeat.h"
 #include "nn/tensors.h"
 #include "refdata.h"
 
@@ -68,7 +69,7 @@ main(int argc, char **argv)
     }
     if (json_doc_load(&doc, argv[1], &err) == 0) {
         root = jcur_root(&doc);
-        g = graph_new(&root, &err);
+        g = repeat_unroll(&doc, &err) == 0 ? graph_new(&root, &err) : NULL;
         if (g)
             net = net_new(g, &o, &err);
         if (net)

@@ -159,6 +159,7 @@ def make_layer(layer, shape):
         "tanh": nn.Tanh,
         "sigmoid": nn.Sigmoid,
         "flatten": nn.Flatten,
+        "identity": nn.Identity,
         "add": lambda: Lambda(lambda *x: sum(x)),
     }[kind]()
 
@@ -168,24 +169,51 @@ PREFIX = {"conv2d": "conv", "dense": "fc", "global_avgpool": "gap",
           "softmax_cross_entropy": "loss", "mse": "loss"}
 
 
+def unrolled(elements, prefix="", outer=None, only_first=()):
+    """The layers with each group written out.  A layer that only the first
+    repetition has becomes an "identity" in the others."""
+    names, layers = dict(outer or {}), []
+    for element in elements:
+        name = element.get("name")
+        if "repeat" in element:
+            for i in range(element["repeat"]):
+                start = f"{prefix}{name}.{i}.input"
+                layers.append({"type": "identity", "name": start})
+                layers += unrolled(
+                    element["layers"], f"{prefix}{name}.{i}.",
+                    {**names, "input": start},
+                    element.get("only_first", ()) if i else ())
+            continue
+        layer = {key: value for key, value in element.items()
+                 if f"{name}.{key}" not in only_first}
+        if name in only_first:
+            layer["type"] = "identity"
+        if "input" in layer:
+            layer["input"] = [names.get(source, source) for source in
+                              numpy.atleast_1d(layer["input"])]
+        if name:
+            layer["name"] = names[name] = prefix + name
+        layers.append(layer)
+    return layers
+
+
 class JobNet(nn.Module):
     def __init__(self, job):
         super().__init__()
         self.steps, self.number = [], {}
-        *layers, self.loss_layer = job["layers"]
+        *layers, self.loss_layer = unrolled(job["layers"])
         x = {"input": torch.zeros(2, *job["input"])}
         last = "input"
         for layer in layers:
             name = self.name_of(layer)
-            sources = layer.get("input", last)
-            sources = [sources] if isinstance(sources, str) else sources
+            sources = layer.get("input", [last])
             module = make_layer(layer, tuple(x[sources[0]].shape[1:]))
             self.add_at(name, module)
             with torch.no_grad():
                 x[name] = module(*(x[s] for s in sources))
             self.steps.append((name, sources, module))
             last = name
-        self.last = self.loss_layer.get("input", last)
+        (self.last,) = self.loss_layer.get("input", [last])
         for module in self.modules():  # what the trial run above left there
             if hasattr(module, "reset_running_stats"):
                 module.reset_running_stats()

@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "nn/net.h"
 #include "nn/optim.h"
+#include "nn/repeat.h"
 #include "ref_net.h"
 #include "tap.h"
 
@@ -102,7 +103,8 @@ work_init(struct work *w, const struct jcur *job, struct err *err)
     struct jcur root;
 
     memset(w, 0, sizeof *w);
-    if (json_doc_load(&w->doc, path, err) == 0) {
+    if (json_doc_load(&w->doc, path, err) == 0 &&
+        repeat_unroll(&w->doc, err) == 0) {
         root = jcur_root(&w->doc);
         w->graph = graph_new(&root, err);
     }
