@@ -9,6 +9,7 @@ libebsp_a_SOURCES += \
 	src/run/requeue.c src/run/requeue.h \
 	src/run/servers.c src/run/servers.h \
 	src/run/supervise.c src/run/supervise.h \
+	src/run/traceback.c src/run/traceback.h \
 	src/run/train.c src/run/train.h \
 	src/run/views.c src/run/views.h \
 	src/run/workers.c src/run/workers.h

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "run/progress.h"
+#include "run/traceback.h"
 #include "wire/join.h"
 
 #include <string.h>
@@ -13,6 +14,9 @@
 #define MAX_LINE   ((size_t)1 << 20) /* a longer one is broken */
 #define LOGGED     900               /* bytes in one line of the log */
 #define LAST_LINES 12
+/* How Python begins a warning of the package ebsp. */
+#define WARNING      "ebsp:0: UserWarning: "
+#define MAX_WARNINGS 32
 
 struct stream {
     struct buf line; /* not complete yet */
@@ -25,14 +29,19 @@ struct source {
     struct stream stream[2]; /* stdout, stderr */
     bool is_shown;
     char *failure; /* NULL: none was told */
+    struct traceback traceback;
+    size_t n_withheld; /* bytes of it that repeat output.known, and are not
+                          shown */
 };
 
 struct output {
     FILE *to[2];
     struct log *log;
     struct progress *progress;
-    struct buf safe; /* the line at hand, fit for a terminal */
-    char *failure;   /* that output_end has returned */
+    struct buf safe;             /* the line at hand, fit for a terminal */
+    char *failure;               /* that output_end has returned */
+    struct traceback known;      /* of the last program that has failed */
+    char *warning[MAX_WARNINGS]; /* that were shown */
     uint32_t n_ranks;
     struct source source[];
 };
@@ -61,6 +70,7 @@ clear_source(struct source *s)
             mem_free(s->stream[i].last[k]);
     }
     mem_free(s->failure);
+    traceback_release(&s->traceback);
     memset(s, 0, sizeof *s);
 }
 
@@ -73,6 +83,9 @@ output_free(struct output *o)
         clear_source(&o->source[i]);
     buf_release(&o->safe);
     mem_free(o->failure);
+    traceback_release(&o->known);
+    for (size_t i = 0; i < MAX_WARNINGS; i++)
+        mem_free(o->warning[i]);
     mem_free(o);
 }
 
@@ -163,17 +176,72 @@ take_marked(struct output *o, uint32_t rank, struct buf *line)
     return line->len == 0;
 }
 
+static void
+show_withheld(struct output *o, struct source *s)
+{
+    if (s->n_withheld > 0) {
+        progress_yield(o->progress, false);
+        fprintf(stderr, "%.*s", (int)s->n_withheld, o->known.text.data);
+    }
+    s->n_withheld = 0;
+}
+
+/* Holds a line of stderr back for as long as it repeats a known traceback. */
+static bool
+withhold(struct output *o, struct source *s, const char *line)
+{
+    bool is_new = traceback_is_new(&s->traceback, line);
+
+    if (is_new)
+        show_withheld(o, s);
+    traceback_add(&s->traceback, line);
+    if (s->is_shown && (is_new || s->n_withheld > 0) &&
+        traceback_repeats(&s->traceback, &o->known)) {
+        s->n_withheld = s->traceback.text.len;
+        return true;
+    }
+    show_withheld(o, s);
+    return false;
+}
+
+static bool
+is_new_warning(struct output *o, const char *line)
+{
+    for (size_t i = 0; i < MAX_WARNINGS; i++) {
+        if (!o->warning[i]) {
+            o->warning[i] = mem_strdup(line);
+            return true;
+        }
+        if (strcmp(o->warning[i], line) == 0)
+            break;
+    }
+    return false;
+}
+
+/* A warning of the package is shown once, whichever worker has noticed its
+ * cause. */
+static bool
+shows_error_line(struct output *o, struct source *s, const char *line)
+{
+    if (strncmp(line, WARNING, strlen(WARNING)) == 0)
+        return is_new_warning(o, line);
+    return !withhold(o, s, line) && s->is_shown;
+}
+
 /* end: '\r' for a line that the next one overwrites, which is not logged. */
 static void
 end_line(struct output *o, uint32_t rank, bool is_stderr, char end)
 {
-    struct stream *s = &o->source[rank].stream[is_stderr];
+    struct source *src = &o->source[rank];
+    struct stream *s = &src->stream[is_stderr];
 
     if (is_stderr || !take_marked(o, rank, &s->line)) {
-        if (o->source[rank].is_shown) {
+        const char *text = make_safe(o, &s->line, false);
+
+        if (is_stderr && end == '\n' ? shows_error_line(o, src, text)
+                                     : src->is_shown) {
             progress_yield(o->progress, end == '\r');
-            fprintf(o->to[is_stderr], "%s%c", make_safe(o, &s->line, false),
-                    end);
+            fprintf(o->to[is_stderr], "%s%c", text, end);
             fflush(o->to[is_stderr]);
         }
         if (end == '\n')
@@ -203,6 +271,44 @@ output_add(struct output *o, uint32_t rank, bool is_stderr, bool is_shown,
     }
 }
 
+void
+output_keep_last_line(struct buf *lines)
+{
+    size_t from = lines->len - (lines->len > 0);
+
+    while (from > 0 && lines->data[from - 1] != '\n')
+        from--;
+    if (from > 0) {
+        lines->len -= from;
+        memmove(lines->data, lines->data + from, lines->len + 1);
+    }
+}
+
+/* Has the user read the last lines of this program, from it or another? */
+static bool
+was_read(const struct output *o, const struct source *s)
+{
+    for (uint32_t i = 0; i < o->n_ranks; i++)
+        if (o->source[i].is_shown &&
+            traceback_repeats(&s->traceback, &o->source[i].traceback))
+            return true;
+    return s->is_shown || traceback_repeats(&s->traceback, &o->known);
+}
+
+/* The traceback of a program that has failed becomes the known one. */
+static void
+take_traceback(struct output *o, struct source *s)
+{
+    if (s->traceback.text.len == 0 ||
+        traceback_repeats(&s->traceback, &o->known))
+        return;
+    for (uint32_t i = 0; i < o->n_ranks; i++)
+        show_withheld(o, &o->source[i]);
+    traceback_release(&o->known);
+    o->known = s->traceback;
+    s->traceback = (struct traceback){0};
+}
+
 const char *
 output_end(struct output *o, uint32_t rank, struct buf *last)
 {
@@ -219,6 +325,12 @@ output_end(struct output *o, uint32_t rank, struct buf *last)
         if (line)
             buf_addf(last, "  | %s\n", line);
     }
+    if (was_read(o, src))
+        output_keep_last_line(last);
+    if (src->failure)
+        take_traceback(o, src);
+    else
+        show_withheld(o, src);
     mem_free(o->failure);
     o->failure = src->failure;
     src->failure = NULL;

@@ -24,7 +24,9 @@ void output_add(struct output *o, uint32_t rank, bool is_stderr, bool is_shown,
                 const char *bytes, size_t n);
 /* The process of a rank has ended.  If its agent has said why, returns that
  * (until the next call) and appends the program's last lines to `last`; else
- * NULL. */
+ * NULL.  Of lines that the user has read, only the very last is appended. */
 const char *output_end(struct output *o, uint32_t rank, struct buf *last);
+/* Cuts such lines down to the last one, which names the error. */
+void output_keep_last_line(struct buf *lines);
 
 #endif

@@ -65,6 +65,7 @@ struct running {
     char note[MAX_NOTES][WIRE_TEXT_CAP]; /* notes already shown */
     unsigned n_notes;
     char told[128]; /* begin of the reason that t->last_lines belong to */
+    enum err_code told_code; /* of that reason */
 };
 
 /* Is this a note that was not shown yet?  All workers may send the same one. */
@@ -140,12 +141,14 @@ on_program_exit(struct running *r, uint32_t rank, uint32_t life,
     if (counts && last.len > 0 && failure->code == ERR_OK) {
         progress_clear(&r->progress);
         fputs(last.data, stderr);
+        output_keep_last_line(&last);
     }
     if (counts && (kept->len == 0 ||
                    (failure->code != ERR_OK && failure->code != ERR_WORKERS))) {
         buf_release(kept);
         *kept = last;
         str_printf(r->told, sizeof r->told, "%s", told);
+        r->told_code = code;
     } else {
         buf_release(&last);
     }
@@ -483,12 +486,24 @@ report_result(const struct running *r, const struct buf *summary,
         o->handlers->on_result(o->ctx, r->t, r->run, summary, &s);
 }
 
+/* A resumed run would meet an invalid job again, and an error of its program
+ * (but not a signal that has killed it). */
+static bool
+will_recur(const struct running *r, const struct err *failure)
+{
+    return failure->code == ERR_CONFIG ||
+           (r->told_code == ERR_FAIL && strstr(failure->text, r->told));
+}
+
 /* Appends to the text of a failure where the log is, and the command that
- * resumes the run if that is possible. */
+ * resumes the run if that may help. */
 static void
-describe_next_steps(const struct running *r, struct buf *to)
+describe_next_steps(const struct running *r, const struct err *failure,
+                    struct buf *to)
 {
     buf_addf(to, "\nsee %s/log", r->run);
+    if (will_recur(r, failure))
+        return;
     if ((r->reported && coordinator_get_checkpoint(r->coordinator)) ||
         r->checkpoint) {
         buf_adds(to, "; to go on: ");
@@ -519,7 +534,7 @@ finish(struct running *r, struct err *err)
     if (!strstr(failure->text, r->told))
         buf_clear(&r->t->last_lines);
     if (failure->code != ERR_OK) {
-        describe_next_steps(r, &way);
+        describe_next_steps(r, failure, &way);
         x = err_set(err, failure->code, "%s%s", failure->text,
                     way.bad ? "" : way.data);
     } else if (x != 0) {

@@ -20,7 +20,27 @@ setup() { program_setup; }
     stderr_has $'going on with 1 worker\n  | Traceback:'
     once run
     expect 8 run -r all -n 1 --max-restarts 1 ./client fail=3
-    [[ $stderr == *'to go on: ebsp run --resume all'*'  | Error: as asked' ]]
+    [[ $stderr == *'see all/log'*'  | Error: as asked' && $stderr != *--resume* ]]
+}
+
+@test "a traceback is shown once, however many programs end with it" {
+    local same='./client "$@" 2>$$ && exit; sed s/rank.*/all/ $$ >&2; exit 1'
+    expect 8 run -n 2 --max-restarts 2 sh -c "$same" - fail=3
+    [ "$(grep -c 'in all' <<<"$stderr")" -eq 1 ]
+    [[ $stderr == *'  | Error: as asked' ]]
+}
+
+@test "a run whose program was killed says how to resume it" {
+    start_held -n 1 --on-worker-loss abort ./client hold=3
+    kill -KILL "$(pid_of 0)"
+    ends_with 8
+    grep -F 'to go on: ebsp run --resume run' log
+}
+
+@test "a warning of the package is shown once, from whichever rank" {
+    expect 0 run -n 3 sh -c 'echo "ebsp:0: UserWarning: all" >&2
+        echo "ebsp:0: UserWarning: rank $EBSP_RANK" >&2; ./client'
+    [ "$(grep -c UserWarning <<<"$stderr")" -eq 4 ]
 }
 
 @test "a kill before the model is saved fails the run, and a resume saves it" {
