@@ -70,6 +70,12 @@ BATS_TESTS += tests/bats/data-show.bats
 
 # tokenizers
 UNIT_TESTS += tests/unit/test_tokenizer
+FUZZERS += tests/fuzz/fuzz_tokenizer
+BATS_TESTS += tests/bats/pretrained.bats
+EXTRA_DIST += tests/torch/tokens.py tests/torch/tokens.json
+check_PROGRAMS += tests/tools/tokenize
+tests_tools_tokenize_SOURCES = tests/tools/tokenize.c
+tests_tools_tokenize_LDADD = $(LIBEBSP)
 
 # predictions, exported networks
 UNIT_TESTS += tests/unit/test_predict_print

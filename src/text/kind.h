@@ -18,8 +18,8 @@ struct tokenizer {
 struct tokenizer_kind {
     const char *name; /* "type" of the stored object */
     size_t state_bytes;
-    /* Reads the other keys of a stored object.  `stored` is NULL for a
-     * tokenizer that a user has named. */
+    /* Reads the other keys of a stored object, or those of a file.  `stored`
+     * is NULL where a user has given only the name of the kind. */
     int (*init)(struct tokenizer *t, const struct jcur *stored,
                 struct err *err);
     void (*release)(struct tokenizer *t);
@@ -34,6 +34,7 @@ struct tokenizer_kind {
     void (*spell)(const struct tokenizer *t, uint32_t token, struct buf *to);
 };
 
-extern const struct tokenizer_kind tokenizer_bytes, tokenizer_characters;
+extern const struct tokenizer_kind tokenizer_bpe, tokenizer_bytes,
+    tokenizer_characters;
 
 #endif

@@ -12,8 +12,8 @@
 
 #define REPLACEMENT 0xfffd
 
-static const struct tokenizer_kind *const kinds[] = {&tokenizer_characters,
-                                                     &tokenizer_bytes};
+static const struct tokenizer_kind *const kinds[] = {
+    &tokenizer_characters, &tokenizer_bytes, &tokenizer_bpe};
 
 static const struct tokenizer_kind *
 find_kind(const char *name)
@@ -45,16 +45,24 @@ tokenizer_new(const struct tokenizer_kind *kind, const struct jcur *stored,
 bool
 tokenizer_is_file(const char *name)
 {
-    return !find_kind(name);
+    return !find_kind(name) || find_kind(name) == &tokenizer_bpe;
 }
 
 struct tokenizer *
 tokenizer_open(const char *name, struct err *err)
 {
+    struct tokenizer *t;
+    struct json_doc file;
+    struct jcur root;
+
     if (!tokenizer_is_file(name))
         return tokenizer_new(find_kind(name), NULL, err);
-    err_set(err, ERR_CONFIG, "%s: expected \"characters\" or \"bytes\"", name);
-    return NULL;
+    if (json_doc_load(&file, name, err) != 0)
+        return NULL;
+    root = jcur_root(&file);
+    t = tokenizer_new(&tokenizer_bpe, &root, err);
+    json_doc_release(&file);
+    return t;
 }
 
 void

@@ -62,6 +62,7 @@ png[.]h                          src/image/png[.]c
 webp/.*                          src/image/webp[.]c
 (xxhash|xxh_x86dispatch)[.]h     src/wire/
 uni(norm|str)[.]h                src/base/compose[.]c
+pcre2[.]h                        src/text/pattern[.]c
 dlfcn[.]h                        src/(policy/|fetch/libcurl[.]c)
 microhttpd[.]h                   src/metrics/http[.]c
 n?curses[.]h                     src/cmd/top/screen[.]c

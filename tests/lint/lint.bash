@@ -71,7 +71,7 @@ lint_cflags() {
     [ ! -e "${EBSP_BUILDDIR:-}/config.h" ] ||
         echo "-DHAVE_CONFIG_H -I$EBSP_BUILDDIR"
     pkg-config --cflags jansson libuv libcrypto libssl libarchive zlib libxxhash \
-        libjpeg libpng libwebp
+        libjpeg libpng libwebp libpcre2-8
 }
 
 # done_linting: the plan; the exit status.

@@ -137,10 +137,149 @@ test_characters(void)
        "an unknown type is named");
 }
 
+/* ---- BPE: tests/torch/tokens.json has the results of `tokenizers` ---- */
+
+/* The tokenizer of the reference with other values for some of its keys. */
+static struct tokenizer *
+open_changed(const json_t *reference, json_t *change, struct err *err)
+{
+    json_t *file = json_deep_copy(json_object_get(reference, "file"));
+    struct buf text = BUF_INIT(1 << 20);
+    struct tokenizer *t;
+
+    json_object_update_recursive(file, change);
+    json_object_set_new(file, "type", json_string("bpe"));
+    json_dump(file, 0, &text, NULL);
+    t = restored(text.data, err);
+    buf_release(&text);
+    json_decref(file);
+    return t;
+}
+
+static void
+test_bpe_case(const json_t *reference, const json_t *c)
+{
+    const char *name = json_string_value(json_object_get(c, "name"));
+    struct err err = ERR_INIT;
+    struct tokenizer *t =
+        open_changed(reference, json_object_get(c, "change"), &err);
+    const json_t *text;
+    uint32_t end;
+    size_t i;
+
+    if (!ok(t, "%s %s", name, err.text))
+        return;
+    json_array_foreach(json_object_get(reference, "texts"), i, text)
+    {
+        is_str(
+            encoded(t, json_string_value(text), SIZE_MAX),
+            json_string_value(json_array_get(json_object_get(c, "tokens"), i)),
+            "the tokens are those of Hugging Face");
+        test_round_trip(t, json_string_value(text), name);
+    }
+    ok(tokenizer_find_end(t, &end) &&
+           end == strtoul(encoded(t, "<|endoftext|>", 99), NULL, 10),
+       "%s: the token between documents", name);
+    tokenizer_free(t);
+}
+
+#define SPLIT(regex)                                                           \
+    "{'pre_tokenizer': {'type': 'Sequence', 'pretokenizers': [{'type': "       \
+    "'Split', 'behavior': 'Isolated', 'pattern': {'Regex': '" regex "'}}, "    \
+    "{'type': 'ByteLevel'}]}}"
+
+static void
+test_bpe_refusals(const json_t *reference)
+{
+    static const char *const cases[][2] = {
+        {"{'model': {'type': 'WordPiece'}}", "\"WordPiece\" is not supported"},
+        {"{'model': {'dropout': 0.1}}", "model.dropout: this feature"},
+        {"{'model': {'byte_fallback': true}}", "model.byte_fallback: this"},
+        {"{'model': {'vocab': {'a': 0}}}", "two tokens have the number 0"},
+        {"{'model': {'merges': ['a qq']}}", "merges[0]: a part or the result"},
+        {"{'normalizer': {'type': 'NFC'}}", "normalizer: \"NFC\" is not"},
+        {"{'pre_tokenizer': {'type': 'Metaspace'}}", "\"Metaspace\" is not"},
+        {"{'pre_tokenizer': {'add_prefix_space': true}}", "add_prefix_space: "},
+        {"{'post_processor': {'type': 'BertProcessing'}}", "\"BertProcessing"},
+        {"{'added_tokens': [{'content': '<a>', 'lstrip': true}]}", "lstrip: "},
+        {"{'added_tokens': [{'content': '<a>', 'id': 9999}]}", "[0].id: "},
+        {SPLIT("a|(?<=b)c"), "not supported from \"(?<=b)c\" on"},
+        {SPLIT("^a"), "not supported from \"^a\" on"},
+        {SPLIT("\\\\p{Han}"), "Han}\" on"},
+        {SPLIT("a{1,3}+"), "not supported from \"{1,3}+\" on"},
+        {SPLIT("[a-z&&b]"), "not supported from \"&&b]\" on"},
+        {SPLIT("a*"), "matches an empty text"},
+        {SPLIT("(a"), "missing closing parenthesis"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        char *text = mem_strdup(cases[i][0]);
+        struct err err = ERR_INIT;
+        json_t *change;
+
+        for (char *p = text; (p = strchr(p, '\''));)
+            *p = '"';
+        change = json_loads(text, 0, NULL);
+        tokenizer_free(open_changed(reference, change, &err));
+        ok(err.code == ERR_CONFIG && strstr(err.text, cases[i][1]), "%s",
+           err.text);
+        json_decref(change);
+        mem_free(text);
+    }
+}
+
+static void
+test_bpe_memory(const json_t *reference)
+{
+    struct tokenizer *t = open_changed(reference, NULL, NULL);
+    bool is_clear = true;
+    int r = -1;
+
+    for (long n = 0; r != 0; n++) {
+        struct buf tokens = BUF_INIT(1 << 20);
+        struct err err = ERR_INIT;
+        size_t used;
+
+        mem_fail_after(n);
+        r = tokenizer_encode(t, mixed, strlen(mixed), true, &used, &tokens,
+                             &err);
+        mem_fail_after(-1);
+        is_clear &= r == 0 || err.code == ERR_NOMEM;
+        buf_release(&tokens);
+    }
+    ok(is_clear, "each allocation may fail while a text is encoded");
+    tokenizer_free(t);
+}
+
+static void
+test_bpe(void)
+{
+    const char *top = getenv("EBSP_SRCDIR");
+    char *path = mem_printf("%s/tests/torch/tokens.json", top ? top : ".");
+    struct err err = ERR_INIT;
+    struct json_doc doc;
+    const json_t *c;
+    size_t i;
+
+    if (ok(json_doc_load(&doc, path, &err) == 0, "reference %s", err.text)) {
+        json_array_foreach(json_object_get(doc.root, "cases"), i, c)
+        {
+            test_bpe_case(doc.root, c);
+        }
+        test_bpe_refusals(doc.root);
+        test_bpe_memory(doc.root);
+    }
+    ok(!tokenizer_open(path, &err) && strstr(err.text, "as in a tokenizer"),
+       "another JSON file is no tokenizer");
+    json_doc_release(&doc);
+    mem_free(path);
+}
+
 int
 main(void)
 {
     test_bytes();
     test_characters();
+    test_bpe();
     return done();
 }

@@ -1,0 +1,26 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# Public models of the Hugging Face hub, held against the libraries that they
+# were made for.  Each case skips where its model cannot be downloaded.
+# bats file_tags=slow
+load ebsp
+load python
+
+# hub_file MODEL FILE: sets $file.
+hub_file() {
+    file=$(HF_HUB_OFFLINE=0 "$python" -c 'import sys, huggingface_hub as hub
+print(hub.hf_hub_download(*sys.argv[1:]))' "$@") || skip "cannot download $1"
+}
+
+@test "the reference of the unit test equals the results of tokenizers" {
+    need_newest_python
+    "$python" "$EBSP_SRCDIR/tests/torch/tokens.py" reference |
+        cmp - "$EBSP_SRCDIR/tests/torch/tokens.json"
+}
+
+@test "the tokens of GPT-2 are those of tokenizers" {
+    need_newest_python
+    hub_file distilbert/distilgpt2 tokenizer.json
+    "$python" "$EBSP_SRCDIR/tests/torch/tokens.py" compare \
+        "$EBSP_BUILDDIR/tests/tools/tokenize" "$file"
+}

@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* tokenize TOKENIZER BYTES: reads standard input that many bytes at a time, and
+ * writes its tokens as numbers of 32 bits. */
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/str.h"
+#include "text/tokenizer.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static void
+convert(const struct tokenizer *t, size_t step, struct err *err)
+{
+    struct buf text = BUF_INIT(SIZE_MAX), tokens = BUF_INIT(SIZE_MAX);
+    size_t used;
+
+    while (!feof(stdin) && !ferror(stdin) && buf_grow(&text, step)) {
+        text.len -= step - fread(text.data + text.len - step, 1, step, stdin);
+        buf_clear(&tokens);
+        if (tokenizer_encode(t, text.data, text.len, feof(stdin), &used,
+                             &tokens, err) != 0)
+            break;
+        if (tokens.len > 0)
+            fwrite(tokens.data, 1, tokens.len, stdout);
+        text.len -= used;
+        memmove(text.data, text.data + used, text.len);
+    }
+    buf_ok(&text, err);
+    buf_release(&text);
+    buf_release(&tokens);
+}
+
+int
+main(int argc, char **argv)
+{
+    struct err err = ERR_INIT;
+    struct tokenizer *t;
+    uint64_t step;
+
+    if (argc != 3 || !str_u64(argv[2], &step) || step == 0) {
+        fputs("usage: tokenize TOKENIZER BYTES\n", stderr);
+        return ERR_USAGE;
+    }
+    t = tokenizer_open(argv[1], &err);
+    if (t)
+        convert(t, step, &err);
+    tokenizer_free(t);
+    if (err.code != ERR_OK)
+        fprintf(stderr, "tokenize: %s\n", err.text);
+    return (int)err.code;
+}

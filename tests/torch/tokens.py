@@ -1,0 +1,109 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Our tokens against those of Hugging Face's `tokenizers`.
+
+usage: tokens.py reference            prints tokens.json, for the unit test
+       tokens.py compare TOKENIZE FILE   on random texts, with a tokenizer.json
+"""
+import array
+import json
+import random
+import subprocess
+import sys
+import tempfile
+
+from tokenizers import Tokenizer, models, pre_tokenizers, trainers
+
+TEXTS = [
+    "It's what they'd said, and I'LL say: we've 1234567 of 3.14!\n\nNo.",
+    "def f(x):\r\n\tif x >= 10:  # aaaaaaa\n        return {'a': [x]}  \n  ",
+    "naïve café, Straße, e\u0301, ſ's Ελληνικά ½ ²\u00a0\u0085 \u180e \u00ad",
+    "今天天气很好。日本語のテキスト、한국어\u3000１２３",
+    "🙂 👍🏽👩‍👩‍👧 🇩🇪!",
+    "a <|endoftext|> b<|endoftext|><|end<|end|>x|> <|end|>x  <|endoftex",
+]
+LLAMA_WORDS = (
+    r"(?i:'s|'t|'re|'ve|'m|'ll|'d)|[^\r\n\p{L}\p{N}]?\p{L}+|\p{N}{1,3}|"
+    r" ?[^\s\p{L}\p{N}]+[\r\n]*|\s*[\r\n]+|\s+(?!\S)|\s+")
+
+
+def byte_level(splits):
+    return {"type": "ByteLevel", "add_prefix_space": False,
+            "trim_offsets": True, "use_regex": splits}
+
+
+def variants(file):
+    """Changes of a tokenizer.json: how other models cut their words."""
+    def sequence(*steps):
+        return {"type": "Sequence", "pretokenizers": steps}
+
+    def digits(each):
+        return {"type": "Digits", "individual_digits": each}
+
+    split = {"type": "Split", "pattern": {"Regex": LLAMA_WORDS},
+             "behavior": "Isolated", "invert": False}
+    return {
+        "as it is": {},
+        "single digits": {
+            "pre_tokenizer": sequence(digits(True), byte_level(True))},
+        "only numbers": {
+            "pre_tokenizer": sequence(digits(False), byte_level(False))},
+        "whole words": {
+            "pre_tokenizer": sequence(split, byte_level(False)),
+            "model": {"ignore_merges": True,
+                      "merges": file["model"]["merges"][:20]}},
+    }
+
+
+def changed(file, change):
+    model = {**file["model"], **change.get("model", {})}
+    return json.dumps({**file, **change, "model": model})
+
+
+def reference():
+    # Learned without cuts, so that a wrong cut gives other tokens.
+    small = Tokenizer(models.BPE())
+    small.pre_tokenizer = pre_tokenizers.ByteLevel(False, use_regex=False)
+    small.train_from_iterator(TEXTS, trainers.BpeTrainer(
+        vocab_size=420, show_progress=False, max_token_length=5,
+        initial_alphabet=pre_tokenizers.ByteLevel.alphabet()))
+    small.pre_tokenizer = pre_tokenizers.ByteLevel(False)
+    small.add_special_tokens(["<|endoftext|>", "<|end|>", "<|end|>x"])
+    small.add_tokens(["café", "b<|"])
+    file = json.loads(small.to_str())
+    cases = []
+    for name, change in variants(file).items():
+        theirs = Tokenizer.from_str(changed(file, change))
+        cases.append({"name": name, "change": change, "tokens": [
+            " ".join(map(str, theirs.encode(text).ids)) for text in TEXTS]})
+    rows = ",\n".join(json.dumps(case) for case in cases)
+    print(f'{{"file": {json.dumps(file)},\n"texts": {json.dumps(TEXTS)},\n'
+          f'"cases": [\n{rows}]}}')
+
+
+def random_text(rng):
+    parts = []
+    for _ in range(20000):
+        text = rng.choice(TEXTS)
+        start = rng.randrange(len(text))
+        parts.append(text[start:start + rng.randrange(1, 20)])
+    return "".join(parts)
+
+
+def compare(tokenize, path):
+    with open(path, encoding="utf-8") as f:
+        file = json.load(f)
+    text = random_text(random.Random(1))
+    for name, change in variants(file).items():
+        with tempfile.NamedTemporaryFile("w") as f:
+            f.write(changed(file, change))
+            f.flush()
+            theirs = Tokenizer.from_file(f.name).encode(text).ids
+            for step in ("7", "1000000"):
+                ours = array.array("I", subprocess.check_output(
+                    [tokenize, f.name, step], input=text.encode()))
+                assert ours.tolist() == theirs, (name, step)
+        print(f"{name}: {len(theirs)} equal tokens")
+
+
+if __name__ == "__main__":
+    {"reference": reference, "compare": compare}[sys.argv[1]](*sys.argv[2:])
