@@ -33,7 +33,8 @@ NN_TESTS = tests/unit/test_graph tests/unit/test_gradients tests/unit/test_net \
 	tests/unit/test_tuning tests/unit/test_tuning_time \
 	tests/unit/test_dnn tests/unit/test_wino tests/unit/test_optim \
 	tests/unit/test_tensors \
-	tests/unit/test_layers tests/unit/test_reference
+	tests/unit/test_layers tests/unit/test_reference \
+	tests/unit/test_simd tests/unit/test_sequences
 UNIT_TESTS += $(NN_TESTS)
 EXTRA_DIST += tests/unit/net_fixture.h
 # The same with each older instruction set that the processor has.
@@ -47,6 +48,8 @@ tests_unit_test_gradients_SOURCES = tests/unit/test_gradients.c \
 	tests/unit/ref_rig.c tests/unit/ref_rig.h $(REFERENCE)
 tests_unit_test_layers_SOURCES = tests/unit/test_layers.c \
 	tests/unit/ref_rig.c tests/unit/ref_rig.h $(REFERENCE)
+tests_unit_test_sequences_SOURCES = tests/unit/test_sequences.c \
+	tests/unit/ref_sequences.c tests/unit/ref_sequences.h
 tests_unit_test_reference_SOURCES = tests/unit/test_reference.c $(REFERENCE)
 check_PROGRAMS += tests/torch/dump_step
 tests_torch_dump_step_SOURCES = tests/torch/dump_step.c tests/torch/refdata.h

@@ -25,7 +25,7 @@ dummy_init(struct dummy *d, const struct graph *g, size_t n, struct err *err)
     d->x = mem_alloc_aligned(n_inputs * sizeof *d->x);
     d->params = mem_alloc_aligned(g->segments.n_floats * sizeof *d->params);
     d->grads = mem_alloc_aligned(g->segments.n_floats * sizeof *d->grads);
-    d->label = mem_alloc(n, sizeof *d->label);
+    d->label = mem_alloc(n * graph_get_positions(g), sizeof *d->label);
     d->key = mem_alloc(n, sizeof *d->key);
     if (!d->x || !d->params || !d->grads || !d->label || !d->key)
         return err_nomem(err);
@@ -57,8 +57,11 @@ dummy_release(struct dummy *d)
 int
 dummy_step(const struct dummy *d, struct plan *p, char *arena, struct err *err)
 {
-    const struct net_batch b = {
-        .n = p->n, .x = d->x, .label = d->label, .key = d->key};
+    const struct net_batch b = {.n = p->n,
+                                .x = d->x,
+                                .label = d->label,
+                                .key = d->key,
+                                .token = d->label};
     struct net_result result;
 
     return plan_run(p, arena, &b, d->params, d->grads, NULL, &result, err);

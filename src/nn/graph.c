@@ -23,6 +23,9 @@ shape_text(const struct shape *s, char to[64])
 {
     if (s->n_dims == 1)
         snprintf(to, 64, "%lld", (long long)s->dim[0]);
+    else if (s->n_dims == 2)
+        snprintf(to, 64, "%lldx%lld", (long long)s->dim[0],
+                 (long long)s->dim[1]);
     else
         snprintf(to, 64, "%lldx%lldx%lld", (long long)s->dim[0],
                  (long long)s->dim[1], (long long)s->dim[2]);
@@ -57,14 +60,26 @@ graph_get_input(const struct graph *g)
     return &g->input;
 }
 
+int64_t
+graph_get_tokens(const struct graph *g)
+{
+    return g->n_tokens;
+}
+
+size_t
+graph_get_positions(const struct graph *g)
+{
+    return g->n_tokens > 0 ? (size_t)g->input.dim[0] : 1;
+}
+
 /* The width of the loss's input, which may be the network's input. */
 int64_t
 graph_get_outputs(const struct graph *g)
 {
     size_t value = g->layer[g->n - 1].in[0];
+    const struct shape *s = value == 0 ? &g->input : &g->layer[value - 1].out;
 
-    return (int64_t)shape_count(value == 0 ? &g->input
-                                           : &g->layer[value - 1].out);
+    return (int64_t)(shape_count(s) / graph_get_positions(g));
 }
 
 enum loss_kind

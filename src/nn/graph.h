@@ -14,11 +14,18 @@
 struct err;
 struct graph;
 
-/* Shape of one sample: {C, H, W} or {K}. */
+/* Shape of one sample: a vector {K}, a sequence {T, K} with a vector at each of
+ * T positions, or an image {C, H, W}. */
 struct shape {
-    int n_dims; /* 1 or 3 */
+    int n_dims;
     int64_t dim[3];
 };
+
+static inline bool
+shape_is_sequence(const struct shape *s)
+{
+    return s->n_dims == 2;
+}
 
 size_t shape_count(const struct shape *s);
 const char *shape_text(const struct shape *s, char to[64]); /* "3x32x32" */
@@ -47,7 +54,12 @@ int graph_name_layers(json_t *layers, struct err *err);
 
 const struct segtab *graph_get_segments(const struct graph *g);
 const struct shape *graph_get_input(const struct graph *g);
-/* Width of the last layer before the loss. */
+/* A language model is a network that begins with an embedding.  Its input {T}
+ * is T tokens, whole numbers below the result; 0 for other networks. */
+int64_t graph_get_tokens(const struct graph *g);
+/* The number of labels of a sample: T for a language model, else 1. */
+size_t graph_get_positions(const struct graph *g);
+/* Width of the last layer before the loss, at one position. */
 int64_t graph_get_outputs(const struct graph *g);
 enum loss_kind graph_get_loss(const struct graph *g);
 size_t graph_get_layers(const struct graph *g);

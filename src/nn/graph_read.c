@@ -61,6 +61,22 @@ name_is_good(const char *s)
     return 1;
 }
 
+int
+layer_read_name(const struct jcur *at, const char *key, const char **name,
+                struct err *err)
+{
+    struct jcur value = jcur_key(at, key);
+
+    if (jcur_str_or(at, key, name, err) != 0)
+        return -1;
+    if (*name && !name_is_good(*name))
+        return jcur_fail(&value, err,
+                         "expected up to %d letters, digits, \"_\", \"-\", "
+                         "\".\" and not \"input\"",
+                         LAYER_NAME - 1);
+    return 0;
+}
+
 /* "name", or the prefix of the type and the number of the layer among those
  * with the same prefix. */
 static int
@@ -71,13 +87,8 @@ read_name(const struct graph *g, struct layer *l, const struct jcur *at,
     const char *name = NULL;
     size_t number = 1;
 
-    if (jcur_str_or(at, "name", &name, err) != 0)
+    if (layer_read_name(at, "name", &name, err) != 0)
         return -1;
-    if (name && !name_is_good(name))
-        return jcur_fail(&key, err,
-                         "expected up to %d letters, digits, \"_\", \"-\", "
-                         "\".\" and not \"input\"",
-                         LAYER_NAME - 1);
     for (size_t i = 0; i < g->n; i++)
         number += !strcmp(g->layer[i].type->prefix, l->type->prefix);
     if (name)
@@ -182,6 +193,24 @@ read_type(struct layer *l, const struct jcur *at, struct err *err)
                      hint(known, name, "layers", names));
 }
 
+/* After an embedding all values are sequences, and no layer reads tokens. */
+static int
+fit_sequences(const struct graph *g, struct layer *l, const struct jcur *at,
+              struct err *err)
+{
+    if (g->n_tokens == 0)
+        return 0;
+    for (size_t i = 0; i < l->n_in; i++)
+        if (l->in[i] == 0)
+            return jcur_fail(
+                at, err,
+                "the input is tokens, which only the first layer can read");
+    if (!l->type->for_sequences)
+        return jcur_fail(at, err, "%s cannot read a sequence", l->type->name);
+    l->type = l->type->for_sequences;
+    return 0;
+}
+
 /* Appends the layer at `at`.  g->n counts only complete layers; graph_free
  * releases incomplete ones, too. */
 static int
@@ -201,7 +230,8 @@ read_layer(struct graph *g, const struct jcur *at, bool last, struct err *err)
                          "expected a loss as the last layer "
                          "(softmax_cross_entropy, mse), got \"%s\"",
                          l->type->name);
-    if (read_name(g, l, at, err) != 0 || read_inputs(g, l, at, err) != 0)
+    if (read_name(g, l, at, err) != 0 || read_inputs(g, l, at, err) != 0 ||
+        fit_sequences(g, l, at, err) != 0)
         return -1;
     for (size_t i = 0; i < l->n_in; i++)
         r.in[i] = value_shape(g, l->in[i]);

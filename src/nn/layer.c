@@ -12,11 +12,15 @@
 const struct layer_type *const layer_types[] = {
     &layer_conv2d,
     &layer_dense,
+    &layer_embedding,
+    &layer_unembedding,
+    &layer_attention,
     &layer_maxpool,
     &layer_avgpool,
     &layer_global_avgpool,
     &layer_batchnorm,
     &layer_groupnorm,
+    &layer_layernorm,
     &layer_lrn,
     &layer_relu,
     &layer_leaky_relu,
@@ -62,6 +66,19 @@ grow(struct graph *g, struct err *err)
 }
 
 int
+layer_rename_segment(const struct layer_reader *r, struct segment *s,
+                     const char *name, const char *suffix, struct err *err)
+{
+    str_printf(s->name, sizeof s->name, "%s.%s", name, suffix);
+    for (const struct segment *other = r->graph->segments.seg; other < s;
+         other++)
+        if (!strcmp(other->name, s->name))
+            return jcur_fail(r->at, err, "two tensors are called \"%s\"",
+                             s->name);
+    return 0;
+}
+
+int
 layer_add_segment(const struct layer_reader *r, struct layer *l,
                   const char *suffix, enum segment_kind kind, int n_dims,
                   const int64_t *dim, const struct init *init, struct err *err)
@@ -83,7 +100,8 @@ layer_add_segment(const struct layer_reader *r, struct layer *l,
         return jcur_fail(r->at, err,
                          "more than %zu parameters up to this layer",
                          GRAPH_MAX_FLOATS);
-    str_printf(s->name, sizeof s->name, "%s.%s", l->name, suffix);
+    if (layer_rename_segment(r, s, l->name, suffix, err) != 0)
+        return -1;
     s->kind = kind;
     s->n_dims = n_dims;
     s->count = count;
@@ -107,6 +125,33 @@ layer_need_image(const struct layer_reader *r, struct err *err)
         return 0;
     return jcur_fail(r->at, err, "expected an input of 3 dimensions, got %s",
                      shape_text(r->in[0], text));
+}
+
+int
+layer_need_sequence(const struct layer_reader *r, struct err *err)
+{
+    char text[64];
+
+    if (shape_is_sequence(r->in[0]))
+        return 0;
+    return jcur_fail(r->at, err,
+                     "expected a sequence, as an embedding makes it, got %s",
+                     shape_text(r->in[0], text));
+}
+
+int
+layer_add_affine(const struct layer_reader *r, struct layer *l, int64_t n,
+                 struct err *err)
+{
+    struct init init = {INIT_CONSTANT, 1.0, (double)n, (double)n};
+    struct init bias_init = {INIT_CONSTANT, 0.0, (double)n, (double)n};
+
+    if (init_read(&init, r->at, "init", err) != 0 ||
+        init_read(&bias_init, r->at, "bias_init", err) != 0 ||
+        layer_add_segment(r, l, "weight", SEGMENT_BIAS, 1, &n, &init, err) != 0)
+        return -1;
+    return layer_add_segment(r, l, "bias", SEGMENT_BIAS, 1, &n, &bias_init,
+                             err);
 }
 
 void

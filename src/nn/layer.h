@@ -27,6 +27,10 @@ struct layer_type {
     bool is_loss;
     enum loss_kind loss;
     size_t opt_size; /* bytes of layer->opt */
+    /* The type that takes this one's place if the input is a sequence, when
+     * keys and inputs are checked; it may be this one.  NULL: the input must
+     * not be a sequence. */
+    const struct layer_type *for_sequences;
 
     /* Reads and checks the options against the shapes of the inputs; fills
      * l->opt, l->out and l->flop and adds segments. */
@@ -67,6 +71,7 @@ struct layer_reader {
 
 struct graph {
     struct shape input;
+    int64_t n_tokens;    /* see graph_get_tokens */
     struct layer *layer; /* room for cap, n are read */
     size_t n, cap;
     struct segtab segments;
@@ -99,8 +104,20 @@ int layer_add_segment(const struct layer_reader *r, struct layer *l,
                       const char *suffix, enum segment_kind kind, int n_dims,
                       const int64_t *dim, const struct init *init,
                       struct err *err);
-/* Fails unless input 0 is an image (C, H, W). */
+/* Calls a segment "name.suffix", unless another one has that name. */
+int layer_rename_segment(const struct layer_reader *r, struct segment *s,
+                         const char *name, const char *suffix, struct err *err);
+/* Fail unless input 0 is an image (C, H, W), or a sequence (T, K). */
 int layer_need_image(const struct layer_reader *r, struct err *err);
+int layer_need_sequence(const struct layer_reader *r, struct err *err);
+/* Reads "init" and "bias_init" of a normalization, and appends its segments
+ * "weight" and "bias" of n numbers each. */
+int layer_add_affine(const struct layer_reader *r, struct layer *l, int64_t n,
+                     struct err *err);
+/* Reads the name of a layer or of a tensor; *name stays if the key is absent.
+ */
+int layer_read_name(const struct jcur *at, const char *key, const char **name,
+                    struct err *err);
 /* Gives the output the shape of input 0, at `flop` per element. */
 void layer_same_shape(const struct layer_reader *r, struct layer *l,
                       double flop);

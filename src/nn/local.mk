@@ -14,20 +14,26 @@ libebsp_a_SOURCES += \
 	src/nn/layer.c src/nn/layer.h \
 	src/nn/layers/activation.c \
 	src/nn/layers/add.c \
+	src/nn/layers/attention.c \
 	src/nn/layers/batchnorm.c \
 	src/nn/layers/conv2d.c src/nn/layers/conv2d.h \
 	src/nn/layers/conv2d_wino.c \
 	src/nn/layers/dense.c src/nn/layers/dense.h \
 	src/nn/layers/dense_padded.c \
+	src/nn/layers/dense_sequence.c \
 	src/nn/layers/dropout.c \
+	src/nn/layers/embedding.c \
 	src/nn/layers/flatten.c \
 	src/nn/layers/groupnorm.c \
+	src/nn/layers/layernorm.c \
 	src/nn/layers/loss.c \
+	src/nn/layers/loss_sequence.c \
 	src/nn/layers/lrn.c \
 	src/nn/layers/maxpool.c \
 	src/nn/layers/pool.c src/nn/layers/pool.h \
 	src/nn/layers/relu.c \
 	src/nn/layers/types.h \
+	src/nn/layers/unembedding.c \
 	src/nn/layers/window.c src/nn/layers/window.h \
 	src/nn/net.c src/nn/net.h \
 	src/nn/outline.c src/nn/outline.h \
@@ -61,6 +67,14 @@ libebsp_a_SOURCES += \
 	src/nn/cpu/wino_avx2.c \
 	src/nn/cpu/wino_avx512.c \
 	src/nn/cpu/wino_kernels.h \
-	src/nn/cpu/wino_lanes.h \
+	src/nn/cpu/lanes.h \
+	src/nn/cpu/simd.c src/nn/cpu/simd.h \
+	src/nn/cpu/simd_avx2.c \
+	src/nn/cpu/simd_avx512.c \
+	src/nn/cpu/simd_gemm.h \
+	src/nn/cpu/simd_plain.c \
+	src/nn/cpu/simd_rows.h \
+	src/nn/cpu/simd_table.h \
+	src/nn/cpu/tile.h \
 	src/nn/cpu/wino_product.h \
 	src/nn/cpu/wino_transform.h

@@ -32,6 +32,8 @@ struct net {
     /* One arena for all plans: only one runs at a time. */
     char *arena;
     size_t arena_bytes;
+    float *memory; /* keys and values of net_continue */
+    size_t n_seen; /* the positions that it has */
 };
 
 int
@@ -67,6 +69,7 @@ net_free(struct net *n)
         plan_free(n->slot[i].plan);
     dnn_close(&n->dnn);
     mem_free(n->arena);
+    mem_free(n->memory);
     mem_free(n);
 }
 
@@ -85,10 +88,20 @@ grow_arena(struct net *n, size_t bytes, struct err *err)
     return 0;
 }
 
-/* Finds the plan for this number of samples, or makes it in place of the least
- * recently used one. */
+enum mode { EVALUATING, TRAINING, GENERATING };
+
+static bool
+plan_fits(const struct plan *p, size_t size, enum mode mode)
+{
+    if (mode == GENERATING)
+        return p->generating && p->positions == size;
+    return !p->generating && p->n == size && p->training == (mode == TRAINING);
+}
+
+/* Finds the plan for this number of samples, or of positions if it generates.
+ * A new one takes the place of the least recently used one. */
 static struct plan *
-find_plan(struct net *n, size_t samples, bool training, struct err *err)
+find_plan(struct net *n, size_t size, enum mode mode, struct err *err)
 {
     size_t oldest = 0;
     struct plan *p;
@@ -96,14 +109,16 @@ find_plan(struct net *n, size_t samples, bool training, struct err *err)
     n->calls++;
     for (size_t i = 0; i < NET_PLANS; i++) {
         p = n->slot[i].plan;
-        if (p && p->n == samples && p->training == training) {
+        if (p && plan_fits(p, size, mode)) {
             n->slot[i].used = n->calls;
             return p;
         }
         if (n->slot[i].used < n->slot[oldest].used)
             oldest = i;
     }
-    p = plan_new(n->graph, &n->dnn, samples, training, err);
+    p = mode == GENERATING
+            ? plan_new_generating(n->graph, &n->dnn, size, err)
+            : plan_new(n->graph, &n->dnn, size, mode == TRAINING, err);
     if (!p)
         return NULL;
     plan_free(n->slot[oldest].plan);
@@ -112,22 +127,38 @@ find_plan(struct net *n, size_t samples, bool training, struct err *err)
     return p;
 }
 
+/* Checks the labels or tokens of n samples, each of which has so many. */
+static int
+check_below(const char *what, const int32_t *v, size_t n, size_t each,
+            int64_t limit, struct err *err)
+{
+    for (size_t i = 0; i < n * each; i++)
+        if (v[i] < 0 || v[i] >= limit)
+            return err_set(err, ERR_CONFIG,
+                           "%s %ld of sample %zu, expected 0 to %lld", what,
+                           (long)v[i], i / each, (long long)limit - 1);
+    return 0;
+}
+
 static int
 check_batch(const struct net *n, const struct net_batch *b, struct err *err)
 {
-    int64_t outputs = graph_get_outputs(n->graph);
-    bool labels = graph_get_loss(n->graph) != LOSS_MSE || !b->target;
+    const size_t positions = graph_get_positions(n->graph);
+    const int64_t tokens = graph_get_tokens(n->graph);
 
     if (b->n < 1 || b->n > NET_MAX_BATCH)
         return err_set(err, ERR_CONFIG,
                        "mini-batch of %zu samples, expected 1 to %zu", b->n,
                        NET_MAX_BATCH);
-    for (size_t i = 0; labels && i < b->n; i++)
-        if (b->label[i] < 0 || b->label[i] >= outputs)
-            return err_set(err, ERR_CONFIG,
-                           "label %ld of sample %zu, expected 0 to %lld",
-                           (long)b->label[i], i, (long long)outputs - 1);
-    return 0;
+    if (tokens > 0 && !b->token)
+        return err_set(err, ERR_CONFIG, "a language model needs tokens");
+    if (tokens > 0 &&
+        check_below("token", b->token, b->n, positions, tokens, err) != 0)
+        return -1;
+    if (graph_get_loss(n->graph) == LOSS_MSE && b->target)
+        return 0;
+    return check_below("label", b->label, b->n, positions,
+                       graph_get_outputs(n->graph), err);
 }
 
 struct finite {
@@ -160,7 +191,8 @@ inputs_finite(const struct net *n, const struct net_batch *b,
               const float *params)
 {
     return all_finite(params, graph_get_segments(n->graph)->n_floats) &&
-           all_finite(b->x, b->n * shape_count(graph_get_input(n->graph)));
+           (graph_get_tokens(n->graph) > 0 ||
+            all_finite(b->x, b->n * shape_count(graph_get_input(n->graph))));
 }
 
 static int
@@ -175,7 +207,7 @@ run(struct net *n, const struct net_batch *b, bool training,
     if (check_batch(n, b, err) != 0)
         return -1;
     before = par_set_threads(n->threads);
-    p = find_plan(n, b->n, training, err);
+    p = find_plan(n, b->n, training ? TRAINING : EVALUATING, err);
     if (p && p->wants_keys && !b->key)
         err_set(err, ERR_CONFIG, "dropout needs a key for each sample");
     else if (p && grow_arena(n, p->arena_bytes, err) == 0)
@@ -204,10 +236,52 @@ net_eval(struct net *n, const struct net_batch *b, const float *params,
     return run(n, b, false, params, NULL, NULL, result, err);
 }
 
+static int
+run_generating(struct net *n, const struct net_batch *b, size_t first,
+               size_t count, const float *params, struct err *err)
+{
+    struct plan *p = find_plan(n, count, GENERATING, err);
+
+    if (!p || grow_arena(n, p->arena_bytes, err) != 0 ||
+        vec_need(&n->memory, p->memory_floats, err) != 0)
+        return -1;
+    p->past = first;
+    p->memory = n->memory;
+    if (plan_run(p, n->arena, b, params, NULL, NULL, NULL, err) != 0)
+        return -1;
+    n->last = p;
+    n->n_seen = first + count;
+    return 0;
+}
+
+int
+net_continue(struct net *n, const int32_t *token, size_t first, size_t count,
+             const float *params, struct err *err)
+{
+    const struct net_batch b = {.n = 1, .token = token};
+    int before, r;
+
+    n->last = NULL;
+    if (first > n->n_seen || count < 1 ||
+        count > graph_get_positions(n->graph) - first)
+        return err_set(err, ERR_BUG,
+                       "%zu tokens at position %zu of %zu, after %zu", count,
+                       first, graph_get_positions(n->graph), n->n_seen);
+    if (check_below("token", token, 1, count, graph_get_tokens(n->graph),
+                    err) != 0)
+        return -1;
+    before = par_set_threads(n->threads);
+    r = run_generating(n, &b, first, count, params, err);
+    par_set_threads(before);
+    return r;
+}
+
 const float *
 net_get_outputs(const struct net *n)
 {
-    return n->last ? plan_at(n->last, n->last->outputs.place) : NULL;
+    return n->last && n->last->outputs.layout
+               ? plan_at(n->last, n->last->outputs.place)
+               : NULL;
 }
 
 size_t

@@ -24,7 +24,10 @@ int net_limit_threads(int threads);
 /* A mini-batch of n samples.  x is (n, input shape), float32, images in the
  * order (N, C, H, W).  label is (n): class numbers for softmax cross-entropy.
  * target is (n, outputs), float32, for mse; if it is NULL, mse takes the labels
- * as one-hot. */
+ * as one-hot.
+ *
+ * A language model (graph_get_tokens) has `token` in place of x, and both token
+ * and label are (n, positions). */
 struct net_batch {
     size_t n;
     const float *x;
@@ -33,13 +36,14 @@ struct net_batch {
     /* key is (n), a function of seed, epoch and position only: dropout draws
      * the same for a sample in every worker. */
     const uint64_t *key;
+    const int32_t *token;
 };
 
 struct net_result {
-    /* Mean over the samples, with label smoothing if set.  NaN if any parameter
+    /* Mean over the labels, with label smoothing if set.  NaN if any parameter
      * or input is NaN or infinite, or any output is NaN. */
     double loss;
-    uint64_t correct; /* samples whose largest output is the label */
+    uint64_t correct; /* labels that have the largest output */
 };
 
 /* The net borrows `graph`, which must outlive it. */
@@ -75,8 +79,16 @@ int net_step(struct net *n, const struct net_batch *b, const float *params,
 /* Forward pass in evaluation mode: running statistics, no dropout. */
 int net_eval(struct net *n, const struct net_batch *b, const float *params,
              struct net_result *result, struct err *err);
+/* Shows a language model the tokens at positions first .. first + count - 1 of
+ * a text, at most up to graph_get_positions.  The net remembers keys and values
+ * of the positions before `first` from earlier calls, which must have had the
+ * same parameters.  The outputs are the scores of the token that follows. */
+int net_continue(struct net *n, const int32_t *token, size_t first,
+                 size_t count, const float *params, struct err *err);
+
 /* The outputs of the last call, (n, outputs) float32, before softmax; valid
- * until the next call.  NULL if the last call failed. */
+ * until the next call.  NULL if the last call failed, and after net_step and
+ * net_eval of a language model. */
 const float *net_get_outputs(const struct net *n);
 
 /* ---- for tests and bench/step.c ------------------------------------------ */

@@ -70,6 +70,8 @@ build_backward(struct plan *p, struct err *err)
     return 0;
 }
 
+/* A layer without segments reads only those of earlier ones, which are there.
+ */
 static void
 find_params(struct plan *p)
 {
@@ -80,7 +82,7 @@ find_params(struct plan *p)
         size_t end = o->layer->seg + o->layer->n_seg;
 
         for (size_t k = 0; k < o->n_places; k++)
-            if (o->place[k].kind == PLACE_PARAMS)
+            if (o->place[k].kind == PLACE_PARAMS && o->layer->n_seg > 0)
                 o->params_end = t->seg[end - 1].offset + t->seg[end - 1].count;
     }
 }
@@ -102,21 +104,21 @@ end_build(struct plan *p)
     p->reader = NULL;
 }
 
-struct plan *
-plan_new(const struct graph *graph, struct dnn *dnn, size_t n, bool training,
-         struct err *err)
+/* Builds a plan like `wanted`, which has only graph, dnn, sizes and mode. */
+static struct plan *
+build(struct plan wanted, struct err *err)
 {
+    const struct graph *graph = wanted.graph;
     struct plan *p = mem_alloc(1, sizeof *p);
 
     if (!p) {
         err_nomem(err);
         return NULL;
     }
-    p->graph = graph;
-    p->dnn = dnn;
-    p->n = n;
-    p->training = training;
-    p->forward = training ? DNN_TRAINING : DNN_INFERENCE;
+    *p = wanted;
+    p->simd = simd_choose();
+    p->rows = p->n * p->positions;
+    p->forward = p->training ? DNN_TRAINING : DNN_INFERENCE;
     p->images = plan_choose_images(graph);
     p->value = mem_alloc(graph->n + 1, sizeof *p->value);
     p->reader = mem_alloc(graph->n + 1, sizeof *p->reader);
@@ -128,7 +130,8 @@ plan_new(const struct graph *graph, struct dnn *dnn, size_t n, bool training,
     }
     find_readers(p);
     if (set_input(p, err) != 0 || build_forward(p, err) != 0 ||
-        (training && build_backward(p, err) != 0) || plan_lay_out(p, err) != 0)
+        (p->training && build_backward(p, err) != 0) ||
+        plan_lay_out(p, err) != 0)
         goto fail;
     find_params(p);
     end_build(p);
@@ -136,6 +139,30 @@ plan_new(const struct graph *graph, struct dnn *dnn, size_t n, bool training,
 fail:
     plan_free(p);
     return NULL;
+}
+
+struct plan *
+plan_new(const struct graph *graph, struct dnn *dnn, size_t n, bool training,
+         struct err *err)
+{
+    return build((struct plan){.graph = graph,
+                               .dnn = dnn,
+                               .n = n,
+                               .positions = graph_get_positions(graph),
+                               .training = training},
+                 err);
+}
+
+struct plan *
+plan_new_generating(const struct graph *graph, struct dnn *dnn,
+                    size_t positions, struct err *err)
+{
+    return build((struct plan){.graph = graph,
+                               .dnn = dnn,
+                               .n = 1,
+                               .positions = positions,
+                               .generating = true},
+                 err);
 }
 
 void

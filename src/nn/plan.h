@@ -10,6 +10,7 @@
 #define EBSP_NN_PLAN_H
 
 #include "nn/cpu/dnn.h"
+#include "nn/cpu/simd.h"
 #include "nn/layer.h"
 #include "nn/net.h"
 
@@ -38,7 +39,7 @@ struct tensor {
 };
 
 /* The output of a layer.  Layouts are (N, C, H, W) in any order or (N, K); a
- * flattened image keeps its four dimensions. */
+ * flattened image keeps its four dimensions.  Sequences are plain (N T, K). */
 struct value {
     struct tensor data;
     const struct layer *producer; /* NULL: the input of the network */
@@ -67,6 +68,7 @@ struct op {
     const char *how;           /* name of the implementation */
     enum pass pass;            /* of a convolution */
     size_t bytes;              /* of its images and matrices */
+    double flop; /* if it is not one whole pass of its layer, else 0 */
     size_t n_places;
     struct place place[OP_PLACES];
     /* A primitive of oneDNN, or NULL; bound[i] is at place[i]. */
@@ -96,13 +98,22 @@ struct layer_state {
     struct tensor src, weights, work[3];
     /* This layer computes the relu after it; and the gradient of that relu. */
     bool relu_done, relu_grad_done;
+    /* An operation has written terms of the gradient of its parameters, so the
+     * next one adds to them. */
+    bool has_terms;
 };
 
 struct plan {
     const struct graph *graph;
     struct dnn *dnn;
-    size_t n; /* samples */
+    const struct simd *simd;
+    size_t n;               /* samples */
+    size_t positions, rows; /* of a sample (1: no sequence), and of all */
     bool training;
+    /* It continues one sequence.  Attention keeps the keys and values of all
+     * positions, in memory_floats. */
+    bool generating;
+    size_t memory_floats;
     enum dnn_pass forward; /* DNN_TRAINING or DNN_INFERENCE */
     bool wants_keys;       /* dropout reads batch->key */
     enum dnn_order images; /* layout that convolutions request */
@@ -129,6 +140,8 @@ struct plan {
     /* Only while the plan runs. */
     const struct net_batch *batch;
     struct net_result *result;
+    size_t past;       /* positions before these, if it generates; else 0 */
+    float *memory;     /* their keys and values */
     int64_t *spent_ns; /* gets the time of each operation; may be NULL */
     /* Called before each operation; true ends the run.  May be NULL. */
     bool (*stop)(void *ctx);
@@ -147,6 +160,9 @@ void plan_keep_best(const struct plan *p, int64_t *best_ns);
  * oneDNN divides the work when it makes a primitive. */
 struct plan *plan_new(const struct graph *graph, struct dnn *dnn, size_t n,
                       bool training, struct err *err);
+/* A plan that computes so many further positions of a language model. */
+struct plan *plan_new_generating(const struct graph *graph, struct dnn *dnn,
+                                 size_t positions, struct err *err);
 void plan_free(struct plan *p);
 /* `arena` has arena_bytes; grads is NULL except in training. */
 int plan_run(struct plan *p, char *arena, const struct net_batch *b,
@@ -190,11 +206,17 @@ int plan_new_scratch(struct plan *p, size_t n_floats, struct tensor *t,
 /* A new buffer with this layout. */
 int plan_new_tensor(struct plan *p, const struct dnn_layout *layout,
                     struct tensor *t, struct err *err);
+/* A new buffer (rows, width) in plain order. */
+int plan_new_rows(struct plan *p, size_t rows, int64_t width, struct tensor *t,
+                  struct err *err);
 /* Segment number `which` of a layer, in plain order with these dimensions.  A
  * frozen layer gets a buffer in place of a gradient. */
 int plan_segment(struct plan *p, const struct layer *l, size_t which,
                  enum place_kind kind, int n_dims, const int64_t *dim,
                  struct tensor *t, struct err *err);
+/* Calls plan_segment with the segment's own dimensions. */
+int plan_own_segment(struct plan *p, const struct layer *l, size_t which,
+                     enum place_kind kind, struct tensor *t, struct err *err);
 /* The data of `from`, described by another layout. */
 int plan_view(struct plan *p, const struct tensor *from,
               const struct dnn_layout *layout, struct tensor *to,

@@ -67,6 +67,18 @@ plan_new_scratch(struct plan *p, size_t n_floats, struct tensor *t,
 }
 
 int
+plan_new_rows(struct plan *p, size_t rows, int64_t width, struct tensor *t,
+              struct err *err)
+{
+    const int64_t dim[2] = {(int64_t)rows, width};
+    const struct dnn_layout *layout;
+
+    if (dnn_layout(p->dnn, &layout, 2, dim, DNN_PLAIN, err) != 0)
+        return -1;
+    return plan_new_tensor(p, layout, t, err);
+}
+
+int
 plan_segment(struct plan *p, const struct layer *l, size_t which,
              enum place_kind kind, int n_dims, const int64_t *dim,
              struct tensor *t, struct err *err)
@@ -79,6 +91,15 @@ plan_segment(struct plan *p, const struct layer *l, size_t which,
         return plan_new_tensor(p, t->layout, t, err);
     t->place = (struct place){kind, s->offset};
     return bind(p, t, err);
+}
+
+int
+plan_own_segment(struct plan *p, const struct layer *l, size_t which,
+                 enum place_kind kind, struct tensor *t, struct err *err)
+{
+    const struct segment *s = &p->graph->segments.seg[l->seg + which];
+
+    return plan_segment(p, l, which, kind, s->n_dims, s->dim, t, err);
 }
 
 int

@@ -109,16 +109,27 @@ count_flop(const struct op *o)
     return l->flop;
 }
 
+/* The last layer of a language model has its gradients within the forward
+ * pass. */
+static bool
+is_forward(const struct plan *plan, size_t i)
+{
+    const char *what = plan->op[i].what;
+
+    return i < plan->n_forward && strcmp(what, "data") != 0 &&
+           strcmp(what, "weights") != 0 && strcmp(what, "bias") != 0;
+}
+
 static void
 add_up(struct timing *p, const struct plan *plan, const int64_t *ns)
 {
     for (size_t i = 0; i < plan->n_ops; i++) {
         const struct op *o = &plan->op[i];
-        int k = i < plan->n_forward ? TIMING_FORWARD : TIMING_BACKWARD;
+        int k = is_forward(plan, i) ? TIMING_FORWARD : TIMING_BACKWARD;
         struct timing_pass *to = &p->layer[o->layer->index][k];
 
         to->seconds += (double)ns[i] * 1e-9;
-        to->flop += count_flop(o) * (double)plan->n;
+        to->flop += o->flop > 0 ? o->flop : count_flop(o) * (double)plan->n;
         if (strcmp(o->what, "reorder") != 0)
             to->bytes += (double)o->bytes;
     }

@@ -119,6 +119,7 @@ reached() {
         jq -n --arg type "$type" '
             ({dense: {units: 4}, conv2d: {filters: 4, kernel: 3},
              maxpool: {kernel: 2}, avgpool: {kernel: 2},
+             embedding: {tokens: 4, units: 3}, attention: {heads: 1},
              groupnorm: {groups: 2}, add: {input: ["c", "a"]}}[$type]
             + {type: $type}) as $l | ($type | test("cross|mse")) as $loss |
             {input: [4, 8, 8], data: {type: "blobs"}, batch: 1,
@@ -128,7 +129,13 @@ reached() {
                 {type: "add", name: "c", input: ["a", "b"]},
                 (if $loss then empty else $l end),
                 {type: "dense", name: "d", units: 4},
-                (if $loss then $l else {type: "mse", name: "e"} end)]}' >j.json
+                (if $loss then $l else {type: "mse", name: "e"} end)]} |
+            if $type | test("embedding|attention|layernorm") then
+                .input = [4] | .layers = [
+                {type: "embedding", tokens: 4, units: 3},
+                (if $type == "embedding" then empty else $l end),
+                .layers[4], {type: "softmax_cross_entropy"}]
+            else . end' >j.json
         expect 0 inspect j.json || { echo "$stderr" && return 1; }
         # "add", "dense" and "relu" exist already
         grep -qE "^${prefix}[1-3] +$type " <<<"$output" || {

@@ -27,7 +27,7 @@ step(struct net *net, const struct graph *g, size_t n, uint64_t seed,
     float *grads = mem_alloc_aligned(t->n_floats * sizeof *grads);
     int32_t *label = mem_alloc(n, sizeof *label);
     uint64_t *key = mem_alloc(n, sizeof *key);
-    struct net_batch b = {n, x, label, NULL, key};
+    struct net_batch b = {.n = n, .x = x, .label = label, .key = key};
     struct net_result res;
     char loss[32];
     struct tensors_meta meta = {"loss", loss};

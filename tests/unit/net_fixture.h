@@ -18,7 +18,7 @@ struct fixture {
     const struct segtab *t;
     struct net_batch batch;
     float *x, *params, *grads;
-    int32_t *label;
+    int32_t *label, *token;
     uint64_t *key;
     size_t width; /* of a sample */
 };
@@ -42,38 +42,54 @@ new_net(const struct graph *g, int threads)
     return n;
 }
 
+/* Jobs are written with ' for ", to be readable.  `more` is further keys, each
+ * after a comma. */
+static inline struct graph *
+parse_graph(const char *input, const char *layers, const char *more,
+            struct err *e)
+{
+    char job[4096];
+    struct json_doc d;
+    struct jcur root;
+    struct graph *g;
+
+    snprintf(job, sizeof job, "{'input': %s, 'layers': [%s]%s}", input, layers,
+             more);
+    for (char *c = job; *c; c++)
+        if (*c == '\'')
+            *c = '"';
+    if (json_doc_parse(&d, "j", job, strlen(job), e) != 0)
+        die(e->text);
+    root = jcur_root(&d);
+    g = graph_new(&root, e);
+    json_doc_release(&d);
+    return g;
+}
+
 /* A network with random parameters (also where the initializer says 0 or 1)
- * and n random samples.  Jobs are written with ' for ", to be readable. */
+ * and n random samples. */
 static inline struct fixture
 fixture(const char *input, const char *layers, size_t n, int threads)
 {
     struct fixture f = {0};
-    char job[4096];
     struct err e = ERR_INIT;
-    struct json_doc d;
-    struct jcur root;
     struct rng rng;
+    size_t n_labels;
 
-    snprintf(job, sizeof job, "{'input': %s, 'layers': [%s]}", input, layers);
-    for (char *c = job; *c; c++)
-        if (*c == '\'')
-            *c = '"';
-    if (json_doc_parse(&d, "j", job, strlen(job), &e) != 0)
-        die(e.text);
-    root = jcur_root(&d);
-    f.graph = graph_new(&root, &e);
+    f.graph = parse_graph(input, layers, "", &e);
     if (!f.graph)
         die(e.text);
-    json_doc_release(&d);
     f.net = new_net(f.graph, threads);
     f.t = graph_get_segments(f.graph);
     f.width = shape_count(graph_get_input(f.graph));
     f.x = mem_alloc_aligned(n * f.width * sizeof *f.x);
     f.params = mem_alloc_aligned(f.t->n_floats * sizeof *f.params);
     f.grads = mem_alloc_aligned(f.t->n_floats * sizeof *f.grads);
-    f.label = mem_alloc(n, sizeof *f.label);
+    n_labels = n * graph_get_positions(f.graph);
+    f.label = mem_alloc(n_labels, sizeof *f.label);
+    f.token = mem_alloc(n_labels, sizeof *f.token);
     f.key = mem_alloc(n, sizeof *f.key);
-    if (!f.x || !f.params || !f.grads || !f.label || !f.key)
+    if (!f.x || !f.params || !f.grads || !f.label || !f.token || !f.key)
         die("memory");
     rng_init_key(&rng, 1, RNG_TEST, n, f.width);
     for (size_t i = 0; i < n * f.width; i++)
@@ -83,12 +99,18 @@ fixture(const char *input, const char *layers, size_t n, int threads)
             (int32_t)rng_below(&rng, (uint64_t)graph_get_outputs(f.graph));
         f.key[i] = rng_u64(&rng);
     }
+    for (size_t i = 0; graph_get_tokens(f.graph) > 0 && i < n_labels; i++) {
+        f.token[i] =
+            (int32_t)rng_below(&rng, (uint64_t)graph_get_tokens(f.graph));
+        f.label[i] =
+            (int32_t)rng_below(&rng, (uint64_t)graph_get_tokens(f.graph));
+    }
     graph_init_params(f.graph, 1, f.params);
     for (size_t s = 0; s < f.t->n; s++)
         for (size_t i = 0; i < f.t->seg[s].count; i++)
             f.params[f.t->seg[s].offset + i] += (float)(0.2 * rng_unit(&rng));
-    f.batch =
-        (struct net_batch){.n = n, .x = f.x, .label = f.label, .key = f.key};
+    f.batch = (struct net_batch){
+        .n = n, .x = f.x, .label = f.label, .key = f.key, .token = f.token};
     return f;
 }
 
@@ -101,6 +123,7 @@ release(struct fixture *f)
     mem_free(f->params);
     mem_free(f->grads);
     mem_free(f->label);
+    mem_free(f->token);
     mem_free(f->key);
 }
 

@@ -37,9 +37,10 @@ refused(const char *text, const char *want)
 /* One layer between an input and what makes a network of it. */
 /* The names that a message lists. */
 #define LAYERS                                                                 \
-    " (layers: conv2d, dense, maxpool, avgpool, global_avgpool, batchnorm, "   \
-    "groupnorm, lrn, relu, leaky_relu, gelu, tanh, sigmoid, dropout, "         \
-    "flatten, add, softmax_cross_entropy, mse)"
+    " (layers: conv2d, dense, embedding, unembedding, attention, maxpool, "    \
+    "avgpool, global_avgpool, batchnorm, groupnorm, layernorm, lrn, relu, "    \
+    "leaky_relu, gelu, tanh, sigmoid, dropout, flatten, add, "                 \
+    "softmax_cross_entropy, mse)"
 
 static void
 layer_refused(const char *input, const char *layer, const char *want)

@@ -265,8 +265,6 @@ static const struct {
                                  dnnl_alg_kind_undef},
     [DNN_GELU] = {"gelu", dnnl_eltwise, dnnl_eltwise_gelu_erf,
                   dnnl_alg_kind_undef},
-    [DNN_GELU_TANH] = {"gelu", dnnl_eltwise, dnnl_eltwise_gelu_tanh,
-                       dnnl_alg_kind_undef},
     [DNN_TANH] = {"tanh", dnnl_eltwise, dnnl_eltwise_tanh,
                   dnnl_eltwise_tanh_use_dst_for_bwd},
     [DNN_SIGMOID] = {"sigmoid", dnnl_eltwise, dnnl_eltwise_logistic,
@@ -577,6 +575,13 @@ dnn_lanes(void)
 
     return (isa & dnnl_cpu_isa_avx512_core) == dnnl_cpu_isa_avx512_core ? 16
                                                                         : 8;
+}
+
+bool
+dnn_has_avx2(void)
+{
+    return (dnnl_get_effective_cpu_isa() & dnnl_cpu_isa_avx2) ==
+           dnnl_cpu_isa_avx2;
 }
 
 /* Asks oneDNN for a Winograd convolution of a suitable shape. */

@@ -97,7 +97,6 @@ enum dnn_kind {
     DNN_LRN,
     DNN_BATCH_NORMALIZATION,
     DNN_GELU,
-    DNN_GELU_TANH, /* with the tanh approximation */
     DNN_TANH,
     DNN_SIGMOID
 };
@@ -209,6 +208,8 @@ int dnn_multiply(char trans_a, size_t m, size_t n, size_t k,
 
 /* Channels per block: the floats of a vector register. */
 int64_t dnn_lanes(void);
+/* True if oneDNN uses AVX2, or more. */
+bool dnn_has_avx2(void);
 /* True if oneDNN has Winograd convolutions on this processor. */
 bool dnn_has_winograd(void);
 /* Appends processor, instruction set and version of oneDNN. */

@@ -56,18 +56,48 @@ min_size(size_t a, size_t b)
     return a < b ? a : b;
 }
 
-static void
-run_share(void *data)
+size_t
+par_share(size_t n, size_t grain, size_t thread, size_t threads, size_t *begin)
 {
-    const struct loop *l = data;
-    size_t threads = (size_t)omp_get_num_threads();
-    size_t me = (size_t)omp_get_thread_num();
-    size_t grains = (l->n + l->grain - 1) / l->grain;
-    size_t begin = grains * me / threads * l->grain;
-    size_t end = min_size(grains * (me + 1) / threads * l->grain, l->n);
+    size_t grains = (n + grain - 1) / grain;
 
-    if (begin < end)
-        l->fn(l->ctx, begin, end);
+    *begin = grains * thread / threads * grain;
+    return min_size(grains * (thread + 1) / threads * grain, n) - *begin;
+}
+
+struct team {
+    void (*fn)(void *ctx, size_t thread, size_t threads);
+    void *ctx;
+};
+
+static void
+run_member(void *data)
+{
+    const struct team *t = data;
+
+    t->fn(t->ctx, (size_t)omp_get_thread_num(), (size_t)omp_get_num_threads());
+}
+
+void
+par_each(void (*fn)(void *ctx, size_t thread, size_t threads), void *ctx)
+{
+    struct team t = {fn, ctx};
+    int threads = omp_get_max_threads();
+
+    if (threads == 1)
+        fn(ctx, 0, 1);
+    else
+        GOMP_parallel(run_member, &t, (unsigned)threads, 0);
+}
+
+static void
+run_share(void *ctx, size_t thread, size_t threads)
+{
+    const struct loop *l = ctx;
+    size_t begin, n = par_share(l->n, l->grain, thread, threads, &begin);
+
+    if (n > 0)
+        l->fn(l->ctx, begin, begin + n);
 }
 
 void
@@ -75,12 +105,9 @@ par_for(size_t n, size_t grain, void (*fn)(void *ctx, size_t begin, size_t end),
         void *ctx)
 {
     struct loop l = {n, grain, fn, ctx};
-    int threads = omp_get_max_threads();
 
-    if (threads == 1 || n <= grain) {
-        if (n > 0)
-            fn(ctx, 0, n);
-        return;
-    }
-    GOMP_parallel(run_share, &l, (unsigned)threads, 0);
+    if (n > grain)
+        par_each(run_share, &l);
+    else if (n > 0)
+        fn(ctx, 0, n);
 }

@@ -22,4 +22,12 @@ int par_get_threads(void);
 void par_for(size_t n, size_t grain,
              void (*fn)(void *ctx, size_t begin, size_t end), void *ctx);
 
+/* Calls fn once in each thread, with its number and the number of all: for
+ * loops that need memory of their own. */
+void par_each(void (*fn)(void *ctx, size_t thread, size_t threads), void *ctx);
+
+/* Returns the length of a thread's range in par_for; it begins at *begin. */
+size_t par_share(size_t n, size_t grain, size_t thread, size_t threads,
+                 size_t *begin);
+
 #endif

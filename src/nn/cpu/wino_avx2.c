@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#define WINO_LANES 8
+#define LANES 8
 
 #include "nn/cpu/wino_product.h"
 #include "nn/cpu/wino_transform.h"
 
 const struct wino_kernels wino_avx2 = {
-    .lanes = WINO_LANES,
+    .lanes = LANES,
     .from_input = from_input,
     .from_grad = from_grad,
     .to_output = to_output,

@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The transforms of wino_kernels.h, in the registers of wino_lanes.h. */
+/* The transforms of wino_kernels.h, in the registers of lanes.h. */
 #ifndef EBSP_NN_CPU_WINO_TRANSFORM_H
 #define EBSP_NN_CPU_WINO_TRANSFORM_H
 
-#include "nn/cpu/wino_lanes.h"
+#include "nn/cpu/lanes.h"
+#include "nn/cpu/wino_kernels.h"
 
 /* Transforms along one axis, with the matrices of the paper written out.  `s`
  * and `t` are the distances of elements, so that rows and columns use the same
  * code. */
 
 /* B' d. */
-WINO_INLINE void
+LANES_INLINE void
 axis_input(const lanes *d, size_t s, lanes *o, size_t t)
 {
     const lanes two = lanes_all(2), four = lanes_all(4), five = lanes_all(5);
@@ -27,7 +28,7 @@ axis_input(const lanes *d, size_t s, lanes *o, size_t t)
 }
 
 /* G g for n taps: the polynomial of the taps at the points. */
-WINO_INLINE void
+LANES_INLINE void
 axis_taps(const lanes *g, size_t s, int n, lanes *o, size_t t)
 {
     const lanes sixth = lanes_all(-1.0f / 6), last = lanes_all(1.0f / 24);
@@ -54,7 +55,7 @@ axis_taps(const lanes *g, size_t s, int n, lanes *o, size_t t)
 }
 
 /* A' m for n outputs. */
-WINO_INLINE void
+LANES_INLINE void
 axis_output(const lanes *m, size_t s, int n, lanes *o, size_t t)
 {
     lanes sum = m[s] + m[2 * s], diff = m[s] - m[2 * s];
@@ -74,22 +75,22 @@ axis_output(const lanes *m, size_t s, int n, lanes *o, size_t t)
 /* ---- along both axes ---- */
 
 /* Are all n x n pixels inside the image, with all lanes? */
-WINO_INLINE bool
+LANES_INLINE bool
 is_inside(const struct wino_window *w, long n)
 {
-    return w->n == WINO_LANES && w->top >= 0 && w->left >= 0 &&
+    return w->n == LANES && w->top >= 0 && w->left >= 0 &&
            w->top + n <= w->height && w->left + n <= w->width;
 }
 
 /* The distance of rows of pixels, in floats. */
-WINO_INLINE size_t
+LANES_INLINE size_t
 row_floats(const struct wino_window *w)
 {
     return (size_t)w->width * w->pixel;
 }
 
 /* Pixel (y, x) of a window at an edge; zero outside the image. */
-WINO_INLINE lanes
+LANES_INLINE lanes
 load_pixel(const struct wino_window *w, const float *at, long y, long x)
 {
     const size_t row = (size_t)(w->top + y), column = (size_t)(w->left + x);
@@ -100,7 +101,7 @@ load_pixel(const struct wino_window *w, const float *at, long y, long x)
                            lanes_first(w->n));
 }
 
-WINO_CODE static inline void
+LANES_CODE static inline void
 from_input(const struct wino_window *w, const float *at, float *to,
            size_t stride)
 {
@@ -110,14 +111,14 @@ from_input(const struct wino_window *w, const float *at, float *to,
         const float *p = at + (size_t)(w->top * w->width + w->left) * w->pixel;
 
         for (size_t x = 0; x < WINO_EDGE; x++, p += w->pixel) {
-            WINO_UNROLL
+            LANES_UNROLL
             for (size_t y = 0; y < WINO_EDGE; y++)
                 o[y] = lanes_load(p + y * row_floats(w));
             axis_input(o, 1, e + x, WINO_EDGE);
         }
     } else {
         for (long x = 0; x < WINO_EDGE; x++) {
-            WINO_UNROLL
+            LANES_UNROLL
             for (long y = 0; y < WINO_EDGE; y++)
                 o[y] = load_pixel(w, at, y, x);
             axis_input(o, 1, e + x, WINO_EDGE);
@@ -125,31 +126,31 @@ from_input(const struct wino_window *w, const float *at, float *to,
     }
     for (size_t y = 0; y < WINO_EDGE; y++, to += WINO_EDGE * stride) {
         axis_input(e + y * WINO_EDGE, 1, o, 1);
-        WINO_UNROLL
+        LANES_UNROLL
         for (size_t x = 0; x < WINO_EDGE; x++)
             lanes_store(to + x * stride, o[x]);
     }
 }
 
 /* Transforms n x n taps in d, row by row; n is a constant after inlining. */
-WINO_INLINE void
+LANES_INLINE void
 spread_taps(const lanes *d, int n, float *to, size_t stride)
 {
     lanes e[WINO_EDGE * 5], o[WINO_EDGE];
 
-    WINO_UNROLL
+    LANES_UNROLL
     for (int x = 0; x < n; x++)
         axis_taps(d + x, (size_t)n, n, e + x, (size_t)n);
-    WINO_UNROLL
+    LANES_UNROLL
     for (size_t y = 0; y < WINO_EDGE; y++) {
         axis_taps(e + y * (size_t)n, 1, n, o, 1);
-        WINO_UNROLL
+        LANES_UNROLL
         for (size_t x = 0; x < WINO_EDGE; x++)
             lanes_store(to + (y * WINO_EDGE + x) * stride, o[x]);
     }
 }
 
-WINO_INLINE void
+LANES_INLINE void
 from_grad_of(const struct wino_window *w, const float *at, int n, float *to,
              size_t stride)
 {
@@ -158,19 +159,19 @@ from_grad_of(const struct wino_window *w, const float *at, int n, float *to,
     if (is_inside(w, n)) {
         const float *p = at + (size_t)(w->top * w->width + w->left) * w->pixel;
 
-        WINO_UNROLL
+        LANES_UNROLL
         for (int i = 0; i < n * n; i++)
             d[i] = lanes_load(p + (size_t)(i / n) * row_floats(w) +
                               (size_t)(i % n) * w->pixel);
     } else {
-        WINO_UNROLL
+        LANES_UNROLL
         for (int i = 0; i < n * n; i++)
             d[i] = load_pixel(w, at, i / n, i % n);
     }
     spread_taps(d, n, to, stride);
 }
 
-WINO_CODE static inline void
+LANES_CODE static inline void
 from_grad(const struct wino_window *w, const float *at, int edge, float *to,
           size_t stride)
 {
@@ -181,31 +182,31 @@ from_grad(const struct wino_window *w, const float *at, int edge, float *to,
 }
 
 /* Computes n x n outputs, row by row. */
-WINO_INLINE void
+LANES_INLINE void
 gather_outputs(const float *from, size_t stride, int n, lanes *o)
 {
     lanes m[WINO_EDGE], e[WINO_EDGE * 5];
 
-    WINO_UNROLL
+    LANES_UNROLL
     for (size_t y = 0; y < WINO_EDGE; y++) {
-        WINO_UNROLL
+        LANES_UNROLL
         for (size_t x = 0; x < WINO_EDGE; x++)
             m[x] = lanes_load(from + (y * WINO_EDGE + x) * stride);
         axis_output(m, 1, n, e + y * (size_t)n, 1);
     }
-    WINO_UNROLL
+    LANES_UNROLL
     for (int x = 0; x < n; x++)
         axis_output(e + x, (size_t)n, n, o + x, (size_t)n);
 }
 
-WINO_INLINE void
+LANES_INLINE void
 store_outputs(const struct wino_window *w, float *at, int n, const lanes *o)
 {
     float *p = at + (size_t)(w->top * w->width + w->left) * w->pixel;
     const lane_mask mask = lanes_first(w->n);
     bool inside = is_inside(w, n);
 
-    WINO_UNROLL
+    LANES_UNROLL
     for (int i = 0; i < n * n; i++) {
         float *q =
             p + (size_t)(i / n) * row_floats(w) + (size_t)(i % n) * w->pixel;
@@ -217,7 +218,7 @@ store_outputs(const struct wino_window *w, float *at, int n, const lanes *o)
     }
 }
 
-WINO_INLINE void
+LANES_INLINE void
 output_tile(const struct wino_window *w, float *at, int n, const float *from,
             size_t stride, const float *bias, const float *slope)
 {
@@ -225,7 +226,7 @@ output_tile(const struct wino_window *w, float *at, int n, const float *from,
     lanes o[16];
 
     gather_outputs(from, stride, n, o);
-    WINO_UNROLL
+    LANES_UNROLL
     for (int i = 0; i < n * n; i++) {
         o[i] += b;
         if (slope) {
@@ -237,7 +238,7 @@ output_tile(const struct wino_window *w, float *at, int n, const float *from,
     store_outputs(w, at, n, o);
 }
 
-WINO_CODE static inline void
+LANES_CODE static inline void
 to_output(const struct wino_window *w, float *at, int edge, const float *from,
           size_t stride, const float *bias, const float *slope)
 {
@@ -249,14 +250,14 @@ to_output(const struct wino_window *w, float *at, int edge, const float *from,
 
 /* ---- filters ---- */
 
-WINO_INLINE void
+LANES_INLINE void
 from_filter_of(const float *at, size_t apart, size_t n, int taps, bool flip,
                float *to, size_t stride)
 {
     const int area = taps * taps;
     lanes d[25];
 
-    WINO_UNROLL
+    LANES_UNROLL
     for (int i = 0; i < area; i++) {
         const float *p = at + (flip ? area - 1 - i : i);
 
@@ -267,7 +268,7 @@ from_filter_of(const float *at, size_t apart, size_t n, int taps, bool flip,
     spread_taps(d, taps, to, stride);
 }
 
-WINO_CODE static inline void
+LANES_CODE static inline void
 from_filter(const float *at, size_t apart, size_t n, int taps, bool flip,
             float *to, size_t stride)
 {
@@ -277,20 +278,20 @@ from_filter(const float *at, size_t apart, size_t n, int taps, bool flip,
         from_filter_of(at, apart, n, 5, flip, to, stride);
 }
 
-WINO_INLINE void
+LANES_INLINE void
 to_filter_of(float *at, size_t apart, size_t n, int taps, const float *from,
              size_t stride)
 {
     lanes o[25];
 
     gather_outputs(from, stride, taps, o);
-    WINO_UNROLL
+    LANES_UNROLL
     for (int i = 0; i < taps * taps; i++)
         for (size_t j = 0; j < n; j++)
             at[j * apart + (size_t)i] = o[i][j];
 }
 
-WINO_CODE static inline void
+LANES_CODE static inline void
 to_filter(float *at, size_t apart, size_t n, int taps, const float *from,
           size_t stride)
 {
@@ -300,7 +301,7 @@ to_filter(float *at, size_t apart, size_t n, int taps, const float *from,
         to_filter_of(at, apart, n, 5, from, stride);
 }
 
-WINO_CODE static inline void
+LANES_CODE static inline void
 add_pixels(const float *at, size_t pixel, size_t n, size_t n_pixels, float *sum)
 {
     const lane_mask mask = lanes_first(n);

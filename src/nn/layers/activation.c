@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "nn/cpu/par.h"
 #include "nn/layers/types.h"
 #include "nn/outline.h"
 #include "nn/plan.h"
@@ -40,14 +41,69 @@ from_output(const struct layer *l)
 static enum dnn_kind
 kind(const struct layer *l)
 {
-    const struct gelu_options *o = l->opt;
-
     if (l->type == &layer_tanh)
         return DNN_TANH;
-    if (l->type == &layer_sigmoid)
-        return DNN_SIGMOID;
-    return o->approximate ? DNN_GELU_TANH : DNN_GELU;
+    return l->type == &layer_sigmoid ? DNN_SIGMOID : DNN_GELU;
 }
+
+/* ---- the tanh approximation of gelu, which oneDNN computes more slowly ----
+ */
+
+#define GRAIN ((size_t)2048) /* floats */
+
+static bool
+is_approximate(const struct layer *l)
+{
+    const struct gelu_options *o = l->opt;
+
+    return l->type == &layer_gelu && o->approximate;
+}
+
+struct gelu_job {
+    const struct simd *simd;
+    const float *x, *g; /* g NULL: the forward pass */
+    float *to;
+};
+
+static void
+gelu_range(void *ctx, size_t begin, size_t end)
+{
+    const struct gelu_job *j = ctx;
+
+    if (j->g)
+        j->simd->gelu_grad(j->to + begin, j->g + begin, j->x + begin,
+                           end - begin);
+    else
+        j->simd->gelu(j->to + begin, j->x + begin, end - begin);
+}
+
+static void
+run_gelu(const struct plan *p, const struct op *o)
+{
+    struct gelu_job j = {.simd = p->simd,
+                         .x = plan_at(p, o->place[0]),
+                         .g = o->n_places > 2 ? plan_at(p, o->place[2]) : NULL,
+                         .to = plan_at(p, o->place[1])};
+
+    par_for(*(const size_t *)o->ctx, GRAIN, gelu_range, &j);
+}
+
+/* to = gelu(x), or with g the gradient of x. */
+static int
+append_gelu(struct plan *p, const struct layer *l, const struct tensor *x,
+            const struct tensor *g, const struct tensor *to, struct err *err)
+{
+    const struct tensor *const t[] = {x, to, g};
+    struct op *o = plan_kernel(p, l, g ? "data" : "forward", p->simd->name,
+                               run_gelu, t, g ? 3 : 2, sizeof(size_t), err);
+
+    if (!o)
+        return -1;
+    *(size_t *)o->ctx = x->layout->bytes / sizeof(float);
+    return 0;
+}
+
+/* ---- all ---- */
 
 static int
 forward_activation(struct plan *p, const struct layer *l, struct err *err)
@@ -64,29 +120,43 @@ forward_activation(struct plan *p, const struct layer *l, struct err *err)
              : plan_out_like(p, l, x, &out->data, err)) != 0)
         return -1;
     out->kept = p->training && from_output(l);
+    if (is_approximate(l))
+        return append_gelu(p, l, x, NULL, &out->data, err);
     if (plan_desc(p, &o, p->forward, NULL, &s->desc, err) != 0)
         return -1;
     return plan_primitive(p, l, "forward", s->desc, args, ARRAY_LEN(args), err);
 }
 
+/* Computes src, the gradient of the input, from dst, that of the output. */
+static int
+append_gradient(struct plan *p, const struct layer *l,
+                const struct tensor *data, const struct tensor *dst,
+                const struct tensor *src, struct err *err)
+{
+    const struct plan_arg args[] = {{from_output(l) ? DNN_DST : DNN_SRC, data},
+                                    {DNN_DIFF_DST, dst},
+                                    {DNN_DIFF_SRC, src}};
+    const struct dnn_operation o = {.kind = kind(l), .src = data->layout};
+    const struct dnn_desc *desc;
+
+    if (is_approximate(l))
+        return append_gelu(p, l, data, dst, src, err);
+    if (plan_desc(p, &o, DNN_BACKWARD, plan_state(p, l)->desc, &desc, err) != 0)
+        return -1;
+    return plan_primitive(p, l, "data", desc, args, ARRAY_LEN(args), err);
+}
+
 static int
 backward_activation(struct plan *p, const struct layer *l, struct err *err)
 {
-    struct layer_state *s = plan_state(p, l);
     const struct tensor *data =
         from_output(l) ? &plan_out(p, l)->data : &plan_in(p, l, 0)->data;
     struct tensor g, dst, src;
-    const struct plan_arg args[] = {{from_output(l) ? DNN_DST : DNN_SRC, data},
-                                    {DNN_DIFF_DST, &dst},
-                                    {DNN_DIFF_SRC, &src}};
-    const struct dnn_operation o = {.kind = kind(l), .src = data->layout};
-    const struct dnn_desc *desc;
 
     if (plan_grad(p, l, &g, err) != 0 ||
         plan_as(p, l, &g, data->layout, &dst, err) != 0 ||
         plan_grad_like(p, &dst, &src, err) != 0 ||
-        plan_desc(p, &o, DNN_BACKWARD, s->desc, &desc, err) != 0 ||
-        plan_primitive(p, l, "data", desc, args, ARRAY_LEN(args), err) != 0 ||
+        append_gradient(p, l, data, &dst, &src, err) != 0 ||
         plan_grad_add(p, l, plan_in(p, l, 0), &src, false, err) != 0)
         return -1;
     plan_grad_drop(p, l);
@@ -111,6 +181,7 @@ const struct layer_type layer_gelu = {
     .min_inputs = 1,
     .max_inputs = 1,
     .opt_size = sizeof(struct gelu_options),
+    .for_sequences = &layer_gelu,
     .read = read_gelu,
     .forward = forward_activation,
     .backward = backward_activation,
@@ -124,6 +195,7 @@ const struct layer_type layer_tanh = {
     .keys = plain_keys,
     .min_inputs = 1,
     .max_inputs = 1,
+    .for_sequences = &layer_tanh,
     .read = read_plain,
     .forward = forward_activation,
     .backward = backward_activation,
@@ -136,6 +208,7 @@ const struct layer_type layer_sigmoid = {
     .keys = plain_keys,
     .min_inputs = 1,
     .max_inputs = 1,
+    .for_sequences = &layer_sigmoid,
     .read = read_plain,
     .forward = forward_activation,
     .backward = backward_activation,

@@ -62,6 +62,7 @@ const struct layer_type layer_add = {
     .keys = keys,
     .min_inputs = 2,
     .max_inputs = LAYER_INPUTS,
+    .for_sequences = &layer_add,
     .read = read_add,
     .forward = forward_add,
     .backward = plan_grad_pass,

@@ -30,20 +30,12 @@ read_batchnorm(const struct layer_reader *r, struct layer *l, struct err *err)
     const int64_t *channels = &r->in[0]->dim[0];
     const struct init zero = {.kind = INIT_CONSTANT},
                       one = {.kind = INIT_CONSTANT, .arg = 1.0};
-    struct init init = one, bias_init = zero;
     double momentum = 0.1;
 
     o->epsilon = 1e-5;
-    init.fan_in = init.fan_out = bias_init.fan_in = bias_init.fan_out =
-        (double)*channels;
     if (jcur_num_or(r->at, "epsilon", 1e-12, 1.0, &o->epsilon, err) != 0 ||
         jcur_num_or(r->at, "momentum", 0.0, 1.0, &momentum, err) != 0 ||
-        init_read(&init, r->at, "init", err) != 0 ||
-        init_read(&bias_init, r->at, "bias_init", err) != 0 ||
-        layer_add_segment(r, l, "weight", SEGMENT_BIAS, 1, channels, &init,
-                          err) != 0 ||
-        layer_add_segment(r, l, "bias", SEGMENT_BIAS, 1, channels, &bias_init,
-                          err) != 0 ||
+        layer_add_affine(r, l, *channels, err) != 0 ||
         layer_add_segment(r, l, "running_mean", SEGMENT_STAT, 1, channels,
                           &zero, err) != 0 ||
         layer_add_segment(r, l, "running_var", SEGMENT_STAT, 1, channels, &one,

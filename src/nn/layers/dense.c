@@ -9,38 +9,49 @@
 #include "base/mem.h"
 #include "nn/layers/types.h"
 
-struct dense_options {
-    int64_t units;
-    bool bias;
-};
-
 enum { SEG_WEIGHT, SEG_BIAS };
 
-static int
-read_dense(const struct layer_reader *r, struct layer *l, struct err *err)
+int
+dense_read(const struct layer_reader *r, struct layer *l, int64_t inputs,
+           struct err *err)
 {
     struct dense_options *o = l->opt;
     struct init init = {.kind = INIT_HE}, bias_init = {.kind = INIT_CONSTANT};
     int64_t dim[2];
 
     o->bias = true;
+    o->owner = l->index;
     if (jcur_int(r->at, "units", 1, GRAPH_MAX_DIM, &o->units, err) != 0 ||
         jcur_bool_or(r->at, "bias", &o->bias, err) != 0 ||
+        jcur_bool_or(r->at, "transposed", &o->transposed, err) != 0 ||
         init_read(&init, r->at, "init", err) != 0 ||
         init_read(&bias_init, r->at, "bias_init", err) != 0)
         return -1;
-    dim[0] = o->units;
-    dim[1] = (int64_t)shape_count(r->in[0]);
-    l->out = (struct shape){1, {o->units}};
-    l->flop = 2.0 * (double)dim[0] * (double)dim[1];
-    init.fan_in = bias_init.fan_in = (double)dim[1];
-    init.fan_out = bias_init.fan_out = (double)dim[0];
+    dim[o->transposed] = o->units;
+    dim[!o->transposed] = inputs;
+    l->flop = 2.0 * (double)o->units * (double)inputs;
+    init.fan_in = bias_init.fan_in = (double)inputs;
+    init.fan_out = bias_init.fan_out = (double)o->units;
     if (layer_add_segment(r, l, "weight", SEGMENT_WEIGHT, 2, dim, &init, err) !=
         0)
         return -1;
-    return o->bias ? layer_add_segment(r, l, "bias", SEGMENT_BIAS, 1, dim,
+    return o->bias ? layer_add_segment(r, l, "bias", SEGMENT_BIAS, 1, &o->units,
                                        &bias_init, err)
                    : 0;
+}
+
+static int
+read_dense(const struct layer_reader *r, struct layer *l, struct err *err)
+{
+    const struct dense_options *o = l->opt;
+    struct jcur transposed = jcur_key(r->at, "transposed");
+
+    if (dense_read(r, l, (int64_t)shape_count(r->in[0]), err) != 0)
+        return -1;
+    l->out = (struct shape){1, {o->units}};
+    return o->transposed
+               ? jcur_fail(&transposed, err, "needs a sequence as the input")
+               : 0;
 }
 
 /* An inner product for oneDNN.  src is (N, K) and weights (units, K), or src is
@@ -195,8 +206,8 @@ backward_dense(struct plan *p, const struct layer *l, struct err *err)
     return 0;
 }
 
-static const char *const keys[] = {LAYER_KEYS, "units",     "bias",
-                                   "init",     "bias_init", NULL};
+static const char *const keys[] = {
+    LAYER_KEYS, "units", "bias", "transposed", "init", "bias_init", NULL};
 
 const struct layer_type layer_dense = {
     .name = "dense",
@@ -205,6 +216,7 @@ const struct layer_type layer_dense = {
     .min_inputs = 1,
     .max_inputs = 1,
     .opt_size = sizeof(struct dense_options),
+    .for_sequences = &layer_dense_sequence,
     .read = read_dense,
     .forward = forward_dense,
     .backward = backward_dense,

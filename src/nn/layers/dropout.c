@@ -141,6 +141,7 @@ const struct layer_type layer_dropout = {
     .min_inputs = 1,
     .max_inputs = 1,
     .opt_size = sizeof(struct dropout_options),
+    .for_sequences = &layer_dropout,
     .read = read_dropout,
     .forward = forward_dropout,
     .backward = backward_dropout,

@@ -182,6 +182,7 @@ const struct layer_type layer_softmax_cross_entropy = {
     .is_loss = true,
     .loss = LOSS_SOFTMAX_CROSS_ENTROPY,
     .opt_size = sizeof(struct loss_options),
+    .for_sequences = &layer_sequence_loss,
     .read = read_softmax,
     .forward = forward_loss,
     .backward = backward_loss,

@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The inner loops of the layers for sequences, compiled once for each width of
+ * vector registers (lanes.h).  All numbers are float32, and each function runs
+ * in the calling thread.  Private to nn/. */
+#ifndef EBSP_NN_CPU_SIMD_H
+#define EBSP_NN_CPU_SIMD_H
+
+#include <stddef.h>
+
+/* Element (i, j) is at[i * row + j * column]; one of the two strides is 1. */
+struct matrix {
+    const float *at;
+    size_t row, column;
+};
+
+static inline struct matrix
+matrix_transposed(struct matrix a)
+{
+    return (struct matrix){a.at, a.column, a.row};
+}
+
+/* c (m, n) = start + a (m, k) b (k, n).  The rows of c are ldc floats apart,
+ * those of start ld_start.  So start is c to add to it, a bias with ld_start 0,
+ * or NULL for zeros. */
+struct gemm {
+    size_t m, n, k;
+    struct matrix a, b;
+    float *c;
+    size_t ldc;
+    const float *start;
+    size_t ld_start;
+};
+
+/* A product copies blocks of its factors into the order in which it reads
+ * them.  The block of b has to stay in the second-level cache. */
+#define GEMM_DEPTH   ((size_t)384)   /* most terms of a sum in a block */
+#define GEMM_BLOCK_B ((size_t)65536) /* floats */
+#define GEMM_BLOCK_A (64 * GEMM_DEPTH)
+#define GEMM_SCRATCH (GEMM_BLOCK_B + GEMM_BLOCK_A)
+
+/* Mean and 1 / sqrt(variance + epsilon) of a row. */
+struct moments {
+    float mean, scale;
+};
+
+struct simd {
+    const char *name;
+    /* `scratch` has GEMM_SCRATCH floats. */
+    void (*gemm)(const struct gemm *g, float *scratch);
+
+    /* The others work on rows of n numbers. */
+    float (*largest)(const float *x, size_t n);
+    /* x <- factor * softmax(scale * x), where `largest` is that of x.  Returns
+     * the sum of exp(scale * (x - largest)), NaN if x has one. */
+    float (*softmax)(float *x, size_t n, float largest, float scale,
+                     float factor);
+    /* Turns g, the gradient of p = softmax(scale * x), into that of x. */
+    void (*softmax_grad)(float *g, const float *p, size_t n, float scale);
+    /* y = (x - mean) * scale * weight + bias */
+    struct moments (*norm)(float *y, const float *x, const float *weight,
+                           const float *bias, size_t n, float epsilon);
+    /* Writes the gradient dx for the gradient g of y, and adds those of weight
+     * and bias to the two halves of `sums` (2 n).  dx may be g. */
+    void (*norm_grad)(float *dx, const float *g, const float *x,
+                      const float *weight, struct moments m, float *sums,
+                      size_t n);
+    /* GELU with the tanh approximation.  y may be x, and dx may be g. */
+    void (*gelu)(float *y, const float *x, size_t n);
+    void (*gelu_grad)(float *dx, const float *g, const float *x, size_t n);
+};
+
+extern const struct simd simd_plain, simd_avx2, simd_avx512;
+
+/* The loops for the widest registers that oneDNN uses, too. */
+const struct simd *simd_choose(void);
+
+/* Divides a product among the threads (par.h), each of which has GEMM_SCRATCH
+ * floats of `scratch`.  The bits do not depend on their number. */
+void simd_multiply(const struct simd *s, const struct gemm *g, float *scratch);
+
+#endif

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The table of simd.h, with the loops for the registers of lanes.h. */
+#ifndef EBSP_NN_CPU_SIMD_TABLE_H
+#define EBSP_NN_CPU_SIMD_TABLE_H
+
+#include "nn/cpu/simd_gemm.h"
+#include "nn/cpu/simd_rows.h"
+
+#define SIMD_TABLE(name)                                                       \
+    {                                                                          \
+        name, gemm, largest, softmax, softmax_grad, norm, norm_grad, gelu,     \
+            gelu_grad                                                          \
+    }
+
+#endif

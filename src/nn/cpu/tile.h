@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The innermost loop of our matrix products: a tile of the result, which stays
+ * in the registers of lanes.h while it is summed. */
+#ifndef EBSP_NN_CPU_TILE_H
+#define EBSP_NN_CPU_TILE_H
+
+#include "nn/cpu/lanes.h"
+
+/* Rows per tile, each with two registers of columns.  With AVX2, 12 sums, two
+ * registers of b and one of a fit into 16 registers; AVX-512 has 32. */
+#if LANES == 16
+#    define ROWS 14
+#else
+#    define ROWS 6
+#endif
+#define PANEL (2 * LANES) /* columns */
+
+/* c = start + a b.  Element (r, k) of a is a[r * row + k * deep]; the rows of
+ * b, c and start are ldb, ldc and ld_start floats apart. */
+struct tile {
+    const float *a, *b;
+    const float *start; /* NULL: zeros; it may be c */
+    float *c;
+    size_t row, deep, ldb, ldc, ld_start, depth;
+};
+
+/* The number of rows of the tile at row `at` when n rows are divided evenly
+ * into tiles: 16 are 6 + 5 + 5, not 6 + 6 + 4. */
+static inline size_t
+tile_rows(size_t n, size_t at)
+{
+    size_t left = n - at, tiles = (left + ROWS - 1) / ROWS;
+
+    return (left + tiles - 1) / tiles;
+}
+
+/* rows and wide (registers per row, 1 or 2) are constants after inlining. */
+LANES_INLINE void
+tile_sum(struct tile t, size_t rows, size_t wide)
+{
+    lanes sum[ROWS][2];
+
+    LANES_UNROLL
+    for (size_t r = 0; r < rows; r++)
+        LANES_UNROLL
+    for (size_t j = 0; j < wide; j++)
+        sum[r][j] = t.start ? lanes_load(t.start + r * t.ld_start + j * LANES)
+                            : (lanes){0};
+    for (size_t k = 0; k < t.depth; k++) {
+        lanes b0 = lanes_load(t.b + k * t.ldb), b1 = b0;
+
+        if (wide == 2)
+            b1 = lanes_load(t.b + k * t.ldb + LANES);
+        LANES_UNROLL
+        for (size_t r = 0; r < rows; r++) {
+            lanes x = lanes_all(t.a[r * t.row + k * t.deep]);
+
+            sum[r][0] = lanes_fma(x, b0, sum[r][0]);
+            if (wide == 2)
+                sum[r][1] = lanes_fma(x, b1, sum[r][1]);
+        }
+    }
+    LANES_UNROLL
+    for (size_t r = 0; r < rows; r++)
+        LANES_UNROLL
+    for (size_t j = 0; j < wide; j++)
+        lanes_store(t.c + r * t.ldc + j * LANES, sum[r][j]);
+}
+
+#define CASE(n)                                                                \
+case n:                                                                        \
+    tile_sum(t, n, wide);                                                      \
+    break;
+
+/* Computes a tile of up to ROWS rows. */
+LANES_INLINE void
+tile_run(struct tile t, size_t rows, size_t wide)
+{
+    switch (rows) {
+#if ROWS == 14
+        CASE(14)
+        CASE(13)
+        CASE(12)
+        CASE(11)
+        CASE(10)
+        CASE(9)
+        CASE(8)
+        CASE(7)
+#endif
+        CASE(6)
+        CASE(5)
+        CASE(4)
+        CASE(3)
+        CASE(2)
+        CASE(1)
+    default:
+        break;
+    }
+}
+
+#endif

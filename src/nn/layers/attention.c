@@ -1,0 +1,337 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Causal attention with several heads (Vaswani et al. 2017), as PyTorch's
+ * scaled_dot_product_attention.  The input (T, 3 D) has queries Q, keys K and
+ * values V side by side, and each head has D / heads columns of each:
+ *
+ *   P = softmax(Q K' / sqrt(D / heads)), over the positions up to the query's
+ *   Y = P V
+ *
+ * A thread holds P for only BLOCK queries of one head, and the backward pass
+ * computes it again.  So memory grows with T, not with its square. */
+#include "base/json.h"
+#include "base/mem.h"
+#include "nn/cpu/par.h"
+#include "nn/layers/types.h"
+#include "nn/outline.h"
+#include "nn/plan.h"
+
+#include <math.h>
+#include <string.h>
+
+#define BLOCK ((size_t)48) /* queries */
+
+struct attention_options {
+    int64_t heads;
+};
+
+static int
+read_attention(const struct layer_reader *r, struct layer *l, struct err *err)
+{
+    struct attention_options *o = l->opt;
+    struct jcur heads = jcur_key(r->at, "heads");
+    const int64_t *dim = r->in[0]->dim;
+
+    if (layer_need_sequence(r, err) != 0 ||
+        jcur_int(r->at, "heads", 1, GRAPH_MAX_DIM, &o->heads, err) != 0)
+        return -1;
+    if (dim[1] % (3 * o->heads) != 0)
+        return jcur_fail(
+            &heads, err,
+            "%lld numbers at each position are not the queries, keys and "
+            "values of %lld heads: expected a multiple of %lld",
+            (long long)dim[1], (long long)o->heads, 3 * (long long)o->heads);
+    l->out = (struct shape){2, {dim[0], dim[1] / 3}};
+    l->flop = 2.0 * (double)shape_count(&l->out) * (double)(dim[0] + 1);
+    return 0;
+}
+
+/* The constants of an operation, and its arrays at run time. */
+struct attention {
+    size_t heads, width; /* width: D */
+    size_t context;      /* the most keys of a query */
+    size_t memory; /* offset of the layer's keys and values in p->memory */
+    const struct plan *p;
+    const float *x, *g;
+    float *to, *scratch; /* to: y, or the gradient of x */
+};
+
+/* One head of one sample. */
+struct head {
+    const struct simd *simd;
+    struct matrix q, k, v; /* (positions, size) */
+    size_t size;
+    float scale;
+    size_t past;             /* keys before the position of the first query */
+    float *p, *dp, *scratch; /* P and its gradient; memory for products */
+    size_t ld;               /* of P */
+};
+
+/* Rows of P are an odd number of cache lines long: at a power of two they would
+ * compete for few sets of the cache. */
+static size_t
+get_ld(size_t context)
+{
+    return ((context + 15) / 16 | 1) * 16;
+}
+
+static size_t
+count_scratch(size_t context)
+{
+    return GEMM_SCRATCH + 2 * BLOCK * get_ld(context);
+}
+
+/* The offset of head i of the mini-batch in an array with rows of `width`. */
+static size_t
+find_head(const struct attention *a, size_t i, size_t width)
+{
+    return i / a->heads * a->p->positions * width +
+           i % a->heads * (a->width / a->heads);
+}
+
+static struct head
+get_head(const struct attention *a, size_t i, size_t thread)
+{
+    const struct plan *p = a->p;
+    const size_t width = a->width;
+    struct head h = {.simd = p->simd,
+                     .q = {a->x + find_head(a, i, 3 * width), 3 * width, 1},
+                     .size = width / a->heads,
+                     .past = p->past,
+                     .scratch = a->scratch + thread * count_scratch(a->context),
+                     .ld = get_ld(a->context)};
+
+    h.scale = 1 / sqrtf((float)h.size);
+    h.p = h.scratch + GEMM_SCRATCH;
+    h.dp = h.p + BLOCK * h.ld;
+    h.k = p->generating ? (struct matrix){p->memory + a->memory + i * h.size,
+                                          2 * width, 1}
+                        : (struct matrix){h.q.at + width, 3 * width, 1};
+    h.v = (struct matrix){h.k.at + width, h.k.row, 1};
+    return h;
+}
+
+static struct matrix
+from_row(struct matrix x, size_t i)
+{
+    x.at += i * x.row;
+    return x;
+}
+
+/* Computes P for n queries from `first` on, with a column for each key that the
+ * last of them sees.  Returns the number of these keys. */
+static size_t
+weigh(const struct head *h, size_t first, size_t n)
+{
+    const size_t keys = h->past + first + n;
+
+    h->simd->gemm(&(struct gemm){n, keys, h->size, from_row(h->q, first),
+                                 matrix_transposed(h->k), h->p, h->ld, NULL, 0},
+                  h->scratch);
+    for (size_t i = 0; i < n; i++) {
+        const size_t seen = h->past + first + i + 1;
+        float *row = h->p + i * h->ld;
+
+        h->simd->softmax(row, seen, h->simd->largest(row, seen), h->scale, 1);
+        memset(row + seen, 0, (keys - seen) * sizeof *row);
+    }
+    return keys;
+}
+
+/* The queries of the block at `first`. */
+static size_t
+count_queries(const struct attention *a, size_t first)
+{
+    return a->p->positions - first < BLOCK ? a->p->positions - first : BLOCK;
+}
+
+static void
+forward_heads(void *ctx, size_t thread, size_t threads)
+{
+    const struct attention *a = ctx;
+    size_t i, n_heads = par_share(a->p->n * a->heads, 1, thread, threads, &i);
+
+    for (; n_heads-- > 0; i++) {
+        const struct head h = get_head(a, i, thread);
+        float *y = a->to + find_head(a, i, a->width);
+
+        for (size_t first = 0; first < a->p->positions; first += BLOCK) {
+            const size_t n = count_queries(a, first),
+                         keys = weigh(&h, first, n);
+
+            h.simd->gemm(&(struct gemm){n,
+                                        h.size,
+                                        keys,
+                                        {h.p, h.ld, 1},
+                                        h.v,
+                                        y + first * a->width,
+                                        a->width,
+                                        NULL,
+                                        0},
+                         h.scratch);
+        }
+    }
+}
+
+/* Places: x, y or the gradient of x, scratch, and the gradient of y. */
+static struct attention
+get_job(const struct plan *p, const struct op *o)
+{
+    struct attention a = *(const struct attention *)o->ctx;
+
+    a.p = p;
+    a.x = plan_at(p, o->place[0]);
+    a.to = plan_at(p, o->place[1]);
+    a.scratch = plan_at(p, o->place[2]);
+    return a;
+}
+
+static void
+run_forward(const struct plan *p, const struct op *o)
+{
+    struct attention a = get_job(p, o);
+
+    for (size_t i = 0; p->generating && i < p->positions; i++)
+        memcpy(p->memory + a.memory + (p->past + i) * 2 * a.width,
+               a.x + (3 * i + 1) * a.width, 2 * a.width * sizeof *a.x);
+    par_each(forward_heads, &a);
+}
+
+/* With the gradient G of Y, for the n queries from `first` on:
+ *
+ *   dV += P' G    dP = G V'    dS = the softmax's gradient
+ *   dQ = dS K     dK += dS' Q
+ *
+ * dq, dk and dv have the rows of x.  `adds`: dk and dv have terms already. */
+static void
+backward_block(const struct head *h, struct matrix g, float *const d[3],
+               size_t first, size_t n, bool adds)
+{
+    const size_t keys = weigh(h, first, n), ld = h->q.row;
+    const struct matrix p = {h->p, h->ld, 1}, ds = {h->dp, h->ld, 1};
+
+    g = from_row(g, first);
+    h->simd->gemm(&(struct gemm){keys, h->size, n, matrix_transposed(p), g,
+                                 d[2], ld, adds ? d[2] : NULL, ld},
+                  h->scratch);
+    h->simd->gemm(&(struct gemm){n, keys, h->size, g, matrix_transposed(h->v),
+                                 h->dp, h->ld, NULL, 0},
+                  h->scratch);
+    for (size_t i = 0; i < n; i++)
+        h->simd->softmax_grad(h->dp + i * h->ld, h->p + i * h->ld, keys,
+                              h->scale);
+    h->simd->gemm(&(struct gemm){n, h->size, keys, ds, h->k, d[0] + first * ld,
+                                 ld, NULL, 0},
+                  h->scratch);
+    h->simd->gemm(&(struct gemm){keys, h->size, n, matrix_transposed(ds),
+                                 from_row(h->q, first), d[1], ld,
+                                 adds ? d[1] : NULL, ld},
+                  h->scratch);
+}
+
+/* The last block comes first: it sees all keys, so it sets all of dK and dV. */
+static void
+backward_heads(void *ctx, size_t thread, size_t threads)
+{
+    const struct attention *a = ctx;
+    const size_t last = (a->p->positions - 1) / BLOCK;
+    size_t i, n_heads = par_share(a->p->n * a->heads, 1, thread, threads, &i);
+
+    for (; n_heads-- > 0; i++) {
+        const struct head h = get_head(a, i, thread);
+        const struct matrix g = {a->g + find_head(a, i, a->width), a->width, 1};
+        float *dq = a->to + find_head(a, i, 3 * a->width);
+        float *const d[3] = {dq, dq + a->width, dq + 2 * a->width};
+
+        for (size_t b = last + 1; b-- > 0;)
+            backward_block(&h, g, d, b * BLOCK, count_queries(a, b * BLOCK),
+                           b < last);
+    }
+}
+
+static void
+run_backward(const struct plan *p, const struct op *o)
+{
+    struct attention a = get_job(p, o);
+
+    a.g = plan_at(p, o->place[3]);
+    par_each(backward_heads, &a);
+}
+
+/* to = y, or with g the gradient of x. */
+static int
+append(struct plan *p, const struct layer *l, const struct tensor *to,
+       const struct tensor *g, struct err *err)
+{
+    const struct attention_options *options = l->opt;
+    const struct attention a = {.heads = (size_t)options->heads,
+                                .width = (size_t)l->out.dim[1],
+                                .context = (size_t)l->out.dim[0],
+                                .memory = p->memory_floats};
+    struct tensor scratch;
+    const struct tensor *const t[] = {&plan_in(p, l, 0)->data, to, &scratch, g};
+    struct op *o;
+
+    if (plan_new_scratch(p,
+                         count_scratch(a.context) * (size_t)par_get_threads(),
+                         &scratch, err) != 0)
+        return -1;
+    o = plan_kernel(p, l, g ? "data" : "forward", p->simd->name,
+                    g ? run_backward : run_forward, t, g ? 4 : 3, sizeof a,
+                    err);
+    if (!o)
+        return -1;
+    *(struct attention *)o->ctx = a;
+    o->flop = (g ? 2 : 1) * l->flop * (double)p->n;
+    if (p->generating)
+        p->memory_floats += 2 * shape_count(&l->out);
+    return 0;
+}
+
+static int
+forward_attention(struct plan *p, const struct layer *l, struct err *err)
+{
+    struct tensor *y = &plan_out(p, l)->data;
+
+    if (plan_new_rows(p, p->rows, l->out.dim[1], y, err) != 0)
+        return -1;
+    return append(p, l, y, NULL, err);
+}
+
+static int
+backward_attention(struct plan *p, const struct layer *l, struct err *err)
+{
+    struct value *in = plan_in(p, l, 0);
+    struct tensor g, dx;
+
+    if (plan_grad(p, l, &g, err) != 0 ||
+        plan_new_tensor(p, in->data.layout, &dx, err) != 0 ||
+        append(p, l, &dx, &g, err) != 0)
+        return -1;
+    plan_grad_drop(p, l);
+    return plan_grad_add(p, l, in, &dx, false, err);
+}
+
+static void
+outline_attention(const struct layer *l, struct outline *to)
+{
+    const struct attention_options *o = l->opt;
+
+    outline_integer(to, "heads", o->heads);
+}
+
+static const char *const keys[] = {LAYER_KEYS, "heads", NULL};
+
+const struct layer_type layer_attention = {
+    .name = "attention",
+    .prefix = "attn",
+    .keys = keys,
+    .min_inputs = 1,
+    .max_inputs = 1,
+    .opt_size = sizeof(struct attention_options),
+    .for_sequences = &layer_attention,
+    .read = read_attention,
+    .forward = forward_attention,
+    .backward = backward_attention,
+    .op = "Attention",
+    .outline = outline_attention,
+};
