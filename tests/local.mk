@@ -99,8 +99,8 @@ tests_unit_test_consensus_SOURCES = tests/unit/test_consensus.c $(TOPOLOGY_SOURC
 
 # data sets from the network
 UNIT_TESTS += tests/unit/test_catalogue
-BATS_TESTS += tests/bats/data-fetch.bats
-EXTRA_DIST += tests/tools/fileserver.py
+BATS_TESTS += tests/bats/data-fetch.bats tests/bats/hub.bats
+EXTRA_DIST += tests/tools/fileserver.py tests/tools/fileserver.bash
 check_PROGRAMS += tests/tools/fetch-set
 tests_tools_fetch_set_SOURCES = tests/tools/fetch-set.c
 tests_tools_fetch_set_LDADD = $(LIBEBSP)

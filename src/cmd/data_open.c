@@ -2,13 +2,17 @@
 #include "cmd/data_open.h"
 
 #include "base/err.h"
+#include "base/mem.h"
 #include "base/str.h"
+#include "cmd/options/overrides.h"
 #include "data/catalogue.h"
-#include "fetch/fetch.h"
+#include "fetch/hub.h"
 #include "job/job.h"
+#include "job/start.h"
 
 #include <stdbool.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 static void
@@ -49,5 +53,30 @@ cmd_open_data(const struct job *j, struct dataset **data,
         return err_set(err, why.code, "%s", why.text);
     return fetch_set(set, &o, err) == 0
                ? job_open_data(j, NULL, data, augment, err)
+               : -1;
+}
+
+int
+cmd_fetch_model(const char *job, const struct overrides *set, struct err *err)
+{
+    const struct fetch_options o = fetch_defaults(say);
+    char *model = start_find_hub_model(job, set->v, set->n);
+    char *folder = model ? start_hub_folder(model, err) : NULL;
+    int r = model && !folder ? -1 : 0;
+
+    if (folder && hub_fetch(model, folder, &o, err) != 0)
+        r = err_wrap(err, "hf:%s", model);
+    mem_free(model);
+    mem_free(folder);
+    return r;
+}
+
+int
+cmd_load_job(struct job *j, const char *name, const struct overrides *set,
+             struct err *err)
+{
+    memset(j, 0, sizeof *j);
+    return cmd_fetch_model(name, set, err) == 0
+               ? job_load_named(j, name, set->v, set->n, err)
                : -1;
 }

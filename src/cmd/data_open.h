@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Opens the data of a job.  When they are absent and can be fetched, a user at
- * a terminal is asked whether to do it. */
+/* Opens a job and its data, and fetches what they lack.  A user at a terminal
+ * is asked before data are fetched; a model was asked for by its name. */
 #ifndef EBSP_CMD_DATA_OPEN_H
 #define EBSP_CMD_DATA_OPEN_H
 
@@ -8,9 +8,17 @@ struct augment_config;
 struct dataset;
 struct err;
 struct job;
+struct overrides;
 
 /* Like job_open_data in the data folder of the job. */
 int cmd_open_data(const struct job *j, struct dataset **data,
                   struct augment_config *augment, struct err *err);
+/* Fetches the model of the Hugging Face hub that the job of this name starts
+ * from, if it has one. */
+int cmd_fetch_model(const char *job, const struct overrides *set,
+                    struct err *err);
+/* cmd_fetch_model, then job_load_named. */
+int cmd_load_job(struct job *j, const char *name, const struct overrides *set,
+                 struct err *err);
 
 #endif

@@ -28,6 +28,12 @@ check_sum(const struct download *d, struct err *err)
     if (d->n_bytes && n != d->n_bytes)
         return err_set(err, ERR_SYS, "the file has %llu bytes, expected %llu",
                        (unsigned long long)n, (unsigned long long)d->n_bytes);
+    if (d->git_id && git_id_of_file(d->part, sum, err) != 0)
+        return -1;
+    if (d->git_id && !sha256_equal(sum, d->git_id))
+        return err_set(err, ERR_SYS,
+                       "this is another file: its id in Git is %s, expected %s",
+                       sum, d->git_id);
     if (!d->sha256)
         return 0;
     if (sha256_file(d->part, sum, err) != 0)
@@ -73,6 +79,7 @@ get_part(const struct download *d, const char *url,
 {
     const struct http_get get = {.url = url,
                                  .part = d->part,
+                                 .token = d->token,
                                  .n_bytes = d->n_bytes,
                                  .max_bytes = d->max_bytes,
                                  .timeout_s = d->timeout_s,

@@ -15,6 +15,8 @@ struct download {
     const char *path, *part; /* the part becomes the file when it is whole */
     uint64_t n_bytes;        /* 0: unknown */
     const char *sha256;      /* NULL: unknown */
+    const char *git_id;      /* NULL: unknown */
+    const char *token;       /* as in struct http_get */
     uint64_t max_bytes;
     unsigned timeout_s;             /* without a byte */
     void (*warn)(const char *text); /* an address does not work */

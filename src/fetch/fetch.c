@@ -157,6 +157,8 @@ get_file(const struct place *p, const struct set_file *f, const char *path,
                          .part = part,
                          .n_bytes = f->n_bytes,
                          .sha256 = f->sha256,
+                         .git_id = f->git_id,
+                         .token = p->o->token,
                          .max_bytes = p->o->max_bytes,
                          .timeout_s = p->o->timeout_s,
                          .warn = p->o->say};
@@ -315,18 +317,15 @@ fetch_defaults(void (*say)(const char *text))
 }
 
 int
-fetch_set(const struct data_set *set, const struct fetch_options *o,
-          struct err *err)
+fetch_set_into(const struct data_set *set, const char *parent,
+               const struct fetch_options *o, struct err *err)
 {
     struct place p = {.set = set, .o = o, .lock = -1};
-    char *all = sets_folder(err);
     struct err why = ERR_INIT;
     int r = -1;
 
-    if (!all)
-        return -1;
-    p.path = fs_join(all, set->name);
-    p.part = mem_printf("%s/.%s.part", all, set->name);
+    p.path = fs_join(parent, set->name);
+    p.part = mem_printf("%s/.%s.part", parent, set->name);
     if (p.path && p.part)
         r = fetch_to(&p, &why);
     else
@@ -337,10 +336,20 @@ fetch_set(const struct data_set *set, const struct fetch_options *o,
     }
     if (p.lock >= 0)
         close(p.lock);
-    mem_free(all);
     mem_free(p.path);
     mem_free(p.part);
     mem_free(p.done);
+    return r;
+}
+
+int
+fetch_set(const struct data_set *set, const struct fetch_options *o,
+          struct err *err)
+{
+    char *all = sets_folder(err);
+    int r = all ? fetch_set_into(set, all, o, err) : -1;
+
+    mem_free(all);
     return r;
 }
 
@@ -351,7 +360,8 @@ fetch_url(const char *url, const struct fetch_options *o, char **name,
           struct err *err)
 {
     char *file = url_name(url, err);
-    struct data_set set = {.file = {{file, 0, o->sha256, url}}};
+    struct data_set set = {
+        .file = {{.name = file, .sha256 = o->sha256, .url = url}}};
     size_t stem;
     int r;
 

@@ -295,6 +295,10 @@ set_options(struct transfer *t, char message[CURL_ERROR_SIZE])
     SET(CURLOPT_HEADERDATA, t);
     SET(CURLOPT_WRITEFUNCTION, take_bytes);
     SET(CURLOPT_WRITEDATA, t);
+    if (get->token) {
+        SET(CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+        SET(CURLOPT_XOAUTH2_BEARER, get->token);
+    }
 #undef SET
     /* From https never to http, whether or not the sum is known. */
     r = r ? r

@@ -16,6 +16,9 @@ struct http_get {
      * that is safe: the server says that the file is unchanged, or its sum is
      * known. */
     const char *part;
+    /* A bearer token for the host of `url`, not for one that it redirects to;
+     * or NULL. */
+    const char *token;
     uint64_t n_bytes;   /* 0: unknown */
     uint64_t max_bytes; /* more is an error */
     unsigned timeout_s; /* without a byte */

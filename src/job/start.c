@@ -4,10 +4,15 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/os/cache.h"
+#include "base/os/installed.h"
+#include "base/str.h"
 #include "job/job.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 static int
 set(struct json_doc *doc, const char *path, struct err *err)
@@ -18,6 +23,73 @@ set(struct json_doc *doc, const char *path, struct err *err)
                ? 0
                : err_nomem(err);
 }
+
+/* ---- models of the hub ---- */
+
+#define HUB_PREFIX "hf:"
+
+/* A file or folder of this name takes precedence. */
+static bool
+is_of_hub(const char *named)
+{
+    return !strncmp(named, HUB_PREFIX, strlen(HUB_PREFIX)) && !fs_exists(named);
+}
+
+/* The length of the name of an owner or model at p, or 0. */
+static size_t
+measure_name(const char *p)
+{
+    size_t n = 0;
+
+    while (isalnum((unsigned char)p[n]) ||
+           (n > 0 && p[n] && strchr("._-", p[n])) || p[n] == '_')
+        n++;
+    return n;
+}
+
+char *
+start_hub_folder(const char *model, struct err *err)
+{
+    size_t owner = measure_name(model);
+    size_t name = model[owner] == '/' ? measure_name(model + owner + 1) : 0;
+    char *hub, *folder, shown[STR_SHOWN];
+
+    if (owner == 0 || name == 0 || model[owner + 1 + name]) {
+        err_set(err, ERR_CONFIG, "expected hf:OWNER/NAME, got \"hf:%s\"",
+                str_show(shown, model));
+        return NULL;
+    }
+    hub = cache_folder("hub", err);
+    folder = hub ? fs_join(hub, model) : NULL;
+    if (hub && !folder)
+        err_nomem(err);
+    mem_free(hub);
+    return folder;
+}
+
+char *
+start_find_hub_model(const char *job, const struct job_override *o, size_t n)
+{
+    char *path = installed_resolve(INSTALLED_JOBS, job, NULL), *model = NULL;
+    struct json_doc doc = {0};
+    const char *named = NULL;
+    struct stat file;
+
+    /* A pipe can be read only once. */
+    if (path && stat(path, &file) == 0 && S_ISREG(file.st_mode) &&
+        json_doc_load(&doc, path, NULL) == 0)
+        named = json_string_value(json_object_get(doc.root, "init_from"));
+    for (size_t i = 0; i < n; i++)
+        if (!strcmp(o[i].path, "init_from"))
+            named = o[i].value;
+    if (named && is_of_hub(named))
+        model = mem_strdup(named + strlen(HUB_PREFIX));
+    json_doc_release(&doc);
+    mem_free(path);
+    return model;
+}
+
+/* ---- any model ---- */
 
 int
 start_find(struct json_doc *doc, const char *job_dir, struct err *err)
@@ -31,7 +103,10 @@ start_find(struct json_doc *doc, const char *job_dir, struct err *err)
         return -1;
     if (!named || strstr(named, "://")) /* refused when it is read */
         return 0;
-    path = fs_join(json_doc_origin(doc, "init_from") ? "" : job_dir, named);
+    path =
+        is_of_hub(named)
+            ? start_hub_folder(named + strlen(HUB_PREFIX), err)
+            : fs_join(json_doc_origin(doc, "init_from") ? "" : job_dir, named);
     full = path ? realpath(path, NULL) : NULL;
     r = path ? set(doc, full ? full : path, err) : err_nomem(err);
     free(full);

@@ -3,8 +3,11 @@
 #ifndef EBSP_JOB_START_H
 #define EBSP_JOB_START_H
 
+#include <stddef.h>
+
 struct err;
 struct job;
+struct job_override;
 struct json_doc;
 
 /* The file in a run directory that has the parameters which the run began
@@ -15,6 +18,15 @@ struct json_doc;
  * same.  The path is relative to the folder of the job, or if an option gives
  * it to the current one.  Whether the model exists is not checked. */
 int start_find(struct json_doc *doc, const char *job_dir, struct err *err);
+/* "hf:OWNER/NAME" is a model of the Hugging Face hub, and means its folder in
+ * the cache.  A command fetches it before it loads the job, whose tokenizer may
+ * be there.  This returns the "OWNER/NAME" (mem_free) that the job of this name
+ * has with these overrides, or NULL. */
+char *start_find_hub_model(const char *job, const struct job_override *o,
+                           size_t n);
+/* The folder (mem_free), which may not exist.  ERR_CONFIG: a malformed name. */
+char *start_hub_folder(const char *model, struct err *err);
+
 /* "init_from" of a run's own job: the copy in its folder, which may move. */
 int start_set_copy(struct job *j, struct err *err);
 

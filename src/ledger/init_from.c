@@ -36,6 +36,32 @@ is_pickled(const char *path)
                                  (begin[0] == 0x80 && begin[1] <= 5));
 }
 
+/* A folder in the layout of the Hugging Face hub has a config.json, which
+ * neither a run nor a checkpoint has. */
+static char *
+find_in_folder(const char *dir, struct log *log, struct err *err)
+{
+    char *config = fs_join(dir, "config.json"), *file;
+    bool is_of_hub = config && fs_exists(config);
+
+    mem_free(config);
+    if (!is_of_hub)
+        return checkpoint_find_model(dir, log, err);
+    file = fs_join(dir, "model.safetensors");
+    if (!file) {
+        err_nomem(err);
+        return NULL;
+    }
+    if (fs_exists(file))
+        return file;
+    err_set(err, ERR_CONFIG,
+            "%s has no model.safetensors; weights in other formats or in "
+            "several files are not read",
+            dir);
+    mem_free(file);
+    return NULL;
+}
+
 /* The safetensors file that the job means, freed with mem_free. */
 static char *
 find_file(const struct job *job, struct log *log, struct err *err)
@@ -59,7 +85,7 @@ find_file(const struct job *job, struct log *log, struct err *err)
                   "map_location=\"cpu\"), \"model.safetensors\")",
                   shown, shown);
     else if (fs_is_dir(path))
-        file = checkpoint_find_model(path, log, err);
+        file = find_in_folder(path, log, err);
     else if (!(file = mem_strdup(path)))
         err_nomem(err);
     return file;

@@ -3,6 +3,7 @@
 # Data sets by name and by address, from servers on this machine that serve well
 # or badly (tests/tools/fileserver.py).
 load ebsp
+load ../tools/fileserver
 
 setup() {
     ebsp_setup
@@ -13,26 +14,6 @@ setup() {
     head -c 350000 /dev/urandom >data.bin
     sum=$(sha256sum data.bin | cut -d' ' -f1)
     serve
-}
-
-# serve [CERTIFICATE]: starts a server of this folder; sets port, and url, the
-# address in front of the ways to serve.
-serve() {
-    local log=requests$1
-    bg server.log python3 "$EBSP_SRCDIR/tests/tools/fileserver.py" "$log" "$@"
-    wait_for "$log" .
-    port=$(head -n 1 "$log")
-    url=${1:+https}
-    url=${url:-http}://127.0.0.1:$port
-}
-
-# certify: makes a certificate for this server, which ebsp trusts.
-certify() {
-    requires command -v openssl
-    openssl req -x509 -newkey rsa:2048 -nodes -keyout key -out trusted -days 2 \
-        -subj /CN=127.0.0.1 -addext subjectAltName=IP:127.0.0.1 2>/dev/null
-    cat key trusted >own
-    export SSL_CERT_FILE=$PWD/trusted
 }
 
 # fetch STATUS HOW [OPTION...]: data.bin, whose sum is known.

@@ -20,6 +20,8 @@ served:
     /busy/     "503", and "Retry-After: 1", the first time
     /closed/   "429", and "Retry-After: 3600", each time
     /to/PORT/  redirected to http://127.0.0.1:PORT/ok/
+    /private/  as it should be with the bearer token "secret", else "401"
+    /away/     redirected to /private/ under another name of this server
 
 """
 import http.server
@@ -63,6 +65,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.send_response(302)
             self.send_header("Location", f"http://127.0.0.1:{port}/ok/{name}")
             self.end_headers()
+            return
+        if how == "away":
+            port = self.headers["Host"].rpartition(":")[2]
+            self.send_response(302)
+            self.send_header("Location", f"https://localhost:{port}/private/{name}")
+            self.end_headers()
+            return
+        if how == "private" and self.headers["Authorization"] != "Bearer secret":
+            self.send_error(401)
             return
         if how == "page":
             self.send_body(b"<!DOCTYPE html><p>Log in first", "text/html")

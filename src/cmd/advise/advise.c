@@ -7,6 +7,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "cmd/cmd.h"
+#include "cmd/data_open.h"
 #include "cmd/options/numbers.h"
 #include "experiment/scenario.h"
 #include "policy/watchdog.h"
@@ -203,9 +204,11 @@ warn_of_emulation(const struct emulate_options *o)
 static int
 advise(struct advise *a, const struct options *o, struct err *err)
 {
-    int r = job_load_any(&a->job, o->check.job, o->check.overrides.v,
-                         o->check.overrides.n, err);
+    int r = cmd_fetch_model(o->check.job, &o->check.overrides, err);
 
+    if (r == 0)
+        r = job_load_any(&a->job, o->check.job, o->check.overrides.v,
+                         o->check.overrides.n, err);
     if (r == 0)
         r = get_profile(a, o, err);
     if (r != 0)

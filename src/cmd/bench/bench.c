@@ -9,6 +9,7 @@
 #include "cluster/cluster.h"
 #include "cmd/bench/sync.h"
 #include "cmd/cmd.h"
+#include "cmd/data_open.h"
 #include "cmd/options/numbers.h"
 #include "experiment/pool.h"
 #include "rundir/rundir.h"
@@ -219,8 +220,7 @@ make_experiment(struct experiment *s, const struct bench_options *o,
     s->workers = (uint32_t)o->workers;
     s->pace_ms = o->pace_ms;
     s->n_seeds = (uint32_t)o->seeds;
-    if (job_load_named(&s->job, o->job, o->overrides.v, o->overrides.n, err) !=
-        0)
+    if (cmd_load_job(&s->job, o->job, &o->overrides, err) != 0)
         return -1;
     if (s->job.max_seconds > 0)
         return err_set(err, ERR_USAGE,

@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "cmd/cmd.h"
+#include "cmd/data_open.h"
 #include "job/program_env.h"
 #include "policy/watchdog.h"
 #include "run/servers.h"
@@ -83,7 +84,7 @@ load_job(const struct check_options *o, struct job *j, struct err *err)
 
     if (o->program.argv)
         return job_load_program(j, NULL, o->program.argv, set->v, set->n, err);
-    if (job_load_named(j, o->job, set->v, set->n, err) != 0)
+    if (cmd_load_job(j, o->job, set, err) != 0)
         return -1;
     return job_set_data_dir(j, o->data_dir, err);
 }

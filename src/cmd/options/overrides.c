@@ -54,8 +54,9 @@ static const struct argp_option job_options[] = {
 
 static const struct argp_option run_options[] = {
     {"init-from", OPT_INIT_FROM, "RUN_OR_MODEL", 0,
-     "begin with the parameters of a trained model: a run, a checkpoint or a "
-     "safetensors file (job: init_from)",
+     "begin with the parameters of a trained model: a run, a checkpoint, a "
+     "safetensors file, or hf:OWNER/NAME from the Hugging Face hub (job: "
+     "init_from)",
      GROUP_JOB},
     /* The options from here on also apply to a program. */
     {"workers", 'n', "N", 0, "worker processes to start (job: workers)", 1},

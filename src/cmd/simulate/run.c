@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "cmd/data_open.h"
 #include "cmd/print_json.h"
 #include "cmd/simulate/simulate.h"
 #include "experiment/evaluations.h"
@@ -40,8 +41,7 @@ load_job(struct simulation *s, struct err *err)
 {
     const struct simulate_options *o = s->o;
 
-    if (job_load_named(&s->job, o->train, o->overrides.v, o->overrides.n,
-                       err) != 0)
+    if (cmd_load_job(&s->job, o->train, &o->overrides, err) != 0)
         return -1;
     if (job_set_data_dir(&s->job, o->data_dir, err) != 0)
         return -1;

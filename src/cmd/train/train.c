@@ -127,8 +127,7 @@ load_job(const struct train_options *o, struct job *j, struct err *err)
     int r;
 
     if (!o->session.run.resume)
-        return job_load_named(j, o->job, o->session.overrides.v,
-                              o->session.overrides.n, err);
+        return cmd_load_job(j, o->job, &o->session.overrides, err);
     path = session_find_job(&o->session, err);
     r = path ? job_load(j, path, o->session.overrides.v, o->session.overrides.n,
                         err)
