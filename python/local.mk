@@ -17,12 +17,15 @@ EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
 	python/ebsp/_worker.py \
 	python/ebsp/torch/__init__.py \
 	python/ebsp/torch/_dealt.py \
+	python/ebsp/torch/_keep.py \
 	python/ebsp/torch/_loader.py \
 	python/ebsp/torch/_memory.py \
 	python/ebsp/torch/_optimizer.py \
+	python/ebsp/torch/_rates.py \
 	python/ebsp/torch/_replica.py \
 	python/ebsp/torch/_sampling.py \
 	python/ebsp/torch/_schedule.py \
+	python/ebsp/torch/_strays.py \
 	python/ebsp/torch/_table.py \
 	python/ebsp/torch/_watch.py \
 	python/ebsp/py.typed

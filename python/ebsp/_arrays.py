@@ -38,6 +38,11 @@ class _Replica:
         for name, view in self._views(address):
             np.copyto(self._model[name], view)
 
+    def find_change(self, address: int) -> str | None:
+        return next((name for name, view in self._views(address)
+                     if not np.allclose(self._model[name], view, atol=1e-6)),
+                    None)
+
     def write_values(self) -> None:
         for name, view in self._views(self._client.memory.push):
             np.copyto(view, self._model[name])

@@ -11,11 +11,12 @@ from typing import Mapping, Sequence
 from ._error import Error
 
 _MODEL = "model.safetensors"
+KEPT = "ebsp.keep"  # the names of what ebsp.join keeps beside the model
 
 
 def read(run: str | os.PathLike[str],
          shapes: Mapping[str, Sequence[int]]) -> dict[str, memoryview]:
-    """The float32 bytes of each stored tensor, which must be in `shapes`."""
+    """The float32 bytes of the model's tensors, which must be in `shapes`."""
     path = _find(Path(run))
     try:
         tensors = _parse(memoryview(bytearray(path.read_bytes())))
@@ -23,6 +24,8 @@ def read(run: str | os.PathLike[str],
         raise Error(f"{path}: {reason.strerror}") from None
     except (AttributeError, KeyError, TypeError, ValueError):
         raise Error(f"{path}: damaged, or not a model of ebsp") from None
+    tensors = {name: x for name, x in tensors.items()
+               if not name.startswith(f"{KEPT}.")}
     for name, (shape, _) in tensors.items():
         if name not in shapes:
             raise Error(f'{path}: the model has no "{name}"')

@@ -41,24 +41,28 @@ class DealtRun:
         self._worker.count_local_step()
 
     def epoch(self) -> int:
-        return self._loop.epoch
+        self._worker.has_asked_place = True
+        return self._loop.find_epoch()
 
     def steps(self) -> int:
         worker = self._worker
-        return int(worker.client.order.steps_done) + worker.local_steps
+        worker.has_asked_place = True
+        return int(worker.client.order.steps_each) + worker.local_steps
 
     def position(self) -> int:
         """A worker counts only the mini-batches that it gets itself."""
         return 0
 
     def weigh(self, n: float) -> None:
-        needs_balance("ebsp.weigh")
+        self._worker.weigh(n)
 
     def sum(self, x: _T) -> _T:
         needs_balance("ebsp.sum")
 
     def mean(self, x: _T) -> _T:
-        needs_balance("ebsp.mean")
+        """Workers do not wait for each other, and a worker's mini-batches are
+        a sample of all. So its own mean stands for that of all."""
+        return x
 
     def share(self, rows: _T) -> _T:
         needs_balance("ebsp.share")
@@ -72,6 +76,7 @@ class DealtRun:
         if error is None:
             with contextlib.suppress(Lost):
                 self._worker.leave()
+            self._loop.check_end()
         elif isinstance(error, StopIteration) or (
                 self._loop.is_empty
                 and isinstance(error, (ZeroDivisionError, NameError))):

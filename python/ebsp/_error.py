@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """The exceptions and warnings of this package."""
+import os
+import sys
 import warnings
 from functools import lru_cache
+from typing import NoReturn
 
 
 class Error(RuntimeError):
@@ -20,3 +23,10 @@ class Lost(Error):
 def warn(text: str) -> None:
     """Says, once, why the program may train otherwise than it does alone."""
     warnings.warn_explicit(text, UserWarning, "ebsp", 0)
+
+
+def fail_at_exit(text: str) -> NoReturn:
+    """For a function of atexit, whose exception would leave the status 0."""
+    sys.stdout.flush()
+    print(f"ebsp.Error: {text}", file=sys.stderr, flush=True)
+    os._exit(1)

@@ -2,11 +2,13 @@
 """The loop rules: what an iteration gets, and when an epoch ends."""
 from __future__ import annotations
 
+import sys
 from time import monotonic_ns
 from typing import Any, Iterator
 
-from ._error import Error, warn
+from ._error import Error, fail_at_exit, warn
 from ._sources import Source
+from ._watch import LENGTH, check_length
 from ._worker import Worker
 
 # After the run, more empty epochs than this come from a loop without an end.
@@ -28,24 +30,35 @@ class Loop:
         self._evaluated: int = worker.client.order.version
         self._is_evaluating = False
         self._dry_epochs = 0
+        self._has_begun = False
+        self._has_yielded = False
+        self._is_peek = False  # the last iteration has yielded just once
+        self._skipped = 0  # epochs that were done before this worker came
         self.is_empty = False  # the last iteration has yielded nothing
 
     def __len__(self) -> int:
         """The mini-batches of an epoch, of all workers together."""
         if not self.worker.client.start.batches:
             raise TypeError("a worker's own data have no length")
+        if self.worker.client.memory.workers > 1:
+            check_length(sys._getframe(1), LENGTH)
         return int(self.worker.client.start.batches)
 
     def __iter__(self) -> Iterator[Any]:
         me, epoch = object(), self.epoch
         self._is_evaluating = False
+        if self._turn is None:  # an epoch has ended
+            self.worker.check_stepped()
         self.worker.watch.check()
         self._check_epoch()
-        self.is_empty = True
+        self._check_place()
+        self.is_empty = self._has_begun = True
+        is_first = True
         while self.epoch == epoch:
             if self._turn is me:
                 self.worker.use_last()
             elif self.worker.take_back():
+                self._check_peek()
                 self._source.put_back()
                 self._stream = None
             self._turn = me
@@ -53,16 +66,41 @@ class Loop:
             if not self.worker.is_over and (item := self._read()):
                 batch, size = item
                 self.worker.deliver(size)
-                self.is_empty = False
+                self.is_empty, self._has_yielded = False, True
+                self._is_peek, is_first = is_first, False
                 yield batch
             elif not self.worker.is_over and epoch + 1 == self._epochs:
+                self.worker.check_stepped()
                 # Stay: a worker that fails leaves mini-batches behind.
                 self.worker.push_rest()
                 self.worker.wait()
             else:
                 self.worker.watch.end_epoch()
+                self._skipped += self.worker.is_late and not self._has_yielded
                 self.epoch += 1
                 self._stream = self._turn = None
+
+    def find_epoch(self) -> int:
+        """Before the first iteration this moves to the epoch of the run."""
+        if not self._has_begun:
+            self.epoch = self._source.find_epoch()
+        return self.epoch
+
+    def check_end(self) -> None:
+        """Notices a script that has skipped the epochs that were done, as this
+        loop has. A script that stops early leaves any number untrained."""
+        if self.worker.is_over or not self._skipped:
+            return
+        untrained = self._epochs - self.epoch
+        text = (f"the script ends in epoch {self.epoch}, and the first "
+                f"{self._skipped} were empty because the run had done them. "
+                "If the script skips epochs that are done, too, write "
+                '"for epoch in range(ebsp.epoch(), epochs)" instead')
+        if untrained > 0 and (not self._has_yielded
+                              or abs(untrained - self._skipped) <= 1):
+            fail_at_exit(f"{untrained} epochs are not trained: {text}")
+        if untrained > 0 or not self._has_yielded:
+            warn(text)
 
     def evaluates(self) -> bool:
         client = self.worker.client
@@ -87,6 +125,20 @@ class Loop:
         if self._dry_epochs > _MAX_DRY_EPOCHS:
             raise Error("the run is over, but the loop is not: write "
                         '"while not ebsp.over()" in place of "while True"')
+
+    def _check_place(self) -> None:
+        worker = self.worker
+        if (worker.is_late and not worker.client.start.batches
+                and not (worker.has_asked_place or self._has_begun)):
+            warn("this worker joins a run that is under way, but its loop "
+                 "begins at the start: if the loop counts steps, write "
+                 '"for step in range(ebsp.steps(), steps)"')
+
+    def _check_peek(self) -> None:
+        if self._is_peek and self.worker.client.start.batches:
+            warn("next(iter(loader)) will fail in a worker that is resumed or "
+                 "replaced, because epochs that are done are empty: take that "
+                 "mini-batch before ebsp.join, or under torch.no_grad()")
 
     def _read(self) -> tuple[Any, int] | None:
         began_ns = monotonic_ns()

@@ -9,8 +9,13 @@ from typing import (Any, Callable, Iterable, Iterator, Mapping, NamedTuple,
 from ._client import Client
 from ._digest import derive_seed
 
+_ANY_EPOCH = 2 ** 32 - 1
+
 
 class Source(Protocol):
+    def find_epoch(self) -> int:
+        """Before the first `read`: the first epoch that is not done."""
+
     def read(self, epoch: int) -> Iterator[tuple[Any, int]]:
         """Yields the mini-batches that are left, each with its size."""
 
@@ -57,6 +62,12 @@ class DealtSource:
         self._taken: deque[Any] = deque()  # indices, not yet delivered
         self._last: Any = None
 
+    def find_epoch(self) -> int:
+        """An order comes with a mini-batch, which tells its epoch."""
+        if not self._taken:
+            self._take(_ANY_EPOCH)
+        return min(self._plans, default=self._client.start.epochs)
+
     def read(self, epoch: int) -> Iterator[tuple[Any, int]]:
         if epoch not in self._plans:
             self._plans.clear()
@@ -98,6 +109,10 @@ class OwnSource:
         self._rest: Iterator[Any] = iter(())  # of that epoch
         self._last: tuple[Any, int] = (None, 0)
         self._repeats = False
+
+    def find_epoch(self) -> int:
+        """The run does not count the epochs of a worker's own data."""
+        return 0
 
     def read(self, epoch: int) -> Iterator[tuple[Any, int]]:
         if epoch != self._epoch:

@@ -1,6 +1,34 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Notices a loop that uses up an epoch without training."""
+"""Notices loops that mean something else when mini-batches are dealt."""
+from __future__ import annotations
+
+import linecache
+import re
+from types import FrameType
+
 from ._error import warn
+
+# An epoch that ends with so many mini-batches before the first step has not
+# just begun to accumulate.
+_MANY_BATCHES = 16
+# These ask for a length only to draw a bar, or to pass it on.
+_LIBRARIES = ("ebsp", "rich", "torch", "tqdm")
+
+LENGTH = re.compile(r"\blen\([\w.]+\)")
+DIVISION_BY_SAMPLES = re.compile(r"/ *len\([\w.]+\.(dataset|sampler)\)")
+
+
+def check_length(caller: FrameType, use: re.Pattern[str]) -> None:
+    """For one of several workers whose script may take the length of an epoch.
+    list() takes it, too, so the line of the call decides."""
+    file, number = caller.f_code.co_filename, caller.f_lineno
+    package = caller.f_globals.get("__name__", "").partition(".")[0]
+    found = use.search(linecache.getline(file, number))
+    if found and package not in _LIBRARIES:
+        warn(f"{file}:{number}: {found[0].lstrip('/ ')} counts an epoch of "
+             "all workers, but this one gets only a part of it, so its own "
+             "count never reaches that number and a mean over it is too "
+             "small: count in the loop, or use ebsp run -p balance")
 
 
 class StepWatch:
@@ -23,6 +51,10 @@ class StepWatch:
     def end_epoch(self) -> None:
         self._is_suspect = not self._has_stepped and self._pending > self._most
         self._has_stepped = False
+
+    def has_never_stepped(self) -> bool:
+        """At the end of an epoch: is the first step overdue?"""
+        return not self._most and self._pending >= _MANY_BATCHES
 
     def check(self, is_last: bool = False) -> None:
         """Comes later than `end_epoch`: a step may follow the loop."""

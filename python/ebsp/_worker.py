@@ -2,6 +2,8 @@
 """The exchange: turns the program's steps into pushes, and follows orders."""
 from __future__ import annotations
 
+import math
+import sys
 from time import monotonic_ns
 from typing import Callable, Protocol
 
@@ -16,6 +18,9 @@ class Replica(Protocol):
 
     def read(self, address: int) -> None:
         """Takes the values of the vector at `address`."""
+
+    def find_change(self, address: int) -> str | None:
+        """Names a parameter that differs from the vector beyond rounding."""
 
     def write_values(self) -> None:
         """Puts the values into the push."""
@@ -35,13 +40,17 @@ class Worker:
         self.client = client
         self._replica = replica
         self.watch = StepWatch()
-        # Gets the number of steps of all workers after each step.
-        self.on_progress: Callable[[int], None] = lambda steps: None
+        self.on_step: list[Callable[[], None]] = []  # before it is pushed
+        # These get the number of steps of all workers after each step.
+        self.on_progress: list[Callable[[int], None]] = []
 
         self.is_over = False
         self.is_local = False  # the order asks for steps of the program
         self.local_steps = 0
         self.data_ns = 0  # that the loop has waited for mini-batches
+        self.has_weighed = False
+        self.has_asked_place = False  # for the run's epoch or steps
+        self._weight = 0.0  # that the script has given since the last push
         self._sizes: list[int] = []  # of the mini-batches that it has got
         self._last_is_unused = False
         self._losses: list[float] = []
@@ -49,6 +58,7 @@ class Worker:
 
         replica.write_values()
         self.exchange()
+        self.is_late: bool = client.order.version > 0  # the run was under way
 
     def deliver(self, samples: int) -> None:
         """Counts a mini-batch that the loop gets."""
@@ -75,12 +85,32 @@ class Worker:
         if numbers:
             self.client.tell(numbers)
 
+    def weigh(self, n: float) -> None:
+        if not 0 <= n < math.inf:
+            raise Error(f"ebsp.weigh({n:g}): expected a count")
+        # To the library a weight of 0 means that there is none.
+        self._weight += n or sys.float_info.epsilon
+        self.has_weighed = True
+
+    def check_stepped(self) -> None:
+        """Fails if the loop trains a model that the run never hears of."""
+        if self.watch.has_never_stepped() and (
+                name := self._replica.find_change(self.client.order.params)):
+            raise Error(f'"{name}" has changed, but an epoch has passed '
+                        "without a step, so the run has learned nothing: call "
+                        "ebsp.step() after each update, or step the optimizer "
+                        "that ebsp.join was given")
+
     def begin_step(self) -> None:
         if not self._sizes:
             raise Error("a step without a new mini-batch: take one from what "
-                        "ebsp.join has returned before each step")
+                        "ebsp.join has returned before each step. A loop that "
+                        "reads ahead, as a prefetcher does, or that steps "
+                        "twice on a mini-batch needs ebsp run -p balance")
         self.use_last()
         self.watch.count_step()
+        for listener in self.on_step:
+            listener()
 
     def count_local_step(self) -> None:
         """The program has moved its parameters itself."""
@@ -95,7 +125,7 @@ class Worker:
             self.push_rest()
             self.wait()
         else:
-            self.on_progress(order.steps_done + self.local_steps)
+            self._tell_progress(order.steps_done + self.local_steps)
 
     def exchange(self) -> None:
         """Pushes what the replica has written, and follows the next order."""
@@ -126,7 +156,7 @@ class Worker:
         if self.is_local:
             self._replica.mark()
             self._ordered_ns = monotonic_ns()
-        self.on_progress(order.steps_done)
+        self._tell_progress(order.steps_done)
 
     def leave(self) -> None:
         """Reports the last work of a program that ends."""
@@ -135,10 +165,15 @@ class Worker:
             self.push_rest()
         self.watch.check(is_last=True)
 
+    def _tell_progress(self, steps: int) -> None:
+        for listener in self.on_progress:
+            listener(steps)
+
     def _push(self, samples: int) -> None:
         done, losses = self.client.done, self._losses
         done.batches, done.samples = len(self._sizes), samples
         done.steps, done.data_ns = self.local_steps, self.data_ns
+        done.weight, self._weight = self._weight, 0.0
         done.has_loss = bool(losses)
         done.loss = sum(losses) / len(losses) if losses else 0.0
         self.client.push()

@@ -321,7 +321,8 @@ coordinator_worker_missed(struct coordinator *co, struct worker_slot *w)
     co->n_lost++;
     err_set(&co->first_loss, ERR_WORKERS, "%s", text);
     lost_event(co, w, w->why, "end");
-    log_warn(co->c.log, "run", "%s\nit has not come back by the end", text);
+    log_line(co->c.log, co->failure.code ? LOG_INFO : LOG_WARN, "run",
+             "%s\nit has not come back by the end", text);
     if (w->has_process)
         co->c.starter->kill(co->c.starter_ctx, w->rank);
 }

@@ -63,6 +63,25 @@ fails_with() {
         "$programs/arrays.py"
 }
 
+@test "a loop that changes the model and never steps fails after one epoch" {
+    fails_with '"count" has changed, but an epoch has passed without a step' \
+        "$programs/arrays.py" --batch 2 --accumulate 99
+    [ "$(wc -l <trained)" -eq 50 ]
+}
+
+@test "a script that skips finished epochs itself fails, and is told the line" {
+    passes 1 'arrays.py --epochs 2'
+    expect 1 run --resume run -- "$python" "$programs/arrays.py" --epochs 6 --first 2
+    stderr_has '2 epochs are not trained'
+    stderr_has 'range(ebsp.epoch(), epochs)'
+}
+
+@test "a worker with data of its own that joins late is told of ebsp.steps" {
+    passes 1 'arrays.py --own'
+    expect 0 run --resume run
+    stderr_has 'range(ebsp.steps(), steps)'
+}
+
 @test "an exception in a loader's process ends the run's message" {
     needs torch
     fails_with 'ValueError: this sample is broken' "$programs/shuffled.py" broken

@@ -47,6 +47,23 @@ needs_gpu() {
     passes 2 habits.py
 }
 
+# bats test_tags=core
+@test "odd tensors, endless samplers and wrapped loaders are taken or named" {
+    needs torch
+    "$python" "$programs/odd.py"
+}
+
+# bats test_tags=core
+@test "weights and the evaluating worker's rate count; a resume finds its place" {
+    needs torch
+    passes 2 'resumed.py 2' -p bsp
+    rm passed-*
+    expect 0 run --resume run -- "$python" "$programs/resumed.py" 3
+    have_passed 2
+    "$python" -c 'from ebsp._checkpoint import read
+assert list(read("run", {"weight": [1, 1]})) == ["weight"]'
+}
+
 @test "a joined schedule is pickled as a plain one" {
     needs torch
     passes 1 'intact.py schedule'

@@ -17,6 +17,8 @@ parser.add_argument("--own", action="store_true", help="cut the data by rank")
 parser.add_argument("--accumulate", type=int, default=1)
 parser.add_argument("--pause", type=int, help='this rank waits for "go"')
 parser.add_argument("--fail", action="store_true")
+parser.add_argument("--first", type=int, default=0, help="epoch of the loop")
+parser.add_argument("--batch", type=int, default=4)
 options = parser.parse_args()
 
 model = {"count": np.zeros(SAMPLES), "empty": np.zeros(0)}
@@ -25,10 +27,10 @@ if options.own:
     share = np.arange(SAMPLES)[ebsp.rank()::ebsp.workers()]
     batches = ebsp.join(model, np.array_split(share, 5), epochs=epochs)
 else:
-    batches = ebsp.join(model, SAMPLES, batch=4, epochs=epochs)
-    assert len(batches) == 13
+    batches = ebsp.join(model, SAMPLES, options.batch, epochs)
+    assert len(batches) == -(-SAMPLES // options.batch)
 
-for epoch in range(options.epochs):
+for epoch in range(options.first, options.epochs):
     for n, i in enumerate(batches, 1):
         if options.pause == ebsp.rank() and epoch == 1:
             print("paused")

@@ -12,6 +12,11 @@ def refused(pattern):
     return unittest.TestCase().assertRaisesRegex(ebsp.Error, pattern)
 
 
+def warned(pattern):
+    """A context that must give this warning."""
+    return unittest.TestCase().assertWarnsRegex(UserWarning, pattern)
+
+
 def wait_for(file):
     deadline = time.monotonic() + 200
     while not Path(file).exists():

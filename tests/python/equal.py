@@ -11,6 +11,7 @@ from torch.utils.data import DataLoader, TensorDataset
 
 import ebsp.torch as ebsp
 from common import passed
+from ebsp.torch._memory import Staged
 
 # 13 mini-batches and a short one: 3 workers do not fill the last round.
 EPOCHS, SAMPLES, BATCH = 3, 107, 8
@@ -62,6 +63,13 @@ class ByEpoch:
         return SAMPLES
 
 
+class Unpinned(Staged):
+    """As where CUDA refuses to pin shared memory."""
+
+    def _reach(self, shared, flags):
+        return False
+
+
 def make_optimizer(model):
     parameters = list(model.parameters())
     groups = [{"params": parameters[::2], "weight_decay": 0.1},
@@ -110,7 +118,7 @@ def flatten(model):
 def main():
     warnings.simplefilter("error", UserWarning)
     if options.staged:
-        ebsp._replica.memory_for = ebsp._memory.Staged
+        ebsp._replica.memory_for = Unpinned if ebsp.rank() else Staged
     torch.manual_seed(0)
     data = TensorDataset(torch.randn(SAMPLES, 6), torch.randn(SAMPLES, 6) + 1)
     model = Odd().to(options.device)

@@ -1,43 +1,61 @@
 # SPDX-License-Identifier: Apache-2.0
 """Habits that mean something else in a run get a warning. For two workers."""
-import unittest
+import copy
 import warnings
 
 import torch
+from torch.optim import lr_scheduler
 from torch.utils.data import DataLoader
 
 import ebsp.torch as ebsp
-from common import passed, refused
+from common import passed, refused, warned
+from ebsp.torch import _watch
 from ebsp.torch._table import Table
-from ebsp.torch._watch import check_loader, check_plateau
 
 model = torch.nn.Linear(1, 1)
+model.register_buffer("bank", torch.zeros(4, 2))
+average = copy.deepcopy(model)
 opt = torch.optim.SGD(model.parameters(), lr=0.1)
-loader = ebsp.join(model, opt, DataLoader(torch.ones(12, 1)), epochs=4)
-
-
-def warned(pattern):
-    return unittest.TestCase().assertWarnsRegex(UserWarning, pattern)
+schedule = lr_scheduler.ExponentialLR(opt, 0.99)
+data = torch.ones(12, 1)
+loader = ebsp.join(model, opt, DataLoader(data), 6, schedule)
 
 
 def steps():
     for x in loader:
         opt.zero_grad()
-        model(x).sum().backward()
+        model(x.nan_to_num()).sum().backward()
         yield opt.step()
 
 
 warnings.simplefilter("error", UserWarning)
 list(steps())
-with warned('writes to parameter "bias"'):
-    for _ in steps():
+data.fill_(torch.nan)
+with warned(r"padding.* ebsp.weigh\(n\)"):
+    list(steps())
+with warned('writes to parameter "bias"') as caught:
+    for _ in steps():  # among them the 16th, which is looked at closely
         model.bias.data.clamp_(5, 6)
-with warned("as schedule="):
+        average.bias.data.lerp_(model.bias.data, 0.1)
+        model.bank[ebsp.rank()] += 1
+for text in "keep=[average]", 'a part of buffer "bank"':
+    assert any(text in str(warning.message) for warning in caught.warnings)
+with warned("as schedule= and make no second one"):
     for _ in steps():
         opt.param_groups[0]["lr"] *= 0.9
+with warned(r"next\(iter\(loader\)\) will fail"):
+    next(iter(loader))
+    list(steps())
+
+with warned(r"habits.py:\d+: len\(loader\) counts an epoch of all"):
+    assert len(loader) == 12
+with warned(r"len\(loader.dataset\) counts an epoch of all"):
+    assert 12 / len(loader.dataset) == 1
+with torch.no_grad():
+    assert 12 / len(loader) == 1
 
 unused = len(list(loader))
-with warned("goes on after the 4 epochs") as caught:
+with warned("goes on after the 6 epochs") as caught:
     assert not list(loader)
 assert (unused > 1) == any("without a step" in str(warning.message)
                            for warning in caught.warnings)
@@ -46,11 +64,17 @@ with refused("while not ebsp.over"):
         list(loader)
 
 with warned("all of its list"):
-    check_loader([1, 2])
-check_plateau()
-plateau = torch.optim.lr_scheduler.ReduceLROnPlateau(opt)
-with warned("begins again at its first rate"):
-    check_plateau()
+    _watch.check_loader([1, 2])
+with warned('SyncBatchNorm "0" works as a plain'):
+    _watch.check_model(torch.nn.Sequential(torch.nn.SyncBatchNorm(1)))
+_watch.check_schedulers(_watch.find_objects(), has_jumped=True)
+per_epoch = lr_scheduler.StepLR(opt, 1)
+_watch.check_schedulers(_watch.find_objects(), has_jumped=False)
+with warned(r"step it ebsp.epoch\(\) times"):
+    _watch.check_schedulers(_watch.find_objects(), has_jumped=True)
+plateau = lr_scheduler.ReduceLROnPlateau(opt)
+with warned("ReduceLROnPlateau begins again at its first rate"):
+    _watch.check_schedulers(_watch.find_objects(), has_jumped=False)
 table = Table(model, opt)
 before = table.digest_constants()
 model.register_buffer("permutation", torch.arange(3))

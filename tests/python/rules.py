@@ -141,11 +141,14 @@ def a_step_calls_closure_and_hooks(loader):
     calls = []
     has_hooks = hasattr(opt, "register_step_post_hook")
     if has_hooks:
+        every = sys.modules["torch.optim.optimizer"]
+        every.register_optimizer_step_pre_hook(lambda *args: calls.append(0))
+        every.register_optimizer_step_post_hook(lambda *args: calls.append(1))
         opt.register_step_post_hook(lambda *args: calls.append(args))
     for _ in loader:
         assert opt.step(backward) == "loss"
         opt.zero_grad(set_to_none=True)
-    assert len(calls) == 7 * has_hooks
+    assert len(calls) == 3 * 7 * has_hooks
 
 
 def mistakes_are_named(loader):
@@ -157,7 +160,11 @@ def mistakes_are_named(loader):
         ebsp.share(8)
     with refused("give it all epochs as one"):
         eval("list(loader)", {"__name__": "transformers.trainer"}, locals())
-    with refused("a step without a new mini-batch"):
+    with refused("ebsp.sum .* -p balance"):
+        ebsp.sum(8)
+    with refused("expected a count"):
+        ebsp.weigh(-1)
+    with refused("a step without a new mini-batch.* reads ahead"):
         opt.step()
     next(iter(loader))
     model.frozen.requires_grad = True

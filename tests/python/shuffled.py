@@ -49,9 +49,8 @@ def main():
     if mode == "subset":
         order = {"sampler": SubsetRandomSampler(
             range(SAMPLES), torch.Generator().manual_seed(os.getpid()))}
-    loader = ebsp.join(model, opt,
-                       DataLoader(Numbers(), 4, num_workers=1, **order),
-                       EPOCHS, schedule)
+    plain = DataLoader(Numbers(), 4, num_workers=1, **order)
+    loader = ebsp.join(model, opt, plain, EPOCHS, schedule)
     batches = (batch for _ in range(EPOCHS) for batch in loader)
     for steps, batch in enumerate(batches):
         if mode == "pause" and steps == 7:
@@ -61,7 +60,7 @@ def main():
         opt.step()
         schedule.step()
         record(batch)
-    assert schedule.last_epoch == EPOCHS * len(loader), schedule.last_epoch
+    assert schedule.last_epoch == EPOCHS * len(plain), schedule.last_epoch
     assert abs(model.bias - 5) < 0.5, model.bias  # it began at least 4 away
     passed()
 

@@ -2,7 +2,7 @@
 """Joins a run in which each worker is dealt whole mini-batches."""
 from __future__ import annotations
 
-from typing import Any, Iterable, Sequence
+from typing import Any, Iterable, Iterator, Sequence
 
 import torch
 from torch.nn import Module
@@ -11,13 +11,15 @@ from torch.optim import Optimizer
 from .. import _process
 from .._dealt import DealtRun, needs_balance
 from .._digest import derive_seed
+from .._error import Error
 from .._loop import Loop
 from .._process import rank, workers
 from .._worker import Worker
-from . import _loader, _optimizer, _schedule
+from . import _loader, _optimizer, _schedule, _watch
+from ._rates import Rates
 from ._replica import Replica
+from ._strays import StrayWatch
 from ._table import Table
-from ._watch import HabitWatch, check_loader, check_plateau
 
 
 def join(model: Module | Sequence[Module],
@@ -32,35 +34,66 @@ def join(model: Module | Sequence[Module],
         needs_balance("a list of optimizers")
     if loader is None:
         needs_balance("ebsp.join without a loader")
-    if list(keep):
-        needs_balance("keep=")
-    if reduction != "mean":
-        needs_balance(f'reduction="{reduction}"')
+    if reduction not in ("mean", "sum"):
+        raise Error(f'reduction="{reduction}": expected "mean" or "sum"')
     optimizer = _optimizer.describe(opt) if opt else {}
-    table = Table(model, opt)
+    # The run itself has the state of the optimizer and of the schedule.
+    table = Table(model, opt, [None if x is opt or x is schedule else x
+                               for x in keep])
+    sampling = _loader.sample(loader)
     client = _process.connect(
         table.entries, epochs, constants=table.digest_constants(),
-        **optimizer, **_loader.describe(loader))
+        **optimizer, **_loader.describe(loader, sampling))
     replica = Replica(client, table)
     worker = Worker(client, replica)
     if workers() > 1:
-        check_loader(loader)
-    if client.order.version > 0:
-        check_plateau()
-    watch = HabitWatch(replica, watches_rate=not schedule and workers() > 1)
+        _watch.check_loader(loader)
+        _watch.check_model(model)
+    rates, watch = Rates(worker), _watch.HabitWatch(worker, replica)
     if opt:
-        _optimizer.take_over(opt, worker, replica, watch)
+        _optimizer.take_over(opt, worker, replica, rates, watch)
     if schedule:
-        _schedule.take_over(schedule, worker)
+        _schedule.take_over(schedule, worker, rates)
     if rank() > 0:  # or a seeded program drops the same units on all workers
         torch.manual_seed(derive_seed(torch.initial_seed(), rank()))
-
-    def before_iteration() -> None:
-        table.check_model()
-        watch.begin_iteration()
-        if opt:
-            _schedule.allow_early_step(opt)
-
-    loop = Loop(worker, _loader.make_source(loader, client))
+    loop = Loop(worker, _loader.make_source(loader, sampling, client))
     _process.enter(DealtRun(loop))
-    return _loader.stand_in(loader, loop, before_iteration)
+    return _loader.stand_in(
+        loader, loop, _Iterations(loop, table, opt, rates, watch).iterate)
+
+
+class _Iterations:
+    """What happens around each iteration over the loader."""
+
+    def __init__(self, loop: Loop, table: Table, opt: Optimizer | None,
+                 rates: Rates, watch: _watch.HabitWatch) -> None:
+        self._loop = loop
+        self._table = table
+        self._opt = opt
+        self._rates = rates
+        self._watch = watch
+        self._strays: StrayWatch | None = None
+
+    def iterate(self) -> Iterator[Any]:
+        if not self._strays:
+            self._look_around()
+        self._table.check_model()
+        self._rates.begin_iteration()
+        self._watch.begin_iteration()
+        if self._opt:
+            _schedule.allow_early_step(self._opt)
+        for batch in self._loop:
+            self._watch.look_at_batch(batch)
+            yield batch
+
+    def _look_around(self) -> None:
+        """By its first iteration the script has made all its objects."""
+        worker, objects = self._loop.worker, _watch.find_objects()
+        if worker.is_late:
+            _watch.check_schedulers(objects, has_jumped=self._loop.epoch > 0)
+        if not self._opt:
+            _optimizer.share_rates(
+                [x for x in objects if isinstance(x, Optimizer)],
+                self._table.trained, self._rates)
+        self._watch.look_at_losses(objects)
+        self._strays = StrayWatch(worker, self._table, objects)

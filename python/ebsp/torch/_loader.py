@@ -2,9 +2,8 @@
 """Has the program's DataLoader load the mini-batches that are dealt."""
 from __future__ import annotations
 
-import copy
+import re
 import sys
-from functools import partial
 from typing import Any, Callable, Iterator
 
 import torch
@@ -14,46 +13,73 @@ from .._client import Client
 from .._error import Error
 from .._loop import Loop
 from .._sources import DealtSource, OwnSource, Source
-from . import _sampling
+from .._watch import DIVISION_BY_SAMPLES, LENGTH, check_length
+from ._sampling import Sampling, digest_samples
 
 _TRAINERS = ("lightning.pytorch.", "pytorch_lightning.", "transformers.")
 
 
-def describe(loader: Any) -> dict[str, int]:
-    """The fields of struct ebsp_start that are about the data."""
-    if not _has_numbers(loader):
-        return {}
-    batches, samples = _sampling.measure(getattr(loader, _sampler_key(loader)))
-    if batches == 0:
+def sample(loader: Any) -> Sampling | None:
+    """None for a loader whose mini-batches have no numbers."""
+    if (not isinstance(loader, DataLoader)
+            or isinstance(loader.dataset, IterableDataset)):
+        return None
+    sampling = Sampling(getattr(loader, _sampler_key(loader)), loader.dataset)
+    if sampling.batches == 0:
         raise Error("the loader has no mini-batch")
-    return {"batches": batches, "samples": samples,
+    return sampling
+
+
+def describe(loader: Any, sampling: Sampling | None) -> dict[str, int]:
+    """The fields of struct ebsp_start that are about the data."""
+    if not sampling:
+        return {}
+    return {"batches": sampling.batches, "samples": sampling.samples,
             "ahead": loader.num_workers * (loader.prefetch_factor or 0),
-            "data": _sampling.digest_samples(loader.dataset)}
+            "data": digest_samples(loader)}
 
 
-def make_source(loader: Any, client: Client) -> Source:
-    if not _has_numbers(loader):
+def make_source(loader: Any, sampling: Sampling | None,
+                client: Client) -> Source:
+    if not sampling:
         is_loader = isinstance(loader, DataLoader)
         return OwnSource(client, _clone(loader) if is_loader else loader)
     key, feed = _sampler_key(loader), _Feed()
     # Pushes stand for the oldest mini-batches, so none may overtake another.
-    fed = _clone(loader, in_order=True, **{key: feed})
+    fed = _clone(loader, None, in_order=True, **{key: feed})
 
-    def fetch(indices: Iterator[Any]) -> Any:
-        feed.indices = indices
-        return fed
+    def fetch(indices: Iterator[Any]) -> Iterator[Any]:
+        feed.indices, feed.is_read = indices, False
+        for batch in fed:
+            if not feed.is_read:
+                raise Error(f"{type(loader).__name__} does not ask its {key} "
+                            "in each iteration, so ebsp cannot deal its "
+                            "mini-batches: join a plain DataLoader, with "
+                            "persistent_workers=True if you like")
+            yield batch
 
-    make_plan = partial(_sampling.make_plan, getattr(loader, key),
-                        client.start.batches)
-    return DealtSource(client, make_plan, fetch)
+    return DealtSource(client, sampling.make_plan, fetch)
 
 
-def stand_in(loader: Any, loop: Loop, prepare: Callable[[], None]) -> object:
-    """An object like `loader` that iterates over `loop` while training."""
+def stand_in(loader: Any, loop: Loop,
+             iterate: Callable[[], Iterator[Any]]) -> object:
+    """An object like `loader` that calls `iterate` while training."""
+    client = loop.worker.client
+    is_shared = client.start.batches > 0 and client.memory.workers > 1
+
     def train(caller: str) -> Iterator[Any]:
         _refuse_trainer(caller)  # Lightning would hide an error of __iter__
-        prepare()
-        yield from loop
+        yield from iterate()
+
+    def check_caller(use: re.Pattern[str]) -> None:
+        if is_shared and torch.is_grad_enabled():
+            check_length(sys._getframe(2), use)
+
+    def watched(name: str) -> property:
+        def get(_: object) -> Any:
+            check_caller(DIVISION_BY_SAMPLES)
+            return getattr(loader, name)
+        return property(get)
 
     class Joined:
         def __iter__(self) -> Iterator[Any]:
@@ -62,6 +88,7 @@ def stand_in(loader: Any, loop: Loop, prepare: Callable[[], None]) -> object:
             return train(sys._getframe(1).f_globals.get("__name__", ""))
 
         def __len__(self) -> int:
+            check_caller(LENGTH)
             return len(loader)
 
         def __getattr__(self, name: str) -> Any:
@@ -69,40 +96,42 @@ def stand_in(loader: Any, loop: Loop, prepare: Callable[[], None]) -> object:
 
     if not isinstance(loader, DataLoader):
         return Joined()
-    joined, kind = _clone(loader), type(loader)
-    joined.__class__ = type(kind.__name__, (kind,),
-                            {"__iter__": Joined.__iter__})
-    return joined
+    kind = type(loader)
+    return _clone(loader, type(kind.__name__, (kind,), {
+        "__iter__": Joined.__iter__, "__len__": Joined.__len__,
+        "dataset": watched("dataset"), "sampler": watched("sampler")}))
 
 
 class _Feed:
     """A sampler that hands on the indices which it is given."""
 
     indices: Iterator[Any]
+    is_read: bool
 
     def __iter__(self) -> Iterator[Any]:
+        self.is_read = True
         return self.indices
 
 
 def _refuse_trainer(caller: str) -> None:
     if caller.startswith(_TRAINERS):
         raise Error("a Trainer ends an epoch by counting mini-batches, but a "
-                    "worker gets only some: give it all epochs as one, see "
-                    "LIGHTNING AND HUGGING FACE in ebsp-python(7)")
-
-
-def _has_numbers(loader: Any) -> bool:
-    return (isinstance(loader, DataLoader)
-            and not isinstance(loader.dataset, IterableDataset))
+                    "worker gets only some: use ebsp run -p balance, or give "
+                    "it all epochs as one; see ebsp-python(7)")
 
 
 def _sampler_key(loader: Any) -> str:
     return "sampler" if loader.batch_sampler is None else "batch_sampler"
 
 
-def _clone(loader: Any, **changes: object) -> Any:
+def _clone(loader: Any, kind: type | None = None, **changes: object) -> Any:
     """Keeps all options, also those of a subclass or of a later PyTorch, but
-    not the persistent processes."""
-    clone = copy.copy(loader)
-    vars(clone).update(changes, _iterator=None)
+    not the persistent processes. A wrapper that poses as a DataLoader, as that
+    of accelerate does, gets a clone of the one inside."""
+    clone: Any = object.__new__(kind or type(loader))
+    vars(clone).update(vars(loader), **changes, _iterator=None)
+    if "dataset" not in vars(loader):
+        for name, inner in vars(loader).items():
+            if isinstance(inner, DataLoader):
+                vars(clone)[name] = _clone(inner, None, **changes)
     return clone

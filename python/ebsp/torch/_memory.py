@@ -65,16 +65,20 @@ class Staged:
         return self.outgoing
 
     def _find_route(self, address: int, flags: int) -> tuple[Tensor, Tensor]:
-        """A shared vector, and the pinned one that the device copies."""
+        """A shared vector, and the one that the device copies."""
         shared = _vector(self._client, address)
-        if self._stage.is_cuda and self._pin(shared, flags):
+        if self._reach(shared, flags):
             return shared, shared
         if self._buffer is None:
             self._buffer = torch.empty_like(shared,
                                             pin_memory=self._stage.is_cuda)
         return shared, self._buffer
 
-    def _pin(self, shared: Tensor, flags: int) -> bool:
+    def _reach(self, shared: Tensor, flags: int) -> bool:
+        """Pins a shared vector for CUDA; False: that is refused. PyTorch can
+        do so for no other device, which then copies the vector as it is."""
+        if not self._stage.is_cuda:
+            return True
         cuda: Any = torch.cuda
         error = int(cuda.cudart().cudaHostRegister(
             shared.data_ptr(), shared.numel() * shared.element_size(), flags))

@@ -2,8 +2,10 @@
 """Makes `opt.step()` the exchange."""
 from __future__ import annotations
 
+import functools
+import sys
 from types import MethodType
-from typing import Any, Callable, NoReturn
+from typing import Any, Callable, Iterable, NoReturn
 
 import torch
 from torch.optim import SGD, Adam, AdamW, Optimizer
@@ -11,12 +13,14 @@ from torch.optim import SGD, Adam, AdamW, Optimizer
 from .. import _abi
 from .._error import Error, warn
 from .._worker import Worker
+from ._rates import Rates
 from ._replica import Replica
 from ._watch import HabitWatch
 
 _KINDS: dict[type, int] = {SGD: _abi.OPTIMIZER_SGD, Adam: _abi.OPTIMIZER_ADAM,
                            AdamW: _abi.OPTIMIZER_ADAMW}
 _LACKING = ("amsgrad", "dampening", "differentiable", "maximize")
+_EVERY = sys.modules[Optimizer.__module__]  # has the hooks of all optimizers
 
 
 def describe(opt: Optimizer) -> dict[str, int]:
@@ -40,12 +44,14 @@ def describe(opt: Optimizer) -> dict[str, int]:
 def _refuse(what: str) -> NoReturn:
     raise Error(f"the coordinator has torch's SGD, Adam and AdamW, not {what}:"
                 " use ebsp.join(model, None, ...) and call ebsp.step() after "
-                "opt.step(), which averages movements instead of gradients")
+                "opt.step(), which averages movements instead of gradients; "
+                "or use ebsp run -p balance, which takes any optimizer")
 
 
-def take_over(opt: Any, worker: Worker, replica: Replica,
+def take_over(opt: Any, worker: Worker, replica: Replica, rates: Rates,
               watch: HabitWatch) -> None:
-    stepper = _Stepper(opt, worker, replica, watch)
+    stepper = _Stepper(opt, worker, replica, rates, watch)
+    rates.optimizers.append(opt)
 
     def step(_: Optimizer, closure: Callable[[], Any] | None = None) -> Any:
         loss = None
@@ -55,24 +61,55 @@ def take_over(opt: Any, worker: Worker, replica: Replica,
         stepper.step()
         return loss
 
+    _replace_step(opt, step)
+    # GradScaler then unscales the gradients, also for a fused optimizer.
+    opt._step_supports_amp_scaling = False
+
+
+def share_rates(found: Iterable[Optimizer], trained: list[torch.Tensor],
+                rates: Rates) -> None:
+    """For a script that has joined without its optimizers: those that train
+    the model step with the rates of the run."""
+    numbers = {tensor: i for i, tensor in enumerate(trained)}
+
+    def find_numbers(opt: Optimizer) -> list[int]:
+        return [numbers[tensor] for group in getattr(opt, "param_groups", ())
+                for tensor in group["params"] if tensor in numbers]
+
+    def wrap(opt: Optimizer) -> None:
+        own_step = opt.step
+
+        @functools.wraps(own_step)
+        def step(_: Optimizer, *args: Any, **kwargs: Any) -> Any:
+            with rates.applied():
+                return own_step(*args, **kwargs)
+
+        _replace_step(opt, step)
+
+    # All workers must have them in the same order.
+    rates.optimizers = sorted(filter(find_numbers, found), key=find_numbers)
+    for opt in rates.optimizers:
+        wrap(opt)
+
+
+def _replace_step(opt: Any, step: Callable[..., Any]) -> None:
     compiler = getattr(torch, "compiler", None)
     function = compiler.disable(step) if compiler else step
     # Schedulers of PyTorch 1 and 2 warn about a step() without their marks.
     vars(function).update(_with_counter=True, _wrapped_by_lr_sched=True)
     opt.step = MethodType(function, opt)
-    # GradScaler then unscales the gradients, also for a fused optimizer.
-    opt._step_supports_amp_scaling = False
 
 
 class _Stepper:
     """Answers an order with gradients, or with steps of the optimizer."""
 
     def __init__(self, opt: Optimizer, worker: Worker, replica: Replica,
-                 watch: HabitWatch) -> None:
+                 rates: Rates, watch: HabitWatch) -> None:
         self._opt = opt
         self._own_step = opt.step
         self._worker = worker
         self._replica = replica
+        self._rates = rates
         self._watch = watch
         array = (_abi.Setting * len(opt.param_groups))()
         worker.client.done.setting = array
@@ -81,9 +118,8 @@ class _Stepper:
     def step(self) -> None:
         if self._worker.is_over:
             return
-        self._write_settings()
-        self._watch.check_rate(self._settings[0].lr)
         if self._worker.is_local:
+            self._write_settings()
             self._step_locally()
             self._worker.count_local_step()
         else:
@@ -91,10 +127,14 @@ class _Stepper:
             order = self._worker.client.order
             if not order.flags & _abi.ORDER_KEEP:
                 self._watch.check_parameters(order.params)
-            self._call_hooks("_optimizer_step_pre_hooks")
+            self._call_hooks(_EVERY, "_global_optimizer_pre_hooks")
+            self._call_hooks(self._opt, "_optimizer_step_pre_hooks")
+            self._write_settings()
+            self._rates.tell()
             self._replica.write_gradients()
             self._worker.exchange()
-            self._call_hooks("_optimizer_step_post_hooks")
+            self._call_hooks(self._opt, "_optimizer_step_post_hooks")
+            self._call_hooks(_EVERY, "_global_optimizer_post_hooks")
 
     def _write_settings(self) -> None:
         for setting, group in zip(self._settings, self._opt.param_groups):
@@ -110,15 +150,9 @@ class _Stepper:
         order = self._worker.client.order
         if order.flags & _abi.ORDER_FRESH and self._worker.local_steps == 0:
             self._opt.state.clear()
-        rates = [(group, group["lr"]) for group in self._opt.param_groups]
-        try:
-            for group, rate in rates:
-                group["lr"] = rate * order.lr_factor
+        with self._rates.applied(order.lr_factor):
             self._own_step()
-        finally:
-            for group, rate in rates:
-                group["lr"] = rate
 
-    def _call_hooks(self, name: str) -> None:
-        for hook in getattr(self._opt, name, {}).values():
+    def _call_hooks(self, holder: object, name: str) -> None:
+        for hook in getattr(holder, name, {}).values():
             hook(self._opt, (self._opt,), {})

@@ -14,17 +14,20 @@ from ._table import Table
 
 def keep_digits(own: Tensor, given: Tensor) -> Tensor:
     """`given`, except where it is only `own` rounded to float32."""
-    if own.dtype != torch.float64:
+    if own.is_floating_point() and own.dtype != torch.float64:
         return given
     given = given.to(own.device)
-    return torch.where(own.float() == given, own, given.double())
+    other = given if own.is_floating_point() else given.round()
+    return torch.where(own.float() == given, own, other.to(own.dtype))
 
 
 class Replica:
     """See _worker.Replica. The outgoing vector itself holds the mark."""
 
     def __init__(self, client: Client, table: Table) -> None:
+        self._client = client
         self._table = table
+        self._steps_done = 0  # of the run, at the last push
         self._memory = memory_for(client, table.trained[0].device)
         self._trained = self._memory.outgoing[:len(table.trained)]
         self._levels = self._memory.outgoing[len(table.trained):]
@@ -43,7 +46,6 @@ class Replica:
         self._copy(tensors, values)
 
     def find_change(self, address: int) -> str | None:
-        """Names a parameter that differs from the vector beyond rounding."""
         for entry, tensor, view in zip(self._table.entries,
                                        self._table.trained,
                                        self._memory.receive(address)):
@@ -87,7 +89,16 @@ class Replica:
     def _send(self) -> None:
         self._table.check_step()
         self._copy(self._levels, self._table.levels())
+        if n := self._table.n_kept:
+            self._absent[-n:] = [self._has_lagged()] * n
         self._memory.send()
+
+    def _has_lagged(self) -> bool:
+        """Was this worker slower than the mean? Its average of weights would
+        then replace one that has seen more steps."""
+        order, own = self._client.order, max(self._client.done.steps, 1)
+        before, self._steps_done = self._steps_done, order.steps_done
+        return bool(0 < order.workers * own < order.steps_done - before)
 
     def _copy(self, targets: list[Tensor], sources: list[Tensor]) -> None:
         if not targets:

@@ -3,64 +3,180 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import random
 import sys
+from functools import partial
 from numbers import Integral
-from typing import Any, Iterator, Mapping
+from typing import Any, Callable, Iterator, Mapping, Sized
 
 import torch
-from torch.utils.data import (BatchSampler, DistributedSampler, RandomSampler,
-                              SequentialSampler)
+from torch.utils.data import (BatchSampler, DataLoader, DistributedSampler,
+                              RandomSampler, SequentialSampler)
 
 from .._digest import digest
 from .._error import Error
 from .._sources import Plan, count_indices
 from ._table import digest_tensor
 
-_PROBES = 16  # samples that workers compare
+_PROBES = 16  # samples or mini-batches that workers compare
+# An epoch is listed if it has at most so many samples, or so many for each one
+# of the data set.
+_LISTED, _LISTED_EACH = 2 ** 22, 20
+_MAX_BATCHES, _MAX_SAMPLES = 2 ** 31 - 1, 2 ** 38  # that the run can count
 
 
-def measure(sampler: Any) -> tuple[int, int]:
-    """The mini-batches and the samples of an epoch."""
-    for layer in _layers(sampler):
-        if isinstance(layer, DistributedSampler) and layer.num_replicas > 1:
-            raise Error("ebsp deals the mini-batches itself: use shuffle=True "
-                        "in place of DistributedSampler")
-    if _is_standard(sampler):
-        return len(sampler), min(len(sampler.sampler),
-                                 len(sampler) * sampler.batch_size)
-    batches = _list_batches(sampler, seed=0, epoch=0)
-    return len(batches), sum(map(count_indices, batches))
+class Sampling:
+    """The mini-batches of a sampler: `batches` of `samples` in each epoch."""
+
+    def __init__(self, sampler: Any, dataset: Any) -> None:
+        for layer in _layers(sampler):
+            if (isinstance(layer, DistributedSampler)
+                    and layer.num_replicas > 1):
+                raise Error("ebsp deals the mini-batches itself: use "
+                            "shuffle=True in place of DistributedSampler")
+        self._sampler = sampler
+        self._is_long = False
+        if _is_standard(sampler):
+            self.batches = len(sampler)
+            self.samples = min(len(sampler.sampler),
+                               self.batches * sampler.batch_size)
+        else:
+            self._measure(max(_LISTED, _LISTED_EACH * _find_length(dataset)))
+
+    def _measure(self, limit: int) -> None:
+        declared = _find_length(self._sampler)
+        self.batches = self.samples = 0
+        with _Draws(self._sampler, seed=0, epoch=0) as batches:
+            for batch in batches:
+                size = count_indices(batch)
+                self.batches += 1
+                self.samples += size
+                if self.samples > limit or (self.batches == 1
+                                            and declared * size > limit):
+                    self._is_long = True
+                    break
+        if self._is_long:
+            # One that has gone beyond its length has no end.
+            n = declared if declared >= self.batches else _MAX_BATCHES
+            n = min(n, _MAX_BATCHES)
+            self.samples = min(self.samples * n // self.batches, _MAX_SAMPLES)
+            self.batches = n
+
+    def make_plan(self, seed: int, epoch: int) -> Plan:
+        sampler = self._sampler
+        if self._is_long:
+            stream = _Stream(partial(_Draws, sampler, seed, epoch))
+            head = list(map(stream.get, range(min(_PROBES, self.batches))))
+            return Plan(lambda i: head[i] if i < len(head) else stream.get(i),
+                        digest(_exact_parts(head)))
+        if _is_standard(sampler):  # needs no Python object for each sample
+            n, size = len(sampler.sampler), sampler.batch_size
+            with _seeded(seed):
+                order = (torch.randperm(n, device="cpu")
+                         if type(sampler.sampler) is RandomSampler
+                         else torch.arange(n, device="cpu"))
+            found = len(sampler)
+            plan = Plan(lambda i: order[i * size:(i + 1) * size].tolist(),
+                        digest([size, digest_tensor(order)]))
+        else:
+            with _Draws(sampler, seed, epoch) as drawn:
+                batches = list(drawn)
+            found = len(batches)
+            plan = Plan(batches.__getitem__, digest(_exact_parts(batches)))
+        if found != self.batches:
+            raise Error(f"the sampler gives {found} mini-batches in epoch "
+                        f"{epoch}, but gave {self.batches} at ebsp.join")
+        return plan
 
 
-def make_plan(sampler: Any, n_batches: int, seed: int, epoch: int) -> Plan:
-    if _is_standard(sampler):  # needs no Python object for each sample
-        n, size = len(sampler.sampler), sampler.batch_size
-        with _seeded(seed):
-            order = (torch.randperm(n, device="cpu")
-                     if type(sampler.sampler) is RandomSampler
-                     else torch.arange(n, device="cpu"))
-        found = len(sampler)
-        plan = Plan(lambda i: order[i * size:(i + 1) * size].tolist(),
-                    digest([size, digest_tensor(order)]))
-    else:
-        batches = _list_batches(sampler, seed, epoch)
-        found = len(batches)
-        plan = Plan(batches.__getitem__, digest(_exact_parts(batches)))
-    if found != n_batches:
-        raise Error(f"the sampler gives {found} mini-batches in epoch {epoch},"
-                    f" but gave {n_batches} at ebsp.join")
-    return plan
+class _Draws:
+    """A context in which the mini-batches of an epoch are drawn, from
+    generators that the script does not see. It can be entered again."""
+
+    def __init__(self, sampler: Any, seed: int, epoch: int) -> None:
+        generators = []
+        for layer in _layers(sampler):
+            if hasattr(layer, "set_epoch"):
+                layer.set_epoch(epoch)
+            if isinstance(getattr(layer, "generator", None), torch.Generator):
+                generators.append(layer.generator)
+        self._generators = generators
+        with _seeded(seed, *generators):
+            # A sampler may fill the same list again.
+            self._batches = (batch[:] if isinstance(batch, list) else batch
+                             for batch in sampler)
+            self._restore = _save_generators(*generators)
+
+    def __enter__(self) -> Iterator[Any]:
+        self._swap()
+        return self._batches
+
+    def __exit__(self, *error: object) -> None:
+        self._swap()
+
+    def _swap(self) -> None:
+        restore = self._restore
+        self._restore = _save_generators(*self._generators)
+        restore()
 
 
-def digest_samples(dataset: Any) -> int:
-    """A hash of the labels and names in some samples; 0 if it is unknown."""
+class _Stream:
+    """The mini-batches of an epoch that is too long for a list. Their numbers
+    rise, unless a lost worker has left one."""
+
+    def __init__(self, begin: Callable[[], _Draws]) -> None:
+        self._begin = begin
+        self._draws, self._next = begin(), 0
+
+    def get(self, number: int) -> Any:
+        if number < self._next:
+            self._draws, self._next = self._begin(), 0
+        skipped, self._next = number - self._next, number + 1
+        with self._draws as batches:
+            for batch in itertools.islice(batches, skipped, None):
+                return batch
+        raise Error(f"the sampler ends before mini-batch {number}: give it a "
+                    "__len__ that is exact")
+
+
+def digest_samples(loader: Any) -> int:
+    """A hash of the labels and names in some samples; 0 if it is unknown.
+
+    If the loader has processes, one of its kind reads the samples: a data set
+    may open a file at its first use, which they must not inherit."""
     try:
-        probes = {k * len(dataset) // _PROBES for k in range(_PROBES)}
+        n = len(loader.dataset)
+        probes = sorted({k * n // _PROBES for k in range(_PROBES)})
         with _seeded(0):
-            return digest(part for i in sorted(probes)
-                          for part in _exact_parts(dataset[i]))
-    except Exception:  # it has other keys, or needs a process of the loader
+            if not loader.num_workers:
+                samples: Any = (_list_parts(loader.dataset[i]) for i in probes)
+            else:
+                samples = DataLoader(
+                    loader.dataset, None, sampler=probes, num_workers=1,
+                    collate_fn=_list_parts, timeout=loader.timeout,
+                    worker_init_fn=partial(_begin, loader.worker_init_fn),
+                    multiprocessing_context=loader.multiprocessing_context)
+            return digest(itertools.chain.from_iterable(samples))
+    except Exception:  # it has other keys, or the loop will meet the error
+        return 0
+
+
+def _begin(prepare: Callable[[int], None] | None, number: int) -> None:
+    if prepare:
+        prepare(number)
+    _seed(0)
+
+
+def _list_parts(sample: Any) -> list[object]:
+    return list(_exact_parts(sample))
+
+
+def _find_length(x: Any) -> int:
+    """0 if it has none. The length of an endless one may be too large."""
+    try:
+        return len(x) if isinstance(x, Sized) else 0
+    except (NotImplementedError, OverflowError, TypeError):
         return 0
 
 
@@ -79,32 +195,34 @@ def _layers(sampler: Any) -> Iterator[Any]:
         sampler = getattr(sampler, "sampler", None)
 
 
-def _list_batches(sampler: Any, seed: int, epoch: int) -> list[Any]:
-    generators = []
-    for layer in _layers(sampler):
-        if hasattr(layer, "set_epoch"):
-            layer.set_epoch(epoch)
-        if isinstance(getattr(layer, "generator", None), torch.Generator):
-            generators.append(layer.generator)
-    with _seeded(seed, *generators):
-        # A sampler may fill the same list again.
-        return [batch[:] if isinstance(batch, list) else batch
-                for batch in sampler]
+def _save_generators(*generators: torch.Generator) -> Callable[[], None]:
+    """Returns what restores these and the global generators."""
+    restore = contextlib.ExitStack()
+    for generator in (torch.default_generator, *generators):
+        restore.callback(generator.set_state, generator.get_state())
+    restore.callback(random.setstate, random.getstate())
+    if numpy := sys.modules.get("numpy"):
+        restore.callback(numpy.random.set_state, numpy.random.get_state())
+    return restore.close
+
+
+def _seed(seed: int, *generators: torch.Generator) -> None:
+    for generator in (torch.default_generator, *generators):
+        generator.manual_seed(seed)
+    random.seed(seed)
+    if numpy := sys.modules.get("numpy"):
+        numpy.random.seed(seed)
 
 
 @contextlib.contextmanager
 def _seeded(seed: int, *generators: torch.Generator) -> Iterator[None]:
     """Seeds these and the global generators, and restores them afterwards."""
-    with contextlib.ExitStack() as restore:
-        for generator in (torch.default_generator, *generators):
-            restore.callback(generator.set_state, generator.get_state())
-            generator.manual_seed(seed)
-        restore.callback(random.setstate, random.getstate())
-        random.seed(seed)
-        if numpy := sys.modules.get("numpy"):
-            restore.callback(numpy.random.set_state, numpy.random.get_state())
-            numpy.random.seed(seed)
+    restore = _save_generators(*generators)
+    try:
+        _seed(seed, *generators)
         yield
+    finally:
+        restore()
 
 
 def _exact_parts(value: Any) -> Iterator[object]:

@@ -8,6 +8,7 @@ from torch.optim.lr_scheduler import ReduceLROnPlateau
 
 from .._error import Error
 from .._worker import Worker
+from ._rates import Rates
 
 
 class Schedule(Protocol):
@@ -22,7 +23,7 @@ def allow_early_step(opt: Any) -> None:
     opt._opt_called = True
 
 
-def take_over(schedule: Schedule, worker: Worker) -> None:
+def take_over(schedule: Schedule, worker: Worker, rates: Rates) -> None:
     """Steps the schedule once for each step of any worker."""
     if isinstance(schedule, ReduceLROnPlateau):
         raise Error("schedule= is for a schedule per step: step "
@@ -32,9 +33,11 @@ def take_over(schedule: Schedule, worker: Worker) -> None:
     def catch_up(steps: int) -> None:
         nonlocal taken
         # Repeated mini-batches must not drive OneCycleLR beyond its end.
-        while taken < min(steps, getattr(schedule, "total_steps", steps)):
-            step()
-            taken += 1
+        steps = min(steps, getattr(schedule, "total_steps", steps))
+        with rates.scheduled():
+            while taken < steps:
+                step()
+                taken += 1
 
     def reduce(self: Any, protocol: int) -> tuple[Any, ...]:
         """A pickle or a copy is of the script's own class."""
@@ -47,5 +50,5 @@ def take_over(schedule: Schedule, worker: Worker) -> None:
                                "__reduce_ex__": reduce})
     if hasattr(schedule, "optimizer"):
         allow_early_step(schedule.optimizer)
-    worker.on_progress = catch_up
+    worker.on_progress.append(catch_up)
     catch_up(worker.client.order.steps_done)

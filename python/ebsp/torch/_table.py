@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ctypes
-from typing import Iterable, NoReturn, cast
+from typing import Iterable, NoReturn
 
 import torch
 from torch import Tensor, nn
@@ -12,6 +12,9 @@ from .. import _abi
 from .._client import Entry
 from .._digest import digest
 from .._error import Error
+from ._keep import Place, find_kept
+
+_MAX_DENSE = 2 ** 31  # elements of a sparse tensor that is hashed as dense
 
 
 def plain_name(name: str) -> str:
@@ -20,16 +23,46 @@ def plain_name(name: str) -> str:
 
 
 def digest_tensor(tensor: Tensor) -> int:
-    dense = tensor.detach().to_dense().cpu().contiguous()
-    array = ctypes.c_char * (dense.numel() * dense.element_size())
-    return digest([memoryview(array.from_address(dense.data_ptr()))])
+    """A hash of the values, or of the type where they cannot be read."""
+    try:
+        plain = _copy_values(tensor.detach())
+    except Exception:  # on the meta device, nested, or of an opaque subclass
+        return digest([tensor.dtype])
+    array = ctypes.c_char * (plain.numel() * plain.element_size())
+    return digest([memoryview(array.from_address(plain.data_ptr()))])
+
+
+def _copy_values(tensor: Tensor) -> Tensor:
+    """A subclass may have no memory of its own, so this always copies."""
+    if tensor.is_quantized:
+        tensor = tensor.int_repr()
+    elif tensor.layout != torch.strided:
+        tensor = (tensor.to_dense() if tensor.numel() <= _MAX_DENSE
+                  else tensor.to_sparse().coalesce().values())
+    plain = torch.zeros(tensor.shape, dtype=tensor.dtype, device="cpu")
+    plain.copy_(tensor)
+    return plain
+
+
+def _is_lazy(tensor: Tensor) -> bool:
+    """isinstance() of PyTorch 1 takes any subclass for a lazy parameter."""
+    return issubclass(type(tensor), (nn.parameter.UninitializedParameter,
+                                     nn.parameter.UninitializedBuffer))
+
+
+def _can_travel(tensor: Tensor) -> bool:
+    return (not _is_lazy(tensor)
+            and tensor.layout == torch.strided and tensor.numel() > 0
+            and not (tensor.is_complex() or tensor.is_quantized
+                     or tensor.is_meta))
 
 
 class Table:
-    """`entries` describes the tensors of `trained`, then those of `levels`."""
+    """`entries` describes the tensors of `trained`, then those of `levels`:
+    the model's buffers, and at the end `n_kept` tensors of `keep`."""
 
-    def __init__(self, model: nn.Module,
-                 opt: torch.optim.Optimizer | None) -> None:
+    def __init__(self, model: nn.Module, opt: torch.optim.Optimizer | None,
+                 keep: Iterable[object] = ()) -> None:
         if isinstance(model, nn.parallel.DistributedDataParallel):
             raise Error("ebsp takes the place of DistributedDataParallel: "
                         "join the module itself")
@@ -40,23 +73,29 @@ class Table:
         self._frozen: list[Tensor] = []
         # Not frozen and not the optimizer's; with their count of changes.
         self._idle: dict[Tensor, int] = {}
-        self._buffers: list[tuple[nn.Module, str]] = []
+        self._places: list[Place] = []  # of the levels
         self._groups = self._find_groups()
         self._n_optimized = self._count_optimized()
+        kept = [(name, place) for name, place in find_kept(keep)
+                if _can_travel(place.get())]
+        self._kept = {place.get() for _, place in kept}
         self._add_parameters()
         self._add_buffers()
+        self.n_kept = self._add_kept(kept)
 
     def levels(self) -> list[Tensor]:
-        """Looks the buffers up, because a module may assign new ones."""
-        return [cast(Tensor, module._buffers[key])
-                for module, key in self._buffers]
+        """Looks them up, because a module may assign new buffers."""
+        return [place.get() for place in self._places]
+
+    def find_tables(self) -> list[Tensor]:
+        """The buffers of integers that stay behind, but for counters."""
+        return [tensor for tensor in self._model.buffers()
+                if tensor.numel() > 1 and not tensor.is_floating_point()
+                and tensor not in self._kept]
 
     def digest_constants(self) -> int:
-        """Buffers of integers count, too, except single ones: counters."""
-        tables = [tensor for tensor in self._model.buffers()
-                  if tensor.numel() > 1 and not tensor.is_floating_point()]
         return digest(map(digest_tensor,
-                          [*self._frozen, *self._idle, *tables]))
+                          [*self._frozen, *self._idle, *self.find_tables()]))
 
     def check_step(self) -> None:
         """Fails if the program trains a parameter that does not travel."""
@@ -70,7 +109,8 @@ class Table:
             if tensor._version != version:
                 self._refuse(tensor, "changes outside of the optimizer: with "
                              "two optimizers use ebsp.join(model, None, ...) "
-                             "and ebsp.step()")
+                             "and ebsp.step(), or ebsp run -p balance; name "
+                             "an average of weights in keep=")
 
     def check_model(self) -> None:
         """Fails if a parameter is new; too slow for every step."""
@@ -96,10 +136,12 @@ class Table:
                 self._refuse(tensor, "is in the optimizer, but not in the "
                              "model: join an nn.ModuleDict of all parts")
         for name, tensor in self._model.named_parameters():
-            if isinstance(tensor, nn.parameter.UninitializedParameter):
+            if _is_lazy(tensor):
                 self._refuse(tensor, "has no shape yet: call the model once "
                              "before ebsp.join")
-            if tensor.numel() == 0:
+            is_trained = tensor.requires_grad and tensor in self._groups
+            if tensor.numel() == 0 or (tensor in self._kept
+                                       and not is_trained):
                 continue
             if not tensor.requires_grad:
                 self._frozen.append(tensor)
@@ -113,15 +155,30 @@ class Table:
                                           group=self._groups[tensor]))
 
     def _add_buffers(self) -> None:
+        modules = dict(self._model.named_modules())  # scripted ones, too
         for name, tensor in self._model.named_buffers():
             path, _, key = name.rpartition(".")
-            module = self._model.get_submodule(path)
-            if (tensor.is_floating_point() and tensor.numel() > 0
-                    and tensor.layout == torch.strided
+            module = modules[path]
+            if _is_lazy(tensor):
+                raise Error(f'buffer "{plain_name(name)}" has no shape yet: '
+                            "call the model once before ebsp.join")
+            if (tensor.is_floating_point() and _can_travel(tensor)
                     and key not in module._non_persistent_buffers_set):
-                self._buffers.append((module, key))
-                self.entries.append(
-                    Entry(plain_name(name), tensor.shape, _abi.TENSOR_LEVEL))
+                self._add_level(name, Place(module._buffers, key))
+
+    def _add_kept(self, kept: list[tuple[str, Place]]) -> int:
+        """Adds those that do not travel yet, and counts them."""
+        known, before = {*self.trained, *self.levels()}, len(self.entries)
+        for name, place in kept:
+            if place.get() not in known:
+                known.add(place.get())
+                self._add_level(name, place)
+        return len(self.entries) - before
+
+    def _add_level(self, name: str, place: Place) -> None:
+        self._places.append(place)
+        self.entries.append(
+            Entry(plain_name(name), place.get().shape, _abi.TENSOR_LEVEL))
 
     def _refuse(self, tensor: Tensor, reason: str) -> NoReturn:
         for name, candidate in self._model.named_parameters():

@@ -3,16 +3,30 @@
 from __future__ import annotations
 
 import gc
-from typing import Sized
+from typing import Any, Iterable, Mapping, Sized
 
-from torch.optim.lr_scheduler import ReduceLROnPlateau
+from torch import Tensor, nn
+from torch.optim import Optimizer, lr_scheduler
 from torch.utils.data import DataLoader, IterableDataset
 
 from .._error import warn
+from .._worker import Worker
 from ._replica import Replica
 
 _COMPARED_STEPS = 2  # of each iteration: comparing all parameters takes time
-_RATES_OF_A_SCHEDULE = 4  # in one iteration
+_SEARCHED_BATCHES = 8  # for padding
+_IGNORED_LABEL = -100  # by the losses of PyTorch, unless they get another one
+
+_SCHEDULER = getattr(lr_scheduler, "LRScheduler", lr_scheduler._LRScheduler)
+_LOSSES = (nn.CrossEntropyLoss, nn.NLLLoss)
+
+
+def find_objects() -> list[Any]:
+    """The parameters, optimizers, schedulers and losses of the process. The
+    script does not pass all of them, so this searches all objects."""
+    kinds = (nn.Parameter, Optimizer, _SCHEDULER,
+             lr_scheduler.ReduceLROnPlateau, *_LOSSES)
+    return [x for x in gc.get_objects() if issubclass(type(x), kinds)]
 
 
 def check_loader(loader: object) -> None:
@@ -20,38 +34,74 @@ def check_loader(loader: object) -> None:
     if (isinstance(loader, Sized)
             and not isinstance(loader, (DataLoader, IterableDataset))):
         warn(f"each worker trains on all of its {type(loader).__name__}: to "
-             "share the data, join the DataLoader itself and wrap the result")
+             "share the data, join the DataLoader itself, and wrap the result "
+             "only in what does not read ahead; or use ebsp run -p balance")
 
 
-def check_plateau() -> None:
-    """For a worker that joins a run under way. An optimizer does not know its
-    schedulers, so this searches all objects."""
-    if any(type(x) is ReduceLROnPlateau and vars(x)["last_epoch"] == 0
-           for x in gc.get_objects()):
-        warn("ReduceLROnPlateau begins again at its first rate: save its "
-             "state_dict() and the optimizer's, and load them before "
-             "ebsp.join")
+def check_model(model: nn.Module) -> None:
+    """For one of several workers."""
+    for name, module in model.named_modules():
+        if isinstance(module, nn.SyncBatchNorm):
+            warn(f'SyncBatchNorm "{name}" works as a plain BatchNorm: each '
+                 "worker normalizes its own mini-batch, so keep that large "
+                 "enough, or use GroupNorm")
+            return
+
+
+def check_schedulers(objects: Iterable[Any], has_jumped: bool) -> None:
+    """For a worker that joins a run under way. `has_jumped`: its loop leaves
+    out the epochs that are done."""
+    for x in objects:
+        if vars(x).get("last_epoch") != 0:
+            continue
+        if isinstance(x, lr_scheduler.ReduceLROnPlateau):
+            warn("ReduceLROnPlateau begins again at its first rate: save its "
+                 "state_dict() and the optimizer's, and load them before "
+                 "ebsp.join")
+        elif has_jumped:
+            warn(f"{type(x).__name__} begins again at its first rate: step it "
+                 "ebsp.epoch() times before the loop")
+
+
+def _has_padding(batch: Any) -> bool:
+    if isinstance(batch, Mapping):
+        batch = list(batch.values())
+    if isinstance(batch, (list, tuple)):
+        return any(map(_has_padding, batch))
+    if type(batch) is not Tensor or batch.is_sparse or batch.is_nested:
+        return False
+    return bool(batch.isnan().any() if batch.is_floating_point()
+                else batch.long().eq(_IGNORED_LABEL).any())
 
 
 class HabitWatch:
-    def __init__(self, replica: Replica, watches_rate: bool) -> None:
+    def __init__(self, worker: Worker, replica: Replica) -> None:
+        self._worker = worker
         self._replica = replica
-        self._watches_rate = watches_rate
-        self.begin_iteration()
+        self._steps = 0  # of this iteration
+        self._batches = 0
+        self._is_padded = False
+        if worker.client.memory.workers > 1:
+            worker.on_step.append(self._check_weight)
 
     def begin_iteration(self) -> None:
         self._steps = 0
-        self._rates: set[float] = set()
 
-    def check_rate(self, rate: float) -> None:
-        if not self._watches_rate:
-            return
-        self._rates.add(rate)
-        if len(self._rates) == _RATES_OF_A_SCHEDULE:
-            self._watches_rate = False
-            warn("the learning rate follows the steps of this worker, which "
-                 "takes only some of them: pass the scheduler to ebsp.join as "
-                 "schedule=")
+    def look_at_losses(self, objects: Iterable[Any]) -> None:
+        self._is_padded |= any(
+            isinstance(x, _LOSSES) and x.reduction == "mean"
+            and x.ignore_index != _IGNORED_LABEL for x in objects)
+
+    def look_at_batch(self, batch: Any) -> None:
+        self._batches += 1
+        if self._batches <= _SEARCHED_BATCHES:
+            self._is_padded |= _has_padding(batch)
+
+    def _check_weight(self) -> None:
+        if self._is_padded and not self._worker.has_weighed:
+            warn("the mini-batches seem to have padding, but workers are "
+                 "weighed by their samples: if the loss is a mean over n "
+                 "tokens, call ebsp.weigh(n) before backward()")
 
     def check_parameters(self, address: int) -> None:
         """`address` has the values that the model was last given."""
