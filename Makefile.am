@@ -51,7 +51,7 @@ bench_step_LDADD = $(LIBEBSP)
 bench_codec_LDADD = $(LIBEBSP)
 EXTRA_DIST += bench/README.md bench/layers.md bench/jobs bench/results \
 	bench/run bench/tables bench/script.bash bench/script.py \
-	bench/advice.py bench/ddp.py bench/growth.py bench/layers.py \
+	bench/advice.py bench/ddp.py bench/growth.py bench/language.py bench/layers.py \
 	bench/memory.py bench/own.py bench/own_data.py bench/start.py bench/step.py \
 	bench/cables.bash bench/switch.bash bench/gossip.sh bench/overlap.sh \
 	bench/servers.sh bench/slow-link.sh bench/wire.sh \

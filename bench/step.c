@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Time of one training step (forward, backward, plain SGD) of a job's network
- * on random input:
+ * on random input.  A language model has its job's optimizer in place of SGD.
  *
  *   step JOB.json [--threads T] [--batch B] [--seconds S]
  *        [--clock wall|processor] [--tune off|quick|full] [--exact]
@@ -18,6 +18,7 @@
 #include "base/vec.h"
 #include "nn/cpu/tune.h"
 #include "nn/net.h"
+#include "nn/optim.h"
 #include "nn/repeat.h"
 
 #include <stdio.h>
@@ -31,6 +32,7 @@ struct bench {
     struct json_doc doc;
     struct graph *graph;
     struct net *net;
+    struct optim *optim; /* NULL: plain SGD */
     struct net_batch batch;
     float *x, *params, *grads;
     int32_t *label;
@@ -63,13 +65,14 @@ fill(struct bench *b, size_t n, struct err *err)
 {
     size_t width = shape_count(graph_get_input(b->graph));
     size_t n_floats = graph_get_segments(b->graph)->n_floats;
+    size_t n_labels = n * graph_get_positions(b->graph);
     uint64_t classes = (uint64_t)graph_get_outputs(b->graph);
     struct rng rng;
 
     b->x = mem_alloc_aligned(n * width * sizeof *b->x);
     b->params = mem_alloc_aligned(n_floats * sizeof *b->params);
     b->grads = mem_alloc_aligned(n_floats * sizeof *b->grads);
-    b->label = mem_alloc(n, sizeof *b->label);
+    b->label = mem_alloc(n_labels + 1, sizeof *b->label);
     b->key = mem_alloc(n, sizeof *b->key);
     b->ms = mem_alloc(MAX_STEPS, sizeof *b->ms);
     if (!b->x || !b->params || !b->grads || !b->label || !b->key || !b->ms)
@@ -77,14 +80,30 @@ fill(struct bench *b, size_t n, struct err *err)
     rng_init(&rng, 1);
     for (size_t i = 0; i < n * width; i++)
         b->x[i] = (float)rng_normal(&rng);
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0; i <= n_labels; i++)
         b->label[i] = (int32_t)rng_below(&rng, classes);
+    for (size_t i = 0; i < n; i++)
         b->key[i] = rng_u64(&rng);
-    }
     graph_init_params(b->graph, 1, b->params);
-    b->batch =
-        (struct net_batch){.n = n, .x = b->x, .label = b->label, .key = b->key};
+    b->batch = (struct net_batch){.n = n,
+                                  .x = b->x,
+                                  .label = b->label + 1,
+                                  .key = b->key,
+                                  .token = b->label};
     return 0;
+}
+
+static int
+make_optimizer(struct bench *b, const struct jcur *job, struct err *err)
+{
+    struct jcur at = jcur_key(job, "optimizer");
+    struct optim_config config;
+
+    if (graph_get_tokens(b->graph) == 0)
+        return 0;
+    if (optim_config_parse(&config, &at, err) == 0)
+        b->optim = optim_new(&config, graph_get_segments(b->graph), err);
+    return b->optim ? 0 : -1;
 }
 
 /* Steps until `seconds` are over, after three to warm up: their median and
@@ -101,7 +120,10 @@ measure(struct bench *b, double seconds, double *ms, size_t *steps,
 
         if (net_step(b->net, &b->batch, b->params, b->grads, NULL, r, err) != 0)
             return -1;
-        vec_axpy(b->params, -0.01f, b->grads, n_floats);
+        if (b->optim)
+            optim_update(b->optim, b->params, b->grads, 1e-3);
+        else
+            vec_axpy(b->params, -0.01f, b->grads, n_floats);
         if (warm > 0) {
             start = now_ms(b);
             continue;
@@ -154,7 +176,8 @@ run(struct bench *b, const char *path, int threads, size_t batch,
         return -1;
     root = jcur_root(&b->doc);
     b->graph = graph_new(&root, err);
-    if (!b->graph || fill(b, batch, err) != 0)
+    if (!b->graph || fill(b, batch, err) != 0 ||
+        make_optimizer(b, &root, err) != 0)
         return -1;
     if (choose_ways(b->graph, how, batch, threads, err) != 0)
         return -1;
@@ -238,6 +261,7 @@ main(int argc, char **argv)
                  verbose, &err);
     if (status != 0)
         fprintf(stderr, "step: %s\n", err.text);
+    optim_free(b.optim);
     net_free(b.net);
     graph_free(b.graph);
     json_doc_release(&b.doc);

@@ -14,6 +14,7 @@ MAN_PODS = \
 	man/ebsp-inspect.1.pod \
 	man/ebsp-job.5.pod \
 	man/ebsp-layers.5.pod \
+	man/ebsp-generate.1.pod \
 	man/ebsp-predict.1.pod \
 	man/ebsp-replay.1.pod \
 	man/ebsp-report.1.pod \

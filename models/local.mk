@@ -5,6 +5,8 @@ modelsdir = $(pkgdatadir)/models
 dist_models_DATA = \
 	models/alexnet-cifar10.json \
 	models/alexnet-large-cifar10.json \
+	models/gpt-small.json \
+	models/gpt2.json \
 	models/lenet5-digits.json \
 	models/lenet5-mnist.json \
 	models/mlp-mnist.json \

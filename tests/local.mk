@@ -55,6 +55,9 @@ check_PROGRAMS += tests/torch/dump_step
 tests_torch_dump_step_SOURCES = tests/torch/dump_step.c tests/torch/refdata.h
 tests_torch_dump_step_LDADD = $(LIBEBSP)
 BATS_TESTS += tests/bats/torch.bats
+BATS_TESTS += tests/bats/language.bats
+UNIT_TESTS += tests/unit/test_sampler
+EXTRA_DIST += tests/torch/gpt.py
 EXTRA_DIST += tests/torch/jobnet.py tests/torch/refdata.py \
 	tests/torch/make_reference.py tests/torch/compare.py \
 	tests/torch/reference.json

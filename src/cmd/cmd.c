@@ -25,6 +25,7 @@ const struct cmd_row cmd_table[] = {
     {.cmd = &cmd_top},
     {.cmd = &cmd_eval},
     {.cmd = &cmd_predict},
+    {.cmd = &cmd_generate},
     {.cmd = &cmd_export},
     {.cmd = &cmd_inspect},
 

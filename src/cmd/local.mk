@@ -39,8 +39,11 @@ libebsp_a_SOURCES += \
 	src/cmd/data/fetch.c \
 	src/cmd/data/list.c \
 	src/cmd/data/show.c src/cmd/data/show.h \
+	src/cmd/data/text.c \
 	src/cmd/data/verify.c \
 	src/cmd/data/where.c \
+	src/cmd/generate/generate.c \
+	src/cmd/generate/model.c src/cmd/generate/model.h \
 	src/cmd/eval/classes.c src/cmd/eval/classes.h \
 	src/cmd/eval/eval.c \
 	src/cmd/inspect/inspect.c src/cmd/inspect/inspect.h \

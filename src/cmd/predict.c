@@ -101,6 +101,11 @@ answer_all(const struct options *o, struct model *m, struct err *err)
                             .ctx = &printer};
     int r;
 
+    if (graph_get_tokens(m->job.graph) > 0)
+        return err_set(err, ERR_CONFIG,
+                       "%s is a language model: \"ebsp generate\" continues a "
+                       "text with it",
+                       m->file);
     if (model_signature_read(&signature, m->file, &m->job, err) != 0)
         return -1;
     r = printer_init(&printer, &signature, o->form, o->top, err);

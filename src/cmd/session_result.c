@@ -62,7 +62,9 @@ static void
 print_baseline(const struct train *t, double accuracy, double loss)
 {
     const struct dataset *d = t->data;
-    const char *guess = d->n_classes ? "the commonest class" : "the mean";
+    const char *guess = d->type == DATA_TOKENS ? "the commonest token"
+                        : d->n_classes         ? "the commonest class"
+                                               : "the mean";
     struct evaluation base;
     char error[32];
 

@@ -10,6 +10,7 @@
 #include "base/str.h"
 #include "data/kind.h"
 #include "data/sets.h"
+#include "data/windows.h"
 
 #include <endian.h>
 #include <string.h>
@@ -19,7 +20,7 @@
 
 static const struct data_kind *const kinds[] = {
     &data_idx, &data_cifar10, &data_cifar100, &data_digits, &data_raw,
-    &data_csv, &data_npy,     &data_images,   &data_blobs,
+    &data_csv, &data_npy,     &data_images,   &data_blobs,  &data_text,
 };
 
 static const struct data_kind *
@@ -85,7 +86,15 @@ dataset_check(const struct jcur *data, struct err *err)
 size_t
 data_sample_bytes(const struct dataset *d)
 {
+    if (d->type == DATA_TOKENS)
+        return windows_token_bytes(d);
     return shape_count(&d->shape) * (d->type == DATA_U8 ? 1 : sizeof(float));
+}
+
+static bool
+has_labels(const struct dataset *d)
+{
+    return d->n_classes > 0 && d->type != DATA_TOKENS;
 }
 
 /* Reserves n * size bytes at *at and moves *at behind them; false if they are
@@ -120,7 +129,7 @@ lay_out(struct dataset *d, struct layout *l, struct err *err)
                            i ? "testing" : "training");
         if (n > DATA_MAX_SAMPLES ||
             !place(&at, n, data_sample_bytes(d), &l->x[i]) ||
-            !place(&at, d->n_classes ? n : 0, sizeof(int32_t), &l->label[i]) ||
+            !place(&at, has_labels(d) ? n : 0, sizeof(int32_t), &l->label[i]) ||
             !place(&at, n, (uint64_t)d->n_targets * sizeof(float),
                    &l->target[i]))
             return err_set(
@@ -139,12 +148,13 @@ point_into(struct dataset *d, const struct layout *l, char *base,
 
     for (int i = 0; i < 2; i++) {
         to[i].x = base + l->x[i];
-        to[i].label = d->n_classes ? (void *)(base + l->label[i]) : NULL;
+        to[i].label = has_labels(d) ? (void *)(base + l->label[i]) : NULL;
         to[i].target = d->n_targets ? (void *)(base + l->target[i]) : NULL;
         *split[i] = (struct data_split){.n = l->n[i],
                                         .x = to[i].x,
                                         .label = to[i].label,
                                         .target = to[i].target};
+        d->n_tokens[i] = d->type == DATA_TOKENS ? l->n[i] : 0;
     }
     d->memory = base;
 }

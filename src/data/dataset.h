@@ -16,15 +16,16 @@ struct data_set;
 struct err;
 struct jcur;
 
-enum data_type { DATA_U8, DATA_F32 };
+enum data_type { DATA_U8, DATA_F32, DATA_TOKENS /* see windows.h */ };
 
 struct data_split {
     size_t n;
     const void *x;        /* n * shape elements of `type`, in (C, H, W) order */
-    const int32_t *label; /* n; NULL for data with targets */
+    const int32_t *label; /* n; NULL for targets and for tokens */
     const float *target;  /* n * n_targets, or NULL */
     /* Sample i is number row[i] of x, label and target; NULL: number i. */
     const uint32_t *row;
+    size_t span; /* of tokens: samples begin at the first so many of x */
 };
 
 struct dataset {
@@ -38,7 +39,8 @@ struct dataset {
     struct data_split validation; /* held out of train; n = 0: nothing */
     /* The files set the last so many samples of train aside for validation. */
     size_t n_set_aside;
-    uint32_t *held; /* the rows of train and validation, or NULL */
+    size_t n_tokens[2]; /* that `memory` has for training and for testing */
+    uint32_t *held;     /* the rows of train and validation, or NULL */
     uint64_t hash; /* of shape, labels and samples; the same on every machine */
     void *memory;  /* x, label and target point into it */
     size_t n_bytes;
@@ -64,7 +66,7 @@ struct dataset {
 struct dataset *dataset_open(const struct jcur *data, const char *data_dir,
                              const char *job_dir, uint64_t seed,
                              struct err *err);
-/* Opens another table or folder of photos than the one that a model has
+/* Opens another table, text or folder of photos than the one that a model has
  * learned: `learned` is the encoding of that.  All samples are for testing.
  * Arrays are split as usual, and only get the model's scale. */
 struct dataset *dataset_open_other(const struct jcur *data,
@@ -85,7 +87,7 @@ const char *dataset_get_warning(const struct dataset *d, size_t i);
  * d->validation: the same share of each class, at random by `seed`, or by the
  * "seed" of the data.  Those that the files set aside take their place.  The
  * samples themselves stay where they are.  Call it once, when the samples are
- * complete. */
+ * complete.  Tokens become windows of d->shape (windows.h). */
 int dataset_hold_out(struct dataset *d, const struct jcur *data, uint64_t seed,
                      struct err *err);
 /* d->hash and which samples are held out. */

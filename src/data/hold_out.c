@@ -5,6 +5,7 @@
 #include "base/rng.h"
 #include "data/kind.h"
 #include "data/test_share.h"
+#include "data/windows.h"
 
 int
 hold_out_read(const struct jcur *data, double *share, struct err *err)
@@ -68,6 +69,8 @@ dataset_hold_out(struct dataset *d, const struct jcur *data, uint64_t seed,
     if (hold_out_read(data, &share, err) != 0 ||
         jcur_int_or(data, "seed", 0, INT64_MAX, &own, err) != 0)
         return -1;
+    if (d->type == DATA_TOKENS)
+        return windows_cut(d, data, share, err);
     if (d->n_set_aside > 0)
         return take_set_aside(d, err);
     if (share == 0)
@@ -96,6 +99,8 @@ dataset_get_split_hash(const struct dataset *d)
 {
     if (d->validation.n == 0)
         return d->hash;
+    if (d->type == DATA_TOKENS)
+        return rng_hash(d->hash, d->train.span, d->validation.span);
     return data_hash_bytes(d->hash, d->held,
                            (d->train.n + d->validation.n) * sizeof *d->held);
 }

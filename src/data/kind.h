@@ -35,7 +35,8 @@ struct data_kind {
 };
 
 extern const struct data_kind data_idx, data_cifar10, data_cifar100,
-    data_digits, data_raw, data_csv, data_npy, data_images, data_blobs;
+    data_digits, data_raw, data_csv, data_npy, data_images, data_blobs,
+    data_text;
 
 /* The first entries of a kind's table of keys. */
 #define DATA_KEYS "type", "limit_train", "limit_test", "validation"

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "data/augment.h"
+#include "data/windows.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -27,7 +28,7 @@ struct loader {
     /* Buffers of the mini-batch, for `cap` samples. */
     size_t cap;
     float *x, *target;
-    int32_t *label;
+    int32_t *label; /* of a text: all labels, then all tokens */
     uint64_t *key;
 };
 
@@ -83,7 +84,8 @@ make_room(struct loader *l, size_t n, struct err *err)
     if (n <= SIZE_MAX / sizeof *l->x / l->n_numbers)
         l->x = mem_alloc_aligned(n * l->n_numbers * sizeof *l->x);
     l->target = mem_alloc(n, (size_t)l->d->n_targets * sizeof *l->target);
-    l->label = mem_alloc(n, sizeof *l->label);
+    l->label = mem_alloc(n, (l->d->type == DATA_TOKENS ? 2 * l->n_numbers : 1) *
+                                sizeof *l->label);
     l->key = mem_alloc(n, sizeof *l->key);
     if (!l->x || !l->target || !l->label || !l->key)
         return err_nomem(err);
@@ -153,6 +155,43 @@ copy_answer(struct loader *l, const struct data_split *s, size_t sample,
                k * sizeof *l->target);
 }
 
+static int32_t *
+get_tokens(const struct loader *l)
+{
+    return l->d->type == DATA_TOKENS ? l->label + l->cap * l->n_numbers : NULL;
+}
+
+/* Loads a sample to place i of the mini-batch.  `key` chooses how it is
+ * augmented; NULL: not at all. */
+static void
+load_sample(struct loader *l, const struct data_split *s, size_t sample,
+            const uint64_t *key, size_t i)
+{
+    const size_t at = i * l->n_numbers;
+    struct view v = {0};
+
+    if (l->d->type == DATA_TOKENS) {
+        windows_load(l->d, s, sample, key ? *key : 0, get_tokens(l) + at,
+                     l->label + at);
+        return;
+    }
+    if (key)
+        v = augment_draw(&l->augment, *key);
+    pixel_map_image(&l->map, l->d->type, image_at(l, s, sample), &v, l->x + at);
+    copy_answer(l, s, sample, i);
+}
+
+static struct net_batch
+get_batch(const struct loader *l, const struct data_split *s, size_t n)
+{
+    return (struct net_batch){.n = n,
+                              .x = l->x,
+                              .label =
+                                  s->label || get_tokens(l) ? l->label : NULL,
+                              .target = s->target ? l->target : NULL,
+                              .token = get_tokens(l)};
+}
+
 int
 loader_train(struct loader *l, const struct data_cursor *c, struct net_batch *b,
              struct err *err)
@@ -170,21 +209,12 @@ loader_train(struct loader *l, const struct data_cursor *c, struct net_batch *b,
     if (make_room(l, c->count, err) != 0)
         return -1;
     for (uint32_t i = 0; i < c->count; i++) {
-        size_t sample = get_row(s, o->sample[c->first + i]);
-        uint64_t key = rng_hash(l->seed, (uint64_t)c->epoch << 32 | c->shard,
-                                c->first + i);
-        struct view v = augment_draw(&l->augment, key);
-
-        pixel_map_image(&l->map, l->d->type, image_at(l, s, sample), &v,
-                        l->x + i * l->n_numbers);
-        l->key[i] = key;
-        copy_answer(l, s, sample, i);
+        l->key[i] = rng_hash(l->seed, (uint64_t)c->epoch << 32 | c->shard,
+                             c->first + i);
+        load_sample(l, s, get_row(s, o->sample[c->first + i]), &l->key[i], i);
     }
-    *b = (struct net_batch){.n = c->count,
-                            .x = l->x,
-                            .label = s->label ? l->label : NULL,
-                            .target = s->target ? l->target : NULL,
-                            .key = l->key};
+    *b = get_batch(l, s, c->count);
+    b->key = l->key;
     return 0;
 }
 
@@ -192,35 +222,23 @@ int
 loader_plain(struct loader *l, const struct data_split *split, size_t first,
              size_t n, struct net_batch *b, struct err *err)
 {
-    static const struct view plain = {0};
     size_t k = (size_t)l->d->n_targets;
 
     if (n == 0 || first >= split->n || n > split->n - first)
         return err_set(err, ERR_BUG, "samples %zu to %zu of a split with %zu",
                        first, first + n, split->n);
-    *b = (struct net_batch){.n = n};
-    if (split->label)
-        b->label = split->label + first;
-    if (split->target)
-        b->target = split->target + first * k;
     if (l->map.identity && !split->row) { /* in place */
-        b->x = image_at(l, split, first);
+        *b = (struct net_batch){
+            .n = n,
+            .x = image_at(l, split, first),
+            .label = split->label ? split->label + first : NULL,
+            .target = split->target ? split->target + first * k : NULL};
         return 0;
     }
     if (make_room(l, n, err) != 0)
         return -1;
-    for (size_t i = 0; i < n; i++) {
-        size_t sample = get_row(split, first + i);
-
-        pixel_map_image(&l->map, l->d->type, image_at(l, split, sample), &plain,
-                        l->x + i * l->n_numbers);
-        if (split->row)
-            copy_answer(l, split, sample, i);
-    }
-    b->x = l->x;
-    if (split->row && split->label)
-        b->label = l->label;
-    if (split->row && split->target)
-        b->target = l->target;
+    for (size_t i = 0; i < n; i++)
+        load_sample(l, split, get_row(split, first + i), NULL, i);
+    *b = get_batch(l, split, n);
     return 0;
 }

@@ -49,4 +49,7 @@ libebsp_a_SOURCES += \
 	src/data/formats/photo_walk.c src/data/formats/photo_walk.h \
 	src/data/formats/raw.c \
 	src/data/formats/raw_types.c src/data/formats/raw_types.h \
-	src/data/formats/sniff.c src/data/formats/sniff.h
+	src/data/formats/sniff.c src/data/formats/sniff.h \
+	src/data/formats/text.c \
+	src/data/formats/text_files.c src/data/formats/text_files.h \
+	src/data/windows.c src/data/windows.h

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/rd.h"
 #include "data/kind.h"
+#include "data/windows.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -46,6 +47,7 @@ void
 serialized_make_head(const struct dataset *d,
                      uint8_t head[SERIALIZED_HEAD_BYTES])
 {
+    const bool is_text = d->type == DATA_TOKENS;
     uint8_t *to = head + sizeof magic;
 
     memset(head, 0, SERIALIZED_HEAD_BYTES);
@@ -57,8 +59,8 @@ serialized_make_head(const struct dataset *d,
     to = put(to, d->n_bytes, 8);
     to = put(to, (uint64_t)d->n_classes, 8);
     to = put(to, (uint64_t)d->n_targets, 8);
-    to = put(to, d->train.n + d->validation.n, 8);
-    to = put(to, d->test.n, 8);
+    to = put(to, is_text ? d->n_tokens[0] : d->train.n + d->validation.n, 8);
+    to = put(to, is_text ? d->n_tokens[1] : d->test.n, 8);
     to = put(to, (uint64_t)d->shape.n_dims, 4);
     to = put(to, 0, 4);
     for (int i = 0; i < d->shape.n_dims; i++)
@@ -107,7 +109,7 @@ read_head(struct dataset *d, struct head *h, const uint8_t *raw,
     h->hash = rd_u64(&r);
     h->sum = rd_u64(&r);
     h->n_bytes = rd_u64(&r);
-    d->type = type ? DATA_F32 : DATA_U8;
+    d->type = type <= DATA_TOKENS ? (enum data_type)type : DATA_U8;
     d->n_classes = rd_i64(&r);
     d->n_targets = rd_i64(&r);
     h->n_train = rd_u64(&r);
@@ -118,7 +120,9 @@ read_head(struct dataset *d, struct head *h, const uint8_t *raw,
         d->shape.dim[i] = rd_i64(&r);
     rd_init(&r, raw + ASIDE_AT, SERIALIZED_HEAD_BYTES - ASIDE_AT);
     d->n_set_aside = (size_t)rd_u64(&r);
-    if (type > 1 || (d->n_set_aside > 0 && d->n_set_aside >= h->n_train) ||
+    if (type > DATA_TOKENS ||
+        (type == DATA_TOKENS && (d->n_targets || d->n_set_aside)) ||
+        (d->n_set_aside > 0 && d->n_set_aside >= h->n_train) ||
         d->n_classes < 0 || d->n_classes > DATA_MAX_CLASSES ||
         d->n_targets < 0 || d->n_targets > 1 << 20 ||
         !d->n_classes == !d->n_targets || h->n_train > DATA_MAX_SAMPLES ||
@@ -188,6 +192,9 @@ take_head(struct dataset *d, struct head *h, const uint8_t *raw, uint64_t size,
 static int
 check_labels(const struct dataset *d, struct err *err)
 {
+    if (d->type == DATA_TOKENS && !windows_are_tokens(d))
+        return err_set(err, ERR_CONFIG,
+                       "a token beyond those of the tokenizer");
     return labels_fit(&d->train, d->n_classes) &&
                    labels_fit(&d->test, d->n_classes)
                ? 0

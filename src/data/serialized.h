@@ -5,13 +5,13 @@
  *   offset size
  *        0    8  "EBSPDATA"
  *        8    4  version of this format, 1
- *       12    4  type of the samples: 0 bytes, 1 floats
+ *       12    4  type of the samples: 0 bytes, 1 floats, 2 tokens (windows.h)
  *       16    8  hash of the data set (struct dataset)
  *       24    8  sum of everything but itself
  *       32    8  bytes behind the head
  *       40    8  classes, 0: targets
  *       48    8  targets
- *       56   16  samples for training, for testing
+ *       56   16  samples or tokens for training, for testing
  *       72    4  number of dimensions
  *       76    4  zero
  *       80   40  dimensions, those that are not used are zero

@@ -3,6 +3,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "data/windows.h"
 
 #include <math.h>
 
@@ -16,6 +17,20 @@ row_of(const struct data_split *s, size_t i)
     return s->row ? s->row[i] : i;
 }
 
+/* The labels of a text are its tokens from the second on. */
+static size_t
+count_labels(const struct dataset *d, const struct data_split *s)
+{
+    return d->type == DATA_TOKENS ? s->span : s->n;
+}
+
+static int32_t
+get_label(const struct dataset *d, const struct data_split *s, size_t i)
+{
+    return d->type == DATA_TOKENS ? (int32_t)windows_get_token(d, s, i + 1)
+                                  : s->label[row_of(s, i)];
+}
+
 static int
 guess_class(const struct dataset *d, double *accuracy, struct err *err)
 {
@@ -24,14 +39,14 @@ guess_class(const struct dataset *d, double *accuracy, struct err *err)
 
     if (!count)
         return err_nomem(err);
-    for (size_t i = 0; i < d->train.n; i++)
-        count[d->train.label[row_of(&d->train, i)]]++;
+    for (size_t i = 0; i < count_labels(d, &d->train); i++)
+        count[get_label(d, &d->train, i)]++;
     for (int32_t k = 1; k < d->n_classes; k++)
         if (count[k] > count[commonest])
             commonest = k;
-    for (size_t i = 0; i < d->test.n; i++)
-        right += d->test.label[row_of(&d->test, i)] == commonest;
-    *accuracy = (double)right / (double)d->test.n;
+    for (size_t i = 0; i < count_labels(d, &d->test); i++)
+        right += get_label(d, &d->test, i) == commonest;
+    *accuracy = (double)right / (double)count_labels(d, &d->test);
     mem_free(count);
     return 0;
 }
@@ -60,7 +75,7 @@ int
 baseline_evaluate(const struct dataset *d, struct evaluation *to,
                   struct err *err)
 {
-    *to = (struct evaluation){.samples = d->test.n};
+    *to = (struct evaluation){.samples = count_labels(d, &d->test)};
     if (d->n_classes > 0)
         return guess_class(d, &to->accuracy, err);
     to->loss = guess_mean(d);

@@ -160,10 +160,13 @@ fit_new_data(struct json_doc *doc, const char *job_dir, struct err *err)
     return r == 0 ? data_rules_set_newest(data, err) : -1;
 }
 
-static bool
-has_classes(const json_t *layer)
+/* Returns the key of a layer whose value is "classes", or NULL. */
+static const char *
+find_classes(const json_t *layer)
 {
-    return is_word(json_object_get(layer, "units"), "classes");
+    if (is_word(json_object_get(layer, "tokens"), "classes"))
+        return "tokens";
+    return is_word(json_object_get(layer, "units"), "classes") ? "units" : NULL;
 }
 
 static bool
@@ -178,7 +181,7 @@ needs_data(const json_t *job)
         return true;
     json_array_foreach(json_object_get(job, "layers"), i, layer)
     {
-        if (has_classes(layer))
+        if (find_classes(layer))
             return true;
     }
     return false;
@@ -207,8 +210,9 @@ set_outputs(json_t *job, const struct dataset *d, struct err *err)
 
     json_array_foreach(layers, i, layer)
     {
-        if (has_classes(layer)) {
-            if (json_object_set_new(layer, "units", json_integer(n)) != 0)
+        if (find_classes(layer)) {
+            if (json_object_set_new(layer, find_classes(layer),
+                                    json_integer(n)) != 0)
                 return err_nomem(err);
             set = true;
         }
@@ -225,6 +229,7 @@ fit_to_data(struct json_doc *doc, const char *job_dir, bool is_installed,
             struct err *err)
 {
     struct jcur root = jcur_root(doc), at = jcur_key(&root, "data");
+    struct jcur input = jcur_key(&root, "input");
     int64_t seed = 1;
     struct dataset *d;
     char *dir;
@@ -241,8 +246,13 @@ fit_to_data(struct json_doc *doc, const char *job_dir, bool is_installed,
     mem_free(dir);
     if (!d)
         return -1;
-    if (!json_object_get(doc->root, "input"))
+    if (!input.v && d->type == DATA_TOKENS)
+        r = jcur_fail(&input, err,
+                      "a text needs the number of tokens that the network sees "
+                      "at a time, such as [64]");
+    else if (!input.v)
         r = set_input(doc->root, &d->shape, err);
+    is_installed &= d->type != DATA_TOKENS; /* it has no samples yet */
     if (r == 0)
         r = set_outputs(doc->root, d, err);
     if (r == 0 && is_installed)
@@ -324,13 +334,39 @@ check_fit(const struct job *j, const struct dataset *d, struct err *err)
     return 0;
 }
 
+/* Gives the windows of a text their length. */
+static int
+fit_tokens(const struct job *j, struct dataset *d, struct err *err)
+{
+    struct jcur root = jcur_root(&j->doc), layers = jcur_key(&root, "layers");
+    const int64_t tokens = graph_get_tokens(j->graph);
+
+    if (d->type != DATA_TOKENS)
+        return tokens == 0
+                   ? 0
+                   : jcur_fail(&layers, err,
+                               "an embedding needs data of the type \"text\"");
+    if (tokens == 0)
+        return jcur_fail(&layers, err,
+                         "a text needs a network that begins with an "
+                         "embedding, such as gpt-small");
+    if (tokens != d->n_classes)
+        return jcur_fail(
+            &layers, err,
+            "the embedding has %lld tokens, the tokenizer of the text %lld",
+            (long long)tokens, (long long)d->n_classes);
+    d->shape = *graph_get_input(j->graph);
+    return 0;
+}
+
 int
 job_take_data(const struct job *j, struct dataset *data,
               struct augment_config *augment, struct err *err)
 {
     struct jcur root = jcur_root(&j->doc), at = jcur_key(&root, "data");
 
-    if (dataset_hold_out(data, &at, j->seed, err) != 0 ||
+    if (fit_tokens(j, data, err) != 0 ||
+        dataset_hold_out(data, &at, j->seed, err) != 0 ||
         check_fit(j, data, err) != 0)
         return -1;
     /* The job defines the shape of samples: 784 numbers may be an image. */

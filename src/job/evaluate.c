@@ -12,6 +12,7 @@
 /* Keeps the activations of one mini-batch near this many floats. */
 #define MAX_FLOATS ((size_t)1 << 20)
 #define MAX_BATCH  500
+#define MAX_TOKENS 1024 /* of a mini-batch of a language model */
 
 struct evaluator {
     const struct dataset *d;
@@ -19,7 +20,7 @@ struct evaluator {
     struct shards none; /* empty: plain order uses no shards */
     struct loader *loader;
     struct net *net;
-    size_t batch, n_outputs;
+    size_t batch, n_outputs, positions;
     uint64_t *table; /* NULL: not counted */
 };
 
@@ -37,7 +38,9 @@ evaluator_new(const struct graph *g, const struct dataset *d,
     e->d = d;
     e->samples = &d->test;
     e->n_outputs = (size_t)graph_get_outputs(g);
-    e->batch = MAX_FLOATS / shape_count(graph_get_input(g));
+    e->positions = graph_get_positions(g);
+    e->batch = (graph_get_tokens(g) > 0 ? MAX_TOKENS : MAX_FLOATS) /
+               shape_count(graph_get_input(g));
     if (e->batch > MAX_BATCH)
         e->batch = MAX_BATCH;
     if (e->batch < 1)
@@ -121,7 +124,7 @@ evaluator_run(struct evaluator *e, const float *params, const atomic_bool *stop,
     result->samples = split->n;
     if (split->n > 0) {
         result->loss = loss / (double)split->n;
-        result->accuracy = (double)correct / (double)split->n;
+        result->accuracy = (double)correct / (double)(split->n * e->positions);
     }
     return 0;
 }
@@ -152,7 +155,11 @@ evaluation_text(char to[96], const struct dataset *d, const char *of,
 {
     char error[32];
 
-    if (d->n_classes)
+    if (d->type == DATA_TOKENS)
+        snprintf(to, 96, "accuracy %.2f%%, %s loss %.4f, perplexity %.*f",
+                 100 * accuracy, of, loss, loss < 7 ? 2 : 0,
+                 fmin(exp(loss), 1e15));
+    else if (d->n_classes)
         snprintf(to, 96, "accuracy %.2f%%, %s loss %.4f", 100 * accuracy, of,
                  loss);
     else

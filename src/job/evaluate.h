@@ -18,7 +18,7 @@ struct evaluation {
 
 /* "accuracy 98.10%, test loss 0.0654", or with `of` in the place of "test".
  * Data with targets has no accuracy: the root of the mean squared error, in the
- * unit of the targets, is in its place.
+ * unit of the targets, is in its place.  A text has its perplexity at the end.
  */
 const char *evaluation_text(char to[96], const struct dataset *d,
                             const char *of, double accuracy, double loss);

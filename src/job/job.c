@@ -292,7 +292,8 @@ is_for_layer(const json_t *job, const char *path)
 /* Overrides of single layers come last, when the groups are unrolled.  The
  * layers are named for "layers.fc1.units", as fc1 may be a default name. */
 static int
-override(struct job *j, const struct job_override *o, size_t n, struct err *err)
+override(struct job *j, const struct job_override *o, size_t n, bool is_saved,
+         struct err *err)
 {
     bool *waits = mem_alloc(n, sizeof *waits);
     int r = 0;
@@ -306,6 +307,8 @@ override(struct job *j, const struct job_override *o, size_t n, struct err *err)
         if (!waits[i])
             r = json_doc_set(&j->doc, o[i].path, o[i].value, o[i].origin, err);
     }
+    if (r == 0 && !is_saved)
+        r = fit_to_pretrained(&j->doc, j->dir, err);
     if (r == 0)
         r = repeat_unroll(&j->doc, err);
     for (size_t i = 0; r == 0 && i < n; i++) {
@@ -351,7 +354,7 @@ complete(struct job *j, const char *dir, bool is_installed,
     j->dir = mem_strdup(dir);
     if (!j->dir)
         err_nomem(err);
-    else if (override(j, o, n, err) == 0 &&
+    else if (override(j, o, n, is_saved, err) == 0 &&
              (is_saved || fit_new_data(&j->doc, j->dir, err) == 0) &&
              (has_command(j) ||
               prepare_network(j, given, is_installed, err) == 0) &&

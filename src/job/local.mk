@@ -14,6 +14,7 @@ libebsp_a_SOURCES += \
 	src/job/plugin.c src/job/plugin.h \
 	src/job/policy_fit.c src/job/policy_fit.h \
 	src/job/policy_rehearsal.c \
+	src/job/pretrained.c \
 	src/job/program.c src/job/program.h \
 	src/job/program_env.c src/job/program_env.h \
 	src/job/program_model.c \

@@ -101,6 +101,8 @@ find_type(const char *path, bool is_dir)
         if (found)
             return signs[i].type;
     }
+    if (is_dir && !strcmp(name, "tiny-shakespeare"))
+        return "text";
     return is_dir ? "images"
            : strstr(name, "-labels-idx") || strstr(name, "-images-idx") ? "idx"
                                                                         : "csv";

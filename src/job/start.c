@@ -92,24 +92,39 @@ start_find_hub_model(const char *job, const struct job_override *o, size_t n)
 /* ---- any model ---- */
 
 int
-start_find(struct json_doc *doc, const char *job_dir, struct err *err)
+start_resolve(const struct json_doc *doc, const char *job_dir, char **path,
+              struct err *err)
 {
     struct jcur root = jcur_root(doc);
     const char *named = NULL;
-    char *path, *full;
-    int r;
+    char *full;
 
+    *path = NULL;
     if (jcur_str_or(&root, "init_from", &named, err) != 0)
         return -1;
     if (!named || strstr(named, "://")) /* refused when it is read */
         return 0;
-    path =
+    *path =
         is_of_hub(named)
             ? start_hub_folder(named + strlen(HUB_PREFIX), err)
             : fs_join(json_doc_origin(doc, "init_from") ? "" : job_dir, named);
-    full = path ? realpath(path, NULL) : NULL;
-    r = path ? set(doc, full ? full : path, err) : err_nomem(err);
+    full = *path ? realpath(*path, NULL) : NULL;
+    if (full) {
+        mem_free(*path);
+        *path = mem_strdup(full);
+    }
     free(full);
+    return *path ? 0 : err_nomem(err);
+}
+
+int
+start_find(struct json_doc *doc, const char *job_dir, struct err *err)
+{
+    char *path;
+    int r = start_resolve(doc, job_dir, &path, err);
+
+    if (path)
+        r = set(doc, path, err);
     mem_free(path);
     return r;
 }

@@ -18,6 +18,9 @@ struct json_doc;
  * same.  The path is relative to the folder of the job, or if an option gives
  * it to the current one.  Whether the model exists is not checked. */
 int start_find(struct json_doc *doc, const char *job_dir, struct err *err);
+/* The path (mem_free) that start_find would set; NULL if it would set none. */
+int start_resolve(const struct json_doc *doc, const char *job_dir, char **path,
+                  struct err *err);
 /* "hf:OWNER/NAME" is a model of the Hugging Face hub, and means its folder in
  * the cache.  A command fetches it before it loads the job, whose tokenizer may
  * be there.  This returns the "OWNER/NAME" (mem_free) that the job of this name

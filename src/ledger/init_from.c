@@ -237,22 +237,32 @@ take_layer(struct start *b, size_t first, size_t end, size_t len)
         b->of[i] = NULL;
 }
 
-/* Lists the tensors of the file whose names match no layer. It leaves out the
- * tensor in which PyTorch counts the mini-batches of batch normalization, which
- * has no use here. */
+/* Some tensors have no use here: in one PyTorch counts the mini-batches of
+ * batch normalization, and GPT-2 stores the mask of its attention. */
+static bool
+is_bookkeeping(const char *name)
+{
+    static const char *const endings[] = {"num_batches_tracked", ".attn.bias",
+                                          ".attn.masked_bias"};
+    const size_t len = strlen(name);
+
+    for (size_t i = 0; i < ARRAY_LEN(endings); i++)
+        if (len >= strlen(endings[i]) &&
+            !strcmp(name + len - strlen(endings[i]), endings[i]))
+            return true;
+    return false;
+}
+
+/* Lists the tensors of the file whose names match no layer. */
 static void
 find_left(struct start *b, const struct stored_tensor *const *named)
 {
-    static const char counter[] = "num_batches_tracked";
-
     for (size_t i = 0; i < b->n; i++) {
-        const char *name = b->x[i].name;
-        size_t len = strlen(name), k = 0;
+        size_t k = 0;
 
         while (k < b->t->n && named[k] != &b->x[i])
             k++;
-        if (k < b->t->n || (len >= sizeof counter - 1 &&
-                            !strcmp(name + len - sizeof counter + 1, counter)))
+        if (k < b->t->n || is_bookkeeping(b->x[i].name))
             continue;
         if (b->n_left++ < MAX_SHOWN) {
             buf_adds(&b->left, b->left.len ? ", " : "");

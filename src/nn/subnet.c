@@ -4,7 +4,8 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "nn/layer.h"
+#include "nn/layers/dense.h"
+#include "nn/layers/types.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -38,6 +39,43 @@ get_units_key(const struct layer *l)
     return strcmp(l->type->name, "conv2d") ? NULL : "filters";
 }
 
+/* In a language model only the hidden units of a perceptron are free: those of
+ * a dense layer that only an activation and then another dense layer read. */
+static bool
+is_perceptron(const struct graph *g, size_t i)
+{
+    const struct layer *l = &g->layer[i];
+
+    return i + 2 < g->n && get_units_key(l) && get_units_key(l + 2) &&
+           l[0].n_readers == 1 && l[1].n_readers == 1 && l[1].in[0] == i + 1 &&
+           l[2].in[0] == i + 2 && l[1].n_in == 1 && l[1].n_seg == 0 &&
+           l[1].out.dim[1] == l[0].out.dim[1] &&
+           l[1].type != &layer_unembedding;
+}
+
+static int
+set_units(json_t *layer, const char *key, int64_t units, double width,
+          struct err *err)
+{
+    double n = fmax(1, ceil(width * (double)units - SLACK));
+
+    return json_object_set_new(layer, key, json_integer((json_int_t)n)) == 0
+               ? 0
+               : err_nomem(err);
+}
+
+static int
+narrow_perceptrons(json_t *layers, const struct graph *g, double width,
+                   struct err *err)
+{
+    for (size_t i = 0; i < g->n; i++)
+        if (is_perceptron(g, i) &&
+            set_units(json_array_get(layers, i), "units",
+                      g->layer[i].out.dim[1], width, err) != 0)
+            return -1;
+    return 0;
+}
+
 /* Changes a copy of the job's layers.  The last one with units is the output.
  */
 static int
@@ -49,7 +87,6 @@ narrow(json_t *layers, const struct graph *g, double width, struct err *err)
         const struct layer *l = &g->layer[i];
         const char *key = get_units_key(l);
         json_t *v = json_array_get(layers, i);
-        double units = fmax(1, ceil(width * (double)l->out.dim[0] - SLACK));
 
         if (l->n_in > 1 || !strcmp(l->type->name, "lrn") ||
             json_number_value(json_object_get(v, "groups")) > 1)
@@ -58,8 +95,8 @@ narrow(json_t *layers, const struct graph *g, double width, struct err *err)
                 "no subnets: the channels of layer \"%s\" (%s) belong together",
                 l->name, l->type->name);
         if (key && is_hidden &&
-            json_object_set_new(v, key, json_integer((json_int_t)units)) != 0)
-            return err_nomem(err);
+            set_units(v, key, l->out.dim[0], width, err) != 0)
+            return -1;
         is_hidden |= key != NULL;
     }
     return 0;
@@ -83,7 +120,8 @@ subnet_set(struct subnet *s, const struct graph *g, const struct json_doc *job,
         return err_nomem(err);
     (void)json_object_del(doc.root, "ways"); /* measured for other shapes */
     root = jcur_root(&doc);
-    if (narrow(json_object_get(doc.root, "layers"), g, width, err) == 0)
+    if ((g->n_tokens > 0 ? narrow_perceptrons : narrow)(
+            json_object_get(doc.root, "layers"), g, width, err) == 0)
         *s = (struct subnet){width, graph_new(&root, err)};
     json_decref(doc.root);
     return s->graph ? 0 : -1;
@@ -156,7 +194,55 @@ place_segment(uint32_t *place, const struct segment *whole,
             place = place_row(place, whole->offset + out->v[i] * row, row, in);
 }
 
-/* A subnet has no "add" layer, so the network is a chain. */
+/* The tensors of a layer of a language model.  Only those of dense layers can
+ * be narrower than the whole's. */
+static void
+place_layer(uint32_t *place, const struct graph *part, const struct graph *g,
+            const struct layer *l, const struct units *in,
+            const struct units *out)
+{
+    const struct dense_options *dense = get_units_key(l) ? l->opt : NULL;
+
+    for (size_t k = l->seg; k < l->seg + l->n_seg; k++) {
+        const struct segment *whole = &g->segments.seg[k];
+        const bool flip = dense && dense->transposed && whole->n_dims == 2;
+
+        place_segment(place + part->segments.seg[k].offset, whole,
+                      flip ? out : in, flip ? in : out);
+    }
+}
+
+/* An activation passes on the units of the layer before it, and `all` is one
+ * stretch with every unit. */
+static int
+place_perceptrons(const struct subnet *s, const struct graph *g, double begin,
+                  struct rng *rng, uint32_t *place, struct err *err)
+{
+    uint32_t zero = 0;
+    const struct units all = {&zero, 1, 1};
+    struct units in = all;
+
+    for (size_t i = 0; i < g->n; i++) {
+        const struct layer *l = &g->layer[i];
+        struct units out = all;
+
+        if (l->n_seg == 0)
+            continue;
+        if (is_perceptron(g, i))
+            out = draw_units(s->graph->layer[i].out.dim[1], l->out.dim[1],
+                             begin, rng);
+        if (out.v)
+            place_layer(place, s->graph, g, l, &in, &out);
+        if (in.v != &zero)
+            mem_free(in.v);
+        if (!out.v)
+            return err_nomem(err);
+        in = out;
+    }
+    return 0;
+}
+
+/* Any other subnet has no "add" layer, so the network is a chain. */
 int
 subnet_place(const struct subnet *s, const struct graph *g, double begin,
              uint64_t draw, uint32_t *place, struct err *err)
@@ -167,9 +253,11 @@ subnet_place(const struct subnet *s, const struct graph *g, double begin,
     int r;
 
     rng_init(&rng, draw);
-    out = draw_units(1, 1, 0, &rng); /* the input is one stretch */
     for (size_t i = 0; i < t->n_floats; i++)
         place[i] = SUBNET_GAP;
+    if (g->n_tokens > 0)
+        return place_perceptrons(s, g, begin, &rng, place, err);
+    out = draw_units(1, 1, 0, &rng); /* the input is one stretch */
     for (const struct layer *l = g->layer; out.v && l < g->layer + g->n; l++) {
         if (get_units_key(l)) {
             mem_free(in.v);

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/err.h"
+#include "base/rng.h"
 #include "data/serialized.h"
 #include "wire/join.h"
 
@@ -127,6 +128,17 @@ on_partial_segment(void *ctx, size_t index)
         s->missing = s->t->n_floats - ready;
 }
 
+/* A push counts samples, and a window of a text is correct in part.  Rounding
+ * at random keeps the mean right for small mini-batches, too. */
+static uint64_t
+count_correct(const struct network *n, const struct net_batch *b,
+              const struct net_result *r)
+{
+    const size_t positions = graph_get_positions(n->job.graph);
+
+    return (r->correct + rng_hash(b->key[0], 0, 0) % positions) / positions;
+}
+
 /* Adds the step's share to the result's loss, which is a sum for now. */
 static int
 one_step(struct network *n, const float *params, const struct msg_cursor *at,
@@ -158,7 +170,7 @@ one_step(struct network *n, const float *params, const struct msg_cursor *at,
     s->result.times.data_ns += loaded - start;
     s->result.times.compute_ns +=
         clock_now_ns() - loaded - (n->waited_ns - waited);
-    s->result.correct += r.correct;
+    s->result.correct += count_correct(n, &b, &r);
     s->result.loss += r.loss * (double)at->count;
     step_order_add_step(s, at->count);
     return 0;

@@ -274,7 +274,7 @@ way_out() {
     way_out 3 'did you mean "one-3x-slow"? (installed scenarios:' \
         bench j.json --scenario one-3x-slo
     way_out 3 'expected one of idx, cifar10, cifar100, digits, raw, csv, npy, '\
-'images, blobs, got "cifra10", did you mean "cifar10"?' inspect j.json --set data.type=cifra10
+'images, blobs, text, got "cifra10", did you mean "cifar10"?' inspect j.json --set data.type=cifra10
     way_out 3 'did you mean "relu"? (layers: conv2d, dense,' \
         inspect j.json --set layers.relu1.type=rleu
     way_out 3 'did you mean "fc1"? (earlier layers: relu1, fc1, input)' \

@@ -19,6 +19,7 @@ setup() {
 [ "$1 ${2:-}" != "data fetch" ] || set -- data where "${3##*/}"
 less=(--epochs 1 --set data.limit_train=512 --set data.limit_test=128)
 case " $* " in
+*" gpt-small "*) less+=(--set data.windows=24) ;;
 *" --resume "*) less=(--pace 0) ;;
 " bench sync "*) less=(--rounds 3) ;;
 " train "* | " bench "* | " simulate "*"--train "* | " simulate lenet5-"*) ;;
@@ -109,6 +110,8 @@ photos_to_sort() {
     "$EBSP_BUILDDIR/tests/tools/photos" new-photos 9
 }
 @test "the examples of ebsp-predict(1) run" { photos_to_sort; page_runs ebsp-predict.1.pod; }
+text_to_learn() { printf 'ROMEO: Is the day so young?\n%.0s' {1..40} >plays.txt; }
+@test "the examples of ebsp-generate(1) run" { text_to_learn; page_runs ebsp-generate.1.pod; }
 sets_to_fetch() {
     local sets=$HOME/.cache/ebsp/sets
     shared data/mnist

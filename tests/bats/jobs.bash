@@ -54,6 +54,10 @@ own_data() {
         data=(--data "$PWD/drawn")
         [ -e drawn ] || "$EBSP_BUILDDIR/tests/tools/photos" drawn 9
         ;;
+    gpt-small) # 65 characters
+        data=(--data "$PWD/signs.txt")
+        perl -e 'print join("", map {chr} 48 .. 112) x 20' >signs.txt
+        ;;
     table)
         data=(--data "$PWD/five.csv")
         printf '%s\n' a,b,c,d,e,f 1,2,3,4,5,x 2,3,4,5,6,y 3,4,5,6,7,z \

@@ -58,3 +58,15 @@ trained_resnet() {
     trained_resnet
     "$python" "$torch/compare.py" nets "$nets" "$model"
 }
+
+@test "gradients and test loss of gpt-small agree with PyTorch" {
+    local job=(gpt-small --data text.txt -q -n 1 --epochs 1)
+    seq 600 >text.txt
+    expect 0 train "${job[@]}" -r before --set data.windows=24
+    expect 0 train "${job[@]}" -r after --init-from before \
+        --set data.limit_train=1 --set global_batch=1 \
+        --set 'optimizer={"lr": 1}' --set 'schedule={}'
+    "$python" "$torch/gpt.py" after/init.safetensors \
+        after/checkpoint-*/model.safetensors text.txt \
+        "$(json after/summary.json .test_loss)"
+}

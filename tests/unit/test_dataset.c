@@ -598,10 +598,11 @@ bad_keys_are_refused(void)
             "train_labels, test_images, test_labels)");
     refused("{\"type\": \"cifar10\", \"paht\": \"x\"}",
             "job.json:1:21: paht: unknown key, did you mean \"path\"?");
-    refused("{\"type\": \"mnist\"}",
-            "job.json:1:10: type: expected one of idx, cifar10, cifar100, "
-            "digits, raw, csv, npy, images, blobs, got \"mnist\", did you "
-            "mean \"idx\"?");
+    refused(
+        "{\"type\": \"mnist\"}",
+        "job.json:1:10: type: expected one of idx, cifar10, cifar100, "
+        "digits, raw, csv, npy, images, blobs, text, got \"mnist\", did you "
+        "mean \"idx\"?");
     refused("{}", "job.json:1:1: type: expected a string, got nothing");
     refused("[]", "job.json:1:1: expected an object with a \"type\"");
     refused("{\"type\": \"idx\", \"limit_train\": 0}",

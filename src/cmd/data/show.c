@@ -326,7 +326,9 @@ cmd_data_show(const struct data_args *args, struct err *err)
     if (r == 0 && args->sheet)
         r = contact_sheet_write(s.data.set, s.n_classes, s.n_of_class,
                                 args->sheet, err);
-    if (r == 0 && args->json)
+    if (r == 0 && s.data.set->type == DATA_TOKENS)
+        r = shown_print_tokens(s.data.set, args->json, err);
+    else if (r == 0 && args->json)
         r = print_document(&s, err);
     else if (r == 0)
         print_text(&s);

@@ -34,4 +34,8 @@ double shown_target(const struct shown *s, const float *target);
 const char *shown_target_text(const struct shown *s, const float *target,
                               char to[32]);
 
+/* ---- text.c ---- */
+
+int shown_print_tokens(const struct dataset *d, bool as_json, struct err *err);
+
 #endif

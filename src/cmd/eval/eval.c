@@ -39,7 +39,7 @@ static const struct argp_option options[] = {
     {"data-dir", OPT_DATA_DIR, "DIR", 0,
      "folder with one folder or archive per data set", 1},
     {"all", OPT_ALL, NULL, 0,
-     "count all photos or rows, not only the test share", 2},
+     "count all photos, rows or text, not only the test share", 2},
     {"classes", OPT_CLASSES, NULL, 0,
      "print the accuracy of each class, and what it is taken for", 2},
     {"threads", OPT_THREADS, "T", 0, "threads to compute with, default 1", 3},
@@ -96,7 +96,7 @@ struct findings {
 /* Builds the result as JSON. The name needs escaping, because the user chose
  * it, and the loss of a bad model may be NaN. */
 static json_t *
-result_json(const char *name, const struct findings *f)
+result_json(const char *name, const struct dataset *d, const struct findings *f)
 {
     const struct evaluation *e = &f->sum;
     json_t *v = json_pack("{s:s, s:I, s:o, s:f}", "model", name, "samples",
@@ -104,6 +104,8 @@ result_json(const char *name, const struct findings *f)
                           isfinite(e->loss) ? json_real(e->loss) : json_null(),
                           "test_accuracy", e->accuracy);
 
+    if (v && d->type == DATA_TOKENS && isfinite(exp(e->loss)))
+        (void)json_object_set_new(v, "perplexity", json_real(exp(e->loss)));
     if (v && f->table &&
         json_object_set_new(v, "classes",
                             eval_classes_json(&f->signature, f->table)) != 0) {
@@ -120,7 +122,7 @@ print(const struct options *o, const struct model *m, const struct dataset *d,
     char shown[STR_SHOWN], text[96];
 
     if (o->json)
-        return print_json(result_json(m->job.name, f), 0, err);
+        return print_json(result_json(m->job.name, d, f), 0, err);
     printf("%s: test %s, %llu samples\n", str_show(shown, m->file),
            evaluation_text(text, d, "test", f->sum.accuracy, f->sum.loss),
            (unsigned long long)f->sum.samples);
@@ -135,7 +137,7 @@ prepare_classes(struct findings *f, const struct model *m,
 {
     size_t n = (size_t)d->n_classes;
 
-    if (n == 0)
+    if (n == 0 || d->type == DATA_TOKENS)
         return err_set(err, ERR_CONFIG, "%s: its data have no classes",
                        m->file);
     if (model_signature_read(&f->signature, m->file, &m->job, err) != 0)
@@ -161,6 +163,11 @@ open_other(struct model *m, const json_t *learned, struct dataset **d,
     *d = dataset_open_other(&at, m->job.data_dir, m->job.dir, learned, err);
     if (!*d)
         return -1;
+    if ((*d)->type == DATA_TOKENS) {
+        (*d)->shape = *input;
+        if (dataset_hold_out(*d, &at, 0, err) != 0)
+            return -1;
+    }
     if (shape_count(&(*d)->shape) != shape_count(input) ||
         (*d)->n_classes + (*d)->n_targets != graph_get_outputs(m->job.graph))
         return err_set(err, ERR_CONFIG,
@@ -224,6 +231,16 @@ keep_range(struct job *job, const json_t *learned, struct err *err)
     return 0;
 }
 
+/* A text must get the model's tokens, whichever characters it has itself. */
+static int
+keep_tokenizer(struct job *job, const json_t *learned, struct err *err)
+{
+    if (json_object_set(json_object_get(job->doc.root, "data"), "tokenizer",
+                        json_object_get(learned, "tokenizer")) != 0)
+        return err_set(err, ERR_CONFIG, "the model has no tokenizer");
+    return 0;
+}
+
 static int
 open_data(const struct options *o, struct model *m, struct dataset **d,
           struct augment_config *augment, struct err *err)
@@ -232,16 +249,20 @@ open_data(const struct options *o, struct model *m, struct dataset **d,
     json_t *learned = text ? json_loads(text, 0, NULL) : NULL;
     int r;
 
-    if ((o->all || o->data) && has_type(learned, "images") &&
-        keep_range(&m->job, learned, err) != 0)
+    if (((o->all || o->data) && has_type(learned, "images") &&
+         keep_range(&m->job, learned, err) != 0) ||
+        (has_type(learned, "text") &&
+         keep_tokenizer(&m->job, learned, err) != 0))
         r = -1;
     else if (!o->all)
         r = open_test(o, m, learned, d, augment, err);
-    else if (has_type(learned, "csv") || has_type(learned, "images"))
+    else if (has_type(learned, "csv") || has_type(learned, "images") ||
+             has_type(learned, "text"))
         r = open_other(m, learned, d, augment, err);
     else
-        r = err_set(err, ERR_USAGE,
-                    "--all: expected a model of photos or of a table");
+        r = err_set(
+            err, ERR_USAGE,
+            "--all: expected a model of photos, of a table or of a text");
     json_decref(learned);
     mem_free(text);
     return r;

@@ -63,6 +63,14 @@ task_print(FILE *to, const struct dataset *d)
     size_t n = json_array_size(json_object_get(d->encoding, "columns"));
     char shape[64];
 
+    if (d->type == DATA_TOKENS) {
+        fprintf(to,
+                "learning the next of %lld different tokens from a text of "
+                "%zu, in %zu window%s of %s\n",
+                (long long)d->n_classes, d->n_tokens[0], d->train.n,
+                plural(d->train.n), shape_text(&d->shape, shape));
+        return;
+    }
     fputs("learning ", to);
     print_outputs(to, d);
     if (n > 0)
