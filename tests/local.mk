@@ -57,7 +57,9 @@ tests_torch_dump_step_LDADD = $(LIBEBSP)
 BATS_TESTS += tests/bats/torch.bats
 BATS_TESTS += tests/bats/language.bats
 UNIT_TESTS += tests/unit/test_sampler
-EXTRA_DIST += tests/torch/gpt.py
+EXTRA_DIST += tests/torch/gpt.py tests/torch/pretrained.py
+check_PROGRAMS += tests/torch/dump_scores
+tests_torch_dump_scores_LDADD = $(LIBEBSP)
 EXTRA_DIST += tests/torch/jobnet.py tests/torch/refdata.py \
 	tests/torch/make_reference.py tests/torch/compare.py \
 	tests/torch/reference.json

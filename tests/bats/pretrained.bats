@@ -18,6 +18,19 @@ print(hub.hf_hub_download(*sys.argv[1:]))' "$@") || skip "cannot download $1"
         cmp - "$EBSP_SRCDIR/tests/torch/tokens.json"
 }
 
+@test "distilgpt2 has the scores and the greedy text of transformers" {
+    local name
+    need_newest_python
+    for name in config.json tokenizer.json model.safetensors; do
+        hub_file distilbert/distilgpt2 "$name"
+    done
+    # A program finds the installed jobs beside itself.
+    cp "$EBSP_BUILDDIR/tests/torch/dump_scores" .
+    ln -s "$EBSP_SRCDIR/models" .
+    "$python" "$EBSP_SRCDIR/tests/torch/pretrained.py" "$EBSP" ./dump_scores \
+        "${file%/*}"
+}
+
 @test "the tokens of GPT-2 are those of tokenizers" {
     need_newest_python
     hub_file distilbert/distilgpt2 tokenizer.json

@@ -87,7 +87,7 @@ test_products(struct rng *rng)
 {
     static const size_t sizes[][3] = {{1, 1, 1},     {1, 45, 37},  {2, 3, 5},
                                       {7, 16, 4},    {15, 33, 9},  {131, 41, 6},
-                                      {13, 50, 777}, {3, 401, 384}};
+                                      {13, 50, 777}, {3, 401, 256}};
 
     for (size_t i = 0; i < ARRAY_LEN(sizes); i++) {
         bool is_right = true;

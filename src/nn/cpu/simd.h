@@ -33,8 +33,8 @@ struct gemm {
 
 /* A product copies blocks of its factors into the order in which it reads
  * them.  The block of b has to stay in the second-level cache. */
-#define GEMM_DEPTH   ((size_t)384)   /* most terms of a sum in a block */
-#define GEMM_BLOCK_B ((size_t)65536) /* floats */
+#define GEMM_DEPTH   ((size_t)256)   /* most terms of a sum in a block */
+#define GEMM_BLOCK_B ((size_t)49152) /* floats */
 #define GEMM_BLOCK_A (64 * GEMM_DEPTH)
 #define GEMM_SCRATCH (GEMM_BLOCK_B + GEMM_BLOCK_A)
 

@@ -19,6 +19,7 @@
 #include <string.h>
 
 #define BLOCK ((size_t)48) /* queries */
+#define LINE  ((size_t)16) /* floats */
 
 struct attention_options {
     int64_t heads;
@@ -66,12 +67,19 @@ struct head {
     size_t ld;               /* of P */
 };
 
+/* Rounds up to whole cache lines, and so to whole vector registers. */
+static size_t
+round_up(size_t floats)
+{
+    return (floats + LINE - 1) / LINE * LINE;
+}
+
 /* Rows of P are an odd number of cache lines long: at a power of two they would
  * compete for few sets of the cache. */
 static size_t
 get_ld(size_t context)
 {
-    return ((context + 15) / 16 | 1) * 16;
+    return round_up(context) | LINE;
 }
 
 static size_t
@@ -127,12 +135,19 @@ weigh(const struct head *h, size_t first, size_t n)
     h->simd->gemm(&(struct gemm){n, keys, h->size, from_row(h->q, first),
                                  matrix_transposed(h->k), h->p, h->ld, NULL, 0},
                   h->scratch);
+    /* Later keys get the weight 0, so that the softmax fills its registers. */
     for (size_t i = 0; i < n; i++) {
         const size_t seen = h->past + first + i + 1;
+
+        for (size_t k = seen; k < round_up(seen); k++)
+            h->p[i * h->ld + k] = -INFINITY;
+    }
+    for (size_t i = 0; i < n; i++) {
+        const size_t seen = round_up(h->past + first + i + 1);
         float *row = h->p + i * h->ld;
 
         h->simd->softmax(row, seen, h->simd->largest(row, seen), h->scale, 1);
-        memset(row + seen, 0, (keys - seen) * sizeof *row);
+        memset(row + seen, 0, (round_up(keys) - seen) * sizeof *row);
     }
     return keys;
 }

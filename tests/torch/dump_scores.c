@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writes the scores of a language model after each token, as float32, for
+ * pretrained.py to hold against `transformers`.
+ *
+ *   dump_scores MODEL TOKEN... */
+#include "base/err.h"
+#include "base/str.h"
+#include "cmd/generate/model.h"
+#include "nn/net.h"
+#include "text/tokenizer.h"
+
+#include <stdio.h>
+
+static int
+dump(const struct model *m, char **word, struct err *err)
+{
+    const size_t n = (size_t)graph_get_outputs(m->job.graph);
+    struct net *net = net_new(m->job.graph, &(struct net_options){1}, err);
+    int r = net ? 0 : -1;
+
+    for (size_t i = 0; r == 0 && word[i]; i++) {
+        uint64_t token;
+
+        r = str_u64(word[i], &token)
+                ? net_continue(net, &(int32_t){(int32_t)token}, i, 1, m->params,
+                               err)
+                : err_set(err, ERR_USAGE, "expected a token");
+        if (r == 0 &&
+            fwrite(net_get_outputs(net), sizeof(float), n, stdout) != n)
+            r = err_errno(err, "standard output");
+    }
+    net_free(net);
+    return r;
+}
+
+int
+main(int argc, char **argv)
+{
+    struct err err = ERR_INIT;
+    struct tokenizer *tokenizer;
+    struct model m;
+
+    if (argc < 3) {
+        fputs("usage: dump_scores MODEL TOKEN...\n", stderr);
+        return ERR_USAGE;
+    }
+    tokenizer = generate_open(&m, argv[1], &err);
+    if (!tokenizer || dump(&m, argv + 2, &err) != 0)
+        fprintf(stderr, "dump_scores: %s\n", err.text);
+    tokenizer_free(tokenizer);
+    model_release(&m);
+    return (int)err.code;
+}
