@@ -56,7 +56,8 @@ def compare(size: str, threads: str, args: argparse.Namespace) -> None:
         theirs += ["--compile"] * args.compile
         rounds = [(time_step(ours), time_step(theirs))
                   for _ in range(args.rounds)]
-    ebsp, torch = map(statistics.median, zip(*rounds))
+    ebsp = statistics.median(times[0] for times in rounds)
+    torch = statistics.median(times[1] for times in rounds)
     print(f"{size}, threads {threads}: ebsp {ebsp:.1f} ms, PyTorch "
           f"{torch:.1f} ms, {torch / ebsp:.2f} times as fast", flush=True)
 
@@ -65,7 +66,8 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--python", default=sys.executable,
                         help="the Python that has PyTorch 2")
-    parser.add_argument("--sizes", nargs="+", choices=SIZES, default=SIZES)
+    parser.add_argument("--sizes", nargs="+", choices=SIZES,
+                        default=[*SIZES])
     parser.add_argument("--threads", nargs="+", default=["1", "2"])
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--compile", action="store_true",

@@ -13,7 +13,7 @@ struct call {
     const struct outline *o;
     const int32_t *token;
     const double *table; /* of the embedding */
-    const double *w, *b; /* the layer's first two segments, or NULL */
+    const double *w, *b; /* the layer's first two segments, if any */
     const double *x, *other;
     double *y;
     size_t rows, inputs, units;
@@ -59,7 +59,7 @@ linear(const struct call *c, size_t t, size_t j)
     const double *x = c->x + t * c->inputs;
     const bool transposed = c->o->attribute[0].integer[0];
 
-    return (c->b ? c->b[j] : 0) +
+    return (c->o->n_segments > 1 ? c->b[j] : 0) +
            (transposed ? dot(x, c->w + j, c->units, c->inputs)
                        : dot(x, c->w + j * c->inputs, 1, c->inputs));
 }
@@ -150,8 +150,8 @@ ref_scores(const struct graph *g, const double *params, const int32_t *token)
             .o = &o,
             .token = token,
             .table = params,
-            .w = o.n_segments > 0 ? params + seg[o.segment].offset : NULL,
-            .b = o.n_segments > 1 ? params + seg[o.segment + 1].offset : NULL,
+            .w = params + seg[o.segment].offset,
+            .b = params + seg[o.segment + (o.n_segments > 1)].offset,
             .x = value[o.in[0]],
             .other = value[o.in[o.n_in - 1]],
             .y = zeros(shape_count(&o.out)),
