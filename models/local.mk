@@ -11,6 +11,8 @@ dist_models_DATA = \
 	models/lenet5-mnist.json \
 	models/mlp-mnist.json \
 	models/photos.json \
+	models/resnet18.json \
+	models/resnet50.json \
 	models/resnet20-cifar10.json \
 	models/resnet56-cifar10.json \
 	models/resnet110-cifar10.json \

@@ -411,7 +411,7 @@ jobs() {
 @test "each of them has a line in models/README.md, and no other" {
     diff <(jobs | sed 's|.*/||; s|\.json$||') \
         <(grep -oE '^\| *\[?`?[a-z0-9-]+' "$models/README.md" |
-            tr -d '|[` ' | grep -E -- '-[a-z]+[0-9]*$|^(gpt2|photos|table|vgg16)$' | sort)
+            tr -d '|[` ' | grep -E -- '-[a-z]+[0-9]*$|^(gpt2|photos|resnet18|resnet50|table|vgg16)$' | sort)
 }
 
 @test "models/README.md has their sizes" {

@@ -50,7 +50,7 @@ hurry() {
 own_data() {
     data=()
     case $1 in
-    photos)
+    photos | resnet18 | resnet50)
         data=(--data "$PWD/drawn")
         [ -e drawn ] || "$EBSP_BUILDDIR/tests/tools/photos" drawn 9
         ;;
