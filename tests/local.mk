@@ -80,7 +80,8 @@ BATS_TESTS += tests/bats/data-show.bats
 UNIT_TESTS += tests/unit/test_tokenizer
 FUZZERS += tests/fuzz/fuzz_tokenizer
 BATS_TESTS += tests/bats/pretrained.bats
-EXTRA_DIST += tests/torch/tokens.py tests/torch/tokens.json
+EXTRA_DIST += tests/torch/tokens.py tests/torch/tokens.json \
+	tests/torch/resnet_agrees.py
 check_PROGRAMS += tests/tools/tokenize
 tests_tools_tokenize_SOURCES = tests/tools/tokenize.c
 tests_tools_tokenize_LDADD = $(LIBEBSP)
@@ -88,7 +89,8 @@ tests_tools_tokenize_LDADD = $(LIBEBSP)
 # predictions, exported networks
 UNIT_TESTS += tests/unit/test_predict_print
 BATS_TESTS += tests/bats/predict.bats tests/bats/export.bats
-EXTRA_DIST += tests/tools/export_agrees.py tests/tools/odd_photos.py
+EXTRA_DIST += tests/tools/export_agrees.py tests/tools/gpt_agrees.py \
+	tests/tools/odd_photos.py
 
 # policies with few synchronizations
 UNIT_TESTS += tests/unit/test_local_work

@@ -6,14 +6,15 @@
 #include "checkpoint/model.h"
 #include "cmd/cmd.h"
 #include "data/formats/npz.h"
+#include "export/hf.h"
 #include "export/onnx.h"
 #include "export/pytorch.h"
 #include "nn/tensors.h"
 
-enum { OPT_NPZ = 0x100, OPT_ONNX, OPT_PYTORCH };
+enum { OPT_NPZ = 0x100, OPT_ONNX, OPT_PYTORCH, OPT_HF };
 
 struct options {
-    const char *model, *npz, *onnx, *pytorch;
+    const char *model, *npz, *onnx, *pytorch, *hf;
 };
 
 static const struct argp_option options[] = {
@@ -23,6 +24,8 @@ static const struct argp_option options[] = {
     {"pytorch", OPT_PYTORCH, "DIR", 0,
      "write a module of Python that needs only PyTorch, with the parameters",
      3},
+    {"hf", OPT_HF, "DIR", 0,
+     "write a GPT with its tokenizer for Hugging Face's transformers", 4},
     {NULL, 0, NULL, 0, NULL, 0},
 };
 
@@ -41,9 +44,14 @@ parse(int key, char *arg, struct argp_state *state)
     case OPT_PYTORCH:
         o->pytorch = arg;
         return 0;
+    case OPT_HF:
+        o->hf = arg;
+        return 0;
     case ARGP_KEY_END:
-        if (o->model && !o->npz && !o->onnx && !o->pytorch)
-            argp_error(state, "expected --onnx, --npz or --pytorch");
+        if (o->model && !o->npz && !o->onnx && !o->pytorch && !o->hf)
+            argp_error(
+                state,
+                "expected --onnx, --npz or --pytorch, or --hf for a GPT");
         break;
     default:
         break;
@@ -76,6 +84,8 @@ write_all(const struct options *o, const struct model *m, struct err *err)
         r = onnx_write(o->onnx, &m->job, m->params, &signature, encoding, err);
     if (r == 0 && o->pytorch)
         r = pytorch_write(o->pytorch, m->file, &m->job, &signature, err);
+    if (r == 0 && o->hf)
+        r = hf_write(o->hf, m->job.graph, m->params, encoding, err);
     mem_free(encoding);
     model_signature_release(&signature);
     return r;

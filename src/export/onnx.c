@@ -81,7 +81,7 @@ static void
 put_attribute(struct onnx *w, const struct outline_attribute *a)
 {
     struct buf *to = &w->inner;
-    bool has_many = a->n > 1;
+    bool has_many = a->n > 1 || !strcmp(a->name, "axes");
 
     proto_text(to, ATTRIBUTE_NAME, a->name);
     for (size_t i = 0; i < a->n; i++)
@@ -256,6 +256,148 @@ put_lrn(struct onnx *w, const struct outline *o, const char *x)
     put_node(w, "Mul", IN(x, factor.text), o->name, NULL);
 }
 
+/* ---- sequences ----------------------------------------------------------- */
+
+/* Adds a node within a layer, and returns the name of its output. */
+static struct name
+put_step(struct onnx *w, const struct outline *o, const char *what,
+         const char *op, const char *const *in, const struct outline *with)
+{
+    struct name out = inner_name(o, what);
+
+    put_node(w, op, in, out.text, with);
+    return out;
+}
+
+/* A list of n whole numbers, or with n = 0 a single one. */
+static struct name
+put_integers(struct onnx *w, const struct outline *o, const char *what,
+             int64_t n, const int64_t *v)
+{
+    struct name name = inner_name(o, what);
+
+    put_tensor(w, name.text, ELEMENT_INT64, n > 0, &n, v,
+               (size_t)(n > 0 ? n : 1) * sizeof *v);
+    return name;
+}
+
+/* It also makes "input:future" for attention: is the key behind the query? */
+static void
+put_embedding(struct onnx *w, const struct outline *o, const char **in)
+{
+    struct name zero = put_integers(w, o, "zero", 0, (int64_t[]){0});
+    struct name one = put_integers(w, o, "one", 0, (int64_t[]){1});
+    struct name tall = put_integers(w, o, "tall", 2, (int64_t[]){-1, 1});
+    struct name shape = put_step(w, o, "shape", "Shape", IN(in[0]), NULL);
+    struct name n =
+        put_step(w, o, "length", "Gather", IN(shape.text, one.text), NULL);
+    struct name at =
+        put_step(w, o, "at", "Range", IN(zero.text, n.text, one.text), NULL);
+    struct name query =
+        put_step(w, o, "query", "Reshape", IN(at.text, tall.text), NULL);
+    struct name tokens =
+        put_step(w, o, "tokens", "Gather", IN(in[1], in[0]), NULL);
+    struct name places =
+        put_step(w, o, "places", "Gather", IN(in[2], at.text), NULL);
+
+    put_node(w, "Less", IN(query.text, at.text), "input:future", NULL);
+    put_node(w, "Add", IN(tokens.text, places.text), o->name, NULL);
+}
+
+/* in: the input, the weights, and the bias or NULL. */
+static void
+put_linear(struct onnx *w, const struct outline *o, const char **in)
+{
+    bool is_transposed = o->n_attributes > 0 && o->attribute[0].integer[0];
+    struct name turned = inner_name(o, "weights"),
+                product = inner_name(o, "product");
+
+    if (!is_transposed)
+        put_node(w, "Transpose", IN(in[1]), turned.text, NULL);
+    put_node(w, "MatMul", IN(in[0], is_transposed ? in[1] : turned.text),
+             in[2] ? product.text : o->name, NULL);
+    if (in[2])
+        put_node(w, "Add", IN(product.text, in[2]), o->name, NULL);
+}
+
+static void
+put_unembedding(struct onnx *w, const struct outline *o, const char **in)
+{
+    in[1] = w->segments->seg[0].name;
+    put_linear(w, o, in);
+}
+
+static void
+put_layernorm(struct onnx *w, const struct outline *o, const char **in)
+{
+    const struct outline last = {.attribute = {{"axes", 1, {-1}, 0}},
+                                 .n_attributes = 1};
+    struct name epsilon = inner_name(o, "epsilon"), centred, x;
+
+    put_scalar(w, epsilon.text, o->attribute[0].real);
+    x = put_step(w, o, "mean", "ReduceMean", IN(in[0]), &last);
+    centred = put_step(w, o, "centred", "Sub", IN(in[0], x.text), NULL);
+    x = put_step(w, o, "square", "Mul", IN(centred.text, centred.text), NULL);
+    x = put_step(w, o, "variance", "ReduceMean", IN(x.text), &last);
+    x = put_step(w, o, "safe", "Add", IN(x.text, epsilon.text), NULL);
+    x = put_step(w, o, "deviation", "Sqrt", IN(x.text), NULL);
+    x = put_step(w, o, "normal", "Div", IN(centred.text, x.text), NULL);
+    x = put_step(w, o, "scaled", "Mul", IN(x.text, in[1]), NULL);
+    put_node(w, "Add", IN(x.text, in[2]), o->name, NULL);
+}
+
+/* Queries, keys and values become (samples, heads, positions, width). */
+static void
+put_attention(struct onnx *w, const struct outline *o, const char **in)
+{
+    static const char *const parts[3][2] = {
+        {"q", "q_end"}, {"k", "k_end"}, {"v", "v_end"}};
+    const struct outline by_head = {.attribute = {{"perm", 4, {0, 2, 1, 3}, 0}},
+                                    .n_attributes = 1};
+    const struct outline turn = {.attribute = {{"perm", 4, {0, 1, 3, 2}, 0}},
+                                 .n_attributes = 1};
+    int64_t heads = o->attribute[0].integer[0], width = o->out.dim[1] / heads;
+    struct name split =
+        put_integers(w, o, "split", 4, (int64_t[]){0, 0, 3 * heads, width});
+    struct name joined = put_integers(w, o, "joined", 3, (int64_t[]){0, 0, -1});
+    struct name axis = put_integers(w, o, "axis", 1, (int64_t[]){1});
+    struct name start = put_integers(w, o, "start", 1, (int64_t[]){0});
+    struct name scale = inner_name(o, "scale"), never = inner_name(o, "never");
+    struct name part[3], x;
+
+    put_scalar(w, scale.text, 1 / sqrt((double)width));
+    put_scalar(w, never.text, -INFINITY);
+    x = put_step(w, o, "parts", "Reshape", IN(in[0], split.text), NULL);
+    x = put_step(w, o, "heads", "Transpose", IN(x.text), &by_head);
+    for (int i = 0; i < 3; i++) {
+        struct name end =
+            put_integers(w, o, parts[i][1], 1, (int64_t[]){(i + 1) * heads});
+
+        part[i] = put_step(w, o, parts[i][0], "Slice",
+                           IN(x.text, start.text, end.text, axis.text), NULL);
+        start = end;
+    }
+    x = put_step(w, o, "keys", "Transpose", IN(part[1].text), &turn);
+    x = put_step(w, o, "products", "MatMul", IN(part[0].text, x.text), NULL);
+    x = put_step(w, o, "scores", "Mul", IN(x.text, scale.text), NULL);
+    x = put_step(w, o, "causal", "Where",
+                 IN("input:future", never.text, x.text), NULL);
+    x = put_step(w, o, "weights", "Softmax", IN(x.text), NULL);
+    x = put_step(w, o, "mixed", "MatMul", IN(x.text, part[2].text), NULL);
+    x = put_step(w, o, "positions", "Transpose", IN(x.text), &by_head);
+    put_node(w, "Reshape", IN(x.text, joined.text), o->name, NULL);
+}
+
+/* `in` has the inputs of the layer, then its tensors. */
+static const struct {
+    const char *op;
+    void (*put)(struct onnx *w, const struct outline *o, const char **in);
+} sequence_ops[] = {
+    {"Embedding", put_embedding},     {"Linear", put_linear},
+    {"Unembedding", put_unembedding}, {"LayerNormalization", put_layernorm},
+    {"Attention", put_attention},
+};
+
 /* ---- layers -------------------------------------------------------------- */
 
 static const char input_name[] = "input:numbers";
@@ -333,6 +475,11 @@ put_layer(struct onnx *w, struct outline *o, struct err *err)
         put_segment(w, &s[i]);
         in[n++] = s[i].name;
     }
+    for (size_t i = 0; i < ARRAY_LEN(sequence_ops); i++)
+        if (!strcmp(o->op, sequence_ops[i].op)) {
+            sequence_ops[i].put(w, o, in);
+            return 0;
+        }
     if (!strcmp(o->op, "Gelu")) {
         put_gelu(w, o, in[0]);
     } else if (!strcmp(o->op, "LRN")) {
@@ -361,7 +508,10 @@ put_value(struct onnx *w, enum graph_field field, const char *name,
     proto_text(&dim, 2, "samples");
     proto_message(&dims, 1, &dim);
     for (int i = 0; i < shape->n_dims; i++) {
-        proto_integer(&dim, 1, shape->dim[i]);
+        if (i == 0 && w->m->takes_tokens)
+            proto_text(&dim, 2, "positions");
+        else
+            proto_integer(&dim, 1, shape->dim[i]);
         proto_message(&dims, 1, &dim);
     }
     proto_integer(&tensor, 1, type);
@@ -463,6 +613,11 @@ put_input(struct onnx *w, const struct augment_config *augment, struct err *err)
     bool are_bytes = w->m->type == DATA_U8;
     const char *from = "input";
 
+    if (w->m->takes_tokens) {
+        put_value(w, GRAPH_INPUT, from, ELEMENT_INT64, &w->m->shape);
+        put_node(w, "Identity", IN(from), input_name, NULL);
+        return 0;
+    }
     put_value(w, GRAPH_INPUT, from, are_bytes ? ELEMENT_UINT8 : ELEMENT_FLOAT,
               &w->m->shape);
     if (are_bytes) {
@@ -483,11 +638,14 @@ static void
 put_outputs(struct onnx *w, const char *last)
 {
     const struct model_signature *m = w->m;
-    const struct shape shape = {1, {m->n_outputs, 0, 0}};
+    const struct shape shape =
+        m->takes_tokens ? (struct shape){2, {m->shape.dim[0], m->n_outputs}}
+                        : (struct shape){1, {m->n_outputs}};
     const char *name = m->are_logits ? "logits" : "values";
 
     if (m->are_logits) {
-        put_node(w, "Flatten", IN(last), name, NULL);
+        put_node(w, m->takes_tokens ? "Identity" : "Flatten", IN(last), name,
+                 NULL);
         put_node(w, "Softmax", IN(name), "probabilities", NULL);
     } else {
         put_scalar(w, "values:mean", m->mean);

@@ -177,6 +177,45 @@ put_sum(const struct line *l)
         buf_addf(l->to, "%sx%zu", i ? " + " : "", l->o->in[i]);
 }
 
+static void
+put_embedding(const struct line *l)
+{
+    buf_addf(l->to, "F.embedding(%s, t[\"%s\"]) + t[\"%s\"][:%s.shape[1]]",
+             l->x, l->s[0].name, l->s[1].name, l->x);
+}
+
+static void
+put_linear(const struct line *l)
+{
+    buf_addf(l->to, "F.linear(%s, t[\"%s\"]%s", l->x, l->s[0].name,
+             find(l->o, "transposed")->integer[0] ? ".T" : "");
+    put_weights(l, 1);
+    buf_adds(l->to, ")");
+}
+
+/* The table of the embedding is the network's first segment. */
+static void
+put_unembedding(const struct line *l)
+{
+    buf_addf(l->to, "F.linear(%s, t[\"%s\"])", l->x,
+             (l->s - l->o->segment)->name);
+}
+
+static void
+put_layernorm(const struct line *l)
+{
+    buf_addf(l->to, "F.layer_norm(%s, %s.shape[-1:]", l->x, l->x);
+    put_weights(l, 0);
+    buf_addf(l->to, ", %.9g)", find(l->o, "epsilon")->real);
+}
+
+static void
+put_attention(const struct line *l)
+{
+    buf_addf(l->to, "attend(%s, %lld)", l->x,
+             (long long)find(l->o, "heads")->integer[0]);
+}
+
 static const struct {
     const char *op;
     void (*put)(const struct line *l);
@@ -193,6 +232,11 @@ static const struct {
     {"LeakyRelu", put_leaky_relu, NULL},
     {"Gelu", put_gelu, NULL},
     {"Sum", put_sum, NULL},
+    {"Embedding", put_embedding, NULL},
+    {"Linear", put_linear, NULL},
+    {"Unembedding", put_unembedding, NULL},
+    {"LayerNormalization", put_layernorm, NULL},
+    {"Attention", put_attention, NULL},
     {"Relu", NULL, "torch.relu("},
     {"Tanh", NULL, "torch.tanh("},
     {"Sigmoid", NULL, "torch.sigmoid("},
@@ -331,22 +375,44 @@ put_signature(struct buf *to, const struct model_signature *m, struct err *err)
 /* ---- all ----------------------------------------------------------------- */
 
 static int
+put_layers(struct buf *to, const struct graph *g, struct err *err)
+{
+    size_t last = graph_get_layers(g) - 1;
+
+    for (size_t i = 0; i < last; i++)
+        if (put_layer(to, g, i, err) != 0)
+            return -1;
+    buf_addf(to, "        return x%zu", graph_outline(g, last).in[0]);
+    return 0;
+}
+
+static int
+put_language_model(struct buf *to, const struct job *job,
+                   const struct model_signature *m, struct err *err)
+{
+    buf_adds(to, pytorch_begin);
+    buf_adds(to, "        x0 = x.long()\n");
+    if (put_layers(to, job->graph, err) != 0)
+        return -1;
+    buf_addf(to, "\n\n\nCONTEXT = %lld  # tokens\n",
+             (long long)m->shape.dim[0]);
+    buf_adds(to, pytorch_text);
+    return buf_ok(to, err);
+}
+
+static int
 put_module(struct buf *to, const struct job *job,
            const struct model_signature *m, struct err *err)
 {
     static const char *const readers[2][3] = {
         {pytorch_resize, pytorch_decode, pytorch_arrays},
         {pytorch_cells, pytorch_dates, pytorch_rows}};
-    size_t last = graph_get_layers(job->graph) - 1;
 
     buf_adds(to, pytorch_begin);
-    if (put_input(to, m, &job->augment, err) != 0)
+    if (put_input(to, m, &job->augment, err) != 0 ||
+        put_layers(to, job->graph, err) != 0)
         return -1;
-    for (size_t i = 0; i < last; i++)
-        if (put_layer(to, job->graph, i, err) != 0)
-            return -1;
-    buf_addf(to, "        return x%zu.flatten(1)",
-             graph_outline(job->graph, last).in[0]);
+    buf_adds(to, ".flatten(1)");
     if (m->deviation != 1 || m->mean != 0)
         buf_addf(to, " * %.17g + %.17g", m->deviation, m->mean);
     buf_adds(to, "\n");
@@ -374,7 +440,8 @@ pytorch_write(const char *dir, const char *file, const struct job *job,
               const struct model_signature *m, struct err *err)
 {
     struct buf module = BUF_INIT(MAX_TEXT), model = BUF_INIT(MAX_MODEL);
-    int r = put_module(&module, job, m, err);
+    int r = (m->takes_tokens ? put_language_model : put_module)(&module, job, m,
+                                                                err);
 
     if (r == 0 &&
         (fs_read(file, &model, err) != 0 || fs_mkdir(dir, true, err) != 0 ||

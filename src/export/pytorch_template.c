@@ -10,6 +10,7 @@ const char pytorch_begin[] =
     "       model.py ARRAY...            what the samples of a .npy or .npz mean\n"
     "       model.py TABLE...            what the rows of a table mean\n"
     "       model.py COLUMN=VALUE...     the same for one row\n"
+    "       model.py PROMPT              how a language model continues a text\n"
     "\n"
     "    from model import Model\n"
     "    outputs = Model().eval()(x)     # a batch of samples, as in the data\n"

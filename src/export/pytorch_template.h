@@ -9,5 +9,7 @@ extern const char pytorch_resize[], pytorch_decode[], pytorch_arrays[];
 /* Or these, for one of tables. */
 extern const char pytorch_cells[], pytorch_dates[], pytorch_rows[];
 extern const char pytorch_main[];
+/* All that follows the module of a language model. */
+extern const char pytorch_text[];
 
 #endif

@@ -176,6 +176,11 @@ model_signature_read(struct model_signature *m, const char *file,
     m->are_classes = m->are_logits;
     if (!text && why.code == ERR_NOMEM)
         return err_nomem(err);
+    m->takes_tokens = graph_get_tokens(job->graph) > 0;
+    if (m->takes_tokens) {
+        mem_free(text);
+        return 0;
+    }
     if (!text) {
         r = read_kind(m, job, err);
     } else {

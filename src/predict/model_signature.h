@@ -16,6 +16,7 @@ struct model_signature {
     bool has_type;       /* false: an array may have either */
     /* The kinds of input that the model accepts. */
     bool takes_photos, takes_rows, takes_arrays;
+    bool takes_tokens; /* a language model: it has outputs at each position */
     struct image_size photo;
     struct row_code row;
     enum npy_layout layout; /* of arrays, if they do not tell */

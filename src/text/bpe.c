@@ -210,12 +210,23 @@ spell(const struct tokenizer *t, uint32_t token, struct buf *to)
         buf_u8(to, (uint8_t)bpe_read_byte(utf8_next(&p)));
 }
 
+static json_t *
+describe(const struct tokenizer *t)
+{
+    const struct bpe *b = t->state;
+    json_t *file = json_copy(b->file);
+
+    (void)json_object_del(file, "type"); /* of the stored form */
+    return file;
+}
+
 const struct tokenizer_kind tokenizer_bpe = {
     .name = "bpe",
     .state_bytes = sizeof(struct bpe),
     .init = init,
     .release = release,
     .store = store,
+    .describe = describe,
     .encode = encode,
     .spell = spell,
 };

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Each byte of UTF-8 is a token. */
 #include "base/buf.h"
+#include "text/bpe.h"
 #include "text/kind.h"
 
 static int
@@ -35,9 +36,29 @@ spell(const struct tokenizer *t, uint32_t token, struct buf *to)
     buf_u8(to, (uint8_t)token);
 }
 
+static uint32_t
+get_character(const struct tokenizer *t, uint32_t token)
+{
+    (void)t;
+    return bpe_spell_byte((uint8_t)token);
+}
+
+static json_t *
+describe(const struct tokenizer *t)
+{
+    json_t *level = json_pack("{s:s, s:b, s:b, s:b}", "type", "ByteLevel",
+                              "add_prefix_space", false, "trim_offsets", false,
+                              "use_regex", false);
+
+    return json_pack("{s:s, s:[], s:O, s:o, s:o}", "version", "1.0",
+                     "added_tokens", "pre_tokenizer", level, "decoder", level,
+                     "model", tokenizer_describe_model(t, get_character));
+}
+
 const struct tokenizer_kind tokenizer_bytes = {
     .name = "bytes",
     .init = init,
+    .describe = describe,
     .encode = encode,
     .spell = spell,
 };

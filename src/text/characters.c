@@ -105,12 +105,29 @@ encode(const struct tokenizer *t, const char *text, size_t n, bool is_last,
     return 0;
 }
 
+static uint32_t
+get_character(const struct tokenizer *t, uint32_t token)
+{
+    const struct alphabet *a = t->state;
+
+    return a->character[token];
+}
+
+static json_t *
+describe(const struct tokenizer *t)
+{
+    return json_pack("{s:s, s:[], s:{s:s}, s:o}", "version", "1.0",
+                     "added_tokens", "decoder", "type", "Fuse", "model",
+                     tokenizer_describe_model(t, get_character));
+}
+
 const struct tokenizer_kind tokenizer_characters = {
     .name = "characters",
     .state_bytes = sizeof(struct alphabet),
     .init = init,
     .store = store,
     .learn = learn,
+    .describe = describe,
     .encode = encode,
     .spell = spell,
 };

@@ -25,6 +25,7 @@ struct tokenizer_kind {
     void (*release)(struct tokenizer *t);
     /* Adds these keys; -1: out of memory. */
     int (*store)(const struct tokenizer *t, json_t *to);
+    json_t *(*describe)(const struct tokenizer *t);
     /* Both get valid UTF-8, in whole characters. */
     int (*learn)(struct tokenizer *t, const char *text, size_t n,
                  struct err *err);
@@ -33,6 +34,12 @@ struct tokenizer_kind {
     /* Appends the bytes of a token below t->count. */
     void (*spell)(const struct tokenizer *t, uint32_t token, struct buf *to);
 };
+
+/* The "model" of a tokenizer.json without merges, in which each token is the
+ * one character that `character` returns. */
+json_t *tokenizer_describe_model(
+    const struct tokenizer *t,
+    uint32_t (*character)(const struct tokenizer *t, uint32_t token));
 
 extern const struct tokenizer_kind tokenizer_bpe, tokenizer_bytes,
     tokenizer_characters;

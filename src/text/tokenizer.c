@@ -100,6 +100,33 @@ tokenizer_restore(const struct jcur *stored, struct err *err)
     return NULL;
 }
 
+json_t *
+tokenizer_describe(const struct tokenizer *t)
+{
+    return t->kind->describe(t);
+}
+
+json_t *
+tokenizer_describe_model(const struct tokenizer *t,
+                         uint32_t (*character)(const struct tokenizer *t,
+                                               uint32_t token))
+{
+    struct buf key = BUF_INIT(8);
+    json_t *vocab = json_object();
+
+    for (uint32_t token = 0; vocab && token < t->count; token++) {
+        buf_clear(&key);
+        text_put(&key, character(t, token));
+        if (json_object_set_new(vocab, key.data, json_integer(token)) != 0) {
+            json_decref(vocab);
+            vocab = NULL;
+        }
+    }
+    buf_release(&key);
+    return json_pack("{s:s, s:o, s:[]}", "type", "BPE", "vocab", vocab,
+                     "merges");
+}
+
 uint32_t
 tokenizer_get_count(const struct tokenizer *t)
 {

@@ -29,6 +29,9 @@ json_t *tokenizer_store(const struct tokenizer *t);
 /* The document is untrusted, and may be released afterwards. */
 struct tokenizer *tokenizer_restore(const struct jcur *stored, struct err *err);
 
+/* A tokenizer.json that gives the same tokens; NULL: out of memory. */
+json_t *tokenizer_describe(const struct tokenizer *t);
+
 /* All tokens are below this number. */
 uint32_t tokenizer_get_count(const struct tokenizer *t);
 /* The token that stands between documents, if the tokenizer has one. */

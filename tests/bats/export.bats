@@ -54,8 +54,9 @@ EOF
 # predictions what ebsp says about them.
 export_all() {
     all_layers >j.json
-    # those of the schema, but for the other loss
-    jq -r '["mse", .layers[].type] | unique[]' j.json >types
+    # those of the schema, but for the other loss and those of export_gpt
+    jq -rs '["mse", (.. | .layers? // empty)[].type // empty] | unique[]' j.json \
+        "$EBSP_SRCDIR/models/gpt-small.json" >types
     jq -r '[."$defs".layer.oneOf[]."$ref" | ltrimstr("#/$defs/")] | unique[]' \
         "$EBSP_SRCDIR/models/ebsp-job.schema.json" | diff types -
     expect 0 train j.json -q --tune off -r run
@@ -80,6 +81,57 @@ numpy.save("x.npy", numpy.random.default_rng(1).integers(0, 256, (100, 28, 28), 
     export_all
     requires python3 -c 'import numpy, torch'
     agrees pytorch net
+}
+
+# export_gpt TOKENIZER OPTION...: `run` has learned a sentence; one of its dense
+# layers has PyTorch's layout and no bias.
+export_gpt() {
+    for _ in {1..60}; do printf 'The quick brown fox jumps over a lazy dog. '; done >t.txt
+    XDG_CACHE_HOME=$PWD/cache expect 0 train gpt-small --data t.txt -r run -q -n 1 \
+        --epochs 1 --set data.windows=600 --set data.tokenizer="$1" \
+        --set 'input=[24]' --set layers.h.repeat=2 --set optimizer.lr=0.003 \
+        --set layers.h.1.attn.c_proj.transposed=false \
+        --set layers.h.1.attn.c_proj.bias=false
+    expect 0 export run "${@:2}"
+}
+
+# continues_alike PROGRAM MODEL: it finds the tokens that ebsp generate finds.
+continues_alike() {
+    "$EBSP" generate run 'The q' --tokens 15 --top-k 1 >said
+    PYTHONDONTWRITEBYTECODE=1 "${python:-python3}" \
+        "$EBSP_SRCDIR/tests/tools/gpt_agrees.py" "$@" 'The q' <said
+}
+
+@test "ONNX Runtime continues a text as ebsp generate does" {
+    export_gpt bytes --onnx net.onnx
+    requires python3 -c 'import onnxruntime'
+    continues_alike onnx net.onnx
+}
+
+@test "PyTorch continues a text as ebsp generate does" {
+    requires python3 -c 'import importlib.util as u; assert u.find_spec("torch")'
+    export_gpt bytes --pytorch net
+    continues_alike pytorch net
+    [[ $(python3 net/model.py 'The q') == "$(<said)"* ]]
+}
+
+# bats test_tags=slow
+@test "transformers continues a text as ebsp generate does" {
+    local tokenizer
+    need_newest_python
+    for tokenizer in characters bytes; do
+        rm -rf run net
+        export_gpt "$tokenizer" --hf net
+        continues_alike hf net
+    done
+}
+
+@test "--hf names the first layer that GPT-2 does not have" {
+    blobs_job j.json
+    expect 0 train j.json -q -r run
+    expect 3 export run --hf net
+    stderr_has 'no GPT-2: expected an embedding at the layer "fc1"'
+    [ ! -e net ]
 }
 
 # answers_alike INPUT...: net/model.py names the classes that ebsp predict names, with

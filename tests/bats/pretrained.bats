@@ -37,3 +37,20 @@ print(hub.hf_hub_download(*sys.argv[1:]))' "$@") || skip "cannot download $1"
     "$python" "$EBSP_SRCDIR/tests/torch/tokens.py" compare \
         "$EBSP_BUILDDIR/tests/tools/tokenize" "$file"
 }
+
+@test "the ResNets compute what timm computes with its weights" {
+    local name agrees=$EBSP_SRCDIR/tests/torch/resnet_agrees.py
+    need_newest_python
+    needs timm
+    "$python" "$agrees" samples
+    for name in resnet18 resnet50; do
+        hub_file "timm/$name.a1_in1k" model.safetensors
+        # A run is needed for a model file; this one changes nothing.
+        expect 0 train $name --init-from "$file" -r $name -q -n 1 --tune off \
+            --epochs 1 --set freeze=-1 --set optimizer.lr=1e-20 --set global_batch=2 \
+            --set 'data={"type":"npy","x":"x.npy","y":"y.npy","test_x":"x.npy","test_y":"y.npy"}'
+        "$EBSP" predict $name x.npy --json --top 1000 |
+            "$python" "$agrees" compare $name "$file" | sed 's/^/# /' >&3
+        [ "${PIPESTATUS[1]}" -eq 0 ]
+    done
+}
