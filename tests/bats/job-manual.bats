@@ -409,7 +409,7 @@ jobs() {
 }
 
 @test "each of them has a line in models/README.md, and no other" {
-    diff <(jobs | sed 's|.*/||; s|\.json$||') \
+    diff <(jobs | sed 's|.*/||; s|\.json$||' | sort) \
         <(grep -oE '^\| *\[?`?[a-z0-9-]+' "$models/README.md" |
             tr -d '|[` ' | grep -E -- '-[a-z]+[0-9]*$|^(gpt2|photos|resnet18|resnet50|table|vgg16)$' | sort)
 }
