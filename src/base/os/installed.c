@@ -167,7 +167,14 @@ has_base(const struct paths *p, const char *base)
 static int
 by_base(const void *a, const void *b)
 {
-    return strcmp(get_base(*(char *const *)a), get_base(*(char *const *)b));
+    const char *x = get_base(*(char *const *)a),
+               *y = get_base(*(char *const *)b);
+    /* Without the suffix, which all have: "resnet50" comes before
+     * "resnet50-cifar100". */
+    size_t n = (size_t)(strrchr(x, '.') - x), m = (size_t)(strrchr(y, '.') - y);
+    int order = strncmp(x, y, n < m ? n : m);
+
+    return order ? order : (n > m) - (n < m);
 }
 
 static bool
