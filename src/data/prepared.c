@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -368,6 +369,8 @@ keep(struct prepared *p, struct dataset *d, struct err *err)
     mem_free(path);
     p->is_named = false;
     forget_part(p);
+    /* The pages stay in the file, and do not count for both mappings. */
+    (void)madvise(was.shared.base, was.shared.n_bytes, MADV_DONTNEED);
     d->shared = SHM_NONE;
     if (serialized_map(d, fd, was.hash, err) != 0) {
         *d = was;
