@@ -47,7 +47,7 @@ print(hub.hf_hub_download(*sys.argv[1:]))' "$@") || skip "cannot download $1"
         hub_file "timm/$name.a1_in1k" model.safetensors
         # A run is needed for a model file; this one changes nothing.
         expect 0 train $name --init-from "$file" -r $name -q -n 1 --tune off \
-            --epochs 1 --set freeze=-1 --set optimizer.lr=1e-20 --set global_batch=2 \
+            --epochs 1 --set optimizer.lr=1e-20 --set global_batch=2 \
             --set 'data={"type":"blobs","shape":[3,224,224],"classes":1000}' \
             --set data.train=2 --set data.test=2
         "$EBSP" predict $name x.npy --json --top 1000 |
