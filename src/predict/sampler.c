@@ -104,7 +104,7 @@ sampler_draw(struct sampler *s, const float *score)
                          how->temperature)),
             k};
     if (how->top_k > 0)
-        n = take_best(s->all, n, how->top_k, INFINITY);
+        n = take_best(s->all, n, how->top_k, HUGE_VAL);
     if (how->top_p < 1)
         n = take_best(s->all + s->n - n, n, n, how->top_p * weigh(s, n));
     left = rng_unit(&s->rng) * weigh(s, n);
