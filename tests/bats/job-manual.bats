@@ -421,7 +421,7 @@ jobs() {
         expect 0 inspect "$models/$name.json" "${data[@]}"
         told=$(grep -E "^\\| *\`$name\`" "$models/README.md" | tr -d ,)
         # the same parameters, and FLOP as far as "4.6M" goes
-        awk -F '|' -v said="${lines[-1]}" '{
+        awk -F '|' -v said="$(grep 'FLOP forward per sample' <<<"$output")" '{
             split(said, w, / +/)
             flop = w[length(w) - 4]
             flop *= flop ~ /G$/ ? 1000 : flop ~ /k$/ ? 0.001 : 1
