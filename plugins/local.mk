@@ -14,7 +14,7 @@ SPLIT_SOURCES = \
 policy_PROGRAMS += plugins/balance.so
 plugins_balance_so_SOURCES = \
 	plugins/balance/balance.c plugins/balance/balance.h \
-	plugins/balance/share.c \
+	plugins/balance/lockstep.c plugins/balance/share.c \
 	$(SPLIT_SOURCES) plugins/act.h
 plugins_balance_so_CFLAGS = $(PLUGIN_CFLAGS)
 plugins_balance_so_LDFLAGS = $(PLUGIN_LDFLAGS)

@@ -10,6 +10,18 @@ EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
 	python/ebsp/_dealt.py \
 	python/ebsp/_digest.py \
 	python/ebsp/_error.py \
+	python/ebsp/_lockstep/__init__.py \
+	python/ebsp/_lockstep/arrays.py \
+	python/ebsp/_lockstep/cuts.py \
+	python/ebsp/_lockstep/epochs.py \
+	python/ebsp/_lockstep/feeds.py \
+	python/ebsp/_lockstep/generators.py \
+	python/ebsp/_lockstep/group.py \
+	python/ebsp/_lockstep/keep.py \
+	python/ebsp/_lockstep/membership.py \
+	python/ebsp/_lockstep/passes.py \
+	python/ebsp/_lockstep/run.py \
+	python/ebsp/_lockstep/tree.py \
 	python/ebsp/_loop.py \
 	python/ebsp/_process.py \
 	python/ebsp/_sources.py \
@@ -19,6 +31,12 @@ EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
 	python/ebsp/torch/_dealt.py \
 	python/ebsp/torch/_keep.py \
 	python/ebsp/torch/_loader.py \
+	python/ebsp/torch/_lockstep/__init__.py \
+	python/ebsp/torch/_lockstep/gradients.py \
+	python/ebsp/torch/_lockstep/loader.py \
+	python/ebsp/torch/_lockstep/optimizers.py \
+	python/ebsp/torch/_lockstep/replica.py \
+	python/ebsp/torch/_lockstep/tensors.py \
 	python/ebsp/torch/_memory.py \
 	python/ebsp/torch/_optimizer.py \
 	python/ebsp/torch/_rates.py \

@@ -461,3 +461,10 @@ CLEANFILES += check-unit.log check-timed.log check-quick.log check-together.log 
 	lint.log $(LINT_TESTS:.sh=.log) $(LINT_TESTS:.sh=.trs)
 distclean-local:
 	rm -rf variants findings tests/lint/tidy.passed
+
+# A policy that changes the shares of programs in lockstep in every round.
+check_PROGRAMS += tests/tools/restless.so
+tests_tools_restless_so_SOURCES = tests/tools/restless.c
+tests_tools_restless_so_CFLAGS = $(PLUGIN_CFLAGS)
+tests_tools_restless_so_LDFLAGS = $(PLUGIN_LDFLAGS)
+tests_tools_restless_so_LDADD =

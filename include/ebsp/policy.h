@@ -30,7 +30,7 @@ extern "C" {
 
 #define EBSP_POLICY_MAGIC     UINT32_C(0x50534245) /* "EBSP", little endian */
 #define EBSP_POLICY_ABI_MAJOR 1
-#define EBSP_POLICY_ABI_MINOR 1
+#define EBSP_POLICY_ABI_MINOR 2
 
 /* True if the struct that p points to is large enough to hold the field. */
 #define EBSP_HAS(p, type, field)                                               \
@@ -101,7 +101,19 @@ struct ebsp_event {
                        * MIXED: how far the models moved */
     double begin;     /* PUSH: it covers the vector from this share on */
     /* ---- end of ABI 1.1 ---- */
+    /* PUSH of a worker in lockstep (EBSP_OFFERS_SHARES); else all are 0. */
+    uint64_t total; /* samples of the mini-batch that all workers share */
+    uint32_t least; /* the smallest share that the worker can compute */
+    uint32_t most;  /* and the largest; 0: any */
+    uint32_t flags; /* EBSP_SHARE_* */
+    uint32_t reserved;
+    /* ---- end of ABI 1.2 ---- */
 };
+
+/* PUSH: its time says nothing about later ones, as with a first step. */
+#define EBSP_SHARE_UNTIMED (UINT32_C(1) << 0)
+/* PUSH: the worker evaluates and saves, so it cannot rest. */
+#define EBSP_SHARE_LEADS (UINT32_C(1) << 1)
 
 /* ---- actions: what is to be done ---------------------------------------- */
 
@@ -133,6 +145,9 @@ enum {
 /* RELEASE: a DELTA holds the values of running statistics, and the update takes
  * their mean.  A sum of stale differences would overshoot. */
 #define EBSP_RELEASE_LEVELS (UINT32_C(1) << 3)
+/* RELEASE in lockstep: the worker gets no more shares.  It leaves when it has
+ * computed those that it has, and joins again after a pause. */
+#define EBSP_RELEASE_REST (UINT32_C(1) << 4)
 
 /* COMMIT: each number is the mean of the pushes that cover it. */
 #define EBSP_COMMIT_COVERED (UINT32_C(1) << 0)
@@ -287,6 +302,15 @@ struct ebsp_bounds {
                              * newcomer counts from its first release) */
 };
 
+/* What a policy can do beyond the base; see struct ebsp_policy.offers.
+ *
+ * SHARES: it can divide one mini-batch among the workers, so `ebsp run` runs
+ * programs in lockstep.  The policy then works in rounds: when all workers have
+ * pushed it adds, commits and releases them.  `batch` of RELEASE is the share
+ * that it wants for the worker (0: an equal one), and takes effect some rounds
+ * later.  The workers weigh and apply their gradients themselves. */
+#define EBSP_OFFERS_SHARES (UINT64_C(1) << 0)
+
 struct ebsp_policy {
     /* The first four fields never change, in any version. */
     uint32_t magic;
@@ -295,7 +319,7 @@ struct ebsp_policy {
     uint32_t option_stride; /* sizeof(struct ebsp_option) seen by the plugin */
 
     uint64_t needs;   /* EBSP_CAN_* bits; one the host lacks: plugin refused */
-    uint64_t offers;  /* a bit the host does not know: ignored */
+    uint64_t offers;  /* EBSP_OFFERS_* bits; one the host lacks: ignored */
     const char *name; /* lower case letters, digits and '-' */
     const char *version;
     const char *summary; /* one line, no full stop */

@@ -15,7 +15,9 @@
  * Every push of an update is computed on the current version: the staleness is
  * 0.  The clock gap is 1 as long as no worker is left out.
  *
- * As in bsp, pushes are added in the order of the worker numbers. */
+ * As in bsp, pushes are added in the order of the worker numbers.
+ *
+ * lockstep.c chooses the sizes for a user's program instead. */
 #include "balance/balance.h"
 
 #include "act.h"
@@ -73,14 +75,16 @@ apply_mean(struct balance *b)
 {
     for (uint32_t i = 0; i < b->n_workers; i++) {
         struct worker *w = &b->workers[i];
+        double weight =
+            b->n_samples ? (double)w->samples / (double)b->n_samples : 0;
 
         if (w->state != PUSHED)
             continue;
-        if (act_add(b->host, i, (double)w->samples / (double)b->n_samples) != 0)
+        if (act_add(b->host, i, weight) != 0)
             return -1;
         w->state = WAITING;
     }
-    b->n_samples = 0;
+    b->n_samples = b->n_pushed = 0;
     return act_commit(b->host, 1.0);
 }
 
@@ -91,6 +95,7 @@ release(struct balance *b, uint32_t i, enum state state)
     struct ebsp_action a = {.struct_size = sizeof a,
                             .kind = EBSP_ACTION_RELEASE,
                             .worker = i,
+                            .flags = w->lockstep.rests ? EBSP_RELEASE_REST : 0,
                             .batch = w->order};
 
     w->state = state;
@@ -126,7 +131,10 @@ release_due(struct balance *b, int has_others)
 static int32_t
 begin_round(struct balance *b)
 {
-    share_choose(b);
+    if (b->total > 0)
+        lockstep_choose(b);
+    else
+        share_choose(b);
     if (release_due(b, 1) != 0)
         return -1;
     return b->n_running == 0 ? release_due(b, 0) : 0;
@@ -138,7 +146,7 @@ end_round(struct balance *b)
 {
     if (!b->is_started || b->n_running > 0)
         return 0;
-    if (b->n_samples > 0 && apply_mean(b) != 0)
+    if (b->n_pushed > 0 && apply_mean(b) != 0)
         return -1;
     return begin_round(b);
 }
@@ -154,8 +162,8 @@ is_much_faster(const struct worker *w, const struct ebsp_event *e)
            cost_time(&line, (double)e->samples);
 }
 
-static int32_t
-take_push(struct balance *b, const struct ebsp_event *e)
+static void
+observe(struct balance *b, const struct ebsp_event *e)
 {
     struct worker *w = &b->workers[e->worker];
 
@@ -164,6 +172,17 @@ take_push(struct balance *b, const struct ebsp_event *e)
     cost_observe(&w->cost, e->samples, e->interval_ns);
     if (w->order == 0 && e->samples > b->batch)
         b->batch = e->samples;
+}
+
+static int32_t
+take_push(struct balance *b, const struct ebsp_event *e)
+{
+    struct worker *w = &b->workers[e->worker];
+
+    if (EBSP_HAS(e, struct ebsp_event, flags) && e->total > 0)
+        lockstep_observe(b, e);
+    else
+        observe(b, e);
     if (w->state == TRYING) {
         w->state = WAITING;
         return act_drop(b->host, e->worker);
@@ -171,6 +190,7 @@ take_push(struct balance *b, const struct ebsp_event *e)
     w->state = PUSHED;
     w->samples = e->samples;
     b->n_samples += e->samples;
+    b->n_pushed++;
     b->n_running--;
     return 0;
 }
@@ -178,7 +198,11 @@ take_push(struct balance *b, const struct ebsp_event *e)
 static void
 take_worker(struct balance *b, uint32_t i)
 {
-    b->workers[i] = (struct worker){.state = WAITING};
+    struct worker *w = &b->workers[i];
+
+    /* One that comes back from a rest has to show its speed on few samples. */
+    *w = (struct worker){.state = WAITING,
+                         .order = w->lockstep.rests ? w->lockstep.least : 0};
     if (i >= b->n_workers)
         b->n_workers = i + 1;
     if (++b->n_present > b->n_most_present)
@@ -190,10 +214,12 @@ forget(struct balance *b, uint32_t i)
 {
     struct worker *w = &b->workers[i];
 
-    if (w->state == RUNNING)
+    if (w->state == RUNNING) {
         b->n_running--;
-    else if (w->state == PUSHED)
+    } else if (w->state == PUSHED) {
         b->n_samples -= w->samples;
+        b->n_pushed--;
+    }
     w->state = ABSENT;
     b->n_present--;
 }
@@ -276,6 +302,7 @@ static const struct ebsp_option options[] = {
 
 static const struct ebsp_policy balance = {
     EBSP_POLICY_HEAD,
+    .offers = EBSP_OFFERS_SHARES,
     .name = "balance",
     .version = BALANCE_VERSION,
     .summary = "rounds whose mini-batches let all workers finish together",

@@ -2,7 +2,8 @@
 /* Rounds whose mini-batches fit the workers; see balance.c.
  *
  * balance.c  options, rounds     common/cost.c   time of any mini-batch
- * share.c    sizes of a round    common/split.c  sizes that end together */
+ * share.c    sizes of a round    common/split.c  sizes that end together
+ * lockstep.c shares of a program's mini-batch */
 #ifndef EBSP_BALANCE_BALANCE_H
 #define EBSP_BALANCE_BALANCE_H
 
@@ -27,6 +28,14 @@ struct worker {
     uint32_t rest;  /* rounds until a worker that was left out is tried again */
     uint32_t pause; /* the length of its last rest */
     int is_recovering; /* its last try was much faster than expected */
+    struct {
+        uint32_t least, most; /* the limits of its share */
+        uint32_t proven;      /* the largest share that it has computed */
+        uint32_t n_useless;   /* rounds in a row that it has only prolonged */
+        int leads;
+        int rests; /* it was told to */
+
+    } lockstep;
 };
 
 struct balance {
@@ -42,13 +51,19 @@ struct balance {
     struct part *parts;     /* memory for share.c */
     uint32_t n_workers;     /* numbers below this have been seen */
     uint32_t n_present, n_most_present;
-    uint32_t n_running;
+    uint32_t n_running, n_pushed;
     uint64_t n_samples; /* pushed in this round */
     uint64_t batch;     /* the job's mini-batch; 0: not known */
+    uint64_t total;     /* of a shared mini-batch; 0: not in lockstep */
     int is_started;
 };
 
 /* share.c: chooses the sizes of the next round, for the workers that wait. */
 void share_choose(struct balance *b);
+
+/* lockstep.c: these replace the timing of a push and share_choose, once a push
+ * has had a `total`. */
+void lockstep_observe(struct balance *b, const struct ebsp_event *e);
+void lockstep_choose(struct balance *b);
 
 #endif

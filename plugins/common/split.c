@@ -61,6 +61,12 @@ struct limits {
     double smallest;
 };
 
+static double
+get_most(const struct part *p, const struct limits *l)
+{
+    return p->most ? fmin(p->most, l->most) : l->most;
+}
+
 /* Samples that a worker computes within ns. */
 static double
 get_samples(const struct part *p, double ns, const struct limits *l)
@@ -71,7 +77,7 @@ get_samples(const struct part *p, double ns, const struct limits *l)
         x = floor(x);
     if (x < l->smallest)
         return l->least;
-    return x < l->least ? l->least : x > l->most ? l->most : x;
+    return x < l->least ? l->least : fmin(x, get_most(p, l));
 }
 
 static double
@@ -220,14 +226,14 @@ split(struct part *parts, uint32_t n, const struct split_goal *goal)
     } else {
         find_parts(parts, n, total, &l);
         fill_up(parts, n, l.smallest);
-        gain = get_least_gain(parts, n, gain);
+        gain = goal->is_steady ? gain : get_least_gain(parts, n, gain);
     }
     for (uint32_t i = 0; i < n; i++) {
         const struct part *p = &parts[i];
         uint32_t old = get_ordered(p, goal);
 
         sum += old;
-        stays &= old >= l.least && old <= l.most;
+        stays &= old >= l.least && old <= get_most(p, &l);
         before = fmax(before, get_part_time(p, old));
         after = fmax(after, get_part_time(p, p->samples));
     }

@@ -15,6 +15,7 @@
 struct part {
     struct cost_line cost;
     uint32_t worker;
+    uint32_t most;    /* like `most` of the goal, for this part alone */
     uint32_t order;   /* `batch` of RELEASE, before the split and after it; 0:
                          the job's mini-batch */
     uint32_t samples; /* after the split; 0: this worker costs more time than it
@@ -24,6 +25,7 @@ struct part {
 
 struct split_goal {
     int is_version_1_0;
+    int is_steady;        /* never change sizes for less than `gain` */
     uint32_t batch;       /* the job's mini-batch */
     uint64_t total;       /* the sum of all parts */
     uint32_t least, most; /* for each part, and stronger than the total; most 0:

@@ -15,6 +15,7 @@ import os
 from typing import (TYPE_CHECKING, Any, Iterable, Mapping, Protocol, Sized,
                     TypeVar, overload)
 
+from . import _process
 from ._error import Error, Lost
 from ._process import (epoch, evaluates, mean, no_sync, over, position, rank,
                        share, step, steps, sum, tell, weigh, workers)
@@ -23,9 +24,9 @@ from ._process import (epoch, evaluates, mean, no_sync, over, position, rank,
 if TYPE_CHECKING:
     from ._arrays import Arrays
 
-__all__ = ["Batches", "Error", "Lost", "epoch", "evaluates", "join", "load",
-           "mean", "no_sync", "over", "position", "rank", "share", "step",
-           "steps", "sum", "tell", "weigh", "workers"]
+__all__ = ["Batches", "Error", "Lost", "combine", "epoch", "evaluates", "join",
+           "load", "mean", "no_sync", "over", "position", "rank", "share",
+           "step", "steps", "sum", "tell", "weigh", "workers"]
 
 _Batch = TypeVar("_Batch")
 
@@ -35,35 +36,51 @@ class Batches(Sized, Iterable[Any], Protocol):
 
 
 @overload
-def join(model: Arrays, samples: int, batch: int,
-         epochs: int | None = None) -> Batches:
+def join(model: Arrays, samples: int, batch: int, epochs: int | None = None,
+         *, keep: Iterable[object] = ..., reduction: str = ...) -> Batches:
     ...
 
 
 @overload
 def join(model: Arrays, samples: Iterable[_Batch], *,
-         epochs: int | None = None) -> Iterable[_Batch]:
+         epochs: int | None = None, keep: Iterable[object] = ...,
+         reduction: str = ...) -> Iterable[_Batch]:
     ...
 
 
-def join(model: Arrays, samples: int | Iterable[Any], batch: int | None = None,
-         epochs: int | None = None) -> Iterable[Any]:
+@overload
+def join(model: Arrays, *, keep: Iterable[object] = ...,
+         reduction: str = ...) -> None:
+    ...
+
+
+def join(model: Arrays, samples: int | Iterable[Any] | None = None,
+         batch: int | None = None, epochs: int | None = None, *,
+         keep: Iterable[object] = (),
+         reduction: str = "mean") -> Iterable[Any] | None:
     """Joins the run, gives the arrays its values, and returns the mini-batches
     to loop over.
 
     `samples` is the size of a data set, which all workers share in shuffled
-    mini-batches of `batch`; or it yields this worker's own mini-batches.
+    mini-batches of `batch`; or it yields the mini-batches itself. The other
+    arguments are as in ebsp.torch.join, and need `-p balance`.
     """
     if not isinstance(model, Mapping):
         raise Error("expected a dictionary of NumPy arrays; for PyTorch, "
                     "import ebsp.torch as ebsp")
-    from . import _arrays
-    if isinstance(samples, Iterable) and batch is None:
-        return _arrays.join_own(model, samples, epochs)
-    if isinstance(samples, Iterable) or batch is None:
+    if (batch is None) != (samples is None or isinstance(samples, Iterable)):
         raise Error("expected the number of samples with batch=, or "
                     "mini-batches without it")
-    return _arrays.join_dealt(model, samples, batch, epochs)
+    _process.check_reduction(reduction)
+    from . import _arrays
+    return _arrays.join(model, samples, batch, epochs, list(keep), reduction)
+
+
+def combine(gradients: Arrays) -> None:
+    """Replaces the gradients of this worker's share by those of the whole
+    mini-batch, in place. It needs `-p balance`."""
+    from . import _arrays
+    _arrays.combine(gradients)
 
 
 def load(model: Arrays, run: str | os.PathLike[str]) -> None:

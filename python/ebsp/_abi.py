@@ -13,6 +13,15 @@ TENSOR_TRAINED, TENSOR_LEVEL = 0, 1
 OPTIMIZER_OWN, OPTIMIZER_SGD, OPTIMIZER_ADAM, OPTIMIZER_ADAMW = 0, 1, 2, 3
 ORDER_KEEP, ORDER_LOCAL, ORDER_OVER, ORDER_FRESH = 1, 2, 4, 8
 MAX_NOTICE = 8000
+(COLLECT_ENTER, COLLECT_STEP, COLLECT_PLAIN, COLLECT_STATE,
+ COLLECT_END) = 1, 2, 3, 4, 5
+(COLLECT_UNTIMED, COLLECT_RESEND, COLLECT_TO_ALL, COLLECT_BY_USER,
+ COLLECT_IN_EPOCH, COLLECT_IF_FIRST) = 1, 2, 4, 8, 16, 32
+MEMBER_LEADS, MEMBER_CALLED = 1, 2
+(RESULT_OUT, RESULT_ASTRAY, RESULT_BEHIND, RESULT_STATE, RESULT_WANTS_STATE,
+ RESULT_OVER, RESULT_REMOTE,
+ RESULT_WANTS_STATE_LATER) = 1, 2, 4, 8, 16, 32, 64, 128
+REPORT_WARNING, REPORT_HOPELESS, REPORT_NO_MEMORY = 1, 2, 3
 
 
 class Tensor(Structure):
@@ -28,7 +37,9 @@ class Start(Structure):
                 ("batches", c_uint64), ("epochs", c_uint64),
                 ("ahead", c_uint32), ("optimizer", c_uint32),
                 ("n_groups", c_uint32), ("reserved", c_uint32),
-                ("samples", c_uint64), ("data", c_uint64)]
+                ("samples", c_uint64), ("data", c_uint64),
+                ("lockstep", c_uint32), ("least", c_uint32),
+                ("batch", c_uint64)]
 
 
 class Memory(Structure):
@@ -75,6 +86,36 @@ class Number(Structure):
     _fields_ = [("name", c_char_p), ("value", c_double)]
 
 
+class Bytes(Structure):
+    _fields_ = [("at", c_void_p), ("n", c_uint64)]
+
+
+class Collective(Structure):
+    _fields_ = [("struct_size", c_uint32), ("kind", c_uint32),
+                ("flags", c_uint32), ("batches", c_uint32),
+                ("what", c_char_p), ("steps", c_uint64), ("mark", c_uint64),
+                ("epoch", c_uint64), ("uncut", c_uint64),
+                ("samples", c_uint64), ("total", c_uint64),
+                ("factor", c_double), ("weight", c_double), ("loss", c_double),
+                ("data_ns", c_int64), ("away_ns", c_int64),
+                ("present", c_char_p), ("note", POINTER(Bytes)),
+                ("n_parts", c_uint64)]
+
+
+class Member(Structure):
+    _fields_ = [("rank", c_uint32), ("flags", c_uint32), ("share", c_uint32),
+                ("most", c_uint32), ("ahead", c_uint32),
+                ("reserved", c_uint32), ("note", Bytes)]
+
+
+class Result(Structure):
+    _fields_ = [("struct_size", c_uint32), ("flags", c_uint32),
+                ("member_stride", c_uint32), ("n_members", c_uint32),
+                ("member", c_void_p), ("from_", c_uint64), ("sum", c_void_p),
+                ("present", c_void_p), ("state", Bytes),
+                ("transfer_ns", c_int64)]
+
+
 def load_library() -> CDLL:
     """Loads $EBSP_LIBRARY, else the package's library, else the system's."""
     own = os.path.join(os.path.dirname(__file__), SONAME)
@@ -92,4 +133,12 @@ def load_library() -> CDLL:
     lib.ebsp_evaluates.argtypes = [run]
     lib.ebsp_tell.argtypes = [run, POINTER(Number), c_uint64]
     lib.ebsp_client_error.restype = c_char_p
+    if hasattr(lib, "ebsp_collect"):  # ABI 1.1
+        lib.ebsp_collect.argtypes = [run, POINTER(Collective)]
+        lib.ebsp_result.argtypes = [run, POINTER(Result), c_int64]
+        lib.ebsp_send_early.argtypes = [run, POINTER(c_uint32), c_uint64]
+        lib.ebsp_report.argtypes = [run, c_uint32, c_char_p, c_uint64]
+        lib.ebsp_cut.argtypes = [POINTER(Member), c_uint32, c_uint32, c_uint32,
+                                 c_uint64, POINTER(c_uint64)]
+        lib.ebsp_cut.restype = c_uint64
     return lib

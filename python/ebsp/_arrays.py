@@ -11,9 +11,10 @@ from numpy.typing import NDArray
 
 from . import _checkpoint, _process
 from ._client import Client, Entry
-from ._dealt import DealtRun
+from ._dealt import DealtRun, needs_balance
 from ._digest import derive_seed, digest
 from ._error import Error
+from ._lockstep import arrays as _lockstep
 from ._loop import Loop
 from ._sources import DealtSource, OwnSource, Plan
 from ._worker import Worker
@@ -73,9 +74,8 @@ class _Shuffled:
         return -(-self.samples // self._batch)
 
     def __iter__(self) -> Iterator[Any]:
-        plan = self.plan(derive_seed(_DEFAULT_SEED, self._epoch), self._epoch)
         self._epoch += 1
-        return map(plan.indices, range(len(self)))
+        return self.sample(_DEFAULT_SEED, self._epoch - 1)
 
     def plan(self, seed: int, epoch: int) -> Plan:
         # RandomState draws the same numbers in all releases of NumPy.
@@ -84,24 +84,42 @@ class _Shuffled:
         return Plan(lambda i: order[i * size:(i + 1) * size],
                     digest([seed, self.samples, size]))
 
+    def sample(self, seed: int, epoch: int) -> Iterator[Any]:
+        plan = self.plan(derive_seed(seed, epoch), epoch)
+        return map(plan.indices, range(len(self)))
 
-def join_dealt(model: Arrays, samples: int, batch: int,
-               epochs: int | None) -> _Shuffled | Loop:
-    batches = _Shuffled(samples, batch)
+
+def join(model: Arrays, samples: Any, batch: int | None, epochs: int | None,
+         keep: list[object], reduction: str) -> Any:
+    shuffled = None if batch is None else _Shuffled(samples, batch)
     if _process.is_alone():
-        return batches
-    worker = _join(model, epochs, batches=len(batches),
-                   samples=batches.samples)
-    source = DealtSource(worker.client, batches.plan, lambda indices: indices)
+        return shuffled or samples
+    for name, array in model.items():
+        if not (isinstance(array, np.ndarray) and array.dtype.kind == "f"
+                and array.flags.writeable):
+            raise Error(f'"{name}": expected a writable NumPy array of floats')
+    if _process.is_lockstep():
+        start = {"samples": samples, "batch": min(batch, samples)
+                 } if batch else {}
+        return _lockstep.join(model, shuffled or samples,
+                              shuffled.sample if shuffled else None, epochs,
+                              keep, reduction, **start)
+    if samples is None or keep or reduction != "mean":
+        needs_balance("a join without samples, or with keep= or reduction=,")
+    if not shuffled:
+        worker = _join(model, epochs)
+        return _enter(Loop(worker, OwnSource(worker.client, samples)))
+    worker = _join(model, epochs, batches=len(shuffled), samples=samples)
+    source = DealtSource(worker.client, shuffled.plan, lambda indices: indices)
     return _enter(Loop(worker, source))
 
 
-def join_own(model: Arrays, batches: Iterable[Any],
-             epochs: int | None) -> Iterable[Any]:
-    if _process.is_alone():
-        return batches
-    worker = _join(model, epochs)
-    return _enter(Loop(worker, OwnSource(worker.client, batches)))
+def combine(gradients: Arrays) -> None:
+    run = _process.current()
+    if isinstance(run, _lockstep.ArrayRun):
+        run.combine(gradients)
+    elif not _process.is_alone():
+        needs_balance("ebsp.combine after ebsp.join")
 
 
 def _enter(loop: Loop) -> Loop:
@@ -110,10 +128,6 @@ def _enter(loop: Loop) -> Loop:
 
 
 def _join(model: Arrays, epochs: int | None, **start: int) -> Worker:
-    for name, array in model.items():
-        if not (isinstance(array, np.ndarray) and array.dtype.kind == "f"
-                and array.flags.writeable):
-            raise Error(f'"{name}": expected a writable NumPy array of floats')
     names = [name for name, array in model.items() if array.size]
     client = _process.connect(
         [Entry(name, model[name].shape) for name in names], epochs, **start)

@@ -2,7 +2,7 @@
 """The calls of the client library, with exceptions in place of results."""
 from __future__ import annotations
 
-from ctypes import c_float, c_int64, c_void_p, sizeof
+from ctypes import c_float, c_int64, c_uint32, c_uint64, c_void_p, sizeof
 from math import prod
 from typing import Mapping, NamedTuple, Sequence
 
@@ -76,6 +76,30 @@ class Client:
         array = (_abi.Number * len(numbers))(
             *(_abi.Number(name.encode(), x) for name, x in numbers.items()))
         self._check(self._lib.ebsp_tell(self._run, array, len(array)))
+
+    def collect(self, call: _abi.Collective, result: _abi.Result) -> None:
+        """Makes a collective call, and waits for its result."""
+        self._check(self._lib.ebsp_collect(self._run, call))
+        self._call_until_answered("ebsp_result", result)
+
+    def send_early(self, tensors: Sequence[int]) -> None:
+        array = (c_uint32 * len(tensors))(*tensors)
+        self._check(self._lib.ebsp_send_early(self._run, array, len(array)))
+
+    def cut(self, limits: Sequence[tuple[int, int]],
+            samples: int) -> list[int]:
+        """Divides samples among members that have this share and limit."""
+        n = len(limits)
+        members = (_abi.Member * n)(
+            *(_abi.Member(share=share, most=most) for share, most in limits))
+        counts = (c_uint64 * n)()
+        self._lib.ebsp_cut(members, sizeof(_abi.Member), n, self.start.least,
+                           samples, counts)
+        return list(counts)
+
+    def report(self, kind: int, text: str = "", samples: int = 0) -> None:
+        self._check(self._lib.ebsp_report(self._run, kind, text.encode(),
+                                          samples))
 
     def _call_until_answered(self, name: str, answer: object) -> int:
         function = getattr(self._lib, name)

@@ -44,10 +44,20 @@ def is_alone() -> bool:
     return not os.environ.get("EBSP_WORKER")
 
 
+def is_lockstep() -> bool:
+    """Whether the policy divides mini-batches, instead of dealing them."""
+    return bool(os.environ.get("EBSP_LOCKSTEP"))
+
+
 def positive(name: str, value: int) -> int:
     if operator.index(value) < 1:
         raise Error(f"{name}={value}: expected at least 1")
     return operator.index(value)
+
+
+def check_reduction(reduction: str) -> None:
+    if reduction not in ("mean", "sum"):
+        raise Error(f'reduction="{reduction}": expected "mean" or "sum"')
 
 
 def connect(entries: Sequence[Entry], epochs: int | None,
@@ -66,6 +76,10 @@ def enter(run: Run) -> None:
     global _run
     _run = run
     atexit.register(_leave, run, os.getpid())
+
+
+def current() -> Run | None:
+    return _run
 
 
 def _leave(run: Run, pid: int) -> None:

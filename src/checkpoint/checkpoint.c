@@ -28,6 +28,7 @@ struct snapshot {
     struct checkpoint_state state;
     struct buf assignment; /* JSON */
     struct buf program;    /* members of state.json that only a program has */
+    struct program_state program_state; /* bytes NULL: there is none */
 };
 
 #define SUM(member) offsetof(struct checkpoint_state, member)
@@ -139,6 +140,13 @@ snapshot_get_vector(struct snapshot *s, int i)
 }
 
 void
+snapshot_lend_program_state(struct snapshot *s,
+                            const struct program_state *state)
+{
+    s->program_state = *state;
+}
+
+void
 snapshot_free(struct snapshot *s)
 {
     if (!s)
@@ -150,6 +158,8 @@ snapshot_free(struct snapshot *s)
     mem_free(s->plane);
     buf_release(&s->assignment);
     buf_release(&s->program);
+    if (s->program_state.release)
+        s->program_state.release(s->program_state.ctx);
     mem_free(s);
 }
 
@@ -237,6 +247,17 @@ write_planes(struct manifest *m, const char *dir, const struct segtab *t,
     return 0;
 }
 
+static int
+write_program_state(struct manifest *m, const char *dir,
+                    const struct snapshot *s, struct err *err)
+{
+    struct fs_part part = {s->program_state.bytes, s->program_state.n};
+
+    return part.data
+               ? manifest_add_file(m, dir, CHECKPOINT_PROGRAM, &part, 1, err)
+               : 0;
+}
+
 static void
 add_sums(struct buf *b, const struct checkpoint_state *st)
 {
@@ -316,6 +337,7 @@ write_files(const char *dir, const struct checkpoint_place *place,
         write_tensors(&m, dir, CHECKPOINT_MODEL, place->t, s->params->v, meta,
                       n_meta, err) == 0 &&
         write_planes(&m, dir, place->t, s, err) == 0 &&
+        write_program_state(&m, dir, s, err) == 0 &&
         write_state(&m, dir, place->t, s, err) == 0)
         r = manifest_write(&m, dir, s->version, err);
     manifest_release(&m);

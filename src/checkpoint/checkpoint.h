@@ -11,6 +11,7 @@
 #include "store/store.h"
 
 struct assign;
+struct buf;
 struct err;
 struct log;
 
@@ -43,6 +44,15 @@ struct snapshot *snapshot_new(const struct job *job, struct store *store,
  * where they belong: the parameters (0), then each plane of the optimizer; NULL
  * after the last. */
 float *snapshot_get_vector(struct snapshot *s, int i);
+/* The state of a program in lockstep, whose bytes ebsp does not read. */
+struct program_state {
+    const char *bytes;
+    size_t n;
+    void (*release)(void *ctx); /* is called by snapshot_free */
+    void *ctx;
+};
+void snapshot_lend_program_state(struct snapshot *s,
+                                 const struct program_state *state);
 void snapshot_free(struct snapshot *s);
 /* Fills a store and an assignment of the same network, as checkpoint_load does
  * from a folder.  Call it before taking the first reference to the
@@ -82,6 +92,9 @@ int checkpoint_find(const char *run, struct log *log, char **path,
  * folder is taken as a run, which stands for its best model if it keeps one,
  * and else for its newest whole checkpoint. */
 char *checkpoint_find_model(const char *path, struct log *log, struct err *err);
+/* Appends the state of a program in lockstep from a checked checkpoint. */
+int checkpoint_read_program_state(const char *path, struct buf *to,
+                                  struct err *err);
 /* Fills store, assign and state from a checked checkpoint folder.  The caller
  * sets state->data_hash.  Refuses other data, another seed, other shards and
  * parameters whose checksum differs from the saved one. */

@@ -8,9 +8,10 @@
 
 #include <stddef.h>
 
-#define CHECKPOINT_FORMAT 1
-#define CHECKPOINT_MODEL  "model.safetensors"
-#define CHECKPOINT_STATE  "state.json"
+#define CHECKPOINT_FORMAT  1
+#define CHECKPOINT_MODEL   "model.safetensors"
+#define CHECKPOINT_PROGRAM "program.safetensors"
+#define CHECKPOINT_STATE   "state.json"
 
 /* Fills in what a model file says about itself: its job and the encoding of its
  * data, so that "ebsp eval" and "ebsp predict" need nothing else. Returns how

@@ -344,3 +344,13 @@ checkpoint_load(const char *path, const struct job *job, struct store *store,
     mem_free(state);
     return r;
 }
+
+int
+checkpoint_read_program_state(const char *path, struct buf *to, struct err *err)
+{
+    char *file = fs_join(path, CHECKPOINT_PROGRAM);
+    int r = file ? fs_read_regular(file, to, err) : err_nomem(err);
+
+    mem_free(file);
+    return r;
+}

@@ -74,14 +74,20 @@ client_fill(void *to, const void *from, size_t size)
 }
 
 int32_t
-client_send(const struct ebsp_run *run, const struct packet_head *head,
-            const void *arrays, size_t n_bytes)
+client_fail_send(void)
 {
-    if (packet_send(run->fd, head, arrays, n_bytes, NULL) == 0)
-        return EBSP_OK;
     return errno == EPIPE || errno == ECONNRESET
                ? client_lose()
                : client_fail("send to \"ebsp worker\": %s", strerror(errno));
+}
+
+int32_t
+client_send(const struct ebsp_run *run, const struct packet_head *head,
+            const void *arrays, size_t n_bytes)
+{
+    return packet_send(run->fd, head, arrays, n_bytes, NULL, 0) == 0
+               ? EBSP_OK
+               : client_fail_send();
 }
 
 int32_t

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files of the client library share: client.c (errors, waiting),
- * open.c (joining), exchange.c (pushes, orders, numbers), batch.c (data).
+ * open.c (joining), exchange.c (pushes, orders, numbers), batch.c (data),
+ * lockstep.c (collective calls), cut.c (shares).
  *
  * The library lives in the user's process and needs only libc. */
 #ifndef EBSP_CLIENT_CLIENT_IMPL_H
@@ -41,6 +42,11 @@ struct ebsp_run {
     size_t notice_size;
     char packet[PACKET_MAX_BYTES];
 
+    /* What the last ebsp_result points to, besides `packet`. */
+    struct ebsp_member member[PACKET_MAX_MEMBERS];
+    void *notes; /* their mapping; NULL: they are in the packet */
+    size_t n_notes;
+
     /* The rest belongs to ebsp_batch. */
     struct packet_batch queue[PACKET_MAX_HAND]; /* ring of dealt mini-batches */
     uint64_t n_dealt, n_taken;
@@ -60,6 +66,8 @@ int32_t client_check_size(const void *s, const char *name, size_t least);
  * this version lacks. */
 void client_fill(void *to, const void *from, size_t size);
 
+/* Turns errno of a failed packet_send into a result. */
+int32_t client_fail_send(void);
 int32_t client_send(const struct ebsp_run *run, const struct packet_head *head,
                     const void *arrays, size_t n_bytes);
 /* Waits for a packet of this type; *n gets its length.  REFUSE is a failure,
@@ -67,5 +75,7 @@ int32_t client_send(const struct ebsp_run *run, const struct packet_head *head,
 int32_t client_receive(int fd, uint32_t type, int64_t timeout_ms, char *to,
                        size_t *n, int *fds);
 int64_t client_now_ns(void);
+/* lockstep.c: unmaps the notes of the last result. */
+void client_forget_notes(struct ebsp_run *run);
 
 #endif

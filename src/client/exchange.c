@@ -163,6 +163,7 @@ int32_t
 ebsp_tell(struct ebsp_run *run, const struct ebsp_number *number, uint64_t n)
 {
     const struct packet_head head = {PACKET_TELL, sizeof head};
+    struct packet_number told[PACKET_MAX_NUMBERS];
 
     if (client_check(run))
         return EBSP_FAILED;
@@ -177,8 +178,7 @@ ebsp_tell(struct ebsp_run *run, const struct ebsp_number *number, uint64_t n)
             return client_fail("\"%s\": expected a name of 1 to %zu bytes",
                                name, sizeof p.name - 1);
         memcpy(p.name, name, strlen(name) + 1);
-        memcpy(run->packet + i * sizeof p, &p, sizeof p);
+        told[i] = p;
     }
-    return client_send(run, &head, run->packet,
-                       n * sizeof(struct packet_number));
+    return client_send(run, &head, told, n * sizeof *told);
 }

@@ -8,7 +8,9 @@ clientlib_PROGRAMS = libebsp.so.1
 libebsp_so_1_SOURCES = \
 	src/client/batch.c \
 	src/client/client.c src/client/client_impl.h \
+	src/client/cut.c \
 	src/client/exchange.c \
+	src/client/lockstep.c \
 	src/client/open.c \
 	src/client/packet.c
 libebsp_so_1_CFLAGS = $(PLUGIN_CFLAGS)

@@ -100,6 +100,11 @@ send_start(struct ebsp_run *run, const struct ebsp_start *s)
                                       .ahead = s->ahead,
                                       .optimizer = s->optimizer,
                                       .n_groups = s->n_groups};
+    if (s->struct_size >= SIZE_UP_TO(ebsp_start, batch)) {
+        run->start.lockstep = s->lockstep;
+        run->start.least = s->least;
+        run->start.batch = s->batch;
+    }
     run->offset = calloc(s->n_tensors, sizeof *run->offset);
     if (!run->offset)
         return client_fail("out of memory");
@@ -204,6 +209,7 @@ ebsp_close(struct ebsp_run *run)
         close(run->fd);
     if (run->deal_fd >= 0)
         close(run->deal_fd);
+    client_forget_notes(run);
     free(run->offset);
     free(run);
 }

@@ -36,23 +36,23 @@ packet_read(void *to, size_t size, const void *bytes, size_t n)
 
 int
 packet_send(int fd, const struct packet_head *head, const void *arrays,
-            size_t n_bytes, const int *fds)
+            size_t n_bytes, const int *fds, size_t n_fds)
 {
     struct iovec part[] = {{(void *)(uintptr_t)head, head->size},
                            {(void *)(uintptr_t)arrays, n_bytes}};
     struct msghdr m = {.msg_iov = part, .msg_iovlen = 2};
     struct control control = {{0}};
 
-    if (fds) {
+    if (n_fds > 0) {
         struct cmsghdr *c;
 
         m.msg_control = control.bytes;
-        m.msg_controllen = sizeof control.bytes;
+        m.msg_controllen = CMSG_SPACE(n_fds * sizeof *fds);
         c = CMSG_FIRSTHDR(&m);
         c->cmsg_level = SOL_SOCKET;
         c->cmsg_type = SCM_RIGHTS;
-        c->cmsg_len = CMSG_LEN(FD_BYTES);
-        memcpy(CMSG_DATA(c), fds, FD_BYTES);
+        c->cmsg_len = CMSG_LEN(n_fds * sizeof *fds);
+        memcpy(CMSG_DATA(c), fds, n_fds * sizeof *fds);
     }
     while (sendmsg(fd, &m, MSG_NOSIGNAL) < 0)
         if (errno != EINTR)

@@ -13,6 +13,12 @@
  *                        <----------  DEAL, on a socket of its own, so that
  *                                     another thread can wait for it
  *
+ * In lockstep MEMORY is followed by:
+ *
+ *   EARLY, COLLECT       ---------->
+ *                        <----------  RESULT, or REFUSE  and so on
+ *   TELL, REPORT         ---------->
+ *
  * A packet is one message of SOCK_SEQPACKET: a struct, then its arrays. */
 #ifndef EBSP_CLIENT_PACKET_H
 #define EBSP_CLIENT_PACKET_H
@@ -23,6 +29,12 @@
 /* The variable with the name of the agent's abstract socket. */
 #define PACKET_SOCKET "EBSP_WORKER"
 
+/* The variable that is set for a program in lockstep. */
+#define PACKET_LOCKSTEP "EBSP_LOCKSTEP"
+
+#define PACKET_MAX_MEMBERS 1024
+/* Longer notes come as a descriptor of sealed memory, not as an array. */
+#define PACKET_MAX_INLINE  ((size_t)16 << 10)
 #define PACKET_MAX_BYTES   ((size_t)72 << 10)
 #define PACKET_MAX_TENSORS 8192
 #define PACKET_MAX_DIMS    8
@@ -41,7 +53,12 @@ enum packet_type {
     PACKET_ORDER,
     PACKET_ASK,
     PACKET_DEAL,
-    PACKET_TELL /* a head, then struct packet_number[] */
+    PACKET_TELL, /* a head, then struct packet_number[] */
+    PACKET_COLLECT,
+    PACKET_RESULT,
+    PACKET_EARLY, /* a head, then the numbers of tensors as uint32_t[] */
+    PACKET_REPORT,
+    PACKET_LAST = PACKET_REPORT
 };
 
 struct packet_head {
@@ -55,6 +72,8 @@ struct packet_open {
     uint32_t major, minor;
     uint64_t constants, data, batches, samples, epochs;
     uint32_t n_tensors, ahead, optimizer, n_groups;
+    uint32_t lockstep, least;
+    uint64_t batch;
 };
 
 struct packet_tensor {
@@ -132,6 +151,40 @@ struct packet_number {
     double value;
 };
 
+/* As in struct ebsp_collective.  Then a byte for each tensor, 1: present, and
+ * the note. */
+struct packet_collect {
+    struct packet_head head;
+    uint32_t kind, flags, batches, reserved;
+    char what[48];
+    uint64_t steps, mark, epoch, uncut, samples, total;
+    double factor, weight, loss;
+    int64_t data_ns, away_ns;
+    uint64_t n_note;
+};
+
+struct packet_member {
+    uint32_t rank, flags, share, most, ahead, reserved;
+    uint64_t n_note;
+};
+
+/* Then struct packet_member[], a byte for each tensor, 1: present, and the
+ * notes: those of the members, then the state. */
+struct packet_result {
+    struct packet_head head;
+    uint32_t flags, n_members;
+    uint32_t region, reserved; /* PACKET_FD_* of the sum */
+    uint64_t from, n_notes;
+    int64_t transfer_ns;
+};
+
+struct packet_report {
+    struct packet_head head;
+    uint32_t kind, reserved;
+    uint64_t samples;
+    char text[512];
+};
+
 /* What follows the struct of a packet; not aligned. */
 struct packet_arrays {
     const char *bytes;
@@ -145,13 +198,13 @@ uint32_t packet_get_type(const void *bytes, size_t n);
 struct packet_arrays packet_read(void *to, size_t size, const void *bytes,
                                  size_t n);
 
-/* Sends a struct and its arrays, with PACKET_FDS descriptors unless fds is
- * NULL.  -1 with errno. */
+/* Sends a struct and its arrays, with n_fds <= PACKET_FDS descriptors.  -1 with
+ * errno. */
 int packet_send(int fd, const struct packet_head *head, const void *arrays,
-                size_t n_bytes, const int *fds);
+                size_t n_bytes, const int *fds, size_t n_fds);
 /* Receives a packet without waiting, into PACKET_MAX_BYTES.  Returns its
- * length; 0: none is there; -1: the peer is gone.  fds (or NULL) gets the
- * descriptors that it has. */
+ * length; 0: none is there; -1: the peer is gone.  fds (or NULL) has room
+ * for PACKET_FDS descriptors, and gets those that the packet has. */
 ptrdiff_t packet_receive(int fd, void *to, int *fds);
 
 struct sockaddr_un;

@@ -189,11 +189,13 @@ set_mode(struct coordinator *co, struct run_mode mode)
     static const struct engine_ops *const engines[] = {
         [ENGINE_NETWORK] = &network_engine,
         [ENGINE_PROGRAM] = &program_engine,
+        [ENGINE_LOCKSTEP] = &lockstep_engine,
     };
     static const struct placement_ops *const placements[] = {
         [PLACEMENT_CENTRAL] = &central_placement,
         [PLACEMENT_SERVERS] = &servers_placement,
         [PLACEMENT_PEERS] = &peers_placement,
+        [PLACEMENT_PROGRAMS] = &programs_placement,
     };
 
     co->mode = mode;

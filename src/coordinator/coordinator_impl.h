@@ -18,8 +18,9 @@
  *   summary.c        status and summary.json
  *   control/         the requests of ebsp-ctl(1)
  * They reach all that differs between runs through two tables:
- *   engine.h         what computes: network/, program/
- *   placement.h      where the parameters live: central/, servers/, peers/ */
+ *   engine.h         what computes: network/, program/, lockstep/
+ *   placement.h      where the parameters live: central/, servers/, peers/,
+ *                    lockstep/ */
 #ifndef EBSP_COORDINATOR_COORDINATOR_IMPL_H
 #define EBSP_COORDINATOR_COORDINATOR_IMPL_H
 
@@ -30,6 +31,7 @@
 #include "coordinator/coordinator.h"
 #include "coordinator/engine.h"
 #include "coordinator/eval_thread.h"
+#include "coordinator/lockstep/lockstep.h"
 #include "coordinator/peers/peering.h"
 #include "coordinator/placement.h"
 #include "coordinator/program/program.h"
@@ -133,12 +135,14 @@ struct worker_slot {
         int64_t since_ns;
         char why[WIRE_TEXT_CAP]; /* it has left */
     } deferred;
-    bool sent_error; /* it has sent ERROR with the reason of its failure */
+    bool sent_error;  /* it has sent ERROR with the reason of its failure */
+    bool is_hopeless; /* it has said that another process would fail alike */
     bool has_bye;
     struct msg_bye bye; /* sum over the rank's processes */
 
     /* Only the folder of an engine or a placement uses its member here. */
     struct slot_program program;
+    struct slot_lockstep lockstep;
     struct slot_peering peering;
     uint64_t ranges; /* bits of the servers that have their part of the push */
 };
@@ -247,6 +251,7 @@ struct coordinator {
     /* Only the folder of an engine or a placement uses its member here. */
     struct dataset_sender *dataset_sender;
     struct run_program program;
+    struct run_lockstep lockstep;
     struct param_servers *servers;
     struct run_peering peering;
 };

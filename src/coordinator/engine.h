@@ -12,6 +12,7 @@
 #include "wire/msg.h"
 
 struct events;
+struct policy_host_push;
 struct policy_host_release;
 
 /* Entries that are marked as optional may be NULL. */
@@ -75,6 +76,10 @@ struct engine_ops {
     /* Fills w->order for a release.  *none: there is no work for the worker. */
     int (*take)(struct worker_slot *w, const struct policy_host_release *how,
                 bool *none, struct err *err);
+    /* True: the workers go on by themselves, so a release sends no ORDER.  They
+     * send no PUSH either: the engine calls push_accept, and needs no entries
+     * for these two messages and for bad pushes. */
+    bool sends_no_orders;
     /* The mini-batch whose position seeds the compression of the answer. */
     struct msg_cursor (*get_key)(const struct worker_slot *w);
     /* Optional.  Changes the message ORDER before it is sent.  step: the room
@@ -93,6 +98,9 @@ struct engine_ops {
     bool (*take_answer)(struct worker_slot *w);
     /* Optional.  Adds keys to the open event "push". */
     void (*describe_push)(const struct worker_slot *w, struct events *e);
+    /* Optional.  Adds to what the policy is told about the push. */
+    void (*amend_push)(const struct worker_slot *w,
+                       struct policy_host_push *push);
     /* The push is good: leaves in w->order the mini-batches that it used. */
     int (*accept)(struct worker_slot *w, struct err *err);
     /* Optional.  The push is bad.  True: its samples are to blame instead of
@@ -104,7 +112,8 @@ struct engine_ops {
     void (*on_late_push)(struct worker_slot *w);
 };
 
-extern const struct engine_ops network_engine; /* ebsp train */
-extern const struct engine_ops program_engine; /* ebsp run */
+extern const struct engine_ops network_engine;  /* ebsp train */
+extern const struct engine_ops program_engine;  /* ebsp run */
+extern const struct engine_ops lockstep_engine; /* ebsp run -p balance */
 
 #endif

@@ -29,6 +29,16 @@ libebsp_a_SOURCES += \
 	src/coordinator/control/control.c src/coordinator/control/control.h \
 	src/coordinator/control/read.c \
 	src/coordinator/control/status.c \
+	src/coordinator/lockstep/calls.c \
+	src/coordinator/lockstep/engine.c \
+	src/coordinator/lockstep/frames.c \
+	src/coordinator/lockstep/lockstep.h \
+	src/coordinator/lockstep/members.c \
+	src/coordinator/lockstep/placement.c \
+	src/coordinator/lockstep/results.c \
+	src/coordinator/lockstep/shares.c \
+	src/coordinator/lockstep/state.c \
+	src/coordinator/lockstep/sum.c \
 	src/coordinator/network/dataset_sender.c \
 	src/coordinator/network/dataset_sender.h \
 	src/coordinator/network/engine.c \

@@ -292,7 +292,7 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
         replace(w);
         return;
     }
-    if (f->on_loss == ON_LOSS_ABORT ||
+    if (f->on_loss == ON_LOSS_ABORT || w->is_hopeless ||
         (f->on_loss == ON_LOSS_REPLACE && is_hopeless(co, w, code))) {
         lost_event(co, w, why, "abort");
         w->state = SLOT_ABSENT;

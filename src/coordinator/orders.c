@@ -99,7 +99,9 @@ end_hold(struct worker_slot *w, bool with_params, struct err *err)
     if (store_flush_push(co->ledger.store, w->push, err) != 0)
         return -1;
     w->sums.held_ns += held_ns;
-    return send_order(w, with_params, held_ns, err);
+    return co->engine->sends_no_orders
+               ? 0
+               : send_order(w, with_params, held_ns, err);
 }
 
 int

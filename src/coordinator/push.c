@@ -6,6 +6,8 @@
 #include "coordinator/coordinator_impl.h"
 #include "rundir/event.h"
 
+#include <math.h>
+
 /* ---- 1. The message has arrived ------------------------------------------ */
 
 static int
@@ -100,7 +102,8 @@ push_event(struct coordinator *co, const struct worker_slot *w,
     events_uint(e, "samples", m->samples);
     if (!w->lacks_loss)
         events_num(e, "loss", m->loss);
-    events_num(e, "norm", m->norm);
+    if (!isnan(m->norm)) /* else it was not measured */
+        events_num(e, "norm", m->norm);
     if (m->is_long) {
         events_uint(e, "steps", m->n_steps);
         events_num(e, "distance", push->distance);
@@ -138,6 +141,7 @@ push_accept(struct worker_slot *w)
     struct err err = ERR_INIT;
 
     push.away_ns = w->away_ns;
+    CALL_OPTIONAL(co->engine->amend_push, w, &push);
     w->held_since_ns = co->clock.now_ns;
     push_event(co, w, &push);
     if (!w->lacks_loss)

@@ -127,6 +127,8 @@ slot_read_bye(struct worker_slot *w, const struct frame_head *h,
 static bool
 may_push(const struct worker_slot *w)
 {
+    if (w->coordinator->engine->sends_no_orders)
+        return false;
     return (w->state == SLOT_READY && slot_owes_answer(w) && !w->pushed) ||
            w->state == SLOT_STOPPING;
 }

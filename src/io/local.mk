@@ -21,6 +21,7 @@ libebsp_a_SOURCES += \
 	src/io/local_impl.h \
 	src/io/local_peer.c \
 	src/io/loop.h \
+	src/io/ranges.c src/io/ranges.h \
 	src/io/resolve.c src/io/resolve.h \
 	src/io/tls.c src/io/tls.h \
 	src/io/tls_ctx.c \

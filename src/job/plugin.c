@@ -65,14 +65,25 @@ job_find_policy(struct job *j, struct err *err)
     return r;
 }
 
+/* A program runs in lockstep if the policy can divide its mini-batches. */
+static int
+choose_way(struct job *j, struct policy_lib *lib, struct err *err)
+{
+    if (!job_is_program(j) ||
+        program_set_lockstep(j, lib->p.offers & EBSP_OFFERS_SHARES, err) == 0)
+        return 0;
+    policy_lib_close(lib);
+    return -1;
+}
+
 int
-job_open_policy(const struct job *j, struct policy_lib *lib, struct err *err)
+job_open_policy(struct job *j, struct policy_lib *lib, struct err *err)
 {
     struct jcur root = jcur_root(&j->doc), at = jcur_key(&root, "policy");
     struct err why = ERR_INIT;
 
     if (policy_lib_open(lib, j->policy, &why) == 0)
-        return 0;
+        return choose_way(j, lib, err);
     if (why.code == ERR_USAGE && !json_doc_origin(&j->doc, "policy"))
         return jcur_fail(&at, err, "%s", why.text);
     return err_set(err, why.code, "%s", why.text);

@@ -12,8 +12,8 @@ struct policy_lib;
  * the path of a missing file as it is: opening it gives the error. */
 int job_find_policy(struct job *j, struct err *err);
 
-/* Like policy_lib_open, but an error in the job file has its position. */
-int job_open_policy(const struct job *j, struct policy_lib *lib,
-                    struct err *err);
+/* Like policy_lib_open, but an error in the job file has its position.  For a
+ * program it also chooses between lockstep and dealing. */
+int job_open_policy(struct job *j, struct policy_lib *lib, struct err *err);
 
 #endif

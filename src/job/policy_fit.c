@@ -36,6 +36,15 @@ program_refuses(const struct policy_host_release *how)
 }
 
 static const char *
+lockstep_refuses(const struct policy_host_release *how)
+{
+    return how->contribution != EBSP_PUSH_GRADIENT || how->steps > 1 ||
+                   how->lr_factor != 1
+               ? "orders steps or rates, but in lockstep they are the program's"
+               : NULL;
+}
+
+static const char *
 servers_refuse(const struct policy_host_release *how)
 {
     return how->contribution == EBSP_PUSH_LOCAL
@@ -54,7 +63,11 @@ static const struct abilities engines[] = {
     [ENGINE_PROGRAM] = {.can = CAN_STEP,
                         .name = "a program",
                         .refuse = program_refuses,
-                        .way_out = "; for unequal machines try -p elasticbsp"},
+                        .way_out = "; for unequal machines try -p balance"},
+    [ENGINE_LOCKSTEP] = {.can = CAN_STEP,
+                         .name = "a program",
+                         .refuse = lockstep_refuses,
+                         .way_out = ""},
 };
 
 static const struct abilities placements[] = {
@@ -64,11 +77,14 @@ static const struct abilities placements[] = {
                            .refuse = servers_refuse,
                            .way_out = ": use --servers 0"},
     [PLACEMENT_PEERS] = {.can = CAN_ALL},
+    [PLACEMENT_PROGRAMS] = {.can = CAN_ALL},
 };
 
 struct run_mode
 policy_fit_get_mode(const struct job *j, bool has_servers)
 {
+    if (j->program.is_lockstep)
+        return (struct run_mode){ENGINE_LOCKSTEP, PLACEMENT_PROGRAMS};
     return (struct run_mode){
         .engine = job_is_program(j) ? ENGINE_PROGRAM : ENGINE_NETWORK,
         .placement = has_servers ? PLACEMENT_SERVERS : PLACEMENT_CENTRAL};

@@ -17,10 +17,15 @@ struct policy_host_release;
 struct policy_lib;
 
 /* What computes in the workers. */
-enum engine_kind { ENGINE_NETWORK, ENGINE_PROGRAM };
-/* Where the parameters live: in the coordinator, in parameter servers, or in
- * the workers. */
-enum placement_kind { PLACEMENT_CENTRAL, PLACEMENT_SERVERS, PLACEMENT_PEERS };
+enum engine_kind { ENGINE_NETWORK, ENGINE_PROGRAM, ENGINE_LOCKSTEP };
+/* Where the parameters live: in the coordinator, in parameter servers, in
+ * workers that mix them, or in programs that keep them equal. */
+enum placement_kind {
+    PLACEMENT_CENTRAL,
+    PLACEMENT_SERVERS,
+    PLACEMENT_PEERS,
+    PLACEMENT_PROGRAMS
+};
 
 struct run_mode {
     enum engine_kind engine;

@@ -16,6 +16,7 @@ const char *const program_keys[] = {"name",
                                     "chdir",
                                     "env",
                                     "join_limit",
+                                    "lockstep",
                                     "tensors",
                                     "loop",
                                     "optimizer",
@@ -189,7 +190,7 @@ follow_model(struct job *j)
 {
     const struct program_model *m = &j->program.model;
     uint64_t batch =
-        m->batches ? (m->samples + m->batches - 1) / m->batches : 0;
+        m->batches ? (m->samples + m->batches - 1) / m->batches : m->batch;
 
     j->epochs = m->epochs && m->batches ? m->epochs : PROGRAM_ENDLESS;
     j->batch = batch > 0 && batch <= INT32_MAX ? (uint32_t)batch : 1;
@@ -213,6 +214,7 @@ program_read(struct job *j, const struct jcur *root, struct err *err)
         read_words(root, "env", 0, &p->env, err) != 0 ||
         jcur_str_or(root, "chdir", &p->dir, err) != 0 ||
         jcur_num_or(root, "join_limit", 0.1, 1e6, &p->join_limit, err) != 0 ||
+        jcur_bool_or(root, "lockstep", &p->is_lockstep, err) != 0 ||
         quote_command(p, err) != 0 || read_optimizer(j, root, err) != 0 ||
         (jcur_has(root, "tensors") &&
          program_model_read(&p->model, root, err) != 0))
@@ -246,6 +248,26 @@ program_take_model(struct job *j, const struct jcur *object, struct err *err)
     j->program.model = m;
     follow_model(j);
     return 0;
+}
+
+int
+program_set_lockstep(struct job *j, bool is_offered, struct err *err)
+{
+    struct program *p = &j->program;
+
+    if (p->is_lockstep == is_offered)
+        return 0;
+    if (p->model.t.n > 0)
+        return err_set(err, ERR_CONFIG,
+                       "policy \"%s\" %s mini-batches, but the run has %s them "
+                       "so far; ebsp.load begins a new run with its model",
+                       j->policy, is_offered ? "divides" : "deals",
+                       is_offered ? "dealt" : "divided");
+    p->is_lockstep = is_offered;
+    return json_object_set_new(j->doc.root, "lockstep",
+                               json_boolean(is_offered)) == 0
+               ? 0
+               : err_nomem(err);
 }
 
 void

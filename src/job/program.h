@@ -33,6 +33,8 @@ struct program_model {
     uint64_t constants, data; /* hashes */
     enum program_optimizer optimizer;
     uint32_t n_groups;
+    uint32_t batch,
+        least; /* lockstep: samples of a mini-batch and of a share */
 };
 
 /* Strings belong to the job's document. */
@@ -42,6 +44,7 @@ struct program {
     const char *dir;   /* where it runs, on every host */
     char *text;        /* the command as a user would type it */
     double join_limit; /* seconds */
+    bool is_lockstep;  /* every worker runs every step; else it is dealt some */
     struct program_model model;
 };
 
@@ -69,6 +72,9 @@ void program_release(struct program *p);
  * segments. */
 int program_take_model(struct job *j, const struct jcur *object,
                        struct err *err);
+/* Chooses between lockstep and dealing by what the policy offers.  ERR_CONFIG
+ * if a resumed run was of the other kind. */
+int program_set_lockstep(struct job *j, bool is_offered, struct err *err);
 /* Sets "command" of a job's document; argv ends with NULL. */
 int program_set_command(json_t *job, char *const *argv, struct err *err);
 /* Removes what names the author's machine from a job's document. */

@@ -32,10 +32,11 @@ read_hash(const struct jcur *loop, const char *key, uint64_t *to,
 static int
 read_loop(struct program_model *m, const struct jcur *loop, struct err *err)
 {
-    static const char *const known[] = {"batches",   "samples", "epochs",
-                                        "optimizer", "groups",  "constants",
-                                        "data",      NULL};
+    static const char *const known[] = {
+        "batches",   "samples", "epochs", "optimizer", "groups",
+        "constants", "data",    "batch",  "least",     NULL};
     int64_t batches = 0, samples = 0, epochs = 0, groups = 0;
+    int64_t batch = 0, least = 1;
     int kind = PROGRAM_OWN;
 
     if (jcur_object(loop, known, err) != 0 ||
@@ -48,6 +49,8 @@ read_loop(struct program_model *m, const struct jcur *loop, struct err *err)
         jcur_int(loop, "groups", kind != PROGRAM_OWN,
                  kind != PROGRAM_OWN ? PROGRAM_MAX_GROUPS : 0, &groups,
                  err) != 0 ||
+        jcur_int_or(loop, "batch", 0, INT32_MAX, &batch, err) != 0 ||
+        jcur_int_or(loop, "least", 1, INT32_MAX, &least, err) != 0 ||
         read_hash(loop, "constants", &m->constants, err) != 0 ||
         read_hash(loop, "data", &m->data, err) != 0)
         return -1;
@@ -56,6 +59,8 @@ read_loop(struct program_model *m, const struct jcur *loop, struct err *err)
     m->epochs = (uint32_t)epochs;
     m->optimizer = (enum program_optimizer)kind;
     m->n_groups = (uint32_t)groups;
+    m->batch = (uint32_t)batch;
+    m->least = (uint32_t)least;
     return 0;
 }
 
@@ -194,6 +199,7 @@ program_model_compare(const struct program_model *m,
         uint32_t here, there;
     } counts[] = {
         {"mini-batches in an epoch", m->batches, known->batches},
+        {"samples in a mini-batch", m->batch, known->batch},
         {"epochs", m->epochs, known->epochs},
         {"groups of settings", m->n_groups, known->n_groups},
     };

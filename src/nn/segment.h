@@ -55,6 +55,14 @@ segment_clip(const struct segment *s, size_t first, size_t end, size_t *at)
     return end > *at ? end - *at : 0;
 }
 
+/* The floats of tensor i, with the gap behind it. */
+static inline size_t
+segtab_get_span(const struct segtab *t, size_t i)
+{
+    return (i + 1 < t->n ? t->seg[i + 1].offset : t->n_floats) -
+           t->seg[i].offset;
+}
+
 /* A 64-bit hash of names, kinds, shapes and offsets: tables with the same
  * fingerprint describe the same vector. */
 uint64_t segtab_fingerprint(const struct segtab *t);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The layout of ABI 1.1, checked at compile time: moving a field breaks the
+/* The layout of ABI 1.2, checked at compile time: moving a field breaks the
  * build.  (64-bit machines; pointers differ elsewhere.) */
 #include "policy/abi.h"
 
@@ -35,6 +35,12 @@ AT(ebsp_event, batches, 128);
 AT(ebsp_event, distance, 136);
 AT(ebsp_event, begin, 144);
 ENDS(begin, ebsp_event, 152);
+AT(ebsp_event, total, 152);
+AT(ebsp_event, least, 160);
+AT(ebsp_event, most, 164);
+AT(ebsp_event, flags, 168);
+AT(ebsp_event, reserved, 172);
+ENDS(reserved, ebsp_event, 176);
 
 AT(ebsp_edge, to, 0);
 AT(ebsp_edge, from, 4);

@@ -128,6 +128,12 @@ has_parts(const struct policy_host *h)
     return h->config.lib->p.needs & EBSP_CAN_PARTS;
 }
 
+static bool
+offers_shares(const struct policy_host *h)
+{
+    return h->config.lib->p.offers & EBSP_OFFERS_SHARES;
+}
+
 static int
 do_commit(struct policy_host *h, const struct ebsp_action *a)
 {
@@ -194,8 +200,9 @@ check_release(const struct policy_host *h, const struct policy_host_worker *w,
 {
     if (!h->is_started)
         return "START has not come yet";
-    if (a->flags & ~(EBSP_RELEASE_KEEP | EBSP_RELEASE_FRESH |
-                     EBSP_RELEASE_PARTIAL | EBSP_RELEASE_LEVELS))
+    if (a->flags &
+        ~(EBSP_RELEASE_KEEP | EBSP_RELEASE_FRESH | EBSP_RELEASE_PARTIAL |
+          EBSP_RELEASE_LEVELS | (offers_shares(h) ? EBSP_RELEASE_REST : 0)))
         return "unknown flags";
     if ((a->flags & EBSP_RELEASE_KEEP) && !w->has_params)
         return "EBSP_RELEASE_KEEP, but it has no parameters yet";
@@ -238,6 +245,7 @@ do_release(struct policy_host *h, const struct ebsp_action *a)
         .contribution = a->contribution,
         .lr_factor = a->lr_factor > 0 ? a->lr_factor : 1,
         .batch = a->batch,
+        .rest = a->flags & EBSP_RELEASE_REST,
         .fresh = a->flags & EBSP_RELEASE_FRESH,
         .levels = (a->flags & EBSP_RELEASE_LEVELS) &&
                   a->contribution == EBSP_PUSH_DELTA,

@@ -3,6 +3,7 @@
  * those that follow from it. */
 #include "policy/host_impl.h"
 
+#include "base/mem.h"
 #include "policy/abi.h"
 
 /* Consecutive WAKEs, without any other event. */
@@ -28,8 +29,10 @@ tell_progress(const struct policy_host *h, struct ebsp_event *e)
 static struct ebsp_event *
 prepare(struct policy_host *h, uint32_t kind, uint32_t worker)
 {
+    static const size_t older[] = {ABI_1_0_EVENT, ABI_1_1_EVENT};
+    uint16_t minor = h->config.lib->p.abi_minor;
     size_t size =
-        h->config.lib->p.abi_minor > 0 ? sizeof h->sent.event : ABI_1_0_EVENT;
+        minor < ARRAY_LEN(older) ? older[minor] : sizeof h->sent.event;
 
     h->sent.event = (struct ebsp_event){
         .struct_size = (uint32_t)(h->config.future ? sizeof h->sent : size),
@@ -196,6 +199,13 @@ policy_host_start(struct policy_host *h, int64_t now_ns, struct err *err)
     return end(h, err);
 }
 
+/* A worker in lockstep pushes even if its share has no samples. */
+static bool
+is_empty(const struct policy_host_push *push)
+{
+    return push->samples == 0 && push->share.total == 0;
+}
+
 int
 policy_host_push(struct policy_host *h, int64_t now_ns, uint32_t worker,
                  const struct policy_host_push *push, struct err *err)
@@ -207,15 +217,14 @@ policy_host_push(struct policy_host *h, int64_t now_ns, uint32_t worker,
     if (begin(h, now_ns, err) != 0)
         return -1;
     if (policy_host_get_state(h, worker) != POLICY_HOST_RUNNING ||
-        ((push->samples == 0 || push->steps == 0) &&
-         !h->workers[worker].carries)) {
+        ((is_empty(push) || push->steps == 0) && !h->workers[worker].carries)) {
         err_set(&h->err, ERR_BUG,
                 "push of worker %u, which is not running, or of nothing",
                 worker);
         return end(h, err);
     }
     w = &h->workers[worker];
-    if (push->samples == 0 && w->samples == 0) {
+    if (is_empty(push) && w->samples == 0) {
         policy_host_fail(h,
                          "no mini-batch is left for worker %u, but the work "
                          "that it carries is never collected",
@@ -246,6 +255,10 @@ policy_host_push(struct policy_host *h, int64_t now_ns, uint32_t worker,
     e->steps = push->steps;
     e->distance = push->distance;
     e->begin = push->begin;
+    e->total = push->share.total;
+    e->least = push->share.least;
+    e->most = push->share.most;
+    e->flags = push->share.flags;
     if ((h->bounds.flags & EBSP_BOUND_GAP) && gap > h->bounds.max_gap)
         policy_host_fail(
             h,

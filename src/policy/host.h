@@ -46,6 +46,13 @@ struct policy_host_release {
     bool partial;          /* the limit may cut its one gradient short */
     double begin, end;     /* of the hidden units; end 0: all */
     uint64_t draw;
+    bool rest; /* in lockstep: it gets no more shares */
+};
+
+/* What a push in lockstep tells besides; as in struct ebsp_event. */
+struct policy_host_share {
+    uint64_t total; /* 0: the worker is not in lockstep */
+    uint32_t least, most, flags;
 };
 
 /* A worker carries the LOCAL pushes that were added to its model, until that
@@ -60,6 +67,7 @@ struct policy_host_push {
     double gradient_norm;
     double distance;
     double begin;
+    struct policy_host_share share;
 };
 
 /* As in struct ebsp_event. */

@@ -118,3 +118,27 @@ out_text(struct buf *b, const char *text, size_t cap)
     for (size_t i = 0; i < n; i++)
         buf_u8(b, (uint8_t)(is_printable(text[i]) ? text[i] : '?'));
 }
+
+void
+out_times(struct buf *b, const struct work_times *t)
+{
+    buf_i64(b, t->data_ns);
+    buf_i64(b, t->compute_ns);
+    buf_i64(b, t->push_ns);
+    buf_i64(b, t->wait_ns);
+    buf_i64(b, t->pull_ns);
+    buf_i64(b, t->push_hidden_ns);
+    buf_i64(b, t->pull_hidden_ns);
+}
+
+void
+in_times(struct in *in, struct work_times *t)
+{
+    t->data_ns = in_time(in, "data_ns");
+    t->compute_ns = in_time(in, "compute_ns");
+    t->push_ns = in_time(in, "push_ns");
+    t->wait_ns = in_time(in, "wait_ns");
+    t->pull_ns = in_time(in, "pull_ns");
+    t->push_hidden_ns = in_time(in, "push_hidden_ns");
+    t->pull_hidden_ns = in_time(in, "pull_hidden_ns");
+}

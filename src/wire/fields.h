@@ -30,6 +30,8 @@ double in_number(struct in *in, const char *field, double min, double max);
 void in_text(struct in *in, const char *field, char *to, size_t cap);
 /* Checks that every field was valid and the body has no more bytes. */
 int in_end(struct in *in);
+void in_times(struct in *in, struct work_times *t);
+void out_times(struct buf *b, const struct work_times *t);
 void in_host(struct in *in, char to[WIRE_HOST_CAP]);
 /* Replaces characters that could control a terminal: peers refuse them. */
 void out_text(struct buf *b, const char *text, size_t cap);

@@ -52,6 +52,10 @@ static const char *const names[] = {
     [MSG_WANT] = "WANT",
     [MSG_GIVE] = "GIVE",
     [MSG_SEVER] = "SEVER",
+    [MSG_COLLECT] = "COLLECT",
+    [MSG_RESULT] = "RESULT",
+    [MSG_RANGE] = "RANGE",
+    [MSG_REPORT] = "REPORT",
 };
 
 const char *
@@ -127,18 +131,6 @@ msg_put_order(struct buf *b, const struct msg_order *m)
     }
 }
 
-static void
-put_times(struct buf *b, const struct work_times *t)
-{
-    buf_i64(b, t->data_ns);
-    buf_i64(b, t->compute_ns);
-    buf_i64(b, t->push_ns);
-    buf_i64(b, t->wait_ns);
-    buf_i64(b, t->pull_ns);
-    buf_i64(b, t->push_hidden_ns);
-    buf_i64(b, t->pull_hidden_ns);
-}
-
 void
 msg_put_push(struct buf *b, const struct msg_push *m)
 {
@@ -150,7 +142,7 @@ msg_put_push(struct buf *b, const struct msg_push *m)
     buf_u32(b, m->flags);
     buf_f64(b, m->loss);
     buf_f64(b, m->norm);
-    put_times(b, &m->times);
+    out_times(b, &m->times);
     buf_u32(b, m->factor);
     if (m->is_long) {
         buf_f64(b, m->distance);
@@ -171,7 +163,7 @@ msg_put_bye(struct buf *b, const struct msg_bye *m)
 {
     buf_u64(b, m->iterations);
     buf_i64(b, m->wall_ns);
-    put_times(b, &m->times);
+    out_times(b, &m->times);
 }
 
 void
@@ -205,18 +197,6 @@ in_terms(struct in *in, struct msg_terms *t)
     t->own = in_number(in, "own", 0, 1);
     t->pulled = in_number(in, "pulled", 0, 1);
     t->width = in_number(in, "width", 0, 1);
-}
-
-static void
-in_times(struct in *in, struct work_times *t)
-{
-    t->data_ns = in_time(in, "data_ns");
-    t->compute_ns = in_time(in, "compute_ns");
-    t->push_ns = in_time(in, "push_ns");
-    t->wait_ns = in_time(in, "wait_ns");
-    t->pull_ns = in_time(in, "pull_ns");
-    t->push_hidden_ns = in_time(in, "push_hidden_ns");
-    t->pull_hidden_ns = in_time(in, "pull_hidden_ns");
 }
 
 int

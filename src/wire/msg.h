@@ -64,7 +64,11 @@ enum msg_type {
     MSG_WANT,
     MSG_GIVE,
     MSG_SEVER,
-    MSG_LAST = MSG_SEVER
+    MSG_COLLECT, /* from here on: msg_lockstep.h */
+    MSG_RESULT,
+    MSG_RANGE,
+    MSG_REPORT,
+    MSG_LAST = MSG_REPORT
 };
 const char *msg_name(uint16_t type); /* "ORDER"; "?" when unknown */
 

@@ -13,6 +13,7 @@ libebsp_a_SOURCES += \
 	src/worker/worker_impl.h \
 	src/worker/agent/agent.c src/worker/agent/agent.h \
 	src/worker/agent/env.c \
+	src/worker/agent/lockstep.c \
 	src/worker/agent/packet_in.c src/worker/agent/packet_in.h \
 	src/worker/agent/socket.c \
 	src/worker/agent/step.c \

@@ -2,10 +2,11 @@
 """Makes a training loop of PyTorch a worker of `ebsp run`.
 
     import ebsp.torch as ebsp
-    loader = ebsp.join(model, opt, loader, epochs=5)
+    loader = ebsp.join(model, opt, loader)
 
-From then on `opt.step()` exchanges gradients for new parameters, and `loader`
-yields this worker's share of an epoch. The manual is ebsp-python(7).
+Under `ebsp run -p balance` the loader then yields this worker's share of each
+mini-batch, and `backward()` gives the gradient of the whole one. The manual,
+also for the other policies, is ebsp-python(7).
 """
 from __future__ import annotations
 
@@ -20,7 +21,8 @@ from .. import _checkpoint, _process
 from .._error import Error, Lost
 from .._process import (epoch, evaluates, mean, no_sync, over, position, rank,
                         share, step, steps, sum, tell, weigh, workers)
-from . import _dealt
+from . import _dealt, _lockstep
+from ._lockstep.tensors import as_real
 from ._schedule import Schedule
 from ._table import plain_name
 
@@ -39,20 +41,32 @@ def join(model: Module | Sequence[Module],
     """Joins the run, gives the model its values, and returns the loader to
     loop over. Outside of `ebsp run` it returns `loader` and changes nothing.
 
-    `opt` is SGD, Adam or AdamW. With None the program updates the model itself
-    and calls `step()` after that. `schedule` is a scheduler that the loop
-    steps after each step; it then follows the steps of all workers.
+    Under `-p balance` the script means what it means alone. It may have lists
+    of models and optimizers, and no loader. `keep` names further objects that
+    newcomers and checkpoints get, and `reduction` is "sum" for a summed loss.
+
+    Under other policies `opt` is SGD, Adam or AdamW. With None the program
+    updates the model itself and calls `step()` after that. `schedule` is a
+    scheduler that the loop steps after each step; it then follows the steps of
+    all workers.
     """
+    _process.check_reduction(reduction)
     if _process.is_alone():
         return loader
+    if _process.is_lockstep():
+        return cast(_Loader, _lockstep.start(model, opt, loader, epochs, keep,
+                                             reduction)[1])
     return cast(_Loader, _dealt.join(model, opt, loader, epochs, schedule,
                                      keep=keep, reduction=reduction))
 
 
-def load(model: Module, run: str | os.PathLike[str]) -> None:
+def load(model: Module | Sequence[Module],
+         run: str | os.PathLike[str]) -> None:
     """Fills a module from a run directory, checkpoint or model file. Frozen
     parameters and integers are not stored, and stay as they are."""
-    tensors = {plain_name(name): tensor
+    if not isinstance(model, Module):
+        model = torch.nn.ModuleList(model)
+    tensors = {plain_name(name): as_real(tensor)
                for name, tensor in model.state_dict().items()
                if isinstance(tensor, torch.Tensor)}
     shapes = {name: tensor.shape for name, tensor in tensors.items()}

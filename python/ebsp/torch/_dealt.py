@@ -34,8 +34,6 @@ def join(model: Module | Sequence[Module],
         needs_balance("a list of optimizers")
     if loader is None:
         needs_balance("ebsp.join without a loader")
-    if reduction not in ("mean", "sum"):
-        raise Error(f'reduction="{reduction}": expected "mean" or "sum"')
     optimizer = _optimizer.describe(opt) if opt else {}
     # The run itself has the state of the optimizer and of the schedule.
     table = Table(model, opt, [None if x is opt or x is schedule else x

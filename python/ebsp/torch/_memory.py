@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import contextlib
+import platform
 from functools import lru_cache
-from typing import Any
+from typing import Any, Callable, Mapping
 
 import torch
 from torch import Tensor
@@ -21,6 +22,18 @@ def _vector(client: Client, address: int) -> Tensor:
 
 def _split(client: Client, vector: Tensor) -> list[Tensor]:
     return [vector[part].view(shape) for part, shape in client.layout]
+
+
+def _pin(shared: Tensor, flags: int, device: torch.device) -> bool:
+    """Lets a GPU copy the memory directly, if its driver can."""
+    cuda: Any = torch.cuda
+    error = int(cuda.cudart().cudaHostRegister(
+        shared.data_ptr(), shared.numel() * shared.element_size(), flags))
+    if error:
+        # The next kernel reports the error once more, and so clears it.
+        with contextlib.suppress(RuntimeError):
+            torch.ones(1, device=device)
+    return not error
 
 
 class Direct:
@@ -67,27 +80,80 @@ class Staged:
     def _find_route(self, address: int, flags: int) -> tuple[Tensor, Tensor]:
         """A shared vector, and the one that the device copies."""
         shared = _vector(self._client, address)
-        if self._reach(shared, flags):
+        # PyTorch can pin memory only for CUDA; other devices copy it as it is.
+        if not self._stage.is_cuda or _pin(shared, flags, self._stage.device):
             return shared, shared
         if self._buffer is None:
             self._buffer = torch.empty_like(shared,
                                             pin_memory=self._stage.is_cuda)
         return shared, self._buffer
 
-    def _reach(self, shared: Tensor, flags: int) -> bool:
-        """Pins a shared vector for CUDA; False: that is refused. PyTorch can
-        do so for no other device, which then copies the vector as it is."""
-        if not self._stage.is_cuda:
-            return True
-        cuda: Any = torch.cuda
-        error = int(cuda.cudart().cudaHostRegister(
-            shared.data_ptr(), shared.numel() * shared.element_size(), flags))
-        if error:
-            # The next kernel reports the error once more, and so clears it.
-            with contextlib.suppress(RuntimeError):
-                self._stage.new_ones(1)
-        return not error
-
 
 def memory_for(client: Client, device: torch.device) -> Direct | Staged:
     return Direct(client) if device.type == "cpu" else Staged(client, device)
+
+
+class Mapped:
+    """Copies chosen tensors to the push and from a sum, for lockstep. It needs
+    no memory on the device, so that a small GPU has all for its share."""
+
+    def __init__(self, client: Client, device: torch.device) -> None:
+        self._client, self._device = client, device
+        self.views = lru_cache(maxsize=None)(self._map)
+        self._push = self.views(client.memory.push)
+
+    def write(self, tensors: Mapping[int, Tensor]) -> None:
+        """Begins to copy; see `mark` and `finish`."""
+        dense = {i: x for i, x in tensors.items() if not x.is_sparse}
+        self._copy([self._push[i] for i in dense], list(dense.values()))
+        for i in tensors.keys() - dense.keys():
+            self._push[i].zero_().add_(tensors[i].detach().to(self._push[i]))
+
+    def read(self, address: int, tensors: Mapping[int, Tensor]) -> None:
+        """Begins to copy; see `finish`."""
+        views = self.views(address)
+        self._copy(list(tensors.values()), [views[i] for i in tensors])
+
+    def mark(self) -> Callable[[], bool]:
+        """A function that tells whether the copies so far are done."""
+        if self._device.type != "cuda":
+            return lambda: True
+        cuda: Any = torch.cuda
+        event = cuda.Event()
+        event.record(cuda.current_stream(self._device))
+        return lambda: bool(event.query())
+
+    def finish(self) -> None:
+        """Waits for the copies, and so for all work of the device."""
+        if self._device.type == "cuda":
+            torch.cuda.synchronize(self._device)
+
+    def _copy(self, targets: list[Tensor], sources: list[Tensor]) -> None:
+        for target, source in zip(targets, sources):
+            if target.shape != source.shape:
+                raise ValueError(f"a tensor of the shape {list(target.shape)} "
+                                 f"has become {list(source.shape)}")
+            device = source.device if target.is_cpu else target.device
+            target.copy_(source, non_blocking=(device == self._device
+                                               and device.type == "cuda"))
+
+    def _map(self, address: int) -> list[Tensor]:
+        vector = _vector(self._client, address)
+        if self._device.type == "cuda":
+            is_push = address == self._client.memory.push
+            _pin(vector, _WRITABLE if is_push else _READ_ONLY, self._device)
+        return _split(self._client, vector)
+
+
+def find_generators(device: torch.device) -> list[torch.Generator]:
+    if device.type != "cuda":
+        return []
+    return [torch.cuda.default_generators[device.index or 0]]
+
+
+def describe_machine(device: torch.device) -> str:
+    """Machines with the same description round alike."""
+    cpu = getattr(torch.backends, "cpu", None)
+    name = (torch.cuda.get_device_name(device) if device.type == "cuda"
+            else cpu.get_cpu_capability() if cpu else platform.node())
+    return f"{torch.__version__} {device.type} {name}"

@@ -10,8 +10,8 @@
 /* ---- the run ------------------------------------------------------------- */
 
 /* The ledger is made again when the first program has described its tensors. */
-static int
-load(struct coordinator *co, struct err *err)
+int
+program_load(struct coordinator *co, struct err *err)
 {
     co->program.reserved_fd = -1;
     return coordinator_load(co, false, -1, err);
@@ -19,8 +19,8 @@ load(struct coordinator *co, struct err *err)
 
 /* Workers on this machine inherit the memory of the parameters before its size
  * is known. */
-static int
-reserve_params(struct coordinator *co, struct err *err)
+int
+program_reserve_params(struct coordinator *co, struct err *err)
 {
     (void)err;
     if (co->c.share)
@@ -29,23 +29,23 @@ reserve_params(struct coordinator *co, struct err *err)
     return 0;
 }
 
-static void
-release(struct coordinator *co)
+void
+program_close(struct coordinator *co)
 {
     dealer_release(&co->program.dealer);
     if (co->program.reserved_fd >= 0)
         close(co->program.reserved_fd);
 }
 
-static void
-describe_start(const struct coordinator *co, struct events *e)
+void
+program_describe_start(const struct coordinator *co, struct events *e)
 {
     events_uint(e, "per_epoch", ledger_get_per_epoch(&co->ledger));
 }
 
 /* Most errors of a script show only in its first step. */
-static bool
-is_proven(const struct coordinator *co)
+bool
+program_is_proven(const struct coordinator *co)
 {
     struct policy_host_stats hs;
 
@@ -53,15 +53,15 @@ is_proven(const struct coordinator *co)
     return hs.pushes > 0;
 }
 
-static uint32_t
-get_epochs(const struct coordinator *co)
+uint32_t
+program_get_epochs(const struct coordinator *co)
 {
     return co->c.job->program.model.epochs;
 }
 
 /* The rate of the ledger only multiplies the program's own rate. */
-static double
-show_rate(const struct coordinator *co, double lr)
+double
+program_show_rate(const struct coordinator *co, double lr)
 {
     if (co->c.job->program.model.optimizer == PROGRAM_OWN)
         return NAN;
@@ -71,8 +71,8 @@ show_rate(const struct coordinator *co, double lr)
 /* ---- workers ------------------------------------------------------------- */
 
 /* A program has no data set here, so the parameters take its place. */
-static void
-get_shared(const struct worker_slot *w, int fd[JOIN_FDS])
+void
+program_get_shared(const struct worker_slot *w, int fd[JOIN_FDS])
 {
     const struct coordinator *co = w->coordinator;
 
@@ -82,8 +82,8 @@ get_shared(const struct worker_slot *w, int fd[JOIN_FDS])
     fd[1] = w->shared.fd;
 }
 
-static void
-check_joined(struct worker_slot *w, int64_t now_ns)
+void
+program_check_joined(struct worker_slot *w, int64_t now_ns)
 {
     struct coordinator *co = w->coordinator;
     const struct program *p = &co->c.job->program;
@@ -102,29 +102,29 @@ check_joined(struct worker_slot *w, int64_t now_ns)
     }
 }
 
-static void
-describe_joined(const struct coordinator *co, char *to, size_t cap)
+void
+program_describe_joined(const struct coordinator *co, char *to, size_t cap)
 {
     str_printf(to, cap, "`%.200s` has not joined yet", co->c.job->program.text);
 }
 
 const struct engine_ops program_engine = {
-    .load = load,
-    .open = reserve_params,
-    .release = release,
+    .load = program_load,
+    .open = program_reserve_params,
+    .release = program_close,
     .delays_start = program_ask_values,
-    .describe_start = describe_start,
-    .is_proven = is_proven,
+    .describe_start = program_describe_start,
+    .is_proven = program_is_proven,
     .end_if_done = program_end_if_done,
     .let_finish = program_let_finish,
-    .get_epochs = get_epochs,
-    .show_rate = show_rate,
+    .get_epochs = program_get_epochs,
+    .show_rate = program_show_rate,
 
     .frames = program_frames,
     .max_body = FRAME_MAX_BODY,
-    .get_shared = get_shared,
-    .check_joined = check_joined,
-    .describe_joined = describe_joined,
+    .get_shared = program_get_shared,
+    .check_joined = program_check_joined,
+    .describe_joined = program_describe_joined,
     .check_finishing = program_check_finishing,
     .on_cut = program_on_cut,
     .forget = program_forget,

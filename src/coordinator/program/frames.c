@@ -39,9 +39,9 @@ is_accuracy(struct coordinator *co, const struct msg_number *m)
 
 /* Records the numbers that a program reports. The accuracy and the loss of one
  * model may come in separate frames. */
-static int
-on_tell(struct worker_slot *w, const struct frame_head *h, const void *body,
-        struct err *err)
+int
+program_on_tell(struct worker_slot *w, const struct frame_head *h,
+                const void *body, struct err *err)
 {
     struct coordinator *co = w->coordinator;
     bool is_same = co->eval.version == w->order.version, is_evaluation = false;
@@ -77,27 +77,27 @@ on_tell(struct worker_slot *w, const struct frame_head *h, const void *body,
 
 /* ---- the other frames ---------------------------------------------------- */
 
-static bool
-is_joined(const struct worker_slot *w)
+bool
+program_is_joined(const struct worker_slot *w)
 {
     return w->state == SLOT_JOINED;
 }
 
-static bool
-is_accepted(const struct worker_slot *w)
+bool
+program_is_accepted(const struct worker_slot *w)
 {
     return w->program.is_accepted;
 }
 
-static bool
-may_be_ready(const struct worker_slot *w)
+bool
+program_may_be_ready(const struct worker_slot *w)
 {
-    return slot_is_preparing(w) && is_accepted(w);
+    return slot_is_preparing(w) && program_is_accepted(w);
 }
 
-static int
-on_ready(struct worker_slot *w, const struct frame_head *h, const void *body,
-         struct err *err)
+int
+program_on_ready(struct worker_slot *w, const struct frame_head *h,
+                 const void *body, struct err *err)
 {
     struct msg_ready m;
 
@@ -128,19 +128,19 @@ place_values(struct worker_slot *w, const struct frame_head *h,
 }
 
 /* A program may end before the run does. */
-static bool
-may_say_bye(const struct worker_slot *w)
+bool
+program_may_say_bye(const struct worker_slot *w)
 {
     return w->state == SLOT_STOPPING || w->program.has_trained;
 }
 
 const struct slot_frame program_frames[] = {
-    {MSG_USED, is_accepted, NULL, program_on_used},
-    {MSG_ASK, is_accepted, NULL, program_on_ask},
-    {MSG_TELL, is_accepted, NULL, on_tell},
-    {MSG_MODEL, is_joined, NULL, program_on_model},
-    {MSG_READY, may_be_ready, NULL, on_ready},
+    {MSG_USED, program_is_accepted, NULL, program_on_used},
+    {MSG_ASK, program_is_accepted, NULL, program_on_ask},
+    {MSG_TELL, program_is_accepted, NULL, program_on_tell},
+    {MSG_MODEL, program_is_joined, NULL, program_on_model},
+    {MSG_READY, program_may_be_ready, NULL, program_on_ready},
     {MSG_INITIAL, is_giver, place_values, program_on_values},
-    {MSG_BYE, may_say_bye, NULL, program_on_bye},
+    {MSG_BYE, program_may_say_bye, NULL, program_on_bye},
     {0},
 };

@@ -41,6 +41,8 @@ load_state(struct coordinator *co, struct err *err)
 {
     int reserved_fd = co->program.reserved_fd;
 
+    if (co->placement->is_bypassed) /* workers read nothing of the store */
+        return coordinator_load(co, false, -1, err);
     co->program.reserved_fd = -1;
     return coordinator_load(co, co->c.share, reserved_fd, err);
 }
@@ -92,8 +94,8 @@ take_first(struct worker_slot *w, const struct jcur *root, struct err *err)
     return 0;
 }
 
-static int
-send_accept(struct worker_slot *w, struct err *err)
+int
+program_send_accept(struct worker_slot *w, struct err *err)
 {
     struct buf body = BUF_INIT(8);
 
@@ -111,8 +113,8 @@ send_accept(struct worker_slot *w, struct err *err)
 }
 
 int
-program_on_model(struct worker_slot *w, const struct frame_head *h,
-                 const void *body, struct err *err)
+program_read_model(struct worker_slot *w, const struct frame_head *h,
+                   const void *body, struct err *err)
 {
     const struct coordinator *co = w->coordinator;
     bool is_first = !co->program.dealer.queue;
@@ -132,7 +134,16 @@ program_on_model(struct worker_slot *w, const struct frame_head *h,
     json_doc_release(&doc);
     w->program.ahead =
         ahead < WIRE_MAX_DEALT ? (uint32_t)ahead : WIRE_MAX_DEALT;
-    return r == 0 ? send_accept(w, err) : -1;
+    return r;
+}
+
+int
+program_on_model(struct worker_slot *w, const struct frame_head *h,
+                 const void *body, struct err *err)
+{
+    return program_read_model(w, h, body, err) == 0
+               ? program_send_accept(w, err)
+               : -1;
 }
 
 /* ---- initial values ------------------------------------------------------ */
@@ -165,7 +176,7 @@ program_on_values(struct worker_slot *w, const struct frame_head *h,
     (void)h, (void)body, (void)err;
     for (size_t i = 0; i < t->n; i++) { /* gaps are always zero */
         size_t end = t->seg[i].offset + t->seg[i].count;
-        size_t next = i + 1 < t->n ? t->seg[i + 1].offset : t->n_floats;
+        size_t next = t->seg[i].offset + segtab_get_span(t, i);
 
         memset(v + end, 0, (next - end) * sizeof *v);
     }

@@ -52,7 +52,24 @@ struct run_program {
 /* Functions without a comment are entries of struct engine_ops or of struct
  * slot_frame. */
 
+/* engine.c: entries that the engine of lockstep/ has, too. */
+int program_load(struct coordinator *co, struct err *err);
+int program_reserve_params(struct coordinator *co, struct err *err);
+void program_close(struct coordinator *co);
+void program_describe_start(const struct coordinator *co, struct events *e);
+bool program_is_proven(const struct coordinator *co);
+uint32_t program_get_epochs(const struct coordinator *co);
+double program_show_rate(const struct coordinator *co, double lr);
+void program_get_shared(const struct worker_slot *w, int fd[JOIN_FDS]);
+void program_check_joined(struct worker_slot *w, int64_t now_ns);
+void program_describe_joined(const struct coordinator *co, char *to,
+                             size_t cap);
+
 /* join.c */
+/* The two halves of program_on_model: checks or takes the model; answers. */
+int program_read_model(struct worker_slot *w, const struct frame_head *h,
+                       const void *body, struct err *err);
+int program_send_accept(struct worker_slot *w, struct err *err);
 int program_on_model(struct worker_slot *w, const struct frame_head *h,
                      const void *body, struct err *err);
 /* Asks the lowest rank for its initial values, unless the store has them. */
@@ -102,6 +119,14 @@ void program_pass_on(struct worker_slot *w);
 
 /* frames.c */
 extern const struct slot_frame program_frames[];
+bool program_is_joined(const struct worker_slot *w);
+bool program_is_accepted(const struct worker_slot *w);
+bool program_may_be_ready(const struct worker_slot *w);
+bool program_may_say_bye(const struct worker_slot *w);
+int program_on_ready(struct worker_slot *w, const struct frame_head *h,
+                     const void *body, struct err *err);
+int program_on_tell(struct worker_slot *w, const struct frame_head *h,
+                    const void *body, struct err *err);
 
 /* ending.c */
 int program_on_bye(struct worker_slot *w, const struct frame_head *h,

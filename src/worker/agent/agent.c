@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "worker/agent/agent.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "worker/worker_impl.h"
@@ -8,7 +9,10 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
+
+#define NS_PER_MS 1000000
 
 /* ---- the coordinator ----------------------------------------------------- */
 
@@ -51,7 +55,15 @@ on_connected(struct worker *w)
     else if (a->stage == AGENT_DESCRIBED)
         agent_send(a, MSG_MODEL, &a->model_text);
     else if (a->stage == AGENT_WAITING)
-        agent_finish(a);
+        a->way->on_waiting(a);
+}
+
+static void
+on_lost(struct worker *w)
+{
+    struct agent *a = w->engine_state;
+
+    a->way->on_lost(a);
 }
 
 static void
@@ -90,6 +102,37 @@ on_initial(struct worker *w, const struct frame_head *h, const void *body,
                      worker_vector_bytes(w), on_values_sent, a, err);
 }
 
+/* ---- emulation ----------------------------------------------------------- */
+
+/* The loop's timers count milliseconds, so the last one is slept. */
+bool
+agent_has_emulated(struct agent *a, double *factor)
+{
+    int64_t left =
+        emulator_get_end(&a->emulator, &a->timing, factor) - clock_now_ns();
+
+    if (left > NS_PER_MS) {
+        loop_start_timer(&a->timer, a->way->emulate, left / NS_PER_MS);
+        return false;
+    }
+    uv_timer_stop(&a->timer);
+    if (left > 0)
+        (void)nanosleep(&(struct timespec){.tv_nsec = left}, NULL);
+    return true;
+}
+
+static int
+change_speed(struct worker *w, struct err *err)
+{
+    struct agent *a = w->engine_state;
+
+    if (emulator_set(&a->emulator, w->join.slow, w->join.pace_ms, err) != 0)
+        return -1;
+    if (a->stage == AGENT_EMULATING)
+        a->way->emulate(&a->timer);
+    return 0;
+}
+
 /* ---- the program's process ----------------------------------------------- */
 
 /* Turns the way the program ended into an error. After a signal a replacement
@@ -107,7 +150,7 @@ judge_end(const struct agent *a, int status, struct err *err)
     if (WEXITSTATUS(status) != 0)
         return err_set(err, ERR_FAIL, "`%.200s` ended with exit status %d",
                        command, WEXITSTATUS(status));
-    if (a->message.iteration == 0)
+    if (!a->has_joined)
         return err_set(
             err, ERR_CONFIG,
             "`%.200s` ended and never joined: does it call `ebsp.join`?",
@@ -125,12 +168,14 @@ on_program_end(uv_poll_t *p, int status, int events)
     (void)status;
     (void)events;
     uv_close((uv_handle_t *)p, NULL);
-    if (judge_end(a, guard_end(&a->guard), &err) != 0) {
+    (void)judge_end(a, guard_end(&a->guard), &err);
+    /* Its last packets may say why it has failed. */
+    while (a->fd >= 0 && !up->ending && agent_read(a))
+        continue;
+    if (err.code != ERR_OK) {
         uplink_end(up, &err);
         return;
     }
-    while (!up->ending && agent_read(a))
-        continue;
     a->has_ended = true;
     if (up->conn && !up->ending)
         worker_send_bye(a->w);
@@ -159,6 +204,7 @@ init(struct worker *w, struct err *err)
                       err) != 0 ||
         agent_set_environment(job, j, err) != 0 || agent_listen(a, err) != 0)
         return -1;
+    a->way = job->program.is_lockstep ? &agent_lockstep_way : &agent_dealt_way;
     return guard_start(&a->guard, job->program.argv, err);
 }
 
@@ -215,6 +261,8 @@ agent_free(struct agent *a)
     close_socket(a->listen_fd);
     close_socket(a->fd);
     close_socket(a->deal_fd);
+    if (a->way && a->way->release)
+        a->way->release(a);
     step_order_release(&a->order);
     job_release(&a->job);
     a->w->pulled = NULL; /* it was lent to the worker */
@@ -248,6 +296,8 @@ static const struct worker_frame frames[] = {
     {MSG_DEAL, agent_on_deal, NULL},
     {MSG_ACCEPT, on_accept, NULL},
     {MSG_INITIAL, on_initial, NULL},
+    {MSG_RANGE, agent_on_range, agent_place_range},
+    {MSG_RESULT, agent_on_result, agent_place_notes},
     {0},
 };
 
@@ -259,8 +309,8 @@ const struct engine worker_agent_engine = {
     .is_busy = is_busy,
     .order = agent_order,
     .feed = agent_feed,
-    .end_feed = agent_end_feed,
-    .emulate = agent_emulate,
+    .end_feed = on_lost,
+    .emulate = change_speed,
     .close = close_handles,
     .release = release,
 };

@@ -6,7 +6,9 @@
  *   agent.c   the engine's table, the program's process, the coordinator
  *   env.c     the program's environment
  *   socket.c  the program's connection: joining, memory, packets
- *   step.c    from an order to its push */
+ * What follows the joining depends on the way in which the program runs:
+ *   step.c      it is dealt mini-batches: from an order to its push
+ *   lockstep.c  it runs in lockstep: from a collective call to its result */
 #ifndef EBSP_WORKER_AGENT_AGENT_H
 #define EBSP_WORKER_AGENT_AGENT_H
 
@@ -32,8 +34,26 @@ enum agent_stage {
     AGENT_OVER       /* the program has the final parameters */
 };
 
+struct agent;
+
+struct agent_way {
+    /* Optional.  The program has got its memory. */
+    int (*on_accepted)(struct agent *a, struct err *err);
+    /* Handles a packet of n bytes in a->packet, other than TELL. */
+    int (*on_packet)(struct agent *a, uint32_t type, size_t n, struct err *err);
+    /* The coordinator is connected, and the program waits for it. */
+    void (*on_waiting)(struct agent *a);
+    void (*on_lost)(struct agent *a); /* the connection */
+    /* Continues to hold a result back, at the speed that is emulated now. */
+    uv_timer_cb emulate;
+    void (*release)(struct agent *a); /* optional */
+};
+
+extern const struct agent_way agent_dealt_way, agent_lockstep_way;
+
 struct agent {
     struct worker *w;
+    const struct agent_way *way;
     enum agent_stage stage;
     struct job job;
     struct step_order order; /* is set up when the tensors are known */
@@ -43,6 +63,7 @@ struct agent {
     struct emulator emulator;
 
     struct guard guard;
+    bool has_joined;            /* the run has answered the program */
     bool has_ended;             /* the program has ended with success */
     int listen_fd, fd, deal_fd; /* -1: none */
     pid_t peer;                 /* process that has connected; 0: none */
@@ -51,6 +72,9 @@ struct agent {
     struct model_in model;
     struct buf model_text;
     char packet[PACKET_MAX_BYTES];
+    int packet_fd; /* that has come with it, for a handler to take; or -1 */
+
+    struct lockstep *lockstep; /* lockstep.c has its state here */
 
     uint64_t n_dealt, n_used;        /* mini-batches */
     struct msg_ask ask;              /* `wants` is set until it is answered */
@@ -68,6 +92,11 @@ struct agent {
 void agent_send(const struct agent *a, uint16_t type, const struct buf *body);
 void agent_send_ask(const struct agent *a, const struct msg_ask *m);
 void agent_send_told(struct agent *a);
+/* Returns false and starts a->timer while a slower machine would still compute
+ * a->timing.  Else *factor is the emulated slowness. */
+bool agent_has_emulated(struct agent *a, double *factor);
+/* Sets ERR_PROTO for a packet that must not come now, and returns -1. */
+int agent_fail_unexpected(uint32_t type, struct err *err);
 
 /* env.c: prepares this process for the program to inherit from. */
 int agent_set_environment(const struct job *job, const struct join *j,
@@ -82,17 +111,20 @@ bool agent_read(struct agent *a);
 /* is_shared: the inherited memory is the coordinator's. */
 int agent_give_memory(struct agent *a, bool is_shared, struct err *err);
 
-/* step.c; the first four are entries of struct engine. */
+/* step.c: entries of struct engine and of struct worker_frame. */
 void agent_order(struct worker *w, const struct msg_order *o, size_t have);
 void agent_feed(struct worker *w, size_t have);
-void agent_end_feed(struct worker *w);
-int agent_emulate(struct worker *w, struct err *err);
 int agent_on_deal(struct worker *w, const struct frame_head *h,
                   const void *body, struct err *err);
-/* Handles the program's PUSH, which is n bytes in a->packet. */
-int agent_on_push(struct agent *a, size_t n, struct err *err);
-/* Called when the program waits for its next order. Sends the result of the
- * last one, or READY if that order came over an earlier connection. */
-void agent_finish(struct agent *a);
+
+/* lockstep.c: entries of struct worker_frame. */
+int agent_place_range(struct worker *w, const struct frame_head *h,
+                      const void *body, void **bulk, struct err *err);
+int agent_on_range(struct worker *w, const struct frame_head *h,
+                   const void *body, struct err *err);
+int agent_place_notes(struct worker *w, const struct frame_head *h,
+                      const void *body, void **bulk, struct err *err);
+int agent_on_result(struct worker *w, const struct frame_head *h,
+                    const void *body, struct err *err);
 
 #endif

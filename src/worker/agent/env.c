@@ -77,6 +77,9 @@ agent_set_environment(const struct job *job, const struct join *j,
         (void)unsetenv(foreign[i]);
     if (enter(&job->program, j, err) != 0)
         return -1;
+    if ((job->program.is_lockstep ? setenv(PACKET_LOCKSTEP, "1", true)
+                                  : unsetenv(PACKET_LOCKSTEP)) != 0)
+        return err_nomem(err);
     if (set_count("EBSP_RANK", j->rank, true) != 0 ||
         set_count("EBSP_WORKERS", job->workers, true) != 0 ||
         set_count("PYTHONUNBUFFERED", 1, true) != 0 ||

@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/str.h"
 #include "job/program.h"
+#include "wire/msg_lockstep.h"
 #include "wire/msg_program.h"
 
 #include <ebsp/client.h>
@@ -16,11 +17,29 @@ _Static_assert(PACKET_ALIGN == SEGMENT_ALIGN, "both sides compute offsets");
 _Static_assert(PACKET_MAX_HAND == WIRE_MAX_DEALT, "both sides queue as many");
 _Static_assert(PACKET_MAX_NOTICE == WIRE_MAX_NOTICE, "a notice is passed on");
 _Static_assert(PACKET_MAX_GROUPS == PROGRAM_MAX_GROUPS, "a PUSH has to fit");
+_Static_assert(PACKET_MAX_MEMBERS == WIRE_MAX_MEMBERS, "a RESULT has to fit");
+_Static_assert(PACKET_MAX_TENSORS == WIRE_MAX_TENSORS, "a RESULT has to fit");
 
 static int
 fail_malformed(struct err *err)
 {
     return err_set(err, ERR_PROTO, "the program has sent a malformed packet");
+}
+
+static int
+add_lockstep(struct model_in *m, const struct packet_open *p, struct err *err)
+{
+    json_t *loop = json_object_get(m->v, "loop");
+
+    if (p->batches > 0 || p->optimizer != PROGRAM_OWN)
+        return err_set(err, ERR_CONFIG,
+                       "in lockstep `batches` and `optimizer` are 0");
+    if (json_object_set_new(loop, "batch",
+                            json_integer((json_int_t)p->batch)) ||
+        json_object_set_new(loop, "least",
+                            json_integer(p->least ? p->least : 1)))
+        return err_nomem(err);
+    return 0;
 }
 
 static int
@@ -51,7 +70,10 @@ read_open(struct model_in *m, const void *bytes, size_t n, struct err *err)
                      program_optimizer_names[p.optimizer], "groups",
                      (json_int_t)p.n_groups, "constants", constants, "data",
                      data, "tensors");
-    return m->v ? 0 : err_nomem(err);
+    m->is_lockstep = p.lockstep != 0;
+    if (!m->v)
+        return err_nomem(err);
+    return m->is_lockstep ? add_lockstep(m, &p, err) : 0;
 }
 
 static int
@@ -144,4 +166,35 @@ packet_in_tell(const void *bytes, size_t n, struct buf *to, struct err *err)
         msg_put_number(to, &m);
     }
     return buf_ok(to, err);
+}
+
+int
+packet_in_collect(struct msg_collect *m, uint32_t n_tensors, const void *bytes,
+                  size_t n, struct err *err)
+{
+    struct packet_collect p;
+    struct packet_arrays in = packet_read(&p, sizeof p, bytes, n);
+
+    if (in.n < n_tensors + (p.n_note > PACKET_MAX_INLINE ? 0 : p.n_note) ||
+        p.n_note > FRAME_MAX_BULK || !memchr(p.what, 0, sizeof p.what))
+        return fail_malformed(err);
+    *m = (struct msg_collect){.kind = p.kind,
+                              .flags = p.flags,
+                              .batches = p.batches ? p.batches : 1,
+                              .steps = p.steps,
+                              .mark = p.mark,
+                              .epoch = p.epoch,
+                              .uncut = p.uncut,
+                              .samples = p.samples,
+                              .total = p.total,
+                              .factor = p.factor,
+                              .weight = p.weight,
+                              .loss = p.loss,
+                              .away_ns = p.away_ns,
+                              .times.data_ns = p.data_ns,
+                              .n_note = p.n_note,
+                              .n_tensors = n_tensors,
+                              .present = (const uint8_t *)in.bytes};
+    memcpy(m->what, p.what, sizeof m->what);
+    return 0;
 }

@@ -13,6 +13,7 @@ struct program_model;
 
 /* The body of MODEL, as OPEN and TENSORs make it.  All zero: nothing yet. */
 struct model_in {
+    bool is_lockstep;
     json_t *v;
     uint32_t n_missing; /* tensors */
 };
@@ -30,5 +31,10 @@ int packet_in_push(struct packet_push *p, const struct program_model *m,
 /* TELL: appends its numbers to the body of such a message. */
 int packet_in_tell(const void *bytes, size_t n, struct buf *to,
                    struct err *err);
+
+struct msg_collect;
+/* Leaves `present` in the packet; a short note follows it there. */
+int packet_in_collect(struct msg_collect *m, uint32_t n_tensors,
+                      const void *bytes, size_t n, struct err *err);
 
 #endif

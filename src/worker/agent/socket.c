@@ -25,11 +25,26 @@ refuse(int fd, const char *why)
 {
     const struct packet_head head = {PACKET_REFUSE, sizeof head};
 
-    (void)packet_send(fd, &head, why, strlen(why), NULL);
+    (void)packet_send(fd, &head, why, strlen(why), NULL, 0);
     (void)shutdown(fd, SHUT_RDWR);
 }
 
 /* ---- joining ------------------------------------------------------------- */
+
+static int
+check_way(const struct agent *a, struct err *err)
+{
+    if (a->model.is_lockstep == a->job.program.is_lockstep)
+        return 0;
+    return err_set(err, ERR_CONFIG,
+                   a->model.is_lockstep
+                       ? "the program joins for lockstep, but policy \"%s\" "
+                         "deals mini-batches: use -p balance"
+                       : "policy \"%s\" divides mini-batches, but the program "
+                         "does not join for lockstep: see ebsp-client(3), or "
+                         "use -p elasticbsp",
+                   a->job.policy);
+}
 
 static int
 take_model(struct agent *a, struct err *err)
@@ -38,7 +53,8 @@ take_model(struct agent *a, struct err *err)
     struct json_doc doc = {.name = name, .root = a->model.v};
     struct jcur root = jcur_root(&doc);
 
-    if (program_take_model(&a->job, &root, err) != 0 ||
+    if (check_way(a, err) != 0 ||
+        program_take_model(&a->job, &root, err) != 0 ||
         step_order_init(&a->order, &a->job, STEP_CONTRIBUTION, err) != 0)
         return -1;
     if (json_dump(a->model.v, 0, &a->model_text, NULL) != 0)
@@ -104,25 +120,19 @@ agent_give_memory(struct agent *a, bool is_shared, struct err *err)
     a->deal_fd = pair[0];
     fds[PACKET_FD_DEALS] = pair[1];
     /* Fails only if it has ended. */
-    (void)packet_send(a->fd, &p.head, NULL, 0, fds);
+    (void)packet_send(a->fd, &p.head, NULL, 0, fds, PACKET_FDS);
     close(pair[1]);
     a->stage = AGENT_ACCEPTED;
-    return 0;
+    return a->way->on_accepted ? a->way->on_accepted(a, err) : 0;
 }
 
 /* ---- packets ------------------------------------------------------------- */
 
-static void
-on_ask(struct agent *a, size_t n)
+int
+agent_fail_unexpected(uint32_t type, struct err *err)
 {
-    struct packet_ask p;
-    struct msg_ask m;
-
-    (void)packet_read(&p, sizeof p, a->packet, n);
-    m = (struct msg_ask){p.epoch, p.wants != 0, a->n_dealt, p.order};
-    if (m.wants)
-        a->ask = m;
-    agent_send_ask(a, &m);
+    return err_set(err, ERR_PROTO,
+                   "the program has sent an unexpected packet %" PRIu32, type);
 }
 
 static int
@@ -130,38 +140,38 @@ on_packet(struct agent *a, size_t n, struct err *err)
 {
     uint32_t type = packet_get_type(a->packet, n);
 
-    if (type > PACKET_TELL) /* a packet of a later version */
+    if (type > PACKET_LAST) /* a packet of a later version */
         return 0;
     if (a->stage == AGENT_STARTED) {
         on_description(a, n);
-    } else if (type == PACKET_PUSH && a->stage == AGENT_ACCEPTED) {
-        agent_finish(a);
-    } else if (type == PACKET_PUSH && a->stage == AGENT_WORKING) {
-        return agent_on_push(a, n, err);
-    } else if (type == PACKET_ASK && a->message.iteration > 0) {
-        on_ask(a, n);
-    } else if (type == PACKET_TELL && a->stage >= AGENT_ACCEPTED) {
-        if (packet_in_tell(a->packet, n, &a->told, err) != 0)
-            return -1;
-        agent_send_told(a);
-    } else {
-        return err_set(err, ERR_PROTO,
-                       "the program has sent an unexpected packet %" PRIu32,
-                       type);
+        return 0;
     }
+    if (a->stage < AGENT_ACCEPTED)
+        return agent_fail_unexpected(type, err);
+    if (type != PACKET_TELL)
+        return a->way->on_packet(a, type, n, err);
+    if (packet_in_tell(a->packet, n, &a->told, err) != 0)
+        return -1;
+    agent_send_told(a);
     return 0;
 }
 
 bool
 agent_read(struct agent *a)
 {
-    ptrdiff_t n = packet_receive(a->fd, a->packet, NULL);
+    int fds[PACKET_FDS] = {-1, -1, -1, -1};
+    ptrdiff_t n = packet_receive(a->fd, a->packet, fds);
     struct err err = ERR_INIT;
 
     if (n < 0) /* the end of its process will say why */
         uv_poll_stop(&a->poll);
+    a->packet_fd = fds[0];
     if (n > 0 && on_packet(a, (size_t)n, &err) != 0)
         uplink_end(&a->w->up, &err);
+    fds[0] = a->packet_fd;
+    for (size_t i = 0; i < PACKET_FDS; i++)
+        if (fds[i] >= 0)
+            close(fds[i]);
     return n > 0;
 }
 

@@ -11,9 +11,6 @@
 
 #include <errno.h>
 #include <string.h>
-#include <time.h>
-
-#define NS_PER_MS 1000000
 
 /* ---- to the coordinator -------------------------------------------------- */
 
@@ -29,8 +26,10 @@ send_used(const struct agent *a, const struct msg_used *m)
     buf_release(&body);
 }
 
-void
-agent_finish(struct agent *a)
+/* Called when the program waits for its next order. Sends the result of the
+ * last one, or READY if that order came over an earlier connection. */
+static void
+finish(struct agent *a)
 {
     struct worker *w = a->w;
 
@@ -48,38 +47,17 @@ agent_finish(struct agent *a)
         w->push_sent_ns = clock_now_ns();
 }
 
-/* Holds the result back for as long as a slower machine would compute.  The
- * loop's timers count milliseconds, so the last one is slept. */
 static void
 emulate(uv_timer_t *t)
 {
     struct agent *a = t->data;
     double factor;
-    int64_t left =
-        emulator_get_end(&a->emulator, &a->timing, &factor) - clock_now_ns();
 
-    if (left > NS_PER_MS) {
-        loop_start_timer(t, emulate, left / NS_PER_MS);
+    if (!agent_has_emulated(a, &factor))
         return;
-    }
-    uv_timer_stop(t);
-    if (left > 0)
-        (void)nanosleep(&(struct timespec){.tv_nsec = left}, NULL);
     a->order.result.times.compute_ns += clock_now_ns() - a->timing.computed_ns;
     a->order.result.factor = emulator_round(factor);
-    agent_finish(a);
-}
-
-int
-agent_emulate(struct worker *w, struct err *err)
-{
-    struct agent *a = w->engine_state;
-
-    if (emulator_set(&a->emulator, w->join.slow, w->join.pace_ms, err) != 0)
-        return -1;
-    if (a->stage == AGENT_EMULATING)
-        emulate(&a->timer);
-    return 0;
+    finish(a);
 }
 
 /* ---- from the program ---------------------------------------------------- */
@@ -142,7 +120,7 @@ take_push(struct agent *a, const struct packet_push *p, struct err *err)
     a->n_used += p->batches;
     a->used = (struct msg_used){.kind = MSG_USED_SKIPPED, .serial = a->n_used};
     if (p->samples == 0) {
-        agent_finish(a);
+        finish(a);
         return 0;
     }
     complete_push(a, p->notice_size);
@@ -164,8 +142,8 @@ take_push(struct agent *a, const struct packet_push *p, struct err *err)
     return 0;
 }
 
-int
-agent_on_push(struct agent *a, size_t n, struct err *err)
+static int
+on_push(struct agent *a, size_t n, struct err *err)
 {
     struct packet_push p;
 
@@ -234,7 +212,7 @@ hand_over(struct agent *a, const float *params)
         p.offset = (uint64_t)((const char *)params - w->published.base);
     }
     /* Fails only if it has ended. */
-    (void)packet_send(a->fd, &p.head, a->notice, a->deal.notice_size, NULL);
+    (void)packet_send(a->fd, &p.head, a->notice, a->deal.notice_size, NULL, 0);
 }
 
 /* All parameters have arrived. */
@@ -267,15 +245,6 @@ agent_feed(struct worker *w, size_t have)
 }
 
 void
-agent_end_feed(struct worker *w)
-{
-    struct agent *a = w->engine_state;
-
-    if (a->stage == AGENT_PULLING)
-        a->stage = AGENT_WAITING;
-}
-
-void
 agent_order(struct worker *w, const struct msg_order *o, size_t have)
 {
     struct agent *a = w->engine_state;
@@ -285,6 +254,7 @@ agent_order(struct worker *w, const struct msg_order *o, size_t have)
     a->timing = (struct emulator_order){
         .iteration = o->iteration, .size = 1, .start_ns = clock_now_ns()};
     a->stage = AGENT_PULLING;
+    a->has_joined = true;
     if (a->deal.flags & MSG_DEAL_FRESH)
         step_state_reset(&w->state);
     agent_feed(w, have);
@@ -323,11 +293,54 @@ agent_on_deal(struct worker *w, const struct frame_head *h, const void *body,
     }
     if ((n_new == 0 && !p.answers) || a->w->join.echo)
         return 0;
-    if (packet_send(a->deal_fd, &p.head, a->packet, n_new * sizeof b, NULL) !=
-            0 &&
+    if (packet_send(a->deal_fd, &p.head, a->packet, n_new * sizeof b, NULL,
+                    0) != 0 &&
         errno == EAGAIN) {
         err_set(err, ERR_PROTO, "the program does not take its mini-batches");
         uplink_end(&a->w->up, err);
     }
     return 0;
 }
+
+/* ---- the table ----------------------------------------------------------- */
+
+static void
+on_ask(struct agent *a, size_t n)
+{
+    struct packet_ask p;
+    struct msg_ask m;
+
+    (void)packet_read(&p, sizeof p, a->packet, n);
+    m = (struct msg_ask){p.epoch, p.wants != 0, a->n_dealt, p.order};
+    if (m.wants)
+        a->ask = m;
+    agent_send_ask(a, &m);
+}
+
+static int
+on_packet(struct agent *a, uint32_t type, size_t n, struct err *err)
+{
+    if (type == PACKET_PUSH && a->stage == AGENT_WORKING)
+        return on_push(a, n, err);
+    if (type == PACKET_PUSH && a->stage == AGENT_ACCEPTED)
+        finish(a);
+    else if (type == PACKET_ASK && a->has_joined)
+        on_ask(a, n);
+    else
+        return agent_fail_unexpected(type, err);
+    return 0;
+}
+
+static void
+on_lost(struct agent *a)
+{
+    if (a->stage == AGENT_PULLING)
+        a->stage = AGENT_WAITING;
+}
+
+const struct agent_way agent_dealt_way = {
+    .on_packet = on_packet,
+    .on_waiting = finish,
+    .on_lost = on_lost,
+    .emulate = emulate,
+};

@@ -1,0 +1,19 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A script in lockstep: every worker runs every step on its share of the
+mini-batch, and steps its own optimizer. Nothing here knows PyTorch.
+
+    run.py         the functions that a script calls, and its loop
+    membership.py  entering, giving and taking the state, drift
+    epochs.py      where the run is, and which epochs a newcomer skips
+    passes.py      which mini-batch a backward pass computes, and its weight
+    feeds.py       the same mini-batches in all workers
+    cuts.py        who computes which samples
+    group.py       the collective calls
+    generators.py  random generators
+    keep.py        the objects of keep=
+    tree.py        states and notes as safetensors
+    arrays.py      a model of NumPy arrays
+
+All workers must make the same collective calls in the same order. So whatever
+decides about a call depends only on results, which are equal in all of them.
+"""

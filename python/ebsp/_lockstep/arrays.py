@@ -1,0 +1,172 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A model in lockstep that is a dictionary of NumPy arrays."""
+from __future__ import annotations
+
+import platform
+from typing import Any, Callable, Iterable, Iterator, Mapping
+
+import numpy as np
+from numpy.typing import NDArray
+
+from .. import _process
+from .._client import Client, Entry
+from .._digest import digest
+from .._error import Error
+from . import keep as _keep
+from .feeds import NumberedFeed, StreamFeed
+from .generators import Generators
+from .run import LockstepRun
+
+Arrays = Mapping[str, NDArray[Any]]
+
+_LISTS_AT_ONCE = 64
+
+
+class _Replica:
+    """See membership.Replica."""
+
+    def __init__(self, client: Client, model: Arrays,
+                 keep: Iterable[object]) -> None:
+        self._client, self._model, self._keep = client, model, list(keep)
+        self.names = [name for name, array in model.items() if array.size]
+        self.generators = Generators()
+        self.machine = f"{platform.machine()} {np.__version__}"
+        self.steps = [0]
+        self.is_trained = False
+        self.base: dict[str, NDArray[Any]] = {}  # the model before a step
+
+    def split(self, address: int) -> dict[str, NDArray[Any]]:
+        flat = np.frombuffer(self._client.vector(address), np.float32)
+        return {name: flat[part].reshape(shape) for name, (part, shape)
+                in zip(self.names, self._client.layout)}
+
+    def mark(self) -> None:
+        self.base = {name: self._model[name].copy() for name in self.names}
+
+    def write_values(self) -> None:
+        for name, view in self.split(self._client.memory.push).items():
+            view[...] = self._model[name]
+
+    def read_values(self, address: int) -> None:
+        for name, view in self.split(address).items():
+            array = self._model[name]
+            np.copyto(array, view, where=array.astype(np.float32) != view)
+        self.mark()
+
+    def fingerprint(self) -> int:
+        return digest(self._model[name].astype(np.float32).tobytes()
+                      for name in self.names)
+
+    def find_difference(self, address: int, tolerance: float) -> str | None:
+        for name, view in self.split(address).items():
+            if (np.linalg.norm(self._model[name] - view)
+                    > tolerance * np.linalg.norm(view)):
+                return name
+        return None
+
+    def describe_constants(self) -> Any:
+        return None
+
+    def compare_constants(self, descriptions: list[Any]) -> None:
+        """All arrays travel."""
+
+    def save(self) -> Any:
+        return {"steps": self.steps, "keep": _keep.save(self._keep),
+                "precise": {name: x for name, x in self._model.items()
+                            if x.itemsize > 4}}
+
+    def load(self, state: Any, may_keep_rates: bool) -> None:
+        self.steps = list(state["steps"])
+        _keep.load(self._keep, state["keep"])
+        for name, array in state["precise"].items():
+            self._model[name][...] = array
+        self.mark()
+
+    def get_rates(self) -> list[Any]:
+        return []
+
+    def set_rates(self, rates: list[Any]) -> None:
+        """The rates are the script's."""
+
+
+class ArrayRun(LockstepRun):
+    def __init__(self, client: Client, model: Arrays, keep: Iterable[object],
+                 reduction: str) -> None:
+        self._model = model
+        self._arrays = _Replica(client, model, keep)
+        self._arrays.mark()
+        self._has_combined = False  # since the last step
+        super().__init__(client, self._arrays, reduction)
+
+    def combine(self, gradients: Arrays) -> None:
+        self._has_combined = True
+        for name, array in self._exchange(gradients).items():
+            if name not in gradients:
+                self.group.fail(f'another worker has a gradient of "{name}", '
+                                "and this one has none: pass zeros")
+            gradients[name][...] = array
+
+    def step(self) -> None:
+        """Without `combine` the workers' movements are averaged. For plain SGD
+        that is the same."""
+        base = self._arrays.base
+        if not self._has_combined:
+            moved = {name: self._model[name] - base[name] for name in base}
+            for name, array in self._exchange(moved).items():
+                self._model[name][...] = base[name] + array
+            self._arrays.mark()
+        self._has_combined = False
+        self.count_step(0)
+
+    def _exchange(self, arrays: Arrays) -> Arrays:
+        if not self.takes_part():
+            return {}
+        push = self._arrays.split(self.group.client.memory.push)
+        for name, array in arrays.items():
+            if name not in push or array.shape != push[name].shape:
+                raise Error(f'the model has no "{name}" of the shape '
+                            f"{array.shape}")
+            push[name][...] = array
+        scale = self.begin_pass()
+        self.end_pass()
+        result = self.exchange(bytes(name in arrays for name in push), scale)
+        total = self._arrays.split(result.sum).items()
+        return {name: x for (name, x), is_there in zip(total, result.present)
+                if is_there}
+
+    def no_sync(self) -> Any:
+        raise Error("add up the gradients, and call ebsp.combine once")
+
+
+class _Batches:
+    def __init__(self, run: LockstepRun, whole: Any) -> None:
+        self._run, self._whole = run, whole
+
+    def __len__(self) -> int:
+        return len(self._whole)
+
+    def __iter__(self) -> Iterator[Any]:
+        return self._run.iterate(self._whole)
+
+
+def join(model: Arrays, whole: Any,
+         sample: Callable[[int, int], Iterable[Any]] | None,
+         epochs: int | None, keep: Iterable[object], reduction: str,
+         **start: int) -> Any:
+    """`whole` has the mini-batches of the script alone, or is None. If they
+    are numbers, `sample` gives them for a seed and an epoch."""
+    client = _process.connect(
+        [Entry(name, x.shape) for name, x in model.items() if x.size], epochs,
+        lockstep=1, least=1, **start)
+    run = ArrayRun(client, model, keep, reduction)
+    _process.enter(run)
+    generators = run.replica.generators
+    if sample:
+        run.begin(NumberedFeed(
+            run.group, generators,
+            lambda epoch: sample(client.memory.seed, epoch), _LISTS_AT_ONCE,
+            lambda lists: map(np.array, lists)))
+    else:
+        run.begin(None if whole is None
+                  else StreamFeed(run.group, generators, whole))
+    return None if whole is None else _Batches(run, whole)

@@ -1,0 +1,283 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Gives all workers the same mini-batches, and each its part of them."""
+from __future__ import annotations
+
+import ctypes
+import itertools
+from collections import deque
+from typing import Any, Callable, Iterable, Iterator, Mapping, Protocol
+
+from .._digest import digest
+from .._error import Error
+from . import tree
+from .cuts import Cut, make_key
+from .generators import Generators
+from .group import Group
+
+# Lists that stay after their mini-batch was taken, for a newcomer to a loop
+# that reads ahead.
+_KEPT_LISTS = 256
+_NOTHING = object()
+
+
+class Feed(Protocol):
+    """The mini-batches of one iteration after the other."""
+
+    def reset(self) -> None:
+        """A new iteration is about to begin."""
+
+    def open(self, iteration: int, position: int) -> None:
+        """Begins to read, at this mini-batch."""
+
+    def has_next(self) -> bool: ...
+
+    def take(self) -> tuple[Any, Cut] | None:
+        """This worker's part of the next mini-batch. None if it has ceased to
+        be a member."""
+
+    def close(self) -> None: ...
+
+    def save(self, position: int) -> Any:
+        """What a newcomer needs to open the iteration at this mini-batch."""
+
+    def load(self, state: Any) -> None: ...
+
+
+class NumberedFeed:
+    """Mini-batches that are lists of numbers. Only the lead runs the sampler,
+    so that it draws as it does alone, and it sends the lists to the others.
+    Each worker loads only its own samples."""
+
+    def __init__(self, group: Group, generators: Generators,
+                 sample: Callable[[int], Iterable[Any]], at_once: int,
+                 load: Callable[[Iterable[Any]], Iterator[Any]]) -> None:
+        """`sample` gives the lists of an iteration, of which `at_once` may be
+        drawn before they are needed. `load` turns lists into mini-batches in
+        the same order, and may read ahead."""
+        self._group, self._generators = group, generators
+        self._sample, self._at_once, self._load = sample, at_once, load
+        self._iteration = 0
+        self._cuts: deque[Cut] = deque()  # given to `load`
+        self._batches: Iterator[Any] = iter(())
+        self.reset()
+
+    def reset(self) -> None:
+        self._lists: dict[int, list[Any]] = {}  # by position
+        self._n_known = 0
+        self._is_complete = False
+        self._position = 0  # of the mini-batch that is taken next
+        self._front = 0  # the same in the members that were there before
+        # The lead's generators before the sampler was opened, and before its
+        # first list. With them a successor can draw the same lists.
+        self._seeds: list[Any] = []
+        self._sampler: Iterator[Any] | None = None
+        self._n_drawn = 0
+
+    def open(self, iteration: int, position: int) -> None:
+        self._iteration, self._position = iteration, position
+        self._cuts = deque()
+        self._batches = self._load(self)
+
+    def __iter__(self) -> Iterator[list[Any]]:
+        """This is the sampler of the loader."""
+        if self._group.leads and self._n_known == 0:
+            self._open_sampler()
+        return self._cut_lists(self._position)
+
+    def has_next(self) -> bool:
+        self._fill()
+        return self._position < self._n_known
+
+    def take(self) -> tuple[Any, Cut] | None:
+        if not self.has_next():
+            return None
+        for batch in self._batches:
+            self._position += 1
+            cut = self._cuts.popleft()
+            self._lists.pop(self._position - _KEPT_LISTS, None)
+            return batch, cut
+        return None
+
+    def close(self) -> None:
+        self._batches = iter(())
+
+    def save(self, position: int) -> Any:
+        return {"lists": {k: v for k, v in self._lists.items()
+                          if k >= position},
+                "known": self._n_known, "complete": self._is_complete,
+                "front": self._position, "seeds": self._seeds}
+
+    def load(self, state: Any) -> None:
+        self.reset()
+        self._lists, self._seeds = dict(state["lists"]), state["seeds"]
+        self._n_known, self._is_complete = state["known"], state["complete"]
+        self._front = state["front"]
+
+    def _cut_lists(self, first: int) -> Iterator[list[Any]]:
+        for position in itertools.count(first):
+            self._fill()
+            if position >= self._n_known:
+                return
+            cut = self._group.cutter.cut(make_key(self._iteration, position),
+                                         self._lists[position])
+            self._cuts.append(cut)
+            yield cut.take(cut.rows)
+
+    def _count_missing(self) -> int:
+        front = max(self._position, self._front)
+        return front + self._group.ahead + 1 - self._n_known
+
+    def _fill(self) -> None:
+        """Gets as many lists as any member's loader may ask for before the
+        next mini-batch is taken."""
+        while not self._is_complete and self._count_missing() > 0:
+            drawn = self._group.from_lead("the next mini-batch", self._draw)
+            if drawn is None:
+                return
+            lists, self._is_complete, seeds = drawn
+            self._seeds = seeds or self._seeds
+            self._lists.update(enumerate(lists, self._n_known))
+            self._n_known += len(lists)
+
+    def _open_sampler(self) -> Iterator[Any]:
+        self._seeds = [self._generators.save()]
+        self._sampler, self._n_drawn = iter(self._sample(self._iteration)), 0
+        return self._sampler
+
+    def _repeat_sampler(self) -> Iterator[Any]:
+        """Draws again what an earlier lead has drawn."""
+        with self._generators.swapped(dict(self._seeds[0])):
+            self._sampler = iter(self._sample(self._iteration))
+        with self._generators.swapped(dict(self._seeds[1])):
+            deque(itertools.islice(self._sampler, self._n_known), 0)
+        return self._sampler
+
+    def _draw(self) -> tuple[list[list[Any]], bool, list[Any]]:
+        sampler, is_first = self._sampler, self._n_known == 0
+        if is_first:
+            sampler = sampler or self._open_sampler()
+            self._seeds.append(self._generators.save())
+        elif sampler is None or self._n_drawn != self._n_known:
+            sampler = self._repeat_sampler()
+        wanted = max(self._count_missing(), self._at_once)
+        # A sampler may fill the same list again.
+        lists = [rows.tolist() if hasattr(rows, "tolist") else list(rows)
+                 for rows in itertools.islice(sampler, wanted)]
+        self._n_drawn = self._n_known + len(lists)
+        return lists, len(lists) < wanted, self._seeds if is_first else []
+
+
+class StreamFeed:
+    """Mini-batches whose samples have no numbers. Every worker reads the whole
+    stream and keeps its part. The stream draws from the lead's generators in
+    all of them, and the loop from others meanwhile."""
+
+    def __init__(self, group: Group, generators: Generators,
+                 stream: Iterable[Any],
+                 collate: Callable[[Any], Any] = lambda part: part) -> None:
+        self._group, self._generators = group, generators
+        self._stream, self._collate = stream, collate
+        self._iteration = self._position = 0
+        self._batches: Iterator[Any] = iter(())
+        self._next: Any = _NOTHING
+        self._seeds: dict[str, Any] | None = None  # at the start of the stream
+        self._drawing: dict[str, Any] | None = None  # and now
+
+    def reset(self) -> None:
+        self._seeds = None
+
+    def open(self, iteration: int, position: int) -> None:
+        self._iteration, self._position = iteration, position
+        is_new = self._seeds is None
+        if is_new:
+            self._seeds = self._group.from_lead("the start of an epoch",
+                                                self._generators.save)
+        self._drawing = dict(self._seeds or self._generators.save())
+        self._generators.diverge(self._group.rank, iteration)
+        with self._generators.swapped(self._drawing):
+            self._batches = iter(self._stream)
+            deque(itertools.islice(self._batches, position), 0)
+        self._next = _NOTHING
+        if is_new and self.has_next():
+            self._compare()
+
+    def has_next(self) -> bool:
+        if self._next is _NOTHING and self._drawing:
+            with self._generators.swapped(self._drawing):
+                self._next = next(self._batches, _NOTHING)
+        return self._next is not _NOTHING
+
+    def take(self) -> tuple[Any, Cut] | None:
+        if not self.has_next():
+            return None
+        batch, self._next = self._next, _NOTHING
+        size = count_rows(batch)
+        cut = self._group.cutter.cut(make_key(self._iteration, self._position),
+                                     size)
+        self._position += 1
+        return self._collate(take_rows(batch, cut)), cut
+
+    def close(self) -> None:
+        if self._drawing and self._group.leads:
+            self._generators.load(self._drawing)
+        self._batches, self._drawing = iter(()), None
+
+    def save(self, position: int) -> Any:
+        return self._seeds
+
+    def load(self, state: Any) -> None:
+        self._seeds = state
+
+    def _compare(self) -> None:
+        own = digest(ctypes.string_at(part.address, part.size)
+                     for part in tree.pack(self._next))
+        if len(set(self._group.gather("the first mini-batch",
+                                      own).values())) > 1:
+            self._group.warn(
+                "the workers read different streams, and each trains on a "
+                "part of its own, so samples are lost or repeated: seed the "
+                "stream alike in all of them, and do not divide it by rank")
+
+
+class Samples(list):  # type: ignore[type-arg]
+    """The samples of a mini-batch before they are collated."""
+
+
+def _is_rows(x: Any) -> bool:
+    """An array, or a list such as one of texts, with a row for each sample."""
+    if isinstance(x, (list, tuple)):
+        return isinstance(x, Samples) or all(
+            isinstance(v, (str, bytes, int, float)) for v in x)
+    return bool(getattr(x, "ndim", 0))
+
+
+def _lengths(batch: Any) -> Iterator[int]:
+    if _is_rows(batch):
+        yield len(batch)
+    elif isinstance(batch, (Mapping, list, tuple)):
+        for value in batch.values() if isinstance(batch, Mapping) else batch:
+            yield from _lengths(value)
+
+
+def count_rows(batch: Any) -> int:
+    lengths = set(_lengths(batch))
+    if len(lengths) != 1:
+        found = (f"its arrays have the lengths {sorted(lengths)}" if lengths
+                 else f"a {type(batch).__name__} has no arrays")
+        raise Error(f"cannot cut a mini-batch along its first axis: {found}; "
+                    "join without the loader, and cut with ebsp.share")
+    return lengths.pop()
+
+
+def take_rows(batch: Any, cut: Cut) -> Any:
+    if _is_rows(batch):
+        return cut.take(batch)
+    if isinstance(batch, Mapping):
+        kind: Any = type(batch)
+        return kind({key: take_rows(value, cut)
+                     for key, value in batch.items()})
+    if isinstance(batch, (list, tuple)):
+        values = [take_rows(value, cut) for value in batch]
+        return (type(batch)(*values) if hasattr(batch, "_fields")
+                else type(batch)(values))
+    return batch

@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The random generators of a process, saved and set as one."""
+from __future__ import annotations
+
+import contextlib
+import random
+import sys
+from typing import Any, Iterator
+
+from .._digest import derive_seed
+
+
+class Generators:
+    """Those of Python and NumPy. ebsp.torch adds its own."""
+
+    def save(self) -> dict[str, Any]:
+        states: dict[str, Any] = {"random": random.getstate()}
+        if numpy := sys.modules.get("numpy"):
+            states["numpy"] = numpy.random.get_state()
+        return states
+
+    def load(self, states: dict[str, Any]) -> None:
+        random.setstate(states["random"])
+        if "numpy" in states and (numpy := sys.modules.get("numpy")):
+            numpy.random.set_state(states["numpy"])
+
+    def seed(self, seed: int) -> None:
+        random.seed(seed)
+        if numpy := sys.modules.get("numpy"):
+            numpy.random.seed(seed)
+
+    def diverge(self, *numbers: int) -> None:
+        """Takes a seed that follows from the present one and the numbers."""
+        self.seed(derive_seed(random.getrandbits(64), *numbers))
+
+    @contextlib.contextmanager
+    def swapped(self, states: dict[str, Any]) -> Iterator[None]:
+        """Draws from `states`, which advance, and then goes on as before."""
+        own = self.save()
+        self.load(states)
+        try:
+            yield
+        finally:
+            states.update(self.save())
+            self.load(own)

@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The collective calls of the members, and what their results say."""
+from __future__ import annotations
+
+import ctypes
+import math
+from typing import Any, Callable, NamedTuple, NoReturn, Sequence
+
+from .. import _abi
+from .._client import Client
+from .._error import Error
+from . import tree
+from .cuts import Cutter, Shares
+
+
+class Place(NamedTuple):
+    """Where a script is. Members that make a call must be at the same."""
+
+    steps: int
+    mark: int
+    iteration: int
+
+
+class Result(NamedTuple):
+    """Its memory is valid until the next call."""
+
+    flags: int
+    first: int  # the first mini-batch that its shares apply to
+    shares: Shares
+    notes: dict[int, memoryview]  # of the members that have made the call
+    state: memoryview
+    sum: int  # the address of the vector
+    present: bytes
+    transfer_ns: int
+
+    @property
+    def counts(self) -> bool:
+        """False if this worker has had no part in the call."""
+        return not self.flags & (_abi.RESULT_OUT | _abi.RESULT_OVER)
+
+
+def _view(data: _abi.Bytes) -> memoryview:
+    if not data.n:
+        return memoryview(b"")
+    return memoryview((ctypes.c_uint8 * data.n).from_address(data.at))
+
+
+class Group:
+    def __init__(self, client: Client, locate: Callable[[], Place]) -> None:
+        self.client = client
+        self.rank: int = client.memory.rank
+        self.cutter = Cutter(self.rank, client.start.least, client.cut)
+        self._locate = locate
+        self._result = _abi.Result(ctypes.sizeof(_abi.Result))
+        self._warned: set[str] = set()
+
+        self.is_member = False
+        self.is_over = False
+        self.is_remote = False  # tensors go over a connection
+        self.wants_state = False
+        self.wants_state_later = False  # at the start of an iteration
+        self.was_astray = False  # that is why it is no member
+        self.lead = -1
+        self.size = 0
+        self.ahead = 0  # the most mini-batches that a member prefetches
+
+    @property
+    def leads(self) -> bool:
+        return self.is_member and self.lead == self.rank
+
+    @property
+    def is_active(self) -> bool:
+        return self.is_member and not self.is_over
+
+    def call(self, kind: int, what: str, note: Sequence[tree.Part] = (),
+             **fields: Any) -> Result:
+        """`fields` are those of struct ebsp_collective. The shares of a result
+        to ENTER are left to the caller, who first takes the state."""
+        steps, mark, iteration = self._locate()
+        parts = (_abi.Bytes * len(note))(*(part[:2] for part in note))
+        call = _abi.Collective(
+            ctypes.sizeof(_abi.Collective), kind, what=what.encode(),
+            steps=steps, mark=mark, uncut=self.cutter.uncut, note=parts,
+            n_parts=len(note),
+            **{"epoch": iteration, "loss": math.nan, **fields})
+        try:
+            self.client.collect(call, self._result)
+        except Error as error:  # the others have made another call
+            if type(error) is not Error:
+                raise
+            self.fail(str(error))
+        result = self._read_result()
+        if result.shares and kind != _abi.COLLECT_ENTER:
+            self.cutter.announce(result.first, result.shares)
+        return result
+
+    def gather(self, what: str, value: Any, flags: int = 0) -> dict[int, Any]:
+        """The values of all members by rank; only its own if it is none."""
+        if self.is_active and self.size > 1:
+            result = self.call(_abi.COLLECT_PLAIN, what, tree.pack(value),
+                               flags=flags)
+            if result.counts:
+                return {rank: tree.unpack(note)
+                        for rank, note in result.notes.items()}
+        return {self.rank: value}
+
+    def from_lead(self, what: str, make: Callable[[], Any],
+                  flags: int = 0) -> Any:
+        """What `make` returns in the lead, or in its successor if it is lost
+        first. None if this worker is no member."""
+        while self.is_active:
+            value = make() if self.leads else None
+            if self.size == 1:
+                return value
+            result = self.call(_abi.COLLECT_PLAIN, what,
+                               tree.pack(value) if self.leads else (),
+                               flags=flags)
+            if result.counts and result.notes[self.lead]:
+                return (tree.unpack(result.notes[self.lead]) if value is None
+                        else value)
+        return None
+
+    def warn(self, text: str) -> None:
+        """The run shows it once, whichever workers say it."""
+        if text not in self._warned:
+            self._warned.add(text)
+            self.client.report(_abi.REPORT_WARNING, text)
+
+    def fail(self, text: str) -> NoReturn:
+        """Raises an error that ends the run, because it would recur."""
+        self.client.report(_abi.REPORT_HOPELESS)
+        raise Error(text) from None
+
+    def _read_result(self) -> Result:
+        r = self._result
+        members = [_abi.Member.from_address(r.member + i * r.member_stride)
+                   for i in range(r.n_members)]
+        self.is_over = bool(r.flags & _abi.RESULT_OVER)
+        self.is_remote = bool(r.flags & _abi.RESULT_REMOTE)
+        self.was_astray = bool(r.flags & _abi.RESULT_ASTRAY)
+        if r.flags & _abi.RESULT_OUT:
+            self.is_member = False
+        if members:
+            self.is_member = any(m.rank == self.rank for m in members)
+            self.wants_state = bool(r.flags & _abi.RESULT_WANTS_STATE)
+            self.wants_state_later = bool(
+                r.flags & _abi.RESULT_WANTS_STATE_LATER)
+            self.lead = next((m.rank for m in members
+                              if m.flags & _abi.MEMBER_LEADS), -1)
+            self.size = len(members)
+            self.ahead = max(m.ahead for m in members)
+        return Result(
+            r.flags, r.from_, tuple((m.rank, m.share, m.most) for m in members),
+            {m.rank: _view(m.note) for m in members
+             if m.flags & _abi.MEMBER_CALLED},
+            _view(r.state), r.sum,
+            ctypes.string_at(r.present, self.client.start.n_tensors),
+            r.transfer_ns)

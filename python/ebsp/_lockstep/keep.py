@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Saves and restores the objects that a script names with `keep=`."""
+from __future__ import annotations
+
+from typing import Any, MutableMapping, Sequence
+
+from .._error import Error
+from . import tree
+
+
+def _save_one(x: Any) -> Any:
+    if hasattr(x, "state_dict"):
+        return x.state_dict()
+    if hasattr(x, "get_state"):  # a random generator
+        return x.get_state()
+    if isinstance(x, MutableMapping):
+        return {key: _save_inner(value) for key, value in x.items()}
+    if isinstance(x, list):
+        return list(map(_save_inner, x))
+    if hasattr(x, "shape"):
+        return x
+    if hasattr(x, "__dict__") and not callable(x):
+        return _save_one(vars(x))
+    raise Error(f"keep= cannot change a {type(x).__name__} in place: put it "
+                "into a dictionary, and keep that")
+
+
+def _is_restored_in_place(x: Any) -> bool:
+    return (hasattr(x, "state_dict") or hasattr(x, "get_state")
+            or isinstance(x, (MutableMapping, list))
+            or bool(getattr(x, "ndim", 0)) or hasattr(x, "copy_"))
+
+
+def _save_inner(x: Any) -> Any:
+    return _save_one(x) if _is_restored_in_place(x) else x
+
+
+def _load_inner(own: Any, stored: Any) -> Any:
+    if (stored is not None and _is_restored_in_place(own)
+            and getattr(own, "shape", None) == getattr(stored, "shape", None)
+            or hasattr(own, "get_state")):
+        _load_one(own, stored)
+        return own
+    return tree.fill_in(stored, own)
+
+
+def _load_one(x: Any, stored: Any) -> None:
+    if hasattr(x, "state_dict"):
+        x.load_state_dict(tree.fill_in(stored, x.state_dict()))
+    elif hasattr(x, "get_state"):
+        x.set_state(stored)
+    elif isinstance(x, MutableMapping):
+        x.update({key: _load_inner(x.get(key), value)
+                  for key, value in stored.items()})
+    elif isinstance(x, list):
+        own = [*x, *[None] * len(stored)]
+        x[:] = list(map(_load_inner, own, stored))
+    elif hasattr(x, "copy_"):  # a tensor
+        x.data.copy_(stored)
+    elif hasattr(x, "shape"):
+        x[...] = stored
+    else:
+        _load_one(vars(x), stored)
+
+
+def save(objects: Sequence[object]) -> list[Any]:
+    return list(map(_save_one, objects))
+
+
+def load(objects: Sequence[object], stored: Sequence[Any]) -> None:
+    if len(objects) != len(stored):
+        raise Error(f"keep= names {len(objects)} objects, but the run has "
+                    f"{len(stored)}")
+    for x, state in zip(objects, stored):
+        _load_one(x, state)

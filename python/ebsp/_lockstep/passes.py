@@ -1,0 +1,94 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which mini-batch a backward pass computes, and what an exchange stands for.
+
+A pass usually computes the mini-batch that the loop has taken last. But some
+loops read ahead, some make several passes for one mini-batch, and some
+accumulate passes before they exchange.
+"""
+from __future__ import annotations
+
+from collections import Counter, deque
+from time import monotonic_ns
+from typing import Any
+
+from .. import _abi
+from .cuts import Cut
+
+_UNTIMED_STEPS = 2  # of a new size, which compile code or choose kernels
+_MANY_SIZES = 32  # with more of them a new size is the rule
+
+
+class Passes:
+    def __init__(self) -> None:
+        self.pending: deque[Cut] = deque()  # taken by the loop, not computed
+        self.current: Cut | None = None  # computed by the last pass
+        self.new: list[Cut] = []  # computed since the last exchange
+        self.n_computed = 0  # in this iteration
+        # The mini-batches that the loop takes ahead; None: not known yet.
+        self.lag: int | None = None
+        self.takes_one_each = False  # each pass computes the oldest
+        self.is_exhausted = False  # the loader has no more
+
+        # These describe the passes since the last exchange.
+        self.n_passes = 0
+        self.weight = 0.0
+
+        self.data_ns = 0
+        self._away_ns = 0
+        self._away_since_ns = 0
+        self._sizes: Counter[int] = Counter()
+        self._largest = 1
+
+    def begin_iteration(self, position: int) -> None:
+        self.pending.clear()
+        self.new.clear()
+        self.n_computed = position
+        self.is_exhausted = False
+
+    def go_away(self) -> None:
+        """The time until the next mini-batch is not training."""
+        self._away_since_ns = self._away_since_ns or monotonic_ns()
+
+    def come_back(self) -> None:
+        if self._away_since_ns:
+            self._away_ns += monotonic_ns() - self._away_since_ns
+        self._away_since_ns = 0
+
+    def deliver(self, cut: Cut) -> None:
+        self.pending.append(cut)
+        self._largest = max(self._largest, cut.size)
+        self.come_back()
+
+    def begin_pass(self) -> Cut | None:
+        """The mini-batch that the pass computes; None before the first."""
+        if self.lag is None and self.pending:
+            self.lag = len(self.pending) - 1
+        if self.takes_one_each or self.is_exhausted:
+            n = min(len(self.pending), 1)
+        else:
+            n = len(self.pending) - (self.lag or 0)
+        if self.current is None or self.n_computed == 0:
+            n = max(n, min(len(self.pending), 1))
+        for _ in range(n):
+            self.current = self.pending.popleft()
+            self.new.append(self.current)
+            self.n_computed += 1
+        self._away_since_ns = 0  # it has not evaluated after all
+        return self.current
+
+    def describe_step(self) -> dict[str, Any]:
+        """The fields of a STEP for the new mini-batches."""
+        counts = [cut.count for cut in self.new]
+        self._sizes.update(set(counts))
+        is_timed = (len(self._sizes) > _MANY_SIZES or all(
+            self._sizes[count] > _UNTIMED_STEPS for count in counts))
+        return {"batches": len(counts), "samples": sum(counts),
+                "total": self._largest, "data_ns": self.data_ns,
+                "away_ns": self._away_ns,
+                "flags": 0 if is_timed else _abi.COLLECT_UNTIMED}
+
+    def end_exchange(self) -> None:
+        if self.new:
+            self.data_ns = self._away_ns = 0
+        self.new.clear()
+        self.n_passes, self.weight = 0, 0.0

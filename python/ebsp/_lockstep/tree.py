@@ -1,0 +1,173 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Nested containers of numbers, text and arrays, as a safetensors file.
+
+The structure is JSON in the file's metadata, and each array is a tensor.
+Reading it runs no code. An object of any other class is left out.
+"""
+from __future__ import annotations
+
+import ctypes
+import json
+import math
+import sys
+from collections import Counter, OrderedDict, defaultdict, deque
+from typing import Any, Callable, Mapping, NamedTuple, Sequence
+
+from .._error import Error
+
+
+class Part(NamedTuple):
+    """Bytes in memory, which stay there while `owner` lives."""
+
+    address: int
+    size: int
+    owner: object
+
+    @staticmethod
+    def of(data: bytes) -> Part:
+        address = ctypes.cast(data, ctypes.c_void_p).value
+        return Part(address or 0, len(data), data)
+
+
+class ArrayKind(NamedTuple):
+    """How the arrays of a library are stored."""
+
+    # Gives the name of the type, the shape and the bytes; None for others.
+    save: Callable[[Any], tuple[str, Sequence[int], Part] | None]
+    load: Callable[[str, Sequence[int], bytearray], Any]
+
+
+class _LeftOut:
+    """Stands for an object that cannot be stored, such as a function."""
+
+
+LEFT_OUT = _LeftOut()
+
+_KEY = "ebsp_state"
+_TYPES = {"float64": "F64", "float32": "F32", "float16": "F16",
+          "bfloat16": "BF16", "int64": "I64", "int32": "I32", "int16": "I16",
+          "int8": "I8", "uint64": "U64", "uint32": "U32", "uint16": "U16",
+          "bool": "BOOL"}
+_SEQUENCES: dict[str, Any] = {"tuple": tuple, "set": set, "deque": deque}
+_MAPPINGS: dict[str, Any] = {"counter": Counter, "ordered": OrderedDict,
+                             "dict": dict}
+_PLAIN = (type(None), bool, int, str)
+
+
+def _save_numpy(x: Any) -> tuple[str, Sequence[int], Part] | None:
+    numpy = sys.modules.get("numpy")
+    if not (numpy and isinstance(x, numpy.ndarray)) or x.dtype.hasobject:
+        return None
+    dense = numpy.ascontiguousarray(x)
+    name = x.dtype.name if x.dtype.kind in "biuf" else x.dtype.str
+    return name, x.shape, Part(dense.ctypes.data, dense.nbytes, dense)
+
+
+def _load_numpy(name: str, shape: Sequence[int], data: bytearray) -> Any:
+    import numpy
+    return numpy.frombuffer(data, name).reshape(shape)
+
+
+# ebsp.torch adds its tensors.
+ARRAY_KINDS = {"numpy": ArrayKind(_save_numpy, _load_numpy)}
+
+
+class _Writer:
+    """A value is plain JSON, or an object whose only key is its class."""
+
+    def __init__(self) -> None:
+        self.header: dict[str, Any] = {}
+        self.parts: list[Part] = []
+        self._size = 0
+
+    def encode(self, x: Any) -> Any:
+        if type(x) in _PLAIN:
+            return x
+        if isinstance(x, float):
+            return float(x) if math.isfinite(x) else {"float": str(float(x))}
+        if isinstance(x, list):
+            return [v if type(v) is int else self.encode(v) for v in x]
+        if isinstance(x, bytes):
+            return {"bytes": x.hex()}
+        for name, kind in _SEQUENCES.items():
+            if isinstance(x, kind):
+                return {name: self.encode(list(x))}
+        for name, kind in _MAPPINGS.items():
+            if isinstance(x, Mapping if kind is dict else kind):
+                return {name: self.encode([list(item) for item in x.items()])}
+        return self._encode_array(x)
+
+    def _encode_array(self, x: Any) -> Any:
+        for library, kind in ARRAY_KINDS.items():
+            if saved := kind.save(x):
+                name, shape, part = saved
+                return {"array": [library, name, list(shape),
+                                  self._add(name, shape, part)]}
+        if getattr(x, "shape", None) == () and hasattr(x, "item"):
+            return self.encode(x.item())  # a scalar of NumPy
+        return {"left out": type(x).__name__}
+
+    def _add(self, name: str, shape: Sequence[int], part: Part) -> str:
+        key = str(len(self.parts))
+        self.header[key] = {
+            "dtype": _TYPES.get(name, "U8"),
+            "shape": list(shape) if name in _TYPES else [part.size],
+            "data_offsets": [self._size, self._size + part.size]}
+        self.parts.append(part)
+        self._size += part.size
+        return key
+
+
+def pack(tree: Any) -> list[Part]:
+    """The parts of the file. They refer to the arrays, and are no copy."""
+    writer = _Writer()
+    text = json.dumps(writer.encode(tree), separators=(",", ":"))
+    header = json.dumps({"__metadata__": {_KEY: text}, **writer.header},
+                        separators=(",", ":")).encode()
+    header += b" " * (-len(header) % 8)
+    return [Part.of(len(header).to_bytes(8, "little") + header), *writer.parts]
+
+
+def unpack(file: memoryview) -> Any:
+    """The tree, with arrays in memory of their own."""
+    def decode(x: Any) -> Any:
+        if isinstance(x, list):
+            return [v if type(v) is int else decode(v) for v in x]
+        if not isinstance(x, dict):
+            return x
+        (name, value), = x.items()
+        if name == "array":
+            library, kind, shape, key = value
+            first, last = header[key]["data_offsets"]
+            data = bytearray(file[end + first:end + last])
+            return ARRAY_KINDS[library].load(kind, shape, data)
+        if name in _SEQUENCES:
+            return _SEQUENCES[name](decode(value))
+        if name in _MAPPINGS:
+            return _MAPPINGS[name](dict(decode(value)))
+        if name == "float":
+            return float(value)
+        return bytes.fromhex(value) if name == "bytes" else LEFT_OUT
+
+    try:
+        end = 8 + int.from_bytes(file[:8], "little")
+        header = json.loads(bytes(file[8:end]))
+        return decode(json.loads(header["__metadata__"][_KEY]))
+    except (KeyError, RecursionError, TypeError, ValueError) as reason:
+        raise Error("the state of the run is damaged, or is that of another "
+                    f"kind of program: {reason!r}") from None
+
+
+def fill_in(stored: Any, own: Any) -> Any:
+    """`stored`, with what `own` has in the places that were left out."""
+    if stored is LEFT_OUT:
+        return own
+    if isinstance(stored, dict) and isinstance(own, Mapping):
+        for key in stored:
+            stored[key] = fill_in(stored[key], own.get(key))
+        if isinstance(own, defaultdict):
+            return defaultdict(own.default_factory, stored)
+    elif (isinstance(stored, (list, tuple)) and type(own) is type(stored)
+          and len(own) == len(stored)):
+        return type(stored)(map(fill_in, stored, own))
+    return stored

@@ -1,0 +1,94 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A PyTorch script in lockstep; see ebsp._lockstep.
+
+    tensors.py     which tensors of the model travel
+    gradients.py   the exchange at the end of a backward pass
+    optimizers.py  watches the steps of the script's own optimizers
+    replica.py     the state for newcomers and checkpoints
+    loader.py      cuts the mini-batches of a DataLoader
+"""
+from __future__ import annotations
+
+from typing import Any, Iterable, Sequence
+
+import torch
+from torch.nn import Module, ModuleList
+from torch.optim import Optimizer
+
+from ... import _process
+from ..._client import Client
+from ..._lockstep import keep as _keep
+from ..._lockstep.run import LockstepRun
+from .._memory import Mapped
+from . import loader as _loader
+from . import optimizers as _optimizers
+from .gradients import Gradients
+from .replica import Replica, TorchGenerators
+from .tensors import Tensors
+
+
+class TorchRun(LockstepRun):
+    def __init__(self, client: Client, tensors: Tensors,
+                 optimizers: Sequence[Optimizer], generators: TorchGenerators,
+                 keep: Sequence[object], reduction: str) -> None:
+        memory = Mapped(client, tensors.device)
+        super().__init__(client, Replica(tensors, memory, optimizers,
+                                         generators, keep), reduction)
+        self.has_optimizer = bool(optimizers)
+        self._tensors = tensors
+        self._forward_hooks: list[Any] = []
+        self._n_before_forward = 0  # calls of share
+        gradients = Gradients(self, tensors, memory)
+        for i, optimizer in enumerate(optimizers):
+            _optimizers.watch(optimizer, i, self, gradients)
+
+    def share(self, rows: Any) -> Any:
+        """An evaluation gets all rows."""
+        if not torch.is_grad_enabled():
+            return rows
+        if not (self.feed or self._forward_hooks or self.passes.current):
+            self._forward_hooks = [
+                model.register_forward_pre_hook(self._note_forward)
+                for model in self._tensors.models]
+        return super().share(rows)
+
+    def begin_pass(self) -> float:
+        """A script that calls share between the forward and the backward pass
+        reads ahead. Earlier calls are of one mini-batch, or were a peek."""
+        if self._forward_hooks and self.passes.lag is None:
+            n = len(self.passes.pending)
+            self.passes.lag = n - (self._n_before_forward or n)
+        while self._forward_hooks:
+            self._forward_hooks.pop().remove()
+        return super().begin_pass()
+
+    def _note_forward(self, module: Module, inputs: Any) -> None:
+        if torch.is_grad_enabled():
+            self._n_before_forward = len(self.passes.pending)
+
+
+def _as_list(x: Any) -> list[Any]:
+    return [] if x is None else list(x) if isinstance(x, (list, tuple)) else [x]
+
+
+def start(model: Module | Sequence[Module],
+          opt: Optimizer | Sequence[Optimizer] | None, loader: Any,
+          epochs: int | None, keep: Iterable[object],
+          reduction: str) -> tuple[TorchRun, Any]:
+    """Joins the run. Returns it, and the loader to loop over."""
+    optimizers, kept = _as_list(opt), list(keep)
+    _keep.save(kept)  # fails early for what cannot be kept
+    tensors = Tensors(model if isinstance(model, Module) else ModuleList(model),
+                      _as_list(model), optimizers)
+    client = _process.connect(tensors.entries, epochs, lockstep=1,
+                              least=tensors.least, **_loader.describe(loader))
+    generators = TorchGenerators(_loader.find_generators(loader),
+                                 tensors.device)
+    run = TorchRun(client, tensors, optimizers, generators, kept, reduction)
+    _process.enter(run)
+    if loader is None:
+        run.begin(None)
+        return run, None
+    run.tell_epoch = lambda: _loader.find_epoch(loader)
+    run.begin(_loader.make_feed(loader, run))
+    return run, _loader.stand_in(loader, run)

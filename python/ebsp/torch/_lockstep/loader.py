@@ -1,0 +1,132 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Has the script's DataLoader load this worker's part of each mini-batch."""
+from __future__ import annotations
+
+import copy
+from typing import Any, Iterable, Iterator
+
+import torch
+from torch.utils.data import (BatchSampler, DataLoader, DistributedSampler,
+                              IterableDataset, default_collate)
+
+from ..._digest import digest
+from ..._error import Error
+from ..._lockstep.feeds import Feed, NumberedFeed, Samples, StreamFeed
+from ..._lockstep.run import LockstepRun
+
+# Lists that the lead draws together from one of PyTorch's own samplers. Other
+# samplers may follow the training, and are not read earlier than alone.
+_LISTS_AT_ONCE = 64
+
+
+def _has_numbers(loader: Any) -> bool:
+    return (isinstance(loader, DataLoader) and loader.batch_sampler is not None
+            and not isinstance(loader.dataset, IterableDataset))
+
+
+def _layers(loader: Any) -> Iterator[Any]:
+    """The samplers of a loader, from the outermost one."""
+    layer = loader.batch_sampler if _has_numbers(loader) else None
+    while layer is not None:
+        yield layer
+        layer = getattr(layer, "sampler", None)
+
+
+def _clone(loader: Any, **changes: object) -> Any:
+    """Keeps all options, also those of a subclass or of a later PyTorch, but
+    not the persistent processes."""
+    clone = copy.copy(loader)
+    vars(clone).update(changes, _iterator=None)
+    return clone
+
+
+def _digest_split(dataset: Any) -> int:
+    """Which samples a data set has, without loading any."""
+    parts = []
+    while hasattr(dataset, "indices") and hasattr(dataset, "dataset"):
+        parts.append([int(i) for i in dataset.indices[:64]])
+        dataset = dataset.dataset
+    return digest([parts, len(dataset)])
+
+
+def describe(loader: Any) -> dict[str, int]:
+    """The fields of struct ebsp_start that are about the data."""
+    for layer in _layers(loader):
+        if isinstance(layer, DistributedSampler) and layer.num_replicas > 1:
+            raise Error("ebsp cuts the mini-batches itself: use shuffle=True "
+                        "in place of DistributedSampler, or start the script "
+                        "without ebsp.join, with `ebsp run --ddp`")
+    if not _has_numbers(loader):
+        return {"batch": getattr(loader, "batch_size", None) or 0}
+    start = {"ahead": loader.num_workers * (loader.prefetch_factor or 0)}
+    sampler: Any = loader.batch_sampler
+    try:
+        start["data"] = _digest_split(loader.dataset)
+        samples = min(len(sampler.sampler), len(sampler) * sampler.batch_size)
+        start.update(batch=min(sampler.batch_size, samples),
+                     samples=samples if samples < 1 << 38 else 0)
+    except (AttributeError, OverflowError, TypeError):
+        pass  # the run does without them
+    return start
+
+
+def find_generators(loader: Any) -> list[torch.Generator]:
+    found = (getattr(x, "generator", None) for x in (loader, *_layers(loader)))
+    return list({id(x): x for x in found
+                 if isinstance(x, torch.Generator)}.values())
+
+
+def find_epoch(loader: Any) -> int:
+    """What the script has passed to its sampler's set_epoch; else 0."""
+    for layer in _layers(loader):
+        if hasattr(layer, "set_epoch") and type(getattr(layer, "epoch",
+                                                        None)) is int:
+            return int(layer.epoch)
+    return 0
+
+
+def make_feed(loader: Any, run: LockstepRun) -> Feed:
+    group, generators = run.group, run.replica.generators
+    if _has_numbers(loader):
+        is_own = all(type(x).__module__.startswith("torch.")
+                     for x in _layers(loader))
+        fed = _clone(loader, in_order=True)
+
+        def load(lists: Iterable[Any]) -> Iterator[Any]:
+            vars(fed)["batch_sampler"] = lists
+            return iter(fed)
+
+        return NumberedFeed(group, generators, lambda _: loader.batch_sampler,
+                            _LISTS_AT_ONCE if is_own else 1, load)
+    if not isinstance(loader, DataLoader):
+        return StreamFeed(group, generators, loader)
+    if (isinstance(loader.batch_sampler, BatchSampler)
+            and loader.collate_fn is not default_collate):
+        # Only the script's own function knows where the samples end up.
+        return StreamFeed(group, generators,
+                          _clone(loader, collate_fn=Samples, pin_memory=False),
+                          loader.collate_fn)
+    return StreamFeed(group, generators, _clone(loader))
+
+
+def stand_in(loader: Any, run: LockstepRun) -> Any:
+    """An object like `loader` that gives shares while the script trains, and
+    whole mini-batches under torch.no_grad()."""
+    class Joined:
+        def __iter__(self) -> Iterator[Any]:
+            if not torch.is_grad_enabled():
+                return iter(loader)
+            return run.iterate(loader)
+
+        def __len__(self) -> int:
+            return len(loader)
+
+        def __getattr__(self, name: str) -> Any:
+            return getattr(loader, name)
+
+    if not isinstance(loader, DataLoader):
+        return Joined()
+    joined, kind = _clone(loader), type(loader)
+    joined.__class__ = type(kind.__name__, (kind,),
+                            {"__iter__": Joined.__iter__})
+    return joined

@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Counts the steps of the script's own optimizers, and checks that each is
+made on gradients that were exchanged."""
+from __future__ import annotations
+
+import functools
+from types import MethodType
+from typing import Any, Callable
+
+import torch
+from torch import Tensor
+from torch.optim import LBFGS, Optimizer
+
+from ..._lockstep.run import LockstepRun
+from .gradients import Gradients, uncompiled
+
+
+class _Watch:
+    def __init__(self, opt: Optimizer, index: int, run: LockstepRun,
+                 gradients: Gradients) -> None:
+        self._opt, self._index = opt, index
+        self._run, self._gradients = run, gradients
+        self._seen = 0  # exchanges at the last step
+
+    def after_step(self) -> None:
+        if self._run.is_live or (self._run.group.is_active
+                                 and not self._run.state):
+            self._check()
+        self._seen = self._gradients.n_exchanges
+        self._run.count_step(self._index)
+
+    def agree_on_loss(self, closure: Callable[[], Any]) -> Callable[[], Any]:
+        """L-BFGS decides by the loss how often it calls the closure."""
+        def agreed() -> Any:
+            loss = float(closure())
+            cut = self._run.passes.current
+            weight = cut.fraction if cut else 1.0
+            found = self._run.group.gather("the loss of L-BFGS",
+                                           [weight, loss]).values()
+            if self._run.is_sum:
+                return torch.tensor(sum(x for w, x in found if w))
+            return torch.tensor(sum(w * x for w, x in found if w)
+                                / sum(w for w, _ in found))
+
+        return agreed
+
+    def _check(self) -> None:
+        unexchanged = self._gradients.find_unexchanged()
+        if not unexchanged and self._seen != self._gradients.n_exchanges:
+            return
+        if not unexchanged and not self._has_new_batch():
+            return  # a second step on the same gradients
+        for tensor in self._list_stepped():
+            if tensor in unexchanged:
+                self._fail(tensor, "make the last backward pass before a step "
+                           "outside of ebsp.no_sync()")
+            if not unexchanged and self._run.group.size > 1:
+                self._fail(tensor, "only backward() exchanges gradients, and "
+                           "torch.autograd.grad does not")
+
+    def _has_new_batch(self) -> bool:
+        passes = self._run.passes
+        return (len(passes.pending) > (passes.lag or 0)
+                or self._gradients.n_exchanges == 0)
+
+    def _list_stepped(self) -> list[Tensor]:
+        return [tensor for group in self._opt.param_groups
+                for tensor in group["params"] if tensor.grad is not None
+                and (tensor.grad.is_sparse or tensor.grad.any())]
+
+    def _fail(self, tensor: Tensor, advice: str) -> None:
+        name = self._gradients.tensors.name(tensor)
+        self._run.group.fail(f'a step of "{name}" on a gradient that was not '
+                             f"exchanged: {advice}")
+
+
+def watch(opt: Any, index: int, run: LockstepRun, gradients: Gradients) -> None:
+    watcher = _Watch(opt, index, run, gradients)
+    after_step, own_step = uncompiled(watcher.after_step), opt.step
+
+    # GradScaler reads the signature, and schedulers look for their marks.
+    @functools.wraps(getattr(own_step, "__func__", own_step))
+    def step(_: Optimizer, *args: Any, **options: Any) -> Any:
+        if isinstance(opt, LBFGS):
+            closure = args[0] if args else options.pop("closure")
+            args = (watcher.agree_on_loss(closure),)
+        loss = own_step(*args, **options)
+        after_step()
+        return loss
+
+    opt.step = MethodType(step, opt)

@@ -1,0 +1,238 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The state of a PyTorch script, for newcomers and checkpoints."""
+from __future__ import annotations
+
+import gc
+from time import monotonic
+from typing import Any, Sequence
+
+import torch
+from torch import Tensor
+from torch.nn import Module
+from torch.optim import Optimizer
+
+from ..._digest import digest
+from ..._error import Error
+from ..._lockstep import keep as _keep
+from ..._lockstep import tree
+from ..._lockstep.generators import Generators
+from .. import _memory
+from .tensors import Tensors, as_real
+
+_SEARCH_SECONDS = 60  # after which schedulers are looked for again
+_INTEGERS = {1: torch.int8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
+
+
+def _save_tensor(x: Any) -> tuple[str, Sequence[int], tree.Part] | None:
+    if not isinstance(x, Tensor):
+        return None
+    dense = x.detach().to_dense().cpu().contiguous()
+    name = str(x.dtype).rpartition(".")[2] + " sparse" * x.is_sparse
+    return name, x.shape, tree.Part(
+        dense.data_ptr(), dense.numel() * dense.element_size(), dense)
+
+
+def _load_tensor(name: str, shape: Sequence[int], data: bytearray) -> Tensor:
+    kind, _, layout = name.partition(" ")
+    dtype = vars(torch)[kind]
+    if not data:
+        return torch.empty(shape, dtype=dtype)
+    dense = torch.frombuffer(data, dtype=dtype).view(shape).clone()
+    return dense.to_sparse(1) if layout else dense
+
+
+tree.ARRAY_KINDS["torch"] = tree.ArrayKind(_save_tensor, _load_tensor)
+
+
+def _fingerprint(tensor: Tensor) -> int:
+    """The sum of the bits of its numbers, which is exact on every device."""
+    numbers = as_real(tensor).reshape(-1)
+    bits = numbers.view(_INTEGERS[numbers.element_size()])
+    return int(bits.sum(dtype=torch.promote_types(bits.dtype, torch.int32)))
+
+
+class TorchGenerators(Generators):
+    def __init__(self, of_loader: Sequence[torch.Generator],
+                 device: torch.device) -> None:
+        self._generators = [torch.default_generator, *of_loader,
+                            *_memory.find_generators(device)]
+
+    def save(self) -> dict[str, Any]:
+        return {**super().save(), "torch": [
+            (x.device.type, x.get_state()) for x in self._generators]}
+
+    def load(self, states: dict[str, Any]) -> None:
+        super().load(states)
+        for x, (device, state) in zip(self._generators, states["torch"]):
+            if x.device.type == device and len(state) == len(x.get_state()):
+                x.set_state(state)
+
+    def seed(self, seed: int) -> None:
+        super().seed(seed)
+        torch.manual_seed(seed)
+
+    def diverge(self, *numbers: int) -> None:
+        """A script may have seeded only PyTorch, and then is repeatable."""
+        state = torch.default_generator.get_state()
+        self.seed(digest([_fingerprint(state), *numbers]) >> 32)
+
+
+class Replica:
+    """See _lockstep.membership.Replica."""
+
+    def __init__(self, tensors: Tensors, memory: _memory.Mapped,
+                 optimizers: Sequence[Optimizer], generators: Generators,
+                 keep: Sequence[object]) -> None:
+        self._tensors, self._memory = tensors, memory
+        self._optimizers, self._keep = optimizers, keep
+        self.generators = generators
+        self.machine = _memory.describe_machine(tensors.device)
+        self.steps = [0] * max(len(optimizers), 1)
+        self.is_trained = any(float(state.get("step", 1)) > 0
+                              for opt in optimizers
+                              for state in opt.state.values() if state)
+        # Constants belong to the state once they differ from these.
+        self._constants: dict[str, int | None] = {
+            name: _fingerprint(x) for name, x in tensors.constants().items()}
+        self._helpers: list[Any] = []
+        self._searched = -float("inf")
+
+    # ---- values ----
+
+    def write_values(self) -> None:
+        self._memory.write(dict(enumerate(self._tensors.values())))
+        self._memory.finish()
+
+    def read_values(self, address: int) -> None:
+        values = dict(enumerate(self._tensors.values()))
+        for i, view in enumerate(self._memory.views(address)):
+            if values[i].dtype == torch.float64 and (
+                    values[i].float().cpu().equal(view)):
+                del values[i]  # it has more digits than the vector
+        self._memory.read(address, values)
+        self._memory.finish()
+
+    def fingerprint(self) -> int:
+        return digest(_fingerprint(x.float() if x.dtype == torch.float64 else x)
+                      for x in self._tensors.trained)
+
+    def find_difference(self, address: int, tolerance: float) -> str | None:
+        for tensor, view in zip(self._tensors.trained,
+                                self._memory.views(address)):
+            own = as_real(tensor)
+            limit = max(tolerance, 4 * torch.finfo(own.dtype).eps)
+            if (own.float().cpu() - view).norm() > limit * view.norm():
+                return self._tensors.name(tensor)
+        return None
+
+    # ---- the state ----
+
+    def describe_constants(self) -> Any:
+        return self._constants
+
+    def compare_constants(self, descriptions: list[Any]) -> None:
+        for name, own in self._constants.items():
+            if any(other.get(name) != own for other in descriptions):
+                self._constants[name] = None
+
+    def save(self) -> Any:
+        constants = self._tensors.constants()
+        for name, tensor in constants.items():
+            if self._constants.get(name) != _fingerprint(tensor):
+                self._constants[name] = None
+        return {
+            "steps": self.steps,
+            "constants": {name: tensor if self._constants[name] is None
+                          else self._constants[name]
+                          for name, tensor in constants.items()},
+            "precise": {i: x for i, x in enumerate(self._tensors.values())
+                        if x.dtype == torch.float64},
+            "has_gradient": [x.grad is not None and not x.grad.is_sparse
+                             for x in self._tensors.trained],
+            "optimizers": [opt.state_dict() for opt in self._optimizers],
+            "helpers": [(type(x).__name__, x.state_dict())
+                        for x in self._find_helpers(_SEARCH_SECONDS)],
+            "keep": _keep.save(self._keep)}
+
+    def load(self, state: Any, may_keep_rates: bool) -> None:
+        if len(state["optimizers"]) != len(self._optimizers):
+            raise Error(f"the script has {len(self._optimizers)} optimizers, "
+                        f"but the run has {len(state['optimizers'])}")
+        rates = self.get_rates()
+        self.steps = list(state["steps"])
+        self._load_tensors(state)
+        for opt, stored in zip(self._optimizers, state["optimizers"]):
+            self._load_optimizer(opt, stored)
+        helpers = list(self._find_helpers(0)) if state["helpers"] else []
+        has_schedulers = any(hasattr(x, "optimizer") for x in helpers)
+        for name, stored in state["helpers"]:
+            # The script may create it later, and the state is then taken again.
+            for x in [x for x in helpers if type(x).__name__ == name][:1]:
+                helpers.remove(x)
+                if stored:
+                    x.load_state_dict(tree.fill_in(stored, x.state_dict()))
+        _keep.load(self._keep, state["keep"])
+        if may_keep_rates and not has_schedulers:
+            self.set_rates(rates)
+
+    def _load_optimizer(self, opt: Optimizer, stored: Any) -> None:
+        """The groups stay the same objects, which a script may refer to."""
+        groups = opt.param_groups
+        if len(groups) != len(stored["param_groups"]):
+            raise Error(f"the optimizer has {len(groups)} groups of "
+                        "parameters, but that of the run has "
+                        f"{len(stored['param_groups'])}: add all of them "
+                        "before ebsp.join")
+        opt.load_state_dict(tree.fill_in(stored, opt.state_dict()))
+        for group, loaded in zip(groups, opt.param_groups):
+            group.update(loaded)
+        opt.param_groups = groups
+
+    def _load_tensors(self, state: Any) -> None:
+        constants, values = self._tensors.constants(), self._tensors.values()
+        for name, stored in state["constants"].items():
+            if name not in constants:
+                continue
+            if isinstance(stored, Tensor):
+                constants[name].data = stored.to(constants[name].device)
+                self._constants[name] = None
+            elif (name in self._tensors.frozen
+                  and stored != self._constants[name]):
+                raise Error(f'the frozen "{name}" has other values than in '
+                            "the run: load it from the same file, or seed the "
+                            "generator that draws it")
+        for i, stored in state["precise"].items():
+            values[i].copy_(stored)
+        # An optimizer steps where the gradient is zero, but not without one.
+        for x, has in zip(self._tensors.trained, state["has_gradient"]):
+            x.grad = torch.zeros_like(x) if has else None
+
+    def _find_helpers(self, most_seconds: float) -> list[Any]:
+        """The schedulers of the optimizers, and the gradient scalers. Neither
+        is known to an optimizer, so this searches all objects."""
+        if monotonic() - self._searched < most_seconds:
+            return self._helpers
+        objects = gc.get_objects()
+        kinds = {kind for kind in set(map(type, objects))
+                 if not issubclass(kind, (Module, Optimizer))
+                 and any("load_state_dict" in vars(base)
+                         for base in kind.__mro__)}
+        self._helpers = [x for x in objects if type(x) in kinds and (
+            any(vars(x).get("optimizer") is opt for opt in self._optimizers)
+            or any(base.__name__ == "GradScaler" for base in type(x).__mro__))]
+        self._searched = monotonic()
+        return self._helpers
+
+    # ---- rates ----
+
+    def get_rates(self) -> list[Any]:
+        return [None if group.get("lr") is None else float(group["lr"])
+                for opt in self._optimizers for group in opt.param_groups]
+
+    def set_rates(self, rates: list[Any]) -> None:
+        groups = [x for opt in self._optimizers for x in opt.param_groups]
+        for group, rate in zip(groups, rates):
+            if isinstance(group.get("lr"), Tensor):
+                group["lr"].fill_(rate)
+            elif rate is not None:
+                group["lr"] = rate

@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The table of the engine of programs in lockstep, and its small entries. */
+#include "base/mem.h"
+#include "base/os/thread_pool.h"
+#include "coordinator/coordinator_impl.h"
+
+static int
+open_engine(struct coordinator *co, struct err *err)
+{
+    if (co->c.job->workers > WIRE_MAX_MEMBERS)
+        return err_set(err, ERR_CONFIG,
+                       "%u workers, but at most %d can share a mini-batch",
+                       co->c.job->workers, WIRE_MAX_MEMBERS);
+    return program_reserve_params(co, err);
+}
+
+static void
+release(struct coordinator *co)
+{
+    struct run_lockstep *l = &co->lockstep;
+
+    for (uint32_t i = 0; co->slot && i < co->n_slots; i++) {
+        lockstep_clear_slot(&co->slot[i]);
+        mem_free(co->slot[i].lockstep.present);
+    }
+    notes_unref(l->last_step.note);
+    notes_unref(l->state);
+    thread_pool_free(l->pool);
+    shm_release(&l->sum);
+    mem_free(l->present);
+    program_close(co);
+}
+
+/* The store has no values to begin with, even if a checkpoint has filled it:
+ * the last checkpoint of a run needs the state of its lead. */
+static bool
+delays_start(struct coordinator *co)
+{
+    struct err err = ERR_INIT;
+
+    co->has_params = false;
+    if (lockstep_check_room(co, co->c.job->program.model.batch, &err) == 0)
+        return false;
+    coordinator_fail(co, &err);
+    return true;
+}
+
+static void
+describe_start(const struct coordinator *co, struct events *e)
+{
+    program_describe_start(co, e);
+    events_int(e, "lockstep", 1);
+}
+
+/* After a lack of memory another process gets a smaller share. */
+static bool
+is_proven(const struct coordinator *co)
+{
+    return co->lockstep.has_lacked_memory || program_is_proven(co);
+}
+
+/* A program that is no member waits, or skips epochs, for as long as it takes.
+ */
+static void
+check_joined(struct worker_slot *w, int64_t now_ns)
+{
+    if (!w->program.has_trained)
+        program_check_joined(w, now_ns);
+}
+
+static void
+forget(struct worker_slot *w)
+{
+    lockstep_on_cut(w);
+    program_forget(w);
+}
+
+static bool
+has_work(const struct worker_slot *w)
+{
+    return w->lockstep.is_member;
+}
+
+static void
+describe_order(const struct worker_slot *w, struct events *e)
+{
+    (void)w;
+    events_uint(e, "steps", 1);
+}
+
+static int
+accept_push(struct worker_slot *w, struct err *err)
+{
+    (void)err;
+    w->order.samples = w->push_msg.samples;
+    return 0;
+}
+
+const struct engine_ops lockstep_engine = {
+    .load = program_load,
+    .open = open_engine,
+    .release = release,
+    .delays_start = delays_start,
+    .describe_start = describe_start,
+    .is_proven = is_proven,
+    .end_if_done = lockstep_end_if_done,
+    .let_finish = lockstep_let_finish,
+    .get_epochs = program_get_epochs,
+    .show_rate = program_show_rate,
+
+    .frames = lockstep_frames,
+    .max_body = FRAME_MAX_BODY,
+    .get_shared = program_get_shared,
+    .check_joined = check_joined,
+    .describe_joined = program_describe_joined,
+    .check_finishing = program_check_finishing,
+    .on_cut = lockstep_on_cut,
+    .forget = forget,
+    .on_exit = program_on_exit,
+
+    .has_work = has_work,
+    .take = lockstep_take,
+    .sends_no_orders = true,
+    .describe_order = describe_order,
+    .long_step_level = LOG_INFO,
+
+    .describe_push = lockstep_describe_push,
+    .amend_push = lockstep_amend_push,
+    .accept = accept_push,
+};

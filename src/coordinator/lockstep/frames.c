@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The frames of an agent whose program runs in lockstep. */
+#include "base/mem.h"
+#include "base/str.h"
+#include "coordinator/coordinator_impl.h"
+#include "io/ranges.h"
+
+#include <string.h>
+
+/* Only the lead's note may be longer: it can hold a whole optimizer. */
+#define MAX_NOTE ((uint64_t)64 << 20)
+
+static int
+on_model(struct worker_slot *w, const struct frame_head *h, const void *body,
+         struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+
+    if (program_read_model(w, h, body, err) != 0)
+        return -1;
+    if (lockstep_open_sum(co, err) != 0) {
+        coordinator_fail(co, err);
+        return -1;
+    }
+    if (!w->lockstep.present)
+        w->lockstep.present = mem_alloc(co->t->n, 1);
+    return w->lockstep.present ? program_send_accept(w, err) : err_nomem(err);
+}
+
+/* ---- a call -------------------------------------------------------------- */
+
+static bool
+may_call(const struct worker_slot *w)
+{
+    return w->has_sent_ready && !w->lockstep.has_called;
+}
+
+static int
+place_range(struct worker_slot *w, const struct frame_head *h, const void *body,
+            void **bulk, struct err *err)
+{
+    const struct coordinator *co = w->coordinator;
+    struct msg_range m;
+
+    if (msg_get_range(&m, co->t->n_floats, body, h->body_len, err) != 0)
+        return -1;
+    if (m.is_packed ? !co->codec || h->bulk_len > RANGES_MAX_BULK
+                    : h->bulk_len != m.count * sizeof *w->push)
+        return slot_fail_unexpected(h, err);
+    if (m.is_packed && !w->packed &&
+        !(w->packed = mem_alloc(RANGES_MAX_BULK, 1)))
+        return err_nomem(err);
+    *bulk = m.is_packed ? (void *)w->packed : w->push + m.first;
+    return 0;
+}
+
+static int
+on_range(struct worker_slot *w, const struct frame_head *h, const void *body,
+         struct err *err)
+{
+    const struct coordinator *co = w->coordinator;
+    struct msg_range m;
+
+    if (msg_get_range(&m, co->t->n_floats, body, h->body_len, err) != 0)
+        return -1;
+    return m.is_packed
+               ? codec_decode(co->codec, m.key, m.first, m.count, w->packed,
+                              h->bulk_len, w->push + m.first, err)
+               : 0;
+}
+
+static int
+place_note(struct worker_slot *w, const struct frame_head *h, const void *body,
+           void **bulk, struct err *err)
+{
+    const struct coordinator *co = w->coordinator;
+    struct slot_lockstep *s = &w->lockstep;
+    struct msg_collect *m = &s->call;
+
+    if (msg_get_collect(m, body, h->body_len, err) != 0)
+        return -1;
+    if (m->n_tensors != co->t->n || h->bulk_len != msg_pad_note(m->n_note))
+        return slot_fail_unexpected(h, err);
+    if (m->n_note > MAX_NOTE && w->rank != co->lead)
+        return err_set(err, ERR_CONFIG,
+                       "%s passes %llu bytes to the others, but the limit is "
+                       "64 MiB",
+                       m->what, (unsigned long long)m->n_note);
+    m->present = memcpy(s->present, m->present, m->n_tensors);
+    notes_unref(s->note);
+    s->note = m->n_note > 0 ? notes_new(m->n_note) : NULL;
+    if (s->note)
+        *bulk = s->note->bytes;
+    return s->note || m->n_note == 0 ? 0 : err_nomem(err);
+}
+
+static int
+on_collect(struct worker_slot *w, const struct frame_head *h, const void *body,
+           struct err *err)
+{
+    (void)h, (void)body, (void)err;
+    w->program.has_trained = true;
+    lockstep_take_call(w);
+    coordinator_settle(w->coordinator);
+    return 0;
+}
+
+/* ---- the other frames ---------------------------------------------------- */
+
+static void
+warn_once(const struct worker_slot *w, const char *text)
+{
+    struct run_lockstep *l = &w->coordinator->lockstep;
+    uint64_t hash = wire_hash(text, strlen(text));
+    char shown[4 * WIRE_TEXT_CAP];
+
+    for (unsigned i = 0; i < l->n_warnings; i++)
+        if (l->warning[i] == hash)
+            return;
+    if (l->n_warnings == ARRAY_LEN(l->warning))
+        return;
+    l->warning[l->n_warnings++] = hash;
+    str_escape(shown, sizeof shown, text, strlen(text));
+    log_warn(w->coordinator->c.log, "program", "worker %u (%s): %s", w->rank,
+             w->host, shown);
+}
+
+static int
+on_report(struct worker_slot *w, const struct frame_head *h, const void *body,
+          struct err *err)
+{
+    struct msg_report m;
+
+    if (msg_get_report(&m, body, h->body_len, err) != 0)
+        return -1;
+    if (m.kind == EBSP_REPORT_WARNING)
+        warn_once(w, m.text);
+    else if (m.kind == EBSP_REPORT_HOPELESS)
+        w->is_hopeless = true;
+    else if (m.kind == EBSP_REPORT_NO_MEMORY)
+        lockstep_limit_share(w, m.samples);
+    return 0;
+}
+
+/* A member's program may end without END; if it is the lead's, the run ends. */
+static int
+on_bye(struct worker_slot *w, const struct frame_head *h, const void *body,
+       struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+    bool ends_run = w->lockstep.is_member && w->rank == co->lead &&
+                    co->phase == COORDINATOR_TRAINING;
+
+    if (slot_read_bye(w, h, body, err) != 0)
+        return -1;
+    lockstep_on_cut(w);
+    coordinator_leave_policy(co, w, "its program has ended");
+    coordinator_worker_left(co, w);
+    if (ends_run) {
+        log_warn(co->c.log, "checkpoint",
+                 "the run ends without a new one: the program of worker %u has "
+                 "ended abruptly, as with os._exit()",
+                 w->rank);
+        lockstep_end_run(co);
+    }
+    coordinator_settle(co);
+    return 0;
+}
+
+const struct slot_frame lockstep_frames[] = {
+    {MSG_COLLECT, may_call, place_note, on_collect},
+    {MSG_RANGE, may_call, place_range, on_range},
+    {MSG_TELL, program_is_accepted, NULL, program_on_tell},
+    {MSG_REPORT, program_is_accepted, NULL, on_report},
+    {MSG_MODEL, program_is_joined, NULL, on_model},
+    {MSG_READY, program_may_be_ready, NULL, program_on_ready},
+    {MSG_BYE, program_may_say_bye, NULL, on_bye},
+    {0},
+};
