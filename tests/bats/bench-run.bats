@@ -29,7 +29,7 @@ instead_of_ebsp() {
     PATH=$PWD/bin:$PATH EBSP_TORCH_PYTHON=true run --separate-stderr -- \
         "$bench/run" --quick --out figures
     [ "$status" -eq 1 ]
-    [ "${stderr_lines[-1]}" = "failed: step winograd layers ddp own sync start \
+    [ "${stderr_lines[-1]}" = "failed: step winograd layers ddp own race sync start \
 memory policies growth zipline codecs codecs_cached own_data" ]
     [ "$(ls figures)" = $'gossip.json\noverlap.json\nservers.json\nwire.json' ]
     for part in wire overlap servers gossip; do
@@ -48,7 +48,8 @@ memory policies growth zipline codecs codecs_cached own_data" ]
 @test "every benchmark lists its options and refuses others" {
     local script options=0
     for script in "$bench"/run "$bench"/*.sh "$bench"/*.py; do
-        [ "$script" != "$bench/script.py" ] || continue # the others import it
+        # The others import these.
+        [[ $script != */script.py && $script != */race_job.py ]] || continue
         run "$script" --help
         [ "$status" -eq 0 ] || { echo "$script --help: $status" && return 1; }
         # shellcheck disable=SC2154 # set by run
@@ -78,6 +79,34 @@ memory policies growth zipline codecs codecs_cached own_data" ]
     json_true start.json '.job == "lenet5-digits" and
         all(.cold_seconds, .warm_seconds; . >= 0.05 and . < 50)'
     [ "$(cat caches)" = $'---\nremembered\n---' ]
+}
+
+@test "the race counts the samples of all ranks, through a kill" {
+    # Each rank notes 10 samples for each twentieth of a second, and is replaced.
+    # shellcheck disable=SC2016 # for the script
+    instead_of_ebsp 'for rank in 0 1 2 3; do' \
+        '(while :; do python3 "$WORKER" $rank; echo $rank >>"$LOST"; done) &' \
+        'done' wait
+    cat >worker.py <<'END'
+import os, sys, time
+open("about.json", "w").write('{"torch": "2.4.0", "parameters": 1}')
+with open(f"steps-{sys.argv[1]}", "a+", buffering=1) as log:
+    log.seek(0)
+    lines = log.readlines()
+    now = float(lines[-1].split()[0]) if lines else time.monotonic()
+    while now := now + 0.05:
+        time.sleep(max(0, now - time.monotonic()))
+        print(now, 10, os.getpid(), file=log)
+END
+    WORKER=$PWD/worker.py LOST=$PWD/lost EBSP_TORCH_PYTHON=unused \
+        "$bench/race.py" --scenes kills --contenders ebsp --seconds 3 \
+        --json race.json
+    [ "$(head -n 1 lost)" = 3 ]
+    # The replacement may be up to a second behind when the race ends.
+    json_true race.json '.scenes[0] | (.bound * 10 | round) == 28 and
+        (.rows[0] | .rate > 600 and .rate < 801 and .peak_mb > 0)'
+    "$bench/tables" . | grep '^| kills | ebsp | '
+    run -1 pgrep -f "$PWD/worker.py"
 }
 
 @test "the tables of bench/README.md are those of its raw results" {
