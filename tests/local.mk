@@ -204,7 +204,8 @@ EXTRA_DIST += tests/bats/program.bash
 # the Python package, and the examples for "ebsp run"
 PYTHON_TESTS = tests/bats/python.bats tests/bats/python-faults.bats \
 	tests/bats/python-examples.bats tests/bats/python-package.bats
-BATS_TESTS += $(PYTHON_TESTS)
+BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
+	tests/bats/lockstep-faults.bats
 EXTRA_DIST += tests/bats/python.bash tests/python
 
 # formats of earlier versions

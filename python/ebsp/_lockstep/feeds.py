@@ -76,7 +76,12 @@ class NumberedFeed:
     def open(self, iteration: int, position: int) -> None:
         self._iteration, self._position = iteration, position
         self._cuts = deque()
-        self._batches = self._load(self)
+        if self._n_known == 0:
+            self._batches = self._load(self)
+            return
+        # A loader draws a seed when it starts, which the run has done already.
+        with self._generators.swapped(self._generators.save()):
+            self._batches = self._load(self)
 
     def __iter__(self) -> Iterator[list[Any]]:
         """This is the sampler of the loader."""

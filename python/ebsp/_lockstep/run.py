@@ -81,7 +81,7 @@ class LockstepRun(Membership):
         if not has_work:
             if epochs.run.is_peek(epochs.current):
                 return iter(whole)
-            self._skip()
+            self.skip()
             return iter(())
         is_entry = self.state is not None
         epochs.run.iteration = epochs.current
@@ -112,7 +112,8 @@ class LockstepRun(Membership):
             self.enter(_abi.COLLECT_IN_EPOCH)
         return self.group.is_active and epochs.next >= epochs.run.iteration
 
-    def _skip(self) -> None:
+    def skip(self) -> None:
+        """The iteration that has begun is empty."""
         epochs = self.epochs
         epochs.n_skipped += 1
         if self.group.is_over:

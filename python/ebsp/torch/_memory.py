@@ -14,6 +14,9 @@ from .._client import Client
 
 # Flags of cudaHostRegister.
 _WRITABLE, _READ_ONLY = 0x00, 0x08
+# Marks the rows that a sparse gradient lacks, which an optimizer treats
+# otherwise than rows of zeros. A sum is -0 only if all its terms are.
+_ABSENT = -0.0
 
 
 def _vector(client: Client, address: int) -> Tensor:
@@ -107,7 +110,16 @@ class Mapped:
         dense = {i: x for i, x in tensors.items() if not x.is_sparse}
         self._copy([self._push[i] for i in dense], list(dense.values()))
         for i in tensors.keys() - dense.keys():
-            self._push[i].zero_().add_(tensors[i].detach().to(self._push[i]))
+            sparse = tensors[i].detach().to(self._push[i]).coalesce()
+            self._push[i].fill_(_ABSENT)
+            self._push[i][tuple(sparse.indices())] = sparse.values() + 0.0
+
+    def read_sparse(self, address: int, i: int, like: Tensor) -> Tensor:
+        """A tensor with the rows that the push of any worker has had."""
+        view = self.views(address)[i]
+        is_there = (view != 0) | ~view.signbit()
+        rows = is_there.view(len(view), -1).any(1).nonzero().t()
+        return torch.sparse_coo_tensor(rows, view[rows[0]], view.shape).to(like)
 
     def read(self, address: int, tensors: Mapping[int, Tensor]) -> None:
         """Begins to copy; see `finish`."""

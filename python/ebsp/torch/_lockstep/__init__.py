@@ -9,6 +9,7 @@
 """
 from __future__ import annotations
 
+import warnings
 from typing import Any, Iterable, Sequence
 
 import torch
@@ -61,6 +62,11 @@ class TorchRun(LockstepRun):
         while self._forward_hooks:
             self._forward_hooks.pop().remove()
         return super().begin_pass()
+
+    def skip(self) -> None:
+        """A scheduler may step in an empty epoch; its state is taken later."""
+        warnings.filterwarnings("ignore", r"Detected call of `lr_scheduler")
+        super().skip()
 
     def _note_forward(self, module: Module, inputs: Any) -> None:
         if torch.is_grad_enabled():

@@ -147,7 +147,6 @@ class Gradients:
         self._memory.finish()
 
     def _take_gradients(self, result: Result) -> None:
-        views = self._memory.views(result.sum)
         targets = {}
         for i, parameter in enumerate(self._parameters):
             gradient = parameter.grad
@@ -159,7 +158,8 @@ class Gradients:
                 self._aside[i], gradient = gradient, None
             if (gradient.is_sparse if gradient is not None
                     else parameter in self.tensors.sparse):
-                parameter.grad = views[i].to(parameter).to_sparse(1)
+                parameter.grad = self._memory.read_sparse(result.sum, i,
+                                                          parameter)
                 continue
             if gradient is None:
                 parameter.grad = gradient = torch.empty_like(parameter)

@@ -1,0 +1,95 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=heavy,live
+# Scripts in lockstep that lose workers, are resumed, or make mistakes.
+load ebsp
+load python
+
+# order WHAT RANK STEPS: see lockstep_faults.py.
+order() { echo "$3" >"do-$1-$2"; }
+
+# trains STATUS OPTION...: into run/; $awaited is the rank that one may await.
+trains() {
+    needs torch
+    expect "$1" run -r run -p "$EBSP_BUILDDIR/tests/tools/restless.so" "${@:2}" \
+        -- "$python" "$programs/lockstep_faults.py" model "${awaited:-1}"
+}
+
+# equals_alone: the saved numbers are those of the script without ebsp.
+equals_alone() {
+    "$python" "$programs/lockstep_faults.py" alone
+    paste <(tr ' ' '\n' <alone) <(tr ' ' '\n' <model) |
+        awk 'NF != 2 || ($1 - $2) ^ 2 > 1e-10 { print; exit 1 }'
+}
+
+@test "the others take over a lost worker's samples, and it comes back equal" {
+    order die 1 6
+    order await 0 12
+    trains 0 -n 2
+    cmp model model-1
+    diff <(seq -f '6 %g' 0 59) <(sort -n trained | uniq -c | sed 's/^ *//')
+    json_true run/summary.json '.workers_lost == 1 and .samples == 360'
+}
+
+@test "a successor goes on with the order of a lost lead" {
+    order die 0 7
+    trains 0 -n 2 --on-worker-loss drop
+    cmp model model-1
+    diff <(seq -f '6 %g' 0 59) <(sort -n trained | uniq -c | sed 's/^ *//')
+}
+
+@test "after the loss of all workers the run goes on from its checkpoint" {
+    order die 0 17
+    trains 0 -n 1 --set checkpoint_every=0.8
+    stderr_has "all workers were lost"
+    equals_alone
+}
+
+@test "a run that is stopped and resumed with more workers equals the script" {
+    needs torch
+    order pause 0 7
+    bg log ebsp run -r run -n 1 -p balance -- \
+        "$python" "$programs/lockstep_faults.py" model
+    within 90 test -e paused
+    kill -TERM "${pids[0]}"
+    within 90 grep -q "saving a checkpoint" log
+    touch go
+    finish "${pids[0]}"
+    [ ! -e model ]
+    expect 3 run --resume run -p bsp
+    stderr_has "has divided them"
+    expect 0 run --resume run -n 2
+    json_true run/summary.json '.samples == 360'
+    equals_alone
+}
+
+@test "a replacement saves the model if the lead is lost after the last step" {
+    order die-saving 0 0
+    trains 0 -n 2
+    equals_alone
+}
+
+@test "a worker that rests changes nothing, and gets the final state" {
+    trains 0 -n 2 -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=4"
+    stderr_has "too slow to be of use"
+    cmp model model-1
+    equals_alone
+}
+
+@test "a worker without memory comes back with a limit" {
+    order fill 1 8
+    trains 0 -n 2
+    stderr_has "next time say --max-batch 1:"
+}
+
+@test "a model that drifts stops the run, and is named" {
+    order drift 1 2
+    trains 1 -n 2
+    stderr_has '"0.bias" differs from that of worker 0'
+}
+
+@test "a call that only one worker makes fails at once" {
+    order mean 0 3
+    trains 1 -n 2
+    stderr_has "worker 0 has come to ebsp.mean(), but worker 1 to a backward"
+}

@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A script in lockstep that meets a fault or makes a mistake.
+
+A file "do-WHAT-RANK" with a number of steps makes that worker do so once.
+"""
+import copy
+import os
+import signal
+import sys
+import time
+from pathlib import Path
+
+import torch
+from torch import nn
+from torch.nn import functional as F
+from torch.utils.data import DataLoader, TensorDataset
+
+import ebsp.torch as ebsp
+from common import record, wait_for
+
+EPOCHS, SAMPLES = 6, 60
+
+
+def is_due(what):
+    order = Path(f"do-{what}-{ebsp.rank()}")
+    if not order.exists() or ebsp.steps() < int(order.read_text()):
+        return False
+    order.unlink()
+    return True
+
+
+def await_newcomer(rank):
+    """Returns when the worker has asked to enter, as far as one can tell."""
+    wait_for(f"looping-{rank}-again")
+    deadline = time.monotonic() + 200
+    pid = Path(f"looping-{rank}-again").read_text()
+    while Path(f"/proc/{pid}/stat").read_text().split()[2] != "S":
+        assert time.monotonic() < deadline
+
+
+def misbehave(model):
+    if is_due("die"):
+        os.kill(os.getpid(), signal.SIGKILL)
+    if is_due("await"):
+        await_newcomer(int(sys.argv[2]))
+    if is_due("pause"):
+        Path("paused").touch()
+        wait_for("go")
+    if is_due("drift"):
+        model[0].bias.data += 1
+    if is_due("mean"):
+        ebsp.mean(1.0)
+    if is_due("fill"):
+        raise MemoryError
+
+
+def main():
+    torch.manual_seed(5)
+    x = torch.randn(SAMPLES, 4)
+    samples = TensorDataset(torch.arange(SAMPLES), x, x[:, :1].sin())
+    model = nn.Sequential(nn.Linear(4, 8), nn.Tanh(), nn.Linear(8, 1))
+    average = copy.deepcopy(model)
+    opt = torch.optim.Adam(model.parameters(), 0.01, eps=1e-3)
+    loader = ebsp.join(model, opt, DataLoader(samples, 12, shuffle=True),
+                       keep=[average])
+    schedule = torch.optim.lr_scheduler.StepLR(opt, 1, 0.7)
+    mark = Path(f"looping-{ebsp.rank()}")
+    draft = Path(f"draft-{ebsp.rank()}")
+    draft.write_text(str(os.getpid()))
+    draft.rename(f"{mark}-again" if mark.exists() else mark)
+    for epoch in range(EPOCHS):
+        for numbers, x, y in loader:
+            misbehave(model)
+            opt.zero_grad()
+            F.mse_loss(model(x), y).backward()
+            record(numbers)
+            opt.step()
+            for a, p in zip(average.parameters(), model.parameters()):
+                a.data.lerp_(p.data, 0.1)
+        schedule.step()
+    values = [*model.parameters(), *average.parameters()]
+    if ebsp.evaluates() and is_due("die-saving"):
+        os.kill(os.getpid(), signal.SIGKILL)
+    text = " ".join(f"{v:.8f}" for x in values for v in x.flatten().tolist())
+    Path(f"{sys.argv[1]}-{ebsp.rank()}").write_text(text)
+    if ebsp.evaluates():
+        Path(sys.argv[1]).write_text(text)
+
+
+if __name__ == "__main__":
+    main()
