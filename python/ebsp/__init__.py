@@ -73,7 +73,9 @@ def join(model: Arrays, samples: int | Iterable[Any] | None = None,
                     "mini-batches without it")
     _process.check_reduction(reduction)
     from . import _arrays
-    return _arrays.join(model, samples, batch, epochs, list(keep), reduction)
+    batches: Iterable[Any] | None = _arrays.join(model, samples, batch, epochs,
+                                                 list(keep), reduction)
+    return batches
 
 
 def combine(gradients: Arrays) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import platform
+from functools import partial
 from typing import Any, Callable, Iterable, Iterator, Mapping
 
 import numpy as np
@@ -163,9 +164,8 @@ def join(model: Arrays, whole: Any,
     generators = run.replica.generators
     if sample:
         run.begin(NumberedFeed(
-            run.group, generators,
-            lambda epoch: sample(client.memory.seed, epoch), _LISTS_AT_ONCE,
-            lambda lists: map(np.array, lists)))
+            run.group, generators, partial(sample, client.memory.seed),
+            _LISTS_AT_ONCE, lambda lists: map(np.array, lists)))
     else:
         run.begin(None if whole is None
                   else StreamFeed(run.group, generators, whole))

@@ -77,7 +77,8 @@ class Group:
         """`fields` are those of struct ebsp_collective. The shares of a result
         to ENTER are left to the caller, who first takes the state."""
         steps, mark, iteration = self._locate()
-        parts = (_abi.Bytes * len(note))(*(part[:2] for part in note))
+        parts = (_abi.Bytes * len(note))(
+            *(_abi.Bytes(part.address, part.size) for part in note))
         call = _abi.Collective(
             ctypes.sizeof(_abi.Collective), kind, what=what.encode(),
             steps=steps, mark=mark, uncut=self.cutter.uncut, note=parts,
@@ -150,7 +151,8 @@ class Group:
             self.size = len(members)
             self.ahead = max(m.ahead for m in members)
         return Result(
-            r.flags, r.from_, tuple((m.rank, m.share, m.most) for m in members),
+            r.flags, r.from_,
+            tuple((m.rank, m.share, m.most) for m in members),
             {m.rank: _view(m.note) for m in members
              if m.flags & _abi.MEMBER_CALLED},
             _view(r.state), r.sum,

@@ -45,7 +45,7 @@ class LockstepRun(Membership):
         self._fraction = 0.0  # of the pass under way
         self._losses: list[float] = []
         self._n_unstepped = 0  # passes since the last step
-        # Mini-batches before which the members have been between steps already.
+        # Mini-batches before which the members have made their calls already.
         self._n_taken_before = 0
         self._has_passed = False  # in this iteration
         self._n_astray = self._n_late = 0
@@ -352,8 +352,8 @@ class LockstepRun(Membership):
         Where that has several passes, each needs its own sum."""
         if self.is_syncing and self.passes.n_passes == 0:
             return weight
-        total = sum(self.group.gather("ebsp.weigh()", weight,
-                                      _abi.COLLECT_BY_USER).values())
+        total = math.fsum(self.group.gather("ebsp.weigh()", weight,
+                                            _abi.COLLECT_BY_USER).values())
         return weight / total if total else 0.0
 
     def end_pass(self) -> None:
@@ -408,8 +408,8 @@ class LockstepRun(Membership):
             self._idle_transfer_ns += self._last_transfer_ns
         self._last_transfer_ns = result.transfer_ns
         elapsed_ns = monotonic_ns() - self._began_ns
-        if (self.group.is_remote and self.has_optimizer
-                and self._idle_transfer_ns > max(_SLOW_LINK * elapsed_ns, 1e9)):
+        is_slow = self._idle_transfer_ns > max(_SLOW_LINK * elapsed_ns, 1e9)
+        if is_slow and self.group.is_remote and self.has_optimizer:
             self.group.warn("gradients that only accumulate take much time on "
                             "this link: put their backward passes under "
                             "`with ebsp.no_sync():`")

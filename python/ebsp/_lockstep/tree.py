@@ -25,7 +25,7 @@ class Part(NamedTuple):
 
     @staticmethod
     def of(data: bytes) -> Part:
-        address = ctypes.cast(data, ctypes.c_void_p).value
+        address = ctypes.cast(ctypes.c_char_p(data), ctypes.c_void_p).value
         return Part(address or 0, len(data), data)
 
 

@@ -64,10 +64,9 @@ def load(model: Module | Sequence[Module],
          run: str | os.PathLike[str]) -> None:
     """Fills a module from a run directory, checkpoint or model file. Frozen
     parameters and integers are not stored, and stay as they are."""
-    if not isinstance(model, Module):
-        model = torch.nn.ModuleList(model)
+    whole = model if isinstance(model, Module) else torch.nn.ModuleList(model)
     tensors = {plain_name(name): as_real(tensor)
-               for name, tensor in model.state_dict().items()
+               for name, tensor in whole.state_dict().items()
                if isinstance(tensor, torch.Tensor)}
     shapes = {name: tensor.shape for name, tensor in tensors.items()}
     for name, data in _checkpoint.read(run, shapes).items():

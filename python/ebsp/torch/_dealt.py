@@ -11,7 +11,6 @@ from torch.optim import Optimizer
 from .. import _process
 from .._dealt import DealtRun, needs_balance
 from .._digest import derive_seed
-from .._error import Error
 from .._loop import Loop
 from .._process import rank, workers
 from .._worker import Worker

@@ -119,7 +119,8 @@ class Mapped:
         view = self.views(address)[i]
         is_there = (view != 0) | ~view.signbit()
         rows = is_there.view(len(view), -1).any(1).nonzero().t()
-        return torch.sparse_coo_tensor(rows, view[rows[0]], view.shape).to(like)
+        sparse = torch.sparse_coo_tensor(rows, view[rows[0]], view.shape)
+        return sparse.to(like)
 
     def read(self, address: int, tensors: Mapping[int, Tensor]) -> None:
         """Begins to copy; see `finish`."""
@@ -145,7 +146,7 @@ class Mapped:
             if target.shape != source.shape:
                 raise ValueError(f"a tensor of the shape {list(target.shape)} "
                                  f"has become {list(source.shape)}")
-            device = source.device if target.is_cpu else target.device
+            device = (target if target.is_cuda else source).device
             target.copy_(source, non_blocking=(device == self._device
                                                and device.type == "cuda"))
 

@@ -74,7 +74,9 @@ class TorchRun(LockstepRun):
 
 
 def _as_list(x: Any) -> list[Any]:
-    return [] if x is None else list(x) if isinstance(x, (list, tuple)) else [x]
+    if isinstance(x, (list, tuple)):
+        return list(x)
+    return [] if x is None else [x]
 
 
 def start(model: Module | Sequence[Module],
@@ -84,8 +86,8 @@ def start(model: Module | Sequence[Module],
     """Joins the run. Returns it, and the loader to loop over."""
     optimizers, kept = _as_list(opt), list(keep)
     _keep.save(kept)  # fails early for what cannot be kept
-    tensors = Tensors(model if isinstance(model, Module) else ModuleList(model),
-                      _as_list(model), optimizers)
+    whole = model if isinstance(model, Module) else ModuleList(model)
+    tensors = Tensors(whole, _as_list(model), optimizers)
     client = _process.connect(tensors.entries, epochs, lockstep=1,
                               least=tensors.least, **_loader.describe(loader))
     generators = TorchGenerators(_loader.find_generators(loader),

@@ -130,8 +130,9 @@ class Gradients:
         values = {}
         if self._scale:
             values = {i: gradient for i, (gradient, _) in self._new.items()}
-            values.update((i, level.get()) for i, level
-                          in enumerate(tensors.levels, n) if level.has_changed())
+            values.update((i, level.get())
+                          for i, level in enumerate(tensors.levels, n)
+                          if level.has_changed())
         for i in values:
             present[i] = True
         self._memory.write({i: x if x.is_sparse else as_real(x)

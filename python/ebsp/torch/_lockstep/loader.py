@@ -96,7 +96,8 @@ def make_feed(loader: Any, run: LockstepRun) -> Feed:
             vars(fed)["batch_sampler"] = lists
             return iter(fed)
 
-        return NumberedFeed(group, generators, lambda _: loader.batch_sampler,
+        sampler: Iterable[Any] = loader.batch_sampler
+        return NumberedFeed(group, generators, lambda _: sampler,
                             _LISTS_AT_ONCE if is_own else 1, load)
     if not isinstance(loader, DataLoader):
         return StreamFeed(group, generators, loader)

@@ -74,7 +74,8 @@ class _Watch:
                              f"exchanged: {advice}")
 
 
-def watch(opt: Any, index: int, run: LockstepRun, gradients: Gradients) -> None:
+def watch(opt: Any, index: int, run: LockstepRun,
+          gradients: Gradients) -> None:
     watcher = _Watch(opt, index, run, gradients)
     after_step, own_step = uncompiled(watcher.after_step), opt.step
 

@@ -113,15 +113,17 @@ class Replica:
         self._memory.finish()
 
     def fingerprint(self) -> int:
-        return digest(_fingerprint(x.float() if x.dtype == torch.float64 else x)
-                      for x in self._tensors.trained)
+        return digest(
+            _fingerprint(x.float() if x.dtype == torch.float64 else x)
+            for x in self._tensors.trained)
 
     def find_difference(self, address: int, tolerance: float) -> str | None:
         for tensor, view in zip(self._tensors.trained,
                                 self._memory.views(address)):
             own = as_real(tensor)
             limit = max(tolerance, 4 * torch.finfo(own.dtype).eps)
-            if (own.float().cpu() - view).norm() > limit * view.norm():
+            distance = torch.dist(own.float().cpu(), view)
+            if distance > limit * view.square().sum().sqrt():
                 return self._tensors.name(tensor)
         return None
 
@@ -166,7 +168,7 @@ class Replica:
         helpers = list(self._find_helpers(0)) if state["helpers"] else []
         has_schedulers = any(hasattr(x, "optimizer") for x in helpers)
         for name, stored in state["helpers"]:
-            # The script may create it later, and the state is then taken again.
+            # If the script creates it later, the state is loaded again then.
             for x in [x for x in helpers if type(x).__name__ == name][:1]:
                 helpers.remove(x)
                 if stored:

@@ -57,8 +57,8 @@ class Tensors:
         self.trained: list[Tensor] = []
         self.frozen: dict[str, Tensor] = {}
         self.levels: list[Buffer] = []
-        self._names = {tensor: plain_name(name)
-                       for name, tensor in whole.named_parameters()}
+        self._names: dict[Tensor, str] = {
+            x: plain_name(name) for name, x in whole.named_parameters()}
         for tensor in self._list_optimized():
             self._names.setdefault(tensor, f"parameter.{len(self._names)}")
         self._n_optimized = len(self._list_optimized())
