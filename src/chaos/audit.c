@@ -109,6 +109,11 @@ chaos_check_samples(struct chaos_result *r, const char *run,
     size_t applied = 0;
     bool repeats = false;
 
+    if (why.code == ERR_OK && sample_audit_is_lockstep(samples)) {
+        chaos_judge(r, CHAOS_CHECK_SAMPLES, CHAOS_SKIPPED,
+                    "in lockstep only the programs know their samples");
+        return;
+    }
     if (why.code == ERR_OK)
         (void)count_samples(run, &n, &epochs, &repeats, &why);
     if (why.code == ERR_OK && repeats)

@@ -288,6 +288,7 @@ on_start(struct sample_audit *o, const struct event *e, struct err *err)
                          "one recorded is %" PRIu64,
                          version, o->version);
     o->is_program = e->start.is_program;
+    o->is_lockstep = e->start.is_lockstep;
     o->saved = version + 1;
     o->version = version;
     o->merged = version;
@@ -381,6 +382,12 @@ sample_audit_check(struct sample_audit *o, uint64_t n, uint32_t epochs,
         return err_set(err, ERR_FAIL, "%u of %u epochs were applied", done,
                        epochs);
     return 0;
+}
+
+bool
+sample_audit_is_lockstep(const struct sample_audit *o)
+{
+    return o->is_lockstep;
 }
 
 int

@@ -26,5 +26,7 @@ int sample_audit_check(struct sample_audit *o, uint64_t n, uint32_t epochs,
 int sample_audit_check_repeated(struct sample_audit *o, uint64_t total,
                                 bool complete, size_t *applied,
                                 struct err *err);
+/* The events of a run in lockstep name no samples, so none can be checked. */
+bool sample_audit_is_lockstep(const struct sample_audit *o);
 
 #endif

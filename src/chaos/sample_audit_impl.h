@@ -37,7 +37,8 @@ struct sample_audit {
     /* Programs: pushes name the mini-batches, which count as one sample each.
      */
     bool is_program;
-    uint64_t saved; /* version + 1 of the newest checkpoint */
+    bool is_lockstep; /* and then no event names a mini-batch */
+    uint64_t saved;   /* version + 1 of the newest checkpoint */
     /* Decentralized runs. */
     bool has_peers;
     uint64_t merged; /* version of the last snapshot: later work is only in the

@@ -95,7 +95,7 @@ release_event(struct coordinator *co, const struct worker_slot *w,
     if (how->fresh)
         events_int(e, "fresh", 1);
     if (how->rest)
-        events_int(e, "rest", 1);
+        events_int(e, "rests", 1);
     if (how->levels)
         events_int(e, "levels", 1);
     if (how->limit_ns)

@@ -407,12 +407,14 @@ is_server_bound(const struct profile *p, double bytes)
 static bool
 is_refused(const struct job *j, const char *spec)
 {
+    struct job tried = *j;
     struct policy_lib lib;
     bool has_peers, refused;
 
     if (policy_lib_open(&lib, spec, NULL) != 0)
         return false;
-    refused = policy_fit_rehearse(j, &lib, false, &has_peers, NULL) != 0;
+    tried.program.is_lockstep = lib.p.offers & EBSP_OFFERS_SHARES;
+    refused = policy_fit_rehearse(&tried, &lib, false, &has_peers, NULL) != 0;
     policy_lib_close(&lib);
     return refused;
 }

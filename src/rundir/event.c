@@ -106,6 +106,7 @@ read_start(struct event *e, struct err *err)
     struct event_start *v = &e->start;
 
     v->is_program = jcur_has(&e->at, "per_epoch");
+    v->is_lockstep = jcur_has(&e->at, "lockstep");
     return get_text(e, "policy", &v->policy, err) != 0 ||
            get_count(e, "per_epoch", &v->per_epoch, err) != 0 ||
            get_count(e, "version", &v->version, err) != 0 ||
@@ -166,9 +167,22 @@ read_release(struct event *e, struct err *err)
     v->keep = keep;
     v->fresh = jcur_has(&e->at, "fresh");
     v->levels = jcur_has(&e->at, "levels");
+    v->rests = jcur_has(&e->at, "rests");
     v->limit_ns = llround(limit_s * 1e9);
     c->first = (uint64_t)first;
     return read_parts(e, err);
+}
+
+static int
+read_share(struct event *e, struct err *err)
+{
+    struct event_push *v = &e->push;
+
+    v->share_flags = (jcur_has(&e->at, "untimed") ? EBSP_SHARE_UNTIMED : 0) |
+                     (jcur_has(&e->at, "leads") ? EBSP_SHARE_LEADS : 0);
+    return get_u32(e, "total", 1, INT32_MAX, &v->total, err) != 0 ||
+           get_u32(e, "least", 0, INT32_MAX, &v->least, err) != 0 ||
+           get_u32(e, "most", 0, UINT32_MAX, &v->most, err) != 0;
 }
 
 static int
@@ -192,7 +206,8 @@ read_push(struct event *e, struct err *err)
            get_seconds(e, "push", &v->push_s, err) != 0 ||
            get_seconds(e, "pull", &v->pull_s, err) != 0 ||
            get_seconds(e, "push_hidden", &v->push_hidden_s, err) != 0 ||
-           get_seconds(e, "pull_hidden", &v->pull_hidden_s, err) != 0;
+           get_seconds(e, "pull_hidden", &v->pull_hidden_s, err) != 0 ||
+           read_share(e, err) != 0;
 }
 
 static int
@@ -354,6 +369,7 @@ static const struct kind {
     [EVENT_POLICY] = {"policy", false, read_policy},
     [EVENT_PUSH] = {"push", true, read_push},
     [EVENT_READY] = {"ready", true, read_hello},
+    [EVENT_RECOVER] = {"recover", false, read_undone},
     [EVENT_REJECT] = {"reject", true, NULL},
     [EVENT_RELEASE] = {"release", true, read_release},
     [EVENT_RETRY] = {"retry", true, NULL},

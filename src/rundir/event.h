@@ -40,6 +40,7 @@ enum event_kind {
     EVENT_POLICY,
     EVENT_PUSH,
     EVENT_READY,
+    EVENT_RECOVER,
     EVENT_REJECT,
     EVENT_RELEASE,
     EVENT_RETRY,
@@ -88,7 +89,7 @@ struct event_start {
     int64_t version, samples; /* done before */
     int64_t total;            /* samples of all epochs */
     uint32_t workers, epochs;
-    bool is_program;
+    bool is_program, is_lockstep;
     int64_t per_epoch; /* samples, of a program; total and epochs may be 0 */
 };
 
@@ -97,7 +98,7 @@ struct event_release {
     int64_t version; /* of the parameters */
     double held_s;   /* how long the policy held the worker */
     bool keep;
-    bool fresh, levels, partial;
+    bool fresh, levels, partial, rests;
     double begin, end; /* of the hidden units; end 0: all */
     uint64_t draw;
     int64_t limit_ns;
@@ -120,6 +121,8 @@ struct event_push {
     double push_hidden_s, pull_hidden_s; /* transfer while it computed */
     uint32_t steps;                      /* absent: 1 */
     double away_s; /* time that the worker spent evaluating */
+    /* In lockstep, as in struct ebsp_event; else all are 0. */
+    uint32_t total, least, most, share_flags;
 };
 
 struct event_add {
@@ -181,7 +184,7 @@ struct event {
     const char *name; /* of its kind */
     double t_s;       /* since the program began */
     uint32_t rank;    /* of its worker, or EVENT_NO_RANK */
-    int64_t undone;   /* samples that a "leave" or the "end" takes back */
+    int64_t undone;   /* samples that "leave", "recover" or "end" take back */
     struct jcur at;   /* the whole line */
     union {           /* all others have no values that a reader needs */
         struct event_run run;

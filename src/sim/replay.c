@@ -271,6 +271,7 @@ static handle_fn *const handlers[EVENT_KINDS] = {
     [EVENT_PUSH] = replay_on_push,
     [EVENT_RETRY] = replay_on_retry,
     [EVENT_LEAVE] = replay_on_leave,
+    [EVENT_RECOVER] = replay_on_recover,
     [EVENT_WAKE] = replay_on_wake,
     [EVENT_ADD] = on_action,
     [EVENT_COMMIT] = on_action,

@@ -91,6 +91,7 @@ int replay_on_push(struct replay *p, struct err *err);
 int replay_on_retry(struct replay *p, struct err *err);
 int replay_on_ready(struct replay *p, struct err *err);
 int replay_on_leave(struct replay *p, struct err *err);
+int replay_on_recover(struct replay *p, struct err *err);
 int replay_on_wake(struct replay *p, struct err *err);
 int replay_on_gather(struct replay *p, struct err *err);
 int replay_on_exchange(struct replay *p, struct err *err);

@@ -91,13 +91,18 @@ static int
 push_of_program(struct replay *p, uint32_t rank, struct err *err)
 {
     const struct event_push *v = &p->e.push;
+    double norm = v->total > 0 ? 0 : v->norm; /* lockstep measures none */
     struct policy_host_push push = {.samples = (uint64_t)v->samples,
                                     .steps = v->steps,
                                     .compute_ns = llround(v->compute_s * 1e9),
                                     .away_ns = llround(v->away_s * 1e9),
                                     .loss = isnan(v->loss) ? 0 : v->loss,
-                                    .gradient_norm = v->norm,
-                                    .distance = v->norm};
+                                    .gradient_norm = norm,
+                                    .distance = norm,
+                                    .share = {.total = v->total,
+                                              .least = v->least,
+                                              .most = v->most,
+                                              .flags = v->share_flags}};
 
     return p->host ? policy_host_push(p->host, p->now_ns, rank, &push, err) : 0;
 }
@@ -195,6 +200,14 @@ replay_on_leave(struct replay *p, struct err *err)
     return replay_take_time(p, err) == 0
                ? policy_host_leave(p->host, p->now_ns, rank, err)
                : -1;
+}
+
+int
+replay_on_recover(struct replay *p, struct err *err)
+{
+    (void)err;
+    p->result->samples = event_undo(&p->e, p->result->samples);
+    return 0;
 }
 
 int

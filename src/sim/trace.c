@@ -89,15 +89,17 @@ get_times(struct ranks *all, size_t rank, struct err *err)
 static int
 take_push(struct times *t, const struct event_push *v, struct err *err)
 {
-    uint32_t steps = t->steps > 0 ? t->steps : v->steps;
+    /* In lockstep only the push knows its mini-batches. */
+    uint32_t steps = t->steps > 0 && v->total == 0 ? t->steps : v->steps;
+    uint32_t of = v->total > 0 ? v->total : t->of;
     double time_s;
 
     if (steps == 0)
         return 0;
     time_s = (v->data_s + v->compute_s) / steps;
-    if (t->of > 0)
+    if (of > 0)
         time_s /=
-            speed_size_factor(SPEED_FIXED, (double)v->samples / steps, t->of);
+            speed_size_factor(SPEED_FIXED, (double)v->samples / steps, of);
     for (uint32_t i = 0; i < steps; i++)
         if (add_time(t, time_s, err) != 0)
             return -1;

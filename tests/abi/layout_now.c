@@ -11,5 +11,11 @@
 #define ADDED_1_1 added_1_1_now
 #include "added_1_1.inc"
 
+#define ADDED_1_2 added_1_2_now
+#include "added_1_2.inc"
+
 #define CLIENT_LAYOUT client_layout_now
 #include "client_layout.inc"
+
+#define CLIENT_ADDED_1_1 client_added_1_1_now
+#include "client_added_1_1.inc"

@@ -51,9 +51,26 @@ END
     expect 0 run -r run -n 2 --pace 2 --slow 0:3 ./client
     expect 0 advise run/job.json --trace run
     stdout_has "recommended: --policy"
-    [[ $output != *balance* && $output != *momentum* && $output != *"another one"* ]]
+    stdout_has " balance  "
+    [[ $output != *balance=1* && $output != *momentum* && $output != *"another one"* ]]
     expect 3 advise run/job.json
     stderr_has "only a run measures a program"
+}
+
+@test "a C program in lockstep learns what it learns alone, and can be replayed" {
+    local shares=$EBSP_BUILDDIR/tests/tools/shares
+    "$shares" >lines
+    expect 0 run -r run -n 3 -p balance --pace 10 --slow 0:4 "$shares"
+    grep '^line' <<<"$output" >>lines
+    awk 'NR == 1 { a = $2; b = $3 }
+        END { exit NR != 2 || (a - $2) ^ 2 + (b - $3) ^ 2 > 1e-10 }' lines
+    expect 0 replay run
+    stdout_has "all as recorded"
+    stdout_has "2560 samples, 40 updates"
+    expect 0 chaos --check run
+    stdout_has "in lockstep only the programs know their samples"
+    expect 0 advise run/job.json --trace run
+    [[ $output == *balance* && $output == *asp* && $output != *balance=1* ]]
 }
 
 @test "the page of such a run has its figures" {

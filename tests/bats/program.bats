@@ -163,7 +163,7 @@ setup() { program_setup; }
     stderr_has "did you mean ./client"
     expect 3 run -n 1 --chdir nowhere ./client
     stderr_has "--chdir"
-    expect 7 run -p balance ./client
+    expect 0 run --dry-run -p balance ./client
     expect 7 run -p elasticbsp:balance=1 ./client
     stderr_has "they are the program's"
     expect 0 run --dry-run -- ./client 'a b' --help

@@ -69,6 +69,7 @@ told() {
         run "$EBSP" train -q -r "run-$((++n))" "${args[@]}"
     done <runs
     ebsp run -q -r run-program -- "$EBSP_BUILDDIR/tests/tools/client" accumulate=4
+    ebsp run -q -r run-lockstep -n 2 -p balance -- "$EBSP_BUILDDIR/tests/tools/shares"
     # a note carries what its policy wants
     jq -r 'select(.event != "note") | .event as $e | keys[] |
         select(. != "t" and . != "event") | "\($e) \(.)"' run-*/events.jsonl |
@@ -78,8 +79,9 @@ told() {
     [ -z "$(comm -13 page seen)" ] || { comm -13 page seen && return 1; }
     # and all but these have happened here
     comm -23 page seen | grep -vxE -e 'note name|checkpoint_failed .*' \
-        -e 'mix (blank|cut|generation|replaced)|end undone' \
-        -e '(lost|leave|retry|emulate) .*' -e 'release (keep|lr_factor|batch|of|rest)' | diff - /dev/null
+        -e 'mix (blank|cut|generation|replaced)|end undone|push most' \
+        -e '(lost|leave|retry|emulate|recover) .*' \
+        -e 'release (keep|lr_factor|batch|of|rest|rests)' | diff - /dev/null
 }
 
 @test "summary.json has the keys on the page" {

@@ -90,7 +90,7 @@ EOF
 }
 
 @test "one worker is refused what a second one would bring about" {
-    expect 7 run --dry-run -n 1 -p balance -- true
+    expect 7 run --dry-run -n 1 -p elasticbsp:balance=1 -- true
     stderr_has "chooses the size"
 }
 

@@ -108,6 +108,7 @@ log_recovery(struct coordinator *co, const char *path, uint64_t lost)
 {
     events_begin(co->c.events, co->clock.now_ns, "recover");
     events_uint(co->c.events, "samples", co->ledger.samples);
+    events_uint(co->c.events, "undone", lost);
     events_end(co->c.events);
     if (lost > 0)
         log_warn(
