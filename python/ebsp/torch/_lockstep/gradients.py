@@ -104,9 +104,9 @@ class Gradients:
             for i in earlier:
                 self._parameters[i].grad = None
         elif scale != self._scale:
-            for gradient in earlier.values():
-                assert gradient is not None
-                gradient.detach().mul_(self._scale / scale)
+            with torch.no_grad():
+                for gradient, _ in self._new.values():
+                    gradient.mul_(self._scale / scale)
         self._scale = scale or self._scale
         return earlier if scale == 0 and self._scale else None
 
