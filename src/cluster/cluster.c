@@ -95,6 +95,43 @@ fit_workers(struct job *j, const struct hosts *h, struct err *err)
     return jcur_fail(&at, err, "%s", why.text);
 }
 
+/* Writes the limits of the hosts as those of their workers. */
+static int
+write_limits(const struct hosts *h, uint32_t n, struct buf *to, struct err *err)
+{
+    uint32_t *at = mem_alloc(n, sizeof *at);
+    int r = at ? hosts_deal(h, n, at, err) : err_nomem(err);
+
+    for (uint32_t rank = 0; at && r == 0 && rank < n; rank++)
+        if (h->v[at[rank]].max_batch > 0)
+            buf_addf(to, "%u:%u;", rank, h->v[at[rank]].max_batch);
+    mem_free(at);
+    return r == 0 ? buf_ok(to, err) : -1;
+}
+
+/* The limits of a stored job may name workers that a resumed run lacks. */
+static int
+limit_batches(struct job *j, const struct hosts *h, struct err *err)
+{
+    struct max_batch *limits = &j->program.max_batch;
+    struct buf text = BUF_INIT(JSON_MAX_BYTES);
+    int r = 0;
+
+    if (json_doc_origin(&j->doc, "max_batch") &&
+        max_batch_check_ranks(limits, j->workers, err) != 0)
+        return err_wrap(err, "--max-batch");
+    if (h->n > 0)
+        r = write_limits(h, j->workers, &text, err);
+    if (r == 0 && text.len > 0)
+        r = job_is_program(j)
+                ? max_batch_add_defaults(limits, text.data, err)
+                : err_set(err, ERR_CONFIG,
+                          "max_batch= behind a host is for the programs of "
+                          "\"ebsp run -p balance\", not for a job with layers");
+    buf_release(&text);
+    return r;
+}
+
 /* ---- addresses ----------------------------------------------------------- */
 
 /* A missing host file looks like the name of a host. */
@@ -185,7 +222,8 @@ cluster_init(struct cluster *c, const struct cluster_options *o, struct job *j,
     c->ssh = ssh_new(o->ssh, o->remote_path, err);
     if (!c->ssh || cluster_take_allocation(c, j, err) != 0 ||
         (!c->srun && (read_hosts(&c->hosts, j, err) != 0 ||
-                      fit_workers(j, &c->hosts, err) != 0)))
+                      fit_workers(j, &c->hosts, err) != 0)) ||
+        limit_batches(j, &c->hosts, err) != 0)
         goto fail;
     c->launch = (struct launch_options){
         .ssh = c->ssh, .srun = c->srun, .fanout = o->fanout};

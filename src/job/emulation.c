@@ -189,21 +189,11 @@ emulation_parse(struct emulation *e, const struct jcur *object, const char *dir,
 
 /* ---- reading ------------------------------------------------------------- */
 
-static int
-check_ranks(const char *spec, uint32_t n, struct err *err)
-{
-    struct ranked r;
-
-    while (spec && ranked_next(&spec, &r, NULL) == 1)
-        if (r.last != UINT32_MAX && r.last >= n)
-            return err_set(err, ERR_USAGE, "no worker %u among %u", r.last, n);
-    return 0;
-}
-
 int
 emulation_check_ranks(const struct emulation *e, uint32_t n, struct err *err)
 {
-    return check_ranks(e->slow, n, err) == 0 ? check_ranks(e->net, n, err) : -1;
+    return ranked_check(e->slow, n, err) == 0 ? ranked_check(e->net, n, err)
+                                              : -1;
 }
 
 int

@@ -10,6 +10,7 @@ libebsp_a_SOURCES += \
 	src/job/fit.h \
 	src/job/job.c src/job/job.h \
 	src/job/key_paths.c src/job/key_paths.h \
+	src/job/max_batch.c src/job/max_batch.h \
 	src/job/named_data.c src/job/named_data.h \
 	src/job/plugin.c src/job/plugin.h \
 	src/job/policy_fit.c src/job/policy_fit.h \

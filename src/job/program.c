@@ -17,6 +17,7 @@ const char *const program_keys[] = {"name",
                                     "env",
                                     "join_limit",
                                     "lockstep",
+                                    "max_batch",
                                     "tensors",
                                     "loop",
                                     "optimizer",
@@ -184,6 +185,20 @@ read_optimizer(struct job *j, const struct jcur *root, struct err *err)
     return 0;
 }
 
+static int
+read_max_batch(struct program *p, const struct jcur *root, struct err *err)
+{
+    struct jcur at = jcur_key(root, "max_batch");
+    struct err why = ERR_INIT;
+    const char *text = "";
+
+    if (jcur_str_or(root, "max_batch", &text, err) != 0)
+        return -1;
+    if (!*text || max_batch_add(&p->max_batch, text, &why) == 0)
+        return 0;
+    return jcur_fail(&at, err, "%s", why.text);
+}
+
 /* Derives what other jobs say themselves. */
 static void
 follow_model(struct job *j)
@@ -215,7 +230,8 @@ program_read(struct job *j, const struct jcur *root, struct err *err)
         jcur_str_or(root, "chdir", &p->dir, err) != 0 ||
         jcur_num_or(root, "join_limit", 0.1, 1e6, &p->join_limit, err) != 0 ||
         jcur_bool_or(root, "lockstep", &p->is_lockstep, err) != 0 ||
-        quote_command(p, err) != 0 || read_optimizer(j, root, err) != 0 ||
+        read_max_batch(p, root, err) != 0 || quote_command(p, err) != 0 ||
+        read_optimizer(j, root, err) != 0 ||
         (jcur_has(root, "tensors") &&
          program_model_read(&p->model, root, err) != 0))
         return -1;
@@ -274,6 +290,7 @@ void
 program_release(struct program *p)
 {
     program_model_release(&p->model);
+    max_batch_release(&p->max_batch);
     mem_free(p->argv);
     mem_free(p->env);
     mem_free(p->text);

@@ -6,6 +6,7 @@
 #define EBSP_JOB_PROGRAM_H
 
 #include "base/json.h"
+#include "job/max_batch.h"
 #include "nn/segment.h"
 
 struct err;
@@ -45,6 +46,7 @@ struct program {
     char *text;        /* the command as a user would type it */
     double join_limit; /* seconds */
     bool is_lockstep;  /* every worker runs every step; else it is dealt some */
+    struct max_batch max_batch; /* of the job and of its hosts */
     struct program_model model;
 };
 

@@ -112,7 +112,7 @@ add_host(struct hosts *h, const char *name)
         mem_free(copy);
         return NULL;
     }
-    h->v[h->n].name = copy;
+    h->v[h->n] = (struct host){.name = copy};
     return &h->v[h->n++];
 }
 
@@ -168,6 +168,25 @@ hosts_add(struct hosts *h, const char *names, uint32_t slots,
     while (expand_next(&e, name, sizeof name))
         if (add_one(h, name, slots, max_slots ? max_slots : slots, err) != 0)
             return -1;
+    return 0;
+}
+
+int
+hosts_limit_batch(struct hosts *h, const char *names, uint32_t max_batch,
+                  struct err *err)
+{
+    char name[HOST_MAX_NAME + 2];
+    struct expand e;
+
+    if (expand_start(&e, names, strlen(names), err) != 0)
+        return -1;
+    while (expand_next(&e, name, sizeof name)) {
+        struct host *host =
+            &h->v[json_integer_value(json_object_get(h->index, name))];
+
+        if (host->max_batch == 0 || max_batch < host->max_batch)
+            host->max_batch = max_batch;
+    }
     return 0;
 }
 

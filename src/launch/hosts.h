@@ -20,6 +20,7 @@ struct host {
     char *name;         /* "node-b", "user@[::1]", "local": as given */
     uint32_t slots;     /* workers it gets when no number of workers is given */
     uint32_t max_slots; /* workers it gets at most, >= slots */
+    uint32_t max_batch; /* limits the share of each of them; 0: none */
 };
 
 struct hosts {
@@ -41,6 +42,9 @@ struct hosts {
  * max_slots 0: as many as `slots`.  ERR_CONFIG. */
 int hosts_add(struct hosts *h, const char *names, uint32_t slots,
               uint32_t max_slots, struct err *err);
+/* Gives hosts that were added a limit, unless they have a lower one. */
+int hosts_limit_batch(struct hosts *h, const char *names, uint32_t max_batch,
+                      struct err *err);
 void hosts_release(struct hosts *h);
 
 /* ERR_CONFIG unless the name is safe as an argument of ssh: letters, digits,

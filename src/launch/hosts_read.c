@@ -27,7 +27,7 @@ struct scan {
 /* What a line says about one host, or about those of a range expression. */
 struct mention {
     struct word name, user;
-    uint32_t slots, max_slots; /* 0: not given */
+    uint32_t slots, max_slots, max_batch; /* 0: not given */
 };
 
 /* ---- words --------------------------------------------------------------- */
@@ -174,9 +174,9 @@ read_host(struct scan *s, struct mention *m, struct err *err)
 
 /* ---- after a host -------------------------------------------------------- */
 
-enum meaning { SLOTS, MAX_SLOTS, USER, PORT };
+enum meaning { SLOTS, MAX_SLOTS, MAX_BATCH, USER, PORT };
 
-/* Keys of Open MPI (where '-' equals '_'), LAM, MPICH and Torque. */
+/* Keys of Open MPI (where '-' equals '_'), LAM, MPICH and Torque, and ours. */
 static const struct key {
     const char *name;
     enum meaning meaning;
@@ -193,6 +193,7 @@ static const struct key {
     {"count_max", MAX_SLOTS},
     {"max_cpu", MAX_SLOTS},
     {"cpu_max", MAX_SLOTS},
+    {"max_batch", MAX_BATCH},
     {"user", USER},
     {"username", USER},
     {"user_name", USER},
@@ -215,6 +216,23 @@ find_key(struct word w)
 }
 
 static int
+read_max_batch(struct word w, uint32_t *max_batch, struct err *err)
+{
+    char text[16], shown[80];
+    uint64_t n;
+
+    if (*max_batch != 0)
+        return err_set(err, ERR_CONFIG, "max_batch is given twice");
+    if (!str_printf(text, sizeof text, "%.*s", (int)w.len, w.p) ||
+        !str_u64(text, &n) || n < 1 || n > INT32_MAX)
+        return err_set(err, ERR_CONFIG,
+                       "max_batch: expected at least 1 sample, got \"%s\"",
+                       show(w, shown));
+    *max_batch = (uint32_t)n;
+    return 0;
+}
+
+static int
 read_option(struct word name, struct word value, struct mention *m,
             struct err *err)
 {
@@ -223,14 +241,16 @@ read_option(struct word name, struct word value, struct mention *m,
 
     if (!key)
         return err_set(err, ERR_CONFIG,
-                       "unknown \"%s=\": expected slots=N, max_slots=N or "
-                       "user=NAME",
+                       "unknown \"%s=\": expected slots=N, max_slots=N, "
+                       "max_batch=N or user=NAME",
                        show(name, shown));
     switch (key->meaning) {
     case SLOTS:
         return read_slots(value, &m->slots, err);
     case MAX_SLOTS:
         return read_slots(value, &m->max_slots, err);
+    case MAX_BATCH:
+        return read_max_batch(value, &m->max_batch, err);
     case USER:
         if (m->user.len > 0 || memchr(m->name.p, '@', m->name.len))
             return err_set(err, ERR_CONFIG, "a user is given twice");
@@ -332,7 +352,8 @@ add_mention(struct hosts *h, const struct mention *m, struct err *err)
     name = mem_printf("%.*s%s%.*s", (int)m->user.len, m->user.p,
                       m->user.len ? "@" : "", (int)m->name.len, m->name.p);
     r = name ? hosts_add(h, name, slots, m->max_slots, err) : err_nomem(err);
-
+    if (r == 0 && m->max_batch > 0)
+        r = hosts_limit_batch(h, name, m->max_batch, err);
     mem_free(name);
     return r;
 }

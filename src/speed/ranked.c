@@ -81,6 +81,17 @@ ranked_next(const char **at, struct ranked *entry, struct err *err)
     return 1;
 }
 
+int
+ranked_check(const char *spec, uint32_t n, struct err *err)
+{
+    struct ranked r;
+
+    while (spec && ranked_next(&spec, &r, NULL) == 1)
+        if (r.last != UINT32_MAX && r.last >= n)
+            return err_set(err, ERR_USAGE, "no worker %u among %u", r.last, n);
+    return 0;
+}
+
 /* ---- choosing entries ---------------------------------------------------- */
 
 /* An entry with its WHO, and its position in the new text. */

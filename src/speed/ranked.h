@@ -23,6 +23,9 @@ struct ranked {
 /* 1: the next entry, *at is behind it; 0: the end; -1: ERR_USAGE.  ':' and ';'
  * within parentheses belong to WHAT. */
 int ranked_next(const char **at, struct ranked *entry, struct err *err);
+/* ERR_USAGE if a well-formed text, which may be NULL, names a rank that n
+ * workers do not have. */
+int ranked_check(const char *spec, uint32_t n, struct err *err);
 
 /* The entry of a text that applies to each rank. */
 struct ranked_index;

@@ -123,7 +123,10 @@ has_override(const struct overrides *o, const char *path)
 static void
 write_host(const struct host *host, struct buf *to)
 {
-    if (host->max_slots > host->slots)
+    if (host->max_batch > 0)
+        buf_addf(to, "\"%s slots=%u max_slots=%u max_batch=%u\"", host->name,
+                 host->slots, host->max_slots, host->max_batch);
+    else if (host->max_slots > host->slots)
         buf_addf(to, "{\"host\": \"%s\", \"slots\": %u, \"max_slots\": %u}",
                  host->name, host->slots, host->max_slots);
     else

@@ -13,6 +13,7 @@
 enum {
     OPT_CHDIR = 0x800, /* apart from the keys of the subcommands */
     OPT_ENV,
+    OPT_MAX_BATCH,
     OPT_JOIN_LIMIT
 };
 
@@ -24,6 +25,10 @@ static const struct argp_option options[] = {
      "a variable that it gets on every host; may be repeated", GROUP_PROGRAM},
     {"join-limit", OPT_JOIN_LIMIT, "T", 0,
      "seconds from its start until it has joined; default 600", GROUP_PROGRAM},
+    {"max-batch", OPT_MAX_BATCH, "RANK:N", 0,
+     "under -p balance this worker (or all, or 2-5) gets at most N samples of "
+     "a mini-batch; may be repeated (job: max_batch)",
+     GROUP_PROGRAM},
     {NULL, 0, NULL, 0, NULL, 0},
 };
 
@@ -31,6 +36,7 @@ static error_t
 parse(int key, char *arg, struct argp_state *state)
 {
     struct program_options *o = state->input;
+    struct err err = ERR_INIT;
 
     switch (key) {
     case OPT_CHDIR:
@@ -44,6 +50,10 @@ parse(int key, char *arg, struct argp_state *state)
         return 0;
     case OPT_JOIN_LIMIT:
         o->join_limit = arg;
+        return 0;
+    case OPT_MAX_BATCH:
+        if (max_batch_add(&o->max_batch, arg, &err) != 0)
+            argp_error(state, "--max-batch: %s", err.text);
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
@@ -94,6 +104,9 @@ program_options_override(const struct program_options *o,
     if (o->join_limit && overrides_seconds(overrides, "join_limit",
                                            "join-limit", o->join_limit) != 0)
         return err_nomem(err);
+    if (o->max_batch.text && overrides_flag(overrides, "max_batch", "max-batch",
+                                            o->max_batch.text) != 0)
+        return err_nomem(err);
     return 0;
 }
 
@@ -101,4 +114,5 @@ void
 program_options_release(struct program_options *o)
 {
     json_decref(o->env);
+    max_batch_release(&o->max_batch);
 }

@@ -5,11 +5,13 @@
 #define EBSP_CMD_OPTIONS_PROGRAM_H
 
 #include "cmd/options/overrides.h"
+#include "job/max_batch.h"
 
 struct program_options {
     char **argv; /* ended by NULL; NULL: no command was given */
     const char *dir, *join_limit;
     json_t *env; /* list of the words of --env, or NULL */
+    struct max_batch max_batch;
 };
 
 /* For the `children` of a subcommand's argp; its input is the struct above. */

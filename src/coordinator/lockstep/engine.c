@@ -11,6 +11,10 @@ open_engine(struct coordinator *co, struct err *err)
         return err_set(err, ERR_CONFIG,
                        "%u workers, but at most %d can share a mini-batch",
                        co->c.job->workers, WIRE_MAX_MEMBERS);
+    for (uint32_t i = 0; i < co->n_slots; i++)
+        if (max_batch_get(&co->c.job->program.max_batch, i,
+                          &co->slot[i].lockstep.rank.most, err) != 0)
+            return -1;
     return program_reserve_params(co, err);
 }
 

@@ -1,0 +1,48 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# Limits of a worker's share: --max-batch, and max_batch= behind a host.
+load ebsp
+load python
+
+# The program writes the size of its largest share into a file.
+write_program() {
+    cat >train.py <<'EOF'
+import numpy
+import ebsp
+batches = ebsp.join({"w": numpy.zeros(3)}, 160, batch=16, epochs=1)
+sizes = []
+for rows in batches:
+    sizes.append(len(rows))
+    ebsp.step()
+with open(f"largest-{ebsp.rank()}", "w") as file:
+    print(max(sizes), file=file)
+EOF
+}
+
+@test "a worker's share is limited from the first step on" {
+    write_program
+    expect 0 run -r run -p balance --hosts 'local slots=2 max_batch=3' \
+        --max-batch 0:1 --max-batch 0:13 -- "$python" train.py
+    [ "$(cat largest-0 largest-1 | xargs)" = '13 3' ]
+    [ "$(json run/job.json .max_batch)" = 0:13 ]
+}
+
+@test "limits that cannot hold are refused by name" {
+    write_program
+    expect 3 run -n 2 -p balance --max-batch all:7 -- "$python" train.py
+    stderr_has 'add up to 14'
+    expect 3 run -n 2 -p bsp --max-batch 1:4 -- "$python" train.py
+    stderr_has 'policy "bsp" deals whole ones'
+    expect 3 run -p bsp --hosts 'local max_batch=4' -- "$python" train.py
+    stderr_has 'policy "bsp" deals whole ones'
+    expect 3 train lenet5-digits --hosts 'local max_batch=4'
+    stderr_has 'max_batch= behind a host'
+    expect 3 run --hosts 'local max_batch=0' -- "$python" train.py
+    stderr_has 'at least 1 sample'
+    expect 2 run -n 2 -p balance --max-batch 2:4 -- "$python" train.py
+    stderr_has 'no worker 2 among 2'
+    for limit in 4 1:0 1:x x:1 ''; do
+        expect 2 run -p balance --max-batch "$limit" -- "$python" train.py
+        stderr_has 'expected RANK:N'
+    done
+}
