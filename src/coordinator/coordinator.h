@@ -181,7 +181,8 @@ struct coordinator_worker {
     const char *host;  /* "" until it connects */
     uint64_t pid;
     uint64_t iterations, clock;
-    double last_heard_s, silence_limit_s;         /* NaN: not connected */
+    double last_heard_s, silence_limit_s; /* NaN: not connected */
+    double share; /* in lockstep: samples of its last mini-batch; else NaN */
     double iteration_median_s, iteration_limit_s; /* NaN: no history */
     uint32_t restarts, bad_pushes;
     bool is_mixing; /* an exchange under way waits for its answer */

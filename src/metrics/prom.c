@@ -221,6 +221,12 @@ get_staleness(const struct run_stats_worker *w)
     return w->staleness;
 }
 
+static double
+get_share(const struct run_stats_worker *w)
+{
+    return w->share;
+}
+
 static const struct {
     const char *name, *type, *help;
     double (*get)(const struct run_stats_worker *w);
@@ -233,6 +239,8 @@ static const struct {
     {"worker_rejected_pushes_total", "counter", "Contributions not accepted.",
      get_rejected},
     {"worker_staleness", "gauge", "Of what was applied last.", get_staleness},
+    {"worker_share_samples", "gauge",
+     "Its share of the last mini-batch in lockstep.", get_share},
 };
 
 static const char *const part_help[RUN_PARTS] = {

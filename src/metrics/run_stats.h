@@ -56,6 +56,7 @@ struct run_stats_worker {
     double present_s, joined;
     double last_push; /* NaN: none */
     double staleness; /* of the last push that was applied, or NaN */
+    double share;     /* in lockstep: samples of a mini-batch; else NaN */
     uint64_t base;    /* version that its last push was based on */
     uint64_t mixed;   /* mixes that wrote its model since its release */
 };

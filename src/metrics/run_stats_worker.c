@@ -10,7 +10,7 @@ void
 run_stats_forget_worker(struct run_stats_worker *w)
 {
     *w = (struct run_stats_worker){
-        .last_push = NAN, .staleness = NAN, .joined = NAN};
+        .last_push = NAN, .staleness = NAN, .share = NAN, .joined = NAN};
 }
 
 struct run_stats_worker *
@@ -74,7 +74,7 @@ on_leave(struct run_stats *t, struct run_stats_worker *w, const struct event *e)
     (void)e;
     if (!isnan(w->joined))
         w->present_s += t->t - w->joined;
-    w->joined = NAN;
+    w->joined = w->share = NAN;
     run_stats_enter(t, w, RUN_ABSENT);
 }
 
@@ -113,6 +113,8 @@ on_push(struct run_stats *t, struct run_stats_worker *w, const struct event *e)
     w->part[RUN_PUSH] += v->push_s;
     w->part[RUN_PULL] += v->pull_s;
     w->base = v->base > 0 ? (uint64_t)v->base : 0;
+    if (v->total > 0 && v->steps > 0)
+        w->share = (double)v->samples / v->steps;
     w->iterations++;
     w->last_push = t->t;
     t->pushes++;

@@ -24,15 +24,28 @@ longest(const struct run_data *a, size_t n)
     return most;
 }
 
-static const char *const heads[] = {
-    "worker", "host", "iterations", "wall",  "compute",         "data",
-    "pull",   "push", "wait",       "other", "hidden transfer", NULL};
+static const char *const heads[] = {"worker",
+                                    "host",
+                                    "iterations",
+                                    "wall",
+                                    "compute",
+                                    "data",
+                                    "pull",
+                                    "push",
+                                    "wait",
+                                    "other",
+                                    "hidden transfer",
+                                    "share of samples",
+                                    NULL};
 
 static void
 table(struct page *p, const struct run_data *a)
 {
     char text[HTML_NUMBER];
+    double samples = 0;
 
+    for (size_t r = 0; r < a->n_workers; r++)
+        samples += a->worker[r].samples;
     html_data(p, json_is_true(json_object_get(a->summary.root, "resumed"))
                      ? "As each worker has measured it since the run was "
                        "resumed; the parts sum up to its wall time."
@@ -56,6 +69,7 @@ table(struct page *p, const struct run_data *a)
         for (int k = 0; k < N_PARTS; k++)
             html_cell(p, html_seconds(text, w->part_s[k]));
         html_cell(p, html_seconds(text, w->hidden_s));
+        html_cell(p, html_percent(text, w->samples / fmax(samples, 1)));
     }
     html_table_end(p);
 }

@@ -113,6 +113,7 @@ on_work(void *ctx, const struct timeline_work *v, struct err *err)
     }
     w->hidden_s += v->pull_hidden_s + v->last_push_hidden_s;
     w->iterations++;
+    w->samples += (double)v->samples;
     w->span_s = v->end_s - v->begin_s;
     a->n_pushes++;
     return curve_add(&a->train_loss, v->end_s - a->zero_s, (double)a->samples,

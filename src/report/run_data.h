@@ -34,6 +34,7 @@ struct run_data_worker {
     bool is_used;
     char *host; /* or NULL */
     uint64_t iterations;
+    double samples; /* in its pushes */
     double part_s[N_PARTS];
     double hidden_s; /* transfer while it computed; not a part */
     double span_s;   /* from its last order to the push */

@@ -144,7 +144,7 @@ msg_get_range(struct msg_range *m, uint64_t n_floats, const void *p, size_t n,
     m->first = in_u64(&in, "first", 0, n_floats);
     m->count =
         in_u64(&in, "count", 1, m->first < n_floats ? n_floats - m->first : 0);
-    m->is_packed = rd_u8(&in.r);
+    m->is_packed = in_range(&in, "packed", rd_u8(&in.r), 0, 1);
     m->key = rd_u64(&in.r);
     return in_end(&in);
 }

@@ -67,6 +67,8 @@ END
     expect 0 replay run
     stdout_has "all as recorded"
     stdout_has "2560 samples, 40 updates"
+    expect 0 top run
+    stdout_has "heard share"
     expect 0 chaos --check run
     stdout_has "in lockstep only the programs know their samples"
     expect 0 advise run/job.json --trace run

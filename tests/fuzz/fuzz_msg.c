@@ -2,6 +2,7 @@
 /* The body of a message: the first byte says of which type, the rest is it. */
 #include "base/buf.h"
 #include "base/err.h"
+#include "wire/msg_lockstep.h"
 #include "wire/msg_peers.h"
 #include "wire/msg_servers.h"
 
@@ -51,6 +52,37 @@ try_peers(uint16_t type, const uint8_t *data, size_t size, struct buf *b,
         return -1;
     msg_put_mix(b, &m);
     msg_mix_release(&m);
+    return 0;
+}
+
+static int
+try_result(const uint8_t *data, size_t size, struct buf *b, struct err *err)
+{
+    struct msg_result m;
+
+    if (msg_get_result(&m, data, size, err) != 0)
+        return -1;
+    msg_put_result(b, &m);
+    for (uint32_t i = 0; i < m.n_members; i++) {
+        struct msg_member member = msg_get_member(&m.members);
+
+        msg_put_member(b, &member);
+    }
+    buf_add(b, m.present, m.n_tensors);
+    return 0;
+}
+
+static int
+try_range(const uint8_t *data, size_t size, struct buf *b, struct err *err)
+{
+    const uint64_t n_floats = 1000;
+    struct msg_range m;
+
+    if (msg_get_range(&m, n_floats, data, size, err) != 0)
+        return -1;
+    if (m.first >= n_floats || m.count > n_floats - m.first)
+        abort();
+    msg_put_range(b, &m);
     return 0;
 }
 
@@ -136,6 +168,18 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     case MSG_SETTLE:
     case MSG_MIX:
         rc = try_peers(type, data, size, &b, &err);
+        break;
+    case MSG_COLLECT:
+        TRY(collect);
+        break;
+    case MSG_RESULT:
+        rc = try_result(data, size, &b, &err);
+        break;
+    case MSG_RANGE:
+        rc = try_range(data, size, &b, &err);
+        break;
+    case MSG_REPORT:
+        TRY(report);
         break;
     default:
         return 0;

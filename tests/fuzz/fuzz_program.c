@@ -3,6 +3,7 @@
  * each behind its length as u32. */
 #include "base/buf.h"
 #include "job/program.h"
+#include "wire/msg_lockstep.h"
 #include "wire/msg_program.h"
 #include "worker/agent/packet_in.h"
 
@@ -53,6 +54,21 @@ relay(const struct program_model *m, const void *bytes, size_t n)
     buf_release(&body);
 }
 
+/* What the agent passes on of a collective call lies within the packet. */
+static void
+relay_collect(const struct program_model *m, const void *bytes, size_t n)
+{
+    struct buf body = BUF_INIT(FRAME_MAX_BODY);
+    struct msg_collect call;
+
+    if (packet_in_collect(&call, (uint32_t)m->t.n, bytes, n, NULL) != 0)
+        return;
+    msg_put_collect(&body, &call);
+    if (call.n_note <= PACKET_MAX_INLINE)
+        buf_add(&body, call.present + call.n_tensors, call.n_note);
+    buf_release(&body);
+}
+
 static void
 read_messages(const void *bytes, size_t n)
 {
@@ -81,7 +97,9 @@ LLVMFuzzerTestOneInput(const unsigned char *data, size_t n)
         if (r.bad)
             break;
         read_messages(bytes, len);
-        if (model.t.n > 0 && packet_get_type(bytes, len) != 0)
+        if (model.t.n > 0 && packet_get_type(bytes, len) == PACKET_COLLECT)
+            relay_collect(&model, bytes, len);
+        else if (model.t.n > 0 && packet_get_type(bytes, len) != 0)
             relay(&model, bytes, len);
         else if (packet_in_model(&in, bytes, len, NULL) == 0 &&
                  in.n_missing == 0)

@@ -132,13 +132,15 @@ print_worker(FILE *to, const json_t *v, int host_width)
 {
     char host[CELL], state[CELL], heard[CELL], iteration[CELL];
 
-    fprintf(to,
-            "%4llu  %-8s  %-*s %8llu %10llu %8llu  %-11s %-13s %8llu %5llu\n",
+    fprintf(to, "%4llu  %-8s  %-*s %8llu %10llu %8llu  %-11s %-13s %8llu %5llu",
             count(v, "rank"), text(state, v, "state"), host_width,
             text(host, v, "host"), count(v, "pid"), count(v, "iterations"),
             count(v, "clock"), pair(heard, v, "last_heard", "silence_limit", 1),
             pair(iteration, v, "iteration_median", "iteration_limit", 2),
             count(v, "restarts"), count(v, "bad_pushes"));
+    if (!isnan(number(v, "share")))
+        fprintf(to, "  share %.0f", number(v, "share"));
+    fputc('\n', to);
 }
 
 void

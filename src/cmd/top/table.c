@@ -151,6 +151,26 @@ put_row(struct top_page *p, const struct top_row *r, int host_width)
     put(p, r->look, text);
 }
 
+/* Adds a column to the table if any worker has a share. */
+static void
+append_shares(struct top_page *p, const struct top_view *v)
+{
+    struct top_line *line = &p->line[p->n_head - 1];
+    bool has_shares = false;
+
+    for (uint32_t i = 0; i < v->n; i++)
+        has_shares |= v->row[i].samples > 0;
+    for (uint32_t i = 0; has_shares && i <= v->n; i++, line++) {
+        size_t at = strlen(line->text);
+        char number[32];
+
+        (void)str_printf(
+            line->text + at, sizeof line->text - at, " %5s",
+            i == 0 ? "share"
+                   : top_decimal(number, v->row[i - 1].samples, 0, 1, ""));
+    }
+}
+
 int
 top_page_make(struct top_page *p, const struct top_view *v, enum top_column by,
               struct err *err)
@@ -177,6 +197,7 @@ top_page_make(struct top_page *p, const struct top_view *v, enum top_column by,
     p->n_head = p->n;
     for (uint32_t i = 0; i < v->n; i++)
         put_row(p, &v->row[i], width);
+    append_shares(p, v);
     return 0;
 }
 

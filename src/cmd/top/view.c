@@ -278,7 +278,8 @@ make_row(struct top_row *r, uint32_t rank, const struct top_source *s,
     *r = (struct top_row){.rank = rank,
                           .iterations = w->iterations,
                           .rate = NAN,
-                          .staleness = w->staleness};
+                          .staleness = w->staleness,
+                          .samples = w->share};
     str_escape(r->host, sizeof r->host, *w->host ? w->host : "-",
                *w->host ? strlen(w->host) : 1);
     if (seconds > 0)

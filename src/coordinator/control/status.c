@@ -51,6 +51,7 @@ put_worker(json_t *to, const struct coordinator_worker *w)
     PUT("pid", integer(w->pid));
     PUT("iterations", integer(w->iterations));
     PUT("clock", integer(w->clock));
+    PUT("share", number(w->share));
     PUT("last_heard", number(w->last_heard_s));
     PUT("silence_limit", number(w->silence_limit_s));
     PUT("iteration_median", number(w->iteration_median_s));
