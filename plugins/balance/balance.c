@@ -235,6 +235,9 @@ balance_on_event(void *self, const struct ebsp_event *e)
         break;
     case EBSP_EVENT_JOIN:
         take_worker(b, e->worker);
+        /* In lockstep it computes a share of the round that has just begun. */
+        if (b->total > 0 && release(b, e->worker, RUNNING) != 0)
+            return -1;
         break;
     case EBSP_EVENT_PUSH:
         if (take_push(b, e) != 0)

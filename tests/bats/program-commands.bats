@@ -105,6 +105,13 @@ END
     stdout_has "none is left"
 }
 
+@test "chaos kills the slowest worker in lockstep, and balance takes it back" {
+    echo 'worker:1 computing 5 kill' >faults
+    expect 0 chaos --schedule faults -r run -n 2 -p balance --pace 30 \
+        --slow 1:4 -- "$EBSP_BUILDDIR/tests/tools/shares" 60
+    stdout_has "none is left"
+}
+
 # bats test_tags=heavy
 @test "over ssh: the same bits, variables and traceback; another script is named" {
     need_sshd
