@@ -24,6 +24,11 @@ EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
 	python/ebsp/_lockstep/tree.py \
 	python/ebsp/_loop.py \
 	python/ebsp/_process.py \
+	python/ebsp/_proof/__init__.py \
+	python/ebsp/_proof/arrays.py \
+	python/ebsp/_proof/causes.py \
+	python/ebsp/_proof/finding.py \
+	python/ebsp/_proof/trials.py \
 	python/ebsp/_sources.py \
 	python/ebsp/_watch.py \
 	python/ebsp/_worker.py \
@@ -39,6 +44,7 @@ EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
 	python/ebsp/torch/_lockstep/tensors.py \
 	python/ebsp/torch/_memory.py \
 	python/ebsp/torch/_optimizer.py \
+	python/ebsp/torch/_proof.py \
 	python/ebsp/torch/_rates.py \
 	python/ebsp/torch/_replica.py \
 	python/ebsp/torch/_sampling.py \

@@ -117,7 +117,7 @@ UNIT_TESTS += tests/unit/test_image tests/unit/test_compose \
 	tests/unit/test_images
 FUZZERS += tests/fuzz/fuzz_image
 BATS_TESTS += tests/bats/photos.bats tests/bats/arrays.bats
-BATS_TESTS += tests/bats/max-batch.bats
+BATS_TESTS += tests/bats/max-batch.bats tests/bats/proof.bats
 check_PROGRAMS += tests/tools/photos
 tests_tools_photos_SOURCES = tests/tools/photos.c tests/unit/pictures.h
 tests_tools_photos_LDADD = $(LIBEBSP)

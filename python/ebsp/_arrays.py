@@ -16,6 +16,8 @@ from ._digest import derive_seed, digest
 from ._error import Error
 from ._lockstep import arrays as _lockstep
 from ._loop import Loop
+from ._proof import arrays as _proof
+from ._proof import finding
 from ._sources import DealtSource, OwnSource, Plan
 from ._worker import Worker
 
@@ -98,6 +100,8 @@ def join(model: Arrays, samples: Any, batch: int | None, epochs: int | None,
         if not (isinstance(array, np.ndarray) and array.dtype.kind == "f"
                 and array.flags.writeable):
             raise Error(f'"{name}": expected a writable NumPy array of floats')
+    if finding.is_asked():
+        return _proof.join(model, shuffled or samples, reduction)
     if _process.is_lockstep():
         start = {"samples": samples, "batch": min(batch, samples)
                  } if batch else {}
@@ -116,7 +120,7 @@ def join(model: Arrays, samples: Any, batch: int | None, epochs: int | None,
 
 def combine(gradients: Arrays) -> None:
     run = _process.current()
-    if isinstance(run, _lockstep.ArrayRun):
+    if isinstance(run, (_lockstep.ArrayRun, _proof.ArrayTrials)):
         run.combine(gradients)
     elif not _process.is_alone():
         needs_balance("ebsp.combine after ebsp.join")

@@ -23,7 +23,7 @@ struct check_finding {
     enum check_verdict verdict;
     enum err_code code;  /* exit status of an error */
     const char *subject; /* "clock"; static */
-    const char *advice;  /* how to solve it; static, may be "" */
+    const char *advice;  /* how to solve it; borrowed, may be "" */
     char *text;          /* the finding and its reason */
 };
 
@@ -129,6 +129,7 @@ struct check {
     struct cluster cluster;
     struct buf program_env; /* of a program */
     bool has_peers;         /* the policy is decentralized */
+    json_t *proof;          /* the result of a script's first steps, or NULL */
     uint64_t data_hash;
     double data_bytes, model_bytes, checkpoint_bytes; /* size of each */
     struct check_node *node;

@@ -144,6 +144,7 @@ check_release(struct check *c)
     mem_free(c->node);
     mem_free(c->node_of_rank);
     mem_free(c->link);
+    json_decref(c->proof);
     buf_release(&c->program_env);
     cluster_release(&c->cluster);
     job_release(&c->job);

@@ -25,6 +25,7 @@ libebsp_a_SOURCES += \
 	src/cmd/check/check.c \
 	src/cmd/check/json.c \
 	src/cmd/check/options.h \
+	src/cmd/check/proof.c \
 	src/cmd/check/report.c \
 	src/cmd/complete/complete.c src/cmd/complete/complete.h \
 	src/cmd/complete/kind.c \

@@ -21,7 +21,8 @@ from .. import _checkpoint, _process
 from .._error import Error, Lost
 from .._process import (epoch, evaluates, mean, no_sync, over, position, rank,
                         share, step, steps, sum, tell, weigh, workers)
-from . import _dealt, _lockstep
+from .._proof import finding
+from . import _dealt, _lockstep, _proof
 from ._lockstep.tensors import as_real
 from ._schedule import Schedule
 from ._table import plain_name
@@ -53,6 +54,8 @@ def join(model: Module | Sequence[Module],
     _process.check_reduction(reduction)
     if _process.is_alone():
         return loader
+    if finding.is_asked():
+        return cast(_Loader, _proof.join(model, opt, loader, reduction))
     if _process.is_lockstep():
         return cast(_Loader, _lockstep.start(model, opt, loader, epochs, keep,
                                              reduction)[1])

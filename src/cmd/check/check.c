@@ -71,7 +71,8 @@ static const struct argp argp = {
     .doc = "Check hosts, data and network before a run: "
            "reach every host, compare versions, data and clocks, look at "
            "processors, memory and disks, measure the network and how fast "
-           "each host computes."
+           "each host computes.  With -p balance and a Python script, run its "
+           "first steps with whole and with cut mini-batches, and compare them."
            "\vExit status: 0 nothing wrong, or warnings only; else that of "
            "the first error: 2 usage; 3 job or data; 5 a host or the network; "
            "6 protocol or authentication.  See ebsp-check(1), ebsp-hosts(5).",
@@ -133,6 +134,8 @@ check_job(const struct check_options *o, struct err *err)
         r = check_servers(&c, servers, err);
     if (r == 0)
         r = check_peers(&c, err);
+    if (r == 0)
+        r = check_prove(&c, err);
     if (r == 0)
         r = report(&c, o->json, err);
     signal_got = c.signal;

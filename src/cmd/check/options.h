@@ -26,6 +26,12 @@ struct check_options {
 int check_machines(struct check *c, const struct check_options *o,
                    struct err *err);
 
+/* proof.c: runs the first steps of a script that would train in lockstep, and
+ * adds what is wrong to the findings of this machine. */
+int check_prove(struct check *c, struct err *err);
+/* Prints the result if it is no finding. */
+void check_print_proof(FILE *to, const struct check *c);
+
 /* report.c, json.c */
 void check_print(FILE *to, const struct check *c);
 int check_print_json(const struct check *c, struct err *err);

@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The proof for a model that is a dictionary of NumPy arrays."""
+from __future__ import annotations
+
+from typing import Any, Iterator, Mapping
+
+from numpy.typing import NDArray
+
+from .. import _process
+from .._lockstep.generators import Generators
+from .trials import Trials
+
+Arrays = Mapping[str, NDArray[Any]]
+
+_TOLERANCE = 1e-3
+
+
+class ArrayTrials(Trials):
+    def __init__(self, model: Arrays, reduction: str,
+                 has_loader: bool) -> None:
+        super().__init__(Generators(), reduction, has_loader)
+        self._model = model
+        self._start = {name: x.copy() for name, x in model.items()}
+        self._has_combined = False  # since the last step
+
+    def combine(self, gradients: Arrays) -> None:
+        self._has_combined = True
+        copies = {name: x.astype(float) for name, x in gradients.items()}
+        self.note_pass(copies, _TOLERANCE)
+
+    def step(self) -> None:
+        """Without `combine` the movement stands for the gradient."""
+        if not self._has_combined:
+            self.combine({name: self._model[name] - x
+                          for name, x in self._start.items()})
+        self._has_combined = False
+        for name, x in self._start.items():
+            self._model[name][...] = x
+
+
+class _Batches:
+    def __init__(self, trials: Trials, whole: Any) -> None:
+        self._trials, self._whole = trials, whole
+
+    def __len__(self) -> int:
+        return len(self._whole)
+
+    def __iter__(self) -> Iterator[Any]:
+        return self._trials.repeat(self._whole)
+
+
+def join(model: Arrays, whole: Any, reduction: str) -> Any:
+    trials = ArrayTrials(model, reduction, whole is not None)
+    _process.enter(trials)
+    return None if whole is None else _Batches(trials, whole)

@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Compares the gradient of a mini-batch with those of its two shares, and
+finds the cause of a difference by the weights that would remove it."""
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass, field
+from typing import Any, Dict, Sequence
+
+from .finding import Finding
+
+Gradient = Dict[str, Any]  # arrays or tensors, by their parameter's name
+
+# Noise leaves a difference, but right weights remove most of it.
+_NOISE_LEFT = 0.25
+
+_ADVICE = {
+    "summed_loss": (
+        "the loss is a sum over the samples",
+        'write ebsp.join(..., reduction="sum")'),
+    "mean_loss": (
+        "the loss is a mean over the samples, and not a sum",
+        'remove reduction="sum" from ebsp.join'),
+    "token_mean": (
+        "the loss is a mean over something else than samples, such as tokens",
+        "call ebsp.weigh(n) before each backward pass, with the number of "
+        "things that its loss is the mean of"),
+    "coupled_samples": (
+        "the loss couples the samples of a mini-batch, as a contrastive loss "
+        "or a statistic of the mini-batch does",
+        "use a policy that deals whole mini-batches, such as -p bsp or -p "
+        "elasticbsp"),
+    "carried_state": (
+        "the script carries state from one mini-batch to the next",
+        "if it belongs to the samples, as a hidden state does, reset it for "
+        "each mini-batch, or use a policy that deals whole mini-batches, such "
+        "as -p bsp; a factor that only follows the count of steps, or noise "
+        "from a generator of the script's own, does no harm"),
+    "noise": (
+        "the step draws random numbers, which hide any other cause",
+        "noise does no harm: switch it off and check again"),
+}
+
+UNSHARED = Finding(
+    "error", "own_samples",
+    "the script draws its own samples, so every worker would compute a whole "
+    "mini-batch",
+    "loop over the loader that ebsp.join returns, or cut the numbers of the "
+    "samples with `rows = ebsp.share(rows)`")
+
+
+@dataclass
+class Pass:
+    """A backward pass."""
+
+    gradient: Gradient
+    weight: float  # its samples, or what ebsp.weigh was given
+    tolerance: float  # of the relative difference that rounding can cause
+    is_noisy: bool = False  # random numbers were drawn for it
+    is_finite: bool = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.is_finite = math.isfinite(_dot(self.gradient, self.gradient))
+
+
+def _dot(a: Gradient, b: Gradient) -> float:
+    return math.fsum(float((a[name] * b[name]).sum())
+                     for name in a if name in b)
+
+
+def _subtract(whole: Gradient, parts: Sequence[Gradient],
+              weights: Sequence[float]) -> Gradient:
+    rest = dict(whole)
+    for part, weight in zip(parts, weights):
+        for name, x in part.items():
+            rest[name] = rest.get(name, 0) - weight * x
+    return rest
+
+
+def _measure(rest: Gradient, whole: Gradient) -> float:
+    """The norm of `rest`, relative to that of `whole` unless that is 0."""
+    return math.sqrt(_dot(rest, rest) / (_dot(whole, whole) or 1))
+
+
+def _explain(cause: str, what: str, rest: Gradient,
+             difference: float) -> Finding:
+    name = max(rest, key=lambda name: float((rest[name] ** 2).sum()))
+    reason, advice = _ADVICE[cause]
+    return Finding("warning" if cause == "noise" else "error", cause,
+                   f'{what} differs by {difference:.2g} of its norm, most in '
+                   f'"{name}"; the likely cause is that {reason}', advice,
+                   difference)
+
+
+def compare_repeat(whole: Pass, again: Pass) -> Finding | None:
+    """None if the same mini-batch has given the same gradient again."""
+    rest = _subtract(whole.gradient, [again.gradient], [1])
+    difference = _measure(rest, whole.gradient)
+    if difference <= whole.tolerance:
+        return None
+    return _explain("carried_state", "the gradient of a mini-batch that is "
+                    "computed twice", rest, difference)
+
+
+def _fit_mean(whole: Gradient, first: Gradient,
+              second: Gradient) -> tuple[float, float]:
+    """The weights that add up to 1 and come nearest to the whole."""
+    span = _subtract(first, [second], [1])
+    weight = (_dot(_subtract(whole, [second], [1]), span)
+              / (_dot(span, span) or 1))
+    return weight, 1 - weight
+
+
+def compare_shares(whole: Pass, first: Pass, second: Pass,
+                   is_sum: bool) -> Finding:
+    parts = first.gradient, second.gradient
+    total = first.weight + second.weight or 1
+    mean = first.weight / total, second.weight / total
+    rest = _subtract(whole.gradient, parts, (1, 1) if is_sum else mean)
+    difference = _measure(rest, whole.gradient)
+    if difference <= whole.tolerance:
+        return Finding("ok", None, "the gradients of whole and of cut "
+                       f"mini-batches differ by at most {difference:.2g} of "
+                       "their norm, which is rounding", "", difference)
+    loose = max(whole.tolerance, whole.is_noisy * _NOISE_LEFT * difference)
+    guesses = (("mean_loss", mean, loose), ("summed_loss", (1, 1), loose),
+               ("token_mean", _fit_mean(whole.gradient, *parts),
+                whole.tolerance))
+    cause = next(
+        (cause for cause, weights, limit in guesses
+         if _measure(_subtract(whole.gradient, parts, weights),
+                     whole.gradient) <= limit),
+        "noise" if whole.is_noisy else "coupled_samples")
+    return _explain(cause, "the gradient of a mini-batch that is cut", rest,
+                    difference)

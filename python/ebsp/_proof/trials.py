@@ -1,0 +1,233 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Gives the script each of its first mini-batches four times: whole, whole
+again, and as two unequal shares. Each of these trials begins with the same
+parameters and random generators. The script's first epoch never ends."""
+from __future__ import annotations
+
+import contextlib
+import copy
+import itertools
+from collections import defaultdict
+from typing import Any, Callable, ContextManager, Iterable, Iterator
+
+from .._lockstep.cuts import Cut
+from .._lockstep.feeds import count_rows, take_rows
+from .._lockstep.generators import Generators
+from . import causes
+from .causes import Gradient, Pass
+from .finding import Finding, conclude, give_up
+
+_WHOLE, _AGAIN, _FIRST, _SECOND = _KINDS = range(4)
+_BATCHES = 2  # that are compared
+_MOST_BATCHES = 16  # a gradient scaler needs some to find its scale
+_MOST_AHEAD = 8  # a loop that takes more before a backward pass does not train
+_VERDICTS = "ok", "warning", "error"
+
+
+def _cut(kind: int, size: int) -> Cut:
+    """The shares are three quarters and one quarter."""
+    if kind >= _FIRST and size < 2:
+        give_up("a mini-batch has only one sample")
+    border = size * 3 // 4
+    own = {_FIRST: range(border),
+           _SECOND: range(border, size)}.get(kind, range(size))
+    return Cut(0, (), size, {}, own, len(own))
+
+
+def _copy(x: Any) -> Any:
+    return x.detach().clone() if hasattr(x, "detach") else copy.copy(x)
+
+
+def _is_same(a: Any, b: Any) -> bool:
+    """Compares states of generators."""
+    if isinstance(a, dict):
+        return all(_is_same(a[key], b[key]) for key in a)
+    if isinstance(a, (list, tuple)):
+        return all(map(_is_same, a, b))
+    return bool((a == b).all() if hasattr(a, "shape") else a == b)
+
+
+class Trials:
+    """See _process.Run. Trials are numbered from 0."""
+
+    def __init__(self, generators: Generators, reduction: str,
+                 has_loader: bool) -> None:
+        self._generators, self._is_sum = generators, reduction == "sum"
+        self._has_loader = has_loader
+        self._has_shared = False
+        self._given = -1  # the last trial that the script was given
+        self._lag: int | None = None  # trials that its loop takes ahead
+        self._computed: int | None = None  # by a forward pass under way
+        self._is_used = True  # the last trial has been computed on
+        self._seeds: dict[str, Any] = {}
+        self._batch: Any = None  # whole
+        self._sizes: dict[int, int] = {}  # samples, by trial
+        self._weight: float | None = None  # of the next pass
+        # What the script has passed to share, sum and mean, by trial.
+        self._arguments: dict[int, list[Any]] = defaultdict(list)
+        self._passes: dict[int, list[Pass]] = defaultdict(list)
+        self._n_judged = self._n_compared = 0  # mini-batches
+        self._findings: list[Finding] = []
+
+    # ---- giving trials ----
+
+    def _begin_trial(self) -> int:
+        """Returns its kind."""
+        self._given += 1
+        self._is_used = False
+        if self._computed is None:
+            self._judge_before(self._given - (self._lag or 0))
+        kind = self._given % len(_KINDS)
+        if kind == _WHOLE:
+            self._seeds = self._generators.save()
+        self._generators.load(self._seeds)
+        return kind
+
+    def repeat(self, batches: Iterable[Any],
+               collate: Callable[[Any], Any] = lambda x: x) -> Iterator[Any]:
+        """The loop over a loader. A peek at it does not count."""
+        if self._lag is None:
+            self._given = -1
+        source = iter(batches)
+        while self._lag is not None or self._given < _MOST_AHEAD:
+            if (self._given + 1) % len(_KINDS) == _WHOLE:
+                self._take_batch(source)
+            if self._batch is None:
+                return
+            cut = _cut(self._begin_trial(), count_rows(self._batch))
+            self._sizes[self._given] = cut.count
+            yield collate(copy.deepcopy(take_rows(self._batch, cut)))
+        self._given = -1
+        yield from map(collate, source)
+
+    def _take_batch(self, source: Iterator[Any]) -> None:
+        """The last one is used again in place of a short one, or of none."""
+        for batch in itertools.islice(source, 1):
+            if self._batch is None or count_rows(batch) > 1:
+                self._batch = batch
+
+    def _locate(self) -> int:
+        """The trial that the script has in hand."""
+        return self._given - (self._lag or 0)
+
+    def _recall(self, x: Any) -> Any:
+        """The argument that this call had for the whole mini-batch."""
+        trial = self._locate()
+        own = self._arguments[trial]
+        whole = self._arguments[trial - trial % len(_KINDS)]
+        own.append(_copy(x))
+        if own is whole or len(own) > len(whole):
+            return x
+        return _copy(whole[len(own) - 1])
+
+    def share(self, rows: Any) -> Any:
+        """Without a loader the trials begin after the first step, because
+        earlier calls may have been a peek."""
+        self._has_shared = True
+        if self._given < 0 if self._has_loader else self._lag is None:
+            return rows
+        if not self._has_loader and self._is_used:
+            self._begin_trial()
+        rows, trial = self._recall(rows), self._locate()
+        is_count = isinstance(rows, int)
+        cut = _cut(trial % len(_KINDS), rows if is_count else len(rows))
+        if is_count:
+            return cut.count
+        self._sizes.setdefault(trial, cut.count)
+        return cut.take(rows)
+
+    # ---- taking gradients ----
+
+    def note_forward(self) -> None:
+        if not (self._given >= 0 if self._has_loader else self._has_shared):
+            return
+        if self._lag is None:
+            self._lag = max(self._given, 0)
+        self._computed, self._is_used = self._locate(), True
+
+    def note_pass(self, gradient: Gradient, tolerance: float) -> None:
+        if self._computed is None:
+            self.note_forward()
+        trial, self._computed = self._computed, None
+        if trial is None:
+            conclude(causes.UNSHARED)
+        if trial >= 0 and trial not in self._sizes:
+            give_up("the script draws the samples of a share itself",
+                    "pass their numbers to ebsp.share, and not their count")
+        weight, self._weight = self._weight, None
+        is_noisy = not _is_same(self._seeds, self._generators.save())
+        self._passes[trial].append(Pass(
+            gradient, self._sizes.get(trial, 0) if weight is None else weight,
+            tolerance, is_noisy))
+        if len(self._passes[trial]) > _MOST_BATCHES:
+            give_up("the script goes on with the same samples")
+        self._judge_before(trial)
+
+    def _judge_before(self, end: int) -> None:
+        """The trials before `end` are complete."""
+        while self._lag is not None and (
+                (self._n_judged + 1) * len(_KINDS) <= end):
+            self._judge_batch()
+            if self._n_compared == _BATCHES:
+                conclude(max(self._findings, key=lambda x: (
+                    _VERDICTS.index(x.verdict), x.difference)))
+            if self._n_judged == _MOST_BATCHES:
+                give_up("the gradients are not finite")
+
+    def _judge_batch(self) -> None:
+        first = self._n_judged * len(_KINDS)
+        trials = [self._passes[first + kind] for kind in _KINDS]
+        if not all(trials):
+            give_up("the loop does not take one mini-batch for each backward "
+                    "pass")
+        if all(x.is_finite for passes in trials for x in passes):
+            self._judge_repeat()
+            self._findings += [
+                causes.compare_shares(whole, one, other, self._is_sum)
+                for whole, _, one, other in zip(*trials)]
+            self._n_compared += 1
+        for passes in trials:
+            passes.clear()
+        self._n_judged += 1
+
+    def _judge_repeat(self) -> None:
+        first = self._n_judged * len(_KINDS)
+        for whole, again in zip(self._passes[first + _WHOLE],
+                                self._passes[first + _AGAIN]):
+            if whole.gradient.keys() != again.gradient.keys():
+                give_up("one step trains other parameters than the next")
+            if whole.is_finite and again.is_finite and (
+                    finding := causes.compare_repeat(whole, again)):
+                conclude(finding)
+
+    def leave(self, error: BaseException | None) -> None:
+        """Carried state often has a shape that does not fit a share."""
+        self._judge_repeat()
+        if error is None:
+            give_up("the script has ended within its first steps")
+
+    # ---- the other functions of _process.Run ----
+
+    def weigh(self, n: float) -> None:
+        self._weight = n
+
+    def sum(self, x: Any) -> Any:
+        return x if self._given < 0 else self._recall(x)
+
+    mean = sum
+
+    def over(self) -> bool:
+        return False
+
+    evaluates = over
+
+    def epoch(self) -> int:
+        return 0
+
+    steps = position = epoch
+
+    def tell(self, numbers: dict[str, float]) -> None:
+        """Nothing is recorded."""
+
+    def no_sync(self) -> ContextManager[None]:
+        return contextlib.nullcontext()

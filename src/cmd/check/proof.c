@@ -1,0 +1,224 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs the first steps of a script that would train in lockstep.  The Python
+ * package compares whole and cut mini-batches there (python/ebsp/_proof),
+ * writes what it has found into a file, and ends the script. */
+#include "cmd/check/options.h"
+
+#include "base/fs.h"
+#include "base/mem.h"
+#include "base/str.h"
+#include "job/program_env.h"
+#include "launch/guard.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define SUBJECT    "proof"
+#define MAX_SCRIPT ((size_t)16 << 20)
+
+/* The exit status of the process that runs the script. */
+enum ending { ENDED, FAILED, TOO_LATE };
+
+/* ---- running ------------------------------------------------------------- */
+
+static bool
+mentions_ebsp(const char *dir, const char *name)
+{
+    struct buf text = BUF_INIT(MAX_SCRIPT);
+    char *joined = fs_join(dir, name), *path = joined ? fs_home(joined) : NULL;
+    bool does = path && fs_read_regular(path, &text, NULL) == 0 &&
+                text.len > 0 && strstr(text.data, "ebsp") &&
+                strstr(text.data, "import");
+
+    buf_release(&text);
+    mem_free(path);
+    mem_free(joined);
+    return does;
+}
+
+/* Only the Python package ends a program early.  Any other would train to its
+ * end and save its model. */
+static bool
+can_be_ended(const struct program *p)
+{
+    for (size_t i = 0; p->argv[i]; i++) {
+        const char *dot = strrchr(p->argv[i], '.');
+
+        if (dot && strcmp(dot, ".py") == 0)
+            return mentions_ebsp(p->dir, p->argv[i]);
+        if (i > 0 && strcmp(p->argv[i], "-m") == 0 &&
+            strstr(p->argv[0], "python"))
+            return true;
+    }
+    return false;
+}
+
+/* The script sees itself as the only worker of a run in lockstep. */
+static int
+set_environment(const struct check *c, const char *path, struct err *err)
+{
+    const char *const variables[][2] = {{"EBSP_PROOF", path},
+                                        {"EBSP_WORKER", SUBJECT},
+                                        {"EBSP_LOCKSTEP", "1"},
+                                        {"EBSP_RANK", "0"},
+                                        {"EBSP_WORKERS", "1"}};
+
+    if (program_env_enter(&c->job.program, c->program_env.data, false, NULL,
+                          err) != 0)
+        return -1;
+    for (size_t i = 0; i < ARRAY_LEN(variables); i++)
+        if (setenv(variables[i][0], variables[i][1], true) != 0)
+            return err_nomem(err);
+    return 0;
+}
+
+/* This needs a process of its own, because it changes the folder and because a
+ * guard tolerates no threads. */
+static enum ending
+run_script(const struct check *c, const char *path)
+{
+    struct err err = ERR_INIT;
+    struct guard guard;
+    struct pollfd end = {.events = POLLIN};
+    int status, n;
+
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+    (void)dup2(STDERR_FILENO, STDOUT_FILENO);
+    if (set_environment(c, path, &err) != 0 ||
+        guard_start(&guard, c->job.program.argv, &err) != 0) {
+        fprintf(stderr, "ebsp: %s\n", err.text);
+        return FAILED;
+    }
+    end.fd = guard.fd;
+    do
+        n = poll(&end, 1, (int)(c->job.program.join_limit * 1000));
+    while (n < 0 && errno == EINTR);
+    status = guard_end(&guard);
+    return n == 0 ? TOO_LATE : status == 0 ? ENDED : FAILED;
+}
+
+static int
+run_apart(const struct check *c, const char *path, enum ending *how,
+          struct err *err)
+{
+    int status;
+    pid_t pid;
+
+    fprintf(stderr,
+            "ebsp: running the first steps of %s on this machine, with whole "
+            "and with cut mini-batches\n",
+            c->job.program.text);
+    fflush(NULL);
+    pid = fork();
+    if (pid < 0)
+        return err_errno(err, "fork");
+    if (pid == 0)
+        _exit((int)run_script(c, path));
+    while (waitpid(pid, &status, 0) < 0)
+        if (errno != EINTR)
+            return err_errno(err, "waitpid");
+    *how = WIFEXITED(status) ? (enum ending)WEXITSTATUS(status) : FAILED;
+    return 0;
+}
+
+/* ---- findings ------------------------------------------------------------ */
+
+/* The same object as the Python package writes. */
+static json_t *
+make_result(enum check_verdict verdict, const char *cause, const char *text,
+            const char *advice)
+{
+    return json_pack("{s:s, s:s, s:s, s:s, s:n}", "verdict",
+                     check_verdicts[verdict], "cause", cause, "text", text,
+                     "advice", advice, "difference");
+}
+
+/* A machine without workers need not be able to run the script. */
+static json_t *
+explain_silence(const struct check *c, enum ending how)
+{
+    enum check_verdict verdict =
+        c->node[0].workers > 0 ? CHECK_ERROR : CHECK_WARNING;
+
+    if (how == TOO_LATE)
+        return make_result(verdict, "failed",
+                           "the script has not made its first steps in time",
+                           "--join-limit gives it more time");
+    if (how == ENDED)
+        return make_result(verdict, "failed",
+                           "the script has ended without calling ebsp.join",
+                           "see ebsp-python(7)");
+    return make_result(verdict, "failed", "the script has failed",
+                       "its own message is above; if it works alone, it may "
+                       "rely on the size of a mini-batch, which a share lacks");
+}
+
+static int
+find_result(struct check *c, struct err *err)
+{
+    int fd = memfd_create(SUBJECT, MFD_CLOEXEC), r;
+    enum ending how = FAILED;
+    char path[64];
+
+    if (fd < 0)
+        return err_errno(err, "memfd_create");
+    str_printf(path, sizeof path, "/proc/%ld/fd/%d", (long)getpid(), fd);
+    r = run_apart(c, path, &how, err);
+    if (r == 0)
+        c->proof = json_loadfd(fd, 0, NULL);
+    if (r == 0 && !c->proof)
+        c->proof = explain_silence(c, how);
+    close(fd);
+    return r;
+}
+
+static int
+note_result(struct check *c, struct err *err)
+{
+    const char *verdict, *text, *advice;
+
+    if (!c->proof)
+        return err_nomem(err);
+    if (json_unpack(c->proof, "{s:s, s:s, s:s}", "verdict", &verdict, "text",
+                    &text, "advice", &advice) != 0)
+        return err_set(err, ERR_PROTO, "the result of the proof is malformed");
+    if (strcmp(verdict, check_verdicts[CHECK_WARNING]) == 0)
+        check_note(&c->node[0].findings, CHECK_WARNING, ERR_OK, SUBJECT, advice,
+                   "%s", text);
+    else if (strcmp(verdict, check_verdicts[CHECK_OK]) != 0)
+        check_note(&c->node[0].findings, CHECK_ERROR, ERR_CONFIG, SUBJECT,
+                   advice, "%s", text);
+    return 0;
+}
+
+int
+check_prove(struct check *c, struct err *err)
+{
+    if (!c->job.program.is_lockstep ||
+        check_worst(&c->node[0].findings) == CHECK_ERROR)
+        return 0;
+    if (!can_be_ended(&c->job.program))
+        c->proof = make_result(
+            CHECK_WARNING, "not_compared",
+            "the program was not run, because the command names no Python "
+            "script on this machine that imports ebsp",
+            "");
+    else if (find_result(c, err) != 0)
+        return -1;
+    return note_result(c, err);
+}
+
+void
+check_print_proof(FILE *to, const struct check *c)
+{
+    if (json_is_null(json_object_get(c->proof, "cause")))
+        fprintf(to, "ok: %s: " SUBJECT ": %s\n\n", c->node[0].name,
+                json_string_value(json_object_get(c->proof, "text")));
+}

@@ -1,0 +1,61 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# ebsp check -p balance compares whole and cut mini-batches of a script.
+load ebsp
+load python
+
+# finds STATUS CAUSE PROGRAM ARG...: and the script saves nothing.
+finds() {
+    expect "$1" check -n 1 -p balance --json -- "$python" "$programs/$3" "${@:4}"
+    [ "$(jq -r .proof.cause <<<"$output")" = "$2" ]
+    [ "$(jq .exit_status <<<"$output")" = "$1" ]
+    [ ! -e saved ]
+}
+
+@test "a clean script is announced, proven and ended; only under balance" {
+    expect 0 check -n 1 -- "$python" "$programs/proof_arrays.py" sum
+    [[ $output != *proof* ]]
+    expect 0 check -n 1 -p balance -- "$python" "$programs/proof_arrays.py" clean
+    stderr_has 'running the first steps of'
+    stdout_has 'differ by at most'
+    [ ! -e saved ]
+}
+
+@test "each cause of a difference is named, with what mends it" {
+    finds 3 summed_loss proof_arrays.py sum
+    stdout_has 'reduction=\"sum\"'
+    finds 0 null proof_arrays.py sum sum
+    finds 3 mean_loss proof_arrays.py clean sum
+    finds 3 coupled_samples proof_arrays.py coupled
+    stdout_has '-p bsp'
+    finds 3 carried_state proof_arrays.py state
+    finds 3 own_samples proof_arrays.py own
+    stdout_has ebsp.share
+    finds 3 failed proof_arrays.py fixed
+    stderr_has 'cannot reshape'
+}
+
+@test "a program that could not be ended is not run, and one that hangs is ended" {
+    programs=$PWD
+    echo 'open("saved", "w")' >plain.py
+    finds 0 not_compared plain.py
+    echo 'import ebsp' >idle.py
+    finds 3 failed idle.py
+    stdout_has 'without calling ebsp.join'
+    echo 'import ebsp, signal; signal.pause()' >hang.py
+    expect 3 check -n 1 -p balance --join-limit 0.2 -- "$python" hang.py
+    stdout_has --join-limit
+}
+
+@test "PyTorch: dropout and batch statistics are held, and a mean over tokens is found" {
+    needs torch
+    finds 0 null proof.py weighed
+    finds 3 token_mean proof.py tokens
+    stdout_has ebsp.weigh
+}
+
+@test "PyTorch: a loop may read ahead without a loader, and noise is only a warning" {
+    needs torch
+    finds 0 null proof.py ahead
+    finds 0 noise proof.py noise
+}
