@@ -114,7 +114,9 @@ END
             and .roundtrip_min_s <= .roundtrip_s and .there_bytes_per_s > 0)'
     # one finding at least, so that all keys are there
     json_check --threads 1024
-    json check.json '[paths | map(strings) | last | values] | unique | .[]' |
+    expect 0 check -n 1 -p balance --json -- true
+    jq --argjson other "$output" '.proof = $other.proof' check.json >all.json
+    json all.json '[paths | map(strings) | last | values] | unique | .[]' |
         sort -u >have
     sed -n '/object has these keys/,/^=head1 EXIT/p' \
         "$EBSP_SRCDIR/man/ebsp-check.1.pod" | grep -oE 'C<[a-z_]+>' |

@@ -130,7 +130,7 @@ run_apart(const struct check *c, const char *path, enum ending *how,
 
 /* ---- findings ------------------------------------------------------------ */
 
-/* The same object as the Python package writes. */
+/* Makes an object like the one that the Python package writes. */
 static json_t *
 make_result(enum check_verdict verdict, const char *cause, const char *text,
             const char *advice)
