@@ -8,11 +8,11 @@ load python
 # order WHAT RANK STEPS: see lockstep_faults.py.
 order() { echo "$3" >"do-$1-$2"; }
 
-# trains STATUS OPTION...: into run/; $awaited is the rank that one may await.
+# trains STATUS OPTION...: into run/.
 trains() {
     needs torch
     expect "$1" run -r run -p "$EBSP_BUILDDIR/tests/tools/restless.so" "${@:2}" \
-        -- "$python" "$programs/lockstep_faults.py" model "${awaited:-1}"
+        -- "$python" "$programs/lockstep_faults.py" model
 }
 
 # equals_alone: the saved numbers are those of the script without ebsp.
@@ -29,6 +29,14 @@ equals_alone() {
     cmp model model-1
     diff <(seq -f '6 %g' 0 59) <(sort -n trained | uniq -c | sed 's/^ *//')
     json_true run/summary.json '.workers_lost == 1 and .samples == 360'
+}
+
+@test "a newcomer that steps at other times waits for the next epoch" {
+    order die 1 1
+    order await 0 1
+    trains 0 -n 2 --env ACCUMULATE=3
+    stderr_has "enumerate(loader, ebsp.position())"
+    cmp model model-1
 }
 
 @test "a successor goes on with the order of a lost lead" {

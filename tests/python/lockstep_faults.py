@@ -19,6 +19,7 @@ import ebsp.torch as ebsp
 from common import record, wait_for
 
 EPOCHS, SAMPLES = 6, 60
+ACCUMULATE = int(os.environ.get("ACCUMULATE", 1))
 
 
 def is_due(what):
@@ -29,20 +30,18 @@ def is_due(what):
     return True
 
 
-def await_newcomer(rank):
-    """Returns when the worker has asked to enter, as far as one can tell."""
-    wait_for(f"looping-{rank}-again")
+def await_newcomer():
     deadline = time.monotonic() + 200
-    pid = Path(f"looping-{rank}-again").read_text()
-    while Path(f"/proc/{pid}/stat").read_text().split()[2] != "S":
+    while "waits to enter" not in Path("run/log").read_text():
         assert time.monotonic() < deadline
+        time.sleep(0.02)
 
 
 def misbehave(model):
     if is_due("die"):
         os.kill(os.getpid(), signal.SIGKILL)
     if is_due("await"):
-        await_newcomer(int(sys.argv[2]))
+        await_newcomer()
     if is_due("pause"):
         Path("paused").touch()
         wait_for("go")
@@ -64,17 +63,15 @@ def main():
     loader = ebsp.join(model, opt, DataLoader(samples, 12, shuffle=True),
                        keep=[average])
     schedule = torch.optim.lr_scheduler.StepLR(opt, 1, 0.7)
-    mark = Path(f"looping-{ebsp.rank()}")
-    draft = Path(f"draft-{ebsp.rank()}")
-    draft.write_text(str(os.getpid()))
-    draft.rename(f"{mark}-again" if mark.exists() else mark)
     for epoch in range(EPOCHS):
-        for numbers, x, y in loader:
+        for i, (numbers, x, y) in enumerate(loader):
             misbehave(model)
-            opt.zero_grad()
             F.mse_loss(model(x), y).backward()
             record(numbers)
+            if i % ACCUMULATE:
+                continue
             opt.step()
+            opt.zero_grad()
             for a, p in zip(average.parameters(), model.parameters()):
                 a.data.lerp_(p.data, 0.1)
         schedule.step()

@@ -71,7 +71,7 @@ class _Replica:
     def compare_constants(self, descriptions: list[Any]) -> None:
         """All arrays travel."""
 
-    def save(self) -> Any:
+    def save(self, with_gradients: bool = False) -> Any:
         return {"steps": self.steps, "keep": _keep.save(self._keep),
                 "precise": {name: x for name, x in self._model.items()
                             if x.itemsize > 4}}

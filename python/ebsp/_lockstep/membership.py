@@ -49,7 +49,7 @@ class Replica(Protocol):
     def compare_constants(self, descriptions: list[Any]) -> None:
         """Constants that differ among the first members join the state."""
 
-    def save(self) -> Any: ...
+    def save(self, with_gradients: bool = False) -> Any: ...
 
     def load(self, state: Any, may_keep_rates: bool) -> None:
         """With `may_keep_rates` the script may have set them meanwhile."""
@@ -72,6 +72,7 @@ class Membership:
         self.state: dict[str, Any] | None = None  # to be taken when it is live
         self._values = ctypes.create_string_buffer(0)  # and these with it
         self._is_live = False
+        self._n_unstepped = 0  # passes since the last step
         self._checks = [0, 1]  # the steps of the next one; its interval
 
     @property
@@ -209,7 +210,8 @@ class Membership:
                 "checks": self._checks, "cutter": self.group.cutter.save(),
                 "feed": self.feed.save(position) if self.feed else None,
                 "generators": self.replica.generators.save(),
-                "replica": self.replica.save(), "final": False}
+                "unstepped": self._n_unstepped, "final": False,
+                "replica": self.replica.save(self._n_unstepped > 0)}
 
     def _give(self, kind: int, what: str, save: Any, flags: int = 0) -> Result:
         """The lead gives its values and what `save` returns. If it is lost

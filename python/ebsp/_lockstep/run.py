@@ -44,7 +44,6 @@ class LockstepRun(Membership):
         self._weight: float | None = None  # of the next pass
         self._fraction = 0.0  # of the pass under way
         self._losses: list[float] = []
-        self._n_unstepped = 0  # passes since the last step
         # Mini-batches before which the members have made their calls already.
         self._n_taken_before = 0
         self._has_passed = False  # in this iteration
@@ -66,7 +65,7 @@ class LockstepRun(Membership):
     def go_live(self) -> None:
         if self.state:
             self._n_taken_before = len(self.state["pending"]) + 1
-            self._n_unstepped = 0
+            self._n_unstepped = self.state["unstepped"]
         super().go_live()
 
     # ---- the loop ----
@@ -95,7 +94,9 @@ class LockstepRun(Membership):
         self._has_passed = self.passes.n_computed > 0
         self._n_taken_before = 1
         self.go_live()
-        if not is_entry and self._is_between_steps():
+        # A newcomer may wait for this place, so it serves even if gradients of
+        # the last epoch still wait for their step.
+        if not is_entry and self.passes.n_passes == 0:
             self.between_steps(begins_iteration=True)
         epochs.is_inside = True
         self._turn = turn = object()
@@ -128,6 +129,8 @@ class LockstepRun(Membership):
     def _deliver(self, feed: Feed, turn: object) -> Iterator[Any]:
         passes = self.passes
         try:
+            if self._turn is turn and not self.is_live:
+                self._return()
             while self._turn is turn and self.is_live:
                 feed.open(self.epochs.current, passes.n_computed)
                 while item := self._take(feed):

@@ -79,10 +79,10 @@ settle_difference(struct worker_slot *w, struct worker_slot *lead)
 {
     const struct msg_collect *m = &w->lockstep.call, *l = &lead->lockstep.call;
 
-    if (w->lockstep.entry_epoch == l->epoch && m->kind != EBSP_COLLECT_END) {
+    if (w->lockstep.is_newcomer && m->kind != EBSP_COLLECT_END) {
         send_out(w, EBSP_RESULT_ASTRAY, "it is out of step");
     } else if ((l->flags & ~m->flags & EBSP_COLLECT_BY_USER) &&
-               w->lockstep.entry_epoch == UINT64_MAX) {
+               !w->lockstep.is_newcomer) {
         refuse(lead, w);
     } else if (m->kind == EBSP_COLLECT_END) {
         log_warn(w->coordinator->c.log, "run",

@@ -47,8 +47,8 @@ struct result {
 /* The state of the program that has a rank. */
 struct slot_lockstep {
     bool is_member;
-    uint64_t entry;       /* members that entered earlier have a lower one */
-    uint64_t entry_epoch; /* it is a newcomer in this epoch; UINT64_MAX: none */
+    uint64_t entry;   /* members that entered earlier have a lower one */
+    bool is_newcomer; /* it has entered a run that was under way */
 
     bool has_called; /* it waits for the result of `call` */
     struct msg_collect call;

@@ -100,14 +100,22 @@ lockstep_admit(struct worker_slot *w)
     struct slot_lockstep *s = &w->lockstep;
 
     s->entry = co->lockstep.n_entries++;
-    s->entry_epoch = w->state == SLOT_READY
-                         ? UINT64_MAX
-                         : co->slot[co->lead].lockstep.call.epoch;
+    s->is_newcomer = w->state != SLOT_READY;
     s->is_member = true;
     s->waited_ns = 0;
     choose_lead(co);
     if (w->state != SLOT_READY)
         slot_become_ready(w);
+}
+
+static bool
+is_behind(const struct worker_slot *w)
+{
+    const struct msg_collect *m = &w->lockstep.call;
+
+    return (m->flags & EBSP_COLLECT_IF_FIRST) ||
+           ((m->flags & EBSP_COLLECT_IN_EPOCH) &&
+            m->epoch < w->coordinator->lockstep.last_step.epoch);
 }
 
 void
@@ -123,6 +131,8 @@ lockstep_ask_entry(struct worker_slot *w)
         begin_rest(w);
     else if (w->lockstep.is_member)
         lockstep_dismiss(w, "it enters again");
+    else if (!is_behind(w))
+        log_info(co->c.log, "run", "rank=%u waits to enter", w->rank);
 }
 
 /* The workers that the policy knows begin together.  After a loss of all
@@ -160,16 +170,6 @@ begin_anew(struct coordinator *co, struct worker_slot *first)
             lockstep_end_call(w);
         }
     notes_unref(r.notes);
-}
-
-static bool
-is_behind(const struct worker_slot *w)
-{
-    const struct msg_collect *m = &w->lockstep.call;
-
-    return (m->flags & EBSP_COLLECT_IF_FIRST) ||
-           ((m->flags & EBSP_COLLECT_IN_EPOCH) &&
-            m->epoch < w->coordinator->lockstep.last_step.epoch);
 }
 
 void

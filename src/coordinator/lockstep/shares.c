@@ -95,8 +95,8 @@ check_evaluation(const struct worker_slot *w)
     int64_t lead_ns = co->slot[co->lead].lockstep.call.away_ns;
 
     if (co->lockstep.was_warned || w->sums.iterations < 2 ||
-        w->lockstep.entry_epoch != UINT64_MAX ||
-        own_ns - lead_ns < SLOW_EVALUATION_NS || own_ns < 2 * lead_ns)
+        w->lockstep.is_newcomer || own_ns - lead_ns < SLOW_EVALUATION_NS ||
+        own_ns < 2 * lead_ns)
         return;
     co->lockstep.was_warned = true;
     log_warn(

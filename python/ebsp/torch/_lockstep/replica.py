@@ -137,7 +137,7 @@ class Replica:
             if any(other.get(name) != own for other in descriptions):
                 self._constants[name] = None
 
-    def save(self) -> Any:
+    def save(self, with_gradients: bool = False) -> Any:
         constants = self._tensors.constants()
         for name, tensor in constants.items():
             if self._constants.get(name) != _fingerprint(tensor):
@@ -149,8 +149,9 @@ class Replica:
                           for name, tensor in constants.items()},
             "precise": {i: x for i, x in enumerate(self._tensors.values())
                         if x.dtype == torch.float64},
-            "has_gradient": [x.grad is not None and not x.grad.is_sparse
-                             for x in self._tensors.trained],
+            "gradients": [x.grad if with_gradients and self._optimizers
+                          else x.grad is not None and not x.grad.is_sparse
+                          for x in self._tensors.trained],
             "optimizers": [opt.state_dict() for opt in self._optimizers],
             "helpers": [(type(x).__name__, x.state_dict())
                         for x in self._find_helpers(_SEARCH_SECONDS)],
@@ -206,8 +207,9 @@ class Replica:
         for i, stored in state["precise"].items():
             values[i].copy_(stored)
         # An optimizer steps where the gradient is zero, but not without one.
-        for x, has in zip(self._tensors.trained, state["has_gradient"]):
-            x.grad = torch.zeros_like(x) if has else None
+        for x, stored in zip(self._tensors.trained, state["gradients"]):
+            x.grad = (stored.to(x) if isinstance(stored, Tensor)
+                      else torch.zeros_like(x) if stored else None)
 
     def _find_helpers(self, most_seconds: float) -> list[Any]:
         """The schedulers of the optimizers, and the gradient scalers. Neither
