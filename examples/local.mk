@@ -5,6 +5,7 @@ dist_example_DATA = \
 	examples/classifier.py \
 	examples/linear.c \
 	examples/linear.f90 \
+	examples/lora.py \
 	examples/softmax.py \
 	examples/transformer.py \
 	examples/with_hf_trainer.py \

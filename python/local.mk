@@ -32,16 +32,22 @@ EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
 	python/ebsp/_sources.py \
 	python/ebsp/_watch.py \
 	python/ebsp/_worker.py \
+	python/ebsp/lightning.py \
+	python/ebsp/transformers.py \
 	python/ebsp/torch/__init__.py \
 	python/ebsp/torch/_dealt.py \
 	python/ebsp/torch/_keep.py \
 	python/ebsp/torch/_loader.py \
 	python/ebsp/torch/_lockstep/__init__.py \
+	python/ebsp/torch/_lockstep/accelerate.py \
 	python/ebsp/torch/_lockstep/gradients.py \
+	python/ebsp/torch/_lockstep/hugging_face.py \
+	python/ebsp/torch/_lockstep/lightning.py \
 	python/ebsp/torch/_lockstep/loader.py \
 	python/ebsp/torch/_lockstep/optimizers.py \
 	python/ebsp/torch/_lockstep/replica.py \
 	python/ebsp/torch/_lockstep/tensors.py \
+	python/ebsp/torch/_lockstep/trainers.py \
 	python/ebsp/torch/_memory.py \
 	python/ebsp/torch/_optimizer.py \
 	python/ebsp/torch/_proof.py \

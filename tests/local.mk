@@ -212,6 +212,7 @@ EXTRA_DIST += tests/bats/program.bash
 PYTHON_TESTS = tests/bats/python.bats tests/bats/python-faults.bats \
 	tests/bats/python-examples.bats tests/bats/python-package.bats
 BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
+	tests/bats/trainers.bats \
 	tests/bats/lockstep-faults.bats
 EXTRA_DIST += tests/bats/python.bash tests/python
 

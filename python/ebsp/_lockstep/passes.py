@@ -26,6 +26,7 @@ class Passes:
         self.n_computed = 0  # in this iteration
         # The mini-batches that the loop takes ahead; None: not known yet.
         self.lag: int | None = None
+        self.is_lag_fixed = False  # else each iteration finds it anew
         self.takes_one_each = False  # each pass computes the oldest
         self.is_exhausted = False  # the loader has no more
 
@@ -44,6 +45,14 @@ class Passes:
         self.new.clear()
         self.n_computed = position
         self.is_exhausted = False
+
+    def fix_lag(self, lag: int) -> None:
+        self.lag, self.is_lag_fixed = lag, True
+
+    def skip(self) -> None:
+        """No pass will compute the oldest mini-batch."""
+        self.pending.popleft()
+        self.n_computed += 1
 
     def go_away(self) -> None:
         """The time until the next mini-batch is not training."""

@@ -89,7 +89,7 @@ class LockstepRun(Membership):
             self.feed.reset()
             self.passes.begin_iteration(0)
             self.group.cutter.abandon()
-            if not self.passes.takes_one_each:
+            if not self.passes.is_lag_fixed:
                 self.passes.lag = None
         self._has_passed = self.passes.n_computed > 0
         self._n_taken_before = 1

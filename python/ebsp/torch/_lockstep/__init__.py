@@ -6,6 +6,8 @@
     optimizers.py  watches the steps of the script's own optimizers
     replica.py     the state for newcomers and checkpoints
     loader.py      cuts the mini-batches of a DataLoader
+    accelerate.py  optimizers and loaders that accelerate has prepared
+    trainers.py    is shared by hugging_face.py and lightning.py
 """
 from __future__ import annotations
 
@@ -21,6 +23,7 @@ from ..._client import Client
 from ..._lockstep import keep as _keep
 from ..._lockstep.run import LockstepRun
 from .._memory import Mapped
+from . import accelerate as _accelerate
 from . import loader as _loader
 from . import optimizers as _optimizers
 from .gradients import Gradients
@@ -84,7 +87,8 @@ def start(model: Module | Sequence[Module],
           epochs: int | None, keep: Iterable[object],
           reduction: str) -> tuple[TorchRun, Any]:
     """Joins the run. Returns it, and the loader to loop over."""
-    optimizers, kept = _as_list(opt), list(keep)
+    optimizers, kept = list(map(_accelerate.unwrap, _as_list(opt))), list(keep)
+    given, loader = loader, _accelerate.unwrap(loader)
     _keep.save(kept)  # fails early for what cannot be kept
     whole = model if isinstance(model, Module) else ModuleList(model)
     tensors = Tensors(whole, _as_list(model), optimizers)
@@ -94,9 +98,10 @@ def start(model: Module | Sequence[Module],
                                  tensors.device)
     run = TorchRun(client, tensors, optimizers, generators, kept, reduction)
     _process.enter(run)
+    _accelerate.adapt(run, _as_list(opt), given)
     if loader is None:
         run.begin(None)
         return run, None
     run.tell_epoch = lambda: _loader.find_epoch(loader)
     run.begin(_loader.make_feed(loader, run))
-    return run, _loader.stand_in(loader, run)
+    return run, _accelerate.rewrap(given, _loader.stand_in(loader, run), run)

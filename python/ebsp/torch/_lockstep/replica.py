@@ -17,6 +17,7 @@ from ..._lockstep import keep as _keep
 from ..._lockstep import tree
 from ..._lockstep.generators import Generators
 from .. import _memory
+from .accelerate import unwrap
 from .tensors import Tensors, as_real
 
 _SEARCH_SECONDS = 60  # after which schedulers are looked for again
@@ -222,7 +223,8 @@ class Replica:
                  and any("load_state_dict" in vars(base)
                          for base in kind.__mro__)}
         self._helpers = [x for x in objects if type(x) in kinds and (
-            any(vars(x).get("optimizer") is opt for opt in self._optimizers)
+            any(unwrap(vars(x).get("optimizer")) is opt
+                for opt in self._optimizers)
             or any(base.__name__ == "GradScaler" for base in type(x).__mro__))]
         self._searched = monotonic()
         return self._helpers

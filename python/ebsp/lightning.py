@@ -1,0 +1,10 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Makes Lightning's Trainer a worker of `ebsp run -p balance`.
+
+    import ebsp.lightning
+    trainer = Trainer(strategy=ebsp.lightning.Strategy())
+
+The functions are those of ebsp.torch. The manual is ebsp-python(7).
+"""
+from .torch import *  # noqa: F401, F403
+from .torch._lockstep.lightning import Strategy as Strategy  # noqa: F401
