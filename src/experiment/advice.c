@@ -260,6 +260,19 @@ count_bytes(const struct job *j)
     return job_get_segments(j)->n_params * sizeof(float);
 }
 
+/* In lockstep all workers share one of the job's mini-batches.  Makes an equal
+ * share the mini-batch of the simulation, with the times that it takes. */
+static void
+divide_batch(struct sim_config *c)
+{
+    uint32_t share = (c->batch + c->n - 1) / c->n;
+    double size = speed_size_factor(c->fixed, share, c->batch);
+
+    c->unit_ns *= size;
+    c->fixed /= size;
+    c->batch = share;
+}
+
 static int
 simulate(struct candidate *c, const struct job *j, struct profile *p,
          struct err *err)
@@ -280,6 +293,8 @@ simulate(struct candidate *c, const struct job *j, struct profile *p,
     config.net.push_bytes = config.net.pull_bytes = count_bytes(j);
     if (policy_lib_open(&lib, c->spec, err) != 0)
         return -1;
+    if (job_is_program(j) && (lib.p.offers & EBSP_OFFERS_SHARES))
+        divide_batch(&config);
     speeds_rewind(&p->speeds, SEED);
     r = sim_run(&config, &c->r, err);
     policy_lib_close(&lib);
