@@ -21,7 +21,8 @@ text(const json_t *summary, const char *key)
 /* Shows what the policy gained over bsp.  Only a hint: prints nothing when
  * the simulation fails, or when computing times do not explain the run,
  * because links were slow or workers lost.  Nor when workers computed only
- * parts of the network: the time of a whole iteration is then unknown. */
+ * parts of the network: the time of a whole iteration is then unknown.  Nor in
+ * lockstep, which this simulation does not model. */
 static void
 print_bsp_cost(const struct train *t, const char *run,
                const struct train_session *s)
@@ -34,8 +35,8 @@ print_bsp_cost(const struct train *t, const char *run,
     bool is_partial = (t->policy.p.needs & EBSP_CAN_PARTS) &&
                       !(t->policy.p.needs & EBSP_CAN_PEERS);
 
-    if (is_partial || workers < 2 || n < 2 * workers ||
-        !strcmp(t->policy.p.name, "bsp") ||
+    if (is_partial || t->job.program.is_lockstep || workers < 2 ||
+        n < 2 * workers || !strcmp(t->policy.p.name, "bsp") ||
         whatif(run, spec, 2, workers, n, t->job.batch, result, NULL) != 0 ||
         mine->seconds < 0.75 * s->seconds)
         return;
