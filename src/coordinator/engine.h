@@ -101,6 +101,9 @@ struct engine_ops {
     /* Optional.  Adds to what the policy is told about the push. */
     void (*amend_push)(const struct worker_slot *w,
                        struct policy_host_push *push);
+    /* Optional.  The worker's samples of the last mini-batch that all workers
+     * have shared, or NaN. */
+    double (*get_last_share)(const struct worker_slot *w);
     /* The push is good: leaves in w->order the mini-batches that it used. */
     int (*accept)(struct worker_slot *w, struct err *err);
     /* Optional.  The push is bad.  True: its samples are to blame instead of

@@ -76,6 +76,7 @@ call(struct ebsp_collective c)
 static void
 give_state(uint32_t kind)
 {
+    /* NOLINTNEXTLINE(*.NonNullParamChecker): ebsp_open has filled `memory`. */
     memcpy(memory.push, line, sizeof line);
     call((struct ebsp_collective){
         .kind = kind,
@@ -94,6 +95,14 @@ find_self(void)
     while (i < result.n_members && result.member[i].rank != memory.rank)
         i++;
     return i;
+}
+
+static bool
+has_share(void)
+{
+    uint32_t self = find_self();
+
+    return self < result.n_members && result.member[self].share > 0;
 }
 
 static bool
@@ -153,8 +162,7 @@ train_in_lockstep(uint64_t n_steps)
 {
     call((struct ebsp_collective){.kind = EBSP_COLLECT_ENTER});
     while (steps < n_steps && !(result.flags & EBSP_RESULT_OVER)) {
-        if ((result.flags & EBSP_RESULT_OUT) ||
-            result.member[find_self()].share == 0)
+        if ((result.flags & EBSP_RESULT_OUT) || !has_share())
             call((struct ebsp_collective){.kind = EBSP_COLLECT_ENTER});
         else if (result.flags & EBSP_RESULT_WANTS_STATE)
             give_state(EBSP_COLLECT_STATE);

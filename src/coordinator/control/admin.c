@@ -152,9 +152,8 @@ coordinator_get_worker(const struct coordinator *co, uint32_t rank,
         .clock = policy_host_get_clock(co->host, rank),
         .last_heard_s = NAN,
         .silence_limit_s = NAN,
-        .share = w->lockstep.is_member && w->push_msg.n_steps > 0
-                     ? (double)w->push_msg.samples / w->push_msg.n_steps
-                     : NAN,
+        .share =
+            co->engine->get_last_share ? co->engine->get_last_share(w) : NAN,
         .iteration_median_s = NAN,
         .iteration_limit_s = NAN,
         .restarts = w->restarts,

@@ -130,5 +130,6 @@ const struct engine_ops lockstep_engine = {
 
     .describe_push = lockstep_describe_push,
     .amend_push = lockstep_amend_push,
+    .get_last_share = lockstep_get_last_share,
     .accept = accept_push,
 };

@@ -142,6 +142,7 @@ void lockstep_limit_share(struct worker_slot *w, uint64_t samples);
 int lockstep_take(struct worker_slot *w, const struct policy_host_release *how,
                   bool *none, struct err *err);
 void lockstep_describe_push(const struct worker_slot *w, struct events *e);
+double lockstep_get_last_share(const struct worker_slot *w);
 void lockstep_amend_push(const struct worker_slot *w,
                          struct policy_host_push *push);
 
@@ -172,7 +173,7 @@ void lockstep_clear_slot(struct worker_slot *w);
 /* state.c */
 /* Takes a checkpoint of the lead's state, whose values are in the sum. */
 void lockstep_keep_state(struct coordinator *co, struct notes *state);
-/* The same for the last checkpoint of the run, which its end takes. */
+/* Keeps the lead's state for the last checkpoint, which the run's end takes. */
 void lockstep_keep_final_state(struct coordinator *co, struct notes *state);
 int lockstep_save(struct coordinator *co, struct snapshot *snapshot,
                   bool is_final, struct err *err);

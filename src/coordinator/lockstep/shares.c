@@ -52,6 +52,14 @@ lockstep_describe_push(const struct worker_slot *w, struct events *e)
         events_int(e, "leads", 1);
 }
 
+double
+lockstep_get_last_share(const struct worker_slot *w)
+{
+    return w->lockstep.is_member && w->push_msg.n_steps > 0
+               ? (double)w->push_msg.samples / w->push_msg.n_steps
+               : NAN;
+}
+
 void
 lockstep_push(struct worker_slot *w)
 {
