@@ -46,3 +46,10 @@ EOF
         stderr_has 'expected RANK:N'
     done
 }
+
+@test "a limit of one sample is refused for batch normalization" {
+    needs torch
+    expect 3 run -n 1 -p balance --max-batch 0:1 -- "$python" \
+        "$programs/proof.py" weighed
+    stderr_has 'needs at least 2 samples'
+}

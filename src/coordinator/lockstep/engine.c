@@ -35,6 +35,23 @@ release(struct coordinator *co)
     program_close(co);
 }
 
+static int
+check_limits(const struct coordinator *co, struct err *err)
+{
+    const struct program_model *m = &co->c.job->program.model;
+
+    for (uint32_t i = 0; i < co->c.job->workers; i++) {
+        uint32_t most = co->slot[i].lockstep.rank.most;
+
+        if (most > 0 && most < m->least)
+            return err_set(err, ERR_CONFIG,
+                           "the limit of worker %u (max_batch) is %u, but the "
+                           "model needs at least %u samples in a share",
+                           i, most, m->least);
+    }
+    return lockstep_check_room(co, m->batch, err);
+}
+
 /* The store has no values to begin with, even if a checkpoint has filled it:
  * the last checkpoint of a run needs the state of its lead. */
 static bool
@@ -43,7 +60,7 @@ delays_start(struct coordinator *co)
     struct err err = ERR_INIT;
 
     co->has_params = false;
-    if (lockstep_check_room(co, co->c.job->program.model.batch, &err) == 0)
+    if (check_limits(co, &err) == 0)
         return false;
     coordinator_fail(co, &err);
     return true;
