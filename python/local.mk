@@ -13,14 +13,18 @@ EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
 	python/ebsp/_lockstep/__init__.py \
 	python/ebsp/_lockstep/arrays.py \
 	python/ebsp/_lockstep/cuts.py \
+	python/ebsp/_lockstep/ending.py \
 	python/ebsp/_lockstep/epochs.py \
 	python/ebsp/_lockstep/feeds.py \
 	python/ebsp/_lockstep/generators.py \
 	python/ebsp/_lockstep/group.py \
 	python/ebsp/_lockstep/keep.py \
+	python/ebsp/_lockstep/loop.py \
 	python/ebsp/_lockstep/membership.py \
 	python/ebsp/_lockstep/passes.py \
+	python/ebsp/_lockstep/rows.py \
 	python/ebsp/_lockstep/run.py \
+	python/ebsp/_lockstep/totals.py \
 	python/ebsp/_lockstep/tree.py \
 	python/ebsp/_loop.py \
 	python/ebsp/_process.py \

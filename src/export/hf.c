@@ -329,7 +329,7 @@ write_files(struct gpt *w, const char *dir, const char *encoding)
         err_nomem(w->err);
     else if (t && fs_mkdir(dir, true, w->err) == 0 &&
              write_tokenizer(w, dir, t) == 0 &&
-             tensors_save(path, &w->tensors, (const float *)w->numbers.data,
+             tensors_save(path, &w->tensors, (const void *)w->numbers.data,
                           &format, 1, w->err) == 0)
         r = write_json(dir, "config.json", json_incref(w->config), w->err);
     tokenizer_free(t);

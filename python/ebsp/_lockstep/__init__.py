@@ -2,7 +2,11 @@
 """A script in lockstep: every worker runs every step on its share of the
 mini-batch, and steps its own optimizer. Nothing here knows PyTorch.
 
-    run.py         the functions that a script calls, and its loop
+    run.py         gradients, and the functions that a script calls
+    rows.py        mini-batches that a script draws without a loader
+    loop.py        the loop over a loader
+    totals.py      sums and means over the workers
+    ending.py      the end of the process
     membership.py  entering, giving and taking the state, drift
     epochs.py      where the run is, and which epochs a newcomer skips
     passes.py      which mini-batch a backward pass computes, and its weight

@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: Apache-2.0
+"""ebsp.sum and ebsp.mean: a script's numbers over all workers."""
+from __future__ import annotations
+
+import operator
+from typing import Any, Mapping
+
+from .. import _abi
+from .group import Group
+
+
+class Totals:
+    def __init__(self, group: Group) -> None:
+        self._group = group
+        # The samples of this worker's shares. After a call the number stays
+        # until the next mini-batch, so that calls in a row have equal weights.
+        self._since_sum = self._since_mean = 1
+        self._has_summed = self._has_averaged = True
+
+    def count(self, samples: int) -> None:
+        self._since_sum = samples + self._since_sum * (not self._has_summed)
+        self._since_mean = samples + self._since_mean * (
+            not self._has_averaged)
+        self._has_summed = self._has_averaged = False
+
+    def sum(self, x: Any, is_in_loop: bool) -> Any:
+        """Inside the loop, a worker that has had only stand-ins since the last
+        sum adds nothing."""
+        self._has_summed = True
+        adds = self._since_sum > 0 or not is_in_loop
+        return self._combine("ebsp.sum()", x, int(adds), is_mean=False)
+
+    def mean(self, x: Any) -> Any:
+        self._has_averaged = True
+        return self._combine("ebsp.mean()", x, self._since_mean, is_mean=True)
+
+    def _combine(self, what: str, x: Any, weight: int, is_mean: bool) -> Any:
+        found = self._group.gather(what, [weight, x], _abi.COLLECT_BY_USER)
+        terms = [(w, value) for w, value in found.values() if w]
+        if len(found) == 1 or not terms:
+            return x
+        total = sum(w for w, _ in terms)
+        return _add_up(x, [value for _, value in terms],
+                       [w / total for w, _ in terms] if is_mean else None)
+
+
+def like(own: Any, other: Any) -> Any:
+    """`other` on the device of `own`, if that is a tensor."""
+    return other.to(own.device) if hasattr(own, "to") and hasattr(
+        other, "to") else other
+
+
+def _add_up(own: Any, values: list[Any], weights: list[float] | None) -> Any:
+    """Adds numbers or arrays, also inside lists and dictionaries."""
+    if isinstance(own, Mapping):
+        keys = dict.fromkeys(key for value in values for key in value)
+        return {key: _add_up(own.get(key), [x.get(key, 0) for x in values],
+                             weights) for key in keys}
+    if isinstance(own, (list, tuple)):
+        return type(own)(_add_up(x, list(column), weights)
+                         for x, *column in zip(own, *values))
+    if weights:
+        values = list(map(operator.mul, values, weights))
+    return like(own, sum(values[1:], values[0]))
