@@ -127,5 +127,5 @@ am__tar = $${TAR-tar} --format=ustar --sort=name --mtime=@$(SOURCE_DATE) \
 # Links of configure.
 distclean-local: distclean-links
 distclean-links:
-	test . = "$(srcdir)" || rm -f include models scenarios
+	test . = "$(srcdir)" || rm -f include models python scenarios
 .PHONY: distclean-links

@@ -157,7 +157,7 @@ AC_CONFIG_FILES([Makefile ebsp.pc ebsp-client.pc])
 # A program that is not installed finds what comes with it beside itself
 # (base/os/installed.c).
 AC_CONFIG_COMMANDS([build-tree], [
-    for folder in include models scenarios; do
+    for folder in include models python scenarios; do
         test "$srcdir" = . || { rm -f $folder && ln -s "$srcdir/$folder" $folder; }
     done
 ])

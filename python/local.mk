@@ -1,23 +1,33 @@
 # SPDX-License-Identifier: Apache-2.0
-# pip and debian/ install the Python package; make only packs it.
+# The part of the package that `ebsp run --ddp` loads into a script.
+hookdir = $(pkgdatadir)
+nobase_dist_hook_DATA = \
+	python/ebsp/_abi.py \
+	python/ebsp/_client.py \
+	python/ebsp/_ddp/__init__.py \
+	python/ebsp/_ddp/patches.py \
+	python/ebsp/_ddp/rank.py \
+	python/ebsp/_ddp/reading.py \
+	python/ebsp/_ddp/site/sitecustomize.py \
+	python/ebsp/_error.py \
+	python/ebsp/_lockstep/__init__.py \
+	python/ebsp/_lockstep/cuts.py \
+	python/ebsp/_lockstep/group.py \
+	python/ebsp/_lockstep/tree.py
+
+# pip and debian/ install the Python package; make only packs the rest.
 EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
 	python/README.md \
 	python/ebsp/__init__.py \
-	python/ebsp/_abi.py \
 	python/ebsp/_arrays.py \
 	python/ebsp/_checkpoint.py \
-	python/ebsp/_client.py \
 	python/ebsp/_dealt.py \
 	python/ebsp/_digest.py \
-	python/ebsp/_error.py \
-	python/ebsp/_lockstep/__init__.py \
 	python/ebsp/_lockstep/arrays.py \
-	python/ebsp/_lockstep/cuts.py \
 	python/ebsp/_lockstep/ending.py \
 	python/ebsp/_lockstep/epochs.py \
 	python/ebsp/_lockstep/feeds.py \
 	python/ebsp/_lockstep/generators.py \
-	python/ebsp/_lockstep/group.py \
 	python/ebsp/_lockstep/keep.py \
 	python/ebsp/_lockstep/loop.py \
 	python/ebsp/_lockstep/membership.py \
@@ -25,7 +35,6 @@ EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
 	python/ebsp/_lockstep/rows.py \
 	python/ebsp/_lockstep/run.py \
 	python/ebsp/_lockstep/totals.py \
-	python/ebsp/_lockstep/tree.py \
 	python/ebsp/_loop.py \
 	python/ebsp/_process.py \
 	python/ebsp/_proof/__init__.py \

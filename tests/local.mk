@@ -209,7 +209,8 @@ BATS_TESTS += tests/bats/program.bats tests/bats/program-faults.bats \
 EXTRA_DIST += tests/bats/program.bash
 
 # the Python package, and the examples for "ebsp run"
-PYTHON_TESTS = tests/bats/python.bats tests/bats/python-faults.bats \
+PYTHON_TESTS = tests/bats/ddp.bats \
+	tests/bats/python.bats tests/bats/python-faults.bats \
 	tests/bats/python-examples.bats tests/bats/python-package.bats
 BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/trainers.bats \

@@ -190,12 +190,14 @@ set_mode(struct coordinator *co, struct run_mode mode)
         [ENGINE_NETWORK] = &network_engine,
         [ENGINE_PROGRAM] = &program_engine,
         [ENGINE_LOCKSTEP] = &lockstep_engine,
+        [ENGINE_DDP] = &ddp_engine,
     };
     static const struct placement_ops *const placements[] = {
         [PLACEMENT_CENTRAL] = &central_placement,
         [PLACEMENT_SERVERS] = &servers_placement,
         [PLACEMENT_PEERS] = &peers_placement,
         [PLACEMENT_PROGRAMS] = &programs_placement,
+        [PLACEMENT_DDP] = &ddp_placement,
     };
 
     co->mode = mode;

@@ -18,7 +18,7 @@
  *   summary.c        status and summary.json
  *   control/         the requests of ebsp-ctl(1)
  * They reach all that differs between runs through two tables:
- *   engine.h         what computes: network/, program/, lockstep/
+ *   engine.h         what computes: network/, program/, lockstep/, ddp/
  *   placement.h      where the parameters live: central/, servers/, peers/,
  *                    lockstep/ */
 #ifndef EBSP_COORDINATOR_COORDINATOR_IMPL_H
@@ -422,6 +422,9 @@ void coordinator_worker_cut(struct coordinator *co, struct worker_slot *w,
  * run. */
 void coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
                              enum err_code code, const char *why);
+/* Replaces the process of a worker that has not failed itself. */
+void coordinator_worker_restart(struct coordinator *co, struct worker_slot *w,
+                                const char *why);
 /* The run ends while the worker is disconnected. */
 void coordinator_worker_missed(struct coordinator *co, struct worker_slot *w);
 /* Removes the worker from the run. */

@@ -63,6 +63,8 @@ struct engine_ops {
     void (*on_cut)(struct worker_slot *w);
     /* Optional.  The worker's process will not come back. */
     void (*forget)(struct worker_slot *w);
+    /* Optional.  The worker was lost, and another process will get its rank. */
+    void (*on_replace)(struct worker_slot *w);
     /* Optional.  The process has ended, as in coordinator_worker_exited. */
     void (*on_exit)(struct worker_slot *w, enum err_code code, const char *how);
 
@@ -118,5 +120,6 @@ struct engine_ops {
 extern const struct engine_ops network_engine;  /* ebsp train */
 extern const struct engine_ops program_engine;  /* ebsp run */
 extern const struct engine_ops lockstep_engine; /* ebsp run -p balance */
+extern const struct engine_ops ddp_engine;      /* ebsp run --ddp */
 
 #endif

@@ -6,6 +6,7 @@ libebsp_a_SOURCES += \
 	src/coordinator/checkpointing.c \
 	src/coordinator/coordinator.c src/coordinator/coordinator.h \
 	src/coordinator/coordinator_impl.h \
+	src/coordinator/ddp/engine.c \
 	src/coordinator/deadlines.c \
 	src/coordinator/emulation.c \
 	src/coordinator/ending.c \

@@ -290,6 +290,7 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
                  text);
         w->excused_ns = co->clock.woke_ns;
         replace(w);
+        CALL_OPTIONAL(co->engine->on_replace, w);
         return;
     }
     if (f->on_loss == ON_LOSS_ABORT || w->is_hopeless ||
@@ -307,9 +308,22 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
                  w->tries + 1, f->max_restarts);
         replace(w);
         w->tries++;
+        CALL_OPTIONAL(co->engine->on_replace, w);
     } else {
         drop(co, w, text);
     }
+}
+
+void
+coordinator_worker_restart(struct coordinator *co, struct worker_slot *w,
+                           const char *why)
+{
+    CALL_OPTIONAL(co->engine->forget, w);
+    if (!take_out(co, w, why))
+        return;
+    if (w->has_process)
+        co->c.starter->kill(co->c.starter_ctx, w->rank);
+    replace(w);
 }
 
 void

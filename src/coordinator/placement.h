@@ -131,5 +131,6 @@ extern const struct placement_ops central_placement;  /* in the coordinator */
 extern const struct placement_ops servers_placement;  /* in parameter servers */
 extern const struct placement_ops peers_placement;    /* in the workers */
 extern const struct placement_ops programs_placement; /* in their programs */
+extern const struct placement_ops ddp_placement;
 
 #endif

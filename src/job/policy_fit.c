@@ -68,6 +68,10 @@ static const struct abilities engines[] = {
                          .name = "a program",
                          .refuse = lockstep_refuses,
                          .way_out = ""},
+    [ENGINE_DDP] = {.can = CAN_STEP,
+                    .name = "--ddp",
+                    .refuse = lockstep_refuses,
+                    .way_out = ""},
 };
 
 static const struct abilities placements[] = {
@@ -78,11 +82,14 @@ static const struct abilities placements[] = {
                            .way_out = ": use --servers 0"},
     [PLACEMENT_PEERS] = {.can = CAN_ALL},
     [PLACEMENT_PROGRAMS] = {.can = CAN_ALL},
+    [PLACEMENT_DDP] = {.can = CAN_ALL},
 };
 
 struct run_mode
 policy_fit_get_mode(const struct job *j, bool has_servers)
 {
+    if (j->program.is_ddp)
+        return (struct run_mode){ENGINE_DDP, PLACEMENT_DDP};
     if (j->program.is_lockstep)
         return (struct run_mode){ENGINE_LOCKSTEP, PLACEMENT_PROGRAMS};
     return (struct run_mode){

@@ -17,14 +17,21 @@ struct policy_host_release;
 struct policy_lib;
 
 /* What computes in the workers. */
-enum engine_kind { ENGINE_NETWORK, ENGINE_PROGRAM, ENGINE_LOCKSTEP };
+enum engine_kind {
+    ENGINE_NETWORK,
+    ENGINE_PROGRAM,
+    ENGINE_LOCKSTEP,
+    ENGINE_DDP
+};
 /* Where the parameters live: in the coordinator, in parameter servers, in
- * workers that mix them, or in programs that keep them equal. */
+ * workers that mix them, in programs that keep them equal, or in the ranks of
+ * PyTorch's DistributedDataParallel. */
 enum placement_kind {
     PLACEMENT_CENTRAL,
     PLACEMENT_SERVERS,
     PLACEMENT_PEERS,
-    PLACEMENT_PROGRAMS
+    PLACEMENT_PROGRAMS,
+    PLACEMENT_DDP
 };
 
 struct run_mode {

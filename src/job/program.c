@@ -18,6 +18,7 @@ const char *const program_keys[] = {"name",
                                     "join_limit",
                                     "lockstep",
                                     "max_batch",
+                                    "ddp",
                                     "tensors",
                                     "loop",
                                     "optimizer",
@@ -123,6 +124,13 @@ program_refuse(const struct job *j, struct err *err)
                    find_title(json_object_get(j->doc.root, "command")));
 }
 
+const char *
+program_ask_about_join(const struct program *p)
+{
+    return p->is_ddp ? "does it use DistributedDataParallel?"
+                     : "does it call `ebsp.join`?";
+}
+
 /* ---- reading ------------------------------------------------------------- */
 
 /* A list of at least `least` strings; absent: empty. */
@@ -199,6 +207,20 @@ read_max_batch(struct program *p, const struct jcur *root, struct err *err)
     return jcur_fail(&at, err, "%s", why.text);
 }
 
+/* A process group takes no further rank.  The least `max_workers` means as many
+ * as start. */
+static int
+read_ddp(struct job *j, const struct jcur *root, struct err *err)
+{
+    if (jcur_bool_or(root, "ddp", &j->program.is_ddp, err) != 0)
+        return -1;
+    if (j->program.is_ddp) {
+        j->program.is_lockstep = true;
+        j->faults.max_workers = 1;
+    }
+    return 0;
+}
+
 /* Derives what other jobs say themselves. */
 static void
 follow_model(struct job *j)
@@ -230,8 +252,8 @@ program_read(struct job *j, const struct jcur *root, struct err *err)
         jcur_str_or(root, "chdir", &p->dir, err) != 0 ||
         jcur_num_or(root, "join_limit", 0.1, 1e6, &p->join_limit, err) != 0 ||
         jcur_bool_or(root, "lockstep", &p->is_lockstep, err) != 0 ||
-        read_max_batch(p, root, err) != 0 || quote_command(p, err) != 0 ||
-        read_optimizer(j, root, err) != 0 ||
+        read_max_batch(p, root, err) != 0 || read_ddp(j, root, err) != 0 ||
+        quote_command(p, err) != 0 || read_optimizer(j, root, err) != 0 ||
         (jcur_has(root, "tensors") &&
          program_model_read(&p->model, root, err) != 0))
         return -1;
@@ -271,7 +293,12 @@ program_set_lockstep(struct job *j, bool is_offered, struct err *err)
 {
     struct program *p = &j->program;
 
-    if (p->is_lockstep == is_offered)
+    if (p->is_ddp && !is_offered && strcmp(j->policy, "bsp") != 0)
+        return err_set(err, ERR_USAGE,
+                       "policy \"%s\": with --ddp all ranks step together, so "
+                       "only bsp and balance apply",
+                       j->policy);
+    if (p->is_lockstep == is_offered || p->is_ddp)
         return 0;
     if (p->model.t.n > 0)
         return err_set(err, ERR_CONFIG,

@@ -47,6 +47,7 @@ struct program {
     double join_limit; /* seconds */
     bool is_lockstep;  /* every worker runs every step; else it is dealt some */
     struct max_batch max_batch; /* of the job and of its hosts */
+    bool is_ddp; /* in lockstep, with gradients that PyTorch carries */
     struct program_model model;
 };
 
@@ -77,6 +78,8 @@ int program_take_model(struct job *j, const struct jcur *object,
 /* Chooses between lockstep and dealing by what the policy offers.  ERR_CONFIG
  * if a resumed run was of the other kind. */
 int program_set_lockstep(struct job *j, bool is_offered, struct err *err);
+/* Asks whether the program does what makes it join, for a message. */
+const char *program_ask_about_join(const struct program *p);
 /* Sets "command" of a job's document; argv ends with NULL. */
 int program_set_command(json_t *job, char *const *argv, struct err *err);
 /* Removes what names the author's machine from a job's document. */

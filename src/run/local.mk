@@ -6,6 +6,7 @@ libebsp_a_SOURCES += \
 	src/run/preflight.c src/run/preflight.h \
 	src/run/prepare.c src/run/prepare.h \
 	src/run/progress.c src/run/progress.h \
+	src/run/ranks.c src/run/ranks.h \
 	src/run/requeue.c src/run/requeue.h \
 	src/run/servers.c src/run/servers.h \
 	src/run/supervise.c src/run/supervise.h \

@@ -10,6 +10,7 @@
 #include "base/str.h"
 #include "cluster/cluster.h"
 #include "job/emulation.h"
+#include "run/ranks.h"
 #include "run/servers.h"
 #include "wire/msg_servers.h"
 
@@ -37,6 +38,7 @@ struct workers {
     struct launcher *launcher;
     struct buf job; /* text of the job, the same for all workers */
     char *local, *remote, *data_dir; /* not const, for struct join */
+    struct ranks *ranks;             /* NULL without --ddp */
     struct place *place;
     size_t n;
 };
@@ -185,6 +187,35 @@ count_neighbours(const struct workers *w, struct join *j)
         }
 }
 
+static bool
+is_first_on_host(const struct workers *w, size_t rank)
+{
+    for (size_t i = 0; i < rank; i++)
+        if (is_same(w->place[i].host, w->place[rank].host))
+            return false;
+    return true;
+}
+
+static struct ranks_hosts
+find_hosts(const struct workers *w, uint32_t rank)
+{
+    const char *first = w->place[0].host, *at = strrchr(first, '@');
+    struct ranks_hosts hosts = {.master = at ? at + 1 : first};
+
+    for (size_t i = 0; i < w->n; i++) {
+        if (!is_first_on_host(w, i))
+            continue;
+        if (is_same(w->place[i].host, w->place[rank].host))
+            hosts.own = hosts.n;
+        hosts.n++;
+    }
+    if (hosts.n == 1 || !*w->remote)
+        hosts.master = "127.0.0.1";
+    else if (host_is_local(first))
+        hosts.master = w->remote;
+    return hosts;
+}
+
 void
 workers_note_gpu(struct workers *w, uint32_t rank, size_t n, const char *name,
                  struct buf *line)
@@ -241,6 +272,8 @@ start_worker(void *ctx, uint32_t rank, uint32_t life,
         return -1;
     if (j.program_env)
         count_neighbours(w, &j);
+    if (w->ranks && ranks_describe(w->ranks, find_hosts(w, rank), &j, err) != 0)
+        return -1;
     j.slow = settings->slow;
     j.net = settings->net;
     j.age_ms = (double)(clock_now_ns() - w->c.zero_ns) / 1e6;
@@ -330,7 +363,9 @@ workers_new(uv_loop_t *loop, const struct workers_config *c,
     w->local = mem_strdup(c->local);
     w->remote = mem_strdup(c->cluster->remote);
     w->data_dir = o->remote_data_dir ? mem_strdup(o->remote_data_dir) : NULL;
-    if (!w->local || !w->remote || (o->remote_data_dir && !w->data_dir))
+    w->ranks = c->job->program.is_ddp ? ranks_new(c->job) : NULL;
+    if (!w->local || !w->remote || (c->job->program.is_ddp && !w->ranks) ||
+        (o->remote_data_dir && !w->data_dir))
         err_nomem(err);
     else if (job_dump_for_workers(c->job, &w->job, err) == 0)
         w->launcher = launcher_new(loop, &c->cluster->launch, h, ctx, err);
@@ -351,6 +386,7 @@ workers_free(struct workers *w)
     }
     mem_free(w->place);
     launcher_free(w->launcher);
+    ranks_free(w->ranks);
     buf_release(&w->job);
     mem_free(w->local);
     mem_free(w->remote);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The files that come with the program, wherever it is installed: jobs,
- * scenarios, policies, the header of the policy interface. */
+ * scenarios, policies, the header of the policy interface, the Python package
+ * and its library. */
 #ifndef EBSP_BASE_OS_INSTALLED_H
 #define EBSP_BASE_OS_INSTALLED_H
 
@@ -12,7 +13,9 @@ enum installed {
     INSTALLED_JOBS,
     INSTALLED_SCENARIOS,
     INSTALLED_POLICIES,
-    INSTALLED_HEADERS
+    INSTALLED_HEADERS,
+    INSTALLED_PYTHON,
+    INSTALLED_LIBRARIES
 };
 
 /* The folders with such files, in the order of the search: those named in the

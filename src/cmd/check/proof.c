@@ -201,7 +201,7 @@ note_result(struct check *c, struct err *err)
 int
 check_prove(struct check *c, struct err *err)
 {
-    if (!c->job.program.is_lockstep ||
+    if (!c->job.program.is_lockstep || c->job.program.is_ddp ||
         check_worst(&c->node[0].findings) == CHECK_ERROR)
         return 0;
     if (!can_be_ended(&c->job.program))

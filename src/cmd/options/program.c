@@ -12,6 +12,7 @@
 
 enum {
     OPT_CHDIR = 0x800, /* apart from the keys of the subcommands */
+    OPT_DDP,
     OPT_ENV,
     OPT_MAX_BATCH,
     OPT_JOIN_LIMIT
@@ -21,6 +22,8 @@ static const struct argp_option options[] = {
     {NULL, 0, NULL, 0, "The program:", GROUP_PROGRAM},
     {"chdir", OPT_CHDIR, "DIR", 0,
      "its folder on every host; default the current one", GROUP_PROGRAM},
+    {"ddp", OPT_DDP, NULL, 0,
+     "it is a script for torchrun, which runs unchanged", GROUP_PROGRAM},
     {"env", OPT_ENV, "NAME[=VALUE]", 0,
      "a variable that it gets on every host; may be repeated", GROUP_PROGRAM},
     {"join-limit", OPT_JOIN_LIMIT, "T", 0,
@@ -41,6 +44,9 @@ parse(int key, char *arg, struct argp_state *state)
     switch (key) {
     case OPT_CHDIR:
         o->dir = arg;
+        return 0;
+    case OPT_DDP:
+        o->is_ddp = true;
         return 0;
     case OPT_ENV:
         if (!o->env)
@@ -101,6 +107,8 @@ program_options_override(const struct program_options *o,
     if (((o->dir || o->argv) && override_dir(o->dir, overrides, err) != 0) ||
         (o->env && override_env(o->env, overrides, err) != 0))
         return -1;
+    if (o->is_ddp && overrides_add(overrides, "ddp", "true", "--ddp") != 0)
+        return err_nomem(err);
     if (o->join_limit && overrides_seconds(overrides, "join_limit",
                                            "join-limit", o->join_limit) != 0)
         return err_nomem(err);

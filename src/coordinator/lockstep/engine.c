@@ -4,8 +4,8 @@
 #include "base/os/thread_pool.h"
 #include "coordinator/coordinator_impl.h"
 
-static int
-open_engine(struct coordinator *co, struct err *err)
+int
+lockstep_open(struct coordinator *co, struct err *err)
 {
     if (co->c.job->workers > WIRE_MAX_MEMBERS)
         return err_set(err, ERR_CONFIG,
@@ -18,8 +18,8 @@ open_engine(struct coordinator *co, struct err *err)
     return program_reserve_params(co, err);
 }
 
-static void
-release(struct coordinator *co)
+void
+lockstep_release(struct coordinator *co)
 {
     struct run_lockstep *l = &co->lockstep;
 
@@ -54,8 +54,8 @@ check_limits(const struct coordinator *co, struct err *err)
 
 /* The store has no values to begin with, even if a checkpoint has filled it:
  * the last checkpoint of a run needs the state of its lead. */
-static bool
-delays_start(struct coordinator *co)
+bool
+lockstep_delays_start(struct coordinator *co)
 {
     struct err err = ERR_INIT;
 
@@ -66,51 +66,51 @@ delays_start(struct coordinator *co)
     return true;
 }
 
-static void
-describe_start(const struct coordinator *co, struct events *e)
+void
+lockstep_describe_start(const struct coordinator *co, struct events *e)
 {
     program_describe_start(co, e);
     events_int(e, "lockstep", 1);
 }
 
 /* After a lack of memory another process gets a smaller share. */
-static bool
-is_proven(const struct coordinator *co)
+bool
+lockstep_is_proven(const struct coordinator *co)
 {
     return co->lockstep.has_lacked_memory || program_is_proven(co);
 }
 
 /* A program that is no member waits, or skips epochs, for as long as it takes.
  */
-static void
-check_joined(struct worker_slot *w, int64_t now_ns)
+void
+lockstep_check_joined(struct worker_slot *w, int64_t now_ns)
 {
     if (!w->program.has_trained)
         program_check_joined(w, now_ns);
 }
 
-static void
-forget(struct worker_slot *w)
+void
+lockstep_forget(struct worker_slot *w)
 {
     lockstep_on_cut(w);
     program_forget(w);
 }
 
-static bool
-has_work(const struct worker_slot *w)
+bool
+lockstep_has_work(const struct worker_slot *w)
 {
     return w->lockstep.is_member;
 }
 
-static void
-describe_order(const struct worker_slot *w, struct events *e)
+void
+lockstep_describe_order(const struct worker_slot *w, struct events *e)
 {
     (void)w;
     events_uint(e, "steps", 1);
 }
 
-static int
-accept_push(struct worker_slot *w, struct err *err)
+int
+lockstep_accept_push(struct worker_slot *w, struct err *err)
 {
     (void)err;
     w->order.samples = w->push_msg.samples;
@@ -119,11 +119,11 @@ accept_push(struct worker_slot *w, struct err *err)
 
 const struct engine_ops lockstep_engine = {
     .load = program_load,
-    .open = open_engine,
-    .release = release,
-    .delays_start = delays_start,
-    .describe_start = describe_start,
-    .is_proven = is_proven,
+    .open = lockstep_open,
+    .release = lockstep_release,
+    .delays_start = lockstep_delays_start,
+    .describe_start = lockstep_describe_start,
+    .is_proven = lockstep_is_proven,
     .end_if_done = lockstep_end_if_done,
     .let_finish = lockstep_let_finish,
     .get_epochs = program_get_epochs,
@@ -132,21 +132,21 @@ const struct engine_ops lockstep_engine = {
     .frames = lockstep_frames,
     .max_body = FRAME_MAX_BODY,
     .get_shared = program_get_shared,
-    .check_joined = check_joined,
+    .check_joined = lockstep_check_joined,
     .describe_joined = program_describe_joined,
     .check_finishing = program_check_finishing,
     .on_cut = lockstep_on_cut,
-    .forget = forget,
+    .forget = lockstep_forget,
     .on_exit = program_on_exit,
 
-    .has_work = has_work,
+    .has_work = lockstep_has_work,
     .take = lockstep_take,
     .sends_no_orders = true,
-    .describe_order = describe_order,
+    .describe_order = lockstep_describe_order,
     .long_step_level = LOG_INFO,
 
     .describe_push = lockstep_describe_push,
     .amend_push = lockstep_amend_push,
     .get_last_share = lockstep_get_last_share,
-    .accept = accept_push,
+    .accept = lockstep_accept_push,
 };

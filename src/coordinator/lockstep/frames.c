@@ -10,9 +10,9 @@
 /* Only the lead's note may be longer: it can hold a whole optimizer. */
 #define MAX_NOTE ((uint64_t)64 << 20)
 
-static int
-on_model(struct worker_slot *w, const struct frame_head *h, const void *body,
-         struct err *err)
+int
+lockstep_on_model(struct worker_slot *w, const struct frame_head *h,
+                  const void *body, struct err *err)
 {
     struct coordinator *co = w->coordinator;
 
@@ -29,8 +29,8 @@ on_model(struct worker_slot *w, const struct frame_head *h, const void *body,
 
 /* ---- a call -------------------------------------------------------------- */
 
-static bool
-may_call(const struct worker_slot *w)
+bool
+lockstep_may_call(const struct worker_slot *w)
 {
     return w->has_sent_ready && !w->lockstep.has_called;
 }
@@ -69,9 +69,9 @@ on_range(struct worker_slot *w, const struct frame_head *h, const void *body,
                : 0;
 }
 
-static int
-place_note(struct worker_slot *w, const struct frame_head *h, const void *body,
-           void **bulk, struct err *err)
+int
+lockstep_place_note(struct worker_slot *w, const struct frame_head *h,
+                    const void *body, void **bulk, struct err *err)
 {
     const struct coordinator *co = w->coordinator;
     struct slot_lockstep *s = &w->lockstep;
@@ -94,9 +94,9 @@ place_note(struct worker_slot *w, const struct frame_head *h, const void *body,
     return s->note || m->n_note == 0 ? 0 : err_nomem(err);
 }
 
-static int
-on_collect(struct worker_slot *w, const struct frame_head *h, const void *body,
-           struct err *err)
+int
+lockstep_on_collect(struct worker_slot *w, const struct frame_head *h,
+                    const void *body, struct err *err)
 {
     (void)h, (void)body, (void)err;
     w->program.has_trained = true;
@@ -125,9 +125,9 @@ warn_once(const struct worker_slot *w, const char *text)
              w->host, shown);
 }
 
-static int
-on_report(struct worker_slot *w, const struct frame_head *h, const void *body,
-          struct err *err)
+int
+lockstep_on_report(struct worker_slot *w, const struct frame_head *h,
+                   const void *body, struct err *err)
 {
     struct msg_report m;
 
@@ -168,11 +168,11 @@ on_bye(struct worker_slot *w, const struct frame_head *h, const void *body,
 }
 
 const struct slot_frame lockstep_frames[] = {
-    {MSG_COLLECT, may_call, place_note, on_collect},
-    {MSG_RANGE, may_call, place_range, on_range},
+    {MSG_COLLECT, lockstep_may_call, lockstep_place_note, lockstep_on_collect},
+    {MSG_RANGE, lockstep_may_call, place_range, on_range},
     {MSG_TELL, program_is_accepted, NULL, program_on_tell},
-    {MSG_REPORT, program_is_accepted, NULL, on_report},
-    {MSG_MODEL, program_is_joined, NULL, on_model},
+    {MSG_REPORT, program_is_accepted, NULL, lockstep_on_report},
+    {MSG_MODEL, program_is_joined, NULL, lockstep_on_model},
     {MSG_READY, program_may_be_ready, NULL, program_on_ready},
     {MSG_BYE, program_may_say_bye, NULL, on_bye},
     {0},

@@ -103,8 +103,29 @@ struct run_lockstep {
 
 /* Functions without a comment are entries of the two tables. */
 
+/* engine.c: entries that the engine of ddp/ has, too. */
+int lockstep_open(struct coordinator *co, struct err *err);
+void lockstep_release(struct coordinator *co);
+bool lockstep_delays_start(struct coordinator *co);
+void lockstep_describe_start(const struct coordinator *co, struct events *e);
+bool lockstep_is_proven(const struct coordinator *co);
+void lockstep_check_joined(struct worker_slot *w, int64_t now_ns);
+void lockstep_forget(struct worker_slot *w);
+bool lockstep_has_work(const struct worker_slot *w);
+void lockstep_describe_order(const struct worker_slot *w, struct events *e);
+int lockstep_accept_push(struct worker_slot *w, struct err *err);
+
 /* frames.c */
 extern const struct slot_frame lockstep_frames[];
+int lockstep_on_model(struct worker_slot *w, const struct frame_head *h,
+                      const void *body, struct err *err);
+bool lockstep_may_call(const struct worker_slot *w);
+int lockstep_place_note(struct worker_slot *w, const struct frame_head *h,
+                        const void *body, void **bulk, struct err *err);
+int lockstep_on_collect(struct worker_slot *w, const struct frame_head *h,
+                        const void *body, struct err *err);
+int lockstep_on_report(struct worker_slot *w, const struct frame_head *h,
+                       const void *body, struct err *err);
 
 /* calls.c */
 /* Takes a call that has arrived with its tensors and its note. */
@@ -186,6 +207,7 @@ int lockstep_recover(struct coordinator *co, struct notes **state,
 /* Ends the run now, with the state that it has. */
 void lockstep_end_run(struct coordinator *co);
 void lockstep_let_finish(struct coordinator *co);
+void lockstep_on_ready(struct worker_slot *w);
 bool lockstep_end_if_done(struct coordinator *co);
 
 #endif

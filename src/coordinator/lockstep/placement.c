@@ -98,8 +98,8 @@ lockstep_let_finish(struct coordinator *co)
 /* ---- the table ----------------------------------------------------------- */
 
 /* The worker becomes ready for the policy only when it is admitted. */
-static void
-on_ready(struct worker_slot *w)
+void
+lockstep_on_ready(struct worker_slot *w)
 {
     conn_set_limits(w->conn, FRAME_MAX_BODY, FRAME_MAX_BULK);
 }
@@ -110,7 +110,7 @@ const struct placement_ops programs_placement = {
     .start_due = central_start_due,
 
     .prepare = slot_prepare,
-    .on_ready = on_ready,
+    .on_ready = lockstep_on_ready,
 
     .is_bypassed = true,
 

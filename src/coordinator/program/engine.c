@@ -93,11 +93,10 @@ program_check_joined(struct worker_slot *w, int64_t now_ns)
     if (w->program.has_trained) {
         deadline_check_ready(w, true, now_ns);
     } else if ((double)waited_ns / (double)NS_PER_S > p->join_limit) {
-        str_printf(
-            why, sizeof why,
-            "`%.200s` has not joined within %g s: does it call `ebsp.join`? "
-            " --join-limit gives it more time",
-            p->text, p->join_limit);
+        str_printf(why, sizeof why,
+                   "`%.200s` has not joined within %g s: %s "
+                   " --join-limit gives it more time",
+                   p->text, p->join_limit, program_ask_about_join(p));
         coordinator_worker_lost(co, w, ERR_CONFIG, why);
     }
 }

@@ -151,10 +151,8 @@ judge_end(const struct agent *a, int status, struct err *err)
         return err_set(err, ERR_FAIL, "`%.200s` ended with exit status %d",
                        command, WEXITSTATUS(status));
     if (!a->has_joined)
-        return err_set(
-            err, ERR_CONFIG,
-            "`%.200s` ended and never joined: does it call `ebsp.join`?",
-            command);
+        return err_set(err, ERR_CONFIG, "`%.200s` ended and never joined: %s",
+                       command, program_ask_about_join(&a->job.program));
     return 0;
 }
 

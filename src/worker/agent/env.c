@@ -2,8 +2,10 @@
 /* The environment of a program: the user's, and this worker's share of its
  * host. */
 #include "base/err.h"
+#include "base/fs.h"
 #include "base/mem.h"
 #include "base/os/gpus.h"
+#include "base/os/installed.h"
 #include "base/os/machine.h"
 #include "base/str.h"
 #include "job/program_env.h"
@@ -16,6 +18,7 @@
 #include <unistd.h>
 
 #define THREADS "OMP_NUM_THREADS"
+#define HOOK    "ebsp/_ddp/site"
 
 static int
 set_count(const char *name, size_t value, bool replace)
@@ -51,6 +54,34 @@ choose_gpu(uint32_t local_rank)
     return gpus_take(&g, local_rank);
 }
 
+/* Python runs the hook's sitecustomize.py before the script.  Where no library
+ * comes with this program, the hook loads the system's. */
+static int
+add_hook(struct err *err)
+{
+    const char *old = getenv("PYTHONPATH");
+    char *folder = NULL, *library = NULL, *path = NULL;
+    int r = installed_find_folder(INSTALLED_PYTHON, HOOK "/sitecustomize",
+                                  &folder, err);
+
+    if (r == 0 && !folder)
+        r = err_set(err, ERR_CONFIG,
+                    "--ddp: " HOOK " is not installed with ebsp on this host");
+    if (r == 0)
+        r = installed_find(INSTALLED_LIBRARIES, "libebsp", &library, err);
+    if (r == 0) {
+        path = old && *old ? mem_printf("%s/" HOOK ":%s", folder, old)
+                           : fs_join(folder, HOOK);
+        if (!path || setenv("PYTHONPATH", path, true) != 0 ||
+            (library && setenv("EBSP_LIBRARY", library, false) != 0))
+            r = err_nomem(err);
+    }
+    mem_free(folder);
+    mem_free(library);
+    mem_free(path);
+    return r;
+}
+
 static int
 enter(const struct program *p, const struct join *j, struct err *err)
 {
@@ -83,7 +114,9 @@ agent_set_environment(const struct job *job, const struct join *j,
     if (set_count("EBSP_RANK", j->rank, true) != 0 ||
         set_count("EBSP_WORKERS", job->workers, true) != 0 ||
         set_count("PYTHONUNBUFFERED", 1, true) != 0 ||
-        share_processors(job, j) != 0 || choose_gpu(j->local_rank) != 0)
+        share_processors(job, j) != 0)
         return err_nomem(err);
-    return 0;
+    if (job->program.is_ddp) /* the script chooses its GPU by LOCAL_RANK */
+        return add_hook(err);
+    return choose_gpu(j->local_rank) == 0 ? 0 : err_nomem(err);
 }

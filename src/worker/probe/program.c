@@ -95,7 +95,8 @@ probe_program(const struct join *j, struct err *err)
     if (r == 0 && notes.len > 0)
         probe_print("other_file", "%.*s", (int)strcspn(notes.data, "\n"),
                     notes.data);
-    if (r == 0) {
+    /* With --ddp a rank sees all GPUs, and needs no package. */
+    if (r == 0 && !job.program.is_ddp) {
         print_gpus(j->local_workers);
         r = find_library(job.program.argv[0], err);
     }

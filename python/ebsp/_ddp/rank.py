@@ -1,0 +1,167 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Weighs the backward passes of a rank, and tells the run of its steps."""
+from __future__ import annotations
+
+import json
+from collections import Counter
+from time import monotonic_ns
+from typing import Any
+
+import torch
+
+from .. import _abi
+from .._client import Client, Entry
+from .._error import Error
+from .._lockstep import tree
+from .._lockstep.cuts import Shares
+from .._lockstep.group import Group, Place, Result
+from .reading import Batch, Reading
+
+_UNTIMED_STEPS = 2  # of a new size, which compile code or choose kernels
+_LEAST = 2  # samples of a share: BatchNorm needs that many
+
+_ASSUMPTION = ("--ddp gives the ranks unequal shares of each step's samples, "
+               "and assumes that the loss is a mean over samples")
+
+
+class Rank:
+    def __init__(self) -> None:
+        # A run needs a tensor, though none travels here.
+        client = Client([Entry("unused", (1,))], lockstep=1, least=_LEAST)
+        self._n_steps = 0
+        self.group = Group(client, lambda: Place(self._n_steps, 0, 0))
+        self.group.call(_abi.COLLECT_ENTER, "")
+        self.obstacle: str | None = None  # why no loader may be cut
+        self.is_weighed = False  # the script divides by the tokens of all
+        self._is_syncing = False  # DDP reduces the gradients of the next pass
+        self._is_in_pass = False
+        self._weight = 1.0
+        self._lengths: set[int] = set()  # of the model's last inputs
+        self._reading: Reading | None = None  # that the last pass computed
+        self._delivered: list[Reading] = []  # since the last pass
+        self._new: list[Batch] = []  # computed since the last step
+        self._is_regular = False  # each of these passes had one mini-batch
+        self._backlog = 0  # pending mini-batches at the last step
+        self._sizes: Counter[int] = Counter()
+        self._data_ns = self._away_ns = 0
+        self._stepped_ns = monotonic_ns()
+
+    def explain_equal_shares(self, why: str) -> None:
+        self.group.warn(f"all ranks keep equal shares: {why}")
+
+    # ---- the loop ----
+
+    def deliver(self, reading: Reading, waited_ns: int) -> None:
+        if reading is self._reading and reading.n_computed:
+            self._data_ns += waited_ns
+        elif not self._new:  # it evaluates, or begins an epoch
+            self._away_ns = monotonic_ns() - self._stepped_ns
+        reading.deliver()
+        if reading in self._delivered:
+            self._delivered.remove(reading)
+        self._delivered = [*self._delivered[-1:], reading]
+
+    def weigh(self, gradient: torch.Tensor) -> torch.Tensor | None:
+        """The hook of each parameter. It runs before DDP sees the gradient."""
+        if not self._is_in_pass:
+            self._begin_pass()
+        if self._weight == 1 or self.is_weighed or gradient is None:
+            return None
+        return gradient * self._weight
+
+    def begin_forward(self, is_syncing: bool, lengths: set[int]) -> None:
+        self._is_syncing, self._lengths = is_syncing, lengths
+        self._is_in_pass = False  # also if an exception has ended the last one
+
+    def _begin_pass(self) -> None:
+        """DDP waits for the other ranks in a callback that it queues later."""
+        self._is_in_pass = True
+        engine: Any = torch.autograd.Variable._execution_engine
+        engine.queue_callback(self._end_pass)
+        live = [x for x in self._delivered if x.pending]
+        self._delivered = []
+        if self._reading in live[:-1] and not live[-1].n_computed:
+            live.reverse()  # the other loader was read beside the training
+        if live:
+            self._reading = live[-1]
+        new = self._reading.compute(self._lengths) if self._reading else []
+        if new:
+            self._weight = new[-1].weight
+        if len(new) > 1 or sum(not x.is_exhausted for x in live) > 1:
+            self._is_regular = False
+        self._new += new
+
+    def _end_pass(self) -> None:
+        self._is_in_pass = False
+        if self._is_syncing and (self._new or not self._reading):
+            self._is_syncing = False
+            if torch.cuda.is_initialized():
+                torch.cuda.current_stream().synchronize()
+            self._step()
+
+    # ---- a step ----
+
+    def _step(self) -> None:
+        note = json.dumps(self._offer()).encode()
+        result = self.group.call(_abi.COLLECT_STEP, "a backward pass",
+                                 [tree.Part.of(note)], **self._describe())
+        if not result.counts:
+            raise Error("this rank has lost its place in the run")
+        self._follow(result)
+        self._n_steps += 1
+        self._new, self._is_regular = [], True
+        self._data_ns = self._away_ns = 0
+        self._stepped_ns = monotonic_ns()
+
+    def _describe(self) -> dict[str, int]:
+        counts = [len(batch.rows) for batch in self._new] or [1]
+        size = max((batch.size for batch in self._new), default=1)
+        self._sizes.update(set(counts))
+        is_timed = not self._away_ns and all(
+            self._sizes[count] > _UNTIMED_STEPS for count in counts)
+        return {"batches": len(counts), "samples": sum(counts),
+                "total": size * self.group.size, "data_ns": self._data_ns,
+                "away_ns": self._away_ns,
+                "flags": 0 if is_timed else _abi.COLLECT_UNTIMED}
+
+    def _offer(self) -> dict[str, Any] | str | None:
+        """The coming mini-batches; or why they keep equal shares, for good or
+        (None) for now."""
+        reading = self._reading
+        if self.obstacle or not reading:
+            return self.obstacle or "the script reads no DataLoader"
+        backlog, self._backlog = self._backlog, len(reading.pending)
+        if self._is_regular and self._backlog <= backlog:
+            return reading.offer(2 * len(self._new) + 1)
+        if reading.n_computed > 4 * len(self._new) and not self._away_ns:
+            return "a backward pass has more than one mini-batch"
+        return None
+
+    def _follow(self, result: Result) -> None:
+        offers = [json.loads(bytes(note)) for note in result.notes.values()]
+        obstacle = next((x for x in offers if isinstance(x, str)), None)
+        if not obstacle and not all(offers):
+            return
+        if not obstacle and len({x["samples"] for x in offers}) > 1:
+            obstacle = "the ranks have different data sets"
+        if obstacle:
+            self.explain_equal_shares(obstacle)
+        elif self._reading and len(offers) == self.group.client.memory.workers:
+            for position, rows in self._reading.match(offers):
+                self._reading.replace(position, self._cut(rows, result.shares))
+
+    def _cut(self, rows: list[int], shares: Shares) -> Batch:
+        """DDP needs a gradient from every rank, so none is left out."""
+        size = len(rows) // len(shares)
+        if any(0 < most < size for _, _, most in shares):
+            self.group.fail(f"with --ddp no max_batch can be below {size}, "
+                            "because each epoch begins with equal shares")
+        counts = self.group.client.cut(
+            [(max(share, 1), most) for _, share, most in shares], len(rows))
+        while min(counts) < min(_LEAST, size):
+            counts[counts.index(max(counts))] -= 1
+            counts[counts.index(min(counts))] += 1
+        if max(counts) > size:
+            self.group.warn(_ASSUMPTION)
+        first = sum(counts[:self.group.rank])
+        return Batch(rows[first:first + counts[self.group.rank]], size)

@@ -1,0 +1,94 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=heavy,live
+# ebsp run --ddp in the place of torchrun.
+# shellcheck disable=SC2016,SC2154 # scripts; variables of the loaded files
+load ebsp
+load python
+load ../tools/slurm
+load ../tools/sshd
+
+teardown() {
+    [ -z "${slurm_pids:-}" ] || stop_slurm
+    sshd_teardown
+}
+
+# The script gets neither the package nor its library from the user.
+prepare() {
+    needs torch
+    unset PYTHONPATH EBSP_LIBRARY
+    restless=$EBSP_BUILDDIR/tests/tools/restless.so
+    script=("$python" "$programs/ddp.py")
+}
+
+# Saves the parameters that torchrun gives as "expected".
+run_torchrun() {
+    "$python" -m torch.distributed.run --nproc_per_node 2 --rdzv_backend c10d \
+        --rdzv_endpoint 127.0.0.1:0 --redirects 1 --tee 1 \
+        "$programs/ddp.py" expected
+}
+
+is_as_expected() {
+    [[ $output$stderr == *"shares: $1"*'same: True'* ]]
+}
+
+@test "unequal shares give the parameters of torchrun, also after a kill" {
+    prepare
+    run_torchrun
+    expect 0 run --ddp -r run -n 2 -p "$restless" -- \
+        "${script[@]}" got same=expected kill=1
+    is_as_expected unequal
+    stderr_has 'assumes that the loss is a mean over samples'
+    stderr_has 'starting it again (1 of 3)'
+    expect 0 report run
+}
+
+@test "ranks get torchrun's variables, all GPUs, and their own sitecustomize" {
+    prepare
+    mkdir own
+    echo 'print("own hook")' >own/sitecustomize.py
+    PYTHONPATH=$PWD/own CUDA_VISIBLE_DEVICES=0,1 expect 3 run --ddp -n 1 \
+        --env MASTER_PORT=7 -- "$python" -c 'import os
+print(*map(os.getenv, """RANK WORLD_SIZE LOCAL_RANK MASTER_ADDR MASTER_PORT
+    CUDA_VISIBLE_DEVICES""".split()))'
+    [[ $output$stderr == *'own hook'*'0 1 0 127.0.0.1 7 0,1'* ]]
+    stderr_has 'does it use DistributedDataParallel?'
+    expect 2 run --ddp -p asp -- true
+    stderr_has 'only bsp and balance apply'
+}
+
+# bats test_tags=slow
+@test "another loader keeps equal shares, and restarts have a limit" {
+    prepare
+    run_ebsp run --ddp -r run -n 2 -p "$restless" --max-restarts 1 -- \
+        "${script[@]}" got uncut kill=2
+    [ "$status" -ne 0 ]
+    stderr_has 'all ranks keep equal shares: the loader has no mini-batches'
+    [ "$(grep -c '"spawn"' run/events.jsonl)" -eq 4 ]
+}
+
+# bats test_tags=slow
+@test "over ssh bsp keeps equal shares, and balance spares a slow rank" {
+    prepare
+    need_sshd
+    start_sshd 127.0.0.1 127.0.0.2
+    run_torchrun
+    local hosts=(--ssh "$sshd_client" --hosts "127.0.0.1,127.0.0.2")
+    expect 0 run --ddp "${hosts[@]}" -- "${script[@]}" got same=expected
+    is_as_expected equal
+    expect 0 run --ddp "${hosts[@]}" -p balance --pace 20 --slow 1:4 -- \
+        "${script[@]}" got same=expected
+    is_as_expected unequal
+}
+
+# bats test_tags=slow
+@test "the tasks of a Slurm job are the ranks" {
+    prepare
+    start_slurm
+    run_torchrun
+    # The names of these nodes have no addresses.
+    run --separate-stderr -0 -- salloc --quiet -N2 -n2 "$EBSP" run --ddp \
+        -p "$restless" --env MASTER_ADDR=127.0.0.1 -- \
+        "${script[@]}" got same=expected
+    is_as_expected unequal
+}

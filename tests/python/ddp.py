@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A script for torchrun that knows nothing of ebsp: ddp.py OUT [FEATURE...]
+
+Rank 0 saves the parameters as OUT. With "same=FILE" it prints whether they are
+those of FILE."""
+import contextlib
+import os
+import signal
+import sys
+
+import torch
+import torch.distributed as dist
+from torch.utils.data import DataLoader, DistributedSampler, TensorDataset
+
+out, *words = sys.argv[1:]
+features = dict(word.partition("=")[::2] for word in words)
+dist.init_process_group("gloo")
+rank = dist.get_rank()
+torch.manual_seed(0)
+x = torch.randn(613, 8)
+data = TensorDataset(x, x[:, :2].sin())
+model = torch.nn.parallel.DistributedDataParallel(torch.nn.Sequential(
+    torch.nn.Linear(8, 16), torch.nn.Tanh(), torch.nn.Linear(16, 2)))
+optimizer = torch.optim.SGD(model.parameters(), 0.1, momentum=0.9)
+sampler = DistributedSampler(data)
+if "uncut" in features:
+    loader = DataLoader(data, 16, sampler=range(rank, 600, 2))
+else:
+    loader = DataLoader(data, 16, sampler=sampler, num_workers=rank,
+                        persistent_workers=rank > 0)
+tests = DataLoader(data, 16, sampler=DistributedSampler(data, drop_last=True))
+
+
+def halve(_, bucket):
+    tensor = bucket.buffer().div_(2 * dist.get_world_size())
+    future = dist.all_reduce(tensor, async_op=True).get_future()
+    return future.then(lambda done: done.value()[0])
+
+
+model.register_comm_hook(None, halve)
+if rank == 0:
+    next(iter(loader))
+sizes = set()
+for epoch in range(3):
+    sampler.set_epoch(epoch)
+    for i, (inputs, targets) in enumerate(loader):
+        sizes.add(len(inputs))
+        with contextlib.nullcontext() if i % 2 else model.no_sync():
+            torch.nn.functional.mse_loss(model(inputs), targets).backward()
+        if i % 2:
+            optimizer.step()
+            optimizer.zero_grad()
+    assert {len(inputs) for inputs, _ in tests} == {16, 2}
+    if rank == 1 and int(os.environ["TORCHELASTIC_RESTART_COUNT"]) < int(
+            features.get("kill", 0)):
+        os.kill(os.getpid(), signal.SIGKILL)
+
+if rank == 0:
+    values = torch.nn.utils.parameters_to_vector(model.parameters()).detach()
+    torch.save(values, out)
+    print("shares:", "unequal" if max(sizes) > 16 else "equal")
+    if "same" in features:
+        difference = (values - torch.load(features["same"])).abs().max()
+        print("same:", bool(difference < 1e-5), float(difference))
+dist.destroy_process_group()
