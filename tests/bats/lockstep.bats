@@ -54,6 +54,15 @@ equals_alone() {
     passes 2 "lockstep.py gan" -p balance --pace 5 --slow 1:3
 }
 
+@test "habits that would train another model get a warning" {
+    needs torch
+    passes 2 lockstep_habits.py -p balance
+    stderr_has "an optimizer that ebsp.join was not given"
+    stderr_has "ReduceLROnPlateau decides otherwise"
+    stderr_has "an epoch had no step of a joined optimizer"
+    stderr_has "in place of itertools.cycle"
+}
+
 @test "the newest PyTorch" {
     need_newest_python
     equals_alone 2 optimizers --net 1:delay=1

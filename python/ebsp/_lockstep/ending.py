@@ -23,6 +23,13 @@ def finish(worker: Membership) -> None:
         if worker.group.leads:
             worker.group.client.report(_abi.REPORT_HOPELESS)
         _exit_early()
+    passes = worker.passes
+    if passes.is_exhausted and passes.pending and not (
+            passes.current or any(worker.replica.steps)):
+        worker.group.client.report(_abi.REPORT_HOPELESS)
+        _exit(1, "the script has made no backward pass: if it leaves out "
+              "short mini-batches, use drop_last=True, because len(x) is "
+              "this worker's share")
     if worker.group.leads and (n := cutter.n_dropped + cutter.n_orphans):
         worker.group.client.tell({"dropped_samples": n})
         worker.group.warn(f"{n} samples that lost workers had left behind "

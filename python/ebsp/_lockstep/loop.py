@@ -18,6 +18,7 @@ from .totals import Totals
 _MOST_ASTRAY = 3  # times that a newcomer falls out of step before it gives up
 # After the end of the run, a loop that goes on for longer has no end itself.
 _MOST_LATE_EPOCHS = 10_000
+_FEW_PASSES = 4  # an epoch of fewer may only accumulate
 
 _OWN_CHECKPOINT = (
     "the script has loaded a checkpoint of its own, and ebsp would skip the "
@@ -37,6 +38,8 @@ class Loop(Membership):
         self._n_taken_before = 0
         self._has_passed = False  # in this iteration
         self._n_astray = self._n_late = 0
+        self._is_entered_late = False  # this iteration, after its start
+        self._has_asked_position = False
 
     def begin(self, feed: Feed | None) -> None:
         """A newcomer with a loader enters only when its loop needs it to, so
@@ -71,7 +74,7 @@ class Loop(Membership):
             self.group.cutter.abandon()
             if not self.passes.is_lag_fixed:
                 self.passes.lag = None
-        self._has_passed = self.passes.n_computed > 0
+        self._has_passed = self._is_entered_late = self.passes.n_computed > 0
         self._n_taken_before = 1
         self.go_live()
         # A newcomer may wait for this place, so it serves even if gradients of
@@ -155,7 +158,14 @@ class Loop(Membership):
             self.group.warn(
                 "a loop over the joined loader had no backward pass, and each "
                 "worker saw only its share of the samples: to evaluate on "
-                "them or to take statistics, read it under torch.no_grad()")
+                "them or to take statistics, read it under torch.no_grad(); "
+                "to train, do not store the mini-batches or test their size")
+        elif (self.has_optimizer and self._n_unstepped
+              >= max(self.passes.n_computed, _FEW_PASSES)):
+            self.group.warn(
+                "an epoch had no step of a joined optimizer: create all "
+                "optimizers before ebsp.join and pass them to it, or "
+                "newcomers and checkpoints lack their state")
 
     def _return(self) -> None:
         """A worker that has ceased to be a member waits inside its loader."""
@@ -175,7 +185,8 @@ class Loop(Membership):
         self._n_astray += 1
         if self._n_astray > _MOST_ASTRAY:
             raise Error("this newcomer steps at other times than the others: "
-                        "let the script count on from ebsp.steps()")
+                        "let the script count on from ebsp.position() and "
+                        "ebsp.steps()")
         if self.feed:
             self.epochs.not_before = self.epochs.run.iteration + 1
             self.group.warn(
@@ -191,6 +202,13 @@ class Loop(Membership):
         # A loop that reads ahead may exhaust the loader before its first pass.
         if self.is_live and not (self._has_passed or self.passes.is_exhausted):
             self.epochs.run.peeks |= 1 << self.epochs.current
+        if (self.is_live and self._is_entered_late
+                and not (self.passes.is_exhausted
+                         or self._has_asked_position)):
+            self.group.warn(
+                "the script has entered an epoch in its middle and left it "
+                "early: if it counts its mini-batches, it has taken too many; "
+                "write `enumerate(loader, ebsp.position())`")
         self.passes.go_away()
 
     def _count(self, cut: Cut) -> None:

@@ -180,7 +180,10 @@ class Membership:
     def between_steps(self, begins_iteration: bool = False) -> None:
         """Makes the calls that need a model which is between two steps."""
         steps = max(self.replica.steps)
-        if self.group.size > 1 and steps >= self._checks[0]:
+        # Steps of an optimizer that was not joined are not counted.
+        is_due = steps >= self._checks[0] or (begins_iteration
+                                              and self._n_unstepped > 0)
+        if self.group.size > 1 and is_due:
             self._check_drift(is_first=self._checks[0] == 0)
             interval = min(2 * self._checks[1], _MOST_STEPS_UNCHECKED)
             self._checks = [steps + self._checks[1], interval]

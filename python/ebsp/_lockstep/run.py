@@ -16,6 +16,7 @@ from .membership import Replica
 from .rows import MOST_LATE_BATCHES, Rows
 
 _MANY_PASSES = 1000  # without a step
+_STORED_STEPS = 6  # more than a loop makes for its last mini-batch
 _SLOW_LINK = 0.25  # share of the time that exchanges without a step take
 
 
@@ -29,6 +30,7 @@ class LockstepRun(Rows):
         self.is_syncing = True  # outside of no_sync()
         self._weight: float | None = None  # of the next pass
         self._fraction = 0.0  # of the pass under way
+        self._n_stored = 0  # steps since the loader has ended
         self._losses: list[float] = []
         self._idle_transfer_ns = self._last_transfer_ns = 0
         self._began_ns = monotonic_ns()
@@ -69,6 +71,7 @@ class LockstepRun(Rows):
             self.group.cutter.is_steady = True
         if n_pending > len(passes.pending):
             self._shares_once = n_pending - len(passes.pending) == 1
+        self._watch_stored(n_pending)
         self._has_passed = True
         self._fraction = cut.fraction if cut else 1.0
         weight, self._weight = self._weight, None
@@ -77,6 +80,19 @@ class LockstepRun(Rows):
         if weight is not None:
             self._fraction = self._normalize(weight if self._fraction else 0)
         return self._fraction
+
+    def _watch_stored(self, n_pending: int) -> None:
+        """Notices steps on mini-batches that the loader has not just given."""
+        if n_pending > 0 or not self.passes.is_exhausted:
+            self._n_stored = 0
+        elif self._n_unstepped == 0 and self.passes.n_computed > 1:
+            self._n_stored += 1
+        if self._n_stored == _STORED_STEPS and self.group.size > 1:
+            self.group.warn(
+                "the script goes on stepping after the joined loader has "
+                "ended, so its shares are weighed wrongly: loop over the "
+                "loader again, in place of itertools.cycle or a list of its "
+                "mini-batches")
 
     def _normalize(self, weight: float) -> float:
         """The coordinator divides by the sum of the weights of an exchange.
@@ -194,6 +210,7 @@ class LockstepRun(Rows):
         return True
 
     def position(self) -> int:
+        self._has_asked_position = True
         passes = self.passes
         if self.feed and not self.epochs.is_inside:
             return passes.n_computed if self._prepare() and self.state else 0

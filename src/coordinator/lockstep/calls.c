@@ -53,10 +53,13 @@ refuse(struct worker_slot *w, const struct worker_slot *other)
 
     if (is_same_kind(m, o))
         str_printf(why, sizeof why,
-                   "worker %u has come to %s after %llu steps, but worker %u "
-                   "after %llu or at another mini-batch: all workers must take "
-                   "the same mini-batches and step at the same times",
-                   w->rank, m->what, (unsigned long long)m->steps, other->rank,
+                   "workers %u and %u have come to %s at different places, "
+                   "after %llu and "
+                   "%llu steps: all must take the same mini-batches and step "
+                   "at the same "
+                   "times, so decide by ebsp.mean(loss) and not by a worker's "
+                   "own loss",
+                   w->rank, other->rank, m->what, (unsigned long long)m->steps,
                    (unsigned long long)o->steps);
     else
         str_printf(why, sizeof why,

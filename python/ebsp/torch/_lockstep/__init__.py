@@ -21,6 +21,7 @@ from torch.optim import Optimizer
 from ... import _process
 from ..._client import Client
 from ..._lockstep import keep as _keep
+from ..._lockstep.group import Result
 from ..._lockstep.run import LockstepRun
 from .._memory import Mapped
 from . import accelerate as _accelerate
@@ -36,8 +37,9 @@ class TorchRun(LockstepRun):
                  optimizers: Sequence[Optimizer], generators: TorchGenerators,
                  keep: Sequence[object], reduction: str) -> None:
         memory = Mapped(client, tensors.device)
-        super().__init__(client, Replica(tensors, memory, optimizers,
-                                         generators, keep), reduction)
+        self._replica = Replica(tensors, memory, optimizers, generators, keep)
+        super().__init__(client, self._replica, reduction)
+        self._has_searched = False  # for optimizers that were not joined
         self.has_optimizer = bool(optimizers)
         self._tensors = tensors
         self._forward_hooks: list[Any] = []
@@ -64,7 +66,20 @@ class TorchRun(LockstepRun):
             self.passes.lag = n - (self._n_before_forward or n)
         while self._forward_hooks:
             self._forward_hooks.pop().remove()
+        if not self._has_searched and self.group.size > 1:
+            self._has_searched = True
+            _optimizers.watch_others(self, self._tensors.trained)
         return super().begin_pass()
+
+    def read_note(self, result: Result) -> None:
+        own = self.replica.get_rates()
+        super().read_note(result)
+        if (own != self.replica.get_rates() and self.epochs.n_skipped == 0
+                and self._replica.follows_plateau()):
+            self.group.warn(
+                "ReduceLROnPlateau decides otherwise than in the lead, whose "
+                "rate all take: give it `ebsp.mean(loss)`, and not the loss "
+                "of this worker's shares")
 
     def skip(self) -> None:
         """A scheduler may step in an empty epoch; its state is taken later."""

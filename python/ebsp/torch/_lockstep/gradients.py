@@ -15,6 +15,7 @@ import torch
 from torch import Tensor
 
 from ... import _abi
+from ..._error import Error
 from ..._lockstep.group import Result
 from ..._lockstep.run import LockstepRun
 from .._memory import Mapped
@@ -59,7 +60,10 @@ class Gradients:
         if self._is_in_pass or not self._run.takes_part():
             self._own_backward(*args, **options)
             return
-        self.tensors.check()
+        try:
+            self.tensors.check()
+        except Error as error:
+            self._run.group.fail(str(error))
         scale = self._run.begin_pass()
         self._set_aside()
         earlier = self._prepare(scale)

@@ -4,12 +4,14 @@ made on gradients that were exchanged."""
 from __future__ import annotations
 
 import functools
+import gc
 from types import MethodType
-from typing import Any, Callable
+from typing import Any, Callable, Iterable
 
 import torch
 from torch import Tensor
 from torch.optim import LBFGS, Optimizer
+from torch.utils.hooks import unserializable_hook
 
 from ..._lockstep.run import LockstepRun
 from .gradients import Gradients, uncompiled
@@ -90,3 +92,21 @@ def watch(opt: Any, index: int, run: LockstepRun,
         return loss
 
     opt.step = MethodType(step, opt)
+
+
+def watch_others(run: LockstepRun, joined: Iterable[Tensor]) -> None:
+    """Warns if a backward pass reaches a parameter that only an optimizer has
+    which was not joined. Each worker would train it on its own shares."""
+    def warn(gradient: Tensor) -> None:
+        run.group.warn(
+            f"a parameter of the shape {list(gradient.shape)} is trained by "
+            "an optimizer that ebsp.join was not given, so it differs from "
+            "worker to worker: pass a list of all optimizers")
+
+    known = set(joined)
+    for x in gc.get_objects():
+        if issubclass(type(x), Optimizer):
+            for group in vars(x).get("param_groups", ()):
+                for tensor in group["params"]:
+                    if tensor.requires_grad and tensor not in known:
+                        tensor.register_hook(unserializable_hook(warn))

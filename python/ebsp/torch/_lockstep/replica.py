@@ -10,6 +10,7 @@ import torch
 from torch import Tensor
 from torch.nn import Module
 from torch.optim import Optimizer
+from torch.optim.lr_scheduler import ReduceLROnPlateau
 
 from ..._digest import digest
 from ..._error import Error
@@ -230,6 +231,11 @@ class Replica:
         return self._helpers
 
     # ---- rates ----
+
+    def follows_plateau(self) -> bool:
+        """Whether this worker steps a ReduceLROnPlateau itself."""
+        return any(isinstance(x, ReduceLROnPlateau) and vars(x)["last_epoch"]
+                   for x in self._find_helpers(_SEARCH_SECONDS))
 
     def get_rates(self) -> list[Any]:
         return [None if group.get("lr") is None else float(group["lr"])
