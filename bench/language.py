@@ -63,7 +63,8 @@ def compare(size: str, threads: str, args: argparse.Namespace) -> None:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(prog="bench/language.py",
+                                     description=__doc__)
     parser.add_argument("--python", default=sys.executable,
                         help="the Python that has PyTorch 2")
     parser.add_argument("--sizes", nargs="+", choices=SIZES,
@@ -72,6 +73,10 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--compile", action="store_true",
                         help="let PyTorch compile its network")
+    parser.add_argument("--quick", action="store_true",
+                        help="one round of the small GPT with one thread")
+    if parser.parse_args().quick:
+        parser.set_defaults(sizes=["small"], threads=["1"], rounds=1)
     args = parser.parse_args()
     for size in args.sizes:
         for threads in args.threads:
