@@ -15,7 +15,7 @@ policy_PROGRAMS += plugins/balance.so
 plugins_balance_so_SOURCES = \
 	plugins/balance/balance.c plugins/balance/balance.h \
 	plugins/balance/lockstep.c plugins/balance/share.c \
-	$(SPLIT_SOURCES) plugins/act.h
+	$(SPLIT_SOURCES) plugins/act.h plugins/steps.h
 plugins_balance_so_CFLAGS = $(PLUGIN_CFLAGS)
 plugins_balance_so_LDFLAGS = $(PLUGIN_LDFLAGS)
 plugins_balance_so_LDADD =

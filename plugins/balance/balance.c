@@ -21,6 +21,7 @@
 #include "balance/balance.h"
 
 #include "act.h"
+#include "steps.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -55,6 +56,8 @@ balance_create(const struct ebsp_host *host)
     b->smallest = (uint32_t)host->option_number(host->ctx, "min");
     b->leaves_out = host->option_number(host->ctx, "leave_out") > 0;
     b->gain = host->option_number(host->ctx, "gain") / 100;
+    b->steps = (uint32_t)host->option_number(host->ctx, "steps");
+    b->bits = (uint32_t)strtoul(host->option_text(host->ctx, "bits"), NULL, 10);
     b->is_version_1_0 = !strcmp(version, "1.0");
     b->tries_again = !b->is_version_1_0 && strcmp(version, "1.1") != 0;
     b->workers = calloc(host->max_workers, sizeof *b->workers);
@@ -96,7 +99,11 @@ release(struct balance *b, uint32_t i, enum state state)
                             .kind = EBSP_ACTION_RELEASE,
                             .worker = i,
                             .flags = w->lockstep.rests ? EBSP_RELEASE_REST : 0,
-                            .batch = w->order};
+                            .steps = b->steps,
+                            .contribution = b->steps > 1 ? EBSP_PUSH_DELTA
+                                                         : EBSP_PUSH_GRADIENT,
+                            .batch = w->order,
+                            .bits = b->bits};
 
     w->state = state;
     b->n_running += state == RUNNING;
@@ -154,24 +161,25 @@ end_round(struct balance *b)
 /* ---- events -------------------------------------------------------------- */
 
 static int
-is_much_faster(const struct worker *w, const struct ebsp_event *e)
+is_much_faster(const struct worker *w, uint64_t samples, int64_t ns)
 {
     struct cost_line line = cost_get(&w->cost);
 
-    return MUCH_FASTER * (double)e->interval_ns <
-           cost_time(&line, (double)e->samples);
+    return MUCH_FASTER * (double)ns < cost_time(&line, (double)samples);
 }
 
 static void
 observe(struct balance *b, const struct ebsp_event *e)
 {
     struct worker *w = &b->workers[e->worker];
+    uint64_t samples = e->samples / e->steps; /* of one step */
+    int64_t ns = e->interval_ns / (int64_t)e->steps;
 
     w->is_recovering =
-        b->tries_again && w->state == TRYING && is_much_faster(w, e);
-    cost_observe(&w->cost, e->samples, e->interval_ns);
-    if (w->order == 0 && e->samples > b->batch)
-        b->batch = e->samples;
+        b->tries_again && w->state == TRYING && is_much_faster(w, samples, ns);
+    cost_observe(&w->cost, samples, ns);
+    if (w->order == 0 && samples > b->batch)
+        b->batch = samples;
 }
 
 static int32_t
@@ -299,6 +307,22 @@ static const struct ebsp_option options[] = {
         .type = EBSP_OPTION_INTEGER,
         .minimum = 0,
         .maximum = 1,
+    },
+    {
+        .name = "steps",
+        .fallback = "1",
+        .help = "optimizer steps of each worker between two means of the "
+                "parameters",
+        .type = EBSP_OPTION_INTEGER,
+        .minimum = 1,
+        .maximum = STEPS_PER_ORDER,
+    },
+    {
+        .name = "bits",
+        .fallback = "0",
+        .help = "bits of each number that travels; 0: the job's codecs",
+        .words = "0|4|8|16|32",
+        .type = EBSP_OPTION_WORD,
     },
     VERSION_OPTION(BALANCE_VERSION, "1.0|1.1|1.2"),
 };

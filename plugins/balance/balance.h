@@ -46,6 +46,8 @@ struct balance {
     int is_version_1_0;
     int tries_again; /* try a recovering worker again at once */
     double gain;     /* sizes change to save this fraction of the time */
+    uint32_t steps;  /* of each worker in a round */
+    uint32_t bits;   /* as in a RELEASE */
 
     struct worker *workers; /* by number */
     struct part *parts;     /* memory for share.c */

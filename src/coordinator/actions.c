@@ -109,6 +109,8 @@ release_event(struct coordinator *co, const struct worker_slot *w,
         events_uint(e, "contribution", how->contribution);
     if (how->lr_factor != 1.0)
         events_num(e, "lr_factor", how->lr_factor);
+    if (how->bits)
+        events_uint(e, "bits", how->bits);
     if (how->batch) {
         events_uint(e, "batch", how->batch);
         events_uint(e, "of", co->c.job->batch);

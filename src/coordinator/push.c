@@ -116,6 +116,10 @@ push_event(struct coordinator *co, const struct worker_slot *w,
     events_seconds(e, "pull", m->times.pull_ns);
     events_seconds(e, "push_hidden", m->times.push_hidden_ns);
     events_seconds(e, "pull_hidden", m->times.pull_hidden_ns);
+    if (push->bytes > 0 || push->transfer_ns > 0) {
+        events_uint(e, "bytes", push->bytes);
+        events_seconds(e, "transfer", push->transfer_ns);
+    }
     if (m->factor &&
         str_printf(factor, sizeof factor, "%.10g", m->factor / 1000.0))
         events_json(e, "factor", factor); /* emulated slowness */

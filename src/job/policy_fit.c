@@ -56,7 +56,8 @@ servers_refuse(const struct policy_host_release *how)
 /* Some releases that these bits allow are refused all the same: see `refuse`.
  */
 #define CAN_STEP (EBSP_CAN_LOCAL_STEPS | EBSP_CAN_ELASTIC | EBSP_CAN_STAY)
-#define CAN_ALL  (CAN_STEP | EBSP_CAN_MIX | EBSP_CAN_PEERS | EBSP_CAN_PARTS)
+#define CAN_ALL                                                                \
+    (CAN_STEP | EBSP_CAN_MIX | EBSP_CAN_PEERS | EBSP_CAN_PARTS | EBSP_CAN_BITS)
 
 static const struct abilities engines[] = {
     [ENGINE_NETWORK] = {.can = CAN_ALL},

@@ -40,7 +40,12 @@ AT(ebsp_event, least, 160);
 AT(ebsp_event, most, 164);
 AT(ebsp_event, flags, 168);
 AT(ebsp_event, reserved, 172);
-ENDS(reserved, ebsp_event, 176);
+AT(ebsp_event, bytes, 176);
+AT(ebsp_event, transfer_ns, 184);
+AT(ebsp_event, rate, 192);
+AT(ebsp_event, latency_ns, 200);
+AT(ebsp_event, values, 208);
+ENDS(values, ebsp_event, 216);
 
 AT(ebsp_edge, to, 0);
 AT(ebsp_edge, from, 4);
@@ -69,6 +74,9 @@ AT(ebsp_action, begin, 96);
 AT(ebsp_action, end, 104);
 AT(ebsp_action, draw, 112);
 ENDS(draw, ebsp_action, 120);
+AT(ebsp_action, bits, 120);
+AT(ebsp_action, reserved3, 124);
+ENDS(reserved3, ebsp_action, 128);
 
 AT(ebsp_value, name, 0);
 AT(ebsp_value, value, 8);

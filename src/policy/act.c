@@ -224,6 +224,11 @@ check_release(const struct policy_host *h, const struct policy_host_worker *w,
     if (w->carries && (a->flags & EBSP_RELEASE_KEEP) &&
         a->contribution == EBSP_PUSH_GRADIENT)
         return "a gradient, but it carries local work";
+    if (a->bits != 0 && a->bits != 4 && a->bits != 8 && a->bits != 16 &&
+        a->bits != 32)
+        return "bits is none of 0, 4, 8, 16 and 32";
+    if (a->bits != 0 && (h->config.lacks & EBSP_CAN_BITS))
+        return "bits, which this way of running cannot choose";
     return check_parts(h, a);
 }
 
@@ -245,6 +250,7 @@ do_release(struct policy_host *h, const struct ebsp_action *a)
         .contribution = a->contribution,
         .lr_factor = a->lr_factor > 0 ? a->lr_factor : 1,
         .batch = a->batch,
+        .bits = a->bits,
         .rest = a->flags & EBSP_RELEASE_REST,
         .fresh = a->flags & EBSP_RELEASE_FRESH,
         .levels = (a->flags & EBSP_RELEASE_LEVELS) &&
@@ -335,7 +341,7 @@ policy_host_run(struct policy_host *h, const struct ebsp_action *a)
 static const char *
 get_stray_field(const struct ebsp_action *a, unsigned uses)
 {
-    if (a->reserved != 0 || a->reserved2 != 0)
+    if (a->reserved != 0 || a->reserved2 != 0 || a->reserved3 != 0)
         return "reserved";
     if (!(uses & USES_EDGES) &&
         (a->edges || a->n_edges != 0 || a->edge_stride != 0))
@@ -357,6 +363,8 @@ get_stray_field(const struct ebsp_action *a, unsigned uses)
             return "limit_ns";
         if (a->draw != 0)
             return "draw";
+        if (a->bits != 0)
+            return "bits";
         if (a->steps != 0 || a->batch != 0)
             return a->steps != 0 ? "steps" : "batch";
         if (a->contribution != 0 || a->lr_factor != 0)

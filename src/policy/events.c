@@ -157,7 +157,16 @@ int
 policy_host_join(struct policy_host *h, int64_t now_ns, uint32_t worker,
                  struct err *err)
 {
+    return policy_host_join_over(h, now_ns, worker,
+                                 &(struct policy_host_link){0}, err);
+}
+
+int
+policy_host_join_over(struct policy_host *h, int64_t now_ns, uint32_t worker,
+                      const struct policy_host_link *link, struct err *err)
+{
     struct policy_host_worker *w;
+    struct ebsp_event *e;
     uint32_t present;
 
     if (begin(h, now_ns, err) != 0)
@@ -174,7 +183,12 @@ policy_host_join(struct policy_host *h, int64_t now_ns, uint32_t worker,
             .has_params = w->has_params && policy_host_knows(h, worker)};
         w->clock = clocks_least(&h->clocks, 0);
         h->stats.held++;
-        prepare(h, EBSP_EVENT_JOIN, worker)->clock = w->clock;
+        e = prepare(h, EBSP_EVENT_JOIN, worker);
+        e->clock = w->clock;
+        e->rate = link->rate;
+        e->latency_ns = link->latency_ns;
+        e->values = link->values;
+        e->bytes = link->bytes;
         present = h->stats.held + h->stats.running;
         if (dispatch(h) == 0 && present > h->most) {
             h->most = present;
@@ -259,6 +273,8 @@ policy_host_push(struct policy_host *h, int64_t now_ns, uint32_t worker,
     e->least = push->share.least;
     e->most = push->share.most;
     e->flags = push->share.flags;
+    e->bytes = push->bytes;
+    e->transfer_ns = push->transfer_ns;
     if ((h->bounds.flags & EBSP_BOUND_GAP) && gap > h->bounds.max_gap)
         policy_host_fail(
             h,

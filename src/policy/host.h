@@ -46,7 +46,17 @@ struct policy_host_release {
     bool partial;          /* the limit may cut its one gradient short */
     double begin, end;     /* of the hidden units; end 0: all */
     uint64_t draw;
-    bool rest; /* in lockstep: it gets no more shares */
+    bool rest;     /* in lockstep: it gets no more shares */
+    uint32_t bits; /* of each number: 32, 16, 8 or 4; 0: the job's codecs */
+};
+
+/* What a JOIN tells about the worker's link; as in struct ebsp_event. */
+struct policy_host_link {
+    uint64_t rate; /* bytes in a second; 0: not known, or no link */
+    int64_t latency_ns;
+    uint64_t values; /* numbers in a push */
+    uint64_t bytes;  /* of an order and its push with the job's codecs; 0: the
+                        job has none */
 };
 
 /* What a push in lockstep tells besides; as in struct ebsp_event. */
@@ -68,6 +78,8 @@ struct policy_host_push {
     double distance;
     double begin;
     struct policy_host_share share;
+    uint64_t bytes;      /* which order and push have moved over a link */
+    int64_t transfer_ns; /* what that has cost the worker */
 };
 
 /* As in struct ebsp_event. */
@@ -131,6 +143,10 @@ void policy_host_free(struct policy_host *h);
 
 int policy_host_join(struct policy_host *h, int64_t now_ns, uint32_t worker,
                      struct err *err);
+/* Like policy_host_join, for a driver that knows the worker's link. */
+int policy_host_join_over(struct policy_host *h, int64_t now_ns,
+                          uint32_t worker, const struct policy_host_link *link,
+                          struct err *err);
 int policy_host_start(struct policy_host *h, int64_t now_ns, struct err *err);
 /* `worker` must be running.  The host itself has recorded base_version. */
 int policy_host_push(struct policy_host *h, int64_t now_ns, uint32_t worker,

@@ -117,6 +117,17 @@ read_start(struct event *e, struct err *err)
 }
 
 static int
+read_join(struct event *e, struct err *err)
+{
+    struct event_join *v = &e->join;
+
+    return get_count(e, "rate", &v->rate, err) != 0 ||
+           get_seconds(e, "latency", &v->latency_s, err) != 0 ||
+           get_count(e, "values", &v->values, err) != 0 ||
+           get_count(e, "bytes", &v->bytes, err) != 0;
+}
+
+static int
 read_parts(struct event *e, struct err *err)
 {
     struct event_release *v = &e->release;
@@ -156,6 +167,7 @@ read_release(struct event *e, struct err *err)
         jcur_num_or(&e->at, "lr_factor", 0, INFINITY, &v->lr_factor, err) !=
             0 ||
         get_u32(e, "batch", 0, UINT32_MAX, &v->batch, err) != 0 ||
+        get_u32(e, "bits", 4, 32, &v->bits, err) != 0 ||
         get_u32(e, "of", 0, UINT32_MAX, &v->of, err) != 0 ||
         get_u32(e, "steps", keep ? 0 : 1, EVENT_MAX_STEPS, &v->steps, err) !=
             0 ||
@@ -207,6 +219,8 @@ read_push(struct event *e, struct err *err)
            get_seconds(e, "pull", &v->pull_s, err) != 0 ||
            get_seconds(e, "push_hidden", &v->push_hidden_s, err) != 0 ||
            get_seconds(e, "pull_hidden", &v->pull_hidden_s, err) != 0 ||
+           get_count(e, "bytes", &v->bytes, err) != 0 ||
+           get_seconds(e, "transfer", &v->transfer_s, err) != 0 ||
            read_share(e, err) != 0;
 }
 
@@ -359,7 +373,7 @@ static const struct kind {
     [EVENT_GATHER] = {"gather", false, NULL},
     [EVENT_HELLO] = {"hello", true, read_hello},
     [EVENT_IDLE] = {"idle", true, NULL},
-    [EVENT_JOIN] = {"join", true, NULL},
+    [EVENT_JOIN] = {"join", true, read_join},
     [EVENT_LEAVE] = {"leave", true, read_undone},
     [EVENT_LOST] = {"lost", true, read_lost},
     [EVENT_MIX] = {"mix", false, read_mix},

@@ -93,6 +93,11 @@ struct event_start {
     int64_t per_epoch; /* samples, of a program; total and epochs may be 0 */
 };
 
+struct event_join { /* the worker's link, as in struct ebsp_event */
+    int64_t rate, values, bytes;
+    double latency_s;
+};
+
 struct event_release {
     int64_t iteration;
     int64_t version; /* of the parameters */
@@ -106,6 +111,7 @@ struct event_release {
     double lr_factor;         /* absent: 1 */
     uint32_t batch;           /* 0: the job's */
     uint32_t of;              /* the job's, if `batch` is another; 0: unknown */
+    uint32_t bits;            /* 0: the job's codecs */
     uint32_t steps;           /* absent: 1 */
     struct data_cursor first; /* event_get_batch returns all */
 };
@@ -120,7 +126,9 @@ struct event_push {
     double push_s, pull_s; /* transfer while the worker did nothing else */
     double push_hidden_s, pull_hidden_s; /* transfer while it computed */
     uint32_t steps;                      /* absent: 1 */
-    double away_s; /* time that the worker spent evaluating */
+    double away_s;     /* time that the worker spent evaluating */
+    int64_t bytes;     /* of order and push, over a link */
+    double transfer_s; /* what they cost the worker */
     /* In lockstep, as in struct ebsp_event; else all are 0. */
     uint32_t total, least, most, share_flags;
 };
@@ -191,6 +199,7 @@ struct event {
         struct event_hello hello;
         struct event_policy policy;
         struct event_start start;
+        struct event_join join;
         struct event_release release;
         struct event_push push;
         struct event_add add;

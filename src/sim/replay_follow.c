@@ -30,6 +30,7 @@ follow_release(struct replay *p, struct err *err)
                                       .steps = v->steps ? v->steps : 1,
                                       .lr_factor = v->lr_factor,
                                       .batch = v->batch,
+                                      .bits = v->bits,
                                       .fresh = v->fresh,
                                       .levels = v->levels,
                                       .limit_ns = v->limit_ns,

@@ -49,11 +49,18 @@ take_rank(struct replay *p, enum policy_host_state state, uint32_t *rank,
 int
 replay_on_join(struct replay *p, struct err *err)
 {
+    const struct event_join *v = &p->e.join;
+    const struct policy_host_link link = {.rate = (uint64_t)v->rate,
+                                          .latency_ns =
+                                              llround(v->latency_s * 1e9),
+                                          .values = (uint64_t)v->values,
+                                          .bytes = (uint64_t)v->bytes};
     uint32_t rank;
 
     if (take_rank(p, POLICY_HOST_ABSENT, &rank, err) != 0)
         return -1;
-    return p->host ? policy_host_join(p->host, p->now_ns, rank, err) : 0;
+    return p->host ? policy_host_join_over(p->host, p->now_ns, rank, &link, err)
+                   : 0;
 }
 
 int
@@ -99,6 +106,8 @@ push_of_program(struct replay *p, uint32_t rank, struct err *err)
                                     .loss = isnan(v->loss) ? 0 : v->loss,
                                     .gradient_norm = norm,
                                     .distance = norm,
+                                    .bytes = (uint64_t)v->bytes,
+                                    .transfer_ns = llround(v->transfer_s * 1e9),
                                     .share = {.total = v->total,
                                               .least = v->least,
                                               .most = v->most,
@@ -142,6 +151,8 @@ replay_on_push(struct replay *p, struct err *err)
     if (!isnan(p->e.push.distance))
         push.distance = p->e.push.distance;
     push.compute_ns = llround(p->e.push.compute_s * 1e9);
+    push.bytes = (uint64_t)p->e.push.bytes;
+    push.transfer_ns = llround(p->e.push.transfer_s * 1e9);
     if (p->result->strange_line == 0 &&
         (!is_same(push.loss, mine->loss) ||
          !is_same(push.gradient_norm, mine->gradient_norm)))

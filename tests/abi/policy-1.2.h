@@ -107,6 +107,15 @@ struct ebsp_event {
     uint32_t most;  /* and the largest; 0: any */
     uint32_t flags; /* EBSP_SHARE_* */
     uint32_t reserved;
+    /* The worker's link; see EBSP_CAN_BITS.  All are 0 without a link, as
+     * through shared memory, and where they are not known. */
+    uint64_t bytes;      /* PUSH: moved by its order and by it, together; JOIN:
+                          * what they will move with the job's codecs, 0 if the
+                          * job has none */
+    int64_t transfer_ns; /* PUSH: the time that this cost the worker */
+    uint64_t rate;       /* JOIN: bytes in a second */
+    int64_t latency_ns;  /* JOIN: of a short message, one way */
+    uint64_t values;     /* JOIN: numbers in a push, with or without a link */
     /* ---- end of ABI 1.2 ---- */
 };
 
@@ -206,6 +215,10 @@ struct ebsp_action {
                         * only these hidden units; 0, 0: all */
     uint64_t draw;     /* RELEASE: draws the order of the hidden units */
     /* ---- end of ABI 1.1 ---- */
+    uint32_t bits; /* RELEASE: of each number, in both directions: 32, 16, 8 or
+                    * 4; 0: the job's codecs */
+    uint32_t reserved3;
+    /* ---- end of ABI 1.2 ---- */
 };
 
 /* ---- the host ------------------------------------------------------------ */
@@ -244,6 +257,9 @@ enum {
 #define EBSP_CAN_PEERS (UINT64_C(1) << 4)
 /* begin, end and draw of RELEASE, PARTIAL, COVERED */
 #define EBSP_CAN_PARTS (UINT64_C(1) << 5)
+/* bits of RELEASE.  For a policy that has this in `needs`, the host measures
+ * the link of each worker before its JOIN. */
+#define EBSP_CAN_BITS (UINT64_C(1) << 10)
 
 /* Services that the host lends to a policy, from create to destroy. */
 struct ebsp_host {

@@ -201,6 +201,13 @@ release_factor(struct script *s, const struct ebsp_event *e)
 }
 
 static int32_t
+release_bits(struct script *s, const struct ebsp_event *e)
+{
+    ACT(s, DROP, .worker = e->worker);
+    return ACT(s, RELEASE, .worker = e->worker, .bits = 5);
+}
+
+static int32_t
 says_why(struct script *s, const struct ebsp_event *e)
 {
     (void)e;
@@ -231,7 +238,7 @@ static const struct wrong {
     {unknown_kind, "unknown action kind 99"},
     {kind_zero, "unknown action kind 0"},
     {null_action, "act(NULL)"},
-    {short_action, "action with struct_size 48, expected 120"},
+    {short_action, "action with struct_size 48, expected 128"},
     {later_field, "action 1 uses a field that this ebsp does not know"},
     {reserved, "ADD with a value in \"reserved\", expected 0"},
     {stray_worker, "COMMIT with a value in \"worker\", expected 0"},
@@ -256,6 +263,7 @@ static const struct wrong {
     {release_flags, "RELEASE of worker 1: unknown flags"},
     {release_what, "RELEASE of worker 1: unknown contribution"},
     {release_factor, "RELEASE of worker 1: lr_factor is not a number from 0"},
+    {release_bits, "RELEASE of worker 1: bits is none of 0, 4, 8, 16 and 32"},
     {says_why, "no idea\\x0a"},
     {says_nothing, "failed without giving a reason"},
     {goes_on, "COMMIT of nothing: no push was added"},
@@ -432,7 +440,7 @@ release_with(struct script *s, const struct ebsp_event *e)
     if (s->n == 0)
         return ACT(s, RELEASE, .worker = 0);
     return ACT(s, RELEASE, .worker = 0, .steps = 7, .lr_factor = 0.5,
-               .batch = 64, .contribution = EBSP_PUSH_DELTA);
+               .batch = 64, .contribution = EBSP_PUSH_DELTA, .bits = 4);
 }
 
 static void
@@ -452,7 +460,7 @@ release_fields(void)
                "zeros mean one step with the job's settings");
         else
             ok(released.steps == 7 && released.lr_factor == 0.5 &&
-                   released.batch == 64 &&
+                   released.batch == 64 && released.bits == 4 &&
                    released.contribution == EBSP_PUSH_DELTA,
                "the values of the policy are passed on");
         script_close(&s);
