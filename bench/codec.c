@@ -92,8 +92,8 @@ static int
 run(struct bench *b, struct err *err)
 {
     static const char *const names[] = {
-        "none",      "fp16",       "bf16",         "int8", "topk:0.1",
-        "topk:0.01", "topk:0.001", "randomk:0.01", "sign"};
+        "none",     "fp16",      "bf16",       "int8",         "int4",
+        "topk:0.1", "topk:0.01", "topk:0.001", "randomk:0.01", "sign"};
     struct rng rng;
 
     b->v = mem_alloc_aligned(b->n * sizeof *b->v);

@@ -79,7 +79,8 @@ struct codec_memory *
 codec_memory_new(const struct codec *c, struct err *err)
 {
     struct codec_memory *m = mem_alloc(1, sizeof *m);
-    bool owes = is_sparse(c) || c->spec.kind == CODEC_SIGN;
+    bool owes = is_sparse(c) || c->spec.kind == CODEC_SIGN ||
+                c->spec.kind == CODEC_INT4;
 
     if (!m)
         goto fail;
@@ -148,6 +149,8 @@ range_bound(const struct codec *c, const struct part_range *p)
         return p->n * sizeof(uint16_t);
     case CODEC_INT8:
         return int8_size(p->n);
+    case CODEC_INT4:
+        return int4_size(p->n);
     case CODEC_TOPK:
         return topk_bound(codec_keep(&c->spec, p->n));
     case CODEC_RANDOMK:
@@ -196,6 +199,9 @@ encode(const struct codec *c, struct codec_memory *m, uint64_t key,
         break;
     case CODEC_INT8:
         int8_encode(v, p->n, out);
+        break;
+    case CODEC_INT4:
+        int4_encode(v, p->n, residual, out);
         break;
     case CODEC_TOPK:
         return topk_encode(v, p->n, codec_keep(&c->spec, p->n), residual,
@@ -246,6 +252,9 @@ decode(const struct codec *c, uint64_t key, const struct part_range *p,
         break;
     case CODEC_INT8:
         int8_decode(in, p->n, v);
+        break;
+    case CODEC_INT4:
+        int4_decode(in, p->n, v);
         break;
     case CODEC_RANDOMK:
         randomk_decode(in, p->n, codec_keep(&c->spec, p->n), key, p->at, v);

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Compression of pushes: contiguous ranges of a flat vector of floats to bytes
- * and back.  Each range is independent, so a vector may be sent in pieces.
+/* Compression: contiguous ranges of a flat vector of floats to bytes and
+ * back.  Each range is independent, so a vector may be sent in pieces.
  *
  *   none          4 bytes per number
  *   fp16, bf16    2 bytes; to nearest even.  Finite numbers stay finite: those
  *                 out of range become the largest number
  *   int8          1 byte, and one scale per block of 256 numbers, to nearest
  *                 (blocks as in QSGD: Alistarh et al., NIPS 2017)
+ *   int4          like int8, with half a byte: the largest magnitude is 7
  *   topk:SHARE    the k largest magnitudes, exactly (ties: the lowest index);
  *                 4 bytes, and mostly 1 for the distance from the previous one
  *   randomk:SHARE k numbers at positions that both sides draw from a key:
@@ -17,9 +18,10 @@
  *
  * Error feedback (Seide; Stich et al., NeurIPS 2018; Lin et al., ICLR 2018 call
  * it accumulation) stores what was not sent and adds it to the next vector, so
- * that everything is sent in the end.  It applies to topk, randomk and sign;
- * the others lose too little to justify another vector.  Without it randomk
- * multiplies by the size of the stratum, so that its expectation is the vector.
+ * that everything is sent in the end.  It applies to int4, topk, randomk and
+ * sign; the others lose too little to justify another vector.  Without it
+ * randomk multiplies by the size of the stratum, so that its expectation is the
+ * vector.
  *
  * Numbers that are not finite arrive as themselves (none, fp16, bf16), or make
  * the whole piece, or block, not finite.
@@ -39,6 +41,7 @@ enum codec_kind {
     CODEC_FP16,
     CODEC_BF16,
     CODEC_INT8,
+    CODEC_INT4,
     CODEC_TOPK,
     CODEC_RANDOMK,
     CODEC_SIGN

@@ -49,6 +49,10 @@ void int8_encode(const float *v, size_t n, uint8_t *out);
 void int8_decode(const uint8_t *in, size_t n, float *v);
 
 /* residual: the error feedback of these numbers, which is updated; or NULL. */
+size_t int4_size(size_t n);
+void int4_encode(const float *v, size_t n, float *residual, uint8_t *out);
+void int4_decode(const uint8_t *in, size_t n, float *v);
+
 size_t sign_size(size_t n);
 void sign_encode(const float *v, size_t n, float *residual, uint8_t *out);
 void sign_decode(const uint8_t *in, size_t n, float *v);

@@ -3,7 +3,7 @@ libebsp_a_SOURCES += \
 	src/codec/codec.c src/codec/codec.h \
 	src/codec/half.c \
 	src/codec/impl.h \
-	src/codec/int8.c \
+	src/codec/integers.c \
 	src/codec/sign.c \
 	src/codec/sparse.c \
 	src/codec/spec.c \

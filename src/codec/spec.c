@@ -10,7 +10,7 @@
 
 #define DEFAULT_SHARE 0.01
 
-const char *const codec_names[] = {"none", "fp16",    "bf16", "int8",
+const char *const codec_names[] = {"none", "fp16",    "bf16", "int8", "int4",
                                    "topk", "randomk", "sign", NULL};
 
 static int

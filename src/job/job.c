@@ -21,35 +21,64 @@
 #include <string.h>
 
 static const char *const job_keys[] = {
-    "name",        "description",      "input",           "layers",
-    "data",        "data_dir",         "init_from",       "freeze",
-    "augment",     "assignment",       "batch",           "global_batch",
-    "epochs",      "optimizer",        "outer",           "schedule",
-    "lr_scaling",  "progress",         "compress",        "error_feedback",
-    "workers",     "threads",          "servers",         "policy",
-    "seed",        "checkpoint_every", "checkpoint_keep", "eval_every",
-    "max_seconds", "target_accuracy",  "early_stopping",  "min_delta",
-    "best_by",     "faults",           "emulate",         "hosts",
-    "ways",        "origin",           "eval_workers",    "$schema",
+    "name",
+    "description",
+    "input",
+    "layers",
+    "data",
+    "data_dir",
+    "init_from",
+    "freeze",
+    "augment",
+    "assignment",
+    "batch",
+    "global_batch",
+    "epochs",
+    "optimizer",
+    "outer",
+    "schedule",
+    "lr_scaling",
+    "progress",
+    "compress",
+    "error_feedback",
+    "workers",
+    "threads",
+    "servers",
+    "policy",
+    "seed",
+    "checkpoint_every",
+    "checkpoint_keep",
+    "eval_every",
+    "max_seconds",
+    "target_accuracy",
+    "early_stopping",
+    "min_delta",
+    "best_by",
+    "faults",
+    "emulate",
+    "hosts",
+    "ways",
+    "compress_back",
+    "origin",
+    "eval_workers",
+    "$schema",
     NULL,
 };
 
-/* root: the job.  Called after read_scalars; see job_codec. */
+/* root: the job. */
 static int
-read_compression(struct job *j, const struct jcur *root, struct err *err)
+read_codec(struct codec_spec *s, const struct jcur *root, const char *key,
+           struct err *err)
 {
-    struct jcur at = jcur_key(root, "compress");
+    struct jcur at = jcur_key(root, key);
     struct err why = ERR_INIT;
     const char *word = "none";
-    bool feedback = true;
 
-    if (jcur_str_or(root, "compress", &word, err) != 0 ||
-        jcur_bool_or(root, "error_feedback", &feedback, err) != 0)
+    if (jcur_str_or(root, key, &word, err) != 0)
         return -1;
-    if (codec_spec_parse(&j->compress, word, &why) != 0)
+    if (codec_spec_parse(s, word, &why) != 0)
         return jcur_fail(&at, err, "%s", why.text);
-    j->compress.feedback = feedback;
-    return 0;
+    return jcur_bool_or(root, "error_feedback", &s->feedback, err);
 }
 
 /* "servers": a number, or "auto". */
@@ -175,6 +204,7 @@ fill_defaults(struct job *j, struct err *err)
     r |= set_default(j, "progress", json_string(lr_progress_names[j->progress]),
                      err);
     r |= set_default(j, "compress", json_string("none"), err);
+    r |= set_default(j, "compress_back", json_string("none"), err);
     r |= set_default(j, "error_feedback", json_true(), err);
     r |=
         set_default(j, "checkpoint_every", json_real(j->checkpoint_every), err);
@@ -239,7 +269,8 @@ read_job(struct job *j, struct err *err)
     if (read_scalars(j, &root, err) != 0 ||
         stopping_read(&j->stopping, &root, err) != 0 ||
         read_servers(j, &root, err) != 0 ||
-        read_compression(j, &root, err) != 0 ||
+        read_codec(&j->compress, &root, "compress", err) != 0 ||
+        read_codec(&j->compress_back, &root, "compress_back", err) != 0 ||
         faults_parse(&j->faults, &faults, err) != 0 ||
         (has_command(j) ? program_read : read_network)(j, &root, err) != 0 ||
         optim_config_parse_outer(&j->outer, &outer, err) != 0 ||
@@ -515,14 +546,15 @@ job_dump_for_workers(const struct job *j, struct buf *to, struct err *err)
  * tensors differ in size.  Statistics are sent exactly: they are few, and
  * errors in them do harm.  Frozen tensors are not sent. */
 int
-job_codec(const struct job *j, struct codec **codec, struct err *err)
+job_codec_for(const struct job *j, const struct codec_spec *spec,
+              struct codec **codec, struct err *err)
 {
     const struct segtab *t = job_get_segments(j);
     struct codec_part *part;
     size_t n = 0;
 
     *codec = NULL;
-    if (j->compress.kind == CODEC_NONE || t->n == 0)
+    if (spec->kind == CODEC_NONE || t->n == 0)
         return 0;
     part = mem_alloc(t->n, sizeof *part);
     if (!part)
@@ -537,9 +569,15 @@ job_codec(const struct job *j, struct codec **codec, struct err *err)
                                       .exact = x->kind == SEGMENT_STAT};
         n++;
     }
-    *codec = codec_new(&j->compress, part, n, t->n_floats, err);
+    *codec = codec_new(spec, part, n, t->n_floats, err);
     mem_free(part);
     return *codec ? 0 : -1;
+}
+
+int
+job_codec(const struct job *j, struct codec **codec, struct err *err)
+{
+    return job_codec_for(j, &j->compress, codec, err);
 }
 
 uint64_t

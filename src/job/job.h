@@ -56,7 +56,8 @@ struct job {
     struct assign_config assign;
     struct augment_config augment;
     struct faults faults;
-    struct codec_spec compress; /* of pushes */
+    struct codec_spec compress;      /* of pushes */
+    struct codec_spec compress_back; /* of what workers receive */
     struct emulation emulation;
     enum lr_scaling lr_scaling;
     enum lr_progress progress;
@@ -138,9 +139,12 @@ const struct data_set *job_absent_data(const struct job *j);
 int job_take_data(const struct job *j, struct dataset *data,
                   struct augment_config *augment, struct err *err);
 
-/* Creates the codec for pushes of this job's network, one part per tensor;
- * NULL: no compression.  Not for contributions that are whole models: numbers
- * that are not sent would become zero. */
+/* Creates a codec for the vectors of this job, with one part for each tensor
+ * that is not frozen.  NULL: the spec asks for no compression. */
+int job_codec_for(const struct job *j, const struct codec_spec *spec,
+                  struct codec **codec, struct err *err);
+/* Creates the codec for pushes.  Not for contributions that are whole models:
+ * numbers that are not sent would become zero. */
 int job_codec(const struct job *j, struct codec **codec, struct err *err);
 /* The key for a push, from the first mini-batch of the order that it
  * answers. */

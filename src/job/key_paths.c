@@ -22,6 +22,7 @@ const char *const job_key_paths[] = {
     "checkpoint_every",
     "checkpoint_keep",
     "compress",
+    "compress_back",
     "data",
     "data.broken",
     "data.channels",

@@ -11,7 +11,7 @@ load jobs
     blobs_job j.json '.epochs = 2 | .layers[1:1] = [{"type": "batchnorm"}]'
     expect 0 train j.json -r plain -q --transport tcp
     plain=$(json plain/summary.json .bytes_pushed)
-    for codec in fp16 topk:0.1 randomk:0.1 sign; do
+    for codec in fp16 int4 topk:0.1 randomk:0.1 sign; do
         rm -rf shared sent
         expect 0 train j.json -r shared -q --set "compress=$codec"
         expect 0 train j.json -r sent -q --set "compress=$codec" --transport tcp

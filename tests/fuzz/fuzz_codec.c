@@ -38,7 +38,7 @@ LLVMFuzzerTestOneInput(const unsigned char *data, size_t n)
 {
     static const enum codec_kind kinds[] = {
         CODEC_NONE, CODEC_FP16, CODEC_BF16,    CODEC_INT8,
-        CODEC_TOPK, CODEC_TOPK, CODEC_RANDOMK, CODEC_SIGN};
+        CODEC_TOPK, CODEC_INT4, CODEC_RANDOMK, CODEC_SIGN};
     struct codec_spec s = {.share = 0.02};
     size_t first, count;
     struct codec *c;

@@ -4,8 +4,8 @@
 #include "codec_rig.h"
 
 static const char *const names[] = {
-    "none",   "fp16",         "bf16",      "int8", "topk:0.03",
-    "topk:1", "randomk:0.03", "randomk:1", "sign",
+    "none",      "fp16",   "bf16",         "int8",      "int4",
+    "topk:0.03", "topk:1", "randomk:0.03", "randomk:1", "sign",
 };
 #define N_NAMES (sizeof names / sizeof names[0])
 
@@ -207,13 +207,14 @@ test_same_bytes(const char *name, struct rng *rng)
     rig_release(&again);
 }
 
+/* top: the integer of the largest magnitude. */
 static void
-test_int8(struct rng *rng)
+test_integers(const char *name, int top, struct rng *rng)
 {
     struct rig r;
     size_t wrong = 0;
 
-    rig_init(&r, "int8", true);
+    rig_init(&r, name, false);
     for (int round = 0; round < 20; round++) {
         fill(&r, rng);
         through(&r, 0, N);
@@ -229,18 +230,36 @@ test_int8(struct rng *rng)
                 /* half a step, and the rounding of three operations */
                 for (size_t i = 0; i < n; i++)
                     wrong += fabs((double)v[i] - (double)back[i]) >
-                             max / 254 * (1 + 1e-4);
+                             max / (2 * top) * (1 + 1e-4);
             }
     }
-    is_int(wrong, 0, "int8: within half a step of its block");
+    ok(wrong == 0, "%s: within half a step of its block", name);
     for (size_t i = 0; i < 25; i++)
         r.v[i] = i & 1 ? 1e-37f : -1e-42f;
     through(&r, 0, N);
     wrong = 0;
     for (size_t i = 0; i < 25; i++)
         wrong += r.back[i] != 0;
-    is_int(wrong, 0, "int8: what is next to nothing is zero");
+    ok(wrong == 0, "%s: what is next to nothing is zero", name);
     rig_release(&r);
+}
+
+static void
+test_int4_bytes(void)
+{
+    static const float v[] = {14, -14, 2.9f, -3.1f, 0.9f};
+    static const uint8_t bytes[] = {0, 0, 0, 0x40, 0xe7, 0x09, 0x01, 0};
+    struct codec_spec s = {.kind = CODEC_INT4};
+    struct codec *c = codec_new(&s, &(struct codec_part){.n = 5}, 1, 5, NULL);
+    struct codec_memory *m = codec_memory_new(c, NULL);
+    uint8_t out[sizeof bytes];
+
+    ok(codec_bound(c, 0, 5) == sizeof bytes &&
+           codec_encode(c, m, 0, 0, 5, v, out) == sizeof bytes &&
+           !memcmp(out, bytes, sizeof bytes),
+       "int4: the bytes are those of ebsp-protocol(7)");
+    codec_memory_free(m);
+    codec_free(c);
 }
 
 /* ---- NaN and Inf ---- */
@@ -381,6 +400,8 @@ main(void)
         if (strncmp(names[i], "topk", 4) != 0)
             test_damage(names[i], &rng);
     }
-    test_int8(&rng);
+    test_integers("int8", 127, &rng);
+    test_integers("int4", 7, &rng);
+    test_int4_bytes();
     return done();
 }

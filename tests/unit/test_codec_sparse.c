@@ -256,6 +256,7 @@ main(void)
     test_feedback("topk:0.03", &rng);
     test_feedback("randomk:0.03", &rng);
     test_feedback("sign", &rng);
+    test_feedback("int4", &rng);
     test_descent();
     test_distances();
     return done();

@@ -19,6 +19,7 @@ static const struct {
     const char *key, *kind; /* as in kind.c */
 } texts[] = {
     {"compress", "CODEC"},
+    {"compress_back", "CODEC"},
     {"data_dir", "DIR"},
     {"policy", "SPEC"},
 };
