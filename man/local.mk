@@ -46,7 +46,7 @@ MAN_PODS += man/ebsp-client.3.pod man/ebsp-python.7.pod
 
 # to learn from
 MAN_PODS += man/ebsp-glossary.7.pod man/ebsp-tutorial.7.pod \
-	man/ebsp-ways-to-run.7.pod
+	man/ebsp-servers.7.pod man/ebsp-ways-to-run.7.pod
 
 # wire, io
 MAN_PODS += man/ebsp-protocol.7.pod man/ebsp-security.7.pod

@@ -10,9 +10,9 @@
 #include "cmd/options/words.h"
 #include "cmd/session.h"
 #include "job/program_env.h"
+#include "run/prepare.h"
 
 #include <stdio.h>
-#include <string.h>
 
 struct options {
     struct session_options session;
@@ -68,10 +68,6 @@ refuse_option(const struct word *w, struct err *err)
     known = w->is_short ? NULL : word_table_long(&train, w->name, w->name_len);
     if (!known)
         return 0;
-    if (!strcmp(known->real->name, "servers"))
-        return err_set(err, ERR_USAGE,
-                       "--servers: the coordinator holds the parameters of a "
-                       "program; --set compress=bf16 halves its pushes");
     return err_set(err, ERR_USAGE,
                    "--%s: network, data and epochs are the program's business; "
                    "its own options stand behind its name",
@@ -111,6 +107,8 @@ print_plan(const struct train *t)
     for (size_t i = 0; i < h->n; i++)
         printf("%s %s", i ? "," : "", str_show(shown, h->v[i].name));
     putchar('\n');
+    if (t->servers > 0)
+        printf("servers  %u\n", t->servers);
 }
 
 static int
@@ -146,7 +144,7 @@ run_program(struct options *o, struct train *t, struct err *err)
         return 0;
     }
     session_announce(&o->session, t);
-    return train_run(t, err);
+    return prepare_servers(t, err) == 0 ? train_run(t, err) : -1;
 }
 
 /* The program's traceback ends the message, and is too long for a struct err.

@@ -58,7 +58,7 @@ driver_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
 
     if (ledger_commit(&co->ledger, weight, pushes, is_covered, &lr, err) != 0)
         return -1;
-    CALL_OPTIONAL(co->placement->on_commit, co, weight, lr);
+    CALL_OPTIONAL(co->placement->on_commit, co);
     coordinator_commit_event(co, weight, lr, pushes, samples, is_covered);
     return 0;
 }

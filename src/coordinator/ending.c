@@ -21,6 +21,7 @@ over(struct coordinator *co)
     co->phase = COORDINATOR_OVER;
     uv_timer_stop(&co->tick);
     uv_timer_stop(&co->timer);
+    CALL_OPTIONAL(co->placement->on_over, co);
     coordinator_notify(co);
     uv_stop(co->loop);
 }

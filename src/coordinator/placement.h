@@ -34,6 +34,8 @@ struct placement_ops {
     void (*close)(struct coordinator *co);
     /* Optional.  Frees the state, also after a failure of `open`. */
     void (*release)(struct coordinator *co);
+    /* Optional.  A program has told the tensors, and the ledger has them. */
+    int (*on_model)(struct coordinator *co, struct err *err);
     /* Optional.  All workers are ready.  True: the placement needs more from
      * them first, and then calls coordinator_begin_if_complete. */
     bool (*delays_start)(struct coordinator *co);
@@ -48,6 +50,8 @@ struct placement_ops {
     void (*start_due)(struct coordinator *co);
     /* Optional.  The run is about to end with this error. */
     void (*on_failure)(struct coordinator *co, const struct err *why);
+    /* Optional.  The run is over, and its processes are ended next. */
+    void (*on_over)(struct coordinator *co);
     /* Optional.  Adds the bytes that did not pass through the coordinator. */
     void (*add_sums)(const struct coordinator *co, struct checkpoint_state *st);
 
@@ -107,7 +111,7 @@ struct placement_ops {
     /* Optional.  The policy's actions, for numbers that the ledger lacks. */
     void (*on_add)(struct worker_slot *w, double weight);
     void (*on_drop)(struct worker_slot *w);
-    void (*on_commit)(struct coordinator *co, double weight, double lr);
+    void (*on_commit)(struct coordinator *co); /* after ledger_commit */
 
     /* ---- gathering the current parameters ---- */
 

@@ -51,7 +51,8 @@ push_on_frame(struct worker_slot *w, const struct frame_head *h,
         return take_contribution(w, h, body, err);
     if (!is_late)
         return read_push(w, h, body, err) == 0 ? mixing_take_model(w, err) : -1;
-    CALL_OPTIONAL(w->coordinator->engine->on_late_push, w);
+    w->pushed = true;
+    push_complete(w);
     return 0;
 }
 
@@ -63,6 +64,10 @@ push_complete(struct worker_slot *w)
     if (!w->pushed || ASK_OPTIONAL(w->coordinator->placement->is_incomplete, w))
         return;
     w->pushed = false;
+    if (w->state == SLOT_STOPPING) {
+        CALL_OPTIONAL(w->coordinator->engine->on_late_push, w);
+        return;
+    }
     w->sums.iterations++;
     w->cuts = 0;
     push_judge(w);

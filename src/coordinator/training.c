@@ -143,6 +143,8 @@ coordinator_begin_training(struct coordinator *co)
     events_uint(co->c.events, "total", st.samples_total);
     if (st.epochs > 0)
         events_uint(co->c.events, "epochs", st.epochs);
+    if (co->c.servers > 0)
+        events_uint(co->c.events, "servers", co->c.servers);
     CALL_OPTIONAL(co->engine->describe_start, co, co->c.events);
     events_end(co->c.events);
     log_info(co->c.log, "run", "training workers=%u policy=%s version=%llu",

@@ -15,6 +15,8 @@ struct delivery {
     struct conn *c;
     uint64_t iteration;
     const float *v;
+    const void *packed; /* is sent in place of `v`; NULL: nothing */
+    size_t n_packed;    /* bytes */
     struct pieces at;
     size_t ready;
     unsigned flying;
@@ -44,6 +46,22 @@ delivery_new(struct conn *c, uint64_t iteration, const float *v, size_t n,
     return d;
 }
 
+void
+delivery_pack(struct delivery *d, const void *bytes, size_t n_bytes)
+{
+    d->packed = bytes;
+    d->n_packed = n_bytes;
+}
+
+static bool
+find_next(const struct delivery *d, struct piece *x)
+{
+    if (!d->packed)
+        return pieces_next(&d->at, d->ready, x);
+    *x = (struct piece){0, d->at.n};
+    return d->at.done == 0 && d->ready == d->at.n;
+}
+
 static void on_sent(void *ctx, int status);
 
 static int
@@ -52,16 +70,16 @@ send_piece(struct delivery *d, const struct piece *x, struct err *err)
     struct msg_piece m = {
         .iteration = d->iteration, .first = x->first, .count = x->count};
     struct buf body = BUF_INIT(64);
-    size_t n = x->count * sizeof *d->v;
+    const void *bulk = d->packed ? d->packed : d->v + x->first;
+    size_t n = d->packed ? d->n_packed : x->count * sizeof *d->v;
     int r;
 
     msg_put_piece(&body, &m);
     r = buf_ok(&body, err);
     if (r == 0)
-        r = conn_send_summed(d->c, MSG_PIECE, body.data, body.len,
-                             d->v + x->first, n,
+        r = conn_send_summed(d->c, MSG_PIECE, body.data, body.len, bulk, n,
                              d->h->get_sum ? d->h->get_sum(d->ctx, x)
-                                           : wire_hash(d->v + x->first, n),
+                                           : wire_hash(bulk, n),
                              on_sent, d, err);
     buf_release(&body);
     return r;
@@ -74,8 +92,7 @@ send_ready(struct delivery *d)
     struct err err = ERR_INIT;
     struct piece x;
 
-    while (!d->stopped && d->flying < FLYING &&
-           pieces_next(&d->at, d->ready, &x)) {
+    while (!d->stopped && d->flying < FLYING && find_next(d, &x)) {
         if (conn_is_closing(d->c)) {
             d->stopped = true;
         } else if (send_piece(d, &x, &err) != 0) {

@@ -33,6 +33,9 @@ struct delivery *delivery_new(struct conn *c, uint64_t iteration,
                               const float *v, size_t n, bool from_end,
                               const struct delivery_handlers *h, void *ctx,
                               struct err *err);
+/* Makes a new delivery send these bytes, which encode its floats and are
+ * borrowed like them, as one piece once all floats are ready. */
+void delivery_pack(struct delivery *d, const void *bytes, size_t n_bytes);
 /* The first `ready` floats (in the order of pieces.h) can be sent.  Both
  * handlers may be called from in here.  A failed send closes the connection. */
 void delivery_ready(struct delivery *d, size_t ready);

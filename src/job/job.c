@@ -13,6 +13,7 @@
 #include "job/key_paths.h"
 #include "job/plugin.h"
 #include "job/start.h"
+#include "nn/range.h"
 #include "nn/repeat.h"
 
 #include <errno.h>
@@ -81,21 +82,25 @@ read_codec(struct codec_spec *s, const struct jcur *root, const char *key,
     return jcur_bool_or(root, "error_feedback", &s->feedback, err);
 }
 
-/* "servers": a number, or "auto". */
+/* "servers": a number, "auto" or "hosts". */
 static int
 read_servers(struct job *j, const struct jcur *root, struct err *err)
 {
     struct jcur at = jcur_key(root, "servers");
+    const char *word = json_string_value(at.v);
     int64_t n = JOB_AUTO;
 
-    if (json_is_string(at.v) && strcmp(json_string_value(at.v), "auto") != 0)
-        return jcur_fail(&at, err,
-                         "expected an integer from 0 to %d or auto, got \"%s\"",
-                         JOB_MAX_SERVERS, json_string_value(at.v));
-    if (!json_is_string(at.v) &&
-        jcur_int_or(root, "servers", 0, JOB_MAX_SERVERS, &n, err) != 0)
+    if (word && !strcmp(word, "hosts"))
+        n = JOB_PER_HOST;
+    else if (word && strcmp(word, "auto") != 0)
+        return jcur_fail(
+            &at, err,
+            "expected an integer from 0 to %d, auto or hosts, got \"%s\"",
+            JOB_MAX_SERVERS, word);
+    if (!word && jcur_int_or(root, "servers", 0, JOB_MAX_SERVERS, &n, err) != 0)
         return -1;
     j->servers = (int)n;
+    j->n_servers = n > 0 ? (uint32_t)n : 0;
     return 0;
 }
 
@@ -516,6 +521,9 @@ dump(const struct job *j, bool is_for_workers, struct buf *to, struct err *err)
 
     if (r == 0 && is_for_workers)
         r = keep_fixed_only(v, err);
+    if (r == 0 && is_for_workers &&
+        json_object_set_new(v, "servers", json_integer(j->n_servers)) != 0)
+        r = err_nomem(err);
     for (size_t i = 0; r == 0 && i < j->doc.n_set; i++)
         if (json_object_set_new(origin, j->doc.set[i].path,
                                 json_string(j->doc.set[i].origin)) != 0)
@@ -542,9 +550,39 @@ job_dump_for_workers(const struct job *j, struct buf *to, struct err *err)
     return dump(j, true, to, err);
 }
 
+uint32_t
+job_count_ranges(const struct job *j)
+{
+    size_t most = range_most(job_get_segments(j)->n_floats);
+
+    return j->n_servers > 1 && j->n_servers <= most ? j->n_servers : 1;
+}
+
+struct range
+job_get_range(const struct job *j, uint32_t k)
+{
+    return range_get_blocks(job_get_segments(j), k, job_count_ranges(j));
+}
+
+int
+job_check_ranges(const struct job *j, struct err *err)
+{
+    struct jcur root = jcur_root(&j->doc), at = jcur_key(&root, "servers");
+    size_t n_floats = job_get_segments(j)->n_floats;
+
+    if (j->n_servers <= range_most(n_floats))
+        return 0;
+    return jcur_fail(&at, err,
+                     "%u servers, but the %zu numbers of this network can be "
+                     "divided among %zu at most",
+                     j->n_servers, n_floats, range_most(n_floats));
+}
+
 /* Each tensor has its own scale, or share of what is sent, as gradients of
  * tensors differ in size.  Statistics are sent exactly: they are few, and
- * errors in them do harm.  Frozen tensors are not sent. */
+ * errors in them do harm.  Frozen tensors are not sent.  A tensor that lies on
+ * two parameter servers is two parts, so that the numbers are the same whether
+ * the vector is encoded range by range or as a whole. */
 int
 job_codec_for(const struct job *j, const struct codec_spec *spec,
               struct codec **codec, struct err *err)
@@ -556,18 +594,19 @@ job_codec_for(const struct job *j, const struct codec_spec *spec,
     *codec = NULL;
     if (spec->kind == CODEC_NONE || t->n == 0)
         return 0;
-    part = mem_alloc(t->n, sizeof *part);
+    part = mem_alloc(t->n + job_count_ranges(j), sizeof *part);
     if (!part)
         return err_nomem(err);
-    for (size_t i = 0; i < t->n; i++) {
-        const struct segment *x = &t->seg[i];
+    for (uint32_t k = 0; k < job_count_ranges(j); k++) {
+        struct range r = job_get_range(j, k);
 
-        if (x->frozen)
-            continue;
-        part[n] = (struct codec_part){.first = x->offset,
-                                      .n = x->count,
-                                      .exact = x->kind == SEGMENT_STAT};
-        n++;
+        for (const struct segment *x = t->seg; x < t->seg + t->n; x++) {
+            struct codec_part p = {.exact = x->kind == SEGMENT_STAT};
+
+            p.n = segment_clip(x, r.first, r.first + r.count, &p.first);
+            if (p.n > 0 && !x->frozen)
+                part[n++] = p;
+        }
     }
     *codec = codec_new(spec, part, n, t->n_floats, err);
     mem_free(part);

@@ -24,6 +24,7 @@
 struct buf;
 struct data_set;
 struct err;
+struct range;
 
 /* How an update that averages k pushes scales the learning rate, which is
  * defined for one mini-batch: not at all, by k, or by sqrt(k).  With
@@ -40,6 +41,7 @@ extern const char *const lr_progress_names[];
 #define JOB_DEFAULT_WORKERS 4
 #define JOB_MAX_SERVERS     64
 #define JOB_AUTO            (-1)
+#define JOB_PER_HOST        (-2)
 
 struct job {
     struct json_doc doc;   /* effective: includes overrides and defaults */
@@ -64,7 +66,10 @@ struct job {
     uint32_t workers, threads, epochs;
     uint32_t batch;        /* samples of a worker's mini-batch */
     uint32_t global_batch; /* samples that "lr" is meant for; 0: batch */
-    int servers; /* parameter servers; JOB_AUTO: chosen by the hosts */
+    int servers;           /* parameter servers, or JOB_AUTO or JOB_PER_HOST */
+    /* As many as there are.  A run sets this where `servers` is no number, and
+     * its workers get it with the job. */
+    uint32_t n_servers;
     uint64_t seed;
     double checkpoint_every; /* epochs; 0: only at the end */
     uint32_t checkpoint_keep;
@@ -138,6 +143,13 @@ const struct data_set *job_absent_data(const struct job *j);
 /* Like job_open_data with a data set that is already open. */
 int job_take_data(const struct job *j, struct dataset *data,
                   struct augment_config *augment, struct err *err);
+
+/* The ranges into which the parameter servers divide the vector.  Without
+ * servers the whole vector is one range. */
+uint32_t job_count_ranges(const struct job *j);
+struct range job_get_range(const struct job *j, uint32_t k);
+/* ERR_CONFIG if the vector is too short for the job's number of servers. */
+int job_check_ranges(const struct job *j, struct err *err);
 
 /* Creates a codec for the vectors of this job, with one part for each tensor
  * that is not frozen.  NULL: the spec asks for no compression. */

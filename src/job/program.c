@@ -29,6 +29,7 @@ const char *const program_keys[] = {"name",
                                     "error_feedback",
                                     "workers",
                                     "threads",
+                                    "servers",
                                     "policy",
                                     "seed",
                                     "checkpoint_every",
@@ -262,7 +263,6 @@ program_read(struct job *j, const struct jcur *root, struct err *err)
      * says nothing about the next one. */
     if (!faults.v || !jcur_has(&faults, "min_iteration"))
         j->faults.iteration.least_ns = j->faults.iteration.most_ns;
-    j->servers = 0;
     j->eval_every = 0;
     follow_model(j);
     return 0;
@@ -287,6 +287,18 @@ program_take_model(struct job *j, const struct jcur *object, struct err *err)
     j->program.model = m;
     follow_model(j);
     return 0;
+}
+
+int
+program_dump_model(const struct job *j, struct buf *to, struct err *err)
+{
+    json_t *v =
+        json_pack("{s:O, s:O}", "loop", json_object_get(j->doc.root, "loop"),
+                  "tensors", json_object_get(j->doc.root, "tensors"));
+    int r = v ? json_dump(v, 0, to, err) : err_nomem(err);
+
+    json_decref(v);
+    return r;
 }
 
 int

@@ -9,6 +9,7 @@
 #include "job/max_batch.h"
 #include "nn/segment.h"
 
+struct buf;
 struct err;
 struct job;
 
@@ -75,6 +76,8 @@ void program_release(struct program *p);
  * segments. */
 int program_take_model(struct job *j, const struct jcur *object,
                        struct err *err);
+/* Appends the object that program_take_model takes, as JSON. */
+int program_dump_model(const struct job *j, struct buf *to, struct err *err);
 /* Chooses between lockstep and dealing by what the policy offers.  ERR_CONFIG
  * if a resumed run was of the other kind. */
 int program_set_lockstep(struct job *j, bool is_offered, struct err *err);

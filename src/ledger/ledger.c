@@ -27,10 +27,13 @@ int
 ledger_init(struct ledger *l, const struct job *job, const struct dataset *data,
             const struct store_options *store, struct err *err)
 {
+    struct store_options options = *store;
+
     memset(l, 0, sizeof *l);
     l->job = job;
     l->data = data;
-    l->store = store_new(job_get_segments(job), &job->optim, store, err);
+    options.n_ranges = job_count_ranges(job);
+    l->store = store_new(job_get_segments(job), &job->optim, &options, err);
     if (!l->store || store_set_outer(l->store, &job->outer, err) != 0)
         return -1;
     if (job_is_program(job))
@@ -260,14 +263,27 @@ accumulate(struct ledger *l, const struct order *s, const float *push,
     return store_add_part(l->store, push, &part, kind, weight, err);
 }
 
+struct ledger_term
+ledger_get_term(const struct ledger *l, const struct order *s, double weight)
+{
+    uint32_t kind = order_get_kind(s);
+
+    if (job_is_program(l->job)) {
+        weight *= s->weight_per_sample;
+        if (l->job->program.model.optimizer == PROGRAM_OWN)
+            kind = EBSP_PUSH_DELTA; /* whatever was ordered */
+    }
+    return (struct ledger_term){kind, order_weight(s, weight)};
+}
+
 int
 ledger_add(struct ledger *l, struct order *s, const float *push, double weight,
            struct err *err)
 {
-    uint32_t kind = order_get_kind(s);
+    struct ledger_term term = ledger_get_term(l, s, weight);
 
     s->is_empty = false;
-    if (kind == EBSP_PUSH_LOCAL)
+    if (order_get_kind(s) == EBSP_PUSH_LOCAL)
         return carry(l, s, weight, err);
     if (ledger_collect(l, s, err) != 0 ||
         batch_list_add(&l->added, s->cursor, s->n, s->lr * s->n, err) != 0)
@@ -278,17 +294,14 @@ ledger_add(struct ledger *l, struct order *s, const float *push, double weight,
         l->added_steps += s->steps;
         l->policy_weight += order_weight(s, weight);
         l->is_weighed |= s->weight_per_sample != 1;
-        weight *= s->weight_per_sample;
-        if (l->job->program.model.optimizer == PROGRAM_OWN)
-            kind = EBSP_PUSH_DELTA; /* whatever was ordered */
     }
-    l->has_moves = kind != EBSP_PUSH_GRADIENT;
+    l->has_moves = term.kind != EBSP_PUSH_GRADIENT;
     if (s->is_sized) {
         l->n_sized++;
         l->sized_samples += s->samples;
     }
     s->n = 0;
-    return accumulate(l, s, push, kind, order_weight(s, weight), err);
+    return accumulate(l, s, push, term.kind, term.weight, err);
 }
 
 /* The weights of programs shift the shares of the pushes in an update.  Its
@@ -314,9 +327,10 @@ ledger_commit(struct ledger *l, double weight, uint32_t pushes, bool is_covered,
     double k = total > 0.0 ? n / total : n;
 
     *lr = ledger_rate(l, assign_get_done(l->assign) + l->added.samples, k);
+    l->update.weight = factor;
+    l->update.lr = l->has_moves ? ledger_get_local_rate(l) : *lr;
     if ((is_covered && store_average(l->store, err) != 0) ||
-        store_commit(l->store, factor,
-                     l->has_moves ? ledger_get_local_rate(l) : *lr, err) != 0)
+        store_commit(l->store, l->update.weight, l->update.lr, err) != 0)
         return -1;
     ledger_mark_done(l);
     l->n_sized = l->sized_samples = 0;

@@ -82,6 +82,9 @@ struct ledger {
     uint64_t samples, steps, added_samples, added_steps;
     double policy_weight; /* of what was ADDed, without weight_per_sample */
     bool is_weighed;      /* any weight_per_sample of that was not 1 */
+    struct {
+        double weight, lr;
+    } update; /* what the last ledger_commit has passed to store_commit */
     /* Under a decentralized policy the store holds the last snapshot. */
     bool has_peers;
     uint32_t n_peers;        /* the k of lr_scaling for a step */
@@ -120,6 +123,14 @@ int ledger_repeat(struct ledger *l, struct order *s, struct err *err);
 /* Converts a policy's weight of a contribution to its weight in the
  * accumulator. */
 double order_weight(const struct order *s, double weight);
+/* Returns what ledger_add will pass to store_add for this weight of a policy.
+ */
+struct ledger_term {
+    uint32_t kind;
+    double weight;
+};
+struct ledger_term ledger_get_term(const struct ledger *l,
+                                   const struct order *s, double weight);
 /* Adds the order's contribution to the accumulator, or a LOCAL one to what the
  * worker carries. This settles the order. */
 int ledger_add(struct ledger *l, struct order *s, const float *push,

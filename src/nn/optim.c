@@ -268,7 +268,7 @@ void
 optim_mark_push(struct optim *o, const uint8_t *absent)
 {
     for (size_t i = 0; i < o->table.n; i++)
-        o->is_pushed[i] |= !absent[i];
+        o->is_pushed[i] |= !absent || !absent[i];
 }
 
 void
@@ -293,14 +293,24 @@ optim_get_counts(struct optim *o)
 /* ---- updates ---- */
 
 double
-optim_norm(const struct segtab *t, const float *grad)
+optim_square_norm(const struct segtab *t, const float *grad, size_t first,
+                  size_t end)
 {
     double sum = 0;
 
-    for (size_t i = 0; i < t->n; i++)
-        if (t->seg[i].kind != SEGMENT_STAT)
-            sum += vec_sumsq(grad + t->seg[i].offset, t->seg[i].count);
-    return sqrt(sum);
+    for (const struct segment *s = t->seg; s < t->seg + t->n; s++) {
+        size_t at, n = segment_clip(s, first, end, &at);
+
+        if (s->kind != SEGMENT_STAT && n > 0)
+            sum += vec_sumsq(grad + at, n);
+    }
+    return sum;
+}
+
+double
+optim_norm(const struct segtab *t, const float *grad)
+{
+    return sqrt(optim_square_norm(t, grad, 0, SIZE_MAX));
 }
 
 double

@@ -81,7 +81,8 @@ void optim_clip_value(const struct optim *o, const struct segment *seg,
  * of an update multiplies theirs.  A segment that no push of an update has is
  * absent: the caller leaves it out, and the update does not count for it. */
 struct optim_config *optim_get_group(struct optim *o, uint32_t group);
-/* absent: [segments] of a push for the next update, not 0: it lacks it. */
+/* absent: [segments] of a push for the next update, not 0: it lacks it.  NULL:
+ * it has all. */
 void optim_mark_push(struct optim *o, const uint8_t *absent);
 void optim_clear_marks(struct optim *o);
 bool optim_is_absent(const struct optim *o, const struct segment *seg);
@@ -96,6 +97,9 @@ uint64_t optim_get_count(const struct optim *o);
 void optim_set_count(struct optim *o, uint64_t n_updates);
 /* L2 norm over trained segments. */
 double optim_norm(const struct segtab *t, const float *grad);
+/* The square of that norm, within the floats first .. end - 1. */
+double optim_square_norm(const struct segtab *t, const float *grad,
+                         size_t first, size_t end);
 /* The square of that norm for a - b, within the floats first .. end - 1. */
 double optim_square_distance(const struct segtab *t, const float *a,
                              const float *b, size_t first, size_t end);

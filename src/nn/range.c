@@ -33,6 +33,45 @@ range_get(size_t n_floats, uint32_t k, uint32_t n)
     return (struct range){first, end - first};
 }
 
+/* The index of the first segment that ends behind float `at`, or t->n. */
+static size_t
+find_segment(const struct segtab *t, size_t at)
+{
+    size_t i = 0;
+
+    while (i < t->n && t->seg[i].offset + t->seg[i].count <= at)
+        i++;
+    return i;
+}
+
+size_t
+range_find_segment(const struct segtab *t, const struct range *r)
+{
+    return find_segment(t, r->first);
+}
+
+static size_t
+round_to_block(const struct segtab *t, size_t at)
+{
+    size_t i = find_segment(t, at);
+
+    if (i == t->n || t->seg[i].offset >= at)
+        return at;
+    return at - (at - t->seg[i].offset) % RANGE_BLOCK;
+}
+
+struct range
+range_get_blocks(const struct segtab *t, uint32_t k, uint32_t n)
+{
+    struct range r = range_get(t->n_floats, k, n);
+    size_t first;
+
+    if (t->n_floats / n < RANGE_BLOCK) /* a range could become empty */
+        return r;
+    first = round_to_block(t, r.first);
+    return (struct range){first, round_to_block(t, r.first + r.count) - first};
+}
+
 /* The part of a segment within the range; false: none. */
 static bool
 clip(const struct segment *s, const struct range *r, struct segment *to)

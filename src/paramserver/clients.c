@@ -6,12 +6,21 @@
 #include "paramserver/param_server_impl.h"
 #include "wire/vector_in.h"
 
+#include <ebsp/policy.h>
+
 #define MAX_BODY 256 /* largest body that a worker sends */
 
 static size_t
 n_floats(const struct client *c)
 {
     return c->server->part.n_floats;
+}
+
+/* The most bytes of a compressed contribution. */
+static size_t
+packed_bound(const struct param_server *s)
+{
+    return s->codec ? codec_bound(s->codec, s->range.first, s->range.count) : 0;
 }
 
 /* Adds the bytes that its connection has moved since the last call. */
@@ -65,8 +74,12 @@ on_body(void *ctx, struct conn *conn, const struct frame_head *h,
         return err_set(err, ERR_PROTO, "unexpected %s", msg_name(h->type));
     if (check_life(c, err) != 0)
         return -1;
-    return vector_in_place(&c->coming, c->expected, h, body, c->push, bulk,
-                           err);
+    if (!c->is_packed)
+        return vector_in_place(&c->coming, c->expected, h, body, c->push, bulk,
+                               err);
+    *bulk = c->packed;
+    return vector_in_check_packed(&c->coming, c->expected, h, body,
+                                  packed_bound(c->server), err);
 }
 
 static void
@@ -91,6 +104,7 @@ on_frame(void *ctx, struct conn *conn, const struct frame_head *h,
          const void *body, void *bulk, struct err *err)
 {
     struct client *c = ctx;
+    const struct param_server *s = c->server;
 
     (void)conn;
     (void)bulk;
@@ -98,6 +112,10 @@ on_frame(void *ctx, struct conn *conn, const struct frame_head *h,
         return 0;
     if (check_life(c, err) != 0 ||
         vector_in_add(&c->coming, c->expected, h, body, err) != 0)
+        return -1;
+    if (c->is_packed &&
+        codec_decode(s->codec, c->key, s->range.first, s->range.count,
+                     c->packed, h->bulk_len, c->push, err) != 0)
         return -1;
     if (pieces_is_whole(&c->coming)) {
         c->have = c->expected;
@@ -144,18 +162,18 @@ on_peer(void *ctx, struct conn *conn, const struct msg_hello *hello,
     c->expected = 0; /* earlier orders went to another connection */
     c->received = c->sent = 0;
     conn_set_handlers(conn, &handlers, c);
-    conn_set_limits(conn, MAX_BODY, PIECE_MAX * sizeof(float));
+    conn_set_limits(conn, MAX_BODY,
+                    PIECE_MAX * sizeof(float) + packed_bound(s));
     return 0;
 }
 
 int
-clients_open(struct param_server *s, struct err *err)
+clients_open(struct param_server *s, const struct msg_serve *m, struct err *err)
 {
     static const struct listener_handlers peers = {.on_peer = on_peer};
     const struct job *j = &s->job;
     /* The coordinator has warned the user about a run without TLS. */
-    struct io_security how = {.tls = s->assigned.tls,
-                              .insecure = !s->assigned.tls};
+    struct io_security how = {.tls = m->tls, .insecure = !m->tls};
     char own[CONN_CAP_HOST] = "";
 
     s->n_clients = faults_max_workers(&j->faults, j->workers);
@@ -168,9 +186,8 @@ clients_open(struct param_server *s, struct err *err)
     }
     if (s->up.conn)
         conn_get_own_host(s->up.conn, own);
-    s->listener =
-        listener_new(&s->up.loop, listener_choose_host(s->assigned.host, own),
-                     0, s->up.join->key, how, &peers, s, err);
+    s->listener = listener_new(&s->up.loop, listener_choose_host(m->host, own),
+                               0, s->up.join->key, how, &peers, s, err);
     return s->listener ? 0 : -1;
 }
 
@@ -187,8 +204,10 @@ clients_close(struct param_server *s)
 void
 clients_release(struct param_server *s)
 {
-    for (uint32_t i = 0; i < s->n_clients; i++)
+    for (uint32_t i = 0; i < s->n_clients; i++) {
         mem_free(s->client[i].push);
+        mem_free(s->client[i].packed);
+    }
     mem_free(s->client);
 }
 
@@ -257,10 +276,15 @@ client_order(struct param_server *s, const struct msg_command *m,
     if (!c->push &&
         !(c->push = mem_alloc_aligned(n_floats(c) * sizeof *c->push)))
         return err_nomem(err);
+    c->is_packed = s->codec && m->kind <= EBSP_PUSH_DELTA;
+    if (c->is_packed && !c->packed &&
+        !(c->packed = mem_alloc(packed_bound(s), 1)))
+        return err_nomem(err);
     /* From here on the worker may write its next contribution. */
     if (store_flush_push(s->store, c->push, err) != 0)
         return -1;
     c->have = 0;
+    c->key = m->key;
     c->expected = m->iteration;
     c->expected_life = m->life;
     /* A disconnected worker reconnects by itself; there is nothing to send
@@ -285,7 +309,7 @@ client_add(struct param_server *s, const struct msg_command *m, struct err *err)
         return err_set(err, ERR_PROTO,
                        "COMMAND: contribution %llu of worker %u is not here",
                        (unsigned long long)m->iteration, m->rank);
-    return store_add(s->store, c->push, m->kind, m->weight, err);
+    return updates_add(s, c->push, m, err);
 }
 
 int

@@ -2,21 +2,24 @@
 /* Messages from the coordinator. */
 #include "base/buf.h"
 #include "base/mem.h"
+#include "base/rd.h"
 #include "io/deliver.h"
 #include "paramserver/param_server_impl.h"
 #include "wire/vector_in.h"
 
 #include <string.h>
 
-#define MAX_BODY 4096
+/* Bytes of commands that may wait for a norm. */
+#define MAX_LATER ((size_t)1 << 30)
 
 /* ---- the range ----------------------------------------------------------- */
 
-float *
-param_server_vector(struct param_server *s, int plane)
+/* The parameters (0) or a plane of the optimizers. */
+static float *
+get_vector(struct param_server *s, int plane)
 {
     return plane == 0 ? store_edit(s->store)
-                      : optim_plane(store_get_optim(s->store), plane - 1);
+                      : store_get_plane(s->store, plane - 1).v;
 }
 
 static int
@@ -26,52 +29,57 @@ fail_unexpected(uint16_t type, struct err *err)
 }
 
 static int
-on_serve(struct param_server *s, const void *body, size_t n, struct err *err)
+on_model(struct param_server *s, const void *body, size_t n, struct err *err)
 {
-    const struct segtab *t = graph_get_segments(s->job.graph);
-    struct store_options options = {0};
-    struct msg_serve *m = &s->assigned;
-    struct range r;
+    struct json_doc doc;
+    struct jcur root;
+    int r;
 
-    if (s->has_range)
-        return fail_unexpected(MSG_SERVE, err);
-    if (msg_get_serve(m, body, n, err) != 0)
+    if (s->has_range || !job_is_program(&s->job))
+        return fail_unexpected(MSG_MODEL, err);
+    if (json_doc_parse(&doc, "MODEL", body, n, err) != 0)
         return -1;
+    root = jcur_root(&doc);
+    r = program_take_model(&s->job, &root, err);
+    json_doc_release(&doc);
+    return r;
+}
+
+static int
+take_range(struct param_server *s, const struct msg_serve *m, struct err *err)
+{
+    const struct segtab *t = job_get_segments(&s->job);
+
     if (m->first % SEGMENT_ALIGN || m->first > t->n_floats ||
         m->count > t->n_floats - m->first)
         return err_set(err, ERR_PROTO,
                        "SERVE: %llu numbers at %llu, but the network has %zu",
                        (unsigned long long)m->count,
                        (unsigned long long)m->first, t->n_floats);
-    r = (struct range){(size_t)m->first, (size_t)m->count};
-    if (range_cut(t, &r, &s->part, err) != 0)
-        return -1;
     s->has_range = true;
-    options.threads = store_choose_threads(s->part.n_floats);
-    s->store = store_new(&s->part, &s->job.optim, &options, err);
-    if (!s->store)
-        return -1;
-    store_set_version(s->store, m->version);
-    optim_set_count(store_get_optim(s->store), m->updates);
-    pieces_begin(&s->loading, s->part.n_floats, false);
-    conn_set_limits(s->up.conn, MAX_BODY, PIECE_MAX * sizeof(float));
-    return 0;
+    s->range = (struct range){(size_t)m->first, (size_t)m->count};
+    s->first_tensor = range_find_segment(t, &s->range);
+    return range_cut(t, &s->range, &s->part, err);
 }
 
-/* Starts serving: all planes are loaded. */
 static int
-begin_serving(struct param_server *s, struct err *err)
+on_serve(struct param_server *s, const void *body, size_t n, struct err *err)
 {
-    struct buf body = BUF_INIT(64);
-    struct msg_serving m;
+    struct buf answer = BUF_INIT(64);
+    struct msg_serve m;
 
-    s->loading = (struct pieces){0};
-    if (clients_open(s, err) != 0)
+    if (s->has_range)
+        return fail_unexpected(MSG_SERVE, err);
+    if (msg_get_serve(&m, body, n, err) != 0 || take_range(s, &m, err) != 0 ||
+        job_codec(&s->job, &s->codec, err) != 0 ||
+        updates_open(s, &m, err) != 0 || clients_open(s, &m, err) != 0)
         return -1;
-    m.port = listener_get_port(s->listener);
-    msg_put_serving(&body, &m);
-    conn_send_or_close(s->up.conn, MSG_SERVING, &body);
-    buf_release(&body);
+    pieces_begin(&s->loading, s->part.n_floats, false);
+    conn_set_limits(s->up.conn, FRAME_MAX_BODY, PIECE_MAX * sizeof(float));
+    msg_put_serving(&answer,
+                    &(struct msg_serving){listener_get_port(s->listener)});
+    conn_send_or_close(s->up.conn, MSG_SERVING, &answer);
+    buf_release(&answer);
     return 0;
 }
 
@@ -91,10 +99,8 @@ on_piece(struct param_server *s, const struct frame_head *h, const void *body,
         return -1;
     if (!pieces_is_whole(&s->loading))
         return 0;
-    if (s->plane == optim_planes(store_get_optim(s->store)))
-        return begin_serving(s, err);
-    s->plane++;
-    pieces_begin(&s->loading, s->part.n_floats, false);
+    s->is_loaded = s->plane++ == store_count_planes(s->store);
+    pieces_begin(&s->loading, s->is_loaded ? 0 : s->part.n_floats, false);
     return 0;
 }
 
@@ -136,12 +142,12 @@ fill_answer(struct param_server *s, struct answer *a, uint32_t plane,
         a->params = store_ref(s->store);
         return 0;
     }
-    if ((int)plane > optim_planes(store_get_optim(s->store)))
+    if ((int)plane > store_count_planes(s->store))
         return err_set(err, ERR_PROTO, "COMMAND: there is no plane %u", plane);
     a->copy = mem_alloc_aligned(n_bytes);
     if (!a->copy)
         return err_nomem(err);
-    memcpy(a->copy, param_server_vector(s, (int)plane), n_bytes);
+    memcpy(a->copy, get_vector(s, (int)plane), n_bytes);
     return 0;
 }
 
@@ -175,25 +181,67 @@ gather(struct param_server *s, const struct msg_command *m, struct err *err)
 /* ---- commands ------------------------------------------------------------ */
 
 static int
-on_command(struct param_server *s, const void *body, size_t n, struct err *err)
+execute(struct param_server *s, const struct msg_command *m, struct err *err)
+{
+    if (!s->is_loaded && m->command != SERVER_FORGET)
+        return fail_unexpected(MSG_COMMAND, err);
+    switch ((enum server_command)m->command) {
+    case SERVER_ORDER:
+        return client_order(s, m, err);
+    case SERVER_ADD:
+        return client_add(s, m, err);
+    case SERVER_COMMIT:
+        return updates_commit(s, m, err);
+    case SERVER_FORGET:
+        return client_forget(s, m, err);
+    case SERVER_GATHER:
+        return gather(s, m, err);
+    case SERVER_CLIP:
+        return updates_clip(s, m, err);
+    }
+    return err_set(err, ERR_PROTO, "COMMAND: unknown");
+}
+
+/* Executes the commands that have waited for a norm, up to the next COMMIT that
+ * needs one. */
+static int
+catch_up(struct param_server *s, struct err *err)
+{
+    struct buf *later = &s->clip.later;
+    struct rd r;
+
+    if (later->len == 0)
+        return 0;
+    for (rd_init(&r, later->data, later->len);
+         !s->clip.is_due && !rd_done(&r);) {
+        uint32_t n = rd_u32(&r);
+        struct msg_command m;
+
+        if (msg_get_command(&m, rd_skip(&r, n), n, err) != 0 ||
+            execute(s, &m, err) != 0)
+            return -1;
+    }
+    later->len = (size_t)(r.end - r.p);
+    memmove(later->data, r.p, later->len);
+    return 0;
+}
+
+/* The coordinator does not wait for a norm before it sends more commands, so
+ * these wait here. */
+static int
+on_command(struct param_server *s, const void *body, uint32_t n,
+           struct err *err)
 {
     struct msg_command m;
 
     if (msg_get_command(&m, body, n, err) != 0)
         return -1;
-    switch ((enum server_command)m.command) {
-    case SERVER_ORDER:
-        return client_order(s, &m, err);
-    case SERVER_ADD:
-        return client_add(s, &m, err);
-    case SERVER_COMMIT:
-        return store_commit(s->store, m.weight, m.lr, err);
-    case SERVER_FORGET:
-        return client_forget(s, &m, err);
-    case SERVER_GATHER:
-        return gather(s, &m, err);
-    }
-    return err_set(err, ERR_PROTO, "COMMAND: unknown");
+    if (!s->clip.is_due || m.command == SERVER_CLIP)
+        return execute(s, &m, err) == 0 ? catch_up(s, err) : -1;
+    s->clip.later.max = MAX_LATER;
+    buf_u32(&s->clip.later, n);
+    buf_add(&s->clip.later, body, n);
+    return buf_ok(&s->clip.later, err);
 }
 
 static int
@@ -205,8 +253,10 @@ on_body(void *ctx, struct conn *c, const struct frame_head *h, const void *body,
     (void)c;
     if (h->type != MSG_PIECE)
         return vector_in_refuse(h, err);
+    if (!s->store || s->is_loaded)
+        return fail_unexpected(h->type, err);
     return vector_in_place(&s->loading, loading_id(s), h, body,
-                           param_server_vector(s, s->plane), bulk, err);
+                           get_vector(s, s->plane), bulk, err);
 }
 
 static int
@@ -214,13 +264,13 @@ handle(struct param_server *s, const struct frame_head *h, const void *body,
        struct err *err)
 {
     switch (h->type) {
+    case MSG_MODEL:
+        return on_model(s, body, h->body_len, err);
     case MSG_SERVE:
         return on_serve(s, body, h->body_len, err);
     case MSG_PIECE:
         return on_piece(s, h, body, err);
     case MSG_COMMAND:
-        if (!s->listener)
-            return fail_unexpected(h->type, err);
         return on_command(s, body, h->body_len, err);
     case MSG_STOP:
         uplink_end(&s->up, NULL);

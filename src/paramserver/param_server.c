@@ -32,14 +32,16 @@ param_server_run(const struct join *j, struct err *err)
 
     if (!s)
         return err_nomem(err);
-    if (job_parse(&s->job, "job.json", j->job_dir, j->job, strlen(j->job),
-                  err) == 0 &&
+    if (job_parse_any(&s->job, "job.json", j->job_dir, j->job, strlen(j->job),
+                      err) == 0 &&
         uplink_open(&s->up, j, &h, s, err) == 0) {
         r = uplink_run(&s->up, err);
         uplink_release(&s->up);
     }
     clients_release(s);
     store_free(s->store);
+    codec_free(s->codec);
+    buf_release(&s->clip.later);
     range_release(&s->part);
     job_release(&s->job);
     mem_free(s);

@@ -124,9 +124,8 @@ open_data(struct train *t, const struct prepare_options *o, struct err *err)
 
 /* ---- the run ------------------------------------------------------------- */
 
-/* Drops parameter servers on hosts that workers cannot connect to. */
-static int
-try_servers(struct train *t, struct err *err)
+int
+prepare_servers(struct train *t, struct err *err)
 {
     char note[SERVERS_CAP_NOTE];
 
@@ -154,7 +153,7 @@ prepare_run(struct train *t, const struct prepare_options *o, struct err *err)
         r = tuning_end(tuning, &source, err);
     }
     tuning_free(tuning);
-    return r == 0 ? try_servers(t, err) : -1;
+    return r == 0 ? prepare_servers(t, err) : -1;
 }
 
 int

@@ -24,6 +24,10 @@ struct prepare_options {
 /* Prepares a real run.  Calls the run's on_announce once the data is open. */
 int prepare_run(struct train *t, const struct prepare_options *o,
                 struct err *err);
+/* The last step of prepare_run, and all that a program needs: tries whether
+ * workers can connect to the parameter servers, and drops those that "auto"
+ * has chosen on other hosts. */
+int prepare_servers(struct train *t, struct err *err);
 
 /* Opens the data and checks the model to start from.  Data that cannot be
  * opened is only a warning, and t->data stays NULL. */

@@ -20,7 +20,7 @@ has_other_hosts(const struct cluster *c)
     return false;
 }
 
-/* A setting that needs in one place what servers would divide. */
+/* A setting that servers do not work with. */
 struct obstacle {
     const char *key, *needs;
 };
@@ -29,23 +29,11 @@ struct obstacle {
 static const struct obstacle *
 find_obstacle(const struct job *j)
 {
-    static const struct obstacle compress = {"compress",
-                                             "all of a contribution"},
-                                 clip = {"optimizer.clip_norm",
-                                         "all of a contribution"},
-                                 net = {"emulate.net",
+    static const struct obstacle net = {"emulate.net",
                                         "all of a worker's traffic"},
-                                 outer = {"outer", "all parameters"};
+                                 ddp = {"ddp", "all gradients"};
 
-    if (j->compress.kind != CODEC_NONE)
-        return &compress;
-    if (j->optim.clip_norm > 0)
-        return &clip;
-    if (j->emulation.net)
-        return &net;
-    if (j->outer.lr > 0)
-        return &outer;
-    return NULL;
+    return j->emulation.net ? &net : j->program.is_ddp ? &ddp : NULL;
 }
 
 static size_t
@@ -70,46 +58,50 @@ lets_work_stay(const char *policy)
     return stays;
 }
 
-/* The number for "auto" if there is no obstacle. */
+/* The number for "auto" if there is no obstacle.  The size of a program's model
+ * is not known yet. */
 static uint32_t
 choose_auto(const struct cluster *c, const struct job *j)
 {
     size_t n_floats = job_get_segments(j)->n_floats;
     size_t most = most_of(j);
 
-    if (!has_other_hosts(c) || n_floats * sizeof(float) <= SERVERS_WORTH ||
-        lets_work_stay(j->policy))
+    if (job_is_program(j) || !has_other_hosts(c) ||
+        n_floats * sizeof(float) <= SERVERS_WORTH || lets_work_stay(j->policy))
         return 0;
     return (uint32_t)(c->hosts.n < most ? c->hosts.n : most);
 }
 
-int
-servers_choose(const struct cluster *c, const struct job *j, uint32_t *n,
-               struct err *err)
+static int
+choose(const struct cluster *c, const struct job *j, uint32_t *n,
+       struct err *err)
 {
     const struct obstacle *obstacle = find_obstacle(j);
     struct jcur root = jcur_root(&j->doc), at = jcur_key(&root, "servers");
+    size_t hosts = c->hosts.n ? c->hosts.n : 1;
 
-    *n = 0;
-    if (j->servers == JOB_AUTO) {
-        if (!obstacle)
-            *n = choose_auto(c, j);
+    if (j->servers == JOB_AUTO)
+        *n = obstacle ? 0 : choose_auto(c, j);
+    else if (j->servers == JOB_PER_HOST)
+        *n = hosts < JOB_MAX_SERVERS ? (uint32_t)hosts : JOB_MAX_SERVERS;
+    else
+        *n = (uint32_t)j->servers;
+    if (*n == 0 || !obstacle)
         return 0;
-    }
-    if (j->servers == 0)
-        return 0;
-    if (obstacle)
-        return jcur_fail(&at, err,
-                         "parameter servers do not work with \"%s\": leave one "
-                         "of the two out (--servers 0)",
-                         obstacle->key);
-    if ((size_t)j->servers > most_of(j))
-        return jcur_fail(&at, err,
-                         "%d servers, but the %zu numbers of this network can "
-                         "be divided among %zu at most",
-                         j->servers, job_get_segments(j)->n_floats, most_of(j));
-    *n = (uint32_t)j->servers;
-    return 0;
+    return jcur_fail(&at, err,
+                     "parameter servers do not work with \"%s\": leave one of "
+                     "the two out (--servers 0)",
+                     obstacle->key);
+}
+
+int
+servers_choose(const struct cluster *c, struct job *j, uint32_t *n,
+               struct err *err)
+{
+    if (choose(c, j, n, err) != 0)
+        return -1;
+    j->n_servers = *n;
+    return job_is_program(j) ? 0 : job_check_ranges(j, err);
 }
 
 bool
@@ -153,7 +145,7 @@ leave_out_closed(struct cluster *c, const struct reach *r, uint32_t *n,
 }
 
 int
-servers_try_links(struct cluster *c, const struct job *j, uint32_t *n,
+servers_try_links(struct cluster *c, struct job *j, uint32_t *n,
                   char note[SERVERS_CAP_NOTE], struct err *err)
 {
     const struct reach_host *closed;
@@ -167,14 +159,15 @@ servers_try_links(struct cluster *c, const struct job *j, uint32_t *n,
         describe_closed(c, closed, why);
         if (j->servers != JOB_AUTO)
             r = err_set(err, ERR_SYS,
-                        "%d parameter servers: %s; let the hosts connect to "
+                        "%u parameter servers: %s; let the hosts connect to "
                         "each other on all TCP ports, or leave the parameters "
                         "with the coordinator: --servers 0",
-                        j->servers, why);
+                        *n, why);
         else if ((r = leave_out_closed(c, &reach, n, err)) == 0)
             (void)str_printf(note, SERVERS_CAP_NOTE, "%zu of %zu hosts: %s",
                              *n ? c->n_serving : 0, reach.n, why);
     }
+    j->n_servers = *n;
     reach_release(&reach);
     return r;
 }
@@ -214,7 +207,7 @@ servers_print(FILE *to, const struct cluster *c, const struct job *j,
     }
     fprintf(to, "%u\n", n);
     for (uint32_t k = 0; k < n; k++) {
-        struct range r = range_get(n_floats, k, n);
+        struct range r = job_get_range(j, k);
 
         fprintf(to, "server %-4u %-16s %10s  %6.2f%%\n", k,
                 servers_get_host(c, k),

@@ -11,19 +11,20 @@ struct cluster;
 struct err;
 struct job;
 
-/* Number of parameter servers for the job.  "auto": one per host when there are
- * other hosts and the parameters have more than SERVERS_WORTH bytes, unless a
- * setting of the job excludes servers.  0: the coordinator holds the
+/* Number of parameter servers for the job, which also becomes its `n_servers`.
+ * "hosts": one per host.  "auto": the same when there are other hosts and a
+ * built-in network has more than SERVERS_WORTH bytes, unless a setting of the
+ * job excludes servers.  0: the coordinator holds the
  * parameters. */
 #define SERVERS_WORTH ((size_t)1 << 20)
-int servers_choose(const struct cluster *c, const struct job *j, uint32_t *n,
+int servers_choose(const struct cluster *c, struct job *j, uint32_t *n,
                    struct err *err);
 /* Tries whether workers can connect to the servers (check/reach.h).  "auto"
  * leaves out hosts that some workers cannot reach, and uses no servers when
  * fewer than two hosts are left: *n is the new number, `note` the reason ("":
  * unchanged).  With a number given by the user that is an error, ERR_SYS. */
 #define SERVERS_CAP_NOTE 480
-int servers_try_links(struct cluster *c, const struct job *j, uint32_t *n,
+int servers_try_links(struct cluster *c, struct job *j, uint32_t *n,
                       char note[SERVERS_CAP_NOTE], struct err *err);
 /* The host of server k, and whether it is another machine. */
 const char *servers_get_host(const struct cluster *c, uint32_t k);

@@ -161,7 +161,7 @@ on_exit_of(void *ctx, uint32_t rank, uint32_t life, enum err_code code,
     struct running *r = ctx;
 
     log_debug(&r->log, "launch", "rank=%u life=%u %s", rank, life, how);
-    if (r->output)
+    if (r->output && rank < WIRE_SERVER_RANK)
         on_program_exit(r, rank, life, code, how);
     else
         coordinator_worker_exited(r->coordinator, rank, life, code, how);

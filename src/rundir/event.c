@@ -113,6 +113,7 @@ read_start(struct event *e, struct err *err)
            get_count(e, "samples", &v->samples, err) != 0 ||
            get_count(e, "total", &v->total, err) != 0 ||
            get_u32(e, "workers", 0, JOB_MAX_WORKERS, &v->workers, err) != 0 ||
+           get_u32(e, "servers", 0, JOB_MAX_SERVERS, &v->servers, err) != 0 ||
            get_u32(e, "epochs", 1, UINT32_MAX, &v->epochs, err) != 0;
 }
 

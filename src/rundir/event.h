@@ -88,7 +88,7 @@ struct event_start {
     const char *policy;       /* spec */
     int64_t version, samples; /* done before */
     int64_t total;            /* samples of all epochs */
-    uint32_t workers, epochs;
+    uint32_t workers, epochs, servers;
     bool is_program, is_lockstep;
     int64_t per_epoch; /* samples, of a program; total and epochs may be 0 */
 };

@@ -20,8 +20,8 @@
 struct err;
 
 struct replay_config {
-    const char *run;       /* run directory */
-    const struct job *job; /* its loaded job.json */
+    const char *run; /* run directory */
+    struct job *job; /* its loaded job.json; gets the recorded `n_servers` */
     /* Called repeatedly with the share of the recording that is done, 0 to 1;
      * or NULL. */
     void (*progress)(void *ctx, double done);

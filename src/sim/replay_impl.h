@@ -22,7 +22,7 @@ struct snapshot;
 struct session {
     bool is_trained; /* it has a "start", from which the next members are */
     int64_t version; /* of its first parameters; 0: new ones */
-    uint32_t epochs;
+    uint32_t epochs, servers;
     char policy[512];
     int64_t next; /* `version` of the next session that trained */
 };

@@ -33,6 +33,7 @@ take_start(struct session *s, const struct event_start *v)
     s->is_trained = true;
     s->version = v->version;
     s->epochs = v->epochs;
+    s->servers = v->servers;
     str_printf(s->policy, sizeof s->policy, "%s", v->policy);
 }
 
@@ -178,11 +179,12 @@ compare_build(struct replay *p)
 }
 
 static int
-make_learner(struct replay *p, const struct job *job, const struct session *s,
+make_learner(struct replay *p, struct job *job, const struct session *s,
              struct learner **l, struct err *err)
 {
     if (job_is_program(p->c->job))
         return 0;
+    job->n_servers = s->servers; /* their ranges can decide the bits */
     *l = learner_new(job, err);
     if (!*l)
         return -1;

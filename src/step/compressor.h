@@ -7,13 +7,13 @@
 #define EBSP_STEP_COMPRESSOR_H
 
 #include "codec/codec.h"
+#include "job/job.h"
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 struct err;
-struct job;
 struct msg_order;
 
 /* What compression has left out of earlier contributions. */
@@ -27,6 +27,9 @@ struct compressor {
     struct codec *codec; /* NULL: contributions are not compressed */
     uint8_t *bytes;
     size_t n_bytes; /* of the last contribution; 0: not compressed */
+    /* Each range of the job is encoded for itself.  This has the offsets of
+     * their bytes, and then n_bytes. */
+    size_t begin[JOB_MAX_SERVERS + 1];
 };
 
 /* Borrows the job. */
@@ -36,11 +39,10 @@ void compressor_release(struct compressor *p);
 
 /* Returns whether the contribution to this order is compressed. */
 bool compressor_is_for(const struct compressor *p, const struct msg_order *o);
-/* Encodes and decodes a contribution of `n` floats in place, if it is one that
+/* Encodes and decodes a contribution in place, if it is one that
  * is compressed.  `residual` belongs to the worker that has computed it. */
 int compressor_run(struct compressor *p, struct residual *residual,
-                   const struct msg_order *o, float *push, size_t n,
-                   struct err *err);
+                   const struct msg_order *o, float *push, struct err *err);
 void residual_clear(struct residual *d);
 
 #endif

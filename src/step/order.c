@@ -52,7 +52,7 @@ static int
 compress(struct step_order *s, struct err *err)
 {
     return compressor_run(&s->compressor, &s->state->residual, s->message,
-                          s->state->push, s->t->n_floats, err);
+                          s->state->push, err);
 }
 
 /* The norm is taken last: it is that of what the coordinator will decode. */

@@ -4,11 +4,13 @@
 #include "base/mem.h"
 #include "base/os/thread_pool.h"
 #include "base/vec.h"
+#include "nn/range.h"
 #include "store/store_impl.h"
 
 #include <ebsp/policy.h>
 
 #include <float.h>
+#include <math.h>
 #include <string.h>
 
 /* Elements at a time: small enough that an update finds them in the cache. */
@@ -26,6 +28,7 @@ struct pass {
     double weight;          /* of the sum */
     struct optim_step step; /* of the optimizer that acts */
     bool is_outer;
+    double norm; /* of the sum, if store_measure has scaled it */
     double unit; /* of the outer optimizer's gradient */
     size_t n_parts;
     /* Handles elements at .. at + n - 1 of a segment; may write to sum. */
@@ -189,6 +192,8 @@ static void
 block_scale(const struct pass *p, const struct segment *seg, size_t at,
             size_t n, float *sum)
 {
+    if (is_level(p, seg)) /* the update takes their mean itself */
+        return;
     sum = p->s->sum + at;
     scale(p, seg, sum, n);
     optim_clip_value(p->s->optim, seg, sum, n);
@@ -265,51 +270,66 @@ move(struct store *s, struct pass *p, double local_lr)
     pass_run(p);
 }
 
-/* Clipping by norm needs the norm of the whole sum, so that is completed
- * first. */
 static void
 update(struct store *s, struct pass *p, double lr)
 {
-    double factor = 1;
+    bool clips = optim_is_clipping_norm(s->optim);
 
-    p->block = block_gradient;
-    if (optim_is_clipping_norm(s->optim)) {
-        p->block = block_scale;
-        pass_run(p);
-        factor = optim_clip_factor(s->optim, optim_norm(s->t, s->sum));
-        p->block = block_clipped;
-    }
-    optim_begin(s->optim, lr, factor, &p->step);
+    p->block = clips ? block_clipped : block_gradient;
+    optim_begin(s->optim, lr, clips ? optim_clip_factor(s->optim, p->norm) : 1,
+                &p->step);
     pass_run(p);
 }
 
 /* Counts an update that the parameter servers compute. */
 static void
-commit_elsewhere(struct store *s)
+commit_elsewhere(struct store *s, struct pass *p)
 {
-    if (s->kind == EBSP_PUSH_GRADIENT)
-        optim_set_count(s->optim, optim_get_count(s->optim) + 1);
+    struct optim *o = s->kind == EBSP_PUSH_GRADIENT ? s->optim
+                      : p->is_outer                 ? s->outer
+                                                    : NULL;
+
+    if (o)
+        optim_begin(o, 0, 1, &p->step);
     s->now->version++;
     store_discard(s);
 }
 
-static int
-commit(struct store *s, struct pass pass, double lr, struct err *err)
+static bool
+is_empty(const struct store *s)
 {
-    struct params *p;
+    return s->n_added == 0 && !s->is_summed;
+}
 
-    if (s->n_added == 0 && !s->is_summed)
-        return err_set(err, ERR_POLICY, "nothing to commit");
-    if (s->is_remote) {
-        commit_elsewhere(s);
-        return 0;
+bool
+store_needs_norm(const struct store *s)
+{
+    return !is_empty(s) && s->kind == EBSP_PUSH_GRADIENT &&
+           optim_is_clipping_norm(s->optim);
+}
+
+int
+store_measure(struct store *s, double weight, double *square, struct err *err)
+{
+    struct pass p = {.s = s, .weight = weight, .block = block_scale};
+
+    if (store_sum_added(s, err) != 0)
+        return -1;
+    pass_run(&p);
+    *square = 0;
+    for (uint32_t k = 0; k < s->n_ranges; k++) {
+        struct range r = range_get_blocks(s->t, k, s->n_ranges);
+
+        *square += optim_square_norm(s->t, s->sum, r.first, r.first + r.count);
     }
-    if (store_close_cover(s, err) != 0)
-        return -1;
-    if (s->kind == EBSP_PUSH_GRADIENT && optim_is_clipping_norm(s->optim) &&
-        store_sum_added(s, err) != 0)
-        return -1;
-    p = store_get_writable(s);
+    return 0;
+}
+
+static int
+apply(struct store *s, struct pass pass, double lr, struct err *err)
+{
+    struct params *p = store_get_writable(s);
+
     if (!p)
         return err_nomem(err);
     pass.s = s;
@@ -324,6 +344,25 @@ commit(struct store *s, struct pass pass, double lr, struct err *err)
     return 0;
 }
 
+static int
+commit(struct store *s, struct pass pass, double lr, struct err *err)
+{
+    double square = 0;
+
+    if (is_empty(s))
+        return err_set(err, ERR_POLICY, "nothing to commit");
+    if (s->is_remote) {
+        commit_elsewhere(s, &pass);
+        return 0;
+    }
+    if (store_close_cover(s, err) != 0 ||
+        (store_needs_norm(s) &&
+         store_measure(s, pass.weight, &square, err) != 0))
+        return -1;
+    pass.norm = sqrt(square);
+    return apply(s, pass, lr, err);
+}
+
 int
 store_commit(struct store *s, double weight, double lr, struct err *err)
 {
@@ -335,4 +374,10 @@ int
 store_commit_plain(struct store *s, double weight, double lr, struct err *err)
 {
     return commit(s, (struct pass){.weight = weight}, lr, err);
+}
+
+int
+store_commit_measured(struct store *s, double norm, double lr, struct err *err)
+{
+    return apply(s, (struct pass){.norm = norm}, lr, err);
 }

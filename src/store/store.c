@@ -8,6 +8,7 @@
 #include "base/str.h"
 #include "store/store_impl.h"
 #include "wire/frame.h"
+#include "wire/msg_program.h"
 #include "wire/pieces.h"
 
 #include <assert.h>
@@ -80,6 +81,7 @@ store_new(const struct segtab *t, const struct optim_config *o,
     }
     s->t = t;
     s->is_remote = options->is_remote;
+    s->n_ranges = options->n_ranges ? options->n_ranges : 1;
     s->shared = SHM_NONE;
     s->optim = optim_new(o, t, err);
     if (!s->optim)
@@ -135,7 +137,6 @@ store_set_outer(struct store *s, const struct optim_config *c, struct err *err)
 {
     if (c->lr == 0)
         return 0;
-    assert(!s->is_remote);
     s->outer_config = c;
     s->outer = optim_new(c, s->t, err);
     return s->outer ? 0 : -1;
@@ -176,6 +177,34 @@ struct optim *
 store_get_optim(struct store *s)
 {
     return s->optim;
+}
+
+struct msg_setting
+store_get_setting(struct store *s, uint32_t group)
+{
+    const struct optim_config *c = optim_get_group(s->optim, group);
+
+    return (struct msg_setting){.lr = c->lr,
+                                .decay = c->weight_decay,
+                                .momentum = c->momentum,
+                                .nesterov = c->nesterov,
+                                .beta1 = c->beta1,
+                                .beta2 = c->beta2,
+                                .epsilon = c->epsilon};
+}
+
+void
+store_set_setting(struct store *s, uint32_t group, const struct msg_setting *m)
+{
+    struct optim_config *c = optim_get_group(s->optim, group);
+
+    c->lr = m->lr;
+    c->weight_decay = m->decay;
+    c->momentum = m->momentum;
+    c->nesterov = m->nesterov;
+    c->beta1 = m->beta1;
+    c->beta2 = m->beta2;
+    c->epsilon = m->epsilon;
 }
 
 void

@@ -19,6 +19,7 @@
 #include <stdint.h>
 
 struct err;
+struct msg_setting;
 struct piece;
 struct store;
 
@@ -47,6 +48,9 @@ struct store_options {
      * without computing them, and its own numbers stay as store_edit set
      * them. */
     bool is_remote;
+    /* The square of a norm is added up range by range (nn/range.h), as so many
+     * parameter servers do it.  0 counts as 1. */
+    uint32_t n_ranges;
 };
 
 /* Threads for an update of n_floats on this machine: a small update ends before
@@ -60,7 +64,7 @@ struct store *store_new(const struct segtab *t, const struct optim_config *o,
 void store_free(struct store *s);
 
 /* From now on this optimizer acts on each update by deltas or models; nothing
- * happens if its lr is 0.  Not for a remote store. */
+ * happens if its lr is 0. */
 int store_set_outer(struct store *s, const struct optim_config *c,
                     struct err *err);
 struct optim *store_get_outer(struct store *s); /* NULL: none */
@@ -77,6 +81,10 @@ struct store_plane store_get_plane(struct store *s, int i);
  * first reference is taken. */
 float *store_edit(struct store *s);
 struct optim *store_get_optim(struct store *s);
+/* The settings of a group of a program's optimizer, as messages have them. */
+struct msg_setting store_get_setting(struct store *s, uint32_t group);
+void store_set_setting(struct store *s, uint32_t group,
+                       const struct msg_setting *m);
 void store_set_version(struct store *s, uint64_t version);
 uint64_t store_get_version(const struct store *s);
 
@@ -135,6 +143,15 @@ int store_commit(struct store *s, double weight, double lr, struct err *err);
 /* Like store_commit, but without the outer optimizer. */
 int store_commit_plain(struct store *s, double weight, double lr,
                        struct err *err);
+/* Does the next commit clip by the norm of the accumulator? */
+bool store_needs_norm(const struct store *s);
+/* The two halves of such a commit, for a store that has only a range of the
+ * vector.  The first gives the square of the norm of its part of weight *
+ * accumulator.  The second takes the norm of all parts. */
+int store_measure(struct store *s, double weight, double *square,
+                  struct err *err);
+int store_commit_measured(struct store *s, double norm, double lr,
+                          struct err *err);
 /* Empties the accumulator. */
 void store_discard(struct store *s);
 

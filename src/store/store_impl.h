@@ -17,6 +17,7 @@ struct added {
 struct store {
     const struct segtab *t;
     bool is_remote; /* updates are only counted */
+    uint32_t n_ranges;
     struct optim *optim;
     struct optim *outer; /* NULL: none */
     const struct optim_config *outer_config;

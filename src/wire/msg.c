@@ -56,6 +56,7 @@ static const char *const names[] = {
     [MSG_RESULT] = "RESULT",
     [MSG_RANGE] = "RANGE",
     [MSG_REPORT] = "REPORT",
+    [MSG_SQUARE] = "SQUARE",
 };
 
 const char *

@@ -68,7 +68,8 @@ enum msg_type {
     MSG_RESULT,
     MSG_RANGE,
     MSG_REPORT,
-    MSG_LAST = MSG_REPORT
+    MSG_SQUARE, /* from here on: msg_servers.h */
+    MSG_LAST = MSG_SQUARE
 };
 const char *msg_name(uint16_t type); /* "ORDER"; "?" when unknown */
 

@@ -9,9 +9,15 @@
 #include <float.h>
 #include <string.h>
 
-#define MAX_PLANE 2
-
 /* ---- encoding ------------------------------------------------------------ */
+
+static void
+out_list(struct buf *b, const struct msg_list *list)
+{
+    buf_u32(b, list->n);
+    if (list->n > 0)
+        buf_add(b, list->bytes, list->n);
+}
 
 void
 msg_put_serve(struct buf *b, const struct msg_serve *m)
@@ -22,6 +28,8 @@ msg_put_serve(struct buf *b, const struct msg_serve *m)
     buf_u64(b, m->count);
     buf_u64(b, m->version);
     buf_u64(b, m->updates);
+    buf_u64(b, m->outer_updates);
+    out_list(b, &m->counts);
 }
 
 void
@@ -55,6 +63,15 @@ msg_put_command(struct buf *b, const struct msg_command *m)
     buf_u32(b, m->plane);
     buf_f64(b, m->weight);
     buf_f64(b, m->lr);
+    buf_f64(b, m->norm);
+    buf_u64(b, m->key);
+    out_list(b, &m->list);
+}
+
+void
+msg_put_square(struct buf *b, const struct msg_square *m)
+{
+    buf_f64(b, m->square);
 }
 
 void
@@ -83,6 +100,13 @@ in_floats(struct in *in, uint64_t *first, uint64_t *count)
     *count = in_u64(in, "count", 1, WIRE_MAX_FLOATS);
 }
 
+static void
+in_list(struct in *in, struct msg_list *list)
+{
+    list->n = rd_u32(&in->r);
+    list->bytes = rd_skip(&in->r, list->n);
+}
+
 int
 msg_get_serve(struct msg_serve *m, const void *p, size_t n, struct err *err)
 {
@@ -93,6 +117,8 @@ msg_get_serve(struct msg_serve *m, const void *p, size_t n, struct err *err)
     in_floats(&in, &m->first, &m->count);
     m->version = rd_u64(&in.r);
     m->updates = rd_u64(&in.r);
+    m->outer_updates = rd_u64(&in.r);
+    in_list(&in, &m->counts);
     return in_end(&in);
 }
 
@@ -138,9 +164,21 @@ msg_get_command(struct msg_command *m, const void *p, size_t n, struct err *err)
     m->kind = rd_u32(&in.r);
     if (m->kind != (EBSP_PUSH_DELTA | EBSP_RELEASE_LEVELS))
         in_range(&in, "kind", m->kind, 0, EBSP_PUSH_MODEL);
-    m->plane = in_u32(&in, "plane", 0, MAX_PLANE);
+    m->plane = in_u32(&in, "plane", 0, WIRE_MAX_PLANE);
     m->weight = in_number(&in, "weight", -DBL_MAX, DBL_MAX);
     m->lr = in_number(&in, "lr", -DBL_MAX, DBL_MAX);
+    m->norm = rd_f64(&in.r);
+    m->key = rd_u64(&in.r);
+    in_list(&in, &m->list);
+    return in_end(&in);
+}
+
+int
+msg_get_square(struct msg_square *m, const void *p, size_t n, struct err *err)
+{
+    struct in in = in_init(MSG_SQUARE, p, n, err);
+
+    m->square = rd_f64(&in.r);
     return in_end(&in);
 }
 

@@ -5,9 +5,10 @@
  *   coordinator               server                    worker
  *              <-- HELLO       (as any worker, with a rank from
  *   WELCOME  --->               WIRE_SERVER_RANK on)
+ *   MODEL    --->              the tensors of a program
  *   SERVE    --->
- *   PIECE... --->              its range of parameters and optimizer
  *              <-- SERVING
+ *   PIECE... --->              its range of parameters and optimizers
  *   SERVERS  ------------------------------------------->
  *                               <------------------ HELLO
  *                              WELCOME ----------->
@@ -20,10 +21,14 @@
  *              <-- HAVE
  *              <------------------------------------ PUSH (without gradient)
  *   COMMAND (ADD, COMMIT ...) -->
+ *              <-- SQUARE      if the commit clips by the norm
+ *   COMMAND (CLIP) --->
  *   COMMAND (GATHER) --->
  *              <-- PIECE...
  *   STOP     --->
- *   BEAT between each two of them */
+ *   BEAT between each two of them
+ *
+ * The list of a message that was read stays in its body. */
 #ifndef EBSP_WIRE_MSG_SERVERS_H
 #define EBSP_WIRE_MSG_SERVERS_H
 
@@ -34,17 +39,27 @@
 #define WIRE_SERVER_RANK UINT32_C(0x80000000) /* rank of server 0 */
 #define WIRE_MAX_SERVERS 64
 
+#define WIRE_MAX_PLANE 4
+
+/* The bytes at the end of a message. */
+struct msg_list {
+    const void *bytes;
+    uint32_t n;
+};
+
 /* To a parameter server that has joined.  Pieces of its range follow: of the
- * parameters (as iteration 1), then of each plane of the optimizer (2, 3). */
+ * parameters (as iteration 1), then of each plane of the optimizers (2 ...). */
 struct msg_serve {
     char host[WIRE_HOST_CAP]; /* the server's own address, to listen on */
     bool tls;                 /* for connections of workers */
     uint64_t first, count;    /* its range, in floats */
     uint64_t version;         /* of the parameters */
     uint64_t updates;         /* of the optimizer */
+    uint64_t outer_updates;   /* of the outer optimizer */
+    struct msg_list counts;   /* of a program: u64 updates of each tensor */
 };
 
-/* The parameter server has received its range: workers may connect. */
+/* The parameter server listens: workers may connect. */
 struct msg_serving {
     uint16_t port;
 };
@@ -64,16 +79,24 @@ struct msg_servers {
 
 /* Every parameter server executes the same commands in the same order. */
 enum server_command {
-    /* Expect a worker's next contribution; send it the parameters first, unless
-     * `keep`. */
+    /* Expect a worker's next contribution, an EBSP_PUSH_*; send it the
+     * parameters first, unless `keep`. */
     SERVER_ORDER,
-    SERVER_ADD,    /* accumulator += weight * contribution, an EBSP_PUSH_* */
-    SERVER_COMMIT, /* one update with weight * accumulator */
+    /* accumulator += weight * contribution, an EBSP_PUSH_*.  If a program's
+     * contribution lacks tensors, the list has a byte for each: 1, it is
+     * absent. */
+    SERVER_ADD,
+    /* One update with weight * accumulator.  The list has a msg_setting for
+     * each group of a program's optimizer. */
+    SERVER_COMMIT,
     SERVER_FORGET, /* the worker's connection is lost */
-    /* Send the current parameters (plane 0) or a plane of the optimizer (1, 2),
+    /* Send the current parameters (plane 0) or a plane of the optimizers,
      * as pieces of `iteration`. */
     SERVER_GATHER,
-    SERVER_LAST = SERVER_GATHER
+    /* Answers the SQUARE of all servers with the norm.  It overtakes the
+     * commands that wait for it. */
+    SERVER_CLIP,
+    SERVER_LAST = SERVER_CLIP
 };
 
 /* Members that a command does not use are zero. */
@@ -86,6 +109,14 @@ struct msg_command {
     bool keep;
     uint32_t kind, plane;
     double weight, lr;
+    double norm;  /* may be NaN or infinite */
+    uint64_t key; /* ORDER: that of the codec for the contribution */
+    struct msg_list list;
+};
+
+/* The server's part of the square of the norm that a COMMIT clips by. */
+struct msg_square {
+    double square; /* may be NaN or infinite */
 };
 
 /* A whole contribution to this range has arrived. */
@@ -106,6 +137,7 @@ void msg_put_serving(struct buf *b, const struct msg_serving *m);
 void msg_put_servers(struct buf *b, const struct msg_servers *m);
 void msg_put_command(struct buf *b, const struct msg_command *m);
 void msg_put_have(struct buf *b, const struct msg_have *m);
+void msg_put_square(struct buf *b, const struct msg_square *m);
 void msg_put_open(struct buf *b, const struct msg_open *m);
 
 /* As in msg.h. */
@@ -118,6 +150,8 @@ int msg_get_servers(struct msg_servers *m, const void *p, size_t n,
 int msg_get_command(struct msg_command *m, const void *p, size_t n,
                     struct err *err);
 int msg_get_have(struct msg_have *m, const void *p, size_t n, struct err *err);
+int msg_get_square(struct msg_square *m, const void *p, size_t n,
+                   struct err *err);
 int msg_get_open(struct msg_open *m, const void *p, size_t n, struct err *err);
 
 #endif

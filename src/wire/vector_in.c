@@ -36,6 +36,25 @@ vector_in_place(const struct pieces *coming, uint64_t id,
 }
 
 int
+vector_in_check_packed(const struct pieces *coming, uint64_t id,
+                       const struct frame_head *h, const void *body,
+                       size_t most, struct err *err)
+{
+    struct piece x;
+
+    if (get_piece(&x, id, h, body, err) != 0 ||
+        pieces_check(coming, &x, err) != 0)
+        return -1;
+    if (x.count != coming->n || h->bulk_len > most)
+        return err_set(err, ERR_PROTO,
+                       "%zu compressed numbers in %llu bytes, expected %zu in "
+                       "at most %zu",
+                       x.count, (unsigned long long)h->bulk_len, coming->n,
+                       most);
+    return 0;
+}
+
+int
 vector_in_add(struct pieces *coming, uint64_t id, const struct frame_head *h,
               const void *body, struct err *err)
 {

@@ -14,6 +14,11 @@ struct frame_head;
 int vector_in_place(const struct pieces *coming, uint64_t id,
                     const struct frame_head *h, const void *body, float *v,
                     void **bulk, struct err *err);
+/* Like vector_in_place for a vector that comes encoded, as one piece of at most
+ * `most` bytes.  The caller chooses their place. */
+int vector_in_check_packed(const struct pieces *coming, uint64_t id,
+                           const struct frame_head *h, const void *body,
+                           size_t most, struct err *err);
 /* The whole frame has arrived: counts its floats. */
 int vector_in_add(struct pieces *coming, uint64_t id,
                   const struct frame_head *h, const void *body,

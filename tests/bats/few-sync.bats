@@ -278,8 +278,7 @@ stall_mix() {
     live local:steps=3 --servers 2
     expect 7 train j.json -q -p local:cycle=0.5 --servers 2
     stderr_has 'use --servers 0'
-    expect 3 train j.json -q -p local --servers 2 --set outer.lr=0.5
-    stderr_has 'do not work with "outer"'
+    live local:steps=3 --servers 2 --set outer.lr=0.5
 }
 
 @test "programs make local steps, but do not keep them" {

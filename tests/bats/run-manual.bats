@@ -51,7 +51,7 @@ told() {
     blobs_job held.json '.data.validation = 0.1'
     echo 'j.json
         held.json
-        j.json -p asp
+        j.json -p asp --servers 1
         j.json -p backup --slow 0:3 --pace 5
         j.json -p elasticbsp:between=local
         j.json -p local:cycle=0.5,state=fresh

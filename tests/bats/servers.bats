@@ -37,6 +37,44 @@ worker_pid() {
     [ "$(hash_of asp)" = "$(hash_of asp2)" ]
 }
 
+# same_bits NAME OPTION...: with three servers as without any.
+same_bits() {
+    expect 0 train job.json -r "$1-0" -q "${@:2}"
+    expect 0 train job.json -r "$1-3" -q "${@:2}" --servers 3
+    [ "$(hash_of "$1-3")" = "$(hash_of "$1-0")" ]
+}
+
+@test "clipping, an outer optimizer and codecs with blocks keep these bits" {
+    blobs_job job.json '.layers[0].units = 300 | .epochs = 1 |
+        .layers |= .[:1] + [{"type": "batchnorm", "name": "bn"}] + .[1:]'
+    same_bits clip --set optimizer.clip_norm=0.1 --set optimizer.clip_value=0.05
+    same_bits outer -p local:steps=3 --set outer.momentum=0.5
+    same_bits int8 --set compress=int8
+    same_bits int4 --set compress=int4 -p local:steps=2
+    json_true int4-3/summary.json '.bytes_pushed < .bytes_pulled / 2'
+}
+
+@test "other codecs work by range, and a replay knows the ranges" {
+    local codec
+    blobs_job job.json '.epochs = 1 | .optimizer.clip_norm = 0.1'
+    for codec in topk:0.1 randomk:0.3 sign; do
+        expect 0 train job.json -r "$codec" -q -p asp --servers 3 \
+            --set "compress=$codec"
+        replays_exactly "$codec"
+    done
+    expect 0 train --resume sign -q --servers 2 --epochs 2
+    replays_exactly sign
+}
+
+@test "a checkpoint has the state of the outer optimizer" {
+    blobs_job job.json '.epochs = 2 | .policy = "local:steps=3" |
+        .optimizer.momentum = 0 | .outer = {"type": "adam", "lr": 0.01}'
+    expect 0 train job.json -r whole -q
+    expect 0 train job.json -r cut -q --servers 3 --epochs 1
+    expect 0 train --resume cut -q --servers 2 --epochs 2
+    [ "$(hash_of whole)" = "$(hash_of cut)" ]
+}
+
 @test "checkpoints do not depend on them: a run resumes with another number" {
     blobs_job job.json '.checkpoint_every = 1 | .checkpoint_keep = 10 |
         .optimizer = {"type": "adam", "lr": 0.01}'
@@ -87,10 +125,8 @@ worker_pid() {
 
 @test "options that do not work with them are refused" {
     blobs_job job.json
-    expect 3 train job.json -r run -q --servers 2 --set compress=fp16
-    stderr_has 'parameter servers do not work with "compress"'
-    expect 3 train job.json -r run -q --servers 2 --set optimizer.clip_norm=1
-    stderr_has '"optimizer.clip_norm"'
+    expect 3 train job.json -r run -q --servers 2 --net all:delay=1
+    stderr_has 'parameter servers do not work with "emulate.net"'
     expect 3 train job.json -r run -q --servers 64
     stderr_has "can be divided among 13 at most"
     expect 3 train job.json -r run -q --servers few
@@ -104,15 +140,17 @@ worker_pid() {
     hosts=(--dry-run -v --hosts "127.0.0.2:2,127.0.0.3:2")
     expect 0 train job.json "${hosts[@]}"
     stdout_has "servers     none"
+    expect 0 train job.json "${hosts[@]}" --servers hosts
+    stdout_has "servers     2"
     wide_job job.json
-    expect 0 train job.json "${hosts[@]}"
-    stdout_has "server 1    127.0.0.3          960.1 kB   50.00%"
-    expect 0 train job.json "${hosts[@]}" --set optimizer.clip_norm=1
-    stdout_has 'servers     none: "optimizer.clip_norm" needs all of a contribution in'
-    run_ebsp train job.json "${hosts[@]:2}" --set optimizer.clip_norm=1 \
+    expect 0 train job.json "${hosts[@]}" --set compress=int8
+    stdout_has "server 1    127.0.0.3          960.6 kB   50.03%"
+    expect 0 train job.json "${hosts[@]}" --net all:delay=1
+    stdout_has 'servers     none: "emulate.net" needs all of a worker'
+    run_ebsp train job.json "${hosts[@]:2}" --net all:delay=1 \
         --ssh false -r run
-    stderr_has 'note: parameter servers: none: "optimizer.clip_norm" needs all'
-    expect 0 train job.json "${hosts[@]}" --set optimizer.clip_norm=1 --servers 0
+    stderr_has 'note: parameter servers: none: "emulate.net" needs all'
+    expect 0 train job.json "${hosts[@]}" --net all:delay=1 --servers 0
     stdout_has "servers     none: the coordinator holds the parameters"
     expect 0 train job.json --dry-run -v
     stdout_has "servers     none"

@@ -150,6 +150,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     case MSG_HAVE:
         TRY(have);
         break;
+    case MSG_SQUARE:
+        TRY(square);
+        break;
     case MSG_OPEN:
         TRY(open);
         break;

@@ -31,7 +31,7 @@ checkpoint  base nn policy job rundir store wire/frame.h
 ledger      base wire nn data policy job checkpoint store ebsp
 step        base wire nn codec data job
 coordinator base wire io nn codec data policy job ledger checkpoint rundir speed store ebsp
-paramserver base wire io nn job store
+paramserver base wire io nn codec job store ebsp
 worker      base wire io nn codec data job step speed client/packet.h launch/guard.h launch/proc.h paramserver/param_server.h
 launch      base wire io
 sim         base nn codec data policy job step ledger checkpoint rundir speed store ebsp wire

@@ -145,8 +145,8 @@ begin(struct process_table *x)
     job_parse(&s->job, "job.json", ".", text, strlen(text), NULL);
     s->part = (struct segtab){.seg = &segment, .n = 1, .n_floats = N};
     s->store = store_new(&s->part, &s->job.optim, &o, NULL);
-    memcpy(s->assigned.host, "127.0.0.1", sizeof "127.0.0.1");
-    ok(clients_open(s, NULL) == 0, "it listens");
+    ok(clients_open(s, &(struct msg_serve){.host = "127.0.0.1"}, NULL) == 0,
+       "it listens");
 }
 
 static void
@@ -262,6 +262,39 @@ nonsense_ends_the_connection(struct process_table *x)
     UNTIL(x, !x->c);
 }
 
+/* Read as bf16, the bytes of `ones` are the numbers 0, 1, 0, 1 ... */
+static void
+a_compressed_push_is_one_piece(struct process_table *x)
+{
+    static const struct {
+        const char *what;
+        size_t first, count, n_sent;
+    } bad[] = {
+        {"a part of the range", N / 2, N / 2, N / 4},
+        {"more bytes than the codec makes", 0, N, N},
+        {"fewer bytes", 0, N, N / 4},
+    };
+    struct client *c = &x->s.client[1];
+
+    x->s.range.count = N;
+    x->s.codec = codec_new(&(struct codec_spec){.kind = CODEC_BF16},
+                           &(struct codec_part){.n = N}, 1, N, NULL);
+    for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
+        arrive(x, 1, 0);
+        order(x, 0, 7, true);
+        push(x, 7, bad[i].first, bad[i].count, bad[i].n_sent);
+        UNTIL(x, !c->conn && !x->c);
+        ok(!c->conn && c->have == 0, "compressed: %s", bad[i].what);
+    }
+    arrive(x, 1, 0);
+    order(x, 0, 7, true);
+    push(x, 7, 0, N, N / 2);
+    UNTIL(x, c->have == 7);
+    ok(c->push[N - 2] == 0 && c->push[N - 1] == 1, "a whole one is decoded");
+    codec_free(x->s.codec);
+    x->s.codec = NULL;
+}
+
 static void
 lives_are_kept_apart(struct process_table *x)
 {
@@ -290,6 +323,7 @@ main(void)
     begin(&x);
     an_order_is_answered(&x);
     nonsense_ends_the_connection(&x);
+    a_compressed_push_is_one_piece(&x);
     lives_are_kept_apart(&x);
     end(&x);
     return done();

@@ -98,6 +98,41 @@ ranges_are_even(struct rng *r)
     is_int(range_most(40 * SEGMENT_ALIGN), 40, "no range is empty");
 }
 
+static bool
+is_cut_at_blocks(const struct segtab *t, uint32_t n)
+{
+    size_t at = 0;
+
+    for (uint32_t k = 0; k < n; k++) {
+        struct range x = range_get_blocks(t, k, n);
+        size_t i = range_find_segment(t, &x);
+
+        if (x.first != at || x.count == 0 ||
+            range_get(t->n_floats, k, n).first - at >= RANGE_BLOCK)
+            return false;
+        if (t->n_floats / n >= RANGE_BLOCK &&
+            (at - t->seg[i].offset) % RANGE_BLOCK)
+            return false;
+        at += x.count;
+    }
+    return at == t->n_floats;
+}
+
+static void
+ranges_keep_blocks_whole(struct rng *r)
+{
+    struct segment seg[MAX_SEGMENTS];
+    struct segtab t;
+    int wrong = 0;
+
+    for (int i = 0; i < 300; i++) {
+        make_table(&t, seg, r);
+        for (uint32_t n = 1; n <= WIRE_MAX_SERVERS; n++)
+            wrong += n <= range_most(t.n_floats) && !is_cut_at_blocks(&t, n);
+    }
+    is_int(wrong, 0, "ranges that are long enough cut no block of a tensor");
+}
+
 /* ---- stores -------------------------------------------------------------- */
 
 struct whole {
@@ -231,10 +266,12 @@ a_remote_store_counts(void)
 
 /* ---- messages ------------------------------------------------------------ */
 
-static const struct msg_serve a_serve = {"10.0.0.2", true, 32, 64, 7, 8};
+static const struct msg_serve a_serve = {"10.0.0.2", true, 32, 64,
+                                         7,          8,    9,  {"12345678", 8}};
 static const struct msg_serving a_serving = {4711};
 static const struct msg_command a_command = {
-    SERVER_ADD, 3, 1, 17, false, EBSP_PUSH_DELTA, 0, 0.25, 0};
+    SERVER_ADD, 3,    1, 17,  false, EBSP_PUSH_DELTA,
+    0,          0.25, 0, 1.5, 99,    {"\0\1", 2}};
 static const struct msg_have a_have = {3, 1, 17, 1000, 2000};
 static const struct msg_open an_open = {17, true};
 
@@ -422,10 +459,9 @@ static void
 test_start(void)
 {
     static const struct param_servers_handlers h = {.on_lost = on_lost};
-    const struct segtab t = {.n_floats = (size_t)2 * SEGMENT_ALIGN};
     int64_t s = NS_PER_S, now = clock_now_ns() + 200 * s;
     int n_lost = 0;
-    struct param_servers *f = param_servers_new(NULL, &t, 2, &h, &n_lost, NULL);
+    struct param_servers *f = param_servers_new(2, &h, &n_lost, NULL);
 
     param_servers_tick(f, now, now, 30 * s, 120 * s);
     param_servers_tick(f, now + 119 * s, now, 30 * s, 120 * s);
@@ -442,6 +478,7 @@ main(void)
 
     rng_init(&r, tap_seed(20261121));
     ranges_are_even(&r);
+    ranges_keep_blocks_whole(&r);
     stores_of_ranges_are_one_store(&r);
     a_remote_store_counts();
     messages_survive(&r);

@@ -33,13 +33,13 @@ static const struct argp_option job_options[] = {
      "file or folder with the data (job: data.path)", GROUP_JOB},
     {"epochs", OPT_EPOCHS, "E", 0,
      "passes over the training data (job: epochs)", GROUP_JOB},
-    {"servers", OPT_SERVERS, "K", 0,
-     "processes that hold the parameters, a part each: a number, or auto (one "
-     "per host when there are other hosts and it is worth it); default auto "
-     "(job: servers)",
-     GROUP_JOB},
     /* The options from here on also apply to a program. */
     {NULL, 0, NULL, 0, "The job:", GROUP_JOB},
+    {"servers", OPT_SERVERS, "K", 0,
+     "processes that hold the parameters, a part each: a number, hosts (one "
+     "per host), or auto (the same where it is known to be worth it); default "
+     "auto (job: servers)",
+     GROUP_JOB},
     {"threads", OPT_THREADS, "T", 0, "threads per worker (job: threads)",
      GROUP_JOB},
     {"lr-scaling", OPT_LR_SCALING, "none|linear|sqrt", 0,
@@ -125,7 +125,7 @@ parse(int key, char *arg, struct argp_state *state)
 
 const struct argp job_argp = {.options = job_options, .parser = parse};
 const struct argp run_argp = {.options = run_options, .parser = parse};
-const struct argp program_job_argp = {.options = job_options + 3,
+const struct argp program_job_argp = {.options = job_options + 2,
                                       .parser = parse};
 const struct argp program_run_argp = {.options = run_options + 1,
                                       .parser = parse};

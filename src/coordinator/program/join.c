@@ -82,7 +82,8 @@ take_first(struct worker_slot *w, const struct jcur *root, struct err *err)
     struct run_program *p = &co->program;
 
     if (take_model(co, root, err) != 0 ||
-        dealer_init(&p->dealer, co->ledger.assign, co->n_slots, err) != 0) {
+        dealer_init(&p->dealer, co->ledger.assign, co->n_slots, err) != 0 ||
+        ASK_OPTIONAL(co->placement->on_model, co, err) != 0) {
         coordinator_fail(co, err);
         return -1;
     }
@@ -160,6 +161,9 @@ program_ask_values(struct coordinator *co)
     while (w->state != SLOT_READY)
         w++;
     co->program.giver = w;
+    if (co->placement->is_bypassed) /* else pushes are as large */
+        conn_set_limits(w->conn, co->engine->max_body,
+                        co->t->n_floats * sizeof(float));
     if (conn_send_type(w->conn, MSG_INITIAL) != 0)
         conn_close(w->conn, false);
     return true;
@@ -174,6 +178,7 @@ program_on_values(struct worker_slot *w, const struct frame_head *h,
     const struct segtab *t = co->t;
 
     (void)h, (void)body, (void)err;
+    slot_set_limits(w);
     for (size_t i = 0; i < t->n; i++) { /* gaps are always zero */
         size_t end = t->seg[i].offset + t->seg[i].count;
         size_t next = t->seg[i].offset + segtab_get_span(t, i);

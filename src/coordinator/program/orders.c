@@ -268,6 +268,7 @@ program_let_finish(struct coordinator *co)
             continue;
         w->state = SLOT_STOPPING;
         w->may_finish = true;
+        w->program.is_working |= w->pushed; /* its numbers are still coming */
         if (!w->program.is_working)
             program_on_answer(w);
     }

@@ -73,7 +73,6 @@ static int
 take_settings(const struct worker_slot *w, struct msg_used *m, struct err *err)
 {
     struct coordinator *co = w->coordinator;
-    struct optim *o = store_get_optim(co->ledger.store);
     struct msg_setting s;
 
     if (co->program.has_settings && w->rank != co->lead)
@@ -83,17 +82,9 @@ take_settings(const struct worker_slot *w, struct msg_used *m, struct err *err)
         memcpy(co->program.notice, m->notice, m->notice_size);
     }
     for (uint32_t g = 0; g < m->n_groups; g++) {
-        struct optim_config *c = optim_get_group(o, g);
-
         if (msg_get_setting(&s, &m->settings, err) != 0)
             return -1;
-        c->lr = s.lr;
-        c->weight_decay = s.decay;
-        c->momentum = s.momentum;
-        c->nesterov = s.nesterov;
-        c->beta1 = s.beta1;
-        c->beta2 = s.beta2;
-        c->epsilon = s.epsilon;
+        store_set_setting(co->ledger.store, g, &s);
     }
     co->program.has_settings = true;
     return 0;

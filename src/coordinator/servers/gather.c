@@ -95,6 +95,16 @@ servers_save(struct coordinator *co, struct snapshot *snapshot, bool is_final,
     return gather(co, &x, v, n, on_checkpoint, err);
 }
 
+/* Programs pull the final parameters after the end of the training. */
+static bool
+are_needed(const struct coordinator *co)
+{
+    for (uint32_t i = 0; i < co->n_slots; i++)
+        if (co->slot[i].may_finish)
+            return true;
+    return false;
+}
+
 /* From here on the coordinator's store has the numbers, as in a run without
  * parameter servers. */
 static void
@@ -105,19 +115,20 @@ on_end(void *ctx, bool arrived)
     if (!arrived || co->phase != COORDINATOR_ENDING)
         return;
     store_make_local(co->ledger.store);
-    param_servers_stop(co->servers);
+    if (!are_needed(co))
+        param_servers_stop(co->servers);
     coordinator_take_final_params(co);
 }
 
 static int
 gather_all(struct coordinator *co, struct err *err)
 {
-    struct optim *o = store_get_optim(co->ledger.store);
-    float *v[PARAM_SERVERS_VECTORS] = {store_edit(co->ledger.store)};
+    struct store *store = co->ledger.store;
+    float *v[PARAM_SERVERS_VECTORS] = {store_edit(store)};
     uint32_t n = 1;
 
-    for (int i = 0; i < optim_planes(o); i++)
-        v[n++] = optim_plane(o, i);
+    for (int i = 0; i < store_count_planes(store); i++)
+        v[n++] = store_get_plane(store, i).v;
     return param_servers_gather(co->servers, v, n, on_end, co, err);
 }
 
@@ -126,7 +137,7 @@ servers_on_ending(struct coordinator *co)
 {
     struct err err = ERR_INIT;
 
-    if (!param_servers_is_ready(co->servers)) { /* nothing was trained */
+    if (!param_servers_is_loaded(co->servers)) { /* nothing was trained */
         store_make_local(co->ledger.store);
         return false;
     }

@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "job/job.h"
 
 #include <string.h>
 
@@ -14,8 +15,7 @@
 /* ---- life ---------------------------------------------------------------- */
 
 struct param_servers *
-param_servers_new(struct store *store, const struct segtab *t, uint32_t n,
-                  const struct param_servers_handlers *h, void *ctx,
+param_servers_new(uint32_t n, const struct param_servers_handlers *h, void *ctx,
                   struct err *err)
 {
     struct param_servers *f = mem_alloc(1, sizeof *f);
@@ -27,18 +27,35 @@ param_servers_new(struct store *store, const struct segtab *t, uint32_t n,
         err_nomem(err);
         return NULL;
     }
-    f->store = store;
-    f->t = t;
     f->h = h;
     f->ctx = ctx;
     f->n = n;
-    f->made_ns = clock_now_ns();
+    f->due = MEMBER_JOINED;
+    f->due_ns = clock_now_ns();
     for (uint32_t k = 0; k < n; k++) {
         f->member[k].servers = f;
         f->member[k].k = k;
-        f->member[k].range = range_get(t->n_floats, k, n);
     }
     return f;
+}
+
+int
+param_servers_assign(struct param_servers *f, const struct job *job,
+                     struct store *store, struct err *err)
+{
+    f->model.max = FRAME_MAX_BODY;
+    if (job_check_ranges(job, err) != 0 ||
+        (job_is_program(job) && program_dump_model(job, &f->model, err) != 0))
+        return -1;
+    f->job = job;
+    f->store = store;
+    f->due = MEMBER_SERVING;
+    f->due_ns = clock_now_ns();
+    for (uint32_t k = 0; k < f->n; k++) {
+        f->member[k].range = job_get_range(job, k);
+        param_servers_send_range(&f->member[k]);
+    }
+    return 0;
 }
 
 static void
@@ -101,6 +118,7 @@ param_servers_free(struct param_servers *f)
 {
     if (!f)
         return;
+    buf_release(&f->model);
     mem_free(f->member);
     mem_free(f);
 }
@@ -183,10 +201,10 @@ param_servers_tick(struct param_servers *f, int64_t now_ns, int64_t excused_ns,
         if (silence > silence_ns)
             str_printf(why, sizeof why, "no sign of life for %.0f s",
                        (double)silence / (double)NS_PER_S);
-        else if (m->state != MEMBER_SERVING &&
-                 get_elapsed(f->made_ns, excused_ns, now_ns) > start_ns)
+        else if (m->state < f->due &&
+                 get_elapsed(f->due_ns, excused_ns, now_ns) > start_ns)
             str_printf(why, sizeof why, "it is not ready after %.0f s",
-                       (double)(now_ns - f->made_ns) / (double)NS_PER_S);
+                       (double)(now_ns - f->due_ns) / (double)NS_PER_S);
         else
             continue;
         param_servers_lose(m, ERR_SYS, why);
@@ -200,9 +218,25 @@ param_servers_tick(struct param_servers *f, int64_t now_ns, int64_t excused_ns,
 /* ---- state --------------------------------------------------------------- */
 
 bool
+param_servers_have_reached(const struct param_servers *f,
+                           enum member_state state)
+{
+    for (uint32_t k = 0; k < f->n; k++)
+        if (f->member[k].state < state)
+            return false;
+    return !f->over;
+}
+
+bool
 param_servers_is_ready(const struct param_servers *f)
 {
-    return f->n_serving == f->n && !f->over;
+    return param_servers_have_reached(f, MEMBER_SERVING);
+}
+
+bool
+param_servers_is_loaded(const struct param_servers *f)
+{
+    return param_servers_have_reached(f, MEMBER_LOADED);
 }
 
 uint32_t
@@ -254,9 +288,9 @@ param_servers_send(struct member *m, uint16_t type, struct buf *body)
 void
 param_servers_command(struct param_servers *f, const struct msg_command *c)
 {
-    struct buf body = BUF_INIT(256);
+    struct buf body = BUF_INIT(FRAME_MAX_BODY);
 
-    if (f->over)
+    if (f->over || !f->job)
         return;
     msg_put_command(&body, c);
     for (uint32_t k = 0; k < f->n; k++)

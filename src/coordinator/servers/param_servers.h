@@ -14,13 +14,16 @@
 
 struct conn;
 struct err;
+struct job;
 struct param_servers;
 struct store;
 
 struct param_servers_handlers {
-    /* All servers have loaded their ranges; workers may get their addresses
+    /* All servers listen; workers may get their addresses
      * (param_servers_describe). */
     void (*on_ready)(void *ctx);
+    /* Follows param_servers_load: the servers can take commands. */
+    void (*on_loaded)(void *ctx);
     void (*on_have)(void *ctx, uint32_t k, const struct msg_have *m);
     /* Server k is lost; why->text names it and the reason.  Called once.  After
      * a lost connection it is called a moment later, because the end of the
@@ -36,12 +39,16 @@ struct param_servers_server {
     uint64_t received, sent; /* bytes, from and to workers */
 };
 
-/* Creates the state of n servers that hold the numbers of a remote store.
- * Everything is borrowed. */
-struct param_servers *param_servers_new(struct store *store,
-                                        const struct segtab *t, uint32_t n,
+struct param_servers *param_servers_new(uint32_t n,
                                         const struct param_servers_handlers *h,
                                         void *ctx, struct err *err);
+/* Gives the servers their ranges of the job's tensors, whose numbers belong to
+ * this remote store.  Both are borrowed.  ERR_CONFIG if there are more servers
+ * than ranges can be. */
+int param_servers_assign(struct param_servers *f, const struct job *job,
+                         struct store *store, struct err *err);
+/* Sends ready servers the store's numbers, unless that has begun. */
+void param_servers_load(struct param_servers *f);
 /* Call it when the loop is empty. */
 void param_servers_free(struct param_servers *f);
 
@@ -69,6 +76,7 @@ void param_servers_exited(struct param_servers *f, uint32_t k, const char *how);
 void param_servers_settle(struct param_servers *f);
 
 bool param_servers_is_ready(const struct param_servers *f);
+bool param_servers_is_loaded(const struct param_servers *f);
 uint32_t param_servers_get_size(const struct param_servers *f);
 void param_servers_describe(const struct param_servers *f,
                             struct msg_servers *to);
@@ -76,10 +84,10 @@ void param_servers_get_server(const struct param_servers *f, uint32_t k,
                               struct param_servers_server *to);
 
 /* Gathers the numbers as they are after all commands so far: the parameters
- * into v[0], planes of the optimizer into v[1] and v[2] (n <= 3 vectors).
+ * into v[0], planes of the optimizers into the other vectors.
  * `done` is called once, in the order of the calls: with true when all have
  * arrived, with false when param_servers_close ends it. */
-#define PARAM_SERVERS_VECTORS 3
+#define PARAM_SERVERS_VECTORS (1 + WIRE_MAX_PLANE)
 typedef void param_servers_done_fn(void *ctx, bool arrived);
 int param_servers_gather(struct param_servers *f, float *const v[], uint32_t n,
                          param_servers_done_fn *done, void *ctx,

@@ -4,13 +4,19 @@
 #ifndef EBSP_COORDINATOR_SERVERS_PARAM_SERVERS_IMPL_H
 #define EBSP_COORDINATOR_SERVERS_PARAM_SERVERS_IMPL_H
 
+#include "base/buf.h"
 #include "base/err.h"
 #include "coordinator/servers/param_servers.h"
 #include "io/conn.h"
 #include "store/store.h"
 #include "wire/pieces.h"
 
-enum member_state { MEMBER_ABSENT, MEMBER_LOADING, MEMBER_SERVING };
+enum member_state {
+    MEMBER_ABSENT,
+    MEMBER_JOINED,  /* it waits for its range, or does not listen yet */
+    MEMBER_SERVING, /* it listens */
+    MEMBER_LOADED   /* all its numbers are sent */
+};
 
 struct member {
     struct param_servers *servers;
@@ -18,7 +24,9 @@ struct member {
     struct range range;
     enum member_state state;
     struct conn *conn;
-    int plane; /* MEMBER_LOADING: the plane being sent */
+    int plane;       /* that is being sent */
+    bool has_square; /* for the update that waits for its norm */
+    double square;
     bool tls;
     char host[WIRE_HOST_CAP], address[WIRE_HOST_CAP];
     uint16_t port;
@@ -39,20 +47,26 @@ struct gather {
 };
 
 struct param_servers {
+    const struct job *job; /* NULL: the ranges are not known yet */
     struct store *store;
-    const struct segtab *t;
+    struct buf model; /* the body of MODEL; empty: the job has the tensors */
     const struct param_servers_handlers *h;
     void *ctx;
-    uint32_t n, n_serving;
+    uint32_t n;
     struct member *member;
     struct gather *gathers; /* oldest first */
     uint64_t n_answers;     /* answers requested so far */
-    int64_t made_ns;
-    bool over; /* closed, or a server is lost */
+    enum member_state due;  /* the state that all have to reach */
+    int64_t due_ns;         /* since when */
+    bool over;              /* closed, or a server is lost */
 };
 
 /* Sends a message.  A failed send closes the connection: on_closed follows. */
 void param_servers_send(struct member *m, uint16_t type, struct buf *body);
+/* Sends a connected server its range, if that is known. */
+void param_servers_send_range(struct member *m);
+bool param_servers_have_reached(const struct param_servers *f,
+                                enum member_state state);
 /* Reports a lost server, but only the first one. */
 void param_servers_lose(struct member *m, enum err_code code, const char *why);
 /* Records a lost connection; the end of the process may still explain it. */

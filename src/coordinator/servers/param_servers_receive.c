@@ -1,17 +1,46 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sends a parameter server its range and handles its messages. */
 #include "base/buf.h"
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/str.h"
 #include "coordinator/servers/param_servers_impl.h"
 #include "io/deliver.h"
+#include "job/job.h"
 #include "wire/vector_in.h"
 
+#include <math.h>
 #include <string.h>
 
 #define MAX_BODY 4096 /* largest body that a server sends */
 
 /* ---- its range ----------------------------------------------------------- */
+
+void
+param_servers_send_range(struct member *m)
+{
+    struct param_servers *f = m->servers;
+    struct buf body = BUF_INIT(FRAME_MAX_BODY);
+    struct msg_serve serve = {
+        .tls = m->tls, .first = m->range.first, .count = m->range.count};
+
+    if (!f->job || !m->conn)
+        return;
+    memcpy(serve.host, m->address, sizeof serve.host);
+    serve.version = store_get_version(f->store);
+    serve.updates = optim_get_count(store_get_optim(f->store));
+    if (store_get_outer(f->store))
+        serve.outer_updates = optim_get_count(store_get_outer(f->store));
+    serve.counts.bytes = optim_get_counts(store_get_optim(f->store));
+    if (serve.counts.bytes)
+        serve.counts.n =
+            (uint32_t)(job_get_segments(f->job)->n * sizeof(uint64_t));
+    if (f->model.len > 0)
+        param_servers_send(m, MSG_MODEL, &f->model);
+    msg_put_serve(&body, &serve);
+    param_servers_send(m, MSG_SERVE, &body);
+    buf_release(&body);
+}
 
 static void load_next(struct member *m);
 
@@ -19,9 +48,15 @@ static void
 on_loaded(void *ctx)
 {
     struct member *m = ctx;
+    struct param_servers *f = m->servers;
 
-    m->plane++;
-    load_next(m);
+    if (m->plane++ < store_count_planes(f->store)) {
+        load_next(m);
+        return;
+    }
+    m->state = MEMBER_LOADED;
+    if (param_servers_is_loaded(f))
+        f->h->on_loaded(f->ctx);
 }
 
 static void
@@ -36,20 +71,31 @@ load_next(struct member *m)
 {
     static const struct delivery_handlers h = {.on_given = on_loaded,
                                                .on_over = on_over};
-    struct optim *o = store_get_optim(m->servers->store);
+    struct store *store = m->servers->store;
     const float *v;
     struct delivery *d;
 
-    if (m->plane > optim_planes(o) || !m->conn || conn_is_closing(m->conn))
+    if (!m->conn || conn_is_closing(m->conn))
         return;
-    v = m->plane == 0 ? store_peek(m->servers->store)
-                      : optim_plane(o, m->plane - 1);
+    v = m->plane == 0 ? store_peek(store)
+                      : store_get_plane(store, m->plane - 1).v;
     d = delivery_new(m->conn, (uint64_t)m->plane + 1, v + m->range.first,
                      m->range.count, false, &h, m, NULL);
     if (d)
         delivery_ready(d, m->range.count);
     else
         conn_close(m->conn, false);
+}
+
+void
+param_servers_load(struct param_servers *f)
+{
+    if (!param_servers_is_ready(f) || f->due == MEMBER_LOADED)
+        return;
+    f->due = MEMBER_LOADED;
+    f->due_ns = clock_now_ns();
+    for (uint32_t k = 0; k < f->n; k++)
+        load_next(&f->member[k]);
 }
 
 /* ---- messages ------------------------------------------------------------ */
@@ -60,14 +106,13 @@ on_serving(struct member *m, const void *body, size_t n, struct err *err)
     struct param_servers *f = m->servers;
     struct msg_serving s;
 
-    if (m->state != MEMBER_LOADING ||
-        m->plane <= optim_planes(store_get_optim(f->store)))
+    if (m->state != MEMBER_JOINED || !f->job)
         return err_set(err, ERR_PROTO, "unexpected SERVING");
     if (msg_get_serving(&s, body, n, err) != 0)
         return -1;
     m->port = s.port;
     m->state = MEMBER_SERVING;
-    if (++f->n_serving == f->n)
+    if (param_servers_is_ready(f))
         f->h->on_ready(f->ctx);
     return 0;
 }
@@ -77,13 +122,40 @@ on_have(struct member *m, const void *body, size_t n, struct err *err)
 {
     struct msg_have have;
 
-    if (m->state != MEMBER_SERVING)
+    if (m->state < MEMBER_SERVING)
         return err_set(err, ERR_PROTO, "unexpected HAVE");
     if (msg_get_have(&have, body, n, err) != 0)
         return -1;
     m->received = have.received;
     m->sent = have.sent;
     m->servers->h->on_have(m->servers->ctx, m->k, &have);
+    return 0;
+}
+
+/* The squares are added up in the order of the ranges, as store_measure does.
+ */
+static int
+on_square(struct member *m, const void *body, size_t n, struct err *err)
+{
+    struct param_servers *f = m->servers;
+    struct msg_square part;
+    double square = 0;
+
+    if (m->state != MEMBER_LOADED || m->has_square)
+        return err_set(err, ERR_PROTO, "unexpected SQUARE");
+    if (msg_get_square(&part, body, n, err) != 0)
+        return -1;
+    m->has_square = true;
+    m->square = part.square;
+    for (uint32_t k = 0; k < f->n; k++) {
+        if (!f->member[k].has_square)
+            return 0;
+        square += f->member[k].square;
+    }
+    for (uint32_t k = 0; k < f->n; k++)
+        f->member[k].has_square = false;
+    param_servers_command(
+        f, &(struct msg_command){.command = SERVER_CLIP, .norm = sqrt(square)});
     return 0;
 }
 
@@ -172,6 +244,8 @@ on_frame(void *ctx, struct conn *c, const struct frame_head *h,
         return on_serving(m, body, h->body_len, err);
     case MSG_HAVE:
         return on_have(m, body, h->body_len, err);
+    case MSG_SQUARE:
+        return on_square(m, body, h->body_len, err);
     case MSG_PIECE:
         return on_piece(m, h, body, err);
     case MSG_BEAT:
@@ -206,8 +280,6 @@ param_servers_attach(struct param_servers *f, struct conn *c,
                      bool tls, struct err *err)
 {
     uint32_t k = hello->rank - WIRE_SERVER_RANK;
-    struct msg_serve serve = {.tls = tls};
-    struct buf body = BUF_INIT(256);
     struct member *m;
 
     if (k >= f->n || f->over || f->member[k].state != MEMBER_ABSENT)
@@ -219,17 +291,9 @@ param_servers_attach(struct param_servers *f, struct conn *c,
     m->pid = hello->pid;
     m->tls = tls;
     m->conn = c;
-    m->state = MEMBER_LOADING;
+    m->state = MEMBER_JOINED;
     conn_set_handlers(c, &handlers, m);
     conn_set_limits(c, MAX_BODY, PIECE_MAX * sizeof(float));
-    memcpy(serve.host, m->address, sizeof serve.host);
-    serve.first = m->range.first;
-    serve.count = m->range.count;
-    serve.version = store_get_version(f->store);
-    serve.updates = optim_get_count(store_get_optim(f->store));
-    msg_put_serve(&body, &serve);
-    param_servers_send(m, MSG_SERVE, &body);
-    buf_release(&body);
-    load_next(m);
+    param_servers_send_range(m);
     return 0;
 }

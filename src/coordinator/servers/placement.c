@@ -55,6 +55,24 @@ on_ready(void *ctx)
     for (uint32_t i = 0; i < co->n_slots; i++)
         if (co->slot[i].state == SLOT_JOINED && co->slot[i].conn)
             announce(&co->slot[i]);
+    if (co->has_params)
+        param_servers_load(co->servers);
+}
+
+/* A program's initial values come only when all workers are ready. */
+static bool
+delays_start(struct coordinator *co)
+{
+    if (param_servers_is_loaded(co->servers))
+        return false;
+    param_servers_load(co->servers);
+    return true;
+}
+
+static void
+on_loaded(void *ctx)
+{
+    coordinator_begin_if_complete(ctx);
 }
 
 /* ---- orders and updates -------------------------------------------------- */
@@ -71,14 +89,19 @@ pull(struct worker_slot *w, struct params *p, struct msg_order *m)
 static void
 on_order(struct worker_slot *w, bool keep)
 {
-    struct msg_command m = {.command = SERVER_ORDER,
-                            .rank = w->rank,
-                            .life = w->life,
-                            .iteration = w->order.iteration,
-                            .keep = keep};
+    const struct coordinator *co = w->coordinator;
+    struct msg_cursor at = co->engine->get_key(w);
+    struct msg_command m = {
+        .command = SERVER_ORDER,
+        .rank = w->rank,
+        .life = w->life,
+        .iteration = w->order.iteration,
+        .keep = keep,
+        .kind = w->order.contribution,
+        .key = job_codec_key(co->c.job, at.epoch, at.shard, at.first)};
 
     w->ranges = 0;
-    param_servers_command(w->coordinator->servers, &m);
+    param_servers_command(co->servers, &m);
 }
 
 static void
@@ -93,22 +116,36 @@ on_detach(const struct worker_slot *w)
 static void
 on_add(struct worker_slot *w, double weight)
 {
+    const struct coordinator *co = w->coordinator;
+    struct ledger_term term = ledger_get_term(&co->ledger, &w->order, weight);
     struct msg_command m = {.command = SERVER_ADD,
                             .rank = w->rank,
                             .iteration = w->order.iteration,
-                            .kind = order_get_kind(&w->order),
-                            .weight = order_weight(&w->order, weight)};
+                            .kind = term.kind,
+                            .weight = term.weight};
 
-    param_servers_command(w->coordinator->servers, &m);
+    for (size_t i = 0; w->order.absent && i < co->t->n; i++)
+        if (w->order.absent[i])
+            m.list = (struct msg_list){w->order.absent, (uint32_t)co->t->n};
+    param_servers_command(co->servers, &m);
 }
 
 static void
-on_commit(struct coordinator *co, double weight, double lr)
+on_commit(struct coordinator *co)
 {
-    struct msg_command m = {
-        .command = SERVER_COMMIT, .weight = weight, .lr = lr};
+    struct buf settings = BUF_INIT(FRAME_MAX_BODY);
+    struct msg_command m = {.command = SERVER_COMMIT,
+                            .weight = co->ledger.update.weight,
+                            .lr = co->ledger.update.lr};
 
+    for (uint32_t g = 0; g < co->c.job->program.model.n_groups; g++) {
+        struct msg_setting s = store_get_setting(co->ledger.store, g);
+
+        msg_put_setting(&settings, &s);
+    }
+    m.list = (struct msg_list){settings.data, (uint32_t)settings.len};
     param_servers_command(co->servers, &m);
+    buf_release(&settings);
 }
 
 /* ---- contributions ------------------------------------------------------- */
@@ -132,8 +169,7 @@ on_have(void *ctx, uint32_t k, const struct msg_have *m)
         return;
     w = &co->slot[m->rank];
     if (!w->conn || m->life != w->life || m->iteration != w->answered ||
-        w->state != SLOT_READY || w->trust.parked ||
-        policy_host_get_state(co->host, w->rank) != POLICY_HOST_RUNNING)
+        !(w->may_finish || (w->state == SLOT_READY && slot_owes_answer(w))))
         return;
     w->ranges |= UINT64_C(1) << k;
     push_complete(w);
@@ -147,18 +183,29 @@ on_lost(void *ctx, uint32_t k, const struct err *why)
     struct coordinator *co = ctx;
 
     (void)k;
-    coordinator_fail(co, why);
+    if (co->phase != COORDINATOR_OVER)
+        coordinator_fail(co, why);
 }
 
-static const struct param_servers_handlers handlers = {
-    .on_ready = on_ready, .on_have = on_have, .on_lost = on_lost};
+static const struct param_servers_handlers handlers = {.on_ready = on_ready,
+                                                       .on_loaded = on_loaded,
+                                                       .on_have = on_have,
+                                                       .on_lost = on_lost};
 
+static int
+assign_ranges(struct coordinator *co, struct err *err)
+{
+    return param_servers_assign(co->servers, co->c.job, co->ledger.store, err);
+}
+
+/* The tensors of a program are known only when it has joined. */
 static int
 open_servers(struct coordinator *co, struct err *err)
 {
-    co->servers = param_servers_new(co->ledger.store, co->t, co->c.servers,
-                                    &handlers, co, err);
-    return co->servers ? central_open(co, err) : -1;
+    co->servers = param_servers_new(co->c.servers, &handlers, co, err);
+    if (!co->servers || central_open(co, err) != 0)
+        return -1;
+    return job_is_program(co->c.job) ? 0 : assign_ranges(co, err);
 }
 
 static int
@@ -202,6 +249,13 @@ on_failure(struct coordinator *co, const struct err *why)
 }
 
 static void
+on_over(struct coordinator *co)
+{
+    if (co->concluded)
+        param_servers_stop(co->servers);
+}
+
+static void
 close_servers(struct coordinator *co)
 {
     param_servers_close(co->servers);
@@ -241,7 +295,9 @@ describe_servers(const struct coordinator *co)
             v, json_pack("{s:s, s:s, s:I, s:f, s:I, s:I}", "host", m.host,
                          "address", m.address, "bytes",
                          (json_int_t)(m.range.count * sizeof(float)), "share",
-                         (double)m.range.count / (double)co->t->n_floats,
+                         m.range.count
+                             ? (double)m.range.count / (double)co->t->n_floats
+                             : 0.0,
                          "bytes_received", (json_int_t)m.received, "bytes_sent",
                          (json_int_t)m.sent));
     }
@@ -250,6 +306,9 @@ describe_servers(const struct coordinator *co)
 
 const struct placement_ops servers_placement = {
     .open = open_servers,
+    .on_model = assign_ranges,
+    .delays_start = delays_start,
+    .on_over = on_over,
     .close = close_servers,
     .release = release,
     .end_if_done = central_end_if_done,

@@ -176,8 +176,7 @@ echo(struct agent *a, struct err *err)
 static uint32_t
 get_flags(const struct agent *a)
 {
-    const uint32_t pulls =
-        MSG_ORDER_PARAMS | MSG_ORDER_SHARED | MSG_ORDER_PIECES;
+    uint32_t pulls = a->w->placement->pull_flags;
     bool is_local = a->message.contribution != EBSP_PUSH_GRADIENT ||
                     a->job.program.model.optimizer == PROGRAM_OWN;
     bool is_fresh = (a->deal.flags & MSG_DEAL_FRESH) ||

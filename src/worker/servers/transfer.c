@@ -47,6 +47,8 @@ server_link_on_open(struct server_link *p, const void *body, size_t n,
 
     if (msg_get_open(&m, body, n, err) != 0)
         return -1;
+    if (!m.params && m.iteration < w->iteration)
+        return 0; /* a program has answered that order without a push */
     if (!w->ready || (w->engine->is_busy(w) && m.iteration != w->iteration))
         return err_set(err, ERR_PROTO, "unexpected OPEN");
     if (m.params && !w->engine->is_busy(w) && worker_use_pulled(w, err) != 0)
@@ -174,12 +176,29 @@ ready(const struct server_link *p)
     return n < p->server.count ? n : (size_t)p->server.count;
 }
 
+static int
+begin_delivery(struct server_link *p, struct err *err)
+{
+    static const struct delivery_handlers h = {.on_given = on_given,
+                                               .on_over = on_over};
+    const struct server_links *all = server_links_of(p->w);
+    const struct compressor *c = &p->w->order->compressor;
+    const size_t *at = &c->begin[p - all->link];
+
+    p->leaving =
+        delivery_new(p->conn, p->w->iteration, all->v + p->server.first,
+                     (size_t)p->server.count, true, &h, p, err);
+    if (!p->leaving)
+        return -1;
+    if (all->complete && c->n_bytes > 0)
+        delivery_pack(p->leaving, c->bytes + at[0], at[1] - at[0]);
+    return 0;
+}
+
 /* Sends the final floats to the servers that have opened the iteration. */
 static void
 send_final(struct worker *w)
 {
-    static const struct delivery_handlers h = {.on_given = on_given,
-                                               .on_over = on_over};
     struct server_links *all = server_links_of(w);
     struct err err = ERR_INIT;
 
@@ -191,11 +210,7 @@ send_final(struct worker *w)
 
         if (!is_open(p) || n == 0 || !p->conn || conn_is_closing(p->conn))
             continue;
-        if (!p->leaving)
-            p->leaving =
-                delivery_new(p->conn, w->iteration, all->v + p->server.first,
-                             (size_t)p->server.count, true, &h, p, &err);
-        if (!p->leaving) {
+        if (!p->leaving && begin_delivery(p, &err) != 0) {
             uplink_fail(&w->up, &err);
             return;
         }
