@@ -29,6 +29,7 @@ EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
 	python/ebsp/_lockstep/feeds.py \
 	python/ebsp/_lockstep/generators.py \
 	python/ebsp/_lockstep/keep.py \
+	python/ebsp/_lockstep/local.py \
 	python/ebsp/_lockstep/loop.py \
 	python/ebsp/_lockstep/membership.py \
 	python/ebsp/_lockstep/passes.py \

@@ -169,7 +169,8 @@ EXTRA_DIST += tests/abi/layout.h tests/abi/layout.inc \
 BATS_TESTS += tests/abi/client.bats
 EXTRA_DIST += tests/abi/client_layout.inc tests/abi/client-1.0.h \
 	tests/abi/packet-1.0.h tests/abi/client_added_1_1.inc \
-	tests/abi/client-1.1.h tests/abi/packet-1.1.h
+	tests/abi/client-1.1.h tests/abi/packet-1.1.h \
+	tests/abi/client_added_1_2.inc tests/abi/client-1.2.h tests/abi/packet-1.2.h
 UNIT_TESTS += tests/unit/test_elasticbsp
 EXTRA_DIST += tests/unit/plugins.h tests/unit/script.h
 
@@ -214,7 +215,7 @@ PYTHON_TESTS = tests/bats/ddp.bats \
 	tests/bats/python-examples.bats tests/bats/python-package.bats
 BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/trainers.bats \
-	tests/bats/lockstep-faults.bats
+	tests/bats/lockstep-faults.bats tests/bats/lockstep-links.bats
 EXTRA_DIST += tests/bats/python.bash tests/python
 
 # formats of earlier versions

@@ -28,7 +28,7 @@ extern "C" {
 #endif
 
 #define EBSP_CLIENT_ABI_MAJOR 1
-#define EBSP_CLIENT_ABI_MINOR 1
+#define EBSP_CLIENT_ABI_MINOR 2
 
 /* Results.  After a negative one ebsp_client_error has the reason. */
 enum {
@@ -259,6 +259,11 @@ enum {
 #define EBSP_COLLECT_IN_EPOCH 16u
 /* ENTER: do not wait while other members train. */
 #define EBSP_COLLECT_IF_FIRST 32u
+/* STEP, PLAIN: the push is no gradient, but how far the model has moved in
+ * local steps (see `steps` of a result). */
+#define EBSP_COLLECT_MOVES 64u
+/* END follows, so the others need not have come as far as the caller. */
+#define EBSP_COLLECT_LAST 128u
 
 struct ebsp_bytes {
     const void *at;
@@ -330,6 +335,10 @@ struct ebsp_result {
     const uint8_t *present; /* [n_tensors], 1: some member has pushed it */
     struct ebsp_bytes state;
     int64_t transfer_ns; /* of this call, apart from waiting for the others */
+    /* Since 1.2.  The policy wants one STEP for so many steps of the optimizer;
+     * 0 in a result without members.  A program that goes on with single steps
+     * stays exact, and only lacks the gain. */
+    uint32_t steps, reserved;
 };
 
 /* Hands over the call and memory.push, and returns at once. */

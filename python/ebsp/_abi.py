@@ -16,7 +16,8 @@ MAX_NOTICE = 8000
 (COLLECT_ENTER, COLLECT_STEP, COLLECT_PLAIN, COLLECT_STATE,
  COLLECT_END) = 1, 2, 3, 4, 5
 (COLLECT_UNTIMED, COLLECT_RESEND, COLLECT_TO_ALL, COLLECT_BY_USER,
- COLLECT_IN_EPOCH, COLLECT_IF_FIRST) = 1, 2, 4, 8, 16, 32
+ COLLECT_IN_EPOCH, COLLECT_IF_FIRST, COLLECT_MOVES,
+ COLLECT_LAST) = 1, 2, 4, 8, 16, 32, 64, 128
 MEMBER_LEADS, MEMBER_CALLED = 1, 2
 (RESULT_OUT, RESULT_ASTRAY, RESULT_BEHIND, RESULT_STATE, RESULT_WANTS_STATE,
  RESULT_OVER, RESULT_REMOTE,
@@ -113,7 +114,8 @@ class Result(Structure):
                 ("member_stride", c_uint32), ("n_members", c_uint32),
                 ("member", c_void_p), ("from_", c_uint64), ("sum", c_void_p),
                 ("present", c_void_p), ("state", Bytes),
-                ("transfer_ns", c_int64)]
+                ("transfer_ns", c_int64), ("steps", c_uint32),
+                ("reserved", c_uint32)]
 
 
 def load_library() -> CDLL:

@@ -227,7 +227,8 @@ read_result(struct ebsp_run *run, size_t n, int fd, struct ebsp_result *r)
         .sum = (const void *)run->region[p.region].base,
         .present = (const uint8_t *)in.bytes + members,
         .state = {is_long ? run->notes : in.bytes + fixed, p.n_notes},
-        .transfer_ns = p.transfer_ns};
+        .transfer_ns = p.transfer_ns,
+        .steps = p.steps};
     return read_members(run, in.bytes, r);
 }
 

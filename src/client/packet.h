@@ -176,6 +176,7 @@ struct packet_result {
     uint32_t region, reserved; /* PACKET_FD_* of the sum */
     uint64_t from, n_notes;
     int64_t transfer_ns;
+    uint32_t steps, reserved2; /* since 1.2 */
 };
 
 struct packet_report {

@@ -35,6 +35,7 @@ libebsp_a_SOURCES += \
 	src/coordinator/lockstep/frames.c \
 	src/coordinator/lockstep/lockstep.h \
 	src/coordinator/lockstep/members.c \
+	src/coordinator/lockstep/packed.c \
 	src/coordinator/lockstep/placement.c \
 	src/coordinator/lockstep/results.c \
 	src/coordinator/lockstep/shares.c \

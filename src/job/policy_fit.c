@@ -38,9 +38,21 @@ program_refuses(const struct policy_host_release *how)
 static const char *
 lockstep_refuses(const struct policy_host_release *how)
 {
+    if (how->lr_factor != 1)
+        return "sets rates, but in lockstep they are the program's";
+    if (how->contribution == EBSP_PUSH_GRADIENT && how->steps > 1)
+        return "adds up gradients, but a program decides that itself";
+    return how->contribution == EBSP_PUSH_LOCAL
+               ? "leaves work with the workers, but in lockstep all is shared"
+               : NULL;
+}
+
+static const char *
+ddp_refuses(const struct policy_host_release *how)
+{
     return how->contribution != EBSP_PUSH_GRADIENT || how->steps > 1 ||
                    how->lr_factor != 1
-               ? "orders steps or rates, but in lockstep they are the program's"
+               ? "orders steps or rates, but with --ddp they are the program's"
                : NULL;
 }
 
@@ -65,13 +77,13 @@ static const struct abilities engines[] = {
                         .name = "a program",
                         .refuse = program_refuses,
                         .way_out = "; for unequal machines try -p balance"},
-    [ENGINE_LOCKSTEP] = {.can = CAN_STEP,
+    [ENGINE_LOCKSTEP] = {.can = CAN_STEP | EBSP_CAN_BITS,
                          .name = "a program",
                          .refuse = lockstep_refuses,
                          .way_out = ""},
     [ENGINE_DDP] = {.can = CAN_STEP,
                     .name = "--ddp",
-                    .refuse = lockstep_refuses,
+                    .refuse = ddp_refuses,
                     .way_out = ""},
 };
 

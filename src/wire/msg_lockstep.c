@@ -43,6 +43,8 @@ msg_put_result(struct buf *b, const struct msg_result *m)
     buf_u64(b, m->from);
     buf_i64(b, m->held_ns);
     buf_u64(b, m->n_notes);
+    buf_u32(b, m->way.steps);
+    buf_u32(b, m->way.bits);
     buf_u32(b, m->n_members);
     buf_u32(b, m->n_tensors);
 }
@@ -64,6 +66,7 @@ msg_put_range(struct buf *b, const struct msg_range *m)
     buf_u64(b, m->first);
     buf_u64(b, m->count);
     buf_u8(b, m->is_packed);
+    buf_u32(b, m->bits);
     buf_u64(b, m->key);
 }
 
@@ -113,6 +116,8 @@ msg_get_result(struct msg_result *m, const void *p, size_t n, struct err *err)
     m->from = rd_u64(&in.r);
     m->held_ns = in_time(&in, "held");
     m->n_notes = in_u64(&in, "notes", 0, FRAME_MAX_BULK);
+    m->way.steps = rd_u32(&in.r);
+    m->way.bits = in_u32(&in, "bits", 0, 32);
     m->n_members = in_u32(&in, "members", 0, WIRE_MAX_MEMBERS);
     m->n_tensors = in_u32(&in, "tensors", 1, WIRE_MAX_TENSORS);
     m->members = in.r;
@@ -145,6 +150,7 @@ msg_get_range(struct msg_range *m, uint64_t n_floats, const void *p, size_t n,
     m->count =
         in_u64(&in, "count", 1, m->first < n_floats ? n_floats - m->first : 0);
     m->is_packed = in_range(&in, "packed", rd_u8(&in.r), 0, 1);
+    m->bits = in_u32(&in, "bits", 0, 32);
     m->key = rd_u64(&in.r);
     return in_end(&in);
 }

@@ -49,11 +49,18 @@ struct msg_member {
     uint64_t n_note;
 };
 
+/* How the policy wants the members to exchange from now on. */
+struct msg_way {
+    uint32_t steps; /* of the optimizer for each STEP; 0: it is not told */
+    uint32_t bits;  /* as in RELEASE */
+};
+
 struct msg_result {
     uint32_t flags;
     uint64_t from;
     int64_t held_ns; /* the call has waited for those of others */
     uint64_t n_notes;
+    struct msg_way way;
     uint32_t n_members, n_tensors;
     struct rd members;
     const uint8_t *present; /* [n_tensors] */
@@ -62,7 +69,8 @@ struct msg_result {
 /* A part of a vector. */
 struct msg_range {
     uint64_t first, count; /* floats */
-    bool is_packed;        /* by the job's codec, with this key */
+    bool is_packed;        /* by the codec of these bits, with this key */
+    uint32_t bits;
     uint64_t key;
 };
 

@@ -14,12 +14,12 @@ struct layout {
 
 #define FIELD(type, field)                                                     \
     {                                                                          \
-        #type "." #field, offsetof(struct type, field),                        \
+#        type "." #        field, offsetof(struct type, field),                \
             sizeof(((struct type *)0)->field)                                  \
     }
 #define CONSTANT(name)                                                         \
     {                                                                          \
-        #name, (size_t)(name), 0                                               \
+#        name, (size_t)(name), 0                                               \
     }
 
 extern const struct layout layout_1_0[], layout_now[]; /* end: name NULL */
@@ -27,5 +27,6 @@ extern const struct layout added_1_1[], added_1_1_now[];
 extern const struct layout added_1_2[], added_1_2_now[];
 extern const struct layout client_layout_1_0[], client_layout_now[];
 extern const struct layout client_added_1_1[], client_added_1_1_now[];
+extern const struct layout client_added_1_2[], client_added_1_2_now[];
 
 #endif

@@ -19,3 +19,6 @@
 
 #define CLIENT_ADDED_1_1 client_added_1_1_now
 #include "client_added_1_1.inc"
+
+#define CLIENT_ADDED_1_2 client_added_1_2_now
+#include "client_added_1_2.inc"

@@ -31,6 +31,15 @@ equals_alone() {
     json_true run/summary.json '.workers_lost == 1 and .samples == 360'
 }
 
+@test "with local steps, a lost worker's samples since the last mean return" {
+    order die 1 6
+    order await 0 11
+    trains 0 -n 2 -p "$EBSP_BUILDDIR/tests/tools/restless.so:steps=3"
+    # The parameters are equal; the script's own average of them is not.
+    cmp <(cut -d' ' -f-49 model) <(cut -d' ' -f-49 model-1)
+    json_true run/summary.json '.workers_lost == 1 and .samples == 360'
+}
+
 @test "a newcomer that steps at other times waits for the next epoch" {
     order die 1 1
     order await 0 1
@@ -80,6 +89,13 @@ equals_alone() {
 @test "a worker that rests changes nothing, and gets the final state" {
     trains 0 -n 2 -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=4"
     stderr_has "too slow to be of use"
+    cmp model model-1
+    equals_alone
+}
+
+@test "a worker that the policy does not want at the start never computes" {
+    trains 0 -n 2 -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=0"
+    jq -se 'map(select(.event == "push")) | all(.rank == 0)' run/events.jsonl
     cmp model model-1
     equals_alone
 }

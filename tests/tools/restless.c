@@ -58,19 +58,36 @@ commit(struct restless *r)
                (struct ebsp_action){.kind = EBSP_ACTION_COMMIT, .weight = 1});
 }
 
+static double
+get_option(const struct restless *r, const char *name)
+{
+    return r->host->option_number(r->host->ctx, name);
+}
+
+static uint32_t
+draw(const struct restless *r, uint32_t n)
+{
+    return (uint32_t)(r->host->random(r->host->ctx) % n);
+}
+
 static int32_t
 release(struct restless *r, uint32_t worker, uint64_t version)
 {
-    double rest = r->host->option_number(r->host->ctx, "rest");
-    int rests = worker == 1 && rest > 0 && (double)version >= rest;
+    double rest = get_option(r, "rest");
+    int rests = worker == 1 && rest >= 0 && (double)version >= rest;
+    struct ebsp_action a = {.kind = EBSP_ACTION_RELEASE,
+                            .worker = worker,
+                            .flags = rests ? EBSP_RELEASE_REST : 0,
+                            .steps = (uint32_t)get_option(r, "steps"),
+                            .batch = 1 + draw(r, 9)};
 
+    if (get_option(r, "wild") > 0) {
+        a.steps = version % 5 < 3 ? a.steps : 1;
+        a.bits = 4u << version % 4;
+    }
+    a.contribution = a.steps > 1 ? EBSP_PUSH_DELTA : EBSP_PUSH_GRADIENT;
     r->state[worker] = RUNNING;
-    return act(r,
-               (struct ebsp_action){
-                   .kind = EBSP_ACTION_RELEASE,
-                   .worker = worker,
-                   .flags = rests ? EBSP_RELEASE_REST : 0,
-                   .batch = (uint32_t)(1 + r->host->random(r->host->ctx) % 9)});
+    return act(r, a);
 }
 
 static int32_t
@@ -98,10 +115,22 @@ on_event(void *self, const struct ebsp_event *e)
 
 static const struct ebsp_option options[] = {
     {.name = "rest",
-     .fallback = "0",
-     .help = "worker 1 rests from this round on; 0: never",
+     .fallback = "-1",
+     .help = "worker 1 rests from this round on; -1: never",
      .type = EBSP_OPTION_INTEGER,
+     .minimum = -1,
      .maximum = 1e6},
+    {.name = "steps",
+     .fallback = "1",
+     .help = "steps between two exchanges",
+     .type = EBSP_OPTION_INTEGER,
+     .minimum = 1,
+     .maximum = 1e6},
+    {.name = "wild",
+     .fallback = "0",
+     .help = "1: the bits change in every round, and steps come and go",
+     .type = EBSP_OPTION_INTEGER,
+     .maximum = 1},
 };
 
 static const struct ebsp_policy restless = {
@@ -111,7 +140,7 @@ static const struct ebsp_policy restless = {
     .version = "1.0",
     .summary = "draws new shares in every round",
     .options = options,
-    .n_options = 1,
+    .n_options = sizeof options / sizeof *options,
     .create = create,
     .destroy = free,
     .on_event = on_event,

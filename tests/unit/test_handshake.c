@@ -29,8 +29,8 @@ test_proofs(void)
     }
     is_int(auth_prove_hello(key, &talk, proof, NULL), 0, "a proof for HELLO");
     is_str(hex(proof),
-           "8096f3628be33ea43779811295bd29f4"
-           "c669f751acf43f8904e919f08c174a36",
+           "e7ad16a8abd8407cdecbbf1779cb71b9"
+           "c98ab9b0ab30ed3cb803a00ab2ba41e5",
            "is the value in the manual");
     is_int(auth_prove_welcome(key, &talk, proof, NULL), 0, "one for WELCOME");
     is_str(hex(proof),
@@ -463,7 +463,7 @@ test_impostors(void)
            "frame: bulk of 4 bytes, expected at most 0", "bulk for a stranger");
     frame[4] = 99;
     is_str(impostor(frame, sizeof frame, false, false),
-           "peer speaks protocol 99, this is 3", "another version");
+           "peer speaks protocol 99, this is 4", "another version");
 }
 
 static void
@@ -497,7 +497,7 @@ test_busy_worker(void)
     WAIT(&f.w, f.w.client.n_ready);
     uv_close((uv_handle_t *)&timer, NULL);
     bare_close(&other);
-    is_str(fake_end(&f), "peer speaks protocol 99, this is 3",
+    is_str(fake_end(&f), "peer speaks protocol 99, this is 4",
            "what came in time is read before it is late");
 
     fake_init(&f, 200);

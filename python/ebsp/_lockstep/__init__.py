@@ -2,6 +2,7 @@
 """A script in lockstep: every worker runs every step on its share of the
 mini-batch, and steps its own optimizer. Nothing here knows PyTorch.
 
+    local.py       local steps between two means of the models
     run.py         gradients, and the functions that a script calls
     rows.py        mini-batches that a script draws without a loader
     loop.py        the loop over a loader

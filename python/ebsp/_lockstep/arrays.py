@@ -16,7 +16,7 @@ from .._error import Error
 from . import keep as _keep
 from .feeds import NumberedFeed, StreamFeed
 from .generators import Generators
-from .run import LockstepRun
+from .local import LocalRun
 
 Arrays = Mapping[str, NDArray[Any]]
 
@@ -34,22 +34,26 @@ class _Replica:
         self.machine = f"{platform.machine()} {np.__version__}"
         self.steps = [0]
         self.is_trained = False
+        self.n_trained = len(self.names)
         self.base: dict[str, NDArray[Any]] = {}  # the model before a step
 
-    def split(self, address: int) -> dict[str, NDArray[Any]]:
+    def name_parts(self, address: int) -> dict[str, NDArray[Any]]:
         flat = np.frombuffer(self._client.vector(address), np.float32)
         return {name: flat[part].reshape(shape) for name, (part, shape)
                 in zip(self.names, self._client.layout)}
+
+    def split(self, address: int) -> list[Any]:
+        return list(self.name_parts(address).values())
 
     def mark(self) -> None:
         self.base = {name: self._model[name].copy() for name in self.names}
 
     def write_values(self) -> None:
-        for name, view in self.split(self._client.memory.push).items():
+        for name, view in self.name_parts(self._client.memory.push).items():
             view[...] = self._model[name]
 
     def read_values(self, address: int) -> None:
-        for name, view in self.split(address).items():
+        for name, view in self.name_parts(address).items():
             array = self._model[name]
             np.copyto(array, view, where=array.astype(np.float32) != view)
         self.mark()
@@ -59,7 +63,7 @@ class _Replica:
                       for name in self.names)
 
     def find_difference(self, address: int, tolerance: float) -> str | None:
-        for name, view in self.split(address).items():
+        for name, view in self.name_parts(address).items():
             if (np.linalg.norm(self._model[name] - view)
                     > tolerance * np.linalg.norm(view)):
                 return name
@@ -90,7 +94,7 @@ class _Replica:
         """The rates are the script's."""
 
 
-class ArrayRun(LockstepRun):
+class ArrayRun(LocalRun):
     def __init__(self, client: Client, model: Arrays, keep: Iterable[object],
                  reduction: str) -> None:
         self._model = model
@@ -122,7 +126,7 @@ class ArrayRun(LockstepRun):
     def _exchange(self, arrays: Arrays) -> Arrays:
         if not self.takes_part():
             return {}
-        push = self._arrays.split(self.group.client.memory.push)
+        push = self._arrays.name_parts(self.group.client.memory.push)
         for name, array in arrays.items():
             if name not in push or array.shape != push[name].shape:
                 raise Error(f'the model has no "{name}" of the shape '
@@ -130,8 +134,12 @@ class ArrayRun(LockstepRun):
             push[name][...] = array
         scale = self.begin_pass()
         self.end_pass()
+        if self.keeps_gradients():
+            factor = self.keep_gradients(scale)
+            return {name: factor * x if factor else np.zeros_like(x)
+                    for name, x in arrays.items()}
         result = self.exchange(bytes(name in arrays for name in push), scale)
-        total = self._arrays.split(result.sum).items()
+        total = self._arrays.name_parts(result.sum).items()
         return {name: x for (name, x), is_there in zip(total, result.present)
                 if is_there}
 
@@ -140,7 +148,7 @@ class ArrayRun(LockstepRun):
 
 
 class _Batches:
-    def __init__(self, run: LockstepRun, whole: Any) -> None:
+    def __init__(self, run: LocalRun, whole: Any) -> None:
         self._run, self._whole = run, whole
 
     def __len__(self) -> int:

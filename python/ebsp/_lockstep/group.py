@@ -60,6 +60,7 @@ class Group:
         self.wants_state = False
         self.wants_state_later = False  # at the start of an iteration
         self.was_astray = False  # that is why it is no member
+        self.steps = 1  # between two exchanges, as the policy wants
         self.lead = -1
         self.size = 0
         self.ahead = 0  # the most mini-batches that a member prefetches
@@ -148,7 +149,7 @@ class Group:
                 r.flags & _abi.RESULT_WANTS_STATE_LATER)
             self.lead = next((m.rank for m in members
                               if m.flags & _abi.MEMBER_LEADS), -1)
-            self.size = len(members)
+            self.size, self.steps = len(members), max(r.steps, 1)
             self.ahead = max(m.ahead for m in members)
         return Result(
             r.flags, r.from_,

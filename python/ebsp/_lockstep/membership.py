@@ -10,6 +10,7 @@ from typing import Any, Protocol
 
 from .. import _abi
 from .._client import Client
+from .._digest import digest
 from .._error import Error
 from . import tree
 from .cuts import make_key
@@ -36,6 +37,10 @@ class Replica(Protocol):
     machine: str  # differs where rounding may
     steps: list[int]  # of each optimizer
     is_trained: bool  # an optimizer had a state when it was joined
+    n_trained: int  # the first tensors of the vector; the others are levels
+
+    def split(self, address: int) -> list[Any]:
+        """The tensors of a vector, as arrays over its memory."""
 
     def write_values(self) -> None: ...
     def read_values(self, address: int) -> None: ...
@@ -144,13 +149,25 @@ class Membership:
         self.group.cutter.announce(0, result.shares)
         if self.group.size == 1:
             return
-        self.replica.compare_constants(list(self.group.gather(
-            "ebsp.join", self.replica.describe_constants()).values()))
-        given = self._give(_abi.COLLECT_STATE, "ebsp.join", self.replica.save,
-                           _abi.COLLECT_TO_ALL)
-        if given.counts and not self.group.leads:
-            self.replica.read_values(given.sum)
-            self.replica.load(tree.unpack(given.state), False)
+        client = self.group.client
+        self.replica.write_values()
+        constants, models = zip(*self.group.gather(
+            "ebsp.join", [self.replica.describe_constants(),
+                          digest([client.vector(client.memory.push)])]
+        ).values())
+        self.replica.compare_constants(list(constants))
+        if len(set(models)) > 1:
+            given = self._give(_abi.COLLECT_STATE, "ebsp.join", None,
+                               _abi.COLLECT_TO_ALL)
+            if given.counts and not self.group.leads:
+                self.replica.read_values(given.sum)
+        self.take_lead_state("ebsp.join")
+
+    def take_lead_state(self, what: str) -> None:
+        """All take the state of the lead's replica, but not its values."""
+        state = self.group.from_lead(what, self.replica.save)
+        if state and not self.group.leads:
+            self.replica.load(state, False)
 
     def _take_state(self, result: Result) -> None:
         state = self.state = tree.unpack(result.state)

@@ -88,16 +88,30 @@ class Passes:
     def describe_step(self) -> dict[str, Any]:
         """The fields of a STEP for the new mini-batches."""
         counts = [cut.count for cut in self.new]
-        self._sizes.update(set(counts))
         is_timed = (len(self._sizes) > _MANY_SIZES or all(
-            self._sizes[count] > _UNTIMED_STEPS for count in counts))
+            self._sizes[count] >= _UNTIMED_STEPS for count in counts))
+        self._sizes.update(counts)
         return {"batches": len(counts), "samples": sum(counts),
                 "total": self._largest, "data_ns": self.data_ns,
                 "away_ns": self._away_ns,
                 "flags": 0 if is_timed else _abi.COLLECT_UNTIMED}
 
-    def end_exchange(self) -> None:
+    def get_own_factor(self, scale: float) -> float:
+        """What an exchange multiplies the push of an only member by."""
+        return self.weight and scale * self.n_passes / self.weight
+
+    def keep(self, scale: float) -> float:
+        """The passes end without an exchange. Returns `get_own_factor`."""
+        factor = self.get_own_factor(scale)
+        self.n_passes, self.weight = 0, 0.0
+        return factor
+
+    def end_step(self) -> None:
+        """The new mini-batches have been reported."""
         if self.new:
             self.data_ns = self._away_ns = 0
         self.new.clear()
+
+    def end_exchange(self) -> None:
+        self.end_step()
         self.n_passes, self.weight = 0, 0.0

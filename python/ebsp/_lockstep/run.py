@@ -116,30 +116,51 @@ class LockstepRun(Rows):
     def exchange(self, present: bytes, scale: float, flags: int = 0) -> Result:
         """The push has the sum of the passes' gradients, each multiplied as
         `begin_pass` has said, divided by `scale`."""
-        passes, group = self.passes, self.group
-        kind, fields = _abi.COLLECT_STEP, self._describe_step()
-        if not fields:
-            kind = _abi.COLLECT_PLAIN
-        fields["flags"] = fields.get("flags", 0) | flags
-        result = group.call(
-            kind, "a backward pass", self.write_note() if group.leads else (),
-            present=present, factor=scale * passes.n_passes,
-            weight=passes.weight, **fields)
+        passes = self.passes
+        is_new = not (self.has_optimizer
+                      and self._n_unstepped > passes.n_passes)
+        result = self.collect("a backward pass", present,
+                              scale * passes.n_passes, passes.weight,
+                              self.describe_step(is_new), flags)
         if result.counts:
-            self.read_note(result)
-            if passes.new:
-                group.cutter.settle(passes.new[-1], result.notes, result.first)
             self._watch_link(result)
         passes.end_exchange()
         return result
 
-    def _describe_step(self) -> dict[str, Any]:
-        """Nothing if the exchange has no new mini-batch."""
+    def keeps_gradients(self) -> bool:
+        """Whether `keep_gradients` takes the place of `exchange`."""
+        return self.group.size == 1
+
+    def keep_gradients(self, scale: float) -> float:
+        """Returns what the sum of the passes' gradients is multiplied by. The
+        only member sends nothing but its times."""
+        factor = self.passes.get_own_factor(scale)
+        self.exchange(bytes(self.group.client.start.n_tensors), scale)
+        return factor
+
+    def collect(self, what: str, present: bytes, factor: float, weight: float,
+                step: dict[str, Any], flags: int) -> Result:
+        """Adds up the members' pushes. `step` is from `describe_step`."""
+        group = self.group
+        result = group.call(
+            _abi.COLLECT_STEP if step else _abi.COLLECT_PLAIN, what,
+            self.write_note() if group.leads else (), present=present,
+            factor=factor, weight=weight,
+            **{**step, "flags": step.get("flags", 0) | flags})
+        if result.counts:
+            self.read_note(result)
+            if self.passes.new:
+                group.cutter.settle(self.passes.new[-1], result.notes,
+                                    result.first)
+        return result
+
+    def describe_step(self, is_new: bool) -> dict[str, Any]:
+        """Nothing if the exchange has no new mini-batch. `is_new` tells that
+        for a script that draws its samples without ebsp.share."""
         passes = self.passes
         if passes.new:
             fields = passes.describe_step()
-        elif self.feed or passes.current or (
-                self.has_optimizer and self._n_unstepped > passes.n_passes):
+        elif self.feed or passes.current or not is_new:
             return {}
         else:
             fields = {"samples": 1, "total": self.group.size,

@@ -41,6 +41,8 @@ agrees(const struct msg_collect *m, const struct msg_collect *lead)
 {
     if (lead->kind == EBSP_COLLECT_END)
         return !(m->flags & EBSP_COLLECT_BY_USER);
+    if ((m->flags | lead->flags) & EBSP_COLLECT_LAST)
+        return !strcmp(m->what, lead->what);
     return is_same_kind(m, lead) && m->steps == lead->steps &&
            m->mark == lead->mark;
 }
@@ -148,6 +150,22 @@ answer_members(struct coordinator *co, const struct result *r,
             lockstep_end_call(w);
 }
 
+/* A program skips the step of a gradient that is not finite, so no remainder of
+ * that gradient may reach a later one. */
+static void
+compress_sum(struct coordinator *co, struct result *r)
+{
+    struct run_lockstep *l = &co->lockstep;
+    struct err err = ERR_INIT;
+
+    if (lockstep_pack_sum(co, r, &err) != 0)
+        coordinator_fail(co, &err);
+    if ((r->is_packed || l->pushed.codec) && !lockstep_is_finite(co)) {
+        r->flags |= MSG_RESULT_NOT_FINITE;
+        range_codec_forget(&l->packed.codec);
+    }
+}
+
 static void
 complete_sum(struct coordinator *co)
 {
@@ -161,6 +179,8 @@ complete_sum(struct coordinator *co)
         l->last_step.epoch = lead->call.epoch;
         lockstep_check_step(co);
     }
+    if (r.has_sum)
+        compress_sum(co, &r);
     if (lockstep_join_notes(co, &r.notes) != 0)
         coordinator_failf(co, ERR_NOMEM, "out of memory");
     if (co->phase != COORDINATOR_TRAINING) {
@@ -168,9 +188,7 @@ complete_sum(struct coordinator *co)
         return;
     }
     co->placement->start_due(co);
-    r.flags = get_wishes(co);
-    if (co->codec && r.has_sum && !lockstep_is_finite(co))
-        r.flags |= MSG_RESULT_NOT_FINITE;
+    r.flags |= get_wishes(co);
     answer_members(co, &r, NULL);
     notes_unref(r.notes);
 }
@@ -235,6 +253,7 @@ complete_state(struct coordinator *co)
         EACH_SLOT (w, co)
             if (may_enter(w) && lockstep_count_members(co) < WIRE_MAX_MEMBERS)
                 lockstep_admit(w);
+        lockstep_turn_away(co);
         r.flags = get_wishes(co) & EBSP_RESULT_WANTS_STATE_LATER;
         state.flags |= r.flags;
         answer_members(co, &r, &state);

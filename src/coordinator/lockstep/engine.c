@@ -29,6 +29,8 @@ lockstep_release(struct coordinator *co)
     }
     notes_unref(l->last_step.note);
     notes_unref(l->state);
+    range_codec_release(&l->pushed);
+    lockstep_release_packed(&l->packed);
     thread_pool_free(l->pool);
     shm_release(&l->sum);
     mem_free(l->present);
@@ -105,8 +107,7 @@ lockstep_has_work(const struct worker_slot *w)
 void
 lockstep_describe_order(const struct worker_slot *w, struct events *e)
 {
-    (void)w;
-    events_uint(e, "steps", 1);
+    events_uint(e, "steps", w->lockstep.way.steps);
 }
 
 int

@@ -39,12 +39,14 @@ static int
 place_range(struct worker_slot *w, const struct frame_head *h, const void *body,
             void **bulk, struct err *err)
 {
-    const struct coordinator *co = w->coordinator;
+    struct coordinator *co = w->coordinator;
+    struct range_codec *c = &co->lockstep.pushed;
     struct msg_range m;
 
-    if (msg_get_range(&m, co->t->n_floats, body, h->body_len, err) != 0)
+    if (msg_get_range(&m, co->t->n_floats, body, h->body_len, err) != 0 ||
+        (m.is_packed && range_codec_choose(c, m.bits, err) != 0))
         return -1;
-    if (m.is_packed ? !co->codec || h->bulk_len > RANGES_MAX_BULK
+    if (m.is_packed ? !c->codec || h->bulk_len > RANGES_MAX_BULK
                     : h->bulk_len != m.count * sizeof *w->push)
         return slot_fail_unexpected(h, err);
     if (m.is_packed && !w->packed &&
@@ -58,15 +60,18 @@ static int
 on_range(struct worker_slot *w, const struct frame_head *h, const void *body,
          struct err *err)
 {
-    const struct coordinator *co = w->coordinator;
+    struct coordinator *co = w->coordinator;
+    struct range_codec *c = &co->lockstep.pushed;
     struct msg_range m;
 
     if (msg_get_range(&m, co->t->n_floats, body, h->body_len, err) != 0)
         return -1;
-    return m.is_packed
-               ? codec_decode(co->codec, m.key, m.first, m.count, w->packed,
-                              h->bulk_len, w->push + m.first, err)
-               : 0;
+    if (!m.is_packed)
+        return 0;
+    if (range_codec_choose(c, m.bits, err) != 0)
+        return -1;
+    return codec_decode(c->codec, m.key, m.first, m.count, w->packed,
+                        h->bulk_len, w->push + m.first, err);
 }
 
 int

@@ -13,6 +13,7 @@
  *   members.c    workers that enter, rest or are lost; the lead
  *   shares.c     steps as pushes for the policy; shares and their limits
  *   sum.c        the weighted sum of the pushes
+ *   packed.c     compresses it on its way back
  *   results.c    sends results
  *   state.c      the lead's state, into and out of checkpoints */
 #ifndef EBSP_COORDINATOR_LOCKSTEP_LOCKSTEP_H
@@ -21,6 +22,7 @@
 #include "base/buf.h"
 #include "base/os/shm.h"
 #include "coordinator/engine.h"
+#include "job/range_codec.h"
 #include "wire/msg_lockstep.h"
 
 #include <ebsp/client.h>
@@ -38,7 +40,7 @@ struct notes {
 struct result {
     uint32_t flags;   /* EBSP_RESULT_*, MSG_RESULT_* */
     bool has_members; /* else it says nothing about them */
-    bool has_sum;
+    bool has_sum, is_packed;
     /* Those of the members, and then a state; only a state with
      * EBSP_RESULT_STATE or without members.  NULL: none. */
     struct notes *notes;
@@ -58,10 +60,15 @@ struct slot_lockstep {
     int64_t waited_ns; /* in other calls since its last STEP */
     uint64_t share;    /* that the policy wants for it; 0: an equal one */
     bool rests;        /* the policy wants none for it */
+    struct msg_way way;
+    uint64_t n_received, n_sent; /* by its connection, up to its last STEP */
+    uint64_t n_pushed;           /* bytes of that STEP */
+    uint64_t n_moved;            /* and of the STEP before, with its result */
 
     struct ranges *ranges; /* sends sums; NULL: none so far */
     struct buf result;     /* the body of RESULT, while it waits for `ranges` */
     struct notes *result_notes;
+    bool gets_packed;
 
     /* This outlives the rank's process. */
     struct {
@@ -72,10 +79,23 @@ struct slot_lockstep {
     } rank;
 };
 
+/* The last sum, compressed. */
+struct packed_sum {
+    struct range_codec codec;
+    struct packed_piece *piece;
+    size_t n_pieces;
+    uint8_t *bytes; /* [room] */
+    size_t room;
+    uint64_t key, n_sums;
+};
+
 struct run_lockstep {
     struct shm sum;   /* [n_floats]; base NULL: no model is known yet */
     uint8_t *present; /* [tensors] of the sum */
     struct thread_pool *pool;
+    struct range_codec pushed; /* decodes pushes */
+    struct packed_sum packed;
+    bool has_told_moves;            /* the run has said that steps are local */
     bool is_advancing, has_changed; /* see lockstep_advance */
 
     uint64_t n_entries;
@@ -142,6 +162,9 @@ bool lockstep_is_entering(const struct worker_slot *w);
 void lockstep_admit(struct worker_slot *w);
 /* Takes a member out of the calls and the policy; its process stays. */
 void lockstep_dismiss(struct worker_slot *w, const char *why);
+/* Lets the workers rest that were just admitted but are not wanted by the
+ * policy, before they get any state. */
+void lockstep_turn_away(struct coordinator *co);
 /* Handles ENTER. */
 void lockstep_ask_entry(struct worker_slot *w);
 /* Answers workers that want to enter, as far as that needs no member's state.
@@ -157,6 +180,8 @@ void lockstep_check_step(struct coordinator *co);
 /* ERR_CONFIG if the limits of all workers leave no room for the mini-batch. */
 int lockstep_check_room(const struct coordinator *co, uint64_t total,
                         struct err *err);
+/* The most steps and the fewest bits that the policy wants for a member. */
+struct msg_way lockstep_get_way(const struct coordinator *co);
 uint32_t lockstep_get_share(const struct worker_slot *w, uint32_t n_members);
 /* The worker's program had no memory for a share of so many samples. */
 void lockstep_limit_share(struct worker_slot *w, uint64_t samples);
@@ -173,6 +198,16 @@ int lockstep_open_sum(struct coordinator *co, struct err *err);
  */
 bool lockstep_add_up(struct coordinator *co);
 bool lockstep_is_finite(const struct coordinator *co);
+
+/* packed.c */
+/* Compresses the sum if the job or the policy asks for that, and notes it in r.
+ */
+int lockstep_pack_sum(struct coordinator *co, struct result *r,
+                      struct err *err);
+/* Works like `pack` of io/ranges.h. */
+size_t lockstep_copy_packed(const struct packed_sum *p, struct msg_range *m,
+                            void *to);
+void lockstep_release_packed(struct packed_sum *p);
 
 /* results.c */
 /* Returns n bytes of zeros with one reference, or NULL. */

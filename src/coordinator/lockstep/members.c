@@ -76,7 +76,17 @@ begin_rest(struct worker_slot *w)
              "worker %u (%s) is too slow to be of use: it rests, and is tried "
              "again now and then",
              w->rank, w->host);
+    w->lockstep.rests = false; /* the policy decides anew when it returns */
     lockstep_dismiss(w, "it rests");
+}
+
+void
+lockstep_turn_away(struct coordinator *co)
+{
+    for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++)
+        if (w->lockstep.is_member && w->lockstep.rests && w->rank != co->lead &&
+            w->lockstep.call.kind == EBSP_COLLECT_ENTER)
+            begin_rest(w);
 }
 
 /* ---- entering ------------------------------------------------------------ */
@@ -135,8 +145,9 @@ lockstep_ask_entry(struct worker_slot *w)
         log_info(co->c.log, "run", "rank=%u waits to enter", w->rank);
 }
 
-/* The workers that the policy knows begin together.  After a loss of all
- * members one worker begins, and the others are its newcomers. */
+/* The workers that the policy knows begin together, and one that it does not
+ * want leads only if there is no other.  After a loss of all members one worker
+ * begins, and the others are its newcomers. */
 static void
 admit_first(struct coordinator *co, struct worker_slot *first)
 {
@@ -147,7 +158,10 @@ admit_first(struct coordinator *co, struct worker_slot *first)
         return;
     }
     for (struct worker_slot *w = first; w < co->slot + co->n_slots; w++)
-        if (w->state == SLOT_READY)
+        if (w->state == SLOT_READY && !w->lockstep.rests)
+            lockstep_admit(w);
+    for (struct worker_slot *w = first; w < co->slot + co->n_slots; w++)
+        if (w->state == SLOT_READY && !w->lockstep.is_member)
             lockstep_admit(w);
 }
 
@@ -164,6 +178,8 @@ begin_anew(struct coordinator *co, struct worker_slot *first)
     r.has_sum = r.notes != NULL;
     r.flags = r.notes ? EBSP_RESULT_STATE : 0;
     admit_first(co, first);
+    lockstep_turn_away(co);
+    co->lockstep.has_changed = true;
     for (struct worker_slot *w = first; w < co->slot + co->n_slots; w++)
         if (w->lockstep.is_member && w->conn) {
             lockstep_send(w, &r);

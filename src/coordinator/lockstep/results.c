@@ -114,6 +114,7 @@ put_body(struct worker_slot *w, const struct result *r, bool is_shared)
         .from = co->lockstep.from,
         .held_ns = clock_now_ns() - w->lockstep.called_ns,
         .n_notes = r->notes ? r->notes->n : 0,
+        .way = r->has_members ? lockstep_get_way(co) : (struct msg_way){0},
         .n_members = r->has_members ? lockstep_count_members(co) : 0,
         .n_tensors = (uint32_t)co->t->n};
 
@@ -151,10 +152,20 @@ send_frame(void *ctx)
     }
 }
 
+static size_t
+pack(void *ctx, struct msg_range *m, void *to)
+{
+    const struct worker_slot *w = ctx;
+
+    return w->lockstep.gets_packed
+               ? lockstep_copy_packed(&w->coordinator->lockstep.packed, m, to)
+               : 0;
+}
+
 static void
 send_sum(struct worker_slot *w)
 {
-    static const struct ranges_handlers handlers = {.on_queued = send_frame};
+    static const struct ranges_handlers handlers = {pack, send_frame};
     const struct coordinator *co = w->coordinator;
     struct slot_lockstep *s = &w->lockstep;
 
@@ -183,6 +194,7 @@ lockstep_send(struct worker_slot *w, const struct result *r)
     put_body(w, r, is_shared);
     notes_unref(w->lockstep.result_notes);
     w->lockstep.result_notes = notes_ref(r->notes);
+    w->lockstep.gets_packed = r->is_packed;
     if (r->has_sum && !is_shared)
         send_sum(w);
     else

@@ -26,7 +26,11 @@ get_flags(const struct worker_slot *w)
 void
 lockstep_amend_push(const struct worker_slot *w, struct policy_host_push *push)
 {
+    const struct work_times *t = &w->lockstep.call.times;
+
     push->gradient_norm = 0;
+    push->bytes = w->lockstep.n_moved;
+    push->transfer_ns = push->bytes > 0 ? t->push_ns + t->pull_ns : 0;
     push->share = (struct policy_host_share){
         .total = w->lockstep.call.total,
         .least = w->coordinator->c.job->program.model.least,
@@ -60,6 +64,23 @@ lockstep_get_last_share(const struct worker_slot *w)
                : NAN;
 }
 
+/* A STEP brings the times of the one before, so it is given the bytes of that
+ * one, too. */
+static void
+count_bytes(struct worker_slot *w)
+{
+    struct slot_lockstep *s = &w->lockstep;
+    uint64_t n_received = conn_get_received(w->conn);
+    uint64_t n_sent = conn_get_sent(w->conn);
+    bool has_link = !w->shared.base || w->has_link;
+
+    s->n_moved =
+        has_link && s->n_sent > 0 ? s->n_pushed + (n_sent - s->n_sent) : 0;
+    s->n_pushed = n_received - s->n_received;
+    s->n_received = n_received;
+    s->n_sent = n_sent;
+}
+
 void
 lockstep_push(struct worker_slot *w)
 {
@@ -88,6 +109,7 @@ lockstep_push(struct worker_slot *w)
     w->sums.iterations++;
     w->cuts = 0;
     s->waited_ns = 0;
+    count_bytes(w);
     if (share > s->rank.proven)
         s->rank.proven = (uint32_t)share;
     if (m->total > co->lockstep.total)
@@ -115,11 +137,24 @@ check_evaluation(const struct worker_slot *w)
         w->rank, w->host, (double)(own_ns - lead_ns) / (double)NS_PER_S);
 }
 
+static void
+tell_of_moves(struct coordinator *co)
+{
+    if (co->lockstep.has_told_moves || lockstep_count_members(co) < 2 ||
+        !(co->slot[co->lead].lockstep.call.flags & EBSP_COLLECT_MOVES))
+        return;
+    co->lockstep.has_told_moves = true;
+    log_warn(co->c.log, "run",
+             "each worker takes steps of its own between two means of the "
+             "models, so the result is not that of the script alone");
+}
+
 void
 lockstep_check_step(struct coordinator *co)
 {
     struct err err = ERR_INIT;
 
+    tell_of_moves(co);
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++) {
         if (!w->lockstep.is_member)
@@ -152,7 +187,27 @@ lockstep_take(struct worker_slot *w, const struct policy_host_release *how,
     w->program.samples = ledger_get_samples(&w->coordinator->ledger);
     w->lockstep.share = how->batch;
     w->lockstep.rests = how->rest;
+    w->lockstep.way = (struct msg_way){how->steps, how->bits};
     return 0;
+}
+
+struct msg_way
+lockstep_get_way(const struct coordinator *co)
+{
+    struct msg_way way = {.steps = 1};
+
+    for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
+         w++) {
+        const struct msg_way *own = &w->lockstep.way;
+
+        if (!w->lockstep.is_member)
+            continue;
+        if (own->steps > way.steps)
+            way.steps = own->steps;
+        if (own->bits > 0 && (way.bits == 0 || own->bits < way.bits))
+            way.bits = own->bits;
+    }
+    return way;
 }
 
 uint32_t

@@ -32,6 +32,10 @@ lockstep_open_sum(struct coordinator *co, struct err *err)
 
     if (l->sum.base)
         return 0;
+    l->pushed =
+        (struct range_codec){.job = co->c.job, .own = &co->c.job->compress};
+    l->packed.codec = (struct range_codec){.job = co->c.job,
+                                           .own = &co->c.job->compress_back};
     l->present = mem_alloc(co->t->n, 1);
     if (!l->present)
         return err_nomem(err);

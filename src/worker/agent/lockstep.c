@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "io/ranges.h"
+#include "job/range_codec.h"
 #include "worker/agent/agent.h"
 #include "worker/worker_impl.h"
 
@@ -30,8 +31,10 @@ struct lockstep {
     uint8_t is_early[PACKET_MAX_TENSORS]; /* sent before the call */
     struct note out, in;
     struct ranges *ranges; /* of this connection; NULL: none so far */
-    struct codec_memory *remainder;
+    struct range_codec pushed, pulled;
     uint64_t n_packed;
+    void
+        *packed; /* [RANGES_MAX_BULK] of a range that arrives; NULL: none yet */
 
     int64_t answered_ns, called_ns;
     int64_t first_ns;        /* when the answer began to arrive; 0: not yet */
@@ -48,7 +51,7 @@ get_tensors(const struct lockstep *l)
 static const struct codec *
 get_codec(const struct lockstep *l)
 {
-    return l->agent->order.compressor.codec;
+    return l->pushed.codec;
 }
 
 static bool
@@ -128,7 +131,8 @@ pass_result(struct lockstep *l, struct msg_result *m, struct err *err)
                                             : PACKET_FD_PULLED,
                               .from = m->from,
                               .n_notes = m->n_notes,
-                              .transfer_ns = account_call(l, m->held_ns)};
+                              .transfer_ns = account_call(l, m->held_ns),
+                              .steps = m->way.steps};
     struct buf *arrays = &l->agent->arrays;
 
     buf_clear(arrays);
@@ -167,15 +171,22 @@ int
 agent_place_range(struct worker *w, const struct frame_head *h,
                   const void *body, void **bulk, struct err *err)
 {
+    struct lockstep *l = begin_answer(w);
     struct msg_range m;
 
-    if (!begin_answer(w))
+    if (!l)
         return worker_refuse(h, err);
-    if (msg_get_range(&m, worker_vector_floats(w), body, h->body_len, err) != 0)
+    if (msg_get_range(&m, worker_vector_floats(w), body, h->body_len, err) !=
+            0 ||
+        (m.is_packed && range_codec_choose(&l->pulled, m.bits, err) != 0))
         return -1;
-    if (m.is_packed || h->bulk_len != m.count * sizeof(float))
+    if (m.is_packed ? !l->pulled.codec || h->bulk_len > RANGES_MAX_BULK
+                    : h->bulk_len != m.count * sizeof(float))
         return worker_refuse(h, err);
-    *bulk = w->pulled + m.first;
+    if (m.is_packed && !l->packed &&
+        !(l->packed = mem_alloc(RANGES_MAX_BULK, 1)))
+        return err_nomem(err);
+    *bulk = m.is_packed ? l->packed : w->pulled + m.first;
     return 0;
 }
 
@@ -183,8 +194,15 @@ int
 agent_on_range(struct worker *w, const struct frame_head *h, const void *body,
                struct err *err)
 {
-    (void)w, (void)h, (void)body, (void)err; /* the numbers are in place */
-    return 0;
+    const struct lockstep *l = ((struct agent *)w->engine_state)->lockstep;
+    struct msg_range m;
+
+    if (msg_get_range(&m, worker_vector_floats(w), body, h->body_len, err) != 0)
+        return -1;
+    return m.is_packed
+               ? codec_decode(l->pulled.codec, m.key, m.first, m.count,
+                              l->packed, h->bulk_len, w->pulled + m.first, err)
+               : 0;
 }
 
 int
@@ -211,16 +229,6 @@ agent_place_notes(struct worker *w, const struct frame_head *h,
     return 0;
 }
 
-/* The program skips a step whose gradient is not finite, so no remainder of
- * that gradient may reach a later one. */
-static int
-forget_remainder(struct lockstep *l, struct err *err)
-{
-    codec_memory_free(l->remainder);
-    l->remainder = get_codec(l) ? codec_memory_new(get_codec(l), err) : NULL;
-    return l->remainder || !get_codec(l) ? 0 : -1;
-}
-
 int
 agent_on_result(struct worker *w, const struct frame_head *h, const void *body,
                 struct err *err)
@@ -233,6 +241,10 @@ agent_on_result(struct worker *w, const struct frame_head *h, const void *body,
     if (msg_get_result(&m, body, h->body_len, err) != 0)
         return -1;
     a->has_joined = true;
+    if (m.flags & (MSG_RESULT_NOT_FINITE | EBSP_RESULT_OUT))
+        range_codec_forget(&l->pushed);
+    if (m.n_members > 0 && range_codec_choose(&l->pushed, m.way.bits, err) != 0)
+        return -1;
     if (!(m.flags & MSG_RESULT_REFUSED)) {
         if (pass_result(l, &m, err) != 0)
             return -1;
@@ -242,14 +254,12 @@ agent_on_result(struct worker *w, const struct frame_head *h, const void *body,
                           0);
     }
     end_call(l);
-    return m.flags & (MSG_RESULT_NOT_FINITE | EBSP_RESULT_OUT)
-               ? forget_remainder(l, err)
-               : 0;
+    return 0;
 }
 
 /* ---- to the coordinator -------------------------------------------------- */
 
-/* Only gradients are compressed. */
+/* A state is never compressed. */
 static bool
 is_packed(const struct lockstep *l)
 {
@@ -268,7 +278,8 @@ pack(void *ctx, struct msg_range *m, void *to)
     m->is_packed = is_packed(l);
     if (m->is_packed) {
         m->key = job_codec_key(&l->agent->job, 0, w->join.rank, l->n_packed++);
-        return codec_encode(get_codec(l), l->remainder, m->key, m->first,
+        m->bits = l->pushed.bits;
+        return codec_encode(get_codec(l), l->pushed.remainder, m->key, m->first,
                             m->count, v, to);
     }
     if (l->has_call)
@@ -447,6 +458,15 @@ take_note(struct lockstep *l, const uint8_t *bytes, struct err *err)
                : err_set(err, ERR_PROTO, "the program's note is too short");
 }
 
+static bool
+has_tensors(const struct msg_collect *m)
+{
+    for (uint32_t i = 0; i < m->n_tensors; i++)
+        if (m->present[i])
+            return true;
+    return false;
+}
+
 static int
 on_collect(struct lockstep *l, size_t n, struct err *err)
 {
@@ -460,6 +480,9 @@ on_collect(struct lockstep *l, size_t n, struct err *err)
     if (take_note(l, m->present + m->n_tensors, err) != 0)
         return -1;
     m->present = memcpy(l->present, m->present, m->n_tensors);
+    if (has_tensors(m) && m->kind <= EBSP_COLLECT_PLAIN &&
+        range_codec_begin(&l->pushed, m->flags & EBSP_COLLECT_MOVES, err) != 0)
+        return -1;
     l->has_call = true;
     l->called_ns = clock_now_ns();
     l->busy_ns += l->called_ns - l->answered_ns;
@@ -542,9 +565,13 @@ on_accepted(struct agent *a, struct err *err)
     if (!a->lockstep)
         return err_nomem(err);
     a->lockstep->agent = a;
+    a->lockstep->pushed =
+        (struct range_codec){.job = &a->job, .own = &a->job.compress};
+    a->lockstep->pulled =
+        (struct range_codec){.job = &a->job, .own = &a->job.compress_back};
     a->stage = AGENT_WAITING;
     on_waiting(a);
-    return forget_remainder(a->lockstep, err);
+    return 0;
 }
 
 static void
@@ -571,7 +598,9 @@ release(struct agent *a)
     if (!l)
         return;
     ranges_close(l->ranges);
-    codec_memory_free(l->remainder);
+    range_codec_release(&l->pushed);
+    range_codec_release(&l->pulled);
+    mem_free(l->packed);
     shm_release(&l->in.shm);
     shm_release(&l->out.shm);
     mem_free(l);

@@ -22,7 +22,7 @@ from ... import _process
 from ..._client import Client
 from ..._lockstep import keep as _keep
 from ..._lockstep.group import Result
-from ..._lockstep.run import LockstepRun
+from ..._lockstep.local import LocalRun
 from .._memory import Mapped
 from . import accelerate as _accelerate
 from . import loader as _loader
@@ -32,7 +32,7 @@ from .replica import Replica, TorchGenerators
 from .tensors import Tensors
 
 
-class TorchRun(LockstepRun):
+class TorchRun(LocalRun):
     def __init__(self, client: Client, tensors: Tensors,
                  optimizers: Sequence[Optimizer], generators: TorchGenerators,
                  keep: Sequence[object], reduction: str) -> None:
@@ -47,6 +47,7 @@ class TorchRun(LockstepRun):
         gradients = Gradients(self, tensors, memory)
         for i, optimizer in enumerate(optimizers):
             _optimizers.watch(optimizer, i, self, gradients)
+        _optimizers.watch_scalers(optimizers, self)
 
     def share(self, rows: Any) -> Any:
         """An evaluation gets all rows."""

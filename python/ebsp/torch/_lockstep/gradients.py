@@ -67,7 +67,8 @@ class Gradients:
         scale = self._run.begin_pass()
         self._set_aside()
         earlier = self._prepare(scale)
-        self._early.begin(self._run.is_syncing and scale > 0)
+        keeps = self._run.keeps_gradients()
+        self._early.begin(self._run.is_syncing and scale > 0 and not keeps)
         self._is_in_pass = True
         try:
             self._own_backward(*args, **options)
@@ -77,7 +78,7 @@ class Gradients:
         if has_reached:
             self._run.end_pass()
             if self._run.is_syncing:
-                self._exchange()
+                (self._keep if keeps else self._exchange)()
 
     def _set_aside(self) -> None:
         for i, parameter in enumerate(self._parameters):
@@ -126,6 +127,18 @@ class Gradients:
             elif i in self._aside:
                 parameter.grad = self._aside.pop(i)
         return bool(self._new)
+
+    def _keep(self) -> None:
+        """In place of an exchange: the gradient is that of the own share."""
+        factor = self._run.keep_gradients(self._scale)
+        self.n_exchanges += 1
+        with torch.no_grad():
+            for gradient, _ in self._new.values():
+                if factor == 0:  # a stand-in, which may be NaN
+                    gradient.zero_()
+                elif factor != 1:
+                    gradient.mul_(factor)
+            self._put_back()
 
     def _exchange(self) -> None:
         tensors, n = self.tensors, len(self._parameters)

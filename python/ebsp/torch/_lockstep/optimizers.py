@@ -6,14 +6,16 @@ from __future__ import annotations
 import functools
 import gc
 from types import MethodType
-from typing import Any, Callable, Iterable
+from typing import Any, Callable, Iterable, Sequence
 
 import torch
 from torch import Tensor
 from torch.optim import LBFGS, Optimizer
 from torch.utils.hooks import unserializable_hook
 
+from ..._lockstep.local import LocalRun
 from ..._lockstep.run import LockstepRun
+from .accelerate import unwrap
 from .gradients import Gradients, uncompiled
 
 
@@ -92,6 +94,25 @@ def watch(opt: Any, index: int, run: LockstepRun,
         return loss
 
     opt.step = MethodType(step, opt)
+
+
+def watch_scalers(optimizers: Sequence[Optimizer], run: LocalRun) -> None:
+    """Between two means a gradient scaler may leave out a step in one worker
+    and not in the others. It counts all the same, so that they stay together.
+    """
+    scaler: Any = vars(torch.amp).get("GradScaler", torch.cuda.amp.GradScaler)
+    own_step = scaler.step
+
+    @functools.wraps(own_step)
+    def step(self: Any, optimizer: Any, *args: Any, **options: Any) -> Any:
+        before = list(run.replica.steps)
+        loss = own_step(self, optimizer, *args, **options)
+        opt = unwrap(optimizer)
+        if run.is_local and opt in optimizers and before == run.replica.steps:
+            run.count_step(optimizers.index(opt))
+        return loss
+
+    scaler.step = step
 
 
 def watch_others(run: LockstepRun, joined: Iterable[Tensor]) -> None:

@@ -90,6 +90,7 @@ class Replica:
         self.generators = generators
         self.machine = _memory.describe_machine(tensors.device)
         self.steps = [0] * max(len(optimizers), 1)
+        self.n_trained = len(tensors.trained)
         self.is_trained = any(float(state.get("step", 1)) > 0
                               for opt in optimizers
                               for state in opt.state.values() if state)
@@ -100,6 +101,9 @@ class Replica:
         self._searched = -float("inf")
 
     # ---- values ----
+
+    def split(self, address: int) -> list[Any]:
+        return self._memory.views(address)
 
     def write_values(self) -> None:
         self._memory.write(dict(enumerate(self._tensors.values())))

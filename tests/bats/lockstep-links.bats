@@ -1,0 +1,52 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=heavy
+# Scripts in lockstep on a slow link: local steps, and fewer bits both ways.
+load ebsp
+load python
+
+restless=$EBSP_BUILDDIR/tests/tools/restless.so
+
+# most_bytes RANK: that one exchange has moved over its link.
+most_bytes() {
+    jq -n "[inputs | select(.event == \"push\" and .rank == $1) | .bytes][3:]
+        | max" run/events.jsonl
+}
+
+@test "local steps follow their formula, and the run says that they are local" {
+    needs torch
+    passes 3 "local_steps.py with_loader 3" -p "$restless:steps=3"
+    stderr_has "the result is not that of the script alone"
+    expect 0 replay run --policy "$restless:steps=3"
+}
+
+@test "local steps of a loop that reads ahead, with 4 bits both ways" {
+    needs torch
+    passes 2 "local_steps.py ahead 4 0.02" -p balance:steps=4 --transport tcp \
+        --set compress=int4 --set compress_back=int4
+    # There are 3602 parameters, and float32 would need 8 bytes for each.
+    [ "$(most_bytes 1)" -lt $((3602 * 8 / 2)) ]
+}
+
+@test "the workers stay equal when the policy changes steps and bits" {
+    needs torch
+    passes 2 "local_steps.py with_loader 0" -p "$restless:steps=2,wild=1" \
+        --net 1:delay=1
+}
+
+# bats test_tags=slow
+@test "local steps of a loop that reads ahead follow their formula" {
+    needs torch
+    passes 3 "local_steps.py ahead 4" -p "$restless:steps=4"
+}
+
+# bats test_tags=slow
+@test "local steps of one worker are those of the script alone" {
+    local case
+    needs torch
+    for case in optimizers gan tokens ahead unloaded stream endless; do
+        passes 1 "lockstep.py $case" -p balance:steps=3
+        # shellcheck disable=SC2154 # set by run --separate-stderr
+        [[ $stderr != *"not that of the script alone"* ]]
+    done
+}
