@@ -119,35 +119,10 @@ lockstep_accept_push(struct worker_slot *w, struct err *err)
 }
 
 const struct engine_ops lockstep_engine = {
-    .load = program_load,
+    LOCKSTEP_COMMON_OPS,
     .open = lockstep_open,
-    .release = lockstep_release,
-    .delays_start = lockstep_delays_start,
-    .describe_start = lockstep_describe_start,
-    .is_proven = lockstep_is_proven,
-    .end_if_done = lockstep_end_if_done,
     .let_finish = lockstep_let_finish,
-    .get_epochs = program_get_epochs,
-    .show_rate = program_show_rate,
-
     .frames = lockstep_frames,
-    .max_body = FRAME_MAX_BODY,
-    .get_shared = program_get_shared,
-    .check_joined = lockstep_check_joined,
-    .describe_joined = program_describe_joined,
     .check_finishing = program_check_finishing,
-    .on_cut = lockstep_on_cut,
-    .forget = lockstep_forget,
     .on_exit = program_on_exit,
-
-    .has_work = lockstep_has_work,
-    .take = lockstep_take,
-    .sends_no_orders = true,
-    .describe_order = lockstep_describe_order,
-    .long_step_level = LOG_INFO,
-
-    .describe_push = lockstep_describe_push,
-    .amend_push = lockstep_amend_push,
-    .get_last_share = lockstep_get_last_share,
-    .accept = lockstep_accept_push,
 };

@@ -121,9 +121,37 @@ struct run_lockstep {
     unsigned n_warnings;
 };
 
+/* The entries of struct engine_ops that the engine of ddp/ has, too. */
+/* clang-format off */
+#define LOCKSTEP_COMMON_OPS \
+    .load = program_load, \
+    .release = lockstep_release, \
+    .delays_start = lockstep_delays_start, \
+    .describe_start = lockstep_describe_start, \
+    .is_proven = lockstep_is_proven, \
+    .end_if_done = lockstep_end_if_done, \
+    .get_epochs = program_get_epochs, \
+    .show_rate = program_show_rate, \
+    .max_body = FRAME_MAX_BODY, \
+    .get_shared = program_get_shared, \
+    .check_joined = lockstep_check_joined, \
+    .describe_joined = program_describe_joined, \
+    .on_cut = lockstep_on_cut, \
+    .forget = lockstep_forget, \
+    .has_work = lockstep_has_work, \
+    .take = lockstep_take, \
+    .sends_no_orders = true, \
+    .describe_order = lockstep_describe_order, \
+    .long_step_level = LOG_INFO, \
+    .describe_push = lockstep_describe_push, \
+    .amend_push = lockstep_amend_push, \
+    .get_last_share = lockstep_get_last_share, \
+    .accept = lockstep_accept_push
+/* clang-format on */
+
 /* Functions without a comment are entries of the two tables. */
 
-/* engine.c: entries that the engine of ddp/ has, too. */
+/* engine.c */
 int lockstep_open(struct coordinator *co, struct err *err);
 void lockstep_release(struct coordinator *co);
 bool lockstep_delays_start(struct coordinator *co);
