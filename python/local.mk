@@ -8,6 +8,8 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_ddp/patches.py \
 	python/ebsp/_ddp/rank.py \
 	python/ebsp/_ddp/reading.py \
+	python/ebsp/_ddp/samplers.py \
+	python/ebsp/_ddp/shares.py \
 	python/ebsp/_ddp/site/sitecustomize.py \
 	python/ebsp/_error.py \
 	python/ebsp/_lockstep/__init__.py \

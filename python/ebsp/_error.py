@@ -30,3 +30,10 @@ def fail_at_exit(text: str) -> NoReturn:
     sys.stdout.flush()
     print(f"ebsp.Error: {text}", file=sys.stderr, flush=True)
     os._exit(1)
+
+
+def is_out_of_memory(error: BaseException) -> bool:
+    text = str(error)
+    return (isinstance(error, MemoryError) or "out of memory" in text
+            or "can't allocate memory" in text
+            or type(error).__name__ == "OutOfMemoryError")

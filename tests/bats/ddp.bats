@@ -21,11 +21,11 @@ prepare() {
     script=("$python" "$programs/ddp.py")
 }
 
-# Saves the parameters that torchrun gives as "expected".
+# run_torchrun [FEATURE...]: saves the parameters that it gives as "expected".
 run_torchrun() {
     "$python" -m torch.distributed.run --nproc_per_node 2 --rdzv_backend c10d \
         --rdzv_endpoint 127.0.0.1:0 --redirects 1 --tee 1 \
-        "$programs/ddp.py" expected
+        "$programs/ddp.py" expected "$@"
 }
 
 is_as_expected() {
@@ -43,6 +43,38 @@ is_as_expected() {
     expect 0 report run
 }
 
+# bats test_tags=slow
+@test "a rank without memory gets a limit, which holds from the first step" {
+    prepare
+    run_torchrun subclass
+    expect 0 run --ddp -r run -n 2 -p "$restless" -- \
+        "${script[@]}" got same=expected subclass memory=9
+    is_as_expected unequal
+    stderr_has 'next time say --max-batch 1:8'
+    [ "$(grep -c '"spawn"' run/events.jsonl)" -eq 4 ]
+}
+
+# bats test_tags=slow
+@test "a limit that cannot hold is refused with the reason" {
+    prepare
+    expect 1 run --ddp -n 2 -p balance --max-batch 1:8 -- \
+        "${script[@]}" got uncut memory=9
+    stderr_has 'limits of --max-batch: the loader has no mini-batches'
+    expect 1 run --ddp -n 2 --max-batch 1:8 -- "${script[@]}" got seeds
+    stderr_has "samplers differ in more than the rank"
+    expect 3 run --ddp -n 2 -p balance --max-batch 0:12 --max-batch 1:8 -- \
+        "${script[@]}" got
+    stderr_has 'add up to 20'
+}
+
+# bats test_tags=slow
+@test "under Join the steps of the rank with the most samples are counted" {
+    prepare
+    expect 0 run --ddp -r run -n 2 -p balance -- "${script[@]}" got join
+    stderr_has 'all ranks keep equal shares: the script uses Join'
+    json_true run/summary.json '.samples == 3 * (64 + 96)'
+}
+
 @test "ranks get torchrun's variables, all GPUs, and their own sitecustomize" {
     prepare
     mkdir own
@@ -53,6 +85,8 @@ print(*map(os.getenv, """RANK WORLD_SIZE LOCAL_RANK MASTER_ADDR MASTER_PORT
     CUDA_VISIBLE_DEVICES""".split()))'
     [[ $output$stderr == *'own hook'*'0 1 0 127.0.0.1 7 0,1'* ]]
     stderr_has 'does it use DistributedDataParallel?'
+    expect 0 check --ddp -n 1 -p balance -- "${script[@]}" got
+    stdout_has 'the script was not run, because with --ddp'
     expect 2 run --ddp -p asp -- true
     stderr_has 'only bsp and balance apply'
 }

@@ -2,7 +2,7 @@
 """A script for torchrun that knows nothing of ebsp: ddp.py OUT [FEATURE...]
 
 Rank 0 saves the parameters as OUT. With "same=FILE" it prints whether they are
-those of FILE."""
+those of FILE. With "memory=N" rank 1 has no memory for more than N samples."""
 import contextlib
 import os
 import signal
@@ -22,9 +22,19 @@ data = TensorDataset(x, x[:, :2].sin())
 model = torch.nn.parallel.DistributedDataParallel(torch.nn.Sequential(
     torch.nn.Linear(8, 16), torch.nn.Tanh(), torch.nn.Linear(16, 2)))
 optimizer = torch.optim.SGD(model.parameters(), 0.1, momentum=0.9)
-sampler = DistributedSampler(data)
+
+
+class Reversed(DistributedSampler):
+    def __iter__(self):
+        return reversed(list(super().__iter__()))
+
+
+kind = Reversed if "subclass" in features else DistributedSampler
+sampler = kind(data, seed=rank if "seeds" in features else 0)
 if "uncut" in features:
     loader = DataLoader(data, 16, sampler=range(rank, 600, 2))
+elif "join" in features:
+    loader = DataLoader(data, 16, sampler=range(64 + 32 * rank))
 else:
     loader = DataLoader(data, 16, sampler=sampler, num_workers=rank,
                         persistent_workers=rank > 0)
@@ -37,19 +47,32 @@ def halve(_, bucket):
     return future.then(lambda done: done.value()[0])
 
 
-model.register_comm_hook(None, halve)
+if "join" not in features:
+    model.register_comm_hook(None, halve)
 if rank == 0:
     next(iter(loader))
 sizes = set()
-for epoch in range(3):
-    sampler.set_epoch(epoch)
+
+
+def train():
     for i, (inputs, targets) in enumerate(loader):
         sizes.add(len(inputs))
         with contextlib.nullcontext() if i % 2 else model.no_sync():
-            torch.nn.functional.mse_loss(model(inputs), targets).backward()
+            outputs = model(inputs)
+            if rank == 1 and len(inputs) > int(features.get("memory", 99)):
+                raise MemoryError
+            torch.nn.functional.mse_loss(outputs, targets).backward()
         if i % 2:
             optimizer.step()
             optimizer.zero_grad()
+
+
+for epoch in range(3):
+    sampler.set_epoch(epoch)
+    model.train()
+    with model.join(enable="join" in features):
+        train()
+    model.eval()
     assert {len(inputs) for inputs, _ in tests} == {16, 2}
     if rank == 1 and int(os.environ["TORCHELASTIC_RESTART_COUNT"]) < int(
             features.get("kill", 0)):

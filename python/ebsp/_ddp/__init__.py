@@ -1,12 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """An unchanged script for torchrun under `ebsp run --ddp`.
 
-    site/       starts this package in the script's interpreter
-    patches.py  where PyTorch and transformers call the rest
-    rank.py     weighs backward passes, and reports steps
-    reading.py  the mini-batches of a loader, cut anew
+    site/        starts this package in the script's interpreter
+    patches.py   where PyTorch and transformers call the rest
+    rank.py      weighs backward passes, and reports steps
+    reading.py   the mini-batches of a loader, cut anew
+    shares.py    divides the samples of a step, within the limits
+    samplers.py  the samplers that can be cut
 
 Each rank draws its samples exactly as under torchrun, a few mini-batches
 ahead, and sends their numbers with its steps. So all know the samples of a
-coming step, and divide them alike by the shares that the policy wants.
+coming step, and divide them alike by the shares that the policy wants. For the
+first steps of an epoch that is too late, so each rank also draws what the
+others will.
 """

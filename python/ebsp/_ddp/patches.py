@@ -10,14 +10,16 @@ from time import monotonic_ns
 from typing import Any, Callable, Mapping
 
 import torch
-from torch.nn.parallel import DistributedDataParallel
+from torch.nn.parallel import DistributedDataParallel, distributed
 from torch.utils.data import dataloader
 from torch.utils.hooks import unserializable_hook
 
 from .rank import Rank
-from .reading import Reading
+from .reading import Divide, Reading
 
 _rank: Rank | None = None
+_models: weakref.WeakSet[Any] = weakref.WeakSet()  # that DDP has wrapped
+_reads_window = False  # a Trainer takes the mini-batches of a step
 # The parameters that have their hook, by their id.
 _hooked: weakref.WeakValueDictionary[int, torch.Tensor] = (
     weakref.WeakValueDictionary())
@@ -34,9 +36,17 @@ def _wrap(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
     setattr(owner, name, call)
 
 
+def _plan(loader: Any) -> Divide | None:
+    """A Trainer sets the mode of its model only after it has read."""
+    if not (_rank and torch.is_grad_enabled()):
+        return None
+    return _rank.divider.plan(
+        loader, _reads_window or any(x.module.training for x in _models))
+
+
 def _begin_reading(method: Any, self: Any, loader: Any) -> None:
     method(self, loader)
-    self._index_sampler = reading = Reading(loader, self._index_sampler)
+    self._index_sampler = reading = Reading(loader, self._index_sampler, _plan)
     self._sampler_iter = reading.begin(self._sampler_iter)
 
 
@@ -58,7 +68,12 @@ def _deliver(method: Any, self: Any) -> Any:
 
 def _note_tokens(method: Any, self: Any, *args: Any, **kwargs: Any) -> Any:
     """A Trainer that divides by the tokens of all ranks weighs by itself."""
-    batches, n_tokens = method(self, *args, **kwargs)
+    global _reads_window
+    _reads_window = True
+    try:
+        batches, n_tokens = method(self, *args, **kwargs)
+    finally:
+        _reads_window = False
     if _rank:
         _rank.is_weighed = n_tokens is not None and bool(
             getattr(self.args, "average_tokens_across_devices", False)
@@ -67,13 +82,31 @@ def _note_tokens(method: Any, self: Any, *args: Any, **kwargs: Any) -> Any:
 
 
 def _note_forward(model: Any, inputs: Any) -> None:
-    if _rank and torch.is_grad_enabled():
-        # With Join a rank may have run out of samples, and make no steps.
-        is_uneven = model._join_config.enable
-        if is_uneven:
-            _rank.explain_equal_shares("the script uses Join")
-        _rank.begin_forward(model.require_backward_grad_sync and not is_uneven,
-                            _find_lengths(inputs))
+    if not _rank:
+        return
+    if model._join_config.enable:
+        _rank.is_uneven = True
+        _rank.divider.obstacle = "the script uses Join"
+        _rank.divider.keep_equal(_rank.divider.obstacle)
+    _rank.count_in_hand(torch.is_grad_enabled() and model.module.training)
+    if torch.is_grad_enabled():
+        _rank.begin_forward(
+            model.require_backward_grad_sync and _can_count_steps(),
+            _find_lengths(inputs))
+
+
+def _can_count_steps() -> bool:
+    """Under Join a rank that has run out of samples learns of a backward pass
+    from each model, and cannot tell which of them are the same."""
+    return len(_models) == 1 or not (_rank and _rank.is_uneven)
+
+
+def _stand_by(method: Any, self: Any) -> None:
+    method(self)
+    if _rank and self.ddp.require_forward_param_sync:
+        _rank.is_uneven = True
+        if _can_count_steps():
+            _rank.stand_by()
 
 
 # torch.compile would trace it, and compile anew for each size.
@@ -110,10 +143,12 @@ def _watch_model(method: Any, self: Any, *args: Any, **kwargs: Any) -> None:
     global _rank
     method(self, *args, **kwargs)
     _rank = _rank or _join()
+    _models.add(self)
     if any(isinstance(x, torch.nn.SyncBatchNorm) for x in self.modules()):
-        _rank.obstacle = "SyncBatchNorm mixes the ranks' unweighed gradients"
+        _rank.divider.obstacle = ("SyncBatchNorm mixes the ranks' unweighed "
+                                  "gradients")
     if self.process_group.size() != _rank.group.size:
-        _rank.obstacle = "DDP does not span all ranks"
+        _rank.divider.obstacle = "DDP does not span all ranks"
     for parameter in self.parameters():
         if parameter.requires_grad and id(parameter) not in _hooked:
             _hooked[id(parameter)] = parameter
@@ -125,3 +160,4 @@ def install() -> None:
     _wrap(dataloader._BaseDataLoaderIter, "__next__", _deliver)
     _wrap(DistributedDataParallel, "__init__", _watch_model)
     _wrap(DistributedDataParallel, "forward", _forward)
+    _wrap(distributed._DDPJoinHook, "main_hook", _stand_by)

@@ -2,7 +2,10 @@
 """Weighs the backward passes of a rank, and tells the run of its steps."""
 from __future__ import annotations
 
+import atexit
 import json
+import os
+import sys
 from collections import Counter
 from time import monotonic_ns
 from typing import Any
@@ -11,32 +14,30 @@ import torch
 
 from .. import _abi
 from .._client import Client, Entry
-from .._error import Error
+from .._error import Error, is_out_of_memory
 from .._lockstep import tree
-from .._lockstep.cuts import Shares
 from .._lockstep.group import Group, Place, Result
 from .reading import Batch, Reading
+from .shares import LEAST, Divider
 
 _UNTIMED_STEPS = 2  # of a new size, which compile code or choose kernels
-_LEAST = 2  # samples of a share: BatchNorm needs that many
-
-_ASSUMPTION = ("--ddp gives the ranks unequal shares of each step's samples, "
-               "and assumes that the loss is a mean over samples")
 
 
 class Rank:
     def __init__(self) -> None:
         # A run needs a tensor, though none travels here.
-        client = Client([Entry("unused", (1,))], lockstep=1, least=_LEAST)
+        client = Client([Entry("unused", (1,))], lockstep=1, least=LEAST)
         self._n_steps = 0
         self.group = Group(client, lambda: Place(self._n_steps, 0, 0))
-        self.group.call(_abi.COLLECT_ENTER, "")
-        self.obstacle: str | None = None  # why no loader may be cut
+        self.divider = Divider(self.group,
+                               self.group.call(_abi.COLLECT_ENTER, "").shares)
+        self.is_uneven = False  # with Join a rank may run out of samples
         self.is_weighed = False  # the script divides by the tokens of all
         self._is_syncing = False  # DDP reduces the gradients of the next pass
         self._is_in_pass = False
         self._weight = 1.0
         self._lengths: set[int] = set()  # of the model's last inputs
+        self._n_in_hand = 0  # samples that the model trains on
         self._reading: Reading | None = None  # that the last pass computed
         self._delivered: list[Reading] = []  # since the last pass
         self._new: list[Batch] = []  # computed since the last step
@@ -45,9 +46,15 @@ class Rank:
         self._sizes: Counter[int] = Counter()
         self._data_ns = self._away_ns = 0
         self._stepped_ns = monotonic_ns()
+        atexit.register(self._leave, os.getpid())
 
-    def explain_equal_shares(self, why: str) -> None:
-        self.group.warn(f"all ranks keep equal shares: {why}")
+    def _leave(self, pid: int) -> None:
+        """After a lack of memory all ranks start again, this one with a limit.
+        """
+        error = getattr(sys, "last_value", None)
+        if os.getpid() == pid and error and is_out_of_memory(error):
+            self.group.client.report(_abi.REPORT_NO_MEMORY,
+                                     samples=self._n_in_hand)
 
     # ---- the loop ----
 
@@ -68,6 +75,14 @@ class Rank:
         if self._weight == 1 or self.is_weighed or gradient is None:
             return None
         return gradient * self._weight
+
+    def count_in_hand(self, is_training: bool) -> None:
+        """A forward pass begins. An evaluation has no limit."""
+        if not is_training:
+            self._n_in_hand = 0
+        elif self._delivered and (reading := self._delivered[-1]).pending:
+            self._n_in_hand = max(len(x.rows) for x in reading.pending)
+            self.divider.check_limit(reading.loader, self._n_in_hand)
 
     def begin_forward(self, is_syncing: bool, lengths: set[int]) -> None:
         self._is_syncing, self._lengths = is_syncing, lengths
@@ -93,18 +108,26 @@ class Rank:
 
     def _end_pass(self) -> None:
         self._is_in_pass = False
-        if self._is_syncing and (self._new or not self._reading):
+        if self._is_syncing and (self._new or self.is_uneven
+                                 or not self._reading):
             self._is_syncing = False
             if torch.cuda.is_initialized():
                 torch.cuda.current_stream().synchronize()
-            self._step()
+            self._step(self._describe())
 
     # ---- a step ----
 
-    def _step(self) -> None:
-        note = json.dumps(self._offer()).encode()
+    def stand_by(self) -> None:
+        """Under Join a rank without samples takes part in the others' step."""
+        self._new = []
+        self._step({"batches": 1, "samples": 0, "total": self.group.size,
+                    "flags": _abi.COLLECT_UNTIMED})
+
+    def _step(self, fields: dict[str, int]) -> None:
+        marks = [batch.mark for batch in self._new if batch.mark]
+        note = json.dumps([marks, self._offer()]).encode()
         result = self.group.call(_abi.COLLECT_STEP, "a backward pass",
-                                 [tree.Part.of(note)], **self._describe())
+                                 [tree.Part.of(note)], **fields)
         if not result.counts:
             raise Error("this rank has lost its place in the run")
         self._follow(result)
@@ -127,9 +150,9 @@ class Rank:
     def _offer(self) -> dict[str, Any] | str | None:
         """The coming mini-batches; or why they keep equal shares, for good or
         (None) for now."""
-        reading = self._reading
-        if self.obstacle or not reading:
-            return self.obstacle or "the script reads no DataLoader"
+        reading, obstacle = self._reading, self.divider.obstacle
+        if obstacle or not reading:
+            return obstacle or "the script reads no DataLoader"
         backlog, self._backlog = self._backlog, len(reading.pending)
         if self._is_regular and self._backlog <= backlog:
             return reading.offer(2 * len(self._new) + 1)
@@ -138,30 +161,25 @@ class Rank:
         return None
 
     def _follow(self, result: Result) -> None:
-        offers = [json.loads(bytes(note)) for note in result.notes.values()]
+        divider = self.divider
+        divider.shares = result.shares
+        marks, offers = zip(*(json.loads(bytes(note))
+                              for note in result.notes.values()))
+        if any(x != marks[0] for x in marks):
+            divider.obstacle = ("the ranks' samplers differ in more than the "
+                                "rank, so a step has had other samples than "
+                                "under torchrun")
+            divider.keep_equal(divider.obstacle)
+            return
         obstacle = next((x for x in offers if isinstance(x, str)), None)
         if not obstacle and not all(offers):
             return
         if not obstacle and len({x["samples"] for x in offers}) > 1:
             obstacle = "the ranks have different data sets"
         if obstacle:
-            self.explain_equal_shares(obstacle)
+            divider.keep_equal(obstacle)
         elif self._reading and len(offers) == self.group.client.memory.workers:
+            divider.trained = self._reading.loader
             for position, rows in self._reading.match(offers):
-                self._reading.replace(position, self._cut(rows, result.shares))
-
-    def _cut(self, rows: list[int], shares: Shares) -> Batch:
-        """DDP needs a gradient from every rank, so none is left out."""
-        size = len(rows) // len(shares)
-        if any(0 < most < size for _, _, most in shares):
-            self.group.fail(f"with --ddp no max_batch can be below {size}, "
-                            "because each epoch begins with equal shares")
-        counts = self.group.client.cut(
-            [(max(share, 1), most) for _, share, most in shares], len(rows))
-        while min(counts) < min(_LEAST, size):
-            counts[counts.index(max(counts))] -= 1
-            counts[counts.index(min(counts))] += 1
-        if max(counts) > size:
-            self.group.warn(_ASSUMPTION)
-        first = sum(counts[:self.group.rank])
-        return Batch(rows[first:first + counts[self.group.rank]], size)
+                self._reading.replace(position,
+                                      divider.cut(result.shares, rows))

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import itertools
 import operator
-import sys
 from collections import deque
-from typing import Any, Iterator, NamedTuple, Sequence
+from typing import Any, Callable, Iterator, List, NamedTuple, Sequence
 
-from torch.distributed import get_world_size
-from torch.utils.data import BatchSampler, DistributedSampler
+from torch.distributed import get_rank
+
+from . import samplers
 
 _MOST_PENDING = 4096  # a loop that evaluates never computes any
 
@@ -19,6 +19,7 @@ class Batch(NamedTuple):
 
     rows: Any
     size: int  # that each rank has under torchrun
+    mark: int = 0  # equal in ranks that have made the same cut
 
     @property
     def weight(self) -> float:
@@ -26,22 +27,14 @@ class Batch(NamedTuple):
         return len(self.rows) / self.size
 
 
-def _find_obstacle(loader: Any) -> str | None:
-    """Says why the ranks may not exchange the loader's numbers of samples."""
-    batches = loader.batch_sampler
-    accelerate = sys.modules.get("accelerate.data_loader")
-    if accelerate and isinstance(batches, accelerate.BatchSamplerShard):
-        ranks = batches.num_processes
-    elif isinstance(batches, BatchSampler) and isinstance(batches.sampler,
-                                                          DistributedSampler):
-        ranks = getattr(batches.sampler, "num_replicas", 0)
-    else:
-        return "the loader has no mini-batches from a DistributedSampler"
-    if ranks != get_world_size():
-        return "the sampler does not divide the samples among all ranks"
-    if not getattr(loader, "in_order", True):
-        return "the loader has in_order=False"
-    return None
+# Takes the samples of all ranks for a step.
+Divide = Callable[[List[Any]], Batch]
+
+
+def _join(batches: Sequence[list[Any]]) -> list[Any]:
+    """The samples of all ranks; none unless all have equally many."""
+    are_equal = len(set(map(len, batches))) == 1
+    return [row for rows in batches for row in rows] if are_equal else []
 
 
 class Reading:
@@ -50,8 +43,10 @@ class Reading:
     A mini-batch is drawn from the script's sampler, may be cut, is issued to
     the iterator, which loads it, and is delivered to the loop."""
 
-    def __init__(self, loader: Any, sampler: Any) -> None:
-        self.loader, self._sampler = loader, sampler
+    def __init__(self, loader: Any, sampler: Any,
+                 plan: Callable[[Any], Divide | None]) -> None:
+        """`plan` says whether an epoch of the loader is cut from its start."""
+        self.loader, self._sampler, self._plan = loader, sampler, plan
 
     def begin(self, source: Iterator[Any]) -> Iterator[Any]:
         """Begins an epoch, whose mini-batches `source` draws."""
@@ -75,6 +70,8 @@ class Reading:
         return self.begin(iter(self._sampler))
 
     def _issue(self) -> Iterator[Any]:
+        if divide := self._plan(self.loader):
+            self._source = self._cut_early(divide)
         while self._draw(1):
             rows = self._drawn.popleft()
             size = len(rows) if isinstance(rows, list) else 0
@@ -83,6 +80,16 @@ class Reading:
             self._n_issued += 1
             self._issued.append(batch)
             yield batch.rows if size else rows
+
+    def _cut_early(self, divide: Divide) -> Iterator[Any]:
+        """Draws this rank's mini-batches, and cuts each step as it goes."""
+        steps = itertools.zip_longest(*samplers.draw_for_all(self._sampler),
+                                      fillvalue=[])
+        for position, batches in enumerate(steps):
+            if rows := _join(batches):
+                self.replace(position, divide(rows))
+            if batches[get_rank()]:
+                yield batches[get_rank()]
 
     def _draw(self, n: int) -> bool:
         missing = max(n - len(self._drawn), 0)
@@ -111,7 +118,7 @@ class Reading:
 
     def offer(self, n: int) -> dict[str, Any] | str:
         """The next n mini-batches that no rank has issued, or why not."""
-        if obstacle := _find_obstacle(self.loader):
+        if obstacle := samplers.find_obstacle(self.loader):
             return obstacle
         self._draw(max(self._most_issued - self._n_issued, 0) + n)
         try:
@@ -128,8 +135,8 @@ class Reading:
         first = self._most_issued = max(x["first"] for x in offers)
         columns = zip(*(x["batches"][first - x["first"]:] for x in offers))
         for position, batches in enumerate(columns, first):
-            if len(set(map(len, batches))) == 1:
-                yield position, [row for rows in batches for row in rows]
+            if rows := _join(batches):
+                yield position, rows
 
     def replace(self, position: int, batch: Batch) -> None:
         self._cut[position] = batch

@@ -7,6 +7,7 @@ import sys
 from typing import NoReturn
 
 from .. import _abi
+from .._error import is_out_of_memory
 from .membership import Membership
 
 _SKIPPED = ("this worker has come late and has skipped the epochs that were "
@@ -42,7 +43,7 @@ def finish(worker: Membership) -> None:
 def explain(worker: Membership, error: BaseException) -> None:
     """The script has raised an exception."""
     is_empty = isinstance(error, (StopIteration, ZeroDivisionError, NameError))
-    if _is_out_of_memory(error):
+    if is_out_of_memory(error):
         cuts = [*worker.passes.pending, worker.passes.current]
         worker.group.client.report(
             _abi.REPORT_NO_MEMORY,
@@ -65,10 +66,3 @@ def _exit_early() -> NoReturn:
     _exit(1, f"the script has ended with epochs untrained: {_SKIPPED}; if it "
           "begins at an epoch of its own, or stops early there, write "
           "`for epoch in range(ebsp.epoch(), E)`")
-
-
-def _is_out_of_memory(error: BaseException) -> bool:
-    text = str(error)
-    return (isinstance(error, MemoryError) or "out of memory" in text
-            or "can't allocate memory" in text
-            or type(error).__name__ == "OutOfMemoryError")

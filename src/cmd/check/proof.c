@@ -201,10 +201,19 @@ note_result(struct check *c, struct err *err)
 int
 check_prove(struct check *c, struct err *err)
 {
-    if (!c->job.program.is_lockstep || c->job.program.is_ddp ||
+    if (!c->job.program.is_lockstep ||
+        (c->job.program.is_ddp && strcmp(c->job.policy, "bsp") == 0) ||
         check_worst(&c->node[0].findings) == CHECK_ERROR)
         return 0;
-    if (!can_be_ended(&c->job.program))
+    if (c->job.program.is_ddp)
+        c->proof = make_result(
+            CHECK_WARNING, "not_compared",
+            "the script was not run, because with --ddp it has no call of ebsp "
+            "at which it could be ended before it saves a model",
+            "unequal shares are right if the loss is a mean over independent "
+            "samples; to see that, compare the losses of short runs under -p "
+            "bsp and -p balance");
+    else if (!can_be_ended(&c->job.program))
         c->proof = make_result(
             CHECK_WARNING, "not_compared",
             "the program was not run, because the command names no Python "

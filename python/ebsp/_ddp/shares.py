@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Divides the samples of a step by the shares and limits of the ranks."""
+from __future__ import annotations
+
+import functools
+import zlib
+from typing import Any, NoReturn
+
+from .._lockstep.cuts import Shares
+from .._lockstep.group import Group
+from . import samplers
+from .reading import Batch, Divide
+
+LEAST = 2  # samples of a share: BatchNorm needs that many
+
+_ASSUMPTION = ("--ddp gives the ranks unequal shares of each step's samples, "
+               "and assumes that the loss is a mean over samples")
+_UNSEEN = ("the loop has begun its loader before the model was wrapped in DDP "
+           "and in training mode")
+
+
+class Divider:
+    def __init__(self, group: Group, shares: Shares) -> None:
+        self._group = group
+        self.shares = shares  # the latest
+        self.obstacle: str | None = None  # why no loader may be cut
+        self.trained: Any = None  # the loader that is known to train
+        self._has_cut_early = False
+
+    @property
+    def _has_limits(self) -> bool:
+        return any(most for _, _, most in self.shares)
+
+    def cut(self, shares: Shares, rows: list[Any]) -> Batch:
+        """DDP needs a gradient from every rank, so none is left out."""
+        size, rank = len(rows) // len(shares), self._group.rank
+        counts = self._group.client.cut(
+            [(max(share, 1), most) for _, share, most in shares], len(rows))
+        while min(counts) < min(LEAST, size, max(counts) - 1):
+            counts[counts.index(max(counts))] -= 1
+            counts[counts.index(min(counts))] += 1
+        if max(counts) > size:
+            self._group.warn(_ASSUMPTION)
+        first = sum(counts[:rank])
+        return Batch(rows[first:first + counts[rank]], size,
+                     zlib.crc32(repr((rows, counts)).encode()))
+
+    def plan(self, loader: Any, is_training: bool) -> Divide | None:
+        """How a loader that begins cuts the mini-batches that it loads before
+        the ranks have told each other of them. Only a limit is reason enough
+        to guess that a loader trains, or to copy the script's own sampler."""
+        if self.obstacle or samplers.find_obstacle(loader):
+            return None
+        is_known = loader is self.trained
+        if self._has_limits:
+            is_due = is_known or is_training
+            self._has_cut_early |= is_due
+        else:
+            is_due = (is_known and is_training
+                      and samplers.is_plain(loader.batch_sampler)
+                      and len({share for _, share, _ in self.shares}) > 1)
+        return functools.partial(self.cut, self.shares) if is_due else None
+
+    def keep_equal(self, why: str) -> None:
+        self.trained = None
+        if self._has_cut_early:
+            self._refuse_limits(why)
+        self._group.warn(f"all ranks keep equal shares: {why}")
+
+    def check_limit(self, loader: Any, samples: int) -> None:
+        """The model is about to train on so many samples of the loader."""
+        if any(0 < most < samples for rank, _, most in self.shares
+               if rank == self._group.rank):
+            self._refuse_limits(self.obstacle or samplers.find_obstacle(loader)
+                                or _UNSEEN)
+
+    def _refuse_limits(self, why: str) -> NoReturn:
+        self._group.fail("the mini-batches cannot be cut to the limits of "
+                         f"--max-batch: {why}")
