@@ -58,7 +58,9 @@ EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
 	python/ebsp/torch/_lockstep/accelerate.py \
 	python/ebsp/torch/_lockstep/gradients.py \
 	python/ebsp/torch/_lockstep/hugging_face.py \
+	python/ebsp/torch/_lockstep/hugging_face_record.py \
 	python/ebsp/torch/_lockstep/lightning.py \
+	python/ebsp/torch/_lockstep/lightning_record.py \
 	python/ebsp/torch/_lockstep/loader.py \
 	python/ebsp/torch/_lockstep/optimizers.py \
 	python/ebsp/torch/_lockstep/replica.py \

@@ -12,7 +12,6 @@ from typing import ContextManager, Protocol, Sequence, SupportsFloat, TypeVar
 from . import _abi
 from ._client import Client, Entry
 from ._error import Error
-from ._proof import finding
 
 _T = TypeVar("_T")
 
@@ -63,8 +62,6 @@ def check_reduction(reduction: str) -> None:
 
 def connect(entries: Sequence[Entry], epochs: int | None,
             **start: int) -> Client:
-    if finding.is_asked():
-        finding.give_up("the script joins through a trainer")
     if _run is not None:
         raise Error(f"process {os.getpid()} has joined already")
     if not any(entry.kind == _abi.TENSOR_TRAINED for entry in entries):

@@ -2,13 +2,14 @@
 # SPDX-License-Identifier: Apache-2.0
 # bats file_tags=heavy
 # In lockstep the trainers learn, log and save what they do alone.
+# shellcheck disable=SC2154 # variables of the loaded files
 load ebsp
 load python
 
-# equals_alone CASE: with two workers, and other shares in every round.
+# equals_alone CASE [WORKERS]: with other shares in every round.
 equals_alone() {
     need_newest_python
-    passes 2 "trainers.py $1" -p "$EBSP_BUILDDIR/tests/tools/restless.so"
+    passes "${2:-2}" "trainers.py $1" -p "$EBSP_BUILDDIR/tests/tools/restless.so"
 }
 
 @test "the Hugging Face Trainer with LoRA, accumulation and padding" {
@@ -29,10 +30,66 @@ equals_alone() {
 }
 
 # bats test_tags=slow
-@test "a trainer goes on without a lost worker, and refuses its replacement" {
+@test "the three trainers with one, three and four workers" {
+    local trainer workers
+    for trainer in hugging_face accelerate lightning; do
+        for workers in 1 3 4; do
+            rm -rf shared-*
+            equals_alone "$trainer" "$workers"
+        done
+    done
+}
+
+# survives CASE: an epoch has three steps.  The lead dies after the first epoch,
+# and its replacement enters in the second.  That one leads after the next
+# death, and the run is stopped and resumed in the third epoch.
+survives() {
     need_newest_python
-    expect 0 run -r run -n 2 -p balance -- \
-        "$python" "$programs/trainers.py" lose_worker
+    echo 3 >do-die-0
+    echo 4 >do-await-1
+    echo 6 >do-die-1
+    echo 7 >do-pause-0
+    bg log ebsp run -r run -n 2 -p "$EBSP_BUILDDIR/tests/tools/restless.so" \
+        -- "$python" "$programs/trainers.py" "$1" disturbed
+    within 200 test -e paused
+    kill -TERM "${pids[0]}"
+    wait_for log "saving a checkpoint"
+    touch go
+    finish "${pids[0]}"
+    json_true run/summary.json '.workers_lost == 2'
+    have_passed 0
+    expect 0 run --resume run -n 1
     have_passed 1
-    [ -e refused ]
+}
+
+# bats test_tags=slow
+@test "the Hugging Face Trainer takes a replacement, and is resumed" {
+    survives hugging_face
+}
+
+# bats test_tags=slow
+@test "Lightning takes a replacement, and is resumed" {
+    survives lightning
+}
+
+# bats test_tags=slow
+@test "a trainer's worker rests, and gets the final state" {
+    need_newest_python
+    for trainer in hugging_face lightning; do
+        rm -rf shared-*
+        passes 2 "trainers.py $trainer" \
+            -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=4"
+        stderr_has "it rests"
+    done
+}
+
+# bats test_tags=slow
+@test "ebsp check proves the three trainers, and they save nothing" {
+    need_newest_python
+    for trainer in hugging_face accelerate lightning; do
+        expect 0 check -n 1 -p balance -- \
+            "$python" "$programs/trainers.py" "$trainer"
+        stdout_has 'which is rounding'
+        [ -z "$(find . -path './saved/*' -type f)" ]
+    done
 }

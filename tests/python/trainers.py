@@ -2,19 +2,36 @@
 """Runs a trainer alone and then in lockstep, and compares what it gives.
 
 A case is a function of a folder for its files. It returns what must be equal.
+Files "do-WHAT-RANK" order faults, as in lockstep_faults.py.
 """
 import os
+import signal
 import sys
 from pathlib import Path
 from unittest import mock
 
 import torch
 from torch.nn import functional as F
-from torch.utils.data import DataLoader
+from torch.utils.data import DataLoader, DistributedSampler, RandomSampler
 
 import ebsp.torch
-from common import passed, refused, wait_for
+from common import passed, wait_for
 from lockstep import data, network
+from lockstep_faults import await_newcomer, is_due
+
+
+def after_step():
+    if is_due("await"):
+        await_newcomer()
+    if is_due("pause"):
+        Path("paused").touch()
+        wait_for("go")
+
+
+def after_epoch():
+    """A worker that dies here leaves no samples behind."""
+    if is_due("die"):
+        os.kill(os.getpid(), signal.SIGKILL)
 
 
 def make_trainer(folder):
@@ -23,6 +40,20 @@ def make_trainer(folder):
     import transformers
 
     import ebsp.transformers
+
+    class Counts(transformers.TrainerCallback):
+        def __init__(self):
+            self.seen = [0, 0]
+
+        def on_epoch_begin(self, *args, **options):
+            self.seen[0] += 1
+
+        def on_step_end(self, *args, **options):
+            self.seen[1] += 1
+            after_step()
+
+        def on_epoch_end(self, *args, **options):
+            after_epoch()
 
     model = transformers.LlamaForCausalLM(transformers.LlamaConfig(
         vocab_size=30, hidden_size=16, intermediate_size=16,
@@ -35,8 +66,8 @@ def make_trainer(folder):
         folder, per_device_train_batch_size=8, gradient_accumulation_steps=3,
         num_train_epochs=3, learning_rate=0.02, adam_epsilon=1e-3,
         logging_steps=2, eval_strategy="epoch", save_steps=4, use_cpu=True,
-        include_num_input_tokens_seen="all", disable_tqdm=True),
-        train_dataset=texts, eval_dataset=texts[:8])
+        include_num_input_tokens_seen="all", disable_tqdm=False),
+        train_dataset=texts, eval_dataset=texts[:8], callbacks=[Counts()])
     ebsp.transformers.join(trainer)
     return trainer
 
@@ -44,8 +75,11 @@ def make_trainer(folder):
 def describe(trainer):
     logs = [log[key] for log in trainer.state.log_history for key in (
         "loss", "eval_loss", "grad_norm", "step", "total_flos",
-        "num_input_tokens_seen") if key in log]
-    return [*trainer.model.parameters(), torch.tensor(logs)]
+        "num_input_tokens_seen", "learning_rate", "epoch", "train_loss")
+        if key in log]
+    counts = [getattr(x, "seen", [0, 0])
+              for x in trainer.callback_handler.callbacks]
+    return [*trainer.model.parameters(), *map(torch.tensor, (logs, counts))]
 
 
 def hugging_face(folder):
@@ -58,32 +92,9 @@ def hugging_face(folder):
 def hugging_face_resumed(folder):
     """The checkpoint is in the middle of the second epoch."""
     trainer = make_trainer(folder)
-    checkpoint = Path(folder.replace("shared", "alone"), "checkpoint-4")
+    checkpoint = Path(f"alone-{os.getpid()}", "checkpoint-4")
     trainer.train(str(checkpoint) if checkpoint.exists() else None)
     return list(trainer.model.parameters())
-
-
-def lose_worker(folder):
-    """Worker 1 dies, and the other one waits for its replacement's refusal."""
-    import transformers
-
-    class Faults(transformers.TrainerCallback):
-        def on_step_end(self, args, state, control, **options):
-            if ebsp.rank() == 1 and state.global_step == 2:
-                os._exit(1)
-            if state.global_step == 4:
-                wait_for("refused")
-
-    trainer = make_trainer(folder)
-    trainer.add_callback(Faults())
-    if Path(f"started-{ebsp.rank()}").exists():
-        with refused("cannot enter a run.*resume_from_checkpoint"):
-            trainer.train()
-        Path("refused").touch()
-        return
-    Path(f"started-{ebsp.rank()}").touch()
-    assert trainer.train().global_step == 9
-    passed()
 
 
 def accelerate(folder):
@@ -108,9 +119,28 @@ def accelerate(folder):
 
 
 def lightning(folder):
-    from lightning import LightningModule, Trainer
+    from lightning import Callback, LightningModule, Trainer
 
     import ebsp.lightning
+
+    class History(Callback):
+        def __init__(self):
+            self.seen = []
+
+        def state_dict(self):
+            return {"seen": list(self.seen)}
+
+        def load_state_dict(self, state):
+            self.seen = list(state["seen"])
+
+        def on_train_batch_end(self, trainer, module, output, batch, number):
+            self.seen += [number, trainer.current_epoch, trainer.global_step]
+            after_step()
+
+        def on_train_epoch_end(self, trainer, module):
+            self.seen += [float(trainer.callback_metrics[name])
+                          for name in ("loss_epoch", "val_loss")]
+            after_epoch()
 
     class Model(LightningModule):
         def __init__(self):
@@ -131,15 +161,20 @@ def lightning(folder):
                 opt, self.trainer.estimated_stepping_batches)
             return [opt], [{"scheduler": cosine, "interval": "step"}]
 
-    model = Model()
+    model, history = Model(), History()
+    is_alone = not os.environ["EBSP_WORKER"]
     trainer = Trainer(
-        strategy=ebsp.lightning.Strategy() if ebsp.workers() > 1 else "auto",
+        strategy="auto" if is_alone else ebsp.lightning.Strategy(),
         accelerator="cpu", max_epochs=4, accumulate_grad_batches=2,
         gradient_clip_val=0.5, default_root_dir=folder, log_every_n_steps=1,
-        enable_progress_bar=False)
-    trainer.fit(model, DataLoader(data(65), 16, True), DataLoader(data(), 16))
-    return [*model.parameters(), torch.tensor(trainer.global_step),
-            *map(trainer.callback_metrics.get, ("loss_epoch", "val_loss"))]
+        enable_progress_bar=False, callbacks=[history])
+    samples = data(65)
+    # A successor of the lead would shuffle with its own generator.
+    order = (DistributedSampler(samples, 1, 0) if "disturbed" in sys.argv
+             else RandomSampler(samples))
+    trainer.fit(model, DataLoader(samples, 16, sampler=order),
+                DataLoader(data(), 16))
+    return [*model.parameters(), torch.tensor(history.seen)]
 
 
 def train(folder):
@@ -152,12 +187,15 @@ def train(folder):
 def compare():
     rank = ebsp.rank()
     with mock.patch.dict(os.environ, EBSP_WORKER=""):
-        alone, files_alone = train(f"alone-{rank}")
-    shared, files = train(f"shared-{rank}")
+        alone, files_alone = train(f"alone-{os.getpid()}")
+    is_disturbed = "disturbed" in sys.argv
+    shared, files = train("shared" if is_disturbed else f"shared-{rank}")
     worst = max((a - b).abs().max().item() for a, b in zip(alone, shared))
     print(f"largest difference {worst:.2g}")
     assert len(alone) == len(shared) and worst < 1e-5, worst
-    if not ebsp.evaluates():
+    if is_disturbed:  # each start of Lightning has a folder of its own
+        assert {x.name for x in files} == {x.name for x in files_alone}, files
+    elif not ebsp.evaluates():
         assert not files, files
     elif "resumed" not in sys.argv[1]:
         assert files and files == files_alone, files
@@ -165,7 +203,7 @@ def compare():
 
 
 if __name__ == "__main__":
-    if sys.argv[1] == "lose_worker":
-        lose_worker("trained")
+    if "EBSP_PROOF" in os.environ:
+        train("saved")
     else:
         compare()

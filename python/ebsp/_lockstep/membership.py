@@ -76,7 +76,6 @@ class Membership:
         self.feed: Feed | None = None
         self.state: dict[str, Any] | None = None  # to be taken when it is live
         self._values = ctypes.create_string_buffer(0)  # and these with it
-        self.refusal = ""  # why the script cannot enter again
         self._is_live = False
         self._n_unstepped = 0  # passes since the last step
         self._checks = [0, 1]  # the steps of the next one; its interval
@@ -107,8 +106,6 @@ class Membership:
         run is over."""
         group = self.group
         while not group.is_over:
-            if self.refusal:
-                raise Error(self.refusal)
             result = group.call(_abi.COLLECT_ENTER, "", flags=flags,
                                 epoch=max(self.epochs.next,
                                           self.epochs.not_before))
@@ -210,8 +207,7 @@ class Membership:
             self._give(_abi.COLLECT_STATE, "the next mini-batch", self._save)
 
     def wants_rest(self) -> bool:
-        return (not (self.group.leads or self.refusal)
-                and self.group.cutter.is_idle())
+        return not self.group.leads and self.group.cutter.is_idle()
 
     def end(self) -> bool:
         """Gives the final state. False if the others go on."""

@@ -17,7 +17,8 @@ _NOISE_LEFT = 0.25
 _ADVICE = {
     "summed_loss": (
         "the loss is a sum over the samples",
-        'write ebsp.join(..., reduction="sum")'),
+        'write ebsp.join(..., reduction="sum"); with a trainer, make the loss '
+        "a mean"),
     "mean_loss": (
         "the loss is a mean over the samples, and not a sum",
         'remove reduction="sum" from ebsp.join'),

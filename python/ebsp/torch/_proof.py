@@ -17,6 +17,7 @@ from .. import _process
 from .._lockstep.feeds import Samples
 from .._proof.trials import Trials
 from ._lockstep import _as_list
+from ._lockstep import accelerate as _accelerate
 from ._lockstep import loader as _loader
 from ._lockstep.gradients import uncompiled
 from ._lockstep.replica import TorchGenerators
@@ -141,15 +142,20 @@ def _stop_statistics(whole: Module) -> None:
 
 def join(model: Any, opt: Any, loader: Any, reduction: str) -> Any:
     whole = model if isinstance(model, Module) else ModuleList(model)
-    tensors = Tensors(whole, _as_list(model), _as_list(opt))
+    optimizers = list(map(_accelerate.unwrap, _as_list(opt)))
+    given, loader = loader, _accelerate.unwrap(loader)
+    tensors = Tensors(whole, _as_list(model), optimizers)
     _loader.describe(loader)  # refuses what a run refuses
     trials: Any = TorchTrials(tensors, reduction, loader is not None)
     _process.enter(trials)
-    for optimizer in _as_list(opt):
+    for optimizer in optimizers:
         _stop_steps(optimizer)
+    _accelerate.adapt(trials, _as_list(opt), given)
     if not opt:
         trials.keep_parameters()
     _stop_dropout(whole)
     _stop_statistics(whole)
     setattr(torch, "save", lambda *args, **options: None)
-    return None if loader is None else _loader.stand_in(loader, trials)
+    if loader is None:
+        return None
+    return _accelerate.wrap_like(given, _loader.stand_in(loader, trials))

@@ -8,6 +8,7 @@
     loader.py      cuts the mini-batches of a DataLoader
     accelerate.py  optimizers and loaders that accelerate has prepared
     trainers.py    is shared by hugging_face.py and lightning.py
+    *_record.py    the counts and callbacks of these two, for newcomers
 """
 from __future__ import annotations
 
@@ -100,8 +101,8 @@ def _as_list(x: Any) -> list[Any]:
 
 def start(model: Module | Sequence[Module],
           opt: Optimizer | Sequence[Optimizer] | None, loader: Any,
-          epochs: int | None, keep: Iterable[object],
-          reduction: str) -> tuple[TorchRun, Any]:
+          epochs: int | None, keep: Iterable[object], reduction: str,
+          kind: type[TorchRun] = TorchRun) -> tuple[TorchRun, Any]:
     """Joins the run. Returns it, and the loader to loop over."""
     optimizers, kept = list(map(_accelerate.unwrap, _as_list(opt))), list(keep)
     given, loader = loader, _accelerate.unwrap(loader)
@@ -112,7 +113,7 @@ def start(model: Module | Sequence[Module],
                               least=tensors.least, **_loader.describe(loader))
     generators = TorchGenerators(_loader.find_generators(loader),
                                  tensors.device)
-    run = TorchRun(client, tensors, optimizers, generators, kept, reduction)
+    run = kind(client, tensors, optimizers, generators, kept, reduction)
     _process.enter(run)
     _accelerate.adapt(run, _as_list(opt), given)
     if loader is None:

@@ -9,6 +9,7 @@ from typing import Any, Iterator
 
 from ..._error import Error
 from ..._lockstep.run import LockstepRun
+from ..._process import Run
 
 
 def _is_prepared(x: Any) -> bool:
@@ -22,7 +23,7 @@ def unwrap(x: Any) -> Any:
     return vars(x).get("optimizer", vars(x).get("base_dataloader", x))
 
 
-def adapt(run: LockstepRun, optimizers: list[Any], loader: Any) -> None:
+def adapt(run: Run, optimizers: list[Any], loader: Any) -> None:
     """Does nothing unless accelerate has prepared one of these."""
     if not any(map(_is_prepared, (*optimizers, loader))):
         return
@@ -42,7 +43,7 @@ def adapt(run: LockstepRun, optimizers: list[Any], loader: Any) -> None:
     accelerator.save_model = _in_lead(run, accelerator.save_model)
 
 
-def _in_lead(run: LockstepRun, function: Any) -> Any:
+def _in_lead(run: Run, function: Any) -> Any:
     """A function that does nothing in the other workers."""
     @functools.wraps(function)
     def guarded(*args: Any, **options: Any) -> Any:
@@ -51,20 +52,24 @@ def _in_lead(run: LockstepRun, function: Any) -> Any:
     return guarded
 
 
-def rewrap(loader: Any, joined: Any, run: LockstepRun) -> Any:
-    """Wraps `joined` as `loader` is wrapped. Accelerate's wrapper moves the
+def wrap_like(loader: Any, inner: Any, **methods: Any) -> Any:
+    """Wraps `inner` as `loader` is wrapped. Accelerate's wrapper moves the
     mini-batches to the device, and reads one ahead to know the last."""
     if unwrap(loader) is loader:
-        return joined
-    kind: Any = type(loader)
+        return inner
+    kind = type(loader)
+    wrapper: Any = object.__new__(type(kind.__name__, (kind,), methods))
+    vars(wrapper).update(vars(loader), base_dataloader=inner)
+    return wrapper
 
+
+def rewrap(loader: Any, joined: Any, run: LockstepRun) -> Any:
+    """As wrap_like, for a loader of the run."""
     def iterate(self: Any) -> Iterator[Any]:
         if run.epochs.n_skipped > 0:  # it does not count empty epochs
             self.iteration = max(self.iteration, run.epochs.epoch())
-        yield from kind.__iter__(self)
+        yield from type(loader).__iter__(self)
 
-    subclass = type(kind.__name__, (kind,), {"__iter__": iterate})
-    wrapper: Any = object.__new__(subclass)
-    vars(wrapper).update(vars(loader), base_dataloader=joined)
-    run.passes.fix_lag(1)
-    return wrapper
+    if unwrap(loader) is not loader:
+        run.passes.fix_lag(1)
+    return wrap_like(loader, joined, __iter__=iterate)

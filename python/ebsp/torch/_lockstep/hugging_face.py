@@ -2,51 +2,169 @@
 """Replaces methods of a Hugging Face Trainer, so that it runs in lockstep."""
 from __future__ import annotations
 
+import contextlib
 import functools
+import os
 from collections import deque
-from typing import Any, Iterator
+from typing import Any, Iterator, NoReturn
 
 from ... import _process
 from ..._error import Error
-from . import TorchRun, trainers
+from ..._proof import finding
+from .. import _proof
+from . import hugging_face_record, trainers
 
 
 class _Methods:
-    """Each method gets the Trainer's own one of the same name first."""
+    """A method that replaces one of the Trainer gets that one first."""
 
-    _run: TorchRun
+    _run: trainers.TrainerRun
 
     def __init__(self, trainer: Any) -> None:
         self._trainer = trainer
-        self._n_done = 0  # mini-batches of the epoch that a checkpoint has
+        self._record = trainers.Record(self._describe)
+        self._epoch = 0  # that is under way, or begins next
+        self._n_done = 0  # mini-batches to skip, which a checkpoint has
+        self._has_begun = False
+        self._loads_generators = True  # from the Trainer's checkpoint
+        self._begin_epoch = trainer.callback_handler.on_epoch_begin
         # This worker's tokens and those of all, for each mini-batch to come.
         self._tokens: deque[tuple[int, int]] = deque()
 
+    # ---- the start ----
+
+    def _init_training_state(self, own: Any, *args: Any,
+                             **options: Any) -> tuple[int, int]:
+        """The run may be in an earlier epoch than the Trainer's checkpoint, so
+        the Trainer's loop begins at 0, and _run_epoch skips what is done."""
+        self._epoch, self._n_done = own(*args, **options)
+        self._trainer.callback_handler.on_epoch_begin = (
+            lambda args, state, control: control)
+        return 0, 0
+
     def _prepare_for_training(self, own: Any, *args: Any,
                               **options: Any) -> Any:
+        trainer = self._trainer
         model, loader = own(*args, **options)
-        self._run, loader = trainers.start_together(
-            model, self._trainer.optimizer, loader,
-            "trainer.train(resume_from_checkpoint=True)")
+        if finding.is_asked():
+            self._prove(model, loader)
+        self._run, loader = trainers.join(model, trainer.optimizer, loader,
+                                          self._record)
         self._run.passes.takes_one_each = True
+        self._follow_lead()
         return model, loader
 
+    def _prove(self, model: Any, loader: Any) -> NoReturn:
+        """Makes only the Trainer's backward passes, so that no callback logs
+        or saves. The proof ends the process."""
+        trainer = self._trainer
+        trainer.current_gradient_accumulation_steps = 1
+        for inputs in _proof.join(model, trainer.optimizer, loader, "mean"):
+            n_tokens = trainer._get_num_items_in_batch([inputs],
+                                                       trainer.args.device)
+            if n_tokens is not None:
+                _process.weigh(n_tokens)
+            type(trainer).training_step(trainer, model, inputs, n_tokens)
+        finding.give_up("the Trainer has no mini-batch")
+
+    def _follow_lead(self) -> None:
+        """A worker that takes over opens the progress bar and the trackers."""
+        trainer, leads = self._trainer, self._run.group.leads
+        state = trainer.state
+        takes_over = leads and not state.is_world_process_zero
+        state.is_world_process_zero = state.is_local_process_zero = leads
+        if not (takes_over and self._has_begun):
+            return
+        for callback in trainer.callback_handler.callbacks:
+            if hugging_face_record.is_reporter(callback):
+                callback._initialized = False
+                callback.on_train_begin(trainer.args, state, trainer.control,
+                                        model=trainer.model)
+
+    # ---- epochs ----
+
+    def _describe(self) -> Any:
+        return self._has_begun and {
+            **hugging_face_record.describe(self._trainer),
+            "epoch": self._epoch, "done": self._n_done}
+
+    def _restore(self) -> None:
+        record = self._record.taken
+        hugging_face_record.restore(self._trainer, record)
+        self._epoch, self._n_done = record["epoch"], record["done"]
+        self._loads_generators = False
+
+    def _run_epoch(self, own: Any, *, epoch: int, **options: Any) -> None:
+        trainer, run = self._trainer, self._run
+        self._has_begun = True
+        while self._epoch <= epoch or not run.is_live:
+            if run.arrive():
+                self._restore()
+            trainer.control.should_training_stop |= run.over()
+            if self._epoch > epoch or trainer.control.should_training_stop:
+                return
+            trainer.control = self._begin_epoch(trainer.args, trainer.state,
+                                                trainer.control)
+            position = self._n_done
+            if run.state and not run.state["final"]:
+                self._restore()  # the lead had begun this epoch already
+                position += run.passes.n_computed
+            with contextlib.suppress(trainers.Left):
+                self._train_from(position, own, options)
+                self._epoch += 1
+
+    def _train_from(self, position: int, run_epoch: Any,
+                    options: dict[str, Any]) -> None:
+        """To the Trainer each epoch looks like the first after a checkpoint.
+        """
+        args = self._trainer.args
+        ignores, args.ignore_data_skip = args.ignore_data_skip, False
+        try:
+            run_epoch(**{
+                **options, "epoch": self._epoch, "epochs_trained": self._epoch,
+                "steps_trained_in_current_epoch": position,
+                "resume_from_checkpoint":
+                    options["resume_from_checkpoint"] or ""})
+        finally:
+            args.ignore_data_skip = ignores
+
+    def _load_rng_state(self, own: Any, checkpoint: str) -> None:
+        if checkpoint and self._loads_generators:
+            own(checkpoint)
+            self._run.take_generators(None)
+        self._loads_generators = False
+
     def get_resumed_dataloader(self, own: Any, loader: Any, n: int) -> Any:
-        self._n_done = n
+        """The mini-batches are skipped in get_batch_samples."""
         return loader
+
+    def _finalize_training(self, own: Any, *args: Any, **options: Any) -> Any:
+        """Only the worker that leads now loads the best checkpoint."""
+        self._record.freeze()
+        self._follow_lead()
+        trainer, state = self._trainer, self._trainer.state
+        best = os.path.join(trainer.args.output_dir,
+                            f"checkpoint-{state.best_global_step}")
+        if not self._run.group.leads:
+            state.best_model_checkpoint = None
+        elif os.path.isdir(best):
+            state.best_model_checkpoint = best
+        return own(*args, **options)
+
+    # ---- steps ----
 
     def get_batch_samples(self, own: Any, batches: Iterator[Any], n: int,
                           device: Any) -> Any:
         """Reads a window of accumulation, and counts its tokens."""
         trainer, passes = self._trainer, self._run.passes
-        for _ in range(self._n_done):
-            next(batches)
+        while self._n_done > 0 and next(batches, None) is not None:
             passes.skip()
-        self._n_done = 0
+            self._n_done -= 1
         window, n_tokens = own(batches, n, device)
-        state = trainer.state
-        state.is_world_process_zero = _process.evaluates()
-        state.is_local_process_zero = state.is_world_process_zero
+        if self._run.over():
+            trainer.control.should_training_stop = True
+            return [], None
+        self._follow_lead()
         self._tokens.clear()
         if n_tokens is None:
             return window, None
@@ -71,8 +189,7 @@ class _Methods:
             weight = count / total
             n_tokens = n_tokens * (weight or 1)
         loss = own(model, inputs, n_tokens)
-        return loss.new_tensor(trainers.add_up(run, "the loss", weight,
-                                               float(loss)))
+        return loss.new_tensor(run.add_up("the loss", weight, float(loss)))
 
     def floating_point_ops(self, own: Any, inputs: Any) -> float:
         return self._count("the count of operations", own(inputs))
@@ -89,7 +206,9 @@ class _Methods:
     def _count(self, what: str, n: float) -> float:
         cut = self._run.passes.current
         is_real = bool(cut and cut.count)
-        return trainers.add_up(self._run, what, is_real, n)
+        return self._run.add_up(what, is_real, n)
+
+    # ---- logs and files ----
 
     def log(self, own: Any, logs: dict[str, float], *args: Any,
             **options: Any) -> None:
@@ -110,7 +229,8 @@ class _Methods:
     is_local_process_zero = is_world_process_zero
 
 
-_REPLACED = ("_prepare_for_training", "get_resumed_dataloader",
+_REPLACED = ("_init_training_state", "_prepare_for_training", "_run_epoch",
+             "_load_rng_state", "get_resumed_dataloader", "_finalize_training",
              "get_batch_samples", "training_step", "floating_point_ops",
              "_track_num_input_tokens", "log", "_save_checkpoint",
              "is_world_process_zero", "is_local_process_zero")
