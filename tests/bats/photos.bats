@@ -176,6 +176,26 @@ found='"\([.classes[].class] | join(",")) \(.training) \(.validation) \(.test)"'
     [[ $(shows "$found") == bullet_train,test_tube,triangles* ]]
 }
 
+@test "classes with folders in them are no splits for a word of their names" {
+    draw a 18
+    mkdir -p photos/{train,car,test_car}
+    cp -r a/discs a/squares photos/train
+    cp -r a/triangles photos/car/old
+    cp -r a/triangles photos/test_car/new
+    [[ $(shows "$found") == 'car,test_car,train '* ]]
+    [[ $(shows .note) == *'"train" is taken for a class: if its folders ("d'* ]]
+    cp -r a/discs photos/test_car
+    rm -r photos/test_car/new
+    [ "$(shows "$found")" = 'discs,squares 12 null 6' ]
+}
+
+@test "a slash behind the folder changes nothing" {
+    draw photos 30
+    expect 0 data show photos -o plain.png
+    expect 0 data show photos/ -o slash.png
+    cmp plain.png slash.png
+}
+
 @test "a folder for validation is used for that" {
     draw photos/train 36
     draw photos/val 9

@@ -105,7 +105,7 @@ add_note(struct photo_folder *f, const char *name, const char *what)
 
 /* Drops the classes that have no training photos, and sorts the others. */
 static int
-settle_classes(struct photo_folder *f, const char *path, struct err *err)
+settle_classes(struct photo_folder *f, struct err *err)
 {
     size_t *n_train = mem_alloc(f->n_classes, sizeof *n_train);
     char **old = mem_alloc(f->n_classes, sizeof *old);
@@ -140,9 +140,9 @@ settle_classes(struct photo_folder *f, const char *path, struct err *err)
             file->label = (int32_t)(at - f->class);
         else
             result = err_set(err, ERR_CONFIG,
-                             "%s/%s: there are no photos of this class to "
+                             "%s: there are no photos of this class to "
                              "train with",
-                             path, file->name);
+                             file->path);
     }
     for (size_t i = 0; i < n_old; i++)
         if (n_train[i] == 0)
@@ -188,6 +188,41 @@ list_split(const struct photo_walk *r, struct subfolders *to,
     return result;
 }
 
+static bool
+share_folder(const struct subfolders *a, const struct subfolders *b)
+{
+    for (size_t i = 0; i < a->n; i++)
+        if (find_name(b, (const char *const[]){a->name[i], NULL}))
+            return true;
+    return false;
+}
+
+/* Returns 1 if a folder for testing or validation belongs to `train`, which has
+ * these classes: their names are alike, or it has one of the classes, or no
+ * folders at all. */
+static int
+has_counterpart(const struct photo_walk *r, const struct subfolders *top,
+                const char *train, const struct subfolders *classes,
+                struct err *err)
+{
+    int result = 0;
+
+    for (size_t i = 0; i < top->n && result == 0; i++) {
+        enum photo_split split = photo_split_find(top->name[i]);
+        struct subfolders other;
+
+        if (split != PHOTO_TEST && split != PHOTO_VALIDATION)
+            continue;
+        if (photo_split_are_alike(train, top->name[i]))
+            return 1;
+        result = list_split(r, &other, top, top->name[i], err);
+        if (result == 0)
+            result = other.n == 0 || share_folder(classes, &other);
+        subfolders_release(&other);
+    }
+    return result;
+}
+
 /* Sets *train to the folder for training, or to NULL if the folders are
  * classes. "train" is a class beside "car", and so is "bullet_train". */
 static int
@@ -213,10 +248,14 @@ find_train(const struct photo_walk *r, const struct subfolders *top,
         (top->n > 1 && n[PHOTO_TEST] + n[PHOTO_VALIDATION] == 0))
         return 0;
     result = list_split(r, &classes, top, found, err);
-    if (classes.n > 1 || n[PHOTO_SPLITS] == 0)
+    if (result == 0 && classes.n > 1 && top->n > 1)
+        result = has_counterpart(r, top, found, &classes, err);
+    else if (result == 0)
+        result = n[PHOTO_SPLITS] == 0;
+    if (result > 0)
         *train = found;
     subfolders_release(&classes);
-    return result;
+    return result < 0 ? -1 : 0;
 }
 
 /* Forgets all photos and classes but the first ones. */
@@ -350,6 +389,33 @@ are_splits(const struct subfolders *in)
     return in->n > 1 && find_name(in, trains);
 }
 
+/* A class with a name such as "train" may as well be the folder for training,
+ * beside one such as "unlabelled". */
+static int
+note_train(struct photo_walk *r, const struct subfolders *top, struct err *err)
+{
+    char a[STR_SHOWN], b[STR_SHOWN], c[STR_SHOWN];
+    int result = 0;
+
+    for (size_t i = 0; i < top->n && top->n <= MAX_SPLITS && result == 0; i++) {
+        struct subfolders inner;
+
+        if (photo_split_find(top->name[i]) != PHOTO_TRAIN)
+            continue;
+        result = subfolders_list(&inner, top->path, top->name[i], err);
+        if (inner.n > 1)
+            photo_folder_note(
+                r->f,
+                "\"%s\" is taken for a class: if its folders "
+                "(\"%s\", \"%s\"%s) are the classes, name that "
+                "folder as the data",
+                str_show(a, top->name[i]), str_show(b, inner.name[0]),
+                str_show(c, inner.name[1]), inner.n > 2 ? " ..." : "");
+        subfolders_release(&inner);
+    }
+    return result;
+}
+
 /* Reads folders that are taken for classes. */
 static int
 read_top(struct photo_walk *r, const struct subfolders *top, struct err *err)
@@ -372,6 +438,8 @@ read_top(struct photo_walk *r, const struct subfolders *top, struct err *err)
                 "classes, call the outer folders \"train\" and \"test\"",
                 str_show(a, top->name[0]), str_show(b, shared.name[0]),
                 str_show(c, shared.name[1]), shared.n > 2 ? " ..." : "");
+        else if (result == 0)
+            result = note_train(r, top, err);
     }
     subfolders_release(&shared);
     return result;
@@ -519,11 +587,23 @@ refuse(const struct photo_walk *r, const char *path, struct err *err)
     return -1;
 }
 
+/* Returns where the name of a photo begins in its path. The first rules cut off
+ * a character too many if the folder ends with a slash, and the names decide
+ * which photos a stored run has held out. */
+static size_t
+find_root(const char *path, enum data_rules rules)
+{
+    size_t n = strlen(path);
+
+    return n + (rules == DATA_RULES_FIRST || n == 0 || path[n - 1] != '/');
+}
+
 int
 photo_folder_read(struct photo_folder *f, const char *path,
                   const struct photo_folder_options *o, struct err *err)
 {
-    struct photo_walk r = {.f = f, .root = strlen(path) + 1, .rules = o->rules};
+    struct photo_walk r = {
+        .f = f, .root = find_root(path, o->rules), .rules = o->rules};
     struct stat st;
 
     memset(f, 0, sizeof *f);
@@ -537,7 +617,7 @@ photo_folder_read(struct photo_folder *f, const char *path,
     if (read_photos(&r, path, o, err) != 0)
         return -1;
     settle_splits(f, o->takes_validation);
-    if (f->n_classes > 0 && settle_classes(f, path, err) != 0)
+    if (f->n_classes > 0 && settle_classes(f, err) != 0)
         return -1;
     if (r.n_passed > 0)
         photo_folder_note(f,
@@ -550,8 +630,9 @@ photo_folder_read(struct photo_folder *f, const char *path,
 int
 photo_folder_list(struct photo_folder *f, const char *path, struct err *err)
 {
-    struct photo_walk r = {
-        .f = f, .root = strlen(path) + 1, .rules = DATA_RULES_NEWEST};
+    struct photo_walk r = {.f = f,
+                           .root = find_root(path, DATA_RULES_NEWEST),
+                           .rules = DATA_RULES_NEWEST};
 
     memset(f, 0, sizeof *f);
     return photo_walk(&r, path, NULL, err);
