@@ -314,6 +314,14 @@ date_read_period(const struct table_cell *c, double *v)
 }
 
 bool
+date_is_dotted_month(const struct table_cell *c)
+{
+    double v;
+
+    return c->n == 7 && c->s[2] == '.' && date_read_period(c, &v);
+}
+
+bool
 date_is_season(const struct table_cell *c)
 {
     struct period p;
@@ -343,7 +351,8 @@ date_read_other(const struct table_cell *c, enum value_type type, double *v)
     double mdy;
 
     if (date_read(c, VALUE_YMD, v) ||
-        (!table_cell_is_number(c) && date_read_period(c, v)) ||
+        ((!table_cell_is_number(c) || date_is_dotted_month(c)) &&
+         date_read_period(c, v)) ||
         (c->n <= MAX_CHARS &&
          (read_named(c, VALUE_DMY, v) || read_named(c, VALUE_MDY, v))))
         return true;

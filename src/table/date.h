@@ -12,6 +12,8 @@ bool date_read(const struct table_cell *c, enum value_type type, double *v);
 /* Reads the first day of a month, quarter or ISO week: "2024-12", "12/2024",
  * "Dec 2024", "Dec-24", "2024M12", "2024-Q4", "Q4 2024", "2024-W52". */
 bool date_read_period(const struct table_cell *c, double *v);
+/* True for a month such as "03.2024", which is also a number. */
+bool date_is_dotted_month(const struct table_cell *c);
 /* True for a year and the next one, such as "2023-24".  "2011-12" may also be
  * a month. */
 bool date_is_season(const struct table_cell *c);

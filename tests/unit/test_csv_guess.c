@@ -33,6 +33,7 @@ CELLS(zero_flag, "%s", i % 3 ? "" : "0")
 CELLS(constant, "%d.5", i * 0)
 CELLS(bounded, "%s%d.5", i % 3 ? "" : "<", i % 3 ? i % 17 : 0)
 CELLS(grade, "%s%d", i % 4 == 3 ? ">" : "", i % 4)
+CELLS(dotted_month, "%02d.%d", 1 + i % 12, 2010 + i / 12)
 CELLS(month, "%d-%02d", 2010 + i / 12, 1 + i % 12)
 CELLS(season, "%d-%02d", 2000 + i % 13, 1 + i % 13)
 CELLS(march_day, "Mar-%02d", 1 + i % 31)
@@ -130,6 +131,7 @@ columns(void)
         {"a", season, "words", NULL, "words"},
         {"a", march_day, "words", NULL, "words"},
         {"a", march_year, "ymd", NULL, "words"},
+        {"a", dotted_month, "ymd", NULL, "number"},
         {"a", month, "ymd", NULL, "another text in each row"},
     };
 

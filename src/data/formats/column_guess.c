@@ -47,6 +47,7 @@ add_number(struct column_cells *to, const struct table_cell *c, double v,
     to->last = v;
     to->least = fmin(to->least, v);
     to->greatest = fmax(to->greatest, v);
+    to->n_dotted_months += date_is_dotted_month(c);
     to->has_fractions |= v != floor(v);
     to->has_leading_zeros |=
         c->n > 1 && c->s[0] == '0' && isdigit((unsigned char)c->s[1]);
@@ -311,6 +312,9 @@ guess_type(const struct column_cells *c)
 {
     const uint32_t *n = c->n_of;
 
+    if (c->has_leading_zeros && are_most(c, c->n_dotted_months) &&
+        !c->has_old_rules)
+        return VALUE_YMD;
     if (are_most(c, n[VALUE_NUMBER]))
         return VALUE_NUMBER;
     if (are_false_months(c))

@@ -17,6 +17,7 @@ struct column_cells {
     uint32_t n_two_dates;          /* day and month could change places */
     uint32_t doubtful;             /* line of the first of these */
     uint32_t n_seasons;            /* cells like "2023-24" */
+    uint32_t n_dotted_months;      /* numbers like "03.2024" */
     /* A bit for each number from 1 to 31 in cells like "Dec-24". */
     uint32_t days;
     /* The different texts; for the label the numbers, too. */
