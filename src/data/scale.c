@@ -3,6 +3,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "data/rules.h"
 
 #include <math.h>
 #include <string.h>
@@ -139,6 +140,23 @@ choose_for_targets(struct dataset *d, bool is_wanted, struct err *err)
                             json_pack("{s:f, s:f}", "mean", get_mean(&all),
                                       "deviation", get_deviation(&all))) != 0)
         return err_nomem(err);
+    return 0;
+}
+
+int
+scale_read_choice(enum scale_choice *to, const struct jcur *data,
+                  struct err *err)
+{
+    enum data_rules rules;
+    bool is_wanted = false;
+
+    if (data_rules_read(data, &rules, err) != 0 ||
+        jcur_bool_or(data, "standardize", &is_wanted, err) != 0)
+        return -1;
+    if (json_object_get(data->v, "standardize"))
+        *to = is_wanted ? SCALE_ALWAYS : SCALE_NEVER;
+    else
+        *to = rules == DATA_RULES_FIRST ? SCALE_NEVER : SCALE_IF_NEEDED;
     return 0;
 }
 

@@ -16,6 +16,9 @@ struct scale {
 
 enum scale_choice { SCALE_NEVER, SCALE_IF_NEEDED, SCALE_ALWAYS };
 
+/* Reads the choice from the keys "standardize" and "rules" of the data. */
+int scale_read_choice(enum scale_choice *to, const struct jcur *data,
+                      struct err *err);
 /* Adds the scales of the training samples and of their targets to d->encoding.
  * They are needed where numbers are far from the size that networks expect. */
 int scale_choose(struct dataset *d, enum scale_choice choice, struct err *err);

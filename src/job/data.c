@@ -144,7 +144,9 @@ fit_new_data(struct json_doc *doc, const char *job_dir, struct err *err)
     enum foreign_kind named = look_at_named(doc, job_dir);
     int r = 0;
 
-    if (is_word(json_object_get(data, "type"), "npy")) {
+    if (is_word(json_object_get(data, "type"), "npy") ||
+        (is_word(json_object_get(data, "type"), "raw") &&
+         named == FOREIGN_OTHER)) {
         /* The job's own means and deviations are those of the plain numbers. */
         if (json_object_get(augment, "normalize") &&
             !json_object_get(data, "standardize"))

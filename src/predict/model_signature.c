@@ -102,7 +102,7 @@ read_encoding(struct model_signature *m, const char *file,
 {
     struct jcur root = jcur_root(doc);
     const json_t *classes = json_object_get(doc->root, "classes");
-    static const char *const types[] = {"images", "csv", "npy", NULL};
+    static const char *const types[] = {"images", "csv", "npy", "raw", NULL};
     static const char *const numbers[] = {"float32", "uint8", NULL};
     static const char *const layouts[] = {"chw", "hwc", NULL};
     int type = -1, number = 0, layout = 0;
@@ -134,6 +134,10 @@ read_encoding(struct model_signature *m, const char *file,
     if (type != 0 &&
         scale_read(&m->scale, doc->root, shape_count(&m->shape), err) != 0)
         return err_wrap(err, "%s", file);
+    if (type == 3) { /* raw arrays say neither their type nor their layout */
+        m->has_type = m->scale.n > 0;
+        return 0;
+    }
     if (m->scale.n > 0)
         number = 0; /* bytes that were standardized have become floats */
     if (type == 0 || number == 1)

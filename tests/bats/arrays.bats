@@ -51,6 +51,25 @@ has_learned() { [ "$(json run/summary.json '.test_accuracy > 0.95')" = true ]; }
     has_learned
 }
 
+@test "raw arrays are standardized, too, unless their run was stored without" {
+    arrays
+    python3 -c 'import numpy
+numpy.load("x.npy").tofile("x.bin")
+numpy.load("y.npy").tofile("y.bin")'
+    jq -n '{x: "x.bin", labels: "y.bin"} as $files |
+        {shape: [2], classes: 3, train: $files, test: $files}' >set.json
+    jq '.data = {type: "raw", path: "set.json"}' "$EBSP_SRCDIR/models/table.json" \
+        >job.json
+    expect 0 train job.json -q -n 1 --tune off -r run
+    has_learned
+    expect 0 predict run x.npy --json
+    [ "$(jq -r .class <<<"$output" | head -n 6 | xargs)" = '0 1 2 0 1 2' ]
+    expect 0 eval run
+    [[ $output =~ accuracy\ (9|100) ]]
+    expect 0 train job.json -q -n 1 -r old --epochs 1 --set data.rules=1
+    run ! grep -qa deviation old/checkpoint-*/model.safetensors
+}
+
 @test "targets of arrays are predicted in their own unit" {
     arrays
     learn price.npz

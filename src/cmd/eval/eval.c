@@ -195,7 +195,7 @@ open_test(const struct options *o, struct model *m, const json_t *learned,
           struct dataset **d, struct augment_config *augment, struct err *err)
 {
     struct err why = ERR_INIT;
-    int r = has_type(learned, "npy") && o->data
+    int r = (has_type(learned, "npy") || has_type(learned, "raw")) && o->data
                 ? open_other(m, learned, d, augment, &why)
                 : cmd_open_data(&m->job, d, augment, &why);
 

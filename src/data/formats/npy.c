@@ -10,7 +10,6 @@
 #include "data/formats/npy_samples.h"
 #include "data/formats/sniff.h"
 #include "data/kind.h"
-#include "data/rules.h"
 #include "data/scale.h"
 #include "data/test_share.h"
 
@@ -66,22 +65,6 @@ struct npy {
 /* ---- keys ---------------------------------------------------------------- */
 
 static int
-parse_scale(enum scale_choice *to, const struct jcur *data, struct err *err)
-{
-    enum data_rules rules;
-    bool is_wanted = false;
-
-    if (data_rules_read(data, &rules, err) != 0 ||
-        jcur_bool_or(data, "standardize", &is_wanted, err) != 0)
-        return -1;
-    if (json_object_get(data->v, "standardize"))
-        *to = is_wanted ? SCALE_ALWAYS : SCALE_NEVER;
-    else
-        *to = rules == DATA_RULES_FIRST ? SCALE_NEVER : SCALE_IF_NEEDED;
-    return 0;
-}
-
-static int
 parse(struct npy_keys *k, const struct jcur *data, struct err *err)
 {
     static const char *const known[] = {
@@ -99,7 +82,7 @@ parse(struct npy_keys *k, const struct jcur *data, struct err *err)
         jcur_int_or(data, "seed", 0, INT64_MAX, &k->seed, err) != 0 ||
         jcur_enum_or(data, "layout", layouts, &layout, err) != 0 ||
         jcur_bool_or(data, "targets", &k->are_targets, err) != 0 ||
-        parse_scale(&k->scale, data, err) != 0)
+        scale_read_choice(&k->scale, data, err) != 0)
         return -1;
     for (int i = 0; i < N_ARRAYS; i++)
         if (jcur_str_or(data, array_keys[i], &k->name[i], err) != 0)

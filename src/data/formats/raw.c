@@ -18,6 +18,7 @@
 #include "data/formats/sniff.h"
 #include "data/kind.h"
 #include "data/numtype.h"
+#include "data/scale.h"
 
 #include <string.h>
 
@@ -35,14 +36,18 @@ struct raw {
     char *folder;
     struct numtype type; /* of x */
     struct files split[2];
+    enum scale_choice scale;
 };
 
 static int
-parse(const struct jcur *data, const char **path, struct err *err)
+parse(const struct jcur *data, const char **path, enum scale_choice *scale,
+      struct err *err)
 {
-    static const char *const known[] = {DATA_KEYS, "path", NULL};
+    static const char *const known[] = {DATA_KEYS, "path", "standardize",
+                                        "rules", NULL};
 
-    if (jcur_object(data, known, err) != 0)
+    if (jcur_object(data, known, err) != 0 ||
+        scale_read_choice(scale, data, err) != 0)
         return -1;
     return jcur_str(data, "path", path, err);
 }
@@ -50,9 +55,10 @@ parse(const struct jcur *data, const char **path, struct err *err)
 static int
 raw_check(const struct jcur *data, struct err *err)
 {
+    enum scale_choice scale;
     const char *path;
 
-    return parse(data, &path, err);
+    return parse(data, &path, &scale, err);
 }
 
 static int
@@ -291,7 +297,7 @@ open_header(struct raw *raw, struct dataset *d, const struct data_request *r,
 {
     const char *path, *slash;
 
-    if (parse(r->data, &path, err) != 0)
+    if (parse(r->data, &path, &raw->scale, err) != 0)
         return -1;
     d->source = data_find(r, path, err);
     if (!d->source)
@@ -302,6 +308,22 @@ open_header(struct raw *raw, struct dataset *d, const struct data_request *r,
     if (!raw->folder)
         return err_nomem(err);
     return json_doc_load(&raw->doc, d->source, err);
+}
+
+/* Arrays that are never standardized need no encoding. */
+static int
+standardize(struct dataset *d, enum scale_choice choice, const json_t *learned,
+            const struct data_room to[2], struct err *err)
+{
+    if (choice == SCALE_NEVER)
+        return 0;
+    d->encoding = json_pack("{s:s}", "type", "raw");
+    if (!d->encoding)
+        return err_nomem(err);
+    if ((learned ? scale_adopt(d, learned, err)
+                 : scale_choose(d, choice, err)) != 0)
+        return -1;
+    return scale_data(d, to, err);
 }
 
 static int
@@ -321,7 +343,8 @@ raw_open(struct dataset *d, const struct data_request *r, struct err *err)
         data_alloc(d, data_min(raw.split[0].n, r->limit[0]),
                    data_min(raw.split[1].n, r->limit[1]), to, err) != 0 ||
         read_split(&raw, 0, d, &to[0], d->train.n, err) != 0 ||
-        read_split(&raw, 1, d, &to[1], d->test.n, err) != 0)
+        read_split(&raw, 1, d, &to[1], d->test.n, err) != 0 ||
+        standardize(d, raw.scale, r->learned, to, err) != 0)
         goto out;
     result = 0;
 out:
