@@ -2,9 +2,11 @@
 """Notices loops that mean something else when mini-batches are dealt."""
 from __future__ import annotations
 
+import dis
 import linecache
 import re
 from types import FrameType
+from typing import Sized
 
 from ._error import warn
 
@@ -16,19 +18,48 @@ _LIBRARIES = ("ebsp", "rich", "torch", "tqdm")
 
 LENGTH = re.compile(r"\blen\([\w.]+\)")
 DIVISION_BY_SAMPLES = re.compile(r"/ *len\([\w.]+\.(dataset|sampler)\)")
+_DIVISION = re.compile(r"/ *(len\((\w+)\)|(\w+))(?![\w.(\[])")
+_LINES_OF_A_LOOP = 40  # and of the report that follows it
+
+
+def _is_library(frame: FrameType) -> bool:
+    return frame.f_globals.get("__name__", "").partition(".")[0] in _LIBRARIES
+
+
+def _warn_of_length(file: str, number: int, text: str) -> None:
+    warn(f"{file}:{number}: {text} counts an epoch of all workers, but this "
+         "one gets only a part of it, so its own count never reaches that "
+         "number and a mean over it is too small: count in the loop and pass "
+         "the mean to ebsp.mean(), or use ebsp run -p balance")
+
+
+def check_divisions(caller: FrameType, dataset: Sized) -> None:
+    """For one of several workers whose script begins a loop. Its data set is
+    the script's own object, so only the text shows a division by its size."""
+    while _is_library(caller) and caller.f_back:
+        caller = caller.f_back
+    file, first = caller.f_code.co_filename, caller.f_lineno
+    names = {**caller.f_globals, **caller.f_locals}
+    own = {number for _, number in dis.findlinestarts(caller.f_code)}
+    for number in filter(own.__contains__,
+                         range(first, first + _LINES_OF_A_LOOP)):
+        line = linecache.getline(file, number)
+        if "no_grad" in line or "inference_mode" in line:  # an evaluation
+            return
+        for text, sized, count in _DIVISION.findall(line):
+            size = names.get(count)
+            if names.get(sized) is dataset or (type(size) is int
+                                               and size == len(dataset)):
+                _warn_of_length(file, number, text)
 
 
 def check_length(caller: FrameType, use: re.Pattern[str]) -> None:
     """For one of several workers whose script may take the length of an epoch.
     list() takes it, too, so the line of the call decides."""
     file, number = caller.f_code.co_filename, caller.f_lineno
-    package = caller.f_globals.get("__name__", "").partition(".")[0]
     found = use.search(linecache.getline(file, number))
-    if found and package not in _LIBRARIES:
-        warn(f"{file}:{number}: {found[0].lstrip('/ ')} counts an epoch of "
-             "all workers, but this one gets only a part of it, so its own "
-             "count never reaches that number and a mean over it is too "
-             "small: count in the loop, or use ebsp run -p balance")
+    if found and not _is_library(caller):
+        _warn_of_length(file, number, found[0].lstrip("/ "))
 
 
 class StepWatch:

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Habits that mean something else in a run get a warning. For two workers."""
 import copy
+import sys
 import warnings
 
 import torch
@@ -9,7 +10,8 @@ from torch.utils.data import DataLoader
 
 import ebsp.torch as ebsp
 from common import passed, refused, warned
-from ebsp.torch import _watch
+from ebsp._watch import check_divisions
+from ebsp.torch import _strays, _watch
 from ebsp.torch._table import Table
 
 model = torch.nn.Linear(1, 1)
@@ -62,6 +64,20 @@ assert (unused > 1) == any("without a step" in str(warning.message)
 with refused("while not ebsp.over"):
     while True:
         list(loader)
+
+
+def report(size=12, other=5):
+    check_divisions(sys._getframe(), data)
+    return 1 / len(data), 1 / size, 1 / other
+
+
+with warned(r"len\(data\) counts an epoch") as caught:
+    report()
+assert [str(w.message).split()[1] for w in caught.warnings] == ["len(data)",
+                                                                "size"]
+weight = torch.nn.Parameter(torch.arange(3.0))
+found = [weight.detach().clone(), weight.detach(), torch.ones(3), weight]
+assert list(map(id, _strays._find_copies([weight], found))) == [id(found[0])]
 
 with warned("all of its list"):
     _watch.check_loader([1, 2])

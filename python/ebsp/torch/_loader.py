@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import sys
-from typing import Any, Callable, Iterator
+from typing import Any, Callable, Iterator, Sized
 
 import torch
 from torch.utils.data import DataLoader, IterableDataset
@@ -13,7 +13,8 @@ from .._client import Client
 from .._error import Error
 from .._loop import Loop
 from .._sources import DealtSource, OwnSource, Source
-from .._watch import DIVISION_BY_SAMPLES, LENGTH, check_length
+from .._watch import (DIVISION_BY_SAMPLES, LENGTH, check_divisions,
+                      check_length)
 from ._sampling import Sampling, digest_samples
 
 _TRAINERS = ("lightning.pytorch.", "pytorch_lightning.", "transformers.")
@@ -85,6 +86,8 @@ def stand_in(loader: Any, loop: Loop,
         def __iter__(self) -> Iterator[Any]:
             if not torch.is_grad_enabled():
                 return iter(loader)
+            if is_shared and isinstance(loader.dataset, Sized):
+                check_divisions(sys._getframe(1), loader.dataset)
             return train(sys._getframe(1).f_globals.get("__name__", ""))
 
         def __len__(self) -> int:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import weakref
-from typing import Any, Iterable
+from typing import Any
 
 import torch
 from torch import Tensor, nn
@@ -25,18 +25,32 @@ def _is_plain(tensor: Any) -> bool:
             and tensor.layout == torch.strided)
 
 
+def _find_copies(trained: list[Tensor], objects: list[Any]) -> list[Tensor]:
+    """The plain tensors that have the values of a parameter, as an average of
+    weights has at first. Gradients and moments may equal a constant one."""
+    originals = [x for x in trained if _is_plain(x) and x.min() < x.max()]
+    shapes, memory = ({x.shape for x in originals},
+                      {x.data_ptr() for x in originals})
+    probes = set(map(_probe, originals))
+    return [x for x in objects
+            if type(x) is Tensor and _is_plain(x) and x.shape in shapes
+            and x._base is None and _probe(x) in probes
+            and x.data_ptr() not in memory]
+
+
 class StrayWatch:
     """Looks at steps 1, 2, 4, 8 and so on, so that it costs next to nothing
     and still sees what begins late."""
 
     def __init__(self, worker: Worker, table: Table,
-                 objects: Iterable[Any]) -> None:
+                 objects: list[Any]) -> None:
         self._table = table
         self._steps = 0
         traveling = {*table.trained, *table.levels()}
         parameters = [x for x in objects if isinstance(x, nn.Parameter)]
+        copies = _find_copies(table.trained, objects)
         self._strays = [(weakref.ref(x), _probe(x))
-                        for x in parameters + table.find_tables()
+                        for x in parameters + table.find_tables() + copies
                         if _is_plain(x) and x not in traveling]
         self._is_averaged = worker.client.memory.workers > 1
         self._before: list[tuple[str, int, Tensor]] = []

@@ -22,9 +22,9 @@ _LOSSES = (nn.CrossEntropyLoss, nn.NLLLoss)
 
 
 def find_objects() -> list[Any]:
-    """The parameters, optimizers, schedulers and losses of the process. The
+    """The tensors, optimizers, schedulers and losses of the process. The
     script does not pass all of them, so this searches all objects."""
-    kinds = (nn.Parameter, Optimizer, _SCHEDULER,
+    kinds = (Tensor, Optimizer, _SCHEDULER,
              lr_scheduler.ReduceLROnPlateau, *_LOSSES)
     return [x for x in gc.get_objects() if issubclass(type(x), kinds)]
 
