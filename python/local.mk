@@ -39,6 +39,7 @@ EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
 	python/ebsp/_lockstep/run.py \
 	python/ebsp/_lockstep/totals.py \
 	python/ebsp/_loop.py \
+	python/ebsp/_means.py \
 	python/ebsp/_process.py \
 	python/ebsp/_proof/__init__.py \
 	python/ebsp/_proof/arrays.py \

@@ -12,6 +12,7 @@ OK, ALONE, AGAIN, END, FAILED, LOST = 0, 1, 2, 3, -1, -2
 TENSOR_TRAINED, TENSOR_LEVEL = 0, 1
 OPTIMIZER_OWN, OPTIMIZER_SGD, OPTIMIZER_ADAM, OPTIMIZER_ADAMW = 0, 1, 2, 3
 ORDER_KEEP, ORDER_LOCAL, ORDER_OVER, ORDER_FRESH = 1, 2, 4, 8
+MAX_ADDENDS = 1024
 MAX_NOTICE = 8000
 (COLLECT_ENTER, COLLECT_STEP, COLLECT_PLAIN, COLLECT_STATE,
  COLLECT_END) = 1, 2, 3, 4, 5
@@ -87,6 +88,12 @@ class Number(Structure):
     _fields_ = [("name", c_char_p), ("value", c_double)]
 
 
+class Total(Structure):
+    _fields_ = [("struct_size", c_uint32), ("workers", c_uint32),
+                ("key", c_uint64), ("epoch", c_uint64),
+                ("value", POINTER(c_double)), ("n", c_uint64)]
+
+
 class Bytes(Structure):
     _fields_ = [("at", c_void_p), ("n", c_uint64)]
 
@@ -143,4 +150,6 @@ def load_library() -> CDLL:
         lib.ebsp_cut.argtypes = [POINTER(Member), c_uint32, c_uint32, c_uint32,
                                  c_uint64, POINTER(c_uint64)]
         lib.ebsp_cut.restype = c_uint64
+    if hasattr(lib, "ebsp_add_up"):  # ABI 1.2
+        lib.ebsp_add_up.argtypes = [run, POINTER(Total), c_int64]
     return lib

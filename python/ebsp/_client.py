@@ -2,7 +2,8 @@
 """The calls of the client library, with exceptions in place of results."""
 from __future__ import annotations
 
-from ctypes import c_float, c_int64, c_uint32, c_uint64, c_void_p, sizeof
+from ctypes import (c_double, c_float, c_int64, c_uint32, c_uint64, c_void_p,
+                    sizeof)
 from math import prod
 from typing import Mapping, NamedTuple, Sequence
 
@@ -76,6 +77,15 @@ class Client:
         array = (_abi.Number * len(numbers))(
             *(_abi.Number(name.encode(), x) for name, x in numbers.items()))
         self._check(self._lib.ebsp_tell(self._run, array, len(array)))
+
+    def add_up(self, key: int, epoch: int,
+               numbers: Sequence[float]) -> tuple[list[float], int]:
+        """Returns the sums, and the number of workers that they are of."""
+        array = (c_double * len(numbers))(*numbers)
+        total = _abi.Total(sizeof(_abi.Total), 0, key, epoch, array,
+                           len(array))
+        self._call_until_answered("ebsp_add_up", total)
+        return list(array), total.workers
 
     def collect(self, call: _abi.Collective, result: _abi.Result) -> None:
         """Makes a collective call, and waits for its result."""

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import contextlib
 import sys
-from typing import ContextManager, NoReturn, TypeVar
+from typing import ContextManager, NoReturn, TypeVar, cast
 
 from . import _abi
 from ._error import Error, Lost
 from ._loop import Loop
+from ._means import Means
 
 _T = TypeVar("_T")
 
@@ -24,6 +25,7 @@ class DealtRun:
     def __init__(self, loop: Loop) -> None:
         self._loop = loop
         self._worker = loop.worker
+        self._means = Means(loop)
 
     def over(self) -> bool:
         return self._worker.is_over
@@ -60,9 +62,7 @@ class DealtRun:
         needs_balance("ebsp.sum")
 
     def mean(self, x: _T) -> _T:
-        """Workers do not wait for each other, and a worker's mini-batches are
-        a sample of all. So its own mean stands for that of all."""
-        return x
+        return cast(_T, self._means.mean(x, caller=sys._getframe(2)))
 
     def share(self, rows: _T) -> _T:
         needs_balance("ebsp.share")
@@ -77,6 +77,9 @@ class DealtRun:
             with contextlib.suppress(Lost):
                 self._worker.leave()
             self._loop.check_end()
+        elif type(error) is Error:  # a replacement would break the same rule
+            with contextlib.suppress(Error):
+                self._worker.client.report(_abi.REPORT_HOPELESS)
         elif isinstance(error, StopIteration) or (
                 self._loop.is_empty
                 and isinstance(error, (ZeroDivisionError, NameError))):

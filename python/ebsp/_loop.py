@@ -6,6 +6,7 @@ import sys
 from time import monotonic_ns
 from typing import Any, Iterator
 
+from . import _abi
 from ._error import Error, fail_at_exit, warn
 from ._sources import Source
 from ._watch import LENGTH, check_length
@@ -47,7 +48,7 @@ class Loop:
     def __iter__(self) -> Iterator[Any]:
         me, epoch = object(), self.epoch
         self._is_evaluating = False
-        if self._turn is None:  # an epoch has ended
+        if self.is_between_epochs():
             self.worker.check_stepped()
         self.worker.watch.check()
         self._check_epoch()
@@ -80,6 +81,9 @@ class Loop:
                 self.epoch += 1
                 self._stream = self._turn = None
 
+    def is_between_epochs(self) -> bool:
+        return self._turn is None
+
     def find_epoch(self) -> int:
         """Before the first iteration this moves to the epoch of the run."""
         if not self._has_begun:
@@ -98,6 +102,7 @@ class Loop:
                 '"for epoch in range(ebsp.epoch(), epochs)" instead')
         if untrained > 0 and (not self._has_yielded
                               or abs(untrained - self._skipped) <= 1):
+            self.worker.client.report(_abi.REPORT_HOPELESS)
             fail_at_exit(f"{untrained} epochs are not trained: {text}")
         if untrained > 0 or not self._has_yielded:
             warn(text)
@@ -110,7 +115,7 @@ class Loop:
                   or client.order.version != self._evaluated)
         if not (is_due and client.evaluates()):
             return False
-        if self._turn is None:  # between two epochs
+        if self.is_between_epochs():
             self._evaluated = client.order.version
             self._is_evaluating = True
         return True

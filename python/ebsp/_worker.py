@@ -47,6 +47,7 @@ class Worker:
         self.is_over = False
         self.is_local = False  # the order asks for steps of the program
         self.local_steps = 0
+        self.samples = 0  # that the loop has got so far
         self.data_ns = 0  # that the loop has waited for mini-batches
         self.has_weighed = False
         self.has_asked_place = False  # for the run's epoch or steps
@@ -63,6 +64,7 @@ class Worker:
     def deliver(self, samples: int) -> None:
         """Counts a mini-batch that the loop gets."""
         self._sizes.append(samples)
+        self.samples += samples
         self._last_is_unused = True
 
     def use_last(self) -> None:
@@ -75,7 +77,7 @@ class Worker:
         """Uncounts the last mini-batch if the loop has not used it."""
         if not self._last_is_unused:
             return False
-        self._sizes.pop()
+        self.samples -= self._sizes.pop()
         self._last_is_unused = False
         return True
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files of the client library share: client.c (errors, waiting),
  * open.c (joining), exchange.c (pushes, orders, numbers), batch.c (data),
- * lockstep.c (collective calls), cut.c (shares).
+ * total.c (sums over workers), lockstep.c (collective calls), cut.c (shares).
  *
  * The library lives in the user's process and needs only libc. */
 #ifndef EBSP_CLIENT_CLIENT_IMPL_H
@@ -31,6 +31,7 @@ struct ebsp_run {
     struct packet_open start;
     uint64_t *offset; /* [start.n_tensors] */
     uint64_t n_floats;
+    uint64_t last_type; /* of packets that the agent knows */
 
     bool awaits_order;
     atomic_bool has_joined, is_over; /* the first, the last order has come */
@@ -38,6 +39,7 @@ struct ebsp_run {
     uint64_t n_pushed;               /* mini-batches that pushes stood for */
     int64_t away_since_ns;           /* 0: it does not evaluate */
     int64_t away_ns;                 /* since the order */
+    int64_t adds_since_ns;           /* 0: it waits for no total */
     char notice[PACKET_MAX_NOTICE];  /* of the newest order */
     size_t notice_size;
     char packet[PACKET_MAX_BYTES];

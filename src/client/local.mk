@@ -12,7 +12,8 @@ libebsp_so_1_SOURCES = \
 	src/client/exchange.c \
 	src/client/lockstep.c \
 	src/client/open.c \
-	src/client/packet.c
+	src/client/packet.c \
+	src/client/total.c
 libebsp_so_1_CFLAGS = $(PLUGIN_CFLAGS)
 libebsp_so_1_LDFLAGS = -shared -Wl,-soname,libebsp.so.1 -Wl,--as-needed \
 	$(HARD_LDFLAGS)

@@ -150,8 +150,10 @@ ebsp_report(struct ebsp_run *run, uint32_t kind, const char *text,
     struct packet_report p = {
         .head = {PACKET_REPORT, sizeof p}, .kind = kind, .samples = samples};
 
-    if (check_lockstep(run))
+    if (client_check(run))
         return EBSP_FAILED;
+    if (!run->start.lockstep && run->last_type == 0)
+        return EBSP_OK; /* an agent before 1.2 would take it for an error */
     (void)snprintf(p.text, sizeof p.text, "%s", text ? text : "");
     return client_send(run, &p.head, NULL, 0);
 }

@@ -154,6 +154,7 @@ receive_memory(struct ebsp_run *run, struct ebsp_memory *to)
     if (r != EBSP_OK)
         return r;
     (void)packet_read(&p, sizeof p, run->packet, n);
+    run->last_type = p.last_type;
     m = (struct ebsp_memory){.rank = p.rank,
                              .workers = p.workers,
                              .push = (void *)run->region[PACKET_FD_PUSH].base,

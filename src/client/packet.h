@@ -12,6 +12,8 @@
  *   TELL, ASK            ---------->
  *                        <----------  DEAL, on a socket of its own, so that
  *                                     another thread can wait for it
+ *   TOTAL                ---------->
+ *                        <----------  TOTAL
  *
  * In lockstep MEMORY is followed by:
  *
@@ -41,6 +43,7 @@
 #define PACKET_MAX_GROUPS  1024
 #define PACKET_MAX_NUMBERS 256
 #define PACKET_MAX_NOTICE  8000
+#define PACKET_MAX_ADDENDS 1024
 #define PACKET_MAX_HAND    8192 /* mini-batches dealt and not yet pushed */
 #define PACKET_ALIGN       16   /* floats: each tensor begins at a multiple */
 
@@ -58,7 +61,8 @@ enum packet_type {
     PACKET_RESULT,
     PACKET_EARLY, /* a head, then the numbers of tensors as uint32_t[] */
     PACKET_REPORT,
-    PACKET_LAST = PACKET_REPORT
+    PACKET_TOTAL,
+    PACKET_LAST = PACKET_TOTAL
 };
 
 struct packet_head {
@@ -96,6 +100,7 @@ struct packet_memory {
     struct packet_head head;
     uint32_t rank, workers;
     uint64_t n_floats, seed;
+    uint64_t last_type; /* of packets that the agent knows; 0 before 1.2 */
 };
 
 struct packet_setting {
@@ -149,6 +154,13 @@ struct packet_deal {
 struct packet_number {
     char name[64];
     double value;
+};
+
+/* As in struct ebsp_total.  Then double[]. */
+struct packet_total {
+    struct packet_head head;
+    uint64_t key;
+    uint32_t epoch, workers;
 };
 
 /* As in struct ebsp_collective.  Then a byte for each tensor, 1: present, and

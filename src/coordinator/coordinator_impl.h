@@ -95,6 +95,8 @@ struct worker_slot {
     bool pushed;     /* `push_msg` has arrived and is not handled yet */
     int64_t held_since_ns; /* when its push was complete or it became ready */
     int64_t ordered_ns;    /* when its order was sent */
+    /* Until then its program has waited for others, and so was not stuck. */
+    int64_t waited_until_ns;
 
     int64_t since_ns; /* start of the state, where the state has a time limit */
     int64_t start_at_ns;     /* EXPECTED: when to start it; 0: it is started */

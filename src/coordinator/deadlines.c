@@ -149,10 +149,13 @@ deadline_is_stuck(struct coordinator *co, struct worker_slot *w, int64_t now)
 {
     const struct adaptive_timeout_bounds *b =
         &coordinator_faults(co)->iteration;
+    int64_t since_ns =
+        w->ordered_ns > w->waited_until_ns ? w->ordered_ns : w->waited_until_ns;
     char limit[160], why[320];
 
-    if (!slot_owes_answer(w) || deadline_get_elapsed(co, w->ordered_ns, now) <=
-                                    adaptive_timeout_limit_ns(&w->steps, b))
+    if (!slot_owes_answer(w) || w->waited_until_ns > now ||
+        deadline_get_elapsed(co, since_ns, now) <=
+            adaptive_timeout_limit_ns(&w->steps, b))
         return false;
     str_printf(
         why, sizeof why, "iteration %llu has taken %.1f s so far (limit %s)",

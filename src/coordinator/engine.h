@@ -33,6 +33,8 @@ struct engine_ops {
     /* Has a worker shown that the job works?  Until then the error of a worker
      * is taken for an error of the job, and no other process is tried. */
     bool (*is_proven)(const struct coordinator *co);
+    /* Optional.  The policy's answer to an event has been carried out. */
+    void (*on_settled)(struct coordinator *co);
     /* Optional.  Ends the run if the workers have no more to do, though the
      * ledger has mini-batches left.  True: it has ended the run. */
     bool (*end_if_done)(struct coordinator *co);

@@ -58,6 +58,7 @@ libebsp_a_SOURCES += \
 	src/coordinator/program/orders.c \
 	src/coordinator/program/program.h \
 	src/coordinator/program/pushes.c \
+	src/coordinator/program/totals.c \
 	src/coordinator/servers/gather.c \
 	src/coordinator/servers/param_servers.c \
 	src/coordinator/servers/param_servers.h \

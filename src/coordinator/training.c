@@ -92,6 +92,7 @@ coordinator_settle(struct coordinator *co)
     coordinator_judge_parked(co);
     if (co->phase == COORDINATOR_TRAINING)
         invite_idle(co);
+    CALL_OPTIONAL(co->engine->on_settled, co);
     if (co->phase != COORDINATOR_TRAINING ||
         ASK_OPTIONAL(co->placement->end_if_done, co) ||
         ASK_OPTIONAL(co->engine->end_if_done, co))

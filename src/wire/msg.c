@@ -57,6 +57,7 @@ static const char *const names[] = {
     [MSG_RANGE] = "RANGE",
     [MSG_REPORT] = "REPORT",
     [MSG_SQUARE] = "SQUARE",
+    [MSG_TOTAL] = "TOTAL",
 };
 
 const char *

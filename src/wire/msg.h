@@ -69,7 +69,8 @@ enum msg_type {
     MSG_RANGE,
     MSG_REPORT,
     MSG_SQUARE, /* from here on: msg_servers.h */
-    MSG_LAST = MSG_SQUARE
+    MSG_TOTAL,  /* msg_program.h */
+    MSG_LAST = MSG_TOTAL
 };
 const char *msg_name(uint16_t type); /* "ORDER"; "?" when unknown */
 

@@ -66,6 +66,17 @@ msg_put_number(struct buf *b, const struct msg_number *m)
     buf_f64(b, m->value);
 }
 
+void
+msg_put_total(struct buf *b, const struct msg_total *m)
+{
+    buf_u64(b, m->key);
+    buf_u32(b, m->epoch);
+    buf_u32(b, m->workers);
+    buf_u32(b, m->n);
+    for (uint32_t i = 0; i < m->n; i++)
+        buf_f64(b, m->value[i]);
+}
+
 /* ---- decoding ------------------------------------------------------------ */
 
 static int
@@ -180,4 +191,19 @@ msg_get_number(struct msg_number *m, struct rd *r, struct err *err)
     rd_str(r, m->name, sizeof m->name);
     m->value = rd_f64(r);
     return check(!r->bad && *m->name, MSG_TELL, err);
+}
+
+int
+msg_get_total(struct msg_total *m, const void *p, size_t n, struct err *err)
+{
+    struct rd r;
+
+    rd_init(&r, p, n);
+    m->key = rd_u64(&r);
+    m->epoch = rd_u32(&r);
+    m->workers = rd_u32(&r);
+    m->n = rd_u32(&r);
+    for (uint32_t i = 0; i < m->n && i < WIRE_MAX_ADDENDS; i++)
+        m->value[i] = rd_f64(&r);
+    return check(rd_done(&r) && m->n <= WIRE_MAX_ADDENDS, MSG_TOTAL, err);
 }

@@ -3,15 +3,15 @@
  * for it.  The worker is then called its agent.
  *
  *   coordinator                      agent
- *              <------------------  MODEL       JSON: "tensors", "loop",
- * "ahead" ACCEPT     ------------------>              a byte, 1: memory is
- * shared
+ *              <------------------  MODEL       JSON: tensors, loop, ahead
+ *   ACCEPT     ------------------>              a byte, 1: memory is shared
  *              <------------------  READY
  *   INITIAL    ------------------>              to one agent of a new run
  *              <------------------  INITIAL (+ the initial values)
  *   DEAL, ORDER ----------------->
  *              <------------------  ASK         answered by DEAL
  *              <------------------  USED, PUSH  and so on
+ *              <------------------  TOTAL       answered by TOTAL
  *              <------------------  TELL        at any time
  *              <------------------  BYE         when the program has ended
  *
@@ -24,8 +24,9 @@
 #include "base/rd.h"
 #include "wire/msg.h"
 
-#define WIRE_MAX_DEALT  8192 /* mini-batches dealt and not yet used */
-#define WIRE_MAX_NOTICE 8000 /* bytes that the lead tells the others */
+#define WIRE_MAX_DEALT   8192 /* mini-batches dealt and not yet used */
+#define WIRE_MAX_NOTICE  8000 /* bytes that the lead tells the others */
+#define WIRE_MAX_ADDENDS 1024
 
 enum {
     MSG_DEAL_ANSWERS = 1u << 0, /* an ASK; else an ORDER follows, with: */
@@ -82,18 +83,28 @@ struct msg_number {
     double value;
 };
 
+/* A worker's numbers, or their sums; as in struct ebsp_total. */
+struct msg_total {
+    uint64_t key;
+    uint32_t epoch, workers, n;
+    double value[WIRE_MAX_ADDENDS];
+};
+
 /* The caller appends the arrays, in the order of the struct. */
 void msg_put_deal(struct buf *b, const struct msg_deal *m);
 void msg_put_ask(struct buf *b, const struct msg_ask *m);
 void msg_put_used(struct buf *b, const struct msg_used *m);
 void msg_put_setting(struct buf *b, const struct msg_setting *m);
 void msg_put_number(struct buf *b, const struct msg_number *m);
+void msg_put_total(struct buf *b, const struct msg_total *m);
 
 /* ERR_PROTO. */
 int msg_get_deal(struct msg_deal *m, const void *p, size_t n, struct err *err);
 int msg_get_ask(struct msg_ask *m, const void *p, size_t n, struct err *err);
 int msg_get_used(struct msg_used *m, const void *p, size_t n, struct err *err);
 int msg_get_number(struct msg_number *m, struct rd *r, struct err *err);
+int msg_get_total(struct msg_total *m, const void *p, size_t n,
+                  struct err *err);
 /* ERR_CONFIG for a value that no optimizer takes. */
 int msg_get_setting(struct msg_setting *m, struct rd *r, struct err *err);
 

@@ -34,7 +34,7 @@ extern "C" {
 enum {
     EBSP_OK = 0,
     EBSP_ALONE = 1, /* open: "ebsp run" has not started this program */
-    EBSP_AGAIN = 2, /* wait, batch: time is up or a signal came; call again */
+    EBSP_AGAIN = 2, /* the time is up or a signal came: call again */
     EBSP_END = 3,   /* batch: nothing is left of this epoch */
     EBSP_FAILED = -1,
     EBSP_LOST = -2 /* the run is gone: end soon */
@@ -208,6 +208,23 @@ int32_t ebsp_evaluates(struct ebsp_run *run);
 int32_t ebsp_tell(struct ebsp_run *run, const struct ebsp_number *number,
                   uint64_t n);
 
+#define EBSP_MAX_ADDENDS 1024
+
+struct ebsp_total {
+    uint32_t struct_size;
+    uint32_t workers; /* the caller gets how many have contributed */
+    uint64_t key;     /* names the call; it is the same in all workers */
+    uint64_t epoch;   /* of the loop; between two epochs the later one */
+    double *value;    /* [n]: the caller's numbers, and then their sums */
+    uint64_t n;
+};
+
+/* Since 1.2.  Adds up the numbers of the workers that make a call with this key
+ * in this epoch.  It waits only for workers that compute and may yet make the
+ * call.  After EBSP_AGAIN repeat the call with the same struct. */
+int32_t ebsp_add_up(struct ebsp_run *run, struct ebsp_total *total,
+                    int64_t timeout_ms);
+
 /* Why this thread's last call has failed. */
 const char *ebsp_client_error(void);
 
@@ -365,6 +382,7 @@ enum {
     EBSP_REPORT_NO_MEMORY = 3
 };
 
+/* Since 1.2 a program that is dealt mini-batches may call it, too. */
 int32_t ebsp_report(struct ebsp_run *run, uint32_t kind, const char *text,
                     uint64_t samples);
 

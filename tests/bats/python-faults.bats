@@ -69,6 +69,12 @@ fails_with() {
     [ "$(wc -l <trained)" -eq 50 ]
 }
 
+@test "a loop that breaks a rule of ebsp ends the run, and is not replaced" {
+    expect 1 run -r run -n 2 -- "$python" "$programs/arrays.py" --step-twice
+    stderr_has 'a step without a new mini-batch'
+    run ! grep 'starting it again' run/log
+}
+
 @test "a script that skips finished epochs itself fails, and is told the line" {
     passes 1 'arrays.py --epochs 2'
     expect 1 run --resume run -- "$python" "$programs/arrays.py" --epochs 6 --first 2

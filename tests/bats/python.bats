@@ -64,6 +64,11 @@ needs_gpu() {
 assert list(read("run", {"weight": [1, 1]})) == ["weight"]'
 }
 
+@test "ebsp.mean is exact under bsp, and under asp after the last epoch" {
+    passes 3 'means.py rounds' -p bsp --slow 0:3
+    passes 3 means.py -p asp --slow 0:3
+}
+
 @test "a joined schedule is pickled as a plain one" {
     needs torch
     passes 1 'intact.py schedule'

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "wire/msg_lockstep.h"
 #include "wire/msg_peers.h"
+#include "wire/msg_program.h"
 #include "wire/msg_servers.h"
 
 #include <stdlib.h>
@@ -183,6 +184,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     case MSG_REPORT:
         TRY(report);
+        break;
+    case MSG_TOTAL:
+        TRY(total);
         break;
     default:
         return 0;

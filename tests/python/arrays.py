@@ -17,6 +17,7 @@ parser.add_argument("--own", action="store_true", help="cut the data by rank")
 parser.add_argument("--accumulate", type=int, default=1)
 parser.add_argument("--pause", type=int, help='this rank waits for "go"')
 parser.add_argument("--fail", action="store_true")
+parser.add_argument("--step-twice", action="store_true", help="in epoch 1")
 parser.add_argument("--first", type=int, default=0, help="epoch of the loop")
 parser.add_argument("--batch", type=int, default=4)
 options = parser.parse_args()
@@ -40,6 +41,8 @@ for epoch in range(options.first, options.epochs):
         model["count"][i] += 1
         if n % options.accumulate == 0:
             ebsp.tell(train_loss=0.25)
+            ebsp.step()
+        if options.step_twice and epoch == 1:
             ebsp.step()
         record(i)
     if ebsp.evaluates():

@@ -112,24 +112,6 @@ lockstep_on_collect(struct worker_slot *w, const struct frame_head *h,
 
 /* ---- the other frames ---------------------------------------------------- */
 
-static void
-warn_once(const struct worker_slot *w, const char *text)
-{
-    struct run_lockstep *l = &w->coordinator->lockstep;
-    uint64_t hash = wire_hash(text, strlen(text));
-    char shown[4 * WIRE_TEXT_CAP];
-
-    for (unsigned i = 0; i < l->n_warnings; i++)
-        if (l->warning[i] == hash)
-            return;
-    if (l->n_warnings == ARRAY_LEN(l->warning))
-        return;
-    l->warning[l->n_warnings++] = hash;
-    str_escape(shown, sizeof shown, text, strlen(text));
-    log_warn(w->coordinator->c.log, "program", "worker %u (%s): %s", w->rank,
-             w->host, shown);
-}
-
 int
 lockstep_on_report(struct worker_slot *w, const struct frame_head *h,
                    const void *body, struct err *err)
@@ -138,13 +120,9 @@ lockstep_on_report(struct worker_slot *w, const struct frame_head *h,
 
     if (msg_get_report(&m, body, h->body_len, err) != 0)
         return -1;
-    if (m.kind == EBSP_REPORT_WARNING)
-        warn_once(w, m.text);
-    else if (m.kind == EBSP_REPORT_HOPELESS)
-        w->is_hopeless = true;
-    else if (m.kind == EBSP_REPORT_NO_MEMORY)
+    if (m.kind == EBSP_REPORT_NO_MEMORY)
         lockstep_limit_share(w, m.samples);
-    return 0;
+    return program_on_report(w, h, body, err);
 }
 
 /* A member's program may end without END; if it is the lead's, the run ends. */

@@ -117,8 +117,6 @@ struct run_lockstep {
     } stop;
     bool has_lacked_memory; /* some program has */
     bool was_warned;        /* about a slow evaluation */
-    uint64_t warning[32];   /* hashes of those that programs have reported */
-    unsigned n_warnings;
 };
 
 /* The entries of struct engine_ops that the engine of ddp/ has, too. */

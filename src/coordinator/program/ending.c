@@ -64,6 +64,7 @@ program_check_finishing(struct worker_slot *w, int64_t now)
     struct coordinator *co = w->coordinator;
     int64_t asked = co->clock.stop_asked_ns;
 
+    program_answer_totals(co); /* an ending run is no longer settled */
     if (co->hasty) {
         slot_stop(w);
     } else if (asked &&

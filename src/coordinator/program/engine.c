@@ -32,6 +32,8 @@ program_reserve_params(struct coordinator *co, struct err *err)
 void
 program_close(struct coordinator *co)
 {
+    for (uint32_t i = 0; co->slot && i < co->n_slots; i++)
+        program_forget_totals(&co->slot[i]);
     dealer_release(&co->program.dealer);
     if (co->program.reserved_fd >= 0)
         close(co->program.reserved_fd);
@@ -114,6 +116,7 @@ const struct engine_ops program_engine = {
     .delays_start = program_ask_values,
     .describe_start = program_describe_start,
     .is_proven = program_is_proven,
+    .on_settled = program_answer_totals,
     .end_if_done = program_end_if_done,
     .let_finish = program_let_finish,
     .get_epochs = program_get_epochs,

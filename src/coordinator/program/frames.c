@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The frames of an agent, and the numbers that its program reports. */
 #include "base/clock.h"
+#include "base/mem.h"
+#include "base/str.h"
 #include "coordinator/coordinator_impl.h"
+
+#include <ebsp/client.h>
 
 #include <math.h>
 #include <string.h>
@@ -75,6 +79,40 @@ program_on_tell(struct worker_slot *w, const struct frame_head *h,
     return 0;
 }
 
+/* ---- REPORT -------------------------------------------------------------- */
+
+static void
+warn_once(const struct worker_slot *w, const char *text)
+{
+    struct run_program *p = &w->coordinator->program;
+    uint64_t hash = wire_hash(text, strlen(text));
+    char shown[4 * WIRE_TEXT_CAP];
+
+    for (unsigned i = 0; i < p->n_warnings; i++)
+        if (p->warning[i] == hash)
+            return;
+    if (p->n_warnings == ARRAY_LEN(p->warning))
+        return;
+    p->warning[p->n_warnings++] = hash;
+    str_escape(shown, sizeof shown, text, strlen(text));
+    log_warn(w->coordinator->c.log, "program", "worker %u (%s): %s", w->rank,
+             w->host, shown);
+}
+
+int
+program_on_report(struct worker_slot *w, const struct frame_head *h,
+                  const void *body, struct err *err)
+{
+    struct msg_report m;
+
+    if (msg_get_report(&m, body, h->body_len, err) != 0)
+        return -1;
+    if (m.kind == EBSP_REPORT_WARNING)
+        warn_once(w, m.text);
+    w->is_hopeless |= m.kind == EBSP_REPORT_HOPELESS;
+    return 0;
+}
+
 /* ---- the other frames ---------------------------------------------------- */
 
 bool
@@ -137,7 +175,9 @@ program_may_say_bye(const struct worker_slot *w)
 const struct slot_frame program_frames[] = {
     {MSG_USED, program_is_accepted, NULL, program_on_used},
     {MSG_ASK, program_is_accepted, NULL, program_on_ask},
+    {MSG_TOTAL, program_is_accepted, NULL, program_on_total},
     {MSG_TELL, program_is_accepted, NULL, program_on_tell},
+    {MSG_REPORT, program_is_accepted, NULL, program_on_report},
     {MSG_MODEL, program_is_joined, NULL, program_on_model},
     {MSG_READY, program_may_be_ready, NULL, program_on_ready},
     {MSG_INITIAL, is_giver, place_values, program_on_values},

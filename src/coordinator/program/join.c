@@ -198,6 +198,7 @@ program_on_cut(struct worker_slot *w)
 {
     struct run_program *p = &w->coordinator->program;
 
+    program_forget_totals(w);
     if (!p->dealer.queue)
         return;
     if (p->giver == w)

@@ -42,8 +42,8 @@ choose_lead(struct coordinator *co)
     }
 }
 
-static bool
-has_rounds(const struct coordinator *co)
+bool
+program_has_rounds(const struct coordinator *co)
 {
     const struct ebsp_bounds *b = policy_host_get_bounds(co->host);
 
@@ -56,7 +56,8 @@ static uint64_t
 count_steps_each(const struct coordinator *co)
 {
     uint64_t mean = co->ledger.steps / co->c.job->workers;
-    uint64_t rounds = has_rounds(co) ? store_get_version(co->ledger.store) : 0;
+    uint64_t rounds =
+        program_has_rounds(co) ? store_get_version(co->ledger.store) : 0;
 
     return rounds > mean ? rounds : mean;
 }
@@ -127,7 +128,7 @@ fill_queue(struct worker_slot *w, uint32_t wanted, struct err *err)
     const struct prefetch_queue *q = program_get_queue(w);
     uint64_t round = store_get_version(co->ledger.store) + 1;
 
-    d->in_turns = has_rounds(co);
+    d->in_turns = program_has_rounds(co);
     if (dealer_fill(d, w->rank, wanted, q->epoch, err) != 0)
         return -1;
     if (q->n == 0 && d->in_turns && dealer_has_dealt(d) &&

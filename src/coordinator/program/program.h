@@ -5,7 +5,8 @@
  *   join.c    the programs' tensors and initial values
  *   orders.c  orders and mini-batches, to the last order
  *   pushes.c  what a push stands for; the mini-batches of a bad one
- *   frames.c  which frames of wire/msg_program.h may come when; TELL
+ *   totals.c  sums of the programs' numbers
+ *   frames.c  which frames of wire/msg_program.h may come when; TELL, REPORT
  *   ending.c  programs that end, early or after the run */
 #ifndef EBSP_COORDINATOR_PROGRAM_PROGRAM_H
 #define EBSP_COORDINATOR_PROGRAM_PROGRAM_H
@@ -28,7 +29,9 @@ struct slot_program {
     uint64_t sent;    /* serial of the first mini-batch that it does not know */
     uint64_t sat_out; /* version + 1 of the last round that it left out */
     bool has_used;    /* USED has come, its PUSH not yet */
-    struct msg_used used; /* without the arrays */
+    struct msg_used used;  /* without the arrays */
+    uint32_t epochs_begun; /* 1 + the epoch of its last push; 0: none */
+    struct totals *totals; /* its last numbers for totals.c, or NULL */
 };
 
 #define PROGRAM_EPOCHS_COMPARED 64
@@ -41,8 +44,10 @@ struct run_program {
     bool has_settings;
     uint8_t notice[WIRE_MAX_NOTICE]; /* the lead's last one */
     uint32_t notice_size;
-    bool was_warned;     /* about an accuracy outside of 0 to 1 */
-    bool lead_has_ended; /* no successor may overwrite what it has saved */
+    bool was_warned;      /* about an accuracy outside of 0 to 1 */
+    bool lead_has_ended;  /* no successor may overwrite what it has saved */
+    uint64_t warning[32]; /* hashes of those that programs have reported */
+    unsigned n_warnings;
     struct epoch_order {
         uint32_t epoch, rank;
         uint64_t hash; /* hash of that rank's mini-batches, or 0 */
@@ -87,6 +92,8 @@ void program_forget(struct worker_slot *w);
 struct prefetch_queue *program_get_queue(const struct worker_slot *w);
 /* Does each program read its own data, instead of being dealt mini-batches? */
 bool program_has_own_data(const struct coordinator *co);
+/* Does every update wait for the pushes of all workers, as under bsp? */
+bool program_has_rounds(const struct coordinator *co);
 bool program_has_work(const struct worker_slot *w);
 /* Fills w->order, and sends the DEAL that comes before its ORDER. */
 int program_deal(struct worker_slot *w, const struct policy_host_release *how,
@@ -117,6 +124,13 @@ bool program_blame_data(struct worker_slot *w);
 /* A program cannot compute its mini-batches again, so another worker does. */
 void program_pass_on(struct worker_slot *w);
 
+/* totals.c */
+int program_on_total(struct worker_slot *w, const struct frame_head *h,
+                     const void *body, struct err *err);
+/* Answers the workers that need not wait for their sums any longer. */
+void program_answer_totals(struct coordinator *co);
+void program_forget_totals(struct worker_slot *w);
+
 /* frames.c */
 extern const struct slot_frame program_frames[];
 bool program_is_joined(const struct worker_slot *w);
@@ -125,6 +139,8 @@ bool program_may_be_ready(const struct worker_slot *w);
 bool program_may_say_bye(const struct worker_slot *w);
 int program_on_ready(struct worker_slot *w, const struct frame_head *h,
                      const void *body, struct err *err);
+int program_on_report(struct worker_slot *w, const struct frame_head *h,
+                      const void *body, struct err *err);
 int program_on_tell(struct worker_slot *w, const struct frame_head *h,
                     const void *body, struct err *err);
 

@@ -197,6 +197,8 @@ program_accept(struct worker_slot *w, struct err *err)
     s->steps = w->push_msg.n_steps;
     s->weight_per_sample = get_weight_per_sample(w);
     w->program.per_step = n / s->steps;
+    if (n > 0)
+        w->program.epochs_begun = s->cursor[n - 1].epoch + 1;
     prefetch_queue_remove(q, n);
     return 0;
 }

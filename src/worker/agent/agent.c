@@ -292,6 +292,7 @@ release(struct worker *w, struct err *failure)
 
 static const struct worker_frame frames[] = {
     {MSG_DEAL, agent_on_deal, NULL},
+    {MSG_TOTAL, agent_on_total, NULL},
     {MSG_ACCEPT, on_accept, NULL},
     {MSG_INITIAL, on_initial, NULL},
     {MSG_RANGE, agent_on_range, agent_place_range},

@@ -8,6 +8,7 @@
  *   socket.c  the program's connection: joining, memory, packets
  * What follows the joining depends on the way in which the program runs:
  *   step.c      it is dealt mini-batches: from an order to its push
+ *               (total.c: its sums over the workers)
  *   lockstep.c  it runs in lockstep: from a collective call to its result */
 #ifndef EBSP_WORKER_AGENT_AGENT_H
 #define EBSP_WORKER_AGENT_AGENT_H
@@ -39,7 +40,7 @@ struct agent;
 struct agent_way {
     /* Optional.  The program has got its memory. */
     int (*on_accepted)(struct agent *a, struct err *err);
-    /* Handles a packet of n bytes in a->packet, other than TELL. */
+    /* Handles a packet of n bytes in a->packet, other than TELL and REPORT. */
     int (*on_packet)(struct agent *a, uint32_t type, size_t n, struct err *err);
     /* The coordinator is connected, and the program waits for it. */
     void (*on_waiting)(struct agent *a);
@@ -84,7 +85,8 @@ struct agent {
     struct msg_order message;        /* the last ORDER */
     struct emulator_order timing;
     struct msg_used used;
-    struct buf arrays; /* of `used` */
+    struct buf arrays;      /* of `used` */
+    struct msg_total total; /* the program waits for its sums unless n is 0 */
 };
 
 /* agent.c */
@@ -116,6 +118,14 @@ void agent_order(struct worker *w, const struct msg_order *o, size_t have);
 void agent_feed(struct worker *w, size_t have);
 int agent_on_deal(struct worker *w, const struct frame_head *h,
                   const void *body, struct err *err);
+
+/* total.c */
+/* Passes on the packet TOTAL of n bytes. */
+int agent_add_up(struct agent *a, size_t n, struct err *err);
+int agent_on_total(struct worker *w, const struct frame_head *h,
+                   const void *body, struct err *err);
+/* Answers a program that waits for sums with the numbers of a->total. */
+void agent_answer_total(struct agent *a);
 
 /* lockstep.c: entries of struct worker_frame. */
 int agent_place_range(struct worker *w, const struct frame_head *h,

@@ -515,21 +515,6 @@ on_early(struct lockstep *l, size_t n)
     ranges_send(l->ranges);
 }
 
-static void
-on_report(const struct agent *a, size_t n)
-{
-    struct buf body = BUF_INIT(2 * WIRE_TEXT_CAP);
-    struct packet_report p;
-    struct msg_report m;
-
-    (void)packet_read(&p, sizeof p, a->packet, n);
-    m = (struct msg_report){.kind = p.kind, .samples = p.samples};
-    memcpy(m.text, p.text, sizeof m.text - 1);
-    msg_put_report(&body, &m);
-    agent_send(a, MSG_REPORT, &body);
-    buf_release(&body);
-}
-
 /* ---- the table ----------------------------------------------------------- */
 
 static int
@@ -539,8 +524,6 @@ on_packet(struct agent *a, uint32_t type, size_t n, struct err *err)
         return on_collect(a->lockstep, n, err);
     if (type == PACKET_EARLY && !a->lockstep->has_call)
         on_early(a->lockstep, n);
-    else if (type == PACKET_REPORT)
-        on_report(a, n);
     else
         return agent_fail_unexpected(type, err);
     return 0;

@@ -5,6 +5,7 @@
 #include "base/rng.h"
 #include "base/str.h"
 #include "launch/proc.h"
+#include "wire/msg_lockstep.h"
 #include "worker/agent/agent.h"
 #include "worker/worker_impl.h"
 
@@ -110,7 +111,8 @@ agent_give_memory(struct agent *a, bool is_shared, struct err *err)
                               .rank = a->w->join.rank,
                               .workers = a->job.workers,
                               .n_floats = worker_vector_floats(a->w),
-                              .seed = a->job.seed};
+                              .seed = a->job.seed,
+                              .last_type = PACKET_LAST};
     int fds[PACKET_FDS], pair[2];
 
     if (make_memory(a, is_shared && a->w->join.shared, fds, err) != 0)
@@ -135,6 +137,21 @@ agent_fail_unexpected(uint32_t type, struct err *err)
                    "the program has sent an unexpected packet %" PRIu32, type);
 }
 
+static void
+on_report(const struct agent *a, size_t n)
+{
+    struct buf body = BUF_INIT(2 * WIRE_TEXT_CAP);
+    struct packet_report p;
+    struct msg_report m;
+
+    (void)packet_read(&p, sizeof p, a->packet, n);
+    m = (struct msg_report){.kind = p.kind, .samples = p.samples};
+    memcpy(m.text, p.text, sizeof m.text - 1);
+    msg_put_report(&body, &m);
+    agent_send(a, MSG_REPORT, &body);
+    buf_release(&body);
+}
+
 static int
 on_packet(struct agent *a, size_t n, struct err *err)
 {
@@ -148,6 +165,10 @@ on_packet(struct agent *a, size_t n, struct err *err)
     }
     if (a->stage < AGENT_ACCEPTED)
         return agent_fail_unexpected(type, err);
+    if (type == PACKET_REPORT) {
+        on_report(a, n);
+        return 0;
+    }
     if (type != PACKET_TELL)
         return a->way->on_packet(a, type, n, err);
     if (packet_in_tell(a->packet, n, &a->told, err) != 0)

@@ -321,6 +321,8 @@ on_packet(struct agent *a, uint32_t type, size_t n, struct err *err)
 {
     if (type == PACKET_PUSH && a->stage == AGENT_WORKING)
         return on_push(a, n, err);
+    if (type == PACKET_TOTAL && a->has_joined && a->total.n == 0)
+        return agent_add_up(a, n, err);
     if (type == PACKET_PUSH && a->stage == AGENT_ACCEPTED)
         finish(a);
     else if (type == PACKET_ASK && a->has_joined)
@@ -335,6 +337,7 @@ on_lost(struct agent *a)
 {
     if (a->stage == AGENT_PULLING)
         a->stage = AGENT_WAITING;
+    agent_answer_total(a);
 }
 
 const struct agent_way agent_dealt_way = {
