@@ -82,9 +82,10 @@ fit_job(struct cluster *c, struct job *j, struct err *err)
         return -1;
     if (hosts_check_room(&c->hosts, j->workers, &why) != 0)
         return jcur_fail(&at, err,
-                         "%u workers, but Slurm job %s has %u processors: ask "
+                         "%u workers, but Slurm job %s has %u processor%s: ask "
                          "sbatch or salloc for more, or start fewer",
-                         j->workers, c->slurm.job, c->hosts.n_max_slots);
+                         j->workers, c->slurm.job, c->hosts.n_max_slots,
+                         c->hosts.n_max_slots == 1 ? "" : "s");
     if (threads == 0 || j->workers <= c->hosts.n_slots)
         return 0;
     return share_cpus(c, j->workers, &threads, err) == 0
@@ -106,10 +107,11 @@ cluster_is_spare_task(const struct job *j, const char *command, FILE *to)
 
     if (task == 0 || !takes_allocation(j))
         return false;
-    fprintf(to,
-            "%s: note: task %u of srun ends, because task 0 starts all "
-            "workers (--hosts local:N: each task on its own)\n",
-            command, task);
+    if (task == 1) /* it speaks for all */
+        fprintf(to,
+                "%s: note: the other tasks of srun end, because task 0 starts "
+                "all workers (--hosts local:N: each task on its own)\n",
+                command);
     return true;
 }
 

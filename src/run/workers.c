@@ -221,6 +221,7 @@ workers_note_gpu(struct workers *w, uint32_t rank, size_t n, const char *name,
                  struct buf *line)
 {
     struct place *own = &w->place[rank];
+    size_t n_workers = 0;
 
     if (strcmp(own->gpu, name) == 0) /* a replacement of the worker */
         return;
@@ -236,7 +237,9 @@ workers_note_gpu(struct workers *w, uint32_t rank, size_t n, const char *name,
             gpus_describe(line, p->host, n, i, p->gpu);
             p->is_gpu_told = true;
         }
+        n_workers += is_same(p->host, own->host);
     }
+    gpus_describe_idle(line, n, n_workers);
 }
 
 static int

@@ -216,12 +216,14 @@ EOF
     in_job -N2 --ntasks-per-node=2 --gpus=4 -- check -- ./client
     [ "$status" -eq 0 ]
     stdout_has "$line"
+    in_job -N2 --gpus=4 -- run -r few ./client
+    stderr_has 'host n1 has 2 GPUs: worker 0 gets GPU 0; 1 stays idle'
 }
 
 @test "srun ebsp makes one run, unless each task names hosts of its own" {
     run -0 --separate-stderr -- srun -N2 -n4 --gpus-per-task=1 \
         "$EBSP" run -r run ./client
-    stderr_has 'task 3 of srun ends, because task 0 starts all workers'
+    [ "$(grep -c 'tasks of srun end, because task 0 starts' <<<"$stderr")" -eq 1 ]
     stderr_has 'host n1 has 2 GPUs: worker 0 gets GPU 0, worker 2 gets GPU 1'
     [ "$(nodes_of run | wc -l)" -eq 4 ]
     run -0 srun -n2 "$EBSP" train job.json -r trained

@@ -301,3 +301,13 @@ gpus_describe(struct buf *line, const char *host, size_t n, unsigned rank,
         buf_addf(line, "host %s has %zu GPU%s: ", host, n, n == 1 ? "" : "s");
     buf_addf(line, "worker %u gets GPU %s", rank, name);
 }
+
+void
+gpus_describe_idle(struct buf *line, size_t n, size_t workers)
+{
+    if (line->len > 0 && workers < n)
+        buf_addf(line,
+                 "; %zu stay%s idle, because each worker gets one (see -n, or "
+                 "Slurm's --ntasks-per-gpu)",
+                 n - workers, n - workers == 1 ? "s" : "");
+}

@@ -32,5 +32,7 @@ const char *gpus_name(const struct gpus *g, size_t k, char to[GPUS_CAP_NAME]);
  */
 void gpus_describe(struct buf *line, const char *host, size_t n, unsigned rank,
                    const char *name);
+/* Ends such a line if the host has fewer workers than its n GPUs. */
+void gpus_describe_idle(struct buf *line, size_t n, size_t workers);
 
 #endif
