@@ -136,6 +136,7 @@ EXTRA_DIST += tests/unit/bare.h tests/unit/pair.h
 
 # codec
 UNIT_TESTS += tests/unit/test_codec tests/unit/test_codec_sparse
+UNIT_TESTS += tests/unit/test_codec_copy
 EXTRA_DIST += tests/unit/codec_rig.h
 FUZZERS += tests/fuzz/fuzz_codec
 BATS_TESTS += tests/bats/compress.bats
@@ -482,3 +483,10 @@ tests_tools_restless_so_SOURCES = tests/tools/restless.c
 tests_tools_restless_so_CFLAGS = $(PLUGIN_CFLAGS)
 tests_tools_restless_so_LDFLAGS = $(PLUGIN_LDFLAGS)
 tests_tools_restless_so_LDADD =
+
+# A policy that changes the precision of its orders.
+check_PROGRAMS += tests/tools/precisions.so
+tests_tools_precisions_so_SOURCES = tests/tools/precisions.c
+tests_tools_precisions_so_CFLAGS = $(PLUGIN_CFLAGS)
+tests_tools_precisions_so_LDFLAGS = $(PLUGIN_LDFLAGS)
+tests_tools_precisions_so_LDADD =

@@ -11,18 +11,6 @@ struct codec {
     size_t n_parts, n_floats, max_part;
 };
 
-struct codec_memory {
-    size_t n_floats;
-    float *residual; /* feedback, [n_floats]; NULL: none */
-    uint32_t *room;  /* buffer to select the largest; NULL: not topk */
-};
-
-/* The part of a codec_part within a range. */
-struct part_range {
-    size_t at, n; /* at: position in the vector */
-    bool exact;
-};
-
 static bool
 is_sparse(const struct codec *c)
 {
@@ -75,6 +63,12 @@ codec_free(struct codec *c)
     mem_free(c);
 }
 
+size_t
+codec_count_room(const struct codec *c)
+{
+    return c->spec.kind == CODEC_TOPK ? 2 * c->max_part : 0;
+}
+
 struct codec_memory *
 codec_memory_new(const struct codec *c, struct err *err)
 {
@@ -84,12 +78,11 @@ codec_memory_new(const struct codec *c, struct err *err)
 
     if (!m)
         goto fail;
-    m->n_floats = c->n_floats;
     if (owes && c->spec.feedback &&
         !(m->residual = mem_alloc_aligned(c->n_floats * sizeof *m->residual)))
         goto fail;
-    if (c->spec.kind == CODEC_TOPK &&
-        !(m->room = mem_alloc(2 * c->max_part, sizeof *m->room)))
+    if (codec_count_room(c) > 0 &&
+        !(m->room = mem_alloc(codec_count_room(c), sizeof *m->room)))
         goto fail;
     return m;
 fail:
@@ -114,10 +107,9 @@ codec_memory_get_residual(const struct codec_memory *m)
     return m->residual;
 }
 
-/* Finds the next part in [first, end), from part *i on; false at the end. */
-static bool
-next_range(const struct codec *c, size_t *i, size_t first, size_t end,
-           struct part_range *p)
+bool
+codec_next_range(const struct codec *c, size_t *i, size_t first, size_t end,
+                 struct part_range *p)
 {
     for (; *i < c->n_parts && c->part[*i].first < end; ++*i) {
         const struct codec_part *part = &c->part[*i];
@@ -176,8 +168,21 @@ codec_bound(const struct codec *c, size_t first, size_t n)
     struct part_range p;
     size_t sum = 0;
 
-    for (size_t i = 0; next_range(c, &i, first, first + n, &p);)
+    for (size_t i = 0; codec_next_range(c, &i, first, first + n, &p);)
         sum += range_bound(c, &p);
+    return padded(sum);
+}
+
+size_t
+codec_estimate(const struct codec *c, size_t first, size_t n)
+{
+    struct part_range p;
+    size_t sum = 0;
+
+    for (size_t i = 0; codec_next_range(c, &i, first, first + n, &p);)
+        sum += kind_of(c, &p) == CODEC_TOPK
+                   ? codec_keep(&c->spec, p.n) * (sizeof(float) + 1)
+                   : range_bound(c, &p);
     return padded(sum);
 }
 
@@ -208,7 +213,7 @@ encode(const struct codec *c, struct codec_memory *m, uint64_t key,
                            m->room, out);
     case CODEC_RANDOMK:
         randomk_encode(v, p->n, codec_keep(&c->spec, p->n), key, p->at,
-                       residual, out);
+                       !m->is_difference, residual, out);
         break;
     case CODEC_SIGN:
         sign_encode(v, p->n, residual, out);
@@ -225,7 +230,7 @@ codec_encode(const struct codec *c, struct codec_memory *m, uint64_t key,
     struct part_range p;
     size_t used;
 
-    for (size_t i = 0; next_range(c, &i, first, first + n, &p);)
+    for (size_t i = 0; codec_next_range(c, &i, first, first + n, &p);)
         to += encode(c, m, key, &p, v + (p.at - first), to);
     used = (size_t)(to - (uint8_t *)out);
     memset(to, 0, padded(used) - used);
@@ -279,7 +284,7 @@ codec_decode(const struct codec *c, uint64_t key, size_t first, size_t n,
     size_t done = 0, left = n_bytes;
     struct part_range p;
 
-    for (size_t i = 0; next_range(c, &i, first, first + n, &p);) {
+    for (size_t i = 0; codec_next_range(c, &i, first, first + n, &p);) {
         size_t gap = p.at - first - done;
         size_t used;
 

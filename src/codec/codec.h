@@ -85,13 +85,15 @@ void codec_free(struct codec *c);
 /* The most bytes of the range [first, first + n) of the vector; except for topk
  * the exact number.  A multiple of 4, padded with zeros. */
 size_t codec_bound(const struct codec *c, size_t first, size_t n);
+/* The usual number: topk takes one byte for each distance. */
+size_t codec_estimate(const struct codec *c, size_t first, size_t n);
 
 /* State of the sending side: one vector for error feedback, and a buffer for
  * selection.  For one thread at a time. */
 struct codec_memory;
 struct codec_memory *codec_memory_new(const struct codec *c, struct err *err);
 void codec_memory_free(struct codec_memory *m);
-/* For tests: the feedback, n_floats numbers; NULL without error feedback. */
+/* The feedback, n_floats numbers; NULL without error feedback. */
 const float *codec_memory_get_residual(const struct codec_memory *m);
 
 /* Encodes the range from v[0..n-1] into `out`, which has codec_bound bytes;

@@ -36,6 +36,25 @@ magnitude(float v)
     return float_bits(v) & UINT32_C(0x7fffffff);
 }
 
+struct codec_memory {
+    float *residual; /* feedback, for the whole vector; NULL: none */
+    uint32_t *room;  /* [codec_count_room], to select the largest */
+    /* What is not sent comes again in the next vector, without feedback. */
+    bool is_difference;
+};
+
+size_t codec_count_room(const struct codec *c);
+
+/* The part of a codec_part within a range. */
+struct part_range {
+    size_t at, n; /* at: position in the vector */
+    bool exact;
+};
+
+/* Finds the next part in [first, end), from part *i on; false at the end. */
+bool codec_next_range(const struct codec *c, size_t *i, size_t first,
+                      size_t end, struct part_range *p);
+
 /* Number of values sent, of n. */
 size_t codec_keep(const struct codec_spec *s, size_t n);
 
@@ -58,9 +77,9 @@ void sign_encode(const float *v, size_t n, float *residual, uint8_t *out);
 void sign_decode(const uint8_t *in, size_t n, float *v);
 
 /* `at`: position of the piece in the vector, so that each piece draws
- * differently. */
+ * differently.  scales: without a residual, make it right on average. */
 void randomk_encode(const float *v, size_t n, size_t k, uint64_t key, size_t at,
-                    float *residual, uint8_t *out);
+                    bool scales, float *residual, uint8_t *out);
 void randomk_decode(const uint8_t *in, size_t n, size_t k, uint64_t key,
                     size_t at, float *v);
 

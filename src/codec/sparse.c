@@ -55,7 +55,7 @@ add_feedback(const float *v, size_t n, float *residual)
 
 void
 randomk_encode(const float *v, size_t n, size_t k, uint64_t key, size_t at,
-               float *residual, uint8_t *out)
+               bool scales, float *residual, uint8_t *out)
 {
     bool finite = add_feedback(v, n, residual);
 
@@ -68,7 +68,7 @@ randomk_encode(const float *v, size_t n, size_t k, uint64_t key, size_t at,
             put_float(out, j, residual[i]);
             residual[i] = 0;
         } else {
-            put_float(out, j, v[i] * (float)size);
+            put_float(out, j, scales ? v[i] * (float)size : v[i]);
         }
     }
     if (!finite && residual)

@@ -347,6 +347,9 @@ uint32_t transfer_flag(const struct worker_slot *w);
 /* Sends the order with parameters; takes over the reference to them. */
 int transfer_params(struct worker_slot *w, const struct buf *order,
                     struct params *p, struct err *err);
+/* Sends it with the message of w->order.copy, or else with all its numbers. */
+int transfer_copy(struct worker_slot *w, const struct buf *order,
+                  bool is_difference, struct err *err);
 /* Prepares for the pieces of the push that answers the next order. */
 void transfer_expect(struct worker_slot *w);
 /* PIECE: returns the place for its numbers, then records its arrival. ERR_PROTO

@@ -56,6 +56,7 @@ coordinator_worker_ready(struct coordinator *co, struct worker_slot *w)
         return;
     co->clock.now_ns = clock_now_ns();
     w->trust.bad = w->trust.parked = false;
+    order_drop_copy(&w->order);
     events_begin(co->c.events, co->clock.now_ns, "ready");
     events_uint(co->c.events, "rank", w->rank);
     events_uint(co->c.events, "life", w->life);

@@ -37,6 +37,30 @@ slot_pull(struct worker_slot *w, struct params *p, struct msg_order *m)
     return NULL;
 }
 
+/* A worker that has read its last parameters in shared memory has no copy of
+ * its own to add a difference to, so it is sent the sum. */
+static void
+pull_packed(struct worker_slot *w, struct msg_order *m)
+{
+    if (w->pulled)
+        m->flags ^= MSG_ORDER_PACKED | MSG_ORDER_PARAMS;
+    release_params(w);
+}
+
+/* Sends an ORDER with what it has of the parameters.  Takes over `sent`. */
+static int
+transmit(struct worker_slot *w, const struct buf *body, uint32_t flags,
+         struct params *sent, struct err *err)
+{
+    if (sent)
+        return transfer_params(w, body, sent, err);
+    if (w->order.flags & MSG_ORDER_PACKED)
+        return transfer_copy(w, body, flags & MSG_ORDER_PACKED, err);
+    return conn_send(w->conn, MSG_ORDER, body->data, body->len,
+                     w->order.narrow.params, w->order.narrow.n * sizeof(float),
+                     NULL, NULL, err);
+}
+
 /* Sends the order in w->order. */
 static int
 send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
@@ -56,17 +80,21 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
     if (!step)
         return err_nomem(err);
     sent = ledger_pull(&co->ledger, &w->order, !with_params);
+    r = ledger_pack_pull(&co->ledger, &w->order, &sent, err);
     m = order_get_message(&w->order, step);
     m.held_ns = held_ns;
     CALL_OPTIONAL(co->engine->amend_order, w, &m, step);
     if (sent)
         sent = co->placement->pull(w, sent, &m);
+    if (m.flags & MSG_ORDER_PACKED)
+        pull_packed(w, &m);
     if (w->order.narrow.n > 0)
         m.flags |= MSG_ORDER_PARAMS;
     msg_put_order(&body, &m);
     if (step != small)
         mem_free(step);
-    r = buf_ok(&body, err);
+    if (r == 0)
+        r = buf_ok(&body, err);
     w->ordered_ns = clock_now_ns();
     transfer_expect(w);
     CALL_OPTIONAL(co->placement->on_order, w, !with_params);
@@ -75,11 +103,7 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
         conn_is_closing(w->conn)) {
         if (sent)
             store_unref(sent);
-    } else if ((sent ? transfer_params(w, &body, sent, &why)
-                     : conn_send(w->conn, MSG_ORDER, body.data, body.len,
-                                 w->order.narrow.params,
-                                 w->order.narrow.n * sizeof(float), NULL, NULL,
-                                 &why)) != 0) {
+    } else if (transmit(w, &body, m.flags, sent, &why) != 0) {
         conn_close(w->conn, false);
     }
     buf_release(&body);

@@ -76,14 +76,43 @@ transfer_params(struct worker_slot *w, const struct buf *order,
     return r;
 }
 
+static void
+on_copy_sent(void *ctx, int status)
+{
+    (void)status;
+    copy_unref(ctx);
+}
+
+int
+transfer_copy(struct worker_slot *w, const struct buf *order,
+              bool is_difference, struct err *err)
+{
+    struct copy *c = copy_ref(w->order.copy);
+    const void *bulk = is_difference ? (void *)c->message : c->v;
+    size_t n_bytes = is_difference ? c->n_bytes : n_floats(w) * sizeof *c->v;
+    int r = conn_send(w->conn, MSG_ORDER, order->data, order->len, bulk,
+                      n_bytes, on_copy_sent, c, err);
+
+    if (r != 0)
+        copy_unref(c);
+    return r;
+}
+
 /* ---- contributions ------------------------------------------------------- */
+
+static const struct codec *
+get_codec(const struct worker_slot *w)
+{
+    return codecs_get(&w->coordinator->ledger.codecs, CODEC_PUSH,
+                      w->order.bits);
+}
 
 /* A compressed contribution is not sent in pieces: its bytes for a tensor
  * depend on the whole tensor. */
 static bool
 is_packed(const struct worker_slot *w)
 {
-    return w->coordinator->codec && w->order.contribution <= EBSP_PUSH_DELTA;
+    return get_codec(w) && w->order.contribution <= EBSP_PUSH_DELTA;
 }
 
 static bool
@@ -95,7 +124,7 @@ stays(const struct worker_slot *w)
 static uint64_t
 packed_bound(const struct coordinator *co)
 {
-    return co->codec ? codec_bound(co->codec, 0, co->t->n_floats) : 0;
+    return codecs_bound(&co->ledger.codecs, CODEC_PUSH, co->t->n_floats);
 }
 
 uint64_t
@@ -129,14 +158,15 @@ transfer_place_push(struct worker_slot *w, const struct frame_head *h,
     if (h->bulk_len == 0)
         return 0; /* in pieces, in shared memory or at parameter servers */
     if (is_packed(w)) {
-        most = packed_bound(w->coordinator);
+        most = codec_bound(get_codec(w), 0, n_floats(w));
         least = 1;
     }
     if (h->bulk_len < least || h->bulk_len > most)
         return err_set(err, ERR_PROTO, "push of %llu bytes, expected %llu",
                        (unsigned long long)h->bulk_len,
                        (unsigned long long)most);
-    if (is_packed(w) && !w->packed && !(w->packed = mem_alloc(most, 1)))
+    if (is_packed(w) && !w->packed &&
+        !(w->packed = mem_alloc(packed_bound(w->coordinator), 1)))
         return err_nomem(err);
     *bulk = is_packed(w) ? (void *)w->packed : w->push;
     return 0;
@@ -149,7 +179,7 @@ unpack(struct worker_slot *w, size_t n_bytes, struct err *err)
     struct msg_cursor at = co->engine->get_key(w);
     uint64_t key = job_codec_key(co->c.job, at.epoch, at.shard, at.first);
 
-    if (codec_decode(co->codec, key, 0, n_floats(w), w->packed, n_bytes,
+    if (codec_decode(get_codec(w), key, 0, n_floats(w), w->packed, n_bytes,
                      w->push, err) != 0)
         return err_wrap(err, "PUSH");
     return 0;

@@ -286,6 +286,7 @@ simulate(struct candidate *c, const struct job *j, struct profile *p,
                                 .path = p->path,
                                 .iterations = (uint64_t)ITERATIONS * p->n,
                                 .batch = j->batch,
+                                .job = j,
                                 .fixed = p->fixed,
                                 .seed = SEED};
     int r;

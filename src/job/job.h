@@ -10,6 +10,7 @@
 #include "data/assign.h"
 #include "data/dataset.h"
 #include "data/loader.h"
+#include "job/codecs.h"
 #include "job/emulation.h"
 #include "job/faults.h"
 #include "job/program.h"

@@ -2,6 +2,7 @@
 libebsp_a_SOURCES += \
 	src/job/baseline.c src/job/baseline.h \
 	src/job/batch.c src/job/batch.h \
+	src/job/codecs.c src/job/codecs.h \
 	src/job/data.c \
 	src/job/emulation.c src/job/emulation.h \
 	src/job/epoch_timer.c src/job/epoch_timer.h \

@@ -73,7 +73,7 @@ servers_refuse(const struct policy_host_release *how)
 
 static const struct abilities engines[] = {
     [ENGINE_NETWORK] = {.can = CAN_ALL},
-    [ENGINE_PROGRAM] = {.can = CAN_STEP,
+    [ENGINE_PROGRAM] = {.can = CAN_STEP | EBSP_CAN_BITS,
                         .name = "a program",
                         .refuse = program_refuses,
                         .way_out = "; for unequal machines try -p balance"},
@@ -167,9 +167,23 @@ policy_fit_check_central(const struct job *j, struct err *err)
 }
 
 int
+policy_fit_check_peers(const struct job *j, struct err *err)
+{
+    if (j->compress_back.kind == CODEC_NONE)
+        return 0;
+    return err_set(err, ERR_CONFIG,
+                   "compress_back needs a server that sends parameters, but "
+                   "the policy's workers exchange their models");
+}
+
+int
 policy_fit_check_order(const struct job *j,
                        const struct policy_host_release *how, struct err *err)
 {
+    if (j->compress_back.kind != CODEC_NONE && how->end > 0)
+        return err_set(err, ERR_CONFIG,
+                       "compress_back needs a copy of all parameters in each "
+                       "worker, but the policy sends subnets");
     if (!j->optim.tracking || how->steps <= 1)
         return 0;
     return err_set(err, ERR_CONFIG,

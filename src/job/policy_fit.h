@@ -53,9 +53,10 @@ int policy_fit_check_release(const struct job *j, struct run_mode mode,
                              const struct policy_host_release *how,
                              struct err *err);
 
-/* ERR_CONFIG if the job rules out a policy with one central model, this order,
- * or what the exchange does to this member. */
+/* ERR_CONFIG if the job rules out a policy with one central model, a
+ * decentralized one, this order, or what the exchange does to this member. */
 int policy_fit_check_central(const struct job *j, struct err *err);
+int policy_fit_check_peers(const struct job *j, struct err *err);
 int policy_fit_check_order(const struct job *j,
                            const struct policy_host_release *how,
                            struct err *err);

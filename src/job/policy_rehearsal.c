@@ -184,9 +184,11 @@ policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
     *has_peers = policy_host_has_peers(r.host);
     if (*has_peers) {
         r.mode.placement = PLACEMENT_PEERS;
-        play(&r, j->workers);
+        if (policy_fit_check_peers(j, &r.conflict) == 0)
+            play(&r, j->workers);
     } else if (policy_fit_check_central(j, &r.conflict) == 0 &&
-               policy_fit_limits_releases(r.mode)) {
+               (policy_fit_limits_releases(r.mode) ||
+                j->compress_back.kind != CODEC_NONE)) {
         /* A single worker would not show what a policy does about differences.
          */
         play(&r, j->workers < 2 ? 2 : j->workers);

@@ -36,6 +36,9 @@ ledger_init(struct ledger *l, const struct job *job, const struct dataset *data,
     l->store = store_new(job_get_segments(job), &job->optim, &options, err);
     if (!l->store || store_set_outer(l->store, &job->outer, err) != 0)
         return -1;
+    l->sender = copy_sender_new(0, job_get_segments(job)->n_floats, err);
+    if (!l->sender || codecs_init(&l->codecs, job, err) != 0)
+        return -1;
     if (job_is_program(job))
         return assign_batches(l, err);
     if (shards_init_for(&l->shards, &job->assign, job->workers, data, job->seed,
@@ -63,6 +66,8 @@ ledger_release(struct ledger *l)
     subnet_release(&l->subnet);
     shards_release(&l->shards);
     store_free(l->store);
+    copy_sender_free(l->sender);
+    codecs_release(&l->codecs);
     mem_free(l->added.v);
     mem_free(l->unsaved.v);
 }
@@ -190,6 +195,9 @@ ledger_pull(struct ledger *l, struct order *s, bool keep)
     struct params *mixed = s->mixed;
 
     s->mixed = NULL;
+    s->flags &= ~(uint32_t)MSG_ORDER_PACKED;
+    if (s->narrow.n > 0) /* the worker puts the subnet where its copy was */
+        order_drop_copy(s);
     if (keep && mixed) {
         s->flags |= MSG_ORDER_TERMS;
         return mixed;
@@ -199,6 +207,28 @@ ledger_pull(struct ledger *l, struct order *s, bool keep)
         store_unref(mixed);
     order_gather(s, store_peek(l->store));
     return keep || s->narrow.n > 0 ? NULL : store_ref(l->store);
+}
+
+/* A policy that chooses bits may choose fewer ones later, so its exact pulls
+ * leave a copy, too. */
+int
+ledger_pack_pull(struct ledger *l, struct order *s, struct params **params,
+                 struct err *err)
+{
+    const struct codec *codec = codecs_get(&l->codecs, CODEC_PULL, s->bits);
+    struct params *p = *params;
+    int r;
+
+    if (!p || l->has_peers || store_is_remote(l->store) ||
+        (!codec && !s->bits && !s->copy))
+        return 0;
+    r = copy_send(l->sender, &s->copy, codec, p->version, p->v, err);
+    if (r == 0 && s->copy->n_bytes == 0)
+        return 0;
+    s->flags |= MSG_ORDER_PACKED;
+    store_unref(p);
+    *params = NULL;
+    return r;
 }
 
 int
@@ -233,6 +263,7 @@ ledger_repeat(struct ledger *l, struct order *s, struct err *err)
         s->samples = s->cursor[0].count;
     }
     s->version = store_get_version(l->store);
+    order_drop_copy(s);
     return ledger_forget(l, s, err);
 }
 
@@ -363,8 +394,10 @@ ledger_fetch(struct ledger *l, struct order *s, const struct mix_member *x)
 
     if (x->to_server == 0 && !(x->own > 0 && is_behind))
         return false;
-    order_begin(s, &(struct policy_host_release){
-                       .contribution = EBSP_PUSH_MODEL, .lr_factor = 1});
+    order_begin(s,
+                &(struct policy_host_release){.contribution = EBSP_PUSH_MODEL,
+                                              .lr_factor = 1,
+                                              .bits = s->bits});
     s->iteration++;
     s->version = store_get_version(l->store);
     s->samples = 0;

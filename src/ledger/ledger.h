@@ -4,6 +4,7 @@
 #ifndef EBSP_LEDGER_LEDGER_H
 #define EBSP_LEDGER_LEDGER_H
 
+#include "codec/copy.h"
 #include "data/assign.h"
 #include "job/job.h"
 #include "nn/subnet.h"
@@ -39,7 +40,11 @@ struct order {
     uint64_t samples; /* samples in these mini-batches */
     bool is_sized;    /* the policy chose the number of samples */
     bool is_empty;    /* it has no mini-batches, and is not settled */
-    uint32_t flags;   /* MSG_ORDER_FRESH, _TERMS, _PARTIAL, _LEVELS */
+    uint32_t flags;   /* MSG_ORDER_FRESH, _TERMS, _PARTIAL, _LEVELS, _PACKED */
+    uint32_t bits;    /* of the release */
+    /* What the worker has of the parameters, if pulls are compressed. It is a
+     * reference, or NULL. */
+    struct copy *copy;
     struct msg_terms terms;
     /* The mini-batches of earlier LOCAL orders, whose work is in the
      * worker's model. */
@@ -67,6 +72,8 @@ struct ledger {
     const struct job *job;
     const struct dataset *data;
     struct store *store;
+    struct codecs codecs;
+    struct copy_sender *sender; /* of compressed pulls */
     struct shards shards;
     struct assign *assign;
     struct subnet subnet;    /* that of the last order that had one */
@@ -112,13 +119,18 @@ int ledger_take(struct ledger *l, struct order *s, uint32_t worker,
 /* Returns a reference to the parameters that go with the order. NULL: no
  * parameters go with it, or s->narrow has them. */
 struct params *ledger_pull(struct ledger *l, struct order *s, bool keep);
+/* Compresses that pull if job or order ask for it, and the worker has a copy.
+ * Then the order has MSG_ORDER_PACKED, s->copy takes the place of *params, and
+ * that reference is released and NULL.  It is after a failure, too. */
+int ledger_pack_pull(struct ledger *l, struct order *s, struct params **params,
+                     struct err *err);
 /* Gives the mini-batches after the first n back to the queue, because a time
  * limit has ended the order after n steps. */
 int ledger_trim(struct ledger *l, struct order *s, uint32_t n, struct err *err);
 /* Gives the mini-batches that the worker carries back to the queue, because its
  * model is lost or overwritten. */
 int ledger_forget(struct ledger *l, struct order *s, struct err *err);
-/* Prepares to compute the order again, on the newest parameters. */
+/* Prepares to compute the order again, on exactly the newest parameters. */
 int ledger_repeat(struct ledger *l, struct order *s, struct err *err);
 /* Converts a policy's weight of a contribution to its weight in the
  * accumulator. */
@@ -226,6 +238,8 @@ struct msg_order order_get_message(const struct order *s,
  * it. */
 struct policy_host_push order_take_push(struct order *s, const struct segtab *t,
                                         const struct msg_push *m);
+/* Makes the worker's next pull bring all numbers, exactly. */
+void order_drop_copy(struct order *s);
 /* Room for n cursors. */
 int order_reserve(struct order *s, uint32_t n, struct err *err);
 void order_release(struct order *s);

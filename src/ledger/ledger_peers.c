@@ -15,7 +15,8 @@ ledger_set_peers(struct ledger *l, uint32_t n_peers, bool scales_by_replicas,
     l->n_peers = n_peers;
     l->scales_by_replicas = scales_by_replicas;
     l->has_peers = n_peers > 0;
-    return l->has_peers ? 0 : policy_fit_check_central(l->job, err);
+    return l->has_peers ? policy_fit_check_peers(l->job, err)
+                        : policy_fit_check_central(l->job, err);
 }
 
 int
@@ -102,6 +103,7 @@ ledger_undo(struct ledger *l, struct err *err)
 int
 ledger_lose(struct ledger *l, struct order *s, struct err *err)
 {
+    order_drop_copy(s);
     l->n_replicas -= s->has_replica;
     s->has_replica = false;
     if (ledger_forget(l, s, err) != 0)

@@ -22,6 +22,7 @@ order_begin(struct order *s, const struct policy_host_release *how)
     s->terms.width = 0;
     s->terms.limit_ns = how->limit_ns;
     s->contribution = how->contribution;
+    s->bits = how->bits;
     s->factor = how->lr_factor;
     s->is_sized = how->batch > 0;
 }
@@ -92,12 +93,14 @@ order_get_message(const struct order *s, struct msg_cursor *step)
     return (struct msg_order){.iteration = s->iteration,
                               .version = s->version,
                               .flags = s->flags |
-                                       (s->is_sized ? MSG_ORDER_SIZED : 0u),
+                                       (s->is_sized ? MSG_ORDER_SIZED : 0u) |
+                                       (s->bits ? MSG_ORDER_BITS : 0u),
                               .contribution = s->contribution,
                               .lr = s->lr,
                               .n_steps = s->n,
                               .step = step,
-                              .terms = s->terms};
+                              .terms = s->terms,
+                              .bits = s->bits};
 }
 
 struct policy_host_push
@@ -115,6 +118,13 @@ order_take_push(struct order *s, const struct segtab *t,
         .begin = m->missing ? (double)m->missing / (double)t->n_floats : 0,
         .gradient_norm = m->norm,
         .distance = s->contribution == EBSP_PUSH_DELTA ? m->norm : m->distance};
+}
+
+void
+order_drop_copy(struct order *s)
+{
+    copy_unref(s->copy);
+    s->copy = NULL;
 }
 
 int
@@ -144,6 +154,7 @@ order_release(struct order *s)
 {
     if (s->mixed)
         store_unref(s->mixed);
+    copy_unref(s->copy);
     mem_free(s->narrow.place);
     mem_free(s->narrow.params);
     mem_free(s->cursor);

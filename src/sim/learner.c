@@ -48,6 +48,16 @@ learner_new(const struct job *job, struct err *err)
     return NULL;
 }
 
+static void
+release_params(struct learner_worker *p)
+{
+    if (p->pulled)
+        store_unref(p->pulled);
+    copy_unref(p->copy);
+    p->pulled = NULL;
+    p->copy = NULL;
+}
+
 void
 learner_free(struct learner *l)
 {
@@ -56,8 +66,7 @@ learner_free(struct learner *l)
     for (uint32_t i = 0; i < l->n_workers; i++) {
         struct learner_worker *p = &l->worker[i];
 
-        if (p->pulled)
-            store_unref(p->pulled);
+        release_params(p);
         order_release(&p->order);
         step_state_release(&p->state);
     }
@@ -110,19 +119,22 @@ learner_get_order(const struct learner *l, uint32_t worker)
     return &l->worker[worker].order;
 }
 
-static void
-pull(struct learner *l, struct learner_worker *p, bool keep)
+static int
+pull(struct learner *l, struct learner_worker *p, bool keep, struct err *err)
 {
     struct params *params = ledger_pull(&l->ledger, &p->order, keep);
 
     if (p->order.narrow.n > 0)
         p->state.params = p->order.narrow.params;
     if (!params)
-        return;
-    if (p->pulled)
-        store_unref(p->pulled);
+        return 0;
+    release_params(p);
+    if (ledger_pack_pull(&l->ledger, &p->order, &params, err) != 0)
+        return -1;
     p->pulled = params;
-    p->state.params = params->v;
+    p->copy = params ? NULL : copy_ref(p->order.copy);
+    p->state.params = params ? params->v : p->copy->v;
+    return 0;
 }
 
 static int
@@ -165,11 +177,13 @@ static int
 begin_order(struct learner *l, struct learner_worker *p, bool keep,
             struct err *err)
 {
-    if (!l->ledger.has_peers)
-        pull(l, p, keep);
-    else if (replica_begin(&p->state.replica,
-                           keep ? NULL : store_peek(l->ledger.store),
-                           p->order.flags & MSG_ORDER_FRESH, err) != 0)
+    int r = l->ledger.has_peers
+                ? replica_begin(&p->state.replica,
+                                keep ? NULL : store_peek(l->ledger.store),
+                                p->order.flags & MSG_ORDER_FRESH, err)
+                : pull(l, p, keep, err);
+
+    if (r != 0)
         return -1;
     return p->order.terms.limit_ns > 0 ? 0 : compute_push(l, p, 0, err);
 }
@@ -288,6 +302,7 @@ void
 learner_reset_worker(struct learner *l, uint32_t worker)
 {
     step_state_reset(&l->worker[worker].state);
+    order_drop_copy(&l->worker[worker].order);
 }
 
 int

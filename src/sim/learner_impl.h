@@ -10,6 +10,7 @@
 struct learner_worker {
     struct order order;
     struct params *pulled; /* reference */
+    struct copy *copy;     /* reference, in its place after a packed pull */
     struct step_state state;
     struct policy_host_push result;
     double accuracy; /* at the last snapshot */

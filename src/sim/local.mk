@@ -12,6 +12,7 @@ libebsp_a_SOURCES += \
 	src/sim/replay_session.c \
 	src/sim/replay_tell.c \
 	src/sim/sim.c src/sim/sim.h \
+	src/sim/sim_bytes.c \
 	src/sim/sim_drive.c src/sim/sim_impl.h \
 	src/sim/sim_peers.c \
 	src/sim/trace.c src/sim/trace.h \

@@ -245,7 +245,8 @@ sim_run(const struct sim_config *c, struct sim_result *r, struct err *err)
         goto out;
     }
     s.host = policy_host_new(&hc, err);
-    if (!s.host || sim_init_peers(&s, err) != 0)
+    if (!s.host || sim_init_peers(&s, err) != 0 ||
+        sim_init_codecs(&s, err) != 0)
         goto out;
     for (uint32_t i = 0; i < c->n; i++)
         if (policy_host_join(s.host, 0, i, err) != 0)
@@ -259,6 +260,7 @@ out:
     time_queue_release(&s.queue);
     mem_free(s.worker);
     mem_free(s.peer);
+    codecs_release(&s.codecs);
     mem_free(s.has_happened);
     return x;
 }

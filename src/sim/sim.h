@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 struct err;
+struct job;
 struct learner;
 struct log;
 struct policy_lib;
@@ -22,8 +23,8 @@ struct policy_lib;
  * workers each of them has such links, too. */
 struct sim_net {
     int64_t latency_ns;
-    double bytes_per_s; /* 0: unlimited */
-    uint64_t push_bytes, pull_bytes;
+    double bytes_per_s;              /* 0: unlimited */
+    uint64_t push_bytes, pull_bytes; /* without compression */
     int64_t apply_ns; /* time that the coordinator needs for an update */
 };
 
@@ -53,6 +54,7 @@ struct sim_config {
     double fixed; /* as in speed_size_factor, for policies that choose sizes */
     uint64_t seed;
     struct learner *learner; /* computes real gradients; may be NULL */
+    const struct job *job;   /* has the codecs; NULL: the learner's, or none */
     struct log *log;         /* for the policy; may be NULL */
     /* Called after an event that made an update, under a decentralized policy
      * after each snapshot; may be NULL. */

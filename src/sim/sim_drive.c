@@ -280,7 +280,7 @@ on_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
     if (measure(s, how, &size, err) != 0)
         return -1;
     if (pulls) {
-        bytes = (uint64_t)(size.bytes * (double)s->c->net.pull_bytes);
+        bytes = (uint64_t)(size.bytes * (double)sim_count_pulled(s, w, how));
         begin = sim_transfer(s, worker, &out_free_ns, t, bytes);
     }
     if (how->limit_ns > 0 && !how->partial) {
@@ -299,8 +299,9 @@ on_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
     }
     w->is_mixed = false;
     w->is_local = how->contribution == EBSP_PUSH_LOCAL;
-    w->push_bytes =
-        w->is_local ? 0 : (uint64_t)(size.bytes * (double)s->c->net.push_bytes);
+    w->push_bytes = (uint64_t)(size.bytes * (double)sim_count_pushed(s, how));
+    if (pulls)
+        sim_note_pull(s, w, how);
     s->out_free_ns = out_free_ns;
     s->r->bytes_pulled += bytes;
     return compute(s, worker, how, size.time, begin, err);

@@ -5,6 +5,7 @@
 #define EBSP_SIM_SIM_IMPL_H
 
 #include "base/time_queue.h"
+#include "job/codecs.h"
 #include "job/epoch_timer.h"
 #include "sim/sim.h"
 
@@ -23,6 +24,7 @@ struct sim_worker {
     double begin;    /* of its push */
     int64_t gone_ns; /* when it was lost; 0: it was not */
     bool idle;       /* it found no mini-batch */
+    bool has_copy;   /* of the parameters, so that pulls can be compressed */
     bool is_local;   /* its order is LOCAL */
     bool is_mixed;   /* its next order brings the server's part of a MIX */
 };
@@ -49,7 +51,9 @@ struct sim {
     uint32_t n_idle;
     bool *has_happened; /* [n_losses]: it has happened */
     struct sim_result *r;
-    struct sim_peer *peer; /* [n]; NULL: the policy is not decentralized */
+    struct codecs codecs;
+    size_t n_floats, n_params; /* of the vector that the codecs are for */
+    struct sim_peer *peer;     /* [n]; NULL: the policy is not decentralized */
     struct epoch_timer snapshots;
     bool has_final; /* snapshot: all workers had left */
 };
@@ -66,6 +70,18 @@ int64_t sim_transfer(const struct sim *s, uint32_t worker, int64_t *link_free,
 int sim_forget(struct sim *s, uint32_t worker, struct err *err);
 /* What it carries is done. */
 void sim_collect(struct sim *s, uint32_t worker);
+
+/* sim_bytes.c */
+int sim_init_codecs(struct sim *s, struct err *err);
+/* These return the bytes of the whole network's parameters for an order, and of
+ * the push that answers it. */
+uint64_t sim_count_pulled(const struct sim *s, const struct sim_worker *w,
+                          const struct policy_host_release *how);
+uint64_t sim_count_pushed(const struct sim *s,
+                          const struct policy_host_release *how);
+/* The worker has pulled the parameters for this order. */
+void sim_note_pull(const struct sim *s, struct sim_worker *w,
+                   const struct policy_host_release *how);
 
 /* sim_peers.c */
 int sim_init_peers(struct sim *s, struct err *err);

@@ -314,7 +314,7 @@ bool
 step_order_may_push_early(const struct step_order *s)
 {
     return s->kind == &one_gradient &&
-           !compressor_is_for(&s->compressor, s->message);
+           !compressor_is_for(&s->compressor, &s->state->residual, s->message);
 }
 
 void

@@ -124,6 +124,8 @@ msg_put_order(struct buf *b, const struct msg_order *m)
     buf_i64(b, m->held_ns);
     if (m->flags & MSG_ORDER_TERMS)
         put_terms(b, &m->terms);
+    if (m->flags & MSG_ORDER_BITS)
+        buf_u32(b, m->bits);
     buf_u32(b, m->n_steps);
     for (uint32_t i = 0; i < m->n_steps; i++) {
         buf_u32(b, m->step[i].epoch);
@@ -277,11 +279,10 @@ msg_get_order(struct msg_order *m, const void *p, size_t n, struct err *err)
     m->version = rd_u64(&in.r);
     m->flags = rd_u32(&in.r);
     if (in_wrong(&in,
-                 m->flags & ~(uint32_t)(MSG_ORDER_PARAMS | MSG_ORDER_SHARED |
-                                        MSG_ORDER_PIECES | MSG_ORDER_SERVED |
-                                        MSG_ORDER_SIZED | MSG_ORDER_FRESH |
-                                        MSG_ORDER_TERMS | MSG_ORDER_PARTIAL |
-                                        MSG_ORDER_LEVELS)))
+                 m->flags & ~(uint32_t)(MSG_ORDER_PULLS | MSG_ORDER_SIZED |
+                                        MSG_ORDER_FRESH | MSG_ORDER_TERMS |
+                                        MSG_ORDER_PARTIAL | MSG_ORDER_LEVELS |
+                                        MSG_ORDER_BITS)))
         err_set(err, ERR_PROTO, "ORDER: unknown bits in flags %#" PRIx32,
                 m->flags);
     has_terms = m->flags & MSG_ORDER_TERMS;
@@ -294,6 +295,11 @@ msg_get_order(struct msg_order *m, const void *p, size_t n, struct err *err)
     m->held_ns = in_time(&in, "held_ns");
     if (has_terms)
         in_terms(&in, &m->terms);
+    if (m->flags & MSG_ORDER_BITS)
+        m->bits = in_u32(&in, "bits", 4, 32);
+    if (in_wrong(&in, m->bits & (m->bits - 1)))
+        err_set(err, ERR_PROTO,
+                "ORDER: bits is %" PRIu32 ", expected 4, 8, 16 or 32", m->bits);
     m->n_steps =
         in_u32(&in, "n_steps",
                has_terms && m->contribution != EBSP_PUSH_GRADIENT ? 0 : 1,

@@ -124,8 +124,15 @@ enum {
     MSG_ORDER_FRESH = 1u << 5,   /* the local optimizer starts anew */
     MSG_ORDER_TERMS = 1u << 6,   /* it has `terms`, and may have no steps */
     MSG_ORDER_PARTIAL = 1u << 7, /* the limit may cut the gradient short */
-    MSG_ORDER_LEVELS = 1u << 8   /* the delta has the values of statistics */
+    MSG_ORDER_LEVELS = 1u << 8,  /* the delta has the values of statistics */
+    MSG_ORDER_PACKED = 1u << 9,  /* bulk has their difference: codec/copy.h */
+    MSG_ORDER_BITS = 1u << 10    /* it has `bits` */
 };
+
+/* The flags by which an order says where its parameters come from. */
+#define MSG_ORDER_PULLS                                                        \
+    (MSG_ORDER_PARAMS | MSG_ORDER_SHARED | MSG_ORDER_PIECES |                  \
+     MSG_ORDER_SERVED | MSG_ORDER_PACKED)
 
 /* What only some orders say. */
 struct msg_terms {
@@ -148,6 +155,7 @@ struct msg_order {
     uint32_t n_steps;      /* cursors, up to WIRE_MAX_STEPS */
     struct msg_cursor *step;
     struct msg_terms terms;
+    uint32_t bits; /* as in struct ebsp_action */
 };
 
 /* How the contribution is sent. */

@@ -182,7 +182,8 @@ static const struct worker_frame frames[] = {
 
 const struct placement worker_direct_placement = {
     .frames = frames,
-    .pull_flags = MSG_ORDER_PARAMS | MSG_ORDER_SHARED | MSG_ORDER_PIECES,
+    .pull_flags = MSG_ORDER_PARAMS | MSG_ORDER_SHARED | MSG_ORDER_PIECES |
+                  MSG_ORDER_PACKED,
     .init = init,
     .pull = pull,
     .push_early = send_pieces,

@@ -9,10 +9,6 @@
 
 #include <ebsp/policy.h>
 
-/* The flags by which an order says where its parameters come from. */
-#define PULL_FLAGS                                                             \
-    (MSG_ORDER_PARAMS | MSG_ORDER_SHARED | MSG_ORDER_PIECES | MSG_ORDER_SERVED)
-
 int
 worker_refuse(const struct frame_head *h, struct err *err)
 {
@@ -21,31 +17,29 @@ worker_refuse(const struct frame_head *h, struct err *err)
 
 /* ---- an order ------------------------------------------------------------ */
 
-/* An ORDER for a subnet brings fewer parameters than the model has. */
-static bool
-is_for_subnet(const struct worker *w, const struct frame_head *h,
-              const void *body)
-{
-    struct msg_order o;
-
-    if (h->bulk_len > worker_vector_bytes(w) ||
-        msg_get_order(&o, body, h->body_len, NULL) != 0)
-        return false;
-    msg_order_release(&o);
-    return o.terms.width > 0;
-}
-
 static int
 place_params(struct worker *w, const struct frame_head *h, const void *body,
              void **bulk, struct err *err)
 {
+    size_t n_bytes = (size_t)h->bulk_len;
+    struct msg_order o;
+
     if (!w->ready || w->engine->is_busy(w))
         return worker_refuse(h, err);
-    if (h->bulk_len == 0)
+    if (n_bytes == 0)
         return 0;
-    if (h->bulk_len != worker_vector_bytes(w) && !is_for_subnet(w, h, body))
-        return err_set(err, ERR_PROTO, "parameters of %llu bytes, expected %zu",
-                       (unsigned long long)h->bulk_len, worker_vector_bytes(w));
+    if (msg_get_order(&o, body, h->body_len, err) != 0)
+        return -1;
+    msg_order_release(&o);
+    if (o.flags & MSG_ORDER_PACKED) {
+        *bulk = worker_place_difference(w, &o, n_bytes, err);
+        return *bulk ? 0 : -1;
+    }
+    /* An ORDER for a subnet brings fewer parameters than the model has. */
+    if (o.terms.width > 0 ? n_bytes > worker_vector_bytes(w)
+                          : n_bytes != worker_vector_bytes(w))
+        return err_set(err, ERR_PROTO, "parameters of %zu bytes, expected %zu",
+                       n_bytes, worker_vector_bytes(w));
     if (worker_use_pulled(w, err) != 0)
         return -1;
     *bulk = w->pulled;
@@ -58,17 +52,22 @@ static int
 choose_params(struct worker *w, const struct frame_head *h,
               const struct msg_order *o, struct err *err)
 {
-    uint32_t way = o->flags & PULL_FLAGS;
-    bool is_in_bulk = way & MSG_ORDER_PARAMS;
+    uint32_t way = o->flags & MSG_ORDER_PULLS;
+    bool is_in_bulk = way & (MSG_ORDER_PARAMS | MSG_ORDER_PACKED);
     bool has_two_ways = way & (way - 1);
 
     if (is_in_bulk != (h->bulk_len > 0) || has_two_ways ||
         (way & ~w->placement->pull_flags))
         return err_set(err, ERR_PROTO, "ORDER: flags and bulk disagree");
     if (o->terms.width > 0 &&
-        (!is_in_bulk || o->contribution != EBSP_PUSH_MODEL))
+        (way != MSG_ORDER_PARAMS || o->contribution != EBSP_PUSH_MODEL))
         return err_set(err, ERR_PROTO,
                        "ORDER: a subnet is pulled, and pushed as a model");
+    if (way == MSG_ORDER_PACKED &&
+        worker_add_difference(w, o, (size_t)h->bulk_len, err) != 0)
+        return -1;
+    if (way)
+        w->has_copy = way != MSG_ORDER_SHARED && o->terms.width == 0;
     if (way == MSG_ORDER_SHARED)
         return worker_use_slot(w, o->slot, err);
     return way ? worker_use_pulled(w, err) : 0;

@@ -32,6 +32,7 @@ worker_send_ready(struct worker *w)
         return;
     /* The last order may be lost, whether it was computed or not. */
     step_state_reset(&w->state);
+    w->has_copy = false;
     w->push_sent_ns = clock_now_ns();
     if (w->ready_ns == 0)
         w->ready_ns = w->push_sent_ns;
@@ -41,7 +42,7 @@ worker_send_ready(struct worker *w)
         .data_hash = w->data_hash,
         .setup_ns = w->ready_ns - w->start_ns,
     };
-    conn_set_limits(w->up.conn, FRAME_MAX_BODY, worker_vector_bytes(w));
+    conn_set_limits(w->up.conn, FRAME_MAX_BODY, worker_max_bulk(w));
     msg_put_ready(&body, &m);
     w->ready = true;
     send_frame(w, MSG_READY, &body, NULL, 0, NULL);

@@ -48,6 +48,44 @@ worker_use_pulled(struct worker *w, struct err *err)
     return 0;
 }
 
+size_t
+worker_max_bulk(const struct worker *w)
+{
+    size_t packed = codecs_bound(&w->order->compressor.codecs, CODEC_PULL,
+                                 worker_vector_floats(w));
+
+    return packed > worker_vector_bytes(w) ? packed : worker_vector_bytes(w);
+}
+
+static const struct codec *
+get_codec(const struct worker *w, const struct msg_order *o)
+{
+    return codecs_get(&w->order->compressor.codecs, CODEC_PULL, o->bits);
+}
+
+void *
+worker_place_difference(struct worker *w, const struct msg_order *o,
+                        size_t n_bytes, struct err *err)
+{
+    if (!w->has_copy || !get_codec(w, o)) {
+        err_set(err, ERR_PROTO, "ORDER: a difference without %s",
+                w->has_copy ? "a codec" : "earlier parameters");
+        return NULL;
+    }
+    w->differences.n = worker_vector_floats(w);
+    return copy_receiver_place(&w->differences, get_codec(w, o), n_bytes, err);
+}
+
+int
+worker_add_difference(struct worker *w, const struct msg_order *o,
+                      size_t n_bytes, struct err *err)
+{
+    if (copy_receive(&w->differences, get_codec(w, o), n_bytes, w->pulled,
+                     err) != 0)
+        return err_wrap(err, "ORDER");
+    return 0;
+}
+
 int
 worker_use_slot(struct worker *w, uint32_t slot, struct err *err)
 {
@@ -65,6 +103,7 @@ worker_release_vectors(struct worker *w)
 {
     step_state_release(&w->state);
     mem_free(w->pulled);
+    copy_receiver_release(&w->differences);
     shm_release(&w->published);
     shm_release(&w->contribution);
 }

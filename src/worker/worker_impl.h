@@ -14,6 +14,7 @@
 #include "base/adaptive_timeout.h"
 #include "base/err.h"
 #include "base/os/shm.h"
+#include "codec/copy.h"
 #include "io/uplink.h"
 #include "step/order.h"
 #include "wire/join.h"
@@ -39,6 +40,8 @@ struct worker {
 
     /* Parameters that come over a connection; NULL until it is needed. */
     float *pulled;
+    bool has_copy; /* `pulled` has the last parameters of this connection */
+    struct copy_receiver differences; /* to these */
     /* Memory shared with a coordinator on this machine: its published
      * parameters, and the place of state.push. */
     struct shm published, contribution;
@@ -103,6 +106,14 @@ int worker_attach_memory(struct worker *w, int params_fd, int push_fd,
 bool worker_shares_memory(const struct worker *w);
 /* Makes the next order compute on w->pulled, which is allocated if need be. */
 int worker_use_pulled(struct worker *w, struct err *err);
+/* The most bytes of parameters in an ORDER. */
+size_t worker_max_bulk(const struct worker *w);
+/* For an order with MSG_ORDER_PACKED: the first returns the place for its bulk,
+ * and the second adds that to w->pulled. */
+void *worker_place_difference(struct worker *w, const struct msg_order *o,
+                              size_t n_bytes, struct err *err);
+int worker_add_difference(struct worker *w, const struct msg_order *o,
+                          size_t n_bytes, struct err *err);
 /* Makes the next order compute on parameters that are published. */
 int worker_use_slot(struct worker *w, uint32_t slot, struct err *err);
 void worker_release_vectors(struct worker *w);

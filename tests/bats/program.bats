@@ -55,6 +55,27 @@ setup() { program_setup; }
     json_true run1/summary.json '.bytes_pulled < 100000'
 }
 
+@test "programs take compressed parameters, and the final ones exactly" {
+    local how
+    for how in auto tcp; do
+        expect 0 run -r $how -n 2 --transport $how --set compress_back=int4 \
+            ./client pad=300000 samples=100
+        [[ $(result_of $how) == *" -inf 7" ]]
+    done
+    [ "$(json auto/summary.json .params_hash)" = "$(json tcp/summary.json .params_hash)" ]
+    json_true tcp/summary.json '.bytes_pushed > 4 * .bytes_pulled and .test_loss < 15'
+}
+
+@test "a policy chooses the precision of a program's orders" {
+    local how
+    for how in auto tcp; do
+        expect 0 run -r $how -n 1 --transport $how \
+            -p "$EBSP_BUILDDIR/tests/tools/precisions.so" ./client pad=30000
+    done
+    [ "$(json auto/summary.json .params_hash)" = "$(json tcp/summary.json .params_hash)" ]
+    json_true tcp/summary.json '[.bytes_pushed, .bytes_pulled][] / .pushes < 65000'
+}
+
 @test "every policy uses each mini-batch once with a slow worker, and replays" {
     local policy
     for policy in asp ssp dssp backup kasync elasticbsp{,:between=local}; do

@@ -2,7 +2,7 @@
 /* Compressed pushes.  The first byte chooses kind and range; the rest is what a
  * stranger sends.  What is accepted can be encoded and decoded again. */
 #include "base/mem.h"
-#include "codec/codec.h"
+#include "codec/copy.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -33,6 +33,22 @@ again(const struct codec *c, size_t first, size_t n, const float *v)
     mem_free(bytes);
 }
 
+/* Takes the bytes for a difference to a copy. */
+static void
+receive(const struct codec *c, size_t first, size_t n, const void *bytes,
+        size_t n_bytes)
+{
+    struct copy_receiver r = {.first = first, .n = n};
+    void *place = copy_receiver_place(&r, c, n_bytes, NULL);
+    float copy[N] = {0};
+
+    if (place) {
+        memcpy(place, bytes, n_bytes);
+        (void)copy_receive(&r, c, n_bytes, copy, NULL);
+    }
+    copy_receiver_release(&r);
+}
+
 int
 LLVMFuzzerTestOneInput(const unsigned char *data, size_t n)
 {
@@ -57,6 +73,7 @@ LLVMFuzzerTestOneInput(const unsigned char *data, size_t n)
     memset(v, 0x55, sizeof v);
     if (codec_decode(c, KEY, first, count, data + 1, n - 1, v, NULL) == 0)
         again(c, first, count, v);
+    receive(c, first, count, data + 1, n - 1);
     codec_free(c);
     return 0;
 }

@@ -148,8 +148,14 @@ test_frame_flips(void)
  * have read, so that all can be treated alike. */
 static struct msg_cursor steps[] = {{1, 2, UINT64_C(1) << 40, 128},
                                     {3, 4, 5, 6}};
-static const struct msg_order an_order = {
-    7, 9, MSG_ORDER_PARAMS, 1, 0, 0.05, 123, ARRAY_LEN(steps), steps, {0}};
+static const struct msg_order an_order = {.iteration = 7,
+                                          .version = 9,
+                                          .flags = MSG_ORDER_PARAMS,
+                                          .contribution = 1,
+                                          .lr = 0.05,
+                                          .held_ns = 123,
+                                          .n_steps = ARRAY_LEN(steps),
+                                          .step = steps};
 static const struct msg_push a_push = {.iteration = 7,
                                        .version = 9,
                                        .samples = 256,
@@ -522,8 +528,11 @@ test_order_ranges(void)
     WHY(order, iteration = 0, an_order);
     is_str(why, "ORDER: iteration is 0, expected 1 to 18446744073709551615",
            "orders are counted from 1");
-    WHY(order, flags = 1024, an_order);
-    is_str(why, "ORDER: unknown bits in flags 0x400", "unknown flag");
+    WHY(order, flags = 4096, an_order);
+    is_str(why, "ORDER: unknown bits in flags 0x1000", "unknown flag");
+    WHY(order, flags = MSG_ORDER_BITS, {.iteration = 1, .bits = 12});
+    is_str(why, "ORDER: bits is 12, expected 4, 8, 16 or 32",
+           "unknown precision");
     WHY(order, contribution = 3, an_order);
     is_str(why, "ORDER: contribution is 3, expected 0 to 2",
            "unknown contribution");
@@ -538,11 +547,11 @@ test_order_ranges(void)
     WHY(order, n_steps = 0, an_order);
     is_str(why, "ORDER: n_steps is 0, expected 1 to 4096", "no steps");
     bad[0] = (struct msg_cursor){1, 0, 0, 0};
-    WHY(order, step = bad, {1, 0, 0, 0, 0, 0, 0, 1, NULL, {0}});
+    WHY(order, step = bad, {.iteration = 1, .n_steps = 1});
     is_str(why, "ORDER: count of a step is 0, expected 1 to 4294967295",
            "empty mini-batch");
     bad[0] = (struct msg_cursor){1, 0, UINT64_MAX, 1};
-    WHY(order, step = bad, {1, 0, 0, 0, 0, 0, 0, 1, NULL, {0}});
+    WHY(order, step = bad, {.iteration = 1, .n_steps = 1});
     ok(strstr(why, "first sample of a step"), "%s", why);
 }
 
@@ -576,11 +585,13 @@ test_order_sizes(void)
 
     for (size_t i = 0; i <= WIRE_MAX_STEPS; i++)
         many[i].count = 1;
-    m = (struct msg_order){1, 0, 0, 0, 0, 0, 0, WIRE_MAX_STEPS, many, {0}};
+    m = (struct msg_order){
+        .iteration = 1, .n_steps = WIRE_MAX_STEPS, .step = many};
     msg_put_order(&b, &m);
     is_int(msg_get_order(&m, b.data, b.len, &e), 0, "4096 steps are accepted");
     msg_order_release(&m);
-    m = (struct msg_order){1, 0, 0, 0, 0, 0, 0, WIRE_MAX_STEPS + 1, many, {0}};
+    m = (struct msg_order){
+        .iteration = 1, .n_steps = WIRE_MAX_STEPS + 1, .step = many};
     buf_clear(&b);
     msg_put_order(&b, &m);
     is_int(msg_get_order(&m, b.data, b.len, &e), -1, "4097 are not");

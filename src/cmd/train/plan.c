@@ -36,37 +36,35 @@ plan_print_ways(FILE *to, const struct job *j, enum tuning_source source,
     return r;
 }
 
-/* Returns the largest size of one push, in bytes. */
-static size_t
-push_bytes(const struct job *j)
+/* Writes the largest size of a vector that this codec has compressed. */
+static void
+print_size(FILE *to, const struct job *j, const struct codec_spec *spec)
 {
     size_t n = graph_get_segments(j->graph)->n_floats;
     size_t bytes = n * sizeof(float);
     struct codec *c = NULL;
+    char text[32];
 
-    if (job_codec(j, &c, NULL) == 0 && c)
+    if (job_codec_for(j, spec, &c, NULL) == 0 && c)
         bytes = codec_bound(c, 0, n);
     codec_free(c);
-    return bytes;
+    fprintf(to, "%s%s", spec->kind == CODEC_TOPK ? "at most " : "",
+            str_bytes(text, (double)bytes));
 }
 
 static void
 print_traffic(FILE *to, const struct job *j, bool has_peers)
 {
-    size_t n = graph_get_segments(j->graph)->n_floats;
-    char model[32], push[32];
-
-    (void)str_bytes(model, (double)n * sizeof(float));
-    if (has_peers)
-        fprintf(
-            to,
-            "traffic     %s per whole model that a worker takes from another\n",
-            model);
-    else
-        fprintf(to,
-                "traffic     %s%s push + %s pull per iteration and worker\n",
-                j->compress.kind == CODEC_TOPK ? "at most " : "",
-                str_bytes(push, (double)push_bytes(j)), model);
+    fputs("traffic     ", to);
+    if (has_peers) {
+        print_size(to, j, &(struct codec_spec){.kind = CODEC_NONE});
+        fputs(" per whole model that a worker takes from another\n", to);
+        return;
+    }
+    print_size(to, j, &j->compress);
+    fputs(" push + ", to);
+    print_size(to, j, &j->compress_back);
+    fputs(" pull per iteration and worker\n", to);
 }
 
 #define SHOWN_HOSTS 16

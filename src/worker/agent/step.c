@@ -176,7 +176,6 @@ echo(struct agent *a, struct err *err)
 static uint32_t
 get_flags(const struct agent *a)
 {
-    uint32_t pulls = a->w->placement->pull_flags;
     bool is_local = a->message.contribution != EBSP_PUSH_GRADIENT ||
                     a->job.program.model.optimizer == PROGRAM_OWN;
     bool is_fresh = (a->deal.flags & MSG_DEAL_FRESH) ||
@@ -184,7 +183,7 @@ get_flags(const struct agent *a)
 
     if (a->deal.flags & MSG_DEAL_OVER)
         return EBSP_ORDER_OVER;
-    return (a->message.flags & pulls ? 0 : EBSP_ORDER_KEEP) |
+    return (a->message.flags & MSG_ORDER_PULLS ? 0 : EBSP_ORDER_KEEP) |
            (is_local ? EBSP_ORDER_LOCAL : 0) |
            (is_fresh ? EBSP_ORDER_FRESH : 0);
 }
