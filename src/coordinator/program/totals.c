@@ -60,8 +60,8 @@ may_yet_call(const struct worker_slot *w, const struct msg_total *call)
             w->program.epochs_begun <= call->epoch);
 }
 
-/* Of calls that differ, that of the earliest epoch comes first, and then that
- * of the lowest rank, which may make further calls while it evaluates. */
+/* The call of the earliest epoch comes first.  Within an epoch the lowest rank
+ * does, because it may make further calls while it evaluates. */
 static const struct msg_total *
 find_due(const struct coordinator *co)
 {
