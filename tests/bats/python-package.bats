@@ -21,7 +21,8 @@ installs() {
     done
     unset PYTHONPATH EBSP_LIBRARY
     "$python" -m venv --system-site-packages --without-pip env
-    env/bin/python -m pip install --no-build-isolation --no-index "$1"
+    run -0 env/bin/python -m pip install --no-build-isolation --no-index "$1"
+    [[ $output == *"without the command"* ]]
     version=$("$EBSP" --version | awk 'NR == 1 { print $2 }')
     grep '^Tag: py3-none-linux' env/lib/*/*/"ebsp-$version.dist-info/WHEEL"
     ls env/lib/*/*/ebsp/{py.typed,libebsp.so.1,torch/__init__.py}
@@ -42,6 +43,35 @@ installs() {
     git -C source -c user.name=test -c user.email=test@ebsp.example \
         commit -q -m all
     installs "git+file://$PWD/source"
+}
+
+# bats test_tags=slow
+@test "pip installs with build isolation, and says that the command is missing" {
+    needs venv
+    copy_source
+    "$python" -m venv env
+    requires env/bin/pip download --quiet --dest index setuptools wheel
+    run -0 env/bin/pip install ./source
+    [[ $output == *"without the command"* ]]
+    [ ! -e env/bin/ebsp ]
+    ls env/lib/*/*/ebsp/libebsp.so.1
+}
+
+# bats test_tags=slow
+@test "the wheel brings the command, which trains jobs and scripts" {
+    local module
+    for module in venv pip setuptools wheel; do
+        needs "$module"
+    done
+    unset MAKEFLAGS MFLAGS MAKELEVEL MAKEOVERRIDES PYTHONPATH EBSP_LIBRARY
+    make -s -C "$EBSP_BUILDDIR" wheel BUNDLE_DIR="$PWD" PYTHON="$python"
+    "$python" -m venv --system-site-packages --without-pip env
+    run -0 env/bin/python -m pip install --no-index ebsp-*-manylinux_*.whl
+    [[ $output != *"without the command"* ]]
+    EBSP=$PWD/env/bin/ebsp
+    expect 0 train lenet5-digits -r job --epochs 1 --set data.train=256
+    python=$PWD/env/bin/python passes 2 arrays.py
+    ls env/share/man/man1/ebsp.1
 }
 
 @test "a package without a library takes the system's" {
