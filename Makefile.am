@@ -51,14 +51,17 @@ bench_step_LDADD = $(LIBEBSP)
 bench_codec_LDADD = $(LIBEBSP)
 EXTRA_DIST += bench/README.md bench/layers.md bench/jobs bench/results \
 	bench/run bench/tables bench/script.bash bench/script.py \
-	bench/advice.py bench/ddp.py bench/growth.py bench/language.py bench/layers.py \
+	bench/advice.py bench/choice.py \
+	bench/ddp.py bench/growth.py bench/language.py bench/layers.py \
 	bench/memory.py bench/own.py bench/own_data.py bench/start.py bench/step.py \
-	bench/race.py bench/race_job.py \
+	bench/race.py bench/race_hosts.bash bench/race_job.py bench/race_links.py \
 	bench/cables.bash bench/switch.bash bench/gossip.sh bench/overlap.sh \
 	bench/servers.sh bench/slow-link.sh bench/wire.sh \
 	bench/pytorch/allreduce.py bench/pytorch/ddp.py bench/pytorch/gpt.py \
 	bench/pytorch/nets.py bench/pytorch/processes.py bench/pytorch/step.py \
 	bench/pytorch/race_ddp.py bench/pytorch/race_plain.py \
+	bench/pytorch/race_text.py bench/pytorch/race_text_ddp.py \
+	bench/pytorch/race_text_plain.py \
 	bench/pytorch/race_work.py bench/pytorch/turns.py
 EXTRA_DIST += docs/experiments.py docs/few-sync docs/few-sync.md \
 	docs/gossip docs/gossip-formulas docs/gossip.md docs/performance.md \

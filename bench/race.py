@@ -26,6 +26,8 @@ The contenders of a scene run in turn, and start-up is not timed. It needs
 PyTorch 2.4 or later: that of EBSP_TORCH_PYTHON if this is set, or else the one
 that tests/newest-python has installed.
 
+bench/race_links.py has the scenes of slow links.
+
   --quick             the scene unequal, for 2 seconds
   --scenes NAME,...   default all
   --contenders NAME,...   default: those that matter in each scene
@@ -145,6 +147,13 @@ def names_of(known: Iterable[str]) -> Callable[[str], list[str]]:
     return read
 
 
+def find_python() -> str:
+    """One with a new PyTorch, or ""."""
+    return os.environ.get("EBSP_TORCH_PYTHON") or subprocess.run(
+        [HERE.parent / "tests/newest-python", "--installed"], text=True,
+        stdout=subprocess.PIPE).stdout.strip()
+
+
 def read_options() -> argparse.Namespace:
     p = argparse.ArgumentParser(
         description=__doc__, usage=argparse.SUPPRESS,
@@ -161,9 +170,7 @@ def read_options() -> argparse.Namespace:
     o = p.parse_args()
     if "half" in o.scenes and len(os.sched_getaffinity(0)) < 2:
         p.error("the scene half needs two processors")
-    o.python = os.environ.get("EBSP_TORCH_PYTHON") or subprocess.run(
-        [HERE.parent / "tests/newest-python", "--installed"], text=True,
-        stdout=subprocess.PIPE).stdout.strip()
+    o.python = find_python()
     return o
 
 

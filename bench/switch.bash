@@ -28,7 +28,8 @@ hold() {
 }
 within() { nsenter --net="/proc/$1/ns/net" -- "${@:2}"; }
 slow() { # PID DEVICE
-    within "$1" tc qdisc replace dev "$2" root tbf rate "$rate" burst 256kb latency 50ms
+    within "$1" tc qdisc replace dev "$2" root tbf rate "$rate" \
+        burst "${burst:-256kb}" latency 50ms
 }
 
 hold # the switch

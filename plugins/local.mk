@@ -11,14 +11,26 @@ SPLIT_SOURCES = \
 	plugins/common/cost.c plugins/common/cost.h \
 	plugins/common/split.c plugins/common/split.h
 
-policy_PROGRAMS += plugins/balance.so
-plugins_balance_so_SOURCES = \
-	plugins/balance/balance.c plugins/balance/balance.h \
-	plugins/balance/lockstep.c plugins/balance/share.c \
+BALANCE_SOURCES = \
+	plugins/balance/balance.h plugins/balance/lockstep.c \
+	plugins/balance/options.h plugins/balance/rounds.c \
+	plugins/balance/share.c \
 	$(SPLIT_SOURCES) plugins/act.h plugins/steps.h
+
+policy_PROGRAMS += plugins/balance.so
+plugins_balance_so_SOURCES = plugins/balance/balance.c $(BALANCE_SOURCES)
 plugins_balance_so_CFLAGS = $(PLUGIN_CFLAGS)
 plugins_balance_so_LDFLAGS = $(PLUGIN_LDFLAGS)
 plugins_balance_so_LDADD =
+
+policy_PROGRAMS += plugins/auto.so
+plugins_auto_so_SOURCES = \
+	plugins/auto/auto.c plugins/auto/auto.h plugins/auto/describe.c \
+	plugins/auto/measure.c plugins/auto/plan.c plugins/auto/plan.h \
+	$(BALANCE_SOURCES)
+plugins_auto_so_CFLAGS = $(PLUGIN_CFLAGS)
+plugins_auto_so_LDFLAGS = $(PLUGIN_LDFLAGS)
+plugins_auto_so_LDADD = -lm
 
 policy_PROGRAMS += plugins/asp.so
 plugins_asp_so_SOURCES = plugins/asp/asp.c plugins/act.h

@@ -8,5 +8,8 @@ dist_scenarios_DATA = \
 	scenarios/one-2x-slow.json \
 	scenarios/one-3x-slow.json \
 	scenarios/periodic.json \
+	scenarios/shared-100mbit.json \
+	scenarios/shared-10mbit.json \
 	scenarios/slow-link.json \
+	scenarios/thin-link.json \
 	scenarios/two-class.json

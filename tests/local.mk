@@ -247,12 +247,14 @@ BATS_TESTS += tests/bats/bench.bats tests/bats/advise.bats
 BATS_TESTS += tests/bats/bench-run.bats
 
 # zipline, balance
-UNIT_TESTS += tests/unit/test_zipline tests/unit/test_balance
+UNIT_TESTS += tests/unit/test_zipline tests/unit/test_balance \
+	tests/unit/test_auto
 tests_unit_test_balance_SOURCES = tests/unit/test_balance.c $(SPLIT_SOURCES)
 UNIT_TESTS += tests/unit/test_shares
 tests_unit_test_shares_SOURCES = tests/unit/test_shares.c src/client/cut.c \
 	plugins/balance/lockstep.c $(SPLIT_SOURCES)
 FUZZERS += tests/fuzz/fuzz_pushes
+BATS_TESTS += tests/bats/auto.bats
 BATS_TESTS += tests/bats/saved.bats tests/bats/zipline.bats
 
 # build, manual

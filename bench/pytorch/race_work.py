@@ -60,13 +60,17 @@ WORK: dict[str, Callable[[], Work]] = {
 }
 
 
+def describe(model: nn.Module) -> None:
+    Path("about.json").write_text(json.dumps({
+        "torch": torch.__version__,
+        "parameters": sum(p.numel() for p in model.parameters())}))
+
+
 def make_work() -> tuple[nn.Module, Any]:
     """Returns a model that computes its own loss, and a data set for it."""
     torch.manual_seed(0)
     model, columns = WORK[PLAN["net"]]()
-    Path("about.json").write_text(json.dumps({
-        "torch": torch.__version__,
-        "parameters": sum(p.numel() for p in model.parameters())}))
+    describe(model)
     return model, Subset(TensorDataset(*columns),
                          [i % DIFFERENT for i in range(SAMPLES)])
 
@@ -76,6 +80,7 @@ class Machine:
 
     def __init__(self, rank: int) -> None:
         self.rank = rank
+        self.untimed = 0.0  # seconds that its clock leaves out
         self.log = open(f"steps-{rank}", "a", buffering=1)
         if PLAN["processors"]:
             os.sched_setaffinity(0, [PLAN["processors"][rank]])
@@ -94,5 +99,8 @@ class Machine:
         if PLAN["sample_seconds"]:
             time.sleep(samples * PLAN["sample_seconds"] / self.speed())
 
+    def clock(self) -> float:
+        return time.monotonic() - self.untimed
+
     def count(self, samples: int) -> None:
-        self.log.write(f"{time.monotonic()} {samples} {os.getpid()}\n")
+        self.log.write(f"{self.clock()} {samples} {os.getpid()}\n")

@@ -157,6 +157,9 @@ enum {
 /* RELEASE in lockstep: the worker gets no more shares.  It leaves when it has
  * computed those that it has, and joins again after a pause. */
 #define EBSP_RELEASE_REST (UINT32_C(1) << 4)
+/* RELEASE: the job's lr_scaling treats each local step as an update by all
+ * workers, because their models will be averaged. */
+#define EBSP_RELEASE_SCALED (UINT32_C(1) << 5)
 
 /* COMMIT: each number is the mean of the pushes that cover it. */
 #define EBSP_COMMIT_COVERED (UINT32_C(1) << 0)
@@ -241,7 +244,8 @@ enum {
     EBSP_LOG_ERROR = 0,
     EBSP_LOG_WARNING = 1,
     EBSP_LOG_INFO = 2,
-    EBSP_LOG_DEBUG = 3
+    EBSP_LOG_DEBUG = 3,
+    EBSP_LOG_NOTE = 4 /* shown like a warning, unless the run is quiet */
 };
 
 /* What the host can do beyond ABI 1.0's base; see struct ebsp_policy.needs. */

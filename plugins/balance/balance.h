@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Rounds whose mini-batches fit the workers; see balance.c.
+/* Rounds whose mini-batches fit the workers; see rounds.c.  The
+ * plugin auto uses them, too.
  *
- * balance.c  options, rounds     common/cost.c   time of any mini-batch
+ * rounds.c   events and rounds   common/cost.c   time of any mini-batch
  * share.c    sizes of a round    common/split.c  sizes that end together
  * lockstep.c shares of a program's mini-batch */
 #ifndef EBSP_BALANCE_BALANCE_H
@@ -28,6 +29,7 @@ struct worker {
     uint32_t rest;  /* rounds until a worker that was left out is tried again */
     uint32_t pause; /* the length of its last rest */
     int is_recovering; /* its last try was much faster than expected */
+    int is_barred;     /* see balance_bar */
     struct {
         uint32_t least, most; /* the limits of its share */
         uint32_t proven;      /* the largest share that it has computed */
@@ -59,6 +61,32 @@ struct balance {
     uint64_t total;     /* of a shared mini-batch; 0: not in lockstep */
     int is_started;
 };
+
+/* rounds.c */
+/* Reads the options of options.h.  -1: out of memory; balance_release is due in
+ * either case. */
+int balance_init(struct balance *b, const struct ebsp_host *host);
+void balance_release(struct balance *b);
+int32_t balance_take_event(struct balance *b, const struct ebsp_event *e);
+/* Applies the pushes of the round, and begins the next one with b->steps and
+ * b->bits. */
+int32_t balance_end_round(struct balance *b);
+/* The round no longer waits for a running worker, and its push will be dropped.
+ * This cannot be done in lockstep. */
+void balance_go_on_without(struct balance *b, uint32_t i);
+/* From the next round on, a barred worker is left out like one that is too
+ * slow, whatever its speed. */
+void balance_bar(struct balance *b, uint32_t i, int is_barred);
+/* ebsp_policy.bounds; self points to a struct balance. */
+void balance_bounds(void *self, struct ebsp_bounds *bounds);
+
+/* Is balance_end_round due after this event has been taken? */
+static inline int
+balance_is_round_over(const struct balance *b, const struct ebsp_event *e)
+{
+    return e->kind >= EBSP_EVENT_START && e->kind <= EBSP_EVENT_LEAVE &&
+           b->is_started && b->n_running == 0;
+}
 
 /* share.c: chooses the sizes of the next round, for the workers that wait. */
 void share_choose(struct balance *b);

@@ -7,6 +7,15 @@
 #define MOST_REST  1024
 
 static void
+begin_rest(struct worker *w)
+{
+    w->pause = w->pause == 0          ? FIRST_REST
+               : w->pause < MOST_REST ? 2 * w->pause
+                                      : MOST_REST;
+    w->rest = w->pause;
+}
+
+static void
 set_orders(struct balance *b, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++) {
@@ -18,12 +27,8 @@ set_orders(struct balance *b, uint32_t n)
             w->pause = 0;
             continue;
         }
-        if (w->is_recovering) /* its cost needs COST_FEW tries to catch up */
-            continue;
-        w->pause = w->pause == 0          ? FIRST_REST
-                   : w->pause < MOST_REST ? 2 * w->pause
-                                          : MOST_REST;
-        w->rest = w->pause;
+        if (!w->is_recovering) /* its cost needs COST_FEW tries to catch up */
+            begin_rest(w);
     }
 }
 
@@ -53,6 +58,10 @@ share_choose(struct balance *b)
 
         if (w->state != WAITING || w->rest > 0)
             continue;
+        if (w->is_barred) {
+            begin_rest(w);
+            continue;
+        }
         if (!cost_is_known(&w->cost)) {
             w->order = split_first_order(&goal);
             take_off(&goal, w->order ? w->order : b->batch);

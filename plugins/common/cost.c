@@ -2,6 +2,7 @@
 #include "common/cost.h"
 
 #include <math.h>
+#include <stddef.h>
 
 #define LEAST_CHANGE 0.05 /* smallest change of speed that counts */
 #define NOISE        2    /* standard deviations that mark a change */
@@ -163,4 +164,13 @@ cost_get(const struct cost *c)
     return (struct cost_line){.fixed = l.median * c->start,
                               .each = l.median,
                               .error = get_error(c, &l)};
+}
+
+void
+cost_add_fixed(struct cost *c, double ns)
+{
+    c->start += ns / cost_get(c).each;
+    c->before.ns += ns;
+    for (size_t i = 0; i < COST_MEMORY; i++)
+        c->recent[i].ns += ns;
 }

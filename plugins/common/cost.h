@@ -34,6 +34,10 @@ struct cost {
 
 void cost_observe(struct cost *c, uint64_t samples, int64_t ns);
 
+/* From now on each iteration takes ns longer, whatever its size.  At least one
+ * must have been observed. */
+void cost_add_fixed(struct cost *c, double ns);
+
 /* In nanoseconds: fixed + each * samples. */
 struct cost_line {
     double fixed, each;

@@ -11,7 +11,8 @@ void
 log_line(struct log *log, enum log_level level, const char *subsystem,
          const char *fmt, ...)
 {
-    static const char *const names[] = {"error", "warning", "info", "debug"};
+    static const char *const names[] = {"error", "warning", "note", "info",
+                                        "debug"};
     char said[1024], text[2 * sizeof said];
     double s;
     va_list ap;
@@ -31,7 +32,7 @@ log_line(struct log *log, enum log_level level, const char *subsystem,
     if (log->console && level <= log->console_level) {
         if (log->before_console)
             log->before_console(log->before_ctx);
-        if (level <= LOG_WARN)
+        if (level <= LOG_NOTE)
             fprintf(log->console, "ebsp: %s: %s\n", names[level], text);
         else
             fprintf(log->console, "%9.3f %s %s: %s\n", s, log->role, subsystem,

@@ -7,7 +7,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-enum log_level { LOG_ERROR, LOG_WARN, LOG_INFO, LOG_DEBUG };
+enum log_level { LOG_ERROR, LOG_WARN, LOG_NOTE, LOG_INFO, LOG_DEBUG };
 
 struct log {
     FILE *file;    /* everything up to file_level; may be NULL */

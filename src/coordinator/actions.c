@@ -94,6 +94,8 @@ release_event(struct coordinator *co, const struct worker_slot *w,
         events_int(e, "keep", 1);
     if (how->fresh)
         events_int(e, "fresh", 1);
+    if (how->scaled)
+        events_int(e, "scaled", 1);
     if (how->rest)
         events_int(e, "rests", 1);
     if (how->levels)

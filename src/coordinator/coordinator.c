@@ -96,6 +96,8 @@ on_peer(void *ctx, struct conn *c, const struct msg_hello *hello,
     events_uint(co->c.events, "pid", w->pid);
     events_end(co->c.events);
     coordinator_send_emulation(w);
+    if (co->engine->is_idle_until_ready)
+        link_meter_begin(w);
     return 0;
 }
 

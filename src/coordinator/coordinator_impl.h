@@ -3,6 +3,7 @@
  *   coordinator.c    its life, and the listeners
  *   membership.c     workers that join, are lost or are replaced
  *   worker_slot.c    the connection of one worker, and its frames
+ *   link_meter.c     the rate and latency of its link
  *   training.c       the start, and what is due after each event
  *   orders.c         orders to a worker, and memory for its answers
  *   transfer.c       vectors to and from a worker
@@ -31,6 +32,7 @@
 #include "coordinator/coordinator.h"
 #include "coordinator/engine.h"
 #include "coordinator/eval_thread.h"
+#include "coordinator/link_meter.h"
 #include "coordinator/lockstep/lockstep.h"
 #include "coordinator/peers/peering.h"
 #include "coordinator/placement.h"
@@ -81,6 +83,7 @@ struct worker_slot {
     bool
         may_finish; /* the run has ended, but it gets time to finish its work */
     uint32_t n_emulations; /* setting changes that it has got */
+    struct link_meter meter;
 
     struct order order; /* its current order */
     float *push;        /* receives its contributions */
@@ -293,6 +296,8 @@ void slot_attach(struct worker_slot *w, struct conn *c,
 void slot_detach(struct worker_slot *w);
 /* Limits the size of the frames that the worker may send. */
 void slot_set_limits(const struct worker_slot *w);
+/* Do its vectors travel over its connection, not through shared memory? */
+bool slot_has_link(const struct worker_slot *w);
 /* Is a push or a model expected of the worker? */
 bool slot_owes_answer(const struct worker_slot *w);
 /* Limits a duration that a worker reports to the time that has passed. */

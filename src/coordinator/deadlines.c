@@ -333,6 +333,9 @@ coordinator_on_tick(uv_timer_t *t)
     events_flush(co->c.events);
     coordinator_log_refused(co, now);
     send_heartbeats(co, now);
+    link_meter_advance(co);
+    if (link_meter_is_wanted(co))
+        coordinator_begin_if_complete(co);
     CALL_OPTIONAL(co->placement->check_servers, co, now);
     for (uint32_t i = 0; i < co->n_slots && co->phase != COORDINATOR_OVER; i++)
         check_worker(co, &co->slot[i], now);

@@ -50,6 +50,9 @@ struct engine_ops {
 
     const struct slot_frame *frames; /* READY, BYE and the engine's own */
     uint32_t max_body;               /* of a worker's frame, in bytes */
+    /* True: the worker's process and link have nothing to do before READY, so
+     * the link can be measured meanwhile. */
+    bool is_idle_until_ready;
     /* Optional.  Allocates `push` before the process starts.  Without this
      * entry the engine calls slot_alloc_push when it knows the tensors. */
     int (*alloc_push)(struct worker_slot *w, struct err *err);

@@ -13,6 +13,7 @@ libebsp_a_SOURCES += \
 	src/coordinator/engine.h \
 	src/coordinator/eval_thread.c src/coordinator/eval_thread.h \
 	src/coordinator/evaluation.c \
+	src/coordinator/link_meter.c src/coordinator/link_meter.h \
 	src/coordinator/membership.c \
 	src/coordinator/mix_event.c src/coordinator/mix_event.h \
 	src/coordinator/mixing.c \

@@ -14,7 +14,8 @@
 #define MAX_CUTS 8 /* lost connections in a row without a push */
 /* After this process was stopped, losses are excused for the time to reconnect
  * and this long: until ssh has noticed its lost connection. */
-#define WAKE_NS (60 * NS_PER_S)
+#define WAKE_NS       (60 * NS_PER_S)
+#define FETCH_WAIT_NS clock_limit(2 * NS_PER_S) /* see count_left_behind */
 
 uint32_t
 coordinator_count(const struct coordinator *co, enum slot_state first,
@@ -36,12 +37,31 @@ coordinator_count_remaining(const struct coordinator *co)
 
 /* ---- joining ------------------------------------------------------------- */
 
+/* A policy that adapts to links does not wait long for workers that still get
+ * the data set.  This returns how many it begins without. */
+static uint32_t
+count_left_behind(const struct coordinator *co)
+{
+    int64_t now = clock_now_ns();
+    bool has_waited = false;
+    uint32_t n = 0;
+
+    for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
+         w++) {
+        has_waited |=
+            w->state == SLOT_READY && now - w->held_since_ns > FETCH_WAIT_NS;
+        n += slot_is_preparing(w) && w->fetched;
+    }
+    return has_waited && link_meter_is_wanted(co) ? n : 0;
+}
+
 void
 coordinator_begin_if_complete(struct coordinator *co)
 {
     if (co->phase != COORDINATOR_STARTING ||
         coordinator_count(co, SLOT_READY, SLOT_READY) == 0 ||
-        coordinator_count(co, SLOT_EXPECTED, SLOT_JOINED) > 0 ||
+        coordinator_count(co, SLOT_EXPECTED, SLOT_JOINED) >
+            count_left_behind(co) ||
         coordinator_count(co, SLOT_CUT, SLOT_CUT) > 0)
         return;
     if (!ASK_OPTIONAL(co->engine->delays_start, co) &&

@@ -96,6 +96,7 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
     if (r == 0)
         r = buf_ok(&body, err);
     w->ordered_ns = clock_now_ns();
+    link_meter_on_order(w);
     transfer_expect(w);
     CALL_OPTIONAL(co->placement->on_order, w, !with_params);
     /* A failed send closes the connection: on_closed follows. */

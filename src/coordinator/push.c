@@ -150,6 +150,7 @@ push_accept(struct worker_slot *w)
     struct err err = ERR_INIT;
 
     push.away_ns = w->away_ns;
+    link_meter_amend_push(w, &push);
     CALL_OPTIONAL(co->engine->amend_push, w, &push);
     w->held_since_ns = co->clock.now_ns;
     push_event(co, w, &push);

@@ -5,20 +5,41 @@
 #include "base/clock.h"
 #include "coordinator/coordinator_impl.h"
 
+static void
+join_event(struct coordinator *co, const struct worker_slot *w,
+           const struct policy_host_link *link)
+{
+    struct events *e = co->c.events;
+
+    events_begin(e, co->clock.now_ns, "join");
+    events_uint(e, "rank", w->rank);
+    if (link->rate > 0 || link->latency_ns > 0) {
+        events_uint(e, "rate", link->rate);
+        events_seconds(e, "latency", link->latency_ns);
+    }
+    if (link->values > 0)
+        events_uint(e, "values", link->values);
+    if (link->bytes > 0)
+        events_uint(e, "bytes", link->bytes);
+    events_end(e);
+}
+
 int
 coordinator_join_policy(struct coordinator *co, struct worker_slot *w)
 {
+    struct policy_host_link link;
     struct err err = ERR_INIT;
 
     w->held_since_ns =
         co->clock.now_ns; /* the wait at the policy begins here */
     if (w->sums.present_since_ns == 0)
         w->sums.present_since_ns = co->clock.now_ns;
-    events_begin(co->c.events, co->clock.now_ns, "join");
-    events_uint(co->c.events, "rank", w->rank);
-    events_end(co->c.events);
-    if (policy_host_join(co->host, co->clock.now_ns, w->rank, &err) == 0)
-        return 0;
+    if (link_meter_get(w, &link, &err) == 0) {
+        join_event(co, w, &link);
+        if (policy_host_join_over(co->host, co->clock.now_ns, w->rank, &link,
+                                  &err) == 0)
+            return 0;
+    }
     coordinator_fail(co, &err);
     return -1;
 }

@@ -29,6 +29,7 @@ slot_attach(struct worker_slot *w, struct conn *c,
     w->fetched = w->has_sent_ready = false;
     w->coming = (struct pieces){0};
     w->pushed = false;
+    w->meter = (struct link_meter){0};
     conn_set_handlers(c, &slot_handlers, w);
     slot_set_limits(w);
     CALL_OPTIONAL(w->coordinator->placement->on_attach, w);
@@ -44,6 +45,12 @@ slot_detach(struct worker_slot *w)
     conn_set_handlers(w->conn, NULL, NULL);
     conn_close(w->conn, false);
     w->conn = NULL;
+}
+
+bool
+slot_has_link(const struct worker_slot *w)
+{
+    return w->shared.fd < 0;
 }
 
 bool
@@ -93,12 +100,15 @@ slot_take_ready(struct worker_slot *w, const struct msg_ready *m)
     w->has_sent_ready = true;
     w->sums.setup_ns = m->setup_ns;
     slot_limit_time(&w->sums.setup_ns, w->coordinator->clock.made_ns);
+    link_meter_begin(w);
     w->coordinator->placement->on_ready(w);
 }
 
 void
 slot_become_ready(struct worker_slot *w)
 {
+    if (link_meter_delays_ready(w))
+        return;
     w->held_since_ns = clock_now_ns();
     w->state = SLOT_READY;
     coordinator_worker_ready(w->coordinator, w);
@@ -170,6 +180,7 @@ static const struct slot_frame common_frames[] = {
     {MSG_PUSH, may_push, transfer_place_push, push_on_frame},
     {MSG_PIECE, may_push, transfer_place_piece, transfer_on_piece},
     {MSG_BEAT, at_any_time, NULL, on_beat},
+    {MSG_PROBE, link_meter_is_running, NULL, link_meter_on_probe},
     {MSG_ERROR, at_any_time, NULL, on_error},
     {0},
 };

@@ -167,7 +167,7 @@ is_policy(const char *spec, const char *name)
 static bool
 chooses_sizes(const char *spec)
 {
-    return is_policy(spec, "balance") ||
+    return is_policy(spec, "balance") || is_policy(spec, "auto") ||
            (is_policy(spec, "elasticbsp") && strstr(spec, "balance=1"));
 }
 
@@ -446,6 +446,10 @@ advice_make(struct advice *a, const struct job *j, const struct profile *p,
         .candidate = mem_alloc(ARRAY_LEN(ladder), sizeof *a->candidate)};
     if (!a->candidate)
         return err_nomem(err);
+    if (advice_make_plan(a, j, p, err) != 0) {
+        advice_release(a);
+        return -1;
+    }
     for (size_t i = 0; i < ARRAY_LEN(ladder); i++) {
         struct candidate *c = &a->candidate[a->n];
 

@@ -4,6 +4,7 @@
 #ifndef EBSP_EXPERIMENT_ADVICE_H
 #define EBSP_EXPERIMENT_ADVICE_H
 
+#include "auto/plan.h"
 #include "job/job.h"
 #include "sim/sim.h"
 #include "speed/speed.h"
@@ -24,6 +25,7 @@ struct profile {
     double fixed;          /* share of their time, see speed_size_factor */
     struct sim_net net;    /* without bytes */
     struct sim_path *path; /* [n]; NULL: transfers take no time */
+    bool is_measured; /* on hosts, so the coordinator's link is not known */
 };
 void profile_release(struct profile *p);
 /* Reads the iteration times of a run, and its transfers that were not hidden,
@@ -88,6 +90,8 @@ struct advice {
     size_t n, best;
     struct alternative alternative[ADVICE_MAX_ALTERNATIVES];
     size_t n_alternatives;
+    struct plan plan; /* what the policy auto would choose */
+    char plan_text[400];
 };
 
 /* Candidates within this factor of the shortest time count as equal. */
@@ -118,6 +122,9 @@ double advice_predict(const struct candidate *c);
 /* Chooses the shortest time; of equal ones the youngest contributions. Policies
  * that do not suit the job's assignment do not count. */
 size_t advice_choose(const struct candidate *c, size_t n);
+/* Fills `plan` and `plan_text` (called by advice_make). */
+int advice_make_plan(struct advice *a, const struct job *j,
+                     const struct profile *p, struct err *err);
 int advice_make(struct advice *a, const struct job *j, const struct profile *p,
                 struct err *err);
 void advice_release(struct advice *a);

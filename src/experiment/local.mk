@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
 	src/experiment/advice.c src/experiment/advice.h \
+	src/experiment/advice_plan.c \
+	plugins/auto/describe.c plugins/auto/plan.c plugins/auto/plan.h \
 	src/experiment/bench.c src/experiment/bench.h \
 	src/experiment/evaluations.c src/experiment/evaluations.h \
 	src/experiment/experiment.c src/experiment/experiment.h \

@@ -84,6 +84,7 @@ profile_take_check(struct profile *p, const struct check *c, bool *is_crowded,
     p->n = c->job.workers;
     p->unit_ns = 1e6;
     p->fixed = SPEED_FIXED;
+    p->is_measured = true;
     *is_crowded = false;
     r = add_nodes(p, c, &speeds, is_crowded, err);
     if (r == 0)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
+	src/job/codec_bytes.c src/job/codec_bytes.h \
 	src/job/baseline.c src/job/baseline.h \
 	src/job/batch.c src/job/batch.h \
 	src/job/codecs.c src/job/codecs.h \

@@ -154,7 +154,9 @@ count_averaged(const struct ledger *l, const struct policy_host_release *how)
 {
     if (l->scales_by_replicas && how->keep)
         return l->n_replicas;
-    return l->has_peers ? l->n_peers : 1;
+    if (l->has_peers)
+        return l->n_peers;
+    return how->scaled ? l->job->workers : 1;
 }
 
 int

@@ -202,7 +202,8 @@ check_release(const struct policy_host *h, const struct policy_host_worker *w,
         return "START has not come yet";
     if (a->flags &
         ~(EBSP_RELEASE_KEEP | EBSP_RELEASE_FRESH | EBSP_RELEASE_PARTIAL |
-          EBSP_RELEASE_LEVELS | (offers_shares(h) ? EBSP_RELEASE_REST : 0)))
+          EBSP_RELEASE_LEVELS | EBSP_RELEASE_SCALED |
+          (offers_shares(h) ? EBSP_RELEASE_REST : 0)))
         return "unknown flags";
     if ((a->flags & EBSP_RELEASE_KEEP) && !w->has_params)
         return "EBSP_RELEASE_KEEP, but it has no parameters yet";
@@ -253,6 +254,7 @@ do_release(struct policy_host *h, const struct ebsp_action *a)
         .bits = a->bits,
         .rest = a->flags & EBSP_RELEASE_REST,
         .fresh = a->flags & EBSP_RELEASE_FRESH,
+        .scaled = a->flags & EBSP_RELEASE_SCALED,
         .levels = (a->flags & EBSP_RELEASE_LEVELS) &&
                   a->contribution == EBSP_PUSH_DELTA,
         .limit_ns = a->limit_ns,

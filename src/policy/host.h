@@ -41,6 +41,7 @@ struct policy_host_release {
     double lr_factor;      /* 1: as scheduled */
     uint32_t batch;        /* samples per step; 0: the job's */
     bool fresh;            /* its local optimizer starts anew */
+    bool scaled;           /* its steps have the rate of an update by all */
     bool levels;           /* its delta has the values of statistics */
     int64_t limit_ns;      /* for the begin of steps; 0: none */
     bool partial;          /* the limit may cut its one gradient short */

@@ -96,6 +96,11 @@ lent_note(void *ctx, const struct ebsp_note *note)
 static void
 lent_log(void *ctx, uint32_t level, const char *text)
 {
+    static const enum log_level levels[] = {[EBSP_LOG_ERROR] = LOG_ERROR,
+                                            [EBSP_LOG_WARNING] = LOG_WARN,
+                                            [EBSP_LOG_INFO] = LOG_INFO,
+                                            [EBSP_LOG_DEBUG] = LOG_DEBUG,
+                                            [EBSP_LOG_NOTE] = LOG_NOTE};
     const struct policy_host *h = ctx;
     char safe[512];
 
@@ -104,7 +109,7 @@ lent_log(void *ctx, uint32_t level, const char *text)
     str_escape(safe, sizeof safe, text, strlen(text));
     watchdog_leave();
     log_line(h->config.log,
-             level < EBSP_LOG_DEBUG ? (enum log_level)level : LOG_DEBUG,
+             level < ARRAY_LEN(levels) ? levels[level] : LOG_DEBUG,
              policy_host_get_policy(h), "%s", safe);
     watchdog_return();
 }

@@ -56,7 +56,8 @@ lets_work_stay(const char *policy)
 
     if (policy_lib_open(&lib, policy, NULL) != 0)
         return false;
-    stays = lib.p.needs & (EBSP_CAN_STAY | EBSP_CAN_MIX | EBSP_CAN_PARTS);
+    stays = lib.p.needs &
+            (EBSP_CAN_STAY | EBSP_CAN_MIX | EBSP_CAN_PARTS | EBSP_CAN_BITS);
     policy_lib_close(&lib);
     return stays;
 }

@@ -672,7 +672,8 @@ train_run(struct train *t, struct err *err)
                           .console = stderr,
                           .console_level = o->verbose > 1   ? LOG_DEBUG
                                            : o->verbose > 0 ? LOG_INFO
-                                                            : LOG_WARN,
+                                           : o->quiet       ? LOG_WARN
+                                                            : LOG_NOTE,
                           .before_console = progress_clear,
                           .before_ctx = &r->progress};
     progress_init(&r->progress, r->t->data,

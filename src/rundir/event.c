@@ -179,6 +179,7 @@ read_release(struct event *e, struct err *err)
         return -1;
     v->keep = keep;
     v->fresh = jcur_has(&e->at, "fresh");
+    v->scaled = jcur_has(&e->at, "scaled");
     v->levels = jcur_has(&e->at, "levels");
     v->rests = jcur_has(&e->at, "rests");
     v->limit_ns = llround(limit_s * 1e9);

@@ -103,7 +103,7 @@ struct event_release {
     int64_t version; /* of the parameters */
     double held_s;   /* how long the policy held the worker */
     bool keep;
-    bool fresh, levels, partial, rests;
+    bool fresh, scaled, levels, partial, rests;
     double begin, end; /* of the hidden units; end 0: all */
     uint64_t draw;
     int64_t limit_ns;

@@ -32,6 +32,7 @@ follow_release(struct replay *p, struct err *err)
                                       .batch = v->batch,
                                       .bits = v->bits,
                                       .fresh = v->fresh,
+                                      .scaled = v->scaled,
                                       .levels = v->levels,
                                       .limit_ns = v->limit_ns,
                                       .partial = v->partial,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "sim/sim.h"
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/time_queue.h"
@@ -9,7 +10,37 @@
 
 #include <string.h>
 
+#define PROBE_BYTES ((uint64_t)1 << 20)
+
 /* ---- events -------------------------------------------------------------- */
+
+/* Returns the bytes of an exchange with the job's codecs, or 0 without any. */
+static uint64_t
+count_codec_bytes(const struct sim *s)
+{
+    const struct policy_host_release how = {.steps = 1};
+
+    if (!s->codecs.named[CODEC_PUSH] && !s->codecs.named[CODEC_PULL])
+        return 0;
+    return sim_count_pushed(s, &how) +
+           sim_count_pulled(s, &(struct sim_worker){.has_copy = true}, &how);
+}
+
+/* Tells the policy what a probe of the worker's link would measure. */
+static int
+join(struct sim *s, uint32_t worker, struct err *err)
+{
+    int64_t free_ns = 0;
+    int64_t latency_ns = sim_transfer(s, worker, &free_ns, 0, 0);
+    int64_t ns = sim_transfer(s, worker, &free_ns, 0, PROBE_BYTES) - latency_ns;
+    struct policy_host_link link = {
+        .rate = ns > 0 ? PROBE_BYTES * NS_PER_S / (uint64_t)ns : 0,
+        .latency_ns = latency_ns,
+        .values = s->c->net.pull_bytes / sizeof(float),
+        .bytes = count_codec_bytes(s)};
+
+    return policy_host_join_over(s->host, s->now_ns, worker, &link, err);
+}
 
 static bool
 has_work(const struct sim *s, uint32_t worker)
@@ -38,14 +69,14 @@ rejoin_idle(struct sim *s, struct err *err)
         s->n_idle--;
         invite--;
         w->held_since_ns = s->now_ns;
-        if (policy_host_join(s->host, s->now_ns, i, err) != 0)
+        if (join(s, i, err) != 0)
             return -1;
     }
     return 0;
 }
 
 static int
-handle_push(struct sim *s, uint32_t worker, struct err *err)
+handle_push(struct sim *s, uint32_t worker, int64_t arrived_ns, struct err *err)
 {
     struct sim_worker *w = &s->worker[worker];
     struct policy_host_push push = {.samples = w->samples +
@@ -59,6 +90,8 @@ handle_push(struct sim *s, uint32_t worker, struct err *err)
         push = *learner_get_push(s->c->learner, worker);
     }
     push.compute_ns = w->computing_ns;
+    push.transfer_ns = arrived_ns - w->ordered_ns - w->computing_ns;
+    push.bytes = push.transfer_ns > 0 ? w->pull_bytes + w->push_bytes : 0;
     w->held_since_ns = s->now_ns;
     s->r->iterations += w->steps;
     s->r->bytes_pushed += w->push_bytes;
@@ -127,7 +160,7 @@ handle(struct sim *s, const struct time_queue_item *e, struct err *err)
     }
     /* The coordinator has one thread, so the push waits while it is busy. */
     s->now_ns = e->at_ns > s->server_free_ns ? e->at_ns : s->server_free_ns;
-    return handle_push(s, worker, err) == 0 ? lose_due(s, err) : -1;
+    return handle_push(s, worker, e->at_ns, err) == 0 ? lose_due(s, err) : -1;
 }
 
 /* True if no worker is running and no timer of the policy can still matter. */
@@ -249,7 +282,7 @@ sim_run(const struct sim_config *c, struct sim_result *r, struct err *err)
         sim_init_codecs(&s, err) != 0)
         goto out;
     for (uint32_t i = 0; i < c->n; i++)
-        if (policy_host_join(s.host, 0, i, err) != 0)
+        if (join(&s, i, err) != 0)
             goto out;
     if (policy_host_start(s.host, 0, err) != 0 || run_events(&s, err) != 0)
         goto out;

@@ -302,6 +302,8 @@ on_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
     w->push_bytes = (uint64_t)(size.bytes * (double)sim_count_pushed(s, how));
     if (pulls)
         sim_note_pull(s, w, how);
+    w->pull_bytes = bytes;
+    w->ordered_ns = t;
     s->out_free_ns = out_free_ns;
     s->r->bytes_pulled += bytes;
     return compute(s, worker, how, size.time, begin, err);

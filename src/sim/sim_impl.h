@@ -20,13 +20,14 @@ struct sim_worker {
     uint32_t steps;
     uint64_t samples; /* of its current iteration */
     uint64_t carried; /* samples of LOCAL work in its model */
-    uint64_t push_bytes;
-    double begin;    /* of its push */
-    int64_t gone_ns; /* when it was lost; 0: it was not */
-    bool idle;       /* it found no mini-batch */
-    bool has_copy;   /* of the parameters, so that pulls can be compressed */
-    bool is_local;   /* its order is LOCAL */
-    bool is_mixed;   /* its next order brings the server's part of a MIX */
+    uint64_t push_bytes, pull_bytes;
+    int64_t ordered_ns; /* when its order left the server */
+    double begin;       /* of its push */
+    int64_t gone_ns;    /* when it was lost; 0: it was not */
+    bool idle;          /* it found no mini-batch */
+    bool has_copy;      /* of the parameters, so that pulls can be compressed */
+    bool is_local;      /* its order is LOCAL */
+    bool is_mixed;      /* its next order brings the server's part of a MIX */
 };
 
 /* What a worker sends and receives in exchanges. */

@@ -58,6 +58,7 @@ static const char *const names[] = {
     [MSG_REPORT] = "REPORT",
     [MSG_SQUARE] = "SQUARE",
     [MSG_TOTAL] = "TOTAL",
+    [MSG_PROBE] = "PROBE",
 };
 
 const char *

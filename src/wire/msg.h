@@ -70,7 +70,8 @@ enum msg_type {
     MSG_REPORT,
     MSG_SQUARE, /* from here on: msg_servers.h */
     MSG_TOTAL,  /* msg_program.h */
-    MSG_LAST = MSG_TOTAL
+    MSG_PROBE,  /* its body has no fields */
+    MSG_LAST = MSG_PROBE
 };
 const char *msg_name(uint16_t type); /* "ORDER"; "?" when unknown */
 

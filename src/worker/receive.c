@@ -148,6 +148,16 @@ on_beat(struct worker *w, const struct frame_head *h, const void *body,
     return 0;
 }
 
+/* The coordinator times the answer; the body is only there to be large. */
+static int
+on_probe(struct worker *w, const struct frame_head *h, const void *body,
+         struct err *err)
+{
+    (void)h;
+    (void)body;
+    return conn_send(w->up.conn, MSG_PROBE, NULL, 0, NULL, 0, NULL, NULL, err);
+}
+
 static int
 on_stop(struct worker *w, const struct frame_head *h, const void *body,
         struct err *err)
@@ -169,6 +179,7 @@ on_error(struct worker *w, const struct frame_head *h, const void *body,
 static const struct worker_frame common_frames[] = {
     {MSG_ORDER, on_order, place_params},
     {MSG_BEAT, on_beat, NULL},
+    {MSG_PROBE, on_probe, NULL},
     {MSG_EMULATE, worker_on_emulate, NULL},
     {MSG_STOP, on_stop, NULL},
     {MSG_ERROR, on_error, NULL},

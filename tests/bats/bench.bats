@@ -24,7 +24,7 @@ bench() {
         [ "$(json "$file" .name)" = "$(basename "$file" .json)" ]
         json_true "$file" '.description | length > 20'
     done
-    [ ${#args[@]} -eq 16 ]
+    [ ${#args[@]} -eq 22 ]
     expect 0 bench j.json --seeds 1 --virtual -o out -q "${args[@]}"
     json_true out/bench.json '[.cells[].status] | unique == ["done"]'
     json_true out/bench.json '.cells | map(select(.scenario == "node-lost")) |

@@ -6,8 +6,8 @@
 
 # Module, then the modules it may include besides itself: never upward, never
 # sideways, and downward only where it is written here.  `ebsp` is the policy
-# ABI, `plugins` the pure libraries below plugins/ (zipline).  A name with a
-# slash is one header: a job reads the numbers of an emulated link, which have
+# ABI, `plugins` the pure libraries below plugins/ (zipline, auto/plan.h).
+# A name with a slash is one header: a job reads the numbers of an emulated link, which have
 # no socket.  A parameter server is started as a worker.  An experiment is a
 # matrix of runs, some of them simulated: so sim lies below it, not beside it.
 # main undoes first what OpenMP did before it began.
@@ -35,7 +35,7 @@ paramserver base wire io nn codec job store ebsp
 worker      base wire io nn codec data job step speed client/packet.h launch/guard.h launch/proc.h paramserver/param_server.h
 launch      base wire io
 sim         base nn codec data policy job step ledger checkpoint rundir speed store ebsp wire
-experiment  base nn data policy job rundir speed launch check sim io/link.h ebsp
+experiment  base nn data policy job rundir speed launch check sim io/link.h ebsp plugins
 chaos       base io data job rundir launch
 report      base job rundir
 metrics     base io job rundir

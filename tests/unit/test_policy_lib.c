@@ -363,6 +363,7 @@ plugins_are_found(void)
        "another is not");
     is_str(err.text,
            "no policy \"aps\", did you mean \"asp\"? (policies: adpsgd, asp, "
+           "auto, "
            "backup, balance, blend, bsp, dssp, elasticbsp, fedbuff, gossip, "
            "kasync, local, salf, ssp, subnet)",
            "and the nearest is suggested");

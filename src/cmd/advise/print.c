@@ -129,6 +129,7 @@ advise_print(FILE *to, const struct advise *a)
             "most %" PRIu64 ")\n",
             best->spec, best->rate, 100 * best->r.waiting_share,
             best->r.mean_staleness, best->r.max_staleness);
+    fprintf(to, "\nwith --policy auto:\n  %s\n", a->advice.plan_text);
     print_alternatives(to, a);
     for (size_t i = 0; i < a->advice.n; i++)
         all |= a->advice.candidate[i].warnings;
@@ -182,6 +183,14 @@ alternatives_json(const struct advise *a)
 }
 
 static json_t *
+plan_json(const struct advice *a)
+{
+    return json_pack("{s:I, s:I, s:I, s:s}", "bits", (json_int_t)a->plan.bits,
+                     "steps", (json_int_t)a->plan.steps, "workers",
+                     (json_int_t)a->plan.n, "text", a->plan_text);
+}
+
+static json_t *
 everything(const struct advise *a)
 {
     json_t *candidates = json_array(), *times = json_array();
@@ -201,13 +210,14 @@ everything(const struct advise *a)
     for (size_t i = 0; i < N_UNKNOWN; i++)
         if ((text = get_unknown(a, i)))
             (void)json_array_append_new(missing, json_string(text));
-    return json_pack(
-        "{s:s, s:I, s:o, s:o, s:f, s:s, s:o, s:o, s:o, s:o}", "job",
-        a->job.name, "workers", (json_int_t)a->profile.n, "source",
-        a->source ? json_text(a->source) : json_null(), "iteration_ms", times,
-        "spread", profile_get_spread(&a->profile), "recommended",
-        get_best(a)->spec, "alternatives", alternatives_json(a), "candidates",
-        candidates, "warnings", warnings, "not_known", missing);
+    return json_pack("{s:s, s:I, s:o, s:o, s:f, s:s, s:o, s:o, s:o, s:o, s:o}",
+                     "job", a->job.name, "workers", (json_int_t)a->profile.n,
+                     "source", a->source ? json_text(a->source) : json_null(),
+                     "iteration_ms", times, "spread",
+                     profile_get_spread(&a->profile), "recommended",
+                     get_best(a)->spec, "auto", plan_json(&a->advice),
+                     "alternatives", alternatives_json(a), "candidates",
+                     candidates, "warnings", warnings, "not_known", missing);
 }
 
 int

@@ -123,6 +123,7 @@ const struct engine_ops lockstep_engine = {
     .open = lockstep_open,
     .let_finish = lockstep_let_finish,
     .frames = lockstep_frames,
+    .is_idle_until_ready = true,
     .check_finishing = program_check_finishing,
     .on_exit = program_on_exit,
 };

@@ -8,7 +8,8 @@
 
 /* Limit of pushes: a policy that needs more drops nearly all work. */
 #define MAX_PUSHES(n_batches) (1000 + 200 * (uint64_t)(n_batches))
-#define SNAPSHOT_EVERY        12 /* steps, on average */
+#define SNAPSHOT_EVERY        12                 /* steps, on average */
+#define LINK_VALUES           ((uint64_t)100000) /* numbers in a push */
 
 void
 workload_draw(struct workload_config *c, uint64_t seed)
@@ -78,16 +79,41 @@ workload_release(struct workload *s)
     s->used = NULL;
 }
 
+/* Only a policy that asks about links is told any, so the schedules of all
+ * others do not depend on them. */
+static bool
+has_links(const struct workload *s)
+{
+    return s->config.lib->p.needs & EBSP_CAN_BITS;
+}
+
+/* One worker in four has no link; the others have 1 kB/s to 1 GB/s. */
+static struct policy_host_link
+draw_link(struct workload *s)
+{
+    struct policy_host_link link = {.values = LINK_VALUES};
+
+    if (rng_below(&s->rng, 4) > 0) {
+        link.rate = UINT64_C(1024) << rng_below(&s->rng, 21);
+        link.latency_ns = (int64_t)rng_below(&s->rng, 1000000);
+    }
+    return link;
+}
+
 static int
 join(struct workload *s, uint32_t worker, struct err *err)
 {
+    struct policy_host_link link = {0};
+
+    if (has_links(s))
+        link = draw_link(s);
     s->n_present++;
     s->n_joined++;
     s->is_closing = false;
     s->workers[worker].has_finished = false;
     if (workload_see_event(s, WORKLOAD_JOIN, worker, err) != 0)
         return -1;
-    return policy_host_join(s->host, s->now_ns, worker, err);
+    return policy_host_join_over(s->host, s->now_ns, worker, &link, err);
 }
 
 static int
@@ -120,6 +146,10 @@ push(struct workload *s, uint32_t worker, struct err *err)
         .kind = WORKLOAD_PUSH, .worker = worker, .samples = p.samples};
 
     p.distance = p.gradient_norm * (double)w->n_batches;
+    if (has_links(s)) {
+        p.bytes = rng_below(&s->rng, 8 * LINK_VALUES);
+        p.transfer_ns = (int64_t)(rng_unit(&s->rng) * (double)w->pace_ns);
+    }
     s->now_ns = w->done_ns;
     s->n_wakes = 0;
     if (++s->n_pushes > MAX_PUSHES(s->config.n_batches))

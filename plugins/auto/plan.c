@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "auto/plan.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+/* What encoding and decoding a number costs a worker, and again the coordinator
+ * for each worker. */
+#define CODING_NS 1.0
+
+/* k machines that never exchange learn like one of them with a k-th of the
+ * samples, which needs about k^APART times the steps.  HALF_APART local steps
+ * cost half of that. */
+#define APART      0.8
+#define HALF_APART 16.0
+
+/* Each width with its bytes for a number, scales included, and the steps that
+ * it needs with error feedback. */
+static const struct width {
+    uint32_t bits;
+    double bytes, more_steps;
+} widths[] = {
+    {32, 4, 1},
+    {16, 2, 1.002},
+    {8, 1 + 4.0 / 256, 1.005},
+    {4, 0.5 + 4.0 / 256, 1.03},
+};
+
+#define WIDTHS_END (widths + sizeof widths / sizeof widths[0])
+
+static const struct width *
+get_width(uint32_t bits)
+{
+    const struct width *w = widths;
+
+    while (w->bits > bits && w + 1 < WIDTHS_END)
+        w++;
+    return w;
+}
+
+/* ---- the time of a plan -------------------------------------------------- */
+
+double
+plan_get_overhead(const struct plan_link *l, double values, uint32_t bits,
+                  uint32_t k)
+{
+    double coding_ns = bits < PLAN_EXACT_BITS ? CODING_NS * values : 0;
+
+    return 2 * l->latency_ns + (k + 1) * coding_ns;
+}
+
+double
+plan_get_exchange(const struct plan_problem *p, const struct plan_link *l,
+                  uint32_t bits, uint32_t k)
+{
+    double bytes = p->codec_bytes > 0 ? p->codec_bytes
+                                      : 2 * p->values * get_width(bits)->bytes;
+
+    if (!plan_has_link(l))
+        return 0;
+    return plan_get_overhead(l, p->values, bits, k) +
+           bytes * fmax(l->own_ns, k * l->shared_ns);
+}
+
+uint32_t
+plan_count_links(const struct plan_problem *p, const struct plan *plan)
+{
+    uint32_t k = 0;
+
+    for (uint32_t i = 0; i < plan->n; i++)
+        k += plan_has_link(&p->machine[i].link);
+    return k;
+}
+
+/* What a step costs a machine whatever its share. */
+static double
+get_fixed(const struct plan_problem *p, const struct plan *plan,
+          const struct plan_machine *m, uint32_t k)
+{
+    if (p->is_lockstep)
+        return m->fixed_ns;
+    return m->fixed_ns +
+           plan_get_exchange(p, &m->link, plan->bits, k) / plan->steps;
+}
+
+/* The time in which the machines finish their shares together. */
+static double
+get_common_time(const struct plan_problem *p, const struct plan *plan,
+                uint32_t k)
+{
+    double speed = 0, samples = p->samples, room = 0, least_ns = 0;
+
+    for (uint32_t i = 0; i < plan->n; i++) {
+        const struct plan_machine *m = &p->machine[i];
+        double fixed_ns = get_fixed(p, plan, m, k);
+
+        speed += 1 / m->each_ns;
+        samples += fixed_ns / m->each_ns;
+        room += m->most > 0 ? m->most : p->samples;
+        if (plan_has_link(&m->link)) /* else balance would leave it out */
+            least_ns = fmax(least_ns, fixed_ns + m->each_ns);
+    }
+    if (room < p->samples && plan->n < p->n)
+        return INFINITY;
+    return fmax(samples / speed, least_ns);
+}
+
+/* Unequal shares drift apart like fewer equal ones: this returns how many. */
+static double
+count_equals(const struct plan_problem *p, const struct plan *plan, uint32_t k,
+             double ns)
+{
+    double sum = 0, squares = 0;
+
+    for (uint32_t i = 0; i < plan->n; i++) {
+        const struct plan_machine *m = &p->machine[i];
+        double share = fmax(0, ns - get_fixed(p, plan, m, k)) / m->each_ns;
+
+        sum += share;
+        squares += share * share;
+    }
+    return squares > 0 && isfinite(squares) ? sum * sum / squares : 1;
+}
+
+struct plan
+plan_predict(const struct plan_problem *p, struct plan plan)
+{
+    uint32_t k = plan_count_links(p, &plan);
+    double ns = get_common_time(p, &plan, k);
+    double apart = pow(count_equals(p, &plan, k, ns), APART) - 1;
+    double local = plan.steps - 1;
+
+    plan.exchange_ns = 0;
+    for (uint32_t i = 0; i < plan.n; i++)
+        plan.exchange_ns =
+            fmax(plan.exchange_ns,
+                 plan_get_exchange(p, &p->machine[i].link, plan.bits, k));
+    plan.step_ns = ns + (p->is_lockstep ? plan.exchange_ns / plan.steps : 0);
+    plan.more_steps = get_width(plan.bits)->more_steps *
+                      (1 + apart * local / (local + HALF_APART));
+    return plan;
+}
+
+/* ---- the choice ---------------------------------------------------------- */
+
+bool
+plan_is_more_exact(const struct plan *a, const struct plan *b)
+{
+    if (a->steps != b->steps)
+        return a->steps < b->steps;
+    return a->bits != b->bits ? a->bits > b->bits : a->n > b->n;
+}
+
+static int
+compare_ranks(const void *a, const void *b)
+{
+    const struct plan_machine *x = a, *y = b;
+
+    return x->rank != y->rank
+               ? (x->rank > y->rank) - (x->rank < y->rank)
+               : (x->worker > y->worker) - (x->worker < y->worker);
+}
+
+/* Sorts by the time for an equal share with its exchange.  Machines without a
+ * link cost the others nothing, so they stay.  Returns how many stay. */
+static uint32_t
+sort_machines(struct plan_problem *p)
+{
+    uint32_t n_staying = 0;
+
+    for (struct plan_machine *m = p->machine; m < p->machine + p->n; m++) {
+        bool stays = m->must_stay || !plan_has_link(&m->link);
+
+        m->rank = stays ? 0
+                        : m->fixed_ns + m->each_ns * p->samples / p->n +
+                              plan_get_exchange(p, &m->link, p->fewest_bits, 1);
+        m->rank *= m->is_out ? 1 + 2 * p->gain : 1;
+        n_staying += stays;
+    }
+    qsort(p->machine, p->n, sizeof *p->machine, compare_ranks);
+    return n_staying;
+}
+
+/* Moves on to the next plan in the order of plan_is_more_exact; false after the
+ * last one.  Large numbers of steps and of machines are tried sparsely. */
+static bool
+advance(const struct plan_problem *p, uint32_t fewest, struct plan *plan)
+{
+    uint32_t n_out = p->n - plan->n;
+    uint32_t stride = 1 + (n_out < plan->n ? n_out : plan->n - 1) / 4;
+
+    if (plan->n > fewest) {
+        plan->n = plan->n - fewest > stride ? plan->n - stride : fewest;
+        return true;
+    }
+    plan->n = p->n;
+    if (plan->bits > p->fewest_bits && !(p->codec_bytes > 0)) {
+        plan->bits /= 2;
+        return true;
+    }
+    plan->bits = PLAN_EXACT_BITS;
+    if (plan->steps >= p->most_steps)
+        return false;
+    plan->steps += 1 + plan->steps / 4;
+    if (plan->steps > p->most_steps)
+        plan->steps = p->most_steps;
+    return true;
+}
+
+/* Returns the first plan that takes at most limit_ns, or else the fastest. */
+static struct plan
+search(const struct plan_problem *p, uint32_t fewest, double limit_ns)
+{
+    struct plan plan = plan_predict(p, plan_exact(p)), best = plan;
+
+    while (plan_get_time(&best) > limit_ns && advance(p, fewest, &plan)) {
+        plan = plan_predict(p, plan);
+        if (plan_get_time(&plan) < plan_get_time(&best))
+            best = plan;
+    }
+    return best;
+}
+
+struct plan
+plan_choose(struct plan_problem *p)
+{
+    struct plan exact = plan_predict(p, plan_exact(p)), fastest;
+    uint32_t fewest = sort_machines(p);
+
+    if (exact.exchange_ns <= p->gain * exact.step_ns)
+        return exact;
+    fewest += fewest == 0;
+    fastest = search(p, fewest, 0);
+    return search(p, fewest, (1 + p->gain / 2) * plan_get_time(&fastest));
+}

@@ -1,0 +1,265 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Rounds as in bsp, with mini-batches that let all workers finish together:
+ * each worker gets as many samples as it can compute in the time of the others.
+ * The sum over all workers stays the same, so an update is that of one machine
+ * with the whole mini-batch, and no worker waits for a slower one.
+ *
+ * The first rounds are those of bsp.  Then sizes change only where a round gets
+ * shorter by more than `gain`: with equal workers they never do.
+ *
+ * A worker whose iterations take longer than a round whatever their size is
+ * left out.  It is tried again after 8 rounds, 16 and so on, outside of the
+ * rounds: its push is only timed, and its samples return to the queue.  After
+ * a try that was much faster than expected the next one follows at once.
+ *
+ * Every push of an update is computed on the current version: the staleness is
+ * 0.  The clock gap is 1 as long as no worker is left out.
+ *
+ * As in bsp, pushes are added in the order of the worker numbers.
+ *
+ * lockstep.c chooses the sizes for a user's program instead. */
+#include "balance/balance.h"
+
+#include "act.h"
+
+#include <stdlib.h>
+
+#define MUCH_FASTER 1.5
+
+int
+balance_init(struct balance *b, const struct ebsp_host *host)
+{
+    *b = (struct balance){
+        .host = host,
+        .most = (uint32_t)host->option_number(host->ctx, "max"),
+        .smallest = (uint32_t)host->option_number(host->ctx, "min"),
+        .leaves_out = host->option_number(host->ctx, "leave_out") > 0,
+        .gain = host->option_number(host->ctx, "gain") / 100,
+        .tries_again = 1,
+        .steps = 1,
+        .workers = calloc(host->max_workers, sizeof *b->workers),
+        .parts = calloc(host->max_workers, sizeof *b->parts)};
+    return b->workers && b->parts ? 0 : -1;
+}
+
+void
+balance_release(struct balance *b)
+{
+    free(b->workers);
+    free(b->parts);
+}
+
+/* ---- rounds -------------------------------------------------------------- */
+
+/* One update that weights every sample alike. */
+static int32_t
+apply_mean(struct balance *b)
+{
+    for (uint32_t i = 0; i < b->n_workers; i++) {
+        struct worker *w = &b->workers[i];
+        double weight =
+            b->n_samples ? (double)w->samples / (double)b->n_samples : 0;
+
+        if (w->state != PUSHED)
+            continue;
+        if (act_add(b->host, i, weight) != 0)
+            return -1;
+        w->state = WAITING;
+    }
+    b->n_samples = b->n_pushed = 0;
+    return act_commit(b->host, 1.0);
+}
+
+/* The try of a barred worker is one step, because it only has to be timed. */
+static int32_t
+release(struct balance *b, uint32_t i, enum state state)
+{
+    struct worker *w = &b->workers[i];
+    uint32_t steps = state == TRYING && w->is_barred ? 1 : b->steps;
+    struct ebsp_action a = {
+        .struct_size = sizeof a,
+        .kind = EBSP_ACTION_RELEASE,
+        .worker = i,
+        .flags = (w->lockstep.rests ? EBSP_RELEASE_REST : 0) |
+                 (steps > 1 ? EBSP_RELEASE_SCALED : 0),
+        .steps = steps,
+        .contribution = steps > 1 ? EBSP_PUSH_DELTA : EBSP_PUSH_GRADIENT,
+        .batch = w->order,
+        .bits = b->bits};
+
+    w->state = state;
+    b->n_running += state == RUNNING;
+    return b->host->act(b->host->ctx, &a);
+}
+
+/* True if the worker is to be released now. If no other worker is left, a
+ * resting one is released, too. */
+static int
+is_due(struct worker *w, int has_others)
+{
+    if (w->state != WAITING)
+        return 0;
+    if (!has_others)
+        w->rest = w->pause = 0;
+    return w->rest == 0 || --w->rest == 0;
+}
+
+static int32_t
+release_due(struct balance *b, int has_others)
+{
+    for (uint32_t i = 0; i < b->n_workers; i++) {
+        struct worker *w = &b->workers[i];
+
+        if (is_due(w, has_others) &&
+            release(b, i, w->pause > 0 ? TRYING : RUNNING) != 0)
+            return -1;
+    }
+    return 0;
+}
+
+static int32_t
+begin_round(struct balance *b)
+{
+    if (b->total > 0)
+        lockstep_choose(b);
+    else
+        share_choose(b);
+    if (release_due(b, 1) != 0)
+        return -1;
+    return b->n_running == 0 ? release_due(b, 0) : 0;
+}
+
+int32_t
+balance_end_round(struct balance *b)
+{
+    if (b->n_pushed > 0 && apply_mean(b) != 0)
+        return -1;
+    return begin_round(b);
+}
+
+void
+balance_go_on_without(struct balance *b, uint32_t i)
+{
+    b->workers[i].state = TRYING;
+    b->n_running--;
+}
+
+void
+balance_bar(struct balance *b, uint32_t i, int is_barred)
+{
+    struct worker *w = &b->workers[i];
+
+    if (w->is_barred != is_barred)
+        w->rest = w->pause = 0;
+    w->is_barred = is_barred;
+    if (is_barred && b->total > 0)
+        w->lockstep.rests = !w->lockstep.leads;
+}
+
+/* ---- events -------------------------------------------------------------- */
+
+static int
+is_much_faster(const struct worker *w, uint64_t samples, int64_t ns)
+{
+    struct cost_line line = cost_get(&w->cost);
+
+    return MUCH_FASTER * (double)ns < cost_time(&line, (double)samples);
+}
+
+static void
+observe(struct balance *b, const struct ebsp_event *e)
+{
+    struct worker *w = &b->workers[e->worker];
+    uint64_t samples = e->samples / e->steps; /* of one step */
+    int64_t ns = e->interval_ns / (int64_t)e->steps;
+
+    w->is_recovering =
+        b->tries_again && w->state == TRYING && is_much_faster(w, samples, ns);
+    cost_observe(&w->cost, samples, ns);
+    if (w->order == 0 && samples > b->batch)
+        b->batch = samples;
+}
+
+static int32_t
+take_push(struct balance *b, const struct ebsp_event *e)
+{
+    struct worker *w = &b->workers[e->worker];
+
+    if (EBSP_HAS(e, struct ebsp_event, flags) && e->total > 0)
+        lockstep_observe(b, e);
+    else
+        observe(b, e);
+    if (w->state == TRYING) {
+        w->state = WAITING;
+        return act_drop(b->host, e->worker);
+    }
+    w->state = PUSHED;
+    w->samples = e->samples;
+    b->n_samples += e->samples;
+    b->n_pushed++;
+    b->n_running--;
+    return 0;
+}
+
+static void
+take_worker(struct balance *b, uint32_t i)
+{
+    struct worker *w = &b->workers[i];
+
+    /* One that comes back from a rest has to show its speed on few samples. */
+    *w = (struct worker){.state = WAITING,
+                         .order = w->lockstep.rests ? w->lockstep.least : 0};
+    if (i >= b->n_workers)
+        b->n_workers = i + 1;
+    if (++b->n_present > b->n_most_present)
+        b->n_most_present = b->n_present;
+}
+
+static void
+forget(struct balance *b, uint32_t i)
+{
+    struct worker *w = &b->workers[i];
+
+    if (w->state == RUNNING) {
+        b->n_running--;
+    } else if (w->state == PUSHED) {
+        b->n_samples -= w->samples;
+        b->n_pushed--;
+    }
+    w->state = ABSENT;
+    b->n_present--;
+}
+
+int32_t
+balance_take_event(struct balance *b, const struct ebsp_event *e)
+{
+    switch (e->kind) {
+    case EBSP_EVENT_START:
+        b->is_started = 1;
+        return 0;
+    case EBSP_EVENT_JOIN:
+        take_worker(b, e->worker);
+        /* In lockstep it computes a share of the round that has just begun. */
+        return b->total > 0 ? release(b, e->worker, RUNNING) : 0;
+    case EBSP_EVENT_PUSH:
+        return take_push(b, e);
+    case EBSP_EVENT_LEAVE:
+        forget(b, e->worker);
+        return 0;
+    default:
+        return 0;
+    }
+}
+
+void
+balance_bounds(void *self, struct ebsp_bounds *bounds)
+{
+    const struct balance *b = self;
+
+    bounds->flags = EBSP_BOUND_STALENESS;
+    bounds->max_staleness = 0;
+    if (b->leaves_out)
+        return;
+    bounds->flags |= EBSP_BOUND_GAP;
+    bounds->max_gap = 1;
+}

@@ -1,0 +1,84 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
+# The policy auto, and the local steps of balance, in jobs.  What auto decides
+# for which speeds is tested in tests/unit/test_auto.c.
+# shellcheck disable=SC2034 # virtual.bash reads $speeds
+load ebsp
+load jobs
+load virtual
+
+setup() {
+    ebsp_setup
+    requires command -v jq
+    blobs_job j.json '.workers = 4 | .optimizer.lr = 0.002'
+}
+
+# events KIND EXPRESSION: holds for the list of these events of the run.
+events() { jq -es "map(select(.event == \"$1\")) | $2" run/events.jsonl; }
+
+replays() {
+    ebsp replay run --json | jq -en 'input | .identical and .actions > 9'
+    ebsp replay run --json --follow | jq -en 'input.identical'
+}
+
+@test "balance: local steps of equal workers are those of local" {
+    close balance:steps=4 local:steps=4
+    [ "$(virtual params_hash balance:steps=1)" = "$(virtual params_hash bsp)" ]
+}
+
+@test "balance: local steps have the learning rate of a whole round" {
+    local scaled
+    scaled=$(virtual test_loss balance:steps=4 --set lr_scaling=linear)
+    near "$scaled" "$(virtual test_loss local:steps=4 --set optimizer.lr=0.008)"
+}
+
+@test "balance: shares fit with local steps, too" {
+    speeds='all:10;0:30'
+    jq -en "$(virtual seconds balance:steps=2) < 0.7 * $(virtual seconds local:steps=2)"
+}
+
+@test "auto is balance to the bit where the link allows it" {
+    speeds='all:100;0:300'
+    [ "$(virtual params_hash auto --bandwidth 10)" = \
+        "$(virtual params_hash balance --bandwidth 10)" ]
+}
+
+@test "auto measures a slow link, says what it does, and replays" {
+    blobs_job j.json '.workers = 2 | .layers[0].units = 2000 | .epochs = 1'
+    expect 0 train j.json -r run -p auto:leave_out=0,gain=3 --pace 5 \
+        --net 1:delay=2,rate=20mbit
+    stderr_has 'ebsp: note: a full exchange takes '
+    stderr_has ', so auto uses 4 bits every '
+    stderr_has '(-p balance:bits=4,steps='
+    stderr_has ',gain=3,leave_out=0)'
+    # The emulated link is a limit: a busy machine only makes it look worse.
+    events join '.[0] | .values > 2000 and (has("rate") | not)'
+    events join '.[1] | .rate > 0 and .latency >= 0.002'
+    events note 'any(.name == "plan" and .bits == 4 and .steps > 1)'
+    events push 'any(.rank == 1 and .bytes > 0 and .transfer > 0)'
+    replays
+}
+
+@test "other policies measure no link" {
+    expect 0 train j.json -r run -p balance --epochs 1 --transport tcp
+    events join 'all(has("rate") or has("values") | not)'
+}
+
+@test "auto keeps the job's codecs" {
+    blobs_job j.json '.workers = 2 | .layers[0].units = 2000 | .epochs = 1'
+    expect 0 train j.json -r run -p auto:leave_out=0 --pace 5 \
+        --set compress=int8 --net 1:rate=20mbit
+    stderr_has "so auto uses the job's codecs every "
+    events release 'all(has("bits") | not)'
+}
+
+@test "advise tells what auto would do" {
+    expect 0 advise j.json --scenario equal
+    stdout_has 'no link is in the way, so auto uses exact numbers at every step'
+    blobs_job j.json '.layers[0].units = 20000'
+    expect 0 advise j.json --scenario shared-100mbit --json
+    json_true <(echo "$output") '.auto | .bits == 4 and .workers == 4'
+    expect 0 advise j.json --scenario thin-link
+    stdout_has 'without worker 0 (-p balance --set global_batch=80 on the other'
+}
