@@ -32,18 +32,21 @@ from script import positive
 ALWAYS = ["auto", "bsp", "balance", "backup", "asp", "elasticbsp:balance=1"]
 ON_LINKS = ["balance:bits=8", "balance:bits=4", "balance:bits=4,steps=4",
             "balance:bits=4,steps=16", "local:steps=10", "fedbuff:k=2,steps=10"]
-PERCEPTRON = [{"type": "dense", "units": 100}, {"type": "relu"},
-              {"type": "dense", "units": 10},
-              {"type": "softmax_cross_entropy"}]
-# What each network changes in the job lenet5-digits, and its target accuracy.
-NETWORKS: dict[str, tuple[dict[str, Any], float]] = {
-    "lenet": ({}, 0.8), "perceptron": ({"layers": PERCEPTRON}, 0.8)}
+HEAD = [{"type": "dense", "units": 100}, {"type": "relu"},
+        {"type": "dense", "units": 10}, {"type": "softmax_cross_entropy"}]
+CONVOLUTION = [{"type": "conv2d", "filters": 16, "kernel": 5, "stride": 2},
+               {"type": "relu"}, {"type": "maxpool", "kernel": 2}]
+# The layers that replace those of lenet5-digits, and the target accuracy.
+NETWORKS: dict[str, tuple[list[Any], float]] = {
+    "cnn": ([*CONVOLUTION, {"type": "flatten"}, *HEAD], 0.88),
+    "perceptron": ([{"type": "flatten"}, *HEAD], 0.88)}
 
 
 def write_job(o: argparse.Namespace, network: str) -> Path:
     job = json.loads(Path(TOP, "models/lenet5-digits.json").read_text())
-    job.update(NETWORKS[network][0], name=network, epochs=1, eval_every=0.05)
-    job["data"].update(limit_train=10240, limit_test=300)
+    job.update(name=network, layers=NETWORKS[network][0], global_batch=64,
+               epochs=3, eval_every=0.1, schedule={"type": "constant"})
+    job["data"].update(limit_train=4096, limit_test=400)
     path = o.work / f"{network}.json"
     path.write_text(json.dumps(job))
     return path

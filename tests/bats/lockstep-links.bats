@@ -50,3 +50,11 @@ most_bytes() {
         [[ $stderr != *"not that of the script alone"* ]]
     done
 }
+
+@test "auto gives a script fewer bits on a slow link, and replays" {
+    needs torch
+    passes 2 "local_steps.py with_loader 0" -p auto:leave_out=0,most_steps=2 \
+        --net 1:rate=200kbit
+    stderr_has "so auto uses 4 bits"
+    expect 0 replay run
+}

@@ -75,6 +75,22 @@ reaches() { # FROM ADDRESS PORT
     run ! grep '"event":"leave"' run/events.jsonl
 }
 
+# The parameters need longer than a worker may be silent, in each direction.
+# bats test_tags=slow
+@test "heartbeats survive 5 Mbit/s, and auto measures that link" {
+    machines 2
+    blobs_job j.json '.layers[0].units = 100000 | .data.train = 80 |
+        .epochs = 1 | .faults = {min_silence: 3, max_silence: 3}'
+    netns_rate 1 5mbit
+    bg log "${train[@]}" j.json -r run -p auto:leave_out=0,most_steps=1
+    finish $!
+    cat log
+    [ "$status" -eq 0 ]
+    run ! grep '"event":"leave"' run/events.jsonl
+    jq -es 'any(.event == "join" and .rank == 1 and .rate > 0 and .rate < 1e6)
+        and any(.event == "push" and .transfer > 6)' run/events.jsonl
+}
+
 events() { # RANK EVENT: how many
     grep -c "\"event\":\"$2\".*\"rank\":$1[,}]" run/events.jsonl || true
 }
