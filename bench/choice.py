@@ -31,7 +31,8 @@ from script import positive
 
 ALWAYS = ["auto", "bsp", "balance", "backup", "asp", "elasticbsp:balance=1"]
 ON_LINKS = ["balance:bits=8", "balance:bits=4", "balance:bits=4,steps=4",
-            "balance:bits=4,steps=16", "local:steps=10", "fedbuff:k=2,steps=10"]
+            "balance:bits=4,steps=16", "local:steps=10",
+            "fedbuff:k=2,steps=10"]
 HEAD = [{"type": "dense", "units": 100}, {"type": "relu"},
         {"type": "dense", "units": 10}, {"type": "softmax_cross_entropy"}]
 CONVOLUTION = [{"type": "conv2d", "filters": 16, "kernel": 5, "stride": 2},

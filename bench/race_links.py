@@ -18,11 +18,11 @@ Contenders:
   powersgd:4   DDP with PowerSGD of this rank
   local:4, local:20   DDP with post-local SGD that averages every so many steps
 
-auto runs the whole race at each rate, from the call of ebsp.join on. The others
-learn the same on any link, so their time is their steps to the loss, from one
-run at full speed, times their measured seconds per step at the rate. Plain DDP
-computes what the machine alone does, and counts with its steps. Evaluations are
-not timed. It needs PyTorch 2.4 or later, as bench/race.py does.
+auto runs the whole race at each rate, from the call of ebsp.join on. The
+others learn the same on any link, so their time is their steps to the loss,
+from one run at full speed, times their measured seconds per step at the rate.
+Plain DDP computes what the machine alone does, and counts with its steps.
+Evaluations are not timed. It needs PyTorch 2.4 or later, like race.py.
 
   --quick             auto and fp16 at 1000 Mbit/s, for 60 steps
   --text FILE         default: input.txt of the data set tiny-shakespeare
@@ -31,7 +31,7 @@ not timed. It needs PyTorch 2.4 or later, as bench/race.py does.
   --steps N           of the machine alone; a multiple of 15, default 1500
   --seed N            of model and mini-batches; default 1
   --ebsp PROGRAM      default ./ebsp, with libebsp.so.1 beside it
-  --json FILE         the same figures, the losses and auto's decisions, as JSON
+  --json FILE         the figures, the losses and auto's decisions, as JSON
 """
 from __future__ import annotations
 

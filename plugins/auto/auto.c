@@ -16,7 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define YOUNG_ROUNDS   3   /* after a worker has joined */
+#define YOUNG_ROUNDS   5   /* after a worker has joined */
 #define MUCH_FASTER    1.5 /* such a plan needs no patience */
 #define FIRST_PATIENCE 3   /* rounds */
 #define MOST_PATIENCE  768

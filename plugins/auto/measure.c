@@ -149,6 +149,10 @@ static struct plan_machine
 get_machine(const struct chooser *c, uint32_t i, struct cost_line line)
 {
     const struct worker *w = &c->b.workers[i];
+    /* In lockstep a worker that is left out is not timed again for long, and
+     * its first steps are slow. */
+    bool is_untried =
+        c->b.total > 0 && !cost_is_known(&c->measured[i].computing);
 
     if (c->measured[i].computing.n > 0)
         line = get_computing(c, &c->measured[i].computing);
@@ -158,7 +162,7 @@ get_machine(const struct chooser *c, uint32_t i, struct cost_line line)
         .each_ns = line.each > 0 ? line.each : 1,
         .link = measure_get_link(c, i),
         .most = c->b.total > 0 ? w->lockstep.most : c->b.most,
-        .must_stay = !c->b.leaves_out || w->lockstep.leads,
+        .must_stay = !c->b.leaves_out || w->lockstep.leads || is_untried,
         .is_out = c->measured[i].is_out};
 }
 

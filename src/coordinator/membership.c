@@ -43,16 +43,17 @@ static uint32_t
 count_left_behind(const struct coordinator *co)
 {
     int64_t now = clock_now_ns();
-    bool has_waited = false;
+    bool has_waited = false, is_fetching = false;
     uint32_t n = 0;
 
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++) {
         has_waited |=
             w->state == SLOT_READY && now - w->held_since_ns > FETCH_WAIT_NS;
-        n += slot_is_preparing(w) && w->fetched;
+        is_fetching |= slot_is_preparing(w) && w->fetched;
+        n += slot_is_preparing(w); /* one worker fetches for its whole host */
     }
-    return has_waited && link_meter_is_wanted(co) ? n : 0;
+    return has_waited && is_fetching && link_meter_is_wanted(co) ? n : 0;
 }
 
 void

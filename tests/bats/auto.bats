@@ -60,6 +60,25 @@ replays() {
     replays
 }
 
+@test "auto begins while a slow link still brings the data" {
+    blobs_job j.json '.data.train = 30000 | .epochs = 1000000 | .eval_every = 0 |
+        del(.workers)'
+    # In the place of ssh: what follows the host runs here.
+    # shellcheck disable=SC2016 # for the script
+    printf '%s\n' '#!/bin/sh' 'while [ "$1" != 127.0.0.1 ]; do shift; done' \
+        'shift' 'exec sh -c "$*"' >here
+    chmod +x here
+    bg log ebsp train j.json -r run -p auto --pace 20 --push-data \
+        --ssh "$PWD/here" --hosts local,127.0.0.1 --remote-path "$EBSP" \
+        --net 1:rate=2mbit
+    wait_for run/events.jsonl '"event":"push","rank":1' 60
+    ebsp ctl run stop
+    finish $!
+    [ "$status" -eq 0 ]
+    events start '.[0].workers == 1'
+    replays
+}
+
 @test "other policies measure no link" {
     expect 0 train j.json -r run -p balance --epochs 1 --transport tcp
     events join 'all(has("rate") or has("values") | not)'

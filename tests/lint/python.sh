@@ -15,7 +15,7 @@ rule="flake8 finds nothing"
 if has_modules flake8; then
     verdict "$rule" "$("$python" -m flake8 python examples tests/python \
         setup.py packaging/start.py \
-        bench/{layers.py,own.py,pytorch,race*.py,script.py,tables} \
+        bench/{choice.py,layers.py,own.py,pytorch,race*.py,script.py,tables} \
         docs/{experiments.py,few-sync,gossip,gossip-formulas} 2>&1 ||
         echo "exit status $?")"
 else

@@ -5,8 +5,14 @@
 #include "base/clock.h"
 #include "coordinator/coordinator_impl.h"
 
+#include <math.h>
+
 #define FIRST_REST_NS clock_limit(30 * NS_PER_S)
 #define MOST_REST_NS  (3600 * NS_PER_S)
+#define STATE_VECTORS                                                          \
+    3                     /* the parameters, and two of an optimizer like Adam \
+                           */
+#define REST_PER_STATE 50 /* times as long as the states hold the run up */
 
 uint32_t
 lockstep_count_members(const struct coordinator *co)
@@ -62,13 +68,27 @@ lockstep_dismiss(struct worker_slot *w, const char *why)
     coordinator_leave_policy(w->coordinator, w, why);
 }
 
+/* Where the link was measured, returns of all workers over such links are to
+ * cost the run little. */
+static int64_t
+get_first_rest(const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+    double bytes = (double)co->t->n_floats * sizeof(float) * STATE_VECTORS *
+                   (coordinator_count_remaining(co) - 1);
+    double s = w->meter.rate > 0 ? REST_PER_STATE * bytes / w->meter.rate : 0;
+
+    return (int64_t)fmax(fmin(s * NS_PER_S, MOST_REST_NS - 1),
+                         (double)FIRST_REST_NS);
+}
+
 /* Each rest is twice as long as the one before, because a return costs a state
  * and some slow steps. */
 static void
 begin_rest(struct worker_slot *w)
 {
     int64_t last_ns = w->lockstep.rank.pause_ns;
-    int64_t pause_ns = last_ns == 0 ? FIRST_REST_NS : 2 * last_ns;
+    int64_t pause_ns = last_ns == 0 ? get_first_rest(w) : 2 * last_ns;
 
     w->lockstep.rank.pause_ns = pause_ns < MOST_REST_NS ? pause_ns : last_ns;
     w->lockstep.rank.rest_end_ns = clock_now_ns() + w->lockstep.rank.pause_ns;
