@@ -8,8 +8,9 @@
 
 #include <stdlib.h>
 
-/* Before 1.2 a worker rests after every try; for 1.0 see common/split.h. */
-#define BALANCE_VERSION "1.2"
+/* Before 1.3 a worker in lockstep rests however little time it has wasted, and
+ * before 1.2 any worker rests after every try; for 1.0 see common/split.h. */
+#define BALANCE_VERSION "1.3"
 
 static void
 balance_destroy(void *self)
@@ -33,6 +34,7 @@ balance_create(const struct ebsp_host *host)
     b->bits = (uint32_t)strtoul(host->option_text(host->ctx, "bits"), NULL, 10);
     b->is_version_1_0 = version_is(host, "1.0");
     b->tries_again = !b->is_version_1_0 && !version_is(host, "1.1");
+    b->rests_early = !b->tries_again || version_is(host, "1.2");
     return b;
 }
 
@@ -64,7 +66,7 @@ static const struct ebsp_option options[] = {
         .words = "0|4|8|16|32",
         .type = EBSP_OPTION_WORD,
     },
-    VERSION_OPTION(BALANCE_VERSION, "1.0|1.1|1.2"),
+    VERSION_OPTION(BALANCE_VERSION, "1.0|1.1|1.2|1.3"),
 };
 
 static const struct ebsp_policy balance = {

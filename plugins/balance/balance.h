@@ -34,9 +34,9 @@ struct worker {
         uint32_t least, most; /* the limits of its share */
         uint32_t proven;      /* the largest share that it has computed */
         uint32_t n_useless;   /* rounds in a row that it has only prolonged */
+        double wasted_ns;     /* by which it has prolonged these */
         int leads;
         int rests; /* it was told to */
-
     } lockstep;
 };
 
@@ -47,6 +47,7 @@ struct balance {
     int leaves_out;    /* leave out a worker whose fixed time is too long */
     int is_version_1_0;
     int tries_again; /* try a recovering worker again at once */
+    int rests_early; /* in lockstep, however little time it has wasted */
     double gain;     /* sizes change to save this fraction of the time */
     uint32_t steps;  /* of each worker in a round */
     uint32_t bits;   /* as in a RELEASE */

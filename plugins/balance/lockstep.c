@@ -11,6 +11,9 @@
 #define GROWTH         1.5 /* of a share beyond the largest one so far */
 #define USELESS        1.5 /* times the round that the others need alone */
 #define USELESS_ROUNDS 8
+/* On a busy machine a few short rounds look useless by chance, and a rest and a
+ * return cost more than they have. */
+#define USELESS_NS 2e9
 
 void
 lockstep_observe(struct balance *b, const struct ebsp_event *e)
@@ -73,15 +76,19 @@ collect_parts(struct balance *b, struct split_goal *goal)
 
 /* The round would be shortest, round_ns, without this worker. */
 static void
-leave_out(struct worker *w, const struct part *p, double round_ns)
+leave_out(const struct balance *b, struct worker *w, const struct part *p,
+          double round_ns)
 {
-    int is_useless =
-        cost_time(&p->cost, w->lockstep.least) > USELESS * round_ns &&
-        !w->lockstep.leads;
+    double own_ns = cost_time(&p->cost, w->lockstep.least);
+    int is_useless = own_ns > USELESS * round_ns && !w->lockstep.leads;
 
     w->order = w->lockstep.least;
+    if (w->lockstep.n_useless == 0)
+        w->lockstep.wasted_ns = 0;
+    w->lockstep.wasted_ns += own_ns - round_ns;
     w->lockstep.n_useless = is_useless ? w->lockstep.n_useless + 1 : 0;
-    w->lockstep.rests = w->lockstep.n_useless >= USELESS_ROUNDS;
+    w->lockstep.rests = w->lockstep.n_useless >= USELESS_ROUNDS &&
+                        (b->rests_early || w->lockstep.wasted_ns >= USELESS_NS);
 }
 
 void
@@ -98,7 +105,7 @@ lockstep_choose(struct balance *b)
         struct worker *w = &b->workers[p->worker];
 
         if (p->samples == 0) {
-            leave_out(w, p, round_ns);
+            leave_out(b, w, p, round_ns);
         } else {
             w->order = p->samples;
             w->lockstep.n_useless = 0;

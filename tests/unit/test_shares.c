@@ -170,6 +170,7 @@ test_rest(void)
 {
     struct rig slow = {.ms = {1, 1, 1, 100}, .least = 4};
     struct rig kept = {.ms = {1, 1, 1, 100}, .least = 4, .keeps_all = true};
+    struct rig busy = {.ms = {0.01, 0.01, 0.01, 1}, .least = 4};
     struct rig lead = {.ms = {100, 1, 1, 1}, .least = 4};
 
     run_rounds(&slow, 7);
@@ -177,6 +178,10 @@ test_rest(void)
        "a useless worker first gets its smallest share");
     run_rounds(&slow, 8);
     ok(slow.worker[3].lockstep.rests, "and then rests");
+    run_rounds(&busy, 100);
+    ok(!busy.worker[3].lockstep.rests, "short steps have to waste seconds");
+    run_rounds(&busy, 600);
+    ok(busy.worker[3].lockstep.rests, "which many of them do");
     run_rounds(&kept, 30);
     ok(!kept.worker[3].lockstep.rests, "but not with leave_out=0");
     run_rounds(&lead, 30);
