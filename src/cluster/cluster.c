@@ -113,18 +113,17 @@ write_limits(const struct hosts *h, uint32_t n, struct buf *to, struct err *err)
 static int
 limit_batches(struct job *j, const struct hosts *h, struct err *err)
 {
-    struct max_batch *limits = &j->program.max_batch;
     struct buf text = BUF_INIT(JSON_MAX_BYTES);
     int r = 0;
 
     if (json_doc_origin(&j->doc, "max_batch") &&
-        max_batch_check_ranks(limits, j->workers, err) != 0)
+        max_batch_check_ranks(&j->program.max_batch, j->workers, err) != 0)
         return err_wrap(err, "--max-batch");
     if (h->n > 0)
         r = write_limits(h, j->workers, &text, err);
     if (r == 0 && text.len > 0)
         r = job_is_program(j)
-                ? max_batch_add_defaults(limits, text.data, err)
+                ? max_batch_add(&j->program.host_max_batch, text.data, err)
                 : err_set(err, ERR_CONFIG,
                           "max_batch= behind a host is for the programs of "
                           "\"ebsp run -p balance\", not for a job with layers");

@@ -34,8 +34,10 @@ struct coordinator_starter {
     bool (*is_here)(void *ctx, uint32_t rank);
     /* Starts parameter server k, whose rank is WIRE_SERVER_RANK + k. */
     int (*serve)(void *ctx, uint32_t k, struct err *err);
-    /* Assigns a rank that is new in the run to "local" or a host. */
-    int (*place)(void *ctx, uint32_t rank, const char *host, struct err *err);
+    /* Assigns a rank that is new in the run to "local" or a host, and
+     * gives that host's limit of a share; 0: it has none. */
+    int (*place)(void *ctx, uint32_t rank, const char *host,
+                 uint32_t *max_batch, struct err *err);
     /* Ends the process of the rank at once, if there is one. */
     void (*kill)(void *ctx, uint32_t rank);
     /* Describes how far a process is that has not connected, for the log:

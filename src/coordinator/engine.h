@@ -64,6 +64,9 @@ struct engine_ops {
     void (*describe_joined)(const struct coordinator *co, char *to, size_t cap);
     /* With `let_finish`: checks the deadlines of a worker that may finish. */
     void (*check_finishing)(struct worker_slot *w, int64_t now_ns);
+    /* Optional.  The rank goes to a worker that is added, on a host with this
+     * limit of a share (0: none). */
+    int (*on_added)(struct worker_slot *w, uint32_t max_batch, struct err *err);
     /* Optional.  The worker has lost its connection, and may come back. */
     void (*on_cut)(struct worker_slot *w);
     /* Optional.  The worker's process will not come back. */

@@ -22,22 +22,10 @@ read_limit(const char *text, size_t len)
     return (uint32_t)n;
 }
 
-static int
-join(struct max_batch *m, const char *first, const char *second,
-     struct err *err)
-{
-    struct max_batch both;
-
-    if (ranked_join(first, second, &both.text, &both.index, err) != 0)
-        return -1;
-    max_batch_release(m);
-    *m = both;
-    return 0;
-}
-
 int
 max_batch_add(struct max_batch *m, const char *text, struct err *err)
 {
+    struct max_batch both;
     struct ranked entry;
     const char *at = text;
 
@@ -49,13 +37,11 @@ max_batch_add(struct max_batch *m, const char *text, struct err *err)
                            "semicolon before the next RANK, got \"%.40s\"",
                            text);
     } while (*at);
-    return join(m, m->text, text, err);
-}
-
-int
-max_batch_add_defaults(struct max_batch *m, const char *text, struct err *err)
-{
-    return join(m, text, m->text, err);
+    if (ranked_join(m->text, text, &both.text, &both.index, err) != 0)
+        return -1;
+    max_batch_release(m);
+    *m = both;
+    return 0;
 }
 
 int

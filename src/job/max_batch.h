@@ -17,9 +17,6 @@ struct max_batch {
 
 /* Adds limits that replace earlier ones of the same workers.  ERR_USAGE. */
 int max_batch_add(struct max_batch *m, const char *text, struct err *err);
-/* Adds well-formed limits for the workers that have none yet. */
-int max_batch_add_defaults(struct max_batch *m, const char *text,
-                           struct err *err);
 /* ERR_USAGE if a limit names a rank that n workers do not have. */
 int max_batch_check_ranks(const struct max_batch *m, uint32_t n,
                           struct err *err);

@@ -68,7 +68,8 @@ job_find_policy(struct job *j, struct err *err)
 static int
 check_max_batch(const struct job *j, struct err *err)
 {
-    if (!j->program.max_batch.text || j->program.is_lockstep)
+    if (j->program.is_lockstep ||
+        !(j->program.max_batch.text || j->program.host_max_batch.text))
         return 0;
     return err_set(err, ERR_CONFIG,
                    "--max-batch and max_batch= limit a worker's share of a "

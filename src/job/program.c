@@ -331,6 +331,7 @@ program_release(struct program *p)
 {
     program_model_release(&p->model);
     max_batch_release(&p->max_batch);
+    max_batch_release(&p->host_max_batch);
     mem_free(p->argv);
     mem_free(p->env);
     mem_free(p->text);

@@ -47,7 +47,8 @@ struct program {
     char *text;        /* the command as a user would type it */
     double join_limit; /* seconds */
     bool is_lockstep;  /* every worker runs every step; else it is dealt some */
-    struct max_batch max_batch; /* of the job and of its hosts */
+    struct max_batch max_batch;
+    struct max_batch host_max_batch; /* for the workers of the start */
     bool is_ddp; /* in lockstep, with gradients that PyTorch carries */
     struct program_model model;
 };

@@ -190,6 +190,14 @@ hosts_limit_batch(struct hosts *h, const char *names, uint32_t max_batch,
     return 0;
 }
 
+uint32_t
+hosts_get_max_batch(const struct hosts *h, const char *name)
+{
+    const json_t *at = json_object_get(h->index, name);
+
+    return at ? h->v[json_integer_value(at)].max_batch : 0;
+}
+
 void
 hosts_release(struct hosts *h)
 {

@@ -45,6 +45,8 @@ int hosts_add(struct hosts *h, const char *names, uint32_t slots,
 /* Gives hosts that were added a limit, unless they have a lower one. */
 int hosts_limit_batch(struct hosts *h, const char *names, uint32_t max_batch,
                       struct err *err);
+/* The limit of a host; 0 if it has none, or is not among them. */
+uint32_t hosts_get_max_batch(const struct hosts *h, const char *name);
 void hosts_release(struct hosts *h);
 
 /* ERR_CONFIG unless the name is safe as an argument of ssh: letters, digits,

@@ -70,7 +70,8 @@ set_place(struct workers *w, uint32_t rank, const char *host, bool is_remote,
 }
 
 static int
-place_worker(void *ctx, uint32_t rank, const char *host, struct err *err)
+place_worker(void *ctx, uint32_t rank, const char *host, uint32_t *max_batch,
+             struct err *err)
 {
     struct workers *w = *(struct workers **)ctx;
     bool is_remote;
@@ -78,6 +79,7 @@ place_worker(void *ctx, uint32_t rank, const char *host, struct err *err)
     if (hosts_check_name(host, err) != 0 ||
         cluster_find(w->c.cluster, host, &is_remote, err) != 0)
         return -1;
+    *max_batch = hosts_get_max_batch(&w->c.cluster->hosts, host);
     return set_place(w, rank, host, is_remote, err);
 }
 

@@ -27,6 +27,28 @@ EOF
     [ "$(json run/job.json .max_batch)" = 0:13 ]
 }
 
+# bats test_tags=live
+@test "the limit of a host holds for a worker that is added" {
+    cat >train.py <<'EOF'
+import numpy
+import ebsp
+batches = ebsp.join({"w": numpy.zeros(3)}, 160, batch=16)
+while not ebsp.over():
+    for rows in batches:
+        with open(f"sizes-{ebsp.rank()}", "a") as file:
+            print(len(rows), file=file)
+        ebsp.step()
+EOF
+    bg log ebsp run -r run -p balance --hosts 'local max_batch=3' --pace 5 \
+        --max-batch 0:16 --max-workers 2 -- "$python" train.py
+    within 90 test -s sizes-0
+    expect 0 ctl run add-worker local
+    within 90 test -s sizes-1
+    expect 0 ctl run stop
+    finish "${pids[0]}"
+    [ "$(sort -n sizes-1 | tail -n 1)" -eq 3 ]
+}
+
 @test "limits that cannot hold are refused by name" {
     write_program
     expect 3 run -n 2 -p balance --max-batch all:7 -- "$python" train.py

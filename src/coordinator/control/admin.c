@@ -10,6 +10,7 @@ coordinator_add_worker(struct coordinator *co, const char *host, uint32_t *rank,
                        struct err *err)
 {
     struct worker_slot *w = NULL;
+    uint32_t max_batch = 0;
 
     if (co->phase >= COORDINATOR_ENDING)
         return err_set(err, ERR_FAIL, "the run is ending");
@@ -25,7 +26,9 @@ coordinator_add_worker(struct coordinator *co, const char *host, uint32_t *rank,
                        "all %u ranks are taken; start a run with more: "
                        "--max-workers",
                        co->n_slots);
-    if (co->c.starter->place(co->c.starter_ctx, w->rank, host, err) != 0)
+    if (co->c.starter->place(co->c.starter_ctx, w->rank, host, &max_batch,
+                             err) != 0 ||
+        (co->engine->on_added && co->engine->on_added(w, max_batch, err) != 0))
         return -1;
     if (w->used)
         w->life++;

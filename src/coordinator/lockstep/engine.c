@@ -4,6 +4,23 @@
 #include "base/os/thread_pool.h"
 #include "coordinator/coordinator_impl.h"
 
+#include <string.h>
+
+/* The job's limit for the rank goes before that of its host.  What an earlier
+ * worker of the rank has shown does not count. */
+static int
+set_limit(struct worker_slot *w, uint32_t max_batch, struct err *err)
+{
+    uint32_t own;
+
+    if (max_batch_get(&w->coordinator->c.job->program.max_batch, w->rank, &own,
+                      err) != 0)
+        return -1;
+    memset(&w->lockstep.rank, 0, sizeof w->lockstep.rank);
+    w->lockstep.rank.most = own ? own : max_batch;
+    return 0;
+}
+
 int
 lockstep_open(struct coordinator *co, struct err *err)
 {
@@ -11,10 +28,14 @@ lockstep_open(struct coordinator *co, struct err *err)
         return err_set(err, ERR_CONFIG,
                        "%u workers, but at most %d can share a mini-batch",
                        co->c.job->workers, WIRE_MAX_MEMBERS);
-    for (uint32_t i = 0; i < co->n_slots; i++)
-        if (max_batch_get(&co->c.job->program.max_batch, i,
-                          &co->slot[i].lockstep.rank.most, err) != 0)
+    for (uint32_t i = 0; i < co->n_slots; i++) {
+        uint32_t of_host;
+
+        if (max_batch_get(&co->c.job->program.host_max_batch, i, &of_host,
+                          err) != 0 ||
+            set_limit(&co->slot[i], of_host, err) != 0)
             return -1;
+    }
     return program_reserve_params(co, err);
 }
 
@@ -125,5 +146,6 @@ const struct engine_ops lockstep_engine = {
     .frames = lockstep_frames,
     .is_idle_until_ready = true,
     .check_finishing = program_check_finishing,
+    .on_added = set_limit,
     .on_exit = program_on_exit,
 };
