@@ -25,18 +25,20 @@ EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
 	python/ebsp/_checkpoint.py \
 	python/ebsp/_dealt.py \
 	python/ebsp/_digest.py \
+	python/ebsp/_keep.py \
 	python/ebsp/_lockstep/arrays.py \
 	python/ebsp/_lockstep/ending.py \
 	python/ebsp/_lockstep/epochs.py \
 	python/ebsp/_lockstep/feeds.py \
+	python/ebsp/_lockstep/files.py \
 	python/ebsp/_lockstep/generators.py \
-	python/ebsp/_lockstep/keep.py \
 	python/ebsp/_lockstep/local.py \
 	python/ebsp/_lockstep/loop.py \
 	python/ebsp/_lockstep/membership.py \
 	python/ebsp/_lockstep/passes.py \
 	python/ebsp/_lockstep/rows.py \
 	python/ebsp/_lockstep/run.py \
+	python/ebsp/_lockstep/stored.py \
 	python/ebsp/_lockstep/totals.py \
 	python/ebsp/_loop.py \
 	python/ebsp/_means.py \
@@ -52,8 +54,8 @@ EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
 	python/ebsp/lightning.py \
 	python/ebsp/transformers.py \
 	python/ebsp/torch/__init__.py \
+	python/ebsp/torch/_cloning.py \
 	python/ebsp/torch/_dealt.py \
-	python/ebsp/torch/_keep.py \
 	python/ebsp/torch/_loader.py \
 	python/ebsp/torch/_lockstep/__init__.py \
 	python/ebsp/torch/_lockstep/accelerate.py \
@@ -65,6 +67,7 @@ EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
 	python/ebsp/torch/_lockstep/loader.py \
 	python/ebsp/torch/_lockstep/optimizers.py \
 	python/ebsp/torch/_lockstep/replica.py \
+	python/ebsp/torch/_lockstep/saving.py \
 	python/ebsp/torch/_lockstep/tensors.py \
 	python/ebsp/torch/_lockstep/trainers.py \
 	python/ebsp/torch/_memory.py \

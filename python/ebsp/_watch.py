@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Notices loops that mean something else when mini-batches are dealt."""
+"""Notices loops that mean something else in a worker than alone."""
 from __future__ import annotations
 
 import dis
@@ -17,8 +17,9 @@ _MANY_BATCHES = 16
 _LIBRARIES = ("ebsp", "rich", "torch", "tqdm")
 
 LENGTH = re.compile(r"\blen\([\w.]+\)")
-DIVISION_BY_SAMPLES = re.compile(r"/ *len\([\w.]+\.(dataset|sampler)\)")
-_DIVISION = re.compile(r"/ *(len\((\w+)\)|(\w+))(?![\w.(\[])")
+DIVISION = re.compile(r"/=? *len\([\w.]+\)")
+DIVISION_BY_SAMPLES = re.compile(r"/=? *len\([\w.]+\.(dataset|sampler)\)")
+_DIVISOR = re.compile(r"/ *(len\((\w+)\)|(\w+))(?![\w.(\[])")
 _LINES_OF_A_LOOP = 40  # and of the report that follows it
 
 
@@ -26,8 +27,8 @@ def _is_library(frame: FrameType) -> bool:
     return frame.f_globals.get("__name__", "").partition(".")[0] in _LIBRARIES
 
 
-def _warn_of_length(file: str, number: int, text: str) -> None:
-    warn(f"{file}:{number}: {text} counts an epoch of all workers, but this "
+def _warn_of_length(place: str) -> None:
+    warn(f"{place} counts an epoch of all workers, but this "
          "one gets only a part of it, so its own count never reaches that "
          "number and a mean over it is too small: count in the loop and pass "
          "the mean to ebsp.mean(), or use ebsp run -p balance")
@@ -46,20 +47,27 @@ def check_divisions(caller: FrameType, dataset: Sized) -> None:
         line = linecache.getline(file, number)
         if "no_grad" in line or "inference_mode" in line:  # an evaluation
             return
-        for text, sized, count in _DIVISION.findall(line):
+        for text, sized, count in _DIVISOR.findall(line):
             size = names.get(count)
             if names.get(sized) is dataset or (type(size) is int
                                                and size == len(dataset)):
-                _warn_of_length(file, number, text)
+                _warn_of_length(f"{file}:{number}: {text}")
+
+
+def find_use(caller: FrameType, use: re.Pattern[str]) -> str | None:
+    """Names the place at which a script takes the length of an epoch. list()
+    takes it, too, so the line of the call decides."""
+    file, number = caller.f_code.co_filename, caller.f_lineno
+    found = use.search(linecache.getline(file, number))
+    if not found or _is_library(caller):
+        return None
+    return f"{file}:{number}: {found[0].lstrip('/= ')}"
 
 
 def check_length(caller: FrameType, use: re.Pattern[str]) -> None:
-    """For one of several workers whose script may take the length of an epoch.
-    list() takes it, too, so the line of the call decides."""
-    file, number = caller.f_code.co_filename, caller.f_lineno
-    found = use.search(linecache.getline(file, number))
-    if found and not _is_library(caller):
-        _warn_of_length(file, number, found[0].lstrip("/ "))
+    """For one of several workers that are dealt mini-batches."""
+    if place := find_use(caller, use):
+        _warn_of_length(place)
 
 
 class StepWatch:

@@ -48,6 +48,46 @@ equals_alone() {
     equals_alone 2 statistics
 }
 
+@test "NumPy arrays, with gradients and with movements" {
+    local restless=$EBSP_BUILDDIR/tests/tools/restless.so
+    passes 3 "lockstep_arrays.py momentum" -p "$restless"
+    passes 2 "lockstep_arrays.py moved" -p "$restless"
+}
+
+# all_equal_alone WORKERS: every case, and one with a limit for the last worker.
+all_equal_alone() {
+    local name
+    for name in optimizers gan tokens ahead unloaded stream endless \
+        statistics scaled stopped stored; do
+        equals_alone "$1" "$name"
+    done
+    equals_alone "$1" gan --max-batch "$(($1 - 1)):$(($1 > 1 ? 3 : 16))"
+    for name in momentum moved; do
+        passes "$1" "lockstep_arrays.py $name" \
+            -p "$EBSP_BUILDDIR/tests/tools/restless.so"
+    done
+}
+
+# bats test_tags=slow
+@test "all cases with 1 worker" {
+    all_equal_alone 1
+}
+
+# bats test_tags=slow
+@test "all cases with 2 workers" {
+    all_equal_alone 2
+}
+
+# bats test_tags=slow
+@test "all cases with 3 workers" {
+    all_equal_alone 3
+}
+
+# bats test_tags=slow
+@test "all cases with 4 workers" {
+    all_equal_alone 4
+}
+
 @test "balance itself, with one worker and with a slow one" {
     needs torch
     passes 1 "lockstep.py unloaded" -p balance
@@ -61,9 +101,20 @@ equals_alone() {
     stderr_has "ReduceLROnPlateau decides otherwise"
     stderr_has "an epoch had no step of a joined optimizer"
     stderr_has "in place of itertools.cycle"
+    stderr_has "has created another for its parameters"
+    [ "$(grep -o 'py:.* counts an epoch' run/log)" = \
+        "py:31: len(loader.dataset) counts an epoch" ]
+    [ "$(grep -o 'py:.* the same file' run/log)" = \
+        "py:38: several workers write the same file" ]
 }
 
 @test "the newest PyTorch" {
     need_newest_python
     equals_alone 2 optimizers --net 1:delay=1
+}
+
+# bats test_tags=slow
+@test "torch.compile of the newest PyTorch" {
+    need_newest_python
+    equals_alone 2 stopped
 }

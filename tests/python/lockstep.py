@@ -6,6 +6,7 @@ equal. The first call gets functions that do nothing, as outside of a run.
 """
 import contextlib
 import copy
+import itertools
 import os
 import sys
 from types import SimpleNamespace
@@ -21,6 +22,7 @@ import ebsp.torch
 from common import passed
 
 DEVICE = os.environ.get("EBSP_TEST_DEVICE", "cpu")
+RANK = ebsp.torch.rank()
 ALONE = SimpleNamespace(
     join=lambda model, opt, loader=None, **options: loader,
     no_sync=contextlib.nullcontext, weigh=lambda n: None, sum=lambda x: x,
@@ -218,6 +220,64 @@ def statistics(ebsp):
             F.mse_loss(model[1](model[0](x).bfloat16()).float(), y).backward()
             opt.step()
     return [model[0].running_mean, model[0].num_batches_tracked]
+
+
+def scaled(ebsp):
+    """A scaled loss that overflows in one share; a stand-in that is NaN."""
+    model, samples, scale = network(), data(65), 2.0 ** 124
+    samples.tensors[1][7] *= 1000
+    opt = torch.optim.SGD(model.parameters(), 0.001)
+    schedule = lr_scheduler.StepLR(opt, 3, 0.9)
+    loader = ebsp.join(model, opt, DataLoader(samples, 16), epochs=3,
+                       schedule=schedule)
+    for epoch in range(3):
+        for x, y in loader:
+            counts = ebsp.sum({RANK: len(x)})
+            y = y if RANK in counts else y * torch.nan
+            opt.zero_grad()
+            (scale * F.mse_loss(model(x), y)).backward()
+            if not all(p.grad.isfinite().all() for p in model.parameters()):
+                scale /= 2 ** 20
+                continue
+            for p in model.parameters():
+                p.grad /= scale
+            opt.step()
+            schedule.step()
+    assert scale == 2.0 ** 104
+    return list(model.parameters())
+
+
+def stopped(ebsp):
+    """A compiled model, a new optimizer in mid-run, and an evaluation in all
+    workers that ends the training."""
+    model = network()
+    if hasattr(torch, "compile"):
+        model = torch.compile(model, backend="aot_eager")
+    opt = torch.optim.SGD(model.parameters(), 0.05)
+    loader = ebsp.join(model, opt, DataLoader(data(), 16, True))
+    test, losses = data().tensors, []
+    while len(losses) < 3 or losses[-1] > 0.8 * losses[0]:
+        if len(losses) == 1:
+            opt = torch.optim.Adam(model.parameters(), 0.01, eps=1e-3)
+        for x, y in loader:
+            opt.zero_grad()
+            F.mse_loss(model(x), y).backward()
+            opt.step()
+        with torch.no_grad():
+            losses.append(F.mse_loss(model(test[0]), test[1]))
+    return [*model.parameters(), *losses]
+
+
+def stored(ebsp):
+    """The loop repeats the mini-batches of the first epoch."""
+    model = network()
+    opt = torch.optim.SGD(model.parameters(), 0.1)
+    loader = ebsp.join(model, opt, DataLoader(data(), 16, True))
+    for x, y in itertools.islice(itertools.cycle(loader), 17):
+        opt.zero_grad()
+        F.mse_loss(model(x), y).backward()
+        opt.step()
+    return list(model.parameters())
 
 
 def train(case, ebsp):

@@ -20,6 +20,8 @@ from common import record, wait_for
 
 EPOCHS, SAMPLES = 6, 60
 ACCUMULATE = int(os.environ.get("ACCUMULATE", 1))
+SWITCH = int(os.environ.get("SWITCH", -1))  # the epoch of a new optimizer
+LEAVE = int(os.environ.get("LEAVE", 0))  # an epoch after so many mini-batches
 
 
 def is_due(what):
@@ -64,6 +66,8 @@ def main():
                        keep=[average])
     schedule = torch.optim.lr_scheduler.StepLR(opt, 1, 0.7)
     for epoch in range(EPOCHS):
+        if epoch == SWITCH:
+            opt = torch.optim.SGD(model.parameters(), 0.05, momentum=0.9)
         for i, (numbers, x, y) in enumerate(loader):
             misbehave(model)
             F.mse_loss(model(x), y).backward()
@@ -74,7 +78,10 @@ def main():
             opt.zero_grad()
             for a, p in zip(average.parameters(), model.parameters()):
                 a.data.lerp_(p.data, 0.1)
+            if i + 1 == LEAVE:
+                break
         schedule.step()
+        torch.save(model[0].bias.tolist(), f"epoch-{epoch}.pt")
     values = [*model.parameters(), *average.parameters()]
     if ebsp.evaluates() and is_due("die-saving"):
         os.kill(os.getpid(), signal.SIGKILL)

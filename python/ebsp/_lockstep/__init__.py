@@ -7,6 +7,8 @@ mini-batch, and steps its own optimizer. Nothing here knows PyTorch.
     rows.py        mini-batches that a script draws without a loader
     loop.py        the loop over a loader
     totals.py      sums and means over the workers
+    stored.py      mini-batches that the script computes again
+    files.py       files that several workers write
     ending.py      the end of the process
     membership.py  entering, giving and taking the state, drift
     epochs.py      where the run is, and which epochs a newcomer skips
@@ -15,7 +17,6 @@ mini-batch, and steps its own optimizer. Nothing here knows PyTorch.
     cuts.py        who computes which samples
     group.py       the collective calls
     generators.py  random generators
-    keep.py        the objects of keep=
     tree.py        states and notes as safetensors
     arrays.py      a model of NumPy arrays
 

@@ -9,11 +9,10 @@ from typing import Any, Callable, Iterable, Iterator, Mapping
 import numpy as np
 from numpy.typing import NDArray
 
-from .. import _process
+from .. import _keep, _process
 from .._client import Client, Entry
 from .._digest import digest
 from .._error import Error
-from . import keep as _keep
 from .feeds import NumberedFeed, StreamFeed
 from .generators import Generators
 from .local import LocalRun
@@ -80,7 +79,8 @@ class _Replica:
                 "precise": {name: x for name, x in self._model.items()
                             if x.itemsize > 4}}
 
-    def load(self, state: Any, may_keep_rates: bool) -> None:
+    def load(self, state: Any, may_keep_rates: bool,
+             is_early: bool = False) -> None:
         self.steps = list(state["steps"])
         _keep.load(self._keep, state["keep"])
         for name, array in state["precise"].items():

@@ -15,7 +15,13 @@ class Progress:
     peeks: int = 0  # a bit for each iteration that was none
     told: int = 0  # the epoch that the script has told its sampler
     steps: int = 0
+    left_at: int = 0  # mini-batches of the last epoch, if it was left early
+    drawn: int | None = None  # samples; None: an old checkpoint lacks them
     began_trained: bool = False  # the first script had loaded an optimizer
+
+    def count_drawn(self, samples: int) -> None:
+        if self.drawn is not None:
+            self.drawn += samples
 
     def is_peek(self, iteration: int) -> bool:
         return bool(self.peeks >> iteration & 1)

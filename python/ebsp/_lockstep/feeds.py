@@ -256,16 +256,16 @@ def _is_rows(x: Any) -> bool:
     return bool(getattr(x, "ndim", 0))
 
 
-def _lengths(batch: Any) -> Iterator[int]:
+def find_rows(batch: Any) -> Iterator[Any]:
     if _is_rows(batch):
-        yield len(batch)
+        yield batch
     elif isinstance(batch, (Mapping, list, tuple)):
         for value in batch.values() if isinstance(batch, Mapping) else batch:
-            yield from _lengths(value)
+            yield from find_rows(value)
 
 
 def count_rows(batch: Any) -> int:
-    lengths = set(_lengths(batch))
+    lengths = set(map(len, find_rows(batch)))
     if len(lengths) != 1:
         found = (f"its arrays have the lengths {sorted(lengths)}" if lengths
                  else f"a {type(batch).__name__} has no arrays")

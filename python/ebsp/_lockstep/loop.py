@@ -12,7 +12,9 @@ from .._client import Client
 from .._error import Error
 from .cuts import Cut
 from .feeds import Feed
+from .files import Files
 from .membership import Membership, Replica
+from .stored import Stored
 from .totals import Totals
 
 _MOST_ASTRAY = 3  # times that a newcomer falls out of step before it gives up
@@ -27,11 +29,14 @@ _OWN_CHECKPOINT = (
 
 
 class Loop(Membership):
+    files: Files  # from `begin` on
+
     def __init__(self, client: Client, replica: Replica) -> None:
         super().__init__(client, replica)
         self.has_optimizer = True
         self.tell_epoch: Callable[[], int] = lambda: 0  # of the sampler
         self._totals = Totals(self.group)
+        self._stored = Stored()
         self._thread = threading.get_ident()
         self._turn: object = None  # the iteration that reads the feed
         # Mini-batches before which the members have made their calls already.
@@ -46,6 +51,7 @@ class Loop(Membership):
         that the others do not wait while it gets ready."""
         self.feed = feed
         self.enter(_abi.COLLECT_IF_FIRST if feed else 0)
+        self.files = Files(self.group)
 
     def go_live(self) -> None:
         if self.state:
@@ -76,6 +82,7 @@ class Loop(Membership):
                 self.passes.lag = None
         self._has_passed = self._is_entered_late = self.passes.n_computed > 0
         self._n_taken_before = 1
+        self._stored = Stored()
         self.go_live()
         # A newcomer may wait for this place, so it serves even if gradients of
         # the last epoch still wait for their step.
@@ -115,7 +122,8 @@ class Loop(Membership):
                 self._return()
             while self._turn is turn and self.is_live:
                 feed.open(self.epochs.current, passes.n_computed)
-                while item := self._take(feed):
+                while not self._has_enough() and (item := self._take(feed)):
+                    self._stored.deliver(item[0])
                     yield item[0]
                     del item
                     if self._turn is not turn:
@@ -123,12 +131,20 @@ class Loop(Membership):
                                     "over it goes on: read it there under "
                                     "torch.no_grad(), or use a second loader")
                 if self.is_live and not self.state:
-                    self._exhaust()
+                    if not self._has_enough():
+                        self._exhaust()
                     return
                 self._return()
         finally:
             if self._turn is turn:
                 self._end_iteration()
+
+    def _has_enough(self) -> bool:
+        """A script that has entered an epoch in its middle counts from 0, and
+        would miss the place at which it has left the epoch before."""
+        n_taken = self.passes.n_computed + len(self.passes.pending)
+        return (self._is_entered_late and not self._has_asked_position
+                and n_taken == self.epochs.run.left_at)
 
     def _take(self, feed: Feed) -> tuple[Any, Cut] | None:
         if threading.get_ident() != self._thread:
@@ -163,9 +179,9 @@ class Loop(Membership):
         elif (self.has_optimizer and self._n_unstepped
               >= max(self.passes.n_computed, _FEW_PASSES)):
             self.group.warn(
-                "an epoch had no step of a joined optimizer: create all "
-                "optimizers before ebsp.join and pass them to it, or "
-                "newcomers and checkpoints lack their state")
+                "an epoch had no step of a joined optimizer: pass all "
+                "optimizers to ebsp.join, or newcomers and checkpoints lack "
+                "their state")
 
     def _return(self) -> None:
         """A worker that has ceased to be a member waits inside its loader."""
@@ -202,14 +218,22 @@ class Loop(Membership):
         # A loop that reads ahead may exhaust the loader before its first pass.
         if self.is_live and not (self._has_passed or self.passes.is_exhausted):
             self.epochs.run.peeks |= 1 << self.epochs.current
-        if (self.is_live and self._is_entered_late
-                and not (self.passes.is_exhausted
-                         or self._has_asked_position)):
-            self.group.warn(
-                "the script has entered an epoch in its middle and left it "
-                "early: if it counts its mini-batches, it has taken too many; "
-                "write `enumerate(loader, ebsp.position())`")
+        elif self.is_live:
+            self._note_end()
         self.passes.go_away()
+
+    def _note_end(self) -> None:
+        passes = self.passes
+        if self._is_entered_late and not (passes.is_exhausted
+                                          or self._has_asked_position):
+            outcome = ("ebsp has ended it where the script left the one before"
+                       if self._has_enough() else "has left it early, but if "
+                       "it counts its mini-batches, it has taken too many")
+            self.group.warn(
+                f"the script has entered an epoch in its middle, and {outcome}"
+                "; write `enumerate(loader, ebsp.position())`")
+        self.epochs.run.left_at = (0 if passes.is_exhausted
+                                   else passes.n_computed)
 
     def _count(self, cut: Cut) -> None:
         self.passes.deliver(cut)

@@ -56,8 +56,10 @@ class Replica(Protocol):
 
     def save(self, with_gradients: bool = False) -> Any: ...
 
-    def load(self, state: Any, may_keep_rates: bool) -> None:
-        """With `may_keep_rates` the script may have set them meanwhile."""
+    def load(self, state: Any, may_keep_rates: bool,
+             is_early: bool = False) -> None:
+        """With `may_keep_rates` the script may have set them meanwhile. With
+        `is_early` it may still lack objects, and gets the state again."""
 
     def get_rates(self) -> list[Any]: ...
     def set_rates(self, rates: list[Any]) -> None: ...
@@ -76,6 +78,7 @@ class Membership:
         self.feed: Feed | None = None
         self.state: dict[str, Any] | None = None  # to be taken when it is live
         self._values = ctypes.create_string_buffer(0)  # and these with it
+        self.is_founder = False  # it has been a member since the run began
         self._is_live = False
         self._n_unstepped = 0  # passes since the last step
         self._checks = [0, 1]  # the steps of the next one; its interval
@@ -142,7 +145,9 @@ class Membership:
         """The first members take the lead's model, as it may be unseeded."""
         if self.epochs.next > 0 or any(self.replica.steps):
             raise Error(_GONE_BACK)
-        self.epochs.run = Progress(began_trained=self.replica.is_trained)
+        self.is_founder = True
+        self.epochs.run = Progress(drawn=0,
+                                   began_trained=self.replica.is_trained)
         self.group.cutter.announce(0, result.shares)
         if self.group.size == 1:
             return
@@ -168,7 +173,7 @@ class Membership:
 
     def _take_state(self, result: Result) -> None:
         state = self.state = tree.unpack(result.state)
-        self._is_live = False
+        self._is_live = self.is_founder = False
         self.epochs.run = Progress(**state["progress"])
         if not result.notes and self.epochs.next > self.epochs.run.iteration:
             raise Error(_GONE_BACK)
@@ -184,7 +189,8 @@ class Membership:
         if self.feed:
             self.feed.load(state["feed"])
         self.replica.read_values(result.sum)
-        self.replica.load(tree.unpack(result.state)["replica"], False)
+        self.replica.load(tree.unpack(result.state)["replica"], False,
+                          is_early=True)
         size = 4 * self.group.client.memory.n_floats
         self._values = ctypes.create_string_buffer(size)
         ctypes.memmove(self._values, result.sum, size)

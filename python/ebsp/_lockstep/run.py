@@ -73,7 +73,9 @@ class LockstepRun(Rows):
             self._shares_once = n_pending - len(passes.pending) == 1
         self._watch_stored(n_pending)
         self._has_passed = True
-        self._fraction = cut.fraction if cut else 1.0
+        self._fraction = self._stored.weigh(
+            cut.fraction if cut else 1.0,
+            is_after_end=passes.is_exhausted and n_pending == 0)
         weight, self._weight = self._weight, None
         if self.is_sum:
             return float(self._fraction > 0)
@@ -90,9 +92,9 @@ class LockstepRun(Rows):
         if self._n_stored == _STORED_STEPS and self.group.size > 1:
             self.group.warn(
                 "the script goes on stepping after the joined loader has "
-                "ended, so its shares are weighed wrongly: loop over the "
-                "loader again, in place of itertools.cycle or a list of its "
-                "mini-batches")
+                "ended, so shares no longer change and are right only in "
+                "their first order: loop over the loader again, in place of "
+                "itertools.cycle or a list of its mini-batches")
 
     def _normalize(self, weight: float) -> float:
         """The coordinator divides by the sum of the weights of an exchange.
@@ -149,9 +151,9 @@ class LockstepRun(Rows):
             **{**step, "flags": step.get("flags", 0) | flags})
         if result.counts:
             self.read_note(result)
-            if self.passes.new:
-                group.cutter.settle(self.passes.new[-1], result.notes,
-                                    result.first)
+            if new := self.passes.new:
+                self.epochs.run.count_drawn(sum(cut.size for cut in new))
+                group.cutter.settle(new[-1], result.notes, result.first)
         return result
 
     def describe_step(self, is_new: bool) -> dict[str, Any]:
@@ -187,15 +189,31 @@ class LockstepRun(Rows):
             self.replica.steps[optimizer] += 1
         self._n_unstepped = 0
 
+    # ---- what all workers do beside the training ----
+
+    def note_division(self, place: str, is_by_samples: bool) -> None:
+        """A mean of the shares' means is an estimate of the whole one."""
+        if (self.is_live and self.group.size > 1 and not self.epochs.is_inside
+                and (is_by_samples or self.is_sum)):
+            self._totals.note_division(place)
+
+    def may_replace_files(self) -> bool:
+        """The script of a newcomer saves in the epochs that it skips, and does
+        not know the best model so far."""
+        return self.group.is_member and (
+            self.is_founder or self.group.leads and self._has_arrived())
+
+    def _has_arrived(self) -> bool:
+        return not self.state or (self.state["final"]
+                                  and not self.epochs.is_behind())
+
     # ---- the other functions of _process.Run ----
 
     def over(self) -> bool:
         return self.group.is_over
 
     def evaluates(self) -> bool:
-        has_arrived = not self.state or (
-            self.state["final"] and not self.epochs.is_behind())
-        if not (self.group.leads and has_arrived):
+        if not (self.group.leads and self._has_arrived()):
             return False
         self.passes.go_away()
         return True
@@ -261,6 +279,7 @@ class LockstepRun(Rows):
         with contextlib.suppress(Lost):
             if error is None:
                 self._end_iteration()
+                self._totals.check()
                 ending.finish(self)
             else:
                 ending.explain(self, error)

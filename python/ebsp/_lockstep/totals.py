@@ -16,8 +16,24 @@ class Totals:
         # until the next mini-batch, so that calls in a row have equal weights.
         self._since_sum = self._since_mean = 1
         self._has_summed = self._has_averaged = True
+        self._division: str | None = None  # that no ebsp.sum has followed yet
+
+    def note_division(self, place: str) -> None:
+        """After an epoch the script divides by its length there."""
+        if not self._has_summed:
+            self._division = place
+
+    def check(self) -> None:
+        """Comes later than the division, which ebsp.sum may follow."""
+        if self._division:
+            self._group.warn(
+                f"{self._division} counts an epoch of all workers, but a "
+                "total of the script has only this worker's shares: write "
+                "`ebsp.sum(total)`")
+        self._division = None
 
     def count(self, samples: int) -> None:
+        self.check()
         self._since_sum = samples + self._since_sum * (not self._has_summed)
         self._since_mean = samples + self._since_mean * (
             not self._has_averaged)
@@ -26,7 +42,7 @@ class Totals:
     def sum(self, x: Any, is_in_loop: bool) -> Any:
         """Inside the loop, a worker that has had only stand-ins since the last
         sum adds nothing."""
-        self._has_summed = True
+        self._has_summed, self._division = True, None
         adds = self._since_sum > 0 or not is_in_loop
         return self._combine("ebsp.sum()", x, int(adds), is_mean=False)
 

@@ -15,6 +15,7 @@ from .._loop import Loop
 from .._sources import DealtSource, OwnSource, Source
 from .._watch import (DIVISION_BY_SAMPLES, LENGTH, check_divisions,
                       check_length)
+from ._cloning import clone
 from ._sampling import Sampling, digest_samples
 
 _TRAINERS = ("lightning.pytorch.", "pytorch_lightning.", "transformers.")
@@ -44,10 +45,10 @@ def make_source(loader: Any, sampling: Sampling | None,
                 client: Client) -> Source:
     if not sampling:
         is_loader = isinstance(loader, DataLoader)
-        return OwnSource(client, _clone(loader) if is_loader else loader)
+        return OwnSource(client, clone(loader) if is_loader else loader)
     key, feed = _sampler_key(loader), _Feed()
     # Pushes stand for the oldest mini-batches, so none may overtake another.
-    fed = _clone(loader, None, in_order=True, **{key: feed})
+    fed = clone(loader, None, in_order=True, **{key: feed})
 
     def fetch(indices: Iterator[Any]) -> Iterator[Any]:
         feed.indices, feed.is_read = indices, False
@@ -100,7 +101,7 @@ def stand_in(loader: Any, loop: Loop,
     if not isinstance(loader, DataLoader):
         return Joined()
     kind = type(loader)
-    return _clone(loader, type(kind.__name__, (kind,), {
+    return clone(loader, type(kind.__name__, (kind,), {
         "__iter__": Joined.__iter__, "__len__": Joined.__len__,
         "dataset": watched("dataset"), "sampler": watched("sampler")}))
 
@@ -125,16 +126,3 @@ def _refuse_trainer(caller: str) -> None:
 
 def _sampler_key(loader: Any) -> str:
     return "sampler" if loader.batch_sampler is None else "batch_sampler"
-
-
-def _clone(loader: Any, kind: type | None = None, **changes: object) -> Any:
-    """Keeps all options, also those of a subclass or of a later PyTorch, but
-    not the persistent processes. A wrapper that poses as a DataLoader, as that
-    of accelerate does, gets a clone of the one inside."""
-    clone: Any = object.__new__(kind or type(loader))
-    vars(clone).update(vars(loader), **changes, _iterator=None)
-    if "dataset" not in vars(loader):
-        for name, inner in vars(loader).items():
-            if isinstance(inner, DataLoader):
-                vars(clone)[name] = _clone(inner, None, **changes)
-    return clone

@@ -16,6 +16,7 @@ from torch.utils.data import DataLoader
 from .. import _process
 from .._lockstep.feeds import Samples
 from .._proof.trials import Trials
+from ._cloning import clone
 from ._lockstep import _as_list
 from ._lockstep import accelerate as _accelerate
 from ._lockstep import loader as _loader
@@ -59,7 +60,7 @@ class TorchTrials(Trials):
         if (type(loader).__iter__ is DataLoader.__iter__
                 and loader.batch_sampler is not None):
             return self.repeat(
-                _loader._clone(loader, collate_fn=Samples, pin_memory=False),
+                clone(loader, collate_fn=Samples, pin_memory=False),
                 loader.collate_fn)
         return self.repeat(loader)
 

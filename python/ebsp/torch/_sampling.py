@@ -17,6 +17,7 @@ from torch.utils.data import (BatchSampler, DataLoader, DistributedSampler,
 from .._digest import digest
 from .._error import Error
 from .._sources import Plan, count_indices
+from ._cloning import list_layers
 from ._table import digest_tensor
 
 _PROBES = 16  # samples or mini-batches that workers compare
@@ -30,7 +31,7 @@ class Sampling:
     """The mini-batches of a sampler: `batches` of `samples` in each epoch."""
 
     def __init__(self, sampler: Any, dataset: Any) -> None:
-        for layer in _layers(sampler):
+        for layer in list_layers(sampler):
             if (isinstance(layer, DistributedSampler)
                     and layer.num_replicas > 1):
                 raise Error("ebsp deals the mini-batches itself: use "
@@ -96,7 +97,7 @@ class _Draws:
 
     def __init__(self, sampler: Any, seed: int, epoch: int) -> None:
         generators = []
-        for layer in _layers(sampler):
+        for layer in list_layers(sampler):
             if hasattr(layer, "set_epoch"):
                 layer.set_epoch(epoch)
             if isinstance(getattr(layer, "generator", None), torch.Generator):
@@ -187,12 +188,6 @@ def _is_standard(sampler: Any) -> bool:
     return type(inner) is SequentialSampler or (
         type(inner) is RandomSampler and not inner.replacement
         and inner.num_samples == len(inner.data_source))
-
-
-def _layers(sampler: Any) -> Iterator[Any]:
-    while sampler is not None:
-        yield sampler
-        sampler = getattr(sampler, "sampler", None)
 
 
 def _save_generators(*generators: torch.Generator) -> Callable[[], None]:

@@ -12,7 +12,7 @@ from .. import _abi
 from .._client import Entry
 from .._digest import digest
 from .._error import Error
-from ._keep import Place, find_kept
+from .._keep import Place, find_tensors
 
 _MAX_DENSE = 2 ** 31  # elements of a sparse tensor that is hashed as dense
 
@@ -76,7 +76,7 @@ class Table:
         self._places: list[Place] = []  # of the levels
         self._groups = self._find_groups()
         self._n_optimized = self._count_optimized()
-        kept = [(name, place) for name, place in find_kept(keep)
+        kept = [(name, place) for name, place in find_tensors(keep)
                 if _can_travel(place.get())]
         self._kept = {place.get() for _, place in kept}
         self._add_parameters()

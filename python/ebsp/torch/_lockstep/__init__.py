@@ -6,6 +6,7 @@
     optimizers.py  watches the steps of the script's own optimizers
     replica.py     the state for newcomers and checkpoints
     loader.py      cuts the mini-batches of a DataLoader
+    saving.py      torch.save in all workers
     accelerate.py  optimizers and loaders that accelerate has prepared
     trainers.py    is shared by hugging_face.py and lightning.py
     *_record.py    the counts and callbacks of these two, for newcomers
@@ -19,9 +20,8 @@ import torch
 from torch.nn import Module, ModuleList
 from torch.optim import Optimizer
 
-from ... import _process
+from ... import _keep, _process
 from ..._client import Client
-from ..._lockstep import keep as _keep
 from ..._lockstep.group import Result
 from ..._lockstep.local import LocalRun
 from .._memory import Mapped
@@ -30,12 +30,13 @@ from . import loader as _loader
 from . import optimizers as _optimizers
 from .gradients import Gradients
 from .replica import Replica, TorchGenerators
-from .tensors import Tensors
+from .saving import guard_saves
+from .tensors import Tensors, list_parameters
 
 
 class TorchRun(LocalRun):
     def __init__(self, client: Client, tensors: Tensors,
-                 optimizers: Sequence[Optimizer], generators: TorchGenerators,
+                 optimizers: list[Optimizer], generators: TorchGenerators,
                  keep: Sequence[object], reduction: str) -> None:
         memory = Mapped(client, tensors.device)
         self._replica = Replica(tensors, memory, optimizers, generators, keep)
@@ -45,10 +46,21 @@ class TorchRun(LocalRun):
         self._tensors = tensors
         self._forward_hooks: list[Any] = []
         self._n_before_forward = 0  # calls of share
-        gradients = Gradients(self, tensors, memory)
+        self._gradients = Gradients(self, tensors, memory)
         for i, optimizer in enumerate(optimizers):
-            _optimizers.watch(optimizer, i, self, gradients)
+            self._watch(optimizer, i)
         _optimizers.watch_scalers(optimizers, self)
+        if optimizers:
+            _optimizers.watch_new(self._adopt)
+
+    def _adopt(self, opt: Optimizer) -> None:
+        """Joins an optimizer of the model that the script creates later."""
+        if all(map(self._tensors.has, list_parameters(opt))):
+            self._watch(opt, self._replica.adopt(opt))
+
+    def _watch(self, opt: Optimizer, index: int) -> None:
+        _optimizers.watch(opt, index, self, self._gradients,
+                          self._replica.optimizers)
 
     def share(self, rows: Any) -> Any:
         """An evaluation gets all rows."""
@@ -116,9 +128,10 @@ def start(model: Module | Sequence[Module],
     run = kind(client, tensors, optimizers, generators, kept, reduction)
     _process.enter(run)
     _accelerate.adapt(run, _as_list(opt), given)
-    if loader is None:
-        run.begin(None)
-        return run, None
     run.tell_epoch = lambda: _loader.find_epoch(loader)
-    run.begin(_loader.make_feed(loader, run))
-    return run, _accelerate.rewrap(given, _loader.stand_in(loader, run), run)
+    run.begin(None if loader is None else _loader.make_feed(loader, run))
+    guard_saves(run)
+    if loader is None:
+        return run, None
+    joined = _loader.stand_in(loader, run, run.note_division)
+    return run, _accelerate.rewrap(given, joined, run)

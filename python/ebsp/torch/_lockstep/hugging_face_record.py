@@ -8,7 +8,7 @@ from typing import Any
 
 from torch.nn import Module
 
-from ..._lockstep import keep
+from ... import _keep
 
 _OF_STATE = ("epoch", "global_step", "num_input_tokens_seen", "total_flos",
              "log_history", "best_metric", "best_global_step")
@@ -36,7 +36,7 @@ def _describe_callback(callback: Any, model: Module) -> Any:
         return not hasattr(x, "state_dict") or (
             isinstance(x, Module) and x not in model.modules())
 
-    return keep.save([{name: x for name, x in vars(callback).items()
+    return _keep.save([{name: x for name, x in vars(callback).items()
                        if is_own(x)}])
 
 
@@ -59,4 +59,4 @@ def restore(trainer: Any, record: dict[str, Any]) -> None:
         trainer.state.global_step >= trainer.state.max_steps)
     for name, callback in _find_callbacks(trainer).items():
         if name in record["callbacks"]:
-            keep.load([vars(callback)], record["callbacks"][name])
+            _keep.load([vars(callback)], record["callbacks"][name])

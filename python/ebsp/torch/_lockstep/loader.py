@@ -2,8 +2,9 @@
 """Has the script's DataLoader load this worker's part of each mini-batch."""
 from __future__ import annotations
 
-import copy
-from typing import Any, Iterable, Iterator
+import re
+import sys
+from typing import Any, Callable, Iterable, Iterator
 
 import torch
 from torch.utils.data import (BatchSampler, DataLoader, DistributedSampler,
@@ -13,6 +14,8 @@ from ..._digest import digest
 from ..._error import Error
 from ..._lockstep.feeds import Feed, NumberedFeed, Samples, StreamFeed
 from ..._lockstep.run import LockstepRun
+from ..._watch import DIVISION, DIVISION_BY_SAMPLES, find_use
+from .._cloning import clone, list_layers
 
 # Lists that the lead draws together from one of PyTorch's own samplers. Other
 # samplers may follow the training, and are not read earlier than alone.
@@ -24,20 +27,8 @@ def _has_numbers(loader: Any) -> bool:
             and not isinstance(loader.dataset, IterableDataset))
 
 
-def _layers(loader: Any) -> Iterator[Any]:
-    """The samplers of a loader, from the outermost one."""
-    layer = loader.batch_sampler if _has_numbers(loader) else None
-    while layer is not None:
-        yield layer
-        layer = getattr(layer, "sampler", None)
-
-
-def _clone(loader: Any, **changes: object) -> Any:
-    """Keeps all options, also those of a subclass or of a later PyTorch, but
-    not the persistent processes."""
-    clone = copy.copy(loader)
-    vars(clone).update(changes, _iterator=None)
-    return clone
+def _samplers(loader: Any) -> Iterator[Any]:
+    return list_layers(loader.batch_sampler if _has_numbers(loader) else None)
 
 
 def _digest_split(dataset: Any) -> int:
@@ -51,7 +42,7 @@ def _digest_split(dataset: Any) -> int:
 
 def describe(loader: Any) -> dict[str, int]:
     """The fields of struct ebsp_start that are about the data."""
-    for layer in _layers(loader):
+    for layer in _samplers(loader):
         if isinstance(layer, DistributedSampler) and layer.num_replicas > 1:
             raise Error("ebsp cuts the mini-batches itself: use shuffle=True "
                         "in place of DistributedSampler, or start the script "
@@ -71,14 +62,15 @@ def describe(loader: Any) -> dict[str, int]:
 
 
 def find_generators(loader: Any) -> list[torch.Generator]:
-    found = (getattr(x, "generator", None) for x in (loader, *_layers(loader)))
+    found = (getattr(x, "generator", None)
+             for x in (loader, *_samplers(loader)))
     return list({id(x): x for x in found
                  if isinstance(x, torch.Generator)}.values())
 
 
 def find_epoch(loader: Any) -> int:
     """What the script has passed to its sampler's set_epoch; else 0."""
-    for layer in _layers(loader):
+    for layer in _samplers(loader):
         if hasattr(layer, "set_epoch") and type(getattr(layer, "epoch",
                                                         None)) is int:
             return int(layer.epoch)
@@ -89,8 +81,8 @@ def make_feed(loader: Any, run: LockstepRun) -> Feed:
     group, generators = run.group, run.replica.generators
     if _has_numbers(loader):
         is_own = all(type(x).__module__.startswith("torch.")
-                     for x in _layers(loader))
-        fed = _clone(loader, in_order=True)
+                     for x in _samplers(loader))
+        fed = clone(loader, in_order=True)
 
         def load(lists: Iterable[Any]) -> Iterator[Any]:
             vars(fed)["batch_sampler"] = lists
@@ -105,21 +97,38 @@ def make_feed(loader: Any, run: LockstepRun) -> Feed:
             and loader.collate_fn is not default_collate):
         # Only the script's own function knows where the samples end up.
         return StreamFeed(group, generators,
-                          _clone(loader, collate_fn=Samples, pin_memory=False),
+                          clone(loader, collate_fn=Samples, pin_memory=False),
                           loader.collate_fn)
-    return StreamFeed(group, generators, _clone(loader))
+    return StreamFeed(group, generators, clone(loader))
 
 
-def stand_in(loader: Any, run: LockstepRun) -> Any:
+def stand_in(loader: Any, run: LockstepRun,
+             on_division: Callable[[str, bool], None] | None = None) -> Any:
     """An object like `loader` that gives shares while the script trains, and
-    whole mini-batches under torch.no_grad()."""
+    whole mini-batches under torch.no_grad(). `on_division` gets the places at
+    which the script divides by the length of an epoch, and whether that counts
+    samples."""
+    is_cut = False  # the last iteration
+
+    def check_caller(use: re.Pattern[str]) -> None:
+        place = is_cut and find_use(sys._getframe(2), use)
+        if place and on_division:
+            on_division(place, use is DIVISION_BY_SAMPLES)
+
+    def watched(name: str) -> property:
+        def get(_: object) -> Any:
+            check_caller(DIVISION_BY_SAMPLES)
+            return getattr(loader, name)
+        return property(get)
+
     class Joined:
         def __iter__(self) -> Iterator[Any]:
-            if not torch.is_grad_enabled():
-                return iter(loader)
-            return run.iterate(loader)
+            nonlocal is_cut
+            is_cut = torch.is_grad_enabled()
+            return run.iterate(loader) if is_cut else iter(loader)
 
         def __len__(self) -> int:
+            check_caller(DIVISION)
             return len(loader)
 
         def __getattr__(self, name: str) -> Any:
@@ -127,7 +136,7 @@ def stand_in(loader: Any, run: LockstepRun) -> Any:
 
     if not isinstance(loader, DataLoader):
         return Joined()
-    joined, kind = _clone(loader), type(loader)
-    joined.__class__ = type(kind.__name__, (kind,),
-                            {"__iter__": Joined.__iter__})
-    return joined
+    kind = type(loader)
+    return clone(loader, type(kind.__name__, (kind,), {
+        "__iter__": Joined.__iter__, "__len__": Joined.__len__,
+        "dataset": watched("dataset"), "sampler": watched("sampler")}))

@@ -21,8 +21,8 @@ from .gradients import Gradients, uncompiled
 
 class _Watch:
     def __init__(self, opt: Optimizer, index: int, run: LockstepRun,
-                 gradients: Gradients) -> None:
-        self._opt, self._index = opt, index
+                 gradients: Gradients, joined: Sequence[Optimizer]) -> None:
+        self._opt, self._index, self._joined = opt, index, joined
         self._run, self._gradients = run, gradients
         self._seen = 0  # exchanges at the last step
 
@@ -30,6 +30,11 @@ class _Watch:
         if self._run.is_live or (self._run.group.is_active
                                  and not self._run.state):
             self._check()
+        if self._joined[self._index] is not self._opt:
+            self._run.group.warn(
+                "an optimizer steps after the script has created another for "
+                "its parameters, so newcomers and checkpoints lack its state: "
+                "create both before ebsp.join, and pass a list")
         self._seen = self._gradients.n_exchanges
         self._run.count_step(self._index)
 
@@ -78,9 +83,9 @@ class _Watch:
                              f"exchanged: {advice}")
 
 
-def watch(opt: Any, index: int, run: LockstepRun,
-          gradients: Gradients) -> None:
-    watcher = _Watch(opt, index, run, gradients)
+def watch(opt: Any, index: int, run: LockstepRun, gradients: Gradients,
+          joined: Sequence[Optimizer]) -> None:
+    watcher = _Watch(opt, index, run, gradients, joined)
     after_step, own_step = uncompiled(watcher.after_step), opt.step
 
     # GradScaler reads the signature, and schedulers look for their marks.
@@ -113,6 +118,18 @@ def watch_scalers(optimizers: Sequence[Optimizer], run: LocalRun) -> None:
         return loss
 
     scaler.step = step
+
+
+def watch_new(on_new: Callable[[Optimizer], None]) -> None:
+    """Reports each optimizer that is created from now on."""
+    own_init = Optimizer.__init__
+
+    @functools.wraps(own_init)
+    def init(opt: Optimizer, *args: Any, **options: Any) -> None:
+        own_init(opt, *args, **options)
+        on_new(opt)
+
+    setattr(Optimizer, "__init__", init)
 
 
 def watch_others(run: LockstepRun, joined: Iterable[Tensor]) -> None:

@@ -12,14 +12,14 @@ from torch.nn import Module
 from torch.optim import Optimizer
 from torch.optim.lr_scheduler import ReduceLROnPlateau
 
+from ... import _keep
 from ..._digest import digest
 from ..._error import Error
-from ..._lockstep import keep as _keep
 from ..._lockstep import tree
 from ..._lockstep.generators import Generators
 from .. import _memory
 from .accelerate import unwrap
-from .tensors import Tensors, as_real
+from .tensors import Tensors, as_real, list_parameters
 
 _SEARCH_SECONDS = 60  # after which schedulers are looked for again
 _INTEGERS = {1: torch.int8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
@@ -83,11 +83,13 @@ class Replica:
     """See _lockstep.membership.Replica."""
 
     def __init__(self, tensors: Tensors, memory: _memory.Mapped,
-                 optimizers: Sequence[Optimizer], generators: Generators,
+                 optimizers: list[Optimizer], generators: Generators,
                  keep: Sequence[object]) -> None:
         self._tensors, self._memory = tensors, memory
-        self._optimizers, self._keep = optimizers, keep
+        self.optimizers, self._keep = optimizers, keep
         self.generators = generators
+        # The classes of those that were created after ebsp.join, by index.
+        self._later: dict[int, str] = {}
         self.machine = _memory.describe_machine(tensors.device)
         self.steps = [0] * max(len(optimizers), 1)
         self.n_trained = len(tensors.trained)
@@ -99,6 +101,20 @@ class Replica:
             name: _fingerprint(x) for name, x in tensors.constants().items()}
         self._helpers: list[Any] = []
         self._searched = -float("inf")
+
+    def adopt(self, opt: Optimizer) -> int:
+        """A new optimizer takes the place of the one that has had any of its
+        parameters, or else the next one. Returns its index."""
+        parameters = set(list_parameters(opt))
+        index = next((i for i, old in enumerate(self.optimizers)
+                      if not parameters.isdisjoint(list_parameters(old))),
+                     len(self.optimizers))
+        self.optimizers[index:index + 1] = [opt]
+        if index == len(self.steps):
+            self.steps.append(max(self.steps))
+        self._later[index] = type(opt).__name__
+        self._searched = -float("inf")
+        return index
 
     # ---- values ----
 
@@ -155,23 +171,25 @@ class Replica:
                           for name, tensor in constants.items()},
             "precise": {i: x for i, x in enumerate(self._tensors.values())
                         if x.dtype == torch.float64},
-            "gradients": [x.grad if with_gradients and self._optimizers
+            "gradients": [x.grad if with_gradients and self.optimizers
                           else x.grad is not None and not x.grad.is_sparse
                           for x in self._tensors.trained],
-            "optimizers": [opt.state_dict() for opt in self._optimizers],
+            "optimizers": [opt.state_dict() for opt in self.optimizers],
+            "later": self._later,
             "helpers": [(type(x).__name__, x.state_dict())
                         for x in self._find_helpers(_SEARCH_SECONDS)],
             "keep": _keep.save(self._keep)}
 
-    def load(self, state: Any, may_keep_rates: bool) -> None:
-        if len(state["optimizers"]) != len(self._optimizers):
-            raise Error(f"the script has {len(self._optimizers)} optimizers, "
-                        f"but the run has {len(state['optimizers'])}")
+    def load(self, state: Any, may_keep_rates: bool,
+             is_early: bool = False) -> None:
         rates = self.get_rates()
         self.steps = list(state["steps"])
         self._load_tensors(state)
-        for opt, stored in zip(self._optimizers, state["optimizers"]):
-            self._load_optimizer(opt, stored)
+        _keep.load(self._keep, state["keep"])
+        later = state.get("later", {})
+        if is_early and (later or self._later):
+            return
+        self._load_optimizers(state["optimizers"], later)
         helpers = list(self._find_helpers(0)) if state["helpers"] else []
         has_schedulers = any(hasattr(x, "optimizer") for x in helpers)
         for name, stored in state["helpers"]:
@@ -180,9 +198,27 @@ class Replica:
                 helpers.remove(x)
                 if stored:
                     x.load_state_dict(tree.fill_in(stored, x.state_dict()))
-        _keep.load(self._keep, state["keep"])
         if may_keep_rates and not has_schedulers:
             self.set_rates(rates)
+
+    def _load_optimizers(self, stored: list[Any],
+                         later: dict[int, str]) -> None:
+        """One that the run has not come to yet stays new."""
+        for i, name in later.items():
+            if self._later.get(i) != name:
+                raise Error(f"the run uses an optimizer ({name}) that it has "
+                            "created after ebsp.join, but this script has not "
+                            "yet: create it also if the loop begins at a "
+                            "later epoch")
+        n_own = len(self.optimizers)
+        if len(stored) > n_own or any(i not in self._later
+                                      for i in range(len(stored), n_own)):
+            raise Error(f"the script has {n_own} optimizers, but the run has "
+                        f"{len(stored)}")
+        self.steps += [max(self.steps)] * (n_own - len(self.steps))
+        for i, state in enumerate(stored):
+            if i in later or i not in self._later:
+                self._load_optimizer(self.optimizers[i], state)
 
     def _load_optimizer(self, opt: Optimizer, stored: Any) -> None:
         """The groups stay the same objects, which a script may refer to."""
@@ -229,7 +265,7 @@ class Replica:
                          for base in kind.__mro__)}
         self._helpers = [x for x in objects if type(x) in kinds and (
             any(unwrap(vars(x).get("optimizer")) is opt
-                for opt in self._optimizers)
+                for opt in self.optimizers)
             or any(base.__name__ == "GradScaler" for base in type(x).__mro__))]
         self._searched = monotonic()
         return self._helpers
@@ -243,10 +279,10 @@ class Replica:
 
     def get_rates(self) -> list[Any]:
         return [None if group.get("lr") is None else float(group["lr"])
-                for opt in self._optimizers for group in opt.param_groups]
+                for opt in self.optimizers for group in opt.param_groups]
 
     def set_rates(self, rates: list[Any]) -> None:
-        groups = [x for opt in self._optimizers for x in opt.param_groups]
+        groups = [x for opt in self.optimizers for x in opt.param_groups]
         for group, rate in zip(groups, rates):
             if isinstance(group.get("lr"), Tensor):
                 group["lr"].fill_(rate)

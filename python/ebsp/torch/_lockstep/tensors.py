@@ -21,6 +21,10 @@ def as_real(tensor: Tensor) -> Tensor:
     return torch.view_as_real(data) if data.is_complex() else data
 
 
+def list_parameters(opt: Optimizer) -> list[Tensor]:
+    return [x for group in opt.param_groups for x in group["params"]]
+
+
 class Buffer:
     """A buffer is looked up each time, because a module may assign another."""
 
@@ -76,6 +80,9 @@ class Tensors:
     def name(self, parameter: Tensor) -> str:
         return self._names[parameter]
 
+    def has(self, parameter: Tensor) -> bool:
+        return parameter in self._names
+
     def values(self) -> list[Tensor]:
         """The tensors of `entries`."""
         return [as_real(x) for x in
@@ -107,8 +114,7 @@ class Tensors:
             self._n_optimized = len(self._list_optimized())
 
     def _list_optimized(self) -> list[Tensor]:
-        return [tensor for opt in self._optimizers
-                for group in opt.param_groups for tensor in group["params"]]
+        return [x for opt in self._optimizers for x in list_parameters(opt)]
 
     def _add_parameters(self) -> None:
         for tensor, name in self._names.items():

@@ -1,11 +1,52 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Saves and restores the objects that a script names with `keep=`."""
+"""The objects that a script names with `keep=`.
+
+In lockstep they are saved and restored whole. Where mini-batches are dealt,
+only their tensors are kept, which travel with the model.
+"""
 from __future__ import annotations
 
-from typing import Any, MutableMapping, Sequence
+from typing import (Any, Iterable, Iterator, Mapping, MutableMapping,
+                    NamedTuple, Sequence)
 
-from .._error import Error
-from . import tree
+from ._checkpoint import KEPT
+from ._error import Error, warn
+from ._lockstep import tree
+
+
+class Place(NamedTuple):
+    """Where a tensor is. The script may put a new one there."""
+
+    holder: Any
+    key: Any
+
+    def get(self) -> Any:
+        return self.holder[self.key]
+
+
+def _is_tensor(x: Any) -> bool:
+    return hasattr(x, "copy_")
+
+
+def find_tensors(objects: Iterable[object]) -> Iterator[tuple[str, Place]]:
+    return _find(KEPT, list(objects))
+
+
+def _find(prefix: str, holder: Any) -> Iterator[tuple[str, Place]]:
+    items = holder.items() if hasattr(holder, "items") else enumerate(holder)
+    for key, item in items:
+        name = f"{prefix}.{key}"
+        if _is_tensor(item):
+            yield name, Place(holder, key)
+        elif hasattr(item, "named_modules"):
+            for part in item._parameters, item._buffers, item._modules:
+                yield from _find(name, part)
+        elif isinstance(item, (Mapping, list, tuple)):
+            yield from _find(name, item)
+        elif item is not None:
+            warn(f"keep= does not keep its {type(item).__name__}: this policy "
+                 "keeps modules and tensors, also in lists and dictionaries, "
+                 "and ebsp run -p balance keeps more")
 
 
 def _save_one(x: Any) -> Any:
@@ -28,7 +69,7 @@ def _save_one(x: Any) -> Any:
 def _is_restored_in_place(x: Any) -> bool:
     return (hasattr(x, "state_dict") or hasattr(x, "get_state")
             or isinstance(x, (MutableMapping, list))
-            or bool(getattr(x, "ndim", 0)) or hasattr(x, "copy_"))
+            or bool(getattr(x, "ndim", 0)) or _is_tensor(x))
 
 
 def _save_inner(x: Any) -> Any:
@@ -55,7 +96,7 @@ def _load_one(x: Any, stored: Any) -> None:
     elif isinstance(x, list):
         own = [*x, *[None] * len(stored)]
         x[:] = list(map(_load_inner, own, stored))
-    elif hasattr(x, "copy_"):  # a tensor
+    elif _is_tensor(x):
         x.data.copy_(stored)
     elif hasattr(x, "shape"):
         x[...] = stored

@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The files of a script that all workers run, also where it saves."""
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import sys
+import tempfile
+import threading
+import time
+import traceback
+from typing import Any, Callable
+
+from .group import Group
+
+# The events of sys.audit that change a file, with the places of its names.
+_CHANGES = {"open": (0,), "os.link": (1,), "os.remove": (0,),
+            "os.rename": (0, 1)}
+_LIBRARIES = ("/site-packages/", "/dist-packages/", "<frozen ",
+              os.path.dirname(os.__file__) + os.sep,
+              os.path.dirname(os.path.dirname(__file__)) + os.sep)
+
+
+def _find_change_ns(path: str) -> int | None:
+    """When a regular file was written last."""
+    with contextlib.suppress(OSError):
+        if os.path.isfile(path):
+            return os.stat(path).st_mtime_ns
+    return None
+
+
+def _name_line() -> str:
+    """The innermost line of the script itself."""
+    for frame, number in traceback.walk_stack(sys._getframe()):
+        file = frame.f_code.co_filename
+        if not any(part in file for part in _LIBRARIES):
+            break
+    return f"{os.path.basename(file)}:{number}"
+
+
+class Files:
+    def __init__(self, group: Group) -> None:
+        self._group = group
+        self._caller = os.getpid(), threading.get_ident()
+        self._since_ns = time.time_ns()
+        self._has_led = group.leads
+        self._touched: set[str] = set()  # by this worker
+        self._written_ns: dict[str, int | None] = {}  # by `write_whole`
+        self._is_writing = False
+        sys.addaudithook(self._on_event)
+
+    def write_whole(self, name: str | os.PathLike[str], may_replace: bool,
+                    write: Callable[[str], object]) -> None:
+        """Has `write` make a file that appears at once, so that all workers
+        can write and read it. Without `may_replace` a file stays as it is,
+        unless this worker has written it."""
+        path = os.path.realpath(name)
+        folder, base = os.path.split(path)
+        changed_ns = _find_change_ns(path)
+        if not may_replace and changed_ns not in (None,
+                                                  self._written_ns.get(path)):
+            return
+        self._touched.add(path)
+        self._is_writing = True
+        try:
+            if (os.path.exists(path) and not (changed_ns and os.access(
+                    path, os.W_OK)) or not os.access(folder, os.W_OK)):
+                write(os.fspath(name))  # a device, or it fails as alone
+                return
+            with tempfile.TemporaryDirectory("", ".ebsp-", folder) as hidden:
+                new = os.path.join(hidden, base)
+                write(new)
+                with contextlib.suppress(FileNotFoundError):
+                    shutil.copymode(path, new)
+                self._written_ns[path] = _find_change_ns(new)
+                shutil.move(new, path)
+        finally:
+            self._is_writing = False
+
+    def _on_event(self, event: str, args: tuple[Any, ...]) -> None:
+        if event not in _CHANGES or self._is_writing or self._group.is_over:
+            return
+        # Without a mode it is os.open, with which libraries lock their caches.
+        if event == "open" and not set(args[1] or "") & set("wa"):
+            return
+        if self._caller != (os.getpid(), threading.get_ident()):
+            return
+        if self._group.leads and not self._has_led:  # it takes over the files
+            self._has_led, self._since_ns = True, time.time_ns()
+        for i in _CHANGES[event]:
+            if not isinstance(args[i], int) and self._is_shared(
+                    os.path.realpath(os.fsdecode(args[i])),
+                    is_moved=event == "os.rename" and i == 0):
+                self._group.warn(
+                    f"{_name_line()}: several workers write the same file, "
+                    "which may damage it or fail: put this line under "
+                    "`if ebsp.evaluates():`")
+
+    def _is_shared(self, path: str, is_moved: bool) -> bool:
+        """Whether another process has written the file first, or has moved it
+        away before this one could."""
+        changed_ns = _find_change_ns(path)
+        if path in self._touched:
+            return is_moved and not os.path.lexists(path)
+        self._touched.add(path)
+        # A file that is moved may come from a library that is not Python.
+        return not is_moved and (changed_ns or 0) > self._since_ns

@@ -1,0 +1,39 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A script that stores its mini-batches, as itertools.cycle does, and computes
+them again after the loader has ended."""
+from __future__ import annotations
+
+import itertools
+import weakref
+from typing import Any, Callable, Iterator
+
+from .feeds import find_rows
+
+
+class Stored:
+    def __init__(self) -> None:
+        self._n_batches = 0
+        # An array of the second mini-batch, because many scripts keep the
+        # first one to look at. It lives on only if the script stores them.
+        self._witness: Callable[[], Any] = lambda: None
+        self._fractions: list[float] = []  # of the passes so far
+        self._again: Iterator[float] | None = None
+
+    def deliver(self, batch: Any) -> None:
+        self._n_batches += 1
+        if self._n_batches == 2:
+            for rows in find_rows(batch):
+                if hasattr(rows, "ndim"):
+                    self._witness = weakref.ref(rows)
+
+    def weigh(self, fraction: float, is_after_end: bool) -> float:
+        """The weight of a pass. `fraction` is that of the last mini-batch, and
+        stored ones are taken to come in their first order."""
+        if self._n_batches > 1 and self._witness() is None:
+            return fraction
+        if not is_after_end:
+            self._fractions.append(fraction)
+        elif self._n_batches > 2 and self._fractions:
+            self._again = self._again or itertools.cycle(self._fractions)
+            return next(self._again)
+        return fraction
