@@ -97,6 +97,24 @@ count_samples(const char *run, uint64_t *n, uint32_t *epochs, bool *repeats,
     return r;
 }
 
+static void
+check_count(struct chaos_result *r, const struct sample_count *c)
+{
+    struct err why = ERR_INIT;
+
+    if (c->drawn == 0)
+        chaos_judge(r, CHAOS_CHECK_SAMPLES, CHAOS_SKIPPED,
+                    "in lockstep only the programs know their samples, and "
+                    "these have not told them");
+    else if (sample_count_check(c, &why) != 0)
+        chaos_judge(r, CHAOS_CHECK_SAMPLES, CHAOS_FAILED, "%s", why.text);
+    else
+        chaos_judge(r, CHAOS_CHECK_SAMPLES, CHAOS_OK,
+                    "%" PRIu64 " were drawn, %" PRIu64 " applied and %" PRIu64
+                    " dropped",
+                    c->drawn, c->applied, c->dropped);
+}
+
 void
 chaos_check_samples(struct chaos_result *r, const char *run,
                     struct sample_audit *samples,
@@ -109,9 +127,8 @@ chaos_check_samples(struct chaos_result *r, const char *run,
     size_t applied = 0;
     bool repeats = false;
 
-    if (why.code == ERR_OK && sample_audit_is_lockstep(samples)) {
-        chaos_judge(r, CHAOS_CHECK_SAMPLES, CHAOS_SKIPPED,
-                    "in lockstep only the programs know their samples");
+    if (why.code == ERR_OK && sample_audit_get_count(samples)) {
+        check_count(r, sample_audit_get_count(samples));
         return;
     }
     if (why.code == ERR_OK)

@@ -13,5 +13,6 @@ libebsp_a_SOURCES += \
 	src/chaos/report.c \
 	src/chaos/sample_audit.c src/chaos/sample_audit.h \
 	src/chaos/sample_audit_impl.h \
+	src/chaos/sample_audit_lockstep.c \
 	src/chaos/sample_audit_peers.c \
 	src/chaos/script.c src/chaos/script.h

@@ -315,6 +315,8 @@ sample_audit_take(struct sample_audit *o, const struct event *e,
 {
     if (takers[e->kind] && takers[e->kind](o, e, err) != 0)
         return -1;
+    if (o->is_lockstep)
+        sample_audit_take_lockstep(&o->count, e);
     return o->has_peers ? sample_audit_take_peers(o, e, err) : 0;
 }
 
@@ -382,12 +384,6 @@ sample_audit_check(struct sample_audit *o, uint64_t n, uint32_t epochs,
         return err_set(err, ERR_FAIL, "%u of %u epochs were applied", done,
                        epochs);
     return 0;
-}
-
-bool
-sample_audit_is_lockstep(const struct sample_audit *o)
-{
-    return o->is_lockstep;
 }
 
 int

@@ -26,7 +26,17 @@ int sample_audit_check(struct sample_audit *o, uint64_t n, uint32_t epochs,
 int sample_audit_check_repeated(struct sample_audit *o, uint64_t total,
                                 bool complete, size_t *applied,
                                 struct err *err);
-/* The events of a run in lockstep name no samples, so none can be checked. */
-bool sample_audit_is_lockstep(const struct sample_audit *o);
+
+/* The samples of a run in lockstep, whose events do not name them. */
+struct sample_count {
+    uint64_t applied; /* in the workers' shares of all updates */
+    uint64_t drawn;   /* in the script's mini-batches; 0: it has not told */
+    uint64_t dropped; /* left behind by lost workers, and not trained on */
+};
+
+/* NULL unless the run is in lockstep. */
+const struct sample_count *sample_audit_get_count(const struct sample_audit *o);
+/* ERR_FAIL unless as many samples were applied or dropped as were drawn. */
+int sample_count_check(const struct sample_count *c, struct err *err);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Shared by sample_audit.c and, for decentralized runs, sample_audit_peers.c.
- */
+/* Shared by sample_audit.c and its files for decentralized runs and for runs in
+ * lockstep. */
 #ifndef EBSP_CHAOS_SAMPLE_AUDIT_IMPL_H
 #define EBSP_CHAOS_SAMPLE_AUDIT_IMPL_H
 
@@ -37,8 +37,9 @@ struct sample_audit {
     /* Programs: pushes name the mini-batches, which count as one sample each.
      */
     bool is_program;
-    bool is_lockstep; /* and then no event names a mini-batch */
-    uint64_t saved;   /* version + 1 of the newest checkpoint */
+    bool is_lockstep;          /* and then no event names a mini-batch */
+    struct sample_count count; /* in lockstep */
+    uint64_t saved;            /* version + 1 of the newest checkpoint */
     /* Decentralized runs. */
     bool has_peers;
     uint64_t merged; /* version of the last snapshot: later work is only in the
@@ -56,5 +57,7 @@ uint64_t sample_audit_undo(struct sample_audit *o, uint64_t version);
 /* Each event of a decentralized run, after what all runs do with it. */
 int sample_audit_take_peers(struct sample_audit *o, const struct event *e,
                             struct err *err);
+/* Each event of a run in lockstep. */
+void sample_audit_take_lockstep(struct sample_count *c, const struct event *e);
 
 #endif

@@ -22,6 +22,23 @@ equals_alone() {
         awk 'NF != 2 || ($1 - $2) ^ 2 > 1e-10 { print; exit 1 }'
 }
 
+# stop_at_pause: trains into run/ with one worker, until that pauses.
+stop_at_pause() {
+    bg log ebsp run -r run -n 1 -p balance -- \
+        "$python" "$programs/lockstep_faults.py" model
+    within 90 test -e paused
+    kill -TERM "${pids[0]}"
+    within 90 grep -q "saving a checkpoint" log
+    touch go
+    finish "${pids[0]}"
+}
+
+# counts APPLIED DROPPED: the audit of run/ finds so many of the samples.
+counts() {
+    expect 0 chaos --check run
+    stdout_has "360 were drawn, $1 applied and $2 dropped"
+}
+
 @test "the others take over a lost worker's samples, and it comes back equal" {
     order die 1 6
     order await 0 12
@@ -29,6 +46,10 @@ equals_alone() {
     cmp model model-1
     diff <(seq -f '6 %g' 0 59) <(sort -n trained | uniq -c | sed 's/^ *//')
     json_true run/summary.json '.workers_lost == 1 and .samples == 360'
+    counts 360 0
+    sed -i '/drawn_samples/s/"value":360/"value":361/' run/events.jsonl
+    expect 1 chaos --check run
+    stdout_has "has drawn 361 samples, but 360 were applied and 0 dropped"
 }
 
 @test "with local steps, a lost worker's samples since the last mean return" {
@@ -46,6 +67,7 @@ equals_alone() {
     trains 0 -n 2 --env ACCUMULATE=3
     stderr_has "enumerate(loader, ebsp.position())"
     cmp model model-1
+    counts 360 0
 }
 
 @test "a successor goes on with the order of a lost lead" {
@@ -59,25 +81,42 @@ equals_alone() {
     order die 0 17
     trains 0 -n 1 --set checkpoint_every=0.8
     stderr_has "all workers were lost"
+    counts 360 0
     equals_alone
 }
 
 @test "a run that is stopped and resumed with more workers equals the script" {
     needs torch
     order pause 0 7
-    bg log ebsp run -r run -n 1 -p balance -- \
-        "$python" "$programs/lockstep_faults.py" model
-    within 90 test -e paused
-    kill -TERM "${pids[0]}"
-    within 90 grep -q "saving a checkpoint" log
-    touch go
-    finish "${pids[0]}"
+    stop_at_pause
     [ ! -e model ]
     expect 3 run --resume run -p bsp
     stderr_has "has divided them"
     expect 0 run --resume run -n 2
     json_true run/summary.json '.samples == 360'
+    counts 360 0
     equals_alone
+}
+
+@test "a resumed script has its later optimizer, its epochs and its files" {
+    needs torch
+    export SWITCH=1 LEAVE=4
+    order pause 0 9
+    stop_at_pause
+    expect 0 run --resume run
+    stderr_has "ebsp has ended it where the script left the one before"
+    mv epoch-0.pt first.pt
+    equals_alone
+    cmp first.pt epoch-0.pt # one worker computes the same bits
+}
+
+# bats test_tags=slow
+@test "samples that a worker leaves behind in the last step are counted" {
+    order die 1 29
+    trains 0 -n 2 --on-worker-loss drop
+    local n
+    n=$(jq 'select(.name == "dropped_samples") | .value' run/events.jsonl)
+    counts $((360 - n)) "$n"
 }
 
 @test "a replacement saves the model if the lead is lost after the last step" {
