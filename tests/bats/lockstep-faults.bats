@@ -111,6 +111,20 @@ counts() {
 }
 
 # bats test_tags=slow
+@test "a script that stops early in skipped epochs is told how to resume" {
+    needs torch
+    export STOPS_EARLY=1
+    order pause 0 11
+    stop_at_pause
+    expect 1 run --resume run
+    stderr_has "range(ebsp.epoch(), E)"
+    touch ask
+    expect 0 run --resume run
+    equals_alone
+    [ ! -e epoch-5.pt ]
+}
+
+# bats test_tags=slow
 @test "samples that a worker leaves behind in the last step are counted" {
     order die 1 29
     trains 0 -n 2 --on-worker-loss drop

@@ -22,6 +22,7 @@ EPOCHS, SAMPLES = 6, 60
 ACCUMULATE = int(os.environ.get("ACCUMULATE", 1))
 SWITCH = int(os.environ.get("SWITCH", -1))  # the epoch of a new optimizer
 LEAVE = int(os.environ.get("LEAVE", 0))  # an epoch after so many mini-batches
+STOPS_EARLY = "STOPS_EARLY" in os.environ
 
 
 def is_due(what):
@@ -60,12 +61,12 @@ def main():
     x = torch.randn(SAMPLES, 4)
     samples = TensorDataset(torch.arange(SAMPLES), x, x[:, :1].sin())
     model = nn.Sequential(nn.Linear(4, 8), nn.Tanh(), nn.Linear(8, 1))
-    average = copy.deepcopy(model)
+    average, best = copy.deepcopy(model), {"loss": torch.inf}
     opt = torch.optim.Adam(model.parameters(), 0.01, eps=1e-3)
     loader = ebsp.join(model, opt, DataLoader(samples, 12, shuffle=True),
-                       keep=[average])
+                       keep=[average, best])
     schedule = torch.optim.lr_scheduler.StepLR(opt, 1, 0.7)
-    for epoch in range(EPOCHS):
+    for epoch in range(ebsp.epoch() if Path("ask").exists() else 0, EPOCHS):
         if epoch == SWITCH:
             opt = torch.optim.SGD(model.parameters(), 0.05, momentum=0.9)
         for i, (numbers, x, y) in enumerate(loader):
@@ -82,6 +83,10 @@ def main():
                 break
         schedule.step()
         torch.save(model[0].bias.tolist(), f"epoch-{epoch}.pt")
+        loss = F.mse_loss(model(samples[:][1]), samples[:][2]).item()
+        if STOPS_EARLY and loss > 0.9 * best["loss"]:
+            break
+        best["loss"] = loss
     values = [*model.parameters(), *average.parameters()]
     if ebsp.evaluates() and is_due("die-saving"):
         os.kill(os.getpid(), signal.SIGKILL)

@@ -67,4 +67,5 @@ def _exit(status: int, text: str) -> NoReturn:
 def _exit_early() -> NoReturn:
     _exit(1, f"the script has ended with epochs untrained: {_SKIPPED}; if it "
           "begins at an epoch of its own, or stops early there, write "
-          "`for epoch in range(ebsp.epoch(), E)`")
+          "`for epoch in range(ebsp.epoch(), E)`, and put what decides about "
+          "the stop into a dictionary that keep= names")
