@@ -7,16 +7,17 @@ import os
 import shutil
 import sys
 import tempfile
-import threading
 import time
 import traceback
+from threading import get_ident
 from typing import Any, Callable
 
 from .group import Group
 
-# The events of sys.audit that change a file, with the places of its names.
-_CHANGES = {"open": (0,), "os.link": (1,), "os.remove": (0,),
-            "os.rename": (0, 1)}
+# The events of sys.audit that two workers cannot have for one file, with the
+# place of its name among their arguments.
+_CHANGES = {"open": 0, "os.link": 1, "os.rename": 0}
+_CACHES = ("/.cache/", "/.triton/", "/torchinductor_")  # made to be shared
 _LIBRARIES = ("/site-packages/", "/dist-packages/", "<frozen ",
               os.path.dirname(os.__file__) + os.sep,
               os.path.dirname(os.path.dirname(__file__)) + os.sep)
@@ -42,7 +43,7 @@ def _name_line() -> str:
 class Files:
     def __init__(self, group: Group) -> None:
         self._group = group
-        self._caller = os.getpid(), threading.get_ident()
+        self._caller = os.getpid(), get_ident()
         self._since_ns = time.time_ns()
         self._has_led = group.leads
         self._touched: set[str] = set()  # by this worker
@@ -81,28 +82,28 @@ class Files:
     def _on_event(self, event: str, args: tuple[Any, ...]) -> None:
         if event not in _CHANGES or self._is_writing or self._group.is_over:
             return
-        # Without a mode it is os.open, with which libraries lock their caches.
-        if event == "open" and not set(args[1] or "") & set("wa"):
-            return
-        if self._caller != (os.getpid(), threading.get_ident()):
+        # Without a mode it is os.open, with which libraries take locks.
+        writes = event != "open" or set(args[1] or "") & set("wa")
+        if not writes or self._caller != (os.getpid(), get_ident()):
             return
         if self._group.leads and not self._has_led:  # it takes over the files
             self._has_led, self._since_ns = True, time.time_ns()
-        for i in _CHANGES[event]:
-            if not isinstance(args[i], int) and self._is_shared(
-                    os.path.realpath(os.fsdecode(args[i])),
-                    is_moved=event == "os.rename" and i == 0):
-                self._group.warn(
-                    f"{_name_line()}: several workers write the same file, "
-                    "which may damage it or fail: put this line under "
-                    "`if ebsp.evaluates():`")
+        name = args[_CHANGES[event]]
+        if isinstance(name, int):  # a descriptor
+            return
+        path = os.path.realpath(os.fsdecode(name))
+        if (self._is_shared(path, is_moved=event == "os.rename")
+                and not any(part in path for part in _CACHES)):
+            self._group.warn(
+                f"{_name_line()}: several workers write the same file, which "
+                "may damage it or fail: put this line under "
+                "`if ebsp.evaluates():`")
 
     def _is_shared(self, path: str, is_moved: bool) -> bool:
         """Whether another process has written the file first, or has moved it
         away before this one could."""
-        changed_ns = _find_change_ns(path)
-        if path in self._touched:
-            return is_moved and not os.path.lexists(path)
+        is_new = path not in self._touched
+        if is_moved:
+            return not (is_new or os.path.lexists(path))
         self._touched.add(path)
-        # A file that is moved may come from a library that is not Python.
-        return not is_moved and (changed_ns or 0) > self._since_ns
+        return is_new and (_find_change_ns(path) or 0) > self._since_ns

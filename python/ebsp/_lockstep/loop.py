@@ -144,7 +144,7 @@ class Loop(Membership):
         would miss the place at which it has left the epoch before."""
         n_taken = self.passes.n_computed + len(self.passes.pending)
         return (self._is_entered_late and not self._has_asked_position
-                and n_taken == self.epochs.run.left_at)
+                and not self.passes.lag and n_taken == self.epochs.run.left_at)
 
     def _take(self, feed: Feed) -> tuple[Any, Cut] | None:
         if threading.get_ident() != self._thread:

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import itertools
 import weakref
-from typing import Any, Callable, Iterator
+from typing import Any, Iterator
 
 from .feeds import find_rows
 
@@ -13,23 +13,22 @@ from .feeds import find_rows
 class Stored:
     def __init__(self) -> None:
         self._n_batches = 0
-        # An array of the second mini-batch, because many scripts keep the
-        # first one to look at. It lives on only if the script stores them.
-        self._witness: Callable[[], Any] = lambda: None
+        # The arrays of the second mini-batch, because many scripts keep the
+        # first one to look at. All live on only if the script stores them.
+        self._witnesses: list[weakref.ref[Any]] = []
         self._fractions: list[float] = []  # of the passes so far
         self._again: Iterator[float] | None = None
 
     def deliver(self, batch: Any) -> None:
         self._n_batches += 1
         if self._n_batches == 2:
-            for rows in find_rows(batch):
-                if hasattr(rows, "ndim"):
-                    self._witness = weakref.ref(rows)
+            self._witnesses = [weakref.ref(rows) for rows in find_rows(batch)
+                               if hasattr(rows, "ndim")]
 
     def weigh(self, fraction: float, is_after_end: bool) -> float:
         """The weight of a pass. `fraction` is that of the last mini-batch, and
         stored ones are taken to come in their first order."""
-        if self._n_batches > 1 and self._witness() is None:
+        if self._n_batches > 1 and not self._is_storing():
             return fraction
         if not is_after_end:
             self._fractions.append(fraction)
@@ -37,3 +36,7 @@ class Stored:
             self._again = self._again or itertools.cycle(self._fractions)
             return next(self._again)
         return fraction
+
+    def _is_storing(self) -> bool:
+        return bool(self._witnesses) and all(x() is not None
+                                             for x in self._witnesses)

@@ -24,4 +24,4 @@ def guard_saves(run: LockstepRun) -> None:
         else:
             write(f)
 
-    torch.save = save
+    torch.save = torch.serialization.save = save
