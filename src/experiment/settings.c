@@ -27,6 +27,9 @@ job_settings(const struct job *j)
 
     for (int i = 0; v && free_keys[i]; i++)
         json_object_del(v, free_keys[i]);
+    /* Benchmarks from before this key have to go on with its default. */
+    if (j->compress_back.kind == CODEC_NONE)
+        json_object_del(v, "compress_back");
     return v;
 }
 
