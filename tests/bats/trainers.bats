@@ -40,6 +40,18 @@ equals_alone() {
     done
 }
 
+# bats test_tags=slow
+@test "after local steps the trainers evaluate and save the workers' mean" {
+    local trainer
+    need_newest_python
+    for trainer in hugging_face accelerate lightning; do
+        rm -rf shared-*
+        passes 2 "trainers.py $trainer local" -p balance:steps=2
+        stderr_has "not that of the script alone"
+        cmp model-0 model-1
+    done
+}
+
 # survives CASE: an epoch has three steps.  The lead dies after the first epoch,
 # and its replacement enters in the second.  That one leads after the next
 # death, and the run is stopped and resumed in the third epoch.

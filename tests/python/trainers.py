@@ -202,8 +202,19 @@ def compare():
     passed()
 
 
+def agree():
+    """After local steps all workers end with one model."""
+    shared, _ = train(f"shared-{ebsp.rank()}")
+    if sys.argv[1] == "hugging_face":  # it logs the norm of its own gradient
+        del shared[-2]
+    Path(f"model-{ebsp.rank()}").write_text(str([x.tolist() for x in shared]))
+    passed()
+
+
 if __name__ == "__main__":
-    if "EBSP_PROOF" in os.environ:
+    if "local" in sys.argv:
+        agree()
+    elif "EBSP_PROOF" in os.environ:
         train("saved")
     else:
         compare()

@@ -210,6 +210,15 @@ class _Methods:
 
     # ---- logs and files ----
 
+    def _maybe_log_save_evaluate(self, own: Any, *args: Any,
+                                 **options: Any) -> Any:
+        """After local steps only the mean is worth evaluating or saving."""
+        control = self._trainer.control
+        if (control.should_evaluate or control.should_save
+                or control.should_training_stop):
+            self._run.average()
+        return own(*args, **options)
+
     def log(self, own: Any, logs: dict[str, float], *args: Any,
             **options: Any) -> None:
         if run := _process.current():
@@ -233,7 +242,8 @@ _REPLACED = ("_init_training_state", "_prepare_for_training", "_run_epoch",
              "_load_rng_state", "get_resumed_dataloader", "_finalize_training",
              "get_batch_samples", "training_step", "floating_point_ops",
              "_track_num_input_tokens", "log", "_save_checkpoint",
-             "is_world_process_zero", "is_local_process_zero")
+             "_maybe_log_save_evaluate", "is_world_process_zero",
+             "is_local_process_zero")
 
 
 def join(trainer: Any) -> None:

@@ -188,6 +188,7 @@ class Strategy(SingleDeviceStrategy):  # type: ignore[misc]
                 own()
                 break
             loop.on_advance_start()
+        run.average()
         if run.over():
             raise StopIteration
 
@@ -229,6 +230,7 @@ class Strategy(SingleDeviceStrategy):  # type: ignore[misc]
 
     def on_validation_start(self) -> None:
         if self._run:
+            self._run.average()
             self._run.passes.go_away()
 
 
