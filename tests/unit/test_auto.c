@@ -3,6 +3,7 @@
  * the others share one.  The times are exact, so each run is always the same.
  */
 #include "base/err.h"
+#include "plugins.h"
 #include "policy/host.h"
 #include "policy/lib.h"
 #include "tap.h"
@@ -104,7 +105,7 @@ begin(struct world *s, const char *spec)
     const struct policy_host_config config = {
         .lib = &s->lib, .driver = &driver, .ctx = s, .max_workers = N};
 
-    if (policy_lib_open(&s->lib, spec, &s->err) != 0 ||
+    if (plugin_open(&s->lib, spec, &s->err) != 0 ||
         !(s->host = policy_host_new(&config, &s->err)))
         return;
     for (uint32_t i = 0; i < N; i++)
