@@ -103,6 +103,7 @@ include src/export/local.mk
 include src/fetch/local.mk
 include src/cmd/local.mk
 include src/store/local.mk
+include src/sum/local.mk
 include src/check/local.mk
 include src/cluster/local.mk
 include src/run/local.mk

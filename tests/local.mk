@@ -180,7 +180,8 @@ UNIT_TESTS += tests/unit/test_control
 FUZZERS += tests/fuzz/fuzz_control
 BATS_TESTS += tests/bats/ctl.bats tests/bats/ways-to-run.bats
 UNIT_TESTS += tests/unit/test_servers tests/unit/test_param_server
-BATS_TESTS += tests/bats/servers.bats tests/bats/servers-program.bats
+BATS_TESTS += tests/bats/servers.bats tests/bats/servers-program.bats \
+	tests/bats/servers-lockstep.bats tests/bats/servers-traffic.bats
 UNIT_TESTS += tests/unit/test_emulation tests/unit/test_worker
 UNIT_TESTS += tests/unit/test_event tests/unit/test_job tests/unit/test_store \
 	tests/unit/test_sim tests/unit/test_checkpoint \

@@ -199,6 +199,7 @@ set_mode(struct coordinator *co, struct run_mode mode)
         [PLACEMENT_SERVERS] = &servers_placement,
         [PLACEMENT_PEERS] = &peers_placement,
         [PLACEMENT_PROGRAMS] = &programs_placement,
+        [PLACEMENT_SUMS] = &sums_placement,
         [PLACEMENT_DDP] = &ddp_placement,
     };
 

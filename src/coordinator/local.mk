@@ -36,7 +36,6 @@ libebsp_a_SOURCES += \
 	src/coordinator/lockstep/frames.c \
 	src/coordinator/lockstep/lockstep.h \
 	src/coordinator/lockstep/members.c \
-	src/coordinator/lockstep/packed.c \
 	src/coordinator/lockstep/placement.c \
 	src/coordinator/lockstep/results.c \
 	src/coordinator/lockstep/shares.c \
@@ -65,5 +64,7 @@ libebsp_a_SOURCES += \
 	src/coordinator/servers/param_servers.h \
 	src/coordinator/servers/param_servers_impl.h \
 	src/coordinator/servers/param_servers_receive.c \
+	src/coordinator/servers/processes.c \
+	src/coordinator/servers/sums.c \
 	src/coordinator/servers/placement.c \
 	src/coordinator/servers/servers.h

@@ -14,6 +14,7 @@ struct conn;
 struct msg_hello;
 struct msg_order;
 struct params;
+struct result;
 struct snapshot;
 
 /* What needs the current parameters in the coordinator.  These are bits. */
@@ -112,6 +113,9 @@ struct placement_ops {
     void (*on_add)(struct worker_slot *w, double weight);
     void (*on_drop)(struct worker_slot *w);
     void (*on_commit)(struct coordinator *co); /* after ledger_commit */
+    /* Only in lockstep.  The members have made a call that is no state: has
+     * their tensors added up, and says so in the result. */
+    void (*sum)(struct coordinator *co, struct result *r);
 
     /* ---- gathering the current parameters ---- */
 
@@ -135,6 +139,8 @@ extern const struct placement_ops central_placement;  /* in the coordinator */
 extern const struct placement_ops servers_placement;  /* in parameter servers */
 extern const struct placement_ops peers_placement;    /* in the workers */
 extern const struct placement_ops programs_placement; /* in their programs */
+/* In their programs, with sums that parameter servers compute. */
+extern const struct placement_ops sums_placement;
 extern const struct placement_ops ddp_placement;
 
 #endif

@@ -24,7 +24,8 @@ struct ranges_handlers {
     void (*on_queued)(void *ctx);
 };
 
-/* Borrows the vector.  NULL: out of memory. */
+/* Borrows the vector, which may be NULL if `pack` writes every bulk.  NULL: out
+ * of memory. */
 struct ranges *ranges_new(struct conn *c, const float *v,
                           const struct ranges_handlers *h, void *ctx);
 /* Adds floats to those that wait.  A failure closes the connection. */

@@ -89,12 +89,13 @@ static const struct abilities engines[] = {
 
 static const struct abilities placements[] = {
     [PLACEMENT_CENTRAL] = {.can = CAN_ALL},
-    [PLACEMENT_SERVERS] = {.can = CAN_STEP,
+    [PLACEMENT_SERVERS] = {.can = CAN_STEP | EBSP_CAN_BITS,
                            .name = "parameter servers (--servers)",
                            .refuse = servers_refuse,
                            .way_out = ": use --servers 0"},
     [PLACEMENT_PEERS] = {.can = CAN_ALL},
     [PLACEMENT_PROGRAMS] = {.can = CAN_ALL},
+    [PLACEMENT_SUMS] = {.can = CAN_ALL},
     [PLACEMENT_DDP] = {.can = CAN_ALL},
 };
 
@@ -104,7 +105,8 @@ policy_fit_get_mode(const struct job *j, bool has_servers)
     if (j->program.is_ddp)
         return (struct run_mode){ENGINE_DDP, PLACEMENT_DDP};
     if (j->program.is_lockstep)
-        return (struct run_mode){ENGINE_LOCKSTEP, PLACEMENT_PROGRAMS};
+        return (struct run_mode){
+            ENGINE_LOCKSTEP, has_servers ? PLACEMENT_SUMS : PLACEMENT_PROGRAMS};
     return (struct run_mode){
         .engine = job_is_program(j) ? ENGINE_PROGRAM : ENGINE_NETWORK,
         .placement = has_servers ? PLACEMENT_SERVERS : PLACEMENT_CENTRAL};

@@ -24,13 +24,15 @@ enum engine_kind {
     ENGINE_DDP
 };
 /* Where the parameters live: in the coordinator, in parameter servers, in
- * workers that mix them, in programs that keep them equal, or in the ranks of
- * PyTorch's DistributedDataParallel. */
+ * workers that mix them, in programs that keep them equal by sums of the
+ * coordinator or by those of parameter servers, or in the ranks of PyTorch's
+ * DistributedDataParallel. */
 enum placement_kind {
     PLACEMENT_CENTRAL,
     PLACEMENT_SERVERS,
     PLACEMENT_PEERS,
     PLACEMENT_PROGRAMS,
+    PLACEMENT_SUMS,
     PLACEMENT_DDP
 };
 

@@ -45,6 +45,7 @@ struct order {
     /* What the worker has of the parameters, if pulls are compressed. It is a
      * reference, or NULL. */
     struct copy *copy;
+    bool is_copy_dropped; /* parameter servers have yet to drop theirs */
     struct msg_terms terms;
     /* The mini-batches of earlier LOCAL orders, whose work is in the
      * worker's model. */

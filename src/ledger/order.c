@@ -125,6 +125,7 @@ order_drop_copy(struct order *s)
 {
     copy_unref(s->copy);
     s->copy = NULL;
+    s->is_copy_dropped = true;
 }
 
 int

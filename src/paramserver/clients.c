@@ -1,27 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The workers' connections: receives pushes, sends parameters. */
-#include "base/buf.h"
+/* The workers' connections.  The server's role handles their frames. */
 #include "base/mem.h"
-#include "io/deliver.h"
 #include "paramserver/param_server_impl.h"
-#include "wire/vector_in.h"
+#include "wire/msg_lockstep.h"
 
-#include <ebsp/policy.h>
-
-#define MAX_BODY 256 /* largest body that a worker sends */
-
-static size_t
-n_floats(const struct client *c)
-{
-    return c->server->part.n_floats;
-}
-
-/* The most bytes of a compressed contribution. */
-static size_t
-packed_bound(const struct param_server *s)
-{
-    return s->codec ? codec_bound(s->codec, s->range.first, s->range.count) : 0;
-}
+#define MAX_BODY (WIRE_MAX_TENSORS + 256) /* that a worker sends */
 
 /* Adds the bytes that its connection has moved since the last call. */
 static void
@@ -46,20 +29,10 @@ detach(struct client *c)
     conn_set_handlers(c->conn, NULL, NULL);
     conn_close(c->conn, false);
     c->conn = NULL;
-    c->coming = (struct pieces){0};
+    c->server->role->on_detach(c);
 }
 
-/* ---- pushes -------------------------------------------------------------- */
-
-/* An order of an earlier connection is not answered on this one. */
-static int
-check_life(const struct client *c, struct err *err)
-{
-    if (c->life == c->expected_life)
-        return 0;
-    return err_set(err, ERR_PROTO,
-                   "a piece that answers an earlier connection");
-}
+/* ---- frames -------------------------------------------------------------- */
 
 static int
 on_body(void *ctx, struct conn *conn, const struct frame_head *h,
@@ -70,33 +43,7 @@ on_body(void *ctx, struct conn *conn, const struct frame_head *h,
     (void)conn;
     if (h->type == MSG_BEAT && h->bulk_len == 0)
         return 0;
-    if (h->type != MSG_PIECE)
-        return err_set(err, ERR_PROTO, "unexpected %s", msg_name(h->type));
-    if (check_life(c, err) != 0)
-        return -1;
-    if (!c->is_packed)
-        return vector_in_place(&c->coming, c->expected, h, body, c->push, bulk,
-                               err);
-    *bulk = c->packed;
-    return vector_in_check_packed(&c->coming, c->expected, h, body,
-                                  packed_bound(c->server), err);
-}
-
-static void
-send_have(struct client *c)
-{
-    struct param_server *s = c->server;
-    struct buf body = BUF_INIT(128);
-    struct msg_have m = {
-        .rank = c->rank, .life = c->life, .iteration = c->have};
-
-    count(c);
-    m.received = s->received;
-    m.sent = s->sent;
-    msg_put_have(&body, &m);
-    if (s->up.conn)
-        conn_send_or_close(s->up.conn, MSG_HAVE, &body);
-    buf_release(&body);
+    return c->server->role->on_body(c, h, body, bulk, err);
 }
 
 static int
@@ -104,25 +51,29 @@ on_frame(void *ctx, struct conn *conn, const struct frame_head *h,
          const void *body, void *bulk, struct err *err)
 {
     struct client *c = ctx;
-    const struct param_server *s = c->server;
 
     (void)conn;
     (void)bulk;
-    if (h->type != MSG_PIECE)
-        return 0;
-    if (check_life(c, err) != 0 ||
-        vector_in_add(&c->coming, c->expected, h, body, err) != 0)
-        return -1;
-    if (c->is_packed &&
-        codec_decode(s->codec, c->key, s->range.first, s->range.count,
-                     c->packed, h->bulk_len, c->push, err) != 0)
-        return -1;
-    if (pieces_is_whole(&c->coming)) {
-        c->have = c->expected;
-        c->coming = (struct pieces){0};
-        send_have(c);
-    }
-    return 0;
+    return h->type == MSG_BEAT ? 0 : c->server->role->on_frame(c, h, body, err);
+}
+
+void
+client_send_have(struct client *c, struct conn *to)
+{
+    struct param_server *s = c->server;
+    struct buf body = BUF_INIT(128);
+    struct msg_have m = {
+        .rank = c->rank, .life = c->life, .iteration = c->have};
+
+    for (uint32_t i = 0; i < s->n_clients; i++)
+        if (s->client[i].conn)
+            count(&s->client[i]);
+    m.received = s->received;
+    m.sent = s->sent;
+    msg_put_have(&body, &m);
+    if (to)
+        conn_send_or_close(to, MSG_HAVE, &body);
+    buf_release(&body);
 }
 
 /* The reason is not needed here: the worker reports it to the coordinator. */
@@ -135,7 +86,7 @@ on_closed(void *ctx, struct conn *conn, const struct err *why)
     (void)why;
     count(c);
     c->conn = NULL;
-    c->coming = (struct pieces){0};
+    c->server->role->on_detach(c);
 }
 
 static const struct conn_handlers handlers = {
@@ -162,8 +113,7 @@ on_peer(void *ctx, struct conn *conn, const struct msg_hello *hello,
     c->expected = 0; /* earlier orders went to another connection */
     c->received = c->sent = 0;
     conn_set_handlers(conn, &handlers, c);
-    conn_set_limits(conn, MAX_BODY,
-                    PIECE_MAX * sizeof(float) + packed_bound(s));
+    conn_set_limits(conn, MAX_BODY, FRAME_MAX_BULK); /* the role checks each */
     return 0;
 }
 
@@ -204,10 +154,8 @@ clients_close(struct param_server *s)
 void
 clients_release(struct param_server *s)
 {
-    for (uint32_t i = 0; i < s->n_clients; i++) {
+    for (uint32_t i = 0; i < s->n_clients; i++)
         mem_free(s->client[i].push);
-        mem_free(s->client[i].packed);
-    }
     mem_free(s->client);
 }
 
@@ -222,101 +170,27 @@ clients_beat(struct param_server *s)
 
 /* ---- commands ------------------------------------------------------------ */
 
-static struct client *
-find(struct param_server *s, const struct msg_command *m, struct err *err)
+struct client *
+clients_find(struct param_server *s, uint32_t rank, struct err *err)
 {
-    if (m->rank < s->n_clients)
-        return &s->client[m->rank];
-    err_set(err, ERR_PROTO, "COMMAND: rank %u of %u workers", m->rank,
+    if (rank < s->n_clients)
+        return &s->client[rank];
+    err_set(err, ERR_PROTO, "COMMAND: rank %u of %u workers", rank,
             s->n_clients);
     return NULL;
 }
 
-static void
-on_over(void *ctx)
+bool
+client_is_connected(const struct client *c)
 {
-    store_unref(ctx);
-}
-
-static uint64_t
-get_sum(void *ctx, const struct piece *x)
-{
-    return store_get_sum(ctx, x);
-}
-
-static int
-send_params(struct client *c, struct err *err)
-{
-    static const struct delivery_handlers h = {.get_sum = get_sum,
-                                               .on_over = on_over};
-    struct params *p = store_ref(c->server->store);
-    struct delivery *d = delivery_new(c->conn, c->expected, p->v, n_floats(c),
-                                      false, &h, p, err);
-
-    if (!d) {
-        store_unref(p);
-        return -1;
-    }
-    delivery_ready(d, n_floats(c));
-    return 0;
-}
-
-int
-client_order(struct param_server *s, const struct msg_command *m,
-             struct err *err)
-{
-    struct client *c = find(s, m, err);
-    struct msg_open open = {.iteration = m->iteration, .params = !m->keep};
-    struct buf body = BUF_INIT(64);
-
-    if (!c)
-        return -1;
-    if (m->iteration == 0)
-        return err_set(err, ERR_PROTO, "COMMAND: iteration 0");
-    if (!c->push &&
-        !(c->push = mem_alloc_aligned(n_floats(c) * sizeof *c->push)))
-        return err_nomem(err);
-    c->is_packed = s->codec && m->kind <= EBSP_PUSH_DELTA;
-    if (c->is_packed && !c->packed &&
-        !(c->packed = mem_alloc(packed_bound(s), 1)))
-        return err_nomem(err);
-    /* From here on the worker may write its next contribution. */
-    if (store_flush_push(s->store, c->push, err) != 0)
-        return -1;
-    c->have = 0;
-    c->key = m->key;
-    c->expected = m->iteration;
-    c->expected_life = m->life;
-    /* A disconnected worker reconnects by itself; there is nothing to send
-     * now. */
-    if (!c->conn || c->life != m->life || conn_is_closing(c->conn))
-        return 0;
-    pieces_begin(&c->coming, n_floats(c), true);
-    msg_put_open(&body, &open);
-    conn_send_or_close(c->conn, MSG_OPEN, &body);
-    buf_release(&body);
-    return m->keep || conn_is_closing(c->conn) ? 0 : send_params(c, err);
-}
-
-int
-client_add(struct param_server *s, const struct msg_command *m, struct err *err)
-{
-    struct client *c = find(s, m, err);
-
-    if (!c)
-        return -1;
-    if (m->iteration == 0 || c->have != m->iteration)
-        return err_set(err, ERR_PROTO,
-                       "COMMAND: contribution %llu of worker %u is not here",
-                       (unsigned long long)m->iteration, m->rank);
-    return updates_add(s, c->push, m, err);
+    return c->conn && !conn_is_closing(c->conn);
 }
 
 int
 client_forget(struct param_server *s, const struct msg_command *m,
               struct err *err)
 {
-    struct client *c = find(s, m, err);
+    struct client *c = clients_find(s, m->rank, err);
 
     if (!c)
         return -1;

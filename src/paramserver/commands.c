@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Messages from the coordinator. */
 #include "base/buf.h"
-#include "base/mem.h"
 #include "base/rd.h"
-#include "io/deliver.h"
 #include "paramserver/param_server_impl.h"
 #include "wire/vector_in.h"
 
@@ -14,16 +12,8 @@
 
 /* ---- the range ----------------------------------------------------------- */
 
-/* The parameters (0) or a plane of the optimizers. */
-static float *
-get_vector(struct param_server *s, int plane)
-{
-    return plane == 0 ? store_edit(s->store)
-                      : store_get_plane(s->store, plane - 1).v;
-}
-
-static int
-fail_unexpected(uint16_t type, struct err *err)
+int
+param_server_refuse(uint16_t type, struct err *err)
 {
     return err_set(err, ERR_PROTO, "unexpected %s", msg_name(type));
 }
@@ -35,8 +25,8 @@ on_model(struct param_server *s, const void *body, size_t n, struct err *err)
     struct jcur root;
     int r;
 
-    if (s->has_range || !job_is_program(&s->job))
-        return fail_unexpected(MSG_MODEL, err);
+    if (s->role || !job_is_program(&s->job))
+        return param_server_refuse(MSG_MODEL, err);
     if (json_doc_parse(&doc, "MODEL", body, n, err) != 0)
         return -1;
     root = jcur_root(&doc);
@@ -56,10 +46,9 @@ take_range(struct param_server *s, const struct msg_serve *m, struct err *err)
                        "SERVE: %llu numbers at %llu, but the network has %zu",
                        (unsigned long long)m->count,
                        (unsigned long long)m->first, t->n_floats);
-    s->has_range = true;
     s->range = (struct range){(size_t)m->first, (size_t)m->count};
-    s->first_tensor = range_find_segment(t, &s->range);
-    return range_cut(t, &s->range, &s->part, err);
+    s->role = s->job.program.is_lockstep ? &summing_role : &holding_role;
+    return s->role->open(s, m, err);
 }
 
 static int
@@ -68,13 +57,11 @@ on_serve(struct param_server *s, const void *body, size_t n, struct err *err)
     struct buf answer = BUF_INIT(64);
     struct msg_serve m;
 
-    if (s->has_range)
-        return fail_unexpected(MSG_SERVE, err);
+    if (s->role)
+        return param_server_refuse(MSG_SERVE, err);
     if (msg_get_serve(&m, body, n, err) != 0 || take_range(s, &m, err) != 0 ||
-        job_codec(&s->job, &s->codec, err) != 0 ||
-        updates_open(s, &m, err) != 0 || clients_open(s, &m, err) != 0)
+        clients_open(s, &m, err) != 0)
         return -1;
-    pieces_begin(&s->loading, s->part.n_floats, false);
     conn_set_limits(s->up.conn, FRAME_MAX_BODY, PIECE_MAX * sizeof(float));
     msg_put_serving(&answer,
                     &(struct msg_serving){listener_get_port(s->listener)});
@@ -83,123 +70,15 @@ on_serve(struct param_server *s, const void *body, size_t n, struct err *err)
     return 0;
 }
 
-/* What the pieces of the vector that is being loaded have as their iteration.
- */
-static uint64_t
-loading_id(const struct param_server *s)
-{
-    return (uint64_t)s->plane + 1;
-}
-
-static int
-on_piece(struct param_server *s, const struct frame_head *h, const void *body,
-         struct err *err)
-{
-    if (vector_in_add(&s->loading, loading_id(s), h, body, err) != 0)
-        return -1;
-    if (!pieces_is_whole(&s->loading))
-        return 0;
-    s->is_loaded = s->plane++ == store_count_planes(s->store);
-    pieces_begin(&s->loading, s->is_loaded ? 0 : s->part.n_floats, false);
-    return 0;
-}
-
-/* ---- answers ------------------------------------------------------------- */
-
-/* A vector being sent, as it was when the coordinator requested it. */
-struct answer {
-    struct params *params; /* NULL: `copy` */
-    float *copy;
-};
-
-static void
-answer_free(void *ctx)
-{
-    struct answer *a = ctx;
-
-    if (a->params)
-        store_unref(a->params);
-    mem_free(a->copy);
-    mem_free(a);
-}
-
-static uint64_t
-get_sum(void *ctx, const struct piece *x)
-{
-    struct answer *a = ctx;
-
-    return a->params ? store_get_sum(a->params, x)
-                     : wire_hash(a->copy + x->first, x->count * sizeof(float));
-}
-
-static int
-fill_answer(struct param_server *s, struct answer *a, uint32_t plane,
-            struct err *err)
-{
-    size_t n_bytes = s->part.n_floats * sizeof(float);
-
-    if (plane == 0) {
-        a->params = store_ref(s->store);
-        return 0;
-    }
-    if ((int)plane > store_count_planes(s->store))
-        return err_set(err, ERR_PROTO, "COMMAND: there is no plane %u", plane);
-    a->copy = mem_alloc_aligned(n_bytes);
-    if (!a->copy)
-        return err_nomem(err);
-    memcpy(a->copy, get_vector(s, (int)plane), n_bytes);
-    return 0;
-}
-
-static int
-gather(struct param_server *s, const struct msg_command *m, struct err *err)
-{
-    static const struct delivery_handlers handlers = {.get_sum = get_sum,
-                                                      .on_over = answer_free};
-    struct answer *a = mem_alloc(1, sizeof *a);
-    struct delivery *d;
-
-    if (!a)
-        return err_nomem(err);
-    if (m->iteration == 0)
-        err_set(err, ERR_PROTO, "COMMAND: an answer without a number");
-    if (m->iteration == 0 || fill_answer(s, a, m->plane, err) != 0) {
-        answer_free(a);
-        return -1;
-    }
-    d = delivery_new(s->up.conn, m->iteration,
-                     a->params ? a->params->v : a->copy, s->part.n_floats,
-                     false, &handlers, a, err);
-    if (!d) {
-        answer_free(a);
-        return -1;
-    }
-    delivery_ready(d, s->part.n_floats);
-    return 0;
-}
-
 /* ---- commands ------------------------------------------------------------ */
 
 static int
 execute(struct param_server *s, const struct msg_command *m, struct err *err)
 {
-    if (!s->is_loaded && m->command != SERVER_FORGET)
-        return fail_unexpected(MSG_COMMAND, err);
-    switch ((enum server_command)m->command) {
-    case SERVER_ORDER:
-        return client_order(s, m, err);
-    case SERVER_ADD:
-        return client_add(s, m, err);
-    case SERVER_COMMIT:
-        return updates_commit(s, m, err);
-    case SERVER_FORGET:
-        return client_forget(s, m, err);
-    case SERVER_GATHER:
-        return gather(s, m, err);
-    case SERVER_CLIP:
-        return updates_clip(s, m, err);
-    }
-    return err_set(err, ERR_PROTO, "COMMAND: unknown");
+    if (!s->role)
+        return param_server_refuse(MSG_COMMAND, err);
+    return m->command == SERVER_FORGET ? client_forget(s, m, err)
+                                       : s->role->execute(s, m, err);
 }
 
 /* Executes the commands that have waited for a norm, up to the next COMMIT that
@@ -248,15 +127,9 @@ static int
 on_body(void *ctx, struct conn *c, const struct frame_head *h, const void *body,
         void **bulk, struct err *err)
 {
-    struct param_server *s = ctx;
-
     (void)c;
-    if (h->type != MSG_PIECE)
-        return vector_in_refuse(h, err);
-    if (!s->store || s->is_loaded)
-        return fail_unexpected(h->type, err);
-    return vector_in_place(&s->loading, loading_id(s), h, body,
-                           get_vector(s, s->plane), bulk, err);
+    return h->type == MSG_PIECE ? parameters_place(ctx, h, body, bulk, err)
+                                : vector_in_refuse(h, err);
 }
 
 static int
@@ -269,7 +142,7 @@ handle(struct param_server *s, const struct frame_head *h, const void *body,
     case MSG_SERVE:
         return on_serve(s, body, h->body_len, err);
     case MSG_PIECE:
-        return on_piece(s, h, body, err);
+        return parameters_on_piece(s, h, body, err);
     case MSG_COMMAND:
         return on_command(s, body, h->body_len, err);
     case MSG_STOP:
@@ -278,7 +151,7 @@ handle(struct param_server *s, const struct frame_head *h, const void *body,
     case MSG_BEAT:
         return 0;
     default:
-        return fail_unexpected(h->type, err);
+        return param_server_refuse(h->type, err);
     }
 }
 

@@ -38,11 +38,9 @@ param_server_run(const struct join *j, struct err *err)
         r = uplink_run(&s->up, err);
         uplink_release(&s->up);
     }
+    if (s->role)
+        s->role->release(s);
     clients_release(s);
-    store_free(s->store);
-    codec_free(s->codec);
-    buf_release(&s->clip.later);
-    range_release(&s->part);
     job_release(&s->job);
     mem_free(s);
     return r;

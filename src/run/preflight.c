@@ -69,11 +69,6 @@ preflight_check(struct train *t, struct err *err)
     if (job_open_policy(&t->job, &t->policy, err) != 0 ||
         watchdog_start(&limits, err) != 0)
         return -1;
-    if (t->servers > 0 && t->job.program.is_lockstep)
-        return err_set(err, ERR_POLICY,
-                       "policy \"%s\" runs programs in lockstep, which "
-                       "parameter servers (--servers) cannot do",
-                       t->job.policy);
     return policy_fit_rehearse(&t->job, &t->policy, t->servers > 0,
                                &t->has_peers, err);
 }

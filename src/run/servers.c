@@ -31,11 +31,8 @@ find_obstacle(const struct job *j)
 {
     static const struct obstacle net = {"emulate.net",
                                         "all of a worker's traffic"},
-                                 back = {"compress_back", "all parameters"},
                                  ddp = {"ddp", "all gradients"};
 
-    if (j->compress_back.kind != CODEC_NONE)
-        return &back;
     return j->emulation.net ? &net : j->program.is_ddp ? &ddp : NULL;
 }
 

@@ -59,6 +59,7 @@ static const char *const names[] = {
     [MSG_SQUARE] = "SQUARE",
     [MSG_TOTAL] = "TOTAL",
     [MSG_PROBE] = "PROBE",
+    [MSG_SENT] = "SENT",
 };
 
 const char *

@@ -71,7 +71,8 @@ enum msg_type {
     MSG_SQUARE, /* from here on: msg_servers.h */
     MSG_TOTAL,  /* msg_program.h */
     MSG_PROBE,  /* its body has no fields */
-    MSG_LAST = MSG_PROBE
+    MSG_SENT,   /* msg_servers.h */
+    MSG_LAST = MSG_SENT
 };
 const char *msg_name(uint16_t type); /* "ORDER"; "?" when unknown */
 

@@ -126,6 +126,15 @@ msg_get_result(struct msg_result *m, const void *p, size_t n, struct err *err)
     return in_end(&in);
 }
 
+bool
+msg_has_tensors(const struct msg_collect *m)
+{
+    for (uint32_t i = 0; i < m->n_tensors; i++)
+        if (m->present[i])
+            return true;
+    return false;
+}
+
 struct msg_member
 msg_get_member(struct rd *members)
 {

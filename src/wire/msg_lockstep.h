@@ -41,6 +41,7 @@ enum {
     MSG_RESULT_SHARED = 1u << 16,     /* the sum is in shared memory */
     MSG_RESULT_NOT_FINITE = 1u << 17, /* told only if pushes are compressed */
     MSG_RESULT_REFUSED = 1u << 18,    /* the notes are the reason, as text */
+    MSG_RESULT_SERVED = 1u << 19,     /* parameter servers send the sum */
     MSG_RESULT_FOR_PROGRAM = 0xffff
 };
 
@@ -85,6 +86,8 @@ msg_pad_note(uint64_t n_bytes)
 {
     return n_bytes + -n_bytes % 4;
 }
+
+bool msg_has_tensors(const struct msg_collect *m);
 
 void msg_put_collect(struct buf *b, const struct msg_collect *m);
 /* The caller appends the members, and then `present`. */

@@ -9,6 +9,8 @@
 #include <float.h>
 #include <string.h>
 
+#define TERM_BYTES 21
+
 /* ---- encoding ------------------------------------------------------------ */
 
 static void
@@ -59,6 +61,8 @@ msg_put_command(struct buf *b, const struct msg_command *m)
     buf_u32(b, m->life);
     buf_u64(b, m->iteration);
     buf_u32(b, m->keep);
+    buf_u8(b, m->is_exact);
+    buf_u32(b, m->bits);
     buf_u32(b, m->kind);
     buf_u32(b, m->plane);
     buf_f64(b, m->weight);
@@ -66,6 +70,22 @@ msg_put_command(struct buf *b, const struct msg_command *m)
     buf_f64(b, m->norm);
     buf_u64(b, m->key);
     out_list(b, &m->list);
+}
+
+void
+msg_put_term(struct buf *b, const struct msg_term *m)
+{
+    buf_u32(b, m->rank);
+    buf_u8(b, m->has_push);
+    buf_f64(b, m->factor);
+    buf_f64(b, m->weight);
+}
+
+void
+msg_put_sent(struct buf *b, const struct msg_sent *m)
+{
+    buf_u8(b, m->is_finite);
+    out_list(b, &m->present);
 }
 
 void
@@ -89,6 +109,8 @@ msg_put_open(struct buf *b, const struct msg_open *m)
 {
     buf_u64(b, m->iteration);
     buf_u32(b, m->params);
+    buf_u8(b, m->is_packed);
+    buf_u32(b, m->bits);
 }
 
 /* ---- decoding ------------------------------------------------------------ */
@@ -98,6 +120,12 @@ in_floats(struct in *in, uint64_t *first, uint64_t *count)
 {
     *first = in_u64(in, "first", 0, WIRE_MAX_FLOATS);
     *count = in_u64(in, "count", 1, WIRE_MAX_FLOATS);
+}
+
+static bool
+in_flag(struct in *in, const char *field)
+{
+    return in_range(in, field, rd_u8(&in->r), 0, 1) != 0;
 }
 
 static void
@@ -161,6 +189,8 @@ msg_get_command(struct msg_command *m, const void *p, size_t n, struct err *err)
     m->life = rd_u32(&in.r);
     m->iteration = rd_u64(&in.r);
     m->keep = in_u32(&in, "keep", 0, 1) != 0;
+    m->is_exact = in_flag(&in, "exact");
+    m->bits = in_u32(&in, "bits", 0, 32);
     m->kind = rd_u32(&in.r);
     if (m->kind != (EBSP_PUSH_DELTA | EBSP_RELEASE_LEVELS))
         in_range(&in, "kind", m->kind, 0, EBSP_PUSH_MODEL);
@@ -170,6 +200,30 @@ msg_get_command(struct msg_command *m, const void *p, size_t n, struct err *err)
     m->norm = rd_f64(&in.r);
     m->key = rd_u64(&in.r);
     in_list(&in, &m->list);
+    return in_end(&in);
+}
+
+int
+msg_get_term(struct msg_term *m, struct rd *list, struct err *err)
+{
+    const void *bytes = rd_skip(list, TERM_BYTES);
+    struct in in =
+        in_init(MSG_COMMAND, bytes ? bytes : "", bytes ? TERM_BYTES : 0, err);
+
+    m->rank = rd_u32(&in.r);
+    m->has_push = in_flag(&in, "push");
+    m->factor = in_number(&in, "factor", 0, FLT_MAX);
+    m->weight = in_number(&in, "weight", 0, FLT_MAX);
+    return in_end(&in);
+}
+
+int
+msg_get_sent(struct msg_sent *m, const void *p, size_t n, struct err *err)
+{
+    struct in in = in_init(MSG_SENT, p, n, err);
+
+    m->is_finite = in_flag(&in, "finite");
+    in_list(&in, &m->present);
     return in_end(&in);
 }
 
@@ -202,5 +256,7 @@ msg_get_open(struct msg_open *m, const void *p, size_t n, struct err *err)
 
     m->iteration = in_u64(&in, "iteration", 1, UINT64_MAX);
     m->params = in_u32(&in, "params", 0, 1) != 0;
+    m->is_packed = in_flag(&in, "packed");
+    m->bits = in_u32(&in, "bits", 0, 32);
     return in_end(&in);
 }

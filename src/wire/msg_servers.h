@@ -28,10 +28,21 @@
  *   STOP     --->
  *   BEAT between each two of them
  *
+ * In lockstep (msg_lockstep.h) the servers hold no parameters, and a call with
+ * tensors goes like this:
+ *                               <--------- RANGE..., SENT
+ *                              HAVE ------------->
+ *              <------------------------------------ COLLECT
+ *   COMMAND (SUM) --->
+ *   RESULT --------------------------------------------->
+ *                              RANGE..., SENT --->
+ *              <-- HAVE
+ *
  * The list of a message that was read stays in its body. */
 #ifndef EBSP_WIRE_MSG_SERVERS_H
 #define EBSP_WIRE_MSG_SERVERS_H
 
+#include "base/rd.h"
 #include "wire/msg.h"
 
 #include <stdbool.h>
@@ -96,7 +107,10 @@ enum server_command {
     /* Answers the SQUARE of all servers with the norm.  It overtakes the
      * commands that wait for it. */
     SERVER_CLIP,
-    SERVER_LAST = SERVER_CLIP
+    /* Add up the pushes of the members, and send them the sum.  The list has a
+     * msg_term for each.  `kind` is that of a gradient or of a delta. */
+    SERVER_SUM,
+    SERVER_LAST = SERVER_SUM
 };
 
 /* Members that a command does not use are zero. */
@@ -107,11 +121,26 @@ struct msg_command {
      * answer. */
     uint64_t iteration;
     bool keep;
+    bool is_exact; /* ORDER: no difference to earlier parameters will do */
+    uint32_t bits; /* ORDER, SUM: as in struct ebsp_action */
     uint32_t kind, plane;
     double weight, lr;
     double norm;  /* may be NaN or infinite */
     uint64_t key; /* ORDER: that of the codec for the contribution */
     struct msg_list list;
+};
+
+/* A member of a call in lockstep. */
+struct msg_term {
+    uint32_t rank;
+    bool has_push; /* it has sent the servers tensors for this call */
+    double factor, weight;
+};
+
+/* All ranges of a push or of a sum have come before this message. */
+struct msg_sent {
+    bool is_finite;          /* false: a sum is known not to be */
+    struct msg_list present; /* a push: a byte for each tensor */
 };
 
 /* The server's part of the square of the norm that a COMMIT clips by. */
@@ -130,6 +159,10 @@ struct msg_have {
 struct msg_open {
     uint64_t iteration;
     bool params; /* pieces of the parameters follow */
+    /* Their one piece is a difference (codec/copy.h), with the codec of these
+     * bits. */
+    bool is_packed;
+    uint32_t bits;
 };
 
 void msg_put_serve(struct buf *b, const struct msg_serve *m);
@@ -138,6 +171,8 @@ void msg_put_servers(struct buf *b, const struct msg_servers *m);
 void msg_put_command(struct buf *b, const struct msg_command *m);
 void msg_put_have(struct buf *b, const struct msg_have *m);
 void msg_put_square(struct buf *b, const struct msg_square *m);
+void msg_put_term(struct buf *b, const struct msg_term *m);
+void msg_put_sent(struct buf *b, const struct msg_sent *m);
 void msg_put_open(struct buf *b, const struct msg_open *m);
 
 /* As in msg.h. */
@@ -152,6 +187,9 @@ int msg_get_command(struct msg_command *m, const void *p, size_t n,
 int msg_get_have(struct msg_have *m, const void *p, size_t n, struct err *err);
 int msg_get_square(struct msg_square *m, const void *p, size_t n,
                    struct err *err);
+/* Reads the next term of a list. */
+int msg_get_term(struct msg_term *m, struct rd *list, struct err *err);
+int msg_get_sent(struct msg_sent *m, const void *p, size_t n, struct err *err);
 int msg_get_open(struct msg_open *m, const void *p, size_t n, struct err *err);
 
 #endif

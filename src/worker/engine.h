@@ -29,6 +29,8 @@ struct engine {
     /* The worker has connected to the coordinator, perhaps not for the first
      * time. */
     void (*on_connected)(struct worker *w);
+    /* The worker has sent READY.  May be NULL. */
+    void (*on_ready)(struct worker *w);
 
     /* Returns whether it is still being set up, or has an order. */
     bool (*is_busy)(const struct worker *w);

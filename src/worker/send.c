@@ -46,6 +46,8 @@ worker_send_ready(struct worker *w)
     msg_put_ready(&body, &m);
     w->ready = true;
     send_frame(w, MSG_READY, &body, NULL, 0, NULL);
+    if (w->engine->on_ready)
+        w->engine->on_ready(w);
 }
 
 void

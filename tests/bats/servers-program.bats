@@ -29,7 +29,8 @@ same_bits() {
 
 @test "so do clipping, compression, and local steps with an outer optimizer" {
     same_bits clip --set optimizer.clip_norm=0.5 ./client optimizer=2
-    same_bits int4 --set compress=int4 ./client pad=300000 samples=20
+    same_bits int4 --set compress=int4 --set compress_back=int4 \
+        ./client pad=300000 samples=20
     same_bits outer -p local:steps=3 --set outer.momentum=0.5 ./client
 }
 

@@ -52,6 +52,9 @@ same_bits() {
     same_bits int8 --set compress=int8
     same_bits int4 --set compress=int4 -p local:steps=2
     json_true int4-3/summary.json '.bytes_pushed < .bytes_pulled / 2'
+    same_bits back --set compress_back=int4
+    json_true back-3/summary.json '.bytes_pulled < .bytes_pushed / 2'
+    same_bits chosen -n 1 -p "$EBSP_BUILDDIR/tests/tools/precisions.so"
 }
 
 @test "other codecs work by range, and a replay knows the ranges" {
@@ -59,7 +62,7 @@ same_bits() {
     blobs_job job.json '.epochs = 1 | .optimizer.clip_norm = 0.1'
     for codec in topk:0.1 randomk:0.3 sign; do
         expect 0 train job.json -r "$codec" -q -p asp --servers 3 \
-            --set "compress=$codec"
+            --set "compress=$codec" --set "compress_back=$codec"
         replays_exactly "$codec"
     done
     expect 0 train --resume sign -q --servers 2 --epochs 2
@@ -121,6 +124,13 @@ same_bits() {
     [ "$status" -eq 0 ]
     applied_once 960
     json_true run/summary.json '.workers_lost == 1 and .status == "done"'
+}
+
+@test "compressed parameters replay after a worker is killed or cut off" {
+    blobs_job job.json '.workers = 3 | .compress_back = "int4"'
+    printf '%s\n' 'worker:0 computing 3 kill' 'worker:1 computing 6 cut' >faults
+    expect 0 chaos job.json -r run --schedule faults --pace 2 -p asp --servers 2
+    replays_exactly run
 }
 
 @test "options that do not work with them are refused" {

@@ -154,6 +154,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     case MSG_SQUARE:
         TRY(square);
         break;
+    case MSG_SENT:
+        TRY(sent);
+        break;
     case MSG_OPEN:
         TRY(open);
         break;

@@ -30,9 +30,10 @@ store       base wire nn
 checkpoint  base nn policy job rundir store wire/frame.h
 ledger      base wire nn data policy job checkpoint store ebsp
 step        base wire nn codec data job
-coordinator base wire io nn codec data policy job ledger checkpoint rundir speed store ebsp
-paramserver base wire io nn codec job store ebsp
-worker      base wire io nn codec data job step speed client/packet.h launch/guard.h launch/proc.h paramserver/param_server.h
+sum         base wire io nn codec job store
+coordinator base wire io nn codec data policy job sum ledger checkpoint rundir speed store ebsp
+paramserver base wire io nn codec job store sum ebsp
+worker      base wire io nn codec data job step sum speed client/packet.h launch/guard.h launch/proc.h paramserver/param_server.h
 launch      base wire io
 sim         base nn codec data policy job step ledger checkpoint rundir speed store ebsp wire
 experiment  base nn data policy job rundir speed launch check sim io/link.h ebsp plugins

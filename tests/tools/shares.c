@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* shares [STEPS]: fits a line by gradient descent, alone or in lockstep under
- * "ebsp run".  Both ways print the same line, but for rounding. */
+/* shares [STEPS [PAD]]: fits a line by gradient descent, alone or in lockstep
+ * under "ebsp run".  Both ways print the same line, but for rounding.  PAD
+ * zeros make the tensor longer. */
 #include <ebsp/client.h>
 
 #include <err.h>
@@ -176,8 +177,9 @@ train_in_lockstep(uint64_t n_steps)
 int
 main(int argc, char **argv)
 {
+    int64_t length = 2 + (argc > 2 ? strtoll(argv[2], NULL, 10) : 0);
     const struct ebsp_tensor tensor = {
-        .name = "line", .dim = &(int64_t){2}, .n_dims = 1};
+        .name = "line", .dim = &length, .n_dims = 1};
     uint64_t n_steps = argc > 1 ? strtoull(argv[1], NULL, 10) : 40;
     struct ebsp_start start = {.struct_size = sizeof start,
                                .tensor_stride = sizeof tensor,

@@ -144,6 +144,8 @@ begin(struct process_table *x)
     s->up.join = &x->join;
     job_parse(&s->job, "job.json", ".", text, strlen(text), NULL);
     s->part = (struct segtab){.seg = &segment, .n = 1, .n_floats = N};
+    s->range.count = N;
+    s->role = &holding_role;
     s->store = store_new(&s->part, &s->job.optim, &o, NULL);
     ok(clients_open(s, &(struct msg_serve){.host = "127.0.0.1"}, NULL) == 0,
        "it listens");
@@ -160,6 +162,8 @@ end(struct process_table *x)
     uv_close((uv_handle_t *)&x->tick, NULL);
     uv_run(&s->up.loop, UV_RUN_DEFAULT);
     uv_loop_close(&s->up.loop);
+    for (uint32_t i = 0; i < s->n_clients; i++)
+        mem_free(s->client[i].packed);
     clients_release(s);
     store_free(s->store);
     job_release(&s->job);
@@ -276,9 +280,9 @@ a_compressed_push_is_one_piece(struct process_table *x)
     };
     struct client *c = &x->s.client[1];
 
-    x->s.range.count = N;
-    x->s.codec = codec_new(&(struct codec_spec){.kind = CODEC_BF16},
-                           &(struct codec_part){.n = N}, 1, N, NULL);
+    x->s.codecs.named[CODEC_PUSH] =
+        codec_new(&(struct codec_spec){.kind = CODEC_BF16},
+                  &(struct codec_part){.n = N}, 1, N, NULL);
     for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
         arrive(x, 1, 0);
         order(x, 0, 7, true);
@@ -291,8 +295,7 @@ a_compressed_push_is_one_piece(struct process_table *x)
     push(x, 7, 0, N, N / 2);
     UNTIL(x, c->have == 7);
     ok(c->push[N - 2] == 0 && c->push[N - 1] == 1, "a whole one is decoded");
-    codec_free(x->s.codec);
-    x->s.codec = NULL;
+    codecs_release(&x->s.codecs);
 }
 
 static void

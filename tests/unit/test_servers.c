@@ -269,11 +269,19 @@ a_remote_store_counts(void)
 static const struct msg_serve a_serve = {"10.0.0.2", true, 32, 64,
                                          7,          8,    9,  {"12345678", 8}};
 static const struct msg_serving a_serving = {4711};
-static const struct msg_command a_command = {
-    SERVER_ADD, 3,    1, 17,  false, EBSP_PUSH_DELTA,
-    0,          0.25, 0, 1.5, 99,    {"\0\1", 2}};
+static const struct msg_command a_command = {.command = SERVER_ADD,
+                                             .rank = 3,
+                                             .life = 1,
+                                             .iteration = 17,
+                                             .is_exact = true,
+                                             .bits = 4,
+                                             .kind = EBSP_PUSH_DELTA,
+                                             .weight = 0.25,
+                                             .norm = 1.5,
+                                             .key = 99,
+                                             .list = {"\0\1", 2}};
 static const struct msg_have a_have = {3, 1, 17, 1000, 2000};
-static const struct msg_open an_open = {17, true};
+static const struct msg_open an_open = {17, true, true, 8};
 
 static const struct msg_servers *
 some_servers(void)

@@ -150,28 +150,12 @@ answer_members(struct coordinator *co, const struct result *r,
             lockstep_end_call(w);
 }
 
-/* A program skips the step of a gradient that is not finite, so no remainder of
- * that gradient may reach a later one. */
-static void
-compress_sum(struct coordinator *co, struct result *r)
-{
-    struct run_lockstep *l = &co->lockstep;
-    struct err err = ERR_INIT;
-
-    if (lockstep_pack_sum(co, r, &err) != 0)
-        coordinator_fail(co, &err);
-    if ((r->is_packed || l->pushed.codec) && !lockstep_is_finite(co)) {
-        r->flags |= MSG_RESULT_NOT_FINITE;
-        range_codec_forget(&l->packed.codec);
-    }
-}
-
 static void
 complete_sum(struct coordinator *co)
 {
     struct run_lockstep *l = &co->lockstep;
     const struct slot_lockstep *lead = &get_lead(co)->lockstep;
-    struct result r = {.has_members = true, .has_sum = lockstep_add_up(co)};
+    struct result r = {.has_members = true};
 
     if (lead->call.kind == EBSP_COLLECT_STEP) {
         notes_unref(l->last_step.note);
@@ -179,8 +163,8 @@ complete_sum(struct coordinator *co)
         l->last_step.epoch = lead->call.epoch;
         lockstep_check_step(co);
     }
-    if (r.has_sum)
-        compress_sum(co, &r);
+    if (co->phase == COORDINATOR_TRAINING)
+        co->placement->sum(co, &r);
     if (lockstep_join_notes(co, &r.notes) != 0)
         coordinator_failf(co, ERR_NOMEM, "out of memory");
     if (co->phase != COORDINATOR_TRAINING) {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The table of the engine of programs in lockstep, and its small entries. */
 #include "base/mem.h"
-#include "base/os/thread_pool.h"
 #include "coordinator/coordinator_impl.h"
 
 #include <string.h>
@@ -46,15 +45,14 @@ lockstep_release(struct coordinator *co)
 
     for (uint32_t i = 0; co->slot && i < co->n_slots; i++) {
         lockstep_clear_slot(&co->slot[i]);
+        range_in_release(&co->slot[i].lockstep.coming);
         mem_free(co->slot[i].lockstep.present);
     }
     notes_unref(l->last_step.note);
     notes_unref(l->state);
     range_codec_release(&l->pushed);
-    lockstep_release_packed(&l->packed);
-    thread_pool_free(l->pool);
-    shm_release(&l->sum);
-    mem_free(l->present);
+    sum_release(&l->sum);
+    shm_release(&l->shared);
     program_close(co);
 }
 

@@ -3,7 +3,6 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "coordinator/coordinator_impl.h"
-#include "io/ranges.h"
 
 #include <string.h>
 
@@ -39,39 +38,18 @@ static int
 place_range(struct worker_slot *w, const struct frame_head *h, const void *body,
             void **bulk, struct err *err)
 {
-    struct coordinator *co = w->coordinator;
-    struct range_codec *c = &co->lockstep.pushed;
-    struct msg_range m;
+    struct run_lockstep *l = &w->coordinator->lockstep;
+    struct range_in *in = &w->lockstep.coming;
 
-    if (msg_get_range(&m, co->t->n_floats, body, h->body_len, err) != 0 ||
-        (m.is_packed && range_codec_choose(c, m.bits, err) != 0))
-        return -1;
-    if (m.is_packed ? !c->codec || h->bulk_len > RANGES_MAX_BULK
-                    : h->bulk_len != m.count * sizeof *w->push)
-        return slot_fail_unexpected(h, err);
-    if (m.is_packed && !w->packed &&
-        !(w->packed = mem_alloc(RANGES_MAX_BULK, 1)))
-        return err_nomem(err);
-    *bulk = m.is_packed ? (void *)w->packed : w->push + m.first;
-    return 0;
+    *in = (struct range_in){&l->pushed, l->sum.range, w->push, in->packed};
+    return range_in_place(in, h, body, bulk, err);
 }
 
 static int
 on_range(struct worker_slot *w, const struct frame_head *h, const void *body,
          struct err *err)
 {
-    struct coordinator *co = w->coordinator;
-    struct range_codec *c = &co->lockstep.pushed;
-    struct msg_range m;
-
-    if (msg_get_range(&m, co->t->n_floats, body, h->body_len, err) != 0)
-        return -1;
-    if (!m.is_packed)
-        return 0;
-    if (range_codec_choose(c, m.bits, err) != 0)
-        return -1;
-    return codec_decode(c->codec, m.key, m.first, m.count, w->packed,
-                        h->bulk_len, w->push + m.first, err);
+    return range_in_add(&w->lockstep.coming, h, body, err);
 }
 
 int

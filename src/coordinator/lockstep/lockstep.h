@@ -13,7 +13,6 @@
  *   members.c    workers that enter, rest or are lost; the lead
  *   shares.c     steps as pushes for the policy; shares and their limits
  *   sum.c        the weighted sum of the pushes
- *   packed.c     compresses it on its way back
  *   results.c    sends results
  *   state.c      the lead's state, into and out of checkpoints */
 #ifndef EBSP_COORDINATOR_LOCKSTEP_LOCKSTEP_H
@@ -22,7 +21,9 @@
 #include "base/buf.h"
 #include "base/os/shm.h"
 #include "coordinator/engine.h"
-#include "job/range_codec.h"
+#include "coordinator/placement.h"
+#include "sum/range_in.h"
+#include "sum/sum.h"
 #include "wire/msg_lockstep.h"
 
 #include <ebsp/client.h>
@@ -38,9 +39,9 @@ struct notes {
 
 /* A result, as far as it is the same for all who get it. */
 struct result {
-    uint32_t flags;   /* EBSP_RESULT_*, MSG_RESULT_* */
-    bool has_members; /* else it says nothing about them */
-    bool has_sum, is_packed;
+    uint32_t flags;          /* EBSP_RESULT_*, MSG_RESULT_* */
+    bool has_members;        /* else it says nothing about them */
+    bool has_sum, is_packed; /* with MSG_RESULT_SERVED the servers send it */
     /* Those of the members, and then a state; only a state with
      * EBSP_RESULT_STATE or without members.  NULL: none. */
     struct notes *notes;
@@ -65,8 +66,9 @@ struct slot_lockstep {
     uint64_t n_pushed;           /* bytes of that STEP */
     uint64_t n_moved;            /* and of the STEP before, with its result */
 
-    struct ranges *ranges; /* sends sums; NULL: none so far */
-    struct buf result;     /* the body of RESULT, while it waits for `ranges` */
+    struct range_in coming; /* receives pushes */
+    struct ranges *ranges;  /* sends sums; NULL: none so far */
+    struct buf result; /* the body of RESULT, while it waits for `ranges` */
     struct notes *result_notes;
     bool gets_packed;
 
@@ -79,22 +81,10 @@ struct slot_lockstep {
     } rank;
 };
 
-/* The last sum, compressed. */
-struct packed_sum {
-    struct range_codec codec;
-    struct packed_piece *piece;
-    size_t n_pieces;
-    uint8_t *bytes; /* [room] */
-    size_t room;
-    uint64_t key, n_sums;
-};
-
 struct run_lockstep {
-    struct shm sum;   /* [n_floats]; base NULL: no model is known yet */
-    uint8_t *present; /* [tensors] of the sum */
-    struct thread_pool *pool;
-    struct range_codec pushed; /* decodes pushes */
-    struct packed_sum packed;
+    struct shm shared; /* the floats of `sum`; base NULL: no model is known */
+    struct sum sum;
+    struct range_codec pushed;      /* decodes pushes */
     bool has_told_moves;            /* the run has said that steps are local */
     bool is_advancing, has_changed; /* see lockstep_advance */
 
@@ -223,17 +213,10 @@ int lockstep_open_sum(struct coordinator *co, struct err *err);
 /* Adds up the pushes of the members' call.  Returns whether any has a tensor.
  */
 bool lockstep_add_up(struct coordinator *co);
-bool lockstep_is_finite(const struct coordinator *co);
-
-/* packed.c */
-/* Compresses the sum if the job or the policy asks for that, and notes it in r.
- */
-int lockstep_pack_sum(struct coordinator *co, struct result *r,
-                      struct err *err);
-/* Works like `pack` of io/ranges.h. */
-size_t lockstep_copy_packed(const struct packed_sum *p, struct msg_range *m,
-                            void *to);
-void lockstep_release_packed(struct packed_sum *p);
+/* Only notes which tensors that sum has, and returns the same. */
+bool lockstep_find_present(struct coordinator *co);
+/* placement_ops.sum for a sum that the coordinator computes and compresses. */
+void lockstep_sum(struct coordinator *co, struct result *r);
 
 /* results.c */
 /* Returns n bytes of zeros with one reference, or NULL. */
@@ -265,6 +248,8 @@ int lockstep_recover(struct coordinator *co, struct notes **state,
                      struct err *err);
 
 /* placement.c */
+bool lockstep_defer(struct coordinator *co, enum snapshot_request what,
+                    const char *why);
 /* Ends the run now, with the state that it has. */
 void lockstep_end_run(struct coordinator *co);
 void lockstep_let_finish(struct coordinator *co);

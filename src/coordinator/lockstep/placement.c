@@ -36,8 +36,9 @@ defer_stop(struct coordinator *co, const char *why)
     return true;
 }
 
-static bool
-defer(struct coordinator *co, enum snapshot_request what, const char *why)
+bool
+lockstep_defer(struct coordinator *co, enum snapshot_request what,
+               const char *why)
 {
     struct run_lockstep *l = &co->lockstep;
 
@@ -113,7 +114,8 @@ const struct placement_ops programs_placement = {
     .on_ready = lockstep_on_ready,
 
     .is_bypassed = true,
+    .sum = lockstep_sum,
 
-    .defer = defer,
+    .defer = lockstep_defer,
     .save = lockstep_save,
 };

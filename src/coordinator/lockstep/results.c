@@ -124,7 +124,7 @@ put_body(struct worker_slot *w, const struct result *r, bool is_shared)
     if (m.n_members > 0)
         put_members(co, r, m.n_members, b);
     for (size_t i = 0; i < co->t->n; i++)
-        buf_u8(b, r->has_sum && co->lockstep.present[i]);
+        buf_u8(b, r->has_sum && co->lockstep.sum.present[i]);
 }
 
 static void
@@ -158,7 +158,7 @@ pack(void *ctx, struct msg_range *m, void *to)
     const struct worker_slot *w = ctx;
 
     return w->lockstep.gets_packed
-               ? lockstep_copy_packed(&w->coordinator->lockstep.packed, m, to)
+               ? sum_copy_packed(&w->coordinator->lockstep.sum, m, to)
                : 0;
 }
 
@@ -170,16 +170,12 @@ send_sum(struct worker_slot *w)
     struct slot_lockstep *s = &w->lockstep;
 
     if (!s->ranges)
-        s->ranges = ranges_new(w->conn, (const void *)co->lockstep.sum.base,
-                               &handlers, w);
+        s->ranges = ranges_new(w->conn, co->lockstep.sum.v, &handlers, w);
     if (!s->ranges) {
         conn_close(w->conn, false);
         return;
     }
-    for (size_t i = 0; i < co->t->n; i++)
-        if (co->lockstep.present[i])
-            ranges_add(s->ranges, co->t->seg[i].offset,
-                       segtab_get_span(co->t, i));
+    sum_offer(&co->lockstep.sum, s->ranges);
     ranges_flush(s->ranges);
 }
 
@@ -195,7 +191,7 @@ lockstep_send(struct worker_slot *w, const struct result *r)
     notes_unref(w->lockstep.result_notes);
     w->lockstep.result_notes = notes_ref(r->notes);
     w->lockstep.gets_packed = r->is_packed;
-    if (r->has_sum && !is_shared)
+    if (r->has_sum && !is_shared && !(r->flags & MSG_RESULT_SERVED))
         send_sum(w);
     else
         send_frame(w);
@@ -247,6 +243,8 @@ lockstep_clear_slot(struct worker_slot *w)
     notes_unref(s->note);
     notes_unref(s->result_notes);
     buf_release(&s->result);
-    *s = (struct slot_lockstep){
-        .is_member = s->is_member, .present = s->present, .rank = s->rank};
+    *s = (struct slot_lockstep){.is_member = s->is_member,
+                                .present = s->present,
+                                .coming = s->coming,
+                                .rank = s->rank};
 }

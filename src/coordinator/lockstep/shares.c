@@ -72,10 +72,12 @@ count_bytes(struct worker_slot *w)
     struct slot_lockstep *s = &w->lockstep;
     uint64_t n_received = conn_get_received(w->conn);
     uint64_t n_sent = conn_get_sent(w->conn);
-    bool has_link = !w->shared.base || w->has_link;
+    /* The coordinator does not see what goes to parameter servers. */
+    bool is_known =
+        (!w->shared.base || w->has_link) && w->coordinator->c.servers == 0;
 
     s->n_moved =
-        has_link && s->n_sent > 0 ? s->n_pushed + (n_sent - s->n_sent) : 0;
+        is_known && s->n_sent > 0 ? s->n_pushed + (n_sent - s->n_sent) : 0;
     s->n_pushed = n_received - s->n_received;
     s->n_received = n_received;
     s->n_sent = n_sent;

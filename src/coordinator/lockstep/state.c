@@ -36,8 +36,7 @@ lockstep_keep_state(struct coordinator *co, struct notes *state)
 void
 lockstep_keep_final_state(struct coordinator *co, struct notes *state)
 {
-    memcpy(store_edit(co->ledger.store), co->lockstep.sum.base,
-           count_bytes(co));
+    memcpy(store_edit(co->ledger.store), co->lockstep.sum.v, count_bytes(co));
     co->has_params = hold_state(co, state);
 }
 
@@ -54,7 +53,7 @@ lockstep_save(struct coordinator *co, struct snapshot *snapshot, bool is_final,
     struct notes *state = notes_ref(co->lockstep.state);
 
     (void)err;
-    memcpy(snapshot_get_vector(snapshot, 0), co->lockstep.sum.base,
+    memcpy(snapshot_get_vector(snapshot, 0), co->lockstep.sum.v,
            count_bytes(co));
     snapshot_lend_program_state(
         snapshot,
@@ -78,8 +77,8 @@ load_values(struct coordinator *co, const char *path, struct err *err)
     if (r != 0)
         return -1;
     l->samples = st.samples;
-    memcpy(co->lockstep.sum.base, store_peek(l->store), count_bytes(co));
-    memset(co->lockstep.present, true, co->t->n);
+    memcpy(co->lockstep.sum.v, store_peek(l->store), count_bytes(co));
+    memset(co->lockstep.sum.present, true, co->t->n);
     return 0;
 }
 

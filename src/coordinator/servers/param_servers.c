@@ -132,10 +132,8 @@ param_servers_lose(struct member *m, enum err_code code, const char *why)
     if (f->over)
         return;
     f->over = true;
-    err_set(&err, code,
-            "parameter server %u%s%s%s: %s; its part of the "
-            "parameters is gone",
-            m->k, *m->host ? " (" : "", m->host, *m->host ? ")" : "", why);
+    err_set(&err, code, "parameter server %u%s%s%s: %s", m->k,
+            *m->host ? " (" : "", m->host, *m->host ? ")" : "", why);
     f->h->on_lost(f->ctx, m->k, &err);
 }
 

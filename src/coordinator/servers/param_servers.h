@@ -24,6 +24,7 @@ struct param_servers_handlers {
     void (*on_ready)(void *ctx);
     /* Follows param_servers_load: the servers can take commands. */
     void (*on_loaded)(void *ctx);
+    /* Optional. */
     void (*on_have)(void *ctx, uint32_t k, const struct msg_have *m);
     /* Server k is lost; why->text names it and the reason.  Called once.  After
      * a lost connection it is called a moment later, because the end of the

@@ -128,7 +128,8 @@ on_have(struct member *m, const void *body, size_t n, struct err *err)
         return -1;
     m->received = have.received;
     m->sent = have.sent;
-    m->servers->h->on_have(m->servers->ctx, m->k, &have);
+    if (m->servers->h->on_have)
+        m->servers->h->on_have(m->servers->ctx, m->k, &have);
     return 0;
 }
 

@@ -59,6 +59,15 @@ on_connected(struct worker *w)
 }
 
 static void
+on_ready(struct worker *w)
+{
+    struct agent *a = w->engine_state;
+
+    if (a->way->on_ready)
+        a->way->on_ready(a);
+}
+
+static void
 on_lost(struct worker *w)
 {
     struct agent *a = w->engine_state;
@@ -305,6 +314,7 @@ const struct engine worker_agent_engine = {
     .init = init,
     .open = open_handles,
     .on_connected = on_connected,
+    .on_ready = on_ready,
     .is_busy = is_busy,
     .order = agent_order,
     .feed = agent_feed,

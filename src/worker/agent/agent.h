@@ -44,7 +44,8 @@ struct agent_way {
     int (*on_packet)(struct agent *a, uint32_t type, size_t n, struct err *err);
     /* The coordinator is connected, and the program waits for it. */
     void (*on_waiting)(struct agent *a);
-    void (*on_lost)(struct agent *a); /* the connection */
+    void (*on_ready)(struct agent *a); /* optional; READY was sent */
+    void (*on_lost)(struct agent *a);  /* the connection */
     /* Continues to hold a result back, at the speed that is emulated now. */
     uv_timer_cb emulate;
     void (*release)(struct agent *a); /* optional */

@@ -2,13 +2,15 @@
 /* The agent of a program in lockstep: passes its collective calls to the
  * coordinator and the results back, sends and receives the tensors unless
  * memory is shared, and accounts for the time between two steps.
+ * With parameter
+ * servers, all tensors but a state take the route of the placement.
  *
  * A lost connection ends the program's membership.  The agent then answers its
  * calls itself, until the program asks to enter again. */
 #include "base/clock.h"
 #include "base/mem.h"
 #include "io/ranges.h"
-#include "job/range_codec.h"
+#include "sum/range_in.h"
 #include "worker/agent/agent.h"
 #include "worker/worker_impl.h"
 
@@ -33,8 +35,9 @@ struct lockstep {
     struct ranges *ranges; /* of this connection; NULL: none so far */
     struct range_codec pushed, pulled;
     uint64_t n_packed;
-    void
-        *packed; /* [RANGES_MAX_BULK] of a range that arrives; NULL: none yet */
+    struct range_in coming; /* from the coordinator */
+    bool has_sum;           /* from the servers, for this call */
+    struct buf held;        /* the body of a RESULT that waits for that sum */
 
     int64_t answered_ns, called_ns;
     int64_t first_ns;        /* when the answer began to arrive; 0: not yet */
@@ -81,7 +84,8 @@ send_result(struct lockstep *l, struct packet_result *p,
 static void
 end_call(struct lockstep *l)
 {
-    l->has_call = l->is_sent = false;
+    l->has_call = l->is_sent = l->has_sum = false;
+    buf_clear(&l->held);
     l->answered_ns = l->agent->w->push_sent_ns = clock_now_ns();
     l->first_ns = 0;
     memset(l->is_early, 0, get_tensors(l)->n);
@@ -160,7 +164,7 @@ begin_answer(struct worker *w)
 {
     struct lockstep *l = ((struct agent *)w->engine_state)->lockstep;
 
-    if (!l || !l->is_sent)
+    if (!l || !l->is_sent || l->held.len > 0)
         return NULL;
     if (l->first_ns == 0)
         l->first_ns = conn_get_frame_start(w->up.conn);
@@ -172,37 +176,18 @@ agent_place_range(struct worker *w, const struct frame_head *h,
                   const void *body, void **bulk, struct err *err)
 {
     struct lockstep *l = begin_answer(w);
-    struct msg_range m;
 
-    if (!l)
-        return worker_refuse(h, err);
-    if (msg_get_range(&m, worker_vector_floats(w), body, h->body_len, err) !=
-            0 ||
-        (m.is_packed && range_codec_choose(&l->pulled, m.bits, err) != 0))
-        return -1;
-    if (m.is_packed ? !l->pulled.codec || h->bulk_len > RANGES_MAX_BULK
-                    : h->bulk_len != m.count * sizeof(float))
-        return worker_refuse(h, err);
-    if (m.is_packed && !l->packed &&
-        !(l->packed = mem_alloc(RANGES_MAX_BULK, 1)))
-        return err_nomem(err);
-    *bulk = m.is_packed ? l->packed : w->pulled + m.first;
-    return 0;
+    return l ? range_in_place(&l->coming, h, body, bulk, err)
+             : worker_refuse(h, err);
 }
 
 int
 agent_on_range(struct worker *w, const struct frame_head *h, const void *body,
                struct err *err)
 {
-    const struct lockstep *l = ((struct agent *)w->engine_state)->lockstep;
-    struct msg_range m;
+    struct agent *a = w->engine_state;
 
-    if (msg_get_range(&m, worker_vector_floats(w), body, h->body_len, err) != 0)
-        return -1;
-    return m.is_packed
-               ? codec_decode(l->pulled.codec, m.key, m.first, m.count,
-                              l->packed, h->bulk_len, w->pulled + m.first, err)
-               : 0;
+    return range_in_add(&a->lockstep->coming, h, body, err);
 }
 
 int
@@ -229,17 +214,19 @@ agent_place_notes(struct worker *w, const struct frame_head *h,
     return 0;
 }
 
-int
-agent_on_result(struct worker *w, const struct frame_head *h, const void *body,
-                struct err *err)
+static int
+take_result(struct lockstep *l, const void *body, size_t n, struct err *err)
 {
     static const struct packet_head refuse = {PACKET_REFUSE, sizeof refuse};
-    struct agent *a = w->engine_state;
-    struct lockstep *l = a->lockstep;
+    struct agent *a = l->agent;
     struct msg_result m;
 
-    if (msg_get_result(&m, body, h->body_len, err) != 0)
+    if (msg_get_result(&m, body, n, err) != 0)
         return -1;
+    if ((m.flags & MSG_RESULT_SERVED) && !l->has_sum) {
+        buf_add(&l->held, body, n);
+        return buf_ok(&l->held, err);
+    }
     a->has_joined = true;
     if (m.flags & (MSG_RESULT_NOT_FINITE | EBSP_RESULT_OUT))
         range_codec_forget(&l->pushed);
@@ -255,6 +242,36 @@ agent_on_result(struct worker *w, const struct frame_head *h, const void *body,
     }
     end_call(l);
     return 0;
+}
+
+int
+agent_on_result(struct worker *w, const struct frame_head *h, const void *body,
+                struct err *err)
+{
+    struct agent *a = w->engine_state;
+
+    return take_result(a->lockstep, body, h->body_len, err);
+}
+
+/* ---- from parameter servers ---------------------------------------------- */
+
+static bool
+is_waiting(void *ctx)
+{
+    const struct lockstep *l = ctx;
+
+    return l->is_sent && !l->has_sum;
+}
+
+static int
+on_summed(void *ctx, bool is_finite, struct err *err)
+{
+    struct lockstep *l = ctx;
+
+    l->has_sum = true;
+    if (!is_finite)
+        range_codec_forget(&l->pushed);
+    return l->held.len > 0 ? take_result(l, l->held.data, l->held.len, err) : 0;
 }
 
 /* ---- to the coordinator -------------------------------------------------- */
@@ -359,12 +376,25 @@ add_tensor(struct lockstep *l, size_t i)
     ranges_add(l->ranges, t->seg[i].offset, segtab_get_span(t, i));
 }
 
+/* The call itself follows when the servers have the tensors. */
+static void
+push_to_servers(struct lockstep *l, bool resends)
+{
+    struct worker *w = l->agent->w;
+
+    for (size_t i = 0; i < l->call.n_tensors; i++)
+        if (l->present[i] && (resends || !l->is_early[i]))
+            w->placement->sums->add(w, i);
+    w->placement->sums->flush(w, l->present);
+}
+
 /* Sends the call, or answers it if the program is out of the run.  ENTER waits
  * for a connection. */
 static void
 send_call(struct lockstep *l)
 {
     const struct worker *w = l->agent->w;
+    const struct sum_route *route = w->placement->sums;
     bool resends = l->call.flags & EBSP_COLLECT_RESEND;
 
     if (l->call.kind == EBSP_COLLECT_ENTER && !w->ready)
@@ -374,9 +404,12 @@ send_call(struct lockstep *l)
         answer_out(l);
     } else if (!is_remote(l) && !is_packed(l)) {
         send_collect(l);
+    } else if (route && l->call.kind <= EBSP_COLLECT_PLAIN &&
+               msg_has_tensors(&l->call)) {
+        push_to_servers(l, resends);
     } else if (open_ranges(l)) {
         for (size_t i = 0; i < l->call.n_tensors; i++)
-            if (l->present[i] && (resends || !l->is_early[i]))
+            if (l->present[i] && (resends || route || !l->is_early[i]))
                 add_tensor(l, i);
         ranges_flush(l->ranges);
     }
@@ -458,15 +491,6 @@ take_note(struct lockstep *l, const uint8_t *bytes, struct err *err)
                : err_set(err, ERR_PROTO, "the program's note is too short");
 }
 
-static bool
-has_tensors(const struct msg_collect *m)
-{
-    for (uint32_t i = 0; i < m->n_tensors; i++)
-        if (m->present[i])
-            return true;
-    return false;
-}
-
 static int
 on_collect(struct lockstep *l, size_t n, struct err *err)
 {
@@ -480,7 +504,7 @@ on_collect(struct lockstep *l, size_t n, struct err *err)
     if (take_note(l, m->present + m->n_tensors, err) != 0)
         return -1;
     m->present = memcpy(l->present, m->present, m->n_tensors);
-    if (has_tensors(m) && m->kind <= EBSP_COLLECT_PLAIN &&
+    if (msg_has_tensors(m) && m->kind <= EBSP_COLLECT_PLAIN &&
         range_codec_begin(&l->pushed, m->flags & EBSP_COLLECT_MOVES, err) != 0)
         return -1;
     l->has_call = true;
@@ -501,18 +525,27 @@ on_early(struct lockstep *l, size_t n)
     struct packet_head head;
     struct packet_arrays in =
         packet_read(&head, sizeof head, l->agent->packet, n);
+    struct worker *w = l->agent->w;
+    const struct sum_route *route = w->placement->sums;
     uint32_t i;
 
-    if (!l->is_in_run || !is_remote(l) || get_codec(l) || !open_ranges(l))
+    if (!l->is_in_run || !is_remote(l) || get_codec(l) ||
+        (!route && !open_ranges(l)))
         return;
     for (size_t at = 0; at + sizeof i <= in.n; at += sizeof i) {
         memcpy(&i, in.bytes + at, sizeof i);
-        if (i < get_tensors(l)->n && !l->is_early[i]) {
-            l->is_early[i] = true;
+        if (i >= get_tensors(l)->n || l->is_early[i])
+            continue;
+        l->is_early[i] = true;
+        if (route)
+            route->add(w, i);
+        else
             add_tensor(l, i);
-        }
     }
-    ranges_send(l->ranges);
+    if (route)
+        route->send(w);
+    else
+        ranges_send(l->ranges);
 }
 
 /* ---- the table ----------------------------------------------------------- */
@@ -532,11 +565,20 @@ on_packet(struct agent *a, uint32_t type, size_t n, struct err *err)
 static void
 on_waiting(struct agent *a)
 {
-    struct lockstep *l = a->lockstep;
-
     worker_send_ready(a->w);
-    if (a->w->ready)
-        conn_set_limits(a->w->up.conn, FRAME_MAX_BODY, FRAME_MAX_BULK);
+}
+
+static void
+on_ready(struct agent *a)
+{
+    static const struct sum_handlers handlers = {pack, send_collect, is_waiting,
+                                                 on_summed};
+    struct lockstep *l = a->lockstep;
+    struct worker *w = a->w;
+
+    conn_set_limits(w->up.conn, FRAME_MAX_BODY, FRAME_MAX_BULK);
+    if (w->placement->sums)
+        w->placement->sums->open(w, &handlers, l);
     if (l->has_call && l->call.kind == EBSP_COLLECT_ENTER)
         send_call(l);
 }
@@ -552,6 +594,11 @@ on_accepted(struct agent *a, struct err *err)
         (struct range_codec){.job = &a->job, .own = &a->job.compress};
     a->lockstep->pulled =
         (struct range_codec){.job = &a->job, .own = &a->job.compress_back};
+    a->lockstep->coming =
+        (struct range_in){.codec = &a->lockstep->pulled,
+                          .range.count = worker_vector_floats(a->w),
+                          .v = a->w->pulled};
+    a->lockstep->held.max = FRAME_MAX_BODY;
     a->stage = AGENT_WAITING;
     on_waiting(a);
     return 0;
@@ -566,7 +613,8 @@ on_lost(struct agent *a)
         return;
     ranges_close(l->ranges);
     l->ranges = NULL;
-    l->is_in_run = l->is_sent = false;
+    l->is_in_run = l->is_sent = l->has_sum = false;
+    buf_clear(&l->held);
     l->first_ns = 0;
     shm_release(&l->in.shm);
     if (l->has_call && a->stage == AGENT_WAITING)
@@ -583,7 +631,8 @@ release(struct agent *a)
     ranges_close(l->ranges);
     range_codec_release(&l->pushed);
     range_codec_release(&l->pulled);
-    mem_free(l->packed);
+    range_in_release(&l->coming);
+    buf_release(&l->held);
     shm_release(&l->in.shm);
     shm_release(&l->out.shm);
     mem_free(l);
@@ -593,6 +642,7 @@ const struct agent_way agent_lockstep_way = {
     .on_accepted = on_accepted,
     .on_packet = on_packet,
     .on_waiting = on_waiting,
+    .on_ready = on_ready,
     .on_lost = on_lost,
     .emulate = emulate,
     .release = release,

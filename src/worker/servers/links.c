@@ -4,6 +4,8 @@
 #include "worker/servers/links.h"
 
 #include "base/mem.h"
+#include "io/ranges.h"
+#include "wire/vector_in.h"
 
 #define CONNECT_LIMIT_MS 10000
 
@@ -17,13 +19,22 @@ close_coordinator(struct worker *w)
 }
 
 static void
+stop_sending(struct server_link *p)
+{
+    if (p->leaving)
+        delivery_stop(p->leaving);
+    ranges_close(p->out);
+    p->out = NULL;
+}
+
+static void
 detach_link(struct server_link *p)
 {
     p->stale = p->connecting;
     p->open = 0;
     p->coming = (struct pieces){0};
-    if (p->leaving)
-        delivery_stop(p->leaving);
+    p->has_copy = p->owes_have = p->has_sum = false;
+    stop_sending(p);
     if (!p->conn)
         return;
     conn_set_handlers(p->conn, NULL, NULL);
@@ -50,6 +61,21 @@ on_unreachable(struct server_link *p, const struct err *why)
 }
 
 static int
+on_body(void *ctx, struct conn *c, const struct frame_head *h, const void *body,
+        void **bulk, struct err *err)
+{
+    (void)c;
+    switch (h->type) {
+    case MSG_PIECE:
+        return server_link_place_piece(ctx, h, body, bulk, err);
+    case MSG_RANGE:
+        return server_link_place_range(ctx, h, body, bulk, err);
+    default:
+        return vector_in_refuse(h, err);
+    }
+}
+
+static int
 on_frame(void *ctx, struct conn *c, const struct frame_head *h,
          const void *body, void *bulk, struct err *err)
 {
@@ -63,6 +89,11 @@ on_frame(void *ctx, struct conn *c, const struct frame_head *h,
         return server_link_on_open(p, body, h->body_len, err);
     case MSG_PIECE:
         return server_link_on_piece(p, h, body, err);
+    case MSG_RANGE:
+    case MSG_SENT:
+        return server_link_on_sum(p, h, body, err);
+    case MSG_HAVE:
+        return server_link_on_have(p, h, err);
     case MSG_BEAT:
         return 0;
     case MSG_ERROR:
@@ -82,14 +113,12 @@ on_closed(void *ctx, struct conn *c, const struct err *why)
     (void)c;
     (void)why;
     p->conn = NULL;
-    if (p->leaving)
-        delivery_stop(p->leaving);
+    stop_sending(p);
     close_coordinator(p->w);
 }
 
-static const struct conn_handlers handlers = {.on_body = server_link_on_body,
-                                              .on_frame = on_frame,
-                                              .on_closed = on_closed};
+static const struct conn_handlers handlers = {
+    .on_body = on_body, .on_frame = on_frame, .on_closed = on_closed};
 
 static void connect_link(struct server_link *p);
 
@@ -113,7 +142,8 @@ on_connected(void *ctx, struct conn *c, const struct err *why)
     }
     p->conn = c;
     conn_set_handlers(c, &handlers, p);
-    conn_set_limits(c, WIRE_MAX_HELLO, PIECE_MAX * sizeof(float));
+    conn_set_limits(c, WIRE_MAX_HELLO,
+                    FRAME_MAX_BULK); /* on_body checks each */
     worker_send_ready(w);
 }
 
@@ -230,7 +260,16 @@ detach(struct worker *w)
 static void
 release(struct worker *w)
 {
-    mem_free(w->placement_state);
+    struct server_links *all = server_links_of(w);
+
+    if (!all)
+        return;
+    for (uint32_t k = 0; k < all->n; k++) {
+        copy_receiver_release(&all->link[k].differences);
+        range_in_release(&all->link[k].in);
+    }
+    range_codec_release(&all->sums.codec);
+    mem_free(all);
 }
 
 static const struct worker_frame frames[] = {
@@ -246,6 +285,7 @@ const struct placement worker_servers_placement = {
     .push_early = server_links_push_early,
     .push = server_links_push,
     .get_sending_ns = server_links_get_sending_ns,
+    .sums = &server_links_sums,
     .on_beat = on_beat,
     .detach = detach,
     .release = release,

@@ -2,11 +2,13 @@
 /* A worker's links to the parameter servers.  Each server has a range of the
  * vector: it sends these parameters and receives this part of the contribution.
  *   links.c     the placement's table, and the connections
- *   transfer.c  the pulls and pushes over them */
+ *   transfer.c  the pulls and pushes over them
+ *   sums.c      the pushes and sums of a program in lockstep */
 #ifndef EBSP_WORKER_SERVERS_LINKS_H
 #define EBSP_WORKER_SERVERS_LINKS_H
 
 #include "io/deliver.h"
+#include "sum/range_in.h"
 #include "wire/msg_servers.h"
 #include "worker/worker_impl.h"
 
@@ -21,6 +23,15 @@ struct server_link {
     struct delivery *leaving;
     bool given;      /* all of its contribution is queued */
     int64_t busy_ns; /* how long some of its contribution was being sent */
+    bool has_copy;   /* w->pulled has the last parameters that it has sent */
+    const struct codec *codec; /* of the difference that is coming, or NULL */
+    struct copy_receiver differences;
+
+    /* In lockstep: */
+    struct ranges *out; /* NULL: nothing was pushed over this connection */
+    struct range_in in;
+    bool owes_have; /* for a push that is complete */
+    bool has_sum;   /* and the other servers have not sent all of theirs */
 };
 
 struct server_links {
@@ -31,6 +42,13 @@ struct server_links {
     size_t final;   /* floats at the end of `v` that can be sent */
     bool complete;  /* all of `v` can be sent */
     bool accounted; /* all of `v` is sent and accounted for */
+    struct {
+        const struct sum_handlers *h; /* NULL: the run is not in lockstep */
+        void *ctx;
+        const uint8_t *present; /* of the push that is being completed */
+        struct range_codec codec;
+        bool is_finite;
+    } sums;
     struct server_link link[];
 };
 
@@ -41,13 +59,22 @@ server_links_of(const struct worker *w)
     return w->placement_state;
 }
 
-/* transfer.c: the frames of a server.  ctx is its link. */
-int server_link_on_body(void *ctx, struct conn *c, const struct frame_head *h,
-                        const void *body, void **bulk, struct err *err);
+/* transfer.c: the frames of a server. */
+int server_link_place_piece(struct server_link *p, const struct frame_head *h,
+                            const void *body, void **bulk, struct err *err);
 int server_link_on_open(struct server_link *p, const void *body, size_t n,
                         struct err *err);
 int server_link_on_piece(struct server_link *p, const struct frame_head *h,
                          const void *body, struct err *err);
+
+/* sums.c: the frames of a server in lockstep, and the table. */
+int server_link_place_range(struct server_link *p, const struct frame_head *h,
+                            const void *body, void **bulk, struct err *err);
+int server_link_on_sum(struct server_link *p, const struct frame_head *h,
+                       const void *body, struct err *err);
+int server_link_on_have(struct server_link *p, const struct frame_head *h,
+                        struct err *err);
+extern const struct sum_route server_links_sums;
 
 /* transfer.c: entries of struct placement. */
 int server_links_pull(struct worker *w, const struct msg_order *o, size_t *have,

@@ -55,6 +55,12 @@ server_link_on_open(struct server_link *p, const void *body, size_t n,
         return -1;
     if (m.params && !w->pulled)
         return err_set(err, ERR_PROTO, "OPEN: no parameters were ordered");
+    p->codec = m.is_packed ? codecs_get(&w->order->compressor.codecs,
+                                        CODEC_PULL, m.bits)
+                           : NULL;
+    if (m.is_packed && (!p->codec || !p->has_copy))
+        return err_set(err, ERR_PROTO, "OPEN: a difference without %s",
+                       p->has_copy ? "a codec" : "earlier parameters");
     /* The server repeats an iteration before its order comes: the contribution
      * that exists is obsolete. */
     if (p->open == m.iteration && p->given)
@@ -68,16 +74,19 @@ server_link_on_open(struct server_link *p, const void *body, size_t n,
 }
 
 int
-server_link_on_body(void *ctx, struct conn *c, const struct frame_head *h,
-                    const void *body, void **bulk, struct err *err)
+server_link_place_piece(struct server_link *p, const struct frame_head *h,
+                        const void *body, void **bulk, struct err *err)
 {
-    struct server_link *p = ctx;
-
-    (void)c;
-    if (h->type != MSG_PIECE)
-        return vector_in_refuse(h, err);
-    return vector_in_place(&p->coming, p->open, h, body,
-                           p->w->pulled + p->server.first, bulk, err);
+    if (!p->codec)
+        return vector_in_place(&p->coming, p->open, h, body,
+                               p->w->pulled + p->server.first, bulk, err);
+    if (vector_in_check_packed(&p->coming, p->open, h, body, SIZE_MAX, err) !=
+        0)
+        return -1;
+    p->differences.first = (size_t)p->server.first;
+    p->differences.n = (size_t)p->server.count;
+    *bulk = copy_receiver_place(&p->differences, p->codec, h->bulk_len, err);
+    return *bulk ? 0 : -1;
 }
 
 int
@@ -86,8 +95,11 @@ server_link_on_piece(struct server_link *p, const struct frame_head *h,
 {
     struct worker *w = p->w;
 
-    if (vector_in_add(&p->coming, p->open, h, body, err) != 0)
+    if (vector_in_add(&p->coming, p->open, h, body, err) != 0 ||
+        (p->codec && copy_receive(&p->differences, p->codec, h->bulk_len,
+                                  w->pulled + p->server.first, err) != 0))
         return -1;
+    p->has_copy = pieces_is_whole(&p->coming);
     w->pulled_ns = clock_now_ns();
     if (server_links_of(w)->ordered && is_open(p))
         w->engine->feed(w, count_arrived(w));

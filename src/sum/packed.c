@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compresses the sum on its way back, once for all members.  The sum becomes
  * what they decode, so those who read it from shared memory get the same. */
+#include "base/err.h"
 #include "base/mem.h"
-#include "coordinator/coordinator_impl.h"
+#include "job/job.h"
+#include "sum/sum.h"
+#include "wire/msg_lockstep.h"
 #include "wire/pieces.h"
 
 #include <stdlib.h>
@@ -16,15 +19,15 @@ struct packed_piece {
 /* Cuts the present tensors as io/ranges.h does: neighbours are joined, and what
  * is too long is divided from its start on.  Returns the number of pieces. */
 static size_t
-cut(const struct coordinator *co, struct packed_piece *piece)
+cut(const struct sum *s, struct packed_piece *piece)
 {
     size_t n = 0;
 
-    for (size_t i = 0; i < co->t->n; i++) {
-        size_t at = co->t->seg[i].offset;
-        size_t end = at + segtab_get_span(co->t, i);
+    for (size_t i = 0; i < s->t->n; i++) {
+        struct range x = range_clip_tensor(s->t, i, &s->range);
+        size_t at = x.first, end = at + x.count;
 
-        while (co->lockstep.present[i] && at < end) {
+        while (s->present[i] && at < end) {
             struct packed_piece *last = n > 0 ? &piece[n - 1] : NULL;
             size_t count;
 
@@ -43,16 +46,17 @@ cut(const struct coordinator *co, struct packed_piece *piece)
 }
 
 static int
-prepare(const struct coordinator *co, struct packed_sum *p, struct err *err)
+prepare(struct sum *s, struct err *err)
 {
+    struct packed_sum *p = &s->packed;
     size_t n_bytes = 0;
 
     if (!p->piece)
-        p->piece = mem_alloc(co->t->n + co->t->n_floats / PIECE_MAX + 1,
+        p->piece = mem_alloc(s->t->n + s->range.count / PIECE_MAX + 1,
                              sizeof *p->piece);
     if (!p->piece)
         return err_nomem(err);
-    p->n_pieces = cut(co, p->piece);
+    p->n_pieces = cut(s, p->piece);
     for (struct packed_piece *x = p->piece; x < p->piece + p->n_pieces; x++) {
         x->at = n_bytes;
         n_bytes += codec_bound(p->codec.codec, x->first, x->count);
@@ -66,29 +70,29 @@ prepare(const struct coordinator *co, struct packed_sum *p, struct err *err)
 }
 
 int
-lockstep_pack_sum(struct coordinator *co, struct result *r, struct err *err)
+sum_pack(struct sum *s, uint32_t bits, bool has_moves, struct err *err)
 {
-    struct packed_sum *p = &co->lockstep.packed;
+    struct packed_sum *p = &s->packed;
     struct range_codec *c = &p->codec;
-    uint32_t flags = co->slot[co->lead].lockstep.call.flags;
-    float *sum = (void *)co->lockstep.sum.base;
 
-    if (range_codec_choose(c, lockstep_get_way(co).bits, err) != 0 ||
-        range_codec_begin(c, flags & EBSP_COLLECT_MOVES, err) != 0)
+    p->n_pieces = 0;
+    if (range_codec_choose(c, bits, err) != 0 ||
+        range_codec_begin(c, has_moves, err) != 0)
         return -1;
     if (!c->codec)
         return 0;
-    if (prepare(co, p, err) != 0)
+    if (prepare(s, err) != 0)
         return -1;
-    p->key = job_codec_key(co->c.job, 1, 0, p->n_sums++);
+    p->key = job_codec_key(c->job, 1, 0, p->n_sums++);
     for (struct packed_piece *x = p->piece; x < p->piece + p->n_pieces; x++) {
+        float *v = s->v + (x->first - s->range.first);
+
         x->n_bytes = codec_encode(c->codec, c->remainder, p->key, x->first,
-                                  x->count, sum + x->first, p->bytes + x->at);
+                                  x->count, v, p->bytes + x->at);
         if (codec_decode(c->codec, p->key, x->first, x->count, p->bytes + x->at,
-                         x->n_bytes, sum + x->first, err) != 0)
+                         x->n_bytes, v, err) != 0)
             return -1;
     }
-    r->is_packed = true;
     return 0;
 }
 
@@ -102,11 +106,14 @@ compare_first(const void *first, const void *piece)
 }
 
 size_t
-lockstep_copy_packed(const struct packed_sum *p, struct msg_range *m, void *to)
+sum_copy_packed(const struct sum *s, struct msg_range *m, void *to)
 {
+    const struct packed_sum *p = &s->packed;
     size_t first = m->first;
     const struct packed_piece *x =
-        bsearch(&first, p->piece, p->n_pieces, sizeof *x, compare_first);
+        p->n_pieces > 0
+            ? bsearch(&first, p->piece, p->n_pieces, sizeof *x, compare_first)
+            : NULL;
 
     if (!x || x->count != m->count)
         return 0;
@@ -115,12 +122,4 @@ lockstep_copy_packed(const struct packed_sum *p, struct msg_range *m, void *to)
     m->key = p->key;
     memcpy(to, p->bytes + x->at, x->n_bytes);
     return x->n_bytes;
-}
-
-void
-lockstep_release_packed(struct packed_sum *p)
-{
-    range_codec_release(&p->codec);
-    mem_free(p->piece);
-    mem_free(p->bytes);
 }

@@ -1,0 +1,73 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
+# Programs in lockstep whose sums parameter servers compute.
+# shellcheck disable=SC2154 # variables of the loaded files
+load ebsp
+load python
+
+shares=$EBSP_BUILDDIR/tests/tools/shares
+restless=$EBSP_BUILDDIR/tests/tools/restless.so
+
+# near TOLERANCE STEPS: the run has printed the line of the program alone.
+near() {
+    { "$shares" "$2" && sed -n 's/.* rank=[0-9]* line /line /p' run/log; } |
+        awk -v most="$1" '{ print } NR == 1 { a = $2; b = $3 }
+            END { exit NR != 2 || (a - $2) ^ 2 + (b - $3) ^ 2 > most ^ 2 }'
+}
+
+@test "the sums are those of the program alone, and pass the coordinator by" {
+    expect 0 run -r run -n 3 -p "$restless" --servers 2 "$shares" 20 300000
+    near 1e-5 20
+    # Only the final state has gone to the coordinator.
+    json_true run/summary.json 'all(.per_worker[]; .bytes_pushed < 2 * 1200000)
+        and ([.servers[].bytes_received] | add) > 3 * 20 * 1200000'
+}
+
+@test "the servers compress with the job's codecs, or with a policy's bits" {
+    expect 0 run -r run -n 2 -p balance --servers 3 --set compress=int4 \
+        --set compress_back=int4 "$shares" 20 30000
+    near 0.02 20
+    json_true run/summary.json \
+        'all(.servers[]; .bytes_received, .bytes_sent | . < 2 * 20 * 40000 / 6)'
+    rm -r run
+    expect 0 run -r run -n 2 -p "$restless:wild=1" --servers 3 "$shares" 20 30000
+    near 0.02 20
+}
+
+@test "the share of a member that is killed or cut off counts whole or not at all" {
+    printf '%s\n' 'worker:1 pushing 4 kill' 'worker:2 computing 9 cut' >faults
+    expect 0 chaos --schedule faults -r run -n 3 -p "$restless" --servers 2 \
+        --pace 10 -- "$shares" 60 300000
+    near 1e-5 60
+}
+
+@test "a killed server ends the run, which goes on from its checkpoint" {
+    bg log ebsp run -r run -n 2 -p balance --servers 2 --pace 100 \
+        --set checkpoint_every=0.01 "$shares" 200 100
+    wait_for run/events.jsonl '"event":"checkpoint"'
+    kill -KILL "$(sed -n 's/.* server=1 host=.* pid=\([0-9]*\) .*/\1/p' run/log)"
+    finish "${pids[0]}"
+    [ "$status" -eq 5 ]
+    grep -q "parameter server 1 .*killed by signal 9" log
+    expect 0 run --resume run --pace 0
+    near 1e-5 200
+}
+
+# bats test_tags=heavy
+@test "a script with gradients that leave early, statistics and absent tensors" {
+    needs torch
+    passes 2 "lockstep.py optimizers" -p "$restless" --servers 3
+}
+
+# bats test_tags=heavy,slow
+@test "other scripts, and local steps" {
+    local case
+    needs torch
+    for case in tokens statistics gan; do
+        passes 2 "lockstep.py $case" -p "$restless" --servers 2
+    done
+    passes 3 "local_steps.py with_loader 3" -p "$restless:steps=3" --servers 2
+    passes 2 "local_steps.py with_loader 0" -p "$restless:steps=2,wild=1" \
+        --servers 2
+}
