@@ -176,8 +176,11 @@ static void
 follow_plan(struct chooser *c)
 {
     const struct plan_problem *p = &c->problem;
-    uint32_t bits = c->plan.bits;
+    bool has_choice = !(p->codec_bytes > 0) && p->fewest_bits < PLAN_EXACT_BITS;
 
+    c->b.steps = c->plan.steps;
+    c->b.bits = c->plan.bits < PLAN_EXACT_BITS ? c->plan.bits : 0;
+    c->b.fewest_bits = has_choice ? p->fewest_bits : 0;
     c->n_sharing = 0;
     for (const struct plan_machine *m = p->machine; m < p->machine + p->n;
          m++) {
@@ -185,13 +188,11 @@ follow_plan(struct chooser *c)
         bool is_out = c->measured[m->worker].is_out;
 
         balance_bar(&c->b, m->worker, is_out);
-        if (is_out && p->is_lockstep && !(p->codec_bytes > 0))
-            bits = p->fewest_bits;
+        if (is_out && p->is_lockstep)
+            c->b.bits = c->b.fewest_bits;
         if (!is_out || p->is_lockstep || w->state == TRYING || w->rest == 1)
             c->n_sharing += plan_has_link(&m->link);
     }
-    c->b.bits = bits < PLAN_EXACT_BITS ? bits : 0;
-    c->b.steps = c->plan.steps;
 }
 
 /* ---- when to change it --------------------------------------------------- */

@@ -11,8 +11,8 @@
 /* k machines that never exchange learn like one of them with a k-th of the
  * samples, which needs about k^APART times the steps.  HALF_APART local steps
  * cost half of that. */
-#define APART      0.8
-#define HALF_APART 16.0
+#define APART      0.5
+#define HALF_APART 12.0
 
 /* Each width with its bytes for a number, scales included, and the steps that
  * it needs with error feedback. */

@@ -46,11 +46,12 @@ struct balance {
     uint32_t smallest; /* fewest samples for a worker that takes part */
     int leaves_out;    /* leave out a worker whose fixed time is too long */
     int is_version_1_0;
-    int tries_again; /* try a recovering worker again at once */
-    int rests_early; /* in lockstep, however little time it has wasted */
-    double gain;     /* sizes change to save this fraction of the time */
-    uint32_t steps;  /* of each worker in a round */
-    uint32_t bits;   /* as in a RELEASE */
+    int tries_again;      /* try a recovering worker again at once */
+    int rests_early;      /* in lockstep, however little time it has wasted */
+    double gain;          /* sizes change to save this fraction of the time */
+    uint32_t steps;       /* of each worker in a round */
+    uint32_t bits;        /* as in a RELEASE */
+    uint32_t fewest_bits; /* likewise, for the tries of barred workers */
 
     struct worker *workers; /* by number */
     struct part *parts;     /* memory for share.c */

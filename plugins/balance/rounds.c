@@ -70,12 +70,14 @@ apply_mean(struct balance *b)
     return act_commit(b->host, 1.0);
 }
 
-/* The try of a barred worker is one step, because it only has to be timed. */
+/* The try of a barred worker is as cheap as can be, because it is only timed.
+ */
 static int32_t
 release(struct balance *b, uint32_t i, enum state state)
 {
     struct worker *w = &b->workers[i];
-    uint32_t steps = state == TRYING && w->is_barred ? 1 : b->steps;
+    int is_cheap = state == TRYING && w->is_barred;
+    uint32_t steps = is_cheap ? 1 : b->steps;
     struct ebsp_action a = {
         .struct_size = sizeof a,
         .kind = EBSP_ACTION_RELEASE,
@@ -85,7 +87,7 @@ release(struct balance *b, uint32_t i, enum state state)
         .steps = steps,
         .contribution = steps > 1 ? EBSP_PUSH_DELTA : EBSP_PUSH_GRADIENT,
         .batch = w->order,
-        .bits = b->bits};
+        .bits = is_cheap ? b->fewest_bits : b->bits};
 
     w->state = state;
     b->n_running += state == RUNNING;

@@ -59,7 +59,8 @@ share_choose(struct balance *b)
         if (w->state != WAITING || w->rest > 0)
             continue;
         if (w->is_barred) {
-            begin_rest(w);
+            if (!w->is_recovering || w->pause == 0)
+                begin_rest(w);
             continue;
         }
         if (!cost_is_known(&w->cost)) {

@@ -195,7 +195,7 @@ exactness_goes_step_by_step(void)
 static void
 one_machine_begins_alone(void)
 {
-    struct world s = {.rate = MBIT};
+    struct world s = {.rate = MBIT / 10};
 
     begin(&s, "auto");
     play(&s, 1);
@@ -237,7 +237,7 @@ changes_are_followed(void)
     s.rate = 100 * MBIT;
     play(&s, 20);
     is_int(s.w[0].how.bits, 4, "a link that stays slow does");
-    s.rate = MBIT / 2;
+    s.rate = MBIT / 10;
     play(&s, 20);
     is_int(s.n_pushes, 1, "machines go when it gets worse");
     s.rate = 100000 * MBIT;
