@@ -28,7 +28,7 @@ job         base nn codec data policy speed io/link.h table/foreign.h wire/frame
 rundir      base data job
 store       base wire nn
 checkpoint  base nn policy job rundir store wire/frame.h
-ledger      base wire nn data policy job checkpoint store ebsp
+ledger      base wire nn codec data policy job checkpoint store ebsp
 step        base wire nn codec data job
 sum         base wire io nn codec job store
 coordinator base wire io nn codec data policy job sum ledger checkpoint rundir speed store ebsp
