@@ -94,6 +94,8 @@ include src/coordinator/local.mk
 include src/paramserver/local.mk
 include src/worker/local.mk
 include src/launch/local.mk
+include src/invite/local.mk
+include src/join/local.mk
 include src/sim/local.mk
 include src/chaos/local.mk
 include src/report/local.mk

@@ -3,6 +3,7 @@
 dist_example_DATA = \
 	examples/README.md \
 	examples/classifier.py \
+	examples/kubernetes.yaml \
 	examples/linear.c \
 	examples/linear.f90 \
 	examples/lora.py \

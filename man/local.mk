@@ -13,6 +13,7 @@ MAN_PODS = \
 	man/ebsp-export.1.pod \
 	man/ebsp-inspect.1.pod \
 	man/ebsp-job.5.pod \
+	man/ebsp-join.1.pod \
 	man/ebsp-layers.5.pod \
 	man/ebsp-generate.1.pod \
 	man/ebsp-predict.1.pod \

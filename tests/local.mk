@@ -179,6 +179,10 @@ EXTRA_DIST += tests/unit/plugins.h tests/unit/script.h
 UNIT_TESTS += tests/unit/test_control
 FUZZERS += tests/fuzz/fuzz_control
 BATS_TESTS += tests/bats/ctl.bats tests/bats/ways-to-run.bats
+UNIT_TESTS += tests/unit/test_invite tests/unit/test_own_key
+FUZZERS += tests/fuzz/fuzz_invite
+BATS_TESTS += tests/bats/join.bats tests/bats/join-netns.bats
+EXTRA_DIST += tests/bats/join.bash
 UNIT_TESTS += tests/unit/test_servers tests/unit/test_param_server
 BATS_TESTS += tests/bats/servers.bats tests/bats/servers-program.bats \
 	tests/bats/servers-lockstep.bats tests/bats/servers-traffic.bats

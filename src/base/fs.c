@@ -127,9 +127,19 @@ fs_write(const char *path, const void *data, size_t n, struct err *err)
     return fs_write_parts(path, &part, 1, err);
 }
 
-int
-fs_write_parts(const char *path, const struct fs_part *part, size_t n,
-               struct err *err)
+/* A secret never goes into a file that somebody else has made. */
+static int
+open_temporary(const char *tmp, bool is_secret)
+{
+    if (!is_secret)
+        return open(tmp, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
+    (void)unlink(tmp);
+    return open(tmp, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+}
+
+static int
+replace(const char *path, const struct fs_part *part, size_t n, bool is_secret,
+        struct err *err)
 {
     char *tmp = mem_printf("%s.tmp-%ld", path, (long)getpid());
     char *dir = parent_of(path);
@@ -139,7 +149,7 @@ fs_write_parts(const char *path, const struct fs_part *part, size_t n,
         err_nomem(err);
         goto out;
     }
-    fd = open(tmp, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
+    fd = open_temporary(tmp, is_secret);
     if (fd < 0) {
         err_errno(err, "%s", tmp);
         goto out;
@@ -173,6 +183,19 @@ out:
     mem_free(tmp);
     mem_free(dir);
     return r;
+}
+
+int
+fs_write_parts(const char *path, const struct fs_part *part, size_t n,
+               struct err *err)
+{
+    return replace(path, part, n, false, err);
+}
+
+int
+fs_write_secret(const char *path, const void *data, size_t n, struct err *err)
+{
+    return replace(path, &(struct fs_part){data, n}, 1, true, err);
 }
 
 int

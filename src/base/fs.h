@@ -17,6 +17,10 @@ int fs_read_regular(const char *path, struct buf *to, struct err *err);
 /* Replaces the file atomically: temporary file beside it, fsync, rename, fsync
  * of the folder.  On failure it removes the temporary file. */
 int fs_write(const char *path, const void *data, size_t n, struct err *err);
+/* Like fs_write, but from its first byte on only the owner can read the file.
+ */
+int fs_write_secret(const char *path, const void *data, size_t n,
+                    struct err *err);
 /* fs_write_parts is fs_write for n parts, written one after the other. */
 struct fs_part {
     const void *data;

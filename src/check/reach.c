@@ -308,12 +308,12 @@ static int
 place_servers(struct reach_run *r, struct err *err)
 {
     size_t n = r->c->hosts.n;
-    uint32_t *host_of_rank = mem_alloc(r->job->workers, sizeof *host_of_rank);
-    int x = host_of_rank
-                ? hosts_deal(&r->c->hosts, r->job->workers, host_of_rank, err)
-                : err_nomem(err);
+    uint32_t n_own = hosts_count_own(&r->c->hosts, r->job->workers);
+    uint32_t *host_of_rank = mem_alloc(n_own, sizeof *host_of_rank);
+    int x = host_of_rank ? hosts_deal(&r->c->hosts, n_own, host_of_rank, err)
+                         : err_nomem(err);
 
-    for (uint32_t i = 0; x == 0 && i < r->job->workers; i++)
+    for (uint32_t i = 0; x == 0 && i < n_own; i++)
         r->prober[host_of_rank[i]].works = true;
     mem_free(host_of_rank);
     r->reach->n = r->n_servers < n ? r->n_servers : n;

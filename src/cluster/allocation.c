@@ -71,7 +71,7 @@ static int
 fit_job(struct cluster *c, struct job *j, struct err *err)
 {
     struct jcur root = jcur_root(&j->doc), at = jcur_key(&root, "workers");
-    uint32_t threads = c->slurm.cpus_per_task;
+    uint32_t threads = c->slurm.cpus_per_task, n_own;
     struct err why = ERR_INIT;
 
     if (threads > MAX_THREADS)
@@ -80,13 +80,14 @@ fit_job(struct cluster *c, struct job *j, struct err *err)
         slurm_get_hosts(&c->slurm, j->threads, &c->hosts, err) != 0 ||
         set_workers(j, c->hosts.n_slots, err) != 0)
         return -1;
-    if (hosts_check_room(&c->hosts, j->workers, &why) != 0)
+    n_own = hosts_count_own(&c->hosts, j->workers);
+    if (hosts_check_room(&c->hosts, n_own, &why) != 0)
         return jcur_fail(&at, err,
                          "%u workers, but Slurm job %s has %u processor%s: ask "
                          "sbatch or salloc for more, or start fewer",
                          j->workers, c->slurm.job, c->hosts.n_max_slots,
                          c->hosts.n_max_slots == 1 ? "" : "s");
-    if (threads == 0 || j->workers <= c->hosts.n_slots)
+    if (threads == 0 || n_own <= c->hosts.n_slots)
         return 0;
     return share_cpus(c, j->workers, &threads, err) == 0
                ? set_threads(j, threads, err)
@@ -120,7 +121,7 @@ cluster_take_allocation(struct cluster *c, struct job *j, struct err *err)
 {
     bool asked = is_asked_for(j);
 
-    if (!takes_allocation(j))
+    if (!takes_allocation(j) || (c->hosts.takes_joiners && !asked))
         return 0;
     if (slurm_read(&c->slurm, getenv, err) != 0)
         return asked ? err_wrap(err, "hosts \"" HOST_SLURM "\"")

@@ -90,7 +90,7 @@ fit_workers(struct job *j, const struct hosts *h, struct err *err)
         return 0;
     if (origin && strcmp(origin, "default") == 0)
         return job_set_workers(j, h->n_slots, "hosts", err);
-    if (hosts_check_room(h, j->workers, &why) == 0)
+    if (hosts_check_room(h, hosts_count_own(h, j->workers), &why) == 0)
         return 0;
     return jcur_fail(&at, err, "%s", why.text);
 }
@@ -120,7 +120,7 @@ limit_batches(struct job *j, const struct hosts *h, struct err *err)
         max_batch_check_ranks(&j->program.max_batch, j->workers, err) != 0)
         return err_wrap(err, "--max-batch");
     if (h->n > 0)
-        r = write_limits(h, j->workers, &text, err);
+        r = write_limits(h, hosts_count_own(h, j->workers), &text, err);
     if (r == 0 && text.len > 0)
         r = job_is_program(j)
                 ? max_batch_add(&j->program.host_max_batch, text.data, err)
@@ -218,6 +218,7 @@ cluster_init(struct cluster *c, const struct cluster_options *o, struct job *j,
 
     memset(c, 0, sizeof *c);
     c->options = o;
+    c->hosts.takes_joiners = o->takes_joiners;
     c->ssh = ssh_new(o->ssh, o->remote_path, err);
     if (!c->ssh || cluster_take_allocation(c, j, err) != 0 ||
         (!c->srun && (read_hosts(&c->hosts, j, err) != 0 ||

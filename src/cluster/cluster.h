@@ -23,6 +23,7 @@ struct cluster_options {
     const char *hosts, *ssh, *remote_path, *listen, *remote_data_dir;
     uint32_t fanout;
     bool insecure, tls_always, push_data;
+    bool takes_joiners; /* as in struct hosts */
     bool is_dry; /* nothing will be started: hosts need not be known here */
 };
 #define CLUSTER_OPTIONS_INIT                                                   \

@@ -19,6 +19,7 @@
 const struct cmd_row cmd_table[] = {
     {.heading = "Train", .cmd = &cmd_train},
     {.cmd = &cmd_run},
+    {.cmd = &cmd_join},
     {.cmd = &cmd_data},
     {.cmd = &cmd_check},
     {.cmd = &cmd_ctl},

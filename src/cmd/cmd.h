@@ -77,8 +77,8 @@ void cmd_no_job(const struct argp_state *state, const char *example);
 
 extern const struct cmd cmd_advise, cmd_bench, cmd_chaos, cmd_check,
     cmd_complete, cmd_ctl, cmd_data, cmd_eval, cmd_export, cmd_help,
-    cmd_generate, cmd_inspect, cmd_policy, cmd_predict, cmd_replay, cmd_report,
-    cmd_run, cmd_simulate, cmd_top, cmd_trace, cmd_train, cmd_worker,
-    cmd_zipline;
+    cmd_generate, cmd_inspect, cmd_join, cmd_policy, cmd_predict, cmd_replay,
+    cmd_report, cmd_run, cmd_simulate, cmd_top, cmd_trace, cmd_train,
+    cmd_worker, cmd_zipline;
 
 #endif

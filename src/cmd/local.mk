@@ -4,6 +4,7 @@ libebsp_a_SOURCES += \
 	src/cmd/data_open.c src/cmd/data_open.h \
 	src/cmd/export.c \
 	src/cmd/help.c \
+	src/cmd/join.c \
 	src/cmd/predict.c \
 	src/cmd/print_json.c src/cmd/print_json.h \
 	src/cmd/print_layers.c src/cmd/print_layers.h \

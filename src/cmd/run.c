@@ -103,9 +103,12 @@ print_plan(const struct train *t)
     printf("command  %s\n", t->job.program.text);
     printf("folder   %s\n", str_show(shown, t->job.program.dir));
     printf("policy   %s\n", str_show(shown, t->policy.spec));
-    printf("workers  %u on%s", t->job.workers, h->n ? "" : " this machine");
+    printf("workers  %u on%s", t->job.workers,
+           h->n || h->takes_joiners ? "" : " this machine");
     for (size_t i = 0; i < h->n; i++)
         printf("%s %s", i ? "," : "", str_show(shown, h->v[i].name));
+    if (h->takes_joiners)
+        printf("%s joiners", h->n ? " and" : "");
     putchar('\n');
     if (t->servers > 0)
         printf("servers  %u\n", t->servers);

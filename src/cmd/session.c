@@ -26,6 +26,8 @@ enum {
     OPT_SUPERVISE,
     OPT_MAX_COORDINATOR_RESTARTS,
     OPT_RESUME,
+    OPT_INVITE,
+    OPT_ADVERTISE,
     OPT_TRANSPORT,
     OPT_ECHO
 };
@@ -41,6 +43,14 @@ static const struct argp_option options[] = {
      "with --supervise: so often at most, default 3", GROUP_FAILURES},
     {"resume", OPT_RESUME, "RUN", 0,
      "continue the run in this directory from its newest checkpoint", 5},
+    {"invite", OPT_INVITE, "FILE", 0,
+     "write an invitation for \"ebsp join\" on any machine; -n is then how "
+     "many "
+     "workers to wait for, those of --hosts among them",
+     GROUP_MACHINES},
+    {"advertise", OPT_ADVERTISE, "HOST[:PORT]", 0,
+     "the address in invitations, if a port is forwarded to this machine",
+     GROUP_MACHINES},
     {"transport", OPT_TRANSPORT, "auto|tcp", 0,
      "auto (workers on this machine share memory with the coordinator) or tcp; "
      "default auto, but tcp with --tls=always",
@@ -71,6 +81,14 @@ parse(int key, char *arg, struct argp_state *state)
         if (!o->run.no_sharing && strcmp(arg, "auto") != 0)
             argp_error(state, "--transport: expected auto or tcp, got \"%s\"",
                        arg);
+        return 0;
+    case OPT_INVITE:
+        if (!*arg || strcmp(arg, "-") == 0)
+            argp_error(state, "--invite: expected a file, got \"%s\"", arg);
+        o->run.invite = arg;
+        return 0;
+    case OPT_ADVERTISE:
+        o->run.advertise = arg;
         return 0;
     case OPT_ECHO:
         o->run.echo = true;
@@ -221,6 +239,8 @@ session_begin(struct session_options *o, struct err *err)
         o->run.resume = o->supervised.run;
         o->run.run_dir = NULL;
     }
+    o->run.cluster.takes_joiners =
+        o->run.invite || (o->run.resume && roster_exists(o->run.resume));
     return r;
 }
 
@@ -294,6 +314,7 @@ session_end(struct session_options *o, struct train *t)
     dataset_free(t->data);
     policy_lib_close(&t->policy);
     cluster_release(&t->cluster);
+    roster_release(&t->roster);
     views_stop(&t->views, NULL);
     job_release(&t->job);
     buf_release(&t->program_env);

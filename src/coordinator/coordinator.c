@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "coordinator/coordinator_impl.h"
+#include "wire/msg_joiner.h"
 
 #include <math.h>
 #include <string.h>
@@ -66,6 +67,8 @@ on_peer(void *ctx, struct conn *c, const struct msg_hello *hello,
     struct coordinator *co = ctx;
     struct worker_slot *w;
 
+    if (co->joiners && hello->rank >= WIRE_INVITED_RANK)
+        return joiners_on_peer(co->joiners, c, hello, err);
     if (hello->rank >= WIRE_SERVER_RANK)
         return co->placement->attach_server
                    ? co->placement->attach_server(co, c, hello, err)
@@ -101,10 +104,18 @@ on_peer(void *ctx, struct conn *c, const struct msg_hello *hello,
     return 0;
 }
 
+static bool
+find_key(void *ctx, uint32_t rank, uint32_t life, uint8_t key[IO_KEY_BYTES])
+{
+    const struct coordinator *co = ctx;
+
+    return co->joiners && joiners_find_key(co->joiners, rank, life, key);
+}
+
 /* Any host on the network can cause this any number of times: it must not fill
  * the disk with log lines. */
-static void
-on_refused(void *ctx, const char *peer, const struct err *why)
+void
+coordinator_on_refused(void *ctx, const char *peer, const struct err *why)
 {
     struct coordinator *co = ctx;
 
@@ -237,8 +248,10 @@ struct coordinator *
 coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
                 struct err *err)
 {
-    static const struct listener_handlers handlers = {.on_peer = on_peer,
-                                                      .on_refused = on_refused};
+    static const struct listener_handlers handlers = {
+        .on_peer = on_peer,
+        .on_refused = coordinator_on_refused,
+        .find_key = find_key};
     struct coordinator *co = mem_alloc(1, sizeof *co);
 
     if (!co) {
@@ -288,6 +301,8 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
             goto fail;
     }
     if (coordinator_open_writer(co, err) != 0 || co->engine->open(co, err) != 0)
+        goto fail;
+    if (c->joiners && !(co->joiners = joiners_new(co, err)))
         goto fail;
     co->tick.data = co->timer.data = co;
     uv_timer_init(loop, &co->tick);
@@ -365,6 +380,8 @@ coordinator_close(struct coordinator *co)
     for (uint32_t i = 0; i < co->n_slots; i++)
         if (co->slot[i].conn)
             conn_close(co->slot[i].conn, false);
+    joiners_close(co->joiners);
+    co->joiners = NULL;
     CALL_OPTIONAL(co->placement->close, co);
     eval_thread_close(co->eval_thread);
     co->eval_thread = NULL;

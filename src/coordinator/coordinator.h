@@ -20,6 +20,7 @@ struct events;
 struct log;
 struct policy_lib;
 struct coordinator;
+struct roster;
 
 /* Starts and ends processes for the coordinator.  `life` is the number of
  * processes that a rank had before.  The owner reports their ends with
@@ -45,6 +46,23 @@ struct coordinator_starter {
     void (*describe)(void *ctx, uint32_t rank, char *to, size_t cap);
 };
 
+/* What a run needs that takes joiners (ebsp-join(1)). */
+struct coordinator_joiners {
+    struct roster *roster;
+    uint32_t n_own; /* the starter has the ranks below this, joiners the rest */
+    bool echo;      /* as in struct join */
+    const char *program_env; /* likewise */
+    void (*on_admitted)(void *ctx, const char *name, const char *address,
+                        uint32_t n_seats);
+    /* These report on the processes of joiners as a launcher does on its own.
+     */
+    void (*on_output)(void *ctx, uint32_t rank, bool is_stderr,
+                      const char *bytes, size_t n);
+    void (*on_exit)(void *ctx, uint32_t rank, uint32_t life, enum err_code code,
+                    const char *how);
+    void *ctx;
+};
+
 struct coordinator_config {
     struct job *job;            /* that of a program gets its model here */
     const struct dataset *data; /* NULL for a program */
@@ -61,6 +79,7 @@ struct coordinator_config {
     bool remote_insecure;    /* without TLS, as the user asked */
     const struct coordinator_starter *starter; /* of worker processes */
     void *starter_ctx;
+    const struct coordinator_joiners *joiners; /* NULL: the run takes none */
     struct emulation *emulation; /* changed by coordinator_emulate */
     struct events *events;
     struct log *log;
@@ -72,7 +91,7 @@ struct coordinator_config {
     int64_t start_timeout_ms; /* for a worker to become ready */
 };
 
-/* Everything but key is borrowed and must outlive the coordinator. */
+/* Everything is borrowed and must outlive the coordinator. */
 struct coordinator *coordinator_new(uv_loop_t *loop,
                                     const struct coordinator_config *c,
                                     struct err *err);
@@ -134,6 +153,10 @@ void coordinator_fail(struct coordinator *co, const struct err *why);
 bool coordinator_is_over(const struct coordinator *co);
 /* ERR_OK when the run was completed or stopped. */
 const struct err *coordinator_get_failure(const struct coordinator *co);
+/* Tells the joiners that the run is over; they wait for an interrupted one to
+ * be resumed.  Each sends the last output of its workers, and then goes. */
+void coordinator_release_joiners(struct coordinator *co, bool is_interrupted);
+bool coordinator_has_joiners(const struct coordinator *co);
 /* Closes the handles on the loop; call coordinator_free when the loop is
  * empty. */
 void coordinator_close(struct coordinator *co);
@@ -178,9 +201,10 @@ void coordinator_get_status(const struct coordinator *co,
 
 struct coordinator_worker {
     uint32_t rank, life;
-    const char *state; /* "absent", "starting", "reading", "held", "running",
-                          "idle", "cut" (it may come back), "leaving" */
-    const char *host;  /* "" until it connects */
+    const char
+        *state;       /* "absent", "starting", "reading", "held", "running",
+                         "idle", "cut" (it may come back), "leaving", "vacant" */
+    const char *host; /* "" until it connects */
     uint64_t pid;
     uint64_t iterations, clock;
     double last_heard_s, silence_limit_s; /* NaN: not connected */

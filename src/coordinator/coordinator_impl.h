@@ -17,6 +17,7 @@
  *   ending.c         the end of a run
  *   emulation.c      what workers emulate, changed on demand
  *   summary.c        status and summary.json
+ *   joiners/         machines that come with an invitation
  *   control/         the requests of ebsp-ctl(1)
  * They reach all that differs between runs through two tables:
  *   engine.h         what computes: network/, program/, lockstep/, ddp/
@@ -32,6 +33,7 @@
 #include "coordinator/coordinator.h"
 #include "coordinator/engine.h"
 #include "coordinator/eval_thread.h"
+#include "coordinator/joiners/joiners.h"
 #include "coordinator/link_meter.h"
 #include "coordinator/lockstep/lockstep.h"
 #include "coordinator/peers/peering.h"
@@ -74,8 +76,10 @@ struct worker_slot {
     struct conn *conn; /* NULL: not connected */
     char host[WIRE_HOST_CAP];
     uint64_t pid;
-    bool used;        /* the rank has had a process */
-    bool has_process; /* a process runs: its end was not reported */
+    bool used;         /* the rank has had a process */
+    bool has_process;  /* a process runs: its end was not reported */
+    struct seat *seat; /* of that process at a joiner; NULL: the starter's */
+    bool is_vacant;    /* EXPECTED: it waits for a joiner */
 
     bool has_link; /* it emulates a link: everything goes over its connection */
     bool fetched;  /* it has requested the data set */
@@ -161,9 +165,10 @@ struct coordinator {
     const struct placement_ops *placement;
     uv_loop_t *loop;
     struct listener *listener, *remote;
-    uv_timer_t tick;     /* runs deadlines, rate and flush */
-    uv_timer_t timer;    /* timer of the policy */
-    int64_t timer_at_ns; /* when `timer` is due; INT64_MAX: never */
+    struct joiners *joiners; /* NULL: the run takes none */
+    uv_timer_t tick;         /* runs deadlines, rate and flush */
+    uv_timer_t timer;        /* timer of the policy */
+    int64_t timer_at_ns;     /* when `timer` is due; INT64_MAX: never */
 
     const struct segtab *t;
     struct codec *codec; /* compression of contributions; NULL: none */
@@ -275,6 +280,8 @@ coordinator_has_validation(const struct coordinator *co)
 
 /* coordinator.c: stops accepting connections. */
 void coordinator_close_listeners(struct coordinator *co);
+/* Logs a connection that is refused; ctx: the coordinator. */
+void coordinator_on_refused(void *ctx, const char *peer, const struct err *why);
 /* Where the process behind a connection has to listen for workers.  One on
  * another machine: on the address that it connects from; one on this machine:
  * on the address that all workers reach the coordinator at. */
@@ -442,6 +449,13 @@ void coordinator_worker_dismiss(struct coordinator *co, struct worker_slot *w,
                                 const char *why);
 /* The worker has sent BYE, or the coordinator stops waiting for it. */
 void coordinator_worker_left(struct coordinator *co, struct worker_slot *w);
+/* Returns the rank for one more worker, a vacant one first; NULL: all are
+ * taken. */
+struct worker_slot *coordinator_find_free_rank(struct coordinator *co);
+/* Prepares that rank for its new worker. */
+void coordinator_expect(struct worker_slot *w);
+/* Ends the process of the rank at once, if there is one. */
+void slot_kill(struct worker_slot *w);
 void coordinator_worker_start(struct coordinator *co, struct worker_slot *w);
 /* Writes "worker 2 (host): why". */
 void slot_describe(const struct worker_slot *w, const char *why, char *to,

@@ -86,7 +86,10 @@ log_starting(struct coordinator *co, int64_t now)
 
         if (!is_late(w, SLOT_EXPECTED, now))
             continue;
-        co->c.starter->describe(co->c.starter_ctx, i, how, sizeof how);
+        if (w->seat)
+            str_printf(how, sizeof how, "(%s): it has not connected", w->host);
+        else
+            co->c.starter->describe(co->c.starter_ctx, i, how, sizeof how);
         log_warn(co->c.log, "run", "waiting %.0f s for worker %u %s",
                  seconds(now - w->since_ns), i, how);
         co->clock.logged_ns = now;
@@ -194,7 +197,7 @@ check_expected(struct coordinator *co, struct worker_slot *w, int64_t now)
 {
     if (!w->start_at_ns)
         deadline_check_ready(w, false, now);
-    else if (now >= w->start_at_ns && !w->deferred.what)
+    else if (now >= w->start_at_ns && !w->deferred.what && !w->is_vacant)
         coordinator_worker_start(co, w);
 }
 
@@ -216,8 +219,7 @@ check_stopping(struct coordinator *co, struct worker_slot *w, int64_t now)
     if (deadline_get_elapsed(co, w->since_ns, now) <= STOP_LIMIT_NS)
         return;
     log_warn(co->c.log, "run", "worker %u did not say goodbye", w->rank);
-    if (w->has_process)
-        co->c.starter->kill(co->c.starter_ctx, w->rank);
+    slot_kill(w);
     coordinator_worker_left(co, w);
 }
 
@@ -229,7 +231,7 @@ check_gone(struct coordinator *co, struct worker_slot *w, int64_t now)
         deadline_get_elapsed(co, w->since_ns, now) <= STOP_LIMIT_NS)
         return;
     w->since_ns = now;
-    co->c.starter->kill(co->c.starter_ctx, w->rank);
+    slot_kill(w);
 }
 
 static void

@@ -13,6 +13,11 @@ libebsp_a_SOURCES += \
 	src/coordinator/engine.h \
 	src/coordinator/eval_thread.c src/coordinator/eval_thread.h \
 	src/coordinator/evaluation.c \
+	src/coordinator/joiners/callers.c \
+	src/coordinator/joiners/joiner.c \
+	src/coordinator/joiners/joiners.c src/coordinator/joiners/joiners.h \
+	src/coordinator/joiners/joiners_impl.h \
+	src/coordinator/joiners/seats.c \
 	src/coordinator/link_meter.c src/coordinator/link_meter.h \
 	src/coordinator/membership.c \
 	src/coordinator/mix_event.c src/coordinator/mix_event.h \

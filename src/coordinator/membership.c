@@ -286,6 +286,25 @@ drop(struct coordinator *co, struct worker_slot *w, const char *text)
     coordinator_begin_if_complete(co);
 }
 
+/* Joiners come and go, so the job's rule for losses does not apply to their
+ * workers.  If the run cannot do without this one, it waits for the next. */
+static void
+part_with_joined(struct coordinator *co, struct worker_slot *w, const char *why,
+                 const char *text)
+{
+    if (co->phase == COORDINATOR_TRAINING &&
+        coordinator_count_remaining(co) > 1) {
+        lost_event(co, w, why, "drop");
+        drop(co, w, text);
+        return;
+    }
+    lost_event(co, w, why, "replace");
+    log_warn(co->c.log, "run", "%s\nwaiting for a joiner", text);
+    replace(w);
+    w->is_vacant = true;
+    check_enough(co);
+}
+
 void
 coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
                         enum err_code code, const char *why)
@@ -302,8 +321,12 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
         return;
     co->n_lost++;
     err_set(&co->first_loss, code, "%s", text); /* keeps the first one */
-    if (w->has_process)
-        co->c.starter->kill(co->c.starter_ctx, w->rank);
+    slot_kill(w);
+    if (w->seat) {
+        seat_on_lost(w->seat, code, why);
+        part_with_joined(co, w, why, text);
+        return;
+    }
     if (is_excused(co, w, code)) {
         lost_event(co, w, why, "replace");
         log_warn(co->c.log, "run",
@@ -343,8 +366,7 @@ coordinator_worker_restart(struct coordinator *co, struct worker_slot *w,
     CALL_OPTIONAL(co->engine->forget, w);
     if (!take_out(co, w, why))
         return;
-    if (w->has_process)
-        co->c.starter->kill(co->c.starter_ctx, w->rank);
+    slot_kill(w);
     replace(w);
 }
 
@@ -359,8 +381,7 @@ coordinator_worker_missed(struct coordinator *co, struct worker_slot *w)
     lost_event(co, w, w->why, "end");
     log_line(co->c.log, co->failure.code ? LOG_INFO : LOG_WARN, "run",
              "%s\nit has not come back by the end", text);
-    if (w->has_process)
-        co->c.starter->kill(co->c.starter_ctx, w->rank);
+    slot_kill(w);
 }
 
 void
@@ -374,8 +395,8 @@ coordinator_worker_dismiss(struct coordinator *co, struct worker_slot *w,
     coordinator_leave_policy(co, w, why);
     if (co->phase >= COORDINATOR_ENDING)
         return;
-    if (!w->conn && w->has_process)
-        co->c.starter->kill(co->c.starter_ctx, w->rank);
+    if (!w->conn)
+        slot_kill(w);
     slot_stop(w);
     check_enough(co);
     coordinator_begin_if_complete(co);
@@ -395,10 +416,49 @@ coordinator_worker_left(struct coordinator *co, struct worker_slot *w)
 
 /* ---- processes ----------------------------------------------------------- */
 
+struct worker_slot *
+coordinator_find_free_rank(struct coordinator *co)
+{
+    struct worker_slot *w = NULL;
+
+    for (struct worker_slot *v = co->slot; v < co->slot + co->n_slots; v++) {
+        bool is_free = !v->has_process && !v->seat && !v->deferred.what;
+
+        if (v->state == SLOT_EXPECTED && v->is_vacant)
+            return is_free ? v : NULL;
+        if (is_free && v->state == SLOT_ABSENT && (!w || (w->used && !v->used)))
+            w = v;
+    }
+    return w;
+}
+
+void
+coordinator_expect(struct worker_slot *w)
+{
+    if (w->used && !w->is_vacant) /* a vacant rank has its next life already */
+        w->life++;
+    w->restarts = w->tries = w->trust.bad_pushes = w->cuts = 0;
+    w->sent_error = w->is_hopeless = w->is_vacant = false;
+    w->beats = w->steps = (struct adaptive_timeout){0};
+    *w->host = '\0';
+    w->state = SLOT_EXPECTED;
+}
+
+void
+slot_kill(struct worker_slot *w)
+{
+    const struct coordinator_config *c = &w->coordinator->c;
+
+    if (w->has_process && w->seat)
+        seat_kill(w->seat);
+    else if (w->has_process)
+        c->starter->kill(c->starter_ctx, w->rank);
+}
+
 static bool
 shares(const struct coordinator *co, const struct worker_slot *w)
 {
-    return co->c.share && !w->has_link &&
+    return co->c.share && !w->has_link && !w->seat &&
            co->c.starter->is_here(co->c.starter_ctx, w->rank);
 }
 
@@ -420,8 +480,10 @@ coordinator_worker_start(struct coordinator *co, struct worker_slot *w)
         int shared[JOIN_FDS];
 
         co->engine->get_shared(w, shared);
-        if (co->c.starter->start(co->c.starter_ctx, w->rank, w->life,
-                                 w->shared.fd >= 0 ? shared : NULL, &err) == 0)
+        if (w->seat ? seat_start(w->seat, &err) == 0
+                    : co->c.starter->start(co->c.starter_ctx, w->rank, w->life,
+                                           w->shared.fd >= 0 ? shared : NULL,
+                                           &err) == 0)
             return;
     }
     w->has_process = false;
@@ -440,9 +502,10 @@ coordinator_start_workers(struct coordinator *co)
     for (uint32_t i = 0; i < co->c.job->workers; i++) {
         co->slot[i].state = SLOT_EXPECTED;
         co->slot[i].start_at_ns = co->clock.made_ns;
+        co->slot[i].is_vacant = co->c.joiners && i >= co->c.joiners->n_own;
     }
     for (uint32_t i = 0; i < co->c.job->workers; i++)
-        if (co->phase == COORDINATOR_STARTING)
+        if (co->phase == COORDINATOR_STARTING && !co->slot[i].is_vacant)
             coordinator_worker_start(co, &co->slot[i]);
 }
 

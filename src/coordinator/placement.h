@@ -78,6 +78,9 @@ struct placement_ops {
     void (*on_ready)(struct worker_slot *w);
     /* Optional.  The worker's connection is closed. */
     void (*on_detach)(const struct worker_slot *w);
+    /* Optional.  The key of a joiner's worker, which has this life, must open
+     * nothing any more. */
+    void (*bar)(const struct worker_slot *w, uint32_t life);
     /* Optional.  The worker leaves the policy. */
     void (*on_leave)(struct worker_slot *w);
     /* Optional.  Adds the work that is lost to the open event: "leave" of this

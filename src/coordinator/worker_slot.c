@@ -19,7 +19,8 @@ void
 slot_attach(struct worker_slot *w, struct conn *c,
             const struct msg_hello *hello)
 {
-    str_escape(w->host, sizeof w->host, hello->host, strlen(hello->host));
+    if (!w->seat) /* else it has the name of its joiner */
+        str_escape(w->host, sizeof w->host, hello->host, strlen(hello->host));
     w->pid = hello->pid;
     w->conn = c;
     w->state = SLOT_JOINED;

@@ -43,6 +43,15 @@ prove(const uint8_t key[AUTH_KEY_BYTES], const char *label,
     return hmac(key, text, len, proof, err);
 }
 
+void
+auth_put_holder(uint8_t to[AUTH_HOLDER_BYTES], struct auth_holder h)
+{
+    for (int i = 0; i < 4; i++) {
+        to[i] = (uint8_t)(h.rank >> (8 * i));
+        to[4 + i] = (uint8_t)(h.life >> (8 * i));
+    }
+}
+
 int
 auth_prove_hello(const uint8_t key[AUTH_KEY_BYTES],
                  const struct auth_talk *talk, uint8_t proof[WIRE_PROOF_BYTES],
@@ -50,10 +59,7 @@ auth_prove_hello(const uint8_t key[AUTH_KEY_BYTES],
 {
     uint8_t tail[10];
 
-    for (int i = 0; i < 4; i++) {
-        tail[i] = (uint8_t)(talk->rank >> (8 * i));
-        tail[4 + i] = (uint8_t)(talk->life >> (8 * i));
-    }
+    auth_put_holder(tail, (struct auth_holder){talk->rank, talk->life});
     tail[8] = WIRE_VERSION & 0xff;
     tail[9] = WIRE_VERSION >> 8;
     return prove(key, "ebsp hello", talk, tail, sizeof tail, proof, err);
@@ -75,6 +81,19 @@ auth_derive_psk(const uint8_t key[AUTH_KEY_BYTES], uint8_t psk[AUTH_KEY_BYTES],
     static const char text[] = "ebsp tls psk\x01";
 
     return hmac(key, text, sizeof text - 1, psk, err);
+}
+
+int
+auth_derive_own(const uint8_t key[AUTH_KEY_BYTES], struct auth_holder of,
+                uint8_t own[AUTH_KEY_BYTES], struct err *err)
+{
+    static const char label[] = "ebsp own key";
+    uint8_t text[sizeof label + AUTH_HOLDER_BYTES];
+
+    memcpy(text, label, sizeof label - 1);
+    auth_put_holder(text + sizeof label - 1, of);
+    text[sizeof text - 1] = 1; /* the number of the one block of output */
+    return hmac(key, text, sizeof text, own, err);
 }
 
 bool

@@ -119,6 +119,11 @@ struct listener_handlers {
                    struct err *err);
     /* A peer has failed to authenticate: for the log.  May be NULL. */
     void (*on_refused)(void *ctx, const char *peer, const struct err *why);
+    /* In TLS a peer may have a key that is good for one rank and life only.
+     * That of a worker is derived from the listener's (auth_derive_own).  For
+     * higher ranks this returns whether there is one.  May be NULL. */
+    bool (*find_key)(void *ctx, uint32_t rank, uint32_t life,
+                     uint8_t key[IO_KEY_BYTES]);
 };
 /* host is a numeric address or "localhost"; port 0: any; key is copied.  An
  * address that is not loopback (also "0.0.0.0") is ERR_CONFIG unless `how`
@@ -143,6 +148,7 @@ struct conn_request {
     uint16_t port;
     struct io_security how;
     const uint8_t *key; /* IO_KEY_BYTES */
+    bool is_own_key;    /* it is good for this rank and life only; needs TLS */
     uint32_t rank, life;
     int64_t timeout_ms; /* for everything until on_ready */
     /* Once connected: for the rest, however much of timeout_ms is left.  0: it

@@ -17,6 +17,7 @@ uv_tcp_t *conn_get_tcp(struct conn *c);
 void conn_set_peer(struct conn *c, const struct sockaddr_storage *a);
 /* Before conn_start: uses TLS. */
 int conn_set_tls(struct conn *c, struct tls_ctx *ctx, struct err *err);
+struct tls *conn_get_tls(struct conn *c); /* NULL: plain */
 /* Returns whether the TLS handshake is over or not needed. */
 bool conn_has_greeted(const struct conn *c);
 /* The socket is connected: sets its options and starts reading. */
@@ -39,8 +40,6 @@ bool conn_is_taken(const struct conn *c);
 
 /* Limits of conn_close(flush): without progress, and for the peer to close. */
 void conn_set_patience(struct conn *c, int64_t stall_ms, int64_t linger_ms);
-
-struct tls *conn_get_tls(struct conn *c); /* NULL: plain */
 
 struct listener_limits {
     int64_t auth_ms; /* from accept to a valid HELLO */

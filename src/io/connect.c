@@ -308,6 +308,8 @@ conn_connect(uv_loop_t *loop, const struct conn_request *to,
         k->tls = tls_ctx_new(to->key, false, err);
         rc = k->tls ? 0 : -1;
     }
+    if (k->tls && to->is_own_key)
+        tls_ctx_set_holder(k->tls, (struct auth_holder){to->rank, to->life});
     if (!rc && addr_parse(&k->addr[0], to->host, to->port)) {
         k->n_addrs = 1;
         rc = try_next(k, err);

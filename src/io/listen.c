@@ -23,6 +23,7 @@
 #include "io/auth.h"
 #include "io/conn_priv.h"
 #include "io/loop.h"
+#include "wire/msg_servers.h"
 
 #include <string.h>
 #include <sys/socket.h>
@@ -37,6 +38,7 @@ struct pending {
     struct listener *l;
     struct conn *c;
     struct auth_talk talk;
+    uint8_t key[AUTH_KEY_BYTES]; /* that its HELLO must prove */
     int64_t start_ns;
     uint64_t source;             /* number of its address (admission_source) */
     struct pending *prev, *next; /* oldest first */
@@ -101,6 +103,7 @@ end_pending(struct pending *p)
     struct listener *l = p->l;
 
     unlink_pending(p);
+    auth_wipe(p->key, sizeof p->key);
     mem_free(p);
     l->n_pending--;
     if (l->closing) {
@@ -124,6 +127,37 @@ on_body(void *ctx, struct conn *c, const struct frame_head *h, const void *body,
     return 0;
 }
 
+/* The key of a worker is derived from that of the listener.  A parameter server
+ * has no key of its own, and the caller knows those of all others. */
+static bool
+find_key(void *arg, struct auth_holder of, uint8_t key[AUTH_KEY_BYTES])
+{
+    const struct listener *l = arg;
+
+    if (of.rank < WIRE_SERVER_RANK)
+        return auth_derive_own(l->key, of, key, NULL) == 0;
+    return !l->closing && l->handlers->find_key &&
+           l->handlers->find_key(l->ctx, of.rank, of.life, key);
+}
+
+/* Sets p->key to the key that the peer has to prove. */
+static int
+choose_key(struct pending *p, const struct msg_hello *hello, struct err *err)
+{
+    const struct auth_holder *holder =
+        p->l->tls ? tls_get_holder(conn_get_tls(p->c)) : NULL;
+
+    if (!holder) {
+        memcpy(p->key, p->l->key, sizeof p->key);
+        return 0;
+    }
+    if (holder->rank != hello->rank || holder->life != hello->life ||
+        !find_key(p->l, *holder, p->key))
+        return err_set(err, ERR_PROTO, "its key is not that of rank %u",
+                       (unsigned)hello->rank);
+    return 0;
+}
+
 static int
 check_hello(struct pending *p, const struct msg_hello *hello, struct err *err)
 {
@@ -132,7 +166,8 @@ check_hello(struct pending *p, const struct msg_hello *hello, struct err *err)
     p->talk.rank = hello->rank;
     p->talk.life = hello->life;
     memcpy(p->talk.hello, hello->nonce, sizeof p->talk.hello);
-    if (auth_prove_hello(p->l->key, &p->talk, proof, err) < 0)
+    if (choose_key(p, hello, err) < 0 ||
+        auth_prove_hello(p->key, &p->talk, proof, err) < 0)
         return -1;
     if (!auth_is_equal(proof, hello->proof))
         return err_set(err, ERR_PROTO,
@@ -148,7 +183,7 @@ send_welcome(struct pending *p, struct err *err)
     struct buf b = BUF_INIT(WIRE_MAX_HELLO);
     int rc;
 
-    if (auth_prove_welcome(p->l->key, &p->talk, m.proof, err) < 0)
+    if (auth_prove_welcome(p->key, &p->talk, m.proof, err) < 0)
         return -1;
     msg_put_welcome(&b, &m);
     rc = conn_send_body(p->c, MSG_WELCOME, &b, err);
@@ -480,6 +515,8 @@ listener_new(uv_loop_t *loop, const char *host, uint16_t port,
         listener_close(l);
         return NULL;
     }
+    if (l->tls)
+        tls_ctx_accept_holders(l->tls, find_key, l);
     rc = uv_tcp_bind(&l->tcp, (const struct sockaddr *)&a, 0);
     if (!rc)
         rc = uv_listen((uv_stream_t *)&l->tcp, SOMAXCONN, on_connection);

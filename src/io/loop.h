@@ -3,6 +3,7 @@
 #ifndef EBSP_IO_LOOP_H
 #define EBSP_IO_LOOP_H
 
+#include <signal.h>
 #include <uv.h>
 
 /* Starts a timer that fires once, ms from now.  libuv counts from the start of
@@ -16,6 +17,17 @@ loop_start_timer(uv_timer_t *t, uv_timer_cb cb, int64_t ms)
     int64_t late = now - (int64_t)uv_now(t->loop);
 
     uv_timer_start(t, cb, (uint64_t)(late > 0 ? ms + late : ms), 0);
+}
+
+/* Watches a signal, unless the caller of this process ignores it, as nohup and
+ * the background jobs of a script do. */
+static inline void
+loop_watch_signal(uv_signal_t *h, uv_signal_cb cb, int signum)
+{
+    struct sigaction now;
+
+    if (sigaction(signum, NULL, &now) == 0 && now.sa_handler != SIG_IGN)
+        uv_signal_start(h, cb, signum);
 }
 
 #endif

@@ -23,6 +23,7 @@ struct tls {
     struct buf out, taken;
     uint64_t n_records, rekey; /* with this key, and their limit */
     bool ended, said_end, broken;
+    struct tls_claim claim;
 };
 
 /* ---- input and output of an SSL ------------------------------------------ */
@@ -96,6 +97,7 @@ tls_new(struct tls_ctx *ctx, struct err *err)
     BIO_set_data(bio, t);
     BIO_set_init(bio, 1);
     SSL_set_bio(t->ssl, bio, bio);
+    SSL_set_app_data(t->ssl, &t->claim);
     if (ctx->server)
         SSL_set_accept_state(t->ssl);
     else
@@ -228,6 +230,12 @@ tls_end(struct tls *t)
 }
 
 /* ---- state --------------------------------------------------------------- */
+
+const struct auth_holder *
+tls_get_holder(const struct tls *t)
+{
+    return t->claim.has_holder ? &t->claim.holder : NULL;
+}
 
 bool
 tls_is_ended(const struct tls *t)

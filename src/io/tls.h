@@ -31,6 +31,16 @@ void tls_ctx_free(struct tls_ctx *ctx);
  * is used when either side prefers it. */
 int tls_ctx_prefer(struct tls_ctx *ctx, bool aes, struct err *err);
 
+/* For a client: its key is good for this holder only, whom the server is told.
+ */
+void tls_ctx_set_holder(struct tls_ctx *ctx, struct auth_holder holder);
+/* For a server: also accepts clients that name a holder.  `find` returns
+ * whether the holder has a key. */
+typedef bool tls_find_key_fn(void *arg, struct auth_holder of,
+                             uint8_t key[AUTH_KEY_BYTES]);
+void tls_ctx_accept_holders(struct tls_ctx *ctx, tls_find_key_fn *find,
+                            void *arg);
+
 struct tls *tls_new(struct tls_ctx *ctx, struct err *err);
 void tls_free(struct tls *t);
 
@@ -40,6 +50,9 @@ void tls_feed(struct tls *t, const void *p, size_t n);
 /* Continues the handshake, and starts it on the client's side: 1 it is done, 0
  * needs more of the peer, -1 failed. */
 int tls_greet(struct tls *t, struct err *err);
+/* For a server after the handshake: the holder whose key the client has proved;
+ * NULL: it has the key of the context. */
+const struct auth_holder *tls_get_holder(const struct tls *t);
 /* Decrypts: 1 *got bytes, 0 needs more of the peer or has seen its close
  * (tls_is_ended), -1 failed. */
 int tls_read(struct tls *t, void *to, size_t n, size_t *got, struct err *err);

@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/rd.h"
 
 #include <openssl/err.h>
 #include <string.h>
@@ -11,7 +12,7 @@
 #    include <sys/auxv.h>
 #endif
 
-#define IDENTITY "ebsp"
+#define PREFIX_LEN (sizeof TLS_IDENTITY - 1)
 
 static const unsigned char aes_128_gcm[] = {0x13, 0x01};
 
@@ -32,14 +33,12 @@ has_aes(void)
 /* The PSK as OpenSSL takes it.  It is bound to SHA-256, which both ciphers use,
  * not to the cipher. */
 static SSL_SESSION *
-make_session(SSL *ssl)
+make_session(SSL *ssl, const uint8_t psk[AUTH_KEY_BYTES])
 {
-    const struct tls_ctx *ctx = SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl));
     const SSL_CIPHER *cipher = SSL_CIPHER_find(ssl, aes_128_gcm);
     SSL_SESSION *s = SSL_SESSION_new();
 
-    if (s && cipher &&
-        SSL_SESSION_set1_master_key(s, ctx->psk, sizeof ctx->psk) &&
+    if (s && cipher && SSL_SESSION_set1_master_key(s, psk, AUTH_KEY_BYTES) &&
         SSL_SESSION_set_cipher(s, cipher) &&
         SSL_SESSION_set_protocol_version(s, TLS1_3_VERSION))
         return s;
@@ -51,21 +50,54 @@ static int
 offer_psk(SSL *ssl, const EVP_MD *md, const unsigned char **identity, size_t *n,
           SSL_SESSION **to)
 {
+    const struct tls_ctx *ctx = SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl));
+
     (void)md; /* SHA-256 */
-    *identity = (const unsigned char *)IDENTITY;
-    *n = strlen(IDENTITY);
-    *to = make_session(ssl);
+    *identity = ctx->identity;
+    *n = ctx->identity_len;
+    *to = make_session(ssl, ctx->psk);
     return *to != NULL;
 }
 
+/* NULL: the holder that these bytes name has no key. */
+static SSL_SESSION *
+make_holder_session(SSL *ssl, const struct tls_ctx *ctx, const uint8_t *bytes)
+{
+    struct tls_claim *claim = SSL_get_app_data(ssl);
+    uint8_t key[AUTH_KEY_BYTES], psk[AUTH_KEY_BYTES];
+    SSL_SESSION *s = NULL;
+    struct rd r;
+
+    rd_init(&r, bytes, AUTH_HOLDER_BYTES);
+    claim->holder.rank = rd_u32(&r);
+    claim->holder.life = rd_u32(&r);
+    if (ctx->find_key(ctx->find_arg, claim->holder, key) &&
+        auth_derive_psk(key, psk, NULL) == 0)
+        s = make_session(ssl, psk);
+    auth_wipe(key, sizeof key);
+    auth_wipe(psk, sizeof psk);
+    return s;
+}
+
+/* With an unknown identity the handshake fails later, as there is no
+ * certificate. */
 static int
 find_psk(SSL *ssl, const unsigned char *identity, size_t n, SSL_SESSION **to)
 {
+    const struct tls_ctx *ctx = SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl));
+    struct tls_claim *claim = SSL_get_app_data(ssl);
+
     *to = NULL;
-    if (n != strlen(IDENTITY) || memcmp(identity, IDENTITY, n) != 0)
-        return 1; /* unknown: fails later, as there is no certificate */
-    *to = make_session(ssl);
-    return *to != NULL;
+    if (n < PREFIX_LEN || memcmp(identity, TLS_IDENTITY, PREFIX_LEN) != 0)
+        return 1;
+    claim->has_holder = n > PREFIX_LEN;
+    if (n == PREFIX_LEN) {
+        *to = make_session(ssl, ctx->psk);
+        return *to != NULL;
+    }
+    if (n == sizeof ctx->identity && ctx->find_key)
+        *to = make_holder_session(ssl, ctx, identity + PREFIX_LEN);
+    return 1;
 }
 
 /* Sets everything here, so that the system's openssl.cnf changes nothing. */
@@ -123,6 +155,8 @@ tls_ctx_new(const uint8_t key[AUTH_KEY_BYTES], bool server, struct err *err)
     }
     ctx->n_refs = 1;
     ctx->server = server;
+    memcpy(ctx->identity, TLS_IDENTITY, PREFIX_LEN);
+    ctx->identity_len = PREFIX_LEN;
     if (auth_derive_psk(key, ctx->psk, err) < 0)
         goto fail;
     ctx->ssl = SSL_CTX_new(server ? TLS_server_method() : TLS_client_method());
@@ -140,6 +174,20 @@ fail:
     ERR_clear_error();
     tls_ctx_free(ctx);
     return NULL;
+}
+
+void
+tls_ctx_set_holder(struct tls_ctx *ctx, struct auth_holder holder)
+{
+    auth_put_holder(ctx->identity + PREFIX_LEN, holder);
+    ctx->identity_len = sizeof ctx->identity;
+}
+
+void
+tls_ctx_accept_holders(struct tls_ctx *ctx, tls_find_key_fn *find, void *arg)
+{
+    ctx->find_key = find;
+    ctx->find_arg = arg;
 }
 
 void

@@ -7,12 +7,26 @@
 
 #include <openssl/ssl.h>
 
+/* The identity of a PSK, which a holder may follow. */
+#define TLS_IDENTITY "ebsp"
+
 struct tls_ctx {
     int n_refs; /* the owner, and each struct tls */
     bool server;
     SSL_CTX *ssl;
     BIO_METHOD *bio;
     uint8_t psk[AUTH_KEY_BYTES];
+    /* The identity of the PSK that a client sends. */
+    uint8_t identity[sizeof TLS_IDENTITY - 1 + AUTH_HOLDER_BYTES];
+    size_t identity_len;
+    tls_find_key_fn *find_key; /* NULL: a server accepts only `psk` */
+    void *find_arg;
+};
+
+/* What the identity of a client has named; the application data of an SSL. */
+struct tls_claim {
+    bool has_holder;
+    struct auth_holder holder;
 };
 
 /* tls.c: input and output of an SSL. */

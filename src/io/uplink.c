@@ -125,6 +125,7 @@ try_to_connect(struct uplink *u)
                               .port = j->port,
                               .how = {.tls = j->tls, .insecure = !j->tls},
                               .key = j->key,
+                              .is_own_key = j->is_joiner,
                               .rank = j->rank,
                               .life = j->life,
                               .timeout_ms = CONNECT_LIMIT_MS};

@@ -10,6 +10,7 @@ libebsp_a_SOURCES += \
 	src/job/evaluate.c src/job/evaluate.h \
 	src/job/faults.c src/job/faults.h \
 	src/job/fit.h \
+	src/job/for_joiner.c src/job/for_joiner.h \
 	src/job/job.c src/job/job.h \
 	src/job/key_paths.c src/job/key_paths.h \
 	src/job/max_batch.c src/job/max_batch.h \

@@ -223,6 +223,12 @@ hosts_check_room(const struct hosts *h, uint32_t n, struct err *err)
                    n, room, room == 1 ? "" : "s");
 }
 
+uint32_t
+hosts_count_own(const struct hosts *h, uint32_t n)
+{
+    return h->takes_joiners && n > h->n_slots ? h->n_slots : n;
+}
+
 /* How many workers a host takes: at first, or beyond its slots. */
 static uint32_t
 room_of(const struct host *host, bool beyond)

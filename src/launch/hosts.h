@@ -29,10 +29,12 @@ struct hosts {
     /* Sums over all hosts; n_max_slots: at most HOSTS_MAX_SLOTS. */
     uint32_t n_slots, n_max_slots;
     json_t *index; /* name -> index in v; NULL when n is 0 */
+    /* The workers beyond the slots come with an invitation (ebsp-join(1)). */
+    bool takes_joiners;
 };
 #define HOSTS_INIT                                                             \
     {                                                                          \
-        NULL, 0, 0, 0, NULL                                                    \
+        .v = NULL                                                              \
     }
 
 /* ---- collecting ---------------------------------------------------------- */
@@ -48,6 +50,8 @@ int hosts_limit_batch(struct hosts *h, const char *names, uint32_t max_batch,
 /* The limit of a host; 0 if it has none, or is not among them. */
 uint32_t hosts_get_max_batch(const struct hosts *h, const char *name);
 void hosts_release(struct hosts *h);
+/* Returns how many of a run's n workers it starts itself. */
+uint32_t hosts_count_own(const struct hosts *h, uint32_t n);
 
 /* ERR_CONFIG unless the name is safe as an argument of ssh: letters, digits,
  * '.', '_' and '-', or an IPv6 address in brackets, and not an option. */

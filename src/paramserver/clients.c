@@ -194,7 +194,10 @@ client_forget(struct param_server *s, const struct msg_command *m,
 
     if (!c)
         return -1;
-    if (c->life <= m->life)
-        detach(c);
+    if (c->life > m->life)
+        return 0;
+    detach(c);
+    if (m->command == SERVER_BAR)
+        c->life = m->life + 1;
     return 0;
 }

@@ -77,8 +77,9 @@ execute(struct param_server *s, const struct msg_command *m, struct err *err)
 {
     if (!s->role)
         return param_server_refuse(MSG_COMMAND, err);
-    return m->command == SERVER_FORGET ? client_forget(s, m, err)
-                                       : s->role->execute(s, m, err);
+    return m->command == SERVER_FORGET || m->command == SERVER_BAR
+               ? client_forget(s, m, err)
+               : s->role->execute(s, m, err);
 }
 
 /* Executes the commands that have waited for a norm, up to the next COMMIT that

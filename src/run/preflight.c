@@ -5,6 +5,7 @@
 #include "job/plugin.h"
 #include "job/policy_fit.h"
 #include "policy/watchdog.h"
+#include "run/invite.h"
 #include "run/servers.h"
 #include "run/train.h"
 #include "run/workers.h"
@@ -59,7 +60,7 @@ preflight_check(struct train *t, struct err *err)
 {
     static const struct watchdog_limits limits = WATCHDOG_LIMITS;
 
-    if (check_enough(&t->job, err) != 0 ||
+    if (check_enough(&t->job, err) != 0 || invite_prepare(t, err) != 0 ||
         servers_choose(&t->cluster, &t->job, &t->servers, err) != 0 ||
         (!t->options->cluster.is_dry && check_system(t, err) != 0))
         return -1;

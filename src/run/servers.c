@@ -67,7 +67,8 @@ choose_auto(const struct cluster *c, const struct job *j)
     size_t n_floats = job_get_segments(j)->n_floats;
     size_t most = most_of(j);
 
-    if (job_is_program(j) || !has_other_hosts(c) ||
+    /* A joiner may reach nothing but the coordinator's port. */
+    if (job_is_program(j) || !has_other_hosts(c) || c->hosts.takes_joiners ||
         n_floats * sizeof(float) <= SERVERS_WORTH || lets_work_stay(j->policy))
         return 0;
     return (uint32_t)(c->hosts.n < most ? c->hosts.n : most);

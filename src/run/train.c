@@ -16,6 +16,7 @@
 #include "job/start.h"
 #include "job/tuning.h"
 #include "nn/tensors.h"
+#include "run/invite.h"
 #include "run/output.h"
 #include "run/progress.h"
 #include "run/workers.h"
@@ -54,7 +55,8 @@ struct running {
     struct coordinator *coordinator;
     struct workers *workers;
     struct launcher *launcher; /* starts and ends the processes */
-    struct control *control;   /* NULL: no control socket */
+    struct coordinator_joiners joiners;
+    struct control *control; /* NULL: no control socket */
     struct events *events;
     struct log log;
     FILE *log_file;
@@ -123,6 +125,19 @@ on_gpu(void *ctx, uint32_t rank, size_t n, const char *name)
         fprintf(stderr, "%s: %s\n", r->t->options->command, line.data);
     }
     buf_release(&line);
+}
+
+static void
+on_admitted(void *ctx, const char *name, const char *address, uint32_t n_seats)
+{
+    struct running *r = ctx;
+
+    if (r->t->options->quiet)
+        return;
+    progress_clear(&r->progress);
+    fprintf(stderr, "%s: %s has joined from %s with %u worker%s\n",
+            r->t->options->command, name, address, n_seats,
+            n_seats == 1 ? "" : "s");
 }
 
 /* The last lines of a program follow the message about its end: the warning, or
@@ -307,7 +322,6 @@ on_signal_of(void *ctx, uint32_t rank, int signum)
     interrupt(ctx, signum, " from Slurm");
 }
 
-/* Signals that the caller ignores (nohup, a background job) stay ignored. */
 static void
 watch_signals(struct running *r)
 {
@@ -315,12 +329,8 @@ watch_signals(struct running *r)
     static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGUSR1, SIGUSR2};
     size_t n = r->scheduled ? ARRAY_LEN(signals) : 3;
 
-    for (size_t i = 0; i < n; i++) {
-        struct sigaction now;
-
-        if (sigaction(signals[i], NULL, &now) == 0 && now.sa_handler != SIG_IGN)
-            uv_signal_start(&r->signal[i], on_signal, signals[i]);
-    }
+    for (size_t i = 0; i < n; i++)
+        loop_watch_signal(&r->signal[i], on_signal, signals[i]);
 }
 
 /* Writes the address of the run, for commands on other machines and for this
@@ -582,12 +592,35 @@ close_all(struct running *r, int exit_status)
 static void
 run_loop(struct running *r)
 {
+    int64_t over_ns;
+
     while (!coordinator_is_over(r->coordinator))
         uv_run(&r->loop, UV_RUN_DEFAULT);
     launcher_close_stdin(r->launcher);
-    r->stdin_closed_ns = clock_now_ns();
-    while (launcher_get_running(r->launcher) > 0)
+    coordinator_release_joiners(r->coordinator, r->t->signal != 0);
+    r->stdin_closed_ns = over_ns = clock_now_ns();
+    while (launcher_get_running(r->launcher) > 0 ||
+           (coordinator_has_joiners(r->coordinator) &&
+            clock_now_ns() - over_ns < EXIT_LIMIT_NS))
         uv_run(&r->loop, UV_RUN_ONCE);
+}
+
+/* NULL: the run takes none. */
+static const struct coordinator_joiners *
+describe_joiners(struct running *r)
+{
+    struct train *t = r->t;
+
+    r->joiners = (struct coordinator_joiners){
+        .roster = &t->roster,
+        .n_own = hosts_count_own(&t->cluster.hosts, t->job.workers),
+        .echo = t->options->echo,
+        .program_env = t->program_env.data,
+        .on_admitted = on_admitted,
+        .on_output = on_output,
+        .on_exit = on_exit_of,
+        .ctx = r};
+    return t->options->cluster.takes_joiners ? &r->joiners : NULL;
 }
 
 /* Puts the data set into shared memory, so that workers on this machine need
@@ -625,6 +658,7 @@ run_all(struct running *r, struct err *err)
         .remote_insecure = cluster->options->insecure,
         .starter = &workers_starter,
         .starter_ctx = &r->workers,
+        .joiners = describe_joiners(r),
         .emulation = &r->t->job.emulation,
         .events = r->events,
         .log = &r->log,
@@ -639,7 +673,9 @@ run_all(struct running *r, struct err *err)
                     r->log.start_ns, r->t->options->quiet, &r->log, err) != 0 ||
         begin_run(r, r->t->options->resume != NULL, err) != 0)
         return -1;
-    if (make_workers(r, err) != 0)
+    if (make_workers(r, err) != 0 ||
+        invite_begin(r->t, r->run, coordinator_get_remote_port(r->coordinator),
+                     err) != 0)
         return -1;
     coordinator_set_news(r->coordinator, on_news, r);
     uv_timer_start(&r->tick, on_tick, TICK_MS, TICK_MS);

@@ -5,6 +5,7 @@
 
 #include "base/buf.h"
 #include "cluster/cluster.h"
+#include "invite/roster.h"
 #include "job/job.h"
 #include "policy/lib.h"
 #include "run/views.h"
@@ -31,10 +32,12 @@ struct run_handlers {
 
 /* How the caller wants the run. */
 struct run_options {
-    const char *command; /* for messages: "ebsp train" or "ebsp run" */
-    bool owns_stdout;    /* programs print on stderr instead */
-    const char *run_dir; /* of a new run; NULL: job and time name it */
-    const char *resume;  /* run directory to resume, or NULL */
+    const char *command;   /* for messages: "ebsp train" or "ebsp run" */
+    bool owns_stdout;      /* programs print on stderr instead */
+    const char *run_dir;   /* of a new run; NULL: job and time name it */
+    const char *resume;    /* run directory to resume, or NULL */
+    const char *invite;    /* file for an invitation, or NULL */
+    const char *advertise; /* the address in invitations, or NULL */
     struct cluster_options cluster;
     struct views_options views;
     const struct run_handlers *handlers;
@@ -52,7 +55,8 @@ struct train {
     struct policy_lib policy;
     bool has_peers; /* the policy is decentralized */
     struct cluster cluster;
-    uint32_t servers; /* parameter servers; 0: none */
+    struct roster roster; /* empty unless the run takes joiners */
+    uint32_t servers;     /* parameter servers; 0: none */
     struct views views;
     struct dataset *data; /* NULL for a program */
     struct augment_config augment;

@@ -87,7 +87,8 @@ static int
 place_all(struct workers *w, struct err *err)
 {
     const struct cluster *c = w->c.cluster;
-    uint32_t n = w->c.job->workers, *at = mem_alloc(n, sizeof *at);
+    uint32_t n = hosts_count_own(&c->hosts, w->c.job->workers);
+    uint32_t *at = mem_alloc(n, sizeof *at);
     int r = 0;
 
     if (!at)
@@ -107,6 +108,7 @@ count_here(const struct cluster *c, uint32_t n)
 {
     uint32_t *at, here = 0;
 
+    n = hosts_count_own(&c->hosts, n);
     if (c->hosts.n == 0)
         return n;
     at = mem_alloc(n, sizeof *at);

@@ -30,6 +30,8 @@ open_blob(struct network *n, const struct network_setup *s, struct err *err)
 static int
 open_data(struct network *n, const struct network_setup *s, struct err *err)
 {
+    if (n->data)
+        return job_take_data(&n->job, n->data, &n->augment, err);
     if (s->shared) {
         n->data = serialized_attach(JOIN_FD_DATA, s->data_hash, err);
         return n->data ? job_take_data(&n->job, n->data, &n->augment, err) : -1;
@@ -46,6 +48,7 @@ network_init(struct network *n, const struct network_setup *setup,
     struct net_options o = {.threads = setup->threads};
 
     memset(n, 0, sizeof *n);
+    n->data = setup->data;
     n->echo = setup->echo;
     n->threads = setup->threads;
     if (job_parse(&n->job, "job.json", setup->job_dir, setup->job,

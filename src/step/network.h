@@ -51,6 +51,8 @@ struct network_setup {
     const char *job_dir;  /* folder that may hold the data, too */
     const char *data_dir; /* instead of the job's; NULL: as the job says */
     const char *blob; /* file with the data set (data/serialized.h), or NULL */
+    struct dataset
+        *data; /* the opened data set, which is taken over; or NULL */
     int threads;
     bool echo;          /* contributions are scaled parameters, not gradients */
     bool shared;        /* the data set was inherited as JOIN_FD_DATA */

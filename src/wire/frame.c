@@ -94,7 +94,7 @@ frame_decode(struct frame_head *h, const uint8_t from[FRAME_HEAD_BYTES],
         return err_set(err, ERR_PROTO, "peer does not speak ebsp's protocol");
     h->version = (uint16_t)get_le(from + AT_VERSION, 2);
     if (h->version != WIRE_VERSION)
-        return err_set(err, ERR_PROTO, "peer speaks protocol %u, this is %d",
+        return err_set(err, ERR_PROTO, FRAME_OTHER_VERSION " %u, this is %d",
                        (unsigned)h->version, WIRE_VERSION);
     h->type = (uint16_t)get_le(from + AT_TYPE, 2);
     h->body_len = (uint32_t)get_le(from + AT_BODY_LEN, 4);

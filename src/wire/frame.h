@@ -22,6 +22,9 @@
 
 struct err;
 
+/* How the error begins for a frame of another version. */
+#define FRAME_OTHER_VERSION "peer speaks protocol"
+
 #define WIRE_VERSION     4
 #define FRAME_MAGIC      UINT32_C(0x50534245)
 #define FRAME_HEAD_BYTES 40

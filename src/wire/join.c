@@ -74,15 +74,15 @@ static const char *const tasks[] = {"train", "probe", "serve", NULL};
 
 /* ---- the join ------------------------------------------------------------ */
 
-static void
-key_to_hex(char to[2 * JOIN_KEY_BYTES + 1], const uint8_t *key)
+void
+join_key_to_hex(char to[JOIN_KEY_HEX_CAP], const uint8_t *key)
 {
     for (size_t i = 0; i < JOIN_KEY_BYTES; i++)
         snprintf(to + 2 * i, 3, "%02x", key[i]);
 }
 
-static int
-hex_to_key(uint8_t *key, const char *hex)
+int
+join_key_from_hex(uint8_t *key, const char *hex)
 {
     static const char digits[] = "0123456789abcdef";
 
@@ -115,23 +115,23 @@ int
 join_encode(const struct join *j, struct buf *to, struct err *err)
 {
     struct buf text = BUF_INIT(JOIN_MAX_BYTES);
-    char hex[2 * JOIN_KEY_BYTES + 1], data[HASH_CAP];
+    char hex[JOIN_KEY_HEX_CAP], data[HASH_CAP];
     json_t *v;
     int r;
 
-    key_to_hex(hex, j->key);
+    join_key_to_hex(hex, j->key);
     snprintf(data, sizeof data, "%016" PRIx64, j->data_hash);
     v = json_pack(
         "{s:s, s:s, s:i, s:I, s:I, s:b, s:s, s:I, s:s, s:s, s:f,"
-        " s:f, s:b, s:b, s:b, s:I, s:b, s:s*, s:s*, s:s*, s:s*}",
+        " s:f, s:b, s:b, s:b, s:I, s:b, s:b, s:s*, s:s*, s:s*, s:s*}",
         "task", tasks[j->task], "host", j->host, "port", (int)j->port, "rank",
         (json_int_t)j->rank, "life", (json_int_t)j->life, "tls", (int)j->tls,
         "key", hex, "threads", (json_int_t)j->threads, "job_dir", j->job_dir,
         "job", j->job, "pace_ms", j->pace_ms, "age_ms", j->age_ms, "shared",
         (int)j->shared, "served", (int)j->served, "echo", (int)j->echo, "seed",
-        (json_int_t)j->seed, "push_data", (int)j->push_data, "slow", j->slow,
-        "net", j->net, "data_dir", j->data_dir, "data_hash",
-        j->push_data || j->shared ? data : NULL);
+        (json_int_t)j->seed, "push_data", (int)j->push_data, "joiner",
+        (int)j->is_joiner, "slow", j->slow, "net", j->net, "data_dir",
+        j->data_dir, "data_hash", j->push_data || j->shared ? data : NULL);
     explicit_bzero(hex, sizeof hex);
     r = v && add_program(v, j) == 0 ? json_dump(v, 0, &text, err)
                                     : err_nomem(err);
@@ -239,13 +239,14 @@ read_fields(struct join *j, const struct jcur *root, struct err *err)
         (jcur_has(root, "data_dir") &&
          copy(root, "data_dir", &j->data_dir, err) != 0) ||
         jcur_bool_or(root, "push_data", &j->push_data, err) != 0 ||
+        jcur_bool_or(root, "joiner", &j->is_joiner, err) != 0 ||
         jcur_bool_or(root, "shared", &j->shared, err) != 0 ||
         jcur_bool_or(root, "served", &j->served, err) != 0 ||
         read_hash(j, root, err) != 0 ||
         jcur_bool_or(root, "echo", &j->echo, err) != 0 ||
         read_emulation(j, root, err) != 0 || read_program(j, root, err) != 0)
         return -1;
-    if (hex_to_key(j->key, hex) != 0)
+    if (join_key_from_hex(j->key, hex) != 0)
         return err_set(err, ERR_PROTO, "stdin: malformed key");
     j->task = (enum join_task)task;
     j->port = (uint16_t)port;

@@ -69,6 +69,10 @@ struct join {
     uint32_t life; /* number of earlier processes with this rank */
     bool tls;      /* the coordinator uses TLS at this address */
     uint8_t key[JOIN_KEY_BYTES];
+    /* A joiner has started the process (ebsp-join(1)).  Its key is good for
+     * this rank and life only, and it does not trust the coordinator: data that
+     * is not sent must lie below data_dir. */
+    bool is_joiner;
     uint32_t threads;
     char *data_dir;     /* instead of the job's; NULL: as the job says */
     bool push_data;     /* the coordinator sends the data set */
@@ -113,6 +117,11 @@ bool join_is_greeting(const char *line, uint32_t *protocol,
                       char version[JOIN_VERSION_CAP]);
 /* Returns the version of this program: "0.1.0". */
 const char *join_version(void);
+
+/* A key as 64 hexadecimal digits in lower case; -1: the text is none. */
+#define JOIN_KEY_HEX_CAP (2 * JOIN_KEY_BYTES + 1)
+void join_key_to_hex(char to[JOIN_KEY_HEX_CAP], const uint8_t *key);
+int join_key_from_hex(uint8_t *key, const char *hex);
 
 int join_encode(const struct join *j, struct buf *to, struct err *err);
 /* Reads LENGTH from the first line (without newline). */

@@ -4,6 +4,7 @@ libebsp_a_SOURCES += \
 	src/wire/frame.c src/wire/frame.h \
 	src/wire/msg.c src/wire/msg.h \
 	src/wire/msg_emulate.c \
+	src/wire/msg_joiner.c src/wire/msg_joiner.h \
 	src/wire/msg_lockstep.c src/wire/msg_lockstep.h \
 	src/wire/msg_peers.c src/wire/msg_peers.h \
 	src/wire/msg_program.c src/wire/msg_program.h \

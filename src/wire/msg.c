@@ -60,6 +60,12 @@ static const char *const names[] = {
     [MSG_TOTAL] = "TOTAL",
     [MSG_PROBE] = "PROBE",
     [MSG_SENT] = "SENT",
+    [MSG_OFFER] = "OFFER",
+    [MSG_ADMIT] = "ADMIT",
+    [MSG_START] = "START",
+    [MSG_KILL] = "KILL",
+    [MSG_OUTPUT] = "OUTPUT",
+    [MSG_ENDED] = "ENDED",
 };
 
 const char *

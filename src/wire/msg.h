@@ -72,10 +72,17 @@ enum msg_type {
     MSG_TOTAL,  /* msg_program.h */
     MSG_PROBE,  /* its body has no fields */
     MSG_SENT,   /* msg_servers.h */
-    MSG_LAST = MSG_SENT
+    MSG_OFFER,  /* from here on: msg_joiner.h */
+    MSG_ADMIT,
+    MSG_START,
+    MSG_KILL,
+    MSG_OUTPUT,
+    MSG_ENDED,
+    MSG_LAST = MSG_ENDED
 };
 const char *msg_name(uint16_t type); /* "ORDER"; "?" when unknown */
 
+#define WIRE_KEY_BYTES   32
 #define WIRE_NONCE_BYTES 32
 #define WIRE_PROOF_BYTES 32
 #define WIRE_HOST_CAP    64 /* with final zero */

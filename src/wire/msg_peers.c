@@ -58,6 +58,11 @@ msg_put_mix(struct buf *b, const struct msg_mix *m)
         buf_f64(b, m->partner[i].weight);
         put_address(b, &m->partner[i].address);
     }
+    for (uint32_t i = 0; i < m->n; i++)
+        if (m->partner[i].has_ticket) {
+            buf_u32(b, i);
+            buf_add(b, m->partner[i].ticket, WIRE_KEY_BYTES);
+        }
 }
 
 void
@@ -142,6 +147,18 @@ in_partners(struct in *in, struct msg_mix *m)
     }
 }
 
+static void
+in_tickets(struct in *in, struct msg_mix *m)
+{
+    for (uint32_t i = 0; in->r.p < in->r.end && !in->r.bad && !in->bad; i++) {
+        i = in_u32(in, "partner", i, m->n - 1);
+        if (in->bad || in->r.bad)
+            return;
+        m->partner[i].has_ticket = true;
+        rd_bytes(&in->r, m->partner[i].ticket, WIRE_KEY_BYTES);
+    }
+}
+
 int
 msg_get_mix(struct msg_mix *m, const void *p, size_t n, struct err *err)
 {
@@ -162,8 +179,10 @@ msg_get_mix(struct msg_mix *m, const void *p, size_t n, struct err *err)
     if (in.bad)
         m->n = 0;
     m->partner = mem_alloc(m->n, sizeof *m->partner);
-    if (m->partner)
+    if (m->partner) {
         in_partners(&in, m);
+        in_tickets(&in, m);
+    }
     if ((m->partner ? in_end(&in) : err_nomem(err)) == 0)
         return 0;
     msg_mix_release(m);

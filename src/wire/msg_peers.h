@@ -37,6 +37,10 @@ struct msg_partner {
     uint32_t rank, life;
     double weight; /* in the worker's sum; 0: it only takes */
     struct msg_address address;
+    /* A joiner's worker listens with a key that no other worker has.  The
+     * ticket is derived from that key for the receiver of this MIX. */
+    bool has_ticket;
+    uint8_t ticket[WIRE_KEY_BYTES];
 };
 
 enum msg_mix_way {

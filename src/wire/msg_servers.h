@@ -110,7 +110,8 @@ enum server_command {
     /* Add up the pushes of the members, and send them the sum.  The list has a
      * msg_term for each.  `kind` is that of a gradient or of a delta. */
     SERVER_SUM,
-    SERVER_LAST = SERVER_SUM
+    SERVER_BAR, /* like FORGET, and this life may not connect again */
+    SERVER_LAST = SERVER_BAR
 };
 
 /* Members that a command does not use are zero. */

@@ -99,6 +99,12 @@ run_to_ask() {
     wait_for run/events.jsonl '"event":"push"'
 }
 @test "the examples of ebsp-ctl(1) run" { run_to_ask; page_runs ebsp-ctl.1.pod; }
+run_to_join() {
+    blobs_job j.json
+    bg log "$EBSP" train j.json -r run --invite invitation --listen 127.0.0.1
+    wait_for log 'waiting for'
+}
+@test "the example of ebsp-join(1) runs" { run_to_join; page_runs ebsp-join.1.pod; }
 run_to_watch() { blobs_job j.json && "$EBSP" train j.json -q -r run; }
 @test "the examples of ebsp-top(1) run" { run_to_watch; page_runs ebsp-top.1.pod; }
 job_to_disturb() { blobs_job j.json '.checkpoint_every = 1'; }

@@ -23,7 +23,7 @@ static void
 check_request(const struct control_request *q)
 {
     expect(q->verb <= CONTROL_NET);
-    expect(!q->text == (q->verb < CONTROL_SLOW));
+    expect(!q->text == (q->verb < CONTROL_REVOKE));
     expect(q->wait_s >= 0 && q->wait_s <= CONTROL_MAX_WAIT);
     expect(q->slots >= 1 && q->slots <= CONTROL_MAX_SLOTS);
     expect(memchr(q->host, '\0', sizeof q->host) != NULL);

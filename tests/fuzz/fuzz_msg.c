@@ -2,6 +2,7 @@
 /* The body of a message: the first byte says of which type, the rest is it. */
 #include "base/buf.h"
 #include "base/err.h"
+#include "wire/msg_joiner.h"
 #include "wire/msg_lockstep.h"
 #include "wire/msg_peers.h"
 #include "wire/msg_program.h"
@@ -21,6 +22,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
         if (rc == 0)                                                           \
             msg_put_##kind(&b, &m);                                            \
     } while (0)
+
+static int
+try_process(uint16_t type, const uint8_t *data, size_t size, struct buf *b,
+            struct err *err)
+{
+    struct msg_process m;
+    int rc = msg_get_process(&m, type, data, size, err);
+
+    if (rc == 0)
+        msg_put_process(b, &m);
+    return rc;
+}
 
 static int
 try_order(const uint8_t *data, size_t size, struct buf *b, struct err *err)
@@ -190,6 +203,22 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     case MSG_TOTAL:
         TRY(total);
+        break;
+    case MSG_OFFER:
+        TRY(offer);
+        break;
+    case MSG_ADMIT:
+        TRY(admit);
+        break;
+    case MSG_OUTPUT:
+        TRY(output);
+        break;
+    case MSG_ENDED:
+        TRY(ended);
+        break;
+    case MSG_START:
+    case MSG_KILL:
+        rc = try_process(type, data, size, &b, &err);
         break;
     default:
         return 0;

@@ -30,11 +30,13 @@ store       base wire nn
 checkpoint  base nn policy job rundir store wire/frame.h
 ledger      base wire nn codec data policy job checkpoint store ebsp
 step        base wire nn codec data job
+invite      base wire io/auth.h
 sum         base wire io nn codec job store
-coordinator base wire io nn codec data policy job sum ledger checkpoint rundir speed store ebsp
+coordinator base wire io invite nn codec data policy job sum ledger checkpoint rundir speed store ebsp
 paramserver base wire io nn codec job store sum ebsp
 worker      base wire io nn codec data job step sum speed client/packet.h launch/guard.h launch/proc.h paramserver/param_server.h
 launch      base wire io
+join        base wire io job invite launch
 sim         base nn codec data policy job step ledger checkpoint rundir speed store ebsp wire
 experiment  base nn data policy job rundir speed launch check sim io/link.h ebsp plugins
 chaos       base io data job rundir launch
@@ -45,8 +47,8 @@ fetch       base data
 predict     base nn data image table text job
 export      base nn data image table text job predict/model_signature.h
 check       base wire io nn data policy job launch cluster
-run         base wire io nn data policy job ledger/init_from.h checkpoint rundir store coordinator launch sim metrics cluster check
-cmd         base wire io nn codec image table text data policy job ledger checkpoint rundir speed store coordinator worker launch sim experiment chaos report metrics cluster check run fetch predict export ebsp plugins
+run         base wire io invite nn data policy job ledger/init_from.h checkpoint rundir store coordinator launch sim metrics cluster check
+cmd         base wire io invite join nn codec image table text data policy job ledger checkpoint rundir speed store coordinator worker launch sim experiment chaos report metrics cluster check run fetch predict export ebsp plugins
 main        base cmd nn/cpu/omp_places.h
 '
 

@@ -166,8 +166,8 @@ world_on_refused(void *ctx, const char *peer, const struct err *why)
     }
 }
 
-static const struct listener_handlers world_handlers = {world_on_peer,
-                                                        world_on_refused};
+static const struct listener_handlers world_handlers = {
+    .on_peer = world_on_peer, .on_refused = world_on_refused};
 
 static void
 client_on_ready(void *ctx, struct conn *c, const struct err *why)

@@ -66,7 +66,7 @@ test_refused(void)
         {"{\"do\":1}", "do: expected a string, got 1"},
         {"{\"do\":\"halt\"}",
          "expected one of status, checkpoint, stop, "
-         "add-worker, remove-worker, cut, sever, slow, pace, "
+         "add-worker, remove-worker, cut, sever, invite, revoke, slow, pace, "
          "net, got \"halt\""},
         {"{\"do\":\"status\",\"rank\":1}", "rank: unknown key"},
         {"{\"do\":\"stop\",\"wiat\":1}", "did you mean \"wait\"?"},

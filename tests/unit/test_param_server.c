@@ -315,6 +315,9 @@ lives_are_kept_apart(struct process_table *x)
     ok(!x->s.client[1].conn, "forgotten");
     UNTIL(x, !x->c);
     ok(!arrive(x, 1, 0), "the old one does not come back");
+    forget.command = SERVER_BAR;
+    client_forget(&x->s, &forget, NULL);
+    ok(!arrive(x, 1, 1), "nor does a barred one");
 }
 
 int

@@ -13,6 +13,7 @@
 #include "cmd/cmd.h"
 #include "cmd/options/numbers.h"
 #include "coordinator/control/control.h"
+#include "invite/invitation.h"
 #include "io/local.h"
 #include "job/emulation.h"
 #include "run/coordinator_node.h"
@@ -31,13 +32,13 @@
 #define GRACE_S    5.0
 #define MAX_ANSWER ((size_t)16 << 20)
 
-enum { OPT_JSON = 0x100, OPT_SLOTS, OPT_WAIT };
+enum { OPT_JSON = 0x100, OPT_SLOTS, OPT_WAIT, OPT_EXPIRES, OPT_USES };
 
 struct ctl {
     const char *run, *verb, *arg; /* arg: host, rank ..., or NULL */
     struct emulation emulation;   /* parsed arg of slow and net, with traces */
-    double timeout_s;
-    uint64_t slots, rank;
+    double timeout_s, expires_s;
+    uint64_t slots, rank, uses;
     bool json, wait, has_slots;
     bool no_listener; /* no process listens at the run's socket */
 };
@@ -45,8 +46,11 @@ struct ctl {
 static const struct argp_option options[] = {
     {"slots", OPT_SLOTS, "N", 0, "add-worker: so many of them on that host", 1},
     {"wait", OPT_WAIT, NULL, 0, "stop: return when the run has ended", 2},
-    {"timeout", 't', "S", 0, "seconds to wait for the answer (default 60)", 3},
-    {"json", OPT_JSON, NULL, 0, "print the answer as JSON", 4},
+    {"expires", OPT_EXPIRES, "S", 0,
+     "invite: it admits nobody after this time, such as 2h", 3},
+    {"uses", OPT_USES, "N", 0, "invite: it admits so many joiners", 4},
+    {"timeout", 't', "S", 0, "seconds to wait for the answer (default 60)", 5},
+    {"json", OPT_JSON, NULL, 0, "print the answer as JSON", 6},
     {NULL, 0, NULL, 0, NULL, 0},
 };
 
@@ -84,6 +88,19 @@ make_remove(const struct ctl *c)
 {
     return json_pack("{s:s, s:I}", "do", "remove-worker", "rank",
                      (json_int_t)c->rank);
+}
+
+static json_t *
+make_invite(const struct ctl *c)
+{
+    return json_pack("{s:s, s:f, s:I}", "do", "invite", "expires", c->expires_s,
+                     "uses", (json_int_t)c->uses);
+}
+
+static json_t *
+make_revoke(const struct ctl *c)
+{
+    return json_pack("{s:s, s:o}", "do", "revoke", "what", json_text(c->arg));
 }
 
 static json_t *
@@ -151,6 +168,41 @@ print_remove(const struct ctl *c, const json_t *a)
     printf("worker %llu was asked to leave\n", (unsigned long long)c->rank);
 }
 
+static const char *
+get_text(const json_t *a, const char *key)
+{
+    const char *text = json_string_value(json_object_get(a, key));
+
+    return text ? text : "";
+}
+
+static void
+print_invite(const struct ctl *c, const json_t *a)
+{
+    char name[STR_SHOWN], file[STR_SHOWN];
+
+    if (strcmp(c->arg, "-") == 0)
+        fputs(get_text(a, "invitation"), stdout);
+    else
+        printf("%s is in %s\n", str_show(name, get_text(a, "name")),
+               str_show(file, c->arg));
+}
+
+static void
+print_revoke(const struct ctl *c, const json_t *a)
+{
+    const json_t *joiners = json_object_get(a, "joiners");
+    char shown[STR_SHOWN];
+
+    (void)c;
+    printf("%s is revoked\n", str_show(shown, get_text(a, "invitation")));
+    for (size_t i = 0; i < json_array_size(joiners); i++) {
+        const char *name = json_string_value(json_array_get(joiners, i));
+
+        printf("%s is revoked\n", str_show(shown, name ? name : ""));
+    }
+}
+
 static void
 print_emulation(const struct ctl *c, const json_t *a)
 {
@@ -174,6 +226,8 @@ static const struct verb {
     {"stop", NULL, true, make_stop, print_stop},
     {"add-worker", "HOST", false, make_add, print_add},
     {"remove-worker", "RANK", false, make_remove, print_remove},
+    {"invite", "FILE", false, make_invite, print_invite},
+    {"revoke", "NAME", false, make_revoke, print_revoke},
     {"slow", "RANK:FACTOR", false, make_slow, print_emulation},
     {"pace", "MS", false, make_pace, print_emulation},
     {"net", "RANK:LINK", false, make_net, print_emulation},
@@ -302,6 +356,13 @@ parse(int key, char *arg, struct argp_state *state)
         c->has_slots = true;
         cmd_count(state, "slots", arg, 1, CONTROL_MAX_SLOTS, &c->slots);
         return 0;
+    case OPT_EXPIRES:
+        cmd_positive(state, "expires", arg, NUMBER_SECONDS, CONTROL_MAX_EXPIRY,
+                     &c->expires_s);
+        return 0;
+    case OPT_USES:
+        cmd_count(state, "uses", arg, 1, UINT32_MAX, &c->uses);
+        return 0;
     case OPT_WAIT:
         c->wait = true;
         return 0;
@@ -333,7 +394,8 @@ static const struct argp argp = {
     .options = options,
     .parser = parse,
     .args_doc = "RUN status\nRUN checkpoint\nRUN stop\nRUN add-worker HOST\n"
-                "RUN remove-worker RANK\nRUN slow RANK:FACTOR\nRUN pace MS\n"
+                "RUN remove-worker RANK\nRUN invite FILE\nRUN revoke NAME\n"
+                "RUN slow RANK:FACTOR\nRUN pace MS\n"
                 "RUN net RANK:LINK",
     .doc = "Show the state of a running job, or change it. RUN is its run "
            "directory, on this machine."
@@ -374,6 +436,30 @@ put_run_first(struct ctl *c)
     c->run = run;
 }
 
+static bool
+is_for_file(const struct ctl *c, const struct verb *v)
+{
+    return v->make == make_invite && c->arg && strcmp(c->arg, "-") != 0;
+}
+
+/* Moves the secret from the answer into the file, and rewrites the answer's
+ * text without it. */
+static int
+save_invitation(const char *path, json_t *answer, struct buf *text,
+                struct err *err)
+{
+    const char *line = get_text(answer, "invitation");
+    struct invitation v;
+    int r = invitation_parse(&v, line, strlen(line), err);
+
+    if (r == 0)
+        r = invitation_save(&v, path, err);
+    explicit_bzero(&v, sizeof v);
+    (void)json_object_del(answer, "invitation");
+    buf_clear(text);
+    return r == 0 ? json_dump(answer, 0, text, err) : -1;
+}
+
 /* Checks that the arguments and options fit the request. */
 static int
 check(struct ctl *c, const struct verb *v, struct err *err)
@@ -389,6 +475,11 @@ check(struct ctl *c, const struct verb *v, struct err *err)
         return err_set(err, ERR_USAGE, "--wait is for stop only");
     if (c->has_slots && v->make != make_add)
         return err_set(err, ERR_USAGE, "--slots is for add-worker only");
+    if ((c->expires_s > 0 || c->uses > 0) && v->make != make_invite)
+        return err_set(err, ERR_USAGE,
+                       "--expires and --uses are for invite only");
+    if (is_for_file(c, v))
+        return invitation_check_target(c->arg, err);
     if (v->make == make_slow || v->make == make_pace || v->make == make_net)
         return check_emulation(c, v, err);
     if (v->make == make_remove &&
@@ -439,10 +530,11 @@ run(int argc, char **argv, struct err *err)
     if (!(v = find_verb(c.verb, err)) || check(&c, v, err) != 0)
         return -1;
     if (send_request(&c, v, &answer, &doc, err) == 0) {
-        rc = 0;
-        if (c.json)
+        rc = is_for_file(&c, v) ? save_invitation(c.arg, doc.root, &answer, err)
+                                : 0;
+        if (rc == 0 && c.json)
             puts(answer.data);
-        else
+        else if (rc == 0)
             v->print(&c, doc.root);
     } else if (c.no_listener) {
         rc = ask_remote(&c, argv, err);

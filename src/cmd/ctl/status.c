@@ -143,6 +143,44 @@ print_worker(FILE *to, const json_t *v, int host_width)
     fputc('\n', to);
 }
 
+/* ---- invitations and joiners --------------------------------------------- */
+
+static void
+print_invitation(FILE *to, const json_t *v)
+{
+    char name[CELL], state[CELL], left[CELL], of[CELL];
+
+    fprintf(to, "%-14s %-9s  used %llu%s", text(name, v, "name"),
+            text(state, v, "state"), count(v, "used"),
+            progress_of(of, count(v, "uses")));
+    if (count(v, "expires_in") > 0)
+        fprintf(to, ", expires in %s", duration(left, v, "expires_in"));
+    fputc('\n', to);
+}
+
+static void
+print_joiner(FILE *to, const json_t *v)
+{
+    char name[CELL], state[CELL], invitation[CELL], address[CELL];
+
+    fprintf(to, "%-14s %-9s  by %s", text(name, v, "name"),
+            text(state, v, "state"), text(invitation, v, "invitation"));
+    if (count(v, "seats") > 0)
+        fprintf(to, ", from %s, %llu of %llu workers",
+                text(address, v, "address"), count(v, "workers"),
+                count(v, "seats"));
+    fputc('\n', to);
+}
+
+static void
+print_list(FILE *to, const json_t *list, void (*print)(FILE *, const json_t *))
+{
+    if (json_array_size(list) > 0)
+        fputc('\n', to);
+    for (size_t i = 0; i < json_array_size(list); i++)
+        print(to, json_array_get(list, i));
+}
+
 void
 ctl_print_status(FILE *to, const json_t *answer)
 {
@@ -162,4 +200,6 @@ ctl_print_status(FILE *to, const json_t *answer)
             "iter/limit", "restarts", "bad");
     for (size_t i = 0; i < n; i++)
         print_worker(to, json_array_get(workers, i), width);
+    print_list(to, json_object_get(answer, "invitations"), print_invitation);
+    print_list(to, json_object_get(answer, "joiners"), print_joiner);
 }

@@ -102,6 +102,7 @@ plan_print(FILE *to, const struct job *j, const struct dataset *d,
            const struct hosts *h, bool has_peers, struct err *err)
 {
     char shape[64], a[STR_SHOWN], b[STR_SHOWN];
+    uint32_t n_own = hosts_count_own(h, j->workers);
     char held[48] = "";
 
     fprintf(to, "job         %s (%s)\n", str_show(a, j->name),
@@ -117,10 +118,12 @@ plan_print(FILE *to, const struct job *j, const struct dataset *d,
                 shape_text(&d->shape, shape), (long long)d->n_classes,
                 (unsigned long long)d->hash);
     fprintf(to, "workers     %u%s, %u thread%s each, assignment %s\n",
-            j->workers, h->n ? "" : " local", j->threads,
+            j->workers, h->n || h->takes_joiners ? "" : " local", j->threads,
             j->threads == 1 ? "" : "s", assign_kind_names[j->assign.kind]);
-    if (h->n > 0 && print_hosts(to, h, j->workers, err) != 0)
+    if (h->n > 0 && print_hosts(to, h, n_own, err) != 0)
         return -1;
+    if (h->takes_joiners)
+        fprintf(to, "joiners     %u of the workers\n", j->workers - n_own);
     fprintf(to, "policy      %s\n", str_show(a, j->policy));
     fprintf(to, "mini-batch  %u samples per worker, %u epoch%s\n", j->batch,
             j->epochs, j->epochs == 1 ? "" : "s");

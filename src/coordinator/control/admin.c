@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Requests to a running job: ebsp-ctl(1). */
 #include "base/clock.h"
+#include "coordinator/control/control.h"
 #include "coordinator/coordinator_impl.h"
 
 #include <math.h>
@@ -9,18 +10,11 @@ int
 coordinator_add_worker(struct coordinator *co, const char *host, uint32_t *rank,
                        struct err *err)
 {
-    struct worker_slot *w = NULL;
+    struct worker_slot *w = coordinator_find_free_rank(co);
     uint32_t max_batch = 0;
 
     if (co->phase >= COORDINATOR_ENDING)
         return err_set(err, ERR_FAIL, "the run is ending");
-    for (uint32_t i = 0; i < co->n_slots; i++) {
-        struct worker_slot *v = &co->slot[i];
-
-        if (v->state == SLOT_ABSENT && !v->has_process &&
-            (!w || (w->used && !v->used)))
-            w = v;
-    }
     if (!w)
         return err_set(err, ERR_FAIL,
                        "all %u ranks are taken; start a run with more: "
@@ -30,13 +24,7 @@ coordinator_add_worker(struct coordinator *co, const char *host, uint32_t *rank,
                              err) != 0 ||
         (co->engine->on_added && co->engine->on_added(w, max_batch, err) != 0))
         return -1;
-    if (w->used)
-        w->life++;
-    w->restarts = w->tries = w->trust.bad_pushes = w->cuts = 0;
-    w->sent_error = false;
-    w->beats = w->steps = (struct adaptive_timeout){0};
-    *w->host = '\0';
-    w->state = SLOT_EXPECTED;
+    coordinator_expect(w);
     *rank = w->rank;
     coordinator_worker_start(co, w);
     return 0;
@@ -111,6 +99,12 @@ coordinator_get_failed_checkpoints(const struct coordinator *co,
     return co->saved.n_failed;
 }
 
+struct joiners *
+control_get_joiners(const struct coordinator *co)
+{
+    return co->joiners;
+}
+
 /* ---- status of workers --------------------------------------------------- */
 
 uint32_t
@@ -148,7 +142,8 @@ coordinator_get_worker(const struct coordinator *co, uint32_t rank,
     *to = (struct coordinator_worker){
         .rank = rank,
         .life = w->life,
-        .state = names[w->state],
+        .state = w->state == SLOT_EXPECTED && w->is_vacant ? "vacant"
+                                                           : names[w->state],
         .host = w->host,
         .pid = w->pid,
         .iterations = w->sums.iterations,

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "coordinator/coordinator.h"
+#include "coordinator/joiners/joiners.h"
 #include "io/local.h"
 #include "rundir/rundir.h"
 
@@ -255,6 +256,22 @@ do_emulate(struct control *c, struct local_peer *p,
 }
 
 static void
+do_with_joiners(struct control *c, struct local_peer *p,
+                const struct control_request *q)
+{
+    struct joiners *all = control_get_joiners(c->coordinator);
+    struct err e = ERR_INIT;
+    json_t *v = q->verb == CONTROL_INVITE
+                    ? joiners_invite(all, q->expires_s, q->uses, &e)
+                    : joiners_revoke(all, q->text, &e);
+
+    if (e.code)
+        local_answer_err(p, &e);
+    else
+        answer_json(p, v);
+}
+
+static void
 on_request(void *ctx, struct local_peer *p, const char *line, size_t n)
 {
     struct control *c = ctx;
@@ -287,6 +304,10 @@ on_request(void *ctx, struct local_peer *p, const char *line, size_t n)
     case CONTROL_CUT:
     case CONTROL_SEVER:
         do_with_rank(c, p, &q);
+        break;
+    case CONTROL_INVITE:
+    case CONTROL_REVOKE:
+        do_with_joiners(c, p, &q);
         break;
     case CONTROL_SLOW:
     case CONTROL_PACE:

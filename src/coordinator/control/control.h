@@ -19,10 +19,11 @@ struct err;
 struct log;
 struct coordinator;
 
-#define CONTROL_SOCKET    "ctl" /* in the run directory */
-#define CONTROL_HOST_CAP  256
-#define CONTROL_MAX_SLOTS 256
-#define CONTROL_MAX_WAIT  86400 /* seconds */
+#define CONTROL_SOCKET     "ctl" /* in the run directory */
+#define CONTROL_HOST_CAP   256
+#define CONTROL_MAX_SLOTS  256
+#define CONTROL_MAX_EXPIRY 1e9   /* seconds */
+#define CONTROL_MAX_WAIT   86400 /* seconds */
 
 enum control_verb {
     CONTROL_STATUS,
@@ -32,6 +33,8 @@ enum control_verb {
     CONTROL_REMOVE_WORKER,
     CONTROL_CUT,
     CONTROL_SEVER,
+    CONTROL_INVITE,
+    CONTROL_REVOKE,
     CONTROL_SLOW,
     CONTROL_PACE,
     CONTROL_NET
@@ -45,7 +48,9 @@ struct control_request {
     char host[CONTROL_HOST_CAP]; /* add-worker */
     uint32_t slots;              /* add-worker: number of workers */
     uint32_t rank;               /* remove-worker, cut, sever */
-    char *text;                  /* slow, pace, net: what to emulate */
+    char *text;       /* slow, pace, net: what to emulate; revoke: a name */
+    double expires_s; /* invite: after so many seconds; 0: never */
+    uint32_t uses;    /* invite: for so many joiners; 0: any number */
 };
 
 /* Parses any bytes.  ERR_PROTO with the reason when they are not a request,
@@ -65,6 +70,8 @@ void control_close(struct control *c, int exit_status);
 
 /* ---- for control.c ------------------------------------------------------- */
 
+/* The joiners of the run; NULL: it takes none. */
+struct joiners *control_get_joiners(const struct coordinator *co);
 /* The answer to "status".  run: full path. */
 int control_status(const struct coordinator *co, const char *run,
                    double uptime_s, struct buf *to, struct err *err);

@@ -23,6 +23,8 @@ static const struct {
     [CONTROL_REMOVE_WORKER] = {"remove-worker", {"do", "rank"}},
     [CONTROL_CUT] = {"cut", {"do", "rank"}},
     [CONTROL_SEVER] = {"sever", {"do", "rank"}},
+    [CONTROL_INVITE] = {"invite", {"do", "expires", "uses"}},
+    [CONTROL_REVOKE] = {"revoke", {"do", "what"}},
     [CONTROL_SLOW] = {"slow", {"do", "what"}},
     [CONTROL_PACE] = {"pace", {"do", "what"}},
     [CONTROL_NET] = {"net", {"do", "what"}},
@@ -78,7 +80,7 @@ int
 control_read(struct control_request *to, const char *line, size_t n,
              struct err *err)
 {
-    int64_t slots = 1, rank = 0;
+    int64_t slots = 1, rank = 0, uses = 0;
     struct err why = ERR_INIT;
     struct json_doc doc;
     struct jcur c;
@@ -100,10 +102,16 @@ control_read(struct control_request *to, const char *line, size_t n,
     if (rc == 0 && to->verb >= CONTROL_REMOVE_WORKER &&
         to->verb <= CONTROL_SEVER)
         rc = jcur_int(&c, "rank", 0, UINT32_MAX, &rank, &why);
-    if (rc == 0 && to->verb >= CONTROL_SLOW)
+    if (rc == 0)
+        rc = jcur_num_or(&c, "expires", 0, CONTROL_MAX_EXPIRY, &to->expires_s,
+                         &why);
+    if (rc == 0)
+        rc = jcur_int_or(&c, "uses", 0, UINT32_MAX, &uses, &why);
+    if (rc == 0 && to->verb >= CONTROL_REVOKE)
         rc = read_text(to, &c, &why);
     to->slots = (uint32_t)slots;
     to->rank = (uint32_t)rank;
+    to->uses = (uint32_t)uses;
     json_doc_release(&doc);
     if (rc == 0)
         return 0;

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "coordinator/control/control.h"
 #include "coordinator/coordinator.h"
+#include "coordinator/joiners/joiners.h"
 
 #include <math.h>
 #include <string.h>
@@ -126,6 +127,8 @@ control_status(const struct coordinator *co, const char *run, double uptime_s,
         r |= put_worker(workers, &w);
     }
     PUT("workers", workers);
+    if (control_get_joiners(co))
+        r |= joiners_put_status(control_get_joiners(co), v);
     r = r != 0 ? err_nomem(err) : json_dump(v, 0, to, err);
     json_decref(v);
     return r;

@@ -45,7 +45,6 @@ static void
 send_mix(struct coordinator *co, struct exchange *x,
          const struct exchange_member *m)
 {
-    struct buf body = BUF_INIT(FRAME_MAX_BODY);
     struct msg_mix mix = {.attempt = {x->id, x->n_tries},
                           .way = exchange_is_split(x) ? MSG_MIX_SPLIT
                                                       : MSG_MIX_DIRECT,
@@ -57,8 +56,7 @@ send_mix(struct coordinator *co, struct exchange *x,
                           .n = list_partners(co, x, m),
                           .partner = co->peering.partner};
 
-    msg_put_mix(&body, &mix);
-    peering_ask(&co->slot[m->worker], MSG_MIX, &body);
+    peering_send_mix(&co->slot[m->worker], &mix);
 }
 
 static void

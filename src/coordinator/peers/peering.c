@@ -27,7 +27,25 @@ peering_ask(struct worker_slot *w, uint16_t type, struct buf *body)
 struct msg_partner
 peering_describe(const struct worker_slot *w, double weight)
 {
-    return (struct msg_partner){w->rank, w->life, weight, w->peering.address};
+    return (struct msg_partner){.rank = w->rank,
+                                .life = w->life,
+                                .weight = weight,
+                                .address = w->peering.address};
+}
+
+void
+peering_send_mix(struct worker_slot *w, const struct msg_mix *m)
+{
+    struct buf body = BUF_INIT(FRAME_MAX_BODY);
+
+    for (struct msg_partner *p = m->partner; p < m->partner + m->n; p++) {
+        const struct seat *seat = w->coordinator->slot[p->rank].seat;
+
+        p->has_ticket = seat && p->rank != w->rank &&
+                        seat_make_ticket(seat, w, p->ticket) == 0;
+    }
+    msg_put_mix(&body, m);
+    peering_ask(w, MSG_MIX, &body);
 }
 
 void
@@ -85,13 +103,9 @@ send_trials(struct coordinator *co)
                         .partner = co->peering.partner};
 
     for (uint32_t k = 0; m.n > 1 && k < m.n; k++) {
-        struct worker_slot *w = &co->slot[m.partner[k].rank];
-        struct buf body = BUF_INIT(FRAME_MAX_BODY);
-
         m.partner[k].weight = 0;
-        msg_put_mix(&body, &m);
+        peering_send_mix(&co->slot[m.partner[k].rank], &m);
         m.partner[k].weight = 1;
-        peering_ask(w, MSG_MIX, &body);
     }
 }
 

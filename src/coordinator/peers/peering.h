@@ -51,6 +51,8 @@ extern const struct slot_frame peering_frames[];
 /* Sends a frame that the worker has to answer, and releases the body. */
 void peering_ask(struct worker_slot *w, uint16_t type, struct buf *body);
 struct msg_partner peering_describe(const struct worker_slot *w, double weight);
+/* Sends MIX, with a ticket for each partner that works for a joiner. */
+void peering_send_mix(struct worker_slot *w, const struct msg_mix *m);
 
 /* exchange.c */
 /* policy_host_driver.exchange; ctx: the coordinator. */

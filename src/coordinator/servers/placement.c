@@ -176,6 +176,7 @@ const struct placement_ops servers_placement = {
     .on_attach = servers_announce,
     .on_ready = slot_become_ready,
     .on_detach = servers_forget,
+    .bar = servers_bar,
 
     .is_bypassed = true,
     .pull = pull,

@@ -54,6 +54,15 @@ servers_announce_all(struct coordinator *co)
 }
 
 void
+servers_bar(const struct worker_slot *w, uint32_t life)
+{
+    struct msg_command m = {
+        .command = SERVER_BAR, .rank = w->rank, .life = life};
+
+    param_servers_command(w->coordinator->servers, &m);
+}
+
+void
 servers_forget(const struct worker_slot *w)
 {
     struct msg_command m = {

@@ -24,6 +24,7 @@ void servers_on_lost(void *ctx, uint32_t k, const struct err *why);
 int servers_assign(struct coordinator *co, struct err *err);
 void servers_announce(struct worker_slot *w);
 void servers_forget(const struct worker_slot *w);
+void servers_bar(const struct worker_slot *w, uint32_t life);
 int servers_start(struct coordinator *co, struct err *err);
 int servers_attach(struct coordinator *co, struct conn *c,
                    const struct msg_hello *hello, struct err *err);

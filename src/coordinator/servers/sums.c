@@ -77,6 +77,7 @@ const struct placement_ops sums_placement = {
     .on_attach = servers_announce,
     .on_ready = lockstep_on_ready,
     .on_detach = servers_forget,
+    .bar = servers_bar,
 
     .is_bypassed = true,
     .sum = sum,

@@ -16,6 +16,7 @@ enum stage { STAGE_BUSY, STAGE_DONE, STAGE_IDLE, STAGE_STOP };
 struct compute_thread {
     const struct join *join;
     char *blob;
+    struct dataset *data; /* for the set-up, which takes it over */
     uv_async_t done;
     const struct compute_thread_handlers *h;
     void *ctx;
@@ -202,6 +203,7 @@ compute_loop(void *arg)
                                   .job_dir = j->job_dir,
                                   .data_dir = j->data_dir,
                                   .blob = t->blob,
+                                  .data = t->data,
                                   .threads = (int)j->threads,
                                   .shared = j->shared,
                                   .data_hash = j->data_hash,
@@ -269,8 +271,9 @@ on_closed(uv_handle_t *handle)
 
 struct compute_thread *
 compute_thread_new(uv_loop_t *loop, const struct join *j, const char *blob,
-                   int64_t zero_ns, const struct compute_thread_handlers *h,
-                   void *ctx, struct err *err)
+                   struct dataset *data, int64_t zero_ns,
+                   const struct compute_thread_handlers *h, void *ctx,
+                   struct err *err)
 {
     struct compute_thread *t = mem_alloc(1, sizeof *t);
 
@@ -288,6 +291,7 @@ compute_thread_new(uv_loop_t *loop, const struct join *j, const char *blob,
         return NULL;
     }
     t->join = j;
+    t->data = data;
     t->h = h;
     t->ctx = ctx;
     t->stage = STAGE_BUSY;

@@ -24,11 +24,14 @@ struct compute_thread_handlers {
 };
 
 /* Starts the set-up.  Borrows the join.  blob: file with the data set, copied,
- * or NULL: as the join says.  zero_ns: start of the run. */
+ * or NULL.  data: the opened data set, taken over unless this fails, or NULL.
+ * Without either the join says where the data is.  zero_ns: start of the run.
+ */
 struct compute_thread *
 compute_thread_new(uv_loop_t *loop, const struct join *j, const char *blob,
-                   int64_t zero_ns, const struct compute_thread_handlers *h,
-                   void *ctx, struct err *err);
+                   struct dataset *data, int64_t zero_ns,
+                   const struct compute_thread_handlers *h, void *ctx,
+                   struct err *err);
 bool compute_thread_is_busy(const struct compute_thread *t);
 /* Returns the failure, or ERR_OK; only while it is not busy. */
 const struct err *compute_thread_get_error(const struct compute_thread *t);

@@ -7,10 +7,12 @@
 #include "wire/vector_in.h"
 #include "worker/network/compute_thread.h"
 #include "worker/network/dataset_fetch.h"
+#include "worker/network/own_data.h"
 
 #include <stdio.h>
 
 struct network_engine {
+    struct dataset *own_data;      /* of a joiner, until the thread takes it */
     struct dataset_fetch *fetch;   /* only while the data set is received */
     struct compute_thread *thread; /* NULL until the data set is there */
 };
@@ -79,9 +81,11 @@ start_thread(struct worker *w, const char *blob)
     struct err err = ERR_INIT;
 
     note_threads(&w->join);
-    e->thread = compute_thread_new(&w->up.loop, &w->join, blob, w->zero_ns, &h,
-                                   w, &err);
-    if (!e->thread)
+    e->thread = compute_thread_new(&w->up.loop, &w->join, blob, e->own_data,
+                                   w->zero_ns, &h, w, &err);
+    if (e->thread)
+        e->own_data = NULL;
+    else
         uplink_fail(&w->up, &err);
 }
 
@@ -131,7 +135,7 @@ on_connected(struct worker *w)
         worker_send_ready(w);
     else if (e->fetch)
         dataset_fetch_resume(e->fetch);
-    else if (w->join.push_data)
+    else if (w->join.push_data && !e->own_data)
         start_fetch(w);
     else
         start_thread(w, NULL);
@@ -173,8 +177,17 @@ get_thread(const struct worker *w)
 static int
 init(struct worker *w, struct err *err)
 {
-    w->engine_state = mem_alloc(1, sizeof(struct network_engine));
-    return w->engine_state ? 0 : err_nomem(err);
+    struct network_engine *e = mem_alloc(1, sizeof *e);
+    struct err why = ERR_INIT;
+
+    if (!e)
+        return err_nomem(err);
+    w->engine_state = e;
+    if (w->join.is_joiner && w->join.data_dir)
+        e->own_data = own_data_open(&w->join, &why);
+    if (why.code != ERR_OK)
+        fprintf(stderr, JOIN_NOTE "the run sends its data set: %s\n", why.text);
+    return 0;
 }
 
 static bool
@@ -230,8 +243,12 @@ stop(struct worker *w)
 static void
 release(struct worker *w, struct err *failure)
 {
+    struct network_engine *e = w->engine_state;
+
     (void)failure;
-    mem_free(w->engine_state);
+    if (e)
+        dataset_free(e->own_data);
+    mem_free(e);
 }
 
 static const struct worker_frame frames[] = {

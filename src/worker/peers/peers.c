@@ -167,9 +167,11 @@ peers_on_invitation(struct worker *w, const struct frame_head *h,
 
     if (!may_be_invited(w))
         return worker_refuse(h, err);
-    if (msg_get_peers(&m, body, h->body_len, err) != 0 ||
-        (w->placement != &peers_placement &&
-         take_over(w, m.may_share, err) != 0))
+    if (msg_get_peers(&m, body, h->body_len, err) != 0)
+        return -1;
+    /* A joiner maps no memory because another machine has named it. */
+    m.may_share = m.may_share && !w->join.is_joiner;
+    if (w->placement != &peers_placement && take_over(w, m.may_share, err) != 0)
         return -1;
     p = w->placement_state;
     p->setup = m;

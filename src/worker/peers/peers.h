@@ -27,6 +27,8 @@ struct peer_conn {
 struct peer_source {
     struct peer_conn to;
     struct msg_address address;
+    bool has_ticket; /* as in struct msg_partner */
+    uint8_t ticket[WIRE_KEY_BYTES];
     bool is_connecting, is_stale; /* stale: connecting to an old address */
     int64_t retry_ns;             /* do not try to connect before then */
     uint64_t counted;             /* bytes of the connection counted so far */

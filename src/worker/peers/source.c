@@ -222,7 +222,8 @@ connect_to(struct peer *x)
         .host = s->address.host,
         .port = s->address.port,
         .how = {.tls = s->address.tls, .insecure = !s->address.tls},
-        .key = j->key,
+        .key = s->has_ticket ? s->ticket : j->key,
+        .is_own_key = s->has_ticket || j->is_joiner,
         .rank = j->rank,
         .life = j->life,
         .timeout_ms = CONNECT_LIMIT_MS};
@@ -258,6 +259,8 @@ peer_source_ask(struct peer *x, const struct msg_partner *partner,
         shm_release(&s->memory);
         s->to.life = partner->life;
         s->address = partner->address;
+        s->has_ticket = partner->has_ticket;
+        memcpy(s->ticket, partner->ticket, sizeof s->ticket);
         s->is_stale = s->is_connecting;
         s->is_far = false;
         s->retry_ns = 0;

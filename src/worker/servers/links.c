@@ -156,6 +156,7 @@ connect_link(struct server_link *p)
                               .port = p->server.port,
                               .how = {.tls = tls, .insecure = !tls},
                               .key = j->key,
+                              .is_own_key = j->is_joiner,
                               .rank = j->rank,
                               .life = j->life,
                               .timeout_ms = CONNECT_LIMIT_MS};

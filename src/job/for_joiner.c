@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "job/for_joiner.h"
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/mem.h"
+#include "job/job.h"
+
+#include <string.h>
+
+/* The keys that name programs, variables, files or machines.  "policy" stays,
+ * because no worker loads a plugin.  So does "data": a worker opens it only
+ * below the folder that its joiner names. */
+static const char *const local_keys[] = {"command", "chdir",    "env",
+                                         "ddp",     "threads",  "origin",
+                                         "hosts",   "data_dir", "init_from"};
+
+static int
+parse_object(struct json_doc *doc, const char *text, struct err *err)
+{
+    if (json_doc_parse(doc, "START", text, strlen(text), err) != 0)
+        return -1;
+    if (json_is_object(doc->root))
+        return 0;
+    json_doc_release(doc);
+    return err_set(err, ERR_PROTO, "START: expected an object");
+}
+
+int
+for_joiner_take_job(const char *text, char *const *command, struct buf *to,
+                    struct err *err)
+{
+    struct json_doc doc;
+    int r;
+
+    if (parse_object(&doc, text, err) != 0)
+        return -1;
+    for (size_t i = 0; i < ARRAY_LEN(local_keys); i++)
+        (void)json_object_del(doc.root, local_keys[i]);
+    /* These two could name traces. */
+    (void)json_object_del(json_object_get(doc.root, "emulate"), "slow");
+    (void)json_object_del(json_object_get(doc.root, "emulate"), "net");
+    r = command ? program_set_command(doc.root, command, err) : 0;
+    if (r == 0)
+        r = json_dump(doc.root, 0, to, err);
+    json_doc_release(&doc);
+    return r;
+}
+
+/* Keeps the files that are words of the command, or with NULL all of them. */
+int
+for_joiner_take_files(const char *text, char *const *command, struct buf *to,
+                      struct err *err)
+{
+    json_t *v, *named;
+    struct json_doc doc;
+    int r;
+
+    if (parse_object(&doc, text, err) != 0)
+        return -1;
+    named = json_object_get(doc.root, "files");
+    v = json_pack("{s:o}", "files",
+                  command ? json_object() : json_incref(named));
+    r = v ? 0 : -1;
+    for (; r == 0 && command && *command; command++)
+        if (json_is_integer(json_object_get(named, *command)))
+            r = json_object_set(json_object_get(v, "files"), *command,
+                                json_object_get(named, *command));
+    r = r == 0 ? json_dump(v, 0, to, err) : err_nomem(err);
+    json_decref(v);
+    json_doc_release(&doc);
+    return r;
+}
+
+int
+for_joiner_describe(const struct job *j, const char *program_env,
+                    struct buf *job, struct buf *files, struct err *err)
+{
+    struct buf whole = BUF_INIT(JSON_MAX_BYTES);
+    int r = job_dump_for_workers(j, &whole, err);
+
+    if (r == 0)
+        r = for_joiner_take_job(whole.data, NULL, job, err);
+    if (r == 0 && program_env)
+        r = for_joiner_take_files(program_env, NULL, files, err);
+    buf_release(&whole);
+    return r;
+}
