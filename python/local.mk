@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# The part of the package that `ebsp run --ddp` loads into a script.
+# The package as data of the program: `ebsp run --ddp` loads a part of it into a
+# script, and --send-ebsp copies it to hosts.
 hookdir = $(pkgdatadir)
 nobase_dist_hook_DATA = \
 	python/ebsp/_abi.py \
@@ -15,11 +16,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/__init__.py \
 	python/ebsp/_lockstep/cuts.py \
 	python/ebsp/_lockstep/group.py \
-	python/ebsp/_lockstep/tree.py
-
-# pip and debian/ install the Python package; make only packs the rest.
-EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
-	python/README.md \
+	python/ebsp/_lockstep/tree.py \
 	python/ebsp/__init__.py \
 	python/ebsp/_arrays.py \
 	python/ebsp/_checkpoint.py \
@@ -81,3 +78,6 @@ EXTRA_DIST += pyproject.toml setup.py MANIFEST.in \
 	python/ebsp/torch/_table.py \
 	python/ebsp/torch/_watch.py \
 	python/ebsp/py.typed
+
+# pip and debian/ install the package where Python finds it.
+EXTRA_DIST += pyproject.toml setup.py MANIFEST.in python/README.md

@@ -107,8 +107,10 @@ begin_end(struct check_run *r)
 static void
 advance(struct check_run *r)
 {
-    if (r->phase == FACTS && !is_gathering(r->c))
+    if (r->phase == FACTS && !is_gathering(r->c)) {
+        door_close(&r->door);
         r->phase = job_is_program(&r->c->job) ? LINKS : COMPUTING;
+    }
     if (r->phase == COMPUTING && !drive_computing(r))
         r->phase = LINKS;
     if (r->phase == LINKS && !drive_links(r))
@@ -168,6 +170,7 @@ on_line(void *ctx, uint32_t rank, const char *line)
         return;
     a = check_read(&n->facts, line + strlen(JOIN_ANSWER), &end, &err);
     if (a == CHECK_READY && n->state == CHECK_STARTING) {
+        n->tunnel_port = launcher_get_tunnel_port(r->launcher, rank);
         ask_clock(r, n);
     } else if ((a == CHECK_DONE || a == CHECK_FAILED) &&
                n->state == CHECK_ASKED &&
@@ -222,8 +225,10 @@ on_tick(uv_timer_t *t)
     for (size_t i = 0; i < r->c->n_nodes; i++) {
         struct check_node *n = &r->c->node[i];
 
-        if (n->state == CHECK_STARTING && n->deadline_ns == 0 &&
-            launcher_has_joined(r->launcher, (uint32_t)i))
+        if (n->state == CHECK_STARTING &&
+            !launcher_has_joined(r->launcher, (uint32_t)i))
+            n->deadline_ns = 0; /* also when it starts again, in a tunnel */
+        else if (n->state == CHECK_STARTING && n->deadline_ns == 0)
             n->deadline_ns = now + NS(READY_LIMIT_S);
         if ((n->state != CHECK_ASKED && n->state != CHECK_STARTING) ||
             n->deadline_ns == 0 || now < n->deadline_ns)
@@ -262,9 +267,7 @@ start(struct check_run *r, size_t i)
     const struct cluster_options *o = c->cluster.options;
     struct check_node *n = &r->c->node[i];
     bool here = host_is_local(n->name);
-    static char no_host[] = "-"; /* a probe connects only on request */
     struct join j = {.task = JOIN_PROBE,
-                     .host = no_host,
                      .rank = (uint32_t)i,
                      .threads = c->job.threads,
                      .data_dir = here ? NULL : r->data_dir,
@@ -280,7 +283,10 @@ start(struct check_run *r, size_t i)
 
     (void)str_printf(n->slow_text, sizeof n->slow_text, "%.9g", n->slow);
     memcpy(j.key, r->key, sizeof j.key);
-    if (launch_start(r->launcher, n->name, &j, NULL, &err) != 0) {
+    door_direct(&r->door, &c->cluster, n->is_remote, &j);
+    if (cluster_adapt_program(&c->cluster, &c->job, n->name, &j.program_env,
+                              &err) != 0 ||
+        launch_start(r->launcher, n->name, &j, NULL, &err) != 0) {
         check_note(&n->findings, CHECK_ERROR, err.code, "start", "", "%s",
                    err.text);
         n->state = CHECK_GONE;
@@ -294,6 +300,27 @@ on_closing(uv_handle_t *h, void *arg)
     (void)arg;
     if (!uv_is_closing(h))
         uv_close(h, NULL);
+}
+
+static int
+on_knock(void *ctx, struct conn *c, const struct msg_hello *hello,
+         struct err *err)
+{
+    (void)ctx;
+    (void)c;
+    (void)hello;
+    return err_set(err, ERR_FAIL, "heard");
+}
+
+/* An address that does not work shows later, as a link without a connection. */
+static void
+open_door(struct check_run *r)
+{
+    static const struct listener_handlers h = {.on_peer = on_knock};
+
+    (void)door_open(&r->door, &r->loop, &r->c->cluster, r->launcher, r->key, &h,
+                    NULL, NULL);
+    r->c->tunnel_port = r->door.local_port;
 }
 
 static void
@@ -313,11 +340,13 @@ run_probes(struct check_run *r)
         if (sigaction(signals[i], NULL, &now) == 0 && now.sa_handler != SIG_IGN)
             uv_signal_start(&r->signal[i], on_signal, signals[i]);
     }
+    open_door(r);
     for (size_t i = 0; i < r->c->n_nodes; i++)
         start(r, i);
     advance(r);
     if (launcher_get_running(r->launcher) > 0)
         uv_run(&r->loop, UV_RUN_DEFAULT);
+    door_close(&r->door);
     uv_walk(&r->loop, on_closing, NULL);
     while (uv_run(&r->loop, UV_RUN_DEFAULT) != 0)
         ; /* a pending uv_stop ends uv_run early */

@@ -91,7 +91,8 @@ struct check_node {
     uint32_t slots;   /* 0: not among the hosts; runs only the coordinator */
     uint32_t workers; /* workers that would run on it */
     bool is_remote;   /* another machine: connections are encrypted */
-    double slow;      /* emulated slowness */
+    uint16_t tunnel_port; /* where its tunnel begins; 0: it has none */
+    double slow;          /* emulated slowness */
     char slow_text[32];
 
     enum check_state state;
@@ -137,6 +138,7 @@ struct check {
     size_t *node_of_rank; /* [job.workers] */
     struct check_link *link;
     size_t n_links;
+    uint16_t tunnel_port; /* of this machine, where tunnels end */
     double median_step_s; /* NAN: unknown */
     int signal;           /* signal that interrupted the check, or 0 */
     bool verbose;         /* also print other output of the hosts */

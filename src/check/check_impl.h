@@ -5,6 +5,7 @@
 
 #include "base/buf.h"
 #include "check/check.h"
+#include "check/door.h"
 #include "io/loop.h"
 #include "launch/launch.h"
 
@@ -17,8 +18,9 @@ struct check_run {
     uv_timer_t tick;
     uv_signal_t signal[3];
     struct launcher *launcher;
-    struct buf job; /* text of the job */
-    char *data_dir; /* --remote-data-dir, not const for struct join */
+    struct door door; /* open while facts are gathered */
+    struct buf job;   /* text of the job */
+    char *data_dir;   /* --remote-data-dir, not const for struct join */
     uint8_t key[JOIN_KEY_BYTES];
     int64_t end_ns; /* when the probes were asked to end */
 };

@@ -15,6 +15,21 @@ find_node(const struct check *c, size_t host)
     return c->node;
 }
 
+/* Makes it an error if a host has a tunnel though `what` needs links. */
+static void
+refuse_tunnel(struct check *c, const char *subject, const char *what)
+{
+    struct remotes *all = c->cluster.remotes;
+    struct err why = ERR_INIT;
+
+    all->links_for = what;
+    for (struct check_node *n = c->node; n < c->node + c->n_nodes; n++)
+        if (n->tunnel_port != 0 && remotes_refuse_tunnel(all, "it", &why) != 0)
+            check_note(&n->findings, CHECK_ERROR, why.code, subject, "", "%s",
+                       why.text);
+    all->links_for = NULL;
+}
+
 int
 check_servers(struct check *c, uint32_t n, struct err *err)
 {
@@ -22,6 +37,8 @@ check_servers(struct check *c, uint32_t n, struct err *err)
     struct reach reach = REACH_INIT;
     int r = reach_try(&reach, &c->cluster, &c->job, n, err);
 
+    if (n > 0 && !is_auto)
+        refuse_tunnel(c, "servers", CLUSTER_SERVERS);
     for (size_t k = 0; r == 0 && k < reach.n; k++) {
         const struct reach_host *to = &reach.v[k];
 
@@ -58,11 +75,14 @@ int
 check_peers(struct check *c, struct err *err)
 {
     uint32_t *workers = mem_alloc(c->cluster.hosts.n, sizeof *workers);
+    const char *links_for = cluster_name_links(&c->job, c->has_peers);
     struct reach reach = REACH_INIT;
     int r;
 
     if (!workers)
         return err_nomem(err);
+    if (links_for && cluster_has_several_hosts(&c->cluster, &c->job))
+        refuse_tunnel(c, "peers", links_for);
     for (size_t i = 0; i < c->cluster.hosts.n; i++) {
         const struct check_node *n = find_node(c, i);
 

@@ -118,6 +118,10 @@ drive_links(struct check_run *r)
             (from->state == CHECK_GONE || to->state == CHECK_GONE)) {
             l->absent = true;
             end_link(l, "one of them is not there");
+        } else if (l->state == CHECK_LINK_WAITS && l->to != 0 &&
+                   (from->tunnel_port != 0 || to->tunnel_port != 0)) {
+            l->absent = true;
+            end_link(l, "a tunnel leads only to this machine");
         } else if (l->state == CHECK_LINK_WAITS && is_free(c, from) &&
                    is_free(c, to)) {
             begin_link(r, l);

@@ -246,6 +246,12 @@ judge_link_to_here(const struct check *c, const struct check_link *l)
     double exchange = l->rtt_s + c->model_bytes / l->up_bytes_per_s +
                       c->model_bytes / l->down_bytes_per_s;
 
+    if (n->tunnel_port != 0 && c->cluster.remotes->tunnel == TUNNEL_AUTO)
+        warn(n, "tunnel",
+             "a run does that by itself; parameter servers, policies without a "
+             "server and --ddp across hosts do not work then",
+             "it has no direct way to this machine, so its traffic goes "
+             "through ssh");
     if (!l->measured)
         fail(n, ERR_SYS, "network",
              "workers there could not connect to the coordinator: is the "

@@ -47,12 +47,18 @@ check_links_make(struct check *c, struct err *err)
     return 0;
 }
 
+static bool
+is_direct(const struct check_node *n)
+{
+    return n->is_remote && n->tunnel_port == 0;
+}
+
 static const char *
 how(const struct check *c, const struct check_link *l)
 {
     const struct cluster_options *o = c->cluster.options;
 
-    if (c->node[l->from].is_remote || c->node[l->to].is_remote)
+    if (is_direct(&c->node[l->from]) || is_direct(&c->node[l->to]))
         return o->insecure ? "insecure" : "tls";
     return o->tls_always ? "tls" : "plain";
 }
@@ -64,16 +70,18 @@ address(const struct check *c, const struct check_link *l)
 {
     if (l->to != 0)
         return c->node[l->to].address;
-    return c->node[l->from].is_remote ? c->cluster.remote : "127.0.0.1";
+    return is_direct(&c->node[l->from]) ? c->cluster.remote : "127.0.0.1";
 }
 
 void
 check_links_ask_to(const struct check *c, const struct check_link *l,
                    char to[160])
 {
-    unsigned port =
-        l->to == 0 && c->node[l->from].is_remote ? c->cluster.remote_port : 0;
+    const struct check_node *from = &c->node[l->from];
+    unsigned port = l->to == 0 && from->is_remote ? c->cluster.remote_port : 0;
 
+    if (from->tunnel_port != 0)
+        port = c->tunnel_port;
     (void)str_printf(to, 160, "listen %s %u %s", address(c, l), port,
                      how(c, l));
 }
@@ -82,6 +90,9 @@ void
 check_links_ask_from(const struct check *c, const struct check_link *l,
                      char to[160])
 {
+    uint16_t tunnel_port = c->node[l->from].tunnel_port;
+
     (void)str_printf(to, 160, "link %s %.0f %s", address(c, l),
-                     c->node[l->to].facts.port, how(c, l));
+                     tunnel_port ? tunnel_port : c->node[l->to].facts.port,
+                     how(c, l));
 }

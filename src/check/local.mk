@@ -4,6 +4,7 @@ libebsp_a_SOURCES += \
 	src/check/check.h \
 	src/check/check_impl.h \
 	src/check/closed.c \
+	src/check/door.c src/check/door.h \
 	src/check/drive.c \
 	src/check/judge.c \
 	src/check/links.c \

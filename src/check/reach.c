@@ -8,6 +8,7 @@
 #include "base/rng.h"
 #include "base/str.h"
 #include "check/check.h"
+#include "check/door.h"
 #include "cluster/cluster.h"
 #include "io/conn.h"
 #include "io/loop.h"
@@ -48,6 +49,7 @@ struct reach_run {
     const struct cluster *c;
     const struct job *job;
     uint32_t n_servers;
+    struct err *failure;     /* of a host, if no link is tried; else NULL */
     const uint32_t *workers; /* of each host, if they listen; else NULL */
     struct buf job_text;
     char *data_dir;
@@ -56,7 +58,7 @@ struct reach_run {
     int64_t since_ns; /* start of the phase */
     uv_loop_t loop;
     uv_timer_t tick;
-    struct listener *listener;
+    struct door door;
     struct launcher *launcher;
     uint8_t key[JOIN_KEY_BYTES];
 };
@@ -100,7 +102,7 @@ ask_to_meet(struct reach_run *r, size_t i)
         return;
     }
     (void)str_printf(question, sizeof question, "reach " TO_HERE " %s %u %s\n",
-                     r->c->remote, listener_get_port(r->listener),
+                     r->c->remote, r->door.remote_port,
                      describe_security(r->c));
     ask(r, i, question);
 }
@@ -152,7 +154,9 @@ advance(struct reach_run *r)
         [MEET] = ask_to_meet, [LISTEN] = ask_to_listen, [TRY] = ask_to_try};
 
     while (r->phase != END && !is_waiting(r)) {
-        r->phase++;
+        r->phase = r->failure || remotes_find_tunneled(r->c->remotes)
+                       ? END
+                       : r->phase + 1;
         r->since_ns = clock_now_ns();
         for (size_t i = 0; r->phase != END && i < r->c->hosts.n; i++)
             question[r->phase](r, i);
@@ -242,8 +246,8 @@ on_exit_of(void *ctx, uint32_t rank, uint32_t life, enum err_code code,
     struct reach_run *r = ctx;
 
     (void)life;
-    (void)code;
-    (void)how; /* the run will report it */
+    if (r->failure && r->phase == START && remotes_have_supplies(r->c->remotes))
+        err_set(r->failure, code, "%s", how); /* else the run will report it */
     r->prober[rank].gone = true;
     r->prober[rank].left = 0;
     advance(r);
@@ -272,7 +276,9 @@ on_tick(uv_timer_t *t)
 
     if (r->phase == END && lasted > END_LIMIT)
         launcher_kill(r->launcher, SIGKILL);
+    /* Sending takes as long as the network needs. */
     if (r->phase == END ||
+        (r->failure && remotes_have_supplies(r->c->remotes)) ||
         lasted <= (r->phase == START ? START_LIMIT : PHASE_LIMIT))
         return;
     for (size_t i = 0; i < r->c->hosts.n; i++)
@@ -286,15 +292,14 @@ on_tick(uv_timer_t *t)
 static void
 start(struct reach_run *r, size_t i)
 {
-    static char no_host[] = "-"; /* a probe connects only on request */
     struct join j = {.task = JOIN_PROBE,
-                     .host = no_host,
                      .rank = (uint32_t)i,
                      .threads = r->job->threads,
                      .data_dir = r->data_dir,
                      .job_dir = r->job->dir,
                      .job = r->job_text.data};
 
+    door_direct(&r->door, r->c, r->c->is_remote[i], &j);
     memcpy(j.key, r->key, sizeof j.key);
     if (launch_start(r->launcher, r->c->hosts.v[i].name, &j, NULL, NULL) == 0)
         r->prober[i].left = 1;
@@ -368,22 +373,20 @@ try_all(struct reach_run *r, struct err *err)
                                                   .on_exit = on_exit_of};
     static const struct listener_handlers peers = {.on_peer = on_peer};
     const struct cluster *c = r->c;
-    struct io_security how = {.tls = !c->options->insecure,
-                              .insecure = c->options->insecure};
+    int x;
 
     if (rng_secret(r->key, sizeof r->key) != 0)
         return err_errno(err, "random key");
     if (job_dump(r->job, &r->job_text, err) != 0)
         return -1;
-    r->listener = listener_new(&r->loop, c->remote, c->remote_port, r->key, how,
-                               &peers, r, err);
-    if (!r->listener)
-        return -1;
     r->launcher = launcher_new(&r->loop, &c->launch, &launch, r, err);
-    if (r->launcher)
+    if (!r->launcher)
+        return -1;
+    x = door_open(&r->door, &r->loop, c, r->launcher, r->key, &peers, r, err);
+    if (x == 0)
         run_loop(r);
-    listener_close(r->listener);
-    return r->launcher ? 0 : -1;
+    door_close(&r->door);
+    return x;
 }
 
 static int
@@ -393,7 +396,7 @@ run(struct reach_run *r, struct err *err)
     const char *dir = c->options->remote_data_dir;
     int x = -1;
 
-    if (!*c->remote)
+    if (!r->failure && (!*c->remote || remotes_find_tunneled(c->remotes)))
         return 0;
     if (uv_loop_init(&r->loop) != 0)
         return err_set(err, ERR_SYS, "no event loop");
@@ -431,6 +434,21 @@ reach_try_workers(struct reach *reach, const struct cluster *c,
     struct reach_run r = {.reach = reach, .c = c, .job = j, .workers = workers};
 
     return j->workers > 1 ? run(&r, err) : 0;
+}
+
+int
+reach_visit(const struct cluster *c, const struct job *j, struct err *err)
+{
+    struct reach none = REACH_INIT;
+    struct err failure = ERR_INIT;
+    struct reach_run r = {
+        .reach = &none, .c = c, .job = j, .failure = &failure};
+    int x = c->hosts.n > 0 ? run(&r, err) : 0;
+
+    reach_release(&none);
+    if (failure.code != ERR_OK)
+        return err_set(err, failure.code, "%s", failure.text);
+    return x;
 }
 
 void

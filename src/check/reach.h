@@ -34,7 +34,7 @@ struct reach {
 /* n: parameter servers, on the hosts in turn.  Tries all links at the same
  * time.  A host on which no process starts counts as open: the run will report
  * its error.  Tries nothing when all processes run on this machine (r->n is 0
- * then). */
+ * then), nor when a host turns out to need a tunnel. */
 int reach_try(struct reach *r, const struct cluster *c, const struct job *j,
               uint32_t n, struct err *err);
 /* Like reach_try, but tries the links between all ordered pairs of hosts that
@@ -42,6 +42,10 @@ int reach_try(struct reach *r, const struct cluster *c, const struct job *j,
 int reach_try_workers(struct reach *r, const struct cluster *c,
                       const struct job *j, const uint32_t *workers,
                       struct err *err);
+/* Starts a process on each host with workers, and tries no link.  Afterwards
+ * c->remotes knows the hosts that need a tunnel, and the hosts have what they
+ * are to be sent.  If one could not be sent it, that is the error. */
+int reach_visit(const struct cluster *c, const struct job *j, struct err *err);
 void reach_release(struct reach *r);
 
 /* The first host that some workers cannot reach, or NULL. */

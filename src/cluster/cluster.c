@@ -3,7 +3,6 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "base/fs.h"
 #include "base/mem.h"
 #include "base/os/limits.h"
 #include "base/os/shell.h"
@@ -11,6 +10,8 @@
 #include "launch/ssh.h"
 
 #include <string.h>
+
+const char *const cluster_tunnel_words[] = {"auto", "always", "never", NULL};
 
 void
 cluster_add_options(const struct cluster_options *o, struct buf *to)
@@ -20,6 +21,10 @@ cluster_add_options(const struct cluster_options *o, struct buf *to)
     } given[] = {{"--ssh", o->ssh},
                  {"--remote-path", o->remote_path},
                  {"--listen", o->listen},
+                 {"--tunnel", o->tunnel == TUNNEL_AUTO
+                                  ? NULL
+                                  : cluster_tunnel_words[o->tunnel]},
+                 {"--send", o->send},
                  {"--remote-data-dir", o->remote_data_dir}};
 
     for (size_t i = 0; i < ARRAY_LEN(given); i++)
@@ -27,7 +32,8 @@ cluster_add_options(const struct cluster_options *o, struct buf *to)
             buf_addf(to, " %s ", given[i].name);
             shell_add_word(to, given[i].value);
         }
-    buf_addf(to, "%s%s%s", o->push_data ? " --push-data" : "",
+    buf_addf(to, "%s%s%s%s", o->push_data ? " --push-data" : "",
+             o->send_ebsp ? " --send-ebsp" : "",
              o->insecure ? " --insecure" : "",
              o->tls_always ? " --tls always" : "");
 }
@@ -131,82 +137,23 @@ limit_batches(struct job *j, const struct hosts *h, struct err *err)
     return r;
 }
 
-/* ---- addresses ----------------------------------------------------------- */
+/* ---- life ---------------------------------------------------------------- */
 
-/* A missing host file looks like the name of a host. */
-static bool
-is_absent_file(const struct cluster_options *o, const char *host)
-{
-    return o->hosts && strcmp(o->hosts, host) == 0 && !fs_exists(host);
-}
-
-/* Fails, except in a dry run, which only keeps the reason. */
+/* srun carries no tunnel, and its nodes share their files. */
 static int
-ask_for_listen(struct cluster *c, const char *host, const struct err *why,
-               struct err *err)
+make_remotes(struct cluster *c, struct err *err)
 {
-    bool is_file = is_absent_file(c->options, host);
-    bool fails = is_file || !c->options->is_dry;
+    const struct cluster_options *o = c->options;
 
-    err_set(fails ? err : &c->no_address, why->code,
-            "host \"%s\": %s; which address of this machine are its workers to "
-            "connect to: --listen ADDRESS",
-            host, why->text);
-    if (is_file)
-        return err_wrap(err, "--hosts %s: no such file", host);
-    return fails ? -1 : 0;
-}
-
-/* source: the address of this machine that the host connects to; "" for a
- * loopback address, which has a listener of its own. */
-static int
-find_source(const struct cluster *c, const char *host, char source[ROUTE_CAP],
-            struct err *err)
-{
-    char address[HOST_MAX_NAME + 1];
-    bool is_loopback;
-
-    if (c->srun)
-        return cluster_find_source(host, source, err);
-    host_address(address, host);
-    if (route_source(address, source, &is_loopback, err) != 0)
-        return -1;
-    if (is_loopback)
-        source[0] = '\0';
-    return 0;
-}
-
-/* Sets c->remote to the address that all remote hosts connect to, if there are
- * any. */
-static int
-find_address(struct cluster *c, struct err *err)
-{
-    char source[ROUTE_CAP];
-    const char *first = NULL;
-
-    for (size_t i = 0; i < c->hosts.n; i++) {
-        const char *name = c->hosts.v[i].name;
-        struct err why = ERR_INIT;
-
-        if (host_is_local(name))
-            continue;
-        if (c->options->listen) { /* only ssh resolves the name */
-            c->is_remote[i] = true;
-            continue;
-        }
-        if (find_source(c, name, source, &why) != 0)
-            return ask_for_listen(c, name, &why, err);
-        c->is_remote[i] = source[0] != '\0';
-        if (c->is_remote[i] && !first) {
-            first = name;
-            memcpy(c->remote, source, sizeof c->remote);
-        } else if (c->is_remote[i] && strcmp(c->remote, source) != 0) {
-            err_set(&why, ERR_CONFIG,
-                    "the way there begins at %s, the one to %s at %s", source,
-                    first, c->remote);
-            return ask_for_listen(c, name, &why, err);
-        }
-    }
+    if (c->srun && (o->tunnel == TUNNEL_ALWAYS || o->send || o->send_ebsp))
+        return err_set(err, ERR_USAGE,
+                       "--tunnel always, --send and --send-ebsp are for hosts "
+                       "that ssh reaches, not for an allocation of Slurm");
+    c->remotes = mem_alloc(1, sizeof *c->remotes);
+    if (!c->remotes)
+        return err_nomem(err);
+    c->remotes->tunnel = c->srun ? TUNNEL_NEVER : o->tunnel;
+    c->launch.remotes = c->srun ? NULL : c->remotes;
     return 0;
 }
 
@@ -232,8 +179,9 @@ cluster_init(struct cluster *c, const struct cluster_options *o, struct job *j,
         err_nomem(err);
         goto fail;
     }
-    if ((o->listen && route_parse(o->listen, c->remote, &port, err) != 0) ||
-        find_address(c, err) != 0)
+    if (make_remotes(c, err) != 0 || cluster_list_supplies(c, j, err) != 0 ||
+        (o->listen && route_parse(o->listen, c->remote, &port, err) != 0) ||
+        cluster_find_addresses(c, err) != 0)
         goto fail;
     c->remote_port = (uint16_t)port;
     return 0;
@@ -245,6 +193,9 @@ fail:
 void
 cluster_release(struct cluster *c)
 {
+    if (c->remotes)
+        remotes_release(c->remotes);
+    mem_free(c->remotes);
     hosts_release(&c->hosts);
     mem_free(c->is_remote);
     mem_free(c->serving);
@@ -278,30 +229,4 @@ cluster_make_room(uint32_t n, uint32_t most, struct err *err)
     if (limits_raise_files(need, want, err) == 0)
         return 0;
     return err_wrap(err, "%u worker%s", n, n == 1 ? "" : "s");
-}
-
-int
-cluster_find(const struct cluster *c, const char *host, bool *is_remote,
-             struct err *err)
-{
-    char source[ROUTE_CAP];
-    struct err why = ERR_INIT;
-
-    *is_remote = false;
-    if (host_is_local(host))
-        return 0;
-    if (!c->options->listen) {
-        if (find_source(c, host, source, &why) != 0)
-            return err_set(err, why.code, "host \"%s\": %s", host, why.text);
-        if (source[0] == '\0')
-            return 0;
-        if (strcmp(source, c->remote) != 0)
-            return err_set(err, ERR_CONFIG,
-                           "host \"%s\": the way there begins at %s, where "
-                           "this run does not listen: start it with --listen "
-                           "%s",
-                           host, source, source);
-    }
-    *is_remote = true;
-    return 0;
 }

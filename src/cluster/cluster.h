@@ -8,6 +8,7 @@
 #include "job/job.h"
 #include "launch/hosts.h"
 #include "launch/launch.h"
+#include "launch/remote.h"
 #include "launch/route.h"
 #include "launch/slurm.h"
 
@@ -21,8 +22,10 @@ struct ssh;
 
 struct cluster_options {
     const char *hosts, *ssh, *remote_path, *listen, *remote_data_dir;
+    const char *send; /* the folder that hosts get, or NULL */
     uint32_t fanout;
-    bool insecure, tls_always, push_data;
+    enum remote_tunnel tunnel;
+    bool insecure, tls_always, push_data, send_ebsp;
     bool takes_joiners; /* as in struct hosts */
     bool is_dry; /* nothing will be started: hosts need not be known here */
 };
@@ -30,6 +33,9 @@ struct cluster_options {
     {                                                                          \
         .fanout = LAUNCH_FANOUT                                                \
     }
+
+/* The words of --tunnel, in the order of enum remote_tunnel, and NULL. */
+extern const char *const cluster_tunnel_words[];
 
 /* Appends the options that are not part of the job: " --ssh ..." and so on. */
 void cluster_add_options(const struct cluster_options *o, struct buf *to);
@@ -41,8 +47,9 @@ struct cluster {
     size_t *serving; /* hosts that have parameter servers; NULL: all */
     size_t n_serving;
     struct ssh *ssh;
-    struct slurm slurm; /* the allocation whose nodes are the hosts */
-    struct srun *srun;  /* starts processes in it; NULL: no allocation */
+    struct slurm slurm;      /* the allocation whose nodes are the hosts */
+    struct srun *srun;       /* starts processes in it; NULL: no allocation */
+    struct remotes *remotes; /* tunnels, and what the hosts are sent */
     struct launch_options launch;
     char remote[ROUTE_CAP]; /* address of this machine to listen on for workers
                                on other machines; "": there are none */
@@ -78,6 +85,36 @@ int cluster_find_source(const char *node, char source[ROUTE_CAP],
 void cluster_print_allocation(FILE *to, const char *before,
                               const struct cluster *c, const struct job *j);
 
+/* ---- addresses and tunnels (addresses.c) --------------------------------- */
+
+/* Sets is_remote and `remote`, and gives a tunnel to the hosts for which this
+ * machine has no address. */
+int cluster_find_addresses(struct cluster *c, struct err *err);
+/* Checks a host that is not among the hosts of the run.  If its workers would
+ * need an address on which the run does not listen, it gets a tunnel, or else
+ * that is an error. */
+int cluster_find(const struct cluster *c, const char *host, bool *is_remote,
+                 struct err *err);
+
+/* Names what makes the workers of a job connect to each other, for a message;
+ * NULL: they do not. */
+const char *cluster_name_links(const struct job *j, bool has_peers);
+#define CLUSTER_SERVERS "parameter servers" /* the name for their links */
+bool cluster_has_several_hosts(const struct cluster *c, const struct job *j);
+
+/* ---- what hosts are sent (supplies.c) ------------------------------------ */
+
+/* Lists the files of --send and --send-ebsp, and checks their limits. */
+int cluster_list_supplies(struct cluster *c, const struct job *j,
+                          struct err *err);
+/* Returns the path of `inner` relative to the folder `outer`, "" for that
+ * folder itself; free it with mem_free.  NULL: it does not lie inside. */
+char *cluster_find_inside(const char *outer, const char *inner);
+/* Replaces *env, a program's environment (job/program_env.h) or NULL, by that
+ * for a host, with its own folder and interpreter.  The cluster owns it. */
+int cluster_adapt_program(const struct cluster *c, const struct job *j,
+                          const char *host, char **env, struct err *err);
+
 /* ---- more ---------------------------------------------------------------- */
 
 /* Tests whether this machine can listen for workers on other machines;
@@ -87,10 +124,5 @@ int cluster_try_listen(const struct cluster *c, struct err *err);
 /* Raises the limit of open files for n processes, on any machine, and if
  * possible for `most`; ERR_SYS, with the number, when that fails. */
 int cluster_make_room(uint32_t n, uint32_t most, struct err *err);
-
-/* Checks a host that is not among the hosts of the run: an error when its
- * workers would need an address on which the run does not listen. */
-int cluster_find(const struct cluster *c, const char *host, bool *is_remote,
-                 struct err *err);
 
 #endif

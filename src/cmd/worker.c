@@ -2,16 +2,23 @@
 /* ebsp worker: a worker process.  ebsp train starts it, not the user. */
 #include "worker/worker.h"
 #include "base/err.h"
+#include "base/mem.h"
 #include "base/str.h"
 #include "cmd/cmd.h"
 #include "launch/jump.h"
+#include "launch/send/bundle.h"
+#include "launch/send/send.h"
 #include "launch/srun.h"
+#include "launch/tunnel.h"
+#include "wire/join.h"
 #include "worker/handshake.h"
 
 #include <signal.h>
 #include <stdbool.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 /* Becomes the ssh to a host behind a jump host. */
@@ -45,6 +52,80 @@ exec_bound(char **argv, struct err *err)
     return err_errno(err, "start \"%s\"", argv[0]);
 }
 
+/* ---- the processes around an ssh session --------------------------------- */
+
+static int
+run_near_end(const char *const *arg, int *status, struct err *err)
+{
+    uint64_t port;
+
+    if (!str_u64(arg[0], &port) || port > UINT16_MAX)
+        return err_set(err, ERR_USAGE, "--tunnel-to: expected a port");
+    return tunnel_run_near((uint16_t)port, arg + 1, status, err);
+}
+
+static int
+run_far_end(const char *const *arg, int *status, struct err *err)
+{
+    static const char *const worker[] = {"/proc/self/exe", "worker",
+                                         "--join-from-stdin", NULL};
+
+    (void)arg;
+    return tunnel_run_far(worker, status, err);
+}
+
+static int
+run_sender(const char *const *arg, int *status, struct err *err)
+{
+    return send_run_sender(arg[0], arg[1], arg + 2, status, err);
+}
+
+static int
+run_receiver(const char *const *arg, int *status, struct err *err)
+{
+    char greeting[JOIN_GREETING_CAP];
+
+    (void)arg;
+    *status = 0;
+    join_greeting(greeting);
+    dprintf(STDOUT_FILENO, "%s", greeting);
+    return send_run_receiver(STDIN_FILENO, STDOUT_FILENO, err);
+}
+
+static int
+run_installer(const char *const *arg, int *status, struct err *err)
+{
+    return bundle_run_installer(arg[0], arg[1], arg + 2, status, err);
+}
+
+static const struct role {
+    const char *option;
+    int n_args; /* at least; the last one begins the command of ssh */
+    int (*run)(const char *const *arg, int *status, struct err *err);
+} roles[] = {
+    {"--tunnel-to", 2, run_near_end}, {"--tunnel", 0, run_far_end},
+    {"--send", 3, run_sender},        {"--receive", 0, run_receiver},
+    {"--install", 3, run_installer},
+};
+
+/* Ends as its child has, so that the launcher can tell what has happened. */
+static int
+play(const struct role *role, char **arg, struct err *err)
+{
+    int status = 0;
+
+    if (worker_die_with_parent(err) != 0 ||
+        role->run((const char *const *)arg, &status, err) != 0)
+        return -1;
+    if (WIFSIGNALED(status)) {
+        signal(WTERMSIG(status), SIG_DFL);
+        raise(WTERMSIG(status));
+    }
+    _exit(WEXITSTATUS(status));
+}
+
+/* ---- the subcommand ------------------------------------------------------ */
+
 static int
 help(void)
 {
@@ -62,6 +143,9 @@ run(int argc, char **argv, struct err *err)
 
     if (argc == 2 && cmd_is_help(argv[1]))
         return help();
+    for (size_t i = 0; i < ARRAY_LEN(roles); i++)
+        if (argc >= 2 + roles[i].n_args && !strcmp(argv[1], roles[i].option))
+            return play(&roles[i], argv + 2, err);
     if (argc > 2 && strcmp(argv[1], "--exec") == 0)
         return exec_bound(argv + 2, err);
     if (argc > 2 && strcmp(argv[1], "--exec-jump") == 0)

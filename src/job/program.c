@@ -335,4 +335,5 @@ program_release(struct program *p)
     mem_free(p->argv);
     mem_free(p->env);
     mem_free(p->text);
+    mem_free(p->python);
 }

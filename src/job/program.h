@@ -45,6 +45,7 @@ struct program {
     const char **env;  /* "NAME" or "NAME=VALUE", ended by NULL */
     const char *dir;   /* where it runs, on every host */
     char *text;        /* the command as a user would type it */
+    char *python;      /* this host's interpreter, in argv[0]; or NULL */
     double join_limit; /* seconds */
     bool is_lockstep;  /* every worker runs every step; else it is dealt some */
     struct max_batch max_batch;

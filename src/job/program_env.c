@@ -15,6 +15,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#define BUNDLE   "EBSP_BUNDLE" /* names the folder of an ebsp that was sent */
 #define MAX_FILE ((size_t)16 << 20) /* larger ones are data, not compared */
 
 /* Returns the hash of a file, or 0 if it is not to be compared. An executable
@@ -81,6 +82,22 @@ program_env_describe(const struct program *p, struct buf *to, struct err *err)
     return r;
 }
 
+char *
+program_env_adapt(const char *text, const char *dir, const char *python,
+                  struct err *err)
+{
+    struct buf adapted = BUF_INIT(JSON_MAX_BYTES);
+    json_t *v = json_loads(text, 0, NULL);
+    json_t *own = json_pack("{s:s*, s:s*}", "dir", dir, "python", python);
+    int r = json_object_update_new(v, own) == 0 ? json_dump(v, 0, &adapted, err)
+                                                : err_nomem(err);
+
+    json_decref(v);
+    if (r != 0)
+        buf_release(&adapted);
+    return buf_take(&adapted, NULL);
+}
+
 /* ---- entering ------------------------------------------------------------ */
 
 static int
@@ -91,7 +108,8 @@ change_folder(const char *dir, struct err *err)
 
     if (path && (chdir(path) != 0 || setenv("PWD", path, true) != 0))
         r = err_set(err, ERR_CONFIG,
-                    "folder %s: %s; --chdir names one that every host has",
+                    "folder %s: %s; --chdir names one that every host has, and "
+                    "--send copies one there",
                     path, strerror(errno));
     mem_free(path);
     return r;
@@ -109,6 +127,69 @@ set_variable(const char *name, const char *value, struct err *err)
 
     mem_free(both);
     return r;
+}
+
+/* Puts the folder `top` + `sub` in front of a list of folders, or behind it. */
+static int
+add_to_list(const char *name, const char *top, const char *sub, bool is_first,
+            struct err *err)
+{
+    const char *old = getenv(name);
+    char *list = !old || !*old ? mem_printf("%s%s", top, sub)
+                 : is_first    ? mem_printf("%s%s:%s", top, sub, old)
+                               : mem_printf("%s:%s%s", old, top, sub);
+    int r = list && setenv(name, list, true) == 0 ? 0 : err_nomem(err);
+
+    mem_free(list);
+    return r;
+}
+
+/* An ebsp that was sent to this host (launch/send/bundle.h) has put its own
+ * libraries first in LD_LIBRARY_PATH.  They would displace those of PyTorch. */
+static void
+hide_bundled_libraries(void)
+{
+    const char *list = getenv("LD_LIBRARY_PATH");
+    const char *rest = list ? strchr(list, ':') : NULL;
+
+    if (rest)
+        (void)setenv("LD_LIBRARY_PATH", rest + 1, true);
+    else
+        (void)unsetenv("LD_LIBRARY_PATH");
+}
+
+/* Lets the program find the Python package and the library of that ebsp. */
+static int
+offer_bundle(const char *bundle, struct err *err)
+{
+    if (add_to_list("PYTHONPATH", bundle, "/tree/python", true, err) != 0 ||
+        add_to_list("LD_LIBRARY_PATH", bundle, "/tree", false, err) != 0)
+        return -1;
+    return unsetenv(BUNDLE);
+}
+
+/* The interpreter replaces a command such as python3.  Its folder comes first
+ * in PATH, for commands that call Python themselves. */
+static int
+use_python(struct program *p, const char *python, struct err *err)
+{
+    const char *slash = strrchr(p->argv[0], '/');
+    char folder[PATH_MAX];
+
+    mem_free(p->python);
+    p->python = fs_home(python);
+    if (!p->python)
+        return err_nomem(err);
+    if (program_env_find_executable(p->python, err) != 0)
+        return err_wrap(err, "python= of this host");
+    if (strncmp(slash ? slash + 1 : p->argv[0], "python", 6) == 0)
+        p->argv[0] = p->python;
+    slash = strrchr(p->python, '/');
+    if (!slash)
+        return 0;
+    (void)str_printf(folder, sizeof folder, "%.*s", (int)(slash - p->python),
+                     p->python);
+    return add_to_list("PATH", folder, "", true, err);
 }
 
 static bool
@@ -156,18 +237,19 @@ compare_file(const char *name, json_int_t expected, struct buf *notes,
     if (hash_file("", name) == expected)
         return 0;
     if (program_is_script(name))
-        return err_set(err, ERR_CONFIG, "%s on this host is %s: copy it there",
+        return err_set(err, ERR_CONFIG,
+                       "%s on this host is %s: copy it there, or use --send",
                        name, how);
     buf_addf(notes, "%s on this host is %s\n", name, how);
     return 0;
 }
 
 int
-program_env_enter(const struct program *p, const char *text, bool compare,
+program_env_enter(struct program *p, const char *text, bool compare,
                   struct buf *notes, struct err *err)
 {
+    const char *bundle = getenv(BUNDLE), *name, *dir, *python;
     struct json_doc doc;
-    const char *name;
     json_t *v;
     int r;
 
@@ -175,12 +257,20 @@ program_env_enter(const struct program *p, const char *text, bool compare,
         return err_set(err, ERR_PROTO, "stdin: a job without a command");
     if (json_doc_parse(&doc, "stdin", text, strlen(text), err) != 0)
         return -1;
-    r = change_folder(p->dir, err);
+    dir = json_string_value(json_object_get(doc.root, "dir"));
+    python = json_string_value(json_object_get(doc.root, "python"));
+    r = change_folder(dir ? dir : p->dir, err);
+    if (bundle)
+        hide_bundled_libraries();
     json_object_foreach(json_object_get(doc.root, "env"), name, v)
     {
         if (r == 0 && json_is_string(v))
             r = set_variable(name, json_string_value(v), err);
     }
+    if (r == 0 && bundle)
+        r = offer_bundle(bundle, err);
+    if (r == 0 && python)
+        r = use_python(p, python, err);
     json_object_foreach(json_object_get(doc.root, "files"), name, v)
     {
         if (r == 0 && compare)

@@ -171,6 +171,12 @@ hosts_add(struct hosts *h, const char *names, uint32_t slots,
     return 0;
 }
 
+static struct host *
+get_added(const struct hosts *h, const char *name)
+{
+    return &h->v[json_integer_value(json_object_get(h->index, name))];
+}
+
 int
 hosts_limit_batch(struct hosts *h, const char *names, uint32_t max_batch,
                   struct err *err)
@@ -181,8 +187,7 @@ hosts_limit_batch(struct hosts *h, const char *names, uint32_t max_batch,
     if (expand_start(&e, names, strlen(names), err) != 0)
         return -1;
     while (expand_next(&e, name, sizeof name)) {
-        struct host *host =
-            &h->v[json_integer_value(json_object_get(h->index, name))];
+        struct host *host = get_added(h, name);
 
         if (host->max_batch == 0 || max_batch < host->max_batch)
             host->max_batch = max_batch;
@@ -198,11 +203,50 @@ hosts_get_max_batch(const struct hosts *h, const char *name)
     return at ? h->v[json_integer_value(at)].max_batch : 0;
 }
 
+static int
+set_path(const struct host *host, const char *key, char **to, const char *path,
+         struct err *err)
+{
+    if (!path || (*to && strcmp(*to, path) == 0))
+        return 0;
+    if (host_is_local(host->name))
+        return err_set(err, ERR_CONFIG,
+                       "%s= is for hosts that ssh reaches, not for \"local\"",
+                       key);
+    if (*to)
+        return err_set(err, ERR_CONFIG, "%s has two values for %s=", host->name,
+                       key);
+    *to = mem_strdup(path);
+    return *to ? 0 : err_nomem(err);
+}
+
+int
+hosts_set_paths(struct hosts *h, const char *names, const char *dir,
+                const char *python, struct err *err)
+{
+    char name[HOST_MAX_NAME + 2];
+    struct expand e;
+
+    if (expand_start(&e, names, strlen(names), err) != 0)
+        return -1;
+    while (expand_next(&e, name, sizeof name)) {
+        struct host *host = get_added(h, name);
+
+        if (set_path(host, "dir", &host->dir, dir, err) != 0 ||
+            set_path(host, "python", &host->python, python, err) != 0)
+            return -1;
+    }
+    return 0;
+}
+
 void
 hosts_release(struct hosts *h)
 {
-    for (size_t i = 0; i < h->n; i++)
+    for (size_t i = 0; i < h->n; i++) {
         mem_free(h->v[i].name);
+        mem_free(h->v[i].dir);
+        mem_free(h->v[i].python);
+    }
     mem_free(h->v);
     json_decref(h->index);
     memset(h, 0, sizeof *h);

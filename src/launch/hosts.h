@@ -21,6 +21,7 @@ struct host {
     uint32_t slots;     /* workers it gets when no number of workers is given */
     uint32_t max_slots; /* workers it gets at most, >= slots */
     uint32_t max_batch; /* limits the share of each of them; 0: none */
+    char *dir, *python; /* folder and interpreter of a program; or NULL */
 };
 
 struct hosts {
@@ -49,6 +50,10 @@ int hosts_limit_batch(struct hosts *h, const char *names, uint32_t max_batch,
                       struct err *err);
 /* The limit of a host; 0 if it has none, or is not among them. */
 uint32_t hosts_get_max_batch(const struct hosts *h, const char *name);
+/* Gives hosts that were added a folder and an interpreter; each may be NULL.
+ * ERR_CONFIG if a host has another one already. */
+int hosts_set_paths(struct hosts *h, const char *names, const char *dir,
+                    const char *python, struct err *err);
 void hosts_release(struct hosts *h);
 /* Returns how many of a run's n workers it starts itself. */
 uint32_t hosts_count_own(const struct hosts *h, uint32_t n);
@@ -81,7 +86,7 @@ int hosts_parse_list(struct hosts *h, const char *list, struct err *err);
  * FILE:LINE: ...; NULL: the text comes from no file. */
 int hosts_parse_text(struct hosts *h, const char *file, const char *text,
                      size_t len, struct err *err);
-/* Reads the argument of --hosts: a file when it has a '/' or names a regular
+/* Reads the argument of --hosts: a file when it has a '/' before any '=' or names a regular
  * file, else a list. */
 int hosts_parse(struct hosts *h, const char *arg, struct err *err);
 

@@ -13,6 +13,8 @@
 #include <ctype.h>
 #include <string.h>
 
+#define MAX_PATH 1024 /* bytes of a value of dir= or python= */
+
 /* A part of the text. */
 struct word {
     const char *p;
@@ -26,7 +28,7 @@ struct scan {
 
 /* What a line says about one host, or about those of a range expression. */
 struct mention {
-    struct word name, user;
+    struct word name, user, dir, python;
     uint32_t slots, max_slots, max_batch; /* 0: not given */
 };
 
@@ -77,6 +79,21 @@ unquote(struct word w)
     if (w.len >= 2 && (*w.p == '"' || *w.p == '\'') && w.p[w.len - 1] == *w.p)
         return (struct word){w.p + 1, w.len - 2};
     return w;
+}
+
+/* Takes a word, or whatever stands in quotes. */
+static struct word
+take_value(struct scan *s)
+{
+    const char *open = s->p, *close = NULL;
+
+    if (open < s->end && (*open == '"' || *open == '\''))
+        close = memchr(open + 1, *open, (size_t)(s->end - open - 1));
+    if (!close)
+        return take_word(s, "");
+    s->p = close + 1;
+    skip_blanks(s);
+    return (struct word){open + 1, (size_t)(close - open - 1)};
 }
 
 /* A line that is one cell of a spreadsheet: "node-a slots=2", all in quotes. */
@@ -174,7 +191,7 @@ read_host(struct scan *s, struct mention *m, struct err *err)
 
 /* ---- after a host -------------------------------------------------------- */
 
-enum meaning { SLOTS, MAX_SLOTS, MAX_BATCH, USER, PORT };
+enum meaning { SLOTS, MAX_SLOTS, MAX_BATCH, USER, FOLDER, PYTHON, PORT };
 
 /* Keys of Open MPI (where '-' equals '_'), LAM, MPICH and Torque, and ours. */
 static const struct key {
@@ -197,6 +214,8 @@ static const struct key {
     {"user", USER},
     {"username", USER},
     {"user_name", USER},
+    {"dir", FOLDER},
+    {"python", PYTHON},
     {"port", PORT},
 };
 
@@ -233,6 +252,26 @@ read_max_batch(struct word w, uint32_t *max_batch, struct err *err)
 }
 
 static int
+read_path(const char *key, struct word w, struct word *path, struct err *err)
+{
+    bool is_plain = w.len > 0 && w.len < MAX_PATH;
+    char shown[80];
+
+    if (path->len > 0)
+        return err_set(err, ERR_CONFIG, "%s is given twice", key);
+    for (size_t i = 0; i < w.len; i++)
+        is_plain &=
+            !iscntrl((unsigned char)w.p[i]) && !strchr("\"'\\$", w.p[i]);
+    if (!is_plain)
+        return err_set(err, ERR_CONFIG,
+                       "%s: expected a path without quotes, \\ or $ in it, got "
+                       "\"%s\"",
+                       key, show(w, shown));
+    *path = w;
+    return 0;
+}
+
+static int
 read_option(struct word name, struct word value, struct mention *m,
             struct err *err)
 {
@@ -242,7 +281,7 @@ read_option(struct word name, struct word value, struct mention *m,
     if (!key)
         return err_set(err, ERR_CONFIG,
                        "unknown \"%s=\": expected slots=N, max_slots=N, "
-                       "max_batch=N or user=NAME",
+                       "max_batch=N, user=NAME, dir=PATH or python=PATH",
                        show(name, shown));
     switch (key->meaning) {
     case SLOTS:
@@ -251,6 +290,10 @@ read_option(struct word name, struct word value, struct mention *m,
         return read_slots(value, &m->max_slots, err);
     case MAX_BATCH:
         return read_max_batch(value, &m->max_batch, err);
+    case FOLDER:
+        return read_path(key->name, value, &m->dir, err);
+    case PYTHON:
+        return read_path(key->name, value, &m->python, err);
     case USER:
         if (m->user.len > 0 || memchr(m->name.p, '@', m->name.len))
             return err_set(err, ERR_CONFIG, "a user is given twice");
@@ -309,7 +352,7 @@ read_options(struct scan *s, const char *line, struct mention *m,
             return refuse_words(line, s->end, err);
         s->p++;
         skip_blanks(s);
-        value = unquote(take_word(s, ""));
+        value = take_value(s);
         if (read_option(name, value, m, err) != 0)
             return -1;
     }
@@ -336,6 +379,20 @@ check_section(const char *p, const char *end, struct err *err)
         show((struct word){p, (size_t)(end - p)}, shown));
 }
 
+static int
+add_paths(struct hosts *h, const char *name, const struct mention *m,
+          struct err *err)
+{
+    bool is_relative = m->dir.len > 0 && !strchr("/~", *m->dir.p);
+ char dir[sizeof "~/" + MAX_PATH], python[MAX_PATH];
+
+    (void)str_printf(dir, sizeof dir, "%s%.*s", is_relative ? "~/" : "", (int)m->dir.len, m->dir.p);
+    (void)str_printf(python, sizeof python, "%.*s", (int)m->python.len,
+                     m->python.p);
+    return hosts_set_paths(h, name, *dir ? dir : NULL, *python ? python : NULL,
+                           err);
+}
+
 /* Without a number a host has one slot. */
 static int
 add_mention(struct hosts *h, const struct mention *m, struct err *err)
@@ -354,6 +411,8 @@ add_mention(struct hosts *h, const struct mention *m, struct err *err)
     r = name ? hosts_add(h, name, slots, m->max_slots, err) : err_nomem(err);
     if (r == 0 && m->max_batch > 0)
         r = hosts_limit_batch(h, name, m->max_batch, err);
+    if (r == 0 && m->dir.len + m->python.len > 0)
+        r = add_paths(h, name, m, err);
     mem_free(name);
     return r;
 }
@@ -378,7 +437,7 @@ hosts_parse_line(struct hosts *h, const char *line, size_t len, struct err *err)
     if (check_section(s.p, s.end, err) != 0)
         return -1;
     for (line = s.p;; several = true) {
-        struct mention m = {.user.p = ""};
+        struct mention m = {.user.p = "", .dir.p = "", .python.p = ""};
 
         if (read_host(&s, &m, err) != 0)
             return -1;
@@ -447,10 +506,17 @@ parse_file(struct hosts *h, const char *path, struct err *err)
     return r;
 }
 
+/* The slash in "gpu dir=/code" belongs to a value. */
+static bool
+is_path(const char *arg)
+{
+    return arg[strcspn(arg, "/=")] == '/';
+}
+
 int
 hosts_parse(struct hosts *h, const char *arg, struct err *err)
 {
-    if (strchr(arg, '/') || (fs_exists(arg) && !fs_is_dir(arg)))
+    if (is_path(arg) || (fs_exists(arg) && !fs_is_dir(arg)))
         return parse_file(h, arg, err);
     return hosts_parse_list(h, arg, err);
 }

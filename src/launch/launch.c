@@ -5,11 +5,10 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "io/child.h"
-#include "launch/hosts.h"
+#include "launch/process.h"
 #include "launch/srun.h"
 #include "launch/ssh.h"
-#include "launch/ssh_path.h"
+#include "launch/tunnel.h"
 #include "wire/frame.h"
 
 #include <errno.h>
@@ -19,7 +18,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SHOWN_LINES 4
 /* After a refusal by an sshd the next tries follow after 0.5, 1, 2, 4, 4 ...
  * seconds. */
 #define MAX_REFUSALS  7
@@ -31,40 +29,6 @@
 #define LOCAL_LIMIT_MS  60000
 #define SRUN_LIMIT_MS   60000 /* Slurm may have to wake up the node */
 #define MAX_NOISE       1000  /* lines before the greeting */
-
-enum state {
-    QUEUED,
-    ASKING,   /* "ssh -G" runs, to find the path to the host */
-    STARTING, /* no greeting yet */
-    JOINED
-};
-
-struct process {
-    struct launcher *launcher;
-    struct process *prev, *next; /* in order of launch_start */
-    struct join join; /* strings borrowed; the key is wiped once sent */
-    enum state state;
-    bool cancelled;       /* while QUEUED */
-    int shared[JOIN_FDS]; /* descriptors, until it is started; or -1 */
-    struct child *child;  /* NULL while QUEUED */
-    const struct ssh_path *ssh_path; /* NULL: not known yet */
-    uv_timer_t *wait;                /* delays a QUEUED process; or NULL */
-    int n_refusals;                  /* by an sshd */
-    int n_lines;                     /* while STARTING */
-    struct err refused;              /* why it was killed before it joined */
-    char host[];
-};
-
-struct launcher {
-    uv_loop_t *loop;
-    struct launch_options options;
-    struct launch_handlers h;
-    void *ctx;
-    struct process *first, *last;
-    uint32_t n, n_starting; /* n_starting: ASKING or STARTING */
-    struct ssh_paths ssh_paths;
-    bool is_starting;
-};
 
 struct launcher *
 launcher_new(uv_loop_t *loop, const struct launch_options *options,
@@ -80,19 +44,16 @@ launcher_new(uv_loop_t *loop, const struct launch_options *options,
     l->options = *options;
     l->h = *h;
     l->ctx = ctx;
+    machine_name_network(l->network);
+    memcpy(l->loopback, TUNNEL_ADDRESS, sizeof TUNNEL_ADDRESS);
     return l;
 }
 
-static bool
-is_remote(const struct process *p)
+void
+launcher_set_tunnel_end(struct launcher *l, uint16_t port, bool tls)
 {
-    return strcmp(p->host, HOST_LOCAL) != 0;
-}
-
-static bool
-is_step(const struct process *p)
-{
-    return is_remote(p) && p->launcher->options.srun;
+    l->tunnel_port = port;
+    l->tunnel_tls = tls;
 }
 
 static bool
@@ -100,13 +61,6 @@ runs_program(const struct process *p)
 {
     return p->state == JOINED && p->join.task == JOIN_TRAIN &&
            p->join.program_env;
-}
-
-/* Returns the local program that runs a remote process. */
-static const char *
-get_carrier(const struct process *p)
-{
-    return is_step(p) ? "srun" : "ssh";
 }
 
 /* srun has a process beside it that ends the step when srun is killed, so only
@@ -140,11 +94,16 @@ list_remove(struct launcher *l, struct process *p)
 }
 
 static bool
+must_wait(const struct process *p)
+{
+    return (p->ssh_path && gateway_is_busy(p->ssh_path->gateway)) ||
+           (p->remote && p->remote->is_busy);
+}
+
+static bool
 can_begin(const struct process *p)
 {
-    return p->state == QUEUED && !p->wait &&
-           (p->cancelled || !p->ssh_path ||
-            !gateway_is_busy(p->ssh_path->gateway));
+    return p->state == QUEUED && !p->wait && (p->cancelled || !must_wait(p));
 }
 
 /* Returns the next process to start. */
@@ -174,18 +133,6 @@ set_state(struct process *p, enum state to)
 
 /* ---- the end ------------------------------------------------------------- */
 
-/* A worker ends with a code of enum err_code.  Any other status does not come
- * from ebsp and counts as a lost worker. */
-static enum err_code
-code_of(int64_t status, int signal)
-{
-    if (signal != 0 || status == 0)
-        return ERR_WORKERS;
-    if ((status >= ERR_FAIL && status <= ERR_TARGET) || status == ERR_BUG)
-        return (enum err_code)status;
-    return ERR_WORKERS;
-}
-
 static void
 close_shared(struct process *p)
 {
@@ -211,35 +158,6 @@ report(struct process *p, enum err_code code, const char *how)
     explicit_bzero(&p->join, sizeof p->join);
     mem_free(p);
     start_queued(l);
-}
-
-/* Appends the last lines of output, without the greeting. */
-static void
-add_last_lines(struct buf *to, const struct child *c)
-{
-    char version[JOIN_VERSION_CAP];
-    const char *shown[CHILD_LAST_LINES], *line;
-    uint32_t protocol;
-    int n = 0;
-
-    for (int i = 0; (line = child_get_last_line(c, i)); i++)
-        if (!join_is_greeting(line, &protocol, version) &&
-            strncmp(line, JOIN_ANSWER, strlen(JOIN_ANSWER)) != 0 &&
-            strncmp(line, JOIN_GPU, strlen(JOIN_GPU)) != 0)
-            shown[n++] = line;
-    for (int i = n > SHOWN_LINES ? n - SHOWN_LINES : 0; i < n; i++)
-        buf_addf(to, "\n  | %.100s", shown[i]);
-}
-
-static enum err_code
-explain(const struct process *p, int status, struct buf *to)
-{
-    const struct launch_options *o = &p->launcher->options;
-    bool greeted = p->state == JOINED;
-
-    return is_step(p)
-               ? srun_explain(o->srun, status, greeted, p->child, to)
-               : ssh_explain(o->ssh, p->host, status, greeted, p->child, to);
 }
 
 /* ---- retries ------------------------------------------------------------- */
@@ -301,34 +219,45 @@ was_refused(struct process *p, int64_t status, int signal)
     return p->n_refusals < MAX_REFUSALS;
 }
 
+/* Returns whether the session has ended as planned, and another one follows. */
+static bool
+take_result(struct process *p, int status)
+{
+    struct remotes *all = p->launcher->options.remotes;
+
+    if (p->state == SUPPLYING)
+        return remotes_finish_step(all, p->remote, status);
+    if (p->state != JOINED || !p->join.knock || status != JOIN_UNREACHED)
+        return false;
+    if (all->links_for) {
+        remotes_refuse_tunnel(all, "it", &p->refused);
+        return false;
+    }
+    p->remote->is_tunneled = true;
+    remotes_note_tunnel(all, p->host);
+    return true;
+}
+
 static void
 on_exit_of(void *ctx, int64_t status, int signal)
 {
     struct process *p = ctx;
-    enum err_code code = code_of(status, signal), explained = ERR_OK;
     struct buf how = BUF_INIT(4096);
+    enum err_code code;
 
+    if (p->step != REMOTE_WORK)
+        p->remote->is_busy = false;
+    if (signal == 0 && take_result(p, (int)status)) {
+        set_state(p, QUEUED);
+        p->child = NULL; /* frees itself afterwards */
+        start_queued(p->launcher);
+        return;
+    }
     if (was_refused(p, status, signal) && retry_later(p)) {
         start_queued(p->launcher);
         return;
     }
-    if (is_remote(p) && p->refused.code != ERR_PROTO)
-        buf_addf(&how, "%s: ", p->host);
-    if (p->refused.code == ERR_OK && is_remote(p) && signal == 0)
-        explained = explain(p, (int)status, &how);
-    if (p->refused.code != ERR_OK) {
-        code = p->refused.code;
-        buf_adds(&how, p->refused.text);
-    } else if (explained != ERR_OK) {
-        code = explained;
-    } else if (signal != 0) {
-        buf_addf(&how, "%s%skilled by signal %d (%s)",
-                 is_remote(p) ? get_carrier(p) : "",
-                 is_remote(p) ? " was " : "", signal, strsignal(signal));
-    } else {
-        buf_addf(&how, "ended with exit status %d", (int)status);
-    }
-    add_last_lines(&how, p->child);
+    code = process_explain_end(p, status, signal, &how);
     p->child = NULL; /* frees itself afterwards */
     report(p, code, how.data ? how.data : "ended");
     buf_release(&how);
@@ -344,6 +273,23 @@ refuse(struct process *p, const struct err *why)
 
 /* ---- start --------------------------------------------------------------- */
 
+/* Points the join at the tunnel, or asks for a knock where one may follow. */
+static void
+direct_join(struct process *p)
+{
+    struct launcher *l = p->launcher;
+
+    p->join.knock = NULL;
+    if (p->tunnel_port != 0) {
+        p->join.host = l->loopback;
+        p->join.port = p->tunnel_port;
+        p->join.tls = l->tunnel_tls;
+    } else if (p->remote && l->options.remotes->tunnel == TUNNEL_AUTO &&
+               p->join.port != 0) {
+        p->join.knock = l->network;
+    }
+}
+
 static int
 send_join(struct process *p, struct err *err)
 {
@@ -355,8 +301,23 @@ send_join(struct process *p, struct err *err)
     if (input.data)
         explicit_bzero(input.data, input.len); /* the key is in it */
     buf_release(&input);
-    explicit_bzero(p->join.key, sizeof p->join.key);
+    if (!p->join.knock)
+        explicit_bzero(p->join.key, sizeof p->join.key);
     return r;
+}
+
+static int
+send_input(struct process *p, struct err *err)
+{
+    const struct remotes *all = p->launcher->options.remotes;
+
+    if (p->step == REMOTE_INSTALL)
+        return 0;
+    if (p->step == REMOTE_SEND)
+        return child_write(p->child, all->manifest.data, all->manifest.len,
+                           err);
+    direct_join(p);
+    return send_join(p, err);
 }
 
 static void
@@ -369,15 +330,16 @@ on_greeting(struct process *p, uint32_t protocol, const char *version)
     if (protocol != WIRE_VERSION) {
         err_set(&why, ERR_PROTO,
                 "%s runs ebsp %s (protocol %u), this is %s (protocol %d): "
-                "install the same version there, or name it by --remote-path",
+                "install the same version there, or name it by --remote-path; "
+                "--send-ebsp copies this one there",
                 p->host, version, protocol, join_version(), WIRE_VERSION);
         refuse(p, &why);
         return;
     }
-    set_state(p, JOINED);
+    set_state(p, p->step == REMOTE_WORK ? JOINED : SUPPLYING);
     if (runs_program(p)) /* its guard holds the pipes until all have ended */
         child_linger(p->child, (uint64_t)JOIN_GRACE_S * 1000);
-    if (send_join(p, &why) != 0)
+    if (send_input(p, &why) != 0)
         refuse(p, &why);
     start_queued(l);
 }
@@ -412,6 +374,27 @@ take_gpu(const struct process *p, const char *line)
         l->h.on_gpu(l->ctx, p->join.rank, n, name + 1);
 }
 
+/* Returns whether the line is a word of the far end or of a sender. */
+static bool
+take_own_line(struct process *p, enum child_stream from, const char *line)
+{
+    uint64_t port;
+
+    if (p->state == STARTING && p->remote && p->remote->is_tunneled &&
+        from == CHILD_OUT &&
+        strncmp(line, TUNNEL_READY, strlen(TUNNEL_READY)) == 0 &&
+        str_u64(line + strlen(TUNNEL_READY), &port) && port <= UINT16_MAX) {
+        p->tunnel_port = (uint16_t)port;
+        return true;
+    }
+    if (p->step == REMOTE_WORK ||
+        strncmp(line, JOIN_NOTE, strlen(JOIN_NOTE)) != 0)
+        return false;
+    remotes_note(p->launcher->options.remotes, "%s: %s", p->host,
+                 line + strlen(JOIN_NOTE));
+    return true;
+}
+
 static void
 on_line(void *ctx, enum child_stream from, const char *line)
 {
@@ -420,6 +403,8 @@ on_line(void *ctx, enum child_stream from, const char *line)
     struct err why = ERR_INIT;
     uint32_t protocol;
 
+    if (take_own_line(p, from, line))
+        return;
     if (p->state == STARTING && from == CHILD_OUT &&
         p->refused.code == ERR_OK) {
         if (join_is_greeting(line, &protocol, version)) {
@@ -508,27 +493,13 @@ copy_shared(struct process *p, const int shared[JOIN_FDS], struct err *err)
 static int
 spawn(struct process *p, struct err *err)
 {
-    static const char *const words[] = {"worker", "--join-from-stdin", NULL};
-    static const char *const step[] = {"worker", "--join-from-stdin",
-                                       "--pass-signals-on", NULL};
-    static const char *const here[] = {"/proc/self/exe", "worker",
-                                       "--join-from-stdin", NULL};
-    struct launcher *l = p->launcher;
-    const char **there = NULL;
-
-    if (is_remote(p)) {
-        there = is_step(p) ? srun_argv(l->options.srun, p->host, step, err)
-                           : ssh_argv(l->options.ssh, p->host,
-                                      p->ssh_path->jumps, words, err);
-        if (!there)
-            return -1;
-    }
-    p->child = child_new_with(l->loop, there ? there : here, p->shared,
-                              p->join.shared ? JOIN_FDS : 0, &handlers, p, err);
-    mem_free(there);
+    p->step = p->remote ? p->remote->step : REMOTE_WORK;
+    p->child = process_start_child(p, &handlers, err);
     close_shared(p);
     if (!p->child)
         return -1;
+    if (p->remote)
+        p->remote->is_busy = p->step != REMOTE_WORK;
     child_set_alarm(p->child, (uint64_t)clock_limit(greeting_limit_ms(p)));
     set_state(p, STARTING);
     return 0;
@@ -555,6 +526,9 @@ begin(struct process *p, struct err *err)
 {
     struct launcher *l = p->launcher;
 
+    if (l->options.remotes && is_remote(p) &&
+        !(p->remote = remotes_get(l->options.remotes, p->host)))
+        return err_nomem(err);
     if (!p->ssh_path)
         p->ssh_path = ssh_paths_find(&l->ssh_paths, p->host);
     if (!p->ssh_path && is_remote(p) && !is_step(p))
@@ -567,7 +541,7 @@ begin(struct process *p, struct err *err)
         p->ssh_path = ssh_paths_add(&l->ssh_paths, p->host, p->host, false);
     if (!p->ssh_path)
         return err_nomem(err);
-    return gateway_is_busy(p->ssh_path->gateway) ? 0 : spawn(p, err);
+    return must_wait(p) ? 0 : spawn(p, err);
 }
 
 /* Starts as many processes as `fanout` allows.  Only called from the loop,
@@ -608,8 +582,7 @@ kill_process(struct process *p, int signal)
 {
     if (p->child)
         kill_child(p, signal);
-    if (p->state == QUEUED || p->state == ASKING)
-        cancel(p);
+    cancel(p);
 }
 
 int
@@ -655,6 +628,14 @@ launcher_has_joined(const struct launcher *l, uint32_t rank)
     return p && p->state == JOINED;
 }
 
+uint16_t
+launcher_get_tunnel_port(const struct launcher *l, uint32_t rank)
+{
+    const struct process *p = newest(l, rank);
+
+    return p ? p->tunnel_port : 0;
+}
+
 const char *
 launcher_describe(const struct launcher *l, uint32_t rank)
 {
@@ -672,6 +653,8 @@ launcher_describe(const struct launcher *l, uint32_t rank)
         return is_step(p)     ? "srun runs, no greeting yet"
                : is_remote(p) ? "ssh runs, no greeting yet"
                               : "started, no greeting yet";
+    case SUPPLYING:
+        return "its host is being sent files";
     default:
         return "it has greeted, and not connected yet";
     }
@@ -713,11 +696,13 @@ launcher_get_running(const struct launcher *l)
 void
 launcher_close_stdin(struct launcher *l)
 {
-    for (struct process *p = l->first; p; p = p->next)
-        if (p->state == STARTING || p->state == JOINED)
+    for (struct process *p = l->first; p; p = p->next) {
+        cancel(p);
+        if (p->state == SUPPLYING)
+            kill_child(p, SIGKILL);
+        else if (p->state == STARTING || p->state == JOINED)
             child_close_stdin(p->child);
-        else
-            cancel(p);
+    }
 }
 
 void

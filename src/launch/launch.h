@@ -5,7 +5,11 @@
  * A process is started and sends a greeting with its version (wire/join.h).  If
  * it has the same protocol, it is sent its join; from then on the coordinator
  * deals with it until it ends.  When this process ends, however suddenly, all
- * of them end. */
+ * of them end.
+ *
+ * Over SSH a start may take several sessions.  A host first gets what it has to
+ * be sent (launch/remote.h), and a process that cannot connect back is started
+ * again in a tunnel.  The handlers hear only of the last session. */
 #ifndef EBSP_LAUNCH_LAUNCH_H
 #define EBSP_LAUNCH_LAUNCH_H
 
@@ -16,6 +20,7 @@
 #include <stdbool.h>
 
 struct launcher;
+struct remotes;
 struct srun;
 struct ssh;
 
@@ -26,6 +31,8 @@ struct launch_options {
     const struct ssh *ssh;   /* how other hosts are reached without Slurm */
     const struct srun *srun; /* allocation of Slurm, used instead; or NULL */
     uint32_t fanout;         /* how many may be starting at once, >= 1 */
+    /* Tunnels and what is sent to hosts; borrowed.  NULL: neither. */
+    struct remotes *remotes;
 };
 
 struct launch_handlers {
@@ -56,6 +63,9 @@ struct launcher *launcher_new(uv_loop_t *loop,
                               const struct launch_options *options,
                               const struct launch_handlers *h, void *ctx,
                               struct err *err);
+/* Names the listener on the loopback at which tunnels end, and whether it uses
+ * TLS.  Call it before the first start if options->remotes is set. */
+void launcher_set_tunnel_end(struct launcher *l, uint16_t port, bool tls);
 /* Starts j->rank on a host (HOST_LOCAL: here, this same executable), or queues
  * it when `fanout` processes are starting.  The join's strings are borrowed
  * until on_exit.  An earlier process of this rank is killed.  With j->shared a
@@ -66,6 +76,9 @@ int launch_start(struct launcher *l, const char *host, const struct join *j,
 /* Returns whether the newest process of a rank has sent its greeting and was
  * sent its join. */
 bool launcher_has_joined(const struct launcher *l, uint32_t rank);
+/* Returns the port on its host's loopback at which the tunnel of that process
+ * begins; 0: it has none. */
+uint16_t launcher_get_tunnel_port(const struct launcher *l, uint32_t rank);
 /* Describes the state of the newest process of a rank, for users. */
 const char *launcher_describe(const struct launcher *l, uint32_t rank);
 /* Writes text to stdin of the newest process of a rank, which must have joined:

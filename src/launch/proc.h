@@ -30,6 +30,9 @@ bool proc_usage(pid_t pid, uint64_t *memory, uint64_t *files);
 /* Returns how many bytes a process has sent over TCP, on all its connections,
  * to processes of this machine that have not read them yet. */
 uint64_t proc_unread(pid_t pid);
+/* Returns whether another user has opened the connection between these ports
+ * of this machine; false if the system does not tell. */
+bool proc_is_stranger(uint16_t from_port, uint16_t to_port);
 
 /* Finds the start of the first n words of a line of /proc; returns how many
  * there are. */

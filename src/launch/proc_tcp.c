@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Counts the bytes on their way between two processes of this machine. */
+/* Connections between two processes of this machine: the bytes on their way,
+ * and the user at the other end. */
 #include "base/mem.h"
 #include "base/str.h"
 #include "launch/proc.h"
@@ -15,12 +16,13 @@
 #define ADDRESS_CAP 40 /* 32 digits, colon, 4 digits */
 #define ESTABLISHED 1
 
-enum { LOCAL = 1, REMOTE, STATE, QUEUES, INODE = 9, WORDS }; /* of a line */
+/* The words of a line. */
+enum { LOCAL = 1, REMOTE, STATE, QUEUES, USER = 7, INODE = 9, WORDS };
 
 /* One end of a connection, from /proc/net/tcp. */
 struct end {
     char local[ADDRESS_CAP], remote[ADDRESS_CAP];
-    uint64_t state, sending, unread, inode;
+    uint64_t state, sending, unread, user, inode;
 };
 
 static size_t
@@ -71,6 +73,7 @@ read_end(const char *line, struct end *to)
     if (*colon != ':')
         return false; /* the heading */
     to->unread = strtoull(colon + 1, NULL, 16);
+    to->user = strtoull(word[USER], NULL, 10);
     to->inode = strtoull(word[INODE], NULL, 10);
     return true;
 }
@@ -126,4 +129,34 @@ proc_unread(pid_t pid)
         (void)fclose(f);
     }
     return sum;
+}
+
+static bool
+has_port(const char *address, uint16_t port)
+{
+    const char *colon = strchr(address, ':');
+
+    return colon && strtoul(colon + 1, NULL, 16) == port;
+}
+
+bool
+proc_is_stranger(uint16_t from_port, uint16_t to_port)
+{
+    static const char *const tables[] = {"/proc/net/tcp", "/proc/net/tcp6"};
+    bool is_stranger = false;
+
+    for (size_t i = 0; i < ARRAY_LEN(tables); i++) {
+        FILE *f = fopen(tables[i], "re");
+        char line[512];
+        struct end e;
+
+        if (!f)
+            continue;
+        while (fgets(line, sizeof line, f))
+            is_stranger |= read_end(line, &e) && e.state == ESTABLISHED &&
+                           has_port(e.local, from_port) &&
+                           has_port(e.remote, to_port) && e.user != geteuid();
+        (void)fclose(f);
+    }
+    return is_stranger;
 }

@@ -195,21 +195,38 @@ make_argv(const struct ssh *s, const char *const *guard,
 }
 
 const char **
-ssh_argv(const struct ssh *s, const char *host, bool jumps,
-         const char *const *words, struct err *err)
+ssh_session_argv(const struct ssh *s, const char *host, bool jumps,
+                 const struct ssh_session *session, struct err *err)
 {
-    static const char *const none[] = {NULL};
+    static const char *const none[] = {NULL}, *const compress[] = {"-C", NULL};
+    const char *const *guard = jumps ? jumping : plain;
     /* "exec" replaces the shell by ebsp, so that sshd is its parent and it dies
      * with the session.  "exec" is the same in every shell. */
-    const char *remote[8] = {"exec", s->remote_path};
-    const char **argv;
+    const char *remote[8] = {"exec", session->program};
+    const char *local[12] = {GUARD}, **end = local, **argv;
 
-    assert(count(words) + 3 <= ARRAY_LEN(remote));
-    add(remote + 2, words, count(words));
-    argv = make_argv(s, jumps ? jumping : plain, none, host, remote);
+    assert(count(session->words) + 3 <= ARRAY_LEN(remote));
+    add(remote + 2, session->words, count(session->words));
+    if (session->parent) {
+        assert(count(session->parent) + count(guard) + 3 <= ARRAY_LEN(local));
+        end = add(local + 2, session->parent, count(session->parent));
+    }
+    add(end, guard, count(guard));
+    argv = make_argv(s, local, session->is_compressed ? compress : none, host,
+                     remote);
     if (!argv)
         err_nomem(err);
     return argv;
+}
+
+const char **
+ssh_argv(const struct ssh *s, const char *host, bool jumps,
+         const char *const *words, struct err *err)
+{
+    const struct ssh_session session = {.program = s->remote_path,
+                                        .words = words};
+
+    return ssh_session_argv(s, host, jumps, &session, err);
 }
 
 const char **
@@ -327,12 +344,12 @@ ssh_explain(const struct ssh *s, const char *host, int status, bool greeted,
         has_printed(c, "No such file or directory"))
         buf_addf(to,
                  "no \"%s\" there: install ebsp, or say by --remote-path "
-                 "where it is",
+                 "where it is; --send-ebsp copies this one there",
                  s->remote_path);
     else
         buf_addf(to,
                  "\"%s worker\" ended with exit status %d and did not say "
-                 "which ebsp it is",
+                 "which ebsp it is; --send-ebsp copies this one there",
                  s->remote_path, status);
     return ERR_CONFIG;
 }

@@ -30,6 +30,16 @@ const char *ssh_get_remote_path(const struct ssh *s);
  * process. */
 const char **ssh_argv(const struct ssh *s, const char *host, bool jumps,
                       const char *const *words, struct err *err);
+/* Like ssh_argv, for any program, and below a process of ebsp. */
+struct ssh_session {
+    const char *const *parent; /* its words after "ebsp worker"; NULL: none */
+    const char *program;       /* on the host; like remote_path */
+    const char *const *words;
+    bool is_compressed;
+};
+const char **ssh_session_argv(const struct ssh *s, const char *host, bool jumps,
+                              const struct ssh_session *session,
+                              struct err *err);
 /* Like ssh_argv, for "ssh -G HOST", which prints the configuration for a host.
  * NULL: the command may not be OpenSSH's, or out of memory. */
 const char **ssh_config_argv(const struct ssh *s, const char *host);

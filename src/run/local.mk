@@ -13,5 +13,6 @@ libebsp_a_SOURCES += \
 	src/run/supervise.c src/run/supervise.h \
 	src/run/traceback.c src/run/traceback.h \
 	src/run/train.c src/run/train.h \
+	src/run/tunnels.c src/run/tunnels.h \
 	src/run/views.c src/run/views.h \
 	src/run/workers.c src/run/workers.h

@@ -8,6 +8,7 @@
 #include "run/invite.h"
 #include "run/servers.h"
 #include "run/train.h"
+#include "run/tunnels.h"
 #include "run/workers.h"
 
 #include <stdarg.h>
@@ -70,6 +71,8 @@ preflight_check(struct train *t, struct err *err)
     if (job_open_policy(&t->job, &t->policy, err) != 0 ||
         watchdog_start(&limits, err) != 0)
         return -1;
-    return policy_fit_rehearse(&t->job, &t->policy, t->servers > 0,
-                               &t->has_peers, err);
+    if (policy_fit_rehearse(&t->job, &t->policy, t->servers > 0, &t->has_peers,
+                            err) != 0)
+        return -1;
+    return tunnels_prepare(t, err);
 }

@@ -146,6 +146,23 @@ leave_out_closed(struct cluster *c, const struct reach *r, uint32_t *n,
     return 0;
 }
 
+/* Every worker connects to every server, so one tunnel rules them all out. */
+static int
+give_way_to_tunnel(const struct cluster *c, const struct job *j, uint32_t *n,
+                   char note[SERVERS_CAP_NOTE], struct err *err)
+{
+    const char *host = remotes_find_tunneled(c->remotes);
+
+    if (host && j->servers == JOB_AUTO) {
+        *n = 0;
+        (void)str_printf(note, SERVERS_CAP_NOTE,
+                         "none, because %.100s has a tunnel", host);
+        return 0;
+    }
+    c->remotes->links_for = CLUSTER_SERVERS;
+    return host ? remotes_refuse_tunnel(c->remotes, host, err) : 0;
+}
+
 int
 servers_try_links(struct cluster *c, struct job *j, uint32_t *n,
                   char note[SERVERS_CAP_NOTE], struct err *err)
@@ -169,6 +186,8 @@ servers_try_links(struct cluster *c, struct job *j, uint32_t *n,
             (void)str_printf(note, SERVERS_CAP_NOTE, "%zu of %zu hosts: %s",
                              *n ? c->n_serving : 0, reach.n, why);
     }
+    if (r == 0 && *n > 0)
+        r = give_way_to_tunnel(c, j, n, note, err);
     j->n_servers = *n;
     reach_release(&reach);
     return r;

@@ -113,6 +113,18 @@ on_output(void *ctx, uint32_t rank, bool is_stderr, const char *bytes, size_t n)
 }
 
 static void
+on_remote_note(void *ctx, const char *text)
+{
+    struct running *r = ctx;
+
+    log_info(&r->log, "launch", "%s", text);
+    if (r->t->options->quiet)
+        return;
+    progress_clear(&r->progress);
+    fprintf(stderr, "%s: note: %s\n", r->t->options->command, text);
+}
+
+static void
 on_gpu(void *ctx, uint32_t rank, size_t n, const char *name)
 {
     struct running *r = ctx;
@@ -475,6 +487,8 @@ make_workers(struct running *r, struct err *err)
         if (!r->output)
             return err_nomem(err);
     }
+    r->t->cluster.remotes->on_note = on_remote_note;
+    r->t->cluster.remotes->ctx = r;
     r->workers = workers_new(&r->loop, &c, &handlers, r, err);
     if (!r->workers)
         return -1;

@@ -275,7 +275,8 @@ start_worker(void *ctx, uint32_t rank, uint32_t life,
                      .seed = w->c.job->seed};
     int r;
 
-    if (!settings)
+    if (!settings || cluster_adapt_program(w->c.cluster, w->c.job, p->host,
+                                           &j.program_env, err) != 0)
         return -1;
     if (j.program_env)
         count_neighbours(w, &j);
@@ -376,6 +377,8 @@ workers_new(uv_loop_t *loop, const struct workers_config *c,
         err_nomem(err);
     else if (job_dump_for_workers(c->job, &w->job, err) == 0)
         w->launcher = launcher_new(loop, &c->cluster->launch, h, ctx, err);
+    if (w->launcher)
+        launcher_set_tunnel_end(w->launcher, c->local_port, o->tls_always);
     if (w->launcher && place_all(w, err) == 0)
         return w;
     workers_free(w);

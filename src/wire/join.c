@@ -20,7 +20,6 @@
 #endif
 
 #define HEAD     "ebsp-join 1 "
-#define GREETING "ebsp-worker "
 #define HASH_CAP 17 /* hexadecimal */
 
 /* ---- greeting ------------------------------------------------------------ */
@@ -34,8 +33,8 @@ join_version(void)
 void
 join_greeting(char to[JOIN_GREETING_CAP])
 {
-    snprintf(to, JOIN_GREETING_CAP, "\n" GREETING "%d %.*s\n", WIRE_VERSION,
-             JOIN_VERSION_CAP - 1, join_version());
+    snprintf(to, JOIN_GREETING_CAP, "\n" JOIN_GREETING "%d %.*s\n",
+             WIRE_VERSION, JOIN_VERSION_CAP - 1, join_version());
 }
 
 static bool
@@ -57,9 +56,9 @@ join_is_greeting(const char *line, uint32_t *protocol,
     const char *space;
     uint64_t n;
 
-    if (strncmp(line, GREETING, strlen(GREETING)) != 0)
+    if (strncmp(line, JOIN_GREETING, strlen(JOIN_GREETING)) != 0)
         return false;
-    line += strlen(GREETING);
+    line += strlen(JOIN_GREETING);
     space = strchr(line, ' ');
     if (!space ||
         !str_printf(number, sizeof number, "%.*s", (int)(space - line), line) ||
@@ -133,6 +132,8 @@ join_encode(const struct join *j, struct buf *to, struct err *err)
         (int)j->is_joiner, "slow", j->slow, "net", j->net, "data_dir",
         j->data_dir, "data_hash", j->push_data || j->shared ? data : NULL);
     explicit_bzero(hex, sizeof hex);
+    if (j->knock) /* without the key the process only fails later */
+        (void)json_object_set_new(v, "knock", json_string(j->knock));
     r = v && add_program(v, j) == 0 ? json_dump(v, 0, &text, err)
                                     : err_nomem(err);
     json_decref(v);
@@ -238,6 +239,7 @@ read_fields(struct join *j, const struct jcur *root, struct err *err)
         copy(root, "job", &j->job, err) != 0 ||
         (jcur_has(root, "data_dir") &&
          copy(root, "data_dir", &j->data_dir, err) != 0) ||
+        (jcur_has(root, "knock") && copy(root, "knock", &j->knock, err) != 0) ||
         jcur_bool_or(root, "push_data", &j->push_data, err) != 0 ||
         jcur_bool_or(root, "joiner", &j->is_joiner, err) != 0 ||
         jcur_bool_or(root, "shared", &j->shared, err) != 0 ||
@@ -279,6 +281,7 @@ join_release(struct join *j)
 {
     explicit_bzero(j->key, sizeof j->key);
     mem_free(j->host);
+    mem_free(j->knock);
     mem_free(j->data_dir);
     mem_free(j->job_dir);
     mem_free(j->job);

@@ -21,6 +21,11 @@ struct err;
 #define JOIN_KEY_BYTES 32
 #define JOIN_MAX_BYTES ((size_t)33 << 20)
 
+#define JOIN_GREETING "ebsp-worker "
+
+/* Exit status of a process that has knocked in vain (worker/knock.h). */
+#define JOIN_UNREACHED 75
+
 /* Task of the process. */
 enum join_task {
     JOIN_TRAIN,
@@ -63,11 +68,14 @@ enum join_task {
 
 struct join {
     enum join_task task;
-    char *host; /* of the coordinator; like port unused by JOIN_PROBE */
+    char *host; /* of the coordinator; JOIN_PROBE only knocks there */
     uint16_t port;
     uint32_t rank;
     uint32_t life; /* number of earlier processes with this rank */
     bool tls;      /* the coordinator uses TLS at this address */
+    /* The coordinator's network (machine_name_network), if a process in another
+     * one is to knock before it does anything else; or NULL. */
+    char *knock;
     uint8_t key[JOIN_KEY_BYTES];
     /* A joiner has started the process (ebsp-join(1)).  Its key is good for
      * this rank and life only, and it does not trust the coordinator: data that

@@ -5,6 +5,7 @@ libebsp_a_SOURCES += \
 	src/worker/emulator.c src/worker/emulator.h \
 	src/worker/engine.h \
 	src/worker/handshake.c src/worker/handshake.h \
+	src/worker/knock.c src/worker/knock.h \
 	src/worker/placement.h \
 	src/worker/receive.c \
 	src/worker/send.c \

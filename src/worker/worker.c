@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "paramserver/param_server.h"
 #include "worker/handshake.h"
+#include "worker/knock.h"
 #include "worker/probe/probe.h"
 #include "worker/worker_impl.h"
 
@@ -121,6 +122,7 @@ worker_run(bool *computing, struct err *err)
         return -1;
     }
     w->zero_ns = clock_now_ns() - (int64_t)(w->join.age_ms * 1e6);
+    worker_knock(&w->join);
     r = w->join.task == JOIN_PROBE   ? probe_run(&w->join, err)
         : w->join.task == JOIN_SERVE ? param_server_run(&w->join, err)
                                      : train(w, computing, err);

@@ -99,7 +99,7 @@ sshd_commands() {
     [ ! -e run ]
 }
 
-@test "a host that only ssh knows needs --listen, and gets TLS there" {
+@test "without tunnels a host that only ssh knows needs --listen, and gets TLS there" {
     start_hosts
     cat >>"$sshd_dir/ssh_config" <<END
 Host node-a.example.invalid
@@ -107,7 +107,7 @@ Host node-a.example.invalid
     HostKeyAlias [127.0.0.2]:$sshd_port
 $(sshd_client_config | tail -n +2)
 END
-    hosts=node-a.example.invalid ssh_train
+    hosts=node-a.example.invalid ssh_train --tunnel never
     [ "$status" -eq 3 ]
     stderr_has 'host "node-a.example.invalid": the name'
     stderr_has '--listen ADDRESS'
@@ -289,7 +289,7 @@ works_on() {
 
 @test "ebsp ctl adds a worker on another host" {
     start_hosts
-    train_on 127.0.0.1 --set faults.max_workers=3
+    train_on 127.0.0.1 --set faults.max_workers=3 --tunnel never
     expect 0 ctl run add-worker 127.0.0.2
     within 30 grep -q '"join".*"rank":1' run/events.jsonl
     [ "$(remote_workers | wc -l)" -eq 2 ]

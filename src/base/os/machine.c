@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/os/cgroup.h"
+#include "base/str.h"
 
 #include <errno.h>
 #include <math.h>
@@ -95,4 +96,17 @@ machine_get_memory(struct machine_memory *to, struct err *err)
     }
     buf_release(&text);
     return r;
+}
+
+void
+machine_name_network(char to[MACHINE_CAP_NETWORK])
+{
+    struct buf boot = BUF_INIT(64);
+    char net[32] = "";
+
+    *to = '\0';
+    if (fs_read("/proc/sys/kernel/random/boot_id", &boot, NULL) == 0 &&
+        boot.len > 0 && readlink("/proc/self/ns/net", net, sizeof net - 1) > 0)
+        (void)str_printf(to, MACHINE_CAP_NETWORK, "%.36s %s", boot.data, net);
+    buf_release(&boot);
 }

@@ -16,6 +16,11 @@ unsigned machine_count_cpus(void);
  * nothing about them. */
 bool machine_is_whole(void);
 
+/* Writes a name that two processes share if they have the same loopback: that
+ * of the running kernel and of the network namespace.  "": it is unknown. */
+#define MACHINE_CAP_NETWORK 80
+void machine_name_network(char to[MACHINE_CAP_NETWORK]);
+
 struct machine_memory {
     uint64_t total, available; /* bytes */
 };

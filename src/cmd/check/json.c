@@ -125,6 +125,7 @@ host(const struct check *c, const struct check_node *n)
         v, "clock",
         json_pack("{s:o, s:o}", "offset_s", number(n->clock_s), "error_s",
                   isnan(n->clock_s) ? json_null() : number(n->clock_error_s)));
+    (void)json_object_set_new(v, "tunnel", json_boolean(n->tunnel_port != 0));
     (void)json_object_set_new(v, "gpus", gpus(c, n));
     (void)json_object_set_new(v, "data", data(c, n));
     (void)json_object_set_new(

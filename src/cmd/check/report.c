@@ -136,8 +136,9 @@ print_link(FILE *to, const struct check *c, const struct check_link *l)
         return;
     }
     snprintf(ms, sizeof ms, "%.3g ms", l->rtt_s * 1e3);
-    fprintf(to, "%9s %12s %12s%s\n", ms, rate_cell(up, l->up_bytes_per_s),
-            rate_cell(down, l->down_bytes_per_s), l->encrypted ? " tls" : "");
+    fprintf(to, "%9s %12s %12s%s%s\n", ms, rate_cell(up, l->up_bytes_per_s),
+            rate_cell(down, l->down_bytes_per_s), l->encrypted ? " tls" : "",
+            c->node[l->from].tunnel_port ? " tunnel" : "");
 }
 
 /* ---- findings ------------------------------------------------------------ */

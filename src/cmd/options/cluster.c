@@ -19,7 +19,9 @@ enum {
     OPT_INSECURE,
     OPT_TLS,
     OPT_REMOTE_DATA_DIR,
-    OPT_PUSH_DATA
+    OPT_PUSH_DATA,
+    OPT_TUNNEL,
+    OPT_SEND_EBSP
 };
 
 static const struct argp_option options[] = {
@@ -37,6 +39,13 @@ static const struct argp_option options[] = {
     {"listen", OPT_LISTEN, "ADDRESS[:PORT]", 0,
      "address of this machine that workers on other hosts connect to; default "
      "the one that the way to them begins with",
+     GROUP_MACHINES},
+    {"tunnel", OPT_TUNNEL, "auto|always|never", 0,
+     "whether the traffic of workers goes through their ssh; default auto: "
+     "where a host cannot connect to this machine",
+     GROUP_MACHINES},
+    {"send-ebsp", OPT_SEND_EBSP, NULL, 0,
+     "copy this ebsp into the cache of hosts that lack this version",
      GROUP_MACHINES},
     {"remote-path", OPT_REMOTE_PATH, "PATH", 0,
      "ebsp on the hosts; default ebsp, as found in PATH there", GROUP_MACHINES},
@@ -66,6 +75,20 @@ parse_fanout(struct cluster_options *o, const char *arg,
     return 0;
 }
 
+static int
+parse_tunnel(struct cluster_options *o, const char *arg,
+             struct argp_state *state)
+{
+    for (int i = 0; cluster_tunnel_words[i]; i++)
+        if (strcmp(arg, cluster_tunnel_words[i]) == 0) {
+            o->tunnel = (enum remote_tunnel)i;
+            return 0;
+        }
+    argp_error(state, "--tunnel: expected auto, always or never, got \"%s\"",
+               arg);
+    return 0;
+}
+
 static error_t
 parse(int key, char *arg, struct argp_state *state)
 {
@@ -85,6 +108,11 @@ parse(int key, char *arg, struct argp_state *state)
         return parse_fanout(o, arg, state);
     case OPT_LISTEN:
         o->listen = arg;
+        return 0;
+    case OPT_TUNNEL:
+        return parse_tunnel(o, arg, state);
+    case OPT_SEND_EBSP:
+        o->send_ebsp = true;
         return 0;
     case OPT_INSECURE:
         o->insecure = true;
@@ -119,13 +147,27 @@ has_override(const struct overrides *o, const char *path)
     return false;
 }
 
+/* Writes a host as a line of a host file; paths need no escapes. */
+static void
+write_line(const struct host *host, struct buf *to)
+{
+    buf_addf(to, "\"%s slots=%u max_slots=%u", host->name, host->slots,
+             host->max_slots);
+    if (host->max_batch > 0)
+        buf_addf(to, " max_batch=%u", host->max_batch);
+    if (host->dir)
+        buf_addf(to, " dir='%s'", host->dir);
+    if (host->python)
+        buf_addf(to, " python='%s'", host->python);
+    buf_adds(to, "\"");
+}
+
 /* Writes an element of the job's "hosts"; names need no escapes. */
 static void
 write_host(const struct host *host, struct buf *to)
 {
-    if (host->max_batch > 0)
-        buf_addf(to, "\"%s slots=%u max_slots=%u max_batch=%u\"", host->name,
-                 host->slots, host->max_slots, host->max_batch);
+    if (host->max_batch > 0 || host->dir || host->python)
+        write_line(host, to);
     else if (host->max_slots > host->slots)
         buf_addf(to, "{\"host\": \"%s\", \"slots\": %u, \"max_slots\": %u}",
                  host->name, host->slots, host->max_slots);

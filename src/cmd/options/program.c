@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "cluster/cluster.h"
 #include "cmd/cmd.h"
 
 #include <stdlib.h>
@@ -15,7 +16,8 @@ enum {
     OPT_DDP,
     OPT_ENV,
     OPT_MAX_BATCH,
-    OPT_JOIN_LIMIT
+    OPT_JOIN_LIMIT,
+    OPT_SEND
 };
 
 static const struct argp_option options[] = {
@@ -32,6 +34,10 @@ static const struct argp_option options[] = {
      "under -p balance this worker (or all, or 2-5) gets at most N samples of "
      "a mini-batch; may be repeated (job: max_batch)",
      GROUP_PROGRAM},
+    {"send", OPT_SEND, "DIR", 0,
+     "copy this folder to the hosts, without what git ignores, and run it "
+     "there",
+     GROUP_PROGRAM},
     {NULL, 0, NULL, 0, NULL, 0},
 };
 
@@ -44,6 +50,9 @@ parse(int key, char *arg, struct argp_state *state)
     switch (key) {
     case OPT_CHDIR:
         o->dir = arg;
+        return 0;
+    case OPT_SEND:
+        o->send = arg;
         return 0;
     case OPT_DDP:
         o->is_ddp = true;
@@ -88,6 +97,18 @@ override_dir(const char *dir, struct overrides *to, struct err *err)
     return r;
 }
 
+/* A program runs inside the folder that is sent.  NULL: the current folder. */
+static const char *
+choose_dir(const struct program_options *o)
+{
+    char *inside =
+        !o->dir && o->send ? cluster_find_inside(o->send, ".") : NULL;
+    const char *dir = o->dir || inside ? o->dir : o->send;
+
+    mem_free(inside);
+    return dir;
+}
+
 static int
 override_env(const json_t *env, struct overrides *to, struct err *err)
 {
@@ -104,7 +125,8 @@ int
 program_options_override(const struct program_options *o,
                          struct overrides *overrides, struct err *err)
 {
-    if (((o->dir || o->argv) && override_dir(o->dir, overrides, err) != 0) ||
+    if (((o->dir || o->argv) &&
+         override_dir(choose_dir(o), overrides, err) != 0) ||
         (o->env && override_env(o->env, overrides, err) != 0))
         return -1;
     if (o->is_ddp && overrides_add(overrides, "ddp", "true", "--ddp") != 0)

@@ -102,7 +102,7 @@ bool agent_has_emulated(struct agent *a, double *factor);
 int agent_fail_unexpected(uint32_t type, struct err *err);
 
 /* env.c: prepares this process for the program to inherit from. */
-int agent_set_environment(const struct job *job, const struct join *j,
+int agent_set_environment(struct job *job, const struct join *j,
                           struct err *err);
 
 /* socket.c */

@@ -83,7 +83,7 @@ add_hook(struct err *err)
 }
 
 static int
-enter(const struct program *p, const struct join *j, struct err *err)
+enter(struct program *p, const struct join *j, struct err *err)
 {
     struct buf notes = BUF_INIT(1 << 16);
     int r = program_env_enter(p, j->program_env, j->is_elsewhere, &notes, err);
@@ -96,8 +96,7 @@ enter(const struct program *p, const struct join *j, struct err *err)
 }
 
 int
-agent_set_environment(const struct job *job, const struct join *j,
-                      struct err *err)
+agent_set_environment(struct job *job, const struct join *j, struct err *err)
 {
     /* With these, frameworks would open a process group of their own. */
     static const char *const foreign[] = {"RANK",        "WORLD_SIZE",

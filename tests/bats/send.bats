@@ -1,0 +1,154 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=heavy,live
+# --send, --send-ebsp, and a host's own folder and interpreter.
+# shellcheck disable=SC2016,SC2154 # scripts; variables of sshd.bash
+load ebsp
+load jobs
+load program
+load ../tools/sshd
+
+setup() {
+    program_setup
+    need_sshd
+    requires command -v git
+    start_sshd 127.0.0.1
+    hosts=(--ssh "$sshd_client" --hosts '127.0.0.1 dir="~/my code"')
+    there="$sshd_dir/home/my code"
+    mkdir project
+    printf 'pwd -P; exec %q epochs=1\n' "$PWD/client" >project/train.sh
+}
+teardown() { sshd_teardown; }
+
+# send STATUS [ARG...]: runs train.sh of the project on the host.
+send() {
+    expect "$1" run "${hosts[@]}" --send project "${@:2}" -- sh train.sh ||
+        { echo "$stderr" && return 1; }
+}
+listing() { (cd "$1" && find . ! -type d -printf '%p %y %m %s %l\n' | sort); }
+
+@test "a folder arrives without what git ignores, and then only its changes" {
+    cd project
+    mkdir -p data deep/er runs/old __pycache__
+    printf 'data/\n*.log\n!keep.log\n' >.gitignore
+    touch $'new\nline' $'\xff\xfe' ' blank ' ./-rf '~' keep.log deep/er/module.py
+    install -m 751 /dev/null tool
+    ln -s /nowhere link
+    listing . >../expected
+    touch data/set a.log runs/old/{job.json,events.jsonl} __pycache__/a.pyc
+    cd ..
+    send 0
+    stdout_has "$there"
+    listing "$there" | grep -av '^./.ebsp-sent ' | diff -a expected -
+    [ ! -e project/.git ]
+
+    echo result >"$there/model.pt"
+    rm -r project/deep
+    echo 1 >project/keep.log
+    chmod 700 project/tool
+    ln -sfn keep.log project/link
+    send 0
+    stderr_has 'sent 1 file (2 B)'
+    [ ! -e "$there/deep" ]
+    [ "$(stat -c %a "$there/tool") $(<"$there/link")" = '700 1' ]
+    [ -s "$there/model.pt" ]
+}
+
+@test "in a repository git's own rules hold, and the current folder is kept" {
+    hosts=(--ssh "$sshd_client" --hosts 127.0.0.1)
+    cd project
+    git init -q
+    git init -q nested
+    echo '*.bin' >.git/info/exclude
+    touch tracked.bin other.bin gone nested/inner.py
+    git add -f tracked.bin gone
+    rm gone
+    cd nested
+    expect 0 run "${hosts[@]}" -r ../../run --send .. -- sh ../train.sh
+    there=$(echo "$sshd_dir"/home/.cache/ebsp/sent/project-*)
+    stdout_has "$there/nested"
+    [ "$(cd "$there" && echo * nested/*)" = 'nested tracked.bin train.sh nested/inner.py' ]
+    [ ! -e "$there/.git" ]
+}
+
+@test "too much is refused before any host is contacted, with the largest files" {
+    hosts=(--ssh false --hosts 127.0.0.1)
+    truncate -s 900G project/huge
+    truncate -s 5M project/large
+    send 3
+    stderr_has 'at most 200.0 MB are sent; the largest files are huge ('
+    stderr_has ', large (5.2 MB)'
+    rm project/huge
+    send 3 --chdir /
+    stderr_has 'does not lie in it'
+    mkdir project/photos
+    (cd project/photos && seq 20001 | xargs touch)
+    send 3
+    stderr_has 'more than 20000 files, many of them in photos'
+    [ ! -e runs ]
+}
+
+@test "nothing is written through a link of the host, nor taken from the original" {
+    mkdir -p "$there" project/lib outside
+    touch project/lib/a.py
+    ln -s "$PWD/outside" "$there/lib"
+    send 3
+    stderr_has 'lib/a.py: this host has a file or a link in the place of its folder'
+    [ ! -e outside/a.py ]
+    hosts=(--ssh "$sshd_client" --hosts "127.0.0.1 dir=$PWD/project")
+    send 0
+    [ ! -e project/.ebsp-sent ]
+}
+
+@test "a host has its own folder and interpreter, also in ebsp check" {
+    mkdir -p "$there" "$sshd_dir/home/venv"
+    cp project/train.sh "$there"
+    ln -s /bin/sh "$sshd_dir/home/venv/python"
+    echo '127.0.0.1 dir="my code" python=~/venv/python' >hosts
+    expect 0 run --ssh "$sshd_client" --hosts hosts -- python9 train.sh
+    stdout_has "$there"
+    rm "$sshd_dir/home/venv/python"
+    expect 3 check --ssh "$sshd_client" --hosts hosts -- python9 train.sh
+    stdout_has 'python= of this host'
+}
+
+@test "a host that has this ebsp keeps it, and one without is told how to get it" {
+    send 0 --send-ebsp
+    [ ! -e "$sshd_dir/home/.cache/ebsp/bundle" ]
+    rm "$sshd_dir/bin/ebsp"
+    send 3
+    stderr_has '--send-ebsp copies this one there'
+}
+
+# bats test_tags=slow
+@test "a host with another ebsp gets this one once, with the Python package" {
+    requires /usr/bin/python3 -c 'import numpy'
+    unset PYTHONPATH EBSP_LIBRARY LD_LIBRARY_PATH
+    rm "$sshd_dir/bin/ebsp"
+    printf '#!/bin/sh\necho ebsp-worker 1 0.0.1; cat\n' >"$sshd_dir/bin/ebsp"
+    chmod +x "$sshd_dir/bin/ebsp"
+    send 6
+    stderr_has '--send-ebsp copies this one there'
+    cp "$EBSP_SRCDIR/examples/softmax.py" project
+    echo 'cat /proc/[0-9]*/maps 2>/dev/null | grep -m 1 "$HOME.*/lib/libdnnl"
+        echo "libraries $LD_LIBRARY_PATH."
+        exec /usr/bin/python3 softmax.py' >project/train.sh
+    send 0 --send-ebsp --tunnel always
+    stderr_has 'sending ebsp ('
+    stdout_has /lib/libdnnl
+    [[ $output =~ libraries\ [^:]*/tree\. ]]
+    blobs_job j.json 'del(.workers)'
+    expect 0 train j.json "${hosts[@]}" --send-ebsp
+    [[ $stderr != *'sending ebsp'* ]]
+}
+
+# bats test_tags=slow
+@test "a host that is added to a run gets the folder" {
+    start_held --ssh "$sshd_client" -n 1 --max-workers 2 -p asp --send project \
+        -- "$PWD/client" hold@0=2
+    expect 0 ctl run add-worker 127.0.0.1
+    wait_for run/events.jsonl '"event":"hello".*"rank":1'
+    touch project/go
+    ends_with 0
+    grep -q '127.0.0.1: sent 1 file' log
+}
