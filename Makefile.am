@@ -56,7 +56,7 @@ EXTRA_DIST += bench/README.md bench/layers.md bench/jobs bench/results \
 	bench/memory.py bench/own.py bench/own_data.py bench/start.py bench/step.py \
 	bench/race.py bench/race_hosts.bash bench/race_job.py bench/race_links.py \
 	bench/cables.bash bench/switch.bash bench/gossip.sh bench/overlap.sh \
-	bench/servers.sh bench/slow-link.sh bench/wire.sh \
+	bench/servers.sh bench/slow-link.sh bench/tunnel.sh bench/wire.sh \
 	bench/pytorch/allreduce.py bench/pytorch/ddp.py bench/pytorch/gpt.py \
 	bench/pytorch/nets.py bench/pytorch/processes.py bench/pytorch/step.py \
 	bench/pytorch/race_ddp.py bench/pytorch/race_plain.py \

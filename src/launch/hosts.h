@@ -86,8 +86,8 @@ int hosts_parse_list(struct hosts *h, const char *list, struct err *err);
  * FILE:LINE: ...; NULL: the text comes from no file. */
 int hosts_parse_text(struct hosts *h, const char *file, const char *text,
                      size_t len, struct err *err);
-/* Reads the argument of --hosts: a file when it has a '/' before any '=' or names a regular
- * file, else a list. */
+/* Reads the argument of --hosts: a file when it has a '/' before any '=' or
+ * names a regular file, else a list. */
 int hosts_parse(struct hosts *h, const char *arg, struct err *err);
 
 /* ---- assigning ranks ----------------------------------------------------- */

@@ -384,9 +384,10 @@ add_paths(struct hosts *h, const char *name, const struct mention *m,
           struct err *err)
 {
     bool is_relative = m->dir.len > 0 && !strchr("/~", *m->dir.p);
- char dir[sizeof "~/" + MAX_PATH], python[MAX_PATH];
+    char dir[sizeof "~/" + MAX_PATH], python[MAX_PATH];
 
-    (void)str_printf(dir, sizeof dir, "%s%.*s", is_relative ? "~/" : "", (int)m->dir.len, m->dir.p);
+    (void)str_printf(dir, sizeof dir, "%s%.*s", is_relative ? "~/" : "",
+                     (int)m->dir.len, m->dir.p);
     (void)str_printf(python, sizeof python, "%.*s", (int)m->python.len,
                      m->python.p);
     return hosts_set_paths(h, name, *dir ? dir : NULL, *python ? python : NULL,

@@ -269,7 +269,8 @@ test_refused(void)
 
     snprintf(want, sizeof want,
              "0.0 6 b runs ebsp 9.3.0 (protocol 7), this is %s (protocol %d): "
-             "install the same version there, or name it by --remote-path; --send-ebsp copies this one there",
+             "install the same version there, or name it by --remote-path; "
+             "--send-ebsp copies this one there",
              join_version(), WIRE_VERSION);
     is_str(fate("echo ebsp-worker 7 9.3.0; read a; echo told"), want,
            "another protocol");
