@@ -39,8 +39,8 @@ CONVOLUTION = [{"type": "conv2d", "filters": 16, "kernel": 5, "stride": 2},
                {"type": "relu"}, {"type": "maxpool", "kernel": 2}]
 # The layers that replace those of lenet5-digits, and the target accuracy.
 NETWORKS: dict[str, tuple[list[Any], float]] = {
-    "cnn": ([*CONVOLUTION, {"type": "flatten"}, *HEAD], 0.88),
-    "perceptron": ([{"type": "flatten"}, *HEAD], 0.88)}
+    "perceptron": ([{"type": "flatten"}, *HEAD], 0.88),
+    "cnn": ([*CONVOLUTION, {"type": "flatten"}, *HEAD], 0.88)}
 
 
 def write_job(o: argparse.Namespace, network: str) -> Path:
@@ -48,7 +48,7 @@ def write_job(o: argparse.Namespace, network: str) -> Path:
     job.update(name=network, layers=NETWORKS[network][0], global_batch=64,
                epochs=3, eval_every=0.1, schedule={"type": "constant"})
     job["data"].update(limit_train=4096, limit_test=400)
-    path = o.work / f"{network}.json"
+    path = Path(o.work, f"{network}.json")
     path.write_text(json.dumps(job))
     return path
 
@@ -88,7 +88,7 @@ def main() -> None:
     networks = list(NETWORKS)
     scenarios = sorted(Path(TOP, "scenarios").glob("*.json"))
     if o.quick:
-        o.seeds, networks, scenarios = 1, networks[1:], scenarios[::6]
+        o.seeds, networks, scenarios = 1, networks[:1], scenarios[::6]
     o.work.mkdir(parents=True, exist_ok=True)
     rows = [compare(o, network, path)
             for network in networks for path in scenarios]

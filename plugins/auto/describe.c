@@ -2,6 +2,7 @@
 /* A plan in one line for people. */
 #include "auto/plan.h"
 
+#include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -119,9 +120,10 @@ add_options(struct text *t, const struct plan_problem *p,
         add(t, "%s%s", separator, more);
     if (plan->n == p->n)
         return;
-    /* A job's mini-batch is that of one worker, unless it says so. */
+    /* A job may have either key, and both keep its updates as they are. */
     if (!p->is_lockstep)
-        add(t, " --set global_batch=%.0f", p->samples);
+        add(t, " --set batch=%.0f --set global_batch=%.0f",
+            ceil(p->samples / plan->n), p->samples);
     add(t, " on the other machine%s", plan->n > 1 ? "s" : "");
 }
 

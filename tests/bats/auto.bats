@@ -44,6 +44,13 @@ replays() {
         "$(virtual params_hash balance --bandwidth 10)" ]
 }
 
+@test "the options that leave a machine out keep the samples of an update" {
+    ebsp simulate --train j.json -q --json -n 2 -p balance --speeds 10 \
+        --set batch=40 --set global_batch=80 >two.json
+    near "$(jq 'first(.. | .test_loss? // empty)' two.json)" \
+        "$(virtual test_loss balance)"
+}
+
 @test "auto measures a slow link, says what it does, and replays" {
     blobs_job j.json '.workers = 2 | .layers[0].units = 2000 | .epochs = 1'
     expect 0 train j.json -r run -p auto:leave_out=0,gain=3 --pace 5 \
@@ -99,5 +106,5 @@ replays() {
     expect 0 advise j.json --scenario shared-100mbit --json
     json_true <(echo "$output") '.auto | .bits == 4 and .workers == 4'
     expect 0 advise j.json --scenario thin-link
-    stdout_has 'without worker 0 (-p balance --set global_batch=80 on the other'
+    stdout_has 'without worker 0 (-p balance --set batch=27 --set global_batch=80 '
 }
