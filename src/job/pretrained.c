@@ -9,6 +9,7 @@
 #include "job/start.h"
 #include "nn/repeat.h"
 #include "nn/tensors.h"
+#include "text/tokenizer.h"
 
 #include <string.h>
 
@@ -40,34 +41,49 @@ load_encoding(const char *path, bool may_be_run)
     return text;
 }
 
-/* The job gets the stored tokenizer itself, because workers on other hosts and
- * later sessions may not have the model. */
-static int
-take_stored(struct json_doc *doc, const char *model, struct err *err)
+/* A new reference to the tokenizer in a model of ebsp; or NULL. */
+static json_t *
+find_stored(const char *model)
 {
     char *text = load_encoding(model, true);
     json_t *encoding = text ? json_loads(text, 0, NULL) : NULL;
-    json_t *tokenizer = json_object_get(encoding, "tokenizer");
-    int r = 0;
+    json_t *stored = json_incref(json_object_get(encoding, "tokenizer"));
 
-    if (tokenizer && json_object_set(json_object_get(doc->root, "data"),
-                                     "tokenizer", tokenizer) != 0)
-        r = err_nomem(err);
     json_decref(encoding);
     mem_free(text);
-    return r;
+    return stored;
 }
 
+static int
+read_file(const char *file, json_t **stored, struct err *err)
+{
+    struct tokenizer *t = tokenizer_open(file, err);
+
+    if (!t)
+        return -1;
+    *stored = tokenizer_store(t);
+    tokenizer_free(t);
+    return *stored ? 0 : err_nomem(err);
+}
+
+/* The job gets the tokenizer itself and not its path, because workers on other
+ * hosts and later sessions may not have the model. */
 static int
 take_tokenizer(struct json_doc *doc, const char *model, struct err *err)
 {
     char *file = fs_join(model, "tokenizer.json");
-    int r;
+    json_t *stored = NULL;
+    int r = 0;
 
     if (!file)
         return err_nomem(err);
-    r = fs_exists(file) ? json_doc_set(doc, "data.tokenizer", file, ORIGIN, err)
-                        : take_stored(doc, model, err);
+    if (fs_exists(file))
+        r = read_file(file, &stored, err);
+    else
+        stored = find_stored(model);
+    if (stored && json_object_set_new(json_object_get(doc->root, "data"),
+                                      "tokenizer", stored) != 0)
+        r = err_nomem(err);
     mem_free(file);
     return r;
 }

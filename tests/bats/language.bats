@@ -95,6 +95,23 @@ tokens_of() {
     expect 0 generate run café --tokens 1
 }
 
+@test "a run goes on without the folder of the hub that gave it its tokenizer" {
+    mkdir hub
+    echo '{}' >hub/config.json
+    jq .file "$EBSP_SRCDIR/tests/torch/tokens.json" >tokenizer.json
+    expect 0 train lm.json -r first -q --epochs 1 --set data.windows=16 \
+        --set data.tokenizer=tokenizer.json
+    cp first/checkpoint-*/model.safetensors hub
+    expect 3 generate hub a
+    stderr_has 'hub has no tokenizer.json'
+    mv tokenizer.json hub
+    expect 0 train lm.json -r run -q --epochs 1 --set data.windows=16 \
+        --init-from hub
+    rm -r hub cache
+    expect 0 train --resume run -q --epochs 2
+    expect 0 replay run
+}
+
 @test "every policy trains a language model in virtual time" {
     local policy
     for policy in bsp balance elasticbsp asp ssp dssp backup kasync salf \

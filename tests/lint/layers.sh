@@ -24,7 +24,7 @@ text        base
 data        base nn image table text
 policy      base ebsp
 speed       base table plugins
-job         base nn codec data policy speed io/link.h table/foreign.h wire/frame.h ebsp
+job         base nn codec data text policy speed io/link.h table/foreign.h wire/frame.h ebsp
 rundir      base data job
 store       base wire nn
 checkpoint  base nn policy job rundir store wire/frame.h

@@ -59,16 +59,18 @@ is_of_hub(const char *name)
 }
 
 /* Loads the job gpt2 as it starts from the model, with all the context that the
- * model has positions for. */
+ * model has positions for.  Any tokenizer that is named here saves the job the
+ * time to read that of the model. */
 static int
 load_job(struct job *j, const char *name, struct err *err)
 {
     char *model = mem_strdup(name), init_from[] = "init_from",
-         input[] = "input";
+         input[] = "input", tokenizer[] = "data.tokenizer", bytes[] = "bytes";
     char context[32];
     struct job_override o[] = {{init_from, model, model},
+                               {tokenizer, bytes, model},
                                {input, context, model}};
-    int r = model ? cmd_load_job(j, "gpt2", &(struct overrides){.v = o, .n = 1},
+    int r = model ? cmd_load_job(j, "gpt2", &(struct overrides){.v = o, .n = 2},
                                  err)
                   : err_nomem(err);
 
@@ -108,15 +110,20 @@ load_params(struct model *m, const char *name, struct err *err)
 static struct tokenizer *
 open_pretrained(struct model *m, const char *name, struct err *err)
 {
-    struct tokenizer *t;
+    struct tokenizer *t = NULL;
     char *path;
 
-    if (load_job(&m->job, name, err) != 0 || load_params(m, name, err) != 0)
+    if (load_job(&m->job, name, err) != 0)
         return NULL;
     path = fs_join(m->job.init_from, "tokenizer.json");
-    t = path ? tokenizer_open(path, err) : NULL;
     if (!path)
         err_nomem(err);
+    else if (!fs_exists(path))
+        err_set(err, ERR_CONFIG,
+                "%s has no tokenizer.json; expected a GPT-2 with its tokenizer",
+                name);
+    else if (load_params(m, name, err) == 0)
+        t = tokenizer_open(path, err);
     mem_free(path);
     return t;
 }
