@@ -118,7 +118,8 @@ find_process() {
     expect 0 ctl run stop
     ends_with 0
     [ "$(grep -c 'goes through ssh' log)" -eq 1 ]
-    once run
+    expect 0 chaos --check run
+    stdout_has "at most once" # the run was stopped within its epoch
 }
 
 # bats test_tags=slow
@@ -147,7 +148,8 @@ find_process() {
     expect 0 ctl run stop
     ends_with 0
     json_true run/summary.json '.per_worker[1].restarts == 0'
-    once run
+    expect 0 chaos --check run
+    stdout_has "at most once" # the run was stopped within its epoch
 }
 
 # bats test_tags=slow,alone
@@ -205,7 +207,7 @@ END
     cp -r "$EBSP_SRCDIR/examples" .
     printf 'Host gpu\n    HostName %s\n' "$(netns_address 0)" >>"$sshd_dir/ssh_config"
     sshd_client_config gpu >>"$sshd_dir/ssh_config"
-    sed -n 's/^    laptop\$ //p' "$EBSP_SRCDIR/man/ebsp-tutorial.7.pod" >commands
+    sed -n 's/^    home\$ //p' "$EBSP_SRCDIR/man/ebsp-tutorial.7.pod" >commands
     [ "$(wc -l <commands)" -le 4 ]
     while IFS= read -r command; do
         env -u PYTHONPATH -u EBSP_LIBRARY PATH="$PWD/bin:$PATH" "${at_home[@]}" \
