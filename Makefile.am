@@ -58,6 +58,7 @@ EXTRA_DIST += bench/README.md bench/layers.md bench/jobs bench/results \
 	bench/cables.bash bench/switch.bash bench/gossip.sh bench/overlap.sh \
 	bench/servers.sh bench/slow-link.sh bench/tunnel.sh bench/wire.sh \
 	bench/pytorch/allreduce.py bench/pytorch/ddp.py bench/pytorch/gpt.py \
+	bench/pytorch/gpt_generate.py \
 	bench/pytorch/nets.py bench/pytorch/processes.py bench/pytorch/step.py \
 	bench/pytorch/race_ddp.py bench/pytorch/race_plain.py \
 	bench/pytorch/race_text.py bench/pytorch/race_text_ddp.py \

@@ -9,6 +9,7 @@ from __future__ import annotations
 import argparse
 import math
 import statistics
+import sys
 import time
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -24,7 +25,7 @@ from processes import describe_torch
 
 LEARNING_RATE = 1e-3
 STEPS, RISING_STEPS = 2000, 100  # of a training, and of its rate's warm-up
-WARM_UP, LEAST_STEPS = 3, 5      # of a measurement of speed
+WARM_UP, LEAST_STEPS = 2, 3      # of a measurement of speed
 
 
 class Size(NamedTuple):
@@ -132,26 +133,39 @@ def train(trainer: Trainer, text: Tensor) -> None:
     print(f"loss {total / len(test):.4f} seconds {seconds:.0f}")
 
 
-def measure(trainer: Trainer, least_seconds: float) -> None:
+def time_step(trainer: Trainer, least_steps: int,
+              least_seconds: float = 0) -> float:
+    """Returns the median of the seconds of steps on random tokens."""
     size = trainer.size
     windows = torch.randint(size.vocabulary, [size.batch, size.context + 1])
-
-    def time_step() -> float:
+    times: list[float] = []
+    while len(times) < least_steps or sum(times) < least_seconds:
         began = time.perf_counter()
         trainer.step(windows, is_clipped=False)
-        return time.perf_counter() - began
+        times.append(time.perf_counter() - began)
+    return statistics.median(times)
 
-    for _ in range(WARM_UP):
-        time_step()
-    times = [time_step() for _ in range(LEAST_STEPS)]
-    while sum(times) < least_seconds:
-        times.append(time_step())
-    seconds, tokens = statistics.median(times), size.batch * size.context
+
+def measure(trainer: Trainer, least_seconds: float) -> None:
+    size = trainer.size
+    time_step(trainer, WARM_UP)
+    seconds = time_step(trainer, LEAST_STEPS, least_seconds)
+    tokens = size.batch * size.context
     # Of the attention only the causal half counts.
     flop = 6 * tokens * size.width * (
         size.layers * (12 * size.width + size.context) + size.vocabulary)
     print(f"ms/step={seconds * 1e3:.1f} tokens/s={tokens / seconds:.0f} "
           f"GFLOP/s={flop / seconds / 1e9:.1f}")
+
+
+def take_turns(size: Size, modes: list[str], least_seconds: float) -> None:
+    trainers = {mode: Trainer(size, mode == "compiled") for mode in modes}
+    for trainer in trainers.values():
+        time_step(trainer, WARM_UP)
+    print(describe_torch(), flush=True)
+    for line in sys.stdin:
+        seconds = time_step(trainers[line.strip()], LEAST_STEPS, least_seconds)
+        print(seconds * 1e3, flush=True)
 
 
 def main() -> None:
@@ -162,15 +176,21 @@ def main() -> None:
     p.add_argument("--compile", action="store_true", help="use torch.compile")
     p.add_argument("--train", type=Path, metavar="TEXT",
                    help=f"train on this file for {STEPS} steps")
+    p.add_argument("--turns", nargs="+", choices=["eager", "compiled"],
+                   help="warm up these modes; then answer each line of the "
+                   "input that names one with the milliseconds of its step")
     p.add_argument("--seed", type=int, default=1)
     args = p.parse_args()
     if not hasattr(F, "scaled_dot_product_attention"):
         p.error(f"needs PyTorch 2.4 or later, got {torch.__version__}")
     torch.set_num_threads(args.threads)
     torch.manual_seed(args.seed)
-    print(describe_torch())
 
     size = SIZES[args.size]
+    if args.turns:
+        take_turns(size, args.turns, args.secs)
+        return
+    print(describe_torch())
     if args.train:
         alphabet, text = unique(torch.tensor(list(args.train.read_bytes())),
                                 return_inverse=True)

@@ -15,7 +15,8 @@ rule="flake8 finds nothing"
 if has_modules flake8; then
     verdict "$rule" "$("$python" -m flake8 python examples tests/python \
         setup.py packaging/start.py \
-        bench/{choice.py,layers.py,own.py,pytorch,race*.py,script.py,tables} \
+        bench/{choice.py,language.py,layers.py,own.py,pytorch,race*.py} \
+        bench/{script.py,tables} \
         docs/{experiments.py,few-sync,gossip,gossip-formulas} 2>&1 ||
         echo "exit status $?")"
 else
