@@ -201,7 +201,8 @@ last_tenth(size_t n)
 
 /* The number of tokens is known only at the end.  So there is room for one for
  * each byte, and for two more for each file: its end, and a space that a
- * tokenizer may put before it.  Pages that stay empty take no memory. */
+ * tokenizer may put before it.  Behind the first GiB, which the cache allocates
+ * at once, pages that stay empty take no memory. */
 static int
 fill(struct text *t, struct err *err)
 {
