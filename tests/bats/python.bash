@@ -23,7 +23,7 @@ needs() {
 }
 
 # need_newest_python: from here on $python has the newest PyTorch, transformers,
-# PEFT, accelerate and Lightning.  Skips if they are not installed.
+# PEFT, accelerate, Lightning and timm.  Skips if they are not installed.
 need_newest_python() {
     [ -n "$newest_python" ] ||
         skip "needs: the newest PyTorch, which tests/newest-python installs"
