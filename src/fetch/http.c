@@ -327,11 +327,12 @@ ask_for_rest(struct transfer *t, struct curl_slist **headers)
 }
 
 /* Statuses that pass: timeouts, too many requests, and servers that are
- * overloaded or restart. */
+ * overloaded, restart or fail for a moment. */
 static bool
 is_busy(long code)
 {
-    return code == 408 || code == 429 || (code >= 502 && code <= 504);
+    return code == 408 || code == 429 || code == 500 ||
+           (code >= 502 && code <= 504);
 }
 
 static enum http_result

@@ -184,6 +184,20 @@ has_size() { [ "$(stat -c %s "$2")" -eq "$1" ]; }
     fetch 0 busy
     stderr_has 'trying again in 1 s'
     is_whole
+    rm -r "$sets"
+    fetch 0 failing
+    is_whole
+}
+
+@test "fetch says what it does not unpack, and which options it does not use" {
+    cp data.bin data.tar.xz
+    fetch_archive 0 data.tar.xz -o here
+    stderr_has 'ebsp unpacks .zip, .tar and .tar.gz, but not .xz'
+    stderr_has 'only "show" uses -o and --set'
+    fetch 2 ok --data-dir here
+    [[ $stderr != *'did you mean "--set'* ]]
+    expect 2 data show data.bin --data-dir here
+    stderr_has 'did you mean "--set data_dir=VALUE"?'
 }
 
 @test "an address without https needs a sum" {

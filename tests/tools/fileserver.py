@@ -18,6 +18,7 @@ served:
     /page/     as a web page, with status 200
     /typed/    as it should be, but with the type of a web page
     /busy/     "503", and "Retry-After: 1", the first time
+    /failing/  "500" the first time
     /closed/   "429", and "Retry-After: 3600", each time
     /to/PORT/  redirected to http://127.0.0.1:PORT/ok/
     /private/  as it should be with the bearer token "secret", else "401"
@@ -77,6 +78,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return
         if how == "page":
             self.send_body(b"<!DOCTYPE html><p>Log in first", "text/html")
+            return
+        if how == "failing" and times == 0:
+            self.send_error(500)
             return
         if how == "closed" or how == "busy" and times == 0:
             self.send_response(503 if how == "busy" else 429)

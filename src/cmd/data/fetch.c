@@ -8,6 +8,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #define MAX_NAMES 32
 
@@ -28,6 +29,22 @@ unknown(const char *name, struct err *err)
                    hint(known, name, "data sets", names));
 }
 
+/* Says so if the file is an archive of a kind that is not unpacked. */
+static void
+note_packed(const char *name)
+{
+    static const char *const ends[] = {".xz",   ".txz", ".bz2", ".tbz",
+                                       ".tbz2", ".zst", ".7z",  ".rar"};
+    const char *end = strrchr(name, '.');
+
+    for (size_t i = 0; end && i < ARRAY_LEN(ends); i++)
+        if (!strcasecmp(end, ends[i]))
+            fprintf(stderr,
+                    "ebsp data: note: ebsp unpacks .zip, .tar and .tar.gz, but "
+                    "not %s: unpack this file into a folder of your own\n",
+                    ends[i]);
+}
+
 static int
 fetch_one(const char *arg, const struct fetch_options *o, struct err *err)
 {
@@ -45,6 +62,8 @@ fetch_one(const char *arg, const struct fetch_options *o, struct err *err)
         path = sets_find(name ? name : arg, err);
     if (path)
         puts(path);
+    if (path && name)
+        note_packed(name);
     mem_free(path);
     mem_free(name);
     return path ? 0 : -1;
@@ -56,6 +75,9 @@ cmd_data_fetch(const struct data_args *args, struct err *err)
     if (args->fetch.sha256 &&
         (args->n_names != 1 || !strstr(args->name[0], "://")))
         return err_set(err, ERR_USAGE, "--sha256 belongs to a single address");
+    if (args->sheet || args->set.n > 0)
+        fprintf(stderr, "ebsp data: warning: only \"show\" uses -o and --set; "
+                        "XDG_CACHE_HOME decides where data sets are kept\n");
     for (size_t i = 0; i < args->n_names; i++)
         if (fetch_one(args->name[i], &args->fetch, err) != 0)
             return -1;

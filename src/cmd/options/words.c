@@ -202,13 +202,30 @@ find_key(const char *word)
     return found;
 }
 
+/* False if the help of the option begins with an action, as "show: ..." does,
+ * and the command line does not name that action. */
+static bool
+applies(const struct words *words, const struct argp_option *o)
+{
+    size_t n = o->doc ? strcspn(o->doc, ": ") : 0;
+
+    if (n == 0 || o->doc[n] != ':')
+        return true;
+    for (int i = 1; i < words->argc; i++)
+        if (strlen(words->argv[i]) == n && !strncmp(words->argv[i], o->doc, n))
+            return true;
+    return false;
+}
+
 /* The key of a job that `word` means, if --set is available, or NULL. */
 static const char *
-find_setting(const struct word_table *t, const char *word)
+find_setting(const struct words *words, const char *word)
 {
-    const struct word_option *set = word_table_long(t, "set", 3);
+    const struct word_option *set = word_table_long(words->table, "set", 3);
 
-    return set && !strcmp(set->name->name, "set") ? find_key(word) : NULL;
+    return set && !strcmp(set->name->name, "set") && applies(words, set->real)
+               ? find_key(word)
+               : NULL;
 }
 
 static bool
@@ -239,7 +256,7 @@ check_short_form(const struct words *words, const struct word *w,
         is_among(value, strlen(value), o->arg) ||
         !str_printf(word, sizeof word, "%.*s", (int)w->name_len, w->name))
         return 0;
-    key = find_setting(words->table, word);
+    key = find_setting(words, word);
     if (!key)
         return 0;
     return err_set(err, ERR_CONFIG,
@@ -250,8 +267,9 @@ check_short_form(const struct words *words, const struct word *w,
 /* Sets the error for an unknown option; suggests a key of the job or the
  * nearest long option. */
 static void
-refuse(const struct word_table *t, const char *word, struct err *err)
+refuse(const struct words *words, const char *word, struct err *err)
 {
+    const struct word_table *t = words->table;
     char dashed[WORDS_MAX_OPTIONS][MAX_OPTION], known[HINT_CAP];
     const char *names[WORDS_MAX_OPTIONS + 1] = {NULL}, *near, *key;
     size_t n = 0;
@@ -266,7 +284,7 @@ refuse(const struct word_table *t, const char *word, struct err *err)
         n++;
     }
     near = hint_find(word, names);
-    key = near && synonym_means(word, near) ? NULL : find_setting(t, word);
+    key = near && synonym_means(word, near) ? NULL : find_setting(words, word);
     if (key)
         err_set(err, ERR_USAGE,
                 "unknown option \"%s\", did you mean \"--set %s=VALUE\"?", word,
@@ -292,6 +310,6 @@ words_check(const struct words *words, const struct word *w, struct err *err)
         return check_short_form(words, w, err);
     (void)str_printf(word, sizeof word, "%s%.*s", w->is_short ? "-" : "--",
                      (int)w->name_len, w->name);
-    refuse(words->table, word, err);
+    refuse(words, word, err);
     return -1;
 }
