@@ -120,7 +120,7 @@ check_policy(struct check *c, struct err *err)
     return r;
 }
 
-void
+size_t
 check_list_gpus(const struct check *c, const struct check_node *n,
                 void (*each)(void *ctx, const struct check_node *n,
                              uint32_t rank, const char *gpu),
@@ -130,10 +130,11 @@ check_list_gpus(const struct check *c, const struct check_node *n,
     size_t k = 0;
 
     if (f->n_named == 0 || isnan(f->gpus))
-        return;
+        return 0;
     for (uint32_t rank = 0; rank < c->job.workers; rank++)
         if (&c->node[c->node_of_rank[rank]] == n)
             each(ctx, n, rank, f->gpu[k++ % f->n_named]);
+    return k;
 }
 
 void

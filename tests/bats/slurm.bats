@@ -218,6 +218,8 @@ EOF
     stdout_has "$line"
     in_job -N2 --gpus=4 -- run -r few ./client
     stderr_has 'host n1 has 2 GPUs: worker 0 gets GPU 0; 1 stays idle'
+    in_job -N2 --gpus=4 -- check -- ./client
+    stdout_has 'host n1 has 2 GPUs: worker 0 gets GPU 0; 1 stays idle'
 }
 
 @test "srun ebsp makes one run, unless each task names hosts of its own" {
