@@ -173,6 +173,9 @@ numpy.savez("x.npz", numpy.arange(3), numpy.arange(576, dtype="uint8").reshape(2
     answers_alike new.csv
     run ! python3 net/model.py day=tomorrow
     [[ $output == *'column "day": "tomorrow": expected a date like 2024-12-31' ]]
+    printf '%s\n' day,hour,price,ok 44253,1:00,2.5,1x >serial.csv
+    run ! python3 net/model.py serial.csv
+    [[ $output == *'column "day": "44253": expected a date like 2024-12-31' ]]
 }
 
 @test "the module for PyTorch is Python, and nobody's folders are in it" {
