@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 
+#include <stdbool.h>
 #include <string.h>
 #include <strings.h>
 
@@ -69,6 +70,8 @@ static const struct format texts[] = {
     {"{\\rtf", 5, {"a document (.rtf)", save_table, 0}},
 };
 
+static const struct foreign arff = {"a file of Weka (.arff)", save,
+                                    FOREIGN_OTHER};
 static const struct foreign json = {"a JSON document", save, FOREIGN_OTHER};
 static const struct foreign json_lines = {"JSON lines", save, FOREIGN_LINES};
 
@@ -78,6 +81,19 @@ skip_space(const char *head, size_t at, size_t n)
     while (at < n && strchr(" \t\r\n", head[at]))
         at++;
     return at;
+}
+
+/* A file of Weka may begin with remarks. */
+static bool
+is_arff(const char *head, size_t at, size_t n)
+{
+    static const char first[] = "@relation";
+    const char *end;
+
+    while (at < n && head[at] == '%' && (end = memchr(head + at, '\n', n - at)))
+        at = skip_space(head, (size_t)(end - head), n);
+    return n - at >= sizeof first &&
+           !strncasecmp(head + at, first, sizeof first - 1);
 }
 
 /* JSON lines have a whole object in each line. */
@@ -113,5 +129,5 @@ foreign_find(const char *head, size_t n)
         if (n - at >= texts[i].n &&
             !strncasecmp(head + at, texts[i].magic, texts[i].n))
             return &texts[i].is;
-    return find_json(head + at, n - at);
+    return is_arff(head, at, n) ? &arff : find_json(head + at, n - at);
 }

@@ -167,6 +167,10 @@ foreign_files(void)
     reads("\r\n<!DOCTYPE HTML><html>",
           "t: an HTML page, no table of text: save the table in it as CSV",
           "a page");
+    reads("% Iris\n\n%\n@RELATION iris\n",
+          "t: a file of Weka (.arff), no table of text: save it as CSV",
+          "remarks above a relation");
+    reads("% fat,b\n1,2\n", "% fat|b/1|2/", "a name like a remark");
     reads("PAR1,PAR2\n1,2\n", "PAR1|PAR2/1|2/", "a name like a mark");
 }
 
