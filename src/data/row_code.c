@@ -12,6 +12,10 @@
 #include <stdio.h>
 #include <string.h>
 
+/* A value that is this many standard deviations from the mean probably has
+ * another unit or decimal mark than those that were learned. */
+#define FAR 100
+
 #define MAX_COLUMNS 65536
 
 static const char *const type_names[] = {
@@ -139,34 +143,44 @@ row_code_tell_unknown(const struct code_column *column, char to[WHY_CHARS])
 {
     char name[CELL_SHOWN];
 
-    if (column->n_unknown == 0)
+    if (column->unknown.n == 0 && column->far.n == 0)
         return NULL;
     str_escape(name, sizeof name, column->name, strlen(column->name));
+    if (column->unknown.n == 0) {
+        (void)str_printf(
+            to, WHY_CHARS,
+            "column \"%s\": \"%s\" is more than %d deviations from "
+            "the mean that was learned (in %zu %s)",
+            name, column->far.first, FAR, column->far.n,
+            column->far.n == 1 ? "row" : "rows");
+        return to;
+    }
     if (!column->has_words) {
         (void)str_printf(to, WHY_CHARS,
                          "column \"%s\": the mark in \"%s\" counts as one "
                          "between thousands, not as a decimal one (in %zu %s)",
-                         name, column->unknown, column->n_unknown,
-                         column->n_unknown == 1 ? "row" : "rows");
+                         name, column->unknown.first, column->unknown.n,
+                         column->unknown.n == 1 ? "row" : "rows");
         return to;
     }
     (void)str_printf(
         to, WHY_CHARS,
         "column \"%s\": %zu %s not learned, such as \"%s\"; %s as empty", name,
-        column->n_unknown,
-        column->n_unknown == 1 ? "row has a word that was"
+        column->unknown.n,
+        column->unknown.n == 1 ? "row has a word that was"
                                : "rows have words that were",
-        column->unknown, column->n_unknown == 1 ? "it counts" : "they count");
+        column->unknown.first,
+        column->unknown.n == 1 ? "it counts" : "they count");
     return to;
 }
 
 /* ---- rows ---------------------------------------------------------------- */
 
 static void
-count_unknown(struct code_column *column, const struct table_cell *cell)
+count_odd(struct odd_cells *to, const struct table_cell *cell)
 {
-    if (column->n_unknown++ == 0)
-        str_escape(column->unknown, CELL_SHOWN, cell->s, cell->n);
+    if (to->n++ == 0)
+        str_escape(to->first, CELL_SHOWN, cell->s, cell->n);
 }
 
 const struct code_column *
@@ -181,19 +195,21 @@ row_code_sample(struct row_code *c, const struct table_cell *row, float *x)
             int word = find_word(column, cell);
 
             if (word < 0 && !value_is_absent(cell, false))
-                count_unknown(column, cell);
+                count_odd(&column->unknown, cell);
             for (size_t k = 0; k < column->words.n; k++)
                 *x++ = (int)k == word ? 1.0f : 0.0f;
             continue;
         }
         if (row_code_value(c, column, cell, &v))
-            *x++ = (float)((v - column->mean) / column->deviation);
+            *x = (float)((v - column->mean) / column->deviation);
         else if (value_is_absent(cell, true))
-            *x++ = 0;
+            *x = 0;
         else
             return column;
+        if (fabsf(*x++) > FAR)
+            count_odd(&column->far, cell);
         if (column->type == VALUE_NUMBER && is_doubtful(c, cell))
-            count_unknown(column, cell);
+            count_odd(&column->unknown, cell);
     }
     return NULL;
 }

@@ -22,6 +22,12 @@ struct sheet;
 #define NO_COLUMN  SIZE_MAX
 #define CELL_SHOWN 80 /* bytes of a cell in a message */
 
+/* The cells of a column that a warning is about. */
+struct odd_cells {
+    size_t n;
+    char first[CELL_SHOWN];
+};
+
 struct code_column {
     char *name;
     size_t place; /* in the table that it was made from */
@@ -33,10 +39,9 @@ struct code_column {
      * has said that the column has words.  Otherwise only `na` is, or none. */
     bool is_told;
     const char *na;
-    /* How many cells had a word that is not among them, or a number with the
-     * doubtful mark, and the first one. */
-    size_t n_unknown;
-    char unknown[CELL_SHOWN];
+    /* Words that are not among them, or numbers with the doubtful mark. */
+    struct odd_cells unknown;
+    struct odd_cells far; /* values far from all that were learned */
     /* Numbers and dates: (v - mean) / deviation.  No value counts as the mean.
      */
     enum value_type type;
@@ -96,7 +101,7 @@ const char *row_code_why_not(const struct row_code *c,
  * or the column whose cell is no such value. */
 const struct code_column *
 row_code_sample(struct row_code *c, const struct table_cell *row, float *x);
-/* Returns a warning about the cells that n_unknown counts, or NULL. */
+/* Returns a warning about the cells that `unknown` or `far` counts, or NULL. */
 const char *row_code_tell_unknown(const struct code_column *column,
                                   char to[WHY_CHARS]);
 enum label_result {

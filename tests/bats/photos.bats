@@ -184,16 +184,22 @@ found='"\([.classes[].class] | join(",")) \(.training) \(.validation) \(.test)"'
     cp -r a/triangles photos/test_car/new
     [[ $(shows "$found") == 'car,test_car,train '* ]]
     [[ $(shows .note) == *'"train" is taken for a class: if its folders ("d'* ]]
+    [[ $(shows "$found" --set data.rules=2) == 'discs,squares '* ]]
     cp -r a/discs photos/test_car
     rm -r photos/test_car/new
     [ "$(shows "$found")" = 'discs,squares 12 null 6' ]
 }
 
-@test "a slash behind the folder changes nothing" {
+@test "a slash behind the folder changes nothing in new runs" {
     draw photos 30
     expect 0 data show photos -o plain.png
     expect 0 data show photos/ -o slash.png
     cmp plain.png slash.png
+    # Stored runs keep the photos that earlier rules have held out.
+    expect 0 data show photos/ -o first.png --set data.rules=1
+    expect 0 data show photos/ -o second.png --set data.rules=2
+    cmp first.png second.png
+    run ! cmp plain.png second.png
 }
 
 @test "a folder for validation is used for that" {

@@ -199,6 +199,17 @@ members() {
     stderr_has "$told"
 }
 
+@test "predict and eval count the values that are far from those learned" {
+    { echo kg,y && seq -f '%g.5,a' 10 && seq -f '%g.5,b' 10; } >t.csv
+    expect 0 train table --data t.csv -r run -q -n 1 --epochs 1
+    printf '%s\n' kg,y 30.5,a 2125,a 3500,b >grams.csv
+    local told='column "kg": "2125" is more than 100 deviations from the mean that was learned (in 2 rows)'
+    expect 0 predict run grams.csv
+    stderr_has "$told"
+    expect 0 eval run --data grams.csv --all
+    stderr_has "$told"
+}
+
 @test "a run from before the rules had a number keeps its columns" {
     members >t.csv
     expect 0 train table --data t.csv -r run -q --epochs 1 --set data.rules=1

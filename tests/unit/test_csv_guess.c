@@ -157,6 +157,12 @@ columns(void)
     has(describe(""), "--set 'data.missing=<0.5'", "limits among measurements");
     is_str(describe(", \"missing\": \"<0.5\""), "number, 2 classes",
            "the advice works");
+    has(describe(", \"missing\": -999"),
+        "--set 'data.missing=[\"-999\",\"<0.5\"]'",
+        "the advice keeps the words that were named");
+    put_column("a", dotted_month);
+    is_str(describe(", \"rules\": 2"), "number, 2 classes",
+           "03.2024 by the second rules");
 }
 
 static void

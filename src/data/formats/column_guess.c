@@ -91,7 +91,7 @@ add_text(struct column_cells *to, const struct table_cell *c, uint32_t line,
         is_date[type] = date_read(c, (enum value_type)type, &v);
         to->n_of[type] += is_date[type];
     }
-    if (!to->has_old_rules)
+    if (to->rules > DATA_RULES_FIRST)
         add_period(to, c);
     to->n_two_dates += is_date[VALUE_DMY] && is_date[VALUE_MDY];
     if (is_date[VALUE_DMY] && is_date[VALUE_MDY] && !to->doubtful)
@@ -313,7 +313,7 @@ guess_type(const struct column_cells *c)
     const uint32_t *n = c->n_of;
 
     if (c->has_leading_zeros && are_most(c, c->n_dotted_months) &&
-        !c->has_old_rules)
+        c->rules >= DATA_RULES_THIRD)
         return VALUE_YMD;
     if (are_most(c, n[VALUE_NUMBER]))
         return VALUE_NUMBER;
@@ -329,15 +329,17 @@ guess_type(const struct column_cells *c)
         return VALUE_MDY;
     if (c->n_two_dates > 0 && are_most(c, c->n_two_dates))
         return SET_NOTHING;
-    return !c->has_old_rules && has_remarks(c) ? VALUE_NUMBER : SET_WORDS;
+    return c->rules > DATA_RULES_FIRST && has_remarks(c) ? VALUE_NUMBER
+                                                         : SET_WORDS;
 }
 
 struct column_guess
 column_guess(const struct column_cells *c, const char *name)
 {
     int set = guess_type(c);
-    size_t n_words = c->words.n + (c->has_old_rules ? c->n_of[VALUE_NUMBER]
-                                                    : count_numbers(c));
+    size_t n_words =
+        c->words.n + (c->rules == DATA_RULES_FIRST ? c->n_of[VALUE_NUMBER]
+                                                   : count_numbers(c));
 
     if (!c->is_label && c->n == 0)
         return ignore("empty");
@@ -346,7 +348,7 @@ column_guess(const struct column_cells *c, const char *name)
     if (!c->is_label && set == SET_WORDS && are_many(c, n_words))
         return ignore(n_words >= c->n ? "another text in each row"
                                       : "too many different texts");
-    if (set == VALUE_NUMBER && !c->has_fractions && !c->has_old_rules)
+    if (set == VALUE_NUMBER && !c->has_fractions && c->rules > DATA_RULES_FIRST)
         return guess_whole(c, name);
     return (struct column_guess){.set = set};
 }
@@ -356,7 +358,8 @@ column_guess_na(const struct column_cells *c)
 {
     static const char *const forms[] = {"NA", "Na", "na"};
 
-    for (size_t k = 0; k < ARRAY_LEN(forms) && !c->has_old_rules; k++) {
+    for (size_t k = 0; k < ARRAY_LEN(forms) && c->rules > DATA_RULES_FIRST;
+         k++) {
         size_t n = 0;
 
         for (size_t i = 0; i < c->words.n; i++) {

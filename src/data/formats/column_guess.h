@@ -3,6 +3,7 @@
 #ifndef EBSP_DATA_FORMATS_COLUMN_GUESS_H
 #define EBSP_DATA_FORMATS_COLUMN_GUESS_H
 
+#include "data/rules.h"
 #include "table/value.h"
 #include "table/words.h"
 
@@ -12,7 +13,7 @@ enum { SET_WORDS = VALUE_TYPES, SET_IGNORE, SET_NOTHING };
 /* What the examined cells of a column contain. */
 struct column_cells {
     bool is_label;
-    bool has_old_rules;            /* see struct dialect */
+    enum data_rules rules;
     uint32_t n, n_of[VALUE_TYPES]; /* cells that are not empty: all; by type */
     uint32_t n_two_dates;          /* day and month could change places */
     uint32_t doubtful;             /* line of the first of these */

@@ -133,13 +133,16 @@ static int
 look_at_rows(struct look *l, struct err *err)
 {
     const struct table_cell *row;
+    enum data_rules rules;
     size_t n_bytes = 0;
     uint32_t line;
     int r = 0;
 
+    if (data_rules_read(l->data, &rules, err) != 0)
+        return -1;
     for (size_t i = 0; i < l->width; i++)
-        l->column[i].cells = (struct column_cells){
-            .is_label = i == l->label, .has_old_rules = l->to->has_old_rules};
+        l->column[i].cells =
+            (struct column_cells){.is_label = i == l->label, .rules = rules};
     while ((n_bytes < LOOK_BYTES ||
             (l->n_rows < LOOK_ROWS && !l->to->has_old_rules)) &&
            (r = sheet_next(l->sheet, &row, &line, err)) == 1) {

@@ -18,10 +18,11 @@ refuse_cell(const struct filling *f, const struct code_column *column,
             const struct table_cell *c, uint32_t line, struct err *err)
 {
     struct bad_cells bad = {.n = 0};
+    bool has_options = !f->is_other && !f->c->code.doubtful_mark;
 
     csv_add_bad(f->c, column, &bad, c, line);
     return csv_refuse_cells(f->source, column, &bad,
-                            !f->is_other && !f->c->code.doubtful_mark, err);
+                            has_options ? &f->c->code.missing : NULL, err);
 }
 
 static int
@@ -132,7 +133,7 @@ fill_test(struct filling *f, struct err *err)
     char text[WHY_CHARS];
 
     for (size_t i = 0; i < code->n_columns; i++)
-        code->column[i].n_unknown = 0;
+        code->column[i].unknown.n = code->column[i].far.n = 0;
     if (fill(f, err) != 0)
         return -1;
     for (size_t i = 0; i < code->n_columns; i++)

@@ -94,9 +94,10 @@ void csv_restart_split(struct csv *c);
 void csv_add_bad(const struct csv *c, const struct code_column *column,
                  struct bad_cells *to, const struct table_cell *cell,
                  uint32_t line);
-/* has_options: the command takes --set, so the message may advise it. */
+/* `missing` has the user's words for "no value", or is NULL if the message must
+ * not advise --set. */
 int csv_refuse_cells(const char *source, const struct code_column *column,
-                     const struct bad_cells *bad, bool has_options,
+                     const struct bad_cells *bad, const struct words *missing,
                      struct err *err);
 
 /* ---- csv_fill.c ---- */

@@ -237,19 +237,20 @@ survey_row(struct csv *c, const struct table_cell *row, uint32_t line,
 
 int
 csv_refuse_cells(const char *source, const struct code_column *column,
-                 const struct bad_cells *bad, bool has_options, struct err *err)
+                 const struct bad_cells *bad, const struct words *missing,
+                 struct err *err)
 {
     char shown[STR_SHOWN], more[64] = "", advice[3 * OPTION_CHARS] = "";
-    char missing[OPTION_CHARS], words[OPTION_CHARS];
+    char empty[OPTION_CHARS], words[OPTION_CHARS];
 
     if (bad->n > 1)
         (void)str_printf(more, sizeof more, ", and %zu more like it",
                          bad->n - 1);
-    if (has_options)
+    if (missing)
         (void)str_printf(advice, sizeof advice,
                          ": correct it, or count it as empty by %s, or read "
                          "the column as words by %s",
-                         csv_option(missing, "missing", bad->text),
+                         csv_missing_option(empty, missing, bad->text),
                          csv_column_option(words, column->name, "words"));
     return err_set(err, ERR_CONFIG, "%s:%u: column \"%s\": %s%s%s", source,
                    bad->line, str_show(shown, column->name), bad->why, more,
@@ -318,7 +319,8 @@ warn_of_classes(struct csv *c)
         csv_warn(&c->warnings, WARNING_ROWS,
                  "the label \"%s\" counts as a class, because the others look "
                  "like it; if it means no label: %s",
-                 label->na, csv_option(option, "missing", label->na));
+                 label->na,
+                 csv_missing_option(option, &c->code.missing, label->na));
     for (size_t i = 0; i < label->words.n; i++) {
         struct table_cell class = {label->words.text[i],
                                    label->words.length[i]};
@@ -344,8 +346,8 @@ finish_survey(struct csv *c, const char *source, struct err *err)
             i < code->n_columns ? &code->column[i] : &code->label;
 
         if (c->scale[i].bad.n > 0)
-            return csv_refuse_cells(source, column, &c->scale[i].bad, true,
-                                    err);
+            return csv_refuse_cells(source, column, &c->scale[i].bad,
+                                    &code->missing, err);
         words_sort(&column->words, !column->has_words);
         if (!column->has_words && (i < code->n_columns || code->is_target))
             use_scale(&c->scale[i], column);

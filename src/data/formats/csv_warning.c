@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "data/formats/csv_warning.h"
 
+#include "base/buf.h"
 #include "base/mem.h"
 #include "base/os/shell.h"
 #include "base/str.h"
+#include "table/words.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -28,8 +30,8 @@ csv_warn(struct csv_warnings *w, enum warning_kind kind, const char *fmt, ...)
     (void)json_array_append_new(w->list, json_text(str_show(shown, text)));
 }
 
-const char *
-csv_option(char to[OPTION_CHARS], const char *key, const char *value)
+static const char *
+write_option(char to[OPTION_CHARS], const char *key, const char *value)
 {
     char word[OPTION_CHARS], text[OPTION_CHARS], *quoted;
 
@@ -41,10 +43,30 @@ csv_option(char to[OPTION_CHARS], const char *key, const char *value)
 }
 
 const char *
+csv_missing_option(char to[OPTION_CHARS], const struct words *known,
+                   const char *word)
+{
+    struct buf text = BUF_INIT(JSON_MAX_BYTES);
+    json_t *list = json_array();
+    /* --set takes a value that begins like this for JSON. */
+    bool is_plain = known->n == 0 && !strchr("[{\"", *word);
+
+    for (size_t i = 0; i < known->n; i++)
+        (void)json_array_append_new(list, json_text(known->text[i]));
+    (void)json_array_append_new(list, json_text(word));
+    if (!is_plain && list && json_dump(list, 0, &text, NULL) == 0)
+        word = text.data;
+    write_option(to, "missing", word);
+    json_decref(list);
+    buf_release(&text);
+    return to;
+}
+
+const char *
 csv_column_option(char to[OPTION_CHARS], const char *name, const char *value)
 {
     char key[OPTION_CHARS];
 
     (void)str_printf(key, sizeof key, "columns.%s", name);
-    return csv_option(to, key, value);
+    return write_option(to, key, value);
 }

@@ -5,6 +5,8 @@
 
 #include "base/json.h"
 
+struct words;
+
 /* Only the first few warnings of each kind are kept, because a table may have
  * thousands of columns that are alike. */
 enum warning_kind {
@@ -24,11 +26,12 @@ struct csv_warnings {
 void csv_warn(struct csv_warnings *w, enum warning_kind kind, const char *fmt,
               ...) __attribute__((format(printf, 3, 4)));
 
-/* These return "--set data.KEY=VALUE" and "--set data.columns.NAME=VALUE",
- * quoted so that they can be pasted into a shell. */
+/* These return "--set data.missing=..." and "--set data.columns.NAME=VALUE",
+ * quoted so that they can be pasted into a shell.  The first one adds a word to
+ * those that are `known`, because the option replaces them. */
 #define OPTION_CHARS 400
-const char *csv_option(char to[OPTION_CHARS], const char *key,
-                       const char *value);
+const char *csv_missing_option(char to[OPTION_CHARS], const struct words *known,
+                               const char *word);
 const char *csv_column_option(char to[OPTION_CHARS], const char *name,
                               const char *value);
 

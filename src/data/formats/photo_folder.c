@@ -248,7 +248,9 @@ find_train(const struct photo_walk *r, const struct subfolders *top,
         (top->n > 1 && n[PHOTO_TEST] + n[PHOTO_VALIDATION] == 0))
         return 0;
     result = list_split(r, &classes, top, found, err);
-    if (result == 0 && classes.n > 1 && top->n > 1)
+    if (result == 0 && classes.n > 1 && r->rules == DATA_RULES_SECOND)
+        result = 1;
+    else if (result == 0 && classes.n > 1 && top->n > 1)
         result = has_counterpart(r, top, found, &classes, err);
     else if (result == 0)
         result = n[PHOTO_SPLITS] == 0;
@@ -587,7 +589,7 @@ refuse(const struct photo_walk *r, const char *path, struct err *err)
     return -1;
 }
 
-/* Returns where the name of a photo begins in its path. The first rules cut off
+/* Returns where the name of a photo begins in its path. Earlier rules cut off
  * a character too many if the folder ends with a slash, and the names decide
  * which photos a stored run has held out. */
 static size_t
@@ -595,7 +597,7 @@ find_root(const char *path, enum data_rules rules)
 {
     size_t n = strlen(path);
 
-    return n + (rules == DATA_RULES_FIRST || n == 0 || path[n - 1] != '/');
+    return n + (rules < DATA_RULES_THIRD || n == 0 || path[n - 1] != '/');
 }
 
 int
