@@ -28,15 +28,13 @@ send() {
 listing() { (cd "$1" && find . ! -type d -printf '%p %y %m %s %l\n' | sort); }
 
 @test "a folder arrives without what git ignores, and then only its changes" {
-    cd project
-    mkdir -p data deep/er runs/old __pycache__
-    printf 'data/\n*.log\n!keep.log\n' >.gitignore
-    touch $'new\nline' $'\xff\xfe' ' blank ' ./-rf '~' keep.log deep/er/module.py
-    install -m 751 /dev/null tool
-    ln -s /nowhere link
-    listing . >../expected
-    touch data/set a.log runs/old/{job.json,events.jsonl} __pycache__/a.pyc
-    cd ..
+    mkdir -p project/{data,deep/er,runs/old,__pycache__}
+    printf 'data/\n*.log\n!keep.log\n' >project/.gitignore
+    touch project/{$'new\nline',$'\xff\xfe',' blank ',-rf,'~',keep.log,deep/er/module.py}
+    install -m 751 /dev/null project/tool
+    ln -s /nowhere project/link
+    listing project >expected
+    touch project/{data/set,a.log,runs/old/{job.json,events.jsonl},__pycache__/a.pyc}
     send 0
     stdout_has "$there"
     listing "$there" | grep -av '^./.ebsp-sent ' | diff -a expected -
