@@ -52,6 +52,7 @@ equals_alone() {
     local restless=$EBSP_BUILDDIR/tests/tools/restless.so
     passes 3 "lockstep_arrays.py momentum" -p "$restless"
     passes 2 "lockstep_arrays.py moved" -p "$restless"
+    passes 2 "lockstep_arrays.py unshared" -p balance
 }
 
 # all_equal_alone WORKERS: every case, and one with a limit for the last worker.

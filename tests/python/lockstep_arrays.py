@@ -37,6 +37,16 @@ def moved(x, y, w):
     return w
 
 
+def unshared(x, y, w):
+    """Each worker picks its own samples, so their movements differ."""
+    ebsp.join({"w": w})
+    for step in range(15):
+        i = np.arange(step, step + 48)[ebsp.rank()::ebsp.workers()]
+        w -= 0.1 * x[i].T @ (x[i] @ w - y[i]) / len(i)
+        ebsp.step()
+    return w
+
+
 def train(case):
     np.random.seed(3)
     x = np.random.randn(65, 6)

@@ -113,12 +113,15 @@ class ArrayRun(LocalRun):
 
     def step(self) -> None:
         """Without `combine` the workers' movements are averaged. For plain SGD
-        that is the same."""
-        base = self._arrays.base
+        that is the same. The exchange may first compare the models or hand
+        one to a newcomer, so the movement is taken back before it."""
         if not self._has_combined:
-            moved = {name: self._model[name] - base[name] for name in base}
-            for name, array in self._exchange(moved).items():
-                self._model[name][...] = base[name] + array
+            moved = {}
+            for name, old in self._arrays.base.items():
+                moved[name] = self._model[name] - old
+                self._model[name][...] = old
+            for name, array in (self._exchange(moved) or moved).items():
+                self._model[name][...] += array
             self._arrays.mark()
         self._has_combined = False
         self.count_step(0)
