@@ -28,6 +28,24 @@ most_bytes() {
     [ "$(most_bytes 1)" -lt $((3602 * 8 / 2)) ]
 }
 
+@test "the mean ends a step, unless the script then changes its model" {
+    passes 2 local_arrays.py -p "$restless:steps=3"
+    passes 2 "local_arrays.py changed" -p "$restless:steps=3"
+}
+
+# bats test_tags=slow
+@test "in local steps the line search of L-BFGS is a worker's own" {
+    needs torch
+    passes 2 "local_habits.py searching" -p balance:steps=3
+}
+
+# bats test_tags=slow
+@test "a scaler overflows in one worker, and a save between means is named" {
+    need_newest_python
+    passes 2 "local_habits.py overflowing" -p balance:steps=3
+    stderr_has "the file has the model of one worker"
+}
+
 @test "the workers stay equal when the policy changes steps and bits" {
     needs torch
     passes 2 "local_steps.py with_loader 0" -p "$restless:steps=2,wild=1" \

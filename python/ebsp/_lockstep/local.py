@@ -28,6 +28,8 @@ class LocalRun(LockstepRun):
         self._base_steps = 0  # of the optimizers at that time
         self._n_kept = 0  # gradients since then
         self._has_moved = False
+        self._fingerprint: int | None = None  # of a mean inside a step
+        self._changes_after_step = False  # the script does, to its model
 
     @property
     def is_local(self) -> bool:
@@ -46,16 +48,38 @@ class LocalRun(LockstepRun):
         return self.passes.keep(scale)
 
     def count_step(self, optimizer: int) -> None:
-        """A loop that reads ahead takes its next mini-batch too late for the
-        mean: after the forward pass, or not at all at the end of an epoch."""
+        """The mean ends the step, so that the script evaluates and saves it.
+        If the script changes its model after a step, the mean waits for the
+        next mini-batch. But a loop that reads ahead takes that too late: after
+        the forward pass, or not at all at the end of an epoch."""
         super().count_step(optimizer)
         if not self.is_local:
             return
         self._has_moved = True
-        is_early = self.passes.lag and not self.feed and self._is_due()
-        if (is_early or self._has_ended_epoch()) and len(
-                set(self.replica.steps)) == 1:
+        self._note_change()
+        if len(set(self.replica.steps)) > 1:
+            return
+        reads_ahead = self.passes.lag and not self.feed
+        if self._has_ended_epoch() or (reads_ahead and self._is_due()):
             self.average()
+        elif self._is_due() and not self._changes_after_step:
+            self.average()
+            self._fingerprint = self.replica.fingerprint()
+
+    def _note_change(self) -> None:
+        """What has changed since a mean inside a step goes into the next."""
+        fingerprint, self._fingerprint = self._fingerprint, None
+        if (fingerprint is not None and self.is_local
+                and fingerprint != self.replica.fingerprint()):
+            self._has_moved = self._changes_after_step = True
+
+    def note_save(self) -> None:
+        if self.is_local and self._has_moved and self.group.size > 1:
+            self.group.warn(
+                "the script saves between two means of the models, so the "
+                "file has the model of one worker: save after the loader has "
+                "ended, or take the mean from the run's checkpoint with "
+                "ebsp.load")
 
     def _is_due(self) -> bool:
         n = (max(self.replica.steps) - self._base_steps if self.has_optimizer
@@ -128,6 +152,7 @@ class LocalRun(LockstepRun):
     # ---- the places where all members are ----
 
     def between_steps(self, begins_iteration: bool = False) -> None:
+        self._note_change()
         if self.is_local and self._has_moved and not self._is_due():
             return
         self.average()
@@ -144,12 +169,14 @@ class LocalRun(LockstepRun):
             self.take_lead_state("the end of local steps")
 
     def iterate(self, whole: Iterable[Any]) -> Iterator[Any]:
+        self._note_change()
         self.average()
         return super().iterate(whole)
 
     def _exhaust(self) -> None:
         super()._exhaust()
         if self._has_ended_epoch():
+            self._note_change()
             self.average()
 
     def end(self) -> bool:

@@ -20,7 +20,7 @@ from .gradients import Gradients, uncompiled
 
 
 class _Watch:
-    def __init__(self, opt: Optimizer, index: int, run: LockstepRun,
+    def __init__(self, opt: Optimizer, index: int, run: LocalRun,
                  gradients: Gradients, joined: Sequence[Optimizer]) -> None:
         self._opt, self._index, self._joined = opt, index, joined
         self._run, self._gradients = run, gradients
@@ -39,11 +39,15 @@ class _Watch:
         self._run.count_step(self._index)
 
     def agree_on_loss(self, closure: Callable[[], Any]) -> Callable[[], Any]:
-        """L-BFGS decides by the loss how often it calls the closure."""
+        """L-BFGS decides by the loss how often it calls the closure. In local
+        steps each worker decides for itself, by the loss of its gradient."""
         def agreed() -> Any:
             loss = float(closure())
             cut = self._run.passes.current
             weight = cut.fraction if cut else 1.0
+            if self._run.is_local:
+                is_part = self._run.is_sum and weight
+                return torch.tensor(loss / weight if is_part else loss)
             found = self._run.group.gather("the loss of L-BFGS",
                                            [weight, loss]).values()
             if self._run.is_sum:
@@ -83,7 +87,7 @@ class _Watch:
                              f"exchanged: {advice}")
 
 
-def watch(opt: Any, index: int, run: LockstepRun, gradients: Gradients,
+def watch(opt: Any, index: int, run: LocalRun, gradients: Gradients,
           joined: Sequence[Optimizer]) -> None:
     watcher = _Watch(opt, index, run, gradients, joined)
     after_step, own_step = uncompiled(watcher.after_step), opt.step

@@ -8,10 +8,10 @@ from typing import Any
 
 import torch
 
-from ..._lockstep.run import LockstepRun
+from ..._lockstep.local import LocalRun
 
 
-def guard_saves(run: LockstepRun) -> None:
+def guard_saves(run: LocalRun) -> None:
     own_save, pid = torch.save, os.getpid()
 
     @functools.wraps(own_save)
@@ -20,6 +20,7 @@ def guard_saves(run: LockstepRun) -> None:
             own_save(obj, to, *args, **options)
 
         if isinstance(f, (str, os.PathLike)) and os.getpid() == pid:
+            run.note_save()
             run.files.write_whole(f, run.may_replace_files(), write)
         else:
             write(f)
