@@ -47,9 +47,10 @@ finds() {
     stdout_has --join-limit
 }
 
-@test "PyTorch: dropout and batch statistics are held, and a mean over tokens is found" {
+@test "PyTorch: dropout, noise and batch statistics are held, and a mean over tokens is found" {
     needs torch
-    finds 0 null proof.py weighed
+    finds 0 null proof.py held
+    stdout_has 'this leaves out batch normalization'
     finds 3 token_mean proof.py tokens
     stdout_has ebsp.weigh
 }

@@ -22,7 +22,9 @@ def compute(x, y):
     if habit != "tokens":
         ebsp.weigh((y >= 0).sum())
     if habit == "noise":
-        scores = scores + torch.randn_like(scores)
+        scores = scores + torch.randn(3, len(x), 5).transpose(0, 1)
+    if habit == "held":  # noise with a row for each sample
+        scores = scores * torch.rand(len(x), 1, 1) + torch.randn_like(scores)
     return F.cross_entropy(scores, y)
 
 
@@ -50,6 +52,7 @@ else:
         opt.zero_grad()
         compute(*batch).backward()
         opt.step()
+        model[0].weight.data.mul_(0.9)  # which the proof takes back
         schedule.step()
         torch.save(model.state_dict(), "saved")
 open("saved", "w").close()

@@ -35,11 +35,13 @@ _ADVICE = {
         "the script carries state from one mini-batch to the next",
         "if it belongs to the samples, as a hidden state does, reset it for "
         "each mini-batch, or use a policy that deals whole mini-batches, such "
-        "as -p bsp; a factor that only follows the count of steps, or noise "
-        "from a generator of the script's own, does no harm"),
+        "as -p bsp; these look the same and do no harm: a factor that "
+        "follows the count of steps, noise from a generator of the script's "
+        "own, and a position in a text that is not passed to ebsp.share"),
     "noise": (
         "the step draws random numbers, which hide any other cause",
-        "noise does no harm: switch it off and check again"),
+        "noise does no harm in a run; to rule out other causes, check once "
+        "without it"),
 }
 
 UNSHARED = Finding(
@@ -47,7 +49,9 @@ UNSHARED = Finding(
     "the script draws its own samples, so every worker would compute a whole "
     "mini-batch",
     "loop over the loader that ebsp.join returns, or cut the numbers of the "
-    "samples with `rows = ebsp.share(rows)`")
+    "samples with `rows = ebsp.share(rows)`; if they cannot be cut, as in an "
+    "episode of reinforcement learning, the script still runs, but each step "
+    "takes the mean gradient of as many mini-batches as there are workers")
 
 
 @dataclass

@@ -65,9 +65,12 @@ class Trials:
         self._weight: float | None = None  # of the next pass
         # What the script has passed to share, sum and mean, by trial.
         self._arguments: dict[int, list[Any]] = defaultdict(list)
+        # The random arrays with a row for each sample, by trial.
+        self._noise: dict[int, list[Any]] = defaultdict(list)
         self._passes: dict[int, list[Pass]] = defaultdict(list)
         self._n_judged = self._n_compared = 0  # mini-batches
         self._findings: list[Finding] = []
+        self.caveat = ""  # that follows the verdict "ok"
 
     # ---- giving trials ----
 
@@ -136,6 +139,21 @@ class Trials:
         self._sizes.setdefault(trial, cut.count)
         return cut.take(rows)
 
+    def recall_noise(self, noise: Any) -> Any:
+        """The rows that the samples of a share had in this draw for the whole
+        mini-batch. None if the draw is to stay as it is."""
+        trial = self._locate()
+        if noise.shape[:1] != (self._sizes.get(trial),):
+            return None
+        kind = trial % len(_KINDS)
+        own, whole = self._noise[trial], self._noise[trial - kind]
+        own.append(_copy(noise))
+        if kind < _FIRST or len(own) > len(whole):
+            return None
+        earlier = whole[len(own) - 1]
+        rows = _cut(kind, len(earlier)).take(earlier)
+        return rows if rows.shape == noise.shape else None
+
     # ---- taking gradients ----
 
     def note_forward(self) -> None:
@@ -169,10 +187,16 @@ class Trials:
                 (self._n_judged + 1) * len(_KINDS) <= end):
             self._judge_batch()
             if self._n_compared == _BATCHES:
-                conclude(max(self._findings, key=lambda x: (
-                    _VERDICTS.index(x.verdict), x.difference)))
+                self._conclude()
             if self._n_judged == _MOST_BATCHES:
                 give_up("the gradients are not finite")
+
+    def _conclude(self) -> None:
+        worst = max(self._findings, key=lambda x: (_VERDICTS.index(x.verdict),
+                                                   x.difference))
+        if worst.verdict == "ok" and self.caveat:
+            worst = worst._replace(text=f"{worst.text}; {self.caveat}")
+        conclude(worst)
 
     def _judge_batch(self) -> None:
         first = self._n_judged * len(_KINDS)

@@ -27,6 +27,9 @@ from ._lockstep.tensors import Tensors, as_real
 # Of the relative difference. GPUs may multiply with ten bits (TF32).
 _TOLERANCE, _GPU_TOLERANCE, _HALF_TOLERANCE = 1e-3, 5e-3, 3e-2
 _HALVES = torch.float16, torch.bfloat16
+_DRAWS = {torch: ("rand", "randn", "randint", "rand_like", "randn_like",
+                  "randint_like", "normal"),
+          Tensor: ("normal_", "uniform_")}
 
 
 class TorchTrials(Trials):
@@ -35,7 +38,7 @@ class TorchTrials(Trials):
         super().__init__(TorchGenerators([], tensors.device), reduction,
                          has_loader)
         self._tensors = tensors
-        self._start: list[Tensor] = []  # see keep_parameters
+        self._start: list[Tensor] = []  # parameters at the first pass
         self._tolerance = (_TOLERANCE if tensors.device.type == "cpu"
                            else _GPU_TOLERANCE)
         self._is_in_pass = False
@@ -47,13 +50,15 @@ class TorchTrials(Trials):
         for model in tensors.models:
             model.register_forward_pre_hook(uncompiled(self._before_forward))
 
-    def keep_parameters(self) -> None:
-        """A script without an optimizer updates its model itself."""
-        self._start = [x.detach().clone() for x in self._tensors.trained]
-
     def step(self) -> None:
+        """Takes back what the script itself has done to its parameters, such
+        as an update without an optimizer, or clipping."""
         for x, start in zip(self._tensors.trained, self._start):
             x.data.copy_(start)
+
+    def _begin_trial(self) -> int:
+        self.step()
+        return super()._begin_trial()
 
     def iterate(self, loader: Any) -> Iterator[Any]:
         """A share is collated by itself, as in a run."""
@@ -69,6 +74,7 @@ class TorchTrials(Trials):
 
     def _before_forward(self, module: Module, inputs: Any) -> None:
         if torch.is_grad_enabled() and not self._is_in_pass:
+            self.step()
             self.note_forward()
 
     def _after_layer(self, module: Module, inputs: Any, output: Any) -> None:
@@ -79,6 +85,8 @@ class TorchTrials(Trials):
         if self._is_in_pass:
             self._own_backward(*args, **options)
             return
+        self._start = self._start or [x.detach().to("cpu", copy=True)
+                                      for x in self._tensors.trained]
         for x in self._tensors.trained:
             x.grad = None
         self._is_in_pass = True
@@ -120,7 +128,23 @@ def _stop_dropout(whole: Module) -> None:
                 setattr(module, name, 0.0)
 
 
-def _stop_statistics(whole: Module) -> None:
+def _hold_noise(trials: Trials) -> None:
+    """A sample gets the same noise in a share as in the whole mini-batch."""
+    def hold(draw: Any) -> Any:
+        def held(*args: Any, **options: Any) -> Tensor:
+            noise: Tensor = draw(*args, **options)
+            if (rows := trials.recall_noise(noise)) is not None:
+                noise.data.copy_(rows)
+            return noise
+
+        return uncompiled(held)
+
+    for owner, names in _DRAWS.items():
+        for name in names:
+            setattr(owner, name, hold(getattr(owner, name)))
+
+
+def _stop_statistics(whole: Module, trials: Trials) -> None:
     """Batch normalization takes its running statistics, and spectral
     normalization keeps its vectors."""
     own = functional.batch_norm
@@ -129,6 +153,9 @@ def _stop_statistics(whole: Module) -> None:
                    weight: Any = None, bias: Any = None,
                    training: bool = False, momentum: float = 0.1,
                    eps: float = 1e-5) -> Any:
+        if training:
+            trials.caveat = ("but this leaves out batch normalization, which "
+                             "in a run sees only a worker's share")
         if running_mean is None:
             running_mean = torch.zeros(input.shape[1], device=input.device)
             running_var = running_mean + 1
@@ -152,10 +179,9 @@ def join(model: Any, opt: Any, loader: Any, reduction: str) -> Any:
     for optimizer in optimizers:
         _stop_steps(optimizer)
     _accelerate.adapt(trials, _as_list(opt), given)
-    if not opt:
-        trials.keep_parameters()
     _stop_dropout(whole)
-    _stop_statistics(whole)
+    _hold_noise(trials)
+    _stop_statistics(whole, trials)
     setattr(torch, "save", lambda *args, **options: None)
     if loader is None:
         return None
