@@ -68,6 +68,16 @@ is_as_expected() {
 }
 
 # bats test_tags=slow
+@test "skipped mini-batches of an unknown size leave the weights right" {
+    prepare
+    run_torchrun skips
+    expect 0 run --ddp -n 2 -p "$restless" -- \
+        "${script[@]}" got same=expected skips
+    is_as_expected unequal
+    stderr_has 'all ranks keep equal shares: the loop has skipped'
+}
+
+# bats test_tags=slow
 @test "under Join the steps of the rank with the most samples are counted" {
     prepare
     expect 0 run --ddp -r run -n 2 -p balance -- "${script[@]}" got join

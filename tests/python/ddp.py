@@ -56,7 +56,11 @@ sizes = set()
 
 def train():
     for i, (inputs, targets) in enumerate(loader):
-        sizes.add(len(inputs))
+        if "skips" in features:  # as after its own checkpoint; time is first
+            if epoch == 0 and i < 4:
+                continue
+            inputs, targets = inputs[None], targets[None]
+        sizes.add(inputs.shape[-2])
         with contextlib.nullcontext() if i % 2 else model.no_sync():
             outputs = model(inputs)
             if rank == 1 and len(inputs) > int(features.get("memory", 99)):

@@ -59,6 +59,7 @@ class Reading:
         # Those that are delivered, and not computed.
         self.pending: deque[Batch] = deque(maxlen=_MOST_PENDING)
         self.lag: int | None = None  # mini-batches that the loop takes ahead
+        self._is_lag_unsure = False
         self.is_exhausted = False
         self.n_computed = 0
         return self._issue()
@@ -106,6 +107,8 @@ class Reading:
         model's inputs tell it from a loop that has skipped mini-batches."""
         if self.lag is None:
             self.lag = len(self.pending) - 1
+            self._is_lag_unsure = self.lag > 1 and lengths.isdisjoint(
+                len(batch.rows) for batch in self.pending)
         if (self.pending and len(self.pending[-1].rows) in lengths
                 and len(self.pending[0].rows) not in lengths
                 and len(self.pending) > self.lag):
@@ -120,6 +123,9 @@ class Reading:
         """The next n mini-batches that no rank has issued, or why not."""
         if obstacle := samplers.find_obstacle(self.loader):
             return obstacle
+        if self._is_lag_unsure:
+            return ("the loop has skipped mini-batches or reads ahead, and no "
+                    "input of the model has the samples on its first axis")
         self._draw(max(self._most_issued - self._n_issued, 0) + n)
         try:
             return {"first": self._n_issued,
