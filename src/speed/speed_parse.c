@@ -259,11 +259,12 @@ parse_entries(struct parser *x, struct speeds *s, bool *set)
     return 0;
 }
 
-int
-speeds_parse(struct speeds *s, uint32_t n, const char *spec, uint64_t seed,
-             struct err *err)
+/* dir: the folder of traces; NULL refuses them. */
+static int
+parse_speeds(struct speeds *s, uint32_t n, const char *spec, const char *dir,
+             uint64_t seed, struct err *err)
 {
-    struct parser x = {.spec = spec, .dir = "", .err = err};
+    struct parser x = {.spec = spec, .dir = dir, .err = err};
     bool *set = mem_alloc(n, sizeof *set);
     int r;
 
@@ -284,10 +285,19 @@ speeds_parse(struct speeds *s, uint32_t n, const char *spec, uint64_t seed,
 }
 
 int
+speeds_parse(struct speeds *s, uint32_t n, const char *spec, uint64_t seed,
+             struct err *err)
+{
+    return parse_speeds(s, n, spec, "", seed, err);
+}
+
+/* A worker gets this text from its coordinator, which must not be able to make
+ * it read a file.  So trace(FILE) is refused; speeds_inline has replaced it. */
+int
 speeds_parse_one(struct speeds *s, uint32_t worker, const char *speed,
                  uint64_t seed, struct err *err)
 {
-    if (speeds_parse(s, 1, speed, seed, err) != 0)
+    if (parse_speeds(s, 1, speed, NULL, seed, err) != 0)
         return -1;
     s->worker[0].worker = worker;
     speeds_rewind(s, seed); /* seed again, now with its rank */

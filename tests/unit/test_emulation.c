@@ -197,7 +197,8 @@ test_trace(void)
                       wrong[] = "1\n2x\n";
     struct emulation e = {0};
     struct err err = ERR_INIT;
-    char *path;
+    struct speeds one;
+    char *path, *named;
 
     if (!mkdtemp(dir))
         exit(1);
@@ -206,6 +207,11 @@ test_trace(void)
     is_int(emulation_set(&e, EMULATE_SLOW, "1:2;0:trace(f(1))", dir, &err), 0,
            "a file of factors");
     is_str(e.slow, "1:2;0:steps(1,2.5,3)", "becomes its numbers");
+    named = mem_printf("trace(%s)", path);
+    ok(speeds_parse_one(&one, 0, named, 0, NULL) == -1,
+       "a worker reads no file that its coordinator names");
+    speeds_release(&one);
+    mem_free(named);
     (void)fs_write(path, wrong, strlen(wrong), NULL);
     ok(emulation_set(&e, EMULATE_SLOW, "0:trace(f(1))", dir, &err) == -1 &&
            err.code == ERR_CONFIG && strstr(err.text, "f(1):2:1: \"2x\""),
