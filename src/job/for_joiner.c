@@ -3,17 +3,75 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "base/mem.h"
 #include "job/job.h"
 
 #include <string.h>
 
-/* The keys that name programs, variables, files or machines.  "policy" stays,
- * because no worker loads a plugin.  So does "data": a worker opens it only
- * below the folder that its joiner names. */
-static const char *const local_keys[] = {"command", "chdir",    "env",
-                                         "ddp",     "threads",  "origin",
-                                         "hosts",   "data_dir", "init_from"};
+/* The keys that a joiner's worker gets.  None of them names a program, a
+ * variable, a file or a machine, with two exceptions: no worker loads the
+ * plugin of "policy", and a worker opens "data" only below the folder that its
+ * joiner names.  tests/unit/test_invite.c fails for a new key of jobs until it
+ * is listed here or there. */
+static const char *const shared_keys[] = {"assignment",
+                                          "augment",
+                                          "batch",
+                                          "best_by",
+                                          "checkpoint_every",
+                                          "checkpoint_keep",
+                                          "compress",
+                                          "compress_back",
+                                          "data",
+                                          "early_stopping",
+                                          "emulate",
+                                          "epochs",
+                                          "error_feedback",
+                                          "eval_every",
+                                          "eval_workers",
+                                          "faults",
+                                          "freeze",
+                                          "global_batch",
+                                          "input",
+                                          "join_limit",
+                                          "layers",
+                                          "lockstep",
+                                          "loop",
+                                          "lr_scaling",
+                                          "max_batch",
+                                          "max_seconds",
+                                          "min_delta",
+                                          "name",
+                                          "optimizer",
+                                          "outer",
+                                          "policy",
+                                          "progress",
+                                          "schedule",
+                                          "seed",
+                                          "servers",
+                                          "target_accuracy",
+                                          "tensors",
+                                          "ways",
+                                          "workers",
+                                          NULL};
+/* The other keys of "emulate" could name the files of traces. */
+static const char *const shared_emulate_keys[] = {"fixed", NULL};
+
+static void
+keep_only(json_t *object, const char *const *keys)
+{
+    const char *key;
+    json_t *value;
+    void *next;
+
+    json_object_foreach_safe(object, next, key, value)
+    {
+        const char *const *k = keys;
+
+        while (*k && strcmp(*k, key) != 0)
+            k++;
+        if (!*k)
+            (void)json_object_del(object, key);
+    }
+}
 
 static int
 parse_object(struct json_doc *doc, const char *text, struct err *err)
@@ -35,11 +93,8 @@ for_joiner_take_job(const char *text, char *const *command, struct buf *to,
 
     if (parse_object(&doc, text, err) != 0)
         return -1;
-    for (size_t i = 0; i < ARRAY_LEN(local_keys); i++)
-        (void)json_object_del(doc.root, local_keys[i]);
-    /* These two could name traces. */
-    (void)json_object_del(json_object_get(doc.root, "emulate"), "slow");
-    (void)json_object_del(json_object_get(doc.root, "emulate"), "net");
+    keep_only(doc.root, shared_keys);
+    keep_only(json_object_get(doc.root, "emulate"), shared_emulate_keys);
     r = command ? program_set_command(doc.root, command, err) : 0;
     if (r == 0)
         r = json_dump(doc.root, 0, to, err);

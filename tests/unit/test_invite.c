@@ -6,6 +6,7 @@
 #include "invite/roster.h"
 #include "job/for_joiner.h"
 #include "job/job.h"
+#include "job/key_paths.h"
 #include "join/neighbours.h"
 #include "join/task.h"
 #include "tap.h"
@@ -144,6 +145,45 @@ test_hostile_start(void)
     buf_release(&bytes);
 }
 
+static bool
+reaches_worker(const char *key)
+{
+    struct buf text = BUF_INIT(256), taken = BUF_INIT(256);
+    bool reaches;
+
+    buf_addf(&text, "{\"%s\":1}", key);
+    reaches = for_joiner_take_job(text.data, NULL, &taken, NULL) == 0 &&
+              !strcmp(taken.data, text.data);
+    buf_release(&text);
+    buf_release(&taken);
+    return reaches;
+}
+
+static void
+list_withheld(const char *const *keys, struct buf *to)
+{
+    for (; *keys; keys++)
+        if (!strchr(*keys, '.') && !reaches_worker(*keys))
+            buf_addf(to, " %s", *keys);
+}
+
+/* With a key withheld by mistake, joiners would compute something else. */
+static void
+test_withheld_keys(void)
+{
+    struct buf keys = BUF_INIT(4096);
+
+    list_withheld(job_key_paths, &keys);
+    is_str(keys.data, " data_dir description hosts init_from threads",
+           "only these keys of a job do not reach a joiner's worker");
+    buf_clear(&keys);
+    list_withheld(program_keys, &keys);
+    is_str(keys.data, " description command chdir env ddp threads hosts origin",
+           "and these of a program");
+    ok(!reaches_worker("unheard_of"), "nor does an unknown key");
+    buf_release(&keys);
+}
+
 static void
 test_private_job(void)
 {
@@ -188,6 +228,7 @@ main(void)
     test_lines();
     test_roster();
     test_hostile_start();
+    test_withheld_keys();
     test_private_job();
     test_neighbours();
     return done();
