@@ -35,7 +35,7 @@ sum         base wire io nn codec job store
 coordinator base wire io invite nn codec data policy job sum ledger checkpoint rundir speed store ebsp
 paramserver base wire io nn codec job store sum ebsp
 worker      base wire io nn codec data job step sum speed client/packet.h launch/guard.h launch/proc.h paramserver/param_server.h
-launch      base wire io
+launch      base wire io invite/invitation.h
 join        base wire io job invite launch
 sim         base nn codec data policy job step ledger checkpoint rundir speed store ebsp wire
 experiment  base nn data policy job rundir speed launch check sim io/link.h ebsp plugins

@@ -8,6 +8,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "invite/invitation.h"
 #include "launch/send/manifest.h"
 #include "wire/frame.h"
 
@@ -54,6 +55,18 @@ is_in_run(struct listing *l, const char *path)
     return l->is_run;
 }
 
+/* Its secret is for those to whom the user gives it. */
+static bool
+is_invitation(const char *path, const struct stat *st)
+{
+    struct invitation v;
+    bool is_one = S_ISREG(st->st_mode) && st->st_size < INVITATION_CAP &&
+                  invitation_load(&v, path, NULL) == 0;
+
+    explicit_bzero(&v, sizeof v);
+    return is_one;
+}
+
 static int
 add_file(struct listing *l, const char *path, const struct stat *st,
          struct err *err)
@@ -96,7 +109,8 @@ add_name(struct listing *l, const char *dir, const char *name, struct err *err)
     if (S_ISDIR(st.st_mode))
         return has_file(path, strlen(path), ".git") ? add_folder(l, path, err)
                                                     : 0;
-    if (!S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode))
+    if ((!S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)) ||
+        is_invitation(path, &st))
         return 0;
     return add_file(l, path, &st, err);
 }
