@@ -210,8 +210,9 @@ cluster_name_links(const struct job *j, bool has_peers)
     return j->program.is_ddp ? "--ddp" : NULL;
 }
 
+/* A joiner counts as a further host. */
 bool
 cluster_has_several_hosts(const struct cluster *c, const struct job *j)
 {
-    return c->hosts.n > 1 && j->workers > 1;
+    return c->hosts.takes_joiners || (c->hosts.n > 1 && j->workers > 1);
 }

@@ -84,6 +84,9 @@ find_process() {
     stderr_has 'must connect to each other for parameter servers'
     home 5 run -r run --ddp -- python3 train.py
     stderr_has '10.77.1.2 has no direct way to this machine, but'
+    nat_hosts=${nat_hosts%,local}
+    home 5 train j.json -r run -p gossip -n 2 --invite invitation
+    stderr_has 'must connect to each other for a policy without a server'
     [ ! -e run ]
     expect 2 train j.json --tunnel sometimes
 }
