@@ -48,7 +48,7 @@ def write_job(o: argparse.Namespace, network: str) -> Path:
     job.update(name=network, layers=NETWORKS[network][0], global_batch=64,
                epochs=3, eval_every=0.1, schedule={"type": "constant"})
     job["data"].update(limit_train=4096, limit_test=400)
-    path = Path(o.work, f"{network}.json")
+    path: Path = o.work / f"{network}.json"
     path.write_text(json.dumps(job))
     return path
 

@@ -42,7 +42,7 @@ experiment  base nn data policy job rundir speed launch check sim io/link.h ebsp
 chaos       base io data job rundir launch
 report      base job rundir
 metrics     base io job rundir
-cluster     base job launch
+cluster     base job launch wire/frame.h
 fetch       base data
 predict     base nn data image table text job
 export      base nn data image table text job predict/model_signature.h

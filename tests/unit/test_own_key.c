@@ -209,8 +209,10 @@ test_other_version(void)
     if (!ok(fd >= 0 && bind(fd, (struct sockaddr *)&at, len) == 0 &&
                 listen(fd, 1) == 0 &&
                 getsockname(fd, (struct sockaddr *)&at, &len) == 0,
-            "a listener"))
+            "a listener")) {
+        close(fd);
         return;
+    }
     v.at.port = ntohs(at.sin_port);
     fflush(stdout);
     pid = fork();
