@@ -220,7 +220,8 @@ struct ebsp_action {
     /* ---- end of ABI 1.1 ---- */
     uint32_t bits; /* RELEASE: of each number, in both directions: 32, 16, 8 or
                     * 4; 0: the job's codecs */
-    uint32_t reserved3;
+    uint32_t overlap; /* RELEASE of a DELTA: steps of the worker's next order
+                       * that it takes right after its push */
     /* ---- end of ABI 1.2 ---- */
 };
 
@@ -264,6 +265,8 @@ enum {
 /* bits of RELEASE.  For a policy that has this in `needs`, the host measures
  * the link of each worker before its JOIN. */
 #define EBSP_CAN_BITS (UINT64_C(1) << 10)
+/* overlap of RELEASE, for a policy that says EBSP_BOUND_OVERLAP */
+#define EBSP_CAN_OVERLAP (UINT64_C(1) << 11)
 
 /* Services that the host lends to a policy, from create to destroy. */
 struct ebsp_host {
@@ -311,6 +314,8 @@ struct ebsp_option {
 /* After create: with these options it is decentralized, as if it needed
  * EBSP_CAN_PEERS. */
 #define EBSP_BOUND_PEERS (UINT64_C(1) << 3)
+/* After create: with these options its orders may overlap.  It never mixes. */
+#define EBSP_BOUND_OVERLAP (UINT64_C(1) << 4)
 
 struct ebsp_bounds {
     uint32_t struct_size;

@@ -41,6 +41,7 @@ struct local {
     const struct ebsp_host *host;
     int64_t limit_ns;
     double share, quorum, cycle, plateau, from, threshold;
+    uint32_t overlap;
     bool is_equal, is_fresh;
     bool weighs_rest; /* see get_rate */
 
@@ -90,6 +91,24 @@ go_via_worker(struct local *s, const struct ebsp_host *host)
     return s->handover ? NULL : "out of memory";
 }
 
+/* Returns why the overlap is not possible, or NULL if it is. */
+static const char *
+check_overlap(const struct local *s, const struct ebsp_host *host)
+{
+    double steps = host->option_number(host->ctx, "steps");
+
+    if (s->limit_ns > 0 || s->threshold > 0 || s->cycle < 1 ||
+        host->option_number(host->ctx, "epochs") > 0 ||
+        host->option_text(host->ctx, "via")[0] == 'w')
+        return "overlap does not go with epochs, limit, cycle, threshold or "
+               "via=worker";
+    if (s->overlap >= steps || steps > STEPS_PER_ORDER)
+        return "overlap needs more steps than itself, and at most 4096";
+    if (!(host->can & EBSP_CAN_OVERLAP))
+        return "overlap does not go with parameter servers";
+    return NULL;
+}
+
 /* Reads the options. Returns why they do not go together, or NULL if they
  * do. */
 static const char *
@@ -102,6 +121,7 @@ read_options(struct local *s, const struct ebsp_host *host)
     s->plateau = host->option_number(host->ctx, "plateau");
     s->from = host->option_number(host->ctx, "from");
     s->threshold = host->option_number(host->ctx, "threshold");
+    s->overlap = (uint32_t)host->option_number(host->ctx, "overlap");
     s->is_equal = host->option_text(host->ctx, "weight")[0] == 'e';
     s->is_fresh = host->option_text(host->ctx, "state")[0] == 'f';
     s->weighs_rest = s->quorum < 1 && !version_is(host, "1.0");
@@ -112,6 +132,8 @@ read_options(struct local *s, const struct ebsp_host *host)
         return "threshold does not go with cycle";
     if (s->threshold > 0 && !(host->can & EBSP_CAN_MIX))
         return "threshold does not go with programs or parameter servers";
+    if (s->overlap > 0)
+        return check_overlap(s, host);
     if (host->option_text(host->ctx, "via")[0] == 'w')
         return go_via_worker(s, host);
     return NULL;
@@ -208,6 +230,8 @@ order(struct local *s, uint32_t worker, const struct ebsp_event *push)
     struct ebsp_action how = stint_next(stint, push);
 
     how.limit_ns = s->limit_ns;
+    if (!s->is_early && s->rounds_left >= 1) /* else no such round follows */
+        how.overlap = s->overlap;
     if (s->threshold > 0)
         how.contribution = EBSP_PUSH_LOCAL;
     if (stint->given > 1)
@@ -439,7 +463,8 @@ local_bounds(void *self, struct ebsp_bounds *b)
 {
     const struct local *s = self;
 
-    b->flags = EBSP_BOUND_STALENESS | (s->handover ? EBSP_BOUND_PEERS : 0);
+    b->flags = EBSP_BOUND_STALENESS | (s->handover ? EBSP_BOUND_PEERS : 0) |
+               (s->overlap ? EBSP_BOUND_OVERLAP : 0);
     b->max_staleness = 0;
 }
 
@@ -465,6 +490,13 @@ static const struct ebsp_option options[] = {
         .help = "above 0, instead of steps: milliseconds of a round",
         .type = EBSP_OPTION_NUMBER,
         .maximum = 3600000,
+    },
+    {
+        .name = "overlap",
+        .fallback = "0",
+        .help = "steps of the next round that are taken during the exchange",
+        .type = EBSP_OPTION_INTEGER,
+        .maximum = 4095,
     },
     {
         .name = "share",

@@ -113,6 +113,8 @@ release_event(struct coordinator *co, const struct worker_slot *w,
         events_num(e, "lr_factor", how->lr_factor);
     if (how->bits)
         events_uint(e, "bits", how->bits);
+    if (how->overlap)
+        events_uint(e, "overlap", how->overlap);
     if (how->batch) {
         events_uint(e, "batch", how->batch);
         events_uint(e, "of", co->c.job->batch);

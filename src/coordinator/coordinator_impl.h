@@ -102,6 +102,7 @@ struct worker_slot {
     bool pushed;     /* `push_msg` has arrived and is not handled yet */
     int64_t held_since_ns; /* when its push was complete or it became ready */
     int64_t ordered_ns;    /* when its order was sent */
+    int64_t earlier_ns;    /* and the one before, whose overlap began it */
     /* Until then its program has waited for others, and so was not stuck. */
     int64_t waited_until_ns;
 

@@ -136,7 +136,7 @@ coordinator_leave_policy(struct coordinator *co, struct worker_slot *w,
     } else if (policy_host_get_state(co->host, w->rank) == POLICY_HOST_HELD) {
         w->sums.held_ns += now - w->held_since_ns;
     }
-    co->n_given_back += w->order.carried.n;
+    co->n_given_back += w->order.carried.n + w->order.ahead.n;
     if (ledger_lose(&co->ledger, &w->order, &err) != 0 ||
         policy_host_leave(co->host, now, w->rank, &err) != 0)
         coordinator_fail(co, &err);

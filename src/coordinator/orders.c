@@ -70,9 +70,10 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
     struct buf body = BUF_INIT(FRAME_MAX_BODY);
     struct err why = ERR_INIT;
     struct msg_cursor small[16];
-    struct msg_cursor *step = w->order.n > ARRAY_LEN(small)
-                                  ? mem_alloc(w->order.n, sizeof *step)
-                                  : small;
+    size_t n =
+        (size_t)w->order.n + 1 + w->order.overlap; /* 1: see amend_order */
+    struct msg_cursor *step =
+        n > ARRAY_LEN(small) ? mem_alloc(n, sizeof *step) : small;
     struct msg_order m;
     struct params *sent;
     int r;
@@ -95,6 +96,7 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
         mem_free(step);
     if (r == 0)
         r = buf_ok(&body, err);
+    w->earlier_ns = w->ordered_ns;
     w->ordered_ns = clock_now_ns();
     link_meter_on_order(w);
     transfer_expect(w);

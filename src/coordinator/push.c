@@ -16,6 +16,8 @@ read_push(struct worker_slot *w, const struct frame_head *h, const void *body,
 {
     const struct coordinator *co = w->coordinator;
     struct msg_push *m = &w->push_msg;
+    int64_t since_ns =
+        policy_host_overlaps(co->host) ? w->earlier_ns : w->ordered_ns;
 
     if (msg_get_push(m, body, h->body_len, err) != 0)
         return -1;
@@ -23,8 +25,8 @@ read_push(struct worker_slot *w, const struct frame_head *h, const void *body,
         !co->engine->take_answer(w))
         return err_set(err, ERR_PROTO, "push does not answer its order");
     work_times_clamp(&m->times, clock_now_ns() - co->clock.made_ns);
-    slot_limit_time(&m->times.data_ns, w->ordered_ns);
-    slot_limit_time(&m->times.compute_ns, w->ordered_ns);
+    slot_limit_time(&m->times.data_ns, since_ns);
+    slot_limit_time(&m->times.compute_ns, since_ns);
     return transfer_take_push(w, m, h, err);
 }
 

@@ -154,6 +154,20 @@ worker_json(const struct worker_slot *w)
         "rejoins", (int)w->rejoins, "bad_pushes", (int)w->trust.bad_pushes);
 }
 
+/* The share of their own time in which the workers did nothing but transfer. */
+static double
+get_link_share(const struct coordinator *co)
+{
+    double link = 0, wall = 0;
+
+    for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
+         w++) {
+        link += seconds(w->bye.times.push_ns + w->bye.times.pull_ns);
+        wall += seconds(w->bye.wall_ns);
+    }
+    return wall > 0 ? link / wall : NAN;
+}
+
 static json_t *
 histogram_json(const uint64_t bins[POLICY_HOST_HISTOGRAM])
 {
@@ -255,6 +269,7 @@ fill(const struct coordinator *co, json_t *v)
     PUT("staleness_histogram", histogram_json(sums.histogram));
     PUT("max_gap", INT(sums.max_gap));
     PUT("waiting_share", number(st.waiting_share));
+    PUT("link_share", number(get_link_share(co)));
     PUT("bytes_pushed", INT(sums.bytes_pushed));
     PUT("bytes_pulled", INT(sums.bytes_pulled));
     PUT("bytes_exchanged", INT(sums.bytes_exchanged));

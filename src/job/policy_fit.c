@@ -69,11 +69,12 @@ servers_refuse(const struct policy_host_release *how)
  */
 #define CAN_STEP (EBSP_CAN_LOCAL_STEPS | EBSP_CAN_ELASTIC | EBSP_CAN_STAY)
 #define CAN_ALL                                                                \
-    (CAN_STEP | EBSP_CAN_MIX | EBSP_CAN_PEERS | EBSP_CAN_PARTS | EBSP_CAN_BITS)
+    (CAN_STEP | EBSP_CAN_MIX | EBSP_CAN_PEERS | EBSP_CAN_PARTS |               \
+     EBSP_CAN_BITS | EBSP_CAN_OVERLAP)
 
 static const struct abilities engines[] = {
     [ENGINE_NETWORK] = {.can = CAN_ALL},
-    [ENGINE_PROGRAM] = {.can = CAN_STEP | EBSP_CAN_BITS,
+    [ENGINE_PROGRAM] = {.can = CAN_STEP | EBSP_CAN_BITS | EBSP_CAN_OVERLAP,
                         .name = "a program",
                         .refuse = program_refuses,
                         .way_out = "; for unequal machines try -p balance"},

@@ -159,6 +159,21 @@ count_averaged(const struct ledger *l, const struct policy_host_release *how)
     return how->scaled ? l->job->workers : 1;
 }
 
+/* Sets mini-batches aside for the overlap, which shrinks to what is left. */
+static int
+take_ahead(struct ledger *l, struct order *s, uint32_t worker, uint32_t batch,
+           struct err *err)
+{
+    struct data_cursor at;
+
+    while (s->ahead.n < s->overlap && s->n + s->ahead.n < WIRE_MAX_STEPS &&
+           assign_take(l->assign, worker, batch, &at))
+        if (batch_list_add(&s->ahead, &at, 1, 0, err) != 0)
+            return -1;
+    s->overlap = (uint32_t)s->ahead.n;
+    return 0;
+}
+
 int
 ledger_take(struct ledger *l, struct order *s, uint32_t worker,
             const struct policy_host_release *how, bool *none, struct err *err)
@@ -167,10 +182,12 @@ ledger_take(struct ledger *l, struct order *s, uint32_t worker,
     uint64_t sure; /* samples that it will compute */
 
     if (policy_fit_check_order(l->job, how, err) != 0 ||
-        order_reserve(s, steps, err) != 0 ||
+        order_reserve(s, steps + (uint32_t)s->ahead.n, err) != 0 ||
         (!how->keep && ledger_forget(l, s, err) != 0))
         return -1;
-    s->n = 0;
+    for (s->n = 0; s->n < s->ahead.n; s->n++)
+        s->cursor[s->n] = s->ahead.v[s->n];
+    batch_list_clear(&s->ahead);
     while (s->n < steps &&
            assign_take(l->assign, worker, how->batch, &s->cursor[s->n]))
         s->n++;
@@ -182,6 +199,8 @@ ledger_take(struct ledger *l, struct order *s, uint32_t worker,
         ledger_count_replica(l, s);
     s->is_empty = s->n == 0;
     order_begin(s, how);
+    if (take_ahead(l, s, worker, how->batch, err) != 0)
+        return -1;
     s->iteration++;
     s->version = store_get_version(l->store);
     sure = how->limit_ns > 0 && s->n > 0 ? s->cursor[0].count : s->samples;
@@ -245,11 +264,19 @@ ledger_trim(struct ledger *l, struct order *s, uint32_t n, struct err *err)
 }
 
 int
+ledger_return(struct ledger *l, const struct batch_list *p, struct err *err)
+{
+    for (size_t i = 0; i < p->n; i++)
+        if (assign_give_back(l->assign, &p->v[i], err) != 0)
+            return -1;
+    return 0;
+}
+
+int
 ledger_forget(struct ledger *l, struct order *s, struct err *err)
 {
-    for (size_t i = 0; i < s->carried.n; i++)
-        if (assign_give_back(l->assign, &s->carried.v[i], err) != 0)
-            return -1;
+    if (ledger_return(l, &s->carried, err) != 0)
+        return -1;
     unload(l, s);
     return 0;
 }

@@ -50,6 +50,11 @@ struct order {
     /* The mini-batches of earlier LOCAL orders, whose work is in the
      * worker's model. */
     struct batch_list carried;
+    /* The steps that the worker takes right after its push, and the
+     * mini-batches that are set aside for them.  Its next order begins with
+     * these.  A program has them in its prefetch queue instead. */
+    uint32_t overlap;
+    struct batch_list ahead;
     bool has_replica; /* the worker has a replica of the model */
     /* The server's part of a MIX into the worker's model, which travels with
      * the next order. It is a reference, or NULL. */
@@ -194,8 +199,8 @@ typedef const float *ledger_model_fn(void *ctx, uint32_t worker);
 int ledger_exchange(struct ledger *l, struct exchange *x,
                     ledger_model_fn *get_model, void *ctx, double *lr,
                     struct err *err);
-/* The worker is lost: ledger_forget, and ledger_undo if it had the last model.
- */
+/* The worker is lost: returns what it carries and what is set aside for it, and
+ * calls ledger_undo if it had the last model. */
 int ledger_lose(struct ledger *l, struct order *s, struct err *err);
 /* Returns what was done since the last snapshot to the queue. */
 int ledger_undo(struct ledger *l, struct err *err);
@@ -232,7 +237,8 @@ void order_gather(struct order *s, const float *params);
 bool order_is_pending(const struct order *s);
 /* The samples of its first n mini-batches. */
 uint64_t order_count_samples(const struct order *s, uint32_t n);
-/* The order as a message, without parameters.  step: room for s->n. */
+/* The order as a message, without parameters.  step: room for s->n +
+ * s->overlap. */
 struct msg_order order_get_message(const struct order *s,
                                    struct msg_cursor *step);
 /* Notes the answer to the order, and returns what the policy is told about

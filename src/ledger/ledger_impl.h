@@ -11,5 +11,8 @@ void ledger_mark_done(struct ledger *l);
 int batch_list_add(struct batch_list *p, const struct data_cursor *v, size_t n,
                    double lr_sum, struct err *err);
 void batch_list_clear(struct batch_list *p);
+/* Returns these mini-batches to the queue, and leaves the list as it is. */
+int ledger_return(struct ledger *l, const struct batch_list *p,
+                  struct err *err);
 
 #endif

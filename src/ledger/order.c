@@ -23,6 +23,8 @@ order_begin(struct order *s, const struct policy_host_release *how)
     s->terms.limit_ns = how->limit_ns;
     s->contribution = how->contribution;
     s->bits = how->bits;
+    s->overlap =
+        how->overlap < WIRE_MAX_STEPS ? how->overlap : WIRE_MAX_STEPS - 1;
     s->factor = how->lr_factor;
     s->is_sized = how->batch > 0;
 }
@@ -85,8 +87,9 @@ order_count_samples(const struct order *s, uint32_t n)
 struct msg_order
 order_get_message(const struct order *s, struct msg_cursor *step)
 {
-    for (uint32_t i = 0; i < s->n; i++) {
-        const struct data_cursor *c = &s->cursor[i];
+    for (uint32_t i = 0; i < s->n + s->ahead.n; i++) {
+        const struct data_cursor *c =
+            i < s->n ? &s->cursor[i] : &s->ahead.v[i - s->n];
 
         step[i] = (struct msg_cursor){c->epoch, c->shard, c->first, c->count};
     }
@@ -94,13 +97,15 @@ order_get_message(const struct order *s, struct msg_cursor *step)
                               .version = s->version,
                               .flags = s->flags |
                                        (s->is_sized ? MSG_ORDER_SIZED : 0u) |
-                                       (s->bits ? MSG_ORDER_BITS : 0u),
+                                       (s->bits ? MSG_ORDER_BITS : 0u) |
+                                       (s->overlap ? MSG_ORDER_OVERLAP : 0u),
                               .contribution = s->contribution,
                               .lr = s->lr,
                               .n_steps = s->n,
                               .step = step,
                               .terms = s->terms,
-                              .bits = s->bits};
+                              .bits = s->bits,
+                              .overlap = s->overlap};
 }
 
 struct policy_host_push
@@ -160,6 +165,7 @@ order_release(struct order *s)
     mem_free(s->narrow.params);
     mem_free(s->cursor);
     mem_free(s->carried.v);
+    mem_free(s->ahead.v);
     mem_free(s->absent);
     memset(s, 0, sizeof *s);
 }

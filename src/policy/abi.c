@@ -75,8 +75,8 @@ AT(ebsp_action, end, 104);
 AT(ebsp_action, draw, 112);
 ENDS(draw, ebsp_action, 120);
 AT(ebsp_action, bits, 120);
-AT(ebsp_action, reserved3, 124);
-ENDS(reserved3, ebsp_action, 128);
+AT(ebsp_action, overlap, 124);
+ENDS(overlap, ebsp_action, 128);
 
 AT(ebsp_value, name, 0);
 AT(ebsp_value, value, 8);

@@ -193,6 +193,24 @@ check_parts(const struct policy_host *h, const struct ebsp_action *a)
     return NULL;
 }
 
+static const char *
+check_overlap(const struct policy_host *h, const struct policy_host_worker *w,
+              const struct ebsp_action *a)
+{
+    bool is_plain = a->contribution == EBSP_PUSH_DELTA && a->limit_ns == 0;
+
+    if (a->overlap > 0 && (h->config.lacks & EBSP_CAN_OVERLAP))
+        return "overlap, which this way of running cannot do";
+    if (a->overlap > 0 && !policy_host_overlaps(h))
+        return "overlap without EBSP_BOUND_OVERLAP";
+    if (a->overlap > 0 && !is_plain)
+        return "overlap is for a DELTA without a limit";
+    if (w->is_ahead && (!is_plain || (a->flags & EBSP_RELEASE_KEEP)))
+        return "after an overlap comes a DELTA without KEEP and without a "
+               "limit";
+    return check_parts(h, a);
+}
+
 /* NULL, or what is wrong with a RELEASE. */
 static const char *
 check_release(const struct policy_host *h, const struct policy_host_worker *w,
@@ -230,7 +248,7 @@ check_release(const struct policy_host *h, const struct policy_host_worker *w,
         return "bits is none of 0, 4, 8, 16 and 32";
     if (a->bits != 0 && (h->config.lacks & EBSP_CAN_BITS))
         return "bits, which this way of running cannot choose";
-    return check_parts(h, a);
+    return check_overlap(h, w, a);
 }
 
 static int
@@ -252,6 +270,7 @@ do_release(struct policy_host *h, const struct ebsp_action *a)
         .lr_factor = a->lr_factor > 0 ? a->lr_factor : 1,
         .batch = a->batch,
         .bits = a->bits,
+        .overlap = a->overlap,
         .rest = a->flags & EBSP_RELEASE_REST,
         .fresh = a->flags & EBSP_RELEASE_FRESH,
         .scaled = a->flags & EBSP_RELEASE_SCALED,
@@ -271,6 +290,7 @@ do_release(struct policy_host *h, const struct ebsp_action *a)
         return -1;
     w->state = POLICY_HOST_RUNNING;
     w->released_ns = h->now_ns;
+    w->is_ahead = how.overlap > 0;
     w->is_local = how.contribution == EBSP_PUSH_LOCAL;
     if (!how.keep) {
         w->carries = false;
@@ -343,7 +363,7 @@ policy_host_run(struct policy_host *h, const struct ebsp_action *a)
 static const char *
 get_stray_field(const struct ebsp_action *a, unsigned uses)
 {
-    if (a->reserved != 0 || a->reserved2 != 0 || a->reserved3 != 0)
+    if (a->reserved != 0 || a->reserved2 != 0)
         return "reserved";
     if (!(uses & USES_EDGES) &&
         (a->edges || a->n_edges != 0 || a->edge_stride != 0))
@@ -365,8 +385,8 @@ get_stray_field(const struct ebsp_action *a, unsigned uses)
             return "limit_ns";
         if (a->draw != 0)
             return "draw";
-        if (a->bits != 0)
-            return "bits";
+        if (a->bits != 0 || a->overlap != 0)
+            return a->bits != 0 ? "bits" : "overlap";
         if (a->steps != 0 || a->batch != 0)
             return a->steps != 0 ? "steps" : "batch";
         if (a->contribution != 0 || a->lr_factor != 0)

@@ -15,6 +15,8 @@ policy_host_check_mix(const struct policy_host *h, const struct ebsp_action *a)
 
     if (h->config.lacks & EBSP_CAN_MIX)
         return "this way of running cannot do it";
+    if (policy_host_overlaps(h))
+        return "a policy with EBSP_BOUND_OVERLAP cannot mix";
     if (!h->is_started)
         return "START has not come yet";
     if (!h->has_peers && (a->flags & ~EBSP_MIX_OUTER))

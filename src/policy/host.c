@@ -316,3 +316,9 @@ policy_host_get_max_workers(const struct policy_host *h)
 {
     return h->config.max_workers;
 }
+
+bool
+policy_host_overlaps(const struct policy_host *h)
+{
+    return h->bounds.flags & EBSP_BOUND_OVERLAP;
+}

@@ -40,6 +40,7 @@ struct policy_host_release {
     uint32_t contribution; /* EBSP_PUSH_* */
     double lr_factor;      /* 1: as scheduled */
     uint32_t batch;        /* samples per step; 0: the job's */
+    uint32_t overlap;      /* steps of its next order, taken after its push */
     bool fresh;            /* its local optimizer starts anew */
     bool scaled;           /* its steps have the rate of an update by all */
     bool levels;           /* its delta has the values of statistics */
@@ -168,6 +169,8 @@ int policy_host_resume(struct policy_host *h, struct err *err);
 /* Is the policy decentralized?  Then a worker that has left FINISHED keeps its
  * model and what it carries, and policy_host_leave counts for it, too. */
 bool policy_host_has_peers(const struct policy_host *h);
+/* Has the policy said that its orders may overlap? */
+bool policy_host_overlaps(const struct policy_host *h);
 /* For `lr_scaling`: does the run's model move by the mean of all workers'
  * steps?  A policy that is decentralized only by an option keeps the rate that
  * it has without. */

@@ -46,6 +46,7 @@ struct policy_host_worker {
     bool has_push;         /* arrived, and neither added nor dropped */
     bool has_params;       /* received since it joined */
     bool is_local;         /* its last order was LOCAL */
+    bool is_ahead;         /* its last order had an overlap */
     bool carries;          /* LOCAL work is in its model only */
     uint64_t clock;        /* until it is in `clocks`: its initial value */
     uint64_t base_version; /* of its parameters */

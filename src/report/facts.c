@@ -53,6 +53,15 @@ get_waiting(const struct run_data *a)
     return all_s > 0 ? (wait_s - a->earlier_wait_s) / all_s : NAN;
 }
 
+static double
+get_link_share(const struct run_data *a)
+{
+    double wait_s, all_s = run_data_sum(a, &wait_s);
+    double hidden_s, link_s = run_data_transfer(a, &hidden_s);
+
+    return all_s > 0 ? (link_s - hidden_s) / all_s : NAN;
+}
+
 static void
 take_curves(struct run_data *a)
 {
@@ -209,6 +218,7 @@ run_data_conclude(struct run_data *a, struct err *err)
         take_parts(a);
         take_histogram(a);
     }
+    a->facts.link_share = get_link_share(a);
     return 0;
 }
 

@@ -78,6 +78,7 @@ static const struct fact {
     FACT("epochs", epochs, html_fixed, 0),
     FACT("updates", updates, html_count, 0),
     FACT("pushes", pushes, html_count, 0),
+    FACT("link", link_share, html_percent, -1),
     FACT("sent", bytes_pulled, html_bytes, 0),
     FACT("received", bytes_pushed, html_bytes, 0),
     FACT("between workers", bytes_exchanged, html_bytes, 0),

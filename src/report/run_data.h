@@ -60,6 +60,7 @@ struct run_data_facts {
     double accuracy, best_accuracy, test_loss, train_loss;
     double updates, pushes, dropped, lost;
     double waiting_share, mean_staleness, max_staleness;
+    double link_share; /* of the time: workers only pushed or pulled */
     double bytes_pushed, bytes_pulled, bytes_exchanged;
 };
 

@@ -86,6 +86,23 @@ overview(const struct run_data *a, size_t n, FILE *f)
 }
 
 static void
+traffic(const struct run_data_facts *s, FILE *f)
+{
+    char up[32], down[32], across[32];
+
+    if (isfinite(s->bytes_pushed) && isfinite(s->bytes_pulled))
+        fprintf(f, "workers sent %s and received %s%s%s\n",
+                str_bytes(up, s->bytes_pushed),
+                str_bytes(down, s->bytes_pulled),
+                s->bytes_exchanged > 0 ? "; between them: " : "",
+                s->bytes_exchanged > 0 ? str_bytes(across, s->bytes_exchanged)
+                                       : "");
+    if (isfinite(s->link_share))
+        fprintf(f, "the link cost %.1f %% of their time\n",
+                100 * s->link_share);
+}
+
+static void
 hidden(const struct run_data *a, FILE *f)
 {
     double hidden_s, all_s = run_data_transfer(a, &hidden_s);
@@ -142,6 +159,7 @@ workers(const struct run_data *a, FILE *f)
             fprintf(f, " %*.3f", COLUMN - 1, w->part_s[k]);
         fputc('\n', f);
     }
+    traffic(&a->facts, f);
     hidden(a, f);
     consensus(&a->peers, f);
     if (a->superstep.n) {

@@ -169,6 +169,7 @@ read_release(struct event *e, struct err *err)
             0 ||
         get_u32(e, "batch", 0, UINT32_MAX, &v->batch, err) != 0 ||
         get_u32(e, "bits", 4, 32, &v->bits, err) != 0 ||
+        get_u32(e, "overlap", 0, UINT32_MAX, &v->overlap, err) != 0 ||
         get_u32(e, "of", 0, UINT32_MAX, &v->of, err) != 0 ||
         get_u32(e, "steps", keep ? 0 : 1, EVENT_MAX_STEPS, &v->steps, err) !=
             0 ||

@@ -107,11 +107,12 @@ struct event_release {
     double begin, end; /* of the hidden units; end 0: all */
     uint64_t draw;
     int64_t limit_ns;
-    uint32_t contribution;    /* EBSP_PUSH_* */
-    double lr_factor;         /* absent: 1 */
-    uint32_t batch;           /* 0: the job's */
-    uint32_t of;              /* the job's, if `batch` is another; 0: unknown */
-    uint32_t bits;            /* 0: the job's codecs */
+    uint32_t contribution; /* EBSP_PUSH_* */
+    double lr_factor;      /* absent: 1 */
+    uint32_t batch;        /* 0: the job's */
+    uint32_t of;           /* the job's, if `batch` is another; 0: unknown */
+    uint32_t bits;         /* 0: the job's codecs */
+    uint32_t overlap;
     uint32_t steps;           /* absent: 1 */
     struct data_cursor first; /* event_get_batch returns all */
 };

@@ -140,14 +140,16 @@ pull(struct learner *l, struct learner_worker *p, bool keep, struct err *err)
 static int
 reserve_steps(struct learner *l, const struct order *s, struct err *err)
 {
-    if (s->n > l->cap_steps) {
+    uint32_t n = s->n + s->overlap;
+
+    if (n > l->cap_steps) {
         struct msg_cursor *more =
-            mem_resize(l->step, l->cap_steps, s->n, sizeof *more);
+            mem_resize(l->step, l->cap_steps, n, sizeof *more);
 
         if (!more)
             return err_nomem(err);
         l->step = more;
-        l->cap_steps = s->n;
+        l->cap_steps = n;
     }
     return 0;
 }
@@ -170,7 +172,7 @@ compute_push(struct learner *l, struct learner_worker *p, size_t missing,
     if (network_run(&l->network, &p->state, &order, missing, err) != 0)
         return -1;
     p->result = order_take_push(&p->order, done->tensors, &done->result);
-    return 0;
+    return order.overlap > 0 ? network_run_ahead(&l->network, err) : 0;
 }
 
 static int

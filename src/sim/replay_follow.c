@@ -31,6 +31,7 @@ follow_release(struct replay *p, struct err *err)
                                       .lr_factor = v->lr_factor,
                                       .batch = v->batch,
                                       .bits = v->bits,
+                                      .overlap = v->overlap,
                                       .fresh = v->fresh,
                                       .scaled = v->scaled,
                                       .levels = v->levels,
@@ -56,6 +57,10 @@ follow_release(struct replay *p, struct err *err)
         return jcur_fail(at, err, "the order is not LOCAL");
     if (how.keep && s->carried.n > 0 && how.contribution == EBSP_PUSH_GRADIENT)
         return jcur_fail(at, err, "worker %u carries local work", rank);
+    if ((how.overlap > 0 || s->ahead.n > 0) &&
+        (how.contribution != EBSP_PUSH_DELTA || how.limit_ns > 0 ||
+         how.end > 0))
+        return jcur_fail(at, err, "only plain deltas overlap");
     if (learner_release(p->l, rank, shard, &how, &none, err) != 0)
         return -1;
     if (s->is_empty && v->steps == 0)

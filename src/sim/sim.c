@@ -91,6 +91,9 @@ handle_push(struct sim *s, uint32_t worker, int64_t arrived_ns, struct err *err)
     }
     push.compute_ns = w->computing_ns;
     push.transfer_ns = arrived_ns - w->ordered_ns - w->computing_ns;
+    if (push.transfer_ns < 0) /* an overlap has hidden all of it */
+        push.transfer_ns = 0;
+    s->r->link_share += (double)push.transfer_ns / 1e9; /* a sum for now */
     push.bytes = push.transfer_ns > 0 ? w->pull_bytes + w->push_bytes : 0;
     w->held_since_ns = s->now_ns;
     s->r->iterations += w->steps;
@@ -109,6 +112,8 @@ lose_worker(struct sim *s, uint32_t worker, struct err *err)
         return 0;
     w->gone_ns = s->now_ns > 0 ? s->now_ns : 1;
     s->r->lost++;
+    s->n_returned += w->ahead.steps;
+    s->left += w->ahead.samples;
     if (w->idle) {
         w->idle = false;
         s->n_idle--;
@@ -247,6 +252,7 @@ fill_result(struct sim *s)
         present += w->gone_ns ? (double)w->gone_ns / 1e9 : r->seconds;
     }
     r->waiting_share = present > 0 ? held / present : 0;
+    r->link_share = present > 0 ? r->link_share / present : 0;
     if (hs.applied > 0)
         r->mean_staleness = (double)hs.sum_staleness / (double)hs.applied;
     if (r->supersteps > 0) {

@@ -68,6 +68,7 @@ struct sim_result {
     uint64_t bytes_pushed, bytes_pulled, lost;
     uint64_t bytes_exchanged; /* between workers */
     double waiting_share;     /* of the time that workers were present */
+    double link_share;        /* of that time: they only pushed or pulled */
     double mean_staleness;
     uint64_t max_staleness, max_gap;
     uint64_t histogram[POLICY_HOST_HISTOGRAM];

@@ -141,26 +141,42 @@ on_mix(void *ctx, struct mix *m, bool *waits, struct err *err)
     return 0;
 }
 
+/* Without a learner: hands out up to so many samples. */
+static uint64_t
+take_samples(struct sim *s, uint64_t wanted)
+{
+    uint64_t samples = wanted < s->left ? wanted : s->left;
+
+    s->left -= samples;
+    return samples;
+}
+
+/* *ahead: the steps of the order's overlap. */
 static int
 take_work(struct sim *s, uint32_t worker, const struct policy_host_release *how,
-          struct err *err)
+          struct sim_ahead *ahead, struct err *err)
 {
     struct sim_worker *w = &s->worker[worker];
     uint64_t batch = how->batch ? how->batch : s->c->batch;
+    const struct order *o;
     bool none;
 
     if (!s->c->learner) {
-        w->samples = how->steps * batch;
-        if (w->samples > s->left)
-            w->samples = s->left;
+        w->samples = w->ahead.samples;
+        if (w->samples < how->steps * batch)
+            w->samples += take_samples(s, how->steps * batch - w->samples);
         w->steps = (uint32_t)((w->samples + batch - 1) / batch);
-        s->left -= w->samples;
+        ahead->samples = take_samples(s, how->overlap * batch);
+        ahead->steps = (uint32_t)((ahead->samples + batch - 1) / batch);
         return 0;
     }
     if (learner_release(s->c->learner, worker, worker, how, &none, err) != 0)
         return -1;
-    w->steps = none ? 0 : learner_get_order(s->c->learner, worker)->n;
-    w->samples = none ? 0 : learner_get_order(s->c->learner, worker)->samples;
+    o = learner_get_order(s->c->learner, worker);
+    w->steps = none ? 0 : o->n;
+    w->samples = none ? 0 : o->samples;
+    ahead->steps = (uint32_t)o->ahead.n;
+    ahead->samples = o->ahead.samples;
     return 0;
 }
 
@@ -241,25 +257,40 @@ cut_short(struct sim *s, uint32_t worker, int64_t limit_ns, struct err *err)
     return l ? learner_finish(l, worker, 1, w->begin, err) : 0;
 }
 
-/* Schedules the end of the worker's order. */
+/* Returns when n steps that begin at t end. */
+static int64_t
+take_steps(struct speed *speed, uint32_t n, int64_t t, double unit_ns)
+{
+    for (uint32_t i = 0; i < n; i++)
+        t = sim_later(t, speed_time(speed, speed->at++, t, unit_ns));
+    return t;
+}
+
+/* Schedules the end of the worker's order, whose parameters are there at
+ * `begin`.  Its overlap follows. */
 static int
 compute(struct sim *s, uint32_t worker, const struct policy_host_release *how,
-        double size, int64_t begin, struct err *err)
+        struct sim_ahead ahead, double size, int64_t begin, struct err *err)
 {
     struct sim_worker *w = &s->worker[worker];
     struct speed *speed = &s->c->speeds->worker[worker];
     double unit_ns =
         w->steps ? size * get_unit_ns(s, how, (double)w->samples / w->steps)
                  : 0;
-    int64_t t = begin;
+    uint32_t left = w->steps > w->ahead.steps ? w->steps - w->ahead.steps : 0;
+    int64_t t;
 
-    for (uint32_t i = 0; i < w->steps; i++)
-        t = sim_later(t, speed_time(speed, speed->at++, t, unit_ns));
-    w->computing_ns = t - begin;
+    if (begin < w->ahead.end_ns)
+        begin = w->ahead.end_ns;
+    w->computing_ns = take_steps(speed, left, begin, unit_ns) - begin;
     w->begin = 0;
     if (how->partial && cut_short(s, worker, how->limit_ns, err) != 0)
         return -1;
     t = begin + w->computing_ns;
+    w->computing_ns += w->ahead.computing_ns;
+    ahead.end_ns = take_steps(speed, ahead.steps, t, unit_ns);
+    ahead.computing_ns = ahead.end_ns - t;
+    w->ahead = ahead;
     return time_queue_put(&s->queue, t, worker) == 0 ? 0 : err_nomem(err);
 }
 
@@ -274,6 +305,7 @@ on_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
     int64_t begin = t,
             out_free_ns = s->out_free_ns; /* if there is work for it */
     struct policy_host_release limited;
+    struct sim_ahead ahead = {0};
     struct size size;
     uint64_t bytes = 0;
 
@@ -288,7 +320,7 @@ on_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
         how = &limited;
     }
     if ((!how->keep && sim_forget(s, worker, err) != 0) ||
-        take_work(s, worker, how, err) != 0)
+        take_work(s, worker, how, &ahead, err) != 0)
         return -1;
     w->held_ns += t - w->held_since_ns;
     if (w->steps == 0 && (w->carried == 0 || s->peer)) {
@@ -306,7 +338,7 @@ on_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
     w->ordered_ns = t;
     s->out_free_ns = out_free_ns;
     s->r->bytes_pulled += bytes;
-    return compute(s, worker, how, size.time, begin, err);
+    return compute(s, worker, how, ahead, size.time, begin, err);
 }
 
 static void

@@ -14,7 +14,15 @@
 #define SIM_ARRIVED   (UINT64_C(1) << 62)
 #define SIM_EXCHANGED (UINT64_C(1) << 63)
 
+/* The steps of its next order that a worker takes right after its push. */
+struct sim_ahead {
+    uint32_t steps;
+    uint64_t samples;
+    int64_t computing_ns, end_ns;
+};
+
 struct sim_worker {
+    struct sim_ahead ahead;
     int64_t held_since_ns, held_ns;
     int64_t computing_ns; /* of its current iteration */
     uint32_t steps;

@@ -60,6 +60,20 @@ blend(struct worker_model *m, const struct segtab *t,
     m->base = NULL;
 }
 
+/* Makes the model the pulled parameters plus what it has learned since its
+ * push.  Statistics stay its own, because such a sum could be a negative
+ * variance. */
+static void
+rebase(struct worker_model *m, const struct segtab *t, const float *pulled)
+{
+    for (const struct segment *s = t->seg; s < t->seg + t->n; s++)
+        if (s->kind != SEGMENT_STAT)
+            vec_add_difference(m->now + s->offset, 1, pulled + s->offset,
+                               m->base_copy + s->offset, s->count);
+    m->base = pulled;
+    m->is_ahead = false;
+}
+
 int
 worker_model_begin(struct worker_model *m, const struct segtab *t,
                    const struct msg_order *o, const float **params,
@@ -67,6 +81,14 @@ worker_model_begin(struct worker_model *m, const struct segtab *t,
 {
     size_t n = t->n_floats;
 
+    if (m->is_ahead &&
+        (o->contribution != EBSP_PUSH_DELTA || *params == m->now))
+        return err_set(err, ERR_PROTO,
+                       "ORDER: it does not continue the overlap");
+    if (m->is_ahead) {
+        rebase(m, t, *params);
+        *params = m->now;
+    }
     if (m->is_pending)
         settle(m, (float)o->terms.kept, n);
     m->is_pending = false;
@@ -111,4 +133,14 @@ worker_model_end(struct worker_model *m, const struct segtab *t,
     else
         m->base = NULL;
     return distance;
+}
+
+int
+worker_model_go_ahead(struct worker_model *m, const struct segtab *t,
+                      struct err *err)
+{
+    if (copy(&m->base_copy, m->now, t->n_floats, err) != 0)
+        return -1;
+    m->is_ahead = true;
+    return 0;
 }

@@ -18,8 +18,9 @@ struct worker_model {
      * has not moved since. */
     const float *base;
     float *base_copy;
-    float *start;        /* `now` before a LOCAL order */
-    bool is_pending;     /* the weight of that order's work is not known yet */
+    float *start;    /* `now` before a LOCAL order */
+    bool is_pending; /* the weight of that order's work is not known yet */
+    bool is_ahead;   /* `now` has moved on since its push, from `base_copy` */
     struct optim *optim; /* of local steps; NULL: it starts anew */
 };
 
@@ -37,5 +38,9 @@ int worker_model_begin(struct worker_model *m, const struct segtab *t,
  * because the distance is then the norm of the contribution. */
 double worker_model_end(struct worker_model *m, const struct segtab *t,
                         uint32_t contribution, float *push);
+/* After a delta: the model goes on moving, and the next pull adds that movement
+ * to the pulled parameters. */
+int worker_model_go_ahead(struct worker_model *m, const struct segtab *t,
+                          struct err *err);
 
 #endif

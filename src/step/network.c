@@ -189,7 +189,7 @@ take_steps(struct network *n, const float *params, struct err *err)
     int64_t start = s->start_ns;
 
     n->is_late = false;
-    for (uint32_t i = 0; i < o->n_steps; i++) {
+    for (uint32_t i = s->result.n_steps; i < o->n_steps; i++) {
         int64_t before = s->result.times.compute_ns;
 
         if (one_step(n, params, &o->step[i], err) != 0)
@@ -249,4 +249,20 @@ network_run_live(struct network *n, struct step_state *state,
 {
     n->flow = flow;
     return run(n, state, o, 0, err);
+}
+
+int
+network_run_ahead(struct network *n, struct err *err)
+{
+    const struct msg_order *o = n->order.message;
+    const float *params = step_order_begin_ahead(&n->order, err);
+
+    if (!params)
+        return -1;
+    n->flow = NULL;
+    for (uint32_t i = 0; i < o->overlap; i++)
+        if (one_step(n, params, &o->step[o->n_steps + i], err) != 0)
+            return -1;
+    step_order_end_ahead(&n->order);
+    return 0;
 }

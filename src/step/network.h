@@ -76,5 +76,8 @@ int network_run(struct network *n, struct step_state *state,
 int network_run_live(struct network *n, struct step_state *state,
                      const struct msg_order *o, const struct network_flow *flow,
                      struct err *err);
+/* Computes the overlap of the order that has just run, which must have one.
+ * This replaces n->order.result. */
+int network_run_ahead(struct network *n, struct err *err);
 
 #endif

@@ -291,7 +291,12 @@ step_order_begin(struct step_order *s, struct step_state *state,
     s->is_echo = false;
     s->result = (struct msg_push){.iteration = o->iteration,
                                   .version = o->version,
+                                  .samples = state->ahead.samples,
+                                  .correct = state->ahead.correct,
+                                  .n_steps = state->ahead.n_steps,
+                                  .loss = state->ahead.loss,
                                   .is_long = o->flags & MSG_ORDER_TERMS};
+    state->ahead = (struct msg_push){0};
     if (o->contribution == EBSP_PUSH_LOCAL)
         s->result.flags = MSG_PUSH_STAYS;
     if (subnet) /* the model of an earlier order has other units */
@@ -360,4 +365,23 @@ step_order_end(struct step_order *s, struct err *err)
         s->state->params = NULL;
     }
     return r;
+}
+
+const float *
+step_order_begin_ahead(struct step_order *s, struct err *err)
+{
+    struct worker_model *m = &s->state->model;
+
+    if (s->kind != &local_steps) {
+        err_set(err, ERR_PROTO, "ORDER: an overlap without local steps");
+        return NULL;
+    }
+    s->result = (struct msg_push){0};
+    return worker_model_go_ahead(m, s->t, err) == 0 ? m->now : NULL;
+}
+
+void
+step_order_end_ahead(struct step_order *s)
+{
+    s->state->ahead = s->result;
 }

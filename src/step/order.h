@@ -84,4 +84,12 @@ void step_order_echo(struct step_order *s);
  * norm and the distance of the result. */
 int step_order_end(struct step_order *s, struct err *err);
 
+/* After the end of an order with an overlap, the steps of that overlap go
+ * between these two calls.  The first returns what step_order_begin does.  The
+ * next order then begins with their number in result.n_steps.  Meanwhile
+ * nothing uses state->params, state->push or the compressor, which are free for
+ * transfers. */
+const float *step_order_begin_ahead(struct step_order *s, struct err *err);
+void step_order_end_ahead(struct step_order *s);
+
 #endif

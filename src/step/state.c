@@ -30,5 +30,7 @@ void
 step_state_reset(struct step_state *s)
 {
     worker_model_reset_optim(&s->model);
+    s->model.is_ahead = false;
+    s->ahead = (struct msg_push){0};
     residual_clear(&s->residual);
 }

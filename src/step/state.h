@@ -20,6 +20,8 @@ struct step_state {
      * of the state calls replica_init, and replica_begin before each order. */
     struct replica replica;
     struct residual residual;
+    /* What the steps of an overlap have come to; its loss is a sum. */
+    struct msg_push ahead;
 };
 
 void step_state_release(struct step_state *s);
@@ -27,9 +29,10 @@ void step_state_release(struct step_state *s);
 void step_state_lend_push(struct step_state *s, void *memory);
 /* Returns whether the next order has parameters to compute on. */
 bool step_state_has_params(const struct step_state *s);
-/* Drops what earlier orders have left behind: the momentum of local steps and
- * the residual of compression.  This is due when an order is repeated, and when
- * a worker reconnects, because the coordinator treats it as a new one. */
+/* Drops what earlier orders have left behind: the momentum of local steps, an
+ * overlap and the residual of compression.  This is due when an order is
+ * repeated, and when a worker reconnects, because the coordinator treats it as
+ * a new one. */
 void step_state_reset(struct step_state *s);
 
 #endif

@@ -134,8 +134,10 @@ msg_put_order(struct buf *b, const struct msg_order *m)
         put_terms(b, &m->terms);
     if (m->flags & MSG_ORDER_BITS)
         buf_u32(b, m->bits);
+    if (m->flags & MSG_ORDER_OVERLAP)
+        buf_u32(b, m->overlap);
     buf_u32(b, m->n_steps);
-    for (uint32_t i = 0; i < m->n_steps; i++) {
+    for (uint32_t i = 0; i < m->n_steps + m->overlap; i++) {
         buf_u32(b, m->step[i].epoch);
         buf_u32(b, m->step[i].shard);
         buf_u64(b, m->step[i].first);
@@ -260,10 +262,10 @@ msg_get_ready(struct msg_ready *m, const void *p, size_t n, struct err *err)
 static int
 get_steps(struct in *in, struct msg_order *m)
 {
-    m->step = mem_alloc(m->n_steps, sizeof *m->step);
+    m->step = mem_alloc(m->n_steps + m->overlap, sizeof *m->step);
     if (!m->step)
         return err_nomem(in->err);
-    for (uint32_t i = 0; i < m->n_steps; i++) {
+    for (uint32_t i = 0; i < m->n_steps + m->overlap; i++) {
         struct msg_cursor *c = &m->step[i];
 
         c->epoch = rd_u32(&in->r);
@@ -290,7 +292,7 @@ msg_get_order(struct msg_order *m, const void *p, size_t n, struct err *err)
                  m->flags & ~(uint32_t)(MSG_ORDER_PULLS | MSG_ORDER_SIZED |
                                         MSG_ORDER_FRESH | MSG_ORDER_TERMS |
                                         MSG_ORDER_PARTIAL | MSG_ORDER_LEVELS |
-                                        MSG_ORDER_BITS)))
+                                        MSG_ORDER_BITS | MSG_ORDER_OVERLAP)))
         err_set(err, ERR_PROTO, "ORDER: unknown bits in flags %#" PRIx32,
                 m->flags);
     has_terms = m->flags & MSG_ORDER_TERMS;
@@ -308,10 +310,15 @@ msg_get_order(struct msg_order *m, const void *p, size_t n, struct err *err)
     if (in_wrong(&in, m->bits & (m->bits - 1)))
         err_set(err, ERR_PROTO,
                 "ORDER: bits is %" PRIu32 ", expected 4, 8, 16 or 32", m->bits);
+    if (m->flags & MSG_ORDER_OVERLAP)
+        m->overlap = in_u32(&in, "overlap", 1, WIRE_MAX_STEPS - 1);
+    if (in_wrong(&in, m->overlap > 0 && (m->contribution != EBSP_PUSH_DELTA ||
+                                         m->terms.width > 0)))
+        err_set(err, ERR_PROTO, "ORDER: only a delta has an overlap");
     m->n_steps =
         in_u32(&in, "n_steps",
                has_terms && m->contribution != EBSP_PUSH_GRADIENT ? 0 : 1,
-               WIRE_MAX_STEPS);
+               WIRE_MAX_STEPS - m->overlap);
     if (in_wrong(&in, (m->flags & MSG_ORDER_PARTIAL) &&
                           (m->contribution != EBSP_PUSH_GRADIENT ||
                            m->n_steps > 1 || m->terms.limit_ns == 0 ||
@@ -320,7 +327,8 @@ msg_get_order(struct msg_order *m, const void *p, size_t n, struct err *err)
                 "ORDER: a partial one is for one gradient, with a limit");
     /* Checked first, so that a small body cannot cause a large allocation. */
     if (!in.bad && !in.r.bad &&
-        (size_t)(in.r.end - in.r.p) == (size_t)m->n_steps * CURSOR_BYTES) {
+        (size_t)(in.r.end - in.r.p) ==
+            ((size_t)m->n_steps + m->overlap) * CURSOR_BYTES) {
         if (get_steps(&in, m) == 0)
             return 0;
         msg_order_release(m);
@@ -339,7 +347,7 @@ msg_order_release(struct msg_order *m)
 {
     mem_free(m->step);
     m->step = NULL;
-    m->n_steps = 0;
+    m->n_steps = m->overlap = 0;
 }
 
 int

@@ -135,7 +135,8 @@ enum {
     MSG_ORDER_PARTIAL = 1u << 7, /* the limit may cut the gradient short */
     MSG_ORDER_LEVELS = 1u << 8,  /* the delta has the values of statistics */
     MSG_ORDER_PACKED = 1u << 9,  /* bulk has their difference: codec/copy.h */
-    MSG_ORDER_BITS = 1u << 10    /* it has `bits` */
+    MSG_ORDER_BITS = 1u << 10,   /* it has `bits` */
+    MSG_ORDER_OVERLAP = 1u << 11 /* it has `overlap` */
 };
 
 /* The flags by which an order says where its parameters come from. */
@@ -165,6 +166,9 @@ struct msg_order {
     struct msg_cursor *step;
     struct msg_terms terms;
     uint32_t bits; /* as in struct ebsp_action */
+    /* Further cursors in `step`: the first steps of the next order, which are
+     * taken right after the push. */
+    uint32_t overlap;
 };
 
 /* How the contribution is sent. */

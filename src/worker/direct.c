@@ -54,7 +54,7 @@ on_piece(struct worker *w, const struct frame_head *h, const void *body,
     if (vector_in_add(&d->coming, w->iteration, h, body, err) != 0)
         return -1;
     w->pulled_ns = clock_now_ns();
-    w->engine->feed(w, d->coming.done);
+    worker_feed(w, d->coming.done);
     return 0;
 }
 

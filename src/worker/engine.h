@@ -37,6 +37,9 @@ struct engine {
     /* Starts an order on w->state.params, of which the first `have` floats have
      * arrived.  Takes ownership of o->step. */
     void (*order)(struct worker *w, const struct msg_order *o, size_t have);
+    /* The result has been pushed: starts the order's overlap, if it has one,
+     * and returns true then.  The engine calls worker_end_overlap later. */
+    bool (*go_ahead)(struct worker *w);
     /* More parameters have arrived: `have` floats in all. */
     void (*feed)(struct worker *w, size_t have);
     /* The connection is lost, so no more parameters will come.  An order that

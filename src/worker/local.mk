@@ -7,6 +7,7 @@ libebsp_a_SOURCES += \
 	src/worker/handshake.c src/worker/handshake.h \
 	src/worker/knock.c src/worker/knock.h \
 	src/worker/placement.h \
+	src/worker/overlap.c \
 	src/worker/receive.c \
 	src/worker/send.c \
 	src/worker/vectors.c \
@@ -15,6 +16,7 @@ libebsp_a_SOURCES += \
 	src/worker/agent/agent.c src/worker/agent/agent.h \
 	src/worker/agent/env.c \
 	src/worker/agent/lockstep.c \
+	src/worker/agent/ahead.c \
 	src/worker/agent/packet_in.c src/worker/agent/packet_in.h \
 	src/worker/agent/socket.c \
 	src/worker/agent/step.c \

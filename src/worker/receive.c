@@ -24,7 +24,7 @@ place_params(struct worker *w, const struct frame_head *h, const void *body,
     size_t n_bytes = (size_t)h->bulk_len;
     struct msg_order o;
 
-    if (!w->ready || w->engine->is_busy(w))
+    if (!worker_takes_order(w))
         return worker_refuse(h, err);
     if (n_bytes == 0)
         return 0;
@@ -80,10 +80,6 @@ accept_order(struct worker *w, const struct frame_head *h,
 {
     if (choose_params(w, h, o, err) != 0)
         return -1;
-    /* A repeated order: its first result was bad, and so may be what local
-     * steps have left behind. */
-    if (o->iteration == w->iteration)
-        step_state_reset(&w->state);
     w->iteration = o->iteration;
     if (w->placement->pull(w, o, have, err) != 0)
         return -1;
@@ -115,6 +111,7 @@ static int
 on_order(struct worker *w, const struct frame_head *h, const void *body,
          struct err *err)
 {
+    uint64_t last = w->iteration;
     struct msg_order order;
     size_t have;
 
@@ -126,7 +123,7 @@ on_order(struct worker *w, const struct frame_head *h, const void *body,
     }
     uplink_settle(&w->up);
     account(w, order.held_ns);
-    w->engine->order(w, &order, have);
+    worker_start_order(w, &order, order.iteration == last, have);
     return 0;
 }
 

@@ -96,6 +96,7 @@ account(struct worker *w)
     w->total.iterations++;
     work_times_add(&w->total.times, t);
     work_times_add(t, &w->exchange);
+    w->exchange.data_ns = w->exchange.compute_ns = 0; /* of an overlap */
     t->pull_hidden_ns = moved > t->pull_ns ? moved - t->pull_ns : 0;
     w->exchange.push_hidden_ns =
         w->placement->get_sending_ns
@@ -111,6 +112,7 @@ worker_send_push(struct worker *w)
     w->push = w->order->result;
     account(w);
     w->placement->push(w);
+    w->overlap.is_running = !w->up.ending && w->engine->go_ahead(w);
 }
 
 void

@@ -34,6 +34,7 @@ on_lost(void *ctx)
     struct worker *w = ctx;
 
     w->ready = false;
+    worker_drop_next(w);
     w->placement->detach(w);
     w->engine->end_feed(w);
 }
@@ -58,6 +59,7 @@ on_end(void *ctx)
 {
     struct worker *w = ctx;
 
+    worker_drop_next(w);
     w->placement->detach(w);
     w->engine->close(w);
 }

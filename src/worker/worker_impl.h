@@ -3,6 +3,7 @@
  * every run:
  *   worker.c            start, connection and end
  *   receive.c, send.c   frames from and to the coordinator
+ *   overlap.c           steps between a push and the next order
  *   vectors.c           the memory of parameters and contributions
  *   emulation_update.c  the emulated speed and link
  * Two tables hold what differs between runs:
@@ -52,6 +53,15 @@ struct worker {
     uint32_t n_emulations; /* EMULATE frames so far */
     struct msg_push push;  /* the answer to the last order */
 
+    struct {
+        bool is_running;
+        int64_t end_ns; /* of the last one, until the next order starts */
+        bool has_next;  /* an order waits for it */
+        struct msg_order next;
+        bool is_repeated; /* that order is */
+        size_t have;      /* floats of its parameters */
+    } overlap;
+
     int64_t start_ns, ready_ns;
     int64_t zero_ns;                     /* when the run began */
     int64_t push_start_ns, push_sent_ns; /* of the last push */
@@ -94,6 +104,19 @@ void worker_push_is_sent(struct worker *w);
 void worker_send_fetch(struct worker *w, const struct msg_fetch *m);
 /* Sends BYE, and ends the worker. */
 void worker_send_bye(struct worker *w);
+
+/* overlap.c */
+/* Returns whether an order may come now. */
+bool worker_takes_order(const struct worker *w);
+/* These call `order` and `feed` of the engine, or keep the call until the
+ * overlap has ended. */
+void worker_start_order(struct worker *w, const struct msg_order *o,
+                        bool is_repeated, size_t have);
+void worker_feed(struct worker *w, size_t have);
+/* The engine has finished the overlap, and has its times in w->order. */
+void worker_end_overlap(struct worker *w);
+/* Drops an order that waits, because its connection is lost. */
+void worker_drop_next(struct worker *w);
 
 /* vectors.c; all but the last need w->order. */
 size_t worker_vector_floats(const struct worker *w);

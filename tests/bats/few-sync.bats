@@ -82,6 +82,26 @@ survives() {
     live local:steps=7,cycle=0.25,quorum=0.5
 }
 
+@test "local: an overlap has the same bits everywhere, and hides the link" {
+    local policy=local:steps=4,overlap=2 hash how link=(--latency 10)
+    job '.compress = "int4" | .compress_back = "int4" | .layers[1:1] = [{"type": "batchnorm"}]'
+    hash=$(virtual params_hash $policy)
+    [ "$hash" != "$(virtual params_hash local:steps=4)" ]
+    for how in --transport=auto --net=all:delay=5; do
+        live $policy $how --pace 2
+        [ "$(hash_of run)" = "$hash" ]
+    done
+    json_true run/summary.json '.link_share > 0 and .link_share < 1'
+    expect 0 report run --text
+    stdout_has "the link cost"
+    jq -en "$(virtual seconds $policy "${link[@]}") <
+        0.85 * $(virtual seconds local:steps=4 "${link[@]}")"
+    job '.workers = 1' # its mean is its own model, so nothing comes late
+    close local:steps=4 $policy
+    job
+    survives $policy,quorum=0.7
+}
+
 @test "local: a last round of one member moves the model by that member's share" {
     local policy=local:steps=24,quorum=0.75 # one round takes all samples
     job

@@ -91,6 +91,20 @@ setup() { program_setup; }
     expect 1 replay asp -p bsp
 }
 
+@test "a program computes during the exchange of local steps" {
+    expect 0 run -r plain -n 1 -p local:steps=4 ./client optimizer=0
+    expect 0 run -r alone -n 1 -p local:steps=4,overlap=2 ./client optimizer=0
+    # The weights agree.  The fifth number counts the program's pushes.
+    { result_of plain && result_of alone; } | jq -Rne '[inputs | split(" ")[:5] |
+        map(tonumber)] | transpose | map(.[1] - .[0]) | .[4] > 0 and all(.[:4][]; fabs < 3e-6)'
+    expect 0 run -r run -n 3 -p local:steps=4,overlap=3 --set compress=int4 \
+        --set compress_back=int4 --net all:delay=3 --pace 1 ./client ahead=2 epochs=4
+    json_true run/summary.json '.samples == 400 and .test_loss < 15'
+    json_true run/summary.json '[.per_worker[].seconds.push_hidden] | add > 0'
+    once run
+    expect 0 replay run
+}
+
 @test "a rest that is never pushed counts as done" {
     expect 0 run -r run -n 2 -p asp ./client accumulate=4 ahead=2
     grep -q '"skip".*"no step"' run/events.jsonl

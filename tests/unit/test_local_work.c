@@ -257,6 +257,7 @@ main(void)
     /* what the conformance suite seldom or never draws */
     check_schedules("local:limit=12,quorum=0.7");
     check_schedules("local:steps=10000");
+    check_schedules("local:steps=5,overlap=2,quorum=0.7,from=0.2");
     check_schedules("fedbuff:steps=10000,max_age=1");
     check_schedules("local:steps=10000,threshold=9");
     return done();

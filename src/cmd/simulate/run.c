@@ -219,6 +219,7 @@ outcome_json(const struct simulation *s, const struct outcome *o)
         "superstep_ms", r->superstep_ms, "superstep_iterations",
         r->superstep_iterations, "longest_superstep_ms",
         r->longest_superstep_ms);
+    json_object_set_new(v, "link_share", json_real(r->link_share));
     json_object_set_new(v, "bytes_pushed",
                         json_integer((json_int_t)r->bytes_pushed));
     json_object_set_new(v, "bytes_pulled",

@@ -4,6 +4,7 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "base/vec.h"
 #include "coordinator/coordinator_impl.h"
 
 #include <string.h>
@@ -95,6 +96,18 @@ take_first(struct worker_slot *w, const struct jcur *root, struct err *err)
     return 0;
 }
 
+/* During an overlap a program writes its memory for pushes while the last one
+ * still counts, so the coordinator cannot read them there. */
+static int
+alloc_push(struct worker_slot *w, struct err *err)
+{
+    const struct coordinator *co = w->coordinator;
+
+    return policy_host_overlaps(co->host)
+               ? vec_need(&w->push, co->t->n_floats, err)
+               : slot_alloc_push(w, err);
+}
+
 int
 program_send_accept(struct worker_slot *w, struct err *err)
 {
@@ -103,7 +116,7 @@ program_send_accept(struct worker_slot *w, struct err *err)
     if (!w->order.absent)
         w->order.absent = mem_alloc(w->coordinator->t->n, 1);
     if (!w->order.absent ||
-        (!w->program.is_accepted && slot_alloc_push(w, err) != 0))
+        (!w->program.is_accepted && alloc_push(w, err) != 0))
         return err_nomem(err);
     w->program.is_accepted = true;
     slot_set_limits(w);

@@ -164,7 +164,9 @@ program_deal(struct worker_slot *w, const struct policy_host_release *how,
     uint32_t per_step = p->per_step ? p->per_step : 1;
     uint32_t steps = count_steps(co->c.job, how);
 
-    if (fill_queue(w, p->ahead + per_step * steps, err) != 0)
+    if (steps < w->order.overlap) /* the program may have taken these */
+        steps = w->order.overlap;
+    if (fill_queue(w, p->ahead + per_step * (steps + how->overlap), err) != 0)
         return -1;
     *none = program_has_own_data(co) ? p->is_finished : q->n == 0;
     if (*none)
@@ -193,7 +195,8 @@ void
 program_amend_order(const struct worker_slot *w, struct msg_order *m,
                     struct msg_cursor *step)
 {
-    *step = program_get_key(w);
+    for (uint32_t i = 0; i <= m->overlap; i++)
+        step[i] = program_get_key(w);
     m->n_steps = 1;
 }
 

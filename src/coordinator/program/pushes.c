@@ -130,8 +130,8 @@ program_on_used(struct worker_slot *w, const struct frame_head *h,
             program_on_answer(w);
         return 0;
     }
-    if (m.kind == MSG_USED_IN_VAIN ? w->state != SLOT_JOINED
-                                   : !p->is_working || p->has_used)
+    if ((!p->is_working || p->has_used) &&
+        (m.kind != MSG_USED_IN_VAIN || w->state != SLOT_JOINED))
         return err_set(err, ERR_PROTO, "unexpected USED");
     if (m.serial < q->serial || m.serial - q->serial > q->n)
         return err_set(err, ERR_PROTO,

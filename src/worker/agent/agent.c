@@ -204,7 +204,8 @@ init(struct worker *w, struct err *err)
     job = &a->job;
     a->w = w;
     a->listen_fd = a->fd = a->deal_fd = -1;
-    a->model_text.max = a->told.max = a->arrays.max = FRAME_MAX_BODY;
+    a->model_text.max = a->told.max = a->arrays.max = a->ahead.arrays.max =
+        FRAME_MAX_BODY;
     emulator_init(&a->emulator, j->rank, j->seed, w->zero_ns);
     if (emulator_set(&a->emulator, j->slow, j->pace_ms, err) != 0 ||
         job_parse_any(job, "job.json", j->job_dir, j->job, strlen(j->job),
@@ -281,6 +282,8 @@ agent_free(struct agent *a)
     buf_release(&a->model_text);
     buf_release(&a->told);
     buf_release(&a->arrays);
+    buf_release(&a->ahead.arrays);
+    mem_free(a->ahead.moved);
     mem_free(a);
 }
 
@@ -317,6 +320,7 @@ const struct engine worker_agent_engine = {
     .on_ready = on_ready,
     .is_busy = is_busy,
     .order = agent_order,
+    .go_ahead = agent_go_ahead,
     .feed = agent_feed,
     .end_feed = on_lost,
     .emulate = change_speed,

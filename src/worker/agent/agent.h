@@ -8,7 +8,8 @@
  *   socket.c  the program's connection: joining, memory, packets
  * What follows the joining depends on the way in which the program runs:
  *   step.c      it is dealt mini-batches: from an order to its push
- *               (total.c: its sums over the workers)
+ *               (total.c: its sums over the workers; ahead.c: its steps
+ *               between a push and the next order)
  *   lockstep.c  it runs in lockstep: from a collective call to its result */
 #ifndef EBSP_WORKER_AGENT_AGENT_H
 #define EBSP_WORKER_AGENT_AGENT_H
@@ -53,13 +54,24 @@ struct agent_way {
 
 extern const struct agent_way agent_dealt_way, agent_lockstep_way;
 
+/* The program answers the steps of an overlap with a push of their own, which
+ * the agent keeps for the next order. */
+struct agent_ahead {
+    /* Where the program writes its pushes.  NULL before the first overlap:
+     * until then that is w->state.push. */
+    const float *written;
+    struct packet_push push; /* zeros: none is kept */
+    struct buf arrays;       /* of that push */
+    float *moved;
+};
+
 struct agent {
     struct worker *w;
     const struct agent_way *way;
     enum agent_stage stage;
     struct job job;
     struct step_order order; /* is set up when the tensors are known */
-    struct shm pulled;       /* memory of w->pulled */
+    struct shm pulled;       /* memory of w->pulled, and of agent_ahead_add */
     struct shm
         pushed; /* memory of w->state.push, unless the coordinator's is */
     struct emulator emulator;
@@ -85,6 +97,8 @@ struct agent {
     uint8_t notice[WIRE_MAX_NOTICE]; /* of `deal` */
     struct msg_order message;        /* the last ORDER */
     struct emulator_order timing;
+    uint32_t n_ordered; /* steps that the program was told to take */
+    struct agent_ahead ahead;
     struct msg_used used;
     struct buf arrays;      /* of `used` */
     struct msg_total total; /* the program waits for its sums unless n is 0 */
@@ -116,6 +130,7 @@ int agent_give_memory(struct agent *a, bool is_shared, struct err *err);
 
 /* step.c: entries of struct engine and of struct worker_frame. */
 void agent_order(struct worker *w, const struct msg_order *o, size_t have);
+bool agent_go_ahead(struct worker *w);
 void agent_feed(struct worker *w, size_t have);
 int agent_on_deal(struct worker *w, const struct frame_head *h,
                   const void *body, struct err *err);
@@ -127,6 +142,17 @@ int agent_on_total(struct worker *w, const struct frame_head *h,
                    const void *body, struct err *err);
 /* Answers a program that waits for sums with the numbers of a->total. */
 void agent_answer_total(struct agent *a);
+
+/* ahead.c; p and a->arrays are what the program has just pushed. */
+/* Gives the worker its own memory for pushes, before an order with an overlap.
+ */
+int agent_ahead_prepare(struct agent *a, struct err *err);
+int agent_ahead_keep(struct agent *a, const struct packet_push *p,
+                     struct err *err);
+/* Returns the pulled parameters plus the kept movement, in a->pulled. */
+const float *agent_ahead_add(const struct agent *a, const float *params);
+/* Makes p, a->arrays and w->state.push stand for the kept push, too. */
+void agent_ahead_merge(struct agent *a, struct packet_push *p);
 
 /* lockstep.c: entries of struct worker_frame. */
 int agent_place_range(struct worker *w, const struct frame_head *h,

@@ -85,8 +85,11 @@ make_memory(struct agent *a, bool is_shared, int *fds, struct err *err)
 {
     struct worker *w = a->w;
     size_t n_bytes = worker_vector_bytes(w);
+    /* Only an overlap touches the second one. */
+    size_t n_vectors = is_shared || a->job.program.is_lockstep ? 1 : 2;
 
-    if (shm_new(&a->pulled, "ebsp-pulled", n_bytes, SHM_PEERS_READ, err) != 0)
+    if (shm_new(&a->pulled, "ebsp-pulled", n_vectors * shm_stride(n_bytes),
+                SHM_PEERS_READ, err) != 0)
         return -1;
     w->pulled = (void *)a->pulled.base;
     fds[PACKET_FD_PULLED] = fds[PACKET_FD_PUBLISHED] = a->pulled.fd;

@@ -26,20 +26,33 @@ send_used(const struct agent *a, const struct msg_used *m)
     buf_release(&body);
 }
 
+/* Returns the mini-batches whose work will never be pushed. */
+static void
+give_back(struct agent *a)
+{
+    a->ahead.push = (struct packet_push){0};
+    send_used(
+        a, &(struct msg_used){.kind = MSG_USED_IN_VAIN, .serial = a->n_used});
+}
+
 /* Called when the program waits for its next order. Sends the result of the
  * last one, or READY if that order came over an earlier connection. */
 static void
 finish(struct agent *a)
 {
     struct worker *w = a->w;
+    bool was_ahead = w->overlap.is_running;
 
     a->stage = AGENT_WAITING;
+    if (was_ahead)
+        worker_end_overlap(w);
     if (!w->ready) {
-        send_used(a, &(struct msg_used){.kind = MSG_USED_IN_VAIN,
-                                        .serial = a->n_used});
+        give_back(a);
         worker_send_ready(w);
         return;
     }
+    if (was_ahead)
+        return;
     send_used(a, &a->used);
     if (a->used.kind == MSG_USED_PUSHED)
         worker_send_push(w);
@@ -99,7 +112,7 @@ account(struct agent *a, const struct packet_push *p)
     struct work_times *t = &a->order.result.times;
     struct emulator_order *o = &a->timing;
 
-    o->n_steps = a->order.result.n_steps;
+    o->n_steps = p->steps;
     o->computed_ns = clock_now_ns();
     a->used.away_ns = clamp(p->away_ns, o->computed_ns - o->start_ns);
     o->start_ns += a->used.away_ns;
@@ -107,35 +120,50 @@ account(struct agent *a, const struct packet_push *p)
     t->compute_ns = o->compute_ns = o->computed_ns - o->start_ns - t->data_ns;
 }
 
-/* a->arrays has the push's optimizer settings, absent tensors and notice. */
+/* Completes the answer to the order from the program's push, and from that of
+ * the overlap before. */
 static int
-take_push(struct agent *a, const struct packet_push *p, struct err *err)
+answer(struct agent *a, struct packet_push p, struct err *err)
 {
     struct msg_push *m = &a->order.result;
 
+    a->used = (struct msg_used){.kind = MSG_USED_SKIPPED, .serial = a->n_used};
+    agent_ahead_merge(a, &p);
+    if (p.samples == 0)
+        return 0;
+    complete_push(a, p.notice_size);
+    if (step_order_end(&a->order, err) != 0)
+        return -1;
+    a->used.kind = MSG_USED_PUSHED;
+    a->used.has_loss = p.has_loss;
+    a->used.n_groups = a->job.program.model.n_groups;
+    a->used.n_tensors = (uint32_t)a->order.t->n;
+    a->used.weight = p.weight;
+    a->used.notice_size = (uint32_t)p.notice_size;
+    m->samples = p.samples;
+    m->n_steps = p.steps < a->deal.steps ? p.steps : a->deal.steps;
+    m->loss = p.has_loss ? p.loss : 0;
+    return 0;
+}
+
+/* a->arrays has the push's optimizer settings, absent tensors and notice. */
+static int
+take_push(struct agent *a, struct packet_push *p, struct err *err)
+{
     if (p->batches > a->n_dealt - a->n_used)
         return err_set(
             err, ERR_PROTO,
             "the program has pushed mini-batches that it was not dealt");
     a->n_used += p->batches;
-    a->used = (struct msg_used){.kind = MSG_USED_SKIPPED, .serial = a->n_used};
+    if (p->steps == 0 || p->steps > a->n_ordered)
+        p->steps = a->n_ordered;
+    if ((a->w->overlap.is_running ? agent_ahead_keep(a, p, err)
+                                  : answer(a, *p, err)) != 0)
+        return -1;
     if (p->samples == 0) {
         finish(a);
         return 0;
     }
-    complete_push(a, p->notice_size);
-    if (step_order_end(&a->order, err) != 0)
-        return -1;
-    a->used.kind = MSG_USED_PUSHED;
-    a->used.has_loss = p->has_loss;
-    a->used.n_groups = a->job.program.model.n_groups;
-    a->used.n_tensors = (uint32_t)a->order.t->n;
-    a->used.weight = p->weight;
-    a->used.notice_size = (uint32_t)p->notice_size;
-    m->samples = p->samples;
-    m->n_steps =
-        p->steps > 0 && p->steps < a->deal.steps ? p->steps : a->deal.steps;
-    m->loss = p->has_loss ? p->loss : 0;
     account(a, p);
     a->stage = AGENT_EMULATING;
     emulate(&a->timer);
@@ -188,24 +216,28 @@ get_flags(const struct agent *a)
            (is_fresh ? EBSP_ORDER_FRESH : 0);
 }
 
+/* Orders a->n_ordered steps.  done: those that the program has taken beyond
+ * what the coordinator has counted. */
 static void
-hand_over(struct agent *a, const float *params)
+hand_over(struct agent *a, const float *params, uint32_t flags, uint32_t done)
 {
     const struct worker *w = a->w;
     struct packet_order p = {.head = {PACKET_ORDER, sizeof p},
-                             .flags = get_flags(a),
-                             .steps = a->deal.steps,
+                             .flags = flags,
+                             .steps = a->n_ordered,
                              .evaluates =
                                  (a->deal.flags & MSG_DEAL_EVALUATES) != 0,
                              .region = PACKET_FD_PULLED,
                              .lr_factor = a->message.lr,
                              .limit_ns = a->message.terms.limit_ns,
                              .version = a->message.version,
-                             .steps_done = a->deal.steps_done,
-                             .steps_each = a->deal.steps_each,
+                             .steps_done = a->deal.steps_done + done,
+                             .steps_each = a->deal.steps_each + done,
                              .workers = a->deal.workers};
 
-    if (params != w->pulled) {
+    if (params == w->pulled || a->ahead.written) {
+        p.offset = (uint64_t)((const char *)params - a->pulled.base);
+    } else {
         p.region = PACKET_FD_PUBLISHED;
         p.offset = (uint64_t)((const char *)params - w->published.base);
     }
@@ -213,21 +245,69 @@ hand_over(struct agent *a, const float *params)
     (void)packet_send(a->fd, &p.head, a->notice, a->deal.notice_size, NULL, 0);
 }
 
+/* Returns how many of these steps the program has mini-batches for, at most. */
+static uint32_t
+limit_steps(const struct agent *a, uint32_t steps)
+{
+    uint64_t in_hand = a->n_dealt - a->n_used;
+
+    return a->job.program.model.batches > 0 && in_hand < steps
+               ? (uint32_t)in_hand
+               : steps;
+}
+
+/* Hands over what the last overlap has left of the order.  If that is nothing,
+ * the program does not hear of the order. */
+static int
+hand_over_rest(struct agent *a, const float *params, struct err *err)
+{
+    uint32_t done = a->ahead.push.samples > 0 ? a->ahead.push.steps : 0;
+
+    a->n_ordered = done < a->deal.steps ? a->deal.steps - done : 0;
+    if (a->ahead.written && limit_steps(a, a->n_ordered) == 0) {
+        a->n_ordered = 0;
+        return take_push(a, &(struct packet_push){0}, err);
+    }
+    hand_over(a, agent_ahead_add(a, params), get_flags(a), done);
+    return 0;
+}
+
+bool
+agent_go_ahead(struct worker *w)
+{
+    struct agent *a = w->engine_state;
+    uint32_t steps = limit_steps(a, a->message.overlap);
+
+    if (steps == 0 || a->n_ordered == 0 || w->join.echo)
+        return false;
+    a->n_ordered = steps;
+    a->stage = AGENT_WORKING;
+    a->timing.start_ns = clock_now_ns();
+    a->order.result.times = (struct work_times){0};
+    hand_over(a, w->pulled, EBSP_ORDER_KEEP | EBSP_ORDER_LOCAL,
+              a->order.result.n_steps);
+    return true;
+}
+
 /* All parameters have arrived. */
 static int
 begin_order(struct agent *a, struct err *err)
 {
-    const float *params =
-        step_order_begin(&a->order, &a->w->state, &a->message, NULL, err);
+    const float *params;
 
+    if (a->message.overlap > 0 && !a->w->join.echo &&
+        agent_ahead_prepare(a, err) != 0)
+        return -1;
+    params = step_order_begin(&a->order, &a->w->state, &a->message, NULL, err);
     if (!params)
         return -1;
     a->order.result.times.pull_ns = a->order.start_ns - a->timing.start_ns;
     a->timing.start_ns = a->order.start_ns;
     a->stage = a->deal.flags & MSG_DEAL_OVER ? AGENT_OVER : AGENT_WORKING;
-    if (a->stage == AGENT_WORKING && a->w->join.echo)
-        return echo(a, err);
-    hand_over(a, params);
+    a->n_ordered = a->deal.steps;
+    if (a->stage == AGENT_WORKING)
+        return a->w->join.echo ? echo(a, err) : hand_over_rest(a, params, err);
+    hand_over(a, params, get_flags(a), 0);
     return 0;
 }
 
@@ -255,6 +335,9 @@ agent_order(struct worker *w, const struct msg_order *o, size_t have)
     a->has_joined = true;
     if (a->deal.flags & MSG_DEAL_FRESH)
         step_state_reset(&w->state);
+    /* The overlap went on from a model whose push was rejected. */
+    if ((a->deal.flags & MSG_DEAL_FRESH) && a->ahead.push.samples > 0)
+        give_back(a);
     agent_feed(w, have);
 }
 

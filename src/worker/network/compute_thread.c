@@ -38,6 +38,7 @@ struct compute_thread {
     struct network network;
     struct step_state *state;
     struct msg_order order;
+    bool is_ahead;      /* it computes the overlap of that order */
     uint64_t n_limited; /* steps of orders with a time limit, so far */
 };
 
@@ -156,13 +157,16 @@ execute(struct compute_thread *t)
     const struct network_flow flow = {
         .need = await, .final = publish, .stepped = emulate_step, .ctx = t};
     const struct work_times *times = &t->network.order.result.times;
+    uint32_t first = t->is_ahead ? t->order.n_steps : t->state->ahead.n_steps;
+    uint32_t end = t->order.n_steps + (t->is_ahead ? t->order.overlap : 0);
     int64_t start = clock_now_ns();
+    int r = t->is_ahead ? network_run_ahead(&t->network, &t->err)
+                        : network_run_live(&t->network, t->state, &t->order,
+                                           &flow, &t->err);
 
-    if (network_run_live(&t->network, t->state, &t->order, &flow, &t->err) ==
-            0 &&
-        t->order.n_steps > 0 && t->order.terms.limit_ns == 0)
+    if (r == 0 && first < end && t->order.terms.limit_ns == 0)
         emulate(t, (struct emulator_order){.iteration = t->order.iteration,
-                                           .n_steps = t->order.n_steps,
+                                           .n_steps = end - first,
                                            .start_ns = start,
                                            .compute_ns = times->compute_ns});
 }
@@ -325,13 +329,9 @@ compute_thread_get_network(const struct compute_thread *t)
     return &t->network;
 }
 
-void
-compute_thread_order(struct compute_thread *t, struct step_state *state,
-                     const struct msg_order *o, size_t have)
+static void
+wake(struct compute_thread *t, size_t have)
 {
-    msg_order_release(&t->order);
-    t->state = state;
-    t->order = *o;
     t->busy = true;
     uv_mutex_lock(&t->lock);
     t->have = have;
@@ -340,6 +340,27 @@ compute_thread_order(struct compute_thread *t, struct step_state *state,
     t->stage = STAGE_BUSY;
     uv_cond_signal(&t->turn);
     uv_mutex_unlock(&t->lock);
+}
+
+void
+compute_thread_order(struct compute_thread *t, struct step_state *state,
+                     const struct msg_order *o, size_t have)
+{
+    msg_order_release(&t->order);
+    t->state = state;
+    t->order = *o;
+    t->is_ahead = false;
+    wake(t, have);
+}
+
+bool
+compute_thread_go_ahead(struct compute_thread *t)
+{
+    if (t->order.overlap == 0 || t->join->echo)
+        return false;
+    t->is_ahead = true;
+    wake(t, SIZE_MAX);
+    return true;
 }
 
 int

@@ -44,6 +44,8 @@ compute_thread_get_network(const struct compute_thread *t);
  * o->step. */
 void compute_thread_order(struct compute_thread *t, struct step_state *state,
                           const struct msg_order *o, size_t have);
+/* Executes the overlap of the last order; false: it has none. */
+bool compute_thread_go_ahead(struct compute_thread *t);
 /* More parameters have arrived: `have` floats in all. */
 void compute_thread_feed(struct compute_thread *t, size_t have);
 /* The other parameters will not come.  An order that waits for them ends

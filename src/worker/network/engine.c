@@ -29,8 +29,8 @@ finish_set_up(struct worker *w, const struct network *n, struct err *err)
                : 0;
 }
 
-/* The set-up or an order is done.  A result for a connection that is lost is
- * dropped: another worker has the mini-batch by then. */
+/* The set-up, an order or its overlap is done.  A result for a connection that
+ * is lost is dropped: another worker has the mini-batch by then. */
 static void
 on_done(void *ctx)
 {
@@ -42,12 +42,15 @@ on_done(void *ctx)
         return;
     if (err.code != ERR_OK ||
         (!w->order &&
-         finish_set_up(w, compute_thread_get_network(e->thread), &err) != 0))
+         finish_set_up(w, compute_thread_get_network(e->thread), &err) != 0)) {
         uplink_fail(&w->up, &err);
+        return;
+    }
+    if (w->overlap.is_running)
+        worker_end_overlap(w);
     else if (w->ready)
         worker_send_push(w);
-    else
-        worker_send_ready(w);
+    worker_send_ready(w); /* unless it has been sent */
 }
 
 static void
@@ -202,6 +205,12 @@ order(struct worker *w, const struct msg_order *o, size_t have)
     compute_thread_order(get_thread(w), &w->state, o, have);
 }
 
+static bool
+go_ahead(struct worker *w)
+{
+    return compute_thread_go_ahead(get_thread(w));
+}
+
 static void
 feed(struct worker *w, size_t have)
 {
@@ -263,6 +272,7 @@ const struct engine worker_network_engine = {
     .on_connected = on_connected,
     .is_busy = is_busy,
     .order = order,
+    .go_ahead = go_ahead,
     .feed = feed,
     .end_feed = end_feed,
     .emulate = emulate,
