@@ -64,7 +64,7 @@ EXTRA_DIST += bench/README.md bench/layers.md bench/jobs bench/results \
 	bench/pytorch/race_text.py bench/pytorch/race_text_ddp.py \
 	bench/pytorch/race_text_plain.py \
 	bench/pytorch/race_work.py bench/pytorch/turns.py
-EXTRA_DIST += docs/experiments.py docs/few-sync docs/few-sync.md \
+EXTRA_DIST += docs/experiments.py docs/few-bits docs/few-sync docs/few-sync.md \
 	docs/gossip docs/gossip-formulas docs/gossip.md docs/performance.md \
 	docs/reproduce docs/reproduction.md docs/figures
 
