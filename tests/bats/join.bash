@@ -8,7 +8,7 @@
 invite() {
     bg log ebsp "$1" -r run --invite invitation --listen 127.0.0.1 "${@:2}"
     run=$!
-    wait_for log 'on a machine with a copy'
+    wait_for log 'on a machine with a copy' 120 # hosts may be sent ebsp first
 }
 
 # joiner NAME ARG...: ebsp join in the background; it prints into NAME.log.

@@ -188,6 +188,15 @@ joins_table() {
 }
 
 # bats test_tags=slow
+@test "the programs of joiners work with parameter servers" {
+    expect 0 run -r local -n 2 -- ./client
+    invite run -n 2 --servers 2 -- ./client
+    expect 0 join invitation -n 2 -- ./client
+    completes
+    agree run local
+}
+
+# bats test_tags=slow
 @test "a joiner with another script, or whose program keeps failing, is sent away" {
     echo 'exec ./client' >train.sh
     invite run -n 1 --max-restarts 1 -- sh train.sh

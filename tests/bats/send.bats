@@ -6,6 +6,7 @@
 load ebsp
 load jobs
 load program
+load join
 load ../tools/sshd
 
 setup() {
@@ -35,6 +36,7 @@ listing() { (cd "$1" && find . ! -type d -printf '%p %y %m %s %l\n' | sort); }
     ln -s /nowhere project/link
     listing project >expected
     touch project/{data/set,a.log,runs/old/{job.json,events.jsonl},__pycache__/a.pyc}
+    printf 'ebsp-invitation 1 example.org:4711 1 %064d\n' 7 >project/for-a-friend
     send 0
     stdout_has "$there"
     listing "$there" | grep -av '^./.ebsp-sent ' | diff -a expected -
@@ -148,5 +150,27 @@ listing() { (cd "$1" && find . ! -type d -printf '%p %y %m %s %l\n' | sort); }
     wait_for run/events.jsonl '"event":"hello".*"rank":1'
     touch project/go
     ends_with 0
+    grep -q '127.0.0.1: sent 1 file' log
+}
+
+# bats test_tags=slow
+@test "a host with a tunnel and a sent folder works with a joiner, also after --resume" {
+    local options=(--ssh "$sshd_client" --tunnel always --send project)
+    printf 'exec %q\n' "$EBSP_BUILDDIR/tests/tools/shares" >project/train.sh
+    invite run "${options[@]}" --hosts 127.0.0.1 -n 2 -p auto --pace 400 \
+        -- sh train.sh
+    joiner a invitation -- sh project/train.sh
+    works joiner1
+    kill "$run"
+    ends_with 143
+    rm -r "$sshd_dir/home/.cache"
+    bg log ebsp run --resume run "${options[@]}"
+    run=$!
+    wait_for log 'joiner1@.* has joined' 90 # its pauses have grown
+    works joiner1
+    ebsp ctl run pace 0
+    ends_with 0
+    joiner_ends a 0
+    expect 0 chaos --check run
     grep -q '127.0.0.1: sent 1 file' log
 }
