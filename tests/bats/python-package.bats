@@ -4,6 +4,11 @@
 # The Python package installs without an index, and agrees with the header.
 load ebsp
 load python
+load program
+load join
+load ../tools/sshd
+
+teardown() { sshd_teardown; }
 
 # The files of the package in source/, because pip builds where they are.
 copy_source() {
@@ -72,6 +77,18 @@ installs() {
     expect 0 train lenet5-digits -r job --epochs 1 --set data.train=256
     python=$PWD/env/bin/python passes 2 arrays.py
     ls env/share/man/man1/ebsp.1
+
+    # A host without ebsp gets that of the wheel, and a joiner has the wheel.
+    need_sshd
+    start_sshd 127.0.0.1
+    rm "$sshd_dir/bin/ebsp"
+    mkdir project
+    cp "$EBSP_SRCDIR/examples/softmax.py" project
+    invite run -n 2 --ssh "$sshd_client" --hosts 127.0.0.1 --send-ebsp \
+        --send project -- "$python" softmax.py
+    expect 0 join invitation -- env/bin/python project/softmax.py
+    completes
+    grep -q 'sending ebsp (' log
 }
 
 @test "a package without a library takes the system's" {
