@@ -23,6 +23,7 @@ libebsp_a_SOURCES += \
 	src/job/program_env.c src/job/program_env.h \
 	src/job/program_model.c \
 	src/job/range_codec.c \
+	src/job/range_codec.h \
 	src/job/share.c src/job/share.h \
 	src/job/start.c src/job/start.h \
 	src/job/stopping.c src/job/stopping.h \
