@@ -430,7 +430,8 @@ is_refused(const struct job *j, const char *spec)
     if (policy_lib_open(&lib, spec, NULL) != 0)
         return false;
     tried.program.is_lockstep = lib.p.offers & EBSP_OFFERS_SHARES;
-    refused = policy_fit_rehearse(&tried, &lib, false, &has_peers, NULL) != 0;
+    refused = (j->program.is_ddp && !tried.program.is_lockstep) ||
+              policy_fit_rehearse(&tried, &lib, false, &has_peers, NULL) != 0;
     policy_lib_close(&lib);
     return refused;
 }
@@ -456,7 +457,8 @@ advice_make(struct advice *a, const struct job *j, const struct profile *p,
         /* a single worker has no use for other policies */
         if (i > 0 && p->n == 1)
             break;
-        if (job_is_program(j) && is_refused(j, ladder[i]))
+        /* Every program can use the first policy, bsp. */
+        if (i > 0 && job_is_program(j) && is_refused(j, ladder[i]))
             continue;
         c->spec = ladder[i];
         c->steps = count_steps(c->spec);

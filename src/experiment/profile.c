@@ -10,9 +10,13 @@
 
 #define DRAWS 500
 
+/* A run does not tell latency and rate apart.  An exchange of fewer bytes than
+ * this is taken to cost latency, and a larger one to be bound by the rate. */
+#define FEW_BYTES 8192
+
 /* Transfers of a rank that computing did not hide. */
 struct transfers {
-    double seconds;
+    double seconds, bytes;
     uint64_t n;
 };
 
@@ -41,6 +45,7 @@ take_push(void *arg, const struct event *e, struct err *err)
     if (rank >= to->n)
         to->n = rank + 1;
     to->v[rank].seconds += seen > 0 ? seen : 0;
+    to->v[rank].bytes += (double)v->bytes;
     to->v[rank].n++;
     return 0;
 }
@@ -56,7 +61,11 @@ make_path(struct profile *p, const struct ranks *ranks, struct err *err)
     for (uint32_t i = 0; i < p->n; i++) {
         const struct transfers *t = &ranks->v[i % ranks->n];
 
-        if (t->n > 0) /* half of it in each direction */
+        if (!(t->seconds > 0))
+            continue;
+        if (t->bytes >= FEW_BYTES * (double)t->n)
+            p->path[i].bytes_per_s = t->bytes / t->seconds;
+        else /* half of it in each direction */
             p->path[i].latency_ns =
                 speed_clamp(t->seconds / (double)t->n / 2 * 1e9);
     }

@@ -129,6 +129,18 @@ recording() {
         fabs < 1'
 }
 
+@test "the bytes of a run give the rate of its links, whatever its codecs were" {
+    blobs_job j.json '.layers[0].units = 2000'
+    # A tenth of the 192 kB of an exact exchange has taken 20 ms.
+    recording 100 100 |
+        sed 's/}$/,"push":0.01,"pull":0.01,"bytes":19200}/' >run.jsonl
+    expect 0 advise j.json --trace run.jsonl --json
+    echo "$output" >o.json
+    json_true o.json '.candidates[0].samples_per_second - 2 * 20 / 0.3 |
+        fabs < 1'
+    json_true o.json '.auto | .bits == 4 and (.text | test("takes 200 ms"))'
+}
+
 @test "a trace of another job is used, with a note" {
     blobs_job j.json '.epochs = 1'
     expect 0 train j.json -q -n 2 -r run
