@@ -35,6 +35,10 @@ near() {
     near 0.02 20
 }
 
+@test "the servers make the means of local steps" {
+    passes 2 local_arrays.py -p "$restless:steps=3" --servers 2
+}
+
 @test "the share of a member that is killed or cut off counts whole or not at all" {
     printf '%s\n' 'worker:1 pushing 4 kill' 'worker:2 computing 9 cut' >faults
     expect 0 chaos --schedule faults -r run -n 3 -p "$restless" --servers 2 \
