@@ -32,6 +32,12 @@ balance_create(const struct ebsp_host *host)
     }
     b->steps = (uint32_t)host->option_number(host->ctx, "steps");
     b->bits = (uint32_t)strtoul(host->option_text(host->ctx, "bits"), NULL, 10);
+    if (b->bits != 0 && !(host->can & EBSP_CAN_BITS)) {
+        host->fail(host->ctx, "bits does not go with --ddp, where PyTorch "
+                              "carries the gradients");
+        balance_destroy(b);
+        return NULL;
+    }
     b->is_version_1_0 = version_is(host, "1.0");
     b->tries_again = !b->is_version_1_0 && !version_is(host, "1.1");
     b->rests_early = !b->tries_again || version_is(host, "1.2");

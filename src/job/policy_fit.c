@@ -19,6 +19,8 @@ struct abilities {
      * or returns NULL.  Without the function every release can be. */
     const char *(*refuse)(const struct policy_host_release *how);
     const char *way_out; /* follows that text */
+    /* Says why a key of the job would have no effect, or returns NULL. */
+    const char *(*refuse_job)(const struct job *j);
 };
 
 static const char *
@@ -57,6 +59,27 @@ ddp_refuses(const struct policy_host_release *how)
 }
 
 static const char *
+lockstep_refuses_job(const struct job *j)
+{
+    if (j->optim.clip_norm > 0 || j->optim.clip_value > 0)
+        return "optimizer.clip_norm and clip_value have no effect in lockstep, "
+               "where the program's own optimizer steps: clip in the program";
+    return j->outer.lr > 0 ? "outer has no effect in lockstep, where programs "
+                             "keep their parameters: use -p local"
+                           : NULL;
+}
+
+static const char *
+ddp_refuses_job(const struct job *j)
+{
+    if (j->compress.kind != CODEC_NONE || j->compress_back.kind != CODEC_NONE)
+        return "compress and compress_back have no effect with --ddp, where "
+               "PyTorch carries the gradients: use a communication hook of DDP";
+    return j->outer.lr > 0 ? "outer has no effect with --ddp"
+                           : lockstep_refuses_job(j);
+}
+
+static const char *
 servers_refuse(const struct policy_host_release *how)
 {
     return how->contribution == EBSP_PUSH_LOCAL
@@ -81,11 +104,13 @@ static const struct abilities engines[] = {
     [ENGINE_LOCKSTEP] = {.can = CAN_STEP | EBSP_CAN_BITS,
                          .name = "a program",
                          .refuse = lockstep_refuses,
-                         .way_out = ""},
+                         .way_out = "",
+                         .refuse_job = lockstep_refuses_job},
     [ENGINE_DDP] = {.can = CAN_STEP,
                     .name = "--ddp",
                     .refuse = ddp_refuses,
-                    .way_out = ""},
+                    .way_out = "",
+                    .refuse_job = ddp_refuses_job},
 };
 
 static const struct abilities placements[] = {
@@ -157,6 +182,16 @@ policy_fit_check_release(const struct job *j, struct run_mode mode,
 }
 
 /* ---- settings of the job ---- */
+
+int
+policy_fit_check_engine(const struct job *j, struct run_mode mode,
+                        struct err *err)
+{
+    const struct abilities *engine = &engines[mode.engine];
+    const char *why = engine->refuse_job ? engine->refuse_job(j) : NULL;
+
+    return why ? err_set(err, ERR_CONFIG, "%s", why) : 0;
+}
 
 int
 policy_fit_check_central(const struct job *j, struct err *err)

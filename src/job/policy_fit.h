@@ -55,6 +55,9 @@ int policy_fit_check_release(const struct job *j, struct run_mode mode,
                              const struct policy_host_release *how,
                              struct err *err);
 
+/* ERR_CONFIG if the job sets a key that the engine would ignore. */
+int policy_fit_check_engine(const struct job *j, struct run_mode mode,
+                            struct err *err);
 /* ERR_CONFIG if the job rules out a policy with one central model, a
  * decentralized one, this order, or what the exchange does to this member. */
 int policy_fit_check_central(const struct job *j, struct err *err);

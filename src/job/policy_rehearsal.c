@@ -178,6 +178,8 @@ policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
         .lacking = policy_fit_get_lacking(r.mode),
         .seed = j->seed};
 
+    if (policy_fit_check_engine(j, r.mode, err) != 0)
+        return -1;
     r.host = policy_host_new(&config, err);
     if (!r.host)
         return -1;

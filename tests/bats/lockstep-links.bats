@@ -76,3 +76,18 @@ most_bytes() {
     stderr_has "so auto uses 4 bits"
     expect 0 replay run
 }
+
+@test "keys and options that would have no effect are refused before the start" {
+    local key
+    for key in compress=int4 compress_back=int4 outer.momentum=0.5; do
+        expect 3 run --dry-run --ddp --set "$key" -- true
+        stderr_has "no effect with --ddp"
+    done
+    expect 7 run --dry-run --ddp -p balance:bits=4 -- true
+    stderr_has "bits does not go with --ddp"
+    for key in optimizer.clip_norm optimizer.clip_value outer.momentum; do
+        expect 3 run --dry-run -p balance:steps=2 --set "$key=0.5" -- true
+        stderr_has "no effect in lockstep"
+        expect 0 run --dry-run -p local --set "$key=0.5" -- true
+    done
+}
