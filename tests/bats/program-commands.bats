@@ -55,6 +55,9 @@ END
     [[ $output != *balance=1* && $output != *momentum* && $output != *"another one"* ]]
     expect 3 advise run/job.json
     stderr_has "only a run measures a program"
+    sed '1s/{/{"ddp": true,/' run/job.json >ddp.json
+    expect 0 advise ddp.json --trace run
+    [[ $output == *" balance  "* && $output != *" asp  "* ]]
 }
 
 @test "a C program in lockstep learns what it learns alone, and can be replayed" {

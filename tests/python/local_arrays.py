@@ -20,7 +20,8 @@ def are_equal():
 is_changed = sys.argv[1:] == ["changed"]
 x = np.random.default_rng(0).normal(size=(160, 3))
 y, w = x @ [1, 2, 3], np.zeros(3)
-batches = ebsp.join({"w": w}, len(x), batch=16)
+idle = np.zeros(32)  # makes the model large enough for two parameter servers
+batches = ebsp.join({"idle": idle, "w": w}, len(x), batch=16)
 for epoch in range(3):
     for step, i in enumerate(batches, 1):
         gradient = x[i].T @ (x[i] @ w - y[i]) / len(i)
