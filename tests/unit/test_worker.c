@@ -178,9 +178,17 @@ start_order(struct worker *w, const struct msg_order *o, size_t have)
     compute_thread_order(w->engine_state, &w->state, o, have);
 }
 
+static bool
+never_go_ahead(struct worker *w)
+{
+    (void)w;
+    return false;
+}
+
 /* The test has an engine of its own, so that it hears when an order is done. */
 static const struct worker_frame no_frames[] = {{0}};
 static const struct engine engine = {
+    .go_ahead = never_go_ahead,
     .frames = no_frames, .is_busy = is_busy, .order = start_order};
 
 /* A worker that only communicates: it answers with a fraction of the
