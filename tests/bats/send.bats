@@ -31,7 +31,8 @@ listing() { (cd "$1" && find . ! -type d -printf '%p %y %m %s %l\n' | sort); }
 @test "a folder arrives without what git ignores, and then only its changes" {
     mkdir -p project/{data,deep/er,runs/old,__pycache__}
     printf 'data/\n*.log\n!keep.log\n' >project/.gitignore
-    touch project/{$'new\nline',$'\xff\xfe',' blank ',-rf,'~',keep.log,deep/er/module.py}
+    (cd project &&
+        touch $'new\nline' $'\xff\xfe' ' blank ' ./-rf '~' keep.log deep/er/module.py)
     install -m 751 /dev/null project/tool
     ln -s /nowhere project/link
     listing project >expected

@@ -187,9 +187,10 @@ never_go_ahead(struct worker *w)
 
 /* The test has an engine of its own, so that it hears when an order is done. */
 static const struct worker_frame no_frames[] = {{0}};
-static const struct engine engine = {
-    .go_ahead = never_go_ahead,
-    .frames = no_frames, .is_busy = is_busy, .order = start_order};
+static const struct engine engine = {.go_ahead = never_go_ahead,
+                                     .frames = no_frames,
+                                     .is_busy = is_busy,
+                                     .order = start_order};
 
 /* A worker that only communicates: it answers with a fraction of the
  * parameters. */
