@@ -60,7 +60,7 @@ memory policies growth zipline codecs codecs_cached own_data" ]
         [ "$status" -eq 2 ] || { echo "$script --bogus: $status" && return 1; }
         options=$((options + 1))
     done
-    [ "$options" -eq 6 ]
+    [ "$options" -eq 7 ]
     [ -z "$(ls)" ]
 }
 
