@@ -215,7 +215,7 @@ END
 # PyTorch is one more.
 of_check=(lint all check-unit check-together check-alone)
 of_check_all=(check-slow check-asan check-asan-system check-clang check-tsan
-    check-valgrind check-fuzz lint-deep distcheck)
+    check-valgrind check-fuzz lint-deep distcheck wheel)
 
 # instead_of NAME SCRIPT: takes the place of tests/NAME.
 instead_of() {
@@ -295,7 +295,7 @@ instead_of() {
     rm distcheck.trs
     run tree/quickstart check-all
     [ "$status" -eq 1 ]
-    [ "${lines[-1]}" = "14 passed, 1 failed" ]
+    [ "${lines[-1]}" = "15 passed, 1 failed" ]
 }
 
 @test "lint comes first, and a failed lint or build ends the check" {
@@ -352,27 +352,28 @@ END
 
 @test "the last line of check-all counts the results on another system, too" {
     fake_project
+    # It is asked three times: for the source, and twice for the wheel.
     instead_of distro 'echo "$1: fine"; echo "3 passed, 0 failed, 1 skipped"'
     run -0 tree/quickstart check-all
     [[ $output == *"trixie: fine"* ]]
-    [ "${lines[-1]}" = "18 passed, 0 failed, 1 skipped" ]
+    [ "${lines[-1]}" = "25 passed, 0 failed, 3 skipped" ]
     # one that cannot be tried
     instead_of distro 'echo "0 passed, 0 failed, 1 skipped"; exit 77'
     run -0 tree/quickstart check-all
-    [ "${lines[-1]}" = "15 passed, 0 failed, 1 skipped" ]
+    [ "${lines[-1]}" = "16 passed, 0 failed, 3 skipped" ]
 }
 
 @test "check-all fails when the other system does, however that ends" {
     fake_project
     instead_of distro 'echo "7 passed, 2 failed"; exit 1'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "22 passed, 2 failed" ]
+    [ "${lines[-1]}" = "37 passed, 6 failed" ]
     instead_of distro 'echo "no end"; kill -KILL $$'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "15 passed, 1 failed" ]
+    [ "${lines[-1]}" = "16 passed, 3 failed" ]
     instead_of distro 'echo "7 passed, 0 failed"; exit 5'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "22 passed, 1 failed" ]
+    [ "${lines[-1]}" = "37 passed, 3 failed" ]
 }
 
 @test "tagged names the files in which bats finds a case with these tags" {

@@ -56,6 +56,9 @@ told() {
         j.json -p elasticbsp:between=local
         j.json -p local:cycle=0.5,state=fresh
         j.json -p local:limit=1
+        j.json -p auto --transport tcp --set compress=int8
+        j.json -p balance:bits=4,steps=2
+        j.json -p local:steps=3,overlap=1
         j.json -p blend
         j.json -p fedbuff
         j.json -p subnet
@@ -80,7 +83,7 @@ told() {
     # and all but these have happened here
     comm -23 page seen | grep -vxE -e 'note name|checkpoint_failed .*' \
         -e 'mix (blank|cut|generation|replaced)|end undone|push most' \
-        -e '(lost|leave|retry|emulate|recover) .*' \
+        -e '(lost|leave|retry|emulate|recover|joiner) .*' \
         -e 'release (keep|lr_factor|batch|of|rest|rests)' | diff - /dev/null
 }
 
@@ -105,7 +108,8 @@ told() {
     blobs_job j.json '.optimizer = {"type": "adam", "lr": 0.01} |
         .data.validation = 0.1'
     expect 0 train j.json -q -r first --epochs 1
-    expect 0 train j.json -q -r run --tensorboard --init-from first
+    expect 0 train j.json -q -r run --tensorboard --init-from first \
+        -n 1 --hosts local --invite invitation --listen 127.0.0.1
     expect 0 train --resume run -q --epochs 5
     diff <(cd run && printf '%s\n' * | sed 's/-[0-9]\{12\}$/-VERSION/' | uniq) \
         <(perl -ne 'print "$1\n" if /^=item F<(.*?)\/?>/' \
