@@ -55,7 +55,11 @@ extern "C" {
  * Only for policies that need EBSP_CAN_PEERS:
  * SNAPSHOT  the server's parameters are about to be evaluated or saved; answer
  *           with a MIX into the server.
- * MIXED     a MIX with EBSP_MIX_REPORT is complete. */
+ * MIXED     a MIX with EBSP_MIX_REPORT is complete.
+ *
+ * Only in a job with stages (EBSP_CAN_STAGES):
+ * PASSED    a worker has finished a pass.  It is held, and nothing is to be
+ *           ADDed. */
 enum {
     EBSP_EVENT_START = 1,
     EBSP_EVENT_PUSH = 2,
@@ -63,7 +67,8 @@ enum {
     EBSP_EVENT_LEAVE = 4,
     EBSP_EVENT_WAKE = 5,
     EBSP_EVENT_SNAPSHOT = 6,
-    EBSP_EVENT_MIXED = 7
+    EBSP_EVENT_MIXED = 7,
+    EBSP_EVENT_PASSED = 8
 };
 
 enum {
@@ -116,6 +121,12 @@ struct ebsp_event {
     uint64_t rate;       /* JOIN: bytes in a second */
     int64_t latency_ns;  /* JOIN: of a short message, one way */
     uint64_t values;     /* JOIN: numbers in a push, with or without a link */
+    /* PUSH, PASSED: the task of the order.  With several models, version,
+     * base_version and progress are those of this one. */
+    uint32_t task;
+    uint32_t reserved2;
+    double spread; /* PUSH with several models: how much the last pushes for
+                    * its model disagree; 0: not known yet */
     /* ---- end of ABI 1.2 ---- */
 };
 
@@ -160,6 +171,13 @@ enum {
 /* RELEASE: the job's lr_scaling treats each local step as an update by all
  * workers, because their models will be averaged. */
 #define EBSP_RELEASE_SCALED (UINT32_C(1) << 5)
+/* RELEASE: the hidden units are in the order of the falling norm of their
+ * incoming weights.  That order is made anew when `draw` changes. */
+#define EBSP_RELEASE_RANKED (UINT32_C(1) << 6)
+
+/* ADD: the push is kept until the worker's next push or its LEAVE, and may be
+ * ADDed again.  Its samples count once. */
+#define EBSP_ADD_RETAIN (UINT32_C(1) << 0)
 
 /* COMMIT: each number is the mean of the pushes that cover it. */
 #define EBSP_COMMIT_COVERED (UINT32_C(1) << 0)
@@ -189,7 +207,8 @@ enum {
     EBSP_PUSH_GRADIENT = 0, /* mean gradient of its samples */
     EBSP_PUSH_DELTA = 1,    /* its model minus its base */
     EBSP_PUSH_MODEL = 2,    /* its model */
-    EBSP_PUSH_LOCAL = 3     /* numbers only: the work stays in its model */
+    EBSP_PUSH_LOCAL = 3,    /* numbers only: the work stays in its model */
+    EBSP_PUSH_PASS = 4      /* the answer to a pass through one stage */
 };
 
 /* Zero in a field that does not concern the kind, always in `reserved`. */
@@ -222,6 +241,8 @@ struct ebsp_action {
                     * 4; 0: the job's codecs */
     uint32_t overlap; /* RELEASE of a DELTA: steps of the worker's next order
                        * that it takes right after its push */
+    uint32_t task;    /* RELEASE, COMMIT: below the host's n_tasks */
+    uint32_t reserved3;
     /* ---- end of ABI 1.2 ---- */
 };
 
@@ -262,6 +283,15 @@ enum {
 #define EBSP_CAN_PEERS (UINT64_C(1) << 4)
 /* begin, end and draw of RELEASE, PARTIAL, COVERED */
 #define EBSP_CAN_PARTS (UINT64_C(1) << 5)
+/* The coordinator trains on shared samples: ADD with EBSP_SERVER as the worker,
+ * `steps` of ADD and MIX */
+#define EBSP_CAN_SHARED (UINT64_C(1) << 6)
+/* RANKED, RETAIN */
+#define EBSP_CAN_RANKED (UINT64_C(1) << 7)
+/* A task is a pass through a stage of the network: PASS, PASSED */
+#define EBSP_CAN_STAGES (UINT64_C(1) << 8)
+/* A task is one of several models */
+#define EBSP_CAN_MODELS (UINT64_C(1) << 9)
 /* bits of RELEASE.  For a policy that has this in `needs`, the host measures
  * the link of each worker before its JOIN. */
 #define EBSP_CAN_BITS (UINT64_C(1) << 10)
@@ -287,6 +317,14 @@ struct ebsp_host {
     const char *(*option_text)(void *ctx, const char *name);
     double (*option_number)(void *ctx, const char *name);
     /* ---- end of ABI 1.0 ---- */
+    /* Tasks are the kinds of orders: passes, or models. */
+    uint32_t n_tasks; /* 1 for an ordinary job */
+    uint32_t reserved;
+    const double *cost;    /* for each task: the FLOP of an order, as a share
+                            * of a whole step */
+    const uint32_t *ready; /* for each task: orders that could be given now;
+                            * up to date at each event and after each action */
+    /* ---- end of ABI 1.2 ---- */
 };
 
 /* ---- the policy ---------------------------------------------------------- */
