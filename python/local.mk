@@ -74,6 +74,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_replica.py \
 	python/ebsp/torch/_sampling.py \
 	python/ebsp/torch/_schedule.py \
+	python/ebsp/torch/_seed.py \
 	python/ebsp/torch/_strays.py \
 	python/ebsp/torch/_table.py \
 	python/ebsp/torch/_watch.py \

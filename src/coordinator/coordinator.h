@@ -72,6 +72,7 @@ struct coordinator_config {
     const char *resume;      /* checkpoint folder, or NULL */
     const char *host;        /* loopback address for workers on this machine */
     const uint8_t *key;      /* IO_KEY_BYTES */
+    uint32_t script_seed;    /* see struct join */
     bool tls_always;         /* on the loopback address, too */
     const char *remote_host; /* address for workers on other machines; NULL:
                                 there are none */

@@ -63,6 +63,7 @@ struct running {
     struct progress progress;
     struct output *output; /* of programs, else NULL */
     uint8_t key[IO_KEY_BYTES];
+    uint32_t script_seed;    /* see struct join */
     int64_t stdin_closed_ns; /* when processes were asked to end; 0: not yet */
     char note[MAX_NOTES][WIRE_TEXT_CAP]; /* notes already shown */
     unsigned n_notes;
@@ -469,6 +470,7 @@ make_workers(struct running *r, struct err *err)
         .job = &r->t->job,
         .cluster = &r->t->cluster,
         .key = r->key,
+        .script_seed = r->script_seed,
         .local = loopback,
         .local_port = coordinator_get_port(r->coordinator),
         .remote_port = coordinator_get_remote_port(r->coordinator),
@@ -666,6 +668,7 @@ run_all(struct running *r, struct err *err)
         .resume = r->checkpoint,
         .host = loopback,
         .key = r->key,
+        .script_seed = r->script_seed,
         .tls_always = cluster->options->tls_always,
         .remote_host = *cluster->remote ? cluster->remote : NULL,
         .remote_port = cluster->remote_port,
@@ -734,7 +737,8 @@ train_run(struct train *t, struct err *err)
         mem_free(r);
         return err_set(err, ERR_NOMEM, "out of memory");
     }
-    if (rng_secret(r->key, sizeof r->key) != 0) {
+    if (rng_secret(r->key, sizeof r->key) != 0 ||
+        rng_secret(&r->script_seed, sizeof r->script_seed) != 0) {
         err_errno(err, "random numbers for the run key");
     } else if (uv_loop_init(&r->loop) != 0) {
         err_set(err, ERR_SYS, "no event loop");

@@ -104,10 +104,11 @@ add_program(json_t *v, const struct join *j)
     if (!j->program_env)
         return 0;
     return json_object_update_new(
-        v, json_pack("{s:b, s:s, s:I, s:I}", "elsewhere", (int)j->is_elsewhere,
-                     "surroundings", j->program_env, "local_rank",
-                     (json_int_t)j->local_rank, "local_workers",
-                     (json_int_t)j->local_workers));
+        v, json_pack("{s:b, s:s, s:I, s:I, s:I}", "elsewhere",
+                     (int)j->is_elsewhere, "surroundings", j->program_env,
+                     "local_rank", (json_int_t)j->local_rank, "local_workers",
+                     (json_int_t)j->local_workers, "script_seed",
+                     (json_int_t)j->script_seed));
 }
 
 int
@@ -207,16 +208,18 @@ read_emulation(struct join *j, const struct jcur *root, struct err *err)
 static int
 read_program(struct join *j, const struct jcur *root, struct err *err)
 {
-    int64_t rank = 0, workers = 0;
+    int64_t rank = 0, workers = 0, seed = 0;
 
     if (!jcur_has(root, "surroundings"))
         return 0;
     if (jcur_bool_or(root, "elsewhere", &j->is_elsewhere, err) != 0 ||
         jcur_int(root, "local_rank", 0, UINT32_MAX, &rank, err) != 0 ||
-        jcur_int(root, "local_workers", 0, UINT32_MAX, &workers, err) != 0)
+        jcur_int(root, "local_workers", 0, UINT32_MAX, &workers, err) != 0 ||
+        jcur_int_or(root, "script_seed", 0, UINT32_MAX, &seed, err) != 0)
         return -1;
     j->local_rank = (uint32_t)rank;
     j->local_workers = (uint32_t)workers;
+    j->script_seed = (uint32_t)seed;
     return copy(root, "surroundings", &j->program_env, err);
 }
 

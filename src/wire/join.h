@@ -111,6 +111,9 @@ struct join {
     /* This is worker `local_rank` of the `local_workers` on its host.  A probe
      * reports the GPUs of that many workers. */
     uint32_t local_rank, local_workers;
+    /* For a script that does not seed itself: random, and the same in all
+     * workers of a run. */
+    uint32_t script_seed;
 };
 
 #define JOIN_VERSION_CAP  32

@@ -77,6 +77,23 @@ most_bytes() {
     expect 0 replay run
 }
 
+@test "the workers of an unseeded script build the same model, so none travels" {
+    needs torch
+    passes 2 unseeded.py -p auto
+    cmp passed-0 passed-1
+}
+
+# bats test_tags=slow
+@test "each run of an unseeded script is another, and an early seed stays" {
+    needs torch
+    passes 1 unseeded.py -p balance
+    first=$(<passed-0)
+    passes 1 unseeded.py -p balance
+    [ "$(<passed-0)" != "$first" ]
+    passes 1 "unseeded.py 77" -p balance
+    grep -q '^77 ' passed-0
+}
+
 @test "keys and options that would have no effect are refused before the start" {
     local key
     for key in compress=int4 compress_back=int4 outer.momentum=0.5; do

@@ -22,7 +22,7 @@ from .._error import Error, Lost
 from .._process import (epoch, evaluates, mean, no_sync, over, position, rank,
                         share, step, steps, sum, tell, weigh, workers)
 from .._proof import finding
-from . import _dealt, _lockstep, _proof
+from . import _dealt, _lockstep, _proof, _seed
 from ._lockstep.tensors import as_real
 from ._schedule import Schedule
 from ._table import plain_name
@@ -32,6 +32,8 @@ __all__ = ["Error", "Lost", "epoch", "evaluates", "join", "load",
            "steps", "sum", "tell", "weigh", "workers"]
 
 _Loader = TypeVar("_Loader", bound="Iterable[Any] | None")
+
+_seed.share()
 
 
 def join(model: Module | Sequence[Module],

@@ -1,0 +1,23 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Gives the workers of an unseeded script the same random seed.
+
+They then build the same model, so none has to wait for the lead's.
+"""
+from __future__ import annotations
+
+import os
+
+import torch
+
+from .. import _process
+
+# PyTorch begins with 64 random bits. A smaller seed is the script's choice.
+_LEAST_RANDOM = 2**48
+
+
+def share() -> None:
+    """The variable goes, so that child processes draw numbers of their own."""
+    seed = os.environ.pop("EBSP_SCRIPT_SEED", None)
+    if (seed and _process.is_lockstep()
+            and torch.initial_seed() >= _LEAST_RANDOM):
+        torch.manual_seed(int(seed))
