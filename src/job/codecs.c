@@ -4,11 +4,7 @@
 #include "codec/copy.h"
 #include "job/job.h"
 
-static const struct {
-    uint32_t bits;
-    enum codec_kind kind;
-} precisions[CODECS_BY_BITS] = {
-    {16, CODEC_BF16}, {8, CODEC_INT8}, {4, CODEC_INT4}};
+static const uint32_t widths[CODECS_BY_BITS] = {16, 8, 4};
 
 /* n_plain 0: for the job's tensors. */
 static int
@@ -30,9 +26,9 @@ codecs_init_plain(struct codecs *c, const struct job *j, size_t n,
 {
     *c = (struct codecs){0};
     for (size_t i = 0; i < CODECS_BY_BITS; i++) {
-        struct codec_spec spec = {.kind = precisions[i].kind,
-                                  .feedback = j && j->compress.feedback};
+        struct codec_spec spec = codec_spec_for_bits(NULL, widths[i]);
 
+        spec.feedback = j && j->compress.feedback;
         if (make(j, n, &spec, &c->by_bits[i], err) != 0)
             return -1;
     }
@@ -63,7 +59,7 @@ const struct codec *
 codecs_get(const struct codecs *c, enum codec_way way, uint32_t bits)
 {
     for (size_t i = 0; i < CODECS_BY_BITS; i++)
-        if (bits == precisions[i].bits)
+        if (bits == widths[i])
             return c->by_bits[i];
     return bits == 0 ? c->named[way] : NULL;
 }
