@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What docs/few-sync and docs/gossip share: MNIST runs in virtual time."""
+"""What docs/few-sync, gossip and papers share: MNIST runs in virtual time."""
 import argparse
 import json
 import re
@@ -43,6 +43,12 @@ class Experiment:
 
 def each(epochs: int, *policies: str) -> list[Variant]:
     return [Variant(policy, epochs) for policy in policies]
+
+
+def ramp(workers: int, slowest: float) -> str:
+    """Step times in equal distances from 1 to `slowest`."""
+    return ";".join(f"{i}:{1 + (slowest - 1) * i / (workers - 1):.3f}"
+                    for i in range(workers))
 
 
 def make_job(e: Experiment, v: Variant) -> Json:
@@ -128,21 +134,27 @@ def print_table(heading: str, head: list[str], rows: Iterable[list[str]],
         replace_table(page, heading, "\n".join(lines) + "\n")
 
 
-def read_arguments(name: str, description: str,
-                   experiments: dict[int, Experiment]) -> argparse.Namespace:
-    listed = [f"  {number:2}  {e.heading}"
-              for number, e in experiments.items()]
+def make_parser(name: str, description: str,
+                listed: list[str]) -> argparse.ArgumentParser:
+    """The options of every script; `listed` has a line for each experiment."""
     parser = argparse.ArgumentParser(
         description=description, epilog="\n".join(["experiments:", *listed]),
         formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("numbers", nargs="*", type=int,
-                        help="the experiments to run; default: all")
     parser.add_argument("--ebsp", default="ebsp", help="the program")
     parser.add_argument("--data-dir", help="the folder that has mnist/")
     parser.add_argument("--output", type=Path, default=Path(f"{name}-results"))
     parser.add_argument("--page", type=Path, help="update its tables, too")
     parser.add_argument("--seeds", type=int, choices=T95, default=3)
     parser.add_argument("--jobs", type=int, default=1, help="runs at a time")
+    return parser
+
+
+def read_arguments(name: str, description: str,
+                   experiments: dict[int, Experiment]) -> argparse.Namespace:
+    parser = make_parser(name, description, [
+        f"  {number:2}  {e.heading}" for number, e in experiments.items()])
+    parser.add_argument("numbers", nargs="*", type=int,
+                        help="the experiments to run; default: all")
     args = parser.parse_args()
     if not set(args.numbers) <= set(experiments):
         parser.error(f"the experiments are {list(experiments)}")

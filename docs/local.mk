@@ -4,6 +4,7 @@ exampledir = $(docdir)/examples
 dist_example_SCRIPTS = docs/examples/slurm.sh
 
 EXTRA_DIST += docs/install.md
+EXTRA_DIST += docs/papers docs/papers.md $(srcdir)/docs/paper_experiments/*.py
 
 # `make timeline` draws the picture of the README again; a test compares them.
 check_PROGRAMS += docs/timeline

@@ -17,7 +17,8 @@ if has_modules flake8; then
         setup.py packaging/start.py \
         bench/{choice.py,language.py,layers.py,own.py,pytorch,race*.py} \
         bench/{script.py,tables} \
-        docs/{experiments.py,few-sync,gossip,gossip-formulas} 2>&1 ||
+        docs/{experiments.py,few-sync,gossip,gossip-formulas} \
+        docs/{papers,paper_experiments} 2>&1 ||
         echo "exit status $?")"
 else
     skip "$rule" "flake8 is not installed"
