@@ -69,8 +69,10 @@ libebsp_a_SOURCES += \
 	src/nn/cpu/wino_kernels.h \
 	src/nn/cpu/lanes.h \
 	src/nn/cpu/simd.c src/nn/cpu/simd.h \
+	src/nn/cpu/simd_attention.h \
 	src/nn/cpu/simd_avx2.c \
 	src/nn/cpu/simd_avx512.c \
+	src/nn/cpu/simd_exp.h \
 	src/nn/cpu/simd_gemm.h \
 	src/nn/cpu/simd_plain.c \
 	src/nn/cpu/simd_rows.h \

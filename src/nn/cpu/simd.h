@@ -38,6 +38,8 @@ struct gemm {
 #define GEMM_BLOCK_A (64 * GEMM_DEPTH)
 #define GEMM_SCRATCH (GEMM_BLOCK_B + GEMM_BLOCK_A)
 
+#define SIMD_QUERIES 32 /* that attention handles at a time */
+
 /* Mean and 1 / sqrt(variance + epsilon) of a row. */
 struct moments {
     float mean, scale;
@@ -48,14 +50,22 @@ struct simd {
     /* `scratch` has GEMM_SCRATCH floats. */
     void (*gemm)(const struct gemm *g, float *scratch);
 
+    /* x (keys, SIMD_QUERIES) has a column of scores for each query.  Column i
+     * becomes softmax(scale * x) over the keys up to first + i, and 0 below. */
+    void (*attend)(float *x, size_t keys, size_t first, float scale);
+    /* Turns g, the gradient of that result p, into the gradient of x. */
+    void (*attend_grad)(float *g, const float *p, size_t keys, float scale);
+
     /* The others work on rows of n numbers. */
     float (*largest)(const float *x, size_t n);
     /* x <- factor * softmax(scale * x), where `largest` is that of x.  Returns
      * the sum of exp(scale * (x - largest)), NaN if x has one. */
     float (*softmax)(float *x, size_t n, float largest, float scale,
                      float factor);
-    /* Turns g, the gradient of p = softmax(scale * x), into that of x. */
-    void (*softmax_grad)(float *g, const float *p, size_t n, float scale);
+    /* Adds the rows of x, which are ld floats apart, to `sum` in their order.
+     */
+    void (*sum_rows)(float *sum, const float *x, size_t rows, size_t ld,
+                     size_t n);
     /* y = (x - mean) * scale * weight + bias */
     struct moments (*norm)(float *y, const float *x, const float *weight,
                            const float *bias, size_t n, float epsilon);

@@ -15,6 +15,9 @@
 #define BAND (GEMM_BLOCK_A / GEMM_DEPTH / ROWS * ROWS)
 /* The lines of b that a single row reads at a time. */
 #define STREAMS 8
+/* a is read in place if its columns are at most so many floats apart. */
+#define NEAR 32
+#define LINE 16 /* floats in a line of the cache */
 
 typedef float quad __attribute__((vector_size(16)));
 
@@ -33,6 +36,14 @@ even_part(size_t n, size_t most, size_t unit)
     size_t parts = (units + most / unit - 1) / (most / unit);
 
     return (units + parts - 1) / parts * unit;
+}
+
+/* Rows of a block are too short for the processor to read ahead by itself.  The
+ * address is an integer because it may lie behind the matrix. */
+LANES_INLINE void
+prefetch(const float *p, size_t offset)
+{
+    __builtin_prefetch((const void *)((uintptr_t)p + offset * sizeof *p));
 }
 
 /* ---- copies ---- */
@@ -79,9 +90,14 @@ copy_b(float *to, struct matrix b, size_t depth, size_t width)
 
     for (size_t k = 0; b.column == 1 && k < depth; k += STREAMS)
         for (size_t j = 0; j < whole; j += PANEL)
-            for (size_t i = k; i < least(k + STREAMS, depth); i++)
-                memcpy(to + j * depth + i * PANEL, b.at + i * b.row + j,
-                       PANEL * sizeof *to);
+            for (size_t i = k; i < least(k + STREAMS, depth); i++) {
+                const float *from = b.at + i * b.row + j;
+                float *row = to + j * depth + i * PANEL;
+
+                prefetch(from, STREAMS * b.row);
+                lanes_store(row, lanes_load(from));
+                lanes_store(row + LANES, lanes_load(from + LANES));
+            }
     for (size_t j = 0; b.column != 1 && j < whole; j += PANEL) {
         const struct matrix from = {b.at + j * b.column, 1, b.column};
 
@@ -107,6 +123,8 @@ copy_a(float *to, struct matrix a, size_t rows, size_t depth)
     for (size_t k = 0; k < depth; k++) {
         const float *from = a.at + k * a.column;
 
+        for (size_t r = 0; r < rows + LINE; r += LINE)
+            prefetch(from, STREAMS * a.column + r);
         for (size_t r = 0; r < whole; r += ROWS)
             memcpy(to + r * depth + k * ROWS, from + r, ROWS * sizeof *to);
         for (size_t r = whole; r < rows; r++)
@@ -139,9 +157,16 @@ run_edge(const struct tile *edge, size_t rows, size_t width)
 LANES_INLINE void
 run_tiles(struct tile t, size_t rows, size_t width)
 {
-    for (; width >= PANEL; width -= PANEL) {
-        for (size_t r = 0; r < rows; r++) /* the next tile */
-            __builtin_prefetch(t.c + r * t.ldc + PANEL - 1, 1);
+    /* Each tile fetches a part of the next rows of a. */
+    const size_t part = t.row > 1 ? t.depth * PANEL / width : 0;
+    size_t fetched = 0;
+
+    for (size_t due = part; width >= PANEL; width -= PANEL, due += part) {
+        for (size_t r = 0; r < rows; r++)
+            prefetch(t.c, r * t.ldc + 2 * PANEL - 1);
+        for (; fetched < due; fetched += LINE)
+            for (size_t r = rows; r < rows + ROWS; r++)
+                prefetch(t.a, r * t.row + fetched);
         tile_run(t, rows, 2);
         t.b += t.depth * PANEL;
         t.c += PANEL;
@@ -164,26 +189,26 @@ tile_at(const struct gemm *g, size_t i, const float *scratch)
                          .start = g->start ? g->start + i * g->ld_start : NULL,
                          .c = g->c + i * g->ldc,
                          .row = g->a.row,
-                         .deep = 1,
+                         .deep = g->a.column,
                          .ldb = PANEL,
                          .ldc = g->ldc,
                          .ld_start = g->ld_start,
                          .depth = g->k};
 }
 
-/* A product whose b fits into one block.  Contiguous rows of a are read in
- * place. */
+/* A product whose b fits into one block.  */
 LANES_CODE static inline void
 run_block(const struct gemm *g, float *scratch)
 {
+    const bool is_in_place = g->a.column <= NEAR;
     float *band = scratch + GEMM_BLOCK_B;
 
     copy_b(scratch, g->b, g->k, g->n);
-    for (size_t i = 0, n; g->a.column == 1 && i < g->m; i += n) {
+    for (size_t i = 0, n; is_in_place && i < g->m; i += n) {
         n = tile_rows(g->m, i);
         run_tiles(tile_at(g, i, scratch), n, g->n);
     }
-    for (size_t i = 0; g->a.column != 1 && i < g->m; i += ROWS) {
+    for (size_t i = 0; !is_in_place && i < g->m; i += ROWS) {
         struct tile t = tile_at(g, i, scratch);
 
         if (i % BAND == 0)

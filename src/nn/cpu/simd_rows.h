@@ -5,14 +5,9 @@
 
 #include "nn/cpu/lanes.h"
 #include "nn/cpu/simd.h"
+#include "nn/cpu/simd_exp.h"
 
 #include <math.h>
-
-/* exp is 0 below -EXP_LIMIT: what is computed from smaller results would be
- * denormal, and slow. */
-#define EXP_LIMIT 50.0f
-
-typedef uint32_t lane_bits __attribute__((vector_size(4 * LANES)));
 
 /* Replaces the lanes of the register at element i that lie behind n numbers. */
 LANES_INLINE lanes
@@ -20,34 +15,6 @@ fill_rest(lanes v, size_t i, size_t n, float rest)
 {
     return i + LANES <= n ? v
                           : lanes_pick(lanes_first(n - i), v, lanes_all(rest));
-}
-
-/* exp(x) = 2^i exp(r) for x <= EXP_LIMIT, with a whole i and |r| <= ln(2) / 2,
- * and the polynomial of Cephes' expf.  NaN stays NaN. */
-LANES_INLINE lanes
-lanes_exp(lanes x)
-{
-    static const float term[] = {1.3981999507e-3f,
-                                 8.3334519073e-3f,
-                                 4.1665795894e-2f,
-                                 1.6666665459e-1f,
-                                 5.0000001201e-1f,
-                                 1.0f,
-                                 1.0f};
-    /* Adding it rounds to a whole number, and leaves the exponent of 2^i in the
-     * lowest bits. */
-    const lanes round = lanes_all(0x1.8p23f + 127);
-    const lanes rounded = lanes_fma(x, lanes_all(1.44269504f), round);
-    const lanes i = rounded - round;
-    lanes r = lanes_fma(i, lanes_all(-0.693359375f), x);
-    lanes y = lanes_all(1.9875691500e-4f);
-
-    r = lanes_fma(i, lanes_all(2.12194440e-4f), r);
-    LANES_UNROLL
-    for (size_t k = 0; k < sizeof term / sizeof *term; k++)
-        y = lanes_fma(y, r, lanes_all(term[k]));
-    y *= (lanes)((lane_bits)rounded << 23);
-    return (lanes)(~(x < -EXP_LIMIT) & (lane_mask)y);
 }
 
 /* ---- softmax ---- */
@@ -70,39 +37,61 @@ largest(const float *x, size_t n)
     return top[0];
 }
 
+/* Replaces `count` registers from element i on by their exp, and adds them up.
+ */
+LANES_INLINE lanes
+add_exp(float *x, size_t i, size_t n, float top, float scale, size_t count)
+{
+    lanes e[BUNDLE], sum = {0};
+
+    EACH (j, count) {
+        const size_t at = i + j * LANES;
+
+        e[j] = (fill_rest(lanes_get(x, at, n), at, n, top) - top) * scale;
+    }
+    lanes_exp(e, count);
+    EACH (j, count) {
+        lanes_put(x, i + j * LANES, n, e[j]);
+        sum += fill_rest(e[j], i + j * LANES, n, 0);
+    }
+    return sum;
+}
+
 LANES_CODE static inline float
 softmax(float *x, size_t n, float top, float scale, float factor)
 {
     lanes sums = {0};
+    size_t i = 0;
     float sum;
 
-    for (size_t i = 0; i < n; i += LANES) {
-        const lanes v = fill_rest(lanes_get(x, i, n), i, n, top);
-        const lanes e = lanes_exp((v - top) * scale);
-
-        lanes_put(x, i, n, e);
-        sums += fill_rest(e, i, n, 0);
-    }
+    for (; i + BUNDLE * LANES <= n; i += BUNDLE * LANES)
+        sums += add_exp(x + i, 0, BUNDLE * LANES, top, scale, BUNDLE);
+    for (; i < n; i += LANES)
+        sums += add_exp(x, i, n, top, scale, 1);
     sum = lanes_total(sums);
     factor /= sum;
-    for (size_t i = 0; i < n; i += LANES)
+    for (i = 0; i < n; i += LANES)
         lanes_put(x, i, n, lanes_get(x, i, n) * factor);
     return sum;
 }
 
-/* dx = scale * p * (g - sum(p g)) */
-LANES_CODE static inline void
-softmax_grad(float *g, const float *p, size_t n, float scale)
-{
-    lanes sums = {0};
-    float sum;
+/* ---- sums ---- */
 
-    for (size_t i = 0; i < n; i += LANES)
-        sums = lanes_fma(lanes_get(g, i, n), lanes_get(p, i, n), sums);
-    sum = lanes_total(sums);
-    for (size_t i = 0; i < n; i += LANES)
-        lanes_put(g, i, n,
-                  (lanes_get(g, i, n) - sum) * scale * lanes_get(p, i, n));
+LANES_CODE static inline void
+sum_rows(float *sum, const float *x, size_t rows, size_t ld, size_t n)
+{
+    size_t r = 0;
+
+    for (; r + 4 <= rows; r += 4, x += 4 * ld)
+        for (size_t i = 0; i < n; i += LANES)
+            lanes_put(sum, i, n,
+                      lanes_get(sum, i, n) + lanes_get(x, i, n) +
+                          lanes_get(x + ld, i, n) +
+                          lanes_get(x + 2 * ld, i, n) +
+                          lanes_get(x + 3 * ld, i, n));
+    for (; r < rows; r++, x += ld)
+        for (size_t i = 0; i < n; i += LANES)
+            lanes_put(sum, i, n, lanes_get(sum, i, n) + lanes_get(x, i, n));
 }
 
 /* ---- normalization ---- */
@@ -163,35 +152,52 @@ norm_grad(float *dx, const float *g, const float *x, const float *weight,
 #define GELU_1 1.5957691216f /* 2 sqrt(2 / pi) */
 #define GELU_3 (0.044715f * GELU_1)
 
-LANES_INLINE lanes
-gelu_gate(lanes x)
+/* Computes `count` registers, the last of which may end behind n numbers: GELU,
+ * or with g its gradient. */
+LANES_INLINE void
+gelu_bundle(float *to, const float *g, const float *x, size_t n, size_t count)
 {
-    const lanes v =
-        x * lanes_fma(x * x, lanes_all(-GELU_3), lanes_all(-GELU_1));
+    lanes e[BUNDLE];
 
-    return (lanes)(~(v > EXP_LIMIT) & (lane_mask)(1 / (1 + lanes_exp(v))));
+    EACH (j, count) {
+        const lanes v = lanes_get(x, j * LANES, n);
+
+        e[j] = v * lanes_fma(v * v, lanes_all(-GELU_3), lanes_all(-GELU_1));
+        /* This exp overflows, so the gate is 0 and not denormal. */
+        e[j] = lanes_pick(e[j] > EXP_LIMIT, lanes_all(EXP_INFINITE), e[j]);
+    }
+    lanes_exp(e, count);
+    EACH (j, count) {
+        const lanes v = lanes_get(x, j * LANES, n), s = 1 / (1 + e[j]);
+        const lanes rise =
+            v * lanes_fma(v * v, lanes_all(3 * GELU_3), lanes_all(GELU_1));
+
+        lanes_put(to, j * LANES, n,
+                  g ? lanes_get(g, j * LANES, n) * lanes_fma(s - s * s, rise, s)
+                    : v * s);
+    }
 }
 
 LANES_CODE static inline void
 gelu(float *y, const float *x, size_t n)
 {
-    for (size_t i = 0; i < n; i += LANES) {
-        const lanes v = lanes_get(x, i, n);
+    size_t i = 0;
 
-        lanes_put(y, i, n, v * gelu_gate(v));
-    }
+    for (; i + BUNDLE * LANES <= n; i += BUNDLE * LANES)
+        gelu_bundle(y + i, NULL, x + i, BUNDLE * LANES, BUNDLE);
+    for (; i < n; i += LANES)
+        gelu_bundle(y + i, NULL, x + i, n - i, 1);
 }
 
 LANES_CODE static inline void
 gelu_grad(float *dx, const float *g, const float *x, size_t n)
 {
-    for (size_t i = 0; i < n; i += LANES) {
-        const lanes v = lanes_get(x, i, n), s = gelu_gate(v);
-        const lanes rise =
-            v * lanes_fma(v * v, lanes_all(3 * GELU_3), lanes_all(GELU_1));
+    size_t i = 0;
 
-        lanes_put(dx, i, n, lanes_get(g, i, n) * lanes_fma(s - s * s, rise, s));
-    }
+    for (; i + BUNDLE * LANES <= n; i += BUNDLE * LANES)
+        gelu_bundle(dx + i, g + i, x + i, BUNDLE * LANES, BUNDLE);
+    for (; i < n; i += LANES)
+        gelu_bundle(dx + i, g + i, x + i, n - i, 1);
 }
 
 #endif

@@ -3,13 +3,14 @@
 #ifndef EBSP_NN_CPU_SIMD_TABLE_H
 #define EBSP_NN_CPU_SIMD_TABLE_H
 
+#include "nn/cpu/simd_attention.h"
 #include "nn/cpu/simd_gemm.h"
 #include "nn/cpu/simd_rows.h"
 
 #define SIMD_TABLE(name)                                                       \
     {                                                                          \
-        name, gemm, largest, softmax, softmax_grad, norm, norm_grad, gelu,     \
-            gelu_grad                                                          \
+        name, gemm, attend, attend_grad, largest, softmax, sum_rows, norm,     \
+            norm_grad, gelu, gelu_grad                                         \
     }
 
 #endif

@@ -46,6 +46,7 @@ tile_sum(struct tile t, size_t rows, size_t wide)
     for (size_t j = 0; j < wide; j++)
         sum[r][j] = t.start ? lanes_load(t.start + r * t.ld_start + j * LANES)
                             : (lanes){0};
+    LANES_UNROLL_FOUR
     for (size_t k = 0; k < t.depth; k++) {
         lanes b0 = lanes_load(t.b + k * t.ldb), b1 = b0;
 

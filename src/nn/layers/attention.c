@@ -7,7 +7,8 @@
  *   Y = P V
  *
  * A thread holds P for only BLOCK queries of one head, and the backward pass
- * computes it again.  So memory grows with T, not with its square. */
+ * computes it again.  So memory grows with T, not with its square.  P is kept
+ * transposed, with a column for each query. */
 #include "base/json.h"
 #include "base/mem.h"
 #include "nn/cpu/par.h"
@@ -18,7 +19,7 @@
 #include <math.h>
 #include <string.h>
 
-#define BLOCK ((size_t)48) /* queries */
+#define BLOCK ((size_t)SIMD_QUERIES)
 #define LINE  ((size_t)16) /* floats */
 
 struct attention_options {
@@ -63,29 +64,13 @@ struct head {
     size_t size;
     float scale;
     size_t past;             /* keys before the position of the first query */
-    float *p, *dp, *scratch; /* P and its gradient; memory for products */
-    size_t ld;               /* of P */
+    float *p, *dp, *scratch; /* P' and its gradient; memory for products */
 };
-
-/* Rounds up to whole cache lines, and so to whole vector registers. */
-static size_t
-round_up(size_t floats)
-{
-    return (floats + LINE - 1) / LINE * LINE;
-}
-
-/* Rows of P are an odd number of cache lines long: at a power of two they would
- * compete for few sets of the cache. */
-static size_t
-get_ld(size_t context)
-{
-    return round_up(context) | LINE;
-}
 
 static size_t
 count_scratch(size_t context)
 {
-    return GEMM_SCRATCH + 2 * BLOCK * get_ld(context);
+    return GEMM_SCRATCH + 2 * BLOCK * context;
 }
 
 /* The offset of head i of the mini-batch in an array with rows of `width`. */
@@ -105,12 +90,12 @@ get_head(const struct attention *a, size_t i, size_t thread)
                      .q = {a->x + find_head(a, i, 3 * width), 3 * width, 1},
                      .size = width / a->heads,
                      .past = p->past,
-                     .scratch = a->scratch + thread * count_scratch(a->context),
-                     .ld = get_ld(a->context)};
+                     .scratch =
+                         a->scratch + thread * count_scratch(a->context)};
 
     h.scale = 1 / sqrtf((float)h.size);
     h.p = h.scratch + GEMM_SCRATCH;
-    h.dp = h.p + BLOCK * h.ld;
+    h.dp = h.p + BLOCK * a->context;
     h.k = p->generating ? (struct matrix){p->memory + a->memory + i * h.size,
                                           2 * width, 1}
                         : (struct matrix){h.q.at + width, 3 * width, 1};
@@ -125,31 +110,65 @@ from_row(struct matrix x, size_t i)
     return x;
 }
 
-/* Computes P for n queries from `first` on, with a column for each key that the
+/* c = a b, with the sizes m, n and k of struct gemm; or with `adds`, c += a b.
+ */
+static void
+multiply(const struct head *h, size_t m, size_t n, size_t k, struct matrix a,
+         struct matrix b, float *c, size_t ldc, bool adds)
+{
+    h->simd->gemm(&(struct gemm){m, n, k, a, b, c, ldc, adds ? c : NULL, ldc},
+                  h->scratch);
+}
+
+/* to (keys, BLOCK) = the first rows of x times n rows of y, transposed.  The
+ * other columns become 0. */
+static void
+score(const struct head *h, float *to, struct matrix x, size_t keys,
+      struct matrix y, size_t n)
+{
+    if (n < BLOCK)
+        memset(to, 0, keys * BLOCK * sizeof *to);
+    multiply(h, keys, n, h->size, x, matrix_transposed(y), to, BLOCK, false);
+}
+
+/* Computes P' for n queries from `first` on, with a row for each key that the
  * last of them sees.  Returns the number of these keys. */
 static size_t
 weigh(const struct head *h, size_t first, size_t n)
 {
     const size_t keys = h->past + first + n;
 
-    h->simd->gemm(&(struct gemm){n, keys, h->size, from_row(h->q, first),
-                                 matrix_transposed(h->k), h->p, h->ld, NULL, 0},
-                  h->scratch);
-    /* Later keys get the weight 0, so that the softmax fills its registers. */
-    for (size_t i = 0; i < n; i++) {
-        const size_t seen = h->past + first + i + 1;
-
-        for (size_t k = seen; k < round_up(seen); k++)
-            h->p[i * h->ld + k] = -INFINITY;
-    }
-    for (size_t i = 0; i < n; i++) {
-        const size_t seen = round_up(h->past + first + i + 1);
-        float *row = h->p + i * h->ld;
-
-        h->simd->softmax(row, seen, h->simd->largest(row, seen), h->scale, 1);
-        memset(row + seen, 0, (round_up(keys) - seen) * sizeof *row);
-    }
+    score(h, h->p, h->k, keys, from_row(h->q, first), n);
+    h->simd->attend(h->p, keys, keys - n, h->scale);
     return keys;
+}
+
+/* A single query, as when text is generated, would leave most lanes empty.  So
+ * its P is a row. */
+static void
+forward_one(const struct head *h, float *y)
+{
+    const size_t keys = h->past + 1;
+
+    multiply(h, 1, keys, h->size, h->q, matrix_transposed(h->k), h->p, keys,
+             false);
+    h->simd->softmax(h->p, keys, h->simd->largest(h->p, keys), h->scale, 1);
+    multiply(h, 1, h->size, keys, (struct matrix){h->p, keys, 1}, h->v, y,
+             h->size, false);
+}
+
+/* The rows of a head are short and far apart, so the processor does not read
+ * ahead by itself.  x has `parts` times D columns. */
+static void
+prefetch(const struct attention *a, const float *x, size_t parts, size_t head,
+         size_t first, size_t n)
+{
+    if (head >= a->p->n * a->heads)
+        return;
+    x += find_head(a, head, parts * a->width);
+    for (size_t i = first * parts; i < (first + n) * parts; i++)
+        for (size_t k = 0; k * a->heads < a->width; k += LINE)
+            __builtin_prefetch(x + i * a->width + k, 0, 2);
 }
 
 /* The queries of the block at `first`. */
@@ -169,20 +188,17 @@ forward_heads(void *ctx, size_t thread, size_t threads)
         const struct head h = get_head(a, i, thread);
         float *y = a->to + find_head(a, i, a->width);
 
+        if (a->p->positions == 1) {
+            forward_one(&h, y);
+            continue;
+        }
         for (size_t first = 0; first < a->p->positions; first += BLOCK) {
             const size_t n = count_queries(a, first),
                          keys = weigh(&h, first, n);
 
-            h.simd->gemm(&(struct gemm){n,
-                                        h.size,
-                                        keys,
-                                        {h.p, h.ld, 1},
-                                        h.v,
-                                        y + first * a->width,
-                                        a->width,
-                                        NULL,
-                                        0},
-                         h.scratch);
+            prefetch(a, a->x, 3, i + 1, first, n);
+            multiply(&h, n, h.size, keys, (struct matrix){h.p, 1, BLOCK}, h.v,
+                     y + first * a->width, a->width, false);
         }
     }
 }
@@ -222,25 +238,15 @@ backward_block(const struct head *h, struct matrix g, float *const d[3],
                size_t first, size_t n, bool adds)
 {
     const size_t keys = weigh(h, first, n), ld = h->q.row;
-    const struct matrix p = {h->p, h->ld, 1}, ds = {h->dp, h->ld, 1};
+    const struct matrix p = {h->p, BLOCK, 1}, ds = {h->dp, BLOCK, 1};
 
     g = from_row(g, first);
-    h->simd->gemm(&(struct gemm){keys, h->size, n, matrix_transposed(p), g,
-                                 d[2], ld, adds ? d[2] : NULL, ld},
-                  h->scratch);
-    h->simd->gemm(&(struct gemm){n, keys, h->size, g, matrix_transposed(h->v),
-                                 h->dp, h->ld, NULL, 0},
-                  h->scratch);
-    for (size_t i = 0; i < n; i++)
-        h->simd->softmax_grad(h->dp + i * h->ld, h->p + i * h->ld, keys,
-                              h->scale);
-    h->simd->gemm(&(struct gemm){n, h->size, keys, ds, h->k, d[0] + first * ld,
-                                 ld, NULL, 0},
-                  h->scratch);
-    h->simd->gemm(&(struct gemm){keys, h->size, n, matrix_transposed(ds),
-                                 from_row(h->q, first), d[1], ld,
-                                 adds ? d[1] : NULL, ld},
-                  h->scratch);
+    multiply(h, keys, h->size, n, p, g, d[2], ld, adds);
+    score(h, h->dp, h->v, keys, g, n);
+    h->simd->attend_grad(h->dp, h->p, keys, h->scale);
+    multiply(h, n, h->size, keys, matrix_transposed(ds), h->k,
+             d[0] + first * ld, ld, false);
+    multiply(h, keys, h->size, n, ds, from_row(h->q, first), d[1], ld, adds);
 }
 
 /* The last block comes first: it sees all keys, so it sets all of dK and dV. */
@@ -257,9 +263,13 @@ backward_heads(void *ctx, size_t thread, size_t threads)
         float *dq = a->to + find_head(a, i, 3 * a->width);
         float *const d[3] = {dq, dq + a->width, dq + 2 * a->width};
 
-        for (size_t b = last + 1; b-- > 0;)
-            backward_block(&h, g, d, b * BLOCK, count_queries(a, b * BLOCK),
-                           b < last);
+        for (size_t b = last + 1; b-- > 0;) {
+            const size_t first = b * BLOCK, n = count_queries(a, first);
+
+            prefetch(a, a->x, 3, i + 1, first, n);
+            prefetch(a, a->g, 1, i + 1, first, n);
+            backward_block(&h, g, d, first, n, b < last);
+        }
     }
 }
 

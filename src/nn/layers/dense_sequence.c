@@ -2,7 +2,6 @@
 /* A dense layer at each position of a sequence: y = x W' + b with x (rows, K),
  * W (units, K), b (units) and y (rows, units), float32.  The rows are the
  * positions of all samples. */
-#include "base/vec.h"
 #include "nn/cpu/par.h"
 #include "nn/layers/dense.h"
 #include "nn/layers/types.h"
@@ -126,6 +125,7 @@ multiply(struct plan *p, const struct layer *l, const char *what, struct part a,
 /* ---- the gradient of the bias ---- */
 
 struct column_sums {
+    const struct simd *simd;
     size_t rows, width;
     bool adds; /* to what `sum` has */
     const float *g;
@@ -139,8 +139,8 @@ sum_columns(void *ctx, size_t begin, size_t end)
 
     if (!s->adds)
         memset(s->sum + begin, 0, (end - begin) * sizeof *s->sum);
-    for (size_t i = 0; i < s->rows; i++)
-        vec_add(s->sum + begin, s->g + i * s->width + begin, end - begin);
+    s->simd->sum_rows(s->sum + begin, s->g + begin, s->rows, s->width,
+                      end - begin);
 }
 
 static void
@@ -148,6 +148,7 @@ run_sums(const struct plan *p, const struct op *o)
 {
     struct column_sums s = *(const struct column_sums *)o->ctx;
 
+    s.simd = p->simd;
     s.g = plan_at(p, o->place[0]);
     s.sum = plan_at(p, o->place[1]);
     par_for(s.width, COLUMNS, sum_columns, &s);
