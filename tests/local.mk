@@ -34,7 +34,7 @@ NN_TESTS = tests/unit/test_graph tests/unit/test_gradients tests/unit/test_net \
 	tests/unit/test_dnn tests/unit/test_wino tests/unit/test_optim \
 	tests/unit/test_tensors \
 	tests/unit/test_layers tests/unit/test_reference \
-	tests/unit/test_simd tests/unit/test_sequences
+	tests/unit/test_simd tests/unit/test_sequences tests/unit/test_open
 UNIT_TESTS += $(NN_TESTS)
 EXTRA_DIST += tests/unit/net_fixture.h
 # The same with each older instruction set that the processor has.

@@ -76,8 +76,7 @@ graph_get_positions(const struct graph *g)
 int64_t
 graph_get_outputs(const struct graph *g)
 {
-    size_t value = g->layer[g->n - 1].in[0];
-    const struct shape *s = value == 0 ? &g->input : &g->layer[value - 1].out;
+    const struct shape *s = graph_get_cut(g, g->layer[g->n - 1].in[0]);
 
     return (int64_t)(shape_count(s) / graph_get_positions(g));
 }
@@ -114,6 +113,35 @@ double
 graph_get_flop(const struct graph *g)
 {
     return g->flop;
+}
+
+const struct shape *
+graph_get_cut(const struct graph *g, size_t i)
+{
+    return i == 0 ? &g->input : &g->layer[i - 1].out;
+}
+
+bool
+graph_is_cut(const struct graph *g, size_t i)
+{
+    for (const struct layer *l = g->layer + i; l < g->layer + g->n; l++)
+        for (size_t k = 0; k < l->n_in; k++)
+            if (l->in[k] < i)
+                return false;
+    return true;
+}
+
+struct graph_range
+graph_get_range(const struct graph *g, size_t first, size_t end)
+{
+    struct graph_range r = {0};
+
+    for (size_t i = 0; i < end; i++)
+        *(i < first ? &r.seg : &r.n_seg) += g->layer[i].n_seg;
+    for (size_t i = 0; i < r.seg + r.n_seg; i++)
+        *(i < r.seg ? &r.offset : &r.n_floats) +=
+            segtab_get_span(&g->segments, i);
+    return r;
 }
 
 void

@@ -65,6 +65,18 @@ enum loss_kind graph_get_loss(const struct graph *g);
 size_t graph_get_layers(const struct graph *g);
 void graph_get_layer(const struct graph *g, size_t i, struct layer_info *info);
 double graph_get_flop(const struct graph *g); /* forward, per sample */
+/* The shape that layer i gets from the one before it, or the input. */
+const struct shape *graph_get_cut(const struct graph *g, size_t i);
+/* Is that all which layers i and later read from earlier ones? */
+bool graph_is_cut(const struct graph *g, size_t i);
+/* The parameters of layers first .. end - 1: their segments, and their floats
+ * with the gap behind the last one. */
+struct graph_range {
+    size_t seg, n_seg;
+    size_t offset, n_floats;
+};
+struct graph_range graph_get_range(const struct graph *g, size_t first,
+                                   size_t end);
 
 /* Fills params with initial values, which depend only on seed and table. */
 void graph_init_params(const struct graph *g, uint64_t seed, float *params);

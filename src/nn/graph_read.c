@@ -11,13 +11,6 @@
 #include <ctype.h>
 #include <string.h>
 
-/* The shape of a value: 0 is the input, i + 1 the output of layer i. */
-static const struct shape *
-value_shape(const struct graph *g, size_t value)
-{
-    return value == 0 ? &g->input : &g->layer[value - 1].out;
-}
-
 static const char *
 value_name(const struct graph *g, size_t value)
 {
@@ -234,7 +227,7 @@ read_layer(struct graph *g, const struct jcur *at, bool last, struct err *err)
         fit_sequences(g, l, at, err) != 0)
         return -1;
     for (size_t i = 0; i < l->n_in; i++)
-        r.in[i] = value_shape(g, l->in[i]);
+        r.in[i] = graph_get_cut(g, l->in[i]);
     l->opt = mem_alloc(1, l->type->opt_size);
     if (!l->opt)
         return err_nomem(err);

@@ -22,13 +22,14 @@
 struct net {
     const struct graph *graph;
     struct dnn dnn;
-    int threads;
+    struct net_options o; /* `end` is never 0 */
     struct {
         struct plan *plan;
         uint64_t used; /* number of the call that used it last */
     } slot[NET_PLANS];
     uint64_t calls;
-    const struct plan *last; /* the plan that ran last; NULL after a failure */
+    struct plan *last; /* the plan that ran last; NULL after a failure */
+    bool is_halfway;   /* between net_forward and net_backward */
     /* One arena for all plans: only one runs at a time. */
     char *arena;
     size_t arena_bytes;
@@ -45,14 +46,27 @@ net_limit_threads(int threads)
 struct net *
 net_new(const struct graph *graph, const struct net_options *o, struct err *err)
 {
-    struct net *n = mem_alloc(1, sizeof *n);
+    const size_t end = o->end > 0 ? o->end : graph->n;
+    struct net *n;
 
+    if (o->first >= end || end > graph->n || !graph_is_cut(graph, o->first) ||
+        !graph_is_cut(graph, end)) {
+        err_set(err, ERR_BUG, "layers %zu to %zu are no stage", o->first,
+                end - 1);
+        return NULL;
+    }
+    if (o->has_input_gradient && o->first == 0 && graph->n_tokens > 0) {
+        err_set(err, ERR_BUG, "tokens have no gradient");
+        return NULL;
+    }
+    n = mem_alloc(1, sizeof *n);
     if (!n) {
         err_nomem(err);
         return NULL;
     }
     n->graph = graph;
-    n->threads = o->threads;
+    n->o = *o;
+    n->o.end = end;
     if (dnn_open(&n->dnn, err) != 0) {
         mem_free(n);
         return NULL;
@@ -116,9 +130,9 @@ find_plan(struct net *n, size_t size, enum mode mode, struct err *err)
         if (n->slot[i].used < n->slot[oldest].used)
             oldest = i;
     }
-    p = mode == GENERATING
-            ? plan_new_generating(n->graph, &n->dnn, size, err)
-            : plan_new(n->graph, &n->dnn, size, mode == TRAINING, err);
+    p = mode == GENERATING ? plan_new_generating(n->graph, &n->dnn, size, err)
+                           : plan_new_for(n->graph, &n->dnn, size,
+                                          mode == TRAINING, &n->o, err);
     if (!p)
         return NULL;
     plan_free(n->slot[oldest].plan);
@@ -140,6 +154,12 @@ check_below(const char *what, const int32_t *v, size_t n, size_t each,
     return 0;
 }
 
+static bool
+reads_tokens(const struct net *n)
+{
+    return n->o.first == 0 && n->graph->n_tokens > 0;
+}
+
 static int
 check_batch(const struct net *n, const struct net_batch *b, struct err *err)
 {
@@ -150,12 +170,13 @@ check_batch(const struct net *n, const struct net_batch *b, struct err *err)
         return err_set(err, ERR_CONFIG,
                        "mini-batch of %zu samples, expected 1 to %zu", b->n,
                        NET_MAX_BATCH);
-    if (tokens > 0 && !b->token)
+    if (reads_tokens(n) && !b->token)
         return err_set(err, ERR_CONFIG, "a language model needs tokens");
-    if (tokens > 0 &&
+    if (reads_tokens(n) &&
         check_below("token", b->token, b->n, positions, tokens, err) != 0)
         return -1;
-    if (graph_get_loss(n->graph) == LOSS_MSE && b->target)
+    if (n->o.end < n->graph->n ||
+        (graph_get_loss(n->graph) == LOSS_MSE && b->target))
         return 0;
     return check_below("label", b->label, b->n, positions,
                        graph_get_outputs(n->graph), err);
@@ -190,13 +211,14 @@ static bool
 inputs_finite(const struct net *n, const struct net_batch *b,
               const float *params)
 {
-    return all_finite(params, graph_get_segments(n->graph)->n_floats) &&
-           (graph_get_tokens(n->graph) > 0 ||
-            all_finite(b->x, b->n * shape_count(graph_get_input(n->graph))));
+    const size_t each = shape_count(graph_get_cut(n->graph, n->o.first));
+
+    return all_finite(params, n->last->range.n_floats) &&
+           (reads_tokens(n) || all_finite(b->x, b->n * each));
 }
 
 static int
-run(struct net *n, const struct net_batch *b, bool training,
+run(struct net *n, const struct net_batch *b, enum mode mode, bool is_half,
     const float *params, float *grads, const struct net_progress *progress,
     struct net_result *result, struct err *err)
 {
@@ -206,14 +228,16 @@ run(struct net *n, const struct net_batch *b, bool training,
     n->last = NULL;
     if (check_batch(n, b, err) != 0)
         return -1;
-    before = par_set_threads(n->threads);
-    p = find_plan(n, b->n, training ? TRAINING : EVALUATING, err);
+    before = par_set_threads(n->o.threads);
+    p = find_plan(n, b->n, mode, err);
     if (p && p->wants_keys && !b->key)
         err_set(err, ERR_CONFIG, "dropout needs a key for each sample");
     else if (p && grow_arena(n, p->arena_bytes, err) == 0)
-        r = plan_run(p, n->arena, b, params, grads, progress, result, err);
+        r = (is_half ? plan_run_forward : plan_run)(
+            p, n->arena, b, params, grads, progress, result, err);
     if (r == 0) {
         n->last = p;
+        n->is_halfway = is_half;
         if (!inputs_finite(n, b, params))
             result->loss = NAN;
     }
@@ -226,14 +250,42 @@ net_step(struct net *n, const struct net_batch *b, const float *params,
          float *grads, const struct net_progress *progress,
          struct net_result *result, struct err *err)
 {
-    return run(n, b, true, params, grads, progress, result, err);
+    if (n->o.end < n->graph->n)
+        return err_set(err, ERR_BUG, "a step of a stage without the loss");
+    return run(n, b, TRAINING, false, params, grads, progress, result, err);
+}
+
+int
+net_forward(struct net *n, const struct net_batch *b, const float *params,
+            float *grads, const struct net_progress *progress,
+            struct net_result *result, struct err *err)
+{
+    if (!n->o.is_open && n->o.end == n->graph->n)
+        return err_set(err, ERR_BUG, "half a step of a net that is not open");
+    return run(n, b, TRAINING, true, params, grads, progress, result, err);
+}
+
+int
+net_backward(struct net *n, struct err *err)
+{
+    int before, r;
+
+    if (!n->last || !n->is_halfway)
+        return err_set(err, ERR_BUG, "a backward pass without a forward pass");
+    n->is_halfway = false;
+    before = par_set_threads(n->o.threads);
+    r = plan_run_backward(n->last, err);
+    par_set_threads(before);
+    if (r != 0)
+        n->last = NULL;
+    return r;
 }
 
 int
 net_eval(struct net *n, const struct net_batch *b, const float *params,
          struct net_result *result, struct err *err)
 {
-    return run(n, b, false, params, NULL, NULL, result, err);
+    return run(n, b, EVALUATING, false, params, NULL, NULL, result, err);
 }
 
 static int
@@ -250,6 +302,7 @@ run_generating(struct net *n, const struct net_batch *b, size_t first,
     if (plan_run(p, n->arena, b, params, NULL, NULL, NULL, err) != 0)
         return -1;
     n->last = p;
+    n->is_halfway = false;
     n->n_seen = first + count;
     return 0;
 }
@@ -270,18 +323,43 @@ net_continue(struct net *n, const int32_t *token, size_t first, size_t count,
     if (check_below("token", token, 1, count, graph_get_tokens(n->graph),
                     err) != 0)
         return -1;
-    before = par_set_threads(n->threads);
+    before = par_set_threads(n->o.threads);
     r = run_generating(n, &b, first, count, params, err);
     par_set_threads(before);
     return r;
 }
 
+/* The numbers of a tensor of the last plan, if it has that. */
+static float *
+find_numbers(const struct net *n, const struct tensor *t)
+{
+    return t->layout ? plan_at(n->last, t->place) : NULL;
+}
+
 const float *
 net_get_outputs(const struct net *n)
 {
-    return n->last && n->last->outputs.layout
-               ? plan_at(n->last, n->last->outputs.place)
-               : NULL;
+    return n->last ? find_numbers(n, &n->last->outputs) : NULL;
+}
+
+float *
+net_get_output_gradient(struct net *n)
+{
+    return n->last && n->is_halfway ? find_numbers(n, &n->last->output_gradient)
+                                    : NULL;
+}
+
+const float *
+net_get_input_gradient(const struct net *n)
+{
+    return n->last && !n->is_halfway ? find_numbers(n, &n->last->input_gradient)
+                                     : NULL;
+}
+
+const double *
+net_get_losses(const struct net *n)
+{
+    return n->last ? n->last->losses : NULL;
 }
 
 size_t

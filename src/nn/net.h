@@ -15,6 +15,17 @@ struct net;
 
 struct net_options {
     int threads; /* at least 1 */
+    /* A stage: the net computes only layers first .. end - 1 of the graph; end
+     * 0 means all.  Only one value may cross either cut.  `params` and `grads`
+     * of all functions below are then the stage's range of the vector
+     * (graph_get_range), and `x` of a mini-batch is the output of layer
+     * first - 1, in plain order.  Only the first stage reads `token`, and only
+     * the last one reads labels.  Dropout draws as in the whole network. */
+    size_t first, end;
+    /* For net_forward.  A stage without the loss is always open.  An open
+     * language model holds the scores of all positions at once. */
+    bool is_open;
+    bool has_input_gradient; /* for net_get_input_gradient; not of tokens */
 };
 
 /* The number of threads a net gets if it requests `threads`: the environment
@@ -76,6 +87,23 @@ int net_step(struct net *n, const struct net_batch *b, const float *params,
              float *grads, const struct net_progress *progress,
              struct net_result *result, struct err *err);
 
+/* The two halves of net_step, for an open net.  net_forward stops at the
+ * outputs (net_get_outputs); the statistics of batch normalization are then in
+ * grads.  The caller may leave it at that, or write the gradient of the outputs
+ * and call net_backward, which completes grads.  All arguments of net_forward
+ * must stay valid until then.  A stage without the loss reports the loss 0, or
+ * NaN as above. */
+int net_forward(struct net *n, const struct net_batch *b, const float *params,
+                float *grads, const struct net_progress *progress,
+                struct net_result *result, struct err *err);
+/* Between the halves: the gradient of the outputs, in their shape.  It holds
+ * that of the loss; in a stage without the loss it is undefined. */
+float *net_get_output_gradient(struct net *n);
+int net_backward(struct net *n, struct err *err);
+/* After net_step or net_backward: the gradient of x, in its shape; valid until
+ * the next call. */
+const float *net_get_input_gradient(const struct net *n);
+
 /* Forward pass in evaluation mode: running statistics, no dropout. */
 int net_eval(struct net *n, const struct net_batch *b, const float *params,
              struct net_result *result, struct err *err);
@@ -88,8 +116,11 @@ int net_continue(struct net *n, const int32_t *token, size_t first,
 
 /* The outputs of the last call, (n, outputs) float32, before softmax; valid
  * until the next call.  NULL if the last call failed, and after net_step and
- * net_eval of a language model. */
+ * net_eval of a language model that is not open.  An open one has (n,
+ * positions, outputs), and a stage has the output of its last layer. */
 const float *net_get_outputs(const struct net *n);
+/* The loss of each sample of the last call, (n). */
+const double *net_get_losses(const struct net *n);
 
 /* ---- for tests and bench/step.c ------------------------------------------ */
 

@@ -15,7 +15,7 @@ find_readers(struct plan *p)
 {
     const struct graph *g = p->graph;
 
-    for (size_t i = 0; i < g->n; i++) {
+    for (size_t i = p->first; i < p->end; i++) {
         const struct layer *l = &g->layer[i];
 
         for (size_t k = 0; k < l->n_in; k++)
@@ -27,21 +27,61 @@ find_readers(struct plan *p)
 static int
 set_input(struct plan *p, struct err *err)
 {
-    const struct shape *s = &p->graph->input;
-    int64_t dim[4] = {(int64_t)p->n, s->dim[0], s->dim[1], s->dim[2]};
-    struct tensor *t = &p->value[0].data;
+    const struct shape *s = graph_get_cut(p->graph, p->first);
+    const int64_t dim[4] = {(int64_t)p->n, s->dim[0], s->dim[1], s->dim[2]};
+    const int64_t rows[2] = {(int64_t)p->rows, s->dim[1]};
+    const bool is_rows = shape_is_sequence(s);
+    struct value *v = &p->value[p->first];
     const struct dnn_layout *layout;
 
-    t->place = (struct place){PLACE_INPUT, 0};
-    if (dnn_layout(p->dnn, &layout, s->n_dims + 1, dim, DNN_PLAIN, err) != 0)
+    v->wants_grad = p->training && p->has_input_gradient;
+    v->data.place = (struct place){PLACE_INPUT, 0};
+    if (dnn_layout(p->dnn, &layout, is_rows ? 2 : s->n_dims + 1,
+                   is_rows ? rows : dim, DNN_PLAIN, err) != 0)
         return -1;
-    return plan_view(p, t, layout, t, err);
+    return plan_view(p, &v->data, layout, &v->data, err);
+}
+
+static bool
+has_loss(const struct plan *p)
+{
+    return p->end == p->graph->n;
+}
+
+/* A stage without the loss gives its last value to the caller. */
+static int
+give_outputs(struct plan *p, struct err *err)
+{
+    const struct layer *last = &p->graph->layer[p->end - 1];
+
+    return plan_as_plain(p, last, &plan_out(p, last)->data, &p->outputs, err);
+}
+
+/* It takes the gradient of that value from the caller. */
+static int
+take_gradient(struct plan *p, struct err *err)
+{
+    const struct layer *last = &p->graph->layer[p->end - 1];
+
+    if (plan_new_tensor(p, p->outputs.layout, &p->output_gradient, err) != 0)
+        return -1;
+    return plan_grad_add(p, last, plan_out(p, last), &p->output_gradient, false,
+                         err);
+}
+
+static int
+give_input_gradient(struct plan *p, struct err *err)
+{
+    const struct value *v = &p->value[p->first];
+
+    return plan_as(p, &p->graph->layer[p->first], &v->grad, v->data.layout,
+                   &p->input_gradient, err);
 }
 
 static int
 build_forward(struct plan *p, struct err *err)
 {
-    for (size_t i = 0; i < p->graph->n; i++) {
+    for (size_t i = p->first; i < p->end; i++) {
         const struct layer *l = &p->graph->layer[i];
         struct value *out = plan_out(p, l);
 
@@ -54,6 +94,8 @@ build_forward(struct plan *p, struct err *err)
         p->layout[i] =
             l->type->is_loss ? "-" : dnn_layout_name(out->data.layout);
     }
+    if (!has_loss(p) && give_outputs(p, err) != 0)
+        return -1;
     p->n_forward = p->n_ops;
     return 0;
 }
@@ -61,13 +103,15 @@ build_forward(struct plan *p, struct err *err)
 static int
 build_backward(struct plan *p, struct err *err)
 {
-    for (size_t i = p->graph->n; i-- > 0;) {
+    if (!has_loss(p) && take_gradient(p, err) != 0)
+        return -1;
+    for (size_t i = p->end; i-- > p->first;) {
         const struct layer *l = &p->graph->layer[i];
 
         if (plan_out(p, l)->wants_grad && l->type->backward(p, l, err) != 0)
             return err_wrap(err, "layer \"%s\"", l->name);
     }
-    return 0;
+    return p->has_input_gradient ? give_input_gradient(p, err) : 0;
 }
 
 /* A layer without segments reads only those of earlier ones, which are there.
@@ -83,7 +127,8 @@ find_params(struct plan *p)
 
         for (size_t k = 0; k < o->n_places; k++)
             if (o->place[k].kind == PLACE_PARAMS && o->layer->n_seg > 0)
-                o->params_end = t->seg[end - 1].offset + t->seg[end - 1].count;
+                o->params_end = t->seg[end - 1].offset + t->seg[end - 1].count -
+                                p->range.offset;
     }
 }
 
@@ -116,6 +161,12 @@ build(struct plan wanted, struct err *err)
         return NULL;
     }
     *p = wanted;
+    if (p->end == 0)
+        p->end = graph->n;
+    p->range = graph_get_range(graph, p->first, p->end);
+    /* The loss of a sequence works in stretches only with the layer before it.
+     */
+    p->is_open |= !has_loss(p) || p->first + 1 == graph->n;
     p->simd = simd_choose();
     p->rows = p->n * p->positions;
     p->forward = p->training ? DNN_TRAINING : DNN_INFERENCE;
@@ -124,7 +175,8 @@ build(struct plan wanted, struct err *err)
     p->reader = mem_alloc(graph->n + 1, sizeof *p->reader);
     p->state = mem_alloc(graph->n, sizeof *p->state);
     p->layout = mem_alloc(graph->n, sizeof *p->layout);
-    if (!p->value || !p->reader || !p->state || !p->layout) {
+    p->losses = mem_alloc(p->n, sizeof *p->losses);
+    if (!p->value || !p->reader || !p->state || !p->layout || !p->losses) {
         err_nomem(err);
         goto fail;
     }
@@ -142,15 +194,26 @@ fail:
 }
 
 struct plan *
-plan_new(const struct graph *graph, struct dnn *dnn, size_t n, bool training,
-         struct err *err)
+plan_new_for(const struct graph *graph, struct dnn *dnn, size_t n,
+             bool training, const struct net_options *o, struct err *err)
 {
     return build((struct plan){.graph = graph,
                                .dnn = dnn,
                                .n = n,
                                .positions = graph_get_positions(graph),
-                               .training = training},
+                               .training = training,
+                               .first = o->first,
+                               .end = o->end,
+                               .is_open = o->is_open,
+                               .has_input_gradient = o->has_input_gradient},
                  err);
+}
+
+struct plan *
+plan_new(const struct graph *graph, struct dnn *dnn, size_t n, bool training,
+         struct err *err)
+{
+    return plan_new_for(graph, dnn, n, training, &(struct net_options){0}, err);
 }
 
 struct plan *
@@ -181,6 +244,7 @@ plan_free(struct plan *p)
     mem_free(p->buffer);
     mem_free(p->binding);
     mem_free(p->layout);
+    mem_free(p->losses);
     mem_free(p);
 }
 
@@ -220,26 +284,27 @@ rebind(struct plan *p, enum place_kind kind, const void *base, struct err *err)
 
 /* Clears what no operation writes: gaps and frozen segments. */
 static void
-zero_rest(const struct segtab *t, float *v)
+zero_rest(const struct plan *p, float *v)
 {
-    for (size_t i = 0; i < t->n; i++) {
-        const struct segment *s = &t->seg[i];
-        size_t first = s->offset + (s->frozen ? 0 : s->count);
-        size_t next = i + 1 < t->n ? t->seg[i + 1].offset : t->n_floats;
+    const struct segtab *t = &p->graph->segments;
 
-        memset(v + first, 0, (next - first) * sizeof *v);
+    for (size_t i = p->range.seg; i < p->range.seg + p->range.n_seg; i++) {
+        const struct segment *s = &t->seg[i];
+        const size_t written = s->frozen ? 0 : s->count;
+
+        memset(v + (s->offset - p->range.offset) + written, 0,
+               (segtab_get_span(t, i) - written) * sizeof *v);
     }
 }
 
 /* Waits for the parameters below `end`, unless that is done. */
 static int
-need(const struct net_progress *progress, size_t *asked, size_t end,
-     struct err *err)
+need(struct plan *p, size_t end, struct err *err)
 {
-    if (!progress || !progress->need || end <= *asked)
+    if (!p->progress || !p->progress->need || end <= p->n_arrived)
         return 0;
-    *asked = end;
-    return progress->need(progress->ctx, end, err);
+    p->n_arrived = end;
+    return p->progress->need(p->progress->ctx, end, err);
 }
 
 int64_t
@@ -270,13 +335,12 @@ run_op(const struct plan *p, const struct op *o)
     return o->status ? *o->status : 0;
 }
 
-int
-plan_run(struct plan *p, char *arena, const struct net_batch *b,
-         const float *params, float *grads, const struct net_progress *progress,
-         struct net_result *result, struct err *err)
+static int
+start_run(struct plan *p, char *arena, const struct net_batch *b,
+          const float *params, float *grads,
+          const struct net_progress *progress, struct net_result *result,
+          struct err *err)
 {
-    size_t asked = 0;
-
     if (rebind(p, PLACE_ARENA, arena, err) != 0 ||
         rebind(p, PLACE_INPUT, b->x, err) != 0 ||
         rebind(p, PLACE_PARAMS, params, err) != 0 ||
@@ -284,9 +348,23 @@ plan_run(struct plan *p, char *arena, const struct net_batch *b,
         return -1;
     p->batch = b;
     p->result = result;
+    p->progress = progress;
+    p->n_arrived = 0;
+    memset(p->losses, 0, p->n * sizeof *p->losses);
+    if (result)
+        *result = (struct net_result){0};
     if (grads)
-        zero_rest(&p->graph->segments, grads);
-    for (size_t i = 0; i < p->n_ops; i++) {
+        zero_rest(p, grads);
+    return 0;
+}
+
+/* Runs operations first .. end - 1. */
+static int
+run_ops(struct plan *p, size_t first, size_t end, struct err *err)
+{
+    const struct net_progress *progress = p->progress;
+
+    for (size_t i = first; i < end; i++) {
         const struct op *o = &p->op[i];
         int64_t start;
 
@@ -295,7 +373,7 @@ plan_run(struct plan *p, char *arena, const struct net_batch *b,
             return 0;
         start = p->spent_ns ? plan_clock_ns() : 0;
 
-        if (need(progress, &asked, o->params_end, err) != 0)
+        if (need(p, o->params_end, err) != 0)
             return -1;
         if (dnn_check(run_op(p, o), o->what, err) != 0)
             return err_wrap(err, "layer \"%s\"", o->layer->name);
@@ -306,7 +384,34 @@ plan_run(struct plan *p, char *arena, const struct net_batch *b,
         if (progress && progress->is_enough && *progress->is_enough)
             break;
     }
-    p->n_ran = p->n_ops;
+    p->n_ran = end;
     /* Wait for the rest, too: gaps that no operation reads. */
-    return need(progress, &asked, p->graph->segments.n_floats, err);
+    return need(p, p->range.n_floats, err);
+}
+
+int
+plan_run(struct plan *p, char *arena, const struct net_batch *b,
+         const float *params, float *grads, const struct net_progress *progress,
+         struct net_result *result, struct err *err)
+{
+    if (start_run(p, arena, b, params, grads, progress, result, err) != 0)
+        return -1;
+    return run_ops(p, 0, p->n_ops, err);
+}
+
+int
+plan_run_forward(struct plan *p, char *arena, const struct net_batch *b,
+                 const float *params, float *grads,
+                 const struct net_progress *progress, struct net_result *result,
+                 struct err *err)
+{
+    if (start_run(p, arena, b, params, grads, progress, result, err) != 0)
+        return -1;
+    return run_ops(p, 0, p->n_forward, err);
+}
+
+int
+plan_run_backward(struct plan *p, struct err *err)
+{
+    return run_ops(p, p->n_forward, p->n_ops, err);
 }

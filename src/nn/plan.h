@@ -110,6 +110,9 @@ struct plan {
     size_t n;               /* samples */
     size_t positions, rows; /* of a sample (1: no sequence), and of all */
     bool training;
+    size_t first, end;        /* its layers (net_options) */
+    struct graph_range range; /* their parameters */
+    bool is_open, has_input_gradient;
     /* It continues one sequence.  Attention keeps the keys and values of all
      * positions, in memory_floats. */
     bool generating;
@@ -127,7 +130,11 @@ struct plan {
     size_t arena_bytes;
     char *base[PLACE_KINDS]; /* addresses that the memory objects have */
     struct tensor outputs;   /* what the loss reads, (N, K) plain */
-    const char **layout;     /* name of each output's layout */
+    /* Their gradient, if the plan has them all and trains; that of the input.
+     */
+    struct tensor output_gradient, input_gradient;
+    double *losses;      /* (N): of each sample */
+    const char **layout; /* name of each output's layout */
 
     /* Only while the plan is built. */
     struct value *value;         /* graph->n + 1, numbered as in layer.h */
@@ -140,6 +147,8 @@ struct plan {
     /* Only while the plan runs. */
     const struct net_batch *batch;
     struct net_result *result;
+    const struct net_progress *progress;
+    size_t n_arrived;  /* floats of the parameters that it has waited for */
     size_t past;       /* positions before these, if it generates; else 0 */
     float *memory;     /* their keys and values */
     int64_t *spent_ns; /* gets the time of each operation; may be NULL */
@@ -160,6 +169,10 @@ void plan_keep_best(const struct plan *p, int64_t *best_ns);
  * oneDNN divides the work when it makes a primitive. */
 struct plan *plan_new(const struct graph *graph, struct dnn *dnn, size_t n,
                       bool training, struct err *err);
+/* A plan for a net with these options; it does not read `threads`. */
+struct plan *plan_new_for(const struct graph *graph, struct dnn *dnn, size_t n,
+                          bool training, const struct net_options *o,
+                          struct err *err);
 /* A plan that computes so many further positions of a language model. */
 struct plan *plan_new_generating(const struct graph *graph, struct dnn *dnn,
                                  size_t positions, struct err *err);
@@ -169,6 +182,12 @@ int plan_run(struct plan *p, char *arena, const struct net_batch *b,
              const float *params, float *grads,
              const struct net_progress *progress, struct net_result *result,
              struct err *err);
+/* The two halves of plan_run. */
+int plan_run_forward(struct plan *p, char *arena, const struct net_batch *b,
+                     const float *params, float *grads,
+                     const struct net_progress *progress,
+                     struct net_result *result, struct err *err);
+int plan_run_backward(struct plan *p, struct err *err);
 /* The address of a place, valid after the first plan_run. */
 void *plan_at(const struct plan *p, struct place place);
 /* Appends one line per layer: name, layout of the output, operations. */

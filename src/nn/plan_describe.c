@@ -31,7 +31,7 @@ describe_ops(const struct plan *p, const struct layer *l, struct buf *to)
 void
 plan_describe(const struct plan *p, struct buf *to)
 {
-    for (size_t i = 0; i < p->graph->n; i++) {
+    for (size_t i = p->first; i < p->end; i++) {
         const struct layer *l = &p->graph->layer[i];
 
         buf_addf(to, "%-16s %-10s ", l->name, p->layout[i]);

@@ -85,11 +85,14 @@ plan_segment(struct plan *p, const struct layer *l, size_t which,
 {
     const struct segment *s = &p->graph->segments.seg[l->seg + which];
 
+    if (l->index < p->first)
+        return err_set(err, ERR_CONFIG, "\"%s\" belongs to an earlier stage",
+                       s->name);
     if (dnn_layout(p->dnn, &t->layout, n_dims, dim, DNN_PLAIN, err) != 0)
         return -1;
     if (kind == PLACE_GRADS && l->frozen)
         return plan_new_tensor(p, t->layout, t, err);
-    t->place = (struct place){kind, s->offset};
+    t->place = (struct place){kind, s->offset - p->range.offset};
     return bind(p, t, err);
 }
 

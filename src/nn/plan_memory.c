@@ -12,6 +12,19 @@
 
 #define ALIGN ((size_t)64) /* a cache line */
 
+/* The caller reads or writes t before operation `at`. */
+static void
+keep_at(struct plan *p, const struct tensor *t, size_t at)
+{
+    struct buffer *b;
+
+    if (t->place.kind != PLACE_ARENA)
+        return;
+    b = &p->buffer[t->place.at];
+    b->first = at < b->first ? at : b->first;
+    b->last = at > b->last ? at : b->last;
+}
+
 static void
 find_lives(struct plan *p)
 {
@@ -30,9 +43,9 @@ find_lives(struct plan *p)
                 b->first = i;
             b->last = i;
         }
-    /* The outputs are read after the run. */
-    if (p->outputs.place.kind == PLACE_ARENA)
-        p->buffer[p->outputs.place.at].last = p->n_ops;
+    keep_at(p, &p->outputs, p->n_ops);
+    keep_at(p, &p->output_gradient, p->n_forward);
+    keep_at(p, &p->input_gradient, p->n_ops);
 }
 
 static int

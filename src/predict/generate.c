@@ -129,7 +129,8 @@ generate(const struct generation *g, struct err *err)
         return err_set(err, ERR_CONFIG,
                        "the embedding has %lld tokens, the tokenizer %u",
                        (long long)n_tokens, tokenizer_get_count(g->tokenizer));
-    w.net = net_new(g->graph, &(struct net_options){g->threads}, err);
+    w.net =
+        net_new(g->graph, &(struct net_options){.threads = g->threads}, err);
     w.window = mem_alloc(w.context, sizeof *w.window);
     if (!w.net || !w.window)
         err_nomem(err);

@@ -87,8 +87,9 @@ enter_subnet(struct network *n, double width, struct err *err)
         net_free(n->narrow_net);
         n->narrow_net = NULL;
         if (subnet_set(&n->subnet, n->job.graph, &n->job.doc, width, err) == 0)
-            n->narrow_net = net_new(n->subnet.graph,
-                                    &(struct net_options){n->threads}, err);
+            n->narrow_net =
+                net_new(n->subnet.graph,
+                        &(struct net_options){.threads = n->threads}, err);
     }
     return n->narrow_net ? graph_get_segments(n->subnet.graph) : NULL;
 }

@@ -15,7 +15,8 @@ static int
 dump(const struct model *m, char **word, struct err *err)
 {
     const size_t n = (size_t)graph_get_outputs(m->job.graph);
-    struct net *net = net_new(m->job.graph, &(struct net_options){1}, err);
+    struct net *net =
+        net_new(m->job.graph, &(struct net_options){.threads = 1}, err);
     int r = net ? 0 : -1;
 
     for (size_t i = 0; r == 0 && word[i]; i++) {

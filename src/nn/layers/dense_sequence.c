@@ -260,10 +260,11 @@ dense_stretch_backward(struct plan *p, const struct layer *l, size_t first,
 
 /* ---- passes over all rows ---- */
 
+/* Does the loss compute this layer, in stretches? */
 static bool
 is_last(const struct plan *p, const struct layer *l)
 {
-    return l->index + 2 == p->graph->n;
+    return !p->is_open && l->index + 2 == p->graph->n;
 }
 
 int

@@ -98,11 +98,11 @@ run_softmax(const struct plan *p, const struct op *o)
     float *g = r->training ? plan_at(p, o->place[1]) : NULL;
     double loss = 0.0;
 
-    p->result->correct = 0;
     for (size_t i = 0; i < p->n; i++, x += r->width) {
         int32_t label = p->batch->label[i];
 
-        loss += softmax_row(r, x, label, g, (double)p->n);
+        p->losses[i] = softmax_row(r, x, label, g, (double)p->n);
+        loss += p->losses[i];
         p->result->correct += is_largest(x, r->width, label);
         if (g)
             g += r->width;
@@ -120,7 +120,6 @@ run_mse(const struct plan *p, const struct op *o)
     const struct net_batch *b = p->batch;
     double loss = 0.0;
 
-    p->result->correct = 0;
     for (size_t i = 0; i < p->n; i++, x += r->width) {
         const float *target = b->target ? b->target + i * r->width : NULL;
 
@@ -130,6 +129,7 @@ run_mse(const struct plan *p, const struct op *o)
             double d = (double)x[k] - want;
 
             loss += d * d;
+            p->losses[i] += d * d / (double)r->width;
             if (g)
                 *g++ = (float)(2.0 * d / all);
         }
@@ -143,7 +143,7 @@ static int
 forward_loss(struct plan *p, const struct layer *l, struct err *err)
 {
     const struct loss_options *o = l->opt;
-    struct tensor *g = &plan_state(p, l)->work[0];
+    struct tensor *g = &p->output_gradient;
     const struct tensor *const t[] = {&p->outputs, g};
     bool softmax = l->type->loss == LOSS_SOFTMAX_CROSS_ENTROPY;
     struct loss_run *r;
@@ -166,8 +166,8 @@ forward_loss(struct plan *p, const struct layer *l, struct err *err)
 static int
 backward_loss(struct plan *p, const struct layer *l, struct err *err)
 {
-    return plan_grad_add(p, l, plan_in(p, l, 0), &plan_state(p, l)->work[0],
-                         false, err);
+    return plan_grad_add(p, l, plan_in(p, l, 0), &p->output_gradient, false,
+                         err);
 }
 
 static const char *const softmax_keys[] = {LAYER_KEYS, "label_smoothing", NULL};

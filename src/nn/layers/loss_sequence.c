@@ -4,7 +4,8 @@
  *
  * With 50,000 tokens the scores of a mini-batch would be larger than the rest
  * of the network.  So the last layer, the loss and the gradients of both are
- * computed for one stretch of positions after the other (dense.h). */
+ * computed for one stretch of positions after the other (dense.h), unless the
+ * plan is open. */
 #include "base/json.h"
 #include "nn/cpu/kernels.h"
 #include "nn/cpu/par.h"
@@ -43,6 +44,7 @@ read_loss(const struct layer_reader *r, struct layer *l, struct err *err)
 /* The constants of an operation: it has rows first .. first + n - 1. */
 struct stretch {
     size_t first, n, width;
+    size_t offset; /* of their scores in the place; floats */
     double smoothing;
 };
 
@@ -96,35 +98,62 @@ run_loss(const struct plan *p, const struct op *o)
 {
     struct stretch_job j = {.p = p, .s = o->ctx, .x = plan_at(p, o->place[0])};
 
+    j.x += j.s->offset;
     par_for(j.s->n, 1, score_rows, &j);
-    if (j.s->first == 0)
-        *p->result = (struct net_result){0};
     for (size_t i = 0; i < j.s->n; i++) {
+        p->losses[(j.s->first + i) / p->positions] +=
+            j.loss[i] / (double)p->positions;
         p->result->loss += j.loss[i] / (double)p->rows;
         p->result->correct += j.is_correct[i];
     }
+}
+
+/* Appends the loss of rows first .. first + n - 1, whose scores begin in row
+ * `at` of `scores`. */
+static int
+append_loss(struct plan *p, const struct layer *l, const struct tensor *scores,
+            size_t at, size_t first, size_t n, struct err *err)
+{
+    const struct loss_options *options = l->opt;
+    const size_t width = (size_t)scores->layout->dim[1];
+    struct op *o = plan_kernel(p, l, "loss", p->simd->name, run_loss, &scores,
+                               1, sizeof(struct stretch), err);
+
+    if (!o)
+        return -1;
+    *(struct stretch *)o->ctx =
+        (struct stretch){first, n, width, at * width, options->label_smoothing};
+    return 0;
 }
 
 static int
 append_stretch(struct plan *p, const struct layer *l, size_t first, size_t n,
                struct err *err)
 {
-    const struct loss_options *options = l->opt;
     const struct value *in = plan_in(p, l, 0);
-    const struct tensor *scores = &in->data;
-    struct op *o;
 
-    if (dense_stretch_forward(p, in->producer, first, n, err) != 0)
+    if (p->is_open)
+        return append_loss(p, l, &p->output_gradient, first, first, n, err);
+    if (dense_stretch_forward(p, in->producer, first, n, err) != 0 ||
+        append_loss(p, l, &in->data, 0, first, n, err) != 0)
         return -1;
-    o = plan_kernel(p, l, "loss", p->simd->name, run_loss, &scores, 1,
-                    sizeof(struct stretch), err);
-    if (!o)
-        return -1;
-    *(struct stretch *)o->ctx = (struct stretch){
-        first, n, (size_t)scores->layout->dim[1], options->label_smoothing};
     return in->wants_grad
                ? dense_stretch_backward(p, in->producer, first, n, err)
                : 0;
+}
+
+/* The caller of an open plan reads the scores, so the gradient replaces a copy.
+ */
+static int
+keep_scores(struct plan *p, const struct layer *l, struct err *err)
+{
+    const struct tensor *scores = &p->outputs;
+
+    p->outputs = plan_in(p, l, 0)->data;
+    if (plan_new_tensor(p, scores->layout, &p->output_gradient, err) != 0)
+        return -1;
+    return plan_sum(p, l, "loss", &p->output_gradient, &scores, 1, RECT_NONE, 0,
+                    NULL, err);
 }
 
 /* A plan that generates has no loss, and needs only the last scores. */
@@ -137,6 +166,8 @@ forward_loss(struct plan *p, const struct layer *l, struct err *err)
         p->outputs = in->data;
         return dense_stretch_forward(p, in->producer, p->rows - 1, 1, err);
     }
+    if (p->is_open && keep_scores(p, l, err) != 0)
+        return -1;
     for (size_t first = 0, n; first < p->rows; first += n) {
         n = p->rows - first < DENSE_STRETCH ? p->rows - first : DENSE_STRETCH;
         if (append_stretch(p, l, first, n, err) != 0)
@@ -145,14 +176,13 @@ forward_loss(struct plan *p, const struct layer *l, struct err *err)
     return 0;
 }
 
-/* The forward pass has computed the gradients. */
+/* Unless the plan is open, the forward pass has passed the gradients on. */
 static int
 backward_loss(struct plan *p, const struct layer *l, struct err *err)
 {
-    (void)p;
-    (void)l;
-    (void)err;
-    return 0;
+    return p->is_open ? plan_grad_add(p, l, plan_in(p, l, 0),
+                                      &p->output_gradient, false, err)
+                      : 0;
 }
 
 const struct layer_type layer_sequence_loss = {
