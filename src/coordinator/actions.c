@@ -25,7 +25,8 @@ coordinator_add_event(const struct worker_slot *w, double weight)
 
 void
 coordinator_commit_event(struct coordinator *co, double weight, double lr,
-                         uint32_t pushes, uint64_t samples, bool is_covered)
+                         uint32_t pushes, uint64_t samples, bool is_covered,
+                         uint32_t task)
 {
     events_begin(co->c.events, co->clock.now_ns, "commit");
     events_uint(co->c.events, "version", store_get_version(co->ledger.store));
@@ -35,6 +36,8 @@ coordinator_commit_event(struct coordinator *co, double weight, double lr,
     events_uint(co->c.events, "samples", samples);
     if (is_covered)
         events_int(co->c.events, "covered", 1);
+    if (task > 0)
+        events_uint(co->c.events, "task", task);
     events_end(co->c.events);
 }
 
@@ -51,7 +54,7 @@ driver_add(void *ctx, uint32_t worker, double weight, struct err *err)
 
 static int
 driver_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
-              bool is_covered, struct err *err)
+              bool is_covered, uint32_t task, struct err *err)
 {
     struct coordinator *co = ctx;
     double lr;
@@ -59,7 +62,7 @@ driver_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
     if (ledger_commit(&co->ledger, weight, pushes, is_covered, &lr, err) != 0)
         return -1;
     CALL_OPTIONAL(co->placement->on_commit, co);
-    coordinator_commit_event(co, weight, lr, pushes, samples, is_covered);
+    coordinator_commit_event(co, weight, lr, pushes, samples, is_covered, task);
     return 0;
 }
 
@@ -90,6 +93,8 @@ release_event(struct coordinator *co, const struct worker_slot *w,
     events_uint(e, "iteration", w->order.iteration);
     events_uint(e, "version", w->order.version);
     events_seconds(e, "held", co->clock.now_ns - w->held_since_ns);
+    if (how->task > 0)
+        events_uint(e, "task", how->task);
     if (how->keep)
         events_int(e, "keep", 1);
     if (how->fresh)

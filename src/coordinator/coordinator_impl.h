@@ -386,7 +386,7 @@ extern const struct policy_host_driver coordinator_driver;
 void coordinator_add_event(const struct worker_slot *w, double weight);
 void coordinator_commit_event(struct coordinator *co, double weight, double lr,
                               uint32_t pushes, uint64_t samples,
-                              bool is_covered);
+                              bool is_covered, uint32_t task);
 
 /* mixing.c */
 /* policy_host_driver.mix; ctx: the coordinator. */

@@ -51,7 +51,7 @@ install(struct coordinator *co, struct mix *m, struct err *err)
         return -1;
     coordinator_commit_event(co, 1 / mix_get_divisor(m), lr,
                              mix_count_givers(m),
-                             ledger_get_samples(&co->ledger) - done, false);
+                             ledger_get_samples(&co->ledger) - done, false, 0);
     return 0;
 }
 

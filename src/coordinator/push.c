@@ -104,6 +104,8 @@ push_event(struct coordinator *co, const struct worker_slot *w,
     events_begin(e, co->clock.now_ns, "push");
     events_uint(e, "rank", w->rank);
     events_uint(e, "iteration", m->iteration);
+    if (w->order.task > 0)
+        events_uint(e, "task", w->order.task);
     events_uint(e, "base", m->version);
     events_uint(e, "version", store_get_version(co->ledger.store));
     events_uint(e, "samples", m->samples);

@@ -42,6 +42,7 @@ struct order {
     bool is_empty;    /* it has no mini-batches, and is not settled */
     uint32_t flags;   /* MSG_ORDER_FRESH, _TERMS, _PARTIAL, _LEVELS, _PACKED */
     uint32_t bits;    /* of the release */
+    uint32_t task;    /* of the release */
     /* What the worker has of the parameters, if pulls are compressed. It is a
      * reference, or NULL. */
     struct copy *copy;

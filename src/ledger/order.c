@@ -23,6 +23,7 @@ order_begin(struct order *s, const struct policy_host_release *how)
     s->terms.limit_ns = how->limit_ns;
     s->contribution = how->contribution;
     s->bits = how->bits;
+    s->task = how->task;
     s->overlap =
         how->overlap < WIRE_MAX_STEPS ? how->overlap : WIRE_MAX_STEPS - 1;
     s->factor = how->lr_factor;
@@ -98,14 +99,16 @@ order_get_message(const struct order *s, struct msg_cursor *step)
                               .flags = s->flags |
                                        (s->is_sized ? MSG_ORDER_SIZED : 0u) |
                                        (s->bits ? MSG_ORDER_BITS : 0u) |
-                                       (s->overlap ? MSG_ORDER_OVERLAP : 0u),
+                                       (s->overlap ? MSG_ORDER_OVERLAP : 0u) |
+                                       (s->task ? MSG_ORDER_TASK : 0u),
                               .contribution = s->contribution,
                               .lr = s->lr,
                               .n_steps = s->n,
                               .step = step,
                               .terms = s->terms,
                               .bits = s->bits,
-                              .overlap = s->overlap};
+                              .overlap = s->overlap,
+                              .task = s->task};
 }
 
 struct policy_host_push

@@ -45,7 +45,10 @@ AT(ebsp_event, transfer_ns, 184);
 AT(ebsp_event, rate, 192);
 AT(ebsp_event, latency_ns, 200);
 AT(ebsp_event, values, 208);
-ENDS(values, ebsp_event, 216);
+AT(ebsp_event, task, 216);
+AT(ebsp_event, reserved2, 220);
+AT(ebsp_event, spread, 224);
+ENDS(spread, ebsp_event, 232);
 
 AT(ebsp_edge, to, 0);
 AT(ebsp_edge, from, 4);
@@ -76,7 +79,9 @@ AT(ebsp_action, draw, 112);
 ENDS(draw, ebsp_action, 120);
 AT(ebsp_action, bits, 120);
 AT(ebsp_action, overlap, 124);
-ENDS(overlap, ebsp_action, 128);
+AT(ebsp_action, task, 128);
+AT(ebsp_action, reserved3, 132);
+ENDS(reserved3, ebsp_action, 136);
 
 AT(ebsp_value, name, 0);
 AT(ebsp_value, value, 8);
@@ -101,6 +106,11 @@ AT(ebsp_host, random, 56);
 AT(ebsp_host, option_text, 64);
 AT(ebsp_host, option_number, 72);
 ENDS(option_number, ebsp_host, 80);
+AT(ebsp_host, n_tasks, 80);
+AT(ebsp_host, reserved, 84);
+AT(ebsp_host, cost, 88);
+AT(ebsp_host, ready, 96);
+ENDS(ready, ebsp_host, 104);
 
 AT(ebsp_option, name, 0);
 AT(ebsp_option, fallback, 8);

@@ -20,7 +20,9 @@
 /* Limit for structs of all versions. */
 #define ABI_MAX_SIZE 4096
 
-/* Capabilities of the hosts in this build. */
+/* A host has one of these capabilities if its job has such tasks. */
+#define ABI_CAN_TASKS (EBSP_CAN_STAGES | EBSP_CAN_MODELS)
+/* The other capabilities of the hosts in this build. */
 #define ABI_CAN                                                                \
     (EBSP_CAN_LOCAL_STEPS | EBSP_CAN_ELASTIC | EBSP_CAN_STAY | EBSP_CAN_MIX |  \
      EBSP_CAN_PEERS | EBSP_CAN_PARTS | EBSP_CAN_BITS | EBSP_CAN_OVERLAP)

@@ -148,7 +148,7 @@ do_commit(struct policy_host *h, const struct ebsp_action *a)
         return -1;
     if (d->commit && d->commit(h->config.ctx, a->weight, (uint32_t)h->n_added,
                                h->samples_added, a->flags & EBSP_COMMIT_COVERED,
-                               &h->err) != 0)
+                               a->task, &h->err) != 0)
         return policy_host_driver_failed(h, "commit");
     policy_host_count_update(h);
     return 0;
@@ -227,6 +227,8 @@ check_release(const struct policy_host *h, const struct policy_host_worker *w,
         return "EBSP_RELEASE_KEEP, but it has no parameters yet";
     if (a->contribution > EBSP_PUSH_LOCAL)
         return "unknown contribution";
+    if (!policy_host_may_order(h, a->task))
+        return "its task is not ready";
     if (h->has_peers && a->contribution != EBSP_PUSH_LOCAL)
         return "the orders of a decentralized policy are LOCAL";
     if (!isfinite(a->lr_factor) || a->lr_factor < 0)
@@ -271,6 +273,7 @@ do_release(struct policy_host *h, const struct ebsp_action *a)
         .batch = a->batch,
         .bits = a->bits,
         .overlap = a->overlap,
+        .task = a->task,
         .rest = a->flags & EBSP_RELEASE_REST,
         .fresh = a->flags & EBSP_RELEASE_FRESH,
         .scaled = a->flags & EBSP_RELEASE_SCALED,
@@ -290,6 +293,7 @@ do_release(struct policy_host *h, const struct ebsp_action *a)
         return -1;
     w->state = POLICY_HOST_RUNNING;
     w->released_ns = h->now_ns;
+    w->task = how.task;
     w->is_ahead = how.overlap > 0;
     w->is_local = how.contribution == EBSP_PUSH_LOCAL;
     if (!how.keep) {
@@ -328,7 +332,8 @@ enum {
     USES_FLAGS = 16,
     USES_EDGES = 32,
     USES_COOKIE = 64,
-    USES_RANGE = 128
+    USES_RANGE = 128,
+    USES_TASK = 256
 };
 
 static const struct action_kind {
@@ -337,10 +342,12 @@ static const struct action_kind {
     int (*run)(struct policy_host *h, const struct ebsp_action *a);
 } kinds[] = {
     [EBSP_ACTION_ADD] = {"ADD", USES_WORKER | USES_WEIGHT, do_add},
-    [EBSP_ACTION_COMMIT] = {"COMMIT", USES_WEIGHT | USES_FLAGS, do_commit},
+    [EBSP_ACTION_COMMIT] = {"COMMIT", USES_WEIGHT | USES_FLAGS | USES_TASK,
+                            do_commit},
     [EBSP_ACTION_DROP] = {"DROP", USES_WORKER, do_drop},
     [EBSP_ACTION_RELEASE] = {"RELEASE",
-                             USES_WORKER | USES_HOW | USES_RANGE | USES_FLAGS,
+                             USES_WORKER | USES_HOW | USES_RANGE | USES_FLAGS |
+                                 USES_TASK,
                              do_release},
     [EBSP_ACTION_WAKE] = {"WAKE", USES_TIME | USES_COOKIE, do_wake},
     [EBSP_ACTION_MIX] = {"MIX", USES_WEIGHT | USES_FLAGS | USES_EDGES,
@@ -363,7 +370,7 @@ policy_host_run(struct policy_host *h, const struct ebsp_action *a)
 static const char *
 get_stray_field(const struct ebsp_action *a, unsigned uses)
 {
-    if (a->reserved != 0 || a->reserved2 != 0)
+    if (a->reserved != 0 || a->reserved2 != 0 || a->reserved3 != 0)
         return "reserved";
     if (!(uses & USES_EDGES) &&
         (a->edges || a->n_edges != 0 || a->edge_stride != 0))
@@ -380,6 +387,8 @@ get_stray_field(const struct ebsp_action *a, unsigned uses)
         return a->begin != 0 ? "begin" : "end";
     if (!(uses & USES_FLAGS) && a->flags != 0)
         return "flags";
+    if (!(uses & USES_TASK) && a->task != 0)
+        return "task";
     if (!(uses & USES_HOW)) {
         if (a->limit_ns != 0)
             return "limit_ns";
@@ -454,6 +463,9 @@ policy_host_act(void *ctx, const struct ebsp_action *a)
     if (!isfinite(a->weight))
         return policy_host_fail(h, "%s with a weight that is not finite",
                                 kind->name);
+    if (a->task >= h->config.tasks->n)
+        return policy_host_fail(h, "%s of task %u: the highest number is %u",
+                                kind->name, a->task, h->config.tasks->n - 1);
     watchdog_leave();
     r = h->first ? policy_host_defer(h, a) : kind->run(h, a);
     watchdog_return();

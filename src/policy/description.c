@@ -156,10 +156,10 @@ description_take(struct policy_lib *lib, const struct ebsp_policy *from,
                        sizeof *p);
     memset(p, 0, sizeof *p);
     memcpy(p, from, size < sizeof *p ? size : sizeof *p);
-    if (p->needs & ~ABI_CAN)
-        return err_set(err, ERR_POLICY,
-                       "needs what this ebsp cannot do (bits 0x%llx)",
-                       (unsigned long long)(p->needs & ~ABI_CAN));
+    if (p->needs & ~(ABI_CAN | ABI_CAN_TASKS))
+        return err_set(
+            err, ERR_POLICY, "needs what this ebsp cannot do (bits 0x%llx)",
+            (unsigned long long)(p->needs & ~(ABI_CAN | ABI_CAN_TASKS)));
     if (!is_name(p->name, "-"))
         return err_set(err, ERR_POLICY,
                        "no proper name (a-z, 0-9, -; at most %d)", MAX_NAME);

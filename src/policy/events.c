@@ -275,6 +275,7 @@ policy_host_push(struct policy_host *h, int64_t now_ns, uint32_t worker,
     e->flags = push->share.flags;
     e->bytes = push->bytes;
     e->transfer_ns = push->transfer_ns;
+    e->task = w->task;
     if ((h->bounds.flags & EBSP_BOUND_GAP) && gap > h->bounds.max_gap)
         policy_host_fail(
             h,

@@ -104,7 +104,8 @@ create_policy(struct policy_host *h)
 {
     const struct ebsp_policy *p = &h->config.lib->p;
 
-    if ((p->needs & EBSP_CAN_PEERS) && decentralize(h) != 0)
+    if (policy_host_check_tasks(h) != 0 ||
+        ((p->needs & EBSP_CAN_PEERS) && decentralize(h) != 0))
         return -1;
     if (p->needs & h->config.lacks & (EBSP_CAN_MIX | EBSP_CAN_PARTS))
         return refuse(h, "works on the models of the workers");
@@ -147,6 +148,8 @@ policy_host_new(const struct policy_host_config *config, struct err *err)
     h->config = *config;
     if (!h->config.driver)
         h->config.driver = &no_driver;
+    if (!h->config.tasks)
+        h->config.tasks = &policy_host_one_task;
     watchdog_set_name(&h->name, config->lib->p.name);
     h->now_ns = INT64_MIN;
     h->reported_ns = INT64_MAX;

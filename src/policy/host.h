@@ -50,6 +50,16 @@ struct policy_host_release {
     uint64_t draw;
     bool rest;     /* in lockstep: it gets no more shares */
     uint32_t bits; /* of each number: 32, 16, 8 or 4; 0: the job's codecs */
+    uint32_t task;
+};
+
+/* The kinds of orders of a run; as in struct ebsp_host.  Whoever owns the
+ * arrays keeps `ready` up to date, and does not move them. */
+struct policy_host_tasks {
+    uint64_t kind; /* EBSP_CAN_STAGES or EBSP_CAN_MODELS */
+    uint32_t n;
+    const double *cost;
+    const uint32_t *ready;
 };
 
 /* What a JOIN tells about the worker's link; as in struct ebsp_event. */
@@ -101,7 +111,7 @@ struct policy_host_driver {
     int (*add)(void *ctx, uint32_t worker, double weight, struct err *err);
     /* pushes, samples: added since the last commit */
     int (*commit)(void *ctx, double weight, uint32_t pushes, uint64_t samples,
-                  bool is_covered, struct err *err);
+                  bool is_covered, uint32_t task, struct err *err);
     int (*drop)(void *ctx, uint32_t worker, struct err *err);
     /* *finished = true: no mini-batch is left for this worker.  The policy gets
      * LEAVE(FINISHED), and the worker is absent until policy_host_join. */
@@ -134,6 +144,8 @@ struct policy_host_config {
     uint64_t seed;
     uint64_t version; /* of the parameters at the start or resume */
     struct log *log;  /* may be NULL */
+    /* Borrowed.  NULL: the job is an ordinary one, with one task. */
+    const struct policy_host_tasks *tasks;
     /* For the conformance suite: passes longer structs to the plugin, as a
      * later ebsp will. */
     bool future;

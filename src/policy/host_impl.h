@@ -52,6 +52,7 @@ struct policy_host_worker {
     uint64_t base_version; /* of its parameters */
     uint64_t samples;      /* of the push */
     int64_t released_ns;
+    uint32_t task; /* of its last order */
 };
 
 /* A push in the accumulator. */
@@ -152,6 +153,14 @@ void policy_host_count_update(struct policy_host *h);
 int policy_host_count_staleness(struct policy_host *h);
 int policy_host_count_push(struct policy_host *h, uint32_t worker,
                            uint64_t staleness);
+
+/* tasks.c: those of an ordinary job. */
+extern const struct policy_host_tasks policy_host_one_task;
+/* Fails unless the policy knows the job's kind of tasks, and needs no other. */
+int policy_host_check_tasks(struct policy_host *h);
+/* May a worker be released for this task?  If no task is ready it may, and the
+ * driver then finds no work for it. */
+bool policy_host_may_order(const struct policy_host *h, uint32_t task);
 
 /* act_mix.c: queues a MIX, or an action behind one that waits. */
 int policy_host_defer(struct policy_host *h, const struct ebsp_action *a);

@@ -17,6 +17,7 @@ libebsp_a_SOURCES += \
 	src/policy/mix.c src/policy/mix.h \
 	src/policy/services.c \
 	src/policy/spec.c src/policy/spec.h \
+	src/policy/tasks.c \
 	src/policy/watchdog.c src/policy/watchdog.h \
 	src/policy/conform/workload.c src/policy/conform/workload.h \
 	src/policy/conform/workload_drive.c \

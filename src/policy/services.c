@@ -166,6 +166,8 @@ lent_option_number(void *ctx, const char *name)
 void
 policy_host_lend(struct policy_host *h)
 {
+    const struct policy_host_tasks *tasks = h->config.tasks;
+
     memset(h->lent.tail, 0xa5, sizeof h->lent.tail);
     memset(h->sent.tail, 0xa5, sizeof h->sent.tail);
     h->lent.table = (struct ebsp_host){
@@ -173,7 +175,7 @@ policy_host_lend(struct policy_host *h)
                                                    : sizeof h->lent.table),
         .max_workers = h->config.max_workers,
         .ctx = h,
-        .can = ABI_CAN & ~h->config.lacks,
+        .can = (ABI_CAN | tasks->kind) & ~h->config.lacks,
         .act = policy_host_act,
         .note = lent_note,
         .log = lent_log,
@@ -181,5 +183,8 @@ policy_host_lend(struct policy_host *h)
         .random = lent_random,
         .option_text = lent_option_text,
         .option_number = lent_option_number,
+        .n_tasks = tasks->n,
+        .cost = tasks->cost,
+        .ready = tasks->ready,
     };
 }

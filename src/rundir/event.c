@@ -57,6 +57,12 @@ get_text(const struct event *e, const char *key, const char **to,
     return jcur_str_or(&e->at, key, to, err);
 }
 
+static int
+get_task(struct event *e, struct err *err)
+{
+    return get_u32(e, "task", 0, UINT32_MAX, &e->task, err);
+}
+
 /* ---- records ------------------------------------------------------------- */
 
 static int
@@ -160,7 +166,7 @@ read_release(struct event *e, struct err *err)
     v->steps = 1;
     if (get_count(e, "iteration", &v->iteration, err) != 0 ||
         get_count(e, "version", &v->version, err) != 0 ||
-        get_seconds(e, "held", &v->held_s, err) != 0 ||
+        get_task(e, err) != 0 || get_seconds(e, "held", &v->held_s, err) != 0 ||
         jcur_num_or(&e->at, "limit", 0, MAX_SECONDS, &limit_s, err) != 0 ||
         get_u32(e, "keep", 0, 1, &keep, err) != 0 ||
         get_u32(e, "contribution", EBSP_PUSH_GRADIENT, EBSP_PUSH_LOCAL,
@@ -208,7 +214,7 @@ read_push(struct event *e, struct err *err)
     v->base = -1;
     v->steps = 1;
     return get_count(e, "iteration", &v->iteration, err) != 0 ||
-           get_count(e, "base", &v->base, err) != 0 ||
+           get_task(e, err) != 0 || get_count(e, "base", &v->base, err) != 0 ||
            get_count(e, "samples", &v->samples, err) != 0 ||
            get_measure(e, "loss", &v->loss, err) != 0 ||
            get_measure(e, "norm", &v->norm, err) != 0 ||
@@ -243,6 +249,7 @@ read_commit(struct event *e, struct err *err)
     v->is_covered = jcur_has(&e->at, "covered");
     return get_count(e, "version", &v->version, err) != 0 ||
            get_count(e, "samples", &v->samples, err) != 0 ||
+           get_task(e, err) != 0 ||
            get_u32(e, "pushes", 0, UINT32_MAX, &v->pushes, err) != 0 ||
            get_measure(e, "weight", &v->weight, err) != 0 ||
            get_measure(e, "lr", &v->lr, err) != 0;

@@ -193,6 +193,7 @@ struct event {
     const char *name; /* of its kind */
     double t_s;       /* since the program began */
     uint32_t rank;    /* of its worker, or EVENT_NO_RANK */
+    uint32_t task;    /* of a release, a push or a commit */
     int64_t undone;   /* samples that "leave", "recover" or "end" take back */
     struct jcur at;   /* the whole line */
     union {           /* all others have no values that a reader needs */

@@ -82,7 +82,7 @@ drive_add(void *ctx, uint32_t worker, double weight, struct err *err)
 
 static int
 drive_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
-             bool is_covered, struct err *err)
+             bool is_covered, uint32_t task, struct err *err)
 {
     struct replay *p = ctx;
     const struct event_commit *v = &p->e.commit;
@@ -95,6 +95,7 @@ drive_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
         return 0;
     if (compare(p, POLICY, "weight", v->weight, weight, err) != 0 ||
         compare(p, POLICY, "covered", v->is_covered, is_covered, err) != 0 ||
+        compare(p, POLICY, "task", p->e.task, task, err) != 0 ||
         compare(p, POLICY, "pushes", v->pushes, pushes, err) != 0 ||
         compare(p, POLICY, "samples", (double)v->samples, (double)samples,
                 err) != 0)
@@ -143,6 +144,7 @@ compare_wishes(const struct replay *p, const struct policy_host_release *how,
         const char *key;
         double then, now;
     } f[] = {
+        {"task", p->e.task, how->task},
         {"keep", v->keep, how->keep},
         {"contribution", v->contribution, how->contribution},
         {"lr_factor", v->lr_factor, how->lr_factor},

@@ -39,7 +39,8 @@ follow_release(struct replay *p, struct err *err)
                                       .partial = v->partial,
                                       .begin = v->begin,
                                       .end = v->end,
-                                      .draw = v->draw};
+                                      .draw = v->draw,
+                                      .task = p->e.task};
     const struct jcur *at = &p->e.at;
     const struct order *s;
     uint32_t rank, shard;

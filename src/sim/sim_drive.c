@@ -78,13 +78,14 @@ on_add(void *ctx, uint32_t worker, double weight, struct err *err)
 
 static int
 on_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
-          bool is_covered, struct err *err)
+          bool is_covered, uint32_t task, struct err *err)
 {
     struct sim *s = ctx;
     int64_t start =
         s->now_ns > s->server_free_ns ? s->now_ns : s->server_free_ns;
     double lr;
 
+    (void)task;
     s->server_free_ns = sim_later(start, s->c->net.apply_ns);
     s->r->updates++;
     s->r->samples += samples;

@@ -134,6 +134,8 @@ msg_put_order(struct buf *b, const struct msg_order *m)
         put_terms(b, &m->terms);
     if (m->flags & MSG_ORDER_BITS)
         buf_u32(b, m->bits);
+    if (m->flags & MSG_ORDER_TASK)
+        buf_u32(b, m->task);
     if (m->flags & MSG_ORDER_OVERLAP)
         buf_u32(b, m->overlap);
     buf_u32(b, m->n_steps);
@@ -292,7 +294,8 @@ msg_get_order(struct msg_order *m, const void *p, size_t n, struct err *err)
                  m->flags & ~(uint32_t)(MSG_ORDER_PULLS | MSG_ORDER_SIZED |
                                         MSG_ORDER_FRESH | MSG_ORDER_TERMS |
                                         MSG_ORDER_PARTIAL | MSG_ORDER_LEVELS |
-                                        MSG_ORDER_BITS | MSG_ORDER_OVERLAP)))
+                                        MSG_ORDER_BITS | MSG_ORDER_OVERLAP |
+                                        MSG_ORDER_TASK)))
         err_set(err, ERR_PROTO, "ORDER: unknown bits in flags %#" PRIx32,
                 m->flags);
     has_terms = m->flags & MSG_ORDER_TERMS;
@@ -310,6 +313,8 @@ msg_get_order(struct msg_order *m, const void *p, size_t n, struct err *err)
     if (in_wrong(&in, m->bits & (m->bits - 1)))
         err_set(err, ERR_PROTO,
                 "ORDER: bits is %" PRIu32 ", expected 4, 8, 16 or 32", m->bits);
+    if (m->flags & MSG_ORDER_TASK)
+        m->task = in_u32(&in, "task", 1, UINT32_MAX);
     if (m->flags & MSG_ORDER_OVERLAP)
         m->overlap = in_u32(&in, "overlap", 1, WIRE_MAX_STEPS - 1);
     if (in_wrong(&in, m->overlap > 0 && (m->contribution != EBSP_PUSH_DELTA ||

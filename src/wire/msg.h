@@ -125,18 +125,19 @@ struct msg_cursor {
 };
 
 enum {
-    MSG_ORDER_PARAMS = 1u << 0,  /* bulk holds the parameters */
-    MSG_ORDER_SHARED = 1u << 1,  /* they are in `slot` of the shared memory */
-    MSG_ORDER_PIECES = 1u << 2,  /* they follow in pieces, from the first on */
-    MSG_ORDER_SERVED = 1u << 3,  /* parameter servers send them */
-    MSG_ORDER_SIZED = 1u << 4,   /* the policy chose the number of samples */
-    MSG_ORDER_FRESH = 1u << 5,   /* the local optimizer starts anew */
-    MSG_ORDER_TERMS = 1u << 6,   /* it has `terms`, and may have no steps */
-    MSG_ORDER_PARTIAL = 1u << 7, /* the limit may cut the gradient short */
-    MSG_ORDER_LEVELS = 1u << 8,  /* the delta has the values of statistics */
-    MSG_ORDER_PACKED = 1u << 9,  /* bulk has their difference: codec/copy.h */
-    MSG_ORDER_BITS = 1u << 10,   /* it has `bits` */
-    MSG_ORDER_OVERLAP = 1u << 11 /* it has `overlap` */
+    MSG_ORDER_PARAMS = 1u << 0,   /* bulk holds the parameters */
+    MSG_ORDER_SHARED = 1u << 1,   /* they are in `slot` of the shared memory */
+    MSG_ORDER_PIECES = 1u << 2,   /* they follow in pieces, from the first on */
+    MSG_ORDER_SERVED = 1u << 3,   /* parameter servers send them */
+    MSG_ORDER_SIZED = 1u << 4,    /* the policy chose the number of samples */
+    MSG_ORDER_FRESH = 1u << 5,    /* the local optimizer starts anew */
+    MSG_ORDER_TERMS = 1u << 6,    /* it has `terms`, and may have no steps */
+    MSG_ORDER_PARTIAL = 1u << 7,  /* the limit may cut the gradient short */
+    MSG_ORDER_LEVELS = 1u << 8,   /* the delta has the values of statistics */
+    MSG_ORDER_PACKED = 1u << 9,   /* bulk has their difference: codec/copy.h */
+    MSG_ORDER_BITS = 1u << 10,    /* it has `bits` */
+    MSG_ORDER_OVERLAP = 1u << 11, /* it has `overlap` */
+    MSG_ORDER_TASK = 1u << 12     /* it has `task` */
 };
 
 /* The flags by which an order says where its parameters come from. */
@@ -169,6 +170,7 @@ struct msg_order {
     /* Further cursors in `step`: the first steps of the next order, which are
      * taken right after the push. */
     uint32_t overlap;
+    uint32_t task; /* as in struct ebsp_action */
 };
 
 /* How the contribution is sent. */

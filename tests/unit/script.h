@@ -101,10 +101,12 @@ script_add(void *ctx, uint32_t worker, double weight, struct err *err)
 
 static inline int
 script_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
-              bool is_covered, struct err *err)
+              bool is_covered, uint32_t task, struct err *err)
 {
     (void)is_covered;
     (void)err;
+    if (task > 0)
+        script_log(ctx, "%u:", task);
     script_log(ctx, "C%g(%u,%llu) ", weight, pushes,
                (unsigned long long)samples);
     return 0;
@@ -127,6 +129,8 @@ script_release(void *ctx, uint32_t worker,
 
     (void)err;
     *finished = worker >= s->finish_from;
+    if (how->task > 0)
+        script_log(s, "%u:", how->task);
     script_log(s, "R%u%s%s ", worker, how->keep ? "k" : "",
                *finished ? "!" : "");
     return 0;

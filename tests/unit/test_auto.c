@@ -77,11 +77,11 @@ on_release(void *ctx, uint32_t i, const struct policy_host_release *how,
 
 static int
 on_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
-          bool is_covered, struct err *err)
+          bool is_covered, uint32_t task, struct err *err)
 {
     struct world *s = ctx;
 
-    (void)weight, (void)samples, (void)is_covered, (void)err;
+    (void)weight, (void)samples, (void)is_covered, (void)task, (void)err;
     s->n_rounds++;
     s->n_pushes = pushes;
     return 0;

@@ -238,7 +238,7 @@ static const struct wrong {
     {unknown_kind, "unknown action kind 99"},
     {kind_zero, "unknown action kind 0"},
     {null_action, "act(NULL)"},
-    {short_action, "action with struct_size 48, expected 128"},
+    {short_action, "action with struct_size 48, expected 136"},
     {later_field, "action 1 uses a field that this ebsp does not know"},
     {reserved, "ADD with a value in \"reserved\", expected 0"},
     {stray_worker, "COMMIT with a value in \"worker\", expected 0"},
@@ -473,6 +473,69 @@ release_fields(void)
     script_close(&s);
 }
 
+/* Releases worker 0 for the task s->n, and commits its push for that task. */
+static int32_t
+order_task(struct script *s, const struct ebsp_event *e)
+{
+    if (e->kind == EBSP_EVENT_PUSH &&
+        (ACT(s, ADD, .weight = 1) != 0 ||
+         ACT(s, COMMIT, .weight = 1, .task = e->task) != 0))
+        return -1;
+    return e->kind == EBSP_EVENT_START || e->kind == EBSP_EVENT_PUSH
+               ? ACT(s, RELEASE, .task = (uint32_t)s->n)
+               : 0;
+}
+
+static int
+start_task(struct script *s, const struct policy_host_tasks *tasks, int task)
+{
+    script_init(s, 1, order_task);
+    s->config.tasks = tasks;
+    s->lib.p.offers = EBSP_CAN_MODELS;
+    s->n = task;
+    return script_start(s, 1);
+}
+
+static void
+tasks_are_checked_and_passed_on(void)
+{
+    const double cost[] = {1, 1, 1};
+    uint32_t ready[] = {0, 0, 5};
+    const struct policy_host_tasks tasks = {EBSP_CAN_MODELS, 3, cost, ready};
+    struct script s;
+
+    start_task(&s, &tasks, 2);
+    script_push(&s, 1, 0);
+    is_str(s.log, "J0 S 2:R0 P0 +0*1 2:C1(1,10) 2:R0 ",
+           "the task goes from a release to its push and to the commit");
+    ok(s.lent->n_tasks == 3 && s.lent->ready == ready &&
+           (s.lent->can & EBSP_CAN_MODELS) && !(s.lent->can & EBSP_CAN_STAGES),
+       "the host lends the tasks");
+    script_close(&s);
+    start_task(&s, &tasks, 1);
+    ok(strstr(s.err.text, "RELEASE of worker 0: its task is not ready"),
+       "a task that is not ready is refused");
+    script_close(&s);
+    ready[2] = 0;
+    ok(start_task(&s, &tasks, 1) == 0, "but not when no work is left");
+    script_close(&s);
+    start_task(&s, NULL, 1);
+    ok(strstr(s.err.text, "RELEASE of task 1: the highest number is 0"),
+       "an ordinary job has one task");
+    script_close(&s);
+
+    script_init(&s, 1, NULL);
+    s.config.tasks = &tasks;
+    script_open(&s);
+    ok(strstr(s.err.text, "cannot run a job with \"models\""),
+       "a job with tasks refuses a policy that does not know them");
+    script_init(&s, 1, NULL);
+    s.lib.p.needs = EBSP_CAN_MODELS;
+    script_open(&s);
+    ok(strstr(s.err.text, "needs a job with \"models\""),
+       "a policy that needs tasks refuses an ordinary job");
+}
+
 struct wide_value {
     struct ebsp_value v;
     double later;
@@ -564,6 +627,7 @@ main(void)
     wrong_moments();
     later_plugins_are_served();
     release_fields();
+    tasks_are_checked_and_passed_on();
     notes_reach_the_driver();
     options_and_randomness();
     return done();

@@ -528,8 +528,11 @@ test_order_ranges(void)
     WHY(order, iteration = 0, an_order);
     is_str(why, "ORDER: iteration is 0, expected 1 to 18446744073709551615",
            "orders are counted from 1");
-    WHY(order, flags = 4096, an_order);
-    is_str(why, "ORDER: unknown bits in flags 0x1000", "unknown flag");
+    WHY(order, flags = 1u << 31, an_order);
+    is_str(why, "ORDER: unknown bits in flags 0x80000000", "unknown flag");
+    WHY(order, flags = MSG_ORDER_TASK, an_order);
+    is_str(why, "ORDER: task is 0, expected 1 to 4294967295",
+           "task 0 is not named");
     WHY(order, flags = MSG_ORDER_BITS, {.iteration = 1, .bits = 12});
     is_str(why, "ORDER: bits is 12, expected 4, 8, 16 or 32",
            "unknown precision");

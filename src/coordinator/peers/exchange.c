@@ -204,7 +204,7 @@ record(struct coordinator *co, struct exchange *x, struct err *err)
     co->peering.bytes += x->bytes;
     mix_event_of_exchange(co->c.events, co->clock.now_ns, x);
     coordinator_commit_event(co, 1, lr, n_givers,
-                             ledger_get_samples(&co->ledger) - done, false);
+                             ledger_get_samples(&co->ledger) - done, false, 0);
     return 0;
 }
 

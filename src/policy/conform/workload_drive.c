@@ -158,7 +158,7 @@ drive_add(void *ctx, uint32_t worker, double weight, struct err *err)
 
 static int
 drive_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
-             bool is_covered, struct err *err)
+             bool is_covered, uint32_t task, struct err *err)
 {
     struct workload *s = ctx;
     struct workload_seen seen = {.kind = WORKLOAD_COMMIT,
@@ -170,7 +170,7 @@ drive_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
         return err_set(err, ERR_BUG, "commit of %u pushes instead of %u",
                        pushes, s->n_uncommitted);
     s->n_uncommitted = 0;
-    digest(s, pushes, is_covered);
+    digest(s, pushes, (uint64_t)task << 1 | is_covered);
     return see_action(s, &seen, err);
 }
 
@@ -240,7 +240,7 @@ drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
     digest(s, get_bits(how->lr_factor),
            (uint64_t)how->limit_ns << 1 | how->fresh);
     digest(s, get_bits(how->begin), get_bits(how->end));
-    digest(s, how->draw, how->partial);
+    digest(s, how->draw, (uint64_t)how->task << 1 | how->partial);
     if (!how->keep)
         workload_give_back(s, w, 0);
     w->is_local = how->contribution == EBSP_PUSH_LOCAL;
