@@ -383,6 +383,8 @@ coordinator_close(struct coordinator *co)
     joiners_close(co->joiners);
     co->joiners = NULL;
     CALL_OPTIONAL(co->placement->close, co);
+    step_thread_close(co->step_thread);
+    co->step_thread = NULL;
     eval_thread_close(co->eval_thread);
     co->eval_thread = NULL;
     best_free(co->kept.best);

@@ -41,6 +41,7 @@
 #include "coordinator/program/program.h"
 #include "coordinator/push_limits.h"
 #include "coordinator/servers/servers.h"
+#include "coordinator/step_thread.h"
 #include "job/epoch_timer.h"
 #include "job/policy_fit.h"
 #include "ledger/ledger.h"
@@ -180,6 +181,7 @@ struct coordinator {
     uint32_t n_emulations; /* changes to the emulation settings */
     struct policy_host *host;
     struct eval_thread *eval_thread;
+    struct step_thread *step_thread; /* NULL until it gets a task */
     struct checkpoint_writer *writer;
     struct worker_slot *slot; /* [n_slots], by rank */
     uint32_t n_slots;

@@ -51,7 +51,7 @@ int eval_thread_test_best(struct eval_thread *w, struct err *err);
 /* Snapshots submitted whose result has not been delivered. */
 size_t eval_thread_get_pending(const struct eval_thread *w);
 /* Aborts the current evaluation, reports all unfinished ones as errors and
- * frees itself on the loop. */
+ * frees itself. */
 void eval_thread_close(struct eval_thread *w);
 
 #endif

@@ -23,6 +23,7 @@ libebsp_a_SOURCES += \
 	src/io/loop.h \
 	src/io/ranges.c src/io/ranges.h \
 	src/io/resolve.c src/io/resolve.h \
+	src/io/task_thread.c src/io/task_thread.h \
 	src/io/tls.c src/io/tls.h \
 	src/io/tls_ctx.c \
 	src/io/tls_impl.h \

@@ -17,9 +17,9 @@ open_blob(struct network *n, const struct network_setup *s, struct err *err)
 {
     struct err why = ERR_INIT;
 
-    n->data = serialized_open(s->blob, s->data_hash, &why);
-    if (n->data)
-        return job_take_data(&n->job, n->data, &n->augment, err);
+    n->own_data = serialized_open(s->blob, s->data_hash, &why);
+    if (n->own_data)
+        return job_take_data(&n->job, n->own_data, &n->augment, err);
     if (why.code != ERR_CONFIG)
         return err_set(err, why.code, "%s", why.text);
     (void)unlink(s->blob);
@@ -30,15 +30,17 @@ open_blob(struct network *n, const struct network_setup *s, struct err *err)
 static int
 open_data(struct network *n, const struct network_setup *s, struct err *err)
 {
-    if (n->data)
-        return job_take_data(&n->job, n->data, &n->augment, err);
+    if (n->own_data)
+        return job_take_data(&n->job, n->own_data, &n->augment, err);
     if (s->shared) {
-        n->data = serialized_attach(JOIN_FD_DATA, s->data_hash, err);
-        return n->data ? job_take_data(&n->job, n->data, &n->augment, err) : -1;
+        n->own_data = serialized_attach(JOIN_FD_DATA, s->data_hash, err);
+        return n->own_data
+                   ? job_take_data(&n->job, n->own_data, &n->augment, err)
+                   : -1;
     }
     return s->blob ? open_blob(n, s, err)
-                   : job_open_data(&n->job, s->data_dir, &n->data, &n->augment,
-                                   err);
+                   : job_open_data(&n->job, s->data_dir, &n->own_data,
+                                   &n->augment, err);
 }
 
 int
@@ -48,13 +50,16 @@ network_init(struct network *n, const struct network_setup *setup,
     struct net_options o = {.threads = setup->threads};
 
     memset(n, 0, sizeof *n);
-    n->data = setup->data;
+    n->own_data = setup->data;
     n->echo = setup->echo;
     n->threads = setup->threads;
     if (job_parse(&n->job, "job.json", setup->job_dir, setup->job,
                   strlen(setup->job), err) != 0 ||
-        open_data(n, setup, err) != 0 ||
-        shards_init_for(&n->shards, &n->job.assign, n->job.workers, n->data,
+        (!setup->lent_data && open_data(n, setup, err) != 0))
+        return -1;
+    n->data = setup->lent_data ? setup->lent_data : n->own_data;
+    n->augment = n->job.augment;
+    if (shards_init_for(&n->shards, &n->job.assign, n->job.workers, n->data,
                         n->job.seed, err) != 0)
         return -1;
     n->loader = loader_new(n->data, &n->shards, &n->augment, n->job.seed, err);
@@ -73,7 +78,7 @@ network_release(struct network *n)
     subnet_release(&n->subnet);
     loader_free(n->loader);
     shards_release(&n->shards);
-    dataset_free(n->data);
+    dataset_free(n->own_data);
     gradient_progress_release(&n->progress);
     step_order_release(&n->order);
     job_release(&n->job);

@@ -28,7 +28,8 @@ struct network_flow {
 
 struct network {
     struct job job;
-    struct dataset *data;
+    const struct dataset *data;
+    struct dataset *own_data; /* `data`, unless that is lent */
     struct augment_config augment;
     struct shards shards;
     struct loader *loader;
@@ -53,6 +54,9 @@ struct network_setup {
     const char *blob; /* file with the data set (data/serialized.h), or NULL */
     struct dataset
         *data; /* the opened data set, which is taken over; or NULL */
+    /* In place of all these: a data set that job_take_data has fitted to this
+     * job already, which is borrowed; or NULL. */
+    const struct dataset *lent_data;
     int threads;
     bool echo;          /* contributions are scaled parameters, not gradients */
     bool shared;        /* the data set was inherited as JOIN_FD_DATA */

@@ -32,7 +32,7 @@ ledger      base wire nn codec data policy job checkpoint store ebsp
 step        base wire nn codec data job
 invite      base wire io/auth.h
 sum         base wire io nn codec job store
-coordinator base wire io invite nn codec data policy job sum ledger checkpoint rundir speed store ebsp
+coordinator base wire io invite nn codec data policy job step sum ledger checkpoint rundir speed store ebsp
 paramserver base wire io nn codec job store sum ebsp
 worker      base wire io nn codec data job step sum speed client/packet.h launch/guard.h launch/proc.h paramserver/param_server.h
 launch      base wire io invite/invitation.h
