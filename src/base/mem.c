@@ -67,6 +67,13 @@ mem_alloc_aligned(size_t n_bytes)
 }
 
 void
+mem_shed(void *zeros, size_t n_bytes)
+{
+    if (n_bytes >= HUGE_PAGE) /* private pages return as zeros */
+        (void)madvise(zeros, n_bytes & ~(HUGE_PAGE - 1), MADV_DONTNEED);
+}
+
+void
 mem_free(void *p)
 {
     free(p);

@@ -103,6 +103,9 @@ store_new(const struct segtab *t, const struct optim_config *o,
         goto fail;
     }
     s->now->refs = 1;
+    /* Programs in lockstep leave them unused until the run ends. */
+    if (s->now->slot == STORE_PRIVATE)
+        mem_shed(s->now->v, t->n_floats * sizeof(float));
     return s;
 fail:
     store_free(s);
