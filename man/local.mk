@@ -51,7 +51,7 @@ MAN_PODS += man/ebsp-glossary.7.pod man/ebsp-tutorial.7.pod \
 	man/ebsp-servers.7.pod man/ebsp-ways-to-run.7.pod
 
 # wire, io
-MAN_PODS += man/ebsp-protocol.7.pod man/ebsp-security.7.pod
+MAN_PODS += man/ebsp-protocol.7.pod man/ebsp-security.7.pod man/ebsp-liars.7.pod
 
 # hosts
 MAN_PODS += man/ebsp-hosts.5.pod man/ebsp-worker.1.pod

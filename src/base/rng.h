@@ -25,9 +25,11 @@ enum rng_stream {
     RNG_POLICY,   /* host->random */
     RNG_SPEED,    /* emulated speeds: (worker, iteration + 1) */
     RNG_TEST,
-    RNG_LINK,    /* losses on an emulated link: (connection and direction, 0) */
-    RNG_CODEC,   /* selected elements of a push: (epoch and shard, position) */
-    RNG_HOLD_OUT /* samples for validation */
+    RNG_LINK,  /* losses on an emulated link: (connection and direction, 0) */
+    RNG_CODEC, /* selected elements of a push: (epoch and shard, position) */
+    RNG_HOLD_OUT, /* samples for validation */
+    RNG_LIE = 32, /* emulated lies: (worker, iteration) */
+    RNG_VERIFY    /* simulated orders that are verified: (worker, iteration) */
 };
 
 void rng_init(struct rng *r, uint64_t seed);

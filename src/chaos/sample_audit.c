@@ -140,6 +140,8 @@ on_push(struct sample_audit *o, const struct event *e, struct err *err)
 
     if (!r)
         return -1;
+    if (r->is_caught)
+        return jcur_fail(&e->at, err, "a push of a worker that was caught");
     if (r->is_limited && e->push.steps < r->order.n)
         r->order.n = e->push.steps;
     return append_dealt(&r->order, e, 0, err);
@@ -228,6 +230,21 @@ on_drop(struct sample_audit *o, const struct event *e, struct err *err)
     return 0;
 }
 
+/* Nothing more may come of a process that was caught, up to the next one. */
+static int
+on_caught_or_spawn(struct sample_audit *o, const struct event *e,
+                   struct err *err)
+{
+    struct rank *r = sample_audit_get_rank(o, e->rank, err);
+
+    if (!r)
+        return -1;
+    r->is_caught = e->kind == EVENT_CAUGHT;
+    if (r->is_caught)
+        r->order.n = 0;
+    return 0;
+}
+
 static int
 on_commit(struct sample_audit *o, const struct event *e, struct err *err)
 {
@@ -300,13 +317,21 @@ typedef int take_fn(struct sample_audit *o, const struct event *e,
                     struct err *err);
 
 static take_fn *const takers[EVENT_KINDS] = {
-    [EVENT_RELEASE] = on_release, [EVENT_ADD] = on_add,
-    [EVENT_COMMIT] = on_commit,   [EVENT_DROP] = on_drop,
-    [EVENT_LEAVE] = on_drop,      [EVENT_RUN] = on_run,
-    [EVENT_START] = on_start,     [EVENT_PUSH] = on_push,
-    [EVENT_SKIP] = on_skip,       [EVENT_SNAPSHOT] = on_snapshot,
-    [EVENT_RETRY] = on_retry,     [EVENT_MIX] = on_mix,
+    [EVENT_RELEASE] = on_release,
+    [EVENT_ADD] = on_add,
+    [EVENT_COMMIT] = on_commit,
+    [EVENT_DROP] = on_drop,
+    [EVENT_LEAVE] = on_drop,
+    [EVENT_RUN] = on_run,
+    [EVENT_START] = on_start,
+    [EVENT_PUSH] = on_push,
+    [EVENT_SKIP] = on_skip,
+    [EVENT_SNAPSHOT] = on_snapshot,
+    [EVENT_RETRY] = on_retry,
+    [EVENT_MIX] = on_mix,
     [EVENT_POLICY] = on_policy,
+    [EVENT_CAUGHT] = on_caught_or_spawn,
+    [EVENT_SPAWN] = on_caught_or_spawn,
 };
 
 int

@@ -25,7 +25,9 @@ struct rank {
     bool is_local, is_limited; /* its order */
     bool is_mixed;             /* its model flows into the next update */
     bool is_overwritten;       /* by a mix, since its last order */
-    bool has_model;            /* of its own, in a decentralized run */
+    bool is_caught; /* with a false push, and no other process has the rank yet
+                     */
+    bool has_model; /* of its own, in a decentralized run */
 };
 
 struct sample_audit {

@@ -180,7 +180,7 @@ restore_plane(const struct snapshot *s, struct store_plane to, size_t n_bytes)
             memcpy(to.v, s->plane[i].v, n_bytes);
             return true;
         }
-    return s->updates == 0 && s->outer_updates == 0;
+    return to.is_optional || (s->updates == 0 && s->outer_updates == 0);
 }
 
 int

@@ -288,14 +288,14 @@ read_state(const struct json_doc *doc, const struct job *job,
  * made no update, as in a decentralized run. */
 static int
 load_plane(const char *path, const struct job *job, struct store *store,
-           float *to, struct err *err)
+           const struct store_plane *to, struct err *err)
 {
     const struct optim *outer = store_get_outer(store);
 
     if (fs_exists(path))
-        return tensors_load(path, job_get_segments(job), to, err);
-    if (optim_get_count(store_get_optim(store)) == 0 &&
-        (!outer || optim_get_count(outer) == 0))
+        return tensors_load(path, job_get_segments(job), to->v, err);
+    if (to->is_optional || (optim_get_count(store_get_optim(store)) == 0 &&
+                            (!outer || optim_get_count(outer) == 0)))
         return 0;
     return err_set(err, ERR_SYS,
                    "%s is missing: the checkpoint was saved with another "
@@ -312,7 +312,7 @@ load_planes(const char *dir, const struct job *job, struct store *store,
         char *name = checkpoint_plane_name(plane.name);
         char *path = name ? fs_join(dir, name) : NULL;
         int r =
-            path ? load_plane(path, job, store, plane.v, err) : err_nomem(err);
+            path ? load_plane(path, job, store, &plane, err) : err_nomem(err);
 
         mem_free(name);
         mem_free(path);

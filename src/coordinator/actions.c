@@ -38,6 +38,7 @@ coordinator_commit_event(struct coordinator *co, double weight, double lr,
         events_int(co->c.events, "covered", 1);
     if (task > 0)
         events_uint(co->c.events, "task", task);
+    liars_describe_commit(co);
     events_end(co->c.events);
 }
 

@@ -92,8 +92,7 @@ accept_all(struct coordinator *co, struct worker_slot *w)
 
         if ((v == w || v->trust.parked) && co->phase == COORDINATOR_TRAINING) {
             v->trust.parked = v->trust.bad = false;
-            if (!mixing_defer(v, DEFERRED_PUSH))
-                push_accept(v);
+            push_prove(v);
         }
     }
 }

@@ -162,6 +162,7 @@ coordinator_load(struct coordinator *co, bool share, int reserved_fd,
 
     if (ledger_init(&co->ledger, job, co->c.data, &store, err) != 0)
         return -1;
+    co->ledger.suspicion.log = co->c.log;
     if (share && store_get_fd(co->ledger.store) < 0) {
         co->c.share = false;
         log_warn(co->c.log, "run",
@@ -277,7 +278,7 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
     }
     for (uint32_t i = 0; i < co->n_slots; i++) {
         co->slot[i].coordinator = co;
-        co->slot[i].rank = i;
+        co->slot[i].rank = co->slot[i].order.rank = i;
         co->slot[i].shared = SHM_NONE;
     }
     if (job_codec(c->job, &co->codec, err) != 0 || open_policy(co, err) != 0)

@@ -50,8 +50,7 @@ struct coordinator_starter {
 struct coordinator_joiners {
     struct roster *roster;
     uint32_t n_own; /* the starter has the ranks below this, joiners the rest */
-    bool echo;      /* as in struct join */
-    const char *program_env; /* likewise */
+    const char *program_env; /* as in struct join */
     void (*on_admitted)(void *ctx, const char *name, const char *address,
                         uint32_t n_seats);
     /* These report on the processes of joiners as a launcher does on its own.
@@ -89,6 +88,7 @@ struct coordinator_config {
     uint32_t servers; /* parameter servers; 0: the coordinator holds the
                          parameters.  Not with `share`. */
 
+    bool echo;                /* as in struct join */
     int64_t start_timeout_ms; /* for a worker to become ready */
 };
 

@@ -18,6 +18,7 @@
  *   emulation.c      what workers emulate, changed on demand
  *   summary.c        status and summary.json
  *   joiners/         machines that come with an invitation
+ *   liars/           what it does so that it need not believe workers
  *   control/         the requests of ebsp-ctl(1)
  * They reach all that differs between runs through two tables:
  *   engine.h         what computes: network/, program/, lockstep/, ddp/
@@ -34,6 +35,7 @@
 #include "coordinator/engine.h"
 #include "coordinator/eval_thread.h"
 #include "coordinator/joiners/joiners.h"
+#include "coordinator/liars/liars.h"
 #include "coordinator/link_meter.h"
 #include "coordinator/lockstep/lockstep.h"
 #include "coordinator/peers/peering.h"
@@ -126,6 +128,7 @@ struct worker_slot {
                                there was none */
         uint32_t bad_pushes;
     } trust;
+    struct slot_liars liars;
     uint32_t restarts, rejoins;
     uint32_t tries;     /* restarts that count towards the limit: see GOOD_NS in
                            membership.c */
@@ -191,6 +194,7 @@ struct coordinator {
         uint32_t n_owed;   /* models */
     } mixing;
     struct push_limits limits;
+    struct run_liars liars;
 
     enum coordinator_phase phase;
     char stopped[96]; /* why the run was stopped early; "" if it was not */
@@ -334,6 +338,8 @@ int push_on_frame(struct worker_slot *w, const struct frame_head *h,
 void push_complete(struct worker_slot *w);
 /* Accepts or rejects a complete push. */
 void push_judge(struct worker_slot *w);
+/* Has a good push verified if the job asks for that. */
+void push_prove(struct worker_slot *w);
 /* Passes a good push to the policy. */
 void push_accept(struct worker_slot *w);
 

@@ -18,6 +18,10 @@ libebsp_a_SOURCES += \
 	src/coordinator/joiners/joiners.c src/coordinator/joiners/joiners.h \
 	src/coordinator/joiners/joiners_impl.h \
 	src/coordinator/joiners/seats.c \
+	src/coordinator/liars/liars.h \
+	src/coordinator/liars/measure.c \
+	src/coordinator/liars/verify.c \
+	src/coordinator/liars/votes.c \
 	src/coordinator/link_meter.c src/coordinator/link_meter.h \
 	src/coordinator/membership.c \
 	src/coordinator/mix_event.c src/coordinator/mix_event.h \

@@ -113,6 +113,7 @@ coordinator_leave_policy(struct coordinator *co, struct worker_slot *w,
         w->sums.present_ns += now - w->sums.present_since_ns;
     w->sums.present_since_ns = 0;
     w->trust.bad = w->trust.parked = false;
+    liars_forget(w);
     CALL_OPTIONAL(co->placement->on_leave, w);
     if (mixing_defer(w, DEFERRED_LEAVE)) {
         str_printf(w->deferred.why, sizeof w->deferred.why, "%s", why);

@@ -78,6 +78,7 @@ stop_waiting_for(struct worker_slot *w)
 int
 mixing_take_model(struct worker_slot *w, struct err *err)
 {
+    liars_measure(w);
     if (!isfinite(w->push_msg.norm))
         return err_set(err, ERR_PROTO, "its model is not finite");
     w->held_since_ns = clock_now_ns();

@@ -82,6 +82,7 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
         return err_nomem(err);
     sent = ledger_pull(&co->ledger, &w->order, !with_params);
     r = ledger_pack_pull(&co->ledger, &w->order, &sent, err);
+    liars_note_order(w, sent);
     m = order_get_message(&w->order, step);
     m.held_ns = held_ns;
     CALL_OPTIONAL(co->engine->amend_order, w, &m, step);
@@ -239,6 +240,7 @@ void
 slot_release(struct worker_slot *w)
 {
     order_release(&w->order);
+    liars_release(w);
     release_params(w);
     if (!w->shared.base)
         mem_free(w->push);

@@ -72,6 +72,7 @@ push_complete(struct worker_slot *w)
     }
     w->sums.iterations++;
     w->cuts = 0;
+    liars_measure(w);
     push_judge(w);
 }
 
@@ -87,8 +88,15 @@ push_judge(struct worker_slot *w)
     co->clock.now_ns = co->clock.last_event_ns = clock_now_ns();
     adaptive_timeout_add(&w->steps, co->clock.now_ns - w->ordered_ns);
     if (coordinator_judge(co, w))
-        push_accept(w);
+        push_prove(w);
     coordinator_settle(co);
+}
+
+void
+push_prove(struct worker_slot *w)
+{
+    if (!mixing_defer(w, DEFERRED_PUSH) && !liars_verify(w))
+        push_accept(w);
 }
 
 /* ---- 4. The policy gets it ----------------------------------------------- */

@@ -133,6 +133,8 @@ worker_json(const struct worker_slot *w)
     int64_t wall = w->bye.wall_ns;
     int64_t parts =
         t->compute_ns + t->data_ns + t->push_ns + t->wait_ns + t->pull_ns;
+    double suspicion =
+        suspicion_get_mean(&w->coordinator->ledger.suspicion, w->rank);
     json_t *sec = NULL;
 
     if (w->has_bye)
@@ -144,14 +146,15 @@ worker_json(const struct worker_slot *w)
             seconds(wall - parts), "push_hidden", seconds(t->push_hidden_ns),
             "pull_hidden", seconds(t->pull_hidden_ns));
     return json_pack(
-        "{s:I, s:s, s:I, s:o, s:f, s:f, s:I, s:I, s:i, s:i, s:i}", "rank",
+        "{s:I, s:s, s:I, s:o, s:f, s:f, s:I, s:I, s:i, s:i, s:i, s:o*}", "rank",
         (json_int_t)w->rank, "host", w->host, "iterations",
         (json_int_t)w->sums.iterations, "seconds", sec ? sec : json_null(),
         "setup_seconds", seconds(w->sums.setup_ns), "present_seconds",
         seconds(present_ns(w->coordinator, w)), "bytes_pushed",
         (json_int_t)w->sums.bytes_pushed, "bytes_pulled",
         (json_int_t)w->sums.bytes_pulled, "restarts", (int)w->restarts,
-        "rejoins", (int)w->rejoins, "bad_pushes", (int)w->trust.bad_pushes);
+        "rejoins", (int)w->rejoins, "bad_pushes", (int)w->trust.bad_pushes,
+        "suspicion", isnan(suspicion) ? NULL : json_real(suspicion));
 }
 
 /* The share of their own time in which the workers did nothing but transfer. */
@@ -247,6 +250,8 @@ fill(const struct coordinator *co, json_t *v)
     PUT("dropped_pushes", INT(sums.dropped));
     PUT("rejected_pushes", INT(co->n_rejected));
     PUT("workers_lost", INT(co->n_lost));
+    if (coordinator_faults(co)->verify > 0)
+        PUT("workers_caught", INT(co->liars.n_caught));
     PUT("first_loss",
         co->first_loss.code ? json_text(co->first_loss.text) : json_null());
     PUT("wall_seconds", number(sums.wall_seconds));

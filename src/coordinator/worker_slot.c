@@ -60,7 +60,7 @@ slot_owes_answer(const struct worker_slot *w)
     return w->owes_model ||
            (policy_host_get_state(w->coordinator->host, w->rank) ==
                 POLICY_HOST_RUNNING &&
-            !w->trust.parked && !w->deferred.what);
+            !w->trust.parked && !liars_is_verifying(w) && !w->deferred.what);
 }
 
 void

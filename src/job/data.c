@@ -329,6 +329,10 @@ check_fit(const struct job *j, const struct dataset *d, struct err *err)
     if (d->n_classes == 0 && j->stopping.by == BEST_BY_ACCURACY)
         return jcur_fail(&best_by, err,
                          "the data have no classes, so there is no accuracy");
+    if (d->n_classes == 0 && lie_has_kind(j->lies, LIE_LABELS))
+        return jcur_fail(&data, err,
+                         "emulate.lie changes labels, but the data have no "
+                         "classes");
     if (d->train.n < 1)
         return jcur_fail(&data, err, "no training samples");
     if (d->train.n < j->batch)

@@ -11,19 +11,10 @@
 #define MAX_SECONDS 1e6
 
 static const char *const fault_keys[] = {
-    "on_worker_loss",
-    "min_workers",
-    "max_workers",
-    "max_restarts",
-    "max_bad_pushes",
-    "outlier_norm",
-    "rejoin",
-    "suspicion",
-    "min_silence",
-    "max_silence",
-    "min_iteration",
-    "max_iteration",
-    NULL,
+    "on_worker_loss", "min_workers",   "max_workers", "max_restarts",
+    "max_bad_pushes", "outlier_norm",  "verify",      "tolerance",
+    "rejoin",         "suspicion",     "min_silence", "max_silence",
+    "min_iteration",  "max_iteration", NULL,
 };
 
 static int
@@ -86,6 +77,7 @@ faults_parse(struct faults *f, const struct jcur *faults, struct err *err)
         .max_restarts = 3,
         .max_bad_pushes = 3,
         .outlier_norm = 100,
+        .tolerance = 0.05,
         .rejoin_ns = 15 * NS_PER_S,
         .silence = {.least_ns = 5 * NS_PER_S, .most_ns = 30 * NS_PER_S},
         .iteration = {.least_ns = 60 * NS_PER_S, .most_ns = 3600 * NS_PER_S},
@@ -103,6 +95,8 @@ faults_parse(struct faults *f, const struct jcur *faults, struct err *err)
                     err) != 0 ||
          jcur_num_or(faults, "outlier_norm", 0, INFINITY, &f->outlier_norm,
                      err) != 0 ||
+         jcur_num_or(faults, "verify", 0, 1, &f->verify, err) != 0 ||
+         jcur_num_or(faults, "tolerance", 0, 1, &f->tolerance, err) != 0 ||
          jcur_num_or(faults, "suspicion", 0, MAX_SECONDS, &k, err) != 0 ||
          read_seconds(faults, "rejoin", 0, &f->rejoin_ns, err) != 0 ||
          read_bounds(faults, "min_silence", "max_silence", &f->silence, err) !=

@@ -21,6 +21,8 @@ struct faults {
     uint32_t max_restarts;   /* of each rank */
     uint32_t max_bad_pushes; /* of each worker, before it is removed */
     double outlier_norm;     /* times the largest norm: a bad push; 0: off */
+    double verify;           /* probability that an order is computed again */
+    double tolerance;        /* times the norm of that result: a false push */
     int64_t rejoin_ns;       /* time for a disconnected worker to reconnect */
     struct adaptive_timeout_bounds silence;   /* between messages of a worker */
     struct adaptive_timeout_bounds iteration; /* from an order to its push */

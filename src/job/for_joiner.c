@@ -12,7 +12,8 @@
  * plugin of "policy", and a worker opens "data" only below the folder that its
  * joiner names.  tests/unit/test_invite.c fails for a new key of jobs until it
  * is listed here or there. */
-static const char *const shared_keys[] = {"assignment",
+static const char *const shared_keys[] = {"aggregate",
+                                          "assignment",
                                           "augment",
                                           "batch",
                                           "best_by",
@@ -53,7 +54,7 @@ static const char *const shared_keys[] = {"assignment",
                                           "workers",
                                           NULL};
 /* The other keys of "emulate" could name the files of traces. */
-static const char *const shared_emulate_keys[] = {"fixed", NULL};
+static const char *const shared_emulate_keys[] = {"fixed", "lie", NULL};
 
 static void
 keep_only(json_t *object, const char *const *keys)

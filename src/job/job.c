@@ -56,6 +56,7 @@ static const char *const job_keys[] = {
     "min_delta",
     "best_by",
     "faults",
+    "aggregate",
     "emulate",
     "hosts",
     "ways",
@@ -222,8 +223,8 @@ fill_defaults(struct job *j, struct err *err)
     return r;
 }
 
-static const char *const emulate_keys[] = {"slow", "pace", "fixed", "net",
-                                           NULL};
+static const char *const emulate_keys[] = {"slow", "pace", "fixed",
+                                           "net",  "lie",  NULL};
 
 /* Stores a loaded trace in the job, because other machines and later runs may
  * not have its file. */
@@ -233,7 +234,8 @@ read_emulate(struct job *j, struct jcur *at, struct err *err)
     const char *origin = json_doc_origin(&j->doc, "emulate.slow"), *said;
 
     if ((at->v && jcur_object(at, emulate_keys, err) != 0) ||
-        emulation_parse(&j->emulation, at, origin ? "" : j->dir, err) != 0)
+        emulation_parse(&j->emulation, at, origin ? "" : j->dir, err) != 0 ||
+        lie_read(&j->lies, at, err) != 0)
         return -1;
     said = json_string_value(json_object_get(at->v, "slow"));
     if (!said || !j->emulation.slow || !strcmp(said, j->emulation.slow))
@@ -268,6 +270,7 @@ read_job(struct job *j, struct err *err)
     struct jcur schedule = jcur_key(&root, "schedule");
     struct jcur outer = jcur_key(&root, "outer");
     struct jcur faults = jcur_key(&root, "faults");
+    struct jcur aggregate = jcur_key(&root, "aggregate");
     struct jcur emulate = jcur_key(&root, "emulate");
 
     j->doc.places = has_command(j) ? NULL : job_key_paths;
@@ -277,6 +280,7 @@ read_job(struct job *j, struct err *err)
         read_codec(&j->compress, &root, "compress", err) != 0 ||
         read_codec(&j->compress_back, &root, "compress_back", err) != 0 ||
         faults_parse(&j->faults, &faults, err) != 0 ||
+        aggregate_parse(&j->aggregate, &aggregate, err) != 0 ||
         (has_command(j) ? program_read : read_network)(j, &root, err) != 0 ||
         optim_config_parse_outer(&j->outer, &outer, err) != 0 ||
         schedule_parse(&j->schedule, &schedule, err) != 0 ||
@@ -501,14 +505,17 @@ job_set_string(struct job *j, const char *key, const char *value,
 
 /* Workers are told the rest of the emulation when they join. */
 static int
-keep_fixed_only(json_t *job, struct err *err)
+trim_emulate(json_t *job, struct err *err)
 {
-    json_t *fixed = json_object_get(json_object_get(job, "emulate"), "fixed");
+    const json_t *all = json_object_get(job, "emulate");
+    json_t *fixed = json_object_get(all, "fixed");
+    json_t *lie = json_object_get(all, "lie");
 
-    if (!fixed)
+    if (!fixed && !lie)
         (void)json_object_del(job, "emulate");
-    else if (json_object_set_new(job, "emulate",
-                                 json_pack("{s:O}", "fixed", fixed)) != 0)
+    else if (json_object_set_new(
+                 job, "emulate",
+                 json_pack("{s:O*, s:O*}", "fixed", fixed, "lie", lie)) != 0)
         return err_nomem(err);
     return 0;
 }
@@ -520,7 +527,7 @@ dump(const struct job *j, bool is_for_workers, struct buf *to, struct err *err)
     int r = v && origin ? 0 : err_nomem(err);
 
     if (r == 0 && is_for_workers)
-        r = keep_fixed_only(v, err);
+        r = trim_emulate(v, err);
     if (r == 0 && is_for_workers &&
         json_object_set_new(v, "servers", json_integer(j->n_servers)) != 0)
         r = err_nomem(err);

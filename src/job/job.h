@@ -13,6 +13,8 @@
 #include "job/codecs.h"
 #include "job/emulation.h"
 #include "job/faults.h"
+#include "job/liars/aggregate.h"
+#include "job/liars/lie.h"
 #include "job/program.h"
 #include "job/stopping.h"
 #include "nn/graph.h"
@@ -62,6 +64,8 @@ struct job {
     struct codec_spec compress;      /* of pushes */
     struct codec_spec compress_back; /* of what workers receive */
     struct emulation emulation;
+    const char *lies; /* "emulate.lie", which belongs to doc; or NULL */
+    struct aggregate aggregate;
     enum lr_scaling lr_scaling;
     enum lr_progress progress;
     uint32_t workers, threads, epochs;
@@ -167,9 +171,9 @@ uint64_t job_codec_key(const struct job *j, uint32_t epoch, uint32_t shard,
 /* Writes the effective job as pretty JSON, with "origin": the source of each
  * value that is not from the job file. */
 int job_dump(const struct job *j, struct buf *to, struct err *err);
-/* Like job_dump, but without "emulate" except for its "fixed". Each worker gets
- * its own part of "emulate" separately, because the traces of all workers may
- * be megabytes. */
+/* Like job_dump, but without "emulate" except for "fixed" and "lie". Each
+ * worker gets its own part of "emulate" separately, because the traces of all
+ * workers may be megabytes. */
 int job_dump_for_workers(const struct job *j, struct buf *to, struct err *err);
 
 /* The progress that schedules use, in samples, after `samples` samples and

@@ -6,6 +6,10 @@
 #include <stddef.h>
 
 const char *const job_key_paths[] = {
+    "aggregate",
+    "aggregate.radius",
+    "aggregate.trim",
+    "aggregate.type",
     "assignment",
     "assignment.alpha",
     "assignment.repeat",
@@ -69,6 +73,7 @@ const char *const job_key_paths[] = {
     "early_stopping",
     "emulate",
     "emulate.fixed",
+    "emulate.lie",
     "emulate.net",
     "emulate.pace",
     "emulate.slow",
@@ -89,6 +94,8 @@ const char *const job_key_paths[] = {
     "faults.outlier_norm",
     "faults.rejoin",
     "faults.suspicion",
+    "faults.tolerance",
+    "faults.verify",
     "freeze",
     "global_batch",
     "hosts",

@@ -13,6 +13,9 @@ libebsp_a_SOURCES += \
 	src/job/for_joiner.c src/job/for_joiner.h \
 	src/job/job.c src/job/job.h \
 	src/job/key_paths.c src/job/key_paths.h \
+	src/job/liars/aggregate.c src/job/liars/aggregate.h \
+	src/job/liars/fit.c src/job/liars/fit.h \
+	src/job/liars/lie.c src/job/liars/lie.h \
 	src/job/max_batch.c src/job/max_batch.h \
 	src/job/named_data.c src/job/named_data.h \
 	src/job/plugin.c src/job/plugin.h \

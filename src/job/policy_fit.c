@@ -3,6 +3,7 @@
 
 #include "base/err.h"
 #include "job/job.h"
+#include "job/liars/fit.h"
 #include "policy/exchange.h"
 #include "policy/host.h"
 
@@ -66,7 +67,7 @@ lockstep_refuses_job(const struct job *j)
                "where the program's own optimizer steps: clip in the program";
     return j->outer.lr > 0 ? "outer has no effect in lockstep, where programs "
                              "keep their parameters: use -p local"
-                           : NULL;
+                           : liars_refuse_lockstep(j);
 }
 
 static const char *
@@ -197,7 +198,7 @@ int
 policy_fit_check_central(const struct job *j, struct err *err)
 {
     if (!j->optim.tracking && j->optim.movement == 0)
-        return 0;
+        return liars_check_job(j, err);
     return err_set(err, ERR_CONFIG,
                    "optimizer.%s needs a policy whose workers exchange their "
                    "models, such as gossip",
@@ -208,7 +209,7 @@ int
 policy_fit_check_peers(const struct job *j, struct err *err)
 {
     if (j->compress_back.kind == CODEC_NONE)
-        return 0;
+        return liars_check_mix(j, err) == 0 ? liars_check_job(j, err) : -1;
     return err_set(err, ERR_CONFIG,
                    "compress_back needs a server that sends parameters, but "
                    "the policy's workers exchange their models");
@@ -223,7 +224,7 @@ policy_fit_check_order(const struct job *j,
                        "compress_back needs a copy of all parameters in each "
                        "worker, but the policy sends subnets");
     if (!j->optim.tracking || how->steps <= 1)
-        return 0;
+        return liars_check_order(j, how, err);
     return err_set(err, ERR_CONFIG,
                    "optimizer.tracking needs a mix after each step: steps=1");
 }

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "job/job.h"
+#include "job/liars/fit.h"
 #include "job/policy_fit.h"
 #include "policy/exchange.h"
 #include "policy/host.h"
@@ -62,6 +63,18 @@ on_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
         policy_fit_check_order(r->job, how, &r->conflict) != 0)
         return fail_with_conflict(r, err);
     return 0;
+}
+
+static int
+on_mix(void *ctx, struct mix *m, bool *waits, struct err *err)
+{
+    struct rehearsal *r = ctx;
+
+    (void)m;
+    *waits = false;
+    return liars_check_mix(r->job, &r->conflict) == 0
+               ? 0
+               : fail_with_conflict(r, err);
 }
 
 static int
@@ -162,6 +175,7 @@ policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
                     bool has_servers, bool *has_peers, struct err *err)
 {
     static const struct policy_host_driver driver = {.release = on_release,
+                                                     .mix = on_mix,
                                                      .exchange = on_exchange,
                                                      .timer = on_timer,
                                                      .get_progress =
@@ -190,7 +204,7 @@ policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
             play(&r, j->workers);
     } else if (policy_fit_check_central(j, &r.conflict) == 0 &&
                (policy_fit_limits_releases(r.mode) ||
-                j->compress_back.kind != CODEC_NONE)) {
+                j->compress_back.kind != CODEC_NONE || liars_get_defence(j))) {
         /* A single worker would not show what a policy does about differences.
          */
         play(&r, j->workers < 2 ? 2 : j->workers);

@@ -3,6 +3,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "job/liars/fit.h"
 #include "job/policy_fit.h"
 #include "ledger/init_from.h"
 #include "policy/host.h"
@@ -34,7 +35,8 @@ ledger_init(struct ledger *l, const struct job *job, const struct dataset *data,
     l->data = data;
     options.n_ranges = job_count_ranges(job);
     l->store = store_new(job_get_segments(job), &job->optim, &options, err);
-    if (!l->store || store_set_outer(l->store, &job->outer, err) != 0)
+    if (!l->store || store_set_outer(l->store, &job->outer, err) != 0 ||
+        store_set_aggregate(l->store, &job->aggregate, err) != 0)
         return -1;
     l->sender = copy_sender_new(0, job_get_segments(job)->n_floats, err);
     if (!l->sender || codecs_init(&l->codecs, job, err) != 0)
@@ -64,6 +66,7 @@ ledger_release(struct ledger *l)
 {
     assign_free(l->assign);
     subnet_release(&l->subnet);
+    suspicion_release(&l->suspicion);
     shards_release(&l->shards);
     store_free(l->store);
     copy_sender_free(l->sender);
@@ -319,7 +322,7 @@ accumulate(struct ledger *l, const struct order *s, const float *push,
     if (s->narrow.n > 0)
         part = (struct store_part){0, s->narrow.n, s->narrow.place};
     else if (s->missing == 0)
-        return store_add(l->store, push, kind, weight, err);
+        return store_add_from(l->store, s->rank, push, kind, weight, err);
     return store_add_part(l->store, push, &part, kind, weight, err);
 }
 
@@ -389,8 +392,10 @@ ledger_commit(struct ledger *l, double weight, uint32_t pushes, bool is_covered,
     *lr = ledger_rate(l, assign_get_done(l->assign) + l->added.samples, k);
     l->update.weight = factor;
     l->update.lr = l->has_moves ? ledger_get_local_rate(l) : *lr;
-    if ((is_covered && store_average(l->store, err) != 0) ||
-        store_commit(l->store, l->update.weight, l->update.lr, err) != 0)
+    if (store_aggregate(l->store, err) != 0 ||
+        (is_covered && store_average(l->store, err) != 0) ||
+        store_commit(l->store, l->update.weight, l->update.lr, err) != 0 ||
+        suspicion_take(&l->suspicion, l->store, err) != 0)
         return -1;
     ledger_mark_done(l);
     l->n_sized = l->sized_samples = 0;
@@ -438,6 +443,8 @@ ledger_mix_member(struct ledger *l, struct order *s, const struct mix *m,
                   const struct mix_member *x, const float *model,
                   struct err *err)
 {
+    if (liars_check_mix(l->job, err) != 0)
+        return -1;
     if (x == m->member && m->server > 0 && mix_count_givers(m) > 0 &&
         store_add(l->store, store_peek(l->store), EBSP_PUSH_MODEL, m->server,
                   err) != 0)

@@ -7,6 +7,7 @@
 #include "codec/copy.h"
 #include "data/assign.h"
 #include "job/job.h"
+#include "ledger/suspicion.h"
 #include "nn/subnet.h"
 #include "policy/exchange.h"
 #include "policy/host.h"
@@ -30,6 +31,7 @@ struct batch_list {
 
 /* A worker's current order. */
 struct order {
+    uint32_t rank;              /* of the worker; its owner sets this */
     uint64_t iteration;         /* number of the order, from 1 */
     uint64_t version;           /* of the parameters at the order */
     uint32_t contribution;      /* EBSP_PUSH_* */
@@ -99,6 +101,7 @@ struct ledger {
     struct {
         double weight, lr;
     } update; /* what the last ledger_commit has passed to store_commit */
+    struct suspicion suspicion;
     /* Under a decentralized policy the store holds the last snapshot. */
     bool has_peers;
     uint32_t n_peers;        /* the k of lr_scaling for a step */

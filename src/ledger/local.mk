@@ -6,5 +6,6 @@ libebsp_a_SOURCES += \
 	src/ledger/init_match.c src/ledger/init_match.h \
 	src/ledger/ledger.c src/ledger/ledger.h \
 	src/ledger/ledger_impl.h \
+	src/ledger/suspicion.c src/ledger/suspicion.h \
 	src/ledger/ledger_peers.c \
 	src/ledger/order.c

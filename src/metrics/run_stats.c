@@ -89,6 +89,23 @@ feed_mix(struct run_stats *t, const struct event *e, struct err *err)
     return 0;
 }
 
+static int
+feed_votes(struct run_stats *t, const struct event *e, struct err *err)
+{
+    for (size_t i = 0; i < e->commit.n_votes; i++) {
+        struct run_stats_worker *w;
+        double suspicion;
+        uint32_t rank;
+
+        if (event_get_vote(e, i, &rank, &suspicion, err) != 0 ||
+            !(w = run_stats_get_worker(t, rank, err)))
+            return -1;
+        w->suspicion += suspicion;
+        w->votes++;
+    }
+    return 0;
+}
+
 int
 run_stats_feed(struct run_stats *t, const struct event *e, struct err *err)
 {
@@ -100,6 +117,8 @@ run_stats_feed(struct run_stats *t, const struct event *e, struct err *err)
         return feed_mix(t, e, err);
     if (run_stats_of_run[e->kind])
         run_stats_of_run[e->kind](t, e);
+    if (e->kind == EVENT_COMMIT)
+        return feed_votes(t, e, err);
     if (!run_stats_of_worker[e->kind])
         return 0;
     w = run_stats_get_worker(t, e->rank, err);

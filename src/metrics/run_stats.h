@@ -57,6 +57,8 @@ struct run_stats_worker {
     double last_push; /* NaN: none */
     double staleness; /* of the last push that was applied, or NaN */
     double share;     /* in lockstep: samples of a mini-batch; else NaN */
+    double suspicion; /* the sum over its votes */
+    uint64_t votes;   /* pushes in updates by "aggregate" */
     uint64_t base;    /* version that its last push was based on */
     uint64_t mixed;   /* mixes that wrote its model since its release */
 };

@@ -31,8 +31,14 @@ find_obstacle(const struct job *j)
 {
     static const struct obstacle net = {"emulate.net",
                                         "all of a worker's traffic"},
-                                 ddp = {"ddp", "all gradients"};
+                                 ddp = {"ddp", "all gradients"},
+                                 aggregate = {"aggregate", "all of each push"},
+                                 verify = {"faults.verify", "all of each push"};
 
+    if (j->aggregate.type != AGGREGATE_MEAN)
+        return &aggregate;
+    if (j->faults.verify > 0)
+        return &verify;
     return j->emulation.net ? &net : j->program.is_ddp ? &ddp : NULL;
 }
 

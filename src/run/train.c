@@ -630,7 +630,6 @@ describe_joiners(struct running *r)
     r->joiners = (struct coordinator_joiners){
         .roster = &t->roster,
         .n_own = hosts_count_own(&t->cluster.hosts, t->job.workers),
-        .echo = t->options->echo,
         .program_env = t->program_env.data,
         .on_admitted = on_admitted,
         .on_output = on_output,
@@ -681,6 +680,7 @@ run_all(struct running *r, struct err *err)
         .log = &r->log,
         .share = share_data(r),
         .servers = r->t->servers,
+        .echo = r->t->options->echo,
         .start_timeout_ms = START_LIMIT_MS,
     };
 

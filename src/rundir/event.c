@@ -247,6 +247,7 @@ read_commit(struct event *e, struct err *err)
     struct event_commit *v = &e->commit;
 
     v->is_covered = jcur_has(&e->at, "covered");
+    v->n_votes = json_array_size(json_object_get(e->at.v, "suspicion"));
     return get_count(e, "version", &v->version, err) != 0 ||
            get_count(e, "samples", &v->samples, err) != 0 ||
            get_task(e, err) != 0 ||
@@ -372,6 +373,7 @@ static const struct kind {
 } kinds[EVENT_KINDS] = {
     [EVENT_OTHER] = {"", false, NULL},
     [EVENT_ADD] = {"add", true, read_add},
+    [EVENT_CAUGHT] = {"caught", true, NULL},
     [EVENT_CHECKPOINT] = {"checkpoint", false, read_checkpoint},
     [EVENT_CHECKPOINT_FAILED] = {"checkpoint_failed", false, NULL},
     [EVENT_COMMIT] = {"commit", false, read_commit},
@@ -517,6 +519,20 @@ event_get_edge(const struct event *e, size_t i, struct ebsp_edge *to,
         return jcur_fail(&at, err, "expected [to, from, weight]");
     to->to = a == -2 ? EBSP_GROUP : a < 0 ? EBSP_SERVER : (uint32_t)a;
     to->from = b < 0 ? EBSP_SERVER : (uint32_t)b;
+    return 0;
+}
+
+int
+event_get_vote(const struct event *e, size_t i, uint32_t *rank,
+               double *suspicion, struct err *err)
+{
+    struct jcur all = jcur_key(&e->at, "suspicion"), at = jcur_at(&all, i);
+    json_int_t r;
+
+    if (json_unpack(at.v, "[IF!]", &r, suspicion) != 0 || r < 0 ||
+        r >= JOB_MAX_WORKERS)
+        return jcur_fail(&at, err, "expected [rank, suspicion]");
+    *rank = (uint32_t)r;
     return 0;
 }
 

@@ -19,6 +19,7 @@ struct err;
 enum event_kind {
     EVENT_OTHER, /* unknown, as one of a later version */
     EVENT_ADD,
+    EVENT_CAUGHT,
     EVENT_CHECKPOINT,
     EVENT_CHECKPOINT_FAILED,
     EVENT_COMMIT,
@@ -146,6 +147,7 @@ struct event_commit {
     uint32_t pushes;
     double weight, lr;
     bool is_covered;
+    size_t n_votes; /* event_get_vote returns them */
 };
 
 struct event_mix {
@@ -238,6 +240,9 @@ int event_get_dealt(const struct event *e, size_t i, struct data_cursor *to,
                     struct err *err);
 int event_get_edge(const struct event *e, size_t i, struct ebsp_edge *to,
                    struct err *err);
+/* Entry i of the "suspicion" of a commit. */
+int event_get_vote(const struct event *e, size_t i, uint32_t *rank,
+                   double *suspicion, struct err *err);
 /* Is the worker in a list of a mix, such as "without"? */
 bool event_lists(const struct event *e, const char *key, uint32_t rank);
 

@@ -89,9 +89,14 @@ learner_reserve(struct learner *l, uint32_t workers, struct err *err)
     if (!more)
         return err_nomem(err);
     l->worker = more;
-    for (; l->n_workers < workers; l->n_workers++)
-        replica_init(&more[l->n_workers].state.replica, &l->network.job,
+    for (; l->n_workers < workers; l->n_workers++) {
+        struct learner_worker *p = &more[l->n_workers];
+
+        p->order.rank = l->n_workers;
+        p->state.lie = lie_find(l->job->lies, l->n_workers);
+        replica_init(&p->state.replica, &l->network.job,
                      l->network.order.compressor.codec, l->n_workers);
+    }
     return 0;
 }
 

@@ -60,6 +60,11 @@ int learner_drop(struct learner *l, uint32_t worker, struct err *err);
 void learner_reset_worker(struct learner *l, uint32_t worker);
 int learner_evaluate(struct learner *l, struct evaluation *e, struct err *err);
 
+/* learner_verify.c: computes the worker's order again, if "faults.verify"
+ * chooses it. */
+int learner_verify(struct learner *l, uint32_t worker, bool *is_false,
+                   struct err *err);
+
 /* learner_peers.c: for a ledger with peers. */
 /* Carries out an exchange at its end, and sets its distance. */
 int learner_exchange(struct learner *l, struct exchange *x, struct err *err);

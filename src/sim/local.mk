@@ -3,6 +3,7 @@ libebsp_a_SOURCES += \
 	src/sim/learner.c src/sim/learner.h \
 	src/sim/learner_impl.h \
 	src/sim/learner_peers.c \
+	src/sim/learner_verify.c \
 	src/sim/replay.c src/sim/replay.h \
 	src/sim/replay_drive.c \
 	src/sim/replay_exchange.c \

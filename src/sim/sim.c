@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/err.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/time_queue.h"
 #include "sim/learner.h"
@@ -144,6 +145,26 @@ lose_due(struct sim *s, struct err *err)
     return 0;
 }
 
+/* A worker whose push is found to be false is lost for good. */
+static int
+verify_push(struct sim *s, uint32_t worker, int64_t arrived_ns, struct err *err)
+{
+    bool is_false = false;
+
+    if (s->c->learner &&
+        learner_verify(s->c->learner, worker, &is_false, err) != 0)
+        return -1;
+    if (!is_false)
+        return handle_push(s, worker, arrived_ns, err);
+    log_warn(s->c->log, "run", "worker %u is removed: a false push", worker);
+    s->r->caught++;
+    if (lose_worker(s, worker, err) != 0)
+        return -1;
+    return s->r->lost < s->c->n
+               ? 0
+               : err_set(err, ERR_WORKERS, "no honest worker is left");
+}
+
 static int
 handle(struct sim *s, const struct time_queue_item *e, struct err *err)
 {
@@ -165,7 +186,7 @@ handle(struct sim *s, const struct time_queue_item *e, struct err *err)
     }
     /* The coordinator has one thread, so the push waits while it is busy. */
     s->now_ns = e->at_ns > s->server_free_ns ? e->at_ns : s->server_free_ns;
-    return handle_push(s, worker, e->at_ns, err) == 0 ? lose_due(s, err) : -1;
+    return verify_push(s, worker, e->at_ns, err) == 0 ? lose_due(s, err) : -1;
 }
 
 /* True if no worker is running and no timer of the policy can still matter. */
@@ -283,6 +304,8 @@ sim_run(const struct sim_config *c, struct sim_result *r, struct err *err)
         err_nomem(err);
         goto out;
     }
+    if (c->learner)
+        learner_get_ledger(c->learner)->suspicion.log = c->log;
     s.host = policy_host_new(&hc, err);
     if (!s.host || sim_init_peers(&s, err) != 0 ||
         sim_init_codecs(&s, err) != 0)

@@ -66,6 +66,7 @@ struct sim_result {
     double seconds; /* virtual time */
     uint64_t iterations, samples, updates, dropped, events;
     uint64_t bytes_pushed, bytes_pulled, lost;
+    uint64_t caught; /* lost workers that were removed for a false push */
     uint64_t bytes_exchanged; /* between workers */
     double waiting_share;     /* of the time that workers were present */
     double link_share;        /* of that time: they only pushed or pulled */

@@ -2,9 +2,11 @@
 libebsp_a_SOURCES += \
 	src/step/compressor.c src/step/compressor.h \
 	src/step/gradient_progress.c src/step/gradient_progress.h \
+	src/step/lie.c src/step/lie.h \
 	src/step/model.c src/step/model.h \
 	src/step/network.c src/step/network.h \
 	src/step/order.c src/step/order.h \
+	src/step/proof.c src/step/proof.h \
 	src/step/replica.c src/step/replica.h \
 	src/step/replica_mix.c \
 	src/step/state.c src/step/state.h

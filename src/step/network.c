@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/err.h"
+#include "base/mem.h"
 #include "base/rng.h"
 #include "data/serialized.h"
 #include "wire/join.h"
@@ -77,6 +78,7 @@ network_release(struct network *n)
     net_free(n->narrow_net);
     subnet_release(&n->subnet);
     loader_free(n->loader);
+    mem_free(n->false_labels.v);
     shards_release(&n->shards);
     dataset_free(n->own_data);
     gradient_progress_release(&n->progress);
@@ -165,7 +167,10 @@ one_step(struct network *n, const float *params, const struct msg_cursor *at,
     struct net_result r;
     int64_t start = clock_now_ns(), loaded, waited = n->waited_ns;
 
-    if (loader_train(n->loader, &cursor, &b, err) != 0)
+    if (loader_train(n->loader, &cursor, &b, err) != 0 ||
+        lie_change_labels(&s->state->lie, &b,
+                          b.n * graph_get_positions(n->job.graph),
+                          n->data->n_classes, &n->false_labels, err) != 0)
         return -1;
     loaded = clock_now_ns();
     if (s->deadline_ns > 0)

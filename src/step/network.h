@@ -39,6 +39,7 @@ struct network {
     struct subnet subnet;   /* the last one that was ordered */
     struct net *narrow_net; /* computes `subnet` */
     struct step_order order;
+    struct lie_labels false_labels;
 
     /* These are in use while an order runs. */
     const struct network_flow *flow; /* NULL: the run is not live */

@@ -55,16 +55,32 @@ compress(struct step_order *s, struct err *err)
                           s->state->push, err);
 }
 
-/* The norm is taken last: it is that of what the coordinator will decode. */
+static void
+tell_lie(const struct step_order *s, float *v, const float *base)
+{
+    lie_tell(&s->state->lie, s->job->seed, s->message->iteration,
+             &(struct lie_subject){s->t, v, base, s->missing});
+}
+
+/* The norm is taken last: it is that of what the coordinator will decode.
+ * base: where a pushed model has come from, or NULL. */
 static int
-end_push(struct step_order *s, struct err *err)
+complete_push(struct step_order *s, const float *base, struct err *err)
 {
     memset(s->state->push, 0, s->missing * sizeof(float));
     s->result.missing = s->missing;
+    if (s->message->contribution != EBSP_PUSH_LOCAL)
+        tell_lie(s, s->state->push, base);
     if (compress(s, err) != 0)
         return -1;
     s->result.norm = optim_norm(s->t, s->state->push);
     return 0;
+}
+
+static int
+end_push(struct step_order *s, struct err *err)
+{
+    return complete_push(s, NULL, err);
 }
 
 static void
@@ -162,12 +178,14 @@ end_local(struct step_order *s, struct err *err)
 {
     const struct msg_order *o = s->message;
     struct step_state *w = s->state;
+    const float *base =
+        o->contribution == EBSP_PUSH_MODEL ? w->model.base : NULL;
 
     s->result.distance =
         worker_model_end(&w->model, s->t, o->contribution, w->push);
     if (o->contribution == EBSP_PUSH_DELTA && (o->flags & MSG_ORDER_LEVELS))
         put_levels(s->t, w->model.now, w->push);
-    return end_push(s, err);
+    return complete_push(s, base, err);
 }
 
 static const struct step_kind local_steps = {.begin = begin_local,
@@ -205,6 +223,7 @@ static int
 end_replica(struct step_order *s, struct err *err)
 {
     (void)err;
+    tell_lie(s, s->state->replica.work, s->state->replica.start);
     s->result.norm = s->result.distance = replica_measure(&s->state->replica);
     return 0;
 }
@@ -318,7 +337,7 @@ step_order_get_gradient(const struct step_order *s)
 bool
 step_order_may_push_early(const struct step_order *s)
 {
-    return s->kind == &one_gradient &&
+    return s->kind == &one_gradient && s->state->lie.kind == LIE_NONE &&
            !compressor_is_for(&s->compressor, &s->state->residual, s->message);
 }
 

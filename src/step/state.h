@@ -5,6 +5,7 @@
 #define EBSP_STEP_STATE_H
 
 #include "step/compressor.h"
+#include "step/lie.h"
 #include "step/model.h"
 #include "step/replica.h"
 
@@ -20,6 +21,7 @@ struct step_state {
      * of the state calls replica_init, and replica_begin before each order. */
     struct replica replica;
     struct residual residual;
+    struct lie lie; /* the owner of the state calls lie_find */
     /* What the steps of an overlap have come to; its loss is a sum. */
     struct msg_push ahead;
 };

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
+	src/store/aggregate.c \
 	src/store/commit.c \
 	src/store/cover.c \
 	src/store/store.c src/store/store.h \

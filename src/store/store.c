@@ -131,6 +131,7 @@ store_free(struct store *s)
     shm_release(&s->shared);
     mem_free(s->sum);
     mem_free(s->cover);
+    aggregator_free(s->aggregator);
     mem_free(s->added);
     mem_free(s);
 }
@@ -151,10 +152,17 @@ store_get_outer(struct store *s)
     return s->outer;
 }
 
+static int
+count_optim_planes(const struct store *s)
+{
+    return optim_planes(s->optim) + (s->outer ? optim_planes(s->outer) : 0);
+}
+
 int
 store_count_planes(const struct store *s)
 {
-    return optim_planes(s->optim) + (s->outer ? optim_planes(s->outer) : 0);
+    return count_optim_planes(s) +
+           (aggregator_get_centre(s->aggregator) != NULL);
 }
 
 struct store_plane
@@ -162,8 +170,12 @@ store_get_plane(struct store *s, int i)
 {
     int n = optim_planes(s->optim), k = i < n ? i : i - n;
     struct optim *o = i < n ? s->optim : s->outer;
-    struct store_plane p = {.v = optim_plane(o, k)};
+    struct store_plane p = {"centre", aggregator_get_centre(s->aggregator),
+                            true};
 
+    if (i == count_optim_planes(s))
+        return p;
+    p = (struct store_plane){.v = optim_plane(o, k)};
     str_printf(p.name, sizeof p.name, "%s%s", i < n ? "" : "outer_",
                optim_plane_name(o, k));
     return p;
@@ -233,6 +245,13 @@ store_ref(struct store *s)
 {
     s->now->refs++;
     return s->now;
+}
+
+struct params *
+store_ref_again(struct params *p)
+{
+    p->refs++;
+    return p;
 }
 
 void
@@ -310,7 +329,8 @@ store_flush_push(struct store *s, const float *push, struct err *err)
 {
     for (size_t i = 0; i < s->n_added && !s->is_remote; i++)
         if (s->added[i].push == push)
-            return store_sum_added(s, err);
+            return s->aggregator ? aggregator_copy_push(s, i, err)
+                                 : store_sum_added(s, err);
     return 0;
 }
 
@@ -327,6 +347,13 @@ int
 store_add(struct store *s, const float *push, uint32_t kind, double weight,
           struct err *err)
 {
+    return store_add_from(s, UINT32_MAX, push, kind, weight, err);
+}
+
+int
+store_add_from(struct store *s, uint32_t rank, const float *push, uint32_t kind,
+               double weight, struct err *err)
+{
     if (store_check_kind(s, kind, err) != 0 ||
         store_flush_push(s, push, err) != 0)
         return -1;
@@ -340,7 +367,7 @@ store_add(struct store *s, const float *push, uint32_t kind, double weight,
         s->added = more;
         s->cap_added = cap;
     }
-    s->added[s->n_added++] = (struct added){push, (float)weight};
+    s->added[s->n_added++] = (struct added){push, (float)weight, rank};
     s->kind = kind;
     s->weight_sum += weight;
     s->whole_weight += weight;

@@ -18,6 +18,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct aggregate;
 struct err;
 struct msg_setting;
 struct piece;
@@ -69,10 +70,12 @@ int store_set_outer(struct store *s, const struct optim_config *c,
                     struct err *err);
 struct optim *store_get_outer(struct store *s); /* NULL: none */
 
-/* The planes of the optimizer, then those of the outer one. */
+/* The planes of the optimizer, then those of the outer one, then the centre of
+ * clipping. */
 struct store_plane {
-    char name[32]; /* "momentum", "outer_momentum" */
-    float *v;      /* segtab.n_floats */
+    char name[32];    /* "momentum", "outer_momentum" */
+    float *v;         /* segtab.n_floats */
+    bool is_optional; /* a run can go on with zeros in its place */
 };
 int store_count_planes(const struct store *s);
 struct store_plane store_get_plane(struct store *s, int i);
@@ -90,6 +93,8 @@ uint64_t store_get_version(const struct store *s);
 
 /* The current parameters; release them with store_unref. */
 struct params *store_ref(struct store *s);
+/* A further reference to parameters that the caller has one to. */
+struct params *store_ref_again(struct params *p);
 void store_unref(struct params *p);
 /* The current parameters without a reference, valid until the next commit. */
 const float *store_peek(const struct store *s);
@@ -115,6 +120,10 @@ void store_make_local(struct store *s);
  * must not change until then, or until store_flush_push. */
 int store_add(struct store *s, const float *push, uint32_t kind, double weight,
               struct err *err);
+/* store_add_from is store_add for the push of a worker, which its vote names.
+ */
+int store_add_from(struct store *s, uint32_t rank, const float *push,
+                   uint32_t kind, double weight, struct err *err);
 /* store_add_part is store_add for a push that covers only a part of the vector.
  * It reads the push at once, and uses its floats first .. end - 1. place[i] is
  * the index in the vector that float i belongs to, or an index beyond the
@@ -154,5 +163,21 @@ int store_commit_measured(struct store *s, double norm, double lr,
                           struct err *err);
 /* Empties the accumulator. */
 void store_discard(struct store *s);
+
+/* aggregate.c: updates that are no weighted sum. */
+/* Call it before the first push.  Unless the type is the mean, the store then
+ * keeps pushes apart, and takes no parts. */
+int store_set_aggregate(struct store *s, const struct aggregate *config,
+                        struct err *err);
+/* Call it before each commit.  It replaces the pushes by their aggregate, times
+ * the sum of their weights. */
+int store_aggregate(struct store *s, struct err *err);
+struct store_vote {
+    uint32_t rank; /* UINT32_MAX: the push is from store_add */
+    /* Its distance from the aggregate, divided by the median of these. */
+    double suspicion;
+};
+/* Returns the pushes of the last aggregate; the mean has none. */
+const struct store_vote *store_get_votes(const struct store *s, size_t *n);
 
 #endif

@@ -5,6 +5,7 @@
 #define EBSP_STORE_STORE_IMPL_H
 
 #include "base/os/shm.h"
+#include "job/liars/aggregate.h"
 #include "store/store.h"
 
 #include <stddef.h>
@@ -12,6 +13,7 @@
 struct added {
     const float *push; /* borrowed */
     float weight;
+    uint32_t rank;
 };
 
 struct store {
@@ -39,7 +41,8 @@ struct store {
      */
     float *cover; /* NULL until needed */
     bool has_cover, is_averaged;
-    double whole_weight; /* of the other pushes */
+    double whole_weight;           /* of the other pushes */
+    struct aggregator *aggregator; /* NULL: updates are weighted sums */
 };
 
 /* store.c */
@@ -53,6 +56,12 @@ void store_publish(struct store *s, struct params *p);
 
 /* commit.c: reads all added pushes into `sum`. */
 int store_sum_added(struct store *s, struct err *err);
+
+/* aggregate.c; a NULL aggregator is fine. */
+void aggregator_free(struct aggregator *a);
+float *aggregator_get_centre(const struct aggregator *a); /* NULL: none */
+/* Replaces added push i by a copy. */
+int aggregator_copy_push(struct store *s, size_t i, struct err *err);
 
 /* cover.c: readies an accumulator with parts for its commit. */
 int store_close_cover(struct store *s, struct err *err);

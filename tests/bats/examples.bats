@@ -82,6 +82,7 @@ page_runs() {
 @test "the examples of ebsp-advise(1) run" { page_runs ebsp-advise.1.pod; }
 @test "the example of ebsp-bench(1) runs" { page_runs ebsp-bench.1.pod; }
 @test "the examples of ebsp-report(1) run" { page_runs ebsp-report.1.pod; }
+@test "the examples of ebsp-liars(7) run" { page_runs ebsp-liars.7.pod; }
 @test "the example of ebsp-trace(1) runs" { page_runs ebsp-trace.1.pod; }
 @test "the examples of ebsp-train(1) run" { page_runs ebsp-train.1.pod; }
 script_to_run() {

@@ -30,7 +30,7 @@ told() {
         $helper{$1} .= $2 while /^\w*?(put_outcome|describe_\w+)\((.*?)^}/gms;
         while (/events_begin\([^;]*?,\s*"(\w+)"\)(.*?)events_end/gs) {
             ($event, $body) = ($1, $2);
-            $body .= $helper{$_} for $body =~ /(\w+)[(,]/g;
+            $body .= $helper{$_} for $body =~ /(?:\w+_(?=describe_))?(\w+)[(,]/g;
             print "$event\n";
             print "$event $1\n"
                 while $body =~ /(?:events_\w+|put_list)\([^;]*?"(\w+)"/g;
@@ -66,6 +66,7 @@ told() {
         j.json -p gossip:late=0.5 --set eval_workers=1
         j.json -p gossip:packed=0.5 --set compress=topk:0.5
         bad.json
+        j.json --set aggregate.type=clip --set faults.verify=1 --set emulate.lie=0:labels
         j.json --max-seconds 0.5 --epochs 1000000
         iid.json' >runs
     while read -r -a args; do
@@ -89,7 +90,7 @@ told() {
 
 @test "summary.json has the keys on the page" {
     blobs_job j.json
-    expect 0 train j.json -q -r run
+    expect 0 train j.json -q -r run --set aggregate.type=median --set faults.verify=0.1
     blobs_job bad.json '.layers[3] = {"type": "mse"} | .optimizer.lr = 1e6'
     expect 9 train bad.json -q -r bad
     expect 0 train j.json -q -r short --max-seconds 0.001 --epochs 1000000

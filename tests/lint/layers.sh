@@ -26,7 +26,7 @@ policy      base ebsp
 speed       base table plugins
 job         base nn codec data text policy speed io/link.h table/foreign.h wire/frame.h ebsp
 rundir      base data job
-store       base wire nn
+store       base wire nn job/liars/aggregate.h
 checkpoint  base nn policy job rundir store wire/frame.h
 ledger      base wire nn codec data policy job checkpoint store ebsp
 step        base wire nn codec data job

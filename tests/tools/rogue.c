@@ -34,6 +34,7 @@
  *                       `bulk`
  *   nan-loss nan-norm inf-norm norm:FACTOR time
  *                       a push with such numbers
+ *   hidden:FACTOR       a push that is so many times what it reports
  *
  * After a deed that makes the other side close, the process stays until it is
  * killed or stdin ends; a silent one until it is killed. */
@@ -169,6 +170,8 @@ answer(struct rogue *r)
     if (m.flags & MSG_PUSH_STAYS)
         n = 0;
     memcpy(copy, push, n);
+    if (due && rogue_does(r, "hidden"))
+        vec_scale(copy, strtof(r->deed.value[0], NULL), n / sizeof *copy);
     if (due)
         rogue_spoil(r, &m, &n);
     if (due && rogue_does(r, "pieces"))

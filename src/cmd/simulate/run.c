@@ -13,6 +13,7 @@
 #include "sim/trace.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <stdio.h>
 
 /* Without --batch a mini-batch counts as one sample.  For policies that divide
@@ -26,6 +27,7 @@ struct outcome {
     struct evaluation eval; /* --train */
     uint64_t hash;          /* --train */
     json_t *curve;          /* --train: evaluations, owned */
+    json_t *suspicion;      /* --train with "aggregate": by rank, owned */
 };
 
 struct simulation {
@@ -92,6 +94,19 @@ prepare(struct simulation *s, struct err *err)
     return 0;
 }
 
+static json_t *
+describe_suspicion(const struct ledger *l)
+{
+    json_t *all = l->suspicion.n_ranks > 0 ? json_array() : NULL;
+
+    for (uint32_t i = 0; all && i < l->job->workers; i++) {
+        double mean = suspicion_get_mean(&l->suspicion, i);
+
+        json_array_append_new(all, isnan(mean) ? json_null() : json_real(mean));
+    }
+    return all;
+}
+
 static int
 train_one(struct simulation *s, struct outcome *out, struct err *err)
 {
@@ -108,6 +123,7 @@ train_one(struct simulation *s, struct outcome *out, struct err *err)
         sim_run(&c, &out->r, err) == 0 &&
         learner_evaluate(c.learner, &out->eval, err) == 0) {
         out->hash = ledger_params_hash(learner_get_ledger(c.learner));
+        out->suspicion = describe_suspicion(learner_get_ledger(c.learner));
         r = 0;
     }
     out->curve = e.points;
@@ -233,6 +249,11 @@ outcome_json(const struct simulation *s, const struct outcome *o)
         json_object_set_new(v, "params_hash", json_string(hash));
         json_object_set(v, "evaluations", o->curve);
     }
+    if (o->suspicion)
+        json_object_set(v, "suspicion", o->suspicion);
+    if (s->job.faults.verify > 0)
+        json_object_set_new(v, "workers_caught",
+                            json_integer((json_int_t)r->caught));
     return v;
 }
 
@@ -269,6 +290,7 @@ simulate(const struct simulate_options *o, struct err *err)
     for (size_t i = 0; s.outcome && i < n; i++) {
         mem_free(s.outcome[i].spec);
         json_decref(s.outcome[i].curve);
+        json_decref(s.outcome[i].suspicion);
     }
     mem_free(s.outcome);
     speeds_release(&s.speeds);

@@ -151,23 +151,47 @@ put_row(struct top_page *p, const struct top_row *r, int host_width)
     put(p, r->look, text);
 }
 
-/* Adds a column to the table if any worker has a share. */
+/* A column that only some runs have. */
+struct extra {
+    const char *title;
+    int digits;
+    double (*get)(const struct top_row *r);
+};
+
+static double
+get_samples(const struct top_row *r)
+{
+    return r->samples;
+}
+
+static double
+get_suspicion(const struct top_row *r)
+{
+    return r->suspicion;
+}
+
+static const struct extra extras[] = {{"share", 0, get_samples},
+                                      {"suspicion", 1, get_suspicion}};
+
+/* Adds the column to the table if any worker has a value. */
 static void
-append_shares(struct top_page *p, const struct top_view *v)
+append_extra(struct top_page *p, const struct top_view *v,
+             const struct extra *x)
 {
     struct top_line *line = &p->line[p->n_head - 1];
-    bool has_shares = false;
+    bool has_values = false;
 
     for (uint32_t i = 0; i < v->n; i++)
-        has_shares |= v->row[i].samples > 0;
-    for (uint32_t i = 0; has_shares && i <= v->n; i++, line++) {
+        has_values |= x->get(&v->row[i]) > 0;
+    for (uint32_t i = 0; has_values && i <= v->n; i++, line++) {
         size_t at = strlen(line->text);
         char number[32];
 
-        (void)str_printf(
-            line->text + at, sizeof line->text - at, " %5s",
-            i == 0 ? "share"
-                   : top_decimal(number, v->row[i - 1].samples, 0, 1, ""));
+        (void)str_printf(line->text + at, sizeof line->text - at, " %*s",
+                         (int)strlen(x->title),
+                         i == 0 ? x->title
+                                : top_decimal(number, x->get(&v->row[i - 1]),
+                                              x->digits, 1, ""));
     }
 }
 
@@ -197,7 +221,8 @@ top_page_make(struct top_page *p, const struct top_view *v, enum top_column by,
     p->n_head = p->n;
     for (uint32_t i = 0; i < v->n; i++)
         put_row(p, &v->row[i], width);
-    append_shares(p, v);
+    for (size_t i = 0; i < ARRAY_LEN(extras); i++)
+        append_extra(p, v, &extras[i]);
     return 0;
 }
 

@@ -83,6 +83,7 @@ struct top_row {
     double share[RUN_PARTS]; /* of its time, 0..1; NaN: none yet */
     double staleness;        /* of its last applied push, or NaN */
     double samples;          /* its share of a mini-batch in lockstep, or NaN */
+    double suspicion;        /* the mean over its pushes, or NaN */
     double heard, limit;     /* silence and its limit in seconds, or NaN */
     enum top_look look;
 };

@@ -279,7 +279,9 @@ make_row(struct top_row *r, uint32_t rank, const struct top_source *s,
                           .iterations = w->iterations,
                           .rate = NAN,
                           .staleness = w->staleness,
-                          .samples = w->share};
+                          .samples = w->share,
+                          .suspicion =
+                              w->votes ? w->suspicion / (double)w->votes : NAN};
     str_escape(r->host, sizeof r->host, *w->host ? w->host : "-",
                *w->host ? strlen(w->host) : 1);
     if (seconds > 0)

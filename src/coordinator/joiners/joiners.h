@@ -37,6 +37,8 @@ void seat_kill(struct seat *s);
 /* The worker is lost.  The seat gets another one, unless the workers of its
  * joiner keep failing. */
 void seat_on_lost(struct seat *s, enum err_code code, const char *why);
+/* Revokes the joiner of this seat, as the request "revoke" does. */
+void seat_revoke(struct seat *s);
 /* Derives the key with which the taker connects to the worker of this seat. */
 int seat_make_ticket(const struct seat *s, const struct worker_slot *taker,
                      uint8_t ticket[IO_KEY_BYTES]);

@@ -60,7 +60,7 @@ encode_join(const struct seat *s, struct buf *to, struct err *err)
                      .job_dir = here,
                      .job = all->job.data,
                      .served = c->servers > 0,
-                     .echo = c->joiners->echo,
+                     .echo = c->echo,
                      .program_env = all->files.data,
                      .pace_ms = c->emulation->pace_ms,
                      .seed = c->job->seed,
@@ -178,6 +178,21 @@ seat_kill(struct seat *s)
     if (!s->is_killed)
         seat_send_kill(s, s->process);
     s->is_killed = true;
+}
+
+void
+seat_revoke(struct seat *s)
+{
+    struct joiners *all = s->joiner->all;
+    struct err err = ERR_INIT;
+    char name[32];
+
+    log_warn(all->co->c.log, "joiners",
+             "%s is revoked, and so is its invitation", s->joiner->name);
+    str_printf(name, sizeof name, ROSTER_JOINER "%u", s->joiner->number);
+    json_decref(joiners_revoke(all, name, &err));
+    if (err.code != ERR_OK)
+        log_warn(all->co->c.log, "joiners", "%s: %s", name, err.text);
 }
 
 /* While a joiner is cut off, a loss is the fault of the network. */

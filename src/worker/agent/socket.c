@@ -62,6 +62,7 @@ take_model(struct agent *a, struct err *err)
         return err_set(err, ERR_CONFIG,
                        "names and shapes of the tensors take more than 1 MiB");
     a->w->order = &a->order;
+    a->w->state.lie = lie_find(a->job.lies, a->w->join.rank);
     a->stage = AGENT_DESCRIBED;
     agent_send(a, MSG_MODEL, &a->model_text);
     return 0;

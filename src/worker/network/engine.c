@@ -23,6 +23,7 @@ static int
 finish_set_up(struct worker *w, const struct network *n, struct err *err)
 {
     w->order = &n->order;
+    w->state.lie = lie_find(n->job.lies, w->join.rank);
     w->data_hash = n->data->hash;
     return w->join.shared
                ? worker_attach_memory(w, JOIN_FD_PARAMS, JOIN_FD_PUSH, err)
