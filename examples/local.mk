@@ -11,3 +11,12 @@ dist_example_DATA = \
 	examples/transformer.py \
 	examples/with_hf_trainer.py \
 	examples/with_lightning.py
+
+# Methods of papers; tests/bats/paper-programs.bats runs them.
+paperexampledir = $(exampledir)/papers
+dist_paperexample_DATA = \
+	examples/papers/cocoa.py \
+	examples/papers/codistill.py \
+	examples/papers/dynamics.py \
+	examples/papers/own_rates.py \
+	examples/papers/reinforce.py
