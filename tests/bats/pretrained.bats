@@ -31,6 +31,20 @@ print(hub.hf_hub_download(*sys.argv[1:]))' "$@") || skip "cannot download $1"
         "${file%/*}"
 }
 
+@test "transformers loads a fine-tuned distilgpt2 with its tokenizer" {
+    local name prompt='The capital of France is a city of cafés, and'
+    need_newest_python
+    for name in config.json tokenizer.json model.safetensors; do
+        hub_file distilbert/distilgpt2 "$name"
+    done
+    expect 0 train gpt2 --init-from "${file%/*}" -r run -q -n 1 \
+        --data "$EBSP_SRCDIR/LICENSE" --set 'input=[32]' --set data.windows=8
+    expect 0 export run --hf net
+    # The text ends before an empty line, which has two spellings in tokens.
+    "$EBSP" generate run "$prompt" --tokens 10 --top-k 1 |
+        "$python" "$EBSP_SRCDIR/tests/tools/gpt_agrees.py" hf net "$prompt"
+}
+
 @test "the tokens of GPT-2 are those of tokenizers" {
     need_newest_python
     hub_file distilbert/distilgpt2 tokenizer.json
