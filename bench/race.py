@@ -45,7 +45,6 @@ import subprocess
 import sys
 import tempfile
 import time
-from itertools import accumulate
 from pathlib import Path
 from statistics import mean, median
 from typing import Any, Callable, Iterable, NamedTuple
@@ -108,9 +107,11 @@ def equal(scene: Scene) -> list[int]:
 def by_speed(scene: Scene) -> list[int]:
     """A step lasts as long as its slowest part, so the lowest speed counts."""
     lowest = [min(speeds) for speeds in zip(*scene.speeds)]
-    ends = [round(scene.batch * part / sum(lowest))
-            for part in accumulate(lowest)]
-    return [end - start for start, end in zip([0, *ends], ends)]
+    sizes = [0] * scene.workers
+    for _ in range(scene.batch):  # each sample goes where it is done first
+        ends = [(n + 1) / speed for n, speed in zip(sizes, lowest)]
+        sizes[ends.index(min(ends))] += 1
+    return sizes
 
 
 class Contender(NamedTuple):
