@@ -62,6 +62,7 @@ EXTRA_DIST += bench/README.md bench/layers.md bench/jobs bench/results \
 	bench/pytorch/nets.py bench/pytorch/processes.py bench/pytorch/step.py \
 	bench/pytorch/race_ddp.py bench/pytorch/race_plain.py \
 	bench/pytorch/race_text.py bench/pytorch/race_text_ddp.py \
+	bench/pytorch/race_text_torchft.py \
 	bench/pytorch/race_text_plain.py \
 	bench/pytorch/race_work.py bench/pytorch/turns.py
 EXTRA_DIST += docs/experiments.py docs/few-bits docs/few-sync docs/few-sync.md \

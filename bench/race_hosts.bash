@@ -19,7 +19,8 @@ start_ranks() {
     local i
     for i in 1 2 3 4; do
         RANK=$((i - 1)) WORLD_SIZE=4 MASTER_ADDR=10.79.0.1 MASTER_PORT=29500 \
-            GLOO_SOCKET_IFNAME=cable within "${holders[$i]}" "$@" &
+            HOST_ADDR=10.79.0.$i GLOO_SOCKET_IFNAME=cable \
+            within "${holders[$i]}" "$@" &
     done
 }
 

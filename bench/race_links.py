@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""A PyTorch script on slow links: -p auto against DDP and its hooks.
+"""A PyTorch script on slow links: -p auto against DDP and torchft.
 
   bench/race_links.py [options]     as root in a build folder, after `make`
 
@@ -17,6 +17,8 @@ Contenders:
   plain, fp16  DDP, and DDP with its hook for half precision
   powersgd:4   DDP with PowerSGD of this rank
   local:4, local:20   DDP with post-local SGD that averages every so many steps
+  torchft:20, torchft:50   DiLoCo of torchft with this period, if the Python
+               has that package
 
 auto runs the whole race at each rate, from the call of ebsp.join on. The
 others learn the same on any link, so their time is their steps to the loss,
@@ -58,7 +60,8 @@ SMOOTHING = 3       # evaluations in a loss
 MOST_EPOCHS = 45    # a contender that needs more has not arrived
 TIMED_SECONDS = 2   # at least, for the time of a step
 FULL_MBIT = 100000
-OPPONENTS = ["plain", "fp16", "powersgd:4", "local:4", "local:20"]
+OPPONENTS = ["plain", "fp16", "powersgd:4", "local:4", "local:20",
+             "torchft:20", "torchft:50"]
 
 
 class Point(NamedTuple):
@@ -108,6 +111,11 @@ def find_obstacle(o: argparse.Namespace) -> str:
         if not o.text.exists():
             return "needs --text, or `ebsp data fetch tiny-shakespeare`"
     return ""
+
+
+def can_import(o: argparse.Namespace, module: str) -> bool:
+    return subprocess.run([o.python, "-c", f"import {module}"],
+                          capture_output=True).returncode == 0
 
 
 # ---- runs ----
@@ -221,11 +229,12 @@ def run_auto(o: argparse.Namespace, target: float) -> Iterator[dict[str, Any]]:
 
 def run_opponent(o: argparse.Namespace, who: str,
                  target: float) -> Iterator[dict[str, Any]]:
-    period = int(who.partition(":")[2]) if who.startswith("local") else 1
+    how, _, number = who.partition(":")
+    period = int(number) if how in ("local", "torchft") else 1
+    program = script(o, "torchft" if how == "torchft" else "ddp")
     step_seconds, curve = {}, []
     steps: float | None = o.steps
-    with running(o, [*on_hosts(FULL_MBIT), "ranks", *script(o, "ddp"),
-                     who]) as job:
+    with running(o, [*on_hosts(FULL_MBIT), "ranks", *program, who]) as job:
         job.wait_for(lambda: len(job.steps(0)) > 5)
         for mbit in o.rates:
             set_rate(job, mbit)
@@ -255,6 +264,9 @@ def race(o: argparse.Namespace, result: dict[str, Any]) -> None:
           "{target:.3f} after {alone_seconds:.1f} s".format(**result),
           flush=True)
     for who in o.contenders:
+        if who.startswith("torchft") and not can_import(o, "torchft"):
+            print(f"{who}: skipped, because {o.python} has no torchft")
+            continue
         rows = run_auto(o, result["target"]) if who == "auto" else \
             run_opponent(o, who, result["target"])
         for row in rows:

@@ -7,7 +7,7 @@ seconds without those of evaluations, and the loss on the text's last tenth.
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
+from typing import Any, Callable
 
 import torch
 from torch import nn
@@ -15,7 +15,7 @@ from torch.functional import unique
 from torch.utils.data import DataLoader, RandomSampler, TensorDataset
 
 from gpt import GPT, Size
-from race_work import PLAN, Machine, describe
+from race_work import EPOCHS, PLAN, Machine, describe
 
 SIZE = Size(layers=2, heads=4, width=64, context=32, batch=32, vocabulary=0)
 LEARNING_RATE, RISING_STEPS = 3e-3, 100
@@ -43,6 +43,25 @@ class Training:
         self.test = text[cut:].unfold(0, window, stride)
         self.steps, self.began = 0, self.machine.clock()
         describe(self.model)
+
+    def train_on_share(self, model: nn.Module, ranks: int,
+                       after_step: Callable[[int], None] | None = None
+                       ) -> None:
+        """The loop of an opponent: each rank has an equal part of a step."""
+        for _ in range(EPOCHS):
+            for step, (windows,) in enumerate(self.loader, self.steps + 1):
+                share = windows.chunk(ranks)[self.machine.rank]
+                self.opt.zero_grad(set_to_none=False)
+                loss = model(share)
+                if not Path("hurry").exists():
+                    self.machine.compute(len(share))
+                loss.backward()
+                self.opt.step()
+                self.schedule.step()
+                if after_step:
+                    after_step(step)
+                self.machine.count(len(share))
+            self.evaluate()
 
     def evaluate(self) -> None:
         """Call it after each epoch."""

@@ -6,7 +6,6 @@ The argument is "plain", "fp16", "powersgd:RANK" or "local:PERIOD".
 from __future__ import annotations
 
 import sys
-from pathlib import Path
 from typing import Any, Callable
 
 import torch.distributed as dist
@@ -16,7 +15,6 @@ from torch.distributed.algorithms.ddp_comm_hooks import (
 from torch.distributed.algorithms.model_averaging import utils
 
 from race_text import Training
-from race_work import EPOCHS
 
 EXACT_STEPS = 2  # before a hook begins to save; PowerSGD allows no fewer
 
@@ -45,25 +43,11 @@ def add_hook(model: Any, how: str, n: int) -> Callable[[int], None]:
 def main() -> None:
     how, _, number = sys.argv[1].partition(":")
     dist.init_process_group("gloo")
-    rank, step = dist.get_rank(), 0
-    t = Training(rank)
+    t = Training(dist.get_rank())
     model = nn.parallel.DistributedDataParallel(
         t.model, gradient_as_bucket_view=True)
-    after_step = add_hook(model, how, int(number or 0))
-    for _ in range(EPOCHS):
-        for windows, in t.loader:
-            share = windows.chunk(dist.get_world_size())[rank]
-            t.opt.zero_grad(set_to_none=False)
-            loss = model(share)
-            if not Path("hurry").exists():
-                t.machine.compute(len(share))
-            loss.backward()
-            t.opt.step()
-            t.schedule.step()
-            step += 1
-            after_step(step)
-            t.machine.count(len(share))
-        t.evaluate()
+    t.train_on_share(model, dist.get_world_size(),
+                     add_hook(model, how, int(number or 0)))
 
 
 if __name__ == "__main__":
