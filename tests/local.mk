@@ -100,6 +100,7 @@ BATS_TESTS += tests/bats/few-sync.bats
 UNIT_TESTS += tests/unit/test_topology tests/unit/test_exchange
 UNIT_TESTS += tests/unit/test_gossip tests/unit/test_consensus
 BATS_TESTS += tests/bats/gossip.bats tests/bats/papers.bats
+BATS_TESTS += tests/bats/optimizer-keys.bats
 EXTRA_DIST += tests/bats/virtual.bash
 tests_unit_test_topology_SOURCES = tests/unit/test_topology.c $(TOPOLOGY_SOURCES)
 tests_unit_test_consensus_SOURCES = tests/unit/test_consensus.c $(TOPOLOGY_SOURCES)

@@ -197,17 +197,22 @@ policy_fit_check_engine(const struct job *j, struct run_mode mode,
 int
 policy_fit_check_central(const struct job *j, struct err *err)
 {
-    if (!j->optim.tracking && j->optim.movement == 0)
+    const char *key = optim_config_find_peer_key(&j->optim);
+
+    if (!key)
         return liars_check_job(j, err);
     return err_set(err, ERR_CONFIG,
                    "optimizer.%s needs a policy whose workers exchange their "
                    "models, such as gossip",
-                   j->optim.tracking ? "tracking" : "momentum_of");
+                   key);
 }
 
 int
 policy_fit_check_peers(const struct job *j, struct err *err)
 {
+    if (j->compress.kind == CODEC_NONE &&
+        policy_fit_check_unpacked(j, err) != 0)
+        return -1;
     if (j->compress_back.kind == CODEC_NONE)
         return liars_check_mix(j, err) == 0 ? liars_check_job(j, err) : -1;
     return err_set(err, ERR_CONFIG,
@@ -230,6 +235,16 @@ policy_fit_check_order(const struct job *j,
 }
 
 int
+policy_fit_check_unpacked(const struct job *j, struct err *err)
+{
+    if (j->optim.adaptive_mix == 0)
+        return 0;
+    return err_set(err, ERR_CONFIG,
+                   "optimizer.adaptive_mix acts on mixes of compressed models: "
+                   "use gossip:packed=0.001, and set \"compress\"");
+}
+
+int
 policy_fit_check_exchange(const struct job *j, const struct exchange *x,
                           const struct exchange_member *m, bool is_computing,
                           struct err *err)
@@ -240,7 +255,8 @@ policy_fit_check_exchange(const struct job *j, const struct exchange *x,
         return err_set(err, ERR_CONFIG,
                        "the policy packs models, but the job does not say how: "
                        "set \"compress\", for example to topk:0.1");
-    if (j->optim.movement > 0 && !m->keeps && !m->is_blank)
+    if ((j->optim.movement > 0 || j->optim.mix_momentum > 0) && !m->keeps &&
+        !m->is_blank)
         return err_set(err, ERR_CONFIG,
                        "optimizer.momentum_of follows a worker's own model, "
                        "which this policy replaces: use gossip or adpsgd");

@@ -68,6 +68,8 @@ int policy_fit_check_order(const struct job *j,
 int policy_fit_check_exchange(const struct job *j, const struct exchange *x,
                               const struct exchange_member *m,
                               bool is_computing, struct err *err);
+/* ERR_CONFIG if the job rules out a policy that never packs its mixes. */
+int policy_fit_check_unpacked(const struct job *j, struct err *err);
 
 /* policy_rehearsal.c: makes all these checks before any process starts.
  * *has_peers: the policy is decentralized. */

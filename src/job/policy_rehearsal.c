@@ -9,6 +9,8 @@
 #include "policy/exchange.h"
 #include "policy/host.h"
 
+#include <ebsp/policy.h>
+
 #define MOST_WORKERS    32
 #define EVENTS_EACH     100 /* pushes and timers, for each worker */
 #define STEP_NS         (NS_PER_S / 10)
@@ -22,6 +24,7 @@ struct rehearsal {
     struct policy_host *host;
     uint32_t n_workers, n_events;
     int64_t now_ns, timer_ns;
+    bool has_packed; /* a mix had EBSP_MIX_PACKED */
     struct rehearsed_worker {
         bool is_computing;
         int64_t done_ns;
@@ -82,6 +85,7 @@ on_exchange(void *ctx, struct exchange *x, struct err *err)
 {
     struct rehearsal *r = ctx;
 
+    r->has_packed |= (x->flags & EBSP_MIX_PACKED) != 0;
     for (const struct exchange_member *m = x->member; m < x->member + x->n; m++)
         if (policy_fit_check_exchange(r->job, x, m,
                                       r->worker[m->worker].is_computing,
@@ -202,6 +206,8 @@ policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
         r.mode.placement = PLACEMENT_PEERS;
         if (policy_fit_check_peers(j, &r.conflict) == 0)
             play(&r, j->workers);
+        if (!r.has_packed)
+            (void)policy_fit_check_unpacked(j, &r.conflict);
     } else if (policy_fit_check_central(j, &r.conflict) == 0 &&
                (policy_fit_limits_releases(r.mode) ||
                 j->compress_back.kind != CODEC_NONE || liars_get_defence(j))) {

@@ -184,10 +184,12 @@ read_optimizer(struct job *j, const struct jcur *root, struct err *err)
     int scaling = LR_SCALING_NONE;
 
     j->optim = (struct optim_config){.lr = 1};
+    if (at.v && jcur_object(&at, known, err) != 0)
+        return err_wrap(err, "a program has its own optimizer, and ebsp only "
+                             "clips its gradients");
     if (jcur_enum_or(root, "lr_scaling", lr_scaling_names, &scaling, err) !=
             0 ||
-        (at.v && (jcur_object(&at, known, err) != 0 ||
-                  jcur_num_or(&at, "clip_norm", 0, INFINITY,
+        (at.v && (jcur_num_or(&at, "clip_norm", 0, INFINITY,
                               &j->optim.clip_norm, err) != 0 ||
                   jcur_num_or(&at, "clip_value", 0, INFINITY,
                               &j->optim.clip_value, err) != 0)))

@@ -10,13 +10,17 @@
 #include <math.h>
 #include <string.h>
 
-#define MAX_PLANES 2
+#define MAX_PLANES 3
 
 /* Larger rates are typing errors; smaller ones stay finite as floats. */
 #define MAX_RATE 1e6
 
 /* As in torch.nn.utils.clip_grad_norm_: prevents a division by 0. */
 #define NORM_EPSILON 1e-6
+/* For `normalize`, whose steps must keep their length when gradients vanish. */
+#define UNIT_EPSILON 1e-12
+
+#define MAX_ACCUMULATE (1 << 20)
 
 struct optim {
     struct optim_config config;
@@ -33,14 +37,19 @@ struct optim {
 /* ---- "optimizer" of a job ---- */
 
 const char *const optim_kind_names[] = {"sgd", "adam", "adamw", NULL};
-const char *const optim_momentum_names[] = {"gradient", "movement", NULL};
+
+enum momentum_of { OF_GRADIENT, OF_MOVEMENT, OF_MIX };
+const char *const optim_momentum_names[] = {"gradient", "movement", "mix",
+                                            NULL};
 
 static const char *const sgd_keys[] = {
-    "type",      "lr",         "momentum",    "nesterov", "weight_decay",
-    "clip_norm", "clip_value", "momentum_of", "tracking", NULL};
+    "type",      "lr",         "momentum",     "nesterov", "weight_decay",
+    "clip_norm", "clip_value", "normalize",    "proximal", "momentum_of",
+    "omega",     "tracking",   "adaptive_mix", NULL};
 static const char *const adam_keys[] = {
-    "type",         "lr",        "beta1",      "beta2", "epsilon",
-    "weight_decay", "clip_norm", "clip_value", NULL};
+    "type",         "lr",           "beta1",      "beta2",     "epsilon",
+    "weight_decay", "clip_norm",    "clip_value", "normalize", "proximal",
+    "accumulate",   "adaptive_mix", NULL};
 static const char *const outer_sgd_keys[] = {"type",     "lr",     "momentum",
                                              "nesterov", "scaled", NULL};
 static const char *const outer_adam_keys[] = {
@@ -113,27 +122,59 @@ read_numbers(struct optim_config *c, const struct jcur *o, struct err *err)
     return 0;
 }
 
+/* The keys that change what an update takes for its gradient. */
+static int
+read_gradient(struct optim_config *c, const struct jcur *o, struct err *err)
+{
+    struct jcur normalize = jcur_key(o, "normalize");
+    int64_t accumulate = 1;
+
+    if (jcur_bool_or(o, "normalize", &c->normalize, err) != 0 ||
+        jcur_num_or(o, "proximal", 0, MAX_RATE, &c->proximal, err) != 0 ||
+        jcur_int_or(o, "accumulate", 1, MAX_ACCUMULATE, &accumulate, err) != 0)
+        return -1;
+    c->accumulate = (uint32_t)accumulate;
+    if (c->normalize && (c->clip_norm > 0 || c->clip_value > 0))
+        return jcur_fail(&normalize, err,
+                         "takes the place of \"clip_norm\" and \"clip_value\": "
+                         "set them to 0");
+    return 0;
+}
+
+static int
+read_momentum_of(struct optim_config *c, const struct jcur *o, struct err *err)
+{
+    struct jcur at = jcur_key(o, "momentum_of"), omega = jcur_key(o, "omega");
+    int of = OF_GRADIENT;
+
+    c->omega = 0.5;
+    if (jcur_enum_or(o, "momentum_of", optim_momentum_names, &of, err) != 0 ||
+        jcur_num_or(o, "omega", 0, 1, &c->omega, err) != 0)
+        return -1;
+    if (omega.v && of != OF_MIX)
+        return jcur_fail(&omega, err, "needs \"momentum_of\": \"mix\"");
+    if (of == OF_GRADIENT)
+        return 0;
+    if (c->nesterov)
+        return jcur_fail(&at, err, "\"%s\" excludes \"nesterov\"",
+                         optim_momentum_names[of]);
+    *(of == OF_MIX ? &c->mix_momentum : &c->movement) = c->momentum;
+    c->momentum = 0;
+    return 0;
+}
+
 static int
 read_decentralized(struct optim_config *c, const struct jcur *o,
                    struct err *err)
 {
-    struct jcur of = jcur_key(o, "momentum_of"),
-                tracking = jcur_key(o, "tracking");
-    int is_movement = 0;
+    struct jcur tracking = jcur_key(o, "tracking");
 
-    if (jcur_enum_or(o, "momentum_of", optim_momentum_names, &is_movement,
-                     err) != 0 ||
-        jcur_bool_or(o, "tracking", &c->tracking, err) != 0)
+    if (jcur_bool_or(o, "tracking", &c->tracking, err) != 0 ||
+        below_one(o, "adaptive_mix", &c->adaptive_mix, err) != 0)
         return -1;
     if (c->tracking && c->momentum > 0)
         return jcur_fail(&tracking, err, "needs a \"momentum\" of 0");
-    if (is_movement && c->nesterov)
-        return jcur_fail(&of, err, "\"movement\" excludes \"nesterov\"");
-    if (is_movement) {
-        c->movement = c->momentum;
-        c->momentum = 0;
-    }
-    return 0;
+    return read_momentum_of(c, o, err);
 }
 
 int
@@ -141,9 +182,19 @@ optim_config_parse(struct optim_config *c, const struct jcur *o,
                    struct err *err)
 {
     if (read_kind(c, o, sgd_keys, adam_keys, err) != 0 ||
-        read_numbers(c, o, err) != 0)
+        read_numbers(c, o, err) != 0 || read_gradient(c, o, err) != 0)
         return -1;
     return read_decentralized(c, o, err);
+}
+
+const char *
+optim_config_find_peer_key(const struct optim_config *c)
+{
+    if (c->tracking)
+        return "tracking";
+    if (c->movement > 0 || c->mix_momentum > 0)
+        return "momentum_of";
+    return c->adaptive_mix > 0 ? "adaptive_mix" : NULL;
 }
 
 int
@@ -171,7 +222,7 @@ static int
 planes_of(const struct optim_config *c)
 {
     if (c->kind != OPTIM_SGD)
-        return 2;
+        return c->accumulate > 1 ? 3 : 2;
     return c->momentum > 0 ? 1 : 0;
 }
 
@@ -233,9 +284,10 @@ optim_planes(const struct optim *o)
 const char *
 optim_plane_name(const struct optim *o, int plane)
 {
-    if (o->config.kind == OPTIM_SGD)
-        return "momentum";
-    return plane == 0 ? "first_moment" : "second_moment";
+    static const char *const of_adam[MAX_PLANES] = {
+        "first_moment", "second_moment", "mean_gradient"};
+
+    return o->config.kind == OPTIM_SGD ? "momentum" : of_adam[plane];
 }
 
 float *
@@ -343,16 +395,18 @@ power(double base, uint64_t n)
 }
 
 bool
-optim_is_clipping_norm(const struct optim *o)
+optim_needs_norm(const struct optim *o)
 {
-    return o->config.clip_norm > 0;
+    return o->config.clip_norm > 0 || o->config.normalize;
 }
 
 double
-optim_clip_factor(const struct optim *o, double norm)
+optim_get_factor(const struct optim *o, double norm)
 {
     double factor = o->config.clip_norm / (norm + NORM_EPSILON);
 
+    if (o->config.normalize)
+        return 1 / (norm + UNIT_EPSILON);
     return factor < 1 || isnan(factor) ? factor : 1;
 }
 
@@ -369,6 +423,9 @@ static void
 fill_step(const struct optim_config *c, uint64_t t, double lr,
           double clip_factor, struct optim_step *step)
 {
+    uint64_t k = c->accumulate > 1 ? c->accumulate : 1;
+    uint64_t window = (t + k - 1) / k, place = (t - 1) % k + 1; /* from 1 */
+
     step->lr = lr;
     step->sgd = (struct sgd_factors){.scale = (float)clip_factor,
                                      .lr = (float)lr,
@@ -380,9 +437,11 @@ fill_step(const struct optim_config *c, uint64_t t, double lr,
         .beta2 = (float)c->beta2,
         .rest1 = (float)(1 - c->beta1),
         .rest2 = (float)(1 - c->beta2),
-        .step = (float)(lr / (1 - power(c->beta1, t))),
-        .unbias = (float)(1 / sqrt(1 - power(c->beta2, t))),
+        .step = (float)(lr / (1 - power(c->beta1, window))),
+        .unbias = (float)(1 / sqrt(1 - power(c->beta2, window))),
         .epsilon = (float)c->epsilon,
+        .share = 1.0f / (float)place,
+        .stores = place == k,
     };
 }
 
@@ -432,6 +491,9 @@ optim_move(struct optim *o, const struct optim_step *step,
     f.adam.keep = c->kind == OPTIM_ADAMW ? (float)(1 - f.lr * decay) : 1;
     if (c->kind == OPTIM_SGD)
         sgd_move(o, c, &f.sgd, at, n, p, g);
+    else if (c->accumulate > 1)
+        kernel_accum_adam(p, g, o->plane[0] + at, o->plane[1] + at,
+                          o->plane[2] + at, &f.adam, n);
     else
         kernel_adam(p, g, o->plane[0] + at, o->plane[1] + at, &f.adam, n);
 }
@@ -443,11 +505,11 @@ optim_update(struct optim *o, float *params, float *grad, double lr)
     struct optim_step step;
     double factor = 1;
 
-    if (optim_is_clipping_norm(o)) {
+    if (optim_needs_norm(o)) {
         for (size_t i = 0; i < t->n; i++)
             optim_clip_value(o, &t->seg[i], grad + t->seg[i].offset,
                              t->seg[i].count);
-        factor = optim_clip_factor(o, optim_norm(t, grad));
+        factor = optim_get_factor(o, optim_norm(t, grad));
     }
     optim_begin(o, lr, factor, &step);
     for (size_t i = 0; i < t->n; i++) {
@@ -456,4 +518,18 @@ optim_update(struct optim *o, float *params, float *grad, double lr)
         optim_move(o, &step, s, 0, s->count, params + s->offset,
                    grad + s->offset);
     }
+}
+
+void
+optim_add_proximal(const struct optim *o, const float *params,
+                   const float *base, float *grad)
+{
+    const struct segtab *t = &o->table;
+
+    if (o->config.proximal == 0)
+        return;
+    for (const struct segment *s = t->seg; s < t->seg + t->n; s++)
+        if (s->kind != SEGMENT_STAT)
+            vec_add_difference(grad + s->offset, (float)o->config.proximal,
+                               params + s->offset, base + s->offset, s->count);
 }

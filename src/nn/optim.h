@@ -27,22 +27,31 @@ struct optim_config {
     double weight_decay;
     double beta1, beta2, epsilon; /* adam, adamw */
     double clip_value;            /* limit of each element; 0: off */
-    double clip_norm;  /* limit of the L2 norm, after clip_value; 0: off */
-    uint32_t n_groups; /* above 0: a program's optimizer, see below */
-    bool scaled;       /* "outer", sgd: momentum in units of the local rate */
-    /* For sgd under decentralized policies: step/replica.c applies them. */
-    double movement; /* momentum of the model's movement; `momentum` is 0 */
+    double clip_norm;    /* limit of the L2 norm, after clip_value; 0: off */
+    bool normalize;      /* in the place of clipping: the norm becomes 1 */
+    double proximal;     /* see optim_add_proximal; 0: off */
+    uint32_t accumulate; /* adam, adamw: updates for each one of the moments */
+    uint32_t n_groups;   /* above 0: a program's optimizer, see below */
+    bool scaled;         /* "outer", sgd: momentum in units of the local rate */
+    /* For decentralized policies: step/replica.h applies them.  All but the
+     * last are for sgd, and with any of these `momentum` is 0. */
+    double movement;     /* momentum of the model's movement */
+    double mix_momentum; /* momentum of mixes */
+    double omega;        /* weight of the own model in what that one follows */
     bool tracking;
+    double adaptive_mix; /* memory of the squares in packed mixes; 0: off */
 };
 int optim_config_parse(struct optim_config *c, const struct jcur *optimizer,
                        struct err *err);
+/* Returns a key in use that only a decentralized policy heeds, or NULL. */
+const char *optim_config_find_peer_key(const struct optim_config *c);
 /* "outer" of a job: the optimizer whose gradient is a whole movement of the
  * parameters, reversed.  c->lr is 0 if it is absent or would change nothing. */
 int optim_config_parse_outer(struct optim_config *c, const struct jcur *outer,
                              struct err *err);
 
-/* State of an optimizer: the number of updates, and 0 to 2 planes, flat vectors
- * like the parameters (momentum; m and v). */
+/* State of an optimizer: the number of updates, and 0 to 3 planes, flat vectors
+ * like the parameters (momentum; m, v and the mean of the last gradients). */
 struct optim;
 /* Borrows the segments of the table. */
 struct optim *optim_new(const struct optim_config *c, const struct segtab *t,
@@ -50,21 +59,25 @@ struct optim *optim_new(const struct optim_config *c, const struct segtab *t,
 void optim_free(struct optim *o);
 /* Updates params once with gradient grad (clip_value overwrites it) at learning
  * rate lr.  SEGMENT_STAT: p += momentum * (g - p).  Frozen segments stay.
- * Elements are independent of each other except through clip_norm.  Gaps stay
+ * Elements are independent of each other except through the norm.  Gaps stay
  * zero.  The same input gives the same bits on every machine. */
 void optim_update(struct optim *o, float *params, float *grad, double lr);
+/* Adds the gradient of FedProx's proximal term (Li et al. 2020), which pulls
+ * local steps back to their base: grad += proximal * (params - base). */
+void optim_add_proximal(const struct optim *o, const float *params,
+                        const float *base, float *grad);
 
-/* The work of optim_update in pieces, which several threads may compute. The
- * caller applies clip_norm: it computes the norm after optim_clip_value and
- * gives optim_begin the factor (optim_clip_factor), or 1 without clip_norm. */
+/* The work of optim_update in pieces, which several threads may compute. If
+ * the optimizer needs the norm (clip_norm, normalize), the caller computes it
+ * after optim_clip_value and gives optim_begin the factor for it; else 1. */
 struct optim_step {
     struct sgd_factors sgd;
     struct adam_factors adam;
     double lr;
 };
-bool optim_is_clipping_norm(const struct optim *o);
+bool optim_needs_norm(const struct optim *o);
 /* The factor for a gradient with this norm. */
-double optim_clip_factor(const struct optim *o, double norm);
+double optim_get_factor(const struct optim *o, double norm);
 /* Begins an update and counts it. */
 void optim_begin(struct optim *o, double lr, double clip_factor,
                  struct optim_step *step);
@@ -90,7 +103,7 @@ bool optim_is_absent(const struct optim *o, const struct segment *seg);
 uint64_t *optim_get_counts(struct optim *o);
 
 int optim_planes(const struct optim *o);
-/* "momentum"; "first_moment", "second_moment" */
+/* "momentum"; "first_moment", "second_moment", "mean_gradient" */
 const char *optim_plane_name(const struct optim *o, int plane);
 float *optim_plane(struct optim *o, int plane);
 uint64_t optim_get_count(const struct optim *o);

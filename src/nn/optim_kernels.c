@@ -68,6 +68,30 @@ kernel_adam(float *restrict p, const float *restrict g, float *restrict m,
 }
 
 VEC_CLONES void
+kernel_accum_adam(float *restrict p, const float *restrict g, float *restrict m,
+                  float *restrict v, float *restrict mean,
+                  const struct adam_factors *f, size_t n)
+{
+    const struct adam_factors c = *f;
+
+    for (size_t i = 0; i < n; i++) {
+        float d = g[i] * c.scale + c.decay * p[i];
+        float first = c.beta1 * m[i] + c.rest1 * d;
+        float second = c.beta2 * v[i] + c.rest2 * (d * d);
+
+        mean[i] = (1 - c.share) * mean[i] + c.share * d;
+        p[i] = c.keep * p[i] -
+               c.step * first / (sqrtf(second) * c.unbias + c.epsilon);
+    }
+    if (!c.stores)
+        return;
+    for (size_t i = 0; i < n; i++) {
+        m[i] = c.beta1 * m[i] + c.rest1 * mean[i];
+        v[i] = c.beta2 * v[i] + c.rest2 * (mean[i] * mean[i]);
+    }
+}
+
+VEC_CLONES void
 kernel_approach(float *restrict p, const float *restrict g, float a, size_t n)
 {
     for (size_t i = 0; i < n; i++)

@@ -8,6 +8,7 @@
 #ifndef EBSP_NN_OPTIM_KERNELS_H
 #define EBSP_NN_OPTIM_KERNELS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 struct sgd_factors {
@@ -32,12 +33,21 @@ struct adam_factors {
     float step;         /* lr / (1 - beta1^t) */
     float unbias;       /* 1 / sqrt(1 - beta2^t) */
     float epsilon;
+    /* For kernel_accum_adam, in the j-th update of a window of k: */
+    float share; /* 1 / j */
+    bool stores; /* j = k */
 };
 
 /* Kingma and Ba 2015, Loshchilov and Hutter 2019: m and v are the moments,
  * p = keep p - step m / (sqrt(v) unbias + epsilon). */
 void kernel_adam(float *p, const float *g, float *m, float *v,
                  const struct adam_factors *f, size_t n);
+
+/* AccumAdam (Wang et al. 2025): the step of Adam, which leaves m and v as they
+ * are.  `mean` follows the mean gradient of the window, and at its end moves
+ * the moments as a gradient does in Adam. */
+void kernel_accum_adam(float *p, const float *g, float *m, float *v,
+                       float *mean, const struct adam_factors *f, size_t n);
 
 /* p += a (g - p): running statistics. */
 void kernel_approach(float *p, const float *g, float a, size_t n);

@@ -160,6 +160,8 @@ move_model(struct step_order *s, uint32_t samples)
     struct worker_model *m = &s->state->model;
 
     (void)samples;
+    optim_add_proximal(m->optim, m->now, m->is_ahead ? m->base_copy : m->base,
+                       s->gradient);
     optim_update(m->optim, m->now, s->gradient, s->message->lr);
 }
 

@@ -48,6 +48,8 @@ replica_release(struct replica *r)
         mem_free(r->vector[i]);
     mem_free(r->last_gradient);
     mem_free(r->base);
+    mem_free(r->followed);
+    mem_free(r->adaptive.square);
     mem_free(r->known.before);
     mem_free(r->known.after);
     mem_free(r->known.bytes);
@@ -64,21 +66,33 @@ replica_find_spare(struct replica *r, struct err *err)
     return vec_need(v, r->n_floats, err) == 0 ? *v : NULL;
 }
 
+/* Fills a vector of the model's size, which it allocates if need be. */
+static int
+fill(const struct replica *r, float **v, float value, struct err *err)
+{
+    if (vec_need(v, r->t->n_floats, err) != 0)
+        return -1;
+    for (size_t i = 0; i < r->t->n_floats; i++)
+        (*v)[i] = value;
+    return 0;
+}
+
 int
 replica_adopt(struct replica *r, float *model, struct err *err)
 {
+    const struct optim_config *c = &r->job->optim;
     size_t n = r->t->n_floats;
 
     r->model = model;
     r->known.id = 0;
     r->added = (struct replica_rates){0};
     memset(model + n, 0, (r->n_floats - n) * sizeof *model);
-    if (r->job->optim.tracking) {
-        if (vec_need(&r->last_gradient, n, err) != 0)
-            return -1;
-        memset(r->last_gradient, 0, n * sizeof *model);
-    }
-    if (r->job->outer.lr == 0 && r->job->optim.movement == 0)
+    r->adaptive.decay = 1;
+    if ((c->tracking && fill(r, &r->last_gradient, 0, err) != 0) ||
+        (c->mix_momentum > 0 && fill(r, &r->followed, NAN, err) != 0) ||
+        (c->adaptive_mix > 0 && fill(r, &r->adaptive.square, 0, err) != 0))
+        return -1;
+    if (r->job->outer.lr == 0 && c->movement == 0)
         return 0;
     if (vec_need(&r->base, n, err) != 0)
         return -1;
@@ -142,6 +156,7 @@ replica_step(struct replica *r, float *gradient, double lr)
     const struct optim_config *c = &r->job->optim;
     float *half = r->work + r->t->n_floats;
 
+    optim_add_proximal(r->optim, r->work, r->start, gradient);
     for (const struct segment *s = r->t->seg; s < r->t->seg + r->t->n; s++) {
         size_t at = s->offset;
 

@@ -65,6 +65,14 @@ struct replica {
     struct optim *outer;
     uint32_t generation; /* of the tracked gradient */
 
+    /* "momentum_of": "mix": the point that it follows; NAN: there is none yet
+     */
+    float *followed;
+    struct {
+        float *square; /* running mean for each number */
+        double decay;  /* the key's value to the power of the mixes so far */
+    } adaptive;        /* "adaptive_mix" */
+
     struct replica_mix mix; /* the mix that is open */
     size_t first, end;      /* its floats */
     struct replica_known known;

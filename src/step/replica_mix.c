@@ -11,7 +11,10 @@
 #include <ebsp/policy.h>
 
 #include <float.h>
+#include <math.h>
 #include <string.h>
+
+#define ADAPTIVE_EPSILON 1e-8f
 
 static bool
 is_packed(const struct replica *r)
@@ -106,17 +109,68 @@ replica_sum(struct replica *r, const struct replica_term *term, size_t n,
                                 term[i].v + (at - first), vec_block(at, end));
 }
 
+/* ---- AdaGossip (Aketi, Hashemi, Roy, 2024) ---- */
+
+static bool
+is_adaptive(const struct replica *r)
+{
+    return r->job->optim.adaptive_mix > 0 && is_packed(r);
+}
+
+/* Returns how far the mix moves number i, whose rate falls with the root of its
+ * mean square difference.  *square: that mean, this mix included. */
+static float
+get_adaptive_move(const struct replica *r, size_t i, float *square)
+{
+    double memory = r->job->optim.adaptive_mix;
+    float unbias = (float)(1 / (1 - r->adaptive.decay * memory));
+    float d = r->sum[i] - r->known.after[i], rate;
+
+    *square =
+        (float)memory * r->adaptive.square[i] + (float)(1 - memory) * d * d;
+    rate = (float)r->mix.rate / (sqrtf(*square * unbias) + ADAPTIVE_EPSILON);
+    return rate < 1 ? rate * d : d;
+}
+
+static double
+measure_adaptive(const struct replica *r)
+{
+    double sum = 0;
+    float square;
+
+    for (const struct segment *s = r->t->seg; s < r->t->seg + r->t->n; s++) {
+        size_t at, n = segment_clip(s, r->first, r->end, &at);
+
+        for (size_t i = at; s->kind != SEGMENT_STAT && i < at + n; i++) {
+            double move = get_adaptive_move(r, i, &square);
+
+            sum += move * move;
+        }
+    }
+    return sum;
+}
+
+static void
+damp_adaptively(struct replica *r, size_t at, size_t n)
+{
+    for (size_t i = at; i < at + n; i++)
+        r->sum[i] =
+            r->model[i] + get_adaptive_move(r, i, &r->adaptive.square[i]);
+}
+
+/* ---- from the sum to the new model, in place ---- */
+
 double
 replica_get_square(const struct replica *r)
 {
     if (!r->sum || !r->model)
         return 0;
+    if (is_adaptive(r))
+        return measure_adaptive(r);
     return r->mix.rate * r->mix.rate *
            optim_square_distance(r->t, r->sum, replica_get_offer(r), r->first,
                                  r->end);
 }
-
-/* ---- from the sum to the new model, in place ---- */
 
 static void
 keep_old(struct replica *r, size_t first, size_t end)
@@ -146,8 +200,10 @@ complete(struct replica *r)
         if (s->frozen) /* even a mean of equal numbers is rounded */
             keep_old(r, at, at + n);
         else if (s->kind != SEGMENT_STAT || !is_packed(r))
-            damp(r, at, n);
+            (is_adaptive(r) ? damp_adaptively : damp)(r, at, n);
     }
+    if (is_adaptive(r) && r->mix.end == 1)
+        r->adaptive.decay *= r->job->optim.adaptive_mix;
     if (r->end > r->t->n_floats)
         damp(r, r->t->n_floats, r->end - r->t->n_floats);
     keep_old(r, 0, r->first);
@@ -189,6 +245,23 @@ follow_movement(struct replica *r, size_t at, size_t n)
                        r->base + at, r->sum + at, n);
 }
 
+/* Momentum-accelerated consensus (Balu et al., 2021): the momentum follows a
+ * point between the model and its sum. */
+static void
+follow_mixes(struct replica *r, size_t at, size_t n)
+{
+    float beta = (float)r->job->optim.mix_momentum;
+    float omega = (float)r->job->optim.omega;
+
+    for (size_t i = at; i < at + n; i++) {
+        float point = omega * r->model[i] + (1 - omega) * r->sum[i];
+
+        if (!isnan(r->followed[i]))
+            r->sum[i] += beta * (point - r->followed[i]);
+        r->followed[i] = point;
+    }
+}
+
 static int
 apply_momentum(struct replica *r, struct err *err)
 {
@@ -206,6 +279,8 @@ apply_momentum(struct replica *r, struct err *err)
 
         if (s->frozen || s->kind == SEGMENT_STAT)
             continue;
+        if (r->followed)
+            follow_mixes(r, at, n);
         if (is_outer)
             move_outer(r, &step, unit, s, at, at + n);
         if (r->job->optim.movement > 0)
@@ -223,7 +298,7 @@ rebase(struct replica *r, struct err *err)
 
     if (r->added.n > 0 && apply_momentum(r, err) != 0)
         return -1;
-    if (r->first < end)
+    if (r->base && r->first < end)
         memcpy(r->base + r->first, r->sum + r->first,
                (end - r->first) * sizeof *r->base);
     if (r->mix.end == 1)
@@ -243,7 +318,7 @@ replica_install(struct replica *r, struct err *err)
     }
     if (sum) {
         complete(r);
-        if (r->base && rebase(r, err) != 0)
+        if ((r->base || r->followed) && rebase(r, err) != 0)
             return -1;
         r->model = sum;
         r->sum = NULL;

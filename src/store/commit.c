@@ -273,10 +273,10 @@ move(struct store *s, struct pass *p, double local_lr)
 static void
 update(struct store *s, struct pass *p, double lr)
 {
-    bool clips = optim_is_clipping_norm(s->optim);
+    bool clips = optim_needs_norm(s->optim);
 
     p->block = clips ? block_clipped : block_gradient;
-    optim_begin(s->optim, lr, clips ? optim_clip_factor(s->optim, p->norm) : 1,
+    optim_begin(s->optim, lr, clips ? optim_get_factor(s->optim, p->norm) : 1,
                 &p->step);
     pass_run(p);
 }
@@ -305,7 +305,7 @@ bool
 store_needs_norm(const struct store *s)
 {
     return !is_empty(s) && s->kind == EBSP_PUSH_GRADIENT &&
-           optim_is_clipping_norm(s->optim);
+           optim_needs_norm(s->optim);
 }
 
 int

@@ -50,7 +50,7 @@
 #define WIRE_SERVER_RANK UINT32_C(0x80000000) /* rank of server 0 */
 #define WIRE_MAX_SERVERS 64
 
-#define WIRE_MAX_PLANE 4
+#define WIRE_MAX_PLANE 5
 
 /* The bytes at the end of a message. */
 struct msg_list {

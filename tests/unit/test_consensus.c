@@ -77,10 +77,10 @@ sum_row(const struct topology *t, uint32_t i)
 }
 
 static void
-mix(const struct topology *t)
+mix_with(const struct topology *t, uint32_t flags, double rate)
 {
     struct replica_mix m = {
-        .id = t->step + 1, .flags = EBSP_MIX_OUTER, .rate = 1, .end = 1};
+        .id = t->step + 1, .flags = flags, .rate = rate, .end = 1};
 
     for (uint32_t i = 0; i < t->n; i++)
         if (replica_open(&node[i], &m, true, NULL) != 0)
@@ -90,6 +90,12 @@ mix(const struct topology *t)
     for (uint32_t i = 0; i < t->n; i++)
         if (replica_install(&node[i], NULL) != 0)
             abort();
+}
+
+static void
+mix(const struct topology *t)
+{
+    mix_with(t, EBSP_MIX_OUTER, 1);
 }
 
 /* The largest relative distance from the mean of 1, 4, 9 ... after L mixes. */
@@ -139,6 +145,78 @@ test_swap_while_computing(void)
     ok(node[0].model[0] == 3 && node[1].model[0] == 13,
        "the step of a partner that computes comes on top of a swap");
     close_nodes(2);
+}
+
+/* Gives worker i a step that moves its first number by `by`. */
+static void
+move(uint32_t i, float by)
+{
+    _Alignas(64) float g[FLOATS] = {-by};
+
+    if (replica_begin(&node[i], NULL, false, NULL) != 0)
+        abort();
+    replica_load(&node[i]);
+    replica_step(&node[i], g, 1);
+    replica_add(&node[i], 1);
+}
+
+static void
+test_momentum_of_mixes(void)
+{
+    const struct topology both = {.kind = TOPOLOGY_COMPLETE, .n = 2};
+
+    open_nodes(2, "'optimizer': {'lr': 1, 'momentum': 0.5, "
+                  "'momentum_of': 'mix', 'omega': 0.25}");
+    set_model(0, 0);
+    set_model(1, 0);
+    move(0, 0);
+    move(1, 8);
+    mix(&both); /* the points are 3 and 5 */
+    ok(node[0].model[0] == 4 && node[1].model[0] == 4,
+       "the first mix has no momentum");
+    move(0, 8);
+    move(1, 0);
+    mix(&both); /* 12 and 4 have the sum 8, so the points are 9 and 7 */
+    ok(node[0].model[0] == 11 && node[1].model[0] == 9,
+       "the next one goes on as far as its point has moved, times the "
+       "momentum");
+    mix(&both);
+    ok(node[0].model[0] == 10, "a mix without a step before it does not");
+    close_nodes(2);
+}
+
+/* Worker 0 against the formula.  The codec sends single numbers exactly, so the
+ * difference is half of that between the two models. */
+static void
+test_adaptive_mix(void)
+{
+    struct topology both = {.kind = TOPOLOGY_COMPLETE, .n = 2};
+    double square = 0, worst = 0;
+    struct codec *codec;
+    int n_whole = 0;
+
+    open_nodes(2, "'optimizer': {'lr': 1, 'adaptive_mix': 0.5}, "
+                  "'compress': 'topk:1'");
+    if (job_codec(&job, &codec, NULL) != 0)
+        abort();
+    for (uint32_t i = 0; i < 2; i++) {
+        node[i].codec = codec;
+        set_model(i, (float)(4 * i));
+    }
+    for (; both.step < 12; both.step++) {
+        double x = node[0].model[0], r = (node[1].model[0] - x) / 2, rate;
+
+        square = 0.5 * square + 0.5 * r * r;
+        rate = 0.4 / sqrt(square / (1 - pow(0.5, (double)both.step + 1)));
+        n_whole += rate > 1;
+        mix_with(&both, EBSP_MIX_PACKED, 0.4);
+        worst = fmax(worst, fabs(node[0].model[0] - x - fmin(1, rate) * r));
+    }
+    /* a few roundings of numbers below 4 */
+    ok(worst < 2e-6 && n_whole > 0 && n_whole < 10,
+       "adaptive mixes follow their formula, within %.1e", worst);
+    close_nodes(2);
+    codec_free(codec);
 }
 
 /* ---- least squares ---- */
@@ -293,6 +371,8 @@ main(void)
 
     test_mixing();
     test_swap_while_computing();
+    test_momentum_of_mixes();
+    test_adaptive_mix();
     rng_init_key(&rng, SEED, RNG_TEST, 0, 0);
     for (uint32_t i = 0; i < NODES; i++)
         draw_data(i, &rng);

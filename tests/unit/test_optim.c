@@ -62,6 +62,7 @@ parse(const char *text, struct optim_config *c, struct err *err)
 
 struct reference {
     double p[560], m[560], v[560];
+    double sum[560]; /* of the gradients since the moments were stored */
 };
 
 static double
@@ -78,9 +79,30 @@ reference_clip(const struct optim_config *c, double *g)
                 g[i] = fmax(-c->clip_value, fmin(c->clip_value, g[i]));
             sum += g[i] * g[i];
         }
+    if (c->normalize)
+        return 1 / sqrt(sum);
     if (c->clip_norm > 0 && sqrt(sum) > c->clip_norm)
         return c->clip_norm / sqrt(sum);
     return 1;
+}
+
+static void
+reference_adam(const struct optim_config *c, struct reference *r, size_t i,
+               double g, double lr, int t)
+{
+    double m = c->beta1 * r->m[i] + (1 - c->beta1) * g;
+    double v = c->beta2 * r->v[i] + (1 - c->beta2) * g * g;
+    double window = ceil((double)t / c->accumulate);
+
+    r->p[i] -= lr * (m / (1 - pow(c->beta1, window))) /
+               (sqrt(v / (1 - pow(c->beta2, window))) + c->epsilon);
+    r->sum[i] += g;
+    if (t % (int)c->accumulate != 0)
+        return;
+    g = r->sum[i] / c->accumulate;
+    r->sum[i] = 0;
+    r->m[i] = c->beta1 * r->m[i] + (1 - c->beta1) * g;
+    r->v[i] = c->beta2 * r->v[i] + (1 - c->beta2) * g * g;
 }
 
 static void
@@ -97,10 +119,7 @@ reference_element(const struct optim_config *c, struct reference *r, size_t i,
         g += decay * r->p[i];
     else
         r->p[i] -= lr * decay * r->p[i];
-    r->m[i] = c->beta1 * r->m[i] + (1 - c->beta1) * g;
-    r->v[i] = c->beta2 * r->v[i] + (1 - c->beta2) * g * g;
-    r->p[i] -= lr * (r->m[i] / (1 - pow(c->beta1, t))) /
-               (sqrt(r->v[i] / (1 - pow(c->beta2, t))) + c->epsilon);
+    reference_adam(c, r, i, g, lr, t);
 }
 
 static void
@@ -140,6 +159,11 @@ static const char *const good[] = {
     "{\"type\": \"adamw\", \"lr\": 0.01}",
     "{\"type\": \"adamw\", \"lr\": 0.01, \"weight_decay\": 0.3,"
     " \"clip_value\": 0.5, \"clip_norm\": 2}",
+    "{\"lr\": 0.05, \"momentum\": 0.9, \"normalize\": true}",
+    "{\"type\": \"adam\", \"lr\": 0.01, \"weight_decay\": 0.1, \"accumulate\": "
+    "4}",
+    "{\"type\": \"adamw\", \"lr\": 0.01, \"accumulate\": 3, \"normalize\": "
+    "true}",
 };
 
 /* Parameters and gradients are of order 1 and there are 25 steps of at most
@@ -184,6 +208,43 @@ every_optimizer_follows_its_formula(uint64_t seed)
     }
 }
 
+/* Gradients of any size; the distance of floats near 1 is good to 1e-5. */
+static void
+normalized_steps_have_one_length(uint64_t seed)
+{
+    const struct optim_config c = {.lr = 0.5, .normalize = true};
+    struct optim *o = optim_new(&c, &table, NULL);
+    float p[560], before[560], g[560];
+    struct rng r;
+
+    rng_init_key(&r, seed, RNG_TEST, 0, 1);
+    fill(&r, p, 1);
+    for (int exponent = -8; exponent <= 8; exponent += 8) {
+        double length;
+
+        memcpy(before, p, sizeof p);
+        fill(&r, g, pow(10, exponent));
+        optim_update(o, p, g, c.lr);
+        length = sqrt(optim_square_distance(&table, p, before, 0, SIZE_MAX));
+        ok(fabs(length - c.lr) < 1e-5, "a normalized step is %.6f long",
+           length);
+    }
+    optim_free(o);
+}
+
+static void
+the_proximal_term_spares_statistics(void)
+{
+    const struct optim_config c = {.lr = 1, .proximal = 0.5};
+    const float p[560] = {[0] = 7, [496] = 7}, base[560] = {[0] = 3};
+    struct optim *o = optim_new(&c, &table, NULL);
+    float g[560] = {[0] = 1, [496] = 1};
+
+    optim_add_proximal(o, p, base, g);
+    ok(g[0] == 3 && g[496] == 1, "the proximal term is that of weights");
+    optim_free(o);
+}
+
 static void
 bad_options_are_refused(void)
 {
@@ -208,6 +269,14 @@ bad_options_are_refused(void)
         {"{\"lr\": 0.1, \"type\": \"adam\", \"beta2\": 1.5}", "from 0 to 1"},
         {"{\"lr\": 0.1, \"weight_decay\": -1e-4}", "weight_decay: expected"},
         {"{\"lr\": 0.1, \"clip_norm\": -1}", "clip_norm: expected"},
+        {"{\"lr\": 0.1, \"normalize\": true, \"clip_norm\": 1}",
+         "takes the place of"},
+        {"{\"lr\": 0.1, \"accumulate\": 2}", "accumulate: unknown key"},
+        {"{\"lr\": 0.1, \"omega\": 1}", "omega: needs \"momentum_of\""},
+        {"{\"lr\": 0.1, \"momentum\": 0.5, \"nesterov\": true, "
+         "\"momentum_of\": \"mix\"}",
+         "\"mix\" excludes"},
+        {"{\"lr\": 0.1, \"adaptive_mix\": 1}", "below 1, got 1"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
@@ -227,8 +296,8 @@ vectors_change_no_bit(uint64_t seed)
 {
     enum { n = 77 };
     const struct sgd_factors f = {0.7f, 0.05f, 5e-4f, 0.9f};
-    const struct adam_factors a = {0.7f, 0.01f, 0.999f, 0.9f, 0.99f,
-                                   0.1f, 0.01f, 0.02f,  1.3f, 1e-6f};
+    const struct adam_factors a = {0.7f,  0.01f, 0.999f, 0.9f,  0.99f, 0.1f,
+                                   0.01f, 0.02f, 1.3f,   1e-6f, 1,     true};
     volatile float d, x; /* one operation, one rounding */
     float p[4][n], g[n], v[4][n], m[n];
     int same[5] = {1, 1, 1, 1, 1};
@@ -531,6 +600,8 @@ main(void)
     uint64_t seed = tap_seed(1);
 
     every_optimizer_follows_its_formula(seed);
+    normalized_steps_have_one_length(seed);
+    the_proximal_term_spares_statistics();
     bad_options_are_refused();
     vectors_change_no_bit(seed);
     clipping_bounds_the_gradient(seed);
