@@ -84,7 +84,9 @@ plugins_elasticbsp_so_LDADD =
 policy_PROGRAMS += plugins/local.so
 plugins_local_so_SOURCES = plugins/local/local.c plugins/act.h plugins/steps.h \
 	plugins/versions.h \
-	plugins/local/handover.c plugins/local/handover.h
+	plugins/local/handover.c plugins/local/handover.h \
+	plugins/local/subset.c plugins/local/subset.h \
+	plugins/common/peers.c plugins/common/peers.h
 plugins_local_so_CFLAGS = $(PLUGIN_CFLAGS)
 plugins_local_so_LDFLAGS = $(PLUGIN_LDFLAGS)
 plugins_local_so_LDADD = -lm
@@ -109,10 +111,11 @@ plugins_salf_so_LDFLAGS = $(PLUGIN_LDFLAGS)
 plugins_salf_so_LDADD = -lm
 
 policy_PROGRAMS += plugins/subnet.so
-plugins_subnet_so_SOURCES = plugins/subnet/subnet.c plugins/act.h plugins/round.h
+plugins_subnet_so_SOURCES = plugins/subnet/subnet.c plugins/act.h plugins/round.h \
+	plugins/subnet/fit.c plugins/subnet/fit.h
 plugins_subnet_so_CFLAGS = $(PLUGIN_CFLAGS)
 plugins_subnet_so_LDFLAGS = $(PLUGIN_LDFLAGS)
-plugins_subnet_so_LDADD =
+plugins_subnet_so_LDADD = -lm
 
 # without a server
 PEERS_SOURCES = plugins/common/peers.c plugins/common/peers.h plugins/act.h

@@ -28,7 +28,7 @@ int32_t
 peers_order(struct peers *p, uint32_t worker)
 {
     struct ebsp_action how = {
-        .flags = p->peer[worker].has_model ? EBSP_RELEASE_KEEP : 0,
+        .flags = p->flags | (p->peer[worker].has_model ? EBSP_RELEASE_KEEP : 0),
         .steps = p->steps,
         .contribution = EBSP_PUSH_LOCAL};
 

@@ -29,6 +29,7 @@ struct peer {
 struct peers {
     const struct ebsp_host *host;
     uint32_t steps;         /* of an order */
+    uint32_t flags;         /* EBSP_RELEASE_* of an order, besides KEEP */
     struct peer *peer;      /* [max_workers] */
     struct ebsp_edge *edge; /* room for a snapshot */
     uint32_t n_present;

@@ -3,13 +3,15 @@
  * members of a round start from the same parameters and make steps of their
  * own; the mean of their movements is one update.  With a threshold a round
  * lasts until a model has moved that far (Kamp et al. 2018).  With via=worker a
- * member takes the place of the server (handover.h).
+ * member takes the place of the server (handover.h).  subset=1 has rounds of
+ * its own (subset.h).
  *
  * Pushes are added by rank, so the bits do not depend on who is first.  An
  * event takes O(1), the end of a round O(workers). */
 #include "act.h"
 #include "handover.h"
 #include "steps.h"
+#include "subset.h"
 #include "versions.h"
 
 #include <stdbool.h>
@@ -46,6 +48,7 @@ struct local {
     bool weighs_rest; /* see get_rate */
 
     struct handover *handover; /* NULL: via the server */
+    struct subset *subset;     /* not NULL: it gets all events */
     struct worker *worker;
     uint32_t *urn;          /* room for a draw */
     struct ebsp_edge *edge; /* room for a mix */
@@ -70,6 +73,7 @@ local_destroy(void *self)
     struct local *s = self;
 
     handover_free(s->handover);
+    subset_free(s->subset);
     free(s->worker);
     free(s->urn);
     free(s->edge);
@@ -89,6 +93,26 @@ go_via_worker(struct local *s, const struct ebsp_host *host)
                "workers exchange their models themselves";
     s->handover = handover_new(host);
     return s->handover ? NULL : "out of memory";
+}
+
+/* Sets up subset=1. Returns why that is not possible, or NULL if it is. */
+static const char *
+go_by_subsets(struct local *s, const struct ebsp_host *host)
+{
+    if (s->threshold == 0)
+        return "subset needs a threshold";
+    if (s->limit_ns > 0 || s->overlap > 0 || s->share < 1 || s->quorum < 1 ||
+        s->plateau > 0 || s->from > 0 ||
+        host->option_number(host->ctx, "epochs") > 0 ||
+        host->option_text(host->ctx, "via")[0] == 'w' ||
+        host->option_number(host->ctx, "steps") > STEPS_PER_ORDER)
+        return "subset does not go with epochs, limit, overlap, share, quorum, "
+               "plateau, from, via or more than 4096 steps";
+    if (!(host->can & EBSP_CAN_PEERS))
+        return "subset does not go with programs or parameter servers: "
+               "workers exchange their models themselves";
+    s->subset = subset_new(host);
+    return s->subset ? NULL : "out of memory";
 }
 
 /* Returns why the overlap is not possible, or NULL if it is. */
@@ -130,6 +154,8 @@ read_options(struct local *s, const struct ebsp_host *host)
         return "limit does not go with epochs, cycle or plateau";
     if (s->threshold > 0 && s->cycle < 1)
         return "threshold does not go with cycle";
+    if (host->option_number(host->ctx, "subset") > 0)
+        return go_by_subsets(s, host);
     if (s->threshold > 0 && !(host->can & EBSP_CAN_MIX))
         return "threshold does not go with programs or parameter servers";
     if (s->overlap > 0)
@@ -434,6 +460,8 @@ local_on_event(void *self, const struct ebsp_event *e)
     struct local *s = self;
     int32_t r = 0;
 
+    if (s->subset)
+        return subset_on_event(s->subset, e);
     if (s->handover && handover_on_event(s->handover, e) != 0)
         return -1;
     switch (e->kind) {
@@ -463,7 +491,8 @@ local_bounds(void *self, struct ebsp_bounds *b)
 {
     const struct local *s = self;
 
-    b->flags = EBSP_BOUND_STALENESS | (s->handover ? EBSP_BOUND_PEERS : 0) |
+    b->flags = EBSP_BOUND_STALENESS |
+               (s->handover || s->subset ? EBSP_BOUND_PEERS : 0) |
                (s->overlap ? EBSP_BOUND_OVERLAP : 0);
     b->max_staleness = 0;
 }
@@ -554,6 +583,14 @@ static const struct ebsp_option options[] = {
         .help = "above 0: end a round when a model's squared drift exceeds it",
         .type = EBSP_OPTION_NUMBER,
         .maximum = 1000000000,
+    },
+    {
+        .name = "subset",
+        .fallback = "0",
+        .help =
+            "1, with threshold: average only as many workers as is necessary",
+        .type = EBSP_OPTION_INTEGER,
+        .maximum = 1,
     },
     {
         .name = "via",

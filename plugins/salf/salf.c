@@ -17,8 +17,9 @@ struct salf {
     struct round round;
     int64_t deadline_ns; /* 0: not chosen yet */
     double wait;
-    bool is_covered;
-    double *time_ns; /* of the pushes of this round */
+    enum { BY_COVERED, BY_ALL, BY_EXPECTED } divide;
+    uint32_t n_rounds; /* since the last update */
+    double *time_ns;   /* of the pushes of this round */
     uint32_t n_pushes;
     double measured_ns[MEASURED_ROUNDS];
     uint32_t n_measured;
@@ -39,12 +40,15 @@ static void *
 salf_create(const struct ebsp_host *host)
 {
     struct salf *s = calloc(1, sizeof *s);
+    char divide = host->option_text(host->ctx, "divide")[0];
 
     if (s) {
         s->deadline_ns =
             (int64_t)ceil(host->option_number(host->ctx, "deadline") * 1e6);
         s->wait = host->option_number(host->ctx, "wait");
-        s->is_covered = host->option_text(host->ctx, "divide")[0] == 'c';
+        s->divide = divide == 'c'   ? BY_COVERED
+                    : divide == 'a' ? BY_ALL
+                                    : BY_EXPECTED;
         s->is_version_1_0 = version_is(host, "1.0");
         s->round.host = host;
         s->round.state = calloc(host->max_workers, 1);
@@ -85,15 +89,32 @@ choose_deadline(struct salf *s)
 }
 
 static int32_t
+commit(struct salf *s)
+{
+    const struct ebsp_host *host = s->round.host;
+    struct ebsp_action debiased = {.struct_size = sizeof debiased,
+                                   .kind = EBSP_ACTION_COMMIT,
+                                   .flags = EBSP_COMMIT_COVERED |
+                                            EBSP_COMMIT_DEBIASED,
+                                   .weight = 1,
+                                   .steps = s->n_rounds};
+
+    s->n_rounds = 0;
+    if (s->divide == BY_EXPECTED)
+        return host->act(host->ctx, &debiased);
+    return s->divide == BY_COVERED ? act_commit_covered(host, 1)
+                                   : act_commit(host, 1.0 / s->n_pushes);
+}
+
+static int32_t
 next_round(struct salf *s)
 {
     const struct ebsp_host *host = s->round.host;
     struct ebsp_action how = {.flags = EBSP_RELEASE_PARTIAL};
     int32_t n = round_add(&s->round);
 
-    if (n < 0 ||
-        (n > 0 && (s->is_covered ? act_commit_covered(host, 1)
-                                 : act_commit(host, 1.0 / s->n_pushes)) != 0))
+    s->n_rounds += s->n_pushes > 0;
+    if (n < 0 || (n > 0 && commit(s) != 0))
         return -1;
     if (s->deadline_ns == 0 && s->n_pushes > 0)
         choose_deadline(s);
@@ -158,7 +179,7 @@ static const struct ebsp_option options[] = {
         .name = "divide",
         .fallback = "covered",
         .help = "what the sum of a layer's gradients is divided by",
-        .words = "covered|all",
+        .words = "covered|all|expected",
         .type = EBSP_OPTION_WORD,
     },
     VERSION_OPTION("1.1", "1.0|1.1"),

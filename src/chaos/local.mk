@@ -15,4 +15,5 @@ libebsp_a_SOURCES += \
 	src/chaos/sample_audit_impl.h \
 	src/chaos/sample_audit_lockstep.c \
 	src/chaos/sample_audit_peers.c \
+	src/chaos/sample_audit_retained.c \
 	src/chaos/script.c src/chaos/script.h

@@ -278,6 +278,7 @@ on_run(struct sample_audit *o, const struct event *e, struct err *err)
     for (uint32_t i = 0; i < o->n_ranks; i++) {
         o->rank[i].order.n = o->rank[i].carried.n = 0;
         o->rank[i].has_model = false;
+        o->rank[i].retained = 0;
     }
     o->added.n = 0;
     o->merged = o->version; /* "start" tells what is left */
@@ -338,7 +339,8 @@ int
 sample_audit_take(struct sample_audit *o, const struct event *e,
                   struct err *err)
 {
-    if (takers[e->kind] && takers[e->kind](o, e, err) != 0)
+    if ((takers[e->kind] && takers[e->kind](o, e, err) != 0) ||
+        sample_audit_take_retained(o, e, err) != 0)
         return -1;
     if (o->is_lockstep)
         sample_audit_take_lockstep(&o->count, e);

@@ -28,6 +28,8 @@ struct rank {
     bool is_caught; /* with a false push, and no other process has the rank yet
                      */
     bool has_model; /* of its own, in a decentralized run */
+    int64_t retained; /* iteration of the push that may be reused; 0: none */
+    bool is_idle;     /* no mini-batch was left for it */
 };
 
 struct sample_audit {
@@ -59,6 +61,9 @@ uint64_t sample_audit_undo(struct sample_audit *o, uint64_t version);
 /* Each event of a decentralized run, after what all runs do with it. */
 int sample_audit_take_peers(struct sample_audit *o, const struct event *e,
                             struct err *err);
+/* Each event of any run: checks the pushes that are added again. */
+int sample_audit_take_retained(struct sample_audit *o, const struct event *e,
+                               struct err *err);
 /* Each event of a run in lockstep. */
 void sample_audit_take_lockstep(struct sample_count *c, const struct event *e);
 

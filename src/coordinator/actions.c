@@ -54,6 +54,44 @@ driver_add(void *ctx, uint32_t worker, double weight, struct err *err)
 }
 
 static int
+driver_retain(void *ctx, uint32_t worker, struct err *err)
+{
+    struct coordinator *co = ctx;
+    struct worker_slot *w = &co->slot[worker];
+
+    events_begin(co->c.events, co->clock.now_ns, "retain");
+    events_uint(co->c.events, "rank", worker);
+    events_uint(co->c.events, "iteration", w->order.iteration);
+    events_end(co->c.events);
+    return ledger_retain(&co->ledger, &w->order, w->push, err);
+}
+
+static int
+driver_reuse(void *ctx, uint32_t worker, double weight, struct err *err)
+{
+    struct coordinator *co = ctx;
+    struct order *s = &co->slot[worker].order;
+
+    events_begin(co->c.events, co->clock.now_ns, "reuse");
+    events_uint(co->c.events, "rank", worker);
+    events_uint(co->c.events, "iteration", s->retained->order.iteration);
+    events_num(co->c.events, "weight", weight);
+    events_end(co->c.events);
+    return ledger_reuse(&co->ledger, s, weight, err);
+}
+
+static int
+driver_debias(void *ctx, uint32_t rounds, struct err *err)
+{
+    struct coordinator *co = ctx;
+
+    events_begin(co->c.events, co->clock.now_ns, "debias");
+    events_uint(co->c.events, "rounds", rounds);
+    events_end(co->c.events);
+    return store_debias(co->ledger.store, rounds, err);
+}
+
+static int
 driver_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
               bool is_covered, uint32_t task, struct err *err)
 {
@@ -113,6 +151,10 @@ release_event(struct coordinator *co, const struct worker_slot *w,
     if (how->end > 0 && str_printf(part, sizeof part, "[%.17g,%.17g,%lld]",
                                    how->begin, how->end, (long long)how->draw))
         events_json(e, "part", part);
+    if (how->ranked != UNITS_SHUFFLED)
+        events_uint(e, "ranked", how->ranked);
+    if (how->anchors)
+        events_int(e, "anchors", 1);
     if (how->contribution)
         events_uint(e, "contribution", how->contribution);
     if (how->lr_factor != 1.0)
@@ -220,6 +262,9 @@ driver_get_progress(void *ctx, uint32_t worker)
 
 const struct policy_host_driver coordinator_driver = {
     .add = driver_add,
+    .retain = driver_retain,
+    .reuse = driver_reuse,
+    .debias = driver_debias,
     .commit = driver_commit,
     .drop = driver_drop,
     .release = driver_release,

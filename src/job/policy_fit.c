@@ -94,7 +94,7 @@ servers_refuse(const struct policy_host_release *how)
 #define CAN_STEP (EBSP_CAN_LOCAL_STEPS | EBSP_CAN_ELASTIC | EBSP_CAN_STAY)
 #define CAN_ALL                                                                \
     (CAN_STEP | EBSP_CAN_MIX | EBSP_CAN_PEERS | EBSP_CAN_PARTS |               \
-     EBSP_CAN_BITS | EBSP_CAN_OVERLAP)
+     EBSP_CAN_RANKED | EBSP_CAN_BITS | EBSP_CAN_OVERLAP)
 
 static const struct abilities engines[] = {
     [ENGINE_NETWORK] = {.can = CAN_ALL},
@@ -228,6 +228,11 @@ policy_fit_check_order(const struct job *j,
         return err_set(err, ERR_CONFIG,
                        "compress_back needs a copy of all parameters in each "
                        "worker, but the policy sends subnets");
+    if (how->anchors && j->outer.lr > 0)
+        return err_set(
+            err, ERR_CONFIG,
+            "outer needs rounds that all workers begin with the same "
+            "model, but the policy averages subsets of them");
     if (!j->optim.tracking || how->steps <= 1)
         return liars_check_order(j, how, err);
     return err_set(err, ERR_CONFIG,

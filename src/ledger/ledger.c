@@ -67,6 +67,7 @@ ledger_release(struct ledger *l)
     assign_free(l->assign);
     subnet_release(&l->subnet);
     suspicion_release(&l->suspicion);
+    ranking_release(&l->ranking);
     shards_release(&l->shards);
     store_free(l->store);
     copy_sender_free(l->sender);

@@ -7,6 +7,7 @@
 #include "codec/copy.h"
 #include "data/assign.h"
 #include "job/job.h"
+#include "ledger/ranking.h"
 #include "ledger/suspicion.h"
 #include "nn/subnet.h"
 #include "policy/exchange.h"
@@ -42,7 +43,7 @@ struct order {
     uint64_t samples; /* samples in these mini-batches */
     bool is_sized;    /* the policy chose the number of samples */
     bool is_empty;    /* it has no mini-batches, and is not settled */
-    uint32_t flags;   /* MSG_ORDER_FRESH, _TERMS, _PARTIAL, _LEVELS, _PACKED */
+    uint32_t flags;   /* MSG_ORDER_* that no other member implies */
     uint32_t bits;    /* of the release */
     uint32_t task;    /* of the release */
     /* What the worker has of the parameters, if pulls are compressed. It is a
@@ -70,11 +71,18 @@ struct order {
         float *params;
     } narrow;
     size_t missing; /* floats that are missing at the start of its push */
+    struct retained *retained; /* an earlier push of the worker, or NULL */
     /* These are for a program, whose mini-batches are known only when it has
      * pushed. */
     uint32_t steps;
     double weight_per_sample; /* multiplies the weight that the policy gives */
     uint8_t *absent;          /* [segments], as for optim_mark_push */
+};
+
+/* A push that may be added again. */
+struct retained {
+    struct order order; /* that it has answered, without the mini-batches */
+    float *push;
 };
 
 struct ledger {
@@ -85,7 +93,8 @@ struct ledger {
     struct copy_sender *sender; /* of compressed pulls */
     struct shards shards;
     struct assign *assign;
-    struct subnet subnet;    /* that of the last order that had one */
+    struct subnet subnet; /* that of the last order that had one */
+    struct ranking ranking;
     uint64_t carried;        /* samples that all workers carry */
     struct batch_list added; /* ADDed since the last commit */
     bool has_moves;          /* these are deltas or models */
@@ -180,6 +189,15 @@ int ledger_mix_member(struct ledger *l, struct order *s, const struct mix *m,
  * gets the mean rate of the members' steps. */
 int ledger_mix_commit(struct ledger *l, const struct mix *m, double *lr,
                       struct err *err);
+
+/* retained.c */
+/* Keeps a copy of the order's contribution, in the place of an earlier one.
+ * Call it before ledger_add. */
+int ledger_retain(struct ledger *l, struct order *s, const float *push,
+                  struct err *err);
+/* Adds that copy to the accumulator.  It brings no mini-batches. */
+int ledger_reuse(struct ledger *l, struct order *s, double weight,
+                 struct err *err);
 
 /* ledger_peers.c: decentralized policies. */
 /* Says whether the run is decentralized (n_peers above 0). Call it before the

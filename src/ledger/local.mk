@@ -8,4 +8,6 @@ libebsp_a_SOURCES += \
 	src/ledger/ledger_impl.h \
 	src/ledger/suspicion.c src/ledger/suspicion.h \
 	src/ledger/ledger_peers.c \
-	src/ledger/order.c
+	src/ledger/order.c \
+	src/ledger/ranking.c src/ledger/ranking.h \
+	src/ledger/retained.c

@@ -17,6 +17,7 @@ order_begin(struct order *s, const struct policy_host_release *how)
     s->flags = (has_terms ? MSG_ORDER_TERMS : 0u) |
                (how->levels ? MSG_ORDER_LEVELS : 0u) |
                (how->fresh ? MSG_ORDER_FRESH : 0u) |
+               (how->anchors ? MSG_ORDER_ANCHOR : 0u) |
                (how->partial ? MSG_ORDER_PARTIAL : 0u);
     s->narrow.n = s->missing = 0;
     s->terms.width = 0;
@@ -43,6 +44,7 @@ order_narrow(struct order *s, struct ledger *l,
 {
     const struct job *j = l->job;
     size_t n = job_get_segments(j)->n_floats;
+    struct subnet_choice choice = {.begin = how->begin, .draw = how->draw};
 
     if (!s->narrow.place) {
         s->narrow.place = mem_alloc(n, sizeof *s->narrow.place);
@@ -55,8 +57,11 @@ order_narrow(struct order *s, struct ledger *l,
         return -1;
     s->terms.width = l->subnet.width;
     s->narrow.n = graph_get_segments(l->subnet.graph)->n_floats;
-    return subnet_place(&l->subnet, j->graph, how->begin, how->draw,
-                        s->narrow.place, err);
+    if (how->ranked != UNITS_SHUFFLED &&
+        !(choice.ranking =
+              ranking_get(&l->ranking, j, store_peek(l->store), how, err)))
+        return -1;
+    return subnet_place(&l->subnet, j->graph, &choice, s->narrow.place, err);
 }
 
 void
@@ -170,5 +175,10 @@ order_release(struct order *s)
     mem_free(s->carried.v);
     mem_free(s->ahead.v);
     mem_free(s->absent);
+    if (s->retained) {
+        mem_free(s->retained->order.narrow.place);
+        mem_free(s->retained->push);
+        mem_free(s->retained);
+    }
     memset(s, 0, sizeof *s);
 }

@@ -134,6 +134,68 @@ subnet_release(struct subnet *s)
     *s = (struct subnet){0};
 }
 
+/* ---- the importance of units ---- */
+
+struct importance {
+    double square; /* of the norm */
+    uint32_t unit;
+};
+
+static int
+by_importance(const void *x, const void *y)
+{
+    const struct importance *a = x, *b = y;
+
+    if (a->square != b->square)
+        return a->square > b->square ? -1 : 1;
+    return a->unit < b->unit ? -1 : 1;
+}
+
+static bool
+is_transposed(const struct layer *l)
+{
+    return l->type == &layer_dense &&
+           ((const struct dense_options *)l->opt)->transposed;
+}
+
+static int
+rank_units(const struct segment *weights, bool is_by_column,
+           const float *params, const float *origin, uint32_t *ranking,
+           struct err *err)
+{
+    size_t n = (size_t)weights->dim[is_by_column], at = weights->offset;
+    size_t rows = (size_t)weights->dim[0], columns = weights->count / rows;
+    struct importance *v = mem_alloc(n, sizeof *v);
+
+    if (!v)
+        return err_nomem(err);
+    for (size_t row = 0; row < rows; row++)
+        for (size_t column = 0; column < columns; column++, at++) {
+            double x = params[at] - (origin ? origin[at] : 0);
+
+            v[is_by_column ? column : row].square += isnan(x) ? 0 : x * x;
+        }
+    for (uint32_t i = 0; i < n; i++)
+        v[i].unit = i;
+    qsort(v, n, sizeof *v, by_importance);
+    for (size_t i = 0; i < n; i++)
+        ranking[weights->offset + i] = v[i].unit;
+    mem_free(v);
+    return 0;
+}
+
+int
+subnet_rank(const struct graph *g, const float *params, const float *origin,
+            uint32_t *ranking, struct err *err)
+{
+    for (const struct layer *l = g->layer; l < g->layer + g->n; l++)
+        if (get_units_key(l) &&
+            rank_units(&g->segments.seg[l->seg], is_transposed(l), params,
+                       origin, ranking, err) != 0)
+            return -1;
+    return 0;
+}
+
 /* ---- its place in the whole ---- */
 
 /* n of the units of a layer, in rising order. */
@@ -150,21 +212,39 @@ by_number(const void *x, const void *y)
     return *a < *b ? -1 : *a > *b;
 }
 
-/* v is NULL when out of memory. */
+/* What chooses the units of one layer after the other. */
+struct chooser {
+    const struct subnet *s;
+    const struct graph *g;
+    const struct subnet_choice *choice;
+    struct rng rng;
+};
+
+/* axis: that of the units in the layer's output.  v is NULL when out of memory.
+ */
 static struct units
-draw_units(int64_t n, int64_t of, double begin, struct rng *rng)
+choose_units(struct chooser *c, const struct layer *l, int axis)
 {
-    struct units u = {mem_alloc((size_t)of, sizeof *u.v), (size_t)n,
-                      (size_t)of};
-    size_t first = (size_t)fmin(begin * (double)of + SLACK, (double)(of - n));
+    size_t n = (size_t)c->s->graph->layer[l->index].out.dim[axis];
+    size_t of = (size_t)l->out.dim[axis];
+    size_t first = (size_t)(c->choice->begin * (double)of + SLACK);
+    struct units u = {mem_alloc(of, sizeof *u.v), n, of};
 
     if (!u.v)
         return u;
-    for (uint32_t i = 0; i < u.of; i++)
-        u.v[i] = i;
-    rng_shuffle(rng, u.v, u.of);
-    memmove(u.v, u.v + first, u.n * sizeof *u.v);
-    qsort(u.v, u.n, sizeof *u.v, by_number);
+    if (c->choice->ranking) {
+        const uint32_t *ranked =
+            c->choice->ranking + c->g->segments.seg[l->seg].offset;
+
+        for (size_t i = 0; i < n; i++)
+            u.v[i] = ranked[(first + i) % of];
+    } else {
+        for (uint32_t i = 0; i < of; i++)
+            u.v[i] = i;
+        rng_shuffle(&c->rng, u.v, of);
+        memmove(u.v, u.v + (first < of - n ? first : of - n), n * sizeof *u.v);
+    }
+    qsort(u.v, n, sizeof *u.v, by_number);
     return u;
 }
 
@@ -201,11 +281,9 @@ place_layer(uint32_t *place, const struct graph *part, const struct graph *g,
             const struct layer *l, const struct units *in,
             const struct units *out)
 {
-    const struct dense_options *dense = get_units_key(l) ? l->opt : NULL;
-
     for (size_t k = l->seg; k < l->seg + l->n_seg; k++) {
         const struct segment *whole = &g->segments.seg[k];
-        const bool flip = dense && dense->transposed && whole->n_dims == 2;
+        const bool flip = is_transposed(l) && whole->n_dims == 2;
 
         place_segment(place + part->segments.seg[k].offset, whole,
                       flip ? out : in, flip ? in : out);
@@ -215,9 +293,9 @@ place_layer(uint32_t *place, const struct graph *part, const struct graph *g,
 /* An activation passes on the units of the layer before it, and `all` is one
  * stretch with every unit. */
 static int
-place_perceptrons(const struct subnet *s, const struct graph *g, double begin,
-                  struct rng *rng, uint32_t *place, struct err *err)
+place_perceptrons(struct chooser *c, uint32_t *place, struct err *err)
 {
+    const struct graph *g = c->g;
     uint32_t zero = 0;
     const struct units all = {&zero, 1, 1};
     struct units in = all;
@@ -229,10 +307,9 @@ place_perceptrons(const struct subnet *s, const struct graph *g, double begin,
         if (l->n_seg == 0)
             continue;
         if (is_perceptron(g, i))
-            out = draw_units(s->graph->layer[i].out.dim[1], l->out.dim[1],
-                             begin, rng);
+            out = choose_units(c, l, 1);
         if (out.v)
-            place_layer(place, s->graph, g, l, &in, &out);
+            place_layer(place, c->s->graph, g, l, &in, &out);
         if (in.v != &zero)
             mem_free(in.v);
         if (!out.v)
@@ -244,26 +321,27 @@ place_perceptrons(const struct subnet *s, const struct graph *g, double begin,
 
 /* Any other subnet has no "add" layer, so the network is a chain. */
 int
-subnet_place(const struct subnet *s, const struct graph *g, double begin,
-             uint64_t draw, uint32_t *place, struct err *err)
+subnet_place(const struct subnet *s, const struct graph *g,
+             const struct subnet_choice *choice, uint32_t *place,
+             struct err *err)
 {
     const struct segtab *t = &s->graph->segments;
     struct units in = {.of = 1}, out;
-    struct rng rng;
+    struct chooser c = {.s = s, .g = g, .choice = choice};
     int r;
 
-    rng_init(&rng, draw);
+    rng_init(&c.rng, choice->draw);
     for (size_t i = 0; i < t->n_floats; i++)
         place[i] = SUBNET_GAP;
     if (g->n_tokens > 0)
-        return place_perceptrons(s, g, begin, &rng, place, err);
-    out = draw_units(1, 1, 0, &rng); /* the input is one stretch */
+        return place_perceptrons(&c, place, err);
+    /* The input is one stretch. */
+    out = (struct units){mem_alloc(1, sizeof *out.v), 1, 1};
     for (const struct layer *l = g->layer; out.v && l < g->layer + g->n; l++) {
         if (get_units_key(l)) {
             mem_free(in.v);
             in = out;
-            out = draw_units(s->graph->layer[l->index].out.dim[0],
-                             l->out.dim[0], begin, &rng);
+            out = choose_units(&c, l, 0);
         }
         for (size_t k = l->seg; out.v && k < l->seg + l->n_seg; k++)
             place_segment(place + t->seg[k].offset, &g->segments.seg[k], &in,

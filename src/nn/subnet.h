@@ -24,11 +24,27 @@ int subnet_set(struct subnet *s, const struct graph *g,
                const struct json_doc *job, double width, struct err *err);
 void subnet_release(struct subnet *s);
 
+/* Sorts the units of each layer of g by the falling norm of their incoming
+ * weights in `params`, less those in `origin` unless that is NULL; ties by
+ * number.  `ranking` is as long as g's vector, and gets a layer's units where
+ * the vector has its weights. */
+int subnet_rank(const struct graph *g, const float *params, const float *origin,
+                uint32_t *ranking, struct err *err);
+
+/* Which units of each layer a subnet has: those from the share `begin` on. */
+struct subnet_choice {
+    double begin;
+    uint64_t draw; /* shuffles them */
+    /* From subnet_rank, in the place of `draw`; or NULL.  The first units then
+     * follow the last ones. */
+    const uint32_t *ranking;
+};
+
 #define SUBNET_GAP UINT32_MAX
 /* Gives each float of the subnet's vector its index in g's vector, or
- * SUBNET_GAP. `draw` shuffles the units of each layer; the subnet has those
- * from the share `begin` on. */
-int subnet_place(const struct subnet *s, const struct graph *g, double begin,
-                 uint64_t draw, uint32_t *place, struct err *err);
+ * SUBNET_GAP. */
+int subnet_place(const struct subnet *s, const struct graph *g,
+                 const struct subnet_choice *choice, uint32_t *place,
+                 struct err *err);
 
 #endif

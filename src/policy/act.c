@@ -47,36 +47,102 @@ policy_host_get_held(struct policy_host *h, const char *what, uint32_t worker,
     return w;
 }
 
+/* Makes room for one more push in h->added. */
+static int
+reserve_added(struct policy_host *h)
+{
+    struct policy_host_added *v;
+
+    if (h->n_added >= MAX_ADDED)
+        return policy_host_fail(h, "%zu pushes without a COMMIT", h->n_added);
+    if (h->n_added < h->cap_added)
+        return 0;
+    v = mem_resize(h->added, h->cap_added, 2 * h->cap_added, sizeof *v);
+    if (!v)
+        return err_nomem(&h->err);
+    h->added = v;
+    h->cap_added *= 2;
+    return 0;
+}
+
+static int
+retain(struct policy_host *h, uint32_t worker)
+{
+    const struct policy_host_driver *d = h->config.driver;
+    struct policy_host_worker *w = &h->workers[worker];
+
+    if (w->is_local)
+        return policy_host_fail(
+            h, "ADD of worker %u: a LOCAL push has no numbers to retain",
+            worker);
+    if (d->retain && d->retain(h->config.ctx, worker, &h->err) != 0)
+        return policy_host_driver_failed(h, "retain");
+    w->is_retained = true;
+    w->retained_version = w->base_version;
+    return 0;
+}
+
+/* Adds a retained push again; its worker may be running, or have finished. */
+static int
+reuse(struct policy_host *h, const struct ebsp_action *a)
+{
+    const struct policy_host_driver *d = h->config.driver;
+    struct policy_host_worker *w = &h->workers[a->worker];
+
+    if (reserve_added(h) != 0)
+        return -1;
+    if (d->reuse && d->reuse(h->config.ctx, a->worker, a->weight, &h->err) != 0)
+        return policy_host_driver_failed(h, "reuse");
+    w->is_retained = a->flags & EBSP_ADD_RETAIN;
+    h->added[h->n_added++] =
+        (struct policy_host_added){w->retained_version, a->worker, true};
+    return 0;
+}
+
+static bool
+has_ranked(const struct policy_host *h)
+{
+    return h->config.lib->p.needs & EBSP_CAN_RANKED;
+}
+
 static int
 do_add(struct policy_host *h, const struct ebsp_action *a)
 {
-    struct policy_host_worker *w =
-        policy_host_get_held(h, "ADD", a->worker, true);
     struct policy_host_command add = {.kind = a->kind, .weight = a->weight};
+    struct policy_host_worker *w;
 
-    if (!w)
-        return -1;
-    if (h->n_added >= MAX_ADDED)
-        return policy_host_fail(h, "%zu pushes without a COMMIT", h->n_added);
-    if (h->n_added == h->cap_added) {
-        struct policy_host_added *v =
-            mem_resize(h->added, h->cap_added, 2 * h->cap_added, sizeof *v);
-
-        if (!v)
-            return err_nomem(&h->err);
-        h->added = v;
-        h->cap_added *= 2;
-    }
-    if (policy_host_command(h, a->worker, &add) != 0)
+    if (a->flags & ~(has_ranked(h) ? EBSP_ADD_RETAIN : 0))
+        return policy_host_fail(h,
+                                "ADD with a value in \"flags\", expected 0%s",
+                                has_ranked(h) ? " or EBSP_ADD_RETAIN" : "");
+    if (a->worker < h->config.max_workers && h->workers[a->worker].is_retained)
+        return reuse(h, a);
+    w = policy_host_get_held(h, "ADD", a->worker, true);
+    if (!w || reserve_added(h) != 0 ||
+        ((a->flags & EBSP_ADD_RETAIN) && retain(h, a->worker) != 0) ||
+        policy_host_command(h, a->worker, &add) != 0)
         return -1;
     w->has_push = false;
     w->carries = w->is_local;
     if (w->is_local)
         return 0;
     h->added[h->n_added++] =
-        (struct policy_host_added){w->base_version, a->worker};
+        (struct policy_host_added){w->base_version, a->worker, false};
     h->samples_added += w->samples;
     return 0;
+}
+
+static int
+check_staleness(struct policy_host *h, uint32_t worker, uint64_t staleness)
+{
+    if (!(h->bounds.flags & EBSP_BOUND_STALENESS) ||
+        staleness <= h->bounds.max_staleness)
+        return 0;
+    return policy_host_fail(h,
+                            "promised a staleness of at most %llu, but the "
+                            "push of worker %u is %llu updates old",
+                            (unsigned long long)h->bounds.max_staleness, worker,
+                            (unsigned long long)staleness);
 }
 
 int
@@ -85,13 +151,8 @@ policy_host_count_push(struct policy_host *h, uint32_t worker,
 {
     uint64_t last = POLICY_HOST_HISTOGRAM - 1;
 
-    if ((h->bounds.flags & EBSP_BOUND_STALENESS) &&
-        staleness > h->bounds.max_staleness)
-        return policy_host_fail(h,
-                                "promised a staleness of at most %llu, but the "
-                                "push of worker %u is %llu updates old",
-                                (unsigned long long)h->bounds.max_staleness,
-                                worker, (unsigned long long)staleness);
+    if (check_staleness(h, worker, staleness) != 0)
+        return -1;
     h->stats.sum_staleness += staleness;
     h->stats.applied++;
     if (staleness > h->stats.max_staleness)
@@ -107,8 +168,8 @@ policy_host_count_staleness(struct policy_host *h)
 {
     for (const struct policy_host_added *a = h->added;
          a < h->added + h->n_added; a++)
-        if (policy_host_count_push(h, a->worker,
-                                   h->stats.version - a->base_version) != 0)
+        if ((a->is_reused ? check_staleness : policy_host_count_push)(
+                h, a->worker, h->stats.version - a->base_version) != 0)
             return -1;
     return 0;
 }
@@ -135,16 +196,35 @@ offers_shares(const struct policy_host *h)
 }
 
 static int
+debias(struct policy_host *h, const struct ebsp_action *a)
+{
+    const struct policy_host_driver *d = h->config.driver;
+
+    if (!(a->flags & EBSP_COMMIT_DEBIASED))
+        return a->steps == 0
+                   ? 0
+                   : policy_host_fail(
+                         h, "COMMIT with a value in \"steps\", expected 0");
+    if (!(a->flags & EBSP_COMMIT_COVERED))
+        return policy_host_fail(h, "COMMIT with DEBIASED, but without COVERED");
+    if (d->debias &&
+        d->debias(h->config.ctx, a->steps ? a->steps : 1, &h->err) != 0)
+        return policy_host_driver_failed(h, "debias");
+    return 0;
+}
+
+static int
 do_commit(struct policy_host *h, const struct ebsp_action *a)
 {
     const struct policy_host_driver *d = h->config.driver;
 
     if (h->n_added == 0)
         return policy_host_fail(h, "COMMIT of nothing: no push was added");
-    if (a->flags & ~(has_parts(h) ? EBSP_COMMIT_COVERED : 0))
+    if (a->flags &
+        ~(has_parts(h) ? EBSP_COMMIT_COVERED | EBSP_COMMIT_DEBIASED : 0))
         return policy_host_fail(h, "COMMIT with unknown flags, or without "
                                    "EBSP_CAN_PARTS in \"needs\"");
-    if (policy_host_count_staleness(h) != 0)
+    if (policy_host_count_staleness(h) != 0 || debias(h, a) != 0)
         return -1;
     if (d->commit && d->commit(h->config.ctx, a->weight, (uint32_t)h->n_added,
                                h->samples_added, a->flags & EBSP_COMMIT_COVERED,
@@ -179,13 +259,20 @@ check_parts(const struct policy_host *h, const struct ebsp_action *a)
 {
     bool is_partial = a->flags & EBSP_RELEASE_PARTIAL;
     bool is_narrow = a->begin != 0 || a->end != 0 || a->draw != 0;
+    bool is_ranked = a->flags & EBSP_RELEASE_RANKED;
+    bool wraps = is_ranked && a->begin < 1 && a->end <= a->begin + 1;
 
     if ((is_partial || is_narrow) && !has_parts(h))
         return "PARTIAL, begin, end or draw without EBSP_CAN_PARTS in "
                "\"needs\"";
     if (is_partial && (a->contribution != EBSP_PUSH_GRADIENT || a->steps > 1))
         return "PARTIAL is for the gradient of one step";
-    if (is_narrow && !(a->begin >= 0 && a->begin < a->end && a->end <= 1))
+    if (is_ranked && !has_ranked(h))
+        return "RANKED without EBSP_CAN_RANKED in \"needs\"";
+    if (!is_ranked && (a->flags & EBSP_RELEASE_BY_CHANGE))
+        return "BY_CHANGE without RANKED";
+    if (is_narrow &&
+        !(a->begin >= 0 && a->begin < a->end && (a->end <= 1 || wraps)))
         return "expected 0 <= begin < end <= 1";
     if (is_narrow &&
         (a->contribution != EBSP_PUSH_MODEL || (a->flags & EBSP_RELEASE_KEEP)))
@@ -220,7 +307,8 @@ check_release(const struct policy_host *h, const struct policy_host_worker *w,
         return "START has not come yet";
     if (a->flags &
         ~(EBSP_RELEASE_KEEP | EBSP_RELEASE_FRESH | EBSP_RELEASE_PARTIAL |
-          EBSP_RELEASE_LEVELS | EBSP_RELEASE_SCALED |
+          EBSP_RELEASE_LEVELS | EBSP_RELEASE_SCALED | EBSP_RELEASE_RANKED |
+          EBSP_RELEASE_BY_CHANGE | (h->has_peers ? EBSP_RELEASE_ANCHOR : 0) |
           (offers_shares(h) ? EBSP_RELEASE_REST : 0)))
         return "unknown flags";
     if ((a->flags & EBSP_RELEASE_KEEP) && !w->has_params)
@@ -277,6 +365,7 @@ do_release(struct policy_host *h, const struct ebsp_action *a)
         .rest = a->flags & EBSP_RELEASE_REST,
         .fresh = a->flags & EBSP_RELEASE_FRESH,
         .scaled = a->flags & EBSP_RELEASE_SCALED,
+        .anchors = a->flags & EBSP_RELEASE_ANCHOR,
         .levels = (a->flags & EBSP_RELEASE_LEVELS) &&
                   a->contribution == EBSP_PUSH_DELTA,
         .limit_ns = a->limit_ns,
@@ -286,6 +375,9 @@ do_release(struct policy_host *h, const struct ebsp_action *a)
         how.begin = a->begin;
         how.end = a->end;
         how.draw = a->draw;
+        if (a->flags & EBSP_RELEASE_RANKED)
+            how.ranked = a->flags & EBSP_RELEASE_BY_CHANGE ? UNITS_BY_CHANGE
+                                                           : UNITS_BY_NORM;
     }
     if (policy_host_command(
             h, a->worker,
@@ -333,7 +425,8 @@ enum {
     USES_EDGES = 32,
     USES_COOKIE = 64,
     USES_RANGE = 128,
-    USES_TASK = 256
+    USES_TASK = 256,
+    USES_STEPS = 512
 };
 
 static const struct action_kind {
@@ -341,13 +434,14 @@ static const struct action_kind {
     unsigned uses;
     int (*run)(struct policy_host *h, const struct ebsp_action *a);
 } kinds[] = {
-    [EBSP_ACTION_ADD] = {"ADD", USES_WORKER | USES_WEIGHT, do_add},
-    [EBSP_ACTION_COMMIT] = {"COMMIT", USES_WEIGHT | USES_FLAGS | USES_TASK,
+    [EBSP_ACTION_ADD] = {"ADD", USES_WORKER | USES_WEIGHT | USES_FLAGS, do_add},
+    [EBSP_ACTION_COMMIT] = {"COMMIT",
+                            USES_WEIGHT | USES_FLAGS | USES_TASK | USES_STEPS,
                             do_commit},
     [EBSP_ACTION_DROP] = {"DROP", USES_WORKER, do_drop},
     [EBSP_ACTION_RELEASE] = {"RELEASE",
                              USES_WORKER | USES_HOW | USES_RANGE | USES_FLAGS |
-                                 USES_TASK,
+                                 USES_TASK | USES_STEPS,
                              do_release},
     [EBSP_ACTION_WAKE] = {"WAKE", USES_TIME | USES_COOKIE, do_wake},
     [EBSP_ACTION_MIX] = {"MIX", USES_WEIGHT | USES_FLAGS | USES_EDGES,
@@ -389,6 +483,8 @@ get_stray_field(const struct ebsp_action *a, unsigned uses)
         return "flags";
     if (!(uses & USES_TASK) && a->task != 0)
         return "task";
+    if (!(uses & USES_STEPS) && a->steps != 0)
+        return "steps";
     if (!(uses & USES_HOW)) {
         if (a->limit_ns != 0)
             return "limit_ns";
@@ -396,8 +492,8 @@ get_stray_field(const struct ebsp_action *a, unsigned uses)
             return "draw";
         if (a->bits != 0 || a->overlap != 0)
             return a->bits != 0 ? "bits" : "overlap";
-        if (a->steps != 0 || a->batch != 0)
-            return a->steps != 0 ? "steps" : "batch";
+        if (a->batch != 0)
+            return "batch";
         if (a->contribution != 0 || a->lr_factor != 0)
             return a->contribution != 0 ? "contribution" : "lr_factor";
     }

@@ -87,7 +87,7 @@ record(struct policy_host *h, const struct mix *m)
 
         if (mix_gives(x)) {
             h->added[h->n_added++] =
-                (struct policy_host_added){w->base_version, x->worker};
+                (struct policy_host_added){w->base_version, x->worker, false};
             w->carries = false;
         }
         if (mix_takes(x)) {

@@ -88,6 +88,7 @@ deliver_leave(struct policy_host *h, uint32_t worker, uint32_t reason)
         h->stats.running--;
     else if (w->state == POLICY_HOST_HELD)
         h->stats.held--;
+    w->is_retained &= reason == EBSP_LEAVE_FINISHED;
     w->state = POLICY_HOST_ABSENT;
     clocks_leave(&h->clocks, worker);
     prepare(h, EBSP_EVENT_LEAVE, worker)->reason = reason;
@@ -249,6 +250,7 @@ policy_host_push(struct policy_host *h, int64_t now_ns, uint32_t worker,
     gap = clock - clocks_least(&h->clocks, clock);
     w->state = POLICY_HOST_HELD;
     w->has_push = true;
+    w->is_retained = false;
     w->samples = push->samples;
     h->stats.running--;
     h->stats.held++;

@@ -33,6 +33,9 @@ struct mix;
 struct policy_lib;
 struct policy_host;
 
+/* The order of the hidden units. */
+enum unit_order { UNITS_SHUFFLED, UNITS_BY_NORM, UNITS_BY_CHANGE };
+
 /* The settings of a released worker; see struct ebsp_action. */
 struct policy_host_release {
     bool keep;             /* continue with its current parameters */
@@ -48,6 +51,8 @@ struct policy_host_release {
     bool partial;          /* the limit may cut its one gradient short */
     double begin, end;     /* of the hidden units; end 0: all */
     uint64_t draw;
+    enum unit_order ranked;
+    bool anchors;  /* its distances are from the model that it begins with */
     bool rest;     /* in lockstep: it gets no more shares */
     uint32_t bits; /* of each number: 32, 16, 8 or 4; 0: the job's codecs */
     uint32_t task;
@@ -109,6 +114,12 @@ struct policy_host_value {
  * filled, which ends the run.  NULL entries are no-ops (release: accepted). */
 struct policy_host_driver {
     int (*add)(void *ctx, uint32_t worker, double weight, struct err *err);
+    /* Comes before an `add` whose push is to be kept. */
+    int (*retain)(void *ctx, uint32_t worker, struct err *err);
+    /* Adds the push that was kept once more, without its samples. */
+    int (*reuse)(void *ctx, uint32_t worker, double weight, struct err *err);
+    /* Comes before a `commit` with EBSP_COMMIT_DEBIASED. */
+    int (*debias)(void *ctx, uint32_t rounds, struct err *err);
     /* pushes, samples: added since the last commit */
     int (*commit)(void *ctx, double weight, uint32_t pushes, uint64_t samples,
                   bool is_covered, uint32_t task, struct err *err);

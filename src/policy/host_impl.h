@@ -43,14 +43,16 @@ struct policy_host_peer {
 
 struct policy_host_worker {
     enum policy_host_state state;
-    bool has_push;         /* arrived, and neither added nor dropped */
-    bool has_params;       /* received since it joined */
-    bool is_local;         /* its last order was LOCAL */
-    bool is_ahead;         /* its last order had an overlap */
-    bool carries;          /* LOCAL work is in its model only */
-    uint64_t clock;        /* until it is in `clocks`: its initial value */
-    uint64_t base_version; /* of its parameters */
-    uint64_t samples;      /* of the push */
+    bool has_push;             /* arrived, and neither added nor dropped */
+    bool has_params;           /* received since it joined */
+    bool is_local;             /* its last order was LOCAL */
+    bool is_ahead;             /* its last order had an overlap */
+    bool carries;              /* LOCAL work is in its model only */
+    bool is_retained;          /* its last push was added, and is kept */
+    uint64_t clock;            /* until it is in `clocks`: its initial value */
+    uint64_t base_version;     /* of its parameters */
+    uint64_t retained_version; /* of those that this push was computed on */
+    uint64_t samples;          /* of the push */
     int64_t released_ns;
     uint32_t task; /* of its last order */
 };
@@ -59,6 +61,7 @@ struct policy_host_worker {
 struct policy_host_added {
     uint64_t base_version;
     uint32_t worker;
+    bool is_reused; /* it was added before, and has been counted */
 };
 
 /* A MIX that waits for the driver, or an action behind it. */

@@ -144,8 +144,11 @@ read_parts(struct event *e, struct err *err)
     v->partial = jcur_has(&e->at, "partial");
     if (!at.v)
         return 0;
+    if (get_u32(e, "ranked", 1, 2, &v->ranked, err) != 0)
+        return -1;
     if (json_unpack(at.v, "[FFI!]", &v->begin, &v->end, &draw) != 0 ||
-        v->begin < 0 || v->begin >= v->end || v->end > 1 || v->keep ||
+        v->begin < 0 || v->begin >= fmin(v->end, 1) ||
+        v->end > (v->ranked ? v->begin : 0) + 1 || v->keep ||
         v->contribution != EBSP_PUSH_MODEL)
         return jcur_fail(&at, err,
                          "expected [begin, end, draw] of a pulled model");
@@ -189,6 +192,7 @@ read_release(struct event *e, struct err *err)
     v->scaled = jcur_has(&e->at, "scaled");
     v->levels = jcur_has(&e->at, "levels");
     v->rests = jcur_has(&e->at, "rests");
+    v->anchors = jcur_has(&e->at, "anchors");
     v->limit_ns = llround(limit_s * 1e9);
     c->first = (uint64_t)first;
     return read_parts(e, err);
@@ -239,6 +243,13 @@ read_add(struct event *e, struct err *err)
     e->add.is_local = jcur_has(&e->at, "local");
     return get_count(e, "iteration", &e->add.iteration, err) != 0 ||
            get_measure(e, "weight", &e->add.weight, err) != 0;
+}
+
+static int
+read_debias(struct event *e, struct err *err)
+{
+    e->debias_rounds = 1;
+    return get_u32(e, "rounds", 1, UINT32_MAX, &e->debias_rounds, err);
 }
 
 static int
@@ -377,6 +388,7 @@ static const struct kind {
     [EVENT_CHECKPOINT] = {"checkpoint", false, read_checkpoint},
     [EVENT_CHECKPOINT_FAILED] = {"checkpoint_failed", false, NULL},
     [EVENT_COMMIT] = {"commit", false, read_commit},
+    [EVENT_DEBIAS] = {"debias", false, read_debias},
     [EVENT_DROP] = {"drop", true, NULL},
     [EVENT_EMULATE] = {"emulate", false, NULL},
     [EVENT_END] = {"end", false, read_end},
@@ -398,7 +410,9 @@ static const struct kind {
     [EVENT_RECOVER] = {"recover", false, read_undone},
     [EVENT_REJECT] = {"reject", true, NULL},
     [EVENT_RELEASE] = {"release", true, read_release},
+    [EVENT_RETAIN] = {"retain", true, read_add},
     [EVENT_RETRY] = {"retry", true, NULL},
+    [EVENT_REUSE] = {"reuse", true, read_add},
     [EVENT_RUN] = {"run", false, read_run},
     [EVENT_SKIP] = {"skip", true, NULL},
     [EVENT_SNAPSHOT] = {"snapshot", false, read_snapshot},

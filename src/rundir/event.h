@@ -23,6 +23,7 @@ enum event_kind {
     EVENT_CHECKPOINT,
     EVENT_CHECKPOINT_FAILED,
     EVENT_COMMIT,
+    EVENT_DEBIAS,
     EVENT_DROP,
     EVENT_EMULATE,
     EVENT_END,
@@ -44,7 +45,9 @@ enum event_kind {
     EVENT_RECOVER,
     EVENT_REJECT,
     EVENT_RELEASE,
+    EVENT_RETAIN,
     EVENT_RETRY,
+    EVENT_REUSE,
     EVENT_RUN,
     EVENT_SKIP,
     EVENT_SNAPSHOT,
@@ -104,9 +107,10 @@ struct event_release {
     int64_t version; /* of the parameters */
     double held_s;   /* how long the policy held the worker */
     bool keep;
-    bool fresh, scaled, levels, partial, rests;
+    bool fresh, scaled, levels, partial, rests, anchors;
     double begin, end; /* of the hidden units; end 0: all */
     uint64_t draw;
+    uint32_t ranked; /* enum unit_order */
     int64_t limit_ns;
     uint32_t contribution; /* EBSP_PUSH_* */
     double lr_factor;      /* absent: 1 */
@@ -206,7 +210,8 @@ struct event {
         struct event_join join;
         struct event_release release;
         struct event_push push;
-        struct event_add add;
+        struct event_add add; /* also for "retain" and "reuse" */
+        uint32_t debias_rounds;
         struct event_commit commit;
         struct event_mix mix;
         struct event_note note;

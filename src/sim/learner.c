@@ -271,6 +271,30 @@ learner_add(struct learner *l, uint32_t worker, double weight, struct err *err)
 }
 
 int
+learner_retain(struct learner *l, uint32_t worker, struct err *err)
+{
+    struct learner_worker *p = &l->worker[worker];
+
+    if (!p->state.push || p->order.contribution == EBSP_PUSH_LOCAL)
+        return err_set(err, ERR_CONFIG, "worker %u has no numbers to retain",
+                       worker);
+    return ledger_retain(&l->ledger, &p->order, p->state.push, err);
+}
+
+int
+learner_reuse(struct learner *l, uint32_t worker, double weight,
+              struct err *err)
+{
+    return ledger_reuse(&l->ledger, &l->worker[worker].order, weight, err);
+}
+
+int
+learner_debias(struct learner *l, uint32_t rounds, struct err *err)
+{
+    return store_debias(l->ledger.store, rounds, err);
+}
+
+int
 learner_commit(struct learner *l, double weight, uint32_t pushes,
                bool is_covered, double *lr, struct err *err)
 {

@@ -49,6 +49,11 @@ const struct policy_host_push *learner_get_push(const struct learner *l,
 const struct order *learner_get_order(const struct learner *l, uint32_t worker);
 int learner_add(struct learner *l, uint32_t worker, double weight,
                 struct err *err);
+/* These three do what the functions of a policy's driver say. */
+int learner_retain(struct learner *l, uint32_t worker, struct err *err);
+int learner_reuse(struct learner *l, uint32_t worker, double weight,
+                  struct err *err);
+int learner_debias(struct learner *l, uint32_t rounds, struct err *err);
 /* *lr: the learning rate of this update. */
 int learner_commit(struct learner *l, double weight, uint32_t pushes,
                    bool is_covered, double *lr, struct err *err);

@@ -81,6 +81,43 @@ drive_add(void *ctx, uint32_t worker, double weight, struct err *err)
 }
 
 static int
+drive_retain(void *ctx, uint32_t worker, struct err *err)
+{
+    struct replay *p = ctx;
+    bool over;
+
+    if (expect(p, "retain", worker, &over, err) != 0)
+        return -1;
+    return over ? 0 : replay_follow(p, err);
+}
+
+static int
+drive_reuse(void *ctx, uint32_t worker, double weight, struct err *err)
+{
+    struct replay *p = ctx;
+    bool over;
+
+    if (expect(p, "reuse", worker, &over, err) != 0 ||
+        (!over &&
+         compare(p, POLICY, "weight", p->e.add.weight, weight, err) != 0))
+        return -1;
+    return over ? 0 : replay_follow(p, err);
+}
+
+static int
+drive_debias(void *ctx, uint32_t rounds, struct err *err)
+{
+    struct replay *p = ctx;
+    bool over;
+
+    if (expect(p, "debias", EVENT_NO_RANK, &over, err) != 0 ||
+        (!over &&
+         compare(p, POLICY, "rounds", p->e.debias_rounds, rounds, err) != 0))
+        return -1;
+    return over ? 0 : replay_follow(p, err);
+}
+
+static int
 drive_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
              bool is_covered, uint32_t task, struct err *err)
 {
@@ -160,6 +197,8 @@ compare_wishes(const struct replay *p, const struct policy_host_release *how,
         {"part", v->begin, how->begin},
         {"part", v->end, how->end},
         {"part", (double)v->draw, (double)how->draw},
+        {"ranked", v->ranked, how->ranked},
+        {"anchors", v->anchors, how->anchors},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(f); i++)
@@ -246,6 +285,9 @@ drive_get_progress(void *ctx, uint32_t worker)
 
 const struct policy_host_driver replay_driver = {
     .add = drive_add,
+    .retain = drive_retain,
+    .reuse = drive_reuse,
+    .debias = drive_debias,
     .commit = drive_commit,
     .drop = drive_drop,
     .release = drive_release,

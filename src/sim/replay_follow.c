@@ -40,6 +40,8 @@ follow_release(struct replay *p, struct err *err)
                                       .begin = v->begin,
                                       .end = v->end,
                                       .draw = v->draw,
+                                      .ranked = (enum unit_order)v->ranked,
+                                      .anchors = v->anchors,
                                       .task = p->e.task};
     const struct jcur *at = &p->e.at;
     const struct order *s;
@@ -92,6 +94,32 @@ follow_add(struct replay *p, struct err *err)
 }
 
 static int
+follow_retain(struct replay *p, struct err *err)
+{
+    uint32_t rank;
+
+    return get_pending(p, &rank, err) == 0 ? learner_retain(p->l, rank, err)
+                                           : -1;
+}
+
+static int
+follow_reuse(struct replay *p, struct err *err)
+{
+    const struct event_add *v = &p->e.add;
+    const struct retained *kept;
+    uint32_t rank;
+
+    if (replay_get_rank(p, &rank, err) != 0 ||
+        check_weight(p, v->weight, err) != 0)
+        return -1;
+    kept = learner_get_order(p->l, rank)->retained;
+    if (!kept || kept->order.iteration != (uint64_t)v->iteration)
+        return jcur_fail(&p->e.at, err,
+                         "this push of worker %u is not retained", rank);
+    return learner_reuse(p->l, rank, v->weight, err);
+}
+
+static int
 follow_commit(struct replay *p, struct err *err)
 {
     const struct event_commit *v = &p->e.commit;
@@ -128,6 +156,12 @@ replay_follow(struct replay *p, struct err *err)
     switch (p->e.kind) {
     case EVENT_ADD:
         return follow_add(p, err);
+    case EVENT_RETAIN:
+        return follow_retain(p, err);
+    case EVENT_REUSE:
+        return follow_reuse(p, err);
+    case EVENT_DEBIAS:
+        return learner_debias(p->l, p->e.debias_rounds, err);
     case EVENT_COMMIT:
         return follow_commit(p, err);
     case EVENT_DROP:

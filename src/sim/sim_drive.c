@@ -77,6 +77,31 @@ on_add(void *ctx, uint32_t worker, double weight, struct err *err)
 }
 
 static int
+on_retain(void *ctx, uint32_t worker, struct err *err)
+{
+    const struct sim *s = ctx;
+
+    return s->c->learner ? learner_retain(s->c->learner, worker, err) : 0;
+}
+
+static int
+on_reuse(void *ctx, uint32_t worker, double weight, struct err *err)
+{
+    const struct sim *s = ctx;
+
+    return s->c->learner ? learner_reuse(s->c->learner, worker, weight, err)
+                         : 0;
+}
+
+static int
+on_debias(void *ctx, uint32_t rounds, struct err *err)
+{
+    const struct sim *s = ctx;
+
+    return s->c->learner ? learner_debias(s->c->learner, rounds, err) : 0;
+}
+
+static int
 on_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
           bool is_covered, uint32_t task, struct err *err)
 {
@@ -396,6 +421,9 @@ on_get_progress(void *ctx, uint32_t worker)
 
 const struct policy_host_driver sim_driver = {
     .add = on_add,
+    .retain = on_retain,
+    .reuse = on_reuse,
+    .debias = on_debias,
     .commit = on_commit,
     .drop = on_drop,
     .release = on_release,

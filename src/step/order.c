@@ -204,6 +204,9 @@ begin_replica(struct step_order *s, struct err *err)
 
     s->state->params = replica_load(&s->state->replica);
     count_time(s, start);
+    if ((s->message->flags & MSG_ORDER_ANCHOR) &&
+        replica_set_anchor(&s->state->replica, err) != 0)
+        return -1;
     return need(s, &s->gradient, err);
 }
 
@@ -224,9 +227,12 @@ echo_replica(struct step_order *s)
 static int
 end_replica(struct step_order *s, struct err *err)
 {
+    const struct replica *r = &s->state->replica;
+
     (void)err;
-    tell_lie(s, s->state->replica.work, s->state->replica.start);
-    s->result.norm = s->result.distance = replica_measure(&s->state->replica);
+    tell_lie(s, r->work, r->start);
+    s->result.norm = replica_measure(r);
+    s->result.distance = r->anchor ? replica_measure_drift(r) : s->result.norm;
     return 0;
 }
 

@@ -37,7 +37,8 @@ replica_reset(struct replica *r)
     optim_free(r->optim);
     optim_free(r->outer);
     r->optim = r->outer = NULL;
-    r->model = r->start = r->work = r->sum = NULL;
+    mem_free(r->anchor);
+    r->model = r->start = r->work = r->sum = r->anchor = NULL;
 }
 
 void
@@ -177,6 +178,22 @@ replica_measure(const struct replica *r)
 {
     return sqrt(
         optim_square_distance(r->t, r->work, r->start, 0, r->t->n_floats));
+}
+
+int
+replica_set_anchor(struct replica *r, struct err *err)
+{
+    if (vec_need(&r->anchor, r->t->n_floats, err) != 0)
+        return -1;
+    memcpy(r->anchor, r->start, r->t->n_floats * sizeof *r->anchor);
+    return 0;
+}
+
+double
+replica_measure_drift(const struct replica *r)
+{
+    return sqrt(
+        optim_square_distance(r->t, r->work, r->anchor, 0, r->t->n_floats));
 }
 
 /* Adds an order's movement to a model that was mixed meanwhile. Running

@@ -55,6 +55,7 @@ struct replica {
     /* These belong to the computing thread while an order runs. */
     struct optim *optim;
     float *last_gradient; /* tracking */
+    float *anchor;        /* what distances are measured from; NULL: `start` */
     struct replica_rates {
         double sum;
         uint64_t n;
@@ -97,6 +98,11 @@ const float *replica_load(struct replica *r);
 /* Takes one step with this gradient, which it overwrites. */
 void replica_step(struct replica *r, float *gradient, double lr);
 double replica_measure(const struct replica *r);
+/* Makes the model that the order begins with the anchor. */
+int replica_set_anchor(struct replica *r, struct err *err);
+/* Returns the distance of the order's work from the anchor, which must be set.
+ */
+double replica_measure_drift(const struct replica *r);
 /* Adds the order's work to the model with this weight; 0 drops it. */
 void replica_add(struct replica *r, double weight);
 

@@ -2,6 +2,7 @@
 /* Pushes that cover only a part of the vector. */
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/vec.h"
 #include "store/store_impl.h"
 
 #include <ebsp/policy.h>
@@ -46,6 +47,33 @@ store_add_part(struct store *s, const float *push,
     }
     s->kind = kind;
     s->weight_sum += weight;
+    return 0;
+}
+
+/* A partial gradient has whole tensors, so one number tells for all. */
+int
+store_debias(struct store *s, uint32_t rounds, struct err *err)
+{
+    if (s->kind != EBSP_PUSH_GRADIENT)
+        return err_set(err, ERR_POLICY,
+                       "EBSP_COMMIT_DEBIASED is for gradients");
+    if (!s->n_covered &&
+        !(s->n_covered = mem_alloc(s->t->n, sizeof *s->n_covered)))
+        return err_nomem(err);
+    if (open_cover(s, err) != 0)
+        return -1;
+    s->n_rounds += rounds;
+    for (size_t i = 0; i < s->t->n; i++) {
+        const struct segment *seg = &s->t->seg[i];
+
+        if (seg->kind == SEGMENT_STAT ||
+            (s->whole_weight == 0 && s->cover[seg->offset] == 0))
+            continue;
+        s->n_covered[i]++;
+        vec_scale(s->sum + seg->offset,
+                  (float)((double)s->n_rounds / (double)s->n_covered[i]),
+                  seg->count);
+    }
     return 0;
 }
 

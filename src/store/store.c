@@ -12,6 +12,7 @@
 #include "wire/pieces.h"
 
 #include <assert.h>
+#include <string.h>
 
 #define MIN_THREADED ((size_t)1 << 18) /* floats */
 #define MAX_THREADS  4 /* more threads do not add memory bandwidth */
@@ -132,6 +133,7 @@ store_free(struct store *s)
     mem_free(s->sum);
     mem_free(s->cover);
     aggregator_free(s->aggregator);
+    mem_free(s->n_covered);
     mem_free(s->added);
     mem_free(s);
 }
@@ -320,6 +322,20 @@ store_publish(struct store *s, struct params *p)
     }
     p->version = version;
     p->n_sums = 0;
+}
+
+int
+store_replace(struct store *s, const float *v, struct err *err)
+{
+    struct params *p = store_get_writable(s);
+    uint64_t version = s->now->version;
+
+    if (!p)
+        return err_nomem(err);
+    memcpy(p->v, v, s->t->n_floats * sizeof *v);
+    store_publish(s, p);
+    p->version = version;
+    return 0;
 }
 
 /* ---- the accumulator ----------------------------------------------------- */

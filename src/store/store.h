@@ -91,6 +91,9 @@ void store_set_setting(struct store *s, uint32_t group,
 void store_set_version(struct store *s, uint64_t version);
 uint64_t store_get_version(const struct store *s);
 
+/* Replaces the numbers of the parameters, and keeps their version. */
+int store_replace(struct store *s, const float *v, struct err *err);
+
 /* The current parameters; release them with store_unref. */
 struct params *store_ref(struct store *s);
 /* A further reference to parameters that the caller has one to. */
@@ -139,6 +142,10 @@ int store_add_part(struct store *s, const float *push,
  * The commit then leaves alone what none covers, and moves the parameters by
  * its weight towards a mean of models. */
 int store_average(struct store *s, struct err *err);
+/* Divides each tensor of an accumulator of gradients by the share of all rounds
+ * so far that have covered it.  This call counts for so many rounds, of which
+ * the accumulator has the last.  Call it before store_average. */
+int store_debias(struct store *s, uint32_t rounds, struct err *err);
 /* Call it before this memory is used for something else: if it was added, it is
  * read now. */
 int store_flush_push(struct store *s, const float *push, struct err *err);

@@ -41,7 +41,9 @@ struct store {
      */
     float *cover; /* NULL until needed */
     bool has_cover, is_averaged;
-    double whole_weight;           /* of the other pushes */
+    double whole_weight; /* of the other pushes */
+    /* For store_debias: rounds in all, and those that covered each segment. */
+    uint64_t n_rounds, *n_covered;
     struct aggregator *aggregator; /* NULL: updates are weighted sums */
 };
 

@@ -295,7 +295,7 @@ msg_get_order(struct msg_order *m, const void *p, size_t n, struct err *err)
                                         MSG_ORDER_FRESH | MSG_ORDER_TERMS |
                                         MSG_ORDER_PARTIAL | MSG_ORDER_LEVELS |
                                         MSG_ORDER_BITS | MSG_ORDER_OVERLAP |
-                                        MSG_ORDER_TASK)))
+                                        MSG_ORDER_TASK | MSG_ORDER_ANCHOR)))
         err_set(err, ERR_PROTO, "ORDER: unknown bits in flags %#" PRIx32,
                 m->flags);
     has_terms = m->flags & MSG_ORDER_TERMS;

@@ -137,7 +137,8 @@ enum {
     MSG_ORDER_PACKED = 1u << 9,   /* bulk has their difference: codec/copy.h */
     MSG_ORDER_BITS = 1u << 10,    /* it has `bits` */
     MSG_ORDER_OVERLAP = 1u << 11, /* it has `overlap` */
-    MSG_ORDER_TASK = 1u << 12     /* it has `task` */
+    MSG_ORDER_TASK = 1u << 12,    /* it has `task` */
+    MSG_ORDER_ANCHOR = 1u << 13   /* later distances are from its first model */
 };
 
 /* The flags by which an order says where its parameters come from. */

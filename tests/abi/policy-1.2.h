@@ -172,15 +172,25 @@ enum {
  * workers, because their models will be averaged. */
 #define EBSP_RELEASE_SCALED (UINT32_C(1) << 5)
 /* RELEASE: the hidden units are in the order of the falling norm of their
- * incoming weights.  That order is made anew when `draw` changes. */
+ * incoming weights.  That order is made anew when `draw` changes.  An `end`
+ * above 1 goes on with its first units. */
 #define EBSP_RELEASE_RANKED (UINT32_C(1) << 6)
+/* RELEASE, with RANKED: the norm is that of the change of these weights since
+ * the start of the run. */
+#define EBSP_RELEASE_BY_CHANGE (UINT32_C(1) << 7)
+/* RELEASE by a decentralized policy: the `distance` of this and later pushes is
+ * measured from the model that this order begins with. */
+#define EBSP_RELEASE_ANCHOR (UINT32_C(1) << 8)
 
-/* ADD: the push is kept until the worker's next push or its LEAVE, and may be
- * ADDed again.  Its samples count once. */
+/* ADD: the push is kept until the worker's next PUSH, JOIN or LEAVE(LOST), and
+ * may be ADDed again.  Its samples count once. */
 #define EBSP_ADD_RETAIN (UINT32_C(1) << 0)
 
 /* COMMIT: each number is the mean of the pushes that cover it. */
 #define EBSP_COMMIT_COVERED (UINT32_C(1) << 0)
+/* COMMIT of gradients, with COVERED: each tensor is divided by the share of all
+ * rounds so far that have covered it.  It stands for `steps` rounds. */
+#define EBSP_COMMIT_DEBIASED (UINT32_C(1) << 1)
 
 /* MIX: the job's "outer" optimizer acts. */
 #define EBSP_MIX_OUTER (UINT32_C(1) << 0)
@@ -281,12 +291,12 @@ enum {
  * SNAPSHOT, MIXED.  Such a policy is decentralized: all its orders are LOCAL.
  */
 #define EBSP_CAN_PEERS (UINT64_C(1) << 4)
-/* begin, end and draw of RELEASE, PARTIAL, COVERED */
+/* begin, end and draw of RELEASE, PARTIAL, COVERED, DEBIASED */
 #define EBSP_CAN_PARTS (UINT64_C(1) << 5)
 /* The coordinator trains on shared samples: ADD with EBSP_SERVER as the worker,
  * `steps` of ADD and MIX */
 #define EBSP_CAN_SHARED (UINT64_C(1) << 6)
-/* RANKED, RETAIN */
+/* RANKED, BY_CHANGE, RETAIN */
 #define EBSP_CAN_RANKED (UINT64_C(1) << 7)
 /* A task is a pass through a stage of the network: PASS, PASSED */
 #define EBSP_CAN_STAGES (UINT64_C(1) << 8)

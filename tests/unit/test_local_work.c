@@ -136,7 +136,8 @@ test_subnets(void)
     g = graph_new(&root, NULL);
     for (unsigned half = 0; half < 2; half++) {
         if (!g || subnet_set(&s, g, &doc, 0.5, NULL) != 0 ||
-            subnet_place(&s, g, half / 2.0, 7, place, NULL) != 0)
+            subnet_place(&s, g, &(struct subnet_choice){half / 2.0, 7, NULL},
+                         place, NULL) != 0)
             abort();
         for (size_t i = 0; i < graph_get_segments(s.graph)->n_floats; i++)
             if (place[i] != SUBNET_GAP)

@@ -157,6 +157,33 @@ drive_add(void *ctx, uint32_t worker, double weight, struct err *err)
 }
 
 static int
+drive_retain(void *ctx, uint32_t worker, struct err *err)
+{
+    (void)err;
+    digest(ctx, EBSP_ADD_RETAIN, worker);
+    return 0;
+}
+
+static int
+drive_reuse(void *ctx, uint32_t worker, double weight, struct err *err)
+{
+    struct workload *s = ctx;
+    struct workload_seen seen = {
+        .kind = WORKLOAD_ADD, .worker = worker, .weight = weight};
+
+    s->n_uncommitted++;
+    return see_action(s, &seen, err);
+}
+
+static int
+drive_debias(void *ctx, uint32_t rounds, struct err *err)
+{
+    (void)err;
+    digest(ctx, EBSP_COMMIT_DEBIASED, rounds);
+    return 0;
+}
+
+static int
 drive_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
              bool is_covered, uint32_t task, struct err *err)
 {
@@ -241,6 +268,7 @@ drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
            (uint64_t)how->limit_ns << 1 | how->fresh);
     digest(s, get_bits(how->begin), get_bits(how->end));
     digest(s, how->draw, (uint64_t)how->task << 1 | how->partial);
+    digest(s, how->ranked, how->anchors);
     if (!how->keep)
         workload_give_back(s, w, 0);
     w->is_local = how->contribution == EBSP_PUSH_LOCAL;
@@ -307,6 +335,9 @@ drive_get_progress(void *ctx, uint32_t worker)
 
 const struct policy_host_driver workload_driver = {
     .add = drive_add,
+    .retain = drive_retain,
+    .reuse = drive_reuse,
+    .debias = drive_debias,
     .commit = drive_commit,
     .drop = drive_drop,
     .release = drive_release,
