@@ -366,11 +366,13 @@ remove_old(const struct checkpoint_place *place, uint64_t version)
 /* Is there a whole checkpoint of this version?  Its content would be the same.
  * A damaged one is replaced once the draft is complete. */
 static int
-find_same(const char *dir, bool *same, struct err *err)
+find_same(const char *dir, const struct snapshot *s, bool *same,
+          struct err *err)
 {
     struct err why = ERR_INIT;
 
-    *same = fs_exists(dir) && checkpoint_check(dir, &why) == 0;
+    *same = !s->state.is_revised && fs_exists(dir) &&
+            checkpoint_check(dir, &why) == 0;
     return why.code == ERR_NOMEM ? err_nomem(err) : 0;
 }
 
@@ -382,7 +384,7 @@ checkpoint_write(const struct checkpoint_place *place, const struct snapshot *s,
     char *dir = rundir_checkpoint(place->run, version);
     char *draft = rundir_checkpoint_draft(place->run, version);
     bool same = false;
-    int r = dir && draft ? find_same(dir, &same, err) : err_nomem(err);
+    int r = dir && draft ? find_same(dir, s, &same, err) : err_nomem(err);
 
     if (r == 0 && !same &&
         (fs_remove(draft, err) != 0 || write_files(draft, place, s, err) != 0 ||

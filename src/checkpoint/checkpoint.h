@@ -29,6 +29,9 @@ struct checkpoint_state {
     double best_accuracy;     /* NaN: none yet */
     struct patience patience; /* best.samples 0: no evaluation yet */
     uint64_t histogram[POLICY_HOST_HISTOGRAM];
+    /* The parameters have changed without an update, so a checkpoint of the
+     * same version is replaced.  This is not saved. */
+    bool is_revised;
 };
 
 /* Everything that a checkpoint holds, at one moment: a reference to the

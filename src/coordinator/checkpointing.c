@@ -65,6 +65,7 @@ coordinator_save_checkpoint(struct coordinator *co, bool final)
     events_end(co->c.events);
     events_flush(co->c.events); /* stored before the checkpoint */
     coordinator_get_sums(co, &st);
+    st.is_revised = co->is_recalibrated;
     snap =
         snapshot_new(co->c.job, co->ledger.store, co->ledger.assign, &st, &err);
     if (snap && co->placement->save(co, snap, final, &err) == 0)

@@ -223,6 +223,7 @@ struct coordinator {
         int64_t stop_asked_ns; /* when a user asked for the end; 0: never */
     } clock;
     bool concluded;        /* the final parameters are known */
+    bool is_recalibrated;  /* they have new running statistics */
     bool hasty;            /* interrupted: pending evaluations are skipped */
     uint64_t n_given_back; /* mini-batches that returned to the queue */
 

@@ -2,6 +2,7 @@
 /* The end of a run, successful or not. */
 #include "base/clock.h"
 #include "coordinator/coordinator_impl.h"
+#include "ledger/recalibration.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -100,10 +101,27 @@ coordinator_check_over(struct coordinator *co)
     over(co);
 }
 
-/* at_ns: when the final parameters were known. */
+/* A failure is no reason to lose the trained parameters. */
 static void
-end_event(struct coordinator *co, int64_t at_ns)
+recalibrate(struct coordinator *co)
 {
+    struct recalibration r = {
+        .job = co->c.job, .data = co->c.data, .augment = co->c.augment};
+    struct err err = ERR_INIT;
+
+    co->is_recalibrated = recalibration_apply(&r, co->ledger.store, &err) == 0;
+    if (!co->is_recalibrated)
+        log_warn(co->c.log, "run", "not recalibrated: %s", err.text);
+    recalibration_release(&r);
+}
+
+/* Completes the final parameters, and records them.  at_ns: when they were
+ * known. */
+static void
+end_training(struct coordinator *co, int64_t at_ns)
+{
+    if (co->c.job->recalibrate > 0 && !co->hasty)
+        recalibrate(co);
     events_begin(co->c.events, at_ns, "end");
     if (*co->stopped || co->failure.code)
         events_str(co->c.events, "why",
@@ -112,6 +130,8 @@ end_event(struct coordinator *co, int64_t at_ns)
     events_uint(co->c.events, "samples",
                 ledger_get_samples(&co->ledger) - co->ledger.unsaved.samples);
     events_uint(co->c.events, "updates", store_get_version(co->ledger.store));
+    if (co->is_recalibrated)
+        events_int(co->c.events, "recalibrated", 1);
     events_hex(co->c.events, "params_hash", ledger_params_hash(&co->ledger));
     events_end(co->c.events);
 }
@@ -139,7 +159,7 @@ conclude(struct coordinator *co)
 void
 coordinator_take_final_params(struct coordinator *co)
 {
-    end_event(co, clock_now_ns());
+    end_training(co, clock_now_ns());
     conclude(co);
 }
 
@@ -162,7 +182,7 @@ coordinator_begin_ending(struct coordinator *co, const char *why)
     if (co->phase != COORDINATOR_ENDING) /* the placement has failed */
         return;
     if (!is_gathering)
-        end_event(co, co->clock.end_ns);
+        end_training(co, co->clock.end_ns);
     log_info(co->c.log, "run", "ending: %s", why ? why : "all epochs done");
     if (!co->hasty)
         CALL_OPTIONAL(co->engine->let_finish, co);

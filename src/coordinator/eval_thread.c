@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "io/task_thread.h"
+#include "ledger/recalibration.h"
 
 #define NICE 10 /* training has priority */
 
@@ -18,6 +19,7 @@ struct eval_thread {
     const struct augment_config *augment;
     int threads;
     struct best *best;
+    struct recalibration recalibration;
     eval_thread_fn *on_result;
     void *ctx;
     struct task_thread *thread;
@@ -30,18 +32,21 @@ evaluate(struct eval_thread *w, struct eval_thread_result *r,
 {
     struct evaluator *e = w->evaluator;
     const struct dataset *d = w->data;
+    const float *params = r->params->v;
     struct score now;
 
     r->is_late = w->best && best_is_over(w->best);
     if (r->is_late)
         return 0;
     evaluator_choose(e, d->validation.n ? &d->validation : &d->test);
-    if (evaluator_run(e, r->params->v, stop, &r->eval, &r->err) != 0)
+    if (!r->is_own)
+        params = recalibration_run(&w->recalibration, params, stop, &r->err);
+    if (!params || evaluator_run(e, params, stop, &r->eval, &r->err) != 0)
         return -1;
     if (!w->best || r->is_own)
         return 0;
     now = (struct score){r->eval.accuracy, r->eval.loss, r->samples};
-    (void)best_offer(w->best, r->params->v, &now, &r->not_kept);
+    (void)best_offer(w->best, params, &now, &r->not_kept);
     r->best = best_get_score(w->best);
     r->patience = best_get_patience(w->best);
     r->is_over = best_is_over(w->best);
@@ -93,8 +98,8 @@ on_done(void *ctx, struct task *t)
 }
 
 struct eval_thread *
-eval_thread_new(uv_loop_t *loop, const struct graph *g, const struct dataset *d,
-                const struct augment_config *a, int threads, struct best *best,
+eval_thread_new(uv_loop_t *loop, const struct job *j, const struct dataset *d,
+                const struct augment_config *a, struct best *best,
                 eval_thread_fn *on_result, void *ctx, struct err *err)
 {
     static const struct task_handlers h = {.run = run, .on_done = on_done};
@@ -104,10 +109,12 @@ eval_thread_new(uv_loop_t *loop, const struct graph *g, const struct dataset *d,
         err_nomem(err);
         return NULL;
     }
-    w->graph = g;
+    w->graph = j->graph;
     w->data = d;
     w->augment = a;
-    w->threads = threads;
+    w->threads = (int)j->threads;
+    w->recalibration =
+        (struct recalibration){.job = j, .data = d, .augment = a};
     w->best = best;
     w->on_result = on_result;
     w->ctx = ctx;
@@ -173,5 +180,6 @@ eval_thread_close(struct eval_thread *w)
         return;
     task_thread_close(w->thread);
     evaluator_free(w->evaluator);
+    recalibration_release(&w->recalibration);
     mem_free(w);
 }

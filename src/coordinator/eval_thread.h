@@ -14,6 +14,7 @@
 #include <stdbool.h>
 
 struct eval_thread;
+struct job;
 
 struct eval_thread_result {
     struct params *params; /* the reference that eval_thread_submit was given;
@@ -37,8 +38,8 @@ typedef void eval_thread_fn(void *ctx, const struct eval_thread_result *r);
 
 /* Everything is borrowed.  best: keeps the best model; NULL: none is kept. */
 struct eval_thread *
-eval_thread_new(uv_loop_t *loop, const struct graph *g, const struct dataset *d,
-                const struct augment_config *a, int threads, struct best *best,
+eval_thread_new(uv_loop_t *loop, const struct job *j, const struct dataset *d,
+                const struct augment_config *a, struct best *best,
                 eval_thread_fn *on_result, void *ctx, struct err *err);
 /* Takes over the reference; the result returns it. */
 int eval_thread_submit(struct eval_thread *w, struct params *p,

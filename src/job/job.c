@@ -63,6 +63,7 @@ static const char *const job_keys[] = {
     "compress_back",
     "origin",
     "eval_workers",
+    "recalibrate",
     "$schema",
     NULL,
 };
@@ -244,6 +245,25 @@ read_emulate(struct job *j, struct jcur *at, struct err *err)
                           origin ? origin : "traces read in", err);
 }
 
+static int
+read_recalibrate(struct job *j, const struct jcur *root, struct err *err)
+{
+    const struct segtab *t = graph_get_segments(j->graph);
+    struct jcur at = jcur_key(root, "recalibrate");
+    int64_t n = 0;
+
+    if (jcur_int_or(root, "recalibrate", 0, 1 << 20, &n, err) != 0)
+        return -1;
+    j->recalibrate = (uint32_t)n;
+    for (size_t i = 0; i < t->n; i++)
+        if (t->seg[i].kind == SEGMENT_STAT && !t->seg[i].frozen)
+            return 0;
+    return n == 0 ? 0
+                  : jcur_fail(&at, err,
+                              "the network trains no batchnorm layer, whose "
+                              "statistics this would measure");
+}
+
 /* What a program would have itself: network, data and their settings. */
 static int
 read_network(struct job *j, const struct jcur *root, struct err *err)
@@ -255,6 +275,7 @@ read_network(struct job *j, const struct jcur *root, struct err *err)
 
     j->graph = graph_new(root, err);
     if (!j->graph || optim_config_parse(&j->optim, &optimizer, err) != 0 ||
+        read_recalibrate(j, root, err) != 0 ||
         assign_config_parse(&j->assign, &assignment, err) != 0 ||
         augment_config_parse(&j->augment, &augment, graph_get_input(j->graph),
                              err) != 0)

@@ -80,6 +80,7 @@ struct job {
     uint32_t checkpoint_keep;
     double eval_every;      /* epochs; 0: only at the end */
     uint32_t eval_workers;  /* ranks below it: their own models, too */
+    uint32_t recalibrate;   /* samples for new running statistics; 0: none */
     double max_seconds;     /* 0: no limit */
     double target_accuracy; /* 0..1; 0: none */
     struct stopping stopping;

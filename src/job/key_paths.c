@@ -128,6 +128,7 @@ const char *const job_key_paths[] = {
     "outer.scaled",
     "policy",
     "progress",
+    "recalibrate",
     "schedule",
     "schedule.gamma",
     "schedule.milestones",

@@ -10,4 +10,5 @@ libebsp_a_SOURCES += \
 	src/ledger/ledger_peers.c \
 	src/ledger/order.c \
 	src/ledger/ranking.c src/ledger/ranking.h \
+	src/ledger/recalibration.c src/ledger/recalibration.h \
 	src/ledger/retained.c

@@ -370,6 +370,7 @@ read_undone(struct event *e, struct err *err)
 static int
 read_end(struct event *e, struct err *err)
 {
+    e->end.is_recalibrated = jcur_has(&e->at, "recalibrated");
     return read_undone(e, err) != 0 ||
            get_text(e, "params_hash", &e->end.params_hash, err) != 0 ||
            get_text(e, "why", &e->end.why, err) != 0;

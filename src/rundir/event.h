@@ -223,6 +223,7 @@ struct event {
         const char *lost_then; /* "replace", "drop", ... */
         struct {
             const char *params_hash, *why;
+            bool is_recalibrated;
         } end;
     };
 };

@@ -37,6 +37,10 @@ learner_new(const struct job *job, struct err *err)
     if (r == 0)
         r = ledger_init_from(&l->ledger, err);
     if (r == 0) {
+        l->recalibration =
+            (struct recalibration){.job = &l->network.job,
+                                   .data = l->network.data,
+                                   .augment = &l->network.augment};
         l->evaluator =
             evaluator_new(l->network.job.graph, l->network.data,
                           &l->network.augment, (int)job->threads, err);
@@ -74,6 +78,7 @@ learner_free(struct learner *l)
     mem_free(l->step);
     ledger_release(&l->ledger);
     evaluator_free(l->evaluator);
+    recalibration_release(&l->recalibration);
     network_release(&l->network);
     mem_free(l);
 }
@@ -339,6 +344,14 @@ learner_reset_worker(struct learner *l, uint32_t worker)
 int
 learner_evaluate(struct learner *l, struct evaluation *e, struct err *err)
 {
-    return evaluator_run(l->evaluator, store_peek(l->ledger.store), NULL, e,
-                         err);
+    const float *params = recalibration_run(
+        &l->recalibration, store_peek(l->ledger.store), NULL, err);
+
+    return params ? evaluator_run(l->evaluator, params, NULL, e, err) : -1;
+}
+
+int
+learner_recalibrate(struct learner *l, struct err *err)
+{
+    return recalibration_apply(&l->recalibration, l->ledger.store, err);
 }

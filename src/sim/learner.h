@@ -64,6 +64,9 @@ int learner_drop(struct learner *l, uint32_t worker, struct err *err);
  * starts afresh. */
 void learner_reset_worker(struct learner *l, uint32_t worker);
 int learner_evaluate(struct learner *l, struct evaluation *e, struct err *err);
+/* Gives the final parameters new running statistics, if the job asks for that.
+ */
+int learner_recalibrate(struct learner *l, struct err *err);
 
 /* learner_verify.c: computes the worker's order again, if "faults.verify"
  * chooses it. */

@@ -3,6 +3,7 @@
 #ifndef EBSP_SIM_LEARNER_IMPL_H
 #define EBSP_SIM_LEARNER_IMPL_H
 
+#include "ledger/recalibration.h"
 #include "sim/learner.h"
 #include "step/network.h"
 
@@ -21,6 +22,7 @@ struct learner {
     struct network network; /* all workers share it */
     struct ledger ledger;
     struct evaluator *evaluator;
+    struct recalibration recalibration;
     struct learner_worker *worker; /* [n_workers] */
     uint32_t n_workers;
     struct msg_cursor *step;

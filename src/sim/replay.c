@@ -208,6 +208,8 @@ on_end(struct replay *p, struct err *err)
 
     if (strlen(hash) != 16 || strspn(hash, HEX_DIGITS) != 16)
         return jcur_fail(&at, err, "expected 16 digits of " HEX_DIGITS);
+    if (p->l && p->e.end.is_recalibrated && learner_recalibrate(p->l, err) != 0)
+        return -1;
     p->result->recorded_hash = strtoull(hash, NULL, 16);
     p->result->has_recorded = true;
     if (p->l && ledger_params_hash(learner_get_ledger(p->l)) !=

@@ -121,6 +121,7 @@ train_one(struct simulation *s, struct outcome *out, struct err *err)
     c.ctx = &e;
     if (evaluations_init(&e, c.learner, &s->job, err) == 0 &&
         sim_run(&c, &out->r, err) == 0 &&
+        learner_recalibrate(c.learner, err) == 0 &&
         learner_evaluate(c.learner, &out->eval, err) == 0) {
         out->hash = ledger_params_hash(learner_get_ledger(c.learner));
         out->suspicion = describe_suspicion(learner_get_ledger(c.learner));

@@ -57,9 +57,9 @@ open_data(struct coordinator *co, struct err *err)
     co->dataset_sender = dataset_sender_new(c->data, err);
     if (!co->dataset_sender || keep_best(co, err) != 0)
         return -1;
-    co->eval_thread = eval_thread_new(
-        co->loop, c->job->graph, c->data, c->augment, (int)c->job->threads,
-        co->kept.best, coordinator_on_evaluated, co, err);
+    co->eval_thread =
+        eval_thread_new(co->loop, c->job, c->data, c->augment, co->kept.best,
+                        coordinator_on_evaluated, co, err);
     return co->eval_thread ? 0 : -1;
 }
 
