@@ -94,6 +94,9 @@ EXTRA_DIST += tests/tools/export_agrees.py tests/tools/gpt_agrees.py \
 
 # policies with few synchronizations
 UNIT_TESTS += tests/unit/test_local_work
+UNIT_TESTS += tests/unit/test_ranked
+UNIT_TESTS += tests/unit/test_part_rules
+UNIT_TESTS += tests/unit/test_recalibration
 BATS_TESTS += tests/bats/few-sync.bats
 
 # policies without a server
@@ -101,7 +104,9 @@ UNIT_TESTS += tests/unit/test_topology tests/unit/test_exchange
 UNIT_TESTS += tests/unit/test_gossip tests/unit/test_consensus
 BATS_TESTS += tests/bats/gossip.bats tests/bats/papers.bats
 BATS_TESTS += tests/bats/optimizer-keys.bats
-EXTRA_DIST += tests/bats/virtual.bash
+BATS_TESTS += tests/bats/part-rules.bats
+BATS_TESTS += tests/bats/recalibrate.bats
+EXTRA_DIST += tests/bats/virtual.bash tests/bats/few-sync.bash
 tests_unit_test_topology_SOURCES = tests/unit/test_topology.c $(TOPOLOGY_SOURCES)
 tests_unit_test_consensus_SOURCES = tests/unit/test_consensus.c $(TOPOLOGY_SOURCES)
 

@@ -98,7 +98,7 @@ release_held(struct subnet *s)
     uint32_t parts = s->parts > 0 ? s->parts : s->round.n_present;
 
     for (uint32_t i = 0, k = 0; i < host->max_workers; i++) {
-        if (s->state[i] != ROUND_HELD)
+        if (s->round.state[i] != ROUND_HELD)
             continue;
         if (k == 0 || s->keep > 0)
             how.draw = host->random(host->ctx);

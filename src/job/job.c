@@ -504,6 +504,7 @@ job_release(struct job *j)
     program_release(&j->program);
     emulation_release(&j->emulation);
     json_doc_release(&j->doc);
+    mem_free(j->start_copy);
     mem_free(j->dir);
     memset(j, 0, sizeof *j);
 }

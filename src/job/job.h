@@ -53,6 +53,7 @@ struct job {
     const char *policy;    /* spec */
     const char *data_dir;  /* first folder searched for data, or NULL */
     const char *init_from; /* model whose parameters are taken, or NULL */
+    char *start_copy;      /* its copy in the run, which it then points to */
     struct graph *graph;   /* NULL: a program has the network */
     struct program program;
     struct optim_config optim;

@@ -130,12 +130,13 @@ start_find(struct json_doc *doc, const char *job_dir, struct err *err)
 }
 
 int
-start_set_copy(struct job *j, struct err *err)
+start_set_copy(struct job *j, const char *path, struct err *err)
 {
     if (!j->init_from)
         return 0;
     if (set(&j->doc, START_COPY, err) != 0)
         return -1;
-    j->init_from = json_string_value(json_object_get(j->doc.root, "init_from"));
-    return 0;
+    mem_free(j->start_copy);
+    j->init_from = j->start_copy = mem_strdup(path);
+    return j->init_from ? 0 : err_nomem(err);
 }

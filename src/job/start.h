@@ -30,7 +30,8 @@ char *start_find_hub_model(const char *job, const struct job_override *o,
 /* The folder (mem_free), which may not exist.  ERR_CONFIG: a malformed name. */
 char *start_hub_folder(const char *model, struct err *err);
 
-/* "init_from" of a run's own job: the copy in its folder, which may move. */
-int start_set_copy(struct job *j, struct err *err);
+/* "init_from" of a run's own job: the copy in its folder, which may move.
+ * j->init_from becomes the path at which that is now. */
+int start_set_copy(struct job *j, const char *path, struct err *err);
 
 #endif

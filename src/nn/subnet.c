@@ -154,7 +154,7 @@ by_importance(const void *x, const void *y)
 static bool
 is_transposed(const struct layer *l)
 {
-    return l->type == &layer_dense &&
+    return !strcmp(l->type->name, "dense") &&
            ((const struct dense_options *)l->opt)->transposed;
 }
 

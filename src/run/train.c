@@ -419,8 +419,10 @@ keep_start(struct running *r, bool resumed, struct err *err)
     else if (!resumed)
         x = tensors_save(path, t, coordinator_peek_params(r->coordinator),
                          &meta, 1, err);
+    if (x == 0)
+        x = start_set_copy(&r->t->job, path, err);
     mem_free(path);
-    return x == 0 ? start_set_copy(&r->t->job, err) : -1;
+    return x;
 }
 
 /* Writes job.json and the first event.  A resumed run stays unchanged until its

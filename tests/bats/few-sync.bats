@@ -3,42 +3,13 @@
 # bats file_tags=live
 # Policies with few synchronizations: what must be equal, live runs, faults.
 # shellcheck disable=SC2034 # virtual.bash reads $speeds
+# shellcheck disable=SC2154 # few-sync.bash sets $images
 # shellcheck disable=SC2016 # jq has variables of its own
 load ebsp
 load jobs
 load virtual
+load few-sync
 load ../tools/rogue
-
-# It learns slowly, so that the test loss shows every difference.
-job() { blobs_job j.json ".workers = 4 | .optimizer.lr = 0.002 | ${1:-.}"; }
-
-# replays: the run gives its bits again, with its policy and without.
-replays() {
-    ebsp replay run --json | jq -en 'input | .identical and .actions > 9'
-    ebsp replay run --json --follow | jq -en 'input.identical'
-}
-
-# live SPEC [ARG...]: a whole run.
-live() {
-    echo "live $*"
-    rm -rf run
-    ebsp train j.json -q -r run -p "$@"
-    json_true run/summary.json '.samples == 1920'
-    replays
-}
-
-# events KIND EXPRESSION: holds for the list of these events of the run.
-events() { jq -es "map(select(.event == \"$1\")) | $2" run/events.jsonl; }
-
-# survives SPEC: two workers are killed, and each sample is used once.
-survives() {
-    rm -rf run
-    printf '%s\n' 'worker:0 computing 3 kill' 'worker:1 computing 6 kill' >schedule
-    ebsp chaos j.json -r run --json --schedule schedule --pace 2 -p "$1" >report || true
-    json_true report '.checks.samples.verdict == "ok"'
-    json_true run/summary.json '.status == "done"'
-    replays
-}
 
 @test "local: one step in a round is bsp, also with momentum" {
     job
@@ -167,10 +138,6 @@ survives() {
     close bsp kasync:norm=1
     [ "$(virtual max_staleness kasync:norm=0.5)" -eq 1 ]
 }
-
-images='.input = [1, 6, 6] | .data |= (del(.features) | .shape = [1, 6, 6]) |
-    .layers = [{type: "conv2d", filters: 6, kernel: 3}, {type: "batchnorm"},
-    {type: "tanh"}] + .layers'
 
 @test "fedbuff: stale pushes do not spoil batch normalization" {
     local how

@@ -61,6 +61,7 @@ told() {
         j.json -p local:steps=3,overlap=1
         j.json -p blend
         j.json -p fedbuff
+        j.json -p subnet:fit=1,every=4 --slow 0:5 --pace 1
         j.json -p subnet
         j.json -p salf:deadline=1 --pace 2
         j.json -p gossip:late=0.5 --set eval_workers=1

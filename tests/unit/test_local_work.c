@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The formulas of local work, on numbers that are exact in float32, and the
  * policies that use them, on random schedules. */
+#include "base/mem.h"
 #include "nn/subnet.h"
 #include "plugins.h"
 #include "policy/conform/workload.h"
@@ -109,6 +110,39 @@ test_cover(void)
         ok(store_peek(s)[0] == -8 && store_get_plane(s, 0).v[0] == 8, "%s",
            i ? "value and momentum stay where nothing covers"
              : "the mean is of those that cover");
+    }
+    store_free(s);
+}
+
+/* The second update lacks the weight; two empty rounds precede the last one. */
+static void
+test_debias(void)
+{
+    static struct segment both[] = {
+        {.kind = SEGMENT_WEIGHT, .count = 1},
+        {.kind = SEGMENT_BIAS, .offset = 16, .count = 1}};
+    static const struct segtab two_tensors = {both, 2, N, 2};
+    static const float g[N] = {[0] = 1, [16] = 1};
+    static const struct {
+        size_t first;
+        uint32_t rounds;
+        float weight, bias; /* their steps */
+    } update[] = {
+        {0, 1, 1, 1}, {16, 1, 0, 1}, {0, 1, 1.5f, 1}, {0, 3, 2, 1.5f}};
+    struct store *s =
+        store_new(&two_tensors, &sgd, &(struct store_options){0}, NULL);
+
+    for (size_t i = 0; s && i < ARRAY_LEN(update); i++) {
+        const struct store_part part = {update[i].first, N, NULL};
+
+        memset(store_edit(s), 0, sizeof g);
+        if (store_add_part(s, g, &part, EBSP_PUSH_GRADIENT, 1, NULL) != 0 ||
+            store_debias(s, update[i].rounds, NULL) != 0 ||
+            store_average(s, NULL) != 0 || store_commit(s, 1, 1, NULL) != 0)
+            abort();
+        ok(store_peek(s)[0] == -update[i].weight &&
+               store_peek(s)[16] == -update[i].bias,
+           "update %zu divides by the share of the rounds that covered", i + 1);
     }
     store_free(s);
 }
@@ -251,6 +285,7 @@ main(void)
     test_model();
     test_outer();
     test_cover();
+    test_debias();
     test_subnets();
     test_wrong_edges();
     check_refused(never_collect, 0, "without EBSP_CAN_STAY");
@@ -261,5 +296,8 @@ main(void)
     check_schedules("local:steps=5,overlap=2,quorum=0.7,from=0.2");
     check_schedules("fedbuff:steps=10000,max_age=1");
     check_schedules("local:steps=10000,threshold=9");
+    check_schedules("local:threshold=0.5,subset=1,state=fresh");
+    check_schedules("subnet:fit=1,every=3");
+    check_schedules("subnet:keep=0.3,rank=change");
     return done();
 }

@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash
+# Jobs and live runs for the tests of policies with few synchronizations.
+
+# It learns slowly, so that the test loss shows every difference.
+job() { blobs_job j.json ".workers = 4 | .optimizer.lr = 0.002 | ${1:-.}"; }
+
+# replays: the run gives its bits again, with its policy and without.
+replays() {
+    ebsp replay run --json | jq -en 'input | .identical and .actions > 9'
+    ebsp replay run --json --follow | jq -en 'input.identical'
+}
+
+# live SPEC [ARG...]: a whole run.
+live() {
+    echo "live $*"
+    rm -rf run
+    ebsp train j.json -q -r run -p "$@"
+    json_true run/summary.json '.samples == 1920'
+    replays
+}
+
+# events KIND EXPRESSION: holds for the list of these events of the run.
+events() { jq -es "map(select(.event == \"$1\")) | $2" run/events.jsonl; }
+
+# survives SPEC: two workers are killed, and each sample is used once.
+survives() {
+    rm -rf run
+    printf '%s\n' 'worker:0 computing 3 kill' 'worker:1 computing 6 kill' >schedule
+    ebsp chaos j.json -r run --json --schedule schedule --pace 2 -p "$1" >report || true
+    json_true report '.checks.samples.verdict == "ok"'
+    json_true run/summary.json '.status == "done"'
+    replays
+}
+
+# For `job`: images, and a network with batch normalization.
+# shellcheck disable=SC2034 # the tests read it
+images='.input = [1, 6, 6] | .data |= (del(.features) | .shape = [1, 6, 6]) |
+    .layers = [{type: "conv2d", filters: 6, kernel: 3}, {type: "batchnorm"},
+    {type: "tanh"}] + .layers'

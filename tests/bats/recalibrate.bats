@@ -1,0 +1,52 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
+# The job's key "recalibrate".
+# shellcheck disable=SC2154 # few-sync.bash sets $images
+load ebsp
+load jobs
+load virtual
+load few-sync
+
+# The running statistics forget so slowly that they never fit.
+setup() {
+    ebsp_setup
+    job "$images | .layers[1].momentum = 1e-6 | .layers[0].bias_init = {type: \"constant\", value: 3} | .optimizer.lr = 0.05"
+}
+
+# evaluated MODEL: its test loss.
+evaluated() { ebsp eval "$1" --json | jq -e .test_loss; }
+
+@test "the result is saved and evaluated with new statistics, and replayed" {
+    local plain
+    plain=$(virtual test_loss gossip)
+    live gossip --set recalibrate=200
+    json_true run/summary.json ".test_loss < 0.5 * $plain"
+    near "$(evaluated run)" "$(json run/summary.json .test_loss)"
+    events eval "all(.loss < $plain)"
+}
+
+@test "a finished run can be recalibrated, and training does not depend on it" {
+    local hash
+    hash=$(virtual params_hash bsp --set recalibrate=200)
+    live bsp
+    expect 0 train --resume run -q --set recalibrate=200
+    [ "$(hash_of run)" = "$hash" ]
+    near "$(evaluated run)" "$(json run/summary.json .test_loss)"
+    replays
+}
+
+@test "parameter servers and the best model get the same statistics" {
+    expect 0 train j.json -q -r run --servers 1 --set recalibrate=200 --set data.validation=0.1
+    replays_exactly run
+    near "$(evaluated run)" "$(json run/summary.json .test_loss)"
+    [ "$(hash_of run)" = "$(virtual params_hash bsp --set recalibrate=200 --set data.validation=0.1)" ]
+}
+
+@test "a network without batch normalization, and a program, refuse the key" {
+    job
+    expect 3 train j.json --set recalibrate=100
+    stderr_has "trains no batchnorm layer"
+    expect 3 run -r program --set recalibrate=100 -- true
+    stderr_has "recalibrate"
+}
