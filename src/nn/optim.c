@@ -21,6 +21,7 @@
 #define UNIT_EPSILON 1e-12
 
 #define MAX_ACCUMULATE (1 << 20)
+#define EVEN_OMEGA     0.5
 
 struct optim {
     struct optim_config config;
@@ -147,11 +148,11 @@ read_momentum_of(struct optim_config *c, const struct jcur *o, struct err *err)
     struct jcur at = jcur_key(o, "momentum_of"), omega = jcur_key(o, "omega");
     int of = OF_GRADIENT;
 
-    c->omega = 0.5;
+    c->omega = EVEN_OMEGA;
     if (jcur_enum_or(o, "momentum_of", optim_momentum_names, &of, err) != 0 ||
         jcur_num_or(o, "omega", 0, 1, &c->omega, err) != 0)
         return -1;
-    if (omega.v && of != OF_MIX)
+    if (c->omega != EVEN_OMEGA && of != OF_MIX)
         return jcur_fail(&omega, err, "needs \"momentum_of\": \"mix\"");
     if (of == OF_GRADIENT)
         return 0;

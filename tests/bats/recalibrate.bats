@@ -26,13 +26,10 @@ evaluated() { ebsp eval "$1" --json | jq -e .test_loss; }
     events eval "all(.loss < $plain)"
 }
 
-@test "a finished run can be recalibrated, and training does not depend on it" {
-    local hash
-    hash=$(virtual params_hash bsp --set recalibrate=200)
-    live bsp
-    expect 0 train --resume run -q --set recalibrate=200
-    [ "$(hash_of run)" = "$hash" ]
-    near "$(evaluated run)" "$(json run/summary.json .test_loss)"
+@test "training does not depend on it, also when a recalibrated run is resumed" {
+    expect 0 train j.json -q -r run --epochs 2 --set recalibrate=100
+    expect 0 train --resume run -q --epochs 4 --set recalibrate=200
+    [ "$(hash_of run)" = "$(virtual params_hash bsp --set recalibrate=200)" ]
     replays
 }
 
