@@ -25,7 +25,8 @@ ledger_retain(struct ledger *l, struct order *s, const float *push,
     place = r->order.narrow.place;
     if (!place && !(place = mem_alloc(n, sizeof *place)))
         return err_nomem(err);
-    r->order = (struct order){.iteration = s->iteration,
+    r->order = (struct order){.rank = s->rank,
+                              .iteration = s->iteration,
                               .contribution = s->contribution,
                               .factor = s->factor,
                               .samples = s->samples,

@@ -54,9 +54,10 @@ store_add_part(struct store *s, const float *push,
 int
 store_debias(struct store *s, uint32_t rounds, struct err *err)
 {
-    if (s->kind != EBSP_PUSH_GRADIENT)
-        return err_set(err, ERR_POLICY,
-                       "EBSP_COMMIT_DEBIASED is for gradients");
+    if (s->kind != EBSP_PUSH_GRADIENT || s->aggregator)
+        return err_set(
+            err, ERR_POLICY,
+            "EBSP_COMMIT_DEBIASED is for weighted means of gradients");
     if (!s->n_covered &&
         !(s->n_covered = mem_alloc(s->t->n, sizeof *s->n_covered)))
         return err_nomem(err);

@@ -315,6 +315,30 @@ the_newest_whole_one_is_found(void)
     run_release(&f);
 }
 
+static void
+only_revised_parameters_replace_their_version(void)
+{
+    struct run_fixture f;
+    char *path;
+
+    run_init(&f, run_job);
+    run_train(&f, 1);
+    path = rundir_checkpoint(f.dir, 1);
+    run_save(&f, NULL);
+    for (int is_revised = 0; is_revised < 2; is_revised++) {
+        store_edit(f.store)[0] = 7;
+        f.state.is_revised = is_revised;
+        ok(run_save(&f, NULL) == 0 &&
+               checkpoint_load(path, &f.job, f.store, f.assign, &f.state,
+                               NULL) == 0 &&
+               (store_peek(f.store)[0] == 7) == is_revised,
+           "a checkpoint of the same version %s",
+           is_revised ? "is replaced after a revision" : "stays");
+    }
+    mem_free(path);
+    run_release(&f);
+}
+
 /* ---- which ones stay ----------------------------------------------------- */
 
 static void
@@ -468,6 +492,7 @@ main(void)
     damage_is_found();
     hostile_manifests();
     the_newest_whole_one_is_found();
+    only_revised_parameters_replace_their_version();
     old_ones_go_when_the_new_one_is_there();
     a_failed_write_harms_nothing();
     leftovers_are_removed();
