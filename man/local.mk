@@ -38,6 +38,7 @@ MAN_PODS += man/ebsp-policy-asp.7.pod man/ebsp-policy-backup.7.pod \
 	man/ebsp-policy-adpsgd.7.pod \
 	man/ebsp-policy-auto.7.pod \
 	man/ebsp-policy-salf.7.pod \
+	man/ebsp-policy-swarm.7.pod \
 	man/ebsp-policy-blend.7.pod \
 	man/ebsp-policy-fedbuff.7.pod \
 	man/ebsp-policy-local.7.pod \

@@ -138,3 +138,11 @@ plugins_adpsgd_so_SOURCES = plugins/adpsgd/adpsgd.c $(PEERS_SOURCES)
 plugins_adpsgd_so_CFLAGS = $(PLUGIN_CFLAGS)
 plugins_adpsgd_so_LDFLAGS = $(PLUGIN_LDFLAGS)
 plugins_adpsgd_so_LDADD =
+
+policy_PROGRAMS += plugins/swarm.so
+plugins_swarm_so_SOURCES = \
+	plugins/swarm/pools.c plugins/swarm/swarm.c plugins/swarm/swarm.h \
+	plugins/swarm/wiring.c plugins/act.h
+plugins_swarm_so_CFLAGS = $(PLUGIN_CFLAGS)
+plugins_swarm_so_LDFLAGS = $(PLUGIN_LDFLAGS)
+plugins_swarm_so_LDADD =

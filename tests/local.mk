@@ -99,6 +99,10 @@ UNIT_TESTS += tests/unit/test_part_rules
 UNIT_TESTS += tests/unit/test_recalibration
 BATS_TESTS += tests/bats/few-sync.bats
 
+# networks in stages
+UNIT_TESTS += tests/unit/test_stages
+BATS_TESTS += tests/bats/swarm.bats
+
 # policies without a server
 UNIT_TESTS += tests/unit/test_topology tests/unit/test_exchange
 UNIT_TESTS += tests/unit/test_gossip tests/unit/test_consensus

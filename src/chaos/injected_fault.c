@@ -14,9 +14,9 @@ static const uint64_t coordinator_left[CHAOS_STATES] = {
     [CHAOS_ENDING] = EVENT_SET(EVENT_OVER),
 };
 
+#define ANSWERS (EVENT_SET(EVENT_PUSH) | EVENT_SET(EVENT_PASSED))
 /* Events that only the worker itself can cause. */
-#define BY_WORKER                                                              \
-    (EVENT_SET(EVENT_HELLO) | EVENT_SET(EVENT_READY) | EVENT_SET(EVENT_PUSH))
+#define BY_WORKER (EVENT_SET(EVENT_HELLO) | EVENT_SET(EVENT_READY) | ANSWERS)
 /* Events by which the coordinator moves a worker to another state. */
 #define BY_OTHERS (EVENT_SET(EVENT_RELEASE) | EVENT_SET(EVENT_IDLE))
 #define LOSSES    (EVENT_SET(EVENT_LEAVE) | EVENT_SET(EVENT_LOST))
@@ -56,7 +56,7 @@ shows_late(const struct injected_fault *s, const struct event *e)
     if (s->fault.state == CHAOS_MIXING) /* the coordinator has confirmed it */
         return false;
     if (is_one_of(e, BY_WORKER))
-        return s->fault.state != CHAOS_PUSHING || e->kind != EVENT_PUSH;
+        return s->fault.state != CHAOS_PUSHING || !is_one_of(e, ANSWERS);
     /* The coordinator does not know that a worker is stopped, and moves it on,
      * too. */
     if (s->fault.action == CHAOS_STOP || s->fault.state == CHAOS_PUSHING)
@@ -97,7 +97,7 @@ update_worker(struct injected_fault *s, const struct event *e, int64_t now_ns)
             s->late = true;
         return;
     }
-    if ((mine && (e->kind == EVENT_PUSH || e->kind == EVENT_IDLE)) ||
+    if ((mine && (is_one_of(e, ANSWERS) || e->kind == EVENT_IDLE)) ||
         (s->dropped && e->kind == EVENT_COMMIT))
         recovered(s, now_ns);
 }

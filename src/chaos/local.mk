@@ -16,4 +16,5 @@ libebsp_a_SOURCES += \
 	src/chaos/sample_audit_lockstep.c \
 	src/chaos/sample_audit_peers.c \
 	src/chaos/sample_audit_retained.c \
+	src/chaos/sample_audit_stages.c \
 	src/chaos/script.c src/chaos/script.h

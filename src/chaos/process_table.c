@@ -237,6 +237,7 @@ typedef void take_fn(struct taking *t);
 
 static take_fn *const takers[EVENT_KINDS] = {
     [EVENT_PUSH] = on_push,
+    [EVENT_PASSED] = on_push,
     [EVENT_RELEASE] = on_release,
     [EVENT_RETRY] = on_release,
     [EVENT_COMMIT] = on_commit,

@@ -307,6 +307,7 @@ on_start(struct sample_audit *o, const struct event *e, struct err *err)
                          version, o->version);
     o->is_program = e->start.is_program;
     o->is_lockstep = e->start.is_lockstep;
+    o->n_stages = e->start.stages;
     o->saved = version + 1;
     o->version = version;
     o->merged = version;
@@ -339,6 +340,8 @@ int
 sample_audit_take(struct sample_audit *o, const struct event *e,
                   struct err *err)
 {
+    if (o->n_stages > 0 && sample_audit_take_stages(o, e, err) != 0)
+        return -1;
     if ((takers[e->kind] && takers[e->kind](o, e, err) != 0) ||
         sample_audit_take_retained(o, e, err) != 0)
         return -1;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Shared by sample_audit.c and its files for decentralized runs and for runs in
- * lockstep. */
+/* Shared by sample_audit.c and its files for decentralized runs, for runs with
+ * stages and for runs in lockstep. */
 #ifndef EBSP_CHAOS_SAMPLE_AUDIT_IMPL_H
 #define EBSP_CHAOS_SAMPLE_AUDIT_IMPL_H
 
@@ -43,6 +43,7 @@ struct sample_audit {
     bool is_program;
     bool is_lockstep;          /* and then no event names a mini-batch */
     struct sample_count count; /* in lockstep */
+    uint32_t n_stages;         /* 0: the job has no pipeline */
     uint64_t saved;            /* version + 1 of the newest checkpoint */
     /* Decentralized runs. */
     bool has_peers;
@@ -64,6 +65,9 @@ int sample_audit_take_peers(struct sample_audit *o, const struct event *e,
 /* Each event of any run: checks the pushes that are added again. */
 int sample_audit_take_retained(struct sample_audit *o, const struct event *e,
                                struct err *err);
+/* Each event of a run with stages, before what all runs do with it. */
+int sample_audit_take_stages(struct sample_audit *o, const struct event *e,
+                             struct err *err);
 /* Each event of a run in lockstep. */
 void sample_audit_take_lockstep(struct sample_count *c, const struct event *e);
 

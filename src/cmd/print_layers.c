@@ -2,7 +2,7 @@
 #include "cmd/print_layers.h"
 
 #include "base/str.h"
-#include "nn/graph.h"
+#include "job/job.h"
 #include "nn/segment.h"
 
 #include <string.h>
@@ -41,4 +41,30 @@ print_layers(FILE *to, const struct graph *g)
             str_count(flop, graph_get_flop(g)));
     if (n_frozen)
         fprintf(to, "%zu parameters are frozen\n", n_frozen);
+}
+
+void
+print_stages(FILE *to, const struct job *j)
+{
+    const struct pipeline *p = &j->pipeline;
+
+    if (p->n_stages == 0)
+        return;
+    fprintf(to, "\n%-5s  %10s  %5s  %12s  %s\n", "stage", "parameters", "FLOP",
+            "value at cut", "layers");
+    for (uint32_t s = 0; s < p->n_stages; s++) {
+        const struct pipeline_stage *x = &p->stage[s];
+        char params[32], value[32] = "-";
+        struct layer_info first, last;
+
+        graph_get_layer(j->graph, x->first, &first);
+        graph_get_layer(j->graph, x->end - 1, &last);
+        if (s > 0)
+            str_bytes(value,
+                      (double)pipeline_count_bytes(p, x->width * j->batch));
+        fprintf(to, "%-5u  %10s  %4.0f%%  %12s  %s to %s\n", s,
+                str_bytes(params, (double)x->range.n_floats * sizeof(float)),
+                100 * p->cost[2 * (size_t)s + 1], value, first.name, last.name);
+    }
+    fprintf(to, "\nan update has %u mini-batches of %u\n", p->round, j->batch);
 }

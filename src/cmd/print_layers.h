@@ -6,7 +6,11 @@
 #include <stdio.h>
 
 struct graph;
+struct job;
 
 void print_layers(FILE *to, const struct graph *g);
+
+/* Prints the stages of a job's pipeline, if it has one. */
+void print_stages(FILE *to, const struct job *j);
 
 #endif

@@ -41,8 +41,8 @@ count_others(const struct coordinator *co, const struct worker_slot *w)
     return o;
 }
 
-static void
-fail_diverged(struct coordinator *co, const struct worker_slot *w)
+void
+coordinator_fail_diverged(struct coordinator *co, const struct worker_slot *w)
 {
     const struct msg_push *m;
     double lr = co->engine->show_rate(
@@ -67,9 +67,8 @@ fail_diverged(struct coordinator *co, const struct worker_slot *w)
                       ledger_epochs(&co->ledger), now);
 }
 
-/* The worker is at fault: its work is done again, or it is removed. */
-static void
-retry_or_remove(struct coordinator *co, struct worker_slot *w)
+void
+coordinator_retry_or_remove(struct coordinator *co, struct worker_slot *w)
 {
     w->trust.parked = false;
     if (w->trust.bad_pushes > coordinator_faults(co)->max_bad_pushes) {
@@ -105,9 +104,9 @@ decide(struct coordinator *co, struct worker_slot *w)
     if (o.bad == o.n && w->trust.is_finite && o.finite)
         accept_all(co, w);
     else if (o.bad == o.n)
-        fail_diverged(co, w);
+        coordinator_fail_diverged(co, w);
     else if (o.witness || !o.awaited)
-        retry_or_remove(co, w);
+        coordinator_retry_or_remove(co, w);
     else
         w->trust.parked = true; /* the next push of another worker decides */
 }
@@ -117,14 +116,16 @@ coordinator_judge(struct coordinator *co, struct worker_slot *w)
 {
     const struct msg_push *m = &w->push_msg;
     double factor = coordinator_faults(co)->outlier_norm;
+    struct push_limits *limits =
+        co->placement->get_limits ? co->placement->get_limits(w) : &co->limits;
     enum push_limits_verdict v =
-        push_limits_judge(&co->limits, factor, w->order.contribution, m->loss,
+        push_limits_judge(limits, factor, w->order.contribution, m->loss,
                           isfinite(m->distance) ? m->norm : m->distance);
 
     if (v == PUSH_GOOD) {
         w->trust.bad = false;
         w->trust.good_base = m->version + 1;
-        push_limits_accept(&co->limits, w->order.contribution, m->norm);
+        push_limits_accept(limits, w->order.contribution, m->norm);
         return true;
     }
     w->trust.bad = true;
@@ -142,7 +143,7 @@ coordinator_judge(struct coordinator *co, struct worker_slot *w)
                  "worker %u (%s): push %llu rejected: its norm %g is more than "
                  "%g times the largest one before, %g",
                  w->rank, w->host, (unsigned long long)m->iteration, m->norm,
-                 factor, co->limits.largest);
+                 factor, limits->largest);
     else
         log_warn(co->c.log, "run",
                  "worker %u (%s): push %llu rejected: loss %g, norm %g",

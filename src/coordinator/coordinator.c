@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "coordinator/coordinator_impl.h"
+#include "ledger/stages.h"
 #include "wire/msg_joiner.h"
 
 #include <math.h>
@@ -212,6 +213,7 @@ set_mode(struct coordinator *co, struct run_mode mode)
         [PLACEMENT_PEERS] = &peers_placement,
         [PLACEMENT_PROGRAMS] = &programs_placement,
         [PLACEMENT_SUMS] = &sums_placement,
+        [PLACEMENT_STAGES] = &stages_placement,
         [PLACEMENT_DDP] = &ddp_placement,
     };
 
@@ -237,6 +239,8 @@ open_policy(struct coordinator *co, struct err *err)
         .version = store_get_version(co->ledger.store),
         .log = c->log};
 
+    if (ledger_open_stages(&co->ledger, co->n_slots, &config.tasks, err) != 0)
+        return -1;
     co->host = policy_host_new(&config, err);
     if (!co->host || ledger_set_policy(&co->ledger, co->host, err) != 0)
         return -1;

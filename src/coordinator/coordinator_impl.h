@@ -23,7 +23,7 @@
  * They reach all that differs between runs through two tables:
  *   engine.h         what computes: network/, program/, lockstep/, ddp/
  *   placement.h      where the parameters live: central/, servers/, peers/,
- *                    lockstep/ */
+ *                    lockstep/, stages/ */
 #ifndef EBSP_COORDINATOR_COORDINATOR_IMPL_H
 #define EBSP_COORDINATOR_COORDINATOR_IMPL_H
 
@@ -272,6 +272,7 @@ struct coordinator {
     struct run_lockstep lockstep;
     struct param_servers *servers;
     struct run_peering peering;
+    struct run_stages *stages;
 };
 
 static inline const struct faults *
@@ -423,6 +424,11 @@ void coordinator_start_due(struct coordinator *co, double epochs);
 /* True when the push that has just arrived is good.  Else it is rejected, and
  * the worker repeats its order, is removed, or the run has diverged. */
 bool coordinator_judge(struct coordinator *co, struct worker_slot *w);
+/* The worker is at fault: its work is done again, or it is removed. */
+void coordinator_retry_or_remove(struct coordinator *co, struct worker_slot *w);
+/* The training is at fault: ends the run, and names the worker's push. */
+void coordinator_fail_diverged(struct coordinator *co,
+                               const struct worker_slot *w);
 /* Decides about rejected pushes whose decision is pending. */
 void coordinator_judge_parked(struct coordinator *co);
 

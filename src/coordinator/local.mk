@@ -77,4 +77,6 @@ libebsp_a_SOURCES += \
 	src/coordinator/servers/processes.c \
 	src/coordinator/servers/sums.c \
 	src/coordinator/servers/placement.c \
+	src/coordinator/stages/blame.c \
+	src/coordinator/stages/placement.c src/coordinator/stages/stages.h \
 	src/coordinator/servers/servers.h

@@ -107,7 +107,8 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
         conn_is_closing(w->conn)) {
         if (sent)
             store_unref(sent);
-    } else if (transmit(w, &body, m.flags, sent, &why) != 0) {
+    } else if (transmit(w, &body, m.flags, sent, &why) != 0 ||
+               ASK_OPTIONAL(co->placement->follow_order, w, &why) != 0) {
         conn_close(w->conn, false);
     }
     buf_release(&body);

@@ -14,6 +14,7 @@ struct conn;
 struct msg_hello;
 struct msg_order;
 struct params;
+struct push_limits;
 struct result;
 struct snapshot;
 
@@ -106,6 +107,18 @@ struct placement_ops {
                            struct msg_order *m);
     /* Optional.  The order is sent next.  keep: it has no parameters. */
     void (*on_order)(struct worker_slot *w, bool keep);
+    /* Optional.  Sends what follows the frame ORDER. */
+    int (*follow_order)(struct worker_slot *w, struct err *err);
+    /* Optional, both or none.  For pushes that are no whole vectors they take
+     * the place of transfer_place_push and transfer_take_push.  The second
+     * also measures the norm. */
+    int (*place_push)(struct worker_slot *w, const struct frame_head *h,
+                      void **bulk, struct err *err);
+    int (*take_push)(struct worker_slot *w, const struct frame_head *h,
+                     struct err *err);
+    /* Optional.  What the worker's push is measured against, if not all pushes
+     * are alike. */
+    struct push_limits *(*get_limits)(const struct worker_slot *w);
     /* Optional.  True: numbers of the push are still on their way.  The
      * placement calls push_complete when more of them have arrived. */
     bool (*is_incomplete)(const struct worker_slot *w);
@@ -145,5 +158,8 @@ extern const struct placement_ops programs_placement; /* in their programs */
 /* In their programs, with sums that parameter servers compute. */
 extern const struct placement_ops sums_placement;
 extern const struct placement_ops ddp_placement;
+/* In the coordinator, with one stage of them in each worker.  Orders are passes
+ * there, so its `open` also replaces some entries of the engine's table. */
+extern const struct placement_ops stages_placement;
 
 #endif

@@ -6,6 +6,8 @@
 #include "coordinator/coordinator_impl.h"
 #include "rundir/event.h"
 
+#include <ebsp/policy.h>
+
 #include <math.h>
 
 /* ---- 1. The message has arrived ------------------------------------------ */
@@ -101,15 +103,15 @@ push_prove(struct worker_slot *w)
 
 /* ---- 4. The policy gets it ----------------------------------------------- */
 
+/* What the events "push" and "passed" have in common. */
 static void
-push_event(struct coordinator *co, const struct worker_slot *w,
-           const struct policy_host_push *push)
+describe_answer(struct coordinator *co, const struct worker_slot *w,
+                const struct policy_host_push *push)
 {
     struct events *e = co->c.events;
     const struct msg_push *m = &w->push_msg;
     char factor[24];
 
-    events_begin(e, co->clock.now_ns, "push");
     events_uint(e, "rank", w->rank);
     events_uint(e, "iteration", m->iteration);
     if (w->order.task > 0)
@@ -121,12 +123,6 @@ push_event(struct coordinator *co, const struct worker_slot *w,
         events_num(e, "loss", m->loss);
     if (!isnan(m->norm)) /* else it was not measured */
         events_num(e, "norm", m->norm);
-    if (m->is_long) {
-        events_uint(e, "steps", m->n_steps);
-        events_num(e, "distance", push->distance);
-    }
-    if (push->begin > 0)
-        events_num(e, "begin", push->begin);
     events_seconds(e, "data", m->times.data_ns);
     events_seconds(e, "compute", m->times.compute_ns);
     events_seconds(e, "push", m->times.push_ns);
@@ -140,8 +136,34 @@ push_event(struct coordinator *co, const struct worker_slot *w,
     if (m->factor &&
         str_printf(factor, sizeof factor, "%.10g", m->factor / 1000.0))
         events_json(e, "factor", factor); /* emulated slowness */
+}
+
+static void
+push_event(struct coordinator *co, const struct worker_slot *w,
+           const struct policy_host_push *push)
+{
+    struct events *e = co->c.events;
+    const struct msg_push *m = &w->push_msg;
+
+    events_begin(e, co->clock.now_ns, "push");
+    describe_answer(co, w, push);
+    if (m->is_long) {
+        events_uint(e, "steps", m->n_steps);
+        events_num(e, "distance", push->distance);
+    }
+    if (push->begin > 0)
+        events_num(e, "begin", push->begin);
     CALL_OPTIONAL(co->engine->describe_push, w, e);
     events_end(e);
+}
+
+static void
+passed_event(struct coordinator *co, const struct worker_slot *w,
+             const struct policy_host_push *push)
+{
+    events_begin(co->c.events, co->clock.now_ns, "passed");
+    describe_answer(co, w, push);
+    events_end(co->c.events);
 }
 
 /* Updates the fading mean of the training loss. */
@@ -165,7 +187,8 @@ push_accept(struct worker_slot *w)
     link_meter_amend_push(w, &push);
     CALL_OPTIONAL(co->engine->amend_push, w, &push);
     w->held_since_ns = co->clock.now_ns;
-    push_event(co, w, &push);
+    (w->order.contribution == EBSP_PUSH_PASS ? passed_event
+                                             : push_event)(co, w, &push);
     if (!w->lacks_loss)
         count_loss(co, w->push_msg.loss);
     if (co->engine->accept(w, &err) != 0 ||

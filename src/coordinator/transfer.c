@@ -155,6 +155,8 @@ transfer_place_push(struct worker_slot *w, const struct frame_head *h,
     uint64_t most = n_floats(w) * sizeof *w->push, least = most;
 
     (void)body;
+    if (w->coordinator->placement->place_push)
+        return w->coordinator->placement->place_push(w, h, bulk, err);
     if (h->bulk_len == 0)
         return 0; /* in pieces, in shared memory or at parameter servers */
     if (is_packed(w)) {
@@ -204,6 +206,8 @@ int
 transfer_take_push(struct worker_slot *w, const struct msg_push *m,
                    const struct frame_head *h, struct err *err)
 {
+    if (w->coordinator->placement->take_push)
+        return w->coordinator->placement->take_push(w, h, err);
     if ((m->flags == MSG_PUSH_BULK) != (h->bulk_len > 0) ||
         (m->flags == MSG_PUSH_STAYS) != stays(w) ||
         (m->flags == MSG_PUSH_SHARED && !w->shared.base) ||

@@ -193,6 +193,19 @@ get_batch(const struct loader *l, const struct data_split *s, size_t n)
 }
 
 int
+loader_keys(struct loader *l, const struct data_cursor *c, struct net_batch *b,
+            struct err *err)
+{
+    if (make_room(l, c->count, err) != 0)
+        return -1;
+    for (uint32_t i = 0; i < c->count; i++)
+        l->key[i] = rng_hash(l->seed, (uint64_t)c->epoch << 32 | c->shard,
+                             c->first + i);
+    *b = (struct net_batch){.n = c->count, .key = l->key};
+    return 0;
+}
+
+int
 loader_train(struct loader *l, const struct data_cursor *c, struct net_batch *b,
              struct err *err)
 {
@@ -206,13 +219,10 @@ loader_train(struct loader *l, const struct data_cursor *c, struct net_batch *b,
                        "no such mini-batch: shard %" PRIu32 ", first %" PRIu64
                        ", count %" PRIu32,
                        c->shard, c->first, c->count);
-    if (make_room(l, c->count, err) != 0)
+    if (loader_keys(l, c, b, err) != 0)
         return -1;
-    for (uint32_t i = 0; i < c->count; i++) {
-        l->key[i] = rng_hash(l->seed, (uint64_t)c->epoch << 32 | c->shard,
-                             c->first + i);
+    for (uint32_t i = 0; i < c->count; i++)
         load_sample(l, s, get_row(s, o->sample[c->first + i]), &l->key[i], i);
-    }
     *b = get_batch(l, s, c->count);
     b->key = l->key;
     return 0;

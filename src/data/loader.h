@@ -38,6 +38,9 @@ void loader_free(struct loader *l);
  * permutation of an epoch is made on first use; the last two are kept. */
 int loader_train(struct loader *l, const struct data_cursor *c,
                  struct net_batch *b, struct err *err);
+/* Like loader_train, but *b has only its size and the keys. */
+int loader_keys(struct loader *l, const struct data_cursor *c,
+                struct net_batch *b, struct err *err);
 /* Loads samples first .. first + n - 1 of a split in their own order, without
  * augmentation. */
 int loader_plain(struct loader *l, const struct data_split *split, size_t first,

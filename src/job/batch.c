@@ -15,7 +15,7 @@ const char *const lr_scaling_names[] = {"none", "linear", "sqrt", NULL};
 static int
 divide(struct job *j, struct err *err)
 {
-    j->batch = (j->global_batch + j->workers - 1) / j->workers;
+    j->batch = (j->global_batch - 1) / job_count_shares(j) + 1;
     return json_doc_set_count(&j->doc, "batch", j->batch, ORIGIN, err);
 }
 
@@ -68,6 +68,8 @@ batch_adapt_global(struct json_doc *doc, json_int_t workers, struct err *err)
     const char *origin = json_doc_origin(doc, "batch");
     json_int_t batch = json_integer_value(json_object_get(doc->root, "batch"));
 
+    if (pipeline_peek_round(doc->root) != 0)
+        workers = pipeline_peek_round(doc->root);
     if (!origin || json_doc_origin(doc, "global_batch") ||
         !json_object_get(doc->root, "global_batch") || batch < 1 ||
         workers < 1 || batch > (1 << 24) / workers)
@@ -102,13 +104,13 @@ job_set_workers(struct job *j, uint32_t n, const char *origin, struct err *err)
 uint64_t
 job_progress(const struct job *j, uint64_t samples, uint64_t updates)
 {
-    double round = (double)j->workers * j->batch;
+    double round = (double)job_count_shares(j) * j->batch;
 
     if (j->progress == PROGRESS_SAMPLES)
         return samples;
     if ((double)updates * round >= (double)INT64_MAX)
         return INT64_MAX;
-    return updates * ((uint64_t)j->workers * j->batch);
+    return updates * ((uint64_t)job_count_shares(j) * j->batch);
 }
 
 double

@@ -46,6 +46,7 @@ static const char *const job_keys[] = {
     "threads",
     "servers",
     "policy",
+    "pipeline",
     "seed",
     "checkpoint_every",
     "checkpoint_keep",
@@ -156,6 +157,8 @@ read_scalars(struct job *j, const struct jcur *root, struct err *err)
     j->eval_workers = (uint32_t)eval_workers;
     j->checkpoint_keep = (uint32_t)keep;
     j->progress = (enum lr_progress)progress;
+    if (pipeline_read(&j->pipeline, root, err) != 0)
+        return -1;
     return has_command(j) ? 0 : batch_read(j, root, err);
 }
 
@@ -305,7 +308,7 @@ read_job(struct job *j, struct err *err)
         (has_command(j) ? program_read : read_network)(j, &root, err) != 0 ||
         optim_config_parse_outer(&j->outer, &outer, err) != 0 ||
         schedule_parse(&j->schedule, &schedule, err) != 0 ||
-        read_emulate(j, &emulate, err) != 0)
+        pipeline_cut(j, &root, err) != 0 || read_emulate(j, &emulate, err) != 0)
         return -1;
     return fill_defaults(j, err);
 }
@@ -502,6 +505,7 @@ job_release(struct job *j)
 {
     graph_free(j->graph);
     program_release(&j->program);
+    pipeline_release(&j->pipeline);
     emulation_release(&j->emulation);
     json_doc_release(&j->doc);
     mem_free(j->start_copy);

@@ -15,6 +15,7 @@
 #include "job/faults.h"
 #include "job/liars/aggregate.h"
 #include "job/liars/lie.h"
+#include "job/pipeline/pipeline.h"
 #include "job/program.h"
 #include "job/stopping.h"
 #include "nn/graph.h"
@@ -56,6 +57,7 @@ struct job {
     char *start_copy;      /* its copy in the run, which it then points to */
     struct graph *graph;   /* NULL: a program has the network */
     struct program program;
+    struct pipeline pipeline;
     struct optim_config optim;
     struct optim_config outer; /* lr 0: none */
     struct schedule schedule;
@@ -119,6 +121,14 @@ static inline bool
 job_is_program(const struct job *j)
 {
     return j->program.argv != NULL;
+}
+
+/* The mini-batches of a synchronous update, among which "global_batch" is
+ * divided: one for each worker, or the round of a pipeline. */
+static inline uint32_t
+job_count_shares(const struct job *j)
+{
+    return j->pipeline.n_stages > 0 ? j->pipeline.round : j->workers;
 }
 
 /* The tensors of the network or the program. */

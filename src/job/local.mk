@@ -18,6 +18,8 @@ libebsp_a_SOURCES += \
 	src/job/liars/lie.c src/job/liars/lie.h \
 	src/job/max_batch.c src/job/max_batch.h \
 	src/job/named_data.c src/job/named_data.h \
+	src/job/pipeline/cuts.c \
+	src/job/pipeline/pipeline.c src/job/pipeline/pipeline.h \
 	src/job/plugin.c src/job/plugin.h \
 	src/job/policy_fit.c src/job/policy_fit.h \
 	src/job/policy_rehearsal.c \

@@ -123,6 +123,7 @@ static const struct abilities placements[] = {
     [PLACEMENT_PEERS] = {.can = CAN_ALL},
     [PLACEMENT_PROGRAMS] = {.can = CAN_ALL},
     [PLACEMENT_SUMS] = {.can = CAN_ALL},
+    [PLACEMENT_STAGES] = {.can = CAN_ALL}, /* but see policy/passes.c */
     [PLACEMENT_DDP] = {.can = CAN_ALL},
 };
 
@@ -131,6 +132,8 @@ policy_fit_get_mode(const struct job *j, bool has_servers)
 {
     if (j->program.is_ddp)
         return (struct run_mode){ENGINE_DDP, PLACEMENT_DDP};
+    if (j->pipeline.n_stages > 0)
+        return (struct run_mode){ENGINE_NETWORK, PLACEMENT_STAGES};
     if (j->program.is_lockstep)
         return (struct run_mode){
             ENGINE_LOCKSTEP, has_servers ? PLACEMENT_SUMS : PLACEMENT_PROGRAMS};
@@ -224,6 +227,8 @@ int
 policy_fit_check_order(const struct job *j,
                        const struct policy_host_release *how, struct err *err)
 {
+    if (how->contribution == EBSP_PUSH_PASS)
+        return err_set(err, ERR_CONFIG, "a pass needs a job with \"pipeline\"");
     if (j->compress_back.kind != CODEC_NONE && how->end > 0)
         return err_set(err, ERR_CONFIG,
                        "compress_back needs a copy of all parameters in each "

@@ -25,14 +25,16 @@ enum engine_kind {
 };
 /* Where the parameters live: in the coordinator, in parameter servers, in
  * workers that mix them, in programs that keep them equal by sums of the
- * coordinator or by those of parameter servers, or in the ranks of PyTorch's
- * DistributedDataParallel. */
+ * coordinator or by those of parameter servers, in the ranks of PyTorch's
+ * DistributedDataParallel, or in the coordinator with one stage of them in each
+ * worker. */
 enum placement_kind {
     PLACEMENT_CENTRAL,
     PLACEMENT_SERVERS,
     PLACEMENT_PEERS,
     PLACEMENT_PROGRAMS,
     PLACEMENT_SUMS,
+    PLACEMENT_STAGES,
     PLACEMENT_DDP
 };
 

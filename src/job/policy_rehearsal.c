@@ -8,6 +8,7 @@
 #include "job/policy_fit.h"
 #include "policy/exchange.h"
 #include "policy/host.h"
+#include "policy/passes.h"
 
 #include <ebsp/policy.h>
 
@@ -174,6 +175,28 @@ play(struct rehearsal *r, uint32_t n_workers)
         r->n_events++;
 }
 
+/* The host itself knows all that a job with stages allows. */
+static int
+try_stages(const struct job *j, struct policy_host_config config,
+           struct err *err)
+{
+    const struct pipeline *p = &j->pipeline;
+    struct passes *books = passes_new(
+        &(struct passes_config){p->n_stages, 1, config.max_workers, p->cost},
+        err);
+    struct policy_host *host = NULL;
+    int r;
+
+    if (books) {
+        config.tasks = passes_get_tasks(books);
+        host = policy_host_new(&config, err);
+    }
+    r = host ? policy_fit_check_central(j, err) : -1;
+    policy_host_free(host);
+    passes_free(books);
+    return r;
+}
+
 int
 policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
                     bool has_servers, bool *has_peers, struct err *err)
@@ -198,6 +221,8 @@ policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
 
     if (policy_fit_check_engine(j, r.mode, err) != 0)
         return -1;
+    if (r.mode.placement == PLACEMENT_STAGES)
+        return try_stages(j, config, err);
     r.host = policy_host_new(&config, err);
     if (!r.host)
         return -1;

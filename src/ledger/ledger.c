@@ -6,6 +6,7 @@
 #include "job/liars/fit.h"
 #include "job/policy_fit.h"
 #include "ledger/init_from.h"
+#include "ledger/stages.h"
 #include "policy/host.h"
 #include "wire/frame.h"
 
@@ -65,6 +66,7 @@ void
 ledger_release(struct ledger *l)
 {
     assign_free(l->assign);
+    ledger_stages_free(l->stages);
     subnet_release(&l->subnet);
     suspicion_release(&l->suspicion);
     ranking_release(&l->ranking);
@@ -178,9 +180,9 @@ take_ahead(struct ledger *l, struct order *s, uint32_t worker, uint32_t batch,
     return 0;
 }
 
-int
-ledger_take(struct ledger *l, struct order *s, uint32_t worker,
-            const struct policy_host_release *how, bool *none, struct err *err)
+static int
+take_batches(struct ledger *l, struct order *s, uint32_t worker,
+             const struct policy_host_release *how, bool *none, struct err *err)
 {
     uint32_t steps = count_steps(l, how);
     uint64_t sure; /* samples that it will compute */
@@ -276,8 +278,8 @@ ledger_return(struct ledger *l, const struct batch_list *p, struct err *err)
     return 0;
 }
 
-int
-ledger_forget(struct ledger *l, struct order *s, struct err *err)
+static int
+forget_carried(struct ledger *l, struct order *s, struct err *err)
 {
     if (ledger_return(l, &s->carried, err) != 0)
         return -1;
@@ -317,11 +319,12 @@ static int
 accumulate(struct ledger *l, const struct order *s, const float *push,
            uint32_t kind, double weight, struct err *err)
 {
-    struct store_part part = {s->missing, job_get_segments(l->job)->n_floats,
-                              NULL};
+    struct store_part part = {.first = s->missing,
+                              .end = job_get_segments(l->job)->n_floats};
 
     if (s->narrow.n > 0)
-        part = (struct store_part){0, s->narrow.n, s->narrow.place};
+        part =
+            (struct store_part){.end = s->narrow.n, .place = s->narrow.place};
     else if (s->missing == 0)
         return store_add_from(l->store, s->rank, push, kind, weight, err);
     return store_add_part(l->store, push, &part, kind, weight, err);
@@ -340,9 +343,9 @@ ledger_get_term(const struct ledger *l, const struct order *s, double weight)
     return (struct ledger_term){kind, order_weight(s, weight)};
 }
 
-int
-ledger_add(struct ledger *l, struct order *s, const float *push, double weight,
-           struct err *err)
+static int
+add_push(struct ledger *l, struct order *s, const float *push, double weight,
+         struct err *err)
 {
     struct ledger_term term = ledger_get_term(l, s, weight);
 
@@ -379,8 +382,8 @@ normalize_weight(const struct ledger *l, double weight)
 }
 
 int
-ledger_commit(struct ledger *l, double weight, uint32_t pushes, bool is_covered,
-              double *lr, struct err *err)
+ledger_commit_added(struct ledger *l, double weight, uint32_t pushes,
+                    bool is_covered, double *lr, struct err *err)
 {
     double factor = is_covered ? weight : normalize_weight(l, weight);
     /* Pushes per unit of weight: all of them in a mean, one in a sum, which is
@@ -408,14 +411,61 @@ ledger_commit(struct ledger *l, double weight, uint32_t pushes, bool is_covered,
     return 0;
 }
 
-int
-ledger_give_back(struct ledger *l, struct order *s, struct err *err)
+static int
+give_back(struct ledger *l, struct order *s, struct err *err)
 {
     s->is_empty = false;
     s->terms.kept = 0;
     if (ledger_trim(l, s, 0, err) != 0)
         return -1;
     return s->contribution == EBSP_PUSH_LOCAL ? 0 : ledger_forget(l, s, err);
+}
+
+/* ---- with or without stages ---- */
+
+static const struct ledger_ops *
+get_ops(const struct ledger *l)
+{
+    static const struct ledger_ops whole = {.take = take_batches,
+                                            .add = add_push,
+                                            .commit = ledger_commit_added,
+                                            .give_back = give_back,
+                                            .forget = forget_carried};
+
+    return l->stages ? &ledger_stages_ops : &whole;
+}
+
+int
+ledger_take(struct ledger *l, struct order *s, uint32_t worker,
+            const struct policy_host_release *how, bool *none, struct err *err)
+{
+    return get_ops(l)->take(l, s, worker, how, none, err);
+}
+
+int
+ledger_add(struct ledger *l, struct order *s, const float *push, double weight,
+           struct err *err)
+{
+    return get_ops(l)->add(l, s, push, weight, err);
+}
+
+int
+ledger_commit(struct ledger *l, double weight, uint32_t pushes, bool is_covered,
+              double *lr, struct err *err)
+{
+    return get_ops(l)->commit(l, weight, pushes, is_covered, lr, err);
+}
+
+int
+ledger_give_back(struct ledger *l, struct order *s, struct err *err)
+{
+    return get_ops(l)->give_back(l, s, err);
+}
+
+int
+ledger_forget(struct ledger *l, struct order *s, struct err *err)
+{
+    return get_ops(l)->forget(l, s, err);
 }
 
 /* ---- mixes ---- */

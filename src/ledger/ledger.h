@@ -30,6 +30,18 @@ struct batch_list {
     double lr_sum; /* sum of the rates of their local steps */
 };
 
+/* What an order of a job with stages has besides (ledger/stages.h). */
+struct order_pass {
+    uint32_t batch;   /* number of a pass's mini-batch in the round */
+    uint32_t follows; /* as in struct msg_order */
+    size_t answer_bytes;
+    double loss; /* of the mini-batches in a sum */
+    /* The worker has the parameters of this stage and version. */
+    bool has_params;
+    uint32_t stage;
+    uint64_t version;
+};
+
 /* A worker's current order. */
 struct order {
     uint32_t rank;              /* of the worker; its owner sets this */
@@ -51,6 +63,7 @@ struct order {
     struct copy *copy;
     bool is_copy_dropped; /* parameter servers have yet to drop theirs */
     struct msg_terms terms;
+    struct order_pass pass;
     /* The mini-batches of earlier LOCAL orders, whose work is in the
      * worker's model. */
     struct batch_list carried;
@@ -93,7 +106,8 @@ struct ledger {
     struct copy_sender *sender; /* of compressed pulls */
     struct shards shards;
     struct assign *assign;
-    struct subnet subnet; /* that of the last order that had one */
+    struct ledger_stages *stages; /* NULL: the job has none */
+    struct subnet subnet;         /* that of the last order that had one */
     struct ranking ranking;
     uint64_t carried;        /* samples that all workers carry */
     struct batch_list added; /* ADDed since the last commit */

@@ -113,7 +113,8 @@ order_get_message(const struct order *s, struct msg_cursor *step)
                               .terms = s->terms,
                               .bits = s->bits,
                               .overlap = s->overlap,
-                              .task = s->task};
+                              .task = s->task,
+                              .follows = s->pass.follows};
 }
 
 struct policy_host_push

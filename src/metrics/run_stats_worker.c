@@ -103,8 +103,10 @@ on_release(struct run_stats *t, struct run_stats_worker *w,
     w->since = t->t;
 }
 
+/* A pass is an iteration of its worker, but no contribution to an update. */
 static void
-on_push(struct run_stats *t, struct run_stats_worker *w, const struct event *e)
+on_passed(struct run_stats *t, struct run_stats_worker *w,
+          const struct event *e)
 {
     const struct event_push *v = &e->push;
 
@@ -112,18 +114,26 @@ on_push(struct run_stats *t, struct run_stats_worker *w, const struct event *e)
     w->part[RUN_DATA] += v->data_s;
     w->part[RUN_PUSH] += v->push_s;
     w->part[RUN_PULL] += v->pull_s;
+    w->iterations++;
+    w->last_push = t->t;
+    run_stats_enter(t, w, RUN_HELD);
+}
+
+static void
+on_push(struct run_stats *t, struct run_stats_worker *w, const struct event *e)
+{
+    const struct event_push *v = &e->push;
+
+    on_passed(t, w, e);
     w->base = v->base > 0 ? (uint64_t)v->base : 0;
     if (v->total > 0 && v->steps > 0)
         w->share = (double)v->samples / v->steps;
-    w->iterations++;
-    w->last_push = t->t;
     t->pushes++;
     if (isfinite(v->loss)) {
         t->loss_sum =
             EVENT_LOSS_FADE * t->loss_sum + (1 - EVENT_LOSS_FADE) * v->loss;
         t->loss_one = EVENT_LOSS_FADE * t->loss_one + (1 - EVENT_LOSS_FADE);
     }
-    run_stats_enter(t, w, RUN_HELD);
 }
 
 static void
@@ -167,5 +177,5 @@ run_stats_worker_fn *const run_stats_of_worker[EVENT_KINDS] = {
     [EVENT_IDLE] = on_idle,       [EVENT_SPAWN] = on_spawn,
     [EVENT_HELLO] = on_hello,     [EVENT_JOIN] = on_join,
     [EVENT_LEAVE] = on_leave,     [EVENT_LOST] = on_lost,
-    [EVENT_REJECT] = on_reject,
+    [EVENT_REJECT] = on_reject,   [EVENT_PASSED] = on_passed,
 };

@@ -98,12 +98,14 @@ graph_get_layer(const struct graph *g, size_t i, struct layer_info *info)
 {
     const struct layer *l = &g->layer[i];
 
-    *info = (struct layer_info){.name = l->name,
-                                .type = l->type->name,
-                                .out = l->out,
-                                .flop = l->flop,
-                                .frozen = l->frozen,
-                                .inputs = l->inputs};
+    *info =
+        (struct layer_info){.name = l->name,
+                            .type = l->type->name,
+                            .out = l->out,
+                            .flop = l->flop,
+                            .frozen = l->frozen,
+                            .inputs = l->inputs,
+                            .borrowed = l->borrows ? g->segments.seg : NULL};
     for (size_t s = l->seg; s < l->seg + l->n_seg; s++)
         if (g->segments.seg[s].kind != SEGMENT_STAT)
             info->n_params += g->segments.seg[s].count;

@@ -40,6 +40,8 @@ struct layer_info {
     bool frozen;        /* its parameters stay as they are */
     double flop;        /* forward, per sample; a multiply-add is 2 */
     const char *inputs; /* "conv1" or "a, b" */
+    /* A tensor of an earlier layer that this one uses, too; or NULL. */
+    const struct segment *borrowed;
 };
 
 /* Reads "input", "layers", "freeze" and "ways" of a job (see ebsp-layers(5))

@@ -58,6 +58,7 @@ struct layer {
     double flop;       /* forward, per sample */
     size_t seg, n_seg; /* its segments: seg .. seg + n_seg - 1 */
     bool frozen;       /* its segments are */
+    bool borrows;      /* it also uses the first segment of the graph */
     size_t n_readers;  /* inputs that read the output */
     void *opt;
 };

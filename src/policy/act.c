@@ -214,21 +214,33 @@ debias(struct policy_host *h, const struct ebsp_action *a)
 }
 
 static int
+check_commit(struct policy_host *h, const struct ebsp_action *a)
+{
+    const struct policy_host_tasks *t = h->config.tasks;
+    const char *why = t->refuse ? t->refuse(t->ctx, a) : NULL;
+
+    if (h->n_added == 0)
+        return policy_host_fail(h, "COMMIT of nothing: no push was added");
+    if (!t->refuse &&
+        (a->flags &
+         ~(has_parts(h) ? EBSP_COMMIT_COVERED | EBSP_COMMIT_DEBIASED : 0)))
+        return policy_host_fail(h, "COMMIT with unknown flags, or without "
+                                   "EBSP_CAN_PARTS in \"needs\"");
+    return why ? policy_host_fail(h, "COMMIT: %s", why) : 0;
+}
+
+static int
 do_commit(struct policy_host *h, const struct ebsp_action *a)
 {
     const struct policy_host_driver *d = h->config.driver;
 
-    if (h->n_added == 0)
-        return policy_host_fail(h, "COMMIT of nothing: no push was added");
-    if (a->flags &
-        ~(has_parts(h) ? EBSP_COMMIT_COVERED | EBSP_COMMIT_DEBIASED : 0))
-        return policy_host_fail(h, "COMMIT with unknown flags, or without "
-                                   "EBSP_CAN_PARTS in \"needs\"");
-    if (policy_host_count_staleness(h) != 0 || debias(h, a) != 0)
+    if (check_commit(h, a) != 0 || policy_host_count_staleness(h) != 0 ||
+        debias(h, a) != 0)
         return -1;
-    if (d->commit && d->commit(h->config.ctx, a->weight, (uint32_t)h->n_added,
-                               h->samples_added, a->flags & EBSP_COMMIT_COVERED,
-                               a->task, &h->err) != 0)
+    if (d->commit &&
+        d->commit(h->config.ctx, a->weight, (uint32_t)h->n_added,
+                  policy_host_count_samples(h), a->flags & EBSP_COMMIT_COVERED,
+                  a->task, &h->err) != 0)
         return policy_host_driver_failed(h, "commit");
     policy_host_count_update(h);
     return 0;
@@ -305,6 +317,8 @@ check_release(const struct policy_host *h, const struct policy_host_worker *w,
 {
     if (!h->is_started)
         return "START has not come yet";
+    if (h->config.tasks->refuse)
+        return h->config.tasks->refuse(h->config.tasks->ctx, a);
     if (a->flags &
         ~(EBSP_RELEASE_KEEP | EBSP_RELEASE_FRESH | EBSP_RELEASE_PARTIAL |
           EBSP_RELEASE_LEVELS | EBSP_RELEASE_SCALED | EBSP_RELEASE_RANKED |
@@ -386,6 +400,7 @@ do_release(struct policy_host *h, const struct ebsp_action *a)
     w->state = POLICY_HOST_RUNNING;
     w->released_ns = h->now_ns;
     w->task = how.task;
+    w->is_passing = how.contribution == EBSP_PUSH_PASS;
     w->is_ahead = how.overlap > 0;
     w->is_local = how.contribution == EBSP_PUSH_LOCAL;
     if (!how.keep) {

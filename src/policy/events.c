@@ -221,12 +221,40 @@ is_empty(const struct policy_host_push *push)
     return push->samples == 0 && push->share.total == 0;
 }
 
+/* Prepares a PUSH or a PASSED. */
+static struct ebsp_event *
+prepare_answer(struct policy_host *h, uint32_t kind, uint32_t worker,
+               const struct policy_host_push *push)
+{
+    const struct policy_host_worker *w = &h->workers[worker];
+    struct ebsp_event *e = prepare(h, kind, worker);
+
+    e->base_version = w->base_version;
+    e->interval_ns = h->now_ns - w->released_ns;
+    if (push->away_ns < e->interval_ns)
+        e->interval_ns -= push->away_ns;
+    e->compute_ns = push->compute_ns;
+    e->samples = push->samples;
+    e->loss = push->loss;
+    e->gradient_norm = push->gradient_norm;
+    e->steps = push->steps;
+    e->distance = push->distance;
+    e->begin = push->begin;
+    e->total = push->share.total;
+    e->least = push->share.least;
+    e->most = push->share.most;
+    e->flags = push->share.flags;
+    e->bytes = push->bytes;
+    e->transfer_ns = push->transfer_ns;
+    e->task = w->task;
+    return e;
+}
+
 int
 policy_host_push(struct policy_host *h, int64_t now_ns, uint32_t worker,
                  const struct policy_host_push *push, struct err *err)
 {
     struct policy_host_worker *w;
-    struct ebsp_event *e;
     uint64_t clock, gap;
 
     if (begin(h, now_ns, err) != 0)
@@ -246,38 +274,24 @@ policy_host_push(struct policy_host *h, int64_t now_ns, uint32_t worker,
                          worker);
         return end(h, err);
     }
+    w->state = POLICY_HOST_HELD;
+    h->stats.running--;
+    h->stats.held++;
+    if (w->is_passing) {
+        prepare_answer(h, EBSP_EVENT_PASSED, worker, push);
+        dispatch(h);
+        return end(h, err);
+    }
     clock = clocks_tick(&h->clocks, worker);
     gap = clock - clocks_least(&h->clocks, clock);
-    w->state = POLICY_HOST_HELD;
     w->has_push = true;
     w->is_retained = false;
     w->samples = push->samples;
-    h->stats.running--;
-    h->stats.held++;
     h->stats.pushes++;
     h->n_reports = 0;
     if (gap > h->stats.max_gap)
         h->stats.max_gap = gap;
-    e = prepare(h, EBSP_EVENT_PUSH, worker);
-    e->clock = clock;
-    e->base_version = w->base_version;
-    e->interval_ns = now_ns - w->released_ns;
-    if (push->away_ns < e->interval_ns)
-        e->interval_ns -= push->away_ns;
-    e->compute_ns = push->compute_ns;
-    e->samples = push->samples;
-    e->loss = push->loss;
-    e->gradient_norm = push->gradient_norm;
-    e->steps = push->steps;
-    e->distance = push->distance;
-    e->begin = push->begin;
-    e->total = push->share.total;
-    e->least = push->share.least;
-    e->most = push->share.most;
-    e->flags = push->share.flags;
-    e->bytes = push->bytes;
-    e->transfer_ns = push->transfer_ns;
-    e->task = w->task;
+    prepare_answer(h, EBSP_EVENT_PUSH, worker, push)->clock = clock;
     if ((h->bounds.flags & EBSP_BOUND_GAP) && gap > h->bounds.max_gap)
         policy_host_fail(
             h,

@@ -15,7 +15,7 @@ policy_host_kind_name(uint32_t kind)
         [EBSP_EVENT_START] = "START", [EBSP_EVENT_PUSH] = "PUSH",
         [EBSP_EVENT_JOIN] = "JOIN",   [EBSP_EVENT_LEAVE] = "LEAVE",
         [EBSP_EVENT_WAKE] = "WAKE",   [EBSP_EVENT_SNAPSHOT] = "SNAPSHOT",
-        [EBSP_EVENT_MIXED] = "MIXED",
+        [EBSP_EVENT_MIXED] = "MIXED", [EBSP_EVENT_PASSED] = "PASSED",
     };
 
     return kind < ARRAY_LEN(names) ? names[kind] : NULL;
@@ -150,6 +150,7 @@ policy_host_new(const struct policy_host_config *config, struct err *err)
         h->config.driver = &no_driver;
     if (!h->config.tasks)
         h->config.tasks = &policy_host_one_task;
+    h->config.lacks |= h->config.tasks->lacks;
     watchdog_set_name(&h->name, config->lib->p.name);
     h->now_ns = INT64_MIN;
     h->reported_ns = INT64_MAX;

@@ -25,6 +25,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct ebsp_action;
 struct ebsp_bounds;
 struct err;
 struct exchange;
@@ -65,6 +66,12 @@ struct policy_host_tasks {
     uint32_t n;
     const double *cost;
     const uint32_t *ready;
+    uint64_t lacks; /* EBSP_CAN_* that do not go with these tasks */
+    /* May be NULL.  Says what is wrong with a RELEASE of a held worker or with
+     * a COMMIT, or returns NULL.  It replaces the host's own rules for these.
+     */
+    const char *(*refuse)(const void *ctx, const struct ebsp_action *a);
+    const void *ctx;
 };
 
 /* What a JOIN tells about the worker's link; as in struct ebsp_event. */
@@ -173,7 +180,8 @@ int policy_host_join_over(struct policy_host *h, int64_t now_ns,
                           uint32_t worker, const struct policy_host_link *link,
                           struct err *err);
 int policy_host_start(struct policy_host *h, int64_t now_ns, struct err *err);
-/* `worker` must be running.  The host itself has recorded base_version. */
+/* `worker` must be running.  The host itself has recorded base_version.  If the
+ * order was for a pass, the policy gets PASSED. */
 int policy_host_push(struct policy_host *h, int64_t now_ns, uint32_t worker,
                      const struct policy_host_push *push, struct err *err);
 /* A worker in any state is lost (absent: no effect).  A push that was not added

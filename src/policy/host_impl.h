@@ -46,6 +46,7 @@ struct policy_host_worker {
     bool has_push;             /* arrived, and neither added nor dropped */
     bool has_params;           /* received since it joined */
     bool is_local;             /* its last order was LOCAL */
+    bool is_passing;           /* its last order was a PASS */
     bool is_ahead;             /* its last order had an overlap */
     bool carries;              /* LOCAL work is in its model only */
     bool is_retained;          /* its last push was added, and is kept */
@@ -164,6 +165,9 @@ int policy_host_check_tasks(struct policy_host *h);
 /* May a worker be released for this task?  If no task is ready it may, and the
  * driver then finds no work for it. */
 bool policy_host_may_order(const struct policy_host *h, uint32_t task);
+
+/* The samples of the update that h->added makes. */
+uint64_t policy_host_count_samples(const struct policy_host *h);
 
 /* act_mix.c: queues a MIX, or an action behind one that waits. */
 int policy_host_defer(struct policy_host *h, const struct ebsp_action *a);

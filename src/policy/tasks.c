@@ -24,6 +24,7 @@ int
 policy_host_check_tasks(struct policy_host *h)
 {
     const struct ebsp_policy *p = &h->config.lib->p;
+    const char *lacking = h->config.lacking;
 
     for (size_t i = 0; i < ARRAY_LEN(task_kinds); i++) {
         const struct task_kind *k = &task_kinds[i];
@@ -34,7 +35,9 @@ policy_host_check_tasks(struct policy_host *h)
                                     "cannot run a job with \"%s\": use -p %s",
                                     k->key, k->policy);
         if (!job_has && (p->needs & k->bit))
-            return policy_host_fail(h, "needs a job with \"%s\"", k->key);
+            return policy_host_fail(h, "needs a job with \"%s\"%s%s", k->key,
+                                    lacking ? ", which does not go with " : "",
+                                    lacking ? lacking : "");
     }
     return 0;
 }
@@ -50,4 +53,13 @@ policy_host_may_order(const struct policy_host *h, uint32_t task)
         if (t->ready[i] > 0)
             return false;
     return true;
+}
+
+/* Each stage adds every sample. */
+uint64_t
+policy_host_count_samples(const struct policy_host *h)
+{
+    const struct policy_host_tasks *t = h->config.tasks;
+
+    return h->samples_added / (t->kind == EBSP_CAN_STAGES ? t->n / 2 : 1);
 }

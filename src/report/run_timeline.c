@@ -209,6 +209,10 @@ on_push(struct run_timeline *s, const struct event *e, struct err *err)
 
     if (!state)
         return -1;
+    if (e->kind == EVENT_PASSED) { /* these count with the worker's sum */
+        w.samples = 0;
+        w.loss = w.norm = NAN;
+    }
     w.begin_s = state->busy ? state->since_s : s->now_s - known_s;
     w.push_s = fmax(0, w.end_s - w.begin_s - known_s);
     w.id = ++s->n_pushes;
@@ -361,14 +365,14 @@ typedef int handle_fn(struct run_timeline *s, const struct event *e,
                       struct err *err);
 
 static handle_fn *const handlers[EVENT_KINDS] = {
-    [EVENT_PUSH] = on_push,         [EVENT_RELEASE] = on_release,
-    [EVENT_ADD] = on_add,           [EVENT_COMMIT] = on_commit,
-    [EVENT_NOTE] = on_note,         [EVENT_EVAL] = on_eval,
-    [EVENT_LEAVE] = on_leave,       [EVENT_LOST] = on_leave,
-    [EVENT_READY] = on_ready,       [EVENT_START] = on_start,
-    [EVENT_SNAPSHOT] = on_snapshot, [EVENT_RUN] = on_run,
-    [EVENT_POLICY] = on_policy,     [EVENT_MIX] = on_mix,
-    [EVENT_OWN_EVAL] = on_eval,
+    [EVENT_PASSED] = on_push,     [EVENT_PUSH] = on_push,
+    [EVENT_RELEASE] = on_release, [EVENT_ADD] = on_add,
+    [EVENT_COMMIT] = on_commit,   [EVENT_NOTE] = on_note,
+    [EVENT_EVAL] = on_eval,       [EVENT_LEAVE] = on_leave,
+    [EVENT_LOST] = on_leave,      [EVENT_READY] = on_ready,
+    [EVENT_START] = on_start,     [EVENT_SNAPSHOT] = on_snapshot,
+    [EVENT_RUN] = on_run,         [EVENT_POLICY] = on_policy,
+    [EVENT_MIX] = on_mix,         [EVENT_OWN_EVAL] = on_eval,
 };
 
 static int

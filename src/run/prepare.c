@@ -50,7 +50,8 @@ warn_of_fewer_updates(const struct train *t)
     double more = (double)j->workers * j->batch /
                   (j->global_batch ? j->global_batch : j->batch);
 
-    if (!json_doc_origin(&j->doc, "workers") || more < 1.5)
+    if (j->pipeline.n_stages > 0 || !json_doc_origin(&j->doc, "workers") ||
+        more < 1.5)
         return; /* the job file itself chooses workers and mini-batch */
     if (j->global_batch)
         preflight_note(
@@ -68,6 +69,20 @@ warn_of_fewer_updates(const struct train *t)
             "is learned",
             t->options->command, j->workers, j->workers * j->batch, more,
             j->batch);
+}
+
+/* Each mini-batch of a pipeline's round has at least one sample. */
+static void
+warn_of_long_rounds(const struct train *t)
+{
+    const struct job *j = &t->job;
+    double samples = (double)j->pipeline.round * j->batch;
+
+    if (j->global_batch && samples >= 1.5 * j->global_batch)
+        preflight_note(t,
+                       "%s: note: an update has %.0f samples, not the %u of "
+                       "global_batch: lower pipeline.round",
+                       t->options->command, samples, j->global_batch);
 }
 
 /* Checks the model of "init_from", and notes the parts that are not used. */
@@ -106,8 +121,10 @@ warn_of_data(const struct train *t)
                        "global_batch is lowered to %u",
                        t->options->command, t->data->train.n,
                        t->job.global_batch);
-    if (!t->options->quiet && !t->options->resume)
+    if (!t->options->quiet && !t->options->resume) {
         warn_of_fewer_updates(t);
+        warn_of_long_rounds(t);
+    }
 }
 
 static int

@@ -74,8 +74,9 @@ choose_auto(const struct cluster *c, const struct job *j)
     size_t most = most_of(j);
 
     /* A joiner may reach nothing but the coordinator's port. */
-    if (job_is_program(j) || !has_other_hosts(c) || c->hosts.takes_joiners ||
-        n_floats * sizeof(float) <= SERVERS_WORTH || lets_work_stay(j->policy))
+    if (job_is_program(j) || j->pipeline.n_stages > 0 || !has_other_hosts(c) ||
+        c->hosts.takes_joiners || n_floats * sizeof(float) <= SERVERS_WORTH ||
+        lets_work_stay(j->policy))
         return 0;
     return (uint32_t)(c->hosts.n < most ? c->hosts.n : most);
 }

@@ -647,8 +647,8 @@ share_data(struct running *r)
 {
     struct err err = ERR_INIT;
 
-    if (r->t->servers > 0 || r->t->options->no_sharing ||
-        r->t->cluster.options->tls_always)
+    if (r->t->servers > 0 || r->t->job.pipeline.n_stages > 0 ||
+        r->t->options->no_sharing || r->t->cluster.options->tls_always)
         return false;
     if (!r->t->data || serialized_share(r->t->data, &err) == 0)
         return true;

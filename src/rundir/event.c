@@ -119,6 +119,7 @@ read_start(struct event *e, struct err *err)
            get_count(e, "samples", &v->samples, err) != 0 ||
            get_count(e, "total", &v->total, err) != 0 ||
            get_u32(e, "workers", 0, JOB_MAX_WORKERS, &v->workers, err) != 0 ||
+           get_u32(e, "stages", 1, PIPELINE_MAX_STAGES, &v->stages, err) != 0 ||
            get_u32(e, "servers", 0, JOB_MAX_SERVERS, &v->servers, err) != 0 ||
            get_u32(e, "epochs", 1, UINT32_MAX, &v->epochs, err) != 0;
 }
@@ -172,7 +173,7 @@ read_release(struct event *e, struct err *err)
         get_task(e, err) != 0 || get_seconds(e, "held", &v->held_s, err) != 0 ||
         jcur_num_or(&e->at, "limit", 0, MAX_SECONDS, &limit_s, err) != 0 ||
         get_u32(e, "keep", 0, 1, &keep, err) != 0 ||
-        get_u32(e, "contribution", EBSP_PUSH_GRADIENT, EBSP_PUSH_LOCAL,
+        get_u32(e, "contribution", EBSP_PUSH_GRADIENT, EBSP_PUSH_PASS,
                 &v->contribution, err) != 0 ||
         jcur_num_or(&e->at, "lr_factor", 0, INFINITY, &v->lr_factor, err) !=
             0 ||
@@ -405,6 +406,7 @@ static const struct kind {
     [EVENT_NOTE] = {"note", false, read_note},
     [EVENT_OVER] = {"over", false, NULL},
     [EVENT_OWN_EVAL] = {"eval", true, read_eval},
+    [EVENT_PASSED] = {"passed", true, read_push},
     [EVENT_POLICY] = {"policy", false, read_policy},
     [EVENT_PUSH] = {"push", true, read_push},
     [EVENT_READY] = {"ready", true, read_hello},

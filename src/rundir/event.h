@@ -39,6 +39,7 @@ enum event_kind {
     EVENT_NOTE,
     EVENT_OVER,
     EVENT_OWN_EVAL, /* an "eval" with a rank: not of the run's model */
+    EVENT_PASSED,   /* has the record of a push */
     EVENT_POLICY,
     EVENT_PUSH,
     EVENT_READY,
@@ -92,7 +93,7 @@ struct event_start {
     const char *policy;       /* spec */
     int64_t version, samples; /* done before */
     int64_t total;            /* samples of all epochs */
-    uint32_t workers, epochs, servers;
+    uint32_t workers, epochs, servers, stages;
     bool is_program, is_lockstep;
     int64_t per_epoch; /* samples, of a program; total and epochs may be 0 */
 };

@@ -147,8 +147,8 @@ pull(struct learner *l, struct learner_worker *p, bool keep, struct err *err)
     return 0;
 }
 
-static int
-reserve_steps(struct learner *l, const struct order *s, struct err *err)
+int
+learner_reserve_steps(struct learner *l, const struct order *s, struct err *err)
 {
     uint32_t n = s->n + s->overlap;
 
@@ -175,7 +175,7 @@ compute_push(struct learner *l, struct learner_worker *p, size_t missing,
 
     if (!step_state_has_params(&p->state))
         return err_set(err, ERR_BUG, "a worker has no parameters to keep");
-    if (reserve_steps(l, &p->order, err) != 0 ||
+    if (learner_reserve_steps(l, &p->order, err) != 0 ||
         store_flush_push(l->ledger.store, p->state.push, err) != 0)
         return -1;
     order = order_get_message(&p->order, l->step);
@@ -189,12 +189,15 @@ static int
 begin_order(struct learner *l, struct learner_worker *p, bool keep,
             struct err *err)
 {
-    int r = l->ledger.has_peers
-                ? replica_begin(&p->state.replica,
-                                keep ? NULL : store_peek(l->ledger.store),
-                                p->order.flags & MSG_ORDER_FRESH, err)
-                : pull(l, p, keep, err);
+    int r;
 
+    if (p->order.flags & MSG_ORDER_STAGE)
+        return learner_run_stage(l, p, err);
+    r = l->ledger.has_peers
+            ? replica_begin(&p->state.replica,
+                            keep ? NULL : store_peek(l->ledger.store),
+                            p->order.flags & MSG_ORDER_FRESH, err)
+            : pull(l, p, keep, err);
     if (r != 0)
         return -1;
     return p->order.terms.limit_ns > 0 ? 0 : compute_push(l, p, 0, err);

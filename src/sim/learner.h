@@ -73,6 +73,10 @@ int learner_recalibrate(struct learner *l, struct err *err);
 int learner_verify(struct learner *l, uint32_t worker, bool *is_false,
                    struct err *err);
 
+/* learner_stages.c: the worker's answer has arrived.  If it is that of a pass,
+ * the round takes it. */
+void learner_deliver(struct learner *l, uint32_t worker);
+
 /* learner_peers.c: for a ledger with peers. */
 /* Carries out an exchange at its end, and sets its distance. */
 int learner_exchange(struct learner *l, struct exchange *x, struct err *err);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What learner.c and learner_peers.c share. */
+/* What learner.c, learner_peers.c and learner_stages.c share. */
 #ifndef EBSP_SIM_LEARNER_IMPL_H
 #define EBSP_SIM_LEARNER_IMPL_H
 
@@ -30,5 +30,12 @@ struct learner {
     uint32_t n_evaluated; /* workers, at a snapshot */
     double distance;      /* of the last snapshot */
 };
+
+/* Makes room in l->step for the mini-batches of the order. */
+int learner_reserve_steps(struct learner *l, const struct order *s,
+                          struct err *err);
+/* Computes the worker's order in a job with stages. */
+int learner_run_stage(struct learner *l, struct learner_worker *p,
+                      struct err *err);
 
 #endif

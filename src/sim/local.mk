@@ -4,6 +4,7 @@ libebsp_a_SOURCES += \
 	src/sim/learner_impl.h \
 	src/sim/learner_peers.c \
 	src/sim/learner_verify.c \
+	src/sim/learner_stages.c \
 	src/sim/replay.c src/sim/replay.h \
 	src/sim/replay_drive.c \
 	src/sim/replay_exchange.c \
@@ -16,5 +17,6 @@ libebsp_a_SOURCES += \
 	src/sim/sim_bytes.c \
 	src/sim/sim_drive.c src/sim/sim_impl.h \
 	src/sim/sim_peers.c \
+	src/sim/sim_stages.c \
 	src/sim/trace.c src/sim/trace.h \
 	src/sim/whatif.c src/sim/whatif.h

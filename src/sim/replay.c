@@ -5,6 +5,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "ledger/stages.h"
 #include "sim/replay_impl.h"
 
 #include <inttypes.h>
@@ -171,6 +172,9 @@ on_policy(struct replay *p, struct err *err)
         return jcur_fail(&p->e.at, err, "a second policy in one session");
     if (p->l && learner_reserve(p->l, hc.max_workers, err) != 0)
         return -1;
+    if (p->l && ledger_open_stages(learner_get_ledger(p->l), hc.max_workers,
+                                   &hc.tasks, err) != 0)
+        return -1;
     p->has_policy = true;
     p->has_peers = p->l && p->e.policy.has_peers;
     if (p->l && ledger_set_peers(learner_get_ledger(p->l), p->e.policy.n_peers,
@@ -271,6 +275,7 @@ static handle_fn *const handlers[EVENT_KINDS] = {
     [EVENT_JOIN] = replay_on_join,
     [EVENT_START] = replay_on_start,
     [EVENT_PUSH] = replay_on_push,
+    [EVENT_PASSED] = replay_on_push,
     [EVENT_RETRY] = replay_on_retry,
     [EVENT_LEAVE] = replay_on_leave,
     [EVENT_RECOVER] = replay_on_recover,

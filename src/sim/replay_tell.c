@@ -144,9 +144,11 @@ replay_on_push(struct replay *p, struct err *err)
         return push_of_program(p, rank, err);
     if (finish_order(p, rank, err) != 0)
         return -1;
+    learner_deliver(p->l, rank);
     mine = learner_get_push(p->l, rank);
     push = *mine;
-    push.loss = p->e.push.loss;
+    if (p->e.kind != EVENT_PASSED || !isnan(p->e.push.loss))
+        push.loss = p->e.push.loss; /* only the last stage tells one */
     push.gradient_norm = p->e.push.norm;
     if (!isnan(p->e.push.distance))
         push.distance = p->e.push.distance;

@@ -88,6 +88,7 @@ handle_push(struct sim *s, uint32_t worker, int64_t arrived_ns, struct err *err)
     if (s->c->learner) {
         if (learner_check(s->c->learner, worker, err) != 0)
             return -1;
+        learner_deliver(s->c->learner, worker);
         push = *learner_get_push(s->c->learner, worker);
     }
     push.compute_ns = w->computing_ns;
@@ -306,7 +307,8 @@ sim_run(const struct sim_config *c, struct sim_result *r, struct err *err)
     }
     if (c->learner)
         learner_get_ledger(c->learner)->suspicion.log = c->log;
-    s.host = policy_host_new(&hc, err);
+    if (sim_init_stages(&s, &hc, err) == 0)
+        s.host = policy_host_new(&hc, err);
     if (!s.host || sim_init_peers(&s, err) != 0 ||
         sim_init_codecs(&s, err) != 0)
         goto out;

@@ -15,6 +15,12 @@ sim_later(int64_t t, int64_t by_ns)
     return t < SPEED_MAX_NS - by_ns ? t + by_ns : SPEED_MAX_NS;
 }
 
+double
+sim_get_unit_ns(const struct sim *s)
+{
+    return s->c->unit_ns > 0 ? s->c->unit_ns : 1e6;
+}
+
 int64_t
 sim_transfer(const struct sim *s, uint32_t worker, int64_t *link_free,
              int64_t t, uint64_t bytes)
@@ -240,7 +246,7 @@ static double
 get_unit_ns(const struct sim *s, const struct policy_host_release *how,
             double samples)
 {
-    double unit_ns = s->c->unit_ns > 0 ? s->c->unit_ns : 1e6;
+    double unit_ns = sim_get_unit_ns(s);
 
     return how->batch
                ? unit_ns * speed_size_factor(s->c->fixed, samples, s->c->batch)

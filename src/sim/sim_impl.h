@@ -48,6 +48,7 @@ struct sim_peer {
 struct sim {
     const struct sim_config *c;
     struct policy_host *host;
+    struct policy_host_driver driver; /* of a job with stages */
     struct time_queue queue;
     struct sim_worker *worker;
     int64_t now_ns;         /* of the current event */
@@ -75,6 +76,8 @@ int64_t sim_later(int64_t t, int64_t by_ns);
  * at t. */
 int64_t sim_transfer(const struct sim *s, uint32_t worker, int64_t *link_free,
                      int64_t t, uint64_t bytes);
+/* The unit of the speeds' numbers. */
+double sim_get_unit_ns(const struct sim *s);
 /* The worker's model is lost or overwritten. */
 int sim_forget(struct sim *s, uint32_t worker, struct err *err);
 /* What it carries is done. */
@@ -91,6 +94,11 @@ uint64_t sim_count_pushed(const struct sim *s,
 /* The worker has pulled the parameters for this order. */
 void sim_note_pull(const struct sim *s, struct sim_worker *w,
                    const struct policy_host_release *how);
+
+/* sim_stages.c: gives the host the passes of a job with stages, and a driver
+ * for them. */
+int sim_init_stages(struct sim *s, struct policy_host_config *hc,
+                    struct err *err);
 
 /* sim_peers.c */
 int sim_init_peers(struct sim *s, struct err *err);

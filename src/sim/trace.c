@@ -116,7 +116,8 @@ read_times(const char *path, uint64_t n_bytes, struct ranks *ranks,
 
     if (events_reader_open(&t, path, err) != 0)
         return -1;
-    t.wanted = EVENT_SET(EVENT_PUSH) | EVENT_SET(EVENT_RELEASE);
+    t.wanted = EVENT_SET(EVENT_PUSH) | EVENT_SET(EVENT_RELEASE) |
+               EVENT_SET(EVENT_PASSED);
     r = events_reader_skip_to_last(&t, n_bytes, err);
     while (r == 0 && (r = events_reader_next(&t, &e, err)) == 1) {
         struct times *of = get_times(ranks, e.rank, err);
@@ -126,6 +127,9 @@ read_times(const char *path, uint64_t n_bytes, struct ranks *ranks,
             of->of = e.release.of;
         }
         r = of ? 0 : -1;
+        if (r == 0 && e.kind == EVENT_PASSED)
+            r = jcur_fail(&e.at, err,
+                          "a run with stages has no times of whole steps");
         if (r == 0 && e.kind == EVENT_PUSH)
             r = take_push(of, &e.push, err);
         if (r == 0 && e.kind == EVENT_PUSH && listener)

@@ -7,6 +7,7 @@ libebsp_a_SOURCES += \
 	src/step/network.c src/step/network.h \
 	src/step/order.c src/step/order.h \
 	src/step/proof.c src/step/proof.h \
+	src/step/stage.c src/step/stage.h \
 	src/step/replica.c src/step/replica.h \
 	src/step/replica_mix.c \
 	src/step/state.c src/step/state.h

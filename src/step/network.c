@@ -68,6 +68,7 @@ network_init(struct network *n, const struct network_setup *setup,
     if (!n->net ||
         step_order_init(&n->order, &n->job, STEP_GRADIENTS, err) != 0)
         return -1;
+    stage_runner_init(&n->stages, &n->job, n->loader, n->threads);
     return gradient_progress_init(&n->progress, n->order.tensors, err);
 }
 
@@ -77,6 +78,7 @@ network_release(struct network *n)
     net_free(n->net);
     net_free(n->narrow_net);
     subnet_release(&n->subnet);
+    stage_runner_release(&n->stages);
     loader_free(n->loader);
     mem_free(n->false_labels.v);
     shards_release(&n->shards);
@@ -218,6 +220,20 @@ take_steps(struct network *n, const float *params, struct err *err)
     return 0;
 }
 
+/* A live worker waits for all that the order needs, and keeps one stage. */
+static int
+run_stage(struct network *n, struct step_state *state,
+          const struct msg_order *o, struct err *err)
+{
+    if (n->flow)
+        stage_runner_keep_only(&n->stages, o->task);
+    if ((n->flow && on_need(n, 1, err) != 0) ||
+        stage_run(&n->stages, state, o, &n->order.result, err) != 0)
+        return -1;
+    n->order.result.times.pull_ns = n->waited_ns;
+    return 0;
+}
+
 static int
 run(struct network *n, struct step_state *state, const struct msg_order *o,
     size_t missing, struct err *err)
@@ -227,6 +243,8 @@ run(struct network *n, struct step_state *state, const struct msg_order *o,
     const float *params;
 
     n->waited_ns = 0;
+    if (o->flags & MSG_ORDER_STAGE)
+        return run_stage(n, state, o, err);
     if (o->terms.width > 0 && !(subnet = enter_subnet(n, o->terms.width, err)))
         return -1;
     if (n->flow && (n->echo || step_order_reads_params(o)) &&

@@ -10,6 +10,7 @@
 #include "nn/subnet.h"
 #include "step/gradient_progress.h"
 #include "step/order.h"
+#include "step/stage.h"
 
 struct err;
 
@@ -38,6 +39,7 @@ struct network {
     struct net *net;
     struct subnet subnet;   /* the last one that was ordered */
     struct net *narrow_net; /* computes `subnet` */
+    struct stage_runner stages;
     struct step_order order;
     struct lie_labels false_labels;
 

@@ -10,6 +10,7 @@ step_state_release(struct step_state *s)
         mem_free(s->push);
     worker_model_release(&s->model);
     replica_release(&s->replica);
+    mem_free(s->stage.packed);
     residual_clear(&s->residual);
 }
 

@@ -9,6 +9,15 @@
 #include "step/model.h"
 #include "step/replica.h"
 
+/* What a worker has besides in a job with stages (step/stage.h). */
+struct stage_state {
+    const void *value, *gradient; /* for the next pass, as they travel */
+    uint64_t samples;             /* in the sum */
+    const void *answer;           /* to the last order: `packed`, or the sum */
+    size_t answer_bytes;
+    void *packed; /* NULL until it is needed */
+};
+
 /* An all-zero struct is the state of a new worker. */
 struct step_state {
     /* The parameters of the next order, borrowed.  A pull points this at the
@@ -22,6 +31,7 @@ struct step_state {
     struct replica replica;
     struct residual residual;
     struct lie lie; /* the owner of the state calls lie_find */
+    struct stage_state stage;
     /* What the steps of an overlap have come to; its loss is a sum. */
     struct msg_push ahead;
 };

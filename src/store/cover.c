@@ -38,7 +38,7 @@ store_add_part(struct store *s, const float *push,
     if (store_check_kind(s, kind, err) != 0 || open_cover(s, err) != 0)
         return -1;
     for (size_t i = part->first; i < part->end; i++) {
-        size_t at = part->place ? part->place[i] : i;
+        size_t at = part->place ? part->place[i] : i + part->offset;
 
         if (at >= s->t->n_floats)
             continue;

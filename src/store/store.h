@@ -130,10 +130,11 @@ int store_add_from(struct store *s, uint32_t rank, const float *push,
 /* store_add_part is store_add for a push that covers only a part of the vector.
  * It reads the push at once, and uses its floats first .. end - 1. place[i] is
  * the index in the vector that float i belongs to, or an index beyond the
- * vector. With place NULL each float keeps its index. */
+ * vector. With place NULL that index is i + offset. */
 struct store_part {
     size_t first, end;
     const uint32_t *place;
+    size_t offset;
 };
 int store_add_part(struct store *s, const float *push,
                    const struct store_part *part, uint32_t kind, double weight,

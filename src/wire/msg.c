@@ -66,6 +66,7 @@ static const char *const names[] = {
     [MSG_KILL] = "KILL",
     [MSG_OUTPUT] = "OUTPUT",
     [MSG_ENDED] = "ENDED",
+    [MSG_VALUES] = "VALUES",
 };
 
 const char *
@@ -136,6 +137,8 @@ msg_put_order(struct buf *b, const struct msg_order *m)
         buf_u32(b, m->bits);
     if (m->flags & MSG_ORDER_TASK)
         buf_u32(b, m->task);
+    if (m->flags & MSG_ORDER_STAGE)
+        buf_u32(b, m->follows);
     if (m->flags & MSG_ORDER_OVERLAP)
         buf_u32(b, m->overlap);
     buf_u32(b, m->n_steps);
@@ -172,6 +175,13 @@ msg_put_piece(struct buf *b, const struct msg_piece *m)
     buf_u64(b, m->iteration);
     buf_u64(b, m->first);
     buf_u64(b, m->count);
+}
+
+void
+msg_put_values(struct buf *b, const struct msg_values *m)
+{
+    buf_u64(b, m->iteration);
+    buf_u32(b, m->kind);
 }
 
 void
@@ -280,6 +290,16 @@ get_steps(struct in *in, struct msg_order *m)
     return in_end(in);
 }
 
+static bool
+is_for_stage(const struct msg_order *m)
+{
+    const uint32_t allowed = MSG_ORDER_STAGE | MSG_ORDER_TASK | MSG_ORDER_FRESH;
+
+    return !(m->flags & ~allowed) &&
+           (m->contribution == EBSP_PUSH_GRADIENT ||
+            (m->contribution == EBSP_PUSH_PASS && m->n_steps == 1));
+}
+
 int
 msg_get_order(struct msg_order *m, const void *p, size_t n, struct err *err)
 {
@@ -300,7 +320,9 @@ msg_get_order(struct msg_order *m, const void *p, size_t n, struct err *err)
                 m->flags);
     has_terms = m->flags & MSG_ORDER_TERMS;
     m->contribution = in_u32(&in, "contribution", 0,
-                             has_terms ? EBSP_PUSH_LOCAL : EBSP_PUSH_MODEL);
+                             m->flags & MSG_ORDER_STAGE ? EBSP_PUSH_PASS
+                             : has_terms                ? EBSP_PUSH_LOCAL
+                                                        : EBSP_PUSH_MODEL);
     m->slot = rd_u32(&in.r);
     m->lr = rd_f64(&in.r);
     if (in_wrong(&in, !isfinite(m->lr) || m->lr < 0))
@@ -315,6 +337,8 @@ msg_get_order(struct msg_order *m, const void *p, size_t n, struct err *err)
                 "ORDER: bits is %" PRIu32 ", expected 4, 8, 16 or 32", m->bits);
     if (m->flags & MSG_ORDER_TASK)
         m->task = in_u32(&in, "task", 1, UINT32_MAX);
+    if (m->flags & MSG_ORDER_STAGE)
+        m->follows = in_u32(&in, "follows", 0, (1u << MSG_VALUES_KINDS) - 1);
     if (m->flags & MSG_ORDER_OVERLAP)
         m->overlap = in_u32(&in, "overlap", 1, WIRE_MAX_STEPS - 1);
     if (in_wrong(&in, m->overlap > 0 && (m->contribution != EBSP_PUSH_DELTA ||
@@ -330,6 +354,9 @@ msg_get_order(struct msg_order *m, const void *p, size_t n, struct err *err)
                            m->terms.limit_ns > INT64_MAX / 2)))
         err_set(err, ERR_PROTO,
                 "ORDER: a partial one is for one gradient, with a limit");
+    if (in_wrong(&in, (m->flags & MSG_ORDER_STAGE) && !is_for_stage(m)))
+        err_set(err, ERR_PROTO,
+                "ORDER: a stage is ordered one pass or its sum, and no more");
     /* Checked first, so that a small body cannot cause a large allocation. */
     if (!in.bad && !in.r.bad &&
         (size_t)(in.r.end - in.r.p) ==
@@ -393,6 +420,16 @@ msg_get_piece(struct msg_piece *m, const void *p, size_t n, struct err *err)
     m->iteration = in_u64(&in, "iteration", 1, UINT64_MAX);
     m->first = in_u64(&in, "first", 0, FRAME_MAX_BULK / sizeof(float));
     m->count = in_u64(&in, "count", 1, FRAME_MAX_BULK / sizeof(float));
+    return in_end(&in);
+}
+
+int
+msg_get_values(struct msg_values *m, const void *p, size_t n, struct err *err)
+{
+    struct in in = in_init(MSG_VALUES, p, n, err);
+
+    m->iteration = in_u64(&in, "iteration", 1, UINT64_MAX);
+    m->kind = in_u32(&in, "kind", 0, MSG_VALUES_KINDS - 1);
     return in_end(&in);
 }
 

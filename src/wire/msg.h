@@ -78,7 +78,8 @@ enum msg_type {
     MSG_KILL,
     MSG_OUTPUT,
     MSG_ENDED,
-    MSG_LAST = MSG_ENDED
+    MSG_VALUES, /* in this file */
+    MSG_LAST = MSG_VALUES
 };
 const char *msg_name(uint16_t type); /* "ORDER"; "?" when unknown */
 
@@ -138,13 +139,14 @@ enum {
     MSG_ORDER_BITS = 1u << 10,    /* it has `bits` */
     MSG_ORDER_OVERLAP = 1u << 11, /* it has `overlap` */
     MSG_ORDER_TASK = 1u << 12,    /* it has `task` */
-    MSG_ORDER_ANCHOR = 1u << 13   /* later distances are from its first model */
+    MSG_ORDER_ANCHOR = 1u << 13,  /* later distances are from its first model */
+    MSG_ORDER_STAGE = 1u << 14    /* it is for a stage, and has `follows` */
 };
 
 /* The flags by which an order says where its parameters come from. */
 #define MSG_ORDER_PULLS                                                        \
     (MSG_ORDER_PARAMS | MSG_ORDER_SHARED | MSG_ORDER_PIECES |                  \
-     MSG_ORDER_SERVED | MSG_ORDER_PACKED)
+     MSG_ORDER_SERVED | MSG_ORDER_PACKED | MSG_ORDER_STAGE)
 
 /* What only some orders say. */
 struct msg_terms {
@@ -171,7 +173,20 @@ struct msg_order {
     /* Further cursors in `step`: the first steps of the next order, which are
      * taken right after the push. */
     uint32_t overlap;
-    uint32_t task; /* as in struct ebsp_action */
+    uint32_t task;    /* as in struct ebsp_action */
+    uint32_t follows; /* bit k: VALUES of the kind k follow the order */
+};
+
+/* What a pass needs, in the bulk. */
+enum {
+    MSG_VALUES_PARAMS,   /* of the stage */
+    MSG_VALUES_VALUE,    /* at the cut before the stage */
+    MSG_VALUES_GRADIENT, /* at the cut behind it */
+    MSG_VALUES_KINDS
+};
+struct msg_values {
+    uint64_t iteration; /* of the order */
+    uint32_t kind;
 };
 
 /* How the contribution is sent. */
@@ -247,6 +262,7 @@ void msg_put_ready(struct buf *b, const struct msg_ready *m);
 void msg_put_order(struct buf *b, const struct msg_order *m);
 void msg_put_push(struct buf *b, const struct msg_push *m);
 void msg_put_piece(struct buf *b, const struct msg_piece *m);
+void msg_put_values(struct buf *b, const struct msg_values *m);
 void msg_put_bye(struct buf *b, const struct msg_bye *m);
 void msg_put_error(struct buf *b, const struct msg_error *m);
 void msg_put_fetch(struct buf *b, const struct msg_fetch *m);
@@ -270,6 +286,8 @@ void msg_order_release(struct msg_order *m);
 int msg_get_push(struct msg_push *m, const void *p, size_t n, struct err *err);
 int msg_get_piece(struct msg_piece *m, const void *p, size_t n,
                   struct err *err);
+int msg_get_values(struct msg_values *m, const void *p, size_t n,
+                   struct err *err);
 int msg_get_bye(struct msg_bye *m, const void *p, size_t n, struct err *err);
 int msg_get_error(struct msg_error *m, const void *p, size_t n,
                   struct err *err);

@@ -37,4 +37,5 @@ libebsp_a_SOURCES += \
 	src/worker/probe/speed.c \
 	src/worker/servers/links.c src/worker/servers/links.h \
 	src/worker/servers/sums.c \
+	src/worker/stages/placement.c \
 	src/worker/servers/transfer.c

@@ -93,5 +93,8 @@ extern const struct placement worker_servers_placement; /* servers/links.c */
  * yet (peers/peers.c). */
 int peers_on_invitation(struct worker *w, const struct frame_head *h,
                         const void *body, struct err *err);
+/* The engine knows the job now: if that has stages, they become the worker's
+ * placement (stages/placement.c). */
+int stages_take_over(struct worker *w, struct err *err);
 
 #endif

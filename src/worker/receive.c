@@ -63,6 +63,8 @@ choose_params(struct worker *w, const struct frame_head *h,
         (way != MSG_ORDER_PARAMS || o->contribution != EBSP_PUSH_MODEL))
         return err_set(err, ERR_PROTO,
                        "ORDER: a subnet is pulled, and pushed as a model");
+    if (way == MSG_ORDER_STAGE) /* its placement has a vector of its own */
+        return 0;
     if (way == MSG_ORDER_PACKED &&
         worker_add_difference(w, o, (size_t)h->bulk_len, err) != 0)
         return -1;

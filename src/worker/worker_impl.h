@@ -8,7 +8,8 @@
  *   emulation_update.c  the emulated speed and link
  * Two tables hold what differs between runs:
  *   engine.h     who computes: network/ or agent/
- *   placement.h  where the parameters live: direct.c, servers/ or peers/ */
+ *   placement.h  where the parameters live: direct.c, servers/, peers/ or
+ *                stages/ */
 #ifndef EBSP_WORKER_WORKER_IMPL_H
 #define EBSP_WORKER_WORKER_IMPL_H
 

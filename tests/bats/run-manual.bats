@@ -63,6 +63,7 @@ told() {
         j.json -p fedbuff
         j.json -p subnet:fit=1,every=4 --slow 0:5 --pace 1
         j.json -p subnet
+        j.json -p swarm --set pipeline.stages=2 --slow 0:2
         j.json -p salf:deadline=1 --pace 2
         j.json -p gossip:late=0.5 --set eval_workers=1
         j.json -p gossip:packed=0.5 --set compress=topk:0.5

@@ -131,6 +131,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     case MSG_PUSH:
         TRY(push);
         break;
+    case MSG_VALUES:
+        TRY(values);
+        break;
     case MSG_BYE:
         TRY(bye);
         break;

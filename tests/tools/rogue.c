@@ -158,10 +158,10 @@ answer(struct rogue *r)
     size_t n = rogue_vector_bytes(r);
     bool due = r->deed.when[0] == '\0' && rogue_is_due(r);
     const float *push;
-    float *copy = mem_alloc(1, n + 4);
+    float *copy;
     struct msg_push m;
 
-    if (!copy || network_run(&r->network, &r->state, &r->order, 0, &err) != 0)
+    if (network_run(&r->network, &r->state, &r->order, 0, &err) != 0)
         rogue_die(err.text);
     m = r->network.order.result;
     push = r->state.push;
@@ -169,6 +169,13 @@ answer(struct rogue *r)
                         (r->join.slow ? strtod(r->join.slow, NULL) : 1)));
     if (m.flags & MSG_PUSH_STAYS)
         n = 0;
+    if (r->order.flags & MSG_ORDER_STAGE) {
+        push = r->state.stage.answer;
+        n = r->state.stage.answer_bytes;
+    }
+    copy = mem_alloc(1, n + 4);
+    if (!copy)
+        rogue_die("out of memory");
     memcpy(copy, push, n);
     if (due && rogue_does(r, "hidden"))
         vec_scale(copy, strtof(r->deed.value[0], NULL), n / sizeof *copy);
@@ -200,6 +207,25 @@ say_bye(struct rogue *r)
     exit(0);
 }
 
+/* Reads the VALUES that follow an order for a stage. */
+static void
+read_values(struct rogue *r, struct buf *body)
+{
+    size_t most = pipeline_get_max_bulk(&r->network.job.pipeline);
+    struct frame_head h;
+
+    for (uint32_t k = 0; k < MSG_VALUES_KINDS; k++) {
+        if (vec_need(&r->values[k], most / sizeof(float), NULL) != 0)
+            rogue_die("out of memory");
+        if ((r->order.follows & 1u << k) &&
+            wire_next(&r->wire, -1, &h, body, r->values[k], most) < 0)
+            rogue_end(r);
+    }
+    r->state.params = r->values[MSG_VALUES_PARAMS];
+    r->state.stage.value = r->values[MSG_VALUES_VALUE];
+    r->state.stage.gradient = r->values[MSG_VALUES_GRADIENT];
+}
+
 static void
 serve(struct rogue *r)
 {
@@ -228,6 +254,8 @@ serve(struct rogue *r)
             rogue_die("what an order");
         if (r->order.flags & MSG_ORDER_PARAMS)
             r->state.params = r->pulled;
+        if (r->order.flags & MSG_ORDER_STAGE)
+            read_values(r, &body);
         if (r->order.iteration == last)
             step_state_reset(&r->state);
         r->orders++;

@@ -19,8 +19,9 @@ struct rogue {
     struct wire wire;
     struct network network;
     struct step_state state;
-    float *pulled;   /* parameters of the last order */
-    unsigned orders; /* so far */
+    float *pulled;                   /* parameters of the last order */
+    float *values[MSG_VALUES_KINDS]; /* of the last order for a stage */
+    unsigned orders;                 /* so far */
     struct msg_order order;
     bool given_back; /* it was cut off since it got its order */
 };

@@ -97,7 +97,7 @@ test_cover(void)
 {
     static const float a[N] = {8}, b[N] = {4};
     static const struct optim_config heavy = {.lr = 1, .momentum = 0.5};
-    const struct store_part rest = {16, N, NULL};
+    const struct store_part rest = {.first = 16, .end = N};
     struct store *s =
         store_new(&table, &heavy, &(struct store_options){0}, NULL);
 

@@ -501,7 +501,8 @@ tasks_are_checked_and_passed_on(void)
 {
     const double cost[] = {1, 1, 1};
     uint32_t ready[] = {0, 0, 5};
-    const struct policy_host_tasks tasks = {EBSP_CAN_MODELS, 3, cost, ready};
+    const struct policy_host_tasks tasks = {
+        .kind = EBSP_CAN_MODELS, .n = 3, .cost = cost, .ready = ready};
     struct script s;
 
     start_task(&s, &tasks, 2);

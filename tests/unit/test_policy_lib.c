@@ -365,7 +365,7 @@ plugins_are_found(void)
            "no policy \"aps\", did you mean \"asp\"? (policies: adpsgd, asp, "
            "auto, "
            "backup, balance, blend, bsp, dssp, elasticbsp, fedbuff, gossip, "
-           "kasync, local, salf, ssp, subnet)",
+           "kasync, local, salf, ssp, subnet, swarm)",
            "and the nearest is suggested");
     err_clear(&err);
     ok(policy_lib_open(&lib, "", &err) != 0 && err.code == ERR_USAGE,

@@ -533,6 +533,13 @@ test_order_ranges(void)
     WHY(order, flags = MSG_ORDER_TASK, an_order);
     is_str(why, "ORDER: task is 0, expected 1 to 4294967295",
            "task 0 is not named");
+    WHY(order, flags = MSG_ORDER_STAGE | MSG_ORDER_PARAMS, an_order);
+    is_str(why, "ORDER: a stage is ordered one pass or its sum, and no more",
+           "a stage has no other parameters");
+    WHY(order, follows = 8, {.iteration = 1, .flags = MSG_ORDER_STAGE});
+    is_str(why, "ORDER: follows is 8, expected 0 to 7", "unknown values");
+    WHY(values, kind = 3, {.iteration = 1});
+    is_str(why, "VALUES: kind is 3, expected 0 to 2", "unknown kind");
     WHY(order, flags = MSG_ORDER_BITS, {.iteration = 1, .bits = 12});
     is_str(why, "ORDER: bits is 12, expected 4, 8, 16 or 32",
            "unknown precision");
@@ -740,7 +747,7 @@ int
 main(void)
 {
     is_str(msg_name(MSG_CHALLENGE), "CHALLENGE", "first name");
-    is_str(msg_name(MSG_LAST), "ENDED", "last name");
+    is_str(msg_name(MSG_LAST), "VALUES", "last name");
     is_str(msg_name(0), "?", "no message");
     is_str(msg_name(MSG_LAST + 1), "?", "unknown message");
     is_str(msg_name(65535), "?", "greatest type");

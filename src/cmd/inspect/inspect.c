@@ -110,6 +110,7 @@ print(const struct model *m, const struct timing *times)
     if (m->job.graph) {
         putchar('\n');
         print_layers(stdout, m->job.graph);
+        print_stages(stdout, &m->job);
     }
     if (m->file || !m->job.graph)
         print_tensors(stdout, m);

@@ -34,6 +34,29 @@ layers_json(const struct graph *g)
 }
 
 static json_t *
+stages_json(const struct job *j)
+{
+    const struct pipeline *p = &j->pipeline;
+    json_t *all = json_array();
+
+    for (uint32_t s = 0; s < p->n_stages; s++) {
+        const struct pipeline_stage *x = &p->stage[s];
+        size_t value = pipeline_count_bytes(p, x->width * j->batch);
+        struct layer_info first;
+
+        graph_get_layer(j->graph, x->first, &first);
+        json_array_append_new(
+            all,
+            json_pack("{s:s, s:I, s:I, s:f, s:I}", "first", first.name,
+                      "layers", (json_int_t)(x->end - x->first), "bytes",
+                      (json_int_t)x->range.n_floats * (json_int_t)sizeof(float),
+                      "share", p->cost[2 * (size_t)s + 1], "value_bytes",
+                      (json_int_t)value));
+    }
+    return all;
+}
+
+static json_t *
 tensors_json(const struct model *m)
 {
     const struct segtab *t = job_get_segments(&m->job);
@@ -66,6 +89,8 @@ inspect_print_json(const struct model *m, const struct timing *p,
     if ((m->file && json_object_set_new(v, "model", json_text(m->file)) != 0) ||
         (p &&
          json_object_set_new(v, "time", inspect_time_json(&m->job, p)) != 0) ||
+        (m->job.pipeline.n_stages > 0 &&
+         json_object_set_new(v, "stages", stages_json(&m->job)) != 0) ||
         ((m->file || !g) &&
          json_object_set_new(v, "tensors", tensors_json(m)) != 0)) {
         json_decref(v);

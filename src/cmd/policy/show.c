@@ -6,6 +6,7 @@
 #include "base/str.h"
 #include "cmd/policy/policy.h"
 #include "cmd/print_json.h"
+#include "policy/abi.h"
 #include "policy/host.h"
 #include "policy/lib.h"
 
@@ -126,8 +127,15 @@ static int
 show_lib(const struct policy_args *args, const struct policy_lib *lib,
          struct err *err)
 {
+    /* No order is given, so a policy that needs tasks may get any. */
+    const struct policy_host_tasks tasks = {.kind =
+                                                lib->p.needs & ABI_CAN_TASKS,
+                                            .n = 2,
+                                            .cost = (const double[]){1, 1},
+                                            .ready = (const uint32_t[]){0, 0}};
     struct policy_host_config config = {.lib = lib,
-                                        .max_workers = SHOWN_WORKERS};
+                                        .max_workers = SHOWN_WORKERS,
+                                        .tasks = tasks.kind ? &tasks : NULL};
     struct policy_host *host;
     char shown[STR_SHOWN];
     int r = 0;

@@ -56,6 +56,13 @@ static void
 print_traffic(FILE *to, const struct job *j, bool has_peers)
 {
     fputs("traffic     ", to);
+    if (j->pipeline.n_stages > 0) {
+        fputs("each mini-batch's value and gradient at each cut, in and out; "
+              "its stage's\n            parameters and gradient per update and "
+              "worker\n",
+              to);
+        return;
+    }
     if (has_peers) {
         print_size(to, j, &(struct codec_spec){.kind = CODEC_NONE});
         fputs(" per whole model that a worker takes from another\n", to);
@@ -137,5 +144,6 @@ plan_print(FILE *to, const struct job *j, const struct dataset *d,
     print_traffic(to, j, has_peers);
     fprintf(to, "seed        %llu\n\n", (unsigned long long)j->seed);
     print_layers(to, j->graph);
+    print_stages(to, j);
     return 0;
 }

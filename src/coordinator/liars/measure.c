@@ -37,6 +37,8 @@ is_due(const struct worker_slot *w, int64_t now_ns)
     if (co->placement->is_bypassed || co->c.echo ||
         w->order.contribution == EBSP_PUSH_LOCAL) /* there are no numbers */
         return false;
+    if (co->placement->take_push) /* that has measured it */
+        return false;
     return w->seat || w->liars.has_misreported ||
            liars_get_defence(co->c.job) ||
            w->order.iteration % SPOT_CHECK == 1 || is_cheap(w, now_ns);

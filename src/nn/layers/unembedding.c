@@ -23,6 +23,7 @@ read_unembedding(const struct layer_reader *r, struct layer *l, struct err *err)
                          (long long)r->in[0]->dim[1]);
     *o = (struct dense_options){.units = r->graph->n_tokens,
                                 .owner = embedding->index};
+    l->borrows = true;
     l->out = (struct shape){2, {r->in[0]->dim[0], o->units}};
     l->flop = 2.0 * (double)shape_count(r->in[0]) * (double)o->units;
     return 0;

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "policy/exchange.h"
 #include "policy/lib.h"
+#include "policy/passes.h"
 
 /* Limit of pushes: a policy that needs more drops nearly all work. */
 #define MAX_PUSHES(n_batches) (1000 + 200 * (uint64_t)(n_batches))
@@ -54,7 +55,8 @@ workload_init(struct workload *s, const struct workload_config *c,
             c->speed == WORKLOAD_EQUAL
                 ? WORKLOAD_MS
                 : (int64_t)((double)WORKLOAD_MS * (1 + 9 * rng_unit(&s->rng)));
-    s->host = policy_host_new(&hc, err);
+    if (workload_init_stages(s, &hc, err) == 0)
+        s->host = policy_host_new(&hc, err);
     if (!s->host) {
         workload_release(s);
         return -1;
@@ -68,6 +70,8 @@ workload_release(struct workload *s)
     for (uint32_t i = 0; s->workers && i < s->config.n_workers; i++)
         mem_free(s->workers[i].batches);
     policy_host_free(s->host);
+    passes_free(s->stages.passes);
+    s->stages.passes = NULL;
     mem_free(s->workers);
     mem_free(s->returned);
     mem_free(s->uses);
@@ -125,6 +129,8 @@ leave(struct workload *s, uint32_t worker, struct err *err)
         return -1;
     workload_give_back(s, &s->workers[worker], 0);
     workload_lose_model(s, &s->workers[worker]);
+    if (s->stages.passes)
+        passes_forget(s->stages.passes, worker);
     return policy_host_leave(s->host, s->now_ns, worker, err);
 }
 
@@ -132,10 +138,11 @@ static int
 push(struct workload *s, uint32_t worker, struct err *err)
 {
     const struct workload_worker *w = &s->workers[worker];
-    size_t steps = w->n_batches - w->n_carried;
+    size_t steps = s->stages.passes ? workload_answer_stage(s, worker)
+                                    : w->n_batches - w->n_carried;
     struct policy_host_push p = {
-        .samples =
-            (w->is_local ? steps : w->n_batches) * (1 + rng_below(&s->rng, 32)),
+        .samples = (steps + (w->is_local ? 0 : w->n_carried)) *
+                   (1 + rng_below(&s->rng, 32)),
         .steps = steps,
         .begin = w->begin,
         .compute_ns = w->pace_ns,

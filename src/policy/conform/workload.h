@@ -20,6 +20,7 @@
 #include <stdint.h>
 
 struct err;
+struct passes;
 struct policy_lib;
 struct workload;
 
@@ -94,10 +95,13 @@ struct workload_worker {
     size_t n_carried;
     double begin;      /* of its push */
     bool is_local;     /* its order is LOCAL */
+    bool is_passing;   /* its order is a PASS */
     bool is_lost;      /* in a mix; its LEAVE is due */
     bool has_finished; /* its last release found no work */
     bool has_model;    /* under a decentralized policy */
 };
+
+#define WORKLOAD_MOST_STAGES 4
 
 struct workload {
     struct workload_config config;
@@ -125,6 +129,12 @@ struct workload {
     bool is_done;
     struct err *err; /* of the current step, for callbacks without one */
     bool has_failed;
+    struct {
+        struct passes *passes; /* NULL: the schedule has no stages */
+        uint32_t round;
+        double cost[2 * WORKLOAD_MOST_STAGES];
+        struct policy_host_driver driver;
+    } stages;
 };
 
 /* ERR_POLICY with s->host == NULL: the policy could not be created. */

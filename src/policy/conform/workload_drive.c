@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "policy/conform/workload_impl.h"
 #include "policy/mix.h"
+#include "policy/passes.h"
 
 #include <ebsp/policy.h>
 
@@ -67,7 +68,8 @@ see_action(struct workload *s, const struct workload_seen *seen,
 bool
 workload_has_work(const struct workload *s)
 {
-    return s->n_returned > 0 || s->n_claimed < s->config.n_batches;
+    return s->n_returned > 0 || s->n_claimed < s->config.n_batches ||
+           (s->stages.passes && passes_count_batches(s->stages.passes) > 0);
 }
 
 /* Claims up to n mini-batches for an iteration of n steps. */
@@ -235,8 +237,8 @@ drive_mix(void *ctx, struct mix *m, bool *waits, struct err *err)
     return 0;
 }
 
-static int64_t
-draw_duration(struct workload *s, const struct workload_worker *w)
+int64_t
+workload_draw_duration(struct workload *s, const struct workload_worker *w)
 {
     switch (s->config.speed) {
     case WORKLOAD_JITTER:
@@ -252,15 +254,12 @@ draw_duration(struct workload *s, const struct workload_worker *w)
     }
 }
 
-static int
-drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
-              bool *finished, struct err *err)
+int
+workload_see_release(struct workload *s, uint32_t worker,
+                     const struct policy_host_release *how, struct err *err)
 {
-    struct workload *s = ctx;
-    struct workload_worker *w = &s->workers[worker];
     struct workload_seen seen = {
         .kind = WORKLOAD_RELEASE, .worker = worker, .how = *how};
-    bool has_peers = policy_host_has_peers(s->host);
 
     digest(s, how->keep, how->steps);
     digest(s, how->contribution, how->batch);
@@ -269,21 +268,38 @@ drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
     digest(s, get_bits(how->begin), get_bits(how->end));
     digest(s, how->draw, (uint64_t)how->task << 1 | how->partial);
     digest(s, how->ranked, how->anchors);
+    return see_action(s, &seen, err);
+}
+
+int
+workload_finish_worker(struct workload *s, uint32_t worker, struct err *err)
+{
+    s->workers[worker].has_finished = true;
+    s->n_present--;
+    return workload_see_event(s, WORKLOAD_FINISH, worker, err);
+}
+
+static int
+drive_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
+              bool *finished, struct err *err)
+{
+    struct workload *s = ctx;
+    struct workload_worker *w = &s->workers[worker];
+    bool has_peers = policy_host_has_peers(s->host);
+
     if (!how->keep)
         workload_give_back(s, w, 0);
     w->is_local = how->contribution == EBSP_PUSH_LOCAL;
-    if (see_action(s, &seen, err) != 0 || claim(s, w, how->steps, err) != 0)
+    if (workload_see_release(s, worker, how, err) != 0 ||
+        claim(s, w, how->steps, err) != 0)
         return -1;
-    if (w->n_batches == (has_peers ? w->n_carried : 0)) {
-        *finished = true;
-        w->has_finished = true;
-        s->n_present--;
-        return workload_see_event(s, WORKLOAD_FINISH, worker, err);
-    }
+    *finished = w->n_batches == (has_peers ? w->n_carried : 0);
+    if (*finished)
+        return workload_finish_worker(s, worker, err);
     w->has_model = has_peers;
     w->done_ns = s->now_ns;
     for (size_t i = w->n_carried; i < w->n_batches; i++) {
-        w->done_ns += draw_duration(s, w);
+        w->done_ns += workload_draw_duration(s, w);
         if (how->limit_ns > 0 && w->done_ns - s->now_ns >= how->limit_ns)
             workload_give_back(s, w, i + 1);
     }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Private to the workload: workload.c chooses the next event, workload_drive.c
- * carries out the policy's actions, workload_peers.c its exchanges. */
+ * carries out the policy's actions, workload_peers.c its exchanges, and
+ * workload_stages.c its passes. */
 #ifndef EBSP_POLICY_CONFORM_WORKLOAD_IMPL_H
 #define EBSP_POLICY_CONFORM_WORKLOAD_IMPL_H
 
@@ -29,6 +30,23 @@ int workload_use_carried(struct workload *s, struct workload_worker *w,
                          struct err *err);
 /* Adds a part of an action to s->digest. */
 void workload_digest(struct workload *s, uint64_t a, double b);
+
+/* The time of one step of the worker. */
+int64_t workload_draw_duration(struct workload *s,
+                               const struct workload_worker *w);
+/* Reports a release, and adds it to the digest. */
+int workload_see_release(struct workload *s, uint32_t worker,
+                         const struct policy_host_release *how,
+                         struct err *err);
+/* A release has found no work for the worker. */
+int workload_finish_worker(struct workload *s, uint32_t worker,
+                           struct err *err);
+
+/* Gives the host stages and their driver, if the policy knows them. */
+int workload_init_stages(struct workload *s, struct policy_host_config *hc,
+                         struct err *err);
+/* The worker answers an order for a stage.  Returns its mini-batches. */
+size_t workload_answer_stage(struct workload *s, uint32_t worker);
 
 /* The driver's `exchange`. */
 int workload_start_exchange(void *ctx, struct exchange *x, struct err *err);

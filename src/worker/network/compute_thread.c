@@ -8,6 +8,8 @@
 #include "wire/pieces.h"
 #include "worker/emulator.h"
 
+#include <ebsp/policy.h>
+
 #define STOP_LIMIT_NS (NS_PER_S / 2)
 
 /* State of the thread; guarded by lock. */
@@ -54,6 +56,10 @@ get_size(const struct compute_thread *t)
     const struct msg_push *done = &n->order.result;
     double size = 1;
 
+    if (t->order.flags & MSG_ORDER_STAGE) /* a sum takes no time */
+        return t->order.contribution == EBSP_PUSH_PASS
+                   ? n->job.pipeline.cost[t->order.task]
+                   : 0;
     if (t->order.flags & MSG_ORDER_SIZED)
         size = speed_size_factor(n->job.emulation.fixed,
                                  (double)done->samples / done->n_steps,

@@ -25,6 +25,8 @@ finish_set_up(struct worker *w, const struct network *n, struct err *err)
     w->order = &n->order;
     w->state.lie = lie_find(n->job.lies, w->join.rank);
     w->data_hash = n->data->hash;
+    if (stages_take_over(w, err) != 0)
+        return -1;
     return w->join.shared
                ? worker_attach_memory(w, JOIN_FD_PARAMS, JOIN_FD_PUSH, err)
                : 0;

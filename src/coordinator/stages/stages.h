@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The placement of a job with stages: the coordinator has all parameters, and a
+ * worker those of one stage.  ledger/stages.h keeps the round.
+ *   placement.c  the table; what travels with orders and answers
+ *   blame.c      who is at fault for a bad answer */
+#ifndef EBSP_COORDINATOR_STAGES_STAGES_H
+#define EBSP_COORDINATOR_STAGES_STAGES_H
+
+#include "coordinator/engine.h"
+#include "coordinator/push_limits.h"
+
+/* The last order of a worker whose answer was rejected. */
+struct stages_failure {
+    uint64_t round; /* the version that it was for, plus 1; 0: there is none */
+    uint32_t task;
+    uint32_t batch; /* in the round; UINT32_MAX: the order was for a sum */
+};
+
+struct run_stages {
+    struct engine_ops engine; /* that of the network, changed for passes */
+    /* For each task, one for its passes and one for its sums: the norms of
+     * their answers have nothing in common. */
+    struct push_limits *limits;
+    struct stages_failure *failure; /* [n_slots] */
+};
+
+/* blame.c: these are entries of the two tables. */
+struct push_limits *stages_get_limits(const struct worker_slot *w);
+bool stages_blame(struct worker_slot *w);
+bool stages_on_bad_push(struct worker_slot *w);
+bool stages_has_work(const struct worker_slot *w);
+
+#endif
