@@ -44,6 +44,7 @@ struct sample_audit {
     bool is_lockstep;          /* and then no event names a mini-batch */
     struct sample_count count; /* in lockstep */
     uint32_t n_stages;         /* 0: the job has no pipeline */
+    bool is_distrusted;        /* a worker was caught in this round of stages */
     uint64_t saved;            /* version + 1 of the newest checkpoint */
     /* Decentralized runs. */
     bool has_peers;

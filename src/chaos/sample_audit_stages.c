@@ -8,6 +8,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 static int
 by_batch_and_stage(const void *x, const void *y)
@@ -21,6 +22,27 @@ by_batch_and_stage(const void *x, const void *y)
     return a->shard < b->shard ? -1 : a->shard > b->shard;
 }
 
+/* A round in which a worker was caught is repeated, and only its last attempt
+ * counts. */
+static int
+keep_last_attempt(struct sample_audit *o, const struct event *e,
+                  struct err *err)
+{
+    struct batches *all = &o->added;
+    uint64_t samples = 0;
+    size_t first = all->n;
+
+    o->is_distrusted = false;
+    while (first > 0 && samples / o->n_stages < (uint64_t)e->commit.samples)
+        samples += all->v[--first].count;
+    if (first == 0)
+        return jcur_fail(&e->at, err,
+                         "a worker was caught, but the round was not repeated");
+    all->n -= first;
+    memmove(all->v, all->v + first, all->n * sizeof *all->v);
+    return 0;
+}
+
 /* Leaves one entry of each mini-batch. */
 static int
 join_stages(struct sample_audit *o, const struct event *e, struct err *err)
@@ -28,6 +50,8 @@ join_stages(struct sample_audit *o, const struct event *e, struct err *err)
     struct batches *all = &o->added;
     size_t n = 0;
 
+    if (o->is_distrusted && keep_last_attempt(o, e, err) != 0)
+        return -1;
     if (all->n > 0)
         qsort(all->v, all->n, sizeof *all->v, by_batch_and_stage);
     for (size_t i = 0; i < all->n; i += o->n_stages) {
@@ -54,6 +78,8 @@ sample_audit_take_stages(struct sample_audit *o, const struct event *e,
 {
     struct rank *r;
 
+    if (e->kind == EVENT_CAUGHT || e->kind == EVENT_RUN)
+        o->is_distrusted = e->kind == EVENT_CAUGHT;
     if (e->kind == EVENT_COMMIT)
         return join_stages(o, e, err);
     if (e->kind != EVENT_PUSH && e->kind != EVENT_PASSED)

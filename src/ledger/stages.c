@@ -25,6 +25,7 @@ struct ledger_stages {
     struct cut *cut; /* [n_stages]; nothing crosses the first */
     double *loss;    /* [round] */
     float *numbers;  /* of the answer that is measured */
+    bool is_distrusted;
 };
 
 /* ---- rounds -------------------------------------------------------------- */
@@ -195,12 +196,11 @@ take(struct ledger *l, struct order *s, uint32_t shard,
 }
 
 static uint8_t *
-get_kept(const struct ledger *l, const struct order *s, uint32_t cut,
-         bool is_gradient)
+get_kept(const struct ledger *l, uint32_t batch, uint32_t cut, bool is_gradient)
 {
     const struct cut *c = &l->stages->cut[cut];
 
-    return (is_gradient ? c->gradient : c->value) + s->pass.batch * c->stride;
+    return (is_gradient ? c->gradient : c->value) + batch * c->stride;
 }
 
 const void *
@@ -216,8 +216,42 @@ ledger_get_input(const struct ledger *l, const struct order *s, uint32_t kind,
         return store_peek(l->store) + p->stage[x.stage].range.offset;
     }
     *n_bytes = pipeline_count_bytes(p, is_gradient ? x.gradient : x.value);
-    return *n_bytes > 0 ? get_kept(l, s, x.stage + is_gradient, is_gradient)
-                        : NULL;
+    return *n_bytes > 0
+               ? get_kept(l, s->pass.batch, x.stage + is_gradient, is_gradient)
+               : NULL;
+}
+
+int
+ledger_copy_inputs(const struct ledger *l, const struct order *s, uint8_t **to,
+                   struct err *err)
+{
+    const struct ledger_stages *round = l->stages;
+    uint8_t *next;
+
+    if (!round)
+        return 0;
+    next = *to = mem_alloc(
+        s->n, 2 * pipeline_count_bytes(round->p, round->p->most_numbers));
+    if (!next)
+        return err_nomem(err);
+    for (uint32_t b = 0; b < l->added.n; b++) {
+        struct pipeline_pass x =
+            pipeline_get_pass(round->p, s->task, l->added.v[b].count);
+        const size_t n[] = {x.value, x.gradient};
+
+        if (s->contribution == EBSP_PUSH_PASS
+                ? b != s->pass.batch
+                : !passes_has_summed(round->passes, s->rank, b))
+            continue;
+        for (uint32_t k = 0; k < ARRAY_LEN(n); k++) {
+            size_t n_bytes = pipeline_count_bytes(round->p, n[k]);
+
+            if (n_bytes > 0)
+                memcpy(next, get_kept(l, b, x.stage + k, k), n_bytes);
+            next += n_bytes;
+        }
+    }
+    return 0;
 }
 
 /* ---- answers ------------------------------------------------------------- */
@@ -256,10 +290,18 @@ ledger_accept_answer(struct ledger *l, struct order *s, const void *answer,
         return;
     x = get_pass(l, s);
     if (x.answer > 0)
-        memcpy(get_kept(l, s, x.stage + !x.is_backward, x.is_backward), answer,
-               s->pass.answer_bytes);
+        memcpy(
+            get_kept(l, s->pass.batch, x.stage + !x.is_backward, x.is_backward),
+            answer, s->pass.answer_bytes);
     if (x.stage + 1 == l->stages->p->n_stages)
         l->stages->loss[s->pass.batch] = loss;
+}
+
+void
+ledger_distrust_round(struct ledger *l)
+{
+    if (l->stages)
+        l->stages->is_distrusted = true;
 }
 
 static int
@@ -273,6 +315,12 @@ add(struct ledger *l, struct order *s, const float *push, double weight,
         return err_set(err, ERR_POLICY, "ADD of a pass");
     passes_add(l->stages->passes, s->rank);
     s->n = 0;
+    if (l->stages->is_distrusted && passes_is_complete(l->stages->passes)) {
+        l->stages->is_distrusted = false;
+        store_discard(l->store);
+        passes_repeat(l->stages->passes);
+        return 0;
+    }
     return store_add_part(l->store, push, &part, EBSP_PUSH_GRADIENT, weight,
                           err);
 }

@@ -17,6 +17,10 @@ void ledger_stages_free(struct ledger_stages *s);
  * *n_bytes.  The parameters are those of store_peek. */
 const void *ledger_get_input(const struct ledger *l, const struct order *s,
                              uint32_t kind, size_t *n_bytes);
+/* Sets *to, if the order is for a stage, to a copy of the value and then the
+ * gradient of each of its mini-batches; mem_free. */
+int ledger_copy_inputs(const struct ledger *l, const struct order *s,
+                       uint8_t **to, struct err *err);
 /* Measures the s->pass.answer_bytes of an answer: sets m->norm, unless the
  * worker has found that to be not finite, and the loss of a sum.  ERR_PROTO if
  * the bytes are malformed. */
@@ -27,5 +31,9 @@ int ledger_measure_answer(struct ledger *l, const struct order *s,
  * an answer gets into the round.  Other orders stay as they are. */
 void ledger_accept_answer(struct ledger *l, struct order *s, const void *answer,
                           double loss);
+/* A worker has been caught lying, and others may have built on its earlier
+ * answers.  So the round, if there is one, begins anew when all its sums are
+ * added; by then no worker computes or holds anything of it. */
+void ledger_distrust_round(struct ledger *l);
 
 #endif

@@ -66,6 +66,7 @@ struct policy_host_tasks {
     uint32_t n;
     const double *cost;
     const uint32_t *ready;
+    uint32_t adds; /* how often an update has each sample ADDed; 0 means once */
     uint64_t lacks; /* EBSP_CAN_* that do not go with these tasks */
     /* May be NULL.  Says what is wrong with a RELEASE of a held worker or with
      * a COMMIT, or returns NULL.  It replaces the host's own rules for these.

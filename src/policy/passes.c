@@ -167,8 +167,18 @@ passes_open(struct passes *p, uint32_t n_batches)
     memset(p->pass, 0, (size_t)p->tasks.n * p->c.round * sizeof *p->pass);
     p->n_batches = n_batches;
     p->n_added = 0;
+    p->tasks.adds = p->c.n_stages;
     for (uint32_t b = 0; b < n_batches; b++)
         make_ready(p, get_first_task(p, 0), b);
+}
+
+void
+passes_repeat(struct passes *p)
+{
+    uint32_t earlier = p->tasks.adds;
+
+    passes_open(p, p->n_batches);
+    p->tasks.adds += earlier;
 }
 
 uint32_t

@@ -31,6 +31,8 @@ const struct policy_host_tasks *passes_get_tasks(const struct passes *p);
 
 /* Begins a round.  One without mini-batches means that the run is done. */
 void passes_open(struct passes *p, uint32_t n_batches);
+/* Begins a complete round once more, in place of its update. */
+void passes_repeat(struct passes *p);
 uint32_t passes_count_batches(const struct passes *p);
 /* Is each mini-batch ADDed for each stage? */
 bool passes_is_complete(const struct passes *p);

@@ -55,11 +55,10 @@ policy_host_may_order(const struct policy_host *h, uint32_t task)
     return true;
 }
 
-/* Each stage adds every sample. */
 uint64_t
 policy_host_count_samples(const struct policy_host *h)
 {
     const struct policy_host_tasks *t = h->config.tasks;
 
-    return h->samples_added / (t->kind == EBSP_CAN_STAGES ? t->n / 2 : 1);
+    return h->samples_added / (t->adds > 0 ? t->adds : 1);
 }

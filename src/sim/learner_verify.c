@@ -2,8 +2,8 @@
 /* "faults.verify" in virtual time, where it takes none. */
 #include "sim/learner_impl.h"
 
-#include "base/mem.h"
 #include "base/rng.h"
+#include "ledger/stages.h"
 #include "step/proof.h"
 
 /* No simulated worker looks at the seed, so that can choose the orders. */
@@ -22,6 +22,7 @@ learner_verify(struct learner *l, uint32_t worker, bool *is_false,
                struct err *err)
 {
     const struct learner_worker *p = &l->worker[worker];
+    const bool is_stage = p->order.flags & MSG_ORDER_STAGE;
     struct proof_gap gap;
     struct proof proof;
     int r;
@@ -31,9 +32,17 @@ learner_verify(struct learner *l, uint32_t worker, bool *is_false,
         return 0;
     proof = (struct proof){.order = order_get_message(&p->order, l->step),
                            .missing = p->order.missing,
-                           .params = p->state.params};
-    r = proof_compute(&proof, &l->network, err);
-    *is_false = r == 0 && proof_refutes(&proof, l->job, p->state.push, &gap);
-    mem_free(proof.truth);
+                           .params = is_stage ? store_peek(l->ledger.store)
+                                              : p->state.params};
+    r = ledger_copy_inputs(&l->ledger, &p->order, &proof.inputs, err);
+    if (r == 0)
+        r = proof_compute(&proof, &l->network, err);
+    *is_false =
+        r == 0 &&
+        proof_refutes(&proof, l->job,
+                      is_stage ? p->state.stage.answer : p->state.push, &gap);
+    if (*is_false)
+        ledger_distrust_round(&l->ledger);
+    proof_release(&proof);
     return r;
 }

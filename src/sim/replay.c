@@ -265,6 +265,15 @@ on_failure(struct replay *p, struct err *err)
     return 0;
 }
 
+static int
+on_caught(struct replay *p, struct err *err)
+{
+    (void)err;
+    if (p->l)
+        ledger_distrust_round(learner_get_ledger(p->l));
+    return 0;
+}
+
 typedef int handle_fn(struct replay *p, struct err *err);
 
 /* The events that a replay needs besides snapshots; it skips all others. */
@@ -276,6 +285,7 @@ static handle_fn *const handlers[EVENT_KINDS] = {
     [EVENT_START] = replay_on_start,
     [EVENT_PUSH] = replay_on_push,
     [EVENT_PASSED] = replay_on_push,
+    [EVENT_CAUGHT] = on_caught,
     [EVENT_RETRY] = replay_on_retry,
     [EVENT_LEAVE] = replay_on_leave,
     [EVENT_RECOVER] = replay_on_recover,

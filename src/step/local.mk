@@ -6,7 +6,7 @@ libebsp_a_SOURCES += \
 	src/step/model.c src/step/model.h \
 	src/step/network.c src/step/network.h \
 	src/step/order.c src/step/order.h \
-	src/step/proof.c src/step/proof.h \
+	src/step/proof.c src/step/proof.h src/step/proof_stage.c \
 	src/step/stage.c src/step/stage.h \
 	src/step/replica.c src/step/replica.h \
 	src/step/replica_mix.c \

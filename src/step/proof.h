@@ -6,15 +6,18 @@
 
 #include "step/network.h"
 
-/* An order for a gradient, which an honest worker computes once more. */
+/* An order for a gradient or for a stage, which an honest worker computes once
+ * more. */
 struct proof {
     struct msg_order order; /* with the steps that were done; borrows them */
     size_t missing;         /* as for network_run */
     const float *params;    /* on which the order was computed; borrowed */
-    float *truth;           /* the result of proof_compute; mem_free */
+    float *truth;           /* the result of proof_compute */
+    uint8_t *inputs; /* of an order for a stage: see ledger_copy_inputs */
 };
 
 int proof_compute(struct proof *p, struct network *n, struct err *err);
+void proof_release(struct proof *p);
 
 /* How far numbers are from the truth. */
 struct proof_gap {
@@ -30,5 +33,14 @@ bool proof_is_false(const struct job *j, const struct proof_gap *g);
  * gap that has decided. */
 bool proof_refutes(const struct proof *p, const struct job *j,
                    const float *push, struct proof_gap *g);
+/* Compares vectors with these tensors, from the float `first` on. */
+bool proof_refutes_tensors(const struct job *j, const struct segtab *t,
+                           size_t first, const float *push, const float *truth,
+                           struct proof_gap *g);
+
+/* proof_stage.c: proof_compute and proof_refutes for a pass or a sum. */
+int proof_compute_stage(struct proof *p, struct network *n, struct err *err);
+bool proof_refutes_stage(const struct proof *p, const struct job *j,
+                         const void *answer, struct proof_gap *g);
 
 #endif

@@ -9,6 +9,7 @@
 #include <ebsp/policy.h>
 
 #include <math.h>
+#include <string.h>
 
 void
 stage_runner_init(struct stage_runner *r, const struct job *job,
@@ -35,6 +36,7 @@ stage_runner_release(struct stage_runner *r)
     mem_free(r->net);
     mem_free(r->gradient);
     mem_free(r->value);
+    mem_free(r->false_labels.v);
     codec_memory_free(r->memory);
 }
 
@@ -78,7 +80,7 @@ get_net(struct stage_runner *r, uint32_t stage, struct err *err)
 /* The first stage needs the samples and the last one their labels.  Those
  * between them need only the keys of dropout. */
 static int
-load(struct stage_runner *r, const struct stage_state *w,
+load(struct stage_runner *r, const struct step_state *state,
      const struct pipeline_pass *x, const struct msg_cursor *at,
      struct net_batch *b, struct err *err)
 {
@@ -93,7 +95,12 @@ load(struct stage_runner *r, const struct stage_state *w,
         return -1;
     if (x->stage > 0)
         b->x = r->value;
-    return pipeline_decode(p, w->value, x->value, r->value, err);
+    if (x->stage + 1 == p->n_stages &&
+        lie_change_labels(
+            &state->lie, b, b->n * graph_get_positions(r->job->graph),
+            graph_get_outputs(r->job->graph), &r->false_labels, err) != 0)
+        return -1;
+    return pipeline_decode(p, state->stage.value, x->value, r->value, err);
 }
 
 /* Sets *answer to numbers that the net owns, or to NULL. */
@@ -130,6 +137,29 @@ add_to_sum(struct step_state *state, const float *gradient, size_t n,
     state->stage.samples += samples;
 }
 
+/* A lie comes before the compression.  It needs a copy, for which the value at
+ * the cut is no longer needed. */
+static void
+pack_answer(struct stage_runner *r, struct step_state *state,
+            const struct msg_order *o, const float *answer, size_t n)
+{
+    struct segment all = {.count = n};
+    const struct segtab t = {.seg = &all, .n = 1, .n_floats = n};
+    struct stage_state *w = &state->stage;
+
+    w->answer = w->packed;
+    w->answer_bytes = 0;
+    if (n == 0)
+        return;
+    if (state->lie.kind != LIE_NONE) {
+        answer = memcpy(r->value, answer, n * sizeof *answer);
+        lie_tell(&state->lie, r->job->seed, o->iteration,
+                 &(struct lie_subject){.t = &t, .v = r->value});
+    }
+    w->answer_bytes = codec_encode(r->job->pipeline.codec, r->memory, 0, 0, n,
+                                   answer, w->packed);
+}
+
 static int
 run_pass(struct stage_runner *r, struct step_state *state,
          const struct msg_order *o, struct msg_push *result, struct err *err)
@@ -138,13 +168,12 @@ run_pass(struct stage_runner *r, struct step_state *state,
     const struct pipeline_pass x =
         pipeline_get_pass(p, o->task, o->step[0].count);
     const size_t n_floats = p->stage[x.stage].range.n_floats;
-    struct stage_state *w = &state->stage;
     int64_t start = clock_now_ns();
     const float *answer;
     struct net_result outcome;
     struct net_batch b;
 
-    if (load(r, w, &x, o->step, &b, err) != 0)
+    if (load(r, state, &x, o->step, &b, err) != 0)
         return -1;
     result->times.data_ns = clock_now_ns() - start;
     if (compute(r, state, &x, &b, &outcome, &answer, err) != 0)
@@ -154,20 +183,17 @@ run_pass(struct stage_runner *r, struct step_state *state,
         result->norm = NAN;
     if (x.is_backward)
         add_to_sum(state, r->gradient, n_floats, o->step[0].count);
-    w->answer = w->packed;
-    w->answer_bytes = x.answer > 0 ? codec_encode(p->codec, r->memory, 0, 0,
-                                                  x.answer, answer, w->packed)
-                                   : 0;
+    pack_answer(r, state, o, answer, x.answer);
     return 0;
 }
 
 /* ---- the sum ------------------------------------------------------------- */
 
 static int
-hand_over(const struct pipeline *p, struct step_state *state,
+hand_over(const struct job *j, struct step_state *state,
           const struct msg_order *o, uint64_t samples, struct err *err)
 {
-    const size_t n_floats = p->stage[o->task / 2].range.n_floats;
+    const struct segtab *t = &j->pipeline.stage[o->task / 2].tensors;
     struct stage_state *w = &state->stage;
 
     if (w->samples != samples)
@@ -175,9 +201,11 @@ hand_over(const struct pipeline *p, struct step_state *state,
                        "ORDER: a sum of %llu samples, but this one has %llu",
                        (unsigned long long)samples,
                        (unsigned long long)w->samples);
-    vec_scale(state->push, 1.0f / (float)samples, n_floats);
+    vec_scale(state->push, 1.0f / (float)samples, t->n_floats);
+    lie_tell(&state->lie, j->seed, o->iteration,
+             &(struct lie_subject){.t = t, .v = state->push});
     w->answer = state->push;
-    w->answer_bytes = n_floats * sizeof(float);
+    w->answer_bytes = t->n_floats * sizeof(float);
     w->samples = 0;
     return 0;
 }
@@ -200,7 +228,7 @@ stage_run(struct stage_runner *r, struct step_state *state,
         state->stage.samples = 0;
     x = o->contribution == EBSP_PUSH_PASS
             ? run_pass(r, state, o, result, err)
-            : hand_over(&r->job->pipeline, state, o, result->samples, err);
+            : hand_over(r->job, state, o, result->samples, err);
     result->times.compute_ns = clock_now_ns() - start - result->times.data_ns;
     return x;
 }

@@ -9,6 +9,7 @@
 #define EBSP_STEP_STAGE_H
 
 #include "job/job.h"
+#include "step/lie.h"
 #include "step/state.h"
 #include "wire/msg.h"
 
@@ -21,6 +22,7 @@ struct stage_runner {
     float *gradient;  /* of the parameters of a stage, in one pass */
     float *value;     /* at the cut before it */
     struct codec_memory *memory;
+    struct lie_labels false_labels;
 };
 
 /* Borrows job and loader.  Allocates nothing before the first order. */

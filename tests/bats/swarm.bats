@@ -131,6 +131,28 @@ gpt() {
     replays_exactly run
 }
 
+@test "liars are caught in any stage, and leave no trace in the model" {
+    local lie honest
+    honest=$(loss_of_bsp)
+    for lie in '0:flip(1)' '1:noise(1,0.2)' 2:labels; do
+        run ! near "$(virtual test_loss swarm --set "emulate.lie=$lie")" "$honest"
+        near "$(virtual test_loss swarm --set "emulate.lie=$lie" --set faults.verify=1)" \
+            "$honest"
+    done
+    # A worker that always lies in the only round: what it has got through before
+    # it is caught is undone, too.
+    near "$(virtual test_loss swarm --set emulate.lie=1:flip\(1\) --set faults.verify=0.2 \
+        --set pipeline.round=48)" "$(loss_of_bsp -n 48)"
+}
+
+@test "a live run catches a liar, repeats the round, and replays" {
+    expect 0 train j.json -r run -q --set 'emulate.lie=1:flip(1)' --set faults.verify=1
+    json_true run/summary.json '.workers_caught == 1'
+    expect 0 chaos --check run --replay
+    replays_exactly run
+    near "$(loss_of run)" "$(loss_of_bsp)"
+}
+
 @test "a training that diverges blames no worker" {
     expect 9 train j.json -r run -n 3 --set optimizer.lr=1e6 --set optimizer.type=sgd \
         --set 'layers.loss={"type":"mse"}'

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "coordinator/coordinator_impl.h"
+#include "ledger/stages.h"
 #include "step/proof.h"
 
 struct verification {
@@ -83,6 +84,7 @@ convict(struct worker_slot *w, const struct proof_gap *gap)
              w->rank, w->host, (unsigned long long)w->order.iteration,
              gap->distance, gap->norm);
     co->liars.n_caught++;
+    ledger_distrust_round(&co->ledger);
     err_set(&co->first_loss, ERR_WORKERS, "worker %u (%s): a false push",
             w->rank, w->host);
     coordinator_worker_dismiss(co, w, "a false push");
@@ -120,7 +122,7 @@ static void
 verification_free(struct verification *v)
 {
     release_params(&v->params, &v->copy);
-    mem_free(v->proof.truth);
+    proof_release(&v->proof);
     mem_free(v);
 }
 
@@ -156,7 +158,9 @@ begin(struct worker_slot *w, struct err *err)
                               .missing = w->push_msg.missing,
                               .params = v->params ? v->params->v : v->copy->v};
     v->proof.order.n_steps = w->push_msg.n_steps;
-    if (step_thread_submit(w->coordinator, &v->task, err) != 0) {
+    if (ledger_copy_inputs(&w->coordinator->ledger, &w->order, &v->proof.inputs,
+                           err) != 0 ||
+        step_thread_submit(w->coordinator, &v->task, err) != 0) {
         verification_free(v);
         return -1;
     }

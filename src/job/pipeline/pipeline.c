@@ -84,8 +84,6 @@ check_keys(const struct job *j, const struct jcur *root, struct err *err)
         {"outer", j->outer.lr > 0, "stages take no local steps"},
         {"aggregate", j->aggregate.type != AGGREGATE_MEAN,
          "no two workers compute the same; use faults.verify"},
-        {"faults", j->faults.verify > 0, "passes are not verified"},
-        {"emulate", j->lies != NULL, "passes cannot lie"},
         {"distill", jcur_has(root, "distill"),
          "a teacher needs the whole network"},
         {"robust", jcur_has(root, "robust"),
@@ -110,6 +108,23 @@ static size_t
 larger(size_t a, size_t b)
 {
     return a > b ? a : b;
+}
+
+static int
+copy_tensors(struct pipeline_stage *x, const struct segtab *all,
+             struct err *err)
+{
+    struct segtab *t = &x->tensors;
+
+    t->seg = mem_alloc(x->range.n_seg, sizeof *t->seg);
+    if (!t->seg)
+        return err_nomem(err);
+    t->n_floats = x->range.n_floats;
+    for (; t->n < x->range.n_seg; t->n++) {
+        t->seg[t->n] = all->seg[x->range.seg + t->n];
+        t->seg[t->n].offset -= x->range.offset;
+    }
+    return 0;
 }
 
 /* Completes stage s, of which only `first` is known. */
@@ -148,7 +163,7 @@ measure(struct job *j, uint32_t s, const struct jcur *at, struct err *err)
         p->cost[2 * (size_t)s] = FORWARD_SHARE * p->cost[2 * (size_t)s + 1];
     p->most_floats = larger(p->most_floats, x->range.n_floats);
     p->most_numbers = larger(p->most_numbers, x->width * j->batch);
-    return 0;
+    return copy_tensors(x, graph_get_segments(j->graph), err);
 }
 
 int
@@ -179,6 +194,8 @@ pipeline_cut(struct job *j, const struct jcur *root, struct err *err)
 void
 pipeline_release(struct pipeline *p)
 {
+    for (uint32_t s = 0; p->stage && s < p->n_stages; s++)
+        mem_free(p->stage[s].tensors.seg);
     codec_free(p->codec);
     mem_free(p->stage);
     mem_free(p->cost);

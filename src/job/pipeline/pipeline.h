@@ -21,6 +21,7 @@ struct job;
 struct pipeline_stage {
     size_t first, end;        /* its layers are first .. end - 1 */
     struct graph_range range; /* its parameters */
+    struct segtab tensors;    /* of that range, with offsets from its start */
     size_t width; /* numbers of one sample at its cut; 0 for the first stage */
 };
 
