@@ -67,7 +67,8 @@ suspicion_take(struct suspicion *s, const struct store *store, struct err *err)
     size_t n;
     const struct store_vote *v = store_get_votes(store, &n);
 
-    if (n > 0 && n < LEAST_VOTES && !s->has_warned) {
+    if (n > 0 && n < LEAST_VOTES && s->n_before < LEAST_VOTES &&
+        !s->has_warned) {
         s->has_warned = true;
         log_warn(s->log, "aggregate",
                  "update %llu has only %zu push%s, and it takes %d to outvote "
@@ -75,6 +76,7 @@ suspicion_take(struct suspicion *s, const struct store *store, struct err *err)
                  (unsigned long long)store_get_version(store), n,
                  n == 1 ? "" : "es", LEAST_VOTES);
     }
+    s->n_before = n;
     for (size_t i = 0; i < n; i++) {
         if (v[i].rank >= JOB_MAX_WORKERS) /* no worker has pushed it */
             continue;

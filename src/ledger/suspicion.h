@@ -6,6 +6,7 @@
 #define EBSP_LEDGER_SUSPICION_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct err;
@@ -17,6 +18,7 @@ struct suspicion {
     struct log *log;         /* gets the warnings; may be NULL */
     struct suspect *suspect; /* [n_ranks] */
     uint32_t n_ranks;
+    size_t n_before; /* pushes of the last update */
     bool has_warned; /* of an update with too few pushes */
 };
 

@@ -5,7 +5,11 @@
  * Median and trimmed mean act on each number for itself.  Centered clipping is
  * that of Karimireddy, He and Jaggi 2021, "Learning from history for Byzantine
  * robust optimization", with one iteration.  Running statistics always take the
- * median. */
+ * median.
+ *
+ * The last update of an epoch may have only a few pushes, all of them lies.  So
+ * an update withstands as many liars as the one before it, if that was larger:
+ * where pushes are missing for that, votes for no change stand in. */
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/os/thread_pool.h"
@@ -25,7 +29,8 @@
 
 struct aggregator {
     struct aggregate config;
-    float *centre; /* of clipping, or NULL; that of models is without x */
+    size_t n_before; /* pushes of the update before */
+    float *centre;   /* of clipping, or NULL; that of models is without x */
 
     /* These have room for `cap` pushes. */
     size_t cap;
@@ -35,6 +40,13 @@ struct aggregator {
     float *pull; /* the factor of each push's way from the centre */
     struct store_vote *vote;
     size_t n_votes;
+};
+
+/* Some numbers of one tensor. */
+struct block {
+    const struct segment *tensor;
+    size_t at, n;
+    float *rows; /* working memory: WIDTH floats for each vote */
 };
 
 /* ---- memory -------------------------------------------------------------- */
@@ -150,38 +162,76 @@ sort_columns(float *rows, size_t m, size_t n)
                     order_pairs(rows + i * WIDTH, rows + (i + d) * WIDTH, n);
 }
 
-/* Puts the mean of the pushes into `sum`, without the `cut` least and the `cut`
+/* Returns the number of pushes among which liars must be a minority. */
+static size_t
+count_expected(const struct store *s)
+{
+    size_t before = s->aggregator->n_before;
+
+    return s->n_added > before ? s->n_added : before;
+}
+
+/* Returns the number of votes, with those that stand in, if so many are left
+ * out at each end. */
+static size_t
+count_votes(const struct store *s, size_t cut)
+{
+    return s->n_added > 2 * cut ? s->n_added : 2 * cut + 1;
+}
+
+/* Do pushes have values of this tensor, as opposed to changes? */
+static bool
+has_values(const struct store *s, const struct segment *x)
+{
+    return s->kind == EBSP_PUSH_MODEL || x->is_level ||
+           (x->kind == SEGMENT_STAT && s->kind != EBSP_PUSH_DELTA);
+}
+
+/* Puts the mean of the votes into `sum`, without the `cut` least and the `cut`
  * greatest of each number. */
 static void
-trim(const struct store *s, size_t cut, size_t at, size_t n, float *rows)
+trim(const struct store *s, const struct block *b, size_t cut)
 {
-    size_t m = s->n_added;
-    float *to = s->sum + at;
+    size_t m = count_votes(s, cut), n_bytes = b->n * sizeof *b->rows;
+    float *to = s->sum + b->at;
 
-    for (size_t i = 0; i < m; i++)
-        memcpy(rows + i * WIDTH, s->added[i].push + at, n * sizeof *rows);
-    sort_columns(rows, m, n);
-    memcpy(to, rows + cut * WIDTH, n * sizeof *to);
+    for (size_t i = 0; i < m; i++) {
+        float *row = b->rows + i * WIDTH;
+
+        if (i < s->n_added)
+            memcpy(row, s->added[i].push + b->at, n_bytes);
+        else if (has_values(s, b->tensor))
+            memcpy(row, s->now->v + b->at, n_bytes);
+        else
+            memset(row, 0, n_bytes);
+    }
+    sort_columns(b->rows, m, b->n);
+    memcpy(to, b->rows + cut * WIDTH, n_bytes);
     for (size_t i = cut + 1; i < m - cut; i++)
-        vec_add(to, rows + i * WIDTH, n);
-    vec_scale(to, 1.0f / (float)(m - 2 * cut), n);
+        vec_add(to, b->rows + i * WIDTH, b->n);
+    vec_scale(to, 1.0f / (float)(m - 2 * cut), b->n);
 }
 
-static void
-block_median(const struct store *s, size_t at, size_t n, float *rows)
+static size_t
+get_median_cut(const struct store *s)
 {
-    trim(s, (s->n_added - 1) / 2, at, n, rows);
+    return (count_expected(s) - 1) / 2;
 }
 
 static void
-block_trimmed(const struct store *s, size_t at, size_t n, float *rows)
+block_median(const struct store *s, const struct block *b)
+{
+    trim(s, b, get_median_cut(s));
+}
+
+static void
+block_trimmed(const struct store *s, const struct block *b)
 {
     /* 0.29 * 100 is a little less than 29. */
     double share = s->aggregator->config.trim * (1 + 1e-12);
-    size_t cut = (size_t)(share * (double)s->n_added);
-    size_t most = (s->n_added - 1) / 2;
+    size_t cut = (size_t)(share * (double)count_expected(s));
 
-    trim(s, cut < most ? cut : most, at, n, rows);
+    trim(s, b, cut < get_median_cut(s) ? cut : get_median_cut(s));
 }
 
 /* ---- distances ----------------------------------------------------------- */
@@ -213,15 +263,16 @@ compare(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* Measures the distance of each push from `sum`, and returns their median. */
+/* Measures the distance of each push from `sum`.  Returns the median of m
+ * distances, of which those that no push has are 0. */
 static double
-measure(struct store *s)
+measure(struct store *s, size_t m)
 {
     const struct aggregator *a = s->aggregator;
-    size_t m = s->n_added;
 
-    thread_pool_run(s->pool, (unsigned)m, measure_push, s);
-    memcpy(a->sorted, a->distance, m * sizeof *a->sorted);
+    thread_pool_run(s->pool, (unsigned)s->n_added, measure_push, s);
+    for (size_t i = 0; i < m; i++)
+        a->sorted[i] = i < s->n_added ? a->distance[i] : 0;
     qsort(a->sorted, m, sizeof *a->sorted, compare);
     return (a->sorted[(m - 1) / 2] + a->sorted[m / 2]) / 2;
 }
@@ -243,7 +294,7 @@ begin_clip(struct store *s)
         if (s->kind == EBSP_PUSH_MODEL)
             vec_add(s->sum + x->offset, s->now->v + x->offset, x->count);
     }
-    radius = measure(s);
+    radius = measure(s, count_votes(s, get_median_cut(s)));
     if (a->config.radius > 0)
         radius = a->config.radius;
     for (size_t i = 0; i < s->n_added; i++)
@@ -253,25 +304,26 @@ begin_clip(struct store *s)
 }
 
 static void
-block_clip(const struct store *s, size_t at, size_t n, float *move)
+block_clip(const struct store *s, const struct block *b)
 {
     const struct aggregator *a = s->aggregator;
+    float *move = b->rows;
 
-    memset(move, 0, n * sizeof *move);
+    memset(move, 0, b->n * sizeof *move);
     for (size_t i = 0; i < s->n_added; i++)
         if (a->pull[i] > 0) /* else its numbers may be infinite */
-            vec_add_difference(move, a->pull[i], s->added[i].push + at,
-                               s->sum + at, n);
-    vec_add(a->centre + at, move, n);
-    vec_add(s->sum + at, move, n);
+            vec_add_difference(move, a->pull[i], s->added[i].push + b->at,
+                               s->sum + b->at, b->n);
+    vec_add(a->centre + b->at, move, b->n);
+    vec_add(s->sum + b->at, move, b->n);
 }
 
 /* ---- the update ---------------------------------------------------------- */
 
 static const struct method {
     void (*begin)(struct store *s); /* may be NULL */
-    /* Computes n numbers of `sum`.  rows: WIDTH floats for each push. */
-    void (*block)(const struct store *s, size_t at, size_t n, float *rows);
+    /* Computes these numbers of `sum`. */
+    void (*block)(const struct store *s, const struct block *b);
 } methods[] = {
     [AGGREGATE_MEDIAN] = {NULL, block_median},
     [AGGREGATE_TRIMMED] = {NULL, block_trimmed},
@@ -289,21 +341,22 @@ combine_part(void *ctx, unsigned part)
     for (const struct segment *x = s->t->seg; x < s->t->seg + s->t->n; x++) {
         const struct method *how =
             &methods[is_trained(x) ? a->config.type : AGGREGATE_MEDIAN];
-        size_t at, left = segment_clip(x, all * part / n_parts,
-                                       all * (part + 1) / n_parts, &at);
+        struct block b = {.tensor = x, .rows = rows};
+        size_t left = segment_clip(x, all * part / n_parts,
+                                   all * (part + 1) / n_parts, &b.at);
 
-        for (size_t n; left > 0 && !x->frozen; left -= n, at += n) {
-            n = left < WIDTH ? left : WIDTH;
-            how->block(s, at, n, rows);
+        for (; left > 0 && !x->frozen; left -= b.n, b.at += b.n) {
+            b.n = left < WIDTH ? left : WIDTH;
+            how->block(s, &b);
         }
     }
 }
 
 static void
-count_votes(struct store *s)
+rate_votes(struct store *s)
 {
     struct aggregator *a = s->aggregator;
-    double usual = measure(s);
+    double usual = measure(s, s->n_added);
 
     for (size_t i = 0; i < s->n_added; i++)
         a->vote[i] = (struct store_vote){
@@ -327,9 +380,10 @@ store_aggregate(struct store *s, struct err *err)
     if (how->begin)
         how->begin(s);
     thread_pool_run(s->pool, thread_pool_get_size(s->pool), combine_part, s);
-    count_votes(s);
+    rate_votes(s);
     vec_scale(s->sum, (float)s->weight_sum, s->t->n_floats);
     s->is_summed = true;
+    s->aggregator->n_before = s->n_added;
     s->n_added = 0;
     return 0;
 }

@@ -36,6 +36,10 @@ events() { jq -es "$1" run/events.jsonl >/dev/null; }
     done
 }
 
+@test "the liars do not own a last update that has only their pushes" {
+    accuracy '> 0.9' bsp -n 7 --set epochs=3 --set 'emulate.lie=0-1:flip(1000)' "${median[@]}"
+}
+
 @test "every kind of push carries a lie, and a share of 0 none" {
     local policy lie honest
     for policy in asp local:steps=2 blend gossip subnet salf; do

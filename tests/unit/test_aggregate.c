@@ -211,6 +211,43 @@ test_clip(void)
     ok(clips(0, EBSP_PUSH_MODEL), "a model counts by its difference");
 }
 
+/* Returns how far an update of three lies moves the first number, after one of
+ * 16 honest pushes. */
+static double
+move_by_short_update(struct aggregate a, uint32_t kind)
+{
+    struct store *s = make(a, 1);
+    float before, statistic;
+    double move;
+
+    draw_pushes(1);
+    before = update(s, 16, kind)[0];
+    statistic = store_peek(s)[STAT];
+    for (size_t i = 0; i < 3; i++)
+        push[i][0] = push[i][STAT] = 300;
+    move = update(s, 3, kind)[0] - before;
+    if (store_peek(s)[STAT] != statistic)
+        move = NAN;
+    store_free(s);
+    return move;
+}
+
+static void
+test_short_update(void)
+{
+    static const struct aggregate quarter = {AGGREGATE_TRIMMED, 0.25, 0};
+    static const struct aggregate nothing = {AGGREGATE_TRIMMED, 0, 0};
+    static const struct aggregate clip = {AGGREGATE_CLIP, 0, 0};
+
+    ok(move_by_short_update(median, EBSP_PUSH_DELTA) == 0 &&
+           move_by_short_update(median, EBSP_PUSH_MODEL) == 0 &&
+           move_by_short_update(quarter, EBSP_PUSH_DELTA) == 0 &&
+           fabs(move_by_short_update(clip, EBSP_PUSH_DELTA)) < 1,
+       "liars gain nothing from an update that has only their pushes");
+    ok(fabs(move_by_short_update(nothing, EBSP_PUSH_DELTA) - 300) < 1e-3,
+       "without trimming that update is still their mean");
+}
+
 static void
 test_reused_memory(void)
 {
@@ -252,8 +289,8 @@ test_suspicion(void)
     ok(is_right && n == ARRAY_LEN(first),
        "suspicion is relative to the median distance");
 
-    push[1][0] = 0;
-    update(s, 3, EBSP_PUSH_DELTA);
+    push[1][0] = push[3][0] = 0;
+    update(s, ARRAY_LEN(first), EBSP_PUSH_DELTA);
     v = store_get_votes(s, &n);
     ok(v[0].suspicion == 1 && v[2].suspicion == 1e6,
        "it is finite where most pushes are equal");
@@ -266,6 +303,7 @@ main(void)
     test_order_statistics();
     test_minority();
     test_clip();
+    test_short_update();
     test_reused_memory();
     test_suspicion();
     return done();
