@@ -209,6 +209,9 @@ BATS_TESTS += tests/bats/liars.bats tests/bats/paper-programs.bats
 UNIT_TESTS += tests/unit/test_repeat
 UNIT_TESTS += tests/unit/test_freeze tests/unit/test_init_from
 BATS_TESTS += tests/bats/init-from.bats
+UNIT_TESTS += tests/unit/test_losses
+EXTRA_DIST += tests/unit/network_rig.h
+BATS_TESTS += tests/bats/losses.bats
 EXTRA_DIST += tests/unit/run_fixture.h
 BATS_TESTS += tests/bats/train.bats tests/bats/resume.bats \
 	tests/bats/checkpoint.bats tests/bats/supervise.bats \

@@ -18,7 +18,8 @@ struct best {
     const struct checkpoint_place *place;
     char *path;
     const struct stopping *stopping;
-    bool by_loss, is_over;
+    enum best_by by;
+    bool is_over;
     struct score score;
     struct patience patience;
 };
@@ -56,7 +57,7 @@ best_new(const struct checkpoint_place *place, const struct stopping *stopping,
     }
     b->place = place;
     b->stopping = stopping;
-    b->by_loss = stopping_is_by_loss(stopping, has_classes);
+    b->by = stopping_get_measure(stopping, has_classes);
     b->score = b->patience.best = SCORE_NONE;
     if (resumed)
         b->patience = *resumed;
@@ -137,16 +138,19 @@ keep(struct best *b, const float *params, const struct score *s,
 static bool
 is_surer(const struct best *b, const struct score *s)
 {
-    return !b->by_loss && s->accuracy == b->score.accuracy &&
-           s->loss < b->score.loss;
+    const bool is_tie = b->by == BEST_BY_WORST
+                            ? s->worst == b->score.worst
+                            : s->accuracy == b->score.accuracy;
+
+    return is_tie && s->loss < b->score.loss;
 }
 
 int
 best_offer(struct best *b, const float *params, const struct score *s,
            struct err *err)
 {
-    b->is_over = patience_take(&b->patience, b->stopping, b->by_loss, s);
-    if (!score_is_better(s, &b->score, b->by_loss, 0) && !is_surer(b, s))
+    b->is_over = patience_take(&b->patience, b->stopping, b->by, s);
+    if (!score_is_better(s, &b->score, b->by, 0) && !is_surer(b, s))
         return 0;
     return keep(b, params, s, err);
 }

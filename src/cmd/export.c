@@ -71,6 +71,7 @@ static const struct argp argp = {
 static int
 write_all(const struct options *o, const struct model *m, struct err *err)
 {
+    const struct segtab tensors = graph_get_layer_segments(m->job.graph);
     struct model_signature signature;
     char *encoding;
     int r = 0;
@@ -79,7 +80,7 @@ write_all(const struct options *o, const struct model *m, struct err *err)
         return -1;
     encoding = tensors_load_meta(m->file, "ebsp_data", NULL);
     if (o->npz)
-        r = npz_write(o->npz, graph_get_segments(m->job.graph), m->params, err);
+        r = npz_write(o->npz, &tensors, m->params, err);
     if (r == 0 && o->onnx)
         r = onnx_write(o->onnx, &m->job, m->params, &signature, encoding, err);
     if (r == 0 && o->pytorch)

@@ -93,6 +93,7 @@ print_scores(const struct train *t, const json_t *summary,
     char text[96];
     double accuracy = train_get_number(summary, "test_accuracy");
     double loss = train_get_number(summary, "test_loss");
+    double worst = train_get_number(summary, "test_worst");
     const json_t *best = json_object_get(summary, "best_model");
 
     if (json_is_object(best))
@@ -110,6 +111,8 @@ print_scores(const struct train *t, const json_t *summary,
                s->eval_epoch, 100 * s->accuracy);
     else
         printf("not evaluated\n");
+    if (isfinite(worst))
+        printf("test accuracy of the worst group %.2f%%\n", 100 * worst);
     print_baseline(t, accuracy, loss);
 }
 

@@ -268,7 +268,7 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
     co->t = job_get_segments(c->job);
     co->n_slots = faults_max_workers(&c->job->faults, c->job->workers);
     co->eval.accuracy = co->eval.best_accuracy = co->eval.loss = NAN;
-    co->eval.own.accuracy = NAN;
+    co->eval.own.accuracy = co->eval.worst = NAN;
     co->kept.score = co->kept.test = SCORE_NONE;
     co->clock.made_ns = clock_now_ns();
     co->timer_at_ns = INT64_MAX;

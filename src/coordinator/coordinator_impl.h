@@ -85,7 +85,7 @@ struct worker_slot {
     bool is_vacant;    /* EXPECTED: it waits for a joiner */
 
     bool has_link; /* it emulates a link: everything goes over its connection */
-    bool fetched;  /* it has requested the data set */
+    unsigned n_fetches;  /* requests for the data set or the teacher */
     bool has_sent_ready; /* over this connection */
     bool
         may_finish; /* the run has ended, but it gets time to finish its work */
@@ -239,7 +239,7 @@ struct coordinator {
     double loss_sum, loss_weight; /* fading mean of the training loss */
     struct {
         struct epoch_timer timer;
-        double accuracy, loss, best_accuracy;
+        double accuracy, loss, worst, best_accuracy;
         uint64_t samples; /* consumed by the newest evaluated model */
         uint64_t version; /* of that model */
         int64_t ns;

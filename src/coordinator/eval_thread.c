@@ -45,7 +45,8 @@ evaluate(struct eval_thread *w, struct eval_thread_result *r,
         return -1;
     if (!w->best || r->is_own)
         return 0;
-    now = (struct score){r->eval.accuracy, r->eval.loss, r->samples};
+    now = (struct score){r->eval.accuracy, r->eval.loss, r->samples,
+                         r->eval.worst};
     (void)best_offer(w->best, params, &now, &r->not_kept);
     r->best = best_get_score(w->best);
     r->patience = best_get_patience(w->best);

@@ -31,17 +31,25 @@ coordinator_evaluate(struct coordinator *co, bool final)
         coordinator_fail(co, &err);
 }
 
+static void
+describe_accuracy(struct events *e, const struct evaluation *v)
+{
+    events_num(e, "accuracy", v->accuracy);
+    if (!isnan(v->worst))
+        events_num(e, "worst", v->worst);
+}
+
 /* The kept model on the test samples. */
 static void
 on_tested(struct coordinator *co, const struct eval_thread_result *r)
 {
     co->kept.score = r->best;
-    co->kept.test =
-        (struct score){r->eval.accuracy, r->eval.loss, r->best.samples};
+    co->kept.test = (struct score){r->eval.accuracy, r->eval.loss,
+                                   r->best.samples, r->eval.worst};
     events_begin(co->c.events, clock_now_ns(), "best");
     events_uint(co->c.events, "samples", r->best.samples);
     events_num(co->c.events, "loss", r->eval.loss);
-    events_num(co->c.events, "accuracy", r->eval.accuracy);
+    describe_accuracy(co->c.events, &r->eval);
     events_seconds(co->c.events, "took", r->cost_ns);
     events_end(co->c.events);
     log_info(co->c.log, "evaluation",
@@ -82,7 +90,7 @@ eval_event(struct coordinator *co, const struct eval_thread_result *r)
     events_uint(co->c.events, "samples", r->samples);
     events_seconds(co->c.events, "at", r->taken_ns - co->clock.start_ns);
     events_num(co->c.events, "loss", r->eval.loss);
-    events_num(co->c.events, "accuracy", r->eval.accuracy);
+    describe_accuracy(co->c.events, &r->eval);
     events_seconds(co->c.events, "took", r->cost_ns);
     if (coordinator_has_validation(co))
         events_str(co->c.events, "of", "validation");
@@ -105,6 +113,7 @@ coordinator_take_evaluation(struct coordinator *co,
 {
     co->eval.accuracy = r->eval.accuracy;
     co->eval.loss = r->eval.loss;
+    co->eval.worst = r->eval.worst;
     co->eval.samples = r->samples;
     co->eval.version = version;
     co->eval.best_accuracy = fmax(co->eval.best_accuracy, co->eval.accuracy);

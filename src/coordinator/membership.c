@@ -50,7 +50,7 @@ count_left_behind(const struct coordinator *co)
          w++) {
         has_waited |=
             w->state == SLOT_READY && now - w->held_since_ns > FETCH_WAIT_NS;
-        is_fetching |= slot_is_preparing(w) && w->fetched;
+        is_fetching |= slot_is_preparing(w) && w->n_fetches > 0;
         n += slot_is_preparing(w); /* one worker fetches for its whole host */
     }
     return has_waited && is_fetching && link_meter_is_wanted(co) ? n : 0;

@@ -198,6 +198,8 @@ best_json(const struct coordinator *co)
                   (json_int_t)s->samples, "of",
                   coordinator_has_validation(co) ? "validation" : "test");
     json_object_set_new(v, "accuracy", number(s->accuracy));
+    if (!isnan(s->worst))
+        json_object_set_new(v, "worst", number(s->worst));
     json_object_set_new(v, "loss", number(s->loss));
     return v;
 }
@@ -217,7 +219,8 @@ fill(const struct coordinator *co, json_t *v)
     if (co->kept.best)
         test = co->kept.test;
     else if (co->eval.version == st.updates) /* the saved model was evaluated */
-        test = (struct score){st.accuracy, st.test_loss, co->eval.samples};
+        test = (struct score){st.accuracy, st.test_loss, co->eval.samples,
+                              co->eval.worst};
     for (uint32_t i = 0; i < co->n_slots; i++) {
         if (co->slot[i].used)
             json_array_append_new(workers, worker_json(&co->slot[i]));
@@ -261,6 +264,8 @@ fill(const struct coordinator *co, json_t *v)
     PUT("train_loss", number(st.loss));
     PUT("test_loss", number(test.loss));
     PUT("test_accuracy", number(test.accuracy));
+    if (!isnan(test.worst))
+        PUT("test_worst", number(test.worst));
     if (!isnan(co->eval.own.accuracy))
         PUT("own_accuracy", number(co->eval.own.accuracy));
     PUT("best_accuracy", number(sums.best_accuracy));

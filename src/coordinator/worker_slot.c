@@ -27,7 +27,8 @@ slot_attach(struct worker_slot *w, struct conn *c,
     w->since_ns = w->heard_ns = w->queue.moved_ns = clock_now_ns();
     w->queue.bytes = 0;
     w->queue.sent = 0;
-    w->fetched = w->has_sent_ready = false;
+    w->n_fetches = 0;
+    w->has_sent_ready = false;
     w->coming = (struct pieces){0};
     w->pushed = false;
     w->meter = (struct link_meter){0};

@@ -112,7 +112,7 @@ place(uint64_t *at, uint64_t n, uint64_t size, uint64_t *offset)
 /* Offsets into a data set's memory. */
 struct layout {
     size_t n[2];
-    uint64_t x[2], label[2], target[2];
+    uint64_t x[2], label[2], target[2], group[2];
 };
 
 /* Sets d->n_bytes. */
@@ -131,7 +131,8 @@ lay_out(struct dataset *d, struct layout *l, struct err *err)
             !place(&at, n, data_sample_bytes(d), &l->x[i]) ||
             !place(&at, has_labels(d) ? n : 0, sizeof(int32_t), &l->label[i]) ||
             !place(&at, n, (uint64_t)d->n_targets * sizeof(float),
-                   &l->target[i]))
+                   &l->target[i]) ||
+            !place(&at, d->n_groups ? n : 0, sizeof(int32_t), &l->group[i]))
             return err_set(
                 err, ERR_CONFIG, "%s: too large: at most %d samples and %d GiB",
                 d->source, DATA_MAX_SAMPLES, (int)(DATA_MAX_BYTES >> 30));
@@ -150,10 +151,12 @@ point_into(struct dataset *d, const struct layout *l, char *base,
         to[i].x = base + l->x[i];
         to[i].label = has_labels(d) ? (void *)(base + l->label[i]) : NULL;
         to[i].target = d->n_targets ? (void *)(base + l->target[i]) : NULL;
+        to[i].group = d->n_groups ? (void *)(base + l->group[i]) : NULL;
         *split[i] = (struct data_split){.n = l->n[i],
                                         .x = to[i].x,
                                         .label = to[i].label,
-                                        .target = to[i].target};
+                                        .target = to[i].target,
+                                        .group = to[i].group};
         d->n_tokens[i] = d->type == DATA_TOKENS ? l->n[i] : 0;
     }
     d->memory = base;
@@ -348,6 +351,8 @@ hash_split(uint64_t h, const struct dataset *d, const struct data_split *s)
     if (s->target)
         h = data_hash_bytes(h, s->target,
                             s->n * (size_t)d->n_targets * sizeof *s->target);
+    if (s->group)
+        h = data_hash_bytes(h, s->group, s->n * sizeof *s->group);
     return h;
 }
 

@@ -18,12 +18,15 @@ struct jcur;
 
 enum data_type { DATA_U8, DATA_F32, DATA_TOKENS /* see windows.h */ };
 
+#define DATA_MAX_GROUPS 256 /* that "groups" may name */
+
 struct data_split {
     size_t n;
     const void *x;        /* n * shape elements of `type`, in (C, H, W) order */
     const int32_t *label; /* n; NULL for targets and for tokens */
     const float *target;  /* n * n_targets, or NULL */
-    /* Sample i is number row[i] of x, label and target; NULL: number i. */
+    const int32_t *group; /* n, or NULL: "groups" names none */
+    /* Sample i is number row[i] of these arrays; NULL: number i. */
     const uint32_t *row;
     size_t span; /* of tokens: samples begin at the first so many of x */
 };
@@ -35,6 +38,8 @@ struct dataset {
     struct shape shape;
     int64_t n_classes; /* 0: targets instead of labels */
     int64_t n_targets;
+    /* 0: none.  Where the splits have no `group`, they are the classes. */
+    int64_t n_groups;
     struct data_split train, test;
     struct data_split validation; /* held out of train; n = 0: nothing */
     /* The files set the last so many samples of train aside for validation. */

@@ -42,12 +42,13 @@ extern const struct data_kind data_idx, data_cifar10, data_cifar100,
 #define DATA_KEYS "type", "limit_train", "limit_test", "validation"
 
 /* Allocates one block for both splits; d's shape, type, n_classes and n_targets
- * must be set.  The caller writes the samples through to[0] (train) and to[1]
- * (test). */
+ * must be set, and n_groups must be above 0 if there are groups.  The caller
+ * writes the samples through to[0] (train) and to[1] (test). */
 struct data_room {
     void *x;
     int32_t *label;
     float *target;
+    int32_t *group;
 };
 int data_alloc(struct dataset *d, size_t n_train, size_t n_test,
                struct data_room to[2], struct err *err);

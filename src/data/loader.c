@@ -29,6 +29,7 @@ struct loader {
     size_t cap;
     float *x, *target;
     int32_t *label; /* of a text: all labels, then all tokens */
+    int32_t *group;
     uint64_t *key;
 };
 
@@ -65,6 +66,7 @@ loader_free(struct loader *l)
     mem_free(l->x);
     mem_free(l->target);
     mem_free(l->label);
+    mem_free(l->group);
     mem_free(l->key);
     mem_free(l);
 }
@@ -79,6 +81,7 @@ make_room(struct loader *l, size_t n, struct err *err)
     mem_free(l->x);
     mem_free(l->target);
     mem_free(l->label);
+    mem_free(l->group);
     mem_free(l->key);
     l->x = NULL;
     if (n <= SIZE_MAX / sizeof *l->x / l->n_numbers)
@@ -86,8 +89,9 @@ make_room(struct loader *l, size_t n, struct err *err)
     l->target = mem_alloc(n, (size_t)l->d->n_targets * sizeof *l->target);
     l->label = mem_alloc(n, (l->d->type == DATA_TOKENS ? 2 * l->n_numbers : 1) *
                                 sizeof *l->label);
+    l->group = mem_alloc(n, sizeof *l->group);
     l->key = mem_alloc(n, sizeof *l->key);
-    if (!l->x || !l->target || !l->label || !l->key)
+    if (!l->x || !l->target || !l->label || !l->group || !l->key)
         return err_nomem(err);
     l->cap = n;
     return 0;
@@ -141,13 +145,22 @@ image_at(const struct loader *l, const struct data_split *s, size_t i)
     return f32 + i * l->n_numbers;
 }
 
-/* Label or target of a sample to place i of the mini-batch. */
+/* NULL: the data have no groups. */
+static const int32_t *
+get_groups(const struct loader *l, const struct data_split *s)
+{
+    return s->group || l->d->n_groups == 0 ? s->group : s->label;
+}
+
+/* Group, and label or target, of a sample to place i of the mini-batch. */
 static void
 copy_answer(struct loader *l, const struct data_split *s, size_t sample,
             size_t i)
 {
     size_t k = (size_t)l->d->n_targets;
 
+    if (get_groups(l, s))
+        l->group[i] = get_groups(l, s)[sample];
     if (s->label)
         l->label[i] = s->label[sample];
     if (s->target)
@@ -189,7 +202,8 @@ get_batch(const struct loader *l, const struct data_split *s, size_t n)
                               .label =
                                   s->label || get_tokens(l) ? l->label : NULL,
                               .target = s->target ? l->target : NULL,
-                              .token = get_tokens(l)};
+                              .token = get_tokens(l),
+                              .group = get_groups(l, s) ? l->group : NULL};
 }
 
 int
@@ -242,7 +256,9 @@ loader_plain(struct loader *l, const struct data_split *split, size_t first,
             .n = n,
             .x = image_at(l, split, first),
             .label = split->label ? split->label + first : NULL,
-            .target = split->target ? split->target + first * k : NULL};
+            .target = split->target ? split->target + first * k : NULL,
+            .group =
+                get_groups(l, split) ? get_groups(l, split) + first : NULL};
         return 0;
     }
     if (make_room(l, n, err) != 0)

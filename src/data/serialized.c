@@ -62,7 +62,7 @@ serialized_make_head(const struct dataset *d,
     to = put(to, is_text ? d->n_tokens[0] : d->train.n + d->validation.n, 8);
     to = put(to, is_text ? d->n_tokens[1] : d->test.n, 8);
     to = put(to, (uint64_t)d->shape.n_dims, 4);
-    to = put(to, 0, 4);
+    to = put(to, d->train.group ? (uint64_t)d->n_groups : 0, 4);
     for (int i = 0; i < d->shape.n_dims; i++)
         to = put(to, (uint64_t)d->shape.dim[i], 8);
     put(head + ASIDE_AT, d->n_set_aside, 8);
@@ -115,13 +115,15 @@ read_head(struct dataset *d, struct head *h, const uint8_t *raw,
     h->n_train = rd_u64(&r);
     h->n_test = rd_u64(&r);
     d->shape.n_dims = (int)rd_u32(&r);
-    (void)rd_u32(&r);
+    d->n_groups = rd_u32(&r);
     for (int i = 0; i < DIMS; i++)
         d->shape.dim[i] = rd_i64(&r);
     rd_init(&r, raw + ASIDE_AT, SERIALIZED_HEAD_BYTES - ASIDE_AT);
     d->n_set_aside = (size_t)rd_u64(&r);
     if (type > DATA_TOKENS ||
-        (type == DATA_TOKENS && (d->n_targets || d->n_set_aside)) ||
+        (type == DATA_TOKENS &&
+         (d->n_targets || d->n_set_aside || d->n_groups)) ||
+        d->n_groups > DATA_MAX_GROUPS ||
         (d->n_set_aside > 0 && d->n_set_aside >= h->n_train) ||
         d->n_classes < 0 || d->n_classes > DATA_MAX_CLASSES ||
         d->n_targets < 0 || d->n_targets > 1 << 20 ||
@@ -152,11 +154,12 @@ read_all(int fd, void *to, size_t n, struct err *err)
     return 0;
 }
 
+/* v may be NULL. */
 static bool
-labels_fit(const struct data_split *s, int64_t n_classes)
+are_below(const int32_t *v, size_t n, int64_t limit)
 {
-    for (size_t i = 0; s->label && i < s->n; i++)
-        if (s->label[i] < 0 || s->label[i] >= n_classes)
+    for (size_t i = 0; v && i < n; i++)
+        if (v[i] < 0 || v[i] >= limit)
             return false;
     return true;
 }
@@ -195,8 +198,11 @@ check_labels(const struct dataset *d, struct err *err)
     if (d->type == DATA_TOKENS && !windows_are_tokens(d))
         return err_set(err, ERR_CONFIG,
                        "a token beyond those of the tokenizer");
-    return labels_fit(&d->train, d->n_classes) &&
-                   labels_fit(&d->test, d->n_classes)
+    if (!are_below(d->train.group, d->train.n, d->n_groups) ||
+        !are_below(d->test.group, d->test.n, d->n_groups))
+        return err_set(err, ERR_CONFIG, "a group beyond those of the head");
+    return are_below(d->train.label, d->train.n, d->n_classes) &&
+                   are_below(d->test.label, d->test.n, d->n_classes)
                ? 0
                : err_set(err, ERR_CONFIG, "a label beyond the classes");
 }
@@ -269,6 +275,7 @@ move_split(struct data_split *s, const struct dataset *d, const char *to)
     s->x = moved(s->x, d, to);
     s->label = moved(s->label, d, to);
     s->target = moved(s->target, d, to);
+    s->group = moved(s->group, d, to);
 }
 
 int

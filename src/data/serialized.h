@@ -13,11 +13,11 @@
  *       48    8  targets
  *       56   16  samples or tokens for training, for testing
  *       72    4  number of dimensions
- *       76    4  zero
+ *       76    4  groups, 0: none
  *       80   40  dimensions, those that are not used are zero
- *      120    8  samples at the end of those for training that are for
- * validation 128       train x, labels, targets, test x, labels, targets, each
- * filled up with zeros to a multiple of 64 bytes
+ *      120    8  training samples at the end that are for validation
+ *      128       x, labels, targets and groups for training, then for testing,
+ *                each filled up with zeros to a multiple of 64 bytes
  *
  * All little endian. */
 #ifndef EBSP_DATA_SERIALIZED_H

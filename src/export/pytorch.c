@@ -9,6 +9,7 @@
 #include "data/photo.h"
 #include "export/pytorch_template.h"
 #include "nn/outline.h"
+#include "nn/tensors.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -435,20 +436,57 @@ write_to(const char *dir, const char *name, const struct buf *what,
     return r;
 }
 
+/* Writes the model again, without the tensors that no layer reads. */
+static int
+write_layers(const char *dir, const char *file, const struct graph *g,
+             struct err *err)
+{
+    const struct segtab *all = graph_get_segments(g);
+    const struct segtab layers = graph_get_layer_segments(g);
+    char *path = fs_join(dir, "model.safetensors");
+    char *encoding = tensors_load_meta(file, "ebsp_data", NULL);
+    const struct tensors_meta meta[] = {{"format", "pt"},
+                                        {"ebsp_data", encoding}};
+    float *params = mem_alloc(all->n_floats, sizeof *params);
+    int r =
+        path && params ? tensors_load(file, all, params, err) : err_nomem(err);
+
+    if (r == 0)
+        r = tensors_save(path, &layers, params, meta, encoding ? 2 : 1, err);
+    mem_free(params);
+    mem_free(encoding);
+    mem_free(path);
+    return r;
+}
+
+static int
+write_model(const char *dir, const char *file, const struct graph *g,
+            struct err *err)
+{
+    struct buf model = BUF_INIT(MAX_MODEL);
+    int r;
+
+    if (graph_get_layer_segments(g).n < graph_get_segments(g)->n)
+        return write_layers(dir, file, g, err);
+    r = fs_read(file, &model, err);
+    if (r == 0)
+        r = write_to(dir, "model.safetensors", &model, err);
+    buf_release(&model);
+    return r;
+}
+
 int
 pytorch_write(const char *dir, const char *file, const struct job *job,
               const struct model_signature *m, struct err *err)
 {
-    struct buf module = BUF_INIT(MAX_TEXT), model = BUF_INIT(MAX_MODEL);
+    struct buf module = BUF_INIT(MAX_TEXT);
     int r = (m->takes_tokens ? put_language_model : put_module)(&module, job, m,
                                                                 err);
 
-    if (r == 0 &&
-        (fs_read(file, &model, err) != 0 || fs_mkdir(dir, true, err) != 0 ||
-         write_to(dir, "model.safetensors", &model, err) != 0 ||
-         write_to(dir, "model.py", &module, err) != 0))
+    if (r == 0 && (fs_mkdir(dir, true, err) != 0 ||
+                   write_model(dir, file, job->graph, err) != 0 ||
+                   write_to(dir, "model.py", &module, err) != 0))
         r = -1;
     buf_release(&module);
-    buf_release(&model);
     return r;
 }

@@ -75,7 +75,8 @@ int
 baseline_evaluate(const struct dataset *d, struct evaluation *to,
                   struct err *err)
 {
-    *to = (struct evaluation){.samples = count_labels(d, &d->test)};
+    *to =
+        (struct evaluation){.samples = count_labels(d, &d->test), .worst = NAN};
     if (d->n_classes > 0)
         return guess_class(d, &to->accuracy, err);
     to->loss = guess_mean(d);

@@ -326,18 +326,21 @@ check_fit(const struct job *j, const struct dataset *d, struct err *err)
                          "data with %lld targets needs the loss \"mse\" on "
                          "as many outputs, got %lld",
                          (long long)d->n_targets, (long long)outputs);
-    if (d->n_classes == 0 && j->stopping.by == BEST_BY_ACCURACY)
+    if (d->n_classes == 0 &&
+        (j->stopping.by == BEST_BY_ACCURACY || j->stopping.by == BEST_BY_WORST))
         return jcur_fail(&best_by, err,
                          "the data have no classes, so there is no accuracy");
     if (d->n_classes == 0 && lie_has_kind(j->lies, LIE_LABELS))
         return jcur_fail(&data, err,
                          "emulate.lie changes labels, but the data have no "
                          "classes");
+    if (d->n_groups == 0 && j->stopping.by == BEST_BY_WORST)
+        return jcur_fail(&best_by, err, "a text has no groups");
     if (d->train.n < 1)
         return jcur_fail(&data, err, "no training samples");
     if (d->train.n < j->batch)
         return refuse_batch(j, d->train.n, err);
-    return 0;
+    return robust_check_data(&j->robust, &root, d, err);
 }
 
 /* Gives the windows of a text their length. */
@@ -365,12 +368,21 @@ fit_tokens(const struct job *j, struct dataset *d, struct err *err)
     return 0;
 }
 
+void
+job_choose_groups(const struct job *j, struct dataset *data)
+{
+    if (data->n_groups == 0 && data->type != DATA_TOKENS &&
+        (j->robust.type != ROBUST_NONE || j->stopping.by == BEST_BY_WORST))
+        data->n_groups = data->n_classes;
+}
+
 int
 job_take_data(const struct job *j, struct dataset *data,
               struct augment_config *augment, struct err *err)
 {
     struct jcur root = jcur_root(&j->doc), at = jcur_key(&root, "data");
 
+    job_choose_groups(j, data);
     if (fit_tokens(j, data, err) != 0 ||
         dataset_hold_out(data, &at, j->seed, err) != 0 ||
         check_fit(j, data, err) != 0)

@@ -22,6 +22,9 @@ struct evaluator {
     struct net *net;
     size_t batch, n_outputs, positions;
     uint64_t *table; /* NULL: not counted */
+    struct tally {
+        uint64_t samples, correct;
+    } * group; /* [d->n_groups] */
 };
 
 struct evaluator *
@@ -45,7 +48,11 @@ evaluator_new(const struct graph *g, const struct dataset *d,
         e->batch = MAX_BATCH;
     if (e->batch < 1)
         e->batch = 1;
-    e->loader = loader_new(d, &e->none, a, 0, err);
+    e->group = mem_alloc((size_t)d->n_groups, sizeof *e->group);
+    if (e->group)
+        e->loader = loader_new(d, &e->none, a, 0, err);
+    else
+        err_nomem(err);
     e->net = e->loader ? net_new(g, &o, err) : NULL;
     if (!e->net) {
         evaluator_free(e);
@@ -61,6 +68,7 @@ evaluator_free(struct evaluator *e)
         return;
     net_free(e->net);
     loader_free(e->loader);
+    mem_free(e->group);
     mem_free(e);
 }
 
@@ -97,6 +105,30 @@ count_classes(struct evaluator *e, const struct net_batch *b)
                  find_largest(output, e->n_outputs)]++;
 }
 
+static void
+count_groups(struct evaluator *e, const struct net_batch *b)
+{
+    const float *output = net_get_outputs(e->net);
+
+    for (size_t i = 0; i < b->n; i++, output += e->n_outputs) {
+        e->group[b->group[i]].samples++;
+        e->group[b->group[i]].correct +=
+            find_largest(output, e->n_outputs) == (size_t)b->label[i];
+    }
+}
+
+/* NAN if no group has samples. */
+static double
+find_worst(const struct evaluator *e)
+{
+    double worst = NAN;
+
+    for (const struct tally *g = e->group; g < e->group + e->d->n_groups; g++)
+        if (g->samples > 0)
+            worst = fmin(worst, (double)g->correct / (double)g->samples);
+    return worst;
+}
+
 int
 evaluator_run(struct evaluator *e, const float *params, const atomic_bool *stop,
               struct evaluation *result, struct err *err)
@@ -106,6 +138,7 @@ evaluator_run(struct evaluator *e, const float *params, const atomic_bool *stop,
     uint64_t correct = 0;
 
     memset(result, 0, sizeof *result);
+    memset(e->group, 0, (size_t)e->d->n_groups * sizeof *e->group);
     for (size_t first = 0; first < split->n; first += e->batch) {
         size_t n = split->n - first < e->batch ? split->n - first : e->batch;
         struct net_batch b;
@@ -118,10 +151,13 @@ evaluator_run(struct evaluator *e, const float *params, const atomic_bool *stop,
             return -1;
         if (e->table)
             count_classes(e, &b);
+        if (b.group && b.label)
+            count_groups(e, &b);
         loss += r.loss * (double)n;
         correct += r.correct;
     }
     result->samples = split->n;
+    result->worst = find_worst(e);
     if (split->n > 0) {
         result->loss = loss / (double)split->n;
         result->accuracy = (double)correct / (double)(split->n * e->positions);

@@ -14,6 +14,7 @@ struct evaluation {
     double loss;     /* mean over the samples */
     double accuracy; /* 0..1; 0 when the data has no classes */
     uint64_t samples;
+    double worst; /* accuracy of the worst group; NAN: there are no groups */
 };
 
 /* "accuracy 98.10%, test loss 0.0654", or with `of` in the place of "test".

@@ -8,10 +8,11 @@
 #include <string.h>
 
 /* The keys that a joiner's worker gets.  None of them names a program, a
- * variable, a file or a machine, with two exceptions: no worker loads the
- * plugin of "policy", and a worker opens "data" only below the folder that its
- * joiner names.  tests/unit/test_invite.c fails for a new key of jobs until it
- * is listed here or there. */
+ * variable, a file or a machine, with three exceptions: no worker loads the
+ * plugin of "policy", a worker opens "data" only below the folder that its
+ * joiner names, and it is always sent the teacher of "distill".
+ * tests/unit/test_invite.c fails for a new key of jobs until it is listed here
+ * or there. */
 static const char *const shared_keys[] = {"aggregate",
                                           "assignment",
                                           "augment",
@@ -22,6 +23,7 @@ static const char *const shared_keys[] = {"aggregate",
                                           "compress",
                                           "compress_back",
                                           "data",
+                                          "distill",
                                           "early_stopping",
                                           "emulate",
                                           "epochs",
@@ -47,6 +49,7 @@ static const char *const shared_keys[] = {"aggregate",
                                           "policy",
                                           "progress",
                                           "recalibrate",
+                                          "robust",
                                           "schedule",
                                           "seed",
                                           "servers",
@@ -98,7 +101,9 @@ for_joiner_take_job(const char *text, char *const *command, struct buf *to,
         return -1;
     keep_only(doc.root, shared_keys);
     keep_only(json_object_get(doc.root, "emulate"), shared_emulate_keys);
-    r = command ? program_set_command(doc.root, command, err) : 0;
+    r = distill_forget_folder(doc.root, err);
+    if (r == 0 && command)
+        r = program_set_command(doc.root, command, err);
     if (r == 0)
         r = json_dump(doc.root, 0, to, err);
     json_doc_release(&doc);

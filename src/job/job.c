@@ -30,6 +30,8 @@ static const char *const job_keys[] = {
     "data_dir",
     "init_from",
     "freeze",
+    "distill",
+    "robust",
     "augment",
     "assignment",
     "batch",
@@ -277,7 +279,9 @@ read_network(struct job *j, const struct jcur *root, struct err *err)
     struct jcur data = jcur_key(root, "data");
 
     j->graph = graph_new(root, err);
-    if (!j->graph || optim_config_parse(&j->optim, &optimizer, err) != 0 ||
+    if (!j->graph || distill_read(&j->distill, root, err) != 0 ||
+        robust_read(&j->robust, root, j->graph, err) != 0 ||
+        optim_config_parse(&j->optim, &optimizer, err) != 0 ||
         read_recalibrate(j, root, err) != 0 ||
         assign_config_parse(&j->assign, &assignment, err) != 0 ||
         augment_config_parse(&j->augment, &augment, graph_get_input(j->graph),
@@ -395,7 +399,8 @@ prepare_network(struct job *j, json_int_t workers, bool is_installed,
     j->doc.places = job_key_paths;
     if (batch_adapt_global(&j->doc, workers, err) != 0 ||
         jcur_object(&root, job_keys, err) != 0 || /* before data is read */
-        start_find(&j->doc, j->dir, err) != 0)
+        start_find(&j->doc, j->dir, err) != 0 ||
+        distill_find(&j->doc, j->dir, err) != 0)
         return -1;
     return fit_to_data(&j->doc, j->dir, is_installed, err);
 }
@@ -504,6 +509,8 @@ void
 job_release(struct job *j)
 {
     graph_free(j->graph);
+    distill_release(&j->distill);
+    robust_release(&j->robust);
     program_release(&j->program);
     pipeline_release(&j->pipeline);
     emulation_release(&j->emulation);
@@ -554,6 +561,8 @@ dump(const struct job *j, bool is_for_workers, struct buf *to, struct err *err)
 
     if (r == 0 && is_for_workers)
         r = trim_emulate(v, err);
+    if (r == 0 && is_for_workers)
+        r = distill_set_teacher(v, j->distill.teacher, err);
     if (r == 0 && is_for_workers &&
         json_object_set_new(v, "servers", json_integer(j->n_servers)) != 0)
         r = err_nomem(err);

@@ -15,6 +15,8 @@
 #include "job/faults.h"
 #include "job/liars/aggregate.h"
 #include "job/liars/lie.h"
+#include "job/losses/distill.h"
+#include "job/losses/robust.h"
 #include "job/pipeline/pipeline.h"
 #include "job/program.h"
 #include "job/stopping.h"
@@ -63,6 +65,8 @@ struct job {
     struct schedule schedule;
     struct assign_config assign;
     struct augment_config augment;
+    struct distill distill;
+    struct robust robust;
     struct faults faults;
     struct codec_spec compress;      /* of pushes */
     struct codec_spec compress_back; /* of what workers receive */
@@ -156,6 +160,10 @@ int job_open_data(const struct job *j, const char *data_dir,
 /* When that has failed: the set that `ebsp data fetch` gets, if its files are
  * what is absent, else NULL. */
 const struct data_set *job_absent_data(const struct job *j);
+
+/* Lets the classes be the groups of data that name none, if the job cares about
+ * groups.  job_take_data does this. */
+void job_choose_groups(const struct job *j, struct dataset *data);
 
 /* Like job_open_data with a data set that is already open. */
 int job_take_data(const struct job *j, struct dataset *data,

@@ -16,6 +16,9 @@ libebsp_a_SOURCES += \
 	src/job/liars/aggregate.c src/job/liars/aggregate.h \
 	src/job/liars/fit.c src/job/liars/fit.h \
 	src/job/liars/lie.c src/job/liars/lie.h \
+	src/job/losses/distill.c src/job/losses/distill.h \
+	src/job/losses/robust.c src/job/losses/robust.h \
+	src/job/losses/teacher.c src/job/losses/teacher.h \
 	src/job/max_batch.c src/job/max_batch.h \
 	src/job/named_data.c src/job/named_data.h \
 	src/job/pipeline/cuts.c \

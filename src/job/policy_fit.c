@@ -238,6 +238,10 @@ policy_fit_check_order(const struct job *j,
             err, ERR_CONFIG,
             "outer needs rounds that all workers begin with the same "
             "model, but the policy averages subsets of them");
+    if (robust_has_tensors(&j->robust) && how->end > 0)
+        return err_set(err, ERR_CONFIG,
+                       "robust learns tensors of its own, which the policy's "
+                       "subnets lack: use the type kl");
     if (!j->optim.tracking || how->steps <= 1)
         return liars_check_order(j, how, err);
     return err_set(err, ERR_CONFIG,

@@ -235,7 +235,8 @@ policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
             (void)policy_fit_check_unpacked(j, &r.conflict);
     } else if (policy_fit_check_central(j, &r.conflict) == 0 &&
                (policy_fit_limits_releases(r.mode) ||
-                j->compress_back.kind != CODEC_NONE || liars_get_defence(j))) {
+                j->compress_back.kind != CODEC_NONE || liars_get_defence(j) ||
+                robust_has_tensors(&j->robust))) {
         /* A single worker would not show what a policy does about differences.
          */
         play(&r, j->workers < 2 ? 2 : j->workers);

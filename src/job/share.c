@@ -68,7 +68,8 @@ job_forget_folders(json_t *job, struct err *err)
 
     for (size_t i = 0; i < ARRAY_LEN(keys); i++)
         json_object_del(job, keys[i]);
-    return shorten_data(json_object_get(job, "data"), err) == 0
+    return shorten_data(json_object_get(job, "data"), err) == 0 &&
+                   distill_forget_folder(job, err) == 0
                ? shorten_policy(job, err)
                : -1;
 }
@@ -81,6 +82,7 @@ job_dump_shared(const struct job *j, struct buf *to, struct err *err)
 
     json_object_del(job, "hosts");
     json_object_del(job, "init_from");
+    json_object_del(job, "distill");
     if (r == 0)
         r = program_forget_folders(job, err);
     if (r == 0)

@@ -10,9 +10,9 @@ struct err;
 struct job;
 
 /* Removes the folders of this machine, and the origins of values, from a job.
- * Keeps the last part of a path to data or a plugin. */
+ * Keeps the last part of a path to data, a teacher or a plugin. */
 int job_forget_folders(json_t *job, struct err *err);
-/* job_dump of the rest, without hosts and init_from. */
+/* job_dump of the rest, without hosts, init_from and distill. */
 int job_dump_shared(const struct job *j, struct buf *to, struct err *err);
 
 /* Takes data and data_dir from the run that a model belongs to, if its job file

@@ -7,7 +7,7 @@
 #include <inttypes.h>
 #include <math.h>
 
-const char *const best_by_names[] = {"auto", "accuracy", "loss", NULL};
+const char *const best_by_names[] = {"auto", "accuracy", "loss", "worst", NULL};
 
 int
 stopping_read(struct stopping *s, const struct jcur *job, struct err *err)
@@ -32,19 +32,23 @@ stopping_read(struct stopping *s, const struct jcur *job, struct err *err)
     return 0;
 }
 
-bool
-stopping_is_by_loss(const struct stopping *s, bool has_classes)
+enum best_by
+stopping_get_measure(const struct stopping *s, bool has_classes)
 {
-    return s->by == BEST_BY_LOSS || (s->by == BEST_BY_AUTO && !has_classes);
+    if (s->by != BEST_BY_AUTO)
+        return s->by;
+    return has_classes ? BEST_BY_ACCURACY : BEST_BY_LOSS;
 }
 
 bool
-score_is_better(const struct score *a, const struct score *than, bool by_loss,
-                double min_delta)
+score_is_better(const struct score *a, const struct score *than,
+                enum best_by by, double min_delta)
 {
     if (isnan(than->accuracy) && isnan(than->loss))
         return true;
-    if (by_loss)
+    if (by == BEST_BY_WORST)
+        return a->worst > than->worst + min_delta || isnan(than->worst);
+    if (by == BEST_BY_LOSS)
         return a->loss < than->loss - min_delta ||
                (isnan(than->loss) && !isnan(a->loss));
     return a->accuracy > than->accuracy + min_delta;
@@ -58,6 +62,8 @@ score_write(const struct score *s, struct buf *to)
         buf_addf(to, ", \"accuracy\": %.17g", s->accuracy);
     if (isfinite(s->loss))
         buf_addf(to, ", \"loss\": %.17g", s->loss);
+    if (isfinite(s->worst))
+        buf_addf(to, ", \"worst\": %.17g", s->worst);
 }
 
 int
@@ -68,6 +74,7 @@ score_read(struct score *s, const struct jcur *object, struct err *err)
     *s = SCORE_NONE;
     if (jcur_int(object, "samples", 0, INT64_MAX, &samples, err) != 0 ||
         jcur_num_or(object, "accuracy", 0, 1, &s->accuracy, err) != 0 ||
+        jcur_num_or(object, "worst", 0, 1, &s->worst, err) != 0 ||
         jcur_num_or(object, "loss", -INFINITY, INFINITY, &s->loss, err) != 0)
         return -1;
     s->samples = (uint64_t)samples;
@@ -75,10 +82,10 @@ score_read(struct score *s, const struct jcur *object, struct err *err)
 }
 
 bool
-patience_take(struct patience *p, const struct stopping *s, bool by_loss,
+patience_take(struct patience *p, const struct stopping *s, enum best_by by,
               const struct score *now)
 {
-    if (score_is_better(now, &p->best, by_loss, s->min_delta)) {
+    if (score_is_better(now, &p->best, by, s->min_delta)) {
         *p = (struct patience){.best = *now};
         return false;
     }

@@ -12,7 +12,7 @@ struct err;
 struct jcur;
 
 /* auto: accuracy where the data have classes, else the loss. */
-enum best_by { BEST_BY_AUTO, BEST_BY_ACCURACY, BEST_BY_LOSS };
+enum best_by { BEST_BY_AUTO, BEST_BY_ACCURACY, BEST_BY_LOSS, BEST_BY_WORST };
 extern const char *const best_by_names[];
 
 /* Keys of a job. */
@@ -22,18 +22,20 @@ struct stopping {
     enum best_by by;
 };
 int stopping_read(struct stopping *s, const struct jcur *job, struct err *err);
-bool stopping_is_by_loss(const struct stopping *s, bool has_classes);
+/* Never BEST_BY_AUTO. */
+enum best_by stopping_get_measure(const struct stopping *s, bool has_classes);
 
 /* What an evaluation found. */
 struct score {
     double accuracy, loss; /* both NAN: there was no evaluation */
     uint64_t samples;      /* that the model had learned from */
+    double worst; /* accuracy of the worst group; NAN: there are no groups */
 };
-#define SCORE_NONE ((struct score){.accuracy = NAN, .loss = NAN})
+#define SCORE_NONE ((struct score){.accuracy = NAN, .loss = NAN, .worst = NAN})
 
 /* Any score is better than none, and any number better than NAN. */
 bool score_is_better(const struct score *a, const struct score *than,
-                     bool by_loss, double min_delta);
+                     enum best_by by, double min_delta);
 /* Members of a JSON object: "samples": 960, "accuracy": 0.9, "loss": 0.1 */
 void score_write(const struct score *s, struct buf *to);
 int score_read(struct score *s, const struct jcur *object, struct err *err);
@@ -44,7 +46,7 @@ struct patience {
     uint32_t n;
 };
 /* True: the patience is over. */
-bool patience_take(struct patience *p, const struct stopping *s, bool by_loss,
-                   const struct score *now);
+bool patience_take(struct patience *p, const struct stopping *s,
+                   enum best_by by, const struct score *now);
 
 #endif

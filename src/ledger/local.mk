@@ -12,4 +12,5 @@ libebsp_a_SOURCES += \
 	src/ledger/order.c \
 	src/ledger/ranking.c src/ledger/ranking.h \
 	src/ledger/recalibration.c src/ledger/recalibration.h \
-	src/ledger/retained.c
+	src/ledger/retained.c \
+	src/ledger/teacher_source.c src/ledger/teacher_source.h

@@ -80,6 +80,16 @@ struct graph_range {
 struct graph_range graph_get_range(const struct graph *g, size_t first,
                                    size_t end);
 
+/* Append tensors that no layer reads to the vector: all those of another graph,
+ * as "PREFIX.NAME", or n zeros without weight decay.  `at` is for errors. */
+int graph_append_graph(struct graph *g, const struct graph *other,
+                       const char *prefix, const struct jcur *at,
+                       struct err *err);
+int graph_append_zeros(struct graph *g, const char *prefix, const char *name,
+                       int64_t n, const struct jcur *at, struct err *err);
+/* The table without such tensors.  It borrows the graph's segments. */
+struct segtab graph_get_layer_segments(const struct graph *g);
+
 /* Fills params with initial values, which depend only on seed and table. */
 void graph_init_params(const struct graph *g, uint64_t seed, float *params);
 

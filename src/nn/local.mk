@@ -7,7 +7,7 @@ libebsp_a_SOURCES += \
 	src/nn/dummy.c src/nn/dummy.h \
 	src/nn/freeze.c \
 	src/nn/graph.c src/nn/graph.h \
-	src/nn/graph_read.c \
+	src/nn/graph_append.c src/nn/graph_read.c \
 	src/nn/init.c src/nn/init.h \
 	src/nn/cpu/kernels.c src/nn/cpu/kernels.h \
 	src/nn/cpu/kernels_pool.c src/nn/cpu/kernels_pool.h \

@@ -48,6 +48,7 @@ struct net_batch {
      * the same for a sample in every worker. */
     const uint64_t *key;
     const int32_t *token;
+    const int32_t *group; /* (n), or NULL; the net does not read it */
 };
 
 struct net_result {

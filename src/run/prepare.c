@@ -6,6 +6,7 @@
 #include "base/str.h"
 #include "job/batch.h"
 #include "ledger/init_from.h"
+#include "ledger/teacher_source.h"
 #include "run/preflight.h"
 #include "run/servers.h"
 #include "run/train.h"
@@ -107,6 +108,19 @@ check_start(const struct train *t, struct log *log, struct err *err)
     return r;
 }
 
+static int
+check_teacher(const struct train *t, struct log *log, struct err *err)
+{
+    const char *note;
+
+    if (teacher_source_check(&t->job, t->data ? t->data->encoding : NULL, log,
+                             &note, err) != 0)
+        return -1;
+    if (note && !t->options->quiet)
+        preflight_note(t, "%s: note: %s", t->options->command, note);
+    return 0;
+}
+
 static void
 warn_of_data(const struct train *t)
 {
@@ -164,7 +178,8 @@ prepare_run(struct train *t, const struct prepare_options *o, struct err *err)
     int r = -1;
 
     if (tuning && open_data(t, o, err) == 0 &&
-        check_start(t, o->log, err) == 0) {
+        check_start(t, o->log, err) == 0 &&
+        check_teacher(t, o->log, err) == 0) {
         if (handlers->on_announce)
             handlers->on_announce(t->options->ctx, t);
         r = tuning_end(tuning, &source, err);
@@ -181,7 +196,7 @@ prepare_dry_run(struct train *t, const struct prepare_options *o,
     bool has_data = open_data(t, o, &missing) == 0;
     char shown[STR_SHOWN];
 
-    if (check_start(t, o->log, err) != 0)
+    if (check_start(t, o->log, err) != 0 || check_teacher(t, o->log, err) != 0)
         return -1;
     if (!has_data)
         preflight_note(t, "%s: warning: %s", t->options->command,

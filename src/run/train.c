@@ -15,6 +15,7 @@
 #include "data/serialized.h"
 #include "job/start.h"
 #include "job/tuning.h"
+#include "ledger/teacher_source.h"
 #include "nn/tensors.h"
 #include "run/invite.h"
 #include "run/output.h"
@@ -755,7 +756,8 @@ train_run(struct train *t, struct err *err)
             r->signal[i].data = r;
         }
         if (open_run(r, o->resume != NULL, err) == 0 &&
-            find_checkpoint(r, err) == 0)
+            find_checkpoint(r, err) == 0 &&
+            teacher_source_keep(&t->job, r->run, err) == 0)
             x = run_all(r, err);
         close_all(r, r->t->signal ? 128 + r->t->signal
                      : x == 0     ? 0

@@ -4,19 +4,44 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "ledger/teacher_source.h"
 
 #include <ebsp/policy.h>
 
 #include <math.h>
 #include <string.h>
 
+static int
+open_network(struct learner *l, struct err *err)
+{
+    const struct job *job = l->job;
+    struct buf text = BUF_INIT(JSON_MAX_BYTES);
+    const char *note;
+    char *teacher;
+    int r = teacher_source_find(job, NULL, &teacher, err);
+
+    if (r == 0)
+        r = job_dump_for_workers(job, &text, err);
+    if (r == 0)
+        r = network_init(&l->network,
+                         &(struct network_setup){.job = text.data,
+                                                 .job_dir = job->dir,
+                                                 .teacher = teacher,
+                                                 .threads = (int)job->threads},
+                         err);
+    if (r == 0)
+        r = teacher_source_check(job, l->network.data->encoding, NULL, &note,
+                                 err);
+    buf_release(&text);
+    mem_free(teacher);
+    return r;
+}
+
 struct learner *
 learner_new(const struct job *job, struct err *err)
 {
     struct learner *l = mem_alloc(1, sizeof *l);
-    struct buf text = BUF_INIT(JSON_MAX_BYTES);
     struct store_options store = {.threads = (unsigned)job->threads};
-    struct network_setup setup;
     int r;
 
     if (!l) {
@@ -24,12 +49,7 @@ learner_new(const struct job *job, struct err *err)
         return NULL;
     }
     l->job = job;
-    r = job_dump_for_workers(job, &text, err);
-    setup = (struct network_setup){
-        .job = text.data, .job_dir = job->dir, .threads = (int)job->threads};
-    if (r == 0)
-        r = network_init(&l->network, &setup, err);
-    buf_release(&text);
+    r = open_network(l, err);
     if (r == 0)
         r = learner_reserve(l, job->workers, err);
     if (r == 0)

@@ -3,6 +3,9 @@ libebsp_a_SOURCES += \
 	src/step/compressor.c src/step/compressor.h \
 	src/step/gradient_progress.c src/step/gradient_progress.h \
 	src/step/lie.c src/step/lie.h \
+	src/step/losses/imitation.c src/step/losses/imitation.h \
+	src/step/losses/objective.c src/step/losses/objective.h \
+	src/step/losses/weights.c src/step/losses/weights.h \
 	src/step/model.c src/step/model.h \
 	src/step/network.c src/step/network.h \
 	src/step/order.c src/step/order.h \

@@ -44,12 +44,23 @@ open_data(struct network *n, const struct network_setup *s, struct err *err)
                                    &n->augment, err);
 }
 
+static int
+open_net(struct network *n, const struct network_setup *s, struct err *err)
+{
+    const char *teacher = s->teacher ? s->teacher : n->job.distill.teacher;
+
+    if (objective_init(&n->objective, &n->job,
+                       s->ignores_teacher ? NULL : teacher, n->data, n->threads,
+                       err) != 0)
+        return -1;
+    n->net = objective_new_net(&n->objective, n->job.graph, n->threads, err);
+    return n->net ? 0 : -1;
+}
+
 int
 network_init(struct network *n, const struct network_setup *setup,
              struct err *err)
 {
-    struct net_options o = {.threads = setup->threads};
-
     memset(n, 0, sizeof *n);
     n->own_data = setup->data;
     n->echo = setup->echo;
@@ -64,8 +75,7 @@ network_init(struct network *n, const struct network_setup *setup,
                         n->job.seed, err) != 0)
         return -1;
     n->loader = loader_new(n->data, &n->shards, &n->augment, n->job.seed, err);
-    n->net = n->loader ? net_new(n->job.graph, &o, err) : NULL;
-    if (!n->net ||
+    if (!n->loader || open_net(n, setup, err) != 0 ||
         step_order_init(&n->order, &n->job, STEP_GRADIENTS, err) != 0)
         return -1;
     stage_runner_init(&n->stages, &n->job, n->loader, n->threads);
@@ -77,6 +87,7 @@ network_release(struct network *n)
 {
     net_free(n->net);
     net_free(n->narrow_net);
+    objective_release(&n->objective);
     subnet_release(&n->subnet);
     stage_runner_release(&n->stages);
     loader_free(n->loader);
@@ -96,9 +107,8 @@ enter_subnet(struct network *n, double width, struct err *err)
         net_free(n->narrow_net);
         n->narrow_net = NULL;
         if (subnet_set(&n->subnet, n->job.graph, &n->job.doc, width, err) == 0)
-            n->narrow_net =
-                net_new(n->subnet.graph,
-                        &(struct net_options){.threads = n->threads}, err);
+            n->narrow_net = objective_new_net(&n->objective, n->subnet.graph,
+                                              n->threads, err);
     }
     return n->narrow_net ? graph_get_segments(n->subnet.graph) : NULL;
 }
@@ -180,8 +190,9 @@ one_step(struct network *n, const float *params, const struct msg_cursor *at,
     else if (step_order_may_push_early(s))
         progress.segment = on_segment;
     gradient_progress_clear(&n->progress);
-    if (net_step(net, &b, params, step_order_get_gradient(s),
-                 n->flow ? &progress : NULL, &r, err) != 0)
+    if (objective_step(&n->objective, net, &b, params,
+                       step_order_get_gradient(s), n->flow ? &progress : NULL,
+                       &r, err) != 0)
         return -1;
     s->result.times.data_ns += loaded - start;
     s->result.times.compute_ns +=

@@ -9,6 +9,7 @@
 #include "nn/net.h"
 #include "nn/subnet.h"
 #include "step/gradient_progress.h"
+#include "step/losses/objective.h"
 #include "step/order.h"
 #include "step/stage.h"
 
@@ -36,6 +37,7 @@ struct network {
     struct loader *loader;
     bool echo; /* as in struct network_setup */
     int threads;
+    struct objective objective;
     struct net *net;
     struct subnet subnet;   /* the last one that was ordered */
     struct net *narrow_net; /* computes `subnet` */
@@ -60,6 +62,8 @@ struct network_setup {
     /* In place of all these: a data set that job_take_data has fitted to this
      * job already, which is borrowed; or NULL. */
     const struct dataset *lent_data;
+    const char *teacher;  /* its model file; NULL: the job names that file */
+    bool ignores_teacher; /* steps are only timed, and the file may be absent */
     int threads;
     bool echo;          /* contributions are scaled parameters, not gradients */
     bool shared;        /* the data set was inherited as JOIN_FD_DATA */

@@ -24,6 +24,7 @@ libebsp_a_SOURCES += \
 	src/worker/network/compute_thread.c src/worker/network/compute_thread.h \
 	src/worker/network/dataset_fetch.c src/worker/network/dataset_fetch.h \
 	src/worker/network/own_data.c src/worker/network/own_data.h \
+	src/worker/network/teacher_file.c src/worker/network/teacher_file.h \
 	src/worker/network/engine.c \
 	src/worker/peers/mix.c \
 	src/worker/peers/peers.c src/worker/peers/peers.h \

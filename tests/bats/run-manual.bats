@@ -50,7 +50,7 @@ told() {
     blobs_job bad.json '.layers[3] = {"type": "mse"} | .optimizer.lr = 1e6'
     blobs_job held.json '.data.validation = 0.1'
     echo 'j.json
-        held.json
+        held.json --set robust.type=kl
         j.json -p asp --servers 1
         j.json -p backup --slow 0:3 --pace 5
         j.json -p elasticbsp:between=local
@@ -96,7 +96,7 @@ told() {
     blobs_job bad.json '.layers[3] = {"type": "mse"} | .optimizer.lr = 1e6'
     expect 9 train bad.json -q -r bad
     expect 0 train j.json -q -r short --max-seconds 0.001 --epochs 1000000
-    expect 0 train j.json -q -r held --set data.validation=0.1
+    expect 0 train j.json -q -r held --set data.validation=0.1 --set robust.type=kl
     expect 0 train j.json -q -r own -p gossip --set eval_workers=1
     jq -s -r '[.[] | keys[]] | unique[]' {run,bad,short,held,own}/summary.json >written
     perl -ne '$on = /SUMMARY/ if /^=head1/;
@@ -112,9 +112,11 @@ told() {
         .data.validation = 0.1'
     expect 0 train j.json -q -r first --epochs 1
     expect 0 train j.json -q -r run --tensorboard --init-from first \
+        --set distill.teacher=first \
         -n 1 --hosts local --invite invitation --listen 127.0.0.1
     expect 0 train --resume run -q --epochs 5
-    diff <(cd run && printf '%s\n' * | sed 's/-[0-9]\{12\}$/-VERSION/' | uniq) \
+    diff <(cd run && printf '%s\n' * |
+        sed 's/-[0-9]\{12\}$/-VERSION/; s/-[0-9a-f]\{16\}[.]/-CHECKSUM./' | uniq) \
         <(perl -ne 'print "$1\n" if /^=item F<(.*?)\/?>/' \
             "$man/ebsp-run.5.pod" | sort)
     cd "$(find run -name 'checkpoint-*' | head -1)"

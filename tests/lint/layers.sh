@@ -47,7 +47,7 @@ fetch       base data
 predict     base nn data image table text job
 export      base nn data image table text job predict/model_signature.h
 check       base wire io nn data policy job launch cluster
-run         base wire io invite nn data policy job ledger/init_from.h checkpoint rundir store coordinator launch sim metrics cluster check
+run         base wire io invite nn data policy job ledger/init_from.h ledger/teacher_source.h checkpoint rundir store coordinator launch sim metrics cluster check
 cmd         base wire io invite join nn codec image table text data policy job ledger checkpoint rundir speed store coordinator worker launch sim experiment chaos report metrics cluster check run fetch predict export ebsp plugins
 main        base cmd nn/cpu/omp_places.h
 '

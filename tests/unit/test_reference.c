@@ -142,7 +142,7 @@ gradients_agree(const struct work *w, const struct jcur *segments)
 static void
 training_agrees(struct work *w, const struct jcur *root, const struct jcur *job)
 {
-    struct net_batch b = {w->n, w->x, w->label, NULL, w->key, NULL};
+    struct net_batch b = {w->n, w->x, w->label, NULL, w->key, NULL, NULL};
     struct jcur config = jcur_key(root, "training"),
                 losses = jcur_key(job, "losses");
     struct err err = ERR_INIT;
@@ -185,7 +185,7 @@ job_agrees(const struct jcur *root, const struct jcur *job)
         work_release(&w);
         return;
     }
-    b = (struct net_batch){w.n, w.x, w.label, NULL, w.key, NULL};
+    b = (struct net_batch){w.n, w.x, w.label, NULL, w.key, NULL, NULL};
     worst = 0;
     good = net_eval(w.net, &b, w.params, &res, &err) == 0 &&
            near("loss", res.loss, num(job, "eval_loss"),

@@ -16,9 +16,9 @@ stops_after(uint32_t patience, double min_delta, const double *accuracy, int n)
     struct patience p = {.best = SCORE_NONE};
 
     for (int i = 0; i < n; i++) {
-        struct score now = {accuracy[i], 1, (uint64_t)i + 1};
+        struct score now = {accuracy[i], 1, (uint64_t)i + 1, NAN};
 
-        if (patience_take(&p, &s, false, &now))
+        if (patience_take(&p, &s, BEST_BY_ACCURACY, &now))
             return i + 1;
     }
     return 0;
@@ -38,29 +38,33 @@ the_patience_is_over(void)
 static void
 better_is_better(void)
 {
-    struct score none = SCORE_NONE, low = {0.5, 2, 1}, high = {0.6, 3, 2},
-                 lost = {0.1, NAN, 3};
+    struct score none = SCORE_NONE, low = {0.5, 2, 1, 0.4},
+                 high = {0.6, 3, 2, 0.3}, lost = {0.1, NAN, 3, NAN};
 
-    ok(score_is_better(&high, &low, false, 0) &&
-           !score_is_better(&low, &high, false, 0),
+    ok(score_is_better(&high, &low, BEST_BY_ACCURACY, 0) &&
+           !score_is_better(&low, &high, BEST_BY_ACCURACY, 0),
        "more accuracy");
-    ok(score_is_better(&low, &high, true, 0) &&
-           !score_is_better(&high, &low, true, 0),
+    ok(score_is_better(&low, &high, BEST_BY_LOSS, 0) &&
+           !score_is_better(&high, &low, BEST_BY_LOSS, 0),
        "less loss");
-    ok(!score_is_better(&low, &low, true, 0) &&
-           !score_is_better(&low, &low, false, 0),
+    ok(score_is_better(&low, &high, BEST_BY_WORST, 0) &&
+           !score_is_better(&high, &low, BEST_BY_WORST, 0),
+       "more accuracy in the worst group");
+    ok(!score_is_better(&low, &low, BEST_BY_LOSS, 0) &&
+           !score_is_better(&low, &low, BEST_BY_ACCURACY, 0),
        "the first of two that are equal");
-    ok(score_is_better(&lost, &none, true, 0) &&
-           !score_is_better(&lost, &low, true, 0) &&
-           score_is_better(&low, &lost, true, 0),
+    ok(score_is_better(&lost, &none, BEST_BY_LOSS, 0) &&
+           !score_is_better(&lost, &low, BEST_BY_LOSS, 0) &&
+           score_is_better(&low, &lost, BEST_BY_LOSS, 0),
        "anything is better than nothing, a number than none");
 }
 
 static void
 a_score_is_stored(void)
 {
-    static const struct score scores[] = {
-        {0.1 + 0.2, 1e-9, 1}, {0, INFINITY, UINT64_C(1) << 60}, {1, -3, 2}};
+    static const struct score scores[] = {{0.1 + 0.2, 1e-9, 1, 0.25},
+                                          {0, INFINITY, UINT64_C(1) << 60, NAN},
+                                          {1, -3, 2, 0}};
 
     for (size_t i = 0; i < ARRAY_LEN(scores); i++) {
         struct buf b = BUF_INIT(500);

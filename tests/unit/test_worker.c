@@ -218,7 +218,7 @@ begin(struct process_table *s)
     s->w.placement = &worker_direct_placement;
     if (s->w.placement->init(&s->w, &e) == 0)
         s->w.engine_state = compute_thread_new(&s->world.loop, &s->w.join, NULL,
-                                               NULL, 0, &h, s, &e);
+                                               NULL, NULL, 0, &h, s, &e);
     if (!s->w.engine_state)
         printf("# %s\n", e.text);
     return s->w.engine_state;

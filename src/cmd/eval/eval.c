@@ -106,6 +106,8 @@ result_json(const char *name, const struct dataset *d, const struct findings *f)
 
     if (v && d->type == DATA_TOKENS && isfinite(exp(e->loss)))
         (void)json_object_set_new(v, "perplexity", json_real(exp(e->loss)));
+    if (v && !isnan(e->worst))
+        (void)json_object_set_new(v, "test_worst", json_real(e->worst));
     if (v && f->table &&
         json_object_set_new(v, "classes",
                             eval_classes_json(&f->signature, f->table)) != 0) {
@@ -126,6 +128,8 @@ print(const struct options *o, const struct model *m, const struct dataset *d,
     printf("%s: test %s, %llu samples\n", str_show(shown, m->file),
            evaluation_text(text, d, "test", f->sum.accuracy, f->sum.loss),
            (unsigned long long)f->sum.samples);
+    if (!isnan(f->sum.worst))
+        printf("test accuracy of the worst group %.2f%%\n", 100 * f->sum.worst);
     if (f->table)
         eval_print_classes(&f->signature, f->table);
     return 0;
@@ -174,6 +178,8 @@ open_other(struct model *m, const json_t *learned, struct dataset **d,
                        "%s: its data do not fit its input or output", m->file);
     (*d)->shape = *input;
     *augment = m->job.augment;
+    if (!jcur_has(&at, "groups"))
+        job_choose_groups(&m->job, *d);
     for (size_t i = 0; (text = dataset_get_warning(*d, i)); i++)
         fprintf(stderr, "ebsp eval: warning: %s\n", text);
     return 0;

@@ -247,6 +247,8 @@ outcome_json(const struct simulation *s, const struct outcome *o)
         snprintf(hash, sizeof hash, "%016" PRIx64, o->hash);
         json_object_set_new(v, "test_accuracy", json_real(o->eval.accuracy));
         json_object_set_new(v, "test_loss", json_real(o->eval.loss));
+        if (!isnan(o->eval.worst))
+            json_object_set_new(v, "test_worst", json_real(o->eval.worst));
         json_object_set_new(v, "params_hash", json_string(hash));
         json_object_set(v, "evaluations", o->curve);
     }

@@ -207,15 +207,19 @@ run(int argc, char **argv, struct err *err)
 {
     struct train_options o = {.tuning = {.effort = TUNING_QUICK}};
     struct train t;
+    bool is_new;
     int r;
 
     session_init(&o.session, &t, "ebsp train");
     o.session.handlers.on_announce = announce;
     r = cmd_parse(&argp, argc, argv, &o, err);
+    is_new = !o.session.run.resume;
     if (r == 0)
         r = session_begin(&o.session, err);
-    if (o.session.run.resume) /* restarted: it has its own parameters */
+    if (is_new && o.session.run.resume) { /* restarted: it has copies of both */
         (void)overrides_drop(&o.session.overrides, "init_from");
+        (void)overrides_drop(&o.session.overrides, "distill.teacher");
+    }
     if (r == 0)
         r = run_job(&o, &t, err);
     session_end(&o.session, &t);

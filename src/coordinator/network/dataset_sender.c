@@ -6,11 +6,20 @@
 #include "base/mem.h"
 #include "data/serialized.h"
 #include "io/conn.h"
+#include "job/losses/distill.h"
+#include "job/losses/teacher.h"
 
 #include <stdbool.h>
 
+/* Bytes that can be asked for: a head, which may be empty, and a body. */
+struct source {
+    const uint8_t *head, *body; /* body NULL: it was not asked for yet */
+    uint64_t n_head, total;
+};
+
 struct feed {
     struct dataset_sender *dataset_sender;
+    const struct source *source;
     struct feed *next;
     struct conn *conn;
     uint64_t offset; /* of the next chunk */
@@ -20,14 +29,16 @@ struct feed {
 
 struct dataset_sender {
     const struct dataset *data;
-    bool has_head;
+    const struct distill *distill;
     uint8_t head[SERIALIZED_HEAD_BYTES];
-    uint64_t total;
+    struct shm teacher_bytes;
+    struct source samples, teacher;
     struct feed *first;
 };
 
 struct dataset_sender *
-dataset_sender_new(const struct dataset *d, struct err *err)
+dataset_sender_new(const struct dataset *d, const struct distill *distill,
+                   struct err *err)
 {
     struct dataset_sender *f = mem_alloc(1, sizeof *f);
 
@@ -36,13 +47,15 @@ dataset_sender_new(const struct dataset *d, struct err *err)
         return NULL;
     }
     f->data = d;
-    f->total = SERIALIZED_HEAD_BYTES + (uint64_t)d->n_bytes;
+    f->distill = distill;
     return f;
 }
 
 void
 dataset_sender_free(struct dataset_sender *f)
 {
+    if (f)
+        shm_release(&f->teacher_bytes);
     mem_free(f);
 }
 
@@ -60,16 +73,16 @@ end(struct feed *e)
 /* The bytes from an offset on, at most one chunk; the head is a chunk of its
  * own. */
 static const uint8_t *
-chunk_at(const struct dataset_sender *f, uint64_t offset, size_t *n)
+chunk_at(const struct source *s, uint64_t offset, size_t *n)
 {
-    uint64_t left = f->total - offset;
+    uint64_t left = s->total - offset;
 
-    if (offset < SERIALIZED_HEAD_BYTES) {
-        *n = (size_t)(SERIALIZED_HEAD_BYTES - offset);
-        return f->head + offset;
+    if (offset < s->n_head) {
+        *n = (size_t)(s->n_head - offset);
+        return s->head + offset;
     }
     *n = (size_t)(left < WIRE_MAX_DATA ? left : WIRE_MAX_DATA);
-    return (const uint8_t *)f->data->memory + (offset - SERIALIZED_HEAD_BYTES);
+    return s->body + (offset - s->n_head);
 }
 
 static void on_sent(void *ctx, int status);
@@ -77,14 +90,13 @@ static void on_sent(void *ctx, int status);
 static int
 send_chunk(struct feed *e, struct err *err)
 {
-    struct msg_data m = {.offset = e->offset,
-                         .total = e->dataset_sender->total};
+    struct msg_data m = {.offset = e->offset, .total = e->source->total};
     struct buf body = BUF_INIT(64);
     const uint8_t *bytes;
     size_t n;
     int r;
 
-    bytes = chunk_at(e->dataset_sender, e->offset, &n);
+    bytes = chunk_at(e->source, e->offset, &n);
     msg_put_data(&body, &m);
     r = buf_ok(&body, err);
     if (r == 0)
@@ -106,7 +118,7 @@ on_sent(void *ctx, int status)
         return;
     }
     e->moved(e->ctx);
-    if (e->offset == e->dataset_sender->total || conn_is_closing(e->conn)) {
+    if (e->offset == e->source->total || conn_is_closing(e->conn)) {
         end(e);
         return;
     }
@@ -116,29 +128,63 @@ on_sent(void *ctx, int status)
     }
 }
 
+static const struct source *
+get_samples(struct dataset_sender *f)
+{
+    if (!f->samples.body) {
+        serialized_make_head(f->data, f->head);
+        f->samples =
+            (struct source){f->head, f->data->memory, SERIALIZED_HEAD_BYTES,
+                            SERIALIZED_HEAD_BYTES + (uint64_t)f->data->n_bytes};
+    }
+    return &f->samples;
+}
+
+/* NULL with an error: there is nothing with this hash, or it cannot be read. */
+static const struct source *
+find_source(struct dataset_sender *f, uint64_t hash, struct err *err)
+{
+    const char *file = f->distill->teacher;
+    struct shm *bytes = &f->teacher_bytes;
+    uint64_t checksum;
+
+    if (hash == f->data->hash)
+        return get_samples(f);
+    if (!file || !distill_read_checksum(file, &checksum) || hash != checksum) {
+        err_set(err, ERR_PROTO, "FETCH: no such data here");
+        return NULL;
+    }
+    if (!bytes->base && teacher_map(bytes, file, &checksum, err) != 0)
+        return NULL;
+    f->teacher = (struct source){.body = (const uint8_t *)bytes->base,
+                                 .total = bytes->n_bytes};
+    return &f->teacher;
+}
+
 int
 dataset_sender_start(struct dataset_sender *f, struct conn *c, const void *body,
                      size_t n, dataset_sender_fn *moved, void *ctx,
                      struct err *err)
 {
+    const struct source *source;
     struct msg_fetch m;
     struct feed *e;
 
     if (msg_get_fetch(&m, body, n, err) != 0)
         return -1;
-    if (m.data_hash != f->data->hash || m.offset >= f->total)
+    source = find_source(f, m.data_hash, err);
+    if (!source)
+        return -1;
+    if (m.offset >= source->total)
         return err_set(err, ERR_PROTO, "FETCH: no such data here");
     for (e = f->first; e; e = e->next)
-        if (e->conn == c)
+        if (e->conn == c && e->source == source)
             return err_set(err, ERR_PROTO, "FETCH while DATA is sent");
-    if (!f->has_head) {
-        serialized_make_head(f->data, f->head);
-        f->has_head = true;
-    }
     e = mem_alloc(1, sizeof *e);
     if (!e)
         return err_nomem(err);
     *e = (struct feed){.dataset_sender = f,
+                       .source = source,
                        .next = f->first,
                        .conn = c,
                        .offset = m.offset,

@@ -54,7 +54,7 @@ open_data(struct coordinator *co, struct err *err)
 {
     const struct coordinator_config *c = &co->c;
 
-    co->dataset_sender = dataset_sender_new(c->data, err);
+    co->dataset_sender = dataset_sender_new(c->data, &c->job->distill, err);
     if (!co->dataset_sender || keep_best(co, err) != 0)
         return -1;
     co->eval_thread =
@@ -114,11 +114,14 @@ describe_joined(const struct coordinator *co, char *to, size_t cap)
 
 /* ---- frames -------------------------------------------------------------- */
 
-/* A worker may fetch only once, because that postpones its deadline. */
+/* A worker may fetch once for the data set and once for a teacher, but no more,
+ * because that postpones its deadline. */
 static bool
 may_fetch(const struct worker_slot *w)
 {
-    return slot_is_preparing(w) && !w->fetched;
+    const unsigned most = w->coordinator->c.job->distill.teacher ? 2 : 1;
+
+    return slot_is_preparing(w) && w->n_fetches < most;
 }
 
 /* The time limit for READY starts again with each chunk of the data set. */
@@ -134,7 +137,7 @@ static int
 on_fetch(struct worker_slot *w, const struct frame_head *h, const void *body,
          struct err *err)
 {
-    w->fetched = true;
+    w->n_fetches++;
     return dataset_sender_start(w->coordinator->dataset_sender, w->conn, body,
                                 h->body_len, on_data_sent, w, err);
 }

@@ -91,7 +91,7 @@ parse(struct csv_keys *k, const struct jcur *data, struct err *err)
     static const char *const known[] = {
         DATA_KEYS,   "path",  "label",     "columns", "test",
         "test_path", "seed",  "separator", "decimal", "header",
-        "missing",   "rules", NULL};
+        "missing",   "rules", "groups",    NULL};
     static const char *const decimals[] = {".", ",", NULL};
     bool header = false;
     int decimal = -1;
@@ -103,6 +103,7 @@ parse(struct csv_keys *k, const struct jcur *data, struct err *err)
         jcur_num_or(data, "test", TEST_SHARE_MIN, TEST_SHARE_MAX, &k->test,
                     err) != 0 ||
         jcur_str_or(data, "test_path", &k->test_path, err) != 0 ||
+        jcur_str_or(data, "groups", &k->groups, err) != 0 ||
         jcur_int_or(data, "seed", 0, INT64_MAX, &k->seed, err) != 0 ||
         parse_separator(data, &k->dialect.separator, err) != 0 ||
         jcur_enum_or(data, "decimal", decimals, &decimal, err) != 0 ||
@@ -352,6 +353,7 @@ csv_open(struct dataset *d, const struct data_request *r, struct err *err)
     mem_free(c.test_source);
     mem_free(c.scale);
     mem_free(c.class);
+    words_release(&c.groups);
     buf_release(&note);
     return result;
 }

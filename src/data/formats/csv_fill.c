@@ -11,6 +11,7 @@ struct filling {
     struct data_room *to; /* of both splits; NULL: they are only counted */
     size_t done[2];
     bool is_other; /* a trained model reads the file */
+    size_t group;  /* the column of "groups", or NO_COLUMN */
 };
 
 static int
@@ -34,6 +35,35 @@ refuse_class(const struct filling *f, const struct table_cell *c, uint32_t line,
     return err_set(
         err, ERR_CONFIG, "%s:%u: the label \"%s\" is in no row for training",
         f->source, line, str_escape(shown, sizeof shown, c->s, c->n));
+}
+
+/* A trained model can be evaluated on a table without that column. */
+static int
+find_groups(struct filling *f, const struct sheet *s, struct err *err)
+{
+    const char *name = f->c->keys.groups;
+    char shown[STR_SHOWN];
+
+    f->group = name ? sheet_find(s, name) : NO_COLUMN;
+    if (f->group < sheet_get_dialect(s)->width)
+        return 0;
+    f->group = NO_COLUMN;
+    if (!name || f->is_other)
+        return 0;
+    return err_set(err, ERR_CONFIG, "%s: no column \"%s\" with the groups",
+                   f->source, str_show(shown, name));
+}
+
+/* Each text of the column is a group. */
+static int
+fill_group(struct filling *f, const struct table_cell *c, int32_t *to,
+           uint32_t line, struct err *err)
+{
+    *to = words_add(&f->c->groups, c->s, c->n, err);
+    if (*to >= DATA_MAX_GROUPS)
+        return err_set(err, ERR_CONFIG, "%s:%u: more than %d groups", f->source,
+                       line, DATA_MAX_GROUPS);
+    return *to < 0 ? -1 : 0;
 }
 
 static int
@@ -77,7 +107,9 @@ fill_row(struct filling *f, const struct table_cell *row, uint32_t line,
         f->to[split].target[at] = target;
     else
         f->to[split].label[at] = id;
-    return 0;
+    if (f->group == NO_COLUMN || !f->to[split].group)
+        return 0;
+    return fill_group(f, &row[f->group], &f->to[split].group[at], line, err);
 }
 
 static bool
@@ -106,7 +138,8 @@ fill(struct filling *f, struct err *err)
     if (csv_start_reading(&r, f->source, f->is_test ? &other : &c->keys.dialect,
                           err) != 0)
         return -1;
-    if (row_code_bind(&c->code, r.sheet, f->source, err) != 0)
+    if (row_code_bind(&c->code, r.sheet, f->source, err) != 0 ||
+        find_groups(f, r.sheet, err) != 0)
         goto out;
     if (c->code.label.at == NO_COLUMN) {
         err_set(err, ERR_CONFIG, "%s: no column with the label", f->source);
@@ -152,7 +185,8 @@ csv_make_samples(struct csv *c, struct dataset *d, struct err *err)
                            .source = c->test_source,
                            .is_test = true,
                            .is_other = d->is_other};
-    struct filling train = {.c = c, .source = d->source, .to = to};
+    struct filling train = {
+        .c = c, .source = d->source, .to = to, .is_other = d->is_other};
 
     if (c->test_source) {
         if (fill(&test, err) != 0)
@@ -161,12 +195,16 @@ csv_make_samples(struct csv *c, struct dataset *d, struct err *err)
         test.done[1] = 0;
         test.to = to;
     }
+    /* The number of groups is known only when all rows are read. */
+    d->n_groups =
+        d->is_other ? test.group != NO_COLUMN : c->keys.groups != NULL;
     if ((c->kept ? prepared_alloc(c->kept, d, c->n[0], c->n[1], to, err)
                  : data_alloc(d, c->n[0], c->n[1], to, err)) != 0)
         return -1;
     csv_restart_split(c);
-    return fill(&train, err) == 0 &&
-                   (!c->test_source || fill_test(&test, err) == 0)
-               ? 0
-               : -1;
+    if (fill(&train, err) != 0 ||
+        (c->test_source && fill_test(&test, err) != 0))
+        return -1;
+    d->n_groups = (int64_t)c->groups.n;
+    return 0;
 }

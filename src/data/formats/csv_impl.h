@@ -15,6 +15,7 @@ struct input;
 
 struct csv_keys {
     const char *path, *test_path;
+    const char *groups; /* name of the column, or NULL */
     double test;
     int64_t seed;
     bool has_label;         /* the user says which column it is */
@@ -64,6 +65,7 @@ struct csv {
     struct scale *scale; /* of each column, then the label */
     struct csv_class *class;
     size_t class_cap;
+    struct words groups;
     size_t n[2], limit[2]; /* samples for training, for testing */
     size_t n_unlabeled;
     char unlabeled[CELL_SHOWN]; /* a word that one of them has instead, or "" */

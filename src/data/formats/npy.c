@@ -16,8 +16,9 @@
 #include <string.h>
 #include <strings.h>
 
-enum { X, Y, TEST_X, TEST_Y, N_ARRAYS };
-static const char *const array_keys[] = {"x", "y", "test_x", "test_y"};
+enum { X, Y, TEST_X, TEST_Y, GROUPS, TEST_GROUPS, N_ARRAYS };
+static const char *const array_keys[] = {"x",      "y",      "test_x",
+                                         "test_y", "groups", "test_groups"};
 
 /* The usual names of the arrays in a .npz. The last two may be absent. */
 static const char *const usual_names[][N_ARRAYS] = {
@@ -56,7 +57,7 @@ struct npy {
     struct npy_keys keys;
     struct array array[N_ARRAYS];
     bool has_test;
-    struct npy_labels labels;
+    struct npy_labels labels, groups;
     /* Where sample i of each x array goes: split + 1, 0: nowhere. */
     unsigned char *split;
     size_t n[2];
@@ -68,9 +69,9 @@ static int
 parse(struct npy_keys *k, const struct jcur *data, struct err *err)
 {
     static const char *const known[] = {
-        DATA_KEYS,     "path",  "x",    "y",      "test_x",
-        "test_y",      "test",  "seed", "layout", "targets",
-        "standardize", "rules", NULL};
+        DATA_KEYS,     "path",  "x",      "y",           "test_x",
+        "test_y",      "test",  "seed",   "layout",      "targets",
+        "standardize", "rules", "groups", "test_groups", NULL};
     static const char *const layouts[] = {"chw", "hwc", NULL};
     int layout = -1;
 
@@ -97,6 +98,8 @@ parse(struct npy_keys *k, const struct jcur *data, struct err *err)
     if (!k->name[TEST_X] != !k->name[TEST_Y])
         return jcur_fail(data, err,
                          "expected \"test_x\" and \"test_y\", or none of them");
+    if (k->name[TEST_GROUPS] && !k->name[GROUPS])
+        return jcur_fail(data, err, "\"test_groups\" needs \"groups\"");
     return 0;
 }
 
@@ -200,11 +203,18 @@ choose_members(struct npy *n, const struct words *members, const char *path,
     n->has_test = find_member(members->text, members->n, name[TEST_X]) &&
                   find_member(members->text, members->n, name[TEST_Y]);
     for (int i = 0; i < N_ARRAYS; i++) {
-        char *const *found = find_member(members->text, members->n, name[i]);
+        const bool is_groups = i >= GROUPS;
+        char *const *found = find_member(members->text, members->n,
+                                         is_groups ? n->keys.name[i] : name[i]);
+        char shown[STR_SHOWN];
 
+        if (!found && is_groups && n->keys.name[i])
+            return err_set(err, ERR_CONFIG,
+                           "%s: no array \"%s\" with the groups", path,
+                           str_show(shown, n->keys.name[i]));
         if (!found && (i < TEST_X || n->keys.name[i]))
             return refuse_members(members, path, err);
-        if (!found || (i >= TEST_X && !n->has_test))
+        if (!found || (i >= TEST_X && !is_groups && !n->has_test))
             continue;
         n->array[i].path = mem_strdup(path);
         n->array[i].member = mem_strdup(*found);
@@ -260,7 +270,7 @@ open_array(struct array *a, struct err *err)
 static int
 check_shapes(struct npy *n, struct dataset *d, struct err *err)
 {
-    for (int i = X; i < N_ARRAYS; i += 2) {
+    for (int i = X; i <= TEST_X; i += 2) {
         const struct array *a = &n->array[i], *y = &n->array[i + 1];
         enum npy_layout layout = n->keys.layout;
         struct shape shape;
@@ -295,6 +305,37 @@ check_shapes(struct npy *n, struct dataset *d, struct err *err)
                            d->type == DATA_U8 ? "uint8" : "numbers");
         }
     }
+    return 0;
+}
+
+/* Groups are read like classes, after the labels. */
+static int
+read_groups(struct npy *n, struct dataset *d, struct err *err)
+{
+    const struct array *a = &n->array[GROUPS];
+
+    if (!a[0].in)
+        return 0;
+    if (n->has_test != (a[1].in != NULL))
+        return err_set(err, ERR_CONFIG,
+                       "%s: expected \"test_groups\" if, and only if, the test "
+                       "samples have an array of their own",
+                       d->source);
+    if (npy_labels_read(&n->groups, (struct input *[]){a[0].in, a[1].in},
+                        (struct npy_header[]){a[0].h, a[1].h}, false, err) != 0)
+        return -1;
+    for (int i = 0; i < 2; i++)
+        if (n->groups.n[i] != n->labels.n[i])
+            return err_set(err, ERR_CONFIG,
+                           "%s: %zu groups, expected one for each of the %zu "
+                           "samples",
+                           input_name(a[i].in), n->groups.n[i], n->labels.n[i]);
+    d->n_groups = (int64_t)n->groups.classes.n;
+    if (d->n_groups == 0 || d->n_groups > DATA_MAX_GROUPS)
+        return err_set(err, ERR_CONFIG,
+                       "%s: expected groups: up to %d different whole numbers "
+                       "or texts",
+                       input_name(a[0].in), DATA_MAX_GROUPS);
     return 0;
 }
 
@@ -338,6 +379,8 @@ put_label(const struct npy *n, size_t from, size_t i,
                k * sizeof *to->target);
     else
         to->label[at] = n->labels.class[from][i];
+    if (to->group)
+        to->group[at] = n->groups.class[from][i];
 }
 
 /* The samples of x (from 0) or test_x (from 1). */
@@ -415,7 +458,7 @@ read_arrays(struct npy *n, struct dataset *d, const struct data_request *r,
             &n->labels, (struct input *[]){n->array[Y].in, n->array[TEST_Y].in},
             (struct npy_header[]){n->array[Y].h, n->array[TEST_Y].h},
             n->keys.are_targets, err) != 0 ||
-        choose_samples(n, r, err) != 0)
+        read_groups(n, d, err) != 0 || choose_samples(n, r, err) != 0)
         return -1;
     d->n_classes = (int64_t)n->labels.classes.n;
     d->n_targets = (int64_t)n->labels.n_targets;
@@ -449,6 +492,7 @@ npy_open(struct dataset *d, const struct data_request *r, struct err *err)
         mem_free(n.array[i].member);
     }
     npy_labels_release(&n.labels);
+    npy_labels_release(&n.groups);
     mem_free(n.split);
     return result;
 }

@@ -17,7 +17,7 @@ enum stage { STAGE_BUSY, STAGE_DONE, STAGE_IDLE, STAGE_STOP };
 
 struct compute_thread {
     const struct join *join;
-    char *blob;
+    const char *blob, *teacher;
     struct dataset *data; /* for the set-up, which takes it over */
     uv_async_t done;
     const struct compute_thread_handlers *h;
@@ -213,6 +213,7 @@ compute_loop(void *arg)
                                   .job_dir = j->job_dir,
                                   .data_dir = j->data_dir,
                                   .blob = t->blob,
+                                  .teacher = t->teacher,
                                   .data = t->data,
                                   .threads = (int)j->threads,
                                   .shared = j->shared,
@@ -275,32 +276,30 @@ on_closed(uv_handle_t *handle)
     network_release(&t->network);
     uv_cond_destroy(&t->turn);
     uv_mutex_destroy(&t->lock);
-    mem_free(t->blob);
+
     mem_free(t);
 }
 
 struct compute_thread *
 compute_thread_new(uv_loop_t *loop, const struct join *j, const char *blob,
-                   struct dataset *data, int64_t zero_ns,
+                   const char *teacher, struct dataset *data, int64_t zero_ns,
                    const struct compute_thread_handlers *h, void *ctx,
                    struct err *err)
 {
     struct compute_thread *t = mem_alloc(1, sizeof *t);
 
-    if (t && blob)
-        t->blob = mem_strdup(blob);
-    if (!t || (blob && !t->blob)) {
-        mem_free(t);
+    if (!t) {
         err_nomem(err);
         return NULL;
     }
     emulator_init(&t->emulator, j->rank, j->seed, zero_ns);
     if (emulator_set(&t->emulator, j->slow, j->pace_ms, err) != 0) {
-        mem_free(t->blob);
         mem_free(t);
         return NULL;
     }
     t->join = j;
+    t->blob = blob;
+    t->teacher = teacher;
     t->data = data;
     t->h = h;
     t->ctx = ctx;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The engine of a job with a built-in network.  It fetches the data set if the
- * coordinator sends it, then starts the thread that computes. */
+/* The engine of a job with a built-in network.  It fetches the data set and the
+ * teacher if the coordinator has to send them, then starts the thread that
+ * computes. */
 #include "worker/worker_impl.h"
 
 #include "base/mem.h"
@@ -8,13 +9,16 @@
 #include "worker/network/compute_thread.h"
 #include "worker/network/dataset_fetch.h"
 #include "worker/network/own_data.h"
+#include "worker/network/teacher_file.h"
 
 #include <stdio.h>
 
 struct network_engine {
-    struct dataset *own_data;      /* of a joiner, until the thread takes it */
-    struct dataset_fetch *fetch;   /* only while the data set is received */
-    struct compute_thread *thread; /* NULL until the data set is there */
+    struct dataset *own_data; /* of a joiner, until the thread takes it */
+    char *blob; /* the file of a data set that was fetched, or NULL */
+    struct teacher_file teacher;
+    struct dataset_fetch *fetch;   /* only while one of the two is received */
+    struct compute_thread *thread; /* NULL until both are there */
 };
 
 /* ---- what the thread reports --------------------------------------------- */
@@ -79,7 +83,7 @@ note_threads(const struct join *j)
 }
 
 static void
-start_thread(struct worker *w, const char *blob)
+start_thread(struct worker *w)
 {
     static const struct compute_thread_handlers h = {.on_done = on_done,
                                                      .on_final = on_final};
@@ -87,8 +91,9 @@ start_thread(struct worker *w, const char *blob)
     struct err err = ERR_INIT;
 
     note_threads(&w->join);
-    e->thread = compute_thread_new(&w->up.loop, &w->join, blob, e->own_data,
-                                   w->zero_ns, &h, w, &err);
+    e->thread =
+        compute_thread_new(&w->up.loop, &w->join, e->blob, e->teacher.fetched,
+                           e->own_data, w->zero_ns, &h, w, &err);
     if (e->thread)
         e->own_data = NULL;
     else
@@ -104,32 +109,61 @@ ask(void *ctx, const struct msg_fetch *m)
         worker_send_fetch(w, m);
 }
 
+static bool
+lacks_data(const struct worker *w)
+{
+    const struct network_engine *e = w->engine_state;
+
+    return w->join.push_data && !e->own_data && !e->blob;
+}
+
+static void set_up(struct worker *w);
+
 static void
 on_fetched(void *ctx, const char *path, const struct err *why)
 {
     struct worker *w = ctx;
     struct network_engine *e = w->engine_state;
+    struct err err = *why;
 
     /* The fetch frees itself later, so the path stays valid. */
     dataset_fetch_close(e->fetch);
     e->fetch = NULL;
-    if (why->code != ERR_OK)
-        uplink_fail(&w->up, why);
+    if (err.code == ERR_OK && !lacks_data(w))
+        (void)teacher_file_take(&e->teacher, path, &err);
+    else if (err.code == ERR_OK && !(e->blob = mem_strdup(path)))
+        err_nomem(&err);
+    if (err.code != ERR_OK)
+        uplink_fail(&w->up, &err);
     else
-        start_thread(w, path);
+        set_up(w);
 }
 
 static void
-start_fetch(struct worker *w)
+start_fetch(struct worker *w, uint64_t hash)
 {
     static const struct dataset_fetch_handlers h = {.ask = ask,
                                                     .on_done = on_fetched};
     struct network_engine *e = w->engine_state;
     struct err err = ERR_INIT;
 
-    e->fetch = dataset_fetch_new(&w->up.loop, w->join.data_hash, &h, w, &err);
+    e->fetch = dataset_fetch_new(&w->up.loop, hash, &h, w, &err);
     if (!e->fetch)
         uplink_fail(&w->up, &err);
+}
+
+/* Takes the next step towards a thread that computes. */
+static void
+set_up(struct worker *w)
+{
+    const struct network_engine *e = w->engine_state;
+
+    if (lacks_data(w))
+        start_fetch(w, w->join.data_hash);
+    else if (e->teacher.is_missing)
+        start_fetch(w, e->teacher.checksum);
+    else
+        start_thread(w);
 }
 
 static void
@@ -141,10 +175,8 @@ on_connected(struct worker *w)
         worker_send_ready(w);
     else if (e->fetch)
         dataset_fetch_resume(e->fetch);
-    else if (w->join.push_data && !e->own_data)
-        start_fetch(w);
     else
-        start_thread(w, NULL);
+        set_up(w);
 }
 
 static int
@@ -193,7 +225,7 @@ init(struct worker *w, struct err *err)
         e->own_data = own_data_open(&w->join, &why);
     if (why.code != ERR_OK)
         fprintf(stderr, JOIN_NOTE "the run sends its data set: %s\n", why.text);
-    return 0;
+    return teacher_file_look(&e->teacher, &w->join, err);
 }
 
 static bool
@@ -258,8 +290,11 @@ release(struct worker *w, struct err *failure)
     struct network_engine *e = w->engine_state;
 
     (void)failure;
-    if (e)
-        dataset_free(e->own_data);
+    if (!e)
+        return;
+    dataset_free(e->own_data);
+    mem_free(e->blob);
+    mem_free(e->teacher.fetched);
     mem_free(e);
 }
 

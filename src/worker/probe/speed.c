@@ -72,6 +72,7 @@ set_up(struct speed_probe *s, const char *job, const char *blob,
                                   .job_dir = j->job_dir,
                                   .data_dir = j->data_dir,
                                   .blob = blob,
+                                  .ignores_teacher = true,
                                   .data_hash = j->data_hash,
                                   .threads = (int)j->threads};
     int64_t start = clock_now_ns();
