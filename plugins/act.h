@@ -17,6 +17,20 @@ act_add(const struct ebsp_host *host, uint32_t worker, double weight)
     return host->act(host->ctx, &a);
 }
 
+/* Adds the coordinator's delta of so many steps on the shared samples, or with
+ * 0 steps its gradient. */
+static inline int32_t
+act_add_shared(const struct ebsp_host *host, uint32_t steps, double weight)
+{
+    struct ebsp_action a = {.struct_size = sizeof a,
+                            .kind = EBSP_ACTION_ADD,
+                            .worker = EBSP_SERVER,
+                            .weight = weight,
+                            .steps = steps};
+
+    return host->act(host->ctx, &a);
+}
+
 static inline int32_t
 act_commit(const struct ebsp_host *host, double weight)
 {

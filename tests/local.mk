@@ -212,6 +212,8 @@ BATS_TESTS += tests/bats/init-from.bats
 UNIT_TESTS += tests/unit/test_losses
 EXTRA_DIST += tests/unit/network_rig.h
 BATS_TESTS += tests/bats/losses.bats
+UNIT_TESTS += tests/unit/test_shared
+BATS_TESTS += tests/bats/shared.bats
 EXTRA_DIST += tests/unit/run_fixture.h
 BATS_TESTS += tests/bats/train.bats tests/bats/resume.bats \
 	tests/bats/checkpoint.bats tests/bats/supervise.bats \

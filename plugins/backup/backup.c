@@ -11,40 +11,56 @@
  * (a slow enough worker is late every time), unless the round waits for all
  * workers: then it is 1, as for bsp.
  *
- * As in bsp, pushes are added in the order of the worker numbers. */
+ * As in bsp, pushes are added in the order of the worker numbers.
+ *
+ * With `shared` the coordinator adds steps of its own to each round, and a push
+ * counts the more the rarer its worker is in time (Sun et al., "Stochastic
+ * coded federated learning", 2022). */
 #include "act.h"
 
 #include <stdlib.h>
 
-enum { ABSENT, WAITING, RUNNING, PUSHED };
+/* A FINISHED worker has no mini-batches left, but its data are still a part of
+ * all. */
+enum { ABSENT, FINISHED, WAITING, RUNNING, PUSHED };
+
+struct worker {
+    unsigned char state;
+    uint64_t samples;   /* of its push in this round */
+    uint64_t n_in_time; /* its pushes that counted, in the last n_rounds */
+};
 
 struct backup {
     const struct ebsp_host *host;
-    unsigned char *states; /* of each worker */
-    uint64_t *samples;     /* of each push of this round */
-    uint32_t n_workers;    /* numbers below this have been seen */
+    uint32_t n_workers; /* numbers below this have been seen */
     uint32_t n_running, n_pushed;
     uint64_t n_samples; /* of this round */
+    uint64_t n_rounds;  /* since a worker has last come or gone */
     uint32_t backups;   /* used when k is 0 */
-    uint32_t k;
+    uint32_t k, steps;
+    double shared;
     int is_started;
+    struct worker worker[];
 };
 
 static void
 backup_destroy(void *self)
 {
-    struct backup *b = self;
-
-    free(b->states);
-    free(b->samples);
-    free(b);
+    free(self);
 }
 
 static void *
 backup_create(const struct ebsp_host *host)
 {
-    struct backup *b = calloc(1, sizeof *b);
+    const double shared = host->option_number(host->ctx, "shared");
+    struct backup *b;
 
+    if (shared > 0 && !(host->can & EBSP_CAN_SHARED)) {
+        host->fail(host->ctx, "shared needs a job with shared samples: --set "
+                              "shared.samples=300");
+        return NULL;
+    }
+    b = calloc(1, sizeof *b + host->max_workers * sizeof *b->worker);
     if (!b) {
         host->fail(host->ctx, "out of memory");
         return NULL;
@@ -52,13 +68,8 @@ backup_create(const struct ebsp_host *host)
     b->host = host;
     b->backups = (uint32_t)host->option_number(host->ctx, "backups");
     b->k = (uint32_t)host->option_number(host->ctx, "k");
-    b->states = calloc(host->max_workers, sizeof *b->states);
-    b->samples = calloc(host->max_workers, sizeof *b->samples);
-    if (!b->states || !b->samples) {
-        host->fail(host->ctx, "out of memory");
-        backup_destroy(b);
-        return NULL;
-    }
+    b->steps = (uint32_t)host->option_number(host->ctx, "steps");
+    b->shared = shared;
     return b;
 }
 
@@ -76,15 +87,50 @@ get_quorum(const struct backup *b)
     return n > 0;
 }
 
-/* One update that weights every sample alike. */
+/* Weights every sample alike. */
 static int32_t
-apply_mean(struct backup *b)
+add_mean(const struct backup *b)
 {
     for (uint32_t w = 0; w < b->n_workers; w++)
-        if (b->states[w] == PUSHED &&
-            act_add(b->host, w, (double)b->samples[w] / (double)b->n_samples) !=
-                0)
+        if (b->worker[w].state == PUSHED &&
+            act_add(b->host, w,
+                    (double)b->worker[w].samples / (double)b->n_samples) != 0)
             return -1;
+    return 0;
+}
+
+/* A worker that is in time with the probability p counts 1 / p times as much,
+ * so that on average all count alike.  Who is in time depends on who else is
+ * there, so the estimate of p begins anew when workers come or go. */
+static int32_t
+add_with_shared(struct backup *b)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < b->n_workers; i++) {
+        n += b->worker[i].state != ABSENT;
+        if (b->n_rounds == 0)
+            b->worker[i].n_in_time = 0;
+    }
+    b->n_rounds++;
+    for (uint32_t i = 0; i < b->n_workers; i++) {
+        struct worker *w = &b->worker[i];
+        double p;
+
+        if (w->state != PUSHED)
+            continue;
+        p = (double)(++w->n_in_time + 1) / (double)(b->n_rounds + 1);
+        if (act_add(b->host, i, (1 - b->shared) / (n * p)) != 0)
+            return -1;
+    }
+    return act_add_shared(b->host, b->steps > 1 ? b->steps : 0, b->shared);
+}
+
+static int32_t
+update(struct backup *b)
+{
+    if ((b->shared > 0 ? add_with_shared(b) : add_mean(b)) != 0)
+        return -1;
     b->n_samples = 0;
     return act_commit(b->host, 1.0);
 }
@@ -92,9 +138,13 @@ apply_mean(struct backup *b)
 static int32_t
 release(struct backup *b, uint32_t worker)
 {
-    b->states[worker] = RUNNING;
+    b->worker[worker].state = RUNNING;
     b->n_running++;
-    return act_release(b->host, worker);
+    if (b->steps == 1)
+        return act_release(b->host, worker);
+    return act_order(b->host, worker,
+                     (struct ebsp_action){.steps = b->steps,
+                                          .contribution = EBSP_PUSH_DELTA});
 }
 
 /* Ends the round when enough workers have pushed, or no other can push. */
@@ -103,11 +153,11 @@ end_round(struct backup *b)
 {
     if (!b->is_started || b->n_pushed < get_quorum(b))
         return 0;
-    if (b->n_pushed > 0 && apply_mean(b) != 0)
+    if (b->n_pushed > 0 && update(b) != 0)
         return -1;
     b->n_pushed = 0;
     for (uint32_t w = 0; w < b->n_workers; w++)
-        if ((b->states[w] == PUSHED || b->states[w] == WAITING) &&
+        if ((b->worker[w].state == PUSHED || b->worker[w].state == WAITING) &&
             release(b, w) != 0)
             return -1;
     return 0;
@@ -119,23 +169,24 @@ take_push(struct backup *b, const struct ebsp_event *e)
     b->n_running--;
     if (e->base_version != e->version) /* late: its round is over */
         return act_drop(b->host, e->worker) != 0 ? -1 : release(b, e->worker);
-    b->states[e->worker] = PUSHED;
-    b->samples[e->worker] = e->samples;
+    b->worker[e->worker].state = PUSHED;
+    b->worker[e->worker].samples = e->samples;
     b->n_samples += e->samples;
     b->n_pushed++;
     return end_round(b);
 }
 
 static void
-forget(struct backup *b, uint32_t worker)
+forget(struct backup *b, uint32_t worker, uint32_t reason)
 {
-    if (b->states[worker] == RUNNING)
+    if (b->worker[worker].state == RUNNING)
         b->n_running--;
-    if (b->states[worker] == PUSHED) {
+    if (b->worker[worker].state == PUSHED) {
         b->n_pushed--;
-        b->n_samples -= b->samples[worker];
+        b->n_samples -= b->worker[worker].samples;
     }
-    b->states[worker] = ABSENT;
+    b->worker[worker].state = reason == EBSP_LEAVE_FINISHED ? FINISHED : ABSENT;
+    b->n_rounds = 0;
 }
 
 static int32_t
@@ -149,14 +200,15 @@ backup_on_event(void *self, const struct ebsp_event *e)
         return end_round(b);
     case EBSP_EVENT_JOIN:
         /* held until the end of the current round */
-        b->states[e->worker] = WAITING;
+        b->worker[e->worker].state = WAITING;
+        b->n_rounds = 0;
         if (e->worker >= b->n_workers)
             b->n_workers = e->worker + 1;
         return end_round(b);
     case EBSP_EVENT_PUSH:
         return take_push(b, e);
     case EBSP_EVENT_LEAVE:
-        forget(b, e->worker);
+        forget(b, e->worker, e->reason);
         return end_round(b);
     default:
         return 0;
@@ -192,6 +244,21 @@ static const struct ebsp_option options[] = {
         .type = EBSP_OPTION_INTEGER,
         .minimum = 0,
         .maximum = 1e6,
+    },
+    {
+        .name = "steps",
+        .fallback = "1",
+        .help = "above 1: local steps in a round, whose deltas are pushed",
+        .type = EBSP_OPTION_INTEGER,
+        .minimum = 1,
+        .maximum = 4096,
+    },
+    {
+        .name = "shared",
+        .fallback = "0",
+        .help = "share of an update that comes from the job's shared samples",
+        .type = EBSP_OPTION_NUMBER,
+        .maximum = 1,
     },
 };
 

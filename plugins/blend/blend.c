@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Asynchronous merging of models: FedAsync (Xie et al. 2019), elastic averaging
- * (Zhang et al. 2015), and the refresh of FedASMU (Jia et al. 2025).  All work
+ * (Zhang et al. 2015), the refresh of FedASMU (Jia et al. 2025), and the
+ * correction of old models on shared samples of FedADT (2025).  All work
  * is LOCAL; a MIX after each stint moves the server, or both sides.  Every
  * event but START takes O(1). */
 #include "act.h"
@@ -14,6 +15,7 @@ enum { ABSENT, FINISHED, READY, BEFORE_REFRESH, BEFORE_MERGE };
 struct blend {
     const struct ebsp_host *host;
     uint32_t steps, early_steps; /* early_steps: those before the refresh */
+    uint32_t correct;
     double server, age, worker, elastic, refresh;
     /* This count includes workers that have run out of work. Otherwise the last
      * model of a run would replace most of the parameters. */
@@ -25,13 +27,22 @@ struct blend {
 static void *
 blend_create(const struct ebsp_host *host)
 {
-    struct blend *s = calloc(1, sizeof *s + host->max_workers);
+    const uint32_t correct =
+        (uint32_t)host->option_number(host->ctx, "correct");
+    struct blend *s;
 
+    if (correct > 0 && !(host->can & EBSP_CAN_SHARED)) {
+        host->fail(host->ctx, "correct needs a job with shared samples: --set "
+                              "shared.samples=300");
+        return NULL;
+    }
+    s = calloc(1, sizeof *s + host->max_workers);
     if (!s) {
         host->fail(host->ctx, "out of memory");
         return NULL;
     }
     s->host = host;
+    s->correct = correct;
     s->steps = (uint32_t)host->option_number(host->ctx, "steps");
     s->server = host->option_number(host->ctx, "server");
     s->age = host->option_number(host->ctx, "age");
@@ -65,16 +76,19 @@ release(struct blend *s, uint32_t i, uint32_t flags)
 }
 
 /* Moves the server's parameters the fraction `server` towards the model of
- * worker i, and that model the fraction `worker` towards the parameters. */
+ * worker i, and that model the fraction `worker` towards the parameters.  The
+ * coordinator first trains its copy of the model for `steps` steps. */
 static int32_t
-attract(const struct blend *s, uint32_t i, double server, double worker)
+attract(const struct blend *s, uint32_t i, double server, double worker,
+        uint32_t steps)
 {
     const struct ebsp_edge edges[] = {{EBSP_SERVER, EBSP_SERVER, 1 - server},
                                       {EBSP_SERVER, i, server},
                                       {i, i, 1 - worker},
                                       {i, EBSP_SERVER, worker}};
 
-    return act_mix(s->host, edges, worker > 0 ? 4 : 2, 0);
+    return act_mix_with(s->host, edges, worker > 0 ? 4 : 2,
+                        (struct ebsp_action){.steps = steps});
 }
 
 static int32_t
@@ -95,7 +109,9 @@ on_push(struct blend *s, const struct ebsp_event *e)
         flags = 0;
     }
     if (act_add(s->host, e->worker, 1) != 0 ||
-        (server + worker > 0 && attract(s, e->worker, server, worker) != 0))
+        (server + worker > 0 &&
+         attract(s, e->worker, server, worker,
+                 server > 0 && age > 1 ? s->correct : 0) != 0))
         return -1;
     return release(s, e->worker, flags);
 }
@@ -173,6 +189,14 @@ static const struct ebsp_option options[] = {
             "how far a model moves to newer parameters after half of its steps",
         .type = EBSP_OPTION_NUMBER,
         .maximum = 1,
+    },
+    {
+        .name = "correct",
+        .fallback = "0",
+        .help = "steps on shared samples that correct a model 2 or more "
+                "updates old",
+        .type = EBSP_OPTION_INTEGER,
+        .maximum = 4096,
     },
 };
 

@@ -27,9 +27,10 @@ enum rng_stream {
     RNG_TEST,
     RNG_LINK,  /* losses on an emulated link: (connection and direction, 0) */
     RNG_CODEC, /* selected elements of a push: (epoch and shard, position) */
-    RNG_HOLD_OUT, /* samples for validation */
-    RNG_LIE = 32, /* emulated lies: (worker, iteration) */
-    RNG_VERIFY    /* simulated orders that are verified: (worker, iteration) */
+    RNG_HOLD_OUT,    /* samples for validation */
+    RNG_SHARED = 24, /* shared and coded samples */
+    RNG_LIE = 32,    /* emulated lies: (worker, iteration) */
+    RNG_VERIFY /* simulated orders that are verified: (worker, iteration) */
 };
 
 void rng_init(struct rng *r, uint64_t seed);

@@ -269,6 +269,7 @@ const struct policy_host_driver coordinator_driver = {
     .drop = driver_drop,
     .release = driver_release,
     .mix = mixing_run,
+    .add_shared = shared_add,
     .exchange = peering_start,
     .timer = driver_timer,
     .note = driver_note,

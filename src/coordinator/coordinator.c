@@ -233,7 +233,8 @@ open_policy(struct coordinator *co, struct err *err)
         .driver = &coordinator_driver,
         .ctx = co,
         .max_workers = co->n_slots,
-        .lacks = policy_fit_get_lacks(co->mode),
+        .lacks =
+            policy_fit_get_lacks(co->mode) | shared_get_lacks(&c->job->shared),
         .lacking = policy_fit_get_lacking(co->mode),
         .seed = c->job->seed,
         .version = store_get_version(co->ledger.store),

@@ -19,6 +19,7 @@
  *   summary.c        status and summary.json
  *   joiners/         machines that come with an invitation
  *   liars/           what it does so that it need not believe workers
+ *   shared/          the coordinator's own steps on shared samples
  *   control/         the requests of ebsp-ctl(1)
  * They reach all that differs between runs through two tables:
  *   engine.h         what computes: network/, program/, lockstep/, ddp/
@@ -43,6 +44,7 @@
 #include "coordinator/program/program.h"
 #include "coordinator/push_limits.h"
 #include "coordinator/servers/servers.h"
+#include "coordinator/shared/shared.h"
 #include "coordinator/step_thread.h"
 #include "job/epoch_timer.h"
 #include "job/policy_fit.h"
@@ -191,8 +193,9 @@ struct coordinator {
     struct {
         bool has_asked;    /* for the models of the MIX that waits */
         bool has_deferred; /* a slot may have some */
-        uint32_t n_owed;   /* models */
+        uint32_t n_owed;   /* models, and results of steps on shared samples */
     } mixing;
+    struct run_shared shared;
     struct push_limits limits;
     struct run_liars liars;
 

@@ -32,6 +32,7 @@ libebsp_a_SOURCES += \
 	src/coordinator/push.c \
 	src/coordinator/push_limits.c src/coordinator/push_limits.h \
 	src/coordinator/step_thread.c src/coordinator/step_thread.h \
+	src/coordinator/shared/shared.c src/coordinator/shared/shared.h \
 	src/coordinator/summary.c \
 	src/coordinator/training.c \
 	src/coordinator/transfer.c \

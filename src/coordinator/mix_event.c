@@ -43,7 +43,8 @@ put_list(struct events *e, const char *key, struct buf *list)
 /* ---- through the server ---- */
 
 void
-mix_event(struct events *e, int64_t now_ns, const struct mix *m)
+mix_event(struct events *e, int64_t now_ns, const struct mix *m,
+          uint64_t first_shared)
 {
     struct buf edges = BUF_INIT(JSON_MAX_BYTES),
                lost = BUF_INIT(JSON_MAX_BYTES);
@@ -69,6 +70,10 @@ mix_event(struct events *e, int64_t now_ns, const struct mix *m)
     put_list(e, "edges", &edges);
     put_list(e, "without", &lost);
     events_int(e, "outer", m->is_outer);
+    if (m->steps > 0) {
+        events_uint(e, "steps", m->steps);
+        events_uint(e, "shared", first_shared);
+    }
     events_end(e);
 }
 

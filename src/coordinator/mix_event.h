@@ -9,7 +9,8 @@ struct events;
 struct exchange;
 struct mix;
 
-void mix_event(struct events *e, int64_t now_ns, const struct mix *m);
+void mix_event(struct events *e, int64_t now_ns, const struct mix *m,
+               uint64_t first_shared);
 void mix_event_of_exchange(struct events *e, int64_t now_ns,
                            const struct exchange *x);
 

@@ -29,14 +29,13 @@ ask(struct coordinator *co, const struct mix *m, struct err *err)
 
 /* An update is also written as "add" and "commit", which all readers know. */
 static int
-install(struct coordinator *co, struct mix *m, struct err *err)
+install(struct coordinator *co, const struct mix *m, struct err *err)
 {
     uint64_t done = ledger_get_samples(&co->ledger);
     double lr;
 
-    for (struct mix_member *x = m->member; x < m->member + m->n; x++)
-        x->is_lost = co->slot[x->worker].deferred.what & DEFERRED_LEAVE;
-    mix_event(co->c.events, co->clock.now_ns, m);
+    mix_event(co->c.events, co->clock.now_ns, m,
+              assign_get_shared(co->ledger.assign));
     for (const struct mix_member *x = m->member; x < m->member + m->n; x++) {
         struct worker_slot *w = &co->slot[x->worker];
 
@@ -62,7 +61,12 @@ mixing_run(void *ctx, struct mix *m, bool *waits, struct err *err)
 
     if (!co->mixing.has_asked && ask(co, m, err) != 0)
         return -1;
-    *waits = co->mixing.has_asked = co->mixing.n_owed > 0;
+    for (struct mix_member *x = m->member; x < m->member + m->n; x++)
+        x->is_lost = co->slot[x->worker].deferred.what & DEFERRED_LEAVE;
+    *waits = co->mixing.n_owed > 0;
+    if (!*waits && m->steps > 0 && shared_correct(co, m, waits, err) != 0)
+        return -1;
+    co->mixing.has_asked = *waits;
     return *waits ? 0 : install(co, m, err);
 }
 

@@ -278,6 +278,18 @@ assign_get_total(const struct assign *a)
     return a->total;
 }
 
+uint64_t
+assign_get_shared(const struct assign *a)
+{
+    return a->n_shared;
+}
+
+void
+assign_count_shared(struct assign *a, uint64_t n)
+{
+    a->n_shared += n;
+}
+
 uint32_t
 assign_get_epochs_done(const struct assign *a)
 {

@@ -88,6 +88,10 @@ int assign_undo(struct assign *a, const struct data_cursor *c, size_t n,
                 struct err *err);
 uint64_t assign_get_done(const struct assign *a);  /* samples, all epochs */
 uint64_t assign_get_total(const struct assign *a); /* samples to be used */
+/* The mini-batches of shared samples that the coordinator has used.  They count
+ * for no progress, but a checkpoint has their number. */
+uint64_t assign_get_shared(const struct assign *a);
+void assign_count_shared(struct assign *a, uint64_t n);
 /* For tests: number of epochs with every sample done. */
 uint32_t assign_get_epochs_done(const struct assign *a);
 /* State as JSON text for a checkpoint; mini-batches that are taken but not done

@@ -24,6 +24,7 @@ struct assign {
     uint64_t total;    /* samples to be used */
     uint64_t n_taken;  /* samples in `taken` */
     uint64_t n_done;   /* samples, all epochs */
+    uint64_t n_shared; /* mini-batches of shared samples */
     struct cursors taken; /* handed out, neither done nor given back */
     struct cursors back;  /* given back, not yet handed out again */
 };

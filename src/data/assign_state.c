@@ -38,7 +38,10 @@ assign_save(const struct assign *a, struct buf *to, struct err *err)
     buf_adds(to, "],\n \"back\": [");
     save_set(&a->back, &comma, to);
     save_set(&a->taken, &comma, to);
-    buf_adds(to, "]}");
+    buf_adds(to, "]");
+    if (a->n_shared > 0)
+        buf_addf(to, ",\n \"shared\": %" PRIu64, a->n_shared);
+    buf_adds(to, "}");
     return buf_ok(to, err);
 }
 
@@ -120,13 +123,16 @@ count_back(const struct assign *a, const struct jcur *at, uint64_t *n_samples,
 int
 assign_load(struct assign *a, const struct jcur *state, struct err *err)
 {
-    static const char *const known[] = {"shards", "back", NULL};
+    static const char *const known[] = {"shards", "back", "shared", NULL};
     struct jcur shards, back;
     size_t n_shards, n_back;
     uint64_t out = 0;
+    int64_t n_shared = 0;
 
-    if (jcur_object(state, known, err) != 0)
+    if (jcur_object(state, known, err) != 0 ||
+        jcur_int_or(state, "shared", 0, INT64_MAX, &n_shared, err) != 0)
         return -1;
+    a->n_shared = (uint64_t)n_shared;
     shards = jcur_key(state, "shards");
     back = jcur_key(state, "back");
     if (jcur_array(&shards, 1, &n_shards, err) != 0 ||

@@ -340,7 +340,9 @@ check_fit(const struct job *j, const struct dataset *d, struct err *err)
         return jcur_fail(&data, err, "no training samples");
     if (d->train.n < j->batch)
         return refuse_batch(j, d->train.n, err);
-    return robust_check_data(&j->robust, &root, d, err);
+    if (robust_check_data(&j->robust, &root, d, err) != 0)
+        return -1;
+    return shared_check_data(&j->shared, &root, d, err);
 }
 
 /* Gives the windows of a text their length. */

@@ -32,6 +32,7 @@ static const char *const job_keys[] = {
     "freeze",
     "distill",
     "robust",
+    "shared",
     "augment",
     "assignment",
     "batch",
@@ -281,6 +282,7 @@ read_network(struct job *j, const struct jcur *root, struct err *err)
     j->graph = graph_new(root, err);
     if (!j->graph || distill_read(&j->distill, root, err) != 0 ||
         robust_read(&j->robust, root, j->graph, err) != 0 ||
+        shared_read(&j->shared, root, j->graph, err) != 0 ||
         optim_config_parse(&j->optim, &optimizer, err) != 0 ||
         read_recalibrate(j, root, err) != 0 ||
         assign_config_parse(&j->assign, &assignment, err) != 0 ||

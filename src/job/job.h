@@ -19,6 +19,7 @@
 #include "job/losses/robust.h"
 #include "job/pipeline/pipeline.h"
 #include "job/program.h"
+#include "job/shared/shared.h"
 #include "job/stopping.h"
 #include "nn/graph.h"
 #include "nn/optim.h"
@@ -67,6 +68,7 @@ struct job {
     struct augment_config augment;
     struct distill distill;
     struct robust robust;
+    struct shared shared;
     struct faults faults;
     struct codec_spec compress;      /* of pushes */
     struct codec_spec compress_back; /* of what workers receive */

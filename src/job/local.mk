@@ -33,6 +33,7 @@ libebsp_a_SOURCES += \
 	src/job/range_codec.c \
 	src/job/range_codec.h \
 	src/job/share.c src/job/share.h \
+	src/job/shared/shared.c src/job/shared/shared.h \
 	src/job/start.c src/job/start.h \
 	src/job/stopping.c src/job/stopping.h \
 	src/job/tuning.c src/job/tuning.h

@@ -216,6 +216,10 @@ policy_fit_check_peers(const struct job *j, struct err *err)
     if (j->compress.kind == CODEC_NONE &&
         policy_fit_check_unpacked(j, err) != 0)
         return -1;
+    if (j->shared.n > 0)
+        return err_set(err, ERR_CONFIG,
+                       "shared needs a server that trains, but the policy's "
+                       "workers exchange their models");
     if (j->compress_back.kind == CODEC_NONE)
         return liars_check_mix(j, err) == 0 ? liars_check_job(j, err) : -1;
     return err_set(err, ERR_CONFIG,

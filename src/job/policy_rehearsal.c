@@ -215,7 +215,7 @@ policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
         .driver = &driver,
         .ctx = &r,
         .max_workers = faults_max_workers(&j->faults, j->workers),
-        .lacks = policy_fit_get_lacks(r.mode),
+        .lacks = policy_fit_get_lacks(r.mode) | shared_get_lacks(&j->shared),
         .lacking = policy_fit_get_lacking(r.mode),
         .seed = j->seed};
 

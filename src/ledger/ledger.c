@@ -76,6 +76,7 @@ ledger_release(struct ledger *l)
     codecs_release(&l->codecs);
     mem_free(l->added.v);
     mem_free(l->unsaved.v);
+    ledger_shared_release(&l->shared);
 }
 
 /* ---- lists of mini-batches ---- */
@@ -496,6 +497,8 @@ ledger_mix_member(struct ledger *l, struct order *s, const struct mix *m,
 {
     if (liars_check_mix(l->job, err) != 0)
         return -1;
+    if (m->steps > 0)
+        model = l->shared.work.vector[x - m->member];
     if (x == m->member && m->server > 0 && mix_count_givers(m) > 0 &&
         store_add(l->store, store_peek(l->store), EBSP_PUSH_MODEL, m->server,
                   err) != 0)
@@ -519,6 +522,7 @@ ledger_mix_commit(struct ledger *l, const struct mix *m, double *lr,
                   struct err *err)
 {
     *lr = ledger_get_local_rate(l);
+    assign_count_shared(l->assign, (uint64_t)m->steps * m->n);
     if ((m->is_outer ? store_commit : store_commit_plain)(
             l->store, 1 / mix_get_divisor(m), *lr, err) != 0)
         return -1;

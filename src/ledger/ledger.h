@@ -8,6 +8,7 @@
 #include "data/assign.h"
 #include "job/job.h"
 #include "ledger/ranking.h"
+#include "ledger/shared.h"
 #include "ledger/suspicion.h"
 #include "nn/subnet.h"
 #include "policy/exchange.h"
@@ -132,6 +133,7 @@ struct ledger {
     uint32_t n_replicas;
     /* Done since the snapshot, so only in replicas. */
     struct batch_list unsaved;
+    struct ledger_shared shared;
 };
 
 /* Parameters are initialized from the job's seed.  Everything is borrowed.  A
@@ -195,7 +197,7 @@ int ledger_give_back(struct ledger *l, struct order *s, struct err *err);
 bool ledger_fetch(struct ledger *l, struct order *s,
                   const struct mix_member *x);
 /* The second phase of a MIX; call it for each member, by rank. `model` is what
- * was fetched. */
+ * was fetched; in a MIX with steps its corrected copy counts (shared.h). */
 int ledger_mix_member(struct ledger *l, struct order *s, const struct mix *m,
                       const struct mix_member *x, const float *model,
                       struct err *err);
@@ -231,7 +233,6 @@ int ledger_exchange_member(struct ledger *l, struct order *s,
 /* Makes the update of an exchange. A snapshot takes the models from
  * `get_model`, and sets x->distance to their consensus distance. *lr gets the
  * mean rate of the steps that the update counts. */
-typedef const float *ledger_model_fn(void *ctx, uint32_t worker);
 int ledger_exchange(struct ledger *l, struct exchange *x,
                     ledger_model_fn *get_model, void *ctx, double *lr,
                     struct err *err);

@@ -13,4 +13,5 @@ libebsp_a_SOURCES += \
 	src/ledger/ranking.c src/ledger/ranking.h \
 	src/ledger/recalibration.c src/ledger/recalibration.h \
 	src/ledger/retained.c \
+	src/ledger/shared.c src/ledger/shared.h \
 	src/ledger/teacher_source.c src/ledger/teacher_source.h

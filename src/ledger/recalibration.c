@@ -35,9 +35,9 @@ prepare(struct recalibration *r, struct err *err)
 static void
 take_statistics(struct recalibration *r, size_t n)
 {
-    const struct segtab *t = job_get_segments(r->job);
+    const struct segtab t = graph_get_layer_segments(r->job->graph);
 
-    for (const struct segment *s = t->seg; s < t->seg + t->n; s++) {
+    for (const struct segment *s = t.seg; s < t.seg + t.n; s++) {
         float *mean = r->params + s->offset;
 
         if (s->kind != SEGMENT_STAT || s->frozen)

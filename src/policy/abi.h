@@ -25,7 +25,7 @@
 /* The other capabilities of the hosts in this build. */
 #define ABI_CAN                                                                \
     (EBSP_CAN_LOCAL_STEPS | EBSP_CAN_ELASTIC | EBSP_CAN_STAY | EBSP_CAN_MIX |  \
-     EBSP_CAN_PEERS | EBSP_CAN_PARTS | EBSP_CAN_RANKED | EBSP_CAN_BITS |       \
-     EBSP_CAN_OVERLAP)
+     EBSP_CAN_PEERS | EBSP_CAN_PARTS | EBSP_CAN_SHARED | EBSP_CAN_RANKED |     \
+     EBSP_CAN_BITS | EBSP_CAN_OVERLAP)
 
 #endif

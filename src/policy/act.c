@@ -459,7 +459,8 @@ static const struct action_kind {
                                  USES_TASK | USES_STEPS,
                              do_release},
     [EBSP_ACTION_WAKE] = {"WAKE", USES_TIME | USES_COOKIE, do_wake},
-    [EBSP_ACTION_MIX] = {"MIX", USES_WEIGHT | USES_FLAGS | USES_EDGES,
+    [EBSP_ACTION_MIX] = {"MIX",
+                         USES_WEIGHT | USES_FLAGS | USES_EDGES | USES_STEPS,
                          policy_host_defer},
 };
 
@@ -467,6 +468,18 @@ static const struct action_kind {
 static const struct action_kind exchange_kind = {
     "MIX", USES_WEIGHT | USES_FLAGS | USES_EDGES | USES_COOKIE | USES_RANGE,
     policy_host_order_exchange};
+
+/* ADD of EBSP_SERVER. */
+static const struct action_kind shared_add_kind = {
+    "ADD", USES_WORKER | USES_WEIGHT | USES_STEPS, policy_host_defer};
+
+static const struct action_kind *
+get_kind(const struct policy_host *h, const struct ebsp_action *a)
+{
+    if (a->kind == EBSP_ACTION_MIX && h->has_peers)
+        return &exchange_kind;
+    return policy_host_is_shared_add(a) ? &shared_add_kind : &kinds[a->kind];
+}
 
 int
 policy_host_run(struct policy_host *h, const struct ebsp_action *a)
@@ -565,8 +578,7 @@ policy_host_act(void *ctx, const struct ebsp_action *a)
     }
     if (a->kind >= ARRAY_LEN(kinds) || !kinds[a->kind].run)
         return policy_host_fail(h, "unknown action kind %u", a->kind);
-    kind = a->kind == EBSP_ACTION_MIX && h->has_peers ? &exchange_kind
-                                                      : &kinds[a->kind];
+    kind = get_kind(h, a);
     stray = get_stray_field(a, kind->uses);
     if (stray)
         return policy_host_fail(h, "%s with a value in \"%s\", expected 0",

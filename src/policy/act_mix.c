@@ -30,7 +30,7 @@ policy_host_check_mix(const struct policy_host *h, const struct ebsp_action *a)
         return "no edges, or more than there can be";
     if (a->edge_stride < sizeof *a->edges || a->edge_stride > ABI_MAX_SIZE)
         return "edge_stride is not the size of an edge";
-    return NULL;
+    return a->steps > 0 ? policy_host_check_shared(h, a) : NULL;
 }
 
 static int
@@ -48,10 +48,15 @@ read_mix(struct policy_host *h, const struct ebsp_action *a, struct mix *m)
         return err_nomem(&h->err);
     r = mix_init(m, edge, a->n_edges, a->weight > 0 ? a->weight : 1, &why);
     m->is_outer = a->flags & EBSP_MIX_OUTER;
+    m->steps = a->steps;
     mem_free(edge);
     if (why.code == ERR_NOMEM)
         return err_nomem(&h->err);
-    return r == 0 ? 0 : policy_host_fail(h, "MIX: %s", why.text);
+    if (r != 0)
+        return policy_host_fail(h, "MIX: %s", why.text);
+    if (m->steps > 0 && mix_count_givers(m) == 0)
+        return policy_host_fail(h, "MIX: steps, but no model for the server");
+    return 0;
 }
 
 static int
@@ -148,15 +153,22 @@ policy_host_defer(struct policy_host *h, const struct ebsp_action *a)
     return d == h->first ? policy_host_run_deferred(h) : 0;
 }
 
+static int
+carry_out(struct policy_host *h, struct policy_host_deferred *d, bool *waits)
+{
+    if (d->action.kind == EBSP_ACTION_MIX)
+        return do_mix(h, &d->mix, waits);
+    if (policy_host_is_shared_add(&d->action))
+        return policy_host_add_shared(h, &d->action, waits);
+    return policy_host_run(h, &d->action);
+}
+
 int
 policy_host_run_deferred(struct policy_host *h)
 {
     for (; h->first; remove_first(h)) {
-        struct policy_host_deferred *d = h->first;
         bool waits = false;
-        int r = d->action.kind == EBSP_ACTION_MIX
-                    ? do_mix(h, &d->mix, &waits)
-                    : policy_host_run(h, &d->action);
+        int r = carry_out(h, h->first, &waits);
 
         if (r != 0 || waits)
             return r;

@@ -141,9 +141,12 @@ struct policy_host_driver {
      * policy's further actions, and takes no event, until policy_host_resume
      * calls this again. */
     int (*mix)(void *ctx, struct mix *m, bool *waits, struct err *err);
-    /* For a decentralized policy, in its place: starts an exchange, and again
-     * after the loss of a member.  Its members get no other call until
-     * policy_host_exchanged. */
+    /* An ADD of EBSP_SERVER.  It may wait as `mix` does. */
+    int (*add_shared)(void *ctx, double weight, uint32_t steps, bool *waits,
+                      struct err *err);
+    /* For a decentralized policy, in the place of `mix`: starts an exchange,
+     * and again after the loss of a member.  Its members get no other call
+     * until policy_host_exchanged. */
     int (*exchange)(void *ctx, struct exchange *x, struct err *err);
     /* The earliest timer changed; INT64_MAX: none is pending. */
     void (*timer)(void *ctx, int64_t at_ns);
@@ -192,9 +195,10 @@ int policy_host_leave(struct policy_host *h, int64_t now_ns, uint32_t worker,
 /* Delivers the timers that are due at now_ns, ordered by time, then by request.
  * Timers requested meanwhile wait for the next call. */
 int policy_host_advance(struct policy_host *h, int64_t now_ns, struct err *err);
-/* Does a MIX wait for the driver? */
+/* Does a MIX, or an ADD of EBSP_SERVER, wait for the driver? */
 bool policy_host_is_waiting(const struct policy_host *h);
-/* Continues with that MIX as if no time had passed; another one may wait then.
+/* Continues with that action as if no time had passed; another one may wait
+ * then.
  */
 int policy_host_resume(struct policy_host *h, struct err *err);
 

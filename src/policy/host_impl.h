@@ -169,7 +169,7 @@ bool policy_host_may_order(const struct policy_host *h, uint32_t task);
 /* The samples of the update that h->added makes. */
 uint64_t policy_host_count_samples(const struct policy_host *h);
 
-/* act_mix.c: queues a MIX, or an action behind one that waits. */
+/* act_mix.c: queues an action that may wait, or one behind such an action. */
 int policy_host_defer(struct policy_host *h, const struct ebsp_action *a);
 /* Carries out queued actions until a MIX has to wait. */
 int policy_host_run_deferred(struct policy_host *h);
@@ -177,6 +177,19 @@ void policy_host_clear_deferred(struct policy_host *h);
 /* NULL, or what is wrong with the fields of a MIX. */
 const char *policy_host_check_mix(const struct policy_host *h,
                                   const struct ebsp_action *a);
+
+/* act_shared.c: actions for which the coordinator trains.  The first returns
+ * NULL, or what is wrong with `steps` of such an action. */
+const char *policy_host_check_shared(const struct policy_host *h,
+                                     const struct ebsp_action *a);
+int policy_host_add_shared(struct policy_host *h, const struct ebsp_action *a,
+                           bool *waits);
+
+static inline bool
+policy_host_is_shared_add(const struct ebsp_action *a)
+{
+    return a->kind == EBSP_ACTION_ADD && a->worker == EBSP_SERVER;
+}
 
 /* act_exchange.c: the MIX of a decentralized policy. */
 int policy_host_order_exchange(struct policy_host *h,

@@ -3,7 +3,7 @@ libebsp_a_SOURCES += \
 	src/policy/abi.c src/policy/abi.h \
 	src/policy/act.c \
 	src/policy/act_exchange.c \
-	src/policy/act_mix.c \
+	src/policy/act_mix.c src/policy/act_shared.c \
 	src/policy/clocks.c src/policy/clocks.h \
 	src/policy/commands.c \
 	src/policy/conform/conform.c src/policy/conform/conform.h \

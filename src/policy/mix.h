@@ -21,6 +21,7 @@ struct mix {
     size_t n;
     double server; /* weight of the server's model in its new one */
     bool is_outer;
+    uint32_t steps; /* on shared samples, for each model that the server gets */
 };
 
 /* The edges of a MIX as an array; NULL: out of memory. */

@@ -32,6 +32,7 @@ find_obstacle(const struct job *j)
     static const struct obstacle net = {"emulate.net",
                                         "all of a worker's traffic"},
                                  ddp = {"ddp", "all gradients"},
+                                 shared = {"shared", "all parameters"},
                                  aggregate = {"aggregate", "all of each push"},
                                  verify = {"faults.verify", "all of each push"};
 
@@ -39,6 +40,8 @@ find_obstacle(const struct job *j)
         return &aggregate;
     if (j->faults.verify > 0)
         return &verify;
+    if (j->shared.n > 0)
+        return &shared;
     return j->emulation.net ? &net : j->program.is_ddp ? &ddp : NULL;
 }
 

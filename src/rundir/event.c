@@ -239,10 +239,18 @@ read_push(struct event *e, struct err *err)
 }
 
 static int
+read_shared(const struct event *e, struct event_shared *v, struct err *err)
+{
+    return get_u32(e, "steps", 0, EVENT_MAX_STEPS, &v->steps, err) != 0 ||
+           get_count(e, "shared", &v->first, err) != 0;
+}
+
+static int
 read_add(struct event *e, struct err *err)
 {
     e->add.is_local = jcur_has(&e->at, "local");
     return get_count(e, "iteration", &e->add.iteration, err) != 0 ||
+           read_shared(e, &e->add.shared, err) != 0 ||
            get_measure(e, "weight", &e->add.weight, err) != 0;
 }
 
@@ -282,6 +290,7 @@ read_mix(struct event *e, struct err *err)
     if (range.v && json_unpack(range.v, "[FF!]", &v->begin, &v->end) != 0)
         return jcur_fail(&range, err, "expected [begin, end]");
     return get_count(e, "id", &v->id, err) != 0 ||
+           read_shared(e, &v->shared, err) != 0 ||
            get_u32(e, "generation", 0, UINT32_MAX, &v->generation, err) != 0 ||
            get_count(e, "bytes", &v->bytes, err) != 0 ||
            get_measure(e, "distance", &v->distance, err) != 0 ||
@@ -417,6 +426,7 @@ static const struct kind {
     [EVENT_RETRY] = {"retry", true, NULL},
     [EVENT_REUSE] = {"reuse", true, read_add},
     [EVENT_RUN] = {"run", false, read_run},
+    [EVENT_SHARED_ADD] = {"add", false, read_add},
     [EVENT_SKIP] = {"skip", true, NULL},
     [EVENT_SNAPSHOT] = {"snapshot", false, read_snapshot},
     [EVENT_SPAWN] = {"spawn", true, NULL},
@@ -462,6 +472,8 @@ event_read(struct event *e, const struct json_doc *line, struct err *err)
     e->kind = event_find_kind(e->name, strlen(e->name));
     if (e->kind == EVENT_EVAL && jcur_has(&e->at, "rank"))
         e->kind = EVENT_OWN_EVAL;
+    if (e->kind == EVENT_ADD && jcur_has(&e->at, "shared"))
+        e->kind = EVENT_SHARED_ADD;
     kind = &kinds[e->kind];
     if (kind->has_rank && read_rank(e, err) != 0)
         return -1;

@@ -50,6 +50,7 @@ enum event_kind {
     EVENT_RETRY,
     EVENT_REUSE,
     EVENT_RUN,
+    EVENT_SHARED_ADD, /* an "add" of the coordinator's own steps */
     EVENT_SKIP,
     EVENT_SNAPSHOT,
     EVENT_SPAWN,
@@ -140,10 +141,17 @@ struct event_push {
     uint32_t total, least, most, share_flags;
 };
 
+/* Steps of the coordinator on shared samples, for an add or a mix. */
+struct event_shared {
+    uint32_t steps;
+    int64_t first; /* number of their first mini-batch */
+};
+
 struct event_add {
     int64_t iteration;
     double weight;
     bool is_local; /* to the worker's model, not to the accumulator */
+    struct event_shared shared;
 };
 
 struct event_commit {
@@ -158,6 +166,7 @@ struct event_commit {
 struct event_mix {
     size_t n_edges; /* event_get_edge returns them */
     bool is_outer;
+    struct event_shared shared;
     /* The members below are for an exchange between workers, or for a snapshot
      * of their models. */
     int64_t id; /* 0: it is a mix through the server */

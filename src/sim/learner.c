@@ -330,16 +330,52 @@ learner_commit(struct learner *l, double weight, uint32_t pushes,
 }
 
 int
+learner_add_shared(struct learner *l, double weight, uint32_t steps,
+                   struct err *err)
+{
+    if (ledger_shared_begin_add(&l->ledger, steps, err) != 0 ||
+        network_run_shared(&l->network, &l->ledger.shared.work, err) != 0)
+        return -1;
+    return ledger_shared_add(&l->ledger, weight, err);
+}
+
+static const float *
+get_fetched(void *ctx, uint32_t worker)
+{
+    const struct learner *l = ctx;
+
+    return l->worker[worker].state.push;
+}
+
+/* Fetches the models of a MIX, and corrects them if it has steps. */
+static int
+fetch_models(struct learner *l, const struct mix *m, struct err *err)
+{
+    for (const struct mix_member *x = m->member; x < m->member + m->n; x++) {
+        struct learner_worker *p = &l->worker[x->worker];
+
+        if (ledger_fetch(&l->ledger, &p->order, x) &&
+            begin_order(l, p, true, err) != 0)
+            return -1;
+    }
+    if (m->steps == 0)
+        return 0;
+    if (ledger_shared_begin_mix(&l->ledger, m, get_fetched, l, err) != 0)
+        return -1;
+    return network_run_shared(&l->network, &l->ledger.shared.work, err);
+}
+
+int
 learner_mix(struct learner *l, const struct mix *m, struct err *err)
 {
     double lr;
 
+    if (fetch_models(l, m, err) != 0)
+        return -1;
     for (const struct mix_member *x = m->member; x < m->member + m->n; x++) {
         struct learner_worker *p = &l->worker[x->worker];
 
-        if ((ledger_fetch(&l->ledger, &p->order, x) &&
-             begin_order(l, p, true, err) != 0) ||
-            ledger_mix_member(&l->ledger, &p->order, m, x, p->state.push,
+        if (ledger_mix_member(&l->ledger, &p->order, m, x, p->state.push,
                               err) != 0)
             return -1;
     }

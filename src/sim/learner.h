@@ -57,6 +57,9 @@ int learner_debias(struct learner *l, uint32_t rounds, struct err *err);
 /* *lr: the learning rate of this update. */
 int learner_commit(struct learner *l, double weight, uint32_t pushes,
                    bool is_covered, double *lr, struct err *err);
+/* An ADD of EBSP_SERVER. */
+int learner_add_shared(struct learner *l, double weight, uint32_t steps,
+                       struct err *err);
 int learner_mix(struct learner *l, const struct mix *m, struct err *err);
 /* Returns the mini-batches of the worker's order to the queue. */
 int learner_drop(struct learner *l, uint32_t worker, struct err *err);

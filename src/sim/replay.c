@@ -165,6 +165,7 @@ on_policy(struct replay *p, struct err *err)
                                     .driver = &replay_driver,
                                     .ctx = p,
                                     .max_workers = p->e.policy.max_workers,
+                                    .lacks = shared_get_lacks(&p->job->shared),
                                     .seed = p->job->seed};
     struct err why = ERR_INIT;
 
@@ -294,6 +295,7 @@ static handle_fn *const handlers[EVENT_KINDS] = {
     [EVENT_RETAIN] = on_action,
     [EVENT_REUSE] = on_action,
     [EVENT_DEBIAS] = on_action,
+    [EVENT_SHARED_ADD] = on_action,
     [EVENT_COMMIT] = on_action,
     [EVENT_DROP] = on_action,
     [EVENT_RELEASE] = on_action,

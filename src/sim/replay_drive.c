@@ -158,18 +158,42 @@ drive_drop(void *ctx, uint32_t worker, struct err *err)
     return over || !p->l ? 0 : learner_drop(p->l, worker, err);
 }
 
-/* A run may have ended while the mix waited; then it waits here, too. */
+/* Expects an action for which a live run waits.  The run may have ended
+ * meanwhile; then it waits here, too. */
+static int
+await(struct replay *p, const char *event, bool *waits, struct err *err)
+{
+    if (replay_peek(p, err) != 0)
+        return -1;
+    *waits = !p->over && p->e.kind == EVENT_END;
+    return *waits ? 0 : expect(p, event, EVENT_NO_RANK, waits, err);
+}
+
 static int
 drive_mix(void *ctx, struct mix *m, bool *waits, struct err *err)
 {
     struct replay *p = ctx;
 
-    if (replay_peek(p, err) != 0)
-        return -1;
-    *waits = !p->over && p->e.kind == EVENT_END;
-    if (!*waits && expect(p, "mix", EVENT_NO_RANK, waits, err) != 0)
+    if (await(p, "mix", waits, err) != 0)
         return -1;
     return *waits ? 0 : replay_mix(p, m, err);
+}
+
+static int
+drive_add_shared(void *ctx, double weight, uint32_t steps, bool *waits,
+                 struct err *err)
+{
+    struct replay *p = ctx;
+    const struct event_add *v = &p->e.add;
+
+    if (await(p, "add", waits, err) != 0)
+        return -1;
+    if (*waits)
+        return 0;
+    if (compare(p, POLICY, "weight", v->weight, weight, err) != 0 ||
+        compare(p, POLICY, "steps", v->shared.steps, steps, err) != 0)
+        return -1;
+    return replay_follow(p, err);
 }
 
 static int
@@ -292,5 +316,6 @@ const struct policy_host_driver replay_driver = {
     .drop = drive_drop,
     .release = drive_release,
     .mix = drive_mix,
+    .add_shared = drive_add_shared,
     .get_progress = drive_get_progress,
 };

@@ -93,6 +93,28 @@ follow_add(struct replay *p, struct err *err)
     return learner_add(p->l, rank, weight, err);
 }
 
+int
+replay_check_shared(const struct replay *p, const struct event_shared *v,
+                    struct err *err)
+{
+    const struct ledger *l = learner_get_ledger(p->l);
+
+    return (uint64_t)v->first == assign_get_shared(l->assign)
+               ? 0
+               : jcur_fail(&p->e.at, err, REPLAY_OTHER_JOB);
+}
+
+static int
+follow_shared_add(struct replay *p, struct err *err)
+{
+    const struct event_add *v = &p->e.add;
+
+    if (check_weight(p, v->weight, err) != 0 ||
+        replay_check_shared(p, &v->shared, err) != 0)
+        return -1;
+    return learner_add_shared(p->l, v->weight, v->shared.steps, err);
+}
+
 static int
 follow_retain(struct replay *p, struct err *err)
 {
@@ -162,6 +184,8 @@ replay_follow(struct replay *p, struct err *err)
         return follow_reuse(p, err);
     case EVENT_DEBIAS:
         return learner_debias(p->l, p->e.debias_rounds, err);
+    case EVENT_SHARED_ADD:
+        return follow_shared_add(p, err);
     case EVENT_COMMIT:
         return follow_commit(p, err);
     case EVENT_DROP:

@@ -99,6 +99,10 @@ int replay_on_exchange(struct replay *p, struct err *err);
 /* Carries out the current event, which is an action. */
 int replay_follow(struct replay *p, struct err *err);
 
+/* Checks that recorded steps on shared samples begin where the replay's do. */
+int replay_check_shared(const struct replay *p, const struct event_shared *v,
+                        struct err *err);
+
 /* Carries out the current event, which is a "mix".  Unless of_policy is NULL,
  * it must equal that mix, and is told which members were lost. */
 int replay_mix(struct replay *p, struct mix *of_policy, struct err *err);

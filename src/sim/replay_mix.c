@@ -37,6 +37,7 @@ read_mix(const struct replay *p, struct mix *m, struct err *err)
     if (r == 0 && mix_init(m, edge, p->e.mix.n_edges, 1, &why) != 0)
         r = jcur_fail(&p->e.at, err, "%s", why.text);
     m->is_outer = p->e.mix.is_outer;
+    m->steps = p->e.mix.shared.steps;
     mem_free(edge);
     return r;
 }
@@ -44,7 +45,7 @@ read_mix(const struct replay *p, struct mix *m, struct err *err)
 static bool
 is_same(const struct mix *a, const struct mix *b)
 {
-    if (a->n != b->n || a->is_outer != b->is_outer)
+    if (a->n != b->n || a->is_outer != b->is_outer || a->steps != b->steps)
         return false;
     for (size_t i = 0; i < a->n; i++) {
         const struct mix_member *x = &a->member[i], *y = &b->member[i];
@@ -79,7 +80,8 @@ carry_out(struct replay *p, struct mix *m, struct err *err)
             return jcur_fail(&p->e.at, err, "worker %u is not held", rank);
         m->member[i].is_lost = event_lists(&p->e, "without", rank);
     }
-    if (learner_mix(p->l, m, err) != 0)
+    if ((m->steps > 0 && replay_check_shared(p, &p->e.mix.shared, err) != 0) ||
+        learner_mix(p->l, m, err) != 0)
         return -1;
     return mix_count_givers(m) > 0
                ? replay_skip_update(p, mix_count_givers(m), err)

@@ -298,6 +298,9 @@ sim_run(const struct sim_config *c, struct sim_result *r, struct err *err)
                                     .seed = c->seed};
     int x = -1;
 
+    if (c->learner)
+        hc.lacks =
+            shared_get_lacks(&learner_get_ledger(c->learner)->job->shared);
     memset(r, 0, sizeof *r);
     s.worker = mem_alloc(c->n, sizeof *s.worker);
     s.has_happened = mem_alloc(c->n_losses, sizeof *s.has_happened);

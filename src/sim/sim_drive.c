@@ -125,6 +125,29 @@ on_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
                          : 0;
 }
 
+/* A step of the coordinator on shared samples takes as long as an update. */
+static void
+take_shared_steps(struct sim *s, uint64_t steps)
+{
+    if (s->server_free_ns < s->now_ns)
+        s->server_free_ns = s->now_ns;
+    s->server_free_ns =
+        sim_later(s->server_free_ns,
+                  speed_clamp((double)steps * (double)s->c->net.apply_ns));
+}
+
+static int
+on_add_shared(void *ctx, double weight, uint32_t steps, bool *waits,
+              struct err *err)
+{
+    struct sim *s = ctx;
+
+    *waits = false;
+    take_shared_steps(s, steps > 0 ? steps : 1);
+    return s->c->learner ? learner_add_shared(s->c->learner, weight, steps, err)
+                         : 0;
+}
+
 static int
 on_drop(void *ctx, uint32_t worker, struct err *err)
 {
@@ -166,6 +189,8 @@ on_mix(void *ctx, struct mix *m, bool *waits, struct err *err)
         if (mix_takes(x) && x->own == 0 && sim_forget(s, x->worker, err) != 0)
             return -1;
     }
+    if (m->steps > 0)
+        take_shared_steps(s, (uint64_t)m->steps * mix_count_givers(m));
     if (mix_count_givers(m) > 0) {
         s->server_free_ns = sim_later(s->server_free_ns, s->c->net.apply_ns);
         s->r->updates++;
@@ -434,6 +459,7 @@ const struct policy_host_driver sim_driver = {
     .drop = on_drop,
     .release = on_release,
     .mix = on_mix,
+    .add_shared = on_add_shared,
     .exchange = sim_start_exchange,
     .timer = on_timer,
     .note = on_note,

@@ -13,4 +13,7 @@ libebsp_a_SOURCES += \
 	src/step/stage.c src/step/stage.h \
 	src/step/replica.c src/step/replica.h \
 	src/step/replica_mix.c \
+	src/step/shared/coded.c src/step/shared/coded.h \
+	src/step/shared/samples.c src/step/shared/samples.h \
+	src/step/shared/trainer.c src/step/shared/trainer.h \
 	src/step/state.c src/step/state.h

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "data/serialized.h"
+#include "step/shared/trainer.h"
 #include "wire/join.h"
 
 #include <string.h>
@@ -85,6 +86,7 @@ network_init(struct network *n, const struct network_setup *setup,
 void
 network_release(struct network *n)
 {
+    shared_trainer_free(n->shared);
     net_free(n->net);
     net_free(n->narrow_net);
     objective_release(&n->objective);
@@ -305,4 +307,13 @@ network_run_ahead(struct network *n, struct err *err)
             return -1;
     step_order_end_ahead(&n->order);
     return 0;
+}
+
+int
+network_run_shared(struct network *n, const struct shared_work *w,
+                   struct err *err)
+{
+    if (!n->shared)
+        n->shared = shared_trainer_new(&n->job, n->data, n->threads, err);
+    return n->shared ? shared_trainer_run(n->shared, w, err) : -1;
 }

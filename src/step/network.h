@@ -14,6 +14,7 @@
 #include "step/stage.h"
 
 struct err;
+struct shared_trainer;
 
 /* What an order of a live run calls, on the thread that computes it. */
 struct network_flow {
@@ -44,6 +45,7 @@ struct network {
     struct stage_runner stages;
     struct step_order order;
     struct lie_labels false_labels;
+    struct shared_trainer *shared; /* NULL until it is needed */
 
     /* These are in use while an order runs. */
     const struct network_flow *flow; /* NULL: the run is not live */
@@ -90,5 +92,8 @@ int network_run_live(struct network *n, struct step_state *state,
 /* Computes the overlap of the order that has just run, which must have one.
  * This replaces n->order.result. */
 int network_run_ahead(struct network *n, struct err *err);
+/* Computes the coordinator's steps on the job's shared samples. */
+int network_run_shared(struct network *n, const struct shared_work *w,
+                       struct err *err);
 
 #endif

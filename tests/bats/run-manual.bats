@@ -59,7 +59,8 @@ told() {
         j.json -p auto --transport tcp --set compress=int8
         j.json -p balance:bits=4,steps=2
         j.json -p local:steps=3,overlap=1
-        j.json -p blend
+        j.json -p blend:steps=1,correct=1 --set shared.samples=30 --pace 1 -n 4
+        j.json -p backup:shared=0.5 --set shared.samples=30
         j.json -p fedbuff
         j.json -p subnet:fit=1,every=4 --slow 0:5 --pace 1
         j.json -p subnet

@@ -152,8 +152,8 @@ wrong_policies(void)
     REFUSED(policy.p.struct_size = 4097, "struct_size 4097, expected 104");
     REFUSED(policy.p.abi_major = 0,
             "built for policy ABI 0.9, this ebsp has 1.2");
-    REFUSED(policy.p.needs = EBSP_CAN_PARTS << 1,
-            "needs what this ebsp cannot do (bits 0x40)");
+    REFUSED(policy.p.needs = UINT64_C(1) << 40,
+            "needs what this ebsp cannot do (bits 0x10000000000)");
     REFUSED(policy.p.create = NULL, "no create callback");
     REFUSED(policy.p.destroy = NULL, "no destroy callback");
     REFUSED(policy.p.name = NULL, "no proper name (a-z, 0-9, -; at most 32)");

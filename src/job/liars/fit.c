@@ -47,6 +47,11 @@ liars_check_job(const struct job *j, struct err *err)
         return err_set(err, ERR_CONFIG,
                        "emulate.lie cannot change the labels of a program, "
                        "which reads them itself: use flip or noise");
+    if (j->shared.n > 0 && liars_get_defence(j))
+        return err_set(err, ERR_CONFIG,
+                       "%s is for updates that consist of pushes, but with "
+                       "\"shared\" the coordinator trains, too",
+                       liars_get_defence(j));
     if (j->faults.verify == 0)
         return 0;
     if (job_is_program(j))

@@ -225,7 +225,7 @@ drive_mix(void *ctx, struct mix *m, bool *waits, struct err *err)
         struct mix_member *x = &m->member[i];
         struct workload_worker *w = &s->workers[x->worker];
 
-        digest(s, x->worker, get_bits(x->to_server));
+        digest(s, (uint64_t)m->steps << 32 | x->worker, get_bits(x->to_server));
         digest(s, get_bits(x->own), get_bits(x->from_server));
         w->is_lost |= rng_unit(&s->rng) < s->config.churn;
         x->is_lost = w->is_lost;
@@ -234,6 +234,19 @@ drive_mix(void *ctx, struct mix *m, bool *waits, struct err *err)
         if (mix_takes(x) && x->own == 0)
             workload_give_back(s, w, 0);
     }
+    return 0;
+}
+
+/* Waits once, too. */
+static int
+drive_add_shared(void *ctx, double weight, uint32_t steps, bool *waits,
+                 struct err *err)
+{
+    struct workload *s = ctx;
+
+    (void)err;
+    *waits = s->is_fetching = !s->is_fetching;
+    digest(s, steps, get_bits(weight));
     return 0;
 }
 
@@ -358,6 +371,7 @@ const struct policy_host_driver workload_driver = {
     .drop = drive_drop,
     .release = drive_release,
     .mix = drive_mix,
+    .add_shared = drive_add_shared,
     .exchange = workload_start_exchange,
     .timer = drive_timer,
     .note = drive_note,
