@@ -229,16 +229,17 @@ tests_tools_client_LDADD =
 check_PROGRAMS += tests/tools/shares
 tests_tools_shares_SOURCES = tests/tools/shares.c $(libebsp_so_1_SOURCES)
 tests_tools_shares_LDADD =
-UNIT_TESTS += tests/unit/test_dealer tests/unit/test_program
+UNIT_TESTS += tests/unit/test_dealer tests/unit/test_program tests/unit/test_levels
 FUZZERS += tests/fuzz/fuzz_program
 BATS_TESTS += tests/bats/program.bats tests/bats/program-faults.bats \
-	tests/bats/program-commands.bats
+	tests/bats/program-commands.bats tests/bats/program-models.bats
 EXTRA_DIST += tests/bats/program.bash
 
 # the Python package, and the examples for "ebsp run"
 PYTHON_TESTS = tests/bats/ddp.bats \
 	tests/bats/python.bats tests/bats/python-faults.bats \
-	tests/bats/python-examples.bats tests/bats/python-package.bats
+	tests/bats/python-examples.bats tests/bats/python-package.bats \
+	tests/bats/python-models.bats
 BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/trainers.bats \
 	tests/bats/lockstep-faults.bats tests/bats/lockstep-links.bats

@@ -89,7 +89,7 @@ go_via_worker(struct local *s, const struct ebsp_host *host)
         return "via=worker does not go with threshold, cycle or more than 4096 "
                "steps";
     if (!(host->can & EBSP_CAN_PEERS))
-        return "via=worker does not go with programs or parameter servers: "
+        return "via=worker does not go with parameter servers: "
                "workers exchange their models themselves";
     s->handover = handover_new(host);
     return s->handover ? NULL : "out of memory";
@@ -157,7 +157,7 @@ read_options(struct local *s, const struct ebsp_host *host)
     if (host->option_number(host->ctx, "subset") > 0)
         return go_by_subsets(s, host);
     if (s->threshold > 0 && !(host->can & EBSP_CAN_MIX))
-        return "threshold does not go with programs or parameter servers";
+        return "threshold does not go with parameter servers";
     if (s->overlap > 0)
         return check_overlap(s, host);
     if (host->option_text(host->ctx, "via")[0] == 'w')

@@ -80,15 +80,18 @@ sample_audit_get_rank(struct sample_audit *o, uint32_t rank, struct err *err)
     return &o->rank[rank];
 }
 
-uint64_t
-sample_audit_undo(struct sample_audit *o, uint64_t version)
+void
+sample_audit_undo(struct sample_audit *o, uint64_t version, bool keeps_skips)
 {
     struct batches *all = &o->applied;
-    uint64_t samples = 0;
+    size_t end = all->n;
 
     while (all->n > 0 && all->v[all->n - 1].version > version)
-        samples += all->v[--all->n].count;
-    return samples;
+        all->n--;
+    for (size_t i = all->n; keeps_skips && i < end; i++)
+        if (all->v[i].is_skipped)
+            all->v[all->n++] = all->v[i];
+    o->unmerged = 0;
 }
 
 /* ---- events -------------------------------------------------------------- */
@@ -127,8 +130,10 @@ append_dealt(struct batches *to, const struct event *e, uint64_t version,
 
     for (size_t i = 0; i < event_count_dealt(e); i++)
         if (event_get_dealt(e, i, &c, err) != 0 ||
-            append(to, &(struct batch){c.epoch, 0, 1, c.first, version}, 1,
-                   err) != 0)
+            append(to,
+                   &(struct batch){c.epoch, 0, 1, c.first, version,
+                                   e->kind == EVENT_SKIP},
+                   1, err) != 0)
             return -1;
     return 0;
 }
@@ -311,7 +316,7 @@ on_start(struct sample_audit *o, const struct event *e, struct err *err)
     o->saved = version + 1;
     o->version = version;
     o->merged = version;
-    (void)sample_audit_undo(o, version);
+    sample_audit_undo(o, version, false);
     return 0;
 }
 

@@ -12,6 +12,7 @@ struct batch {
     uint32_t epoch, shard, count;
     uint64_t first;
     uint64_t version; /* update that contains it */
+    bool is_skipped;  /* a program has not trained on it */
 };
 
 struct batches {
@@ -50,6 +51,7 @@ struct sample_audit {
     bool has_peers;
     uint64_t merged; /* version of the last snapshot: later work is only in the
                         models of workers */
+    uint64_t unmerged; /* samples of the updates after that */
     struct mix_effect mix;
 };
 
@@ -57,8 +59,10 @@ int sample_audit_move(struct batches *to, struct batches *from,
                       struct err *err);
 struct rank *sample_audit_get_rank(struct sample_audit *o, uint32_t rank,
                                    struct err *err);
-/* Takes back the updates after `version`, and returns their samples. */
-uint64_t sample_audit_undo(struct sample_audit *o, uint64_t version);
+/* Takes back the updates after `version`.  keeps_skips: the mini-batches that
+ * were skipped meanwhile stay done. */
+void sample_audit_undo(struct sample_audit *o, uint64_t version,
+                       bool keeps_skips);
 
 /* Each event of a decentralized run, after what all runs do with it. */
 int sample_audit_take_peers(struct sample_audit *o, const struct event *e,

@@ -69,8 +69,10 @@ static int
 check_undone(struct sample_audit *o, const struct event *e, bool is_last,
              struct err *err)
 {
-    uint64_t lost = is_last ? sample_audit_undo(o, o->merged) : 0;
+    uint64_t lost = is_last ? o->unmerged : 0;
 
+    if (is_last)
+        sample_audit_undo(o, o->merged, true);
     if (lost == (uint64_t)e->undone)
         return 0;
     return jcur_fail(
@@ -83,7 +85,7 @@ static int
 on_snapshot(const struct sample_audit *o, const struct event *e,
             struct err *err)
 {
-    if (o->applied.n > 0 && o->applied.v[o->applied.n - 1].version > o->merged)
+    if (o->unmerged > 0)
         return jcur_fail(&e->at, err,
                          "a snapshot that lacks the work since update %" PRIu64,
                          o->merged);
@@ -103,6 +105,11 @@ sample_audit_take_peers(struct sample_audit *o, const struct event *e,
         return 0;
     case EVENT_MIX:
         return on_mix(o, e, err);
+    case EVENT_COMMIT:
+        o->unmerged = o->version > o->merged
+                          ? o->unmerged + (uint64_t)e->commit.samples
+                          : 0;
+        return 0;
     case EVENT_SNAPSHOT:
         return on_snapshot(o, e, err);
     case EVENT_LEAVE:

@@ -128,7 +128,8 @@ end_training(struct coordinator *co, int64_t at_ns)
                    *co->stopped ? co->stopped : co->failure.text);
     CALL_OPTIONAL(co->placement->describe_loss, co, NULL);
     events_uint(co->c.events, "samples",
-                ledger_get_samples(&co->ledger) - co->ledger.unsaved.samples);
+                ledger_get_samples(&co->ledger) -
+                    batch_list_get_samples(&co->ledger.unsaved));
     events_uint(co->c.events, "updates", store_get_version(co->ledger.store));
     if (co->is_recalibrated)
         events_int(co->c.events, "recalibrated", 1);

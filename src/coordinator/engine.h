@@ -96,6 +96,9 @@ struct engine_ops {
      * for its mini-batches, which is enough for at least one. */
     void (*amend_order)(const struct worker_slot *w, struct msg_order *m,
                         struct msg_cursor *step);
+    /* Optional.  w->order fetches the worker's model for a MIX, and is sent
+     * next. */
+    int (*on_fetch)(struct worker_slot *w, struct err *err);
     /* Adds the order's work to the open event "release". */
     void (*describe_order)(const struct worker_slot *w, struct events *e);
     /* How loudly the log reports that the run waits for a long step. */
@@ -121,6 +124,9 @@ struct engine_ops {
     bool (*blame_data)(struct worker_slot *w);
     /* The worker is to blame for a bad push: has the work done again. */
     void (*retry)(struct worker_slot *w);
+    /* Optional.  Takes the place of `retry` for a worker that has to rejoin:
+     * gives the work to other workers. */
+    void (*pass_on)(struct worker_slot *w);
     /* Optional.  A push has arrived after the end of the run. */
     void (*on_late_push)(struct worker_slot *w);
 };

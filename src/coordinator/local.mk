@@ -66,6 +66,7 @@ libebsp_a_SOURCES += \
 	src/coordinator/program/engine.c \
 	src/coordinator/program/frames.c \
 	src/coordinator/program/join.c \
+	src/coordinator/program/models.c \
 	src/coordinator/program/orders.c \
 	src/coordinator/program/program.h \
 	src/coordinator/program/pushes.c \

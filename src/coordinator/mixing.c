@@ -21,7 +21,8 @@ ask(struct coordinator *co, const struct mix *m, struct err *err)
             continue;
         w->owes_model = !(w->deferred.what & DEFERRED_LEAVE);
         co->mixing.n_owed += w->owes_model;
-        if (slot_fetch(w, err) != 0)
+        if (ASK_OPTIONAL(co->engine->on_fetch, w, err) != 0 ||
+            slot_fetch(w, err) != 0)
             return -1;
     }
     return 0;

@@ -29,10 +29,10 @@ program_refuses(const struct policy_host_release *how)
 {
     if (how->batch)
         return "chooses the size of mini-batches, but they are the program's";
+    if (how->partial || how->end > 0)
+        return "trains parts of the network, but that is inside the program";
     if (how->contribution == EBSP_PUSH_MODEL)
         return "asks for whole models, but a program pushes what has moved";
-    if (how->contribution == EBSP_PUSH_LOCAL)
-        return "leaves work with the workers, but a program pushes all of it";
     if (how->contribution == EBSP_PUSH_GRADIENT && how->steps > 1)
         return "adds up gradients, but a program decides that itself";
     return NULL;
@@ -98,7 +98,9 @@ servers_refuse(const struct policy_host_release *how)
 
 static const struct abilities engines[] = {
     [ENGINE_NETWORK] = {.can = CAN_ALL},
-    [ENGINE_PROGRAM] = {.can = CAN_STEP | EBSP_CAN_BITS | EBSP_CAN_OVERLAP,
+    [ENGINE_PROGRAM] = {.can = CAN_STEP | EBSP_CAN_MIX | EBSP_CAN_PEERS |
+                               EBSP_CAN_PARTS | EBSP_CAN_BITS |
+                               EBSP_CAN_OVERLAP,
                         .name = "a program",
                         .refuse = program_refuses,
                         .way_out = "; for unequal machines try -p balance"},
@@ -152,10 +154,9 @@ policy_fit_get_lacks(struct run_mode mode)
 const char *
 policy_fit_get_lacking(struct run_mode mode)
 {
-    const struct abilities *engine = &engines[mode.engine];
+    const struct abilities *placement = &placements[mode.placement];
 
-    return engine->can != CAN_ALL ? engine->name
-                                  : placements[mode.placement].name;
+    return placement->name ? placement->name : engines[mode.engine].name;
 }
 
 bool

@@ -102,16 +102,47 @@ batch_list_add(struct batch_list *p, const struct data_cursor *v, size_t n,
     return 0;
 }
 
+int
+batch_list_join(struct batch_list *p, const struct batch_list *more,
+                struct err *err)
+{
+    p->reported.samples += more->reported.samples;
+    p->reported.steps += more->reported.steps;
+    return batch_list_add(p, more->v, more->n, more->lr_sum, err);
+}
+
+uint64_t
+batch_list_get_samples(const struct batch_list *p)
+{
+    return p->reported.samples > 0 ? p->reported.samples : p->samples;
+}
+
 void
 batch_list_clear(struct batch_list *p)
 {
     *p = (struct batch_list){.v = p->v, .cap = p->cap};
 }
 
+/* Returns a view of the order's own mini-batches. */
+static struct batch_list
+list_order(const struct ledger *l, const struct order *s)
+{
+    struct batch_list p = {.v = s->cursor,
+                           .n = s->n,
+                           .samples = order_count_samples(s, s->n),
+                           .lr_sum = s->lr * s->n};
+
+    if (job_is_program(l->job))
+        p.reported = (struct reported){s->samples, s->steps};
+    return p;
+}
+
 static void
 unload(struct ledger *l, struct order *s)
 {
     l->carried -= s->carried.samples;
+    l->carried_reported.samples -= s->carried.reported.samples;
+    l->carried_reported.steps -= s->carried.reported.steps;
     batch_list_clear(&s->carried);
 }
 
@@ -119,8 +150,7 @@ unload(struct ledger *l, struct order *s)
 int
 ledger_collect(struct ledger *l, struct order *s, struct err *err)
 {
-    if (batch_list_add(&l->added, s->carried.v, s->carried.n, s->carried.lr_sum,
-                       err) != 0)
+    if (batch_list_join(&l->added, &s->carried, err) != 0)
         return -1;
     unload(l, s);
     return 0;
@@ -137,6 +167,8 @@ ledger_mark_done(struct ledger *l)
 {
     for (size_t i = 0; i < l->added.n; i++)
         assign_done(l->assign, &l->added.v[i]);
+    l->samples += l->added.reported.samples;
+    l->steps += l->added.reported.steps;
     batch_list_clear(&l->added);
 }
 
@@ -153,11 +185,11 @@ count_steps(const struct ledger *l, const struct policy_host_release *how)
     return how->limit_ns > 0 && part < how->steps ? (uint32_t)part : how->steps;
 }
 
-/* Returns the k of lr_scaling for a local step. A first order uses the
- * configured number of peers, because the other workers may have no replica
- * yet. */
-static uint32_t
-count_averaged(const struct ledger *l, const struct policy_host_release *how)
+/* A first order uses the configured number of peers, because the other workers
+ * may have no replica yet. */
+uint32_t
+ledger_count_averaged(const struct ledger *l,
+                      const struct policy_host_release *how)
 {
     if (l->scales_by_replicas && how->keep)
         return l->n_replicas;
@@ -213,7 +245,7 @@ take_batches(struct ledger *l, struct order *s, uint32_t worker,
     sure = how->limit_ns > 0 && s->n > 0 ? s->cursor[0].count : s->samples;
     s->lr = how->lr_factor *
             ledger_rate(l, assign_get_done(l->assign) + l->carried + sure,
-                        count_averaged(l, how));
+                        ledger_count_averaged(l, how));
     return how->end > 0 ? order_narrow(s, l, how, err) : 0;
 }
 
@@ -308,12 +340,41 @@ ledger_repeat(struct ledger *l, struct order *s, struct err *err)
 static int
 carry(struct ledger *l, struct order *s, double weight, struct err *err)
 {
-    if (batch_list_add(&s->carried, s->cursor, s->n, s->lr * s->n, err) != 0)
+    struct batch_list own = list_order(l, s);
+
+    if (batch_list_join(&s->carried, &own, err) != 0)
         return -1;
-    l->carried += s->samples;
+    l->carried += own.samples;
+    l->carried_reported.samples += own.reported.samples;
+    l->carried_reported.steps += own.reported.steps;
     s->terms.kept = weight;
     s->n = 0;
     return 0;
+}
+
+/* A program's update changes only the tensors that are marked.  This marks all
+ * but the levels that v has unchanged, so that a constant keeps its bits. */
+static void
+mark_changed(struct ledger *l, const float *v)
+{
+    const struct segtab *t = job_get_segments(l->job);
+
+    for (size_t i = 0; i < t->n; i++) {
+        const struct segment *s = &t->seg[i];
+        const void *own = v + s->offset;
+        const void *stored = store_peek(l->store) + s->offset;
+
+        if (!s->is_level || memcmp(own, stored, s->count * sizeof *v) != 0)
+            optim_mark_tensor(store_get_optim(l->store), i);
+    }
+}
+
+int
+ledger_add_model(struct ledger *l, const float *model, double weight,
+                 struct err *err)
+{
+    mark_changed(l, model);
+    return store_add(l->store, model, EBSP_PUSH_MODEL, weight, err);
 }
 
 static int
@@ -349,17 +410,19 @@ add_push(struct ledger *l, struct order *s, const float *push, double weight,
          struct err *err)
 {
     struct ledger_term term = ledger_get_term(l, s, weight);
+    struct batch_list own = list_order(l, s);
 
     s->is_empty = false;
     if (order_get_kind(s) == EBSP_PUSH_LOCAL)
         return carry(l, s, weight, err);
+    if (s->carried.reported.samples >
+        0) /* `absent` is of the last order only */
+        mark_changed(l, push);
     if (ledger_collect(l, s, err) != 0 ||
-        batch_list_add(&l->added, s->cursor, s->n, s->lr * s->n, err) != 0)
+        batch_list_join(&l->added, &own, err) != 0)
         return -1;
     if (job_is_program(l->job)) {
         optim_mark_push(store_get_optim(l->store), s->absent);
-        l->added_samples += s->samples;
-        l->added_steps += s->steps;
         l->policy_weight += order_weight(s, weight);
         l->is_weighed |= s->weight_per_sample != 1;
     }
@@ -404,9 +467,6 @@ ledger_commit_added(struct ledger *l, double weight, uint32_t pushes,
         return -1;
     ledger_mark_done(l);
     l->n_sized = l->sized_samples = 0;
-    l->samples += l->added_samples;
-    l->steps += l->added_steps;
-    l->added_samples = l->added_steps = 0;
     l->policy_weight = 0;
     l->is_weighed = false;
     return 0;
@@ -503,9 +563,8 @@ ledger_mix_member(struct ledger *l, struct order *s, const struct mix *m,
         store_add(l->store, store_peek(l->store), EBSP_PUSH_MODEL, m->server,
                   err) != 0)
         return -1;
-    if (mix_gives(x) &&
-        (ledger_collect(l, s, err) != 0 ||
-         store_add(l->store, model, EBSP_PUSH_MODEL, x->to_server, err) != 0))
+    if (mix_gives(x) && (ledger_collect(l, s, err) != 0 ||
+                         ledger_add_model(l, model, x->to_server, err) != 0))
         return -1;
     if (!mix_takes(x))
         return 0;
@@ -612,12 +671,13 @@ struct policy_host_progress
 ledger_get_progress(const struct ledger *l, uint32_t worker)
 {
     const struct job *j = l->job;
-    uint64_t done = ledger_get_samples(l) + l->carried;
+    uint64_t done = assign_get_done(l->assign) + l->carried;
     /* k is the number of pushes in an update whose rate is not scaled. */
     double k = j->global_batch ? (double)j->global_batch / j->batch : 1;
 
     if (job_is_program(j))
-        return ledger_get_program_progress(j, done);
+        return ledger_get_program_progress(j, l->samples +
+                                                  l->carried_reported.samples);
     return (struct policy_host_progress){
         .share = (double)done / (double)ledger_get_total(l),
         .epochs = (double)done / (double)ledger_get_per_epoch(l),

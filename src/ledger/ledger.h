@@ -23,13 +23,23 @@
 
 struct err;
 
+/* What a program has reported of its work.  The ledger knows its mini-batches
+ * by number only, or not at all, so it counts each as one sample. */
+struct reported {
+    uint64_t samples, steps;
+};
+
 /* Mini-batches that are computed, but not yet in the parameters. */
 struct batch_list {
     struct data_cursor *v;
     size_t n, cap;
     uint64_t samples;
     double lr_sum; /* sum of the rates of their local steps */
+    struct reported reported;
 };
+
+/* Returns the samples as users count them; 0: the list is empty. */
+uint64_t batch_list_get_samples(const struct batch_list *p);
 
 /* What an order of a job with stages has besides (ledger/stages.h). */
 struct order_pass {
@@ -117,9 +127,9 @@ struct ledger {
      * samples. */
     uint64_t n_sized, sized_samples;
     /* These are for a program, for which `assign` counts mini-batches instead
-     * of samples: what its updates have used, and what was ADDed since the last
-     * one. */
-    uint64_t samples, steps, added_samples, added_steps;
+     * of samples: what its updates have used, and what its workers carry. */
+    uint64_t samples, steps;
+    struct reported carried_reported;
     double policy_weight; /* of what was ADDed, without weight_per_sample */
     bool is_weighed;      /* any weight_per_sample of that was not 1 */
     struct {
@@ -248,6 +258,9 @@ bool ledger_is_computed(const struct ledger *l);
  * consumed after it. */
 double ledger_rate(const struct ledger *l, uint64_t samples, double k);
 uint64_t ledger_get_samples(const struct ledger *l); /* consumed so far */
+/* Returns the k of lr_scaling for a local step of this release. */
+uint32_t ledger_count_averaged(const struct ledger *l,
+                               const struct policy_host_release *how);
 uint64_t
 ledger_get_total(const struct ledger *l); /* of all epochs; 0: unknown */
 uint64_t ledger_get_per_epoch(const struct ledger *l); /* samples; 0: unknown */

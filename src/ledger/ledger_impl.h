@@ -28,9 +28,14 @@ double ledger_get_local_rate(const struct ledger *l);
 void ledger_mark_done(struct ledger *l);
 int batch_list_add(struct batch_list *p, const struct data_cursor *v, size_t n,
                    double lr_sum, struct err *err);
+int batch_list_join(struct batch_list *p, const struct batch_list *more,
+                    struct err *err);
 void batch_list_clear(struct batch_list *p);
 /* Returns these mini-batches to the queue, and leaves the list as it is. */
 int ledger_return(struct ledger *l, const struct batch_list *p,
                   struct err *err);
+/* Adds a worker's whole model to the accumulator. */
+int ledger_add_model(struct ledger *l, const float *model, double weight,
+                     struct err *err);
 
 #endif

@@ -54,8 +54,7 @@ take_snapshot(struct ledger *l, struct exchange *x, size_t n,
     double square = 0;
 
     for (const struct ebsp_edge *e = x->row; e < x->row + n; e++)
-        if (store_add(l->store, get_model(ctx, e->from), EBSP_PUSH_MODEL,
-                      e->weight, err) != 0)
+        if (ledger_add_model(l, get_model(ctx, e->from), e->weight, err) != 0)
             return -1;
     if (store_commit_plain(l->store, 1, 1, err) != 0)
         return -1;
@@ -81,7 +80,7 @@ ledger_exchange(struct ledger *l, struct exchange *x,
 
     *lr = l->added.n > 0 ? ledger_get_local_rate(l)
                          : ledger_get_progress(l, 0).lr;
-    if (batch_list_add(&l->unsaved, l->added.v, l->added.n, 0, err) != 0)
+    if (batch_list_join(&l->unsaved, &l->added, err) != 0)
         return -1;
     ledger_mark_done(l);
     if (n_models > 0)
@@ -96,6 +95,8 @@ ledger_undo(struct ledger *l, struct err *err)
     if (l->unsaved.n > 0 &&
         assign_undo(l->assign, l->unsaved.v, l->unsaved.n, err) != 0)
         return -1;
+    l->samples -= l->unsaved.reported.samples;
+    l->steps -= l->unsaved.reported.steps;
     batch_list_clear(&l->unsaved);
     return 0;
 }
@@ -115,6 +116,7 @@ ledger_lose(struct ledger *l, struct order *s, struct err *err)
 bool
 ledger_is_computed(const struct ledger *l)
 {
-    return assign_get_done(l->assign) + l->carried ==
-           assign_get_total(l->assign);
+    uint64_t total = assign_get_total(l->assign); /* 0: programs' own data */
+
+    return total > 0 && assign_get_done(l->assign) + l->carried == total;
 }

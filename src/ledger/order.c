@@ -125,7 +125,8 @@ order_take_push(struct order *s, const struct segtab *t,
 
     s->missing = m->missing;
     return (struct policy_host_push){
-        .samples = m->samples + (stays ? 0 : s->carried.samples),
+        .samples =
+            m->samples + (stays ? 0 : batch_list_get_samples(&s->carried)),
         .steps = m->n_steps,
         .compute_ns = m->times.compute_ns,
         .loss = m->loss,

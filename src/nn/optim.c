@@ -325,6 +325,13 @@ optim_mark_push(struct optim *o, const uint8_t *absent)
 }
 
 void
+optim_mark_tensor(struct optim *o, size_t i)
+{
+    if (o->is_pushed)
+        o->is_pushed[i] = true;
+}
+
+void
 optim_clear_marks(struct optim *o)
 {
     if (o->is_pushed)

@@ -97,6 +97,9 @@ struct optim_config *optim_get_group(struct optim *o, uint32_t group);
 /* absent: [segments] of a push for the next update, not 0: it lacks it.  NULL:
  * it has all. */
 void optim_mark_push(struct optim *o, const uint8_t *absent);
+/* Marks a single segment; it does nothing unless the optimizer is a program's.
+ */
+void optim_mark_tensor(struct optim *o, size_t i);
 void optim_clear_marks(struct optim *o);
 bool optim_is_absent(const struct optim *o, const struct segment *seg);
 /* [segments]: their numbers of updates; NULL: not a program's optimizer. */

@@ -316,6 +316,20 @@ policy_host_leave(struct policy_host *h, int64_t now_ns, uint32_t worker,
     return end(h, err);
 }
 
+int
+policy_host_finish(struct policy_host *h, int64_t now_ns, uint32_t worker,
+                   struct err *err)
+{
+    if (begin(h, now_ns, err) != 0)
+        return -1;
+    if (policy_host_get_state(h, worker) != POLICY_HOST_RUNNING)
+        err_set(&h->err, ERR_BUG, "worker %u finishes, but is not running",
+                worker);
+    else if (deliver_leave(h, worker, EBSP_LEAVE_FINISHED) == 0)
+        flush_finished(h);
+    return end(h, err);
+}
+
 /* Fails when timers only lead to timers: a deadlock when no worker is running,
  * and an endless loop when time does not advance. */
 static void

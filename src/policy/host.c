@@ -111,6 +111,8 @@ create_policy(struct policy_host *h)
         return refuse(h, "works on the models of the workers");
     if (p->needs & h->config.lacks & EBSP_CAN_SHARED)
         return policy_host_fail(h, "needs a job with \"shared\"");
+    if (p->needs & h->config.lacks & EBSP_CAN_RANKED)
+        return refuse(h, "trains parts of the network");
     if (p->needs & h->config.lacks & EBSP_CAN_BITS)
         return refuse(h, "chooses the bits that travel");
     if (p->needs & h->config.lacks)

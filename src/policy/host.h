@@ -192,6 +192,10 @@ int policy_host_push(struct policy_host *h, int64_t now_ns, uint32_t worker,
  * is dropped through the driver. */
 int policy_host_leave(struct policy_host *h, int64_t now_ns, uint32_t worker,
                       struct err *err);
+/* A running worker has found that its order leaves it nothing to do, as a
+ * program may.  It leaves as if the release had found no work. */
+int policy_host_finish(struct policy_host *h, int64_t now_ns, uint32_t worker,
+                       struct err *err);
 /* Delivers the timers that are due at now_ns, ordered by time, then by request.
  * Timers requested meanwhile wait for the next call. */
 int policy_host_advance(struct policy_host *h, int64_t now_ns, struct err *err);

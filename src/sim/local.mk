@@ -11,6 +11,7 @@ libebsp_a_SOURCES += \
 	src/sim/replay_follow.c \
 	src/sim/replay_impl.h \
 	src/sim/replay_mix.c \
+	src/sim/replay_program.c \
 	src/sim/replay_session.c \
 	src/sim/replay_tell.c \
 	src/sim/sim.c src/sim/sim.h \

@@ -171,13 +171,14 @@ on_policy(struct replay *p, struct err *err)
 
     if (p->has_policy)
         return jcur_fail(&p->e.at, err, "a second policy in one session");
-    if (p->l && learner_reserve(p->l, hc.max_workers, err) != 0)
+    if ((p->l ? learner_reserve(p->l, hc.max_workers, err)
+              : replay_program_open(p, hc.max_workers, err)) != 0)
         return -1;
     if (p->l && ledger_open_stages(learner_get_ledger(p->l), hc.max_workers,
                                    &hc.tasks, err) != 0)
         return -1;
     p->has_policy = true;
-    p->has_peers = p->l && p->e.policy.has_peers;
+    p->has_peers = p->e.policy.has_peers;
     if (p->l && ledger_set_peers(learner_get_ledger(p->l), p->e.policy.n_peers,
                                  p->e.policy.is_recounted, err) != 0)
         return -1;
@@ -221,7 +222,8 @@ on_end(struct replay *p, struct err *err)
                     p->result->recorded_hash)
         p->result->differs = true;
     p->over = true;
-    return p->has_peers ? ledger_undo(learner_get_ledger(p->l), err) : 0;
+    return p->l && p->has_peers ? ledger_undo(learner_get_ledger(p->l), err)
+                                : 0;
 }
 
 static int
@@ -243,6 +245,8 @@ on_idle(struct replay *p, struct err *err)
 {
     uint32_t rank;
 
+    if (p->host && p->has_peers && !p->l)
+        return replay_on_finish(p, err);
     if (p->host)
         return on_action(p, err);
     if (replay_get_rank(p, &rank, err) != 0)
@@ -334,6 +338,8 @@ read_event(struct replay *p, struct err *err)
             return -1;
     if (r == 0)
         p->at_end = p->over = true;
+    if (r == 1 && job_is_program(p->c->job))
+        replay_program_follow(p);
     return r < 0 ? -1 : 0;
 }
 

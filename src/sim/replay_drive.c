@@ -138,7 +138,7 @@ drive_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
                 err) != 0)
         return -1;
     if (!p->l)
-        return replay_follow(p, err);
+        return 0;
     if (learner_commit(p->l, weight, pushes, is_covered, &lr, err) != 0 ||
         compare(p, REPLAY, "lr", v->lr, lr, err) != 0)
         return -1;
@@ -304,7 +304,8 @@ drive_get_progress(void *ctx, uint32_t worker)
     const struct replay *p = ctx;
 
     return p->l ? ledger_get_progress(learner_get_ledger(p->l), worker)
-                : ledger_get_program_progress(p->job, p->result->samples);
+                : ledger_get_program_progress(p->job, p->result->samples +
+                                                          p->program.carried);
 }
 
 const struct policy_host_driver replay_driver = {

@@ -38,11 +38,11 @@ static int
 read_members(const struct replay *p, struct exchange *x, struct err *err)
 {
     for (struct exchange_member *m = x->member; m < x->member + x->n; m++) {
-        if (m->worker >= learner_get_workers(p->l))
+        if (p->l && m->worker >= learner_get_workers(p->l))
             return jcur_fail(&p->e.at, err, "there is no worker %u", m->worker);
         m->is_lost = event_lists(&p->e, "without", m->worker);
-        m->is_blank =
-            !m->is_lost && !learner_get_order(p->l, m->worker)->has_replica;
+        m->is_blank = p->l && !m->is_lost &&
+                      !learner_get_order(p->l, m->worker)->has_replica;
     }
     return 0;
 }
@@ -89,7 +89,7 @@ repeat(struct replay *p, struct exchange *recorded, struct err *err)
         return replay_fail_edges(p, err);
     if (read_cuts(p, x, err) != 0 ||
         (p->host && replay_take_time(p, err) != 0) ||
-        learner_exchange(p->l, x, err) != 0 ||
+        (p->l && learner_exchange(p->l, x, err) != 0) ||
         replay_skip_update(p, 0, err) != 0)
         return -1;
     if (!p->host)

@@ -168,13 +168,8 @@ follow_drop(struct replay *p, struct err *err)
 int
 replay_follow(struct replay *p, struct err *err)
 {
-    if (!p->l) { /* of programs: it only counts */
-        if (p->e.kind == EVENT_COMMIT) {
-            p->result->updates++;
-            p->result->samples += (uint64_t)p->e.commit.samples;
-        }
+    if (!p->l)
         return 0;
-    }
     switch (p->e.kind) {
     case EVENT_ADD:
         return follow_add(p, err);

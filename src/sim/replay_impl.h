@@ -2,7 +2,8 @@
 /* Private to the replay: replay.c reads the recording, replay_session.c begins
  * each session of the run, replay_tell.c delivers the recorded events to the
  * policy, replay_drive.c carries out the policy's actions; without a policy
- * replay_follow.c carries out the recorded ones. */
+ * replay_follow.c carries out the recorded ones.  For a program, whose
+ * gradients are lost, replay_program.c only counts. */
 #ifndef EBSP_SIM_REPLAY_IMPL_H
 #define EBSP_SIM_REPLAY_IMPL_H
 
@@ -27,17 +28,24 @@ struct session {
     int64_t next; /* `version` of the next session that trained */
 };
 
+struct replay_program {
+    struct replay_worker *worker; /* [n_workers] */
+    uint32_t n_workers;
+    uint64_t carried; /* samples, by all workers */
+};
+
 struct replay {
     const struct replay_config *c;
     struct replay_result *result;
     const struct job *job; /* of this session */
     struct job *own_job; /* the same, if it differs from the newest session's */
     struct learner *l;   /* NULL for programs, whose gradients are lost */
-    struct session *session; /* [n_runs + 1]; 0: before the first "run" */
-    uint32_t n_runs;         /* "run" events in the recording */
-    uint32_t i_run;          /* those that were passed */
-    struct session *now;     /* the one at hand; NULL: none has begun */
-    struct snapshot *kept;   /* that the next session resumes from, or NULL */
+    struct replay_program program; /* takes the place of `l` then */
+    struct session *session;       /* [n_runs + 1]; 0: before the first "run" */
+    uint32_t n_runs;               /* "run" events in the recording */
+    uint32_t i_run;                /* those that were passed */
+    struct session *now;           /* the one at hand; NULL: none has begun */
+    struct snapshot *kept; /* that the next session resumes from, or NULL */
     struct policy_lib lib;
     struct policy_host *host; /* NULL: the recorded actions are followed */
     bool has_policy;          /* the "policy" event was read */
@@ -93,8 +101,17 @@ int replay_on_ready(struct replay *p, struct err *err);
 int replay_on_leave(struct replay *p, struct err *err);
 int replay_on_recover(struct replay *p, struct err *err);
 int replay_on_wake(struct replay *p, struct err *err);
+int replay_on_finish(struct replay *p, struct err *err);
 int replay_on_gather(struct replay *p, struct err *err);
 int replay_on_exchange(struct replay *p, struct err *err);
+
+/* replay_program.c */
+int replay_program_open(struct replay *p, uint32_t n_workers, struct err *err);
+void replay_program_close(struct replay *p);
+/* Counts the event that has just been read. */
+void replay_program_follow(struct replay *p);
+/* Returns the samples that the worker's last push stands for. */
+uint64_t replay_program_count_pushed(const struct replay *p, uint32_t rank);
 
 /* Carries out the current event, which is an action. */
 int replay_follow(struct replay *p, struct err *err);

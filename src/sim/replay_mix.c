@@ -75,13 +75,14 @@ carry_out(struct replay *p, struct mix *m, struct err *err)
     for (size_t i = 0; i < m->n; i++) {
         uint32_t rank = m->member[i].worker;
 
-        if (rank >= learner_get_workers(p->l) ||
-            order_is_pending(learner_get_order(p->l, rank)))
+        if (p->l && (rank >= learner_get_workers(p->l) ||
+                     order_is_pending(learner_get_order(p->l, rank))))
             return jcur_fail(&p->e.at, err, "worker %u is not held", rank);
         m->member[i].is_lost = event_lists(&p->e, "without", rank);
     }
-    if ((m->steps > 0 && replay_check_shared(p, &p->e.mix.shared, err) != 0) ||
-        learner_mix(p->l, m, err) != 0)
+    if (p->l &&
+        ((m->steps > 0 && replay_check_shared(p, &p->e.mix.shared, err) != 0) ||
+         learner_mix(p->l, m, err) != 0))
         return -1;
     return mix_count_givers(m) > 0
                ? replay_skip_update(p, mix_count_givers(m), err)
@@ -92,11 +93,8 @@ int
 replay_mix(struct replay *p, struct mix *of_policy, struct err *err)
 {
     struct mix recorded = {0};
-    int r;
+    int r = read_mix(p, &recorded, err);
 
-    if (!p->l)
-        return jcur_fail(&p->e.at, err, "programs do not mix");
-    r = read_mix(p, &recorded, err);
     if (r == 0 && of_policy && !is_same(of_policy, &recorded))
         r = replay_fail_edges(p, err);
     if (r == 0)

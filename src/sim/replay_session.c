@@ -235,6 +235,7 @@ replay_end_session(struct replay *p)
     policy_host_free(p->host);
     policy_lib_close(&p->lib);
     learner_free(p->l);
+    replay_program_close(p);
     free_job(p->own_job);
     p->host = NULL;
     p->l = NULL;

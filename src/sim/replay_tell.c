@@ -99,13 +99,13 @@ push_of_program(struct replay *p, uint32_t rank, struct err *err)
 {
     const struct event_push *v = &p->e.push;
     double norm = v->total > 0 ? 0 : v->norm; /* lockstep measures none */
-    struct policy_host_push push = {.samples = (uint64_t)v->samples,
-                                    .steps = v->steps,
+    struct policy_host_push push = {.steps = v->steps,
                                     .compute_ns = llround(v->compute_s * 1e9),
                                     .away_ns = llround(v->away_s * 1e9),
                                     .loss = isnan(v->loss) ? 0 : v->loss,
                                     .gradient_norm = norm,
-                                    .distance = norm,
+                                    .distance =
+                                        v->distance > 0 ? v->distance : norm,
                                     .bytes = (uint64_t)v->bytes,
                                     .transfer_ns = llround(v->transfer_s * 1e9),
                                     .share = {.total = v->total,
@@ -113,7 +113,10 @@ push_of_program(struct replay *p, uint32_t rank, struct err *err)
                                               .most = v->most,
                                               .flags = v->share_flags}};
 
-    return p->host ? policy_host_push(p->host, p->now_ns, rank, &push, err) : 0;
+    if (!p->host)
+        return 0;
+    push.samples = replay_program_count_pushed(p, rank);
+    return policy_host_push(p->host, p->now_ns, rank, &push, err);
 }
 
 /* The push of an order with a time limit tells how much to compute. */
@@ -213,6 +216,17 @@ replay_on_leave(struct replay *p, struct err *err)
     return replay_take_time(p, err) == 0
                ? policy_host_leave(p->host, p->now_ns, rank, err)
                : -1;
+}
+
+/* An "idle" that answers no release: a program has found nothing to do. */
+int
+replay_on_finish(struct replay *p, struct err *err)
+{
+    uint32_t rank;
+
+    if (take_rank(p, POLICY_HOST_RUNNING, &rank, err) != 0)
+        return -1;
+    return policy_host_finish(p->host, p->now_ns, rank, err);
 }
 
 int

@@ -2,6 +2,7 @@
 libebsp_a_SOURCES += \
 	src/step/compressor.c src/step/compressor.h \
 	src/step/gradient_progress.c src/step/gradient_progress.h \
+	src/step/levels.c src/step/levels.h \
 	src/step/lie.c src/step/lie.h \
 	src/step/losses/imitation.c src/step/losses/imitation.h \
 	src/step/losses/objective.c src/step/losses/objective.h \

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/vec.h"
+#include "step/levels.h"
 
 #include <ebsp/policy.h>
 
@@ -37,10 +38,12 @@ copy(float **to, const float *from, size_t n, struct err *err)
 
 /* Keeps `weight` times the work of the last order. */
 static void
-settle(struct worker_model *m, float weight, size_t n)
+settle(struct worker_model *m, const struct segment *s, float weight)
 {
-    if (weight != 1)
-        for (size_t i = 0; i < n; i++)
+    if (s->is_level)
+        levels_approach(s, m->now, m->start, 1 - weight);
+    else if (weight != 1)
+        for (size_t i = s->offset; i < s->offset + s->count; i++)
             m->now[i] = m->start[i] + weight * (m->now[i] - m->start[i]);
 }
 
@@ -51,7 +54,9 @@ blend(struct worker_model *m, const struct segtab *t,
       const struct msg_terms *terms, const float *pulled)
 {
     for (const struct segment *s = t->seg; s < t->seg + t->n; s++) {
-        if (s->frozen)
+        if (s->is_level)
+            levels_approach(s, m->now, pulled, (float)terms->pulled);
+        if (s->is_level || s->frozen)
             continue;
         vec_scale(m->now + s->offset, (float)terms->own, s->count);
         vec_axpy(m->now + s->offset, (float)terms->pulled, pulled + s->offset,
@@ -89,8 +94,8 @@ worker_model_begin(struct worker_model *m, const struct segtab *t,
         rebase(m, t, *params);
         *params = m->now;
     }
-    if (m->is_pending)
-        settle(m, (float)o->terms.kept, n);
+    for (size_t i = 0; m->is_pending && i < t->n; i++)
+        settle(m, &t->seg[i], (float)o->terms.kept);
     m->is_pending = false;
     if (o->terms.own > 0) {
         if (!m->now || *params == m->now)

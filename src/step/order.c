@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/vec.h"
+#include "step/levels.h"
 
 #include <ebsp/policy.h>
 
@@ -263,6 +264,69 @@ echo_zeros(struct step_order *s)
 static const struct step_kind whole_contribution = {
     .begin = begin_whole, .echo = echo_zeros, .end = end_push};
 
+/* ---- a delivered movement that stays in the worker's own model ----------- */
+
+/* The computing code works on a copy, so the model is here when a mix needs it.
+ * An order without steps is answered from the model alone. */
+static int
+begin_moved_model(struct step_order *s, struct err *err)
+{
+    s->result.is_long =
+        s->message->contribution > EBSP_PUSH_DELTA || s->message->n_steps == 0;
+    return begin_push(s, err);
+}
+
+static int
+end_moved_model(struct step_order *s, struct err *err)
+{
+    const struct msg_order *o = s->message;
+    struct step_state *w = s->state;
+    const float *base =
+        o->contribution == EBSP_PUSH_MODEL ? w->model.base : NULL;
+
+    if (o->contribution == EBSP_PUSH_GRADIENT)
+        return end_push(s, err);
+    if (o->n_steps > 0)
+        levels_add_movement(s->t, w->model.now, w->push);
+    s->result.distance =
+        worker_model_end(&w->model, s->t, o->contribution, w->push);
+    levels_copy(s->t, w->push, w->model.now);
+    return complete_push(s, base, err);
+}
+
+static const struct step_kind moved_model = {
+    .begin = begin_moved_model, .echo = echo_zeros, .end = end_moved_model};
+
+static int
+begin_moved_replica(struct step_order *s, struct err *err)
+{
+    (void)err;
+    s->state->params = replica_load(&s->state->replica);
+    return 0;
+}
+
+static int
+end_moved_replica(struct step_order *s, struct err *err)
+{
+    replica_move(&s->state->replica, s->state->push, s->result.n_steps,
+                 s->message->lr);
+    return end_replica(s, err);
+}
+
+static const struct step_kind moved_replica = {
+    .begin = begin_moved_replica, .echo = echo_zeros, .end = end_moved_replica};
+
+/* A model is kept from the first order on that needs one. */
+static const struct step_kind *
+choose_delivered(const struct step_order *s)
+{
+    if (s->state->replica.work)
+        return &moved_replica;
+    return s->message->contribution > EBSP_PUSH_DELTA || s->state->model.now
+               ? &moved_model
+               : &whole_contribution;
+}
+
 /* ---- an order of any kind ------------------------------------------------ */
 
 int
@@ -294,7 +358,7 @@ choose_kind(const struct step_order *s)
     const struct msg_order *o = s->message;
 
     if (s->delivery == STEP_CONTRIBUTION)
-        return &whole_contribution;
+        return choose_delivered(s);
     if (s->state->replica.work)
         return &replica_steps;
     if (o->contribution != EBSP_PUSH_GRADIENT)
@@ -392,6 +456,13 @@ step_order_end(struct step_order *s, struct err *err)
         s->state->params = NULL;
     }
     return r;
+}
+
+void
+step_order_abandon(struct step_order *s)
+{
+    if (s->state->replica.work)
+        replica_add(&s->state->replica, 0);
 }
 
 const float *

@@ -22,8 +22,10 @@ struct err;
 /* What the code that computes delivers between begin and end. */
 enum step_delivery {
     STEP_GRADIENTS, /* the gradient of each step */
-    /* The whole contribution: a gradient, or the movement of a model that the
-     * computing code keeps and steps itself. */
+    /* The work of all steps: a gradient, or the movement of a model that the
+     * computing code steps itself.  If the worker has a model of its own
+     * (step_state_has_model), that code has to start each order from the
+     * parameters that step_order_begin returns. */
     STEP_CONTRIBUTION
 };
 
@@ -61,8 +63,8 @@ void step_order_release(struct step_order *s); /* an all-zero struct is fine */
 bool step_order_reads_params(const struct msg_order *o);
 /* Begins an order of the worker that owns `state`, and borrows both.  subnet:
  * the tensors of the subnet that the order is for, or NULL.  Returns the
- * parameters to compute on, or NULL after a failure.  An order that is given up
- * needs no end. */
+ * parameters to compute on, or NULL after a failure.  An order that is lost
+ * with its connection needs no end. */
 const float *step_order_begin(struct step_order *s, struct step_state *state,
                               const struct msg_order *o,
                               const struct segtab *subnet, struct err *err);
@@ -83,6 +85,10 @@ void step_order_echo(struct step_order *s);
 /* Completes state->push, compresses it if the job asks for that, and sets the
  * norm and the distance of the result. */
 int step_order_end(struct step_order *s, struct err *err);
+/* Takes the place of step_order_end if no step was taken, and nothing is
+ * pushed.
+ */
+void step_order_abandon(struct step_order *s);
 
 /* After the end of an order with an overlap, the steps of that overlap go
  * between these two calls.  The first returns what step_order_begin does.  The

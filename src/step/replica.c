@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/vec.h"
+#include "step/levels.h"
 
 #include <math.h>
 #include <string.h>
@@ -122,14 +123,16 @@ replica_begin(struct replica *r, const float *pulled, bool is_fresh,
                                : "there is no model to keep");
     if (pulled && pull(r, pulled, err) != 0)
         return -1;
-    if (is_fresh || !r->optim) {
+    if (!job_is_program(r->job) && (is_fresh || !r->optim)) {
         optim_free(r->optim);
         r->optim = optim_new(&r->job->optim, r->t, err);
+        if (!r->optim)
+            return -1;
     }
     r->ordered = (struct replica_rates){0};
     r->start = r->model;
     r->work = replica_find_spare(r, err);
-    return r->optim && r->work ? 0 : -1;
+    return r->work ? 0 : -1;
 }
 
 const float *
@@ -173,6 +176,15 @@ replica_step(struct replica *r, float *gradient, double lr)
     r->ordered.n++;
 }
 
+void
+replica_move(struct replica *r, const float *movement, uint32_t steps,
+             double lr)
+{
+    levels_add_movement(r->t, r->work, movement);
+    r->ordered.sum += lr * steps;
+    r->ordered.n += steps;
+}
+
 double
 replica_measure(const struct replica *r)
 {
@@ -204,9 +216,13 @@ add_on_top(struct replica *r, float weight)
 {
     for (const struct segment *s = r->t->seg; s < r->t->seg + r->t->n; s++) {
         const float *from = s->kind == SEGMENT_STAT ? r->model : r->start;
+        const void *before = r->start + s->offset, *after = r->work + s->offset;
 
-        vec_add_difference(r->model + s->offset, weight, r->work + s->offset,
-                           from + s->offset, s->count);
+        if (!s->is_level)
+            vec_add_difference(r->model + s->offset, weight, after,
+                               from + s->offset, s->count);
+        else if (memcmp(before, after, s->count * sizeof(float)) != 0)
+            levels_approach(s, r->model, r->work, weight);
     }
 }
 

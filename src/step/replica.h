@@ -97,6 +97,10 @@ int replica_begin(struct replica *r, const float *pulled, bool is_fresh,
 const float *replica_load(struct replica *r);
 /* Takes one step with this gradient, which it overwrites. */
 void replica_step(struct replica *r, float *gradient, double lr);
+/* Takes the place of replica_step for a program, which has its own optimizer:
+ * adds the movement of its steps (step/levels.h). */
+void replica_move(struct replica *r, const float *movement, uint32_t steps,
+                  double lr);
 double replica_measure(const struct replica *r);
 /* Makes the model that the order begins with the anchor. */
 int replica_set_anchor(struct replica *r, struct err *err);

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "base/vec.h"
+#include "step/levels.h"
 
 #include <ebsp/policy.h>
 
@@ -30,7 +31,7 @@ replica_get_key(const struct replica *r, uint32_t rank)
 
 /* CHOCO (Koloskova, Stich, Jaggi, 2019): after = before + C(model - before).
  * What compression leaves out stays in that difference, so the codec's own
- * error feedback starts empty each time. */
+ * error feedback starts empty each time.  Levels travel as their values. */
 static int
 pack(struct replica *r, struct err *err)
 {
@@ -51,12 +52,14 @@ pack(struct replica *r, struct err *err)
     if (!memory)
         return -1;
     vec_sub(k->after, r->model, k->before, n);
+    levels_copy(r->t, k->after, r->model);
     k->n_bytes = codec_encode(r->codec, memory, key, 0, n, k->after, k->bytes);
     codec_memory_free(memory);
     if (codec_decode(r->codec, key, 0, n, k->bytes, k->n_bytes, k->after,
                      err) != 0)
         return -1;
     vec_add(k->after, k->before, n);
+    levels_copy(r->t, k->after, r->model);
     return 0;
 }
 
@@ -107,6 +110,7 @@ replica_sum(struct replica *r, const struct replica_term *term, size_t n,
             (i == 0 ? vec_set_scaled
                     : vec_axpy)(r->sum + at, (float)term[i].weight,
                                 term[i].v + (at - first), vec_block(at, end));
+    levels_keep_equal(r->t, r->sum, term, n, first, end);
 }
 
 /* ---- AdaGossip (Aketi, Hashemi, Roy, 2024) ---- */
@@ -199,7 +203,7 @@ complete(struct replica *r)
 
         if (s->frozen) /* even a mean of equal numbers is rounded */
             keep_old(r, at, at + n);
-        else if (s->kind != SEGMENT_STAT || !is_packed(r))
+        else if (!s->is_level && (s->kind != SEGMENT_STAT || !is_packed(r)))
             (is_adaptive(r) ? damp_adaptively : damp)(r, at, n);
     }
     if (is_adaptive(r) && r->mix.end == 1)

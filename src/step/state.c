@@ -27,6 +27,12 @@ step_state_has_params(const struct step_state *s)
     return s->params || s->replica.work;
 }
 
+bool
+step_state_has_model(const struct step_state *s)
+{
+    return s->model.now || s->replica.model;
+}
+
 void
 step_state_reset(struct step_state *s)
 {

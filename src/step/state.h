@@ -41,6 +41,8 @@ void step_state_release(struct step_state *s);
 void step_state_lend_push(struct step_state *s, void *memory);
 /* Returns whether the next order has parameters to compute on. */
 bool step_state_has_params(const struct step_state *s);
+/* Returns whether the worker has a model or a replica of its own. */
+bool step_state_has_model(const struct step_state *s);
 /* Drops what earlier orders have left behind: the momentum of local steps, an
  * overlap and the residual of compression.  This is due when an order is
  * repeated, and when a worker reconnects, because the coordinator treats it as

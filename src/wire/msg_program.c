@@ -152,7 +152,7 @@ msg_get_used(struct msg_used *m, const void *p, size_t n, struct err *err)
     m->settings = take(&r, (size_t)m->n_groups * SETTING_BYTES);
     m->absent = rd_skip(&r, m->n_tensors);
     m->notice = rd_skip(&r, m->notice_size);
-    return check(rd_done(&r) && kind <= MSG_USED_IN_VAIN && m->away_ns >= 0 &&
+    return check(rd_done(&r) && kind <= MSG_USED_ENDED && m->away_ns >= 0 &&
                      m->weight >= 0 && m->notice_size <= WIRE_MAX_NOTICE,
                  MSG_USED, err);
 }

@@ -56,7 +56,8 @@ struct msg_ask {
 enum msg_used_kind {
     MSG_USED_PUSHED,  /* the next PUSH stands for them */
     MSG_USED_SKIPPED, /* they are done without one, and so is the order */
-    MSG_USED_IN_VAIN  /* before READY: their push was lost with a connection */
+    MSG_USED_IN_VAIN, /* before READY: their push was lost with a connection */
+    MSG_USED_ENDED    /* like SKIPPED; the agent stays without its program */
 };
 
 struct msg_setting {

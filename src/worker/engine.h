@@ -34,6 +34,9 @@ struct engine {
 
     /* Returns whether it is still being set up, or has an order. */
     bool (*is_busy)(const struct worker *w);
+    /* Returns whether the next order only brings the final parameters.  May be
+     * NULL. */
+    bool (*is_finishing)(const struct worker *w);
     /* Starts an order on w->state.params, of which the first `have` floats have
      * arrived.  Takes ownership of o->step. */
     void (*order)(struct worker *w, const struct msg_order *o, size_t have);

@@ -268,17 +268,15 @@ stall_mix() {
     live local:steps=3 --servers 2 --set outer.lr=0.5
 }
 
-@test "programs make local steps, but do not keep them" {
+@test "programs make local steps" {
     local spec client=$EBSP_BUILDDIR/tests/tools/client
-    for spec in local:epochs=0.3,from=0.3,state=fresh local:limit=1 fedbuff:k=2,steps=3; do
+    for spec in local:epochs=0.3,from=0.3,state=fresh local:{limit=1,cycle=0.5} fedbuff:k=2,steps=3; do
         rm -rf run
-        expect 0 run -r run -n 2 -p $spec --set outer.momentum=0.3 "$client" epochs=4
+        expect 0 run -r run -n 2 -p "$spec" --set outer.momentum=0.3 "$client" epochs=4
         json_true run/summary.json '.samples == 400'
         expect 0 replay run
         stdout_has 'all as recorded'
     done
-    expect 7 run -n 2 -p local:cycle=0.5 "$client"
-    stderr_has 'a program pushes all of it'
 }
 
 @test "an option that has no effect gets a warning" {

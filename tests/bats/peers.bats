@@ -281,7 +281,7 @@ has_two_cuts() { (($(grep -c '"cut":\[\[[01],[01]\]\]' run/events.jsonl) >= 2));
     blobs_job k.json 'del(.batch) | .global_batch = 40 | .optimizer.clip_norm = 1'
     expect 0 train k.json -r k -p gossip
     stderr_has "clip_norm acts on each worker's own part"
-    run ! ebsp run -r d -p adpsgd -- true
+    run ! ebsp run -r d -p adpsgd --servers 2 -- true
     [[ $output == *"lets workers exchange their models"* ]]
 }
 
@@ -297,8 +297,9 @@ has_two_cuts() { (($(grep -c '"cut":\[\[[01],[01]\]\]' run/events.jsonl) >= 2));
     expect 0 train j.json -p gossip:control=1 --dry-run
     expect 7 train j.json -p gossip:share=0.5,degree=2 --dry-run
     for policy in gossip local:via=worker salf; do
-        expect 7 run -p "$policy" --dry-run -- true
+        expect 7 run -p "$policy" --servers 2 --dry-run -- true
     done
+    expect 7 run -p salf --dry-run -- true
 }
 
 @test "a run that diverges says so" {

@@ -180,7 +180,7 @@ setup() { program_setup; }
 
 @test "a run whose first order is refused resumes with another policy" {
     # Only the program knows that these epochs have too many steps for one order.
-    expect 7 run -r run -n 2 -p local:epochs=400 ./client samples=400
+    expect 7 run -r run -n 2 -p local:epochs=400 --servers 1 ./client samples=400
     stderr_has "leaves work with the workers"
     local refusal=$stderr
     expect 0 run --resume run -p bsp

@@ -16,7 +16,7 @@ own_policy() {
     cat >own.c <<'EOF'
 #include <ebsp/policy.h>
 #include <stdlib.h>
-struct own { const struct ebsp_host *host; int pushes; };
+struct own { const struct ebsp_host *host; int pushes, orders[2]; };
 static void *create(const struct ebsp_host *host)
 {
     struct own *self = calloc(1, sizeof *self);
@@ -62,8 +62,7 @@ EOF
 @test "a user's plugin is refused for a program before that starts" {
     local case
     for case in 'a.batch = 7:chooses the size' 'a.steps = 2:adds up gradients' \
-        'a.contribution = EBSP_PUSH_MODEL:asks for whole models' \
-        'a.contribution = EBSP_PUSH_LOCAL:leaves work with the workers'; do
+        'a.contribution = EBSP_PUSH_MODEL:asks for whole models'; do
         own_policy "${case%:*}"
         expect 7 run -r run -n 2 -p ./own.so -- touch started
         stderr_has "${case#*:}"
@@ -72,6 +71,13 @@ EOF
     done
     expect 7 check -n 2 -p ./own.so -- touch started
     [ ! -e run ] && [ ! -e started ]
+}
+
+@test "a plugin cannot go on from a model that only the program has" {
+    own_policy 'a.contribution = self->orders[worker]++ ? EBSP_PUSH_LOCAL : EBSP_PUSH_DELTA,'\
+' a.flags = EBSP_RELEASE_KEEP'
+    expect 7 run -r run -n 2 -p ./own.so "$EBSP_BUILDDIR/tests/tools/client"
+    stderr_has "after a delta and before a pull"
 }
 
 @test "a user's plugin is refused for parameter servers before they start" {

@@ -99,6 +99,7 @@ on_bad_push(struct worker_slot *w)
 {
     if (!w->order.has_replica)
         return false;
+    CALL_OPTIONAL(w->coordinator->engine->pass_on, w);
     coordinator_worker_cut(w->coordinator, w, "its push was rejected");
     return true;
 }

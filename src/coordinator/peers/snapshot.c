@@ -81,11 +81,12 @@ peering_grant(struct coordinator *co)
     bool finishes = (p->requests & REQUEST_FINISH) && ledger_is_computed(l);
 
     p->is_granting = true;
-    if (l->unsaved.n > 0 || (finishes && !ledger_is_done(l))) {
+    if (batch_list_get_samples(&l->unsaved) > 0 ||
+        (finishes && !ledger_is_done(l))) {
         fail_uncollected(co);
     } else if (finishes || (p->requests & REQUEST_STOP)) {
-        coordinator_begin_ending(co,
-                                 p->requests & REQUEST_STOP ? p->why : NULL);
+        coordinator_begin_ending(
+            co, p->requests & REQUEST_STOP && *p->why ? p->why : NULL);
     } else {
         if (p->requests & REQUEST_EVALUATION)
             coordinator_evaluate(co, false);
@@ -103,16 +104,17 @@ void
 peering_describe_loss(struct coordinator *co, const struct worker_slot *w)
 {
     const struct batch_list *unsaved = &co->ledger.unsaved;
+    uint64_t samples = batch_list_get_samples(unsaved);
 
-    if (unsaved->n == 0 ||
+    if (samples == 0 ||
         (w && !(w->order.has_replica && co->ledger.n_replicas == 1)))
         return;
     co->n_given_back += unsaved->n;
-    events_uint(co->c.events, "undone", unsaved->samples);
+    events_uint(co->c.events, "undone", samples);
     log_warn(co->c.log, "run",
              "the workers' models are lost: the %llu samples since the last "
              "evaluation or checkpoint count as not done",
-             (unsigned long long)unsaved->samples);
+             (unsigned long long)samples);
 }
 
 /* Submits the models of the first "eval_workers" ranks. */

@@ -5,20 +5,31 @@
 
 #define FINISH_S 30 /* seconds for a program to finish after a user's stop */
 
+#define ENDED "its program has ended"
+
+/* Without a known end, programs finish their loops one after the other. */
+static bool
+has_known_end(const struct coordinator *co)
+{
+    return !program_has_own_data(co) && co->c.job->epochs != PROGRAM_ENDLESS;
+}
+
 /* The program has ended without an error while the run trains.  If it is the
  * lead, it has stopped early, and the run has to end, too. */
 static void
-leave_early(struct worker_slot *w)
+note_early_end(const struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
 
-    /* Without a known end, programs finish their loops one after the other. */
-    if (w->rank == co->lead && !program_has_own_data(co) &&
-        co->c.job->epochs != PROGRAM_ENDLESS)
-        co->program.lead_has_ended = true;
-    slot_detach(w);
-    program_forget(w);
-    coordinator_leave_policy(co, w, "its program has ended");
+    co->program.lead_has_ended |= w->rank == co->lead && has_known_end(co);
+}
+
+static void
+follow_lead(struct coordinator *co)
+{
+    if (co->program.lead_has_ended && co->phase == COORDINATOR_TRAINING)
+        coordinator_begin_ending(
+            co, "the evaluating program has ended before its last epoch");
 }
 
 int
@@ -29,16 +40,40 @@ program_on_bye(struct worker_slot *w, const struct frame_head *h,
 
     if (slot_read_bye(w, h, body, err) != 0)
         return -1;
-    if (co->phase == COORDINATOR_TRAINING && w->state != SLOT_STOPPING)
-        leave_early(w);
+    if (co->phase == COORDINATOR_TRAINING && w->state != SLOT_STOPPING) {
+        note_early_end(w);
+        slot_detach(w);
+        program_forget(w);
+        coordinator_leave_policy(co, w, ENDED);
+    }
     coordinator_worker_left(co, w);
-    if (co->program.lead_has_ended && co->phase == COORDINATOR_TRAINING)
-        coordinator_begin_ending(
-            co, "the evaluating program has ended before its last epoch");
+    follow_lead(co);
     coordinator_settle(co);
     return 0;
 }
 
+/* A worker whose program drops out of a run that goes on is dismissed, because
+ * its aging model would stay a part of the mean. */
+void
+program_on_ended(struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+
+    note_early_end(w);
+    if (has_known_end(co) && !co->program.lead_has_ended) {
+        program_forget(w);
+        slot_stop(w);
+        coordinator_leave_policy(co, w, ENDED);
+        return;
+    }
+    w->program.is_finished = w->program.has_ended = true;
+    program_take_back(w);
+    program_withdraw(w, ENDED);
+    follow_lead(co);
+}
+
+/* The policy may still collect the work of a finished program.  Among peers the
+ * end then waits for a snapshot. */
 bool
 program_end_if_done(struct coordinator *co)
 {
@@ -46,14 +81,16 @@ program_end_if_done(struct coordinator *co)
         const struct worker_slot *w = &co->slot[i];
 
         if (w->state >= SLOT_EXPECTED && w->state <= SLOT_CUT &&
-            !w->program.is_finished)
+            (!w->program.is_finished || w->state == SLOT_READY))
             return false;
     }
+    if (co->ledger.has_peers && !policy_host_is_drained(co->host))
+        return false;
     coordinator_begin_ending(
         co, co->c.job->epochs == PROGRAM_ENDLESS
                 ? NULL
                 : "the programs have ended before their last epoch");
-    return true;
+    return co->phase != COORDINATOR_TRAINING;
 }
 
 /* After the training a program tests and saves, for as long as it likes unless

@@ -137,6 +137,7 @@ const struct engine_ops program_engine = {
     .take = program_deal,
     .get_key = program_get_key,
     .amend_order = program_amend_order,
+    .on_fetch = program_on_fetch,
     .describe_order = program_describe_order,
     .long_step_level = LOG_INFO, /* a script may test and save between steps */
 
@@ -144,6 +145,7 @@ const struct engine_ops program_engine = {
     .describe_push = program_describe_push,
     .accept = program_accept,
     .blame_data = program_blame_data,
-    .retry = program_pass_on,
+    .retry = program_retry,
+    .pass_on = program_pass_on,
     .on_late_push = program_on_late_push,
 };

@@ -83,6 +83,7 @@ take_first(struct worker_slot *w, const struct jcur *root, struct err *err)
     struct run_program *p = &co->program;
 
     if (take_model(co, root, err) != 0 ||
+        ledger_set_policy(&co->ledger, co->host, err) != 0 ||
         dealer_init(&p->dealer, co->ledger.assign, co->n_slots, err) != 0 ||
         ASK_OPTIONAL(co->placement->on_model, co, err) != 0) {
         coordinator_fail(co, err);
@@ -97,13 +98,14 @@ take_first(struct worker_slot *w, const struct jcur *root, struct err *err)
 }
 
 /* During an overlap a program writes its memory for pushes while the last one
- * still counts, so the coordinator cannot read them there. */
+ * still counts, so the coordinator cannot read them there.  Nor can a snapshot
+ * of a replica go there, because it does not wait for the program. */
 static int
 alloc_push(struct worker_slot *w, struct err *err)
 {
     const struct coordinator *co = w->coordinator;
 
-    return policy_host_overlaps(co->host)
+    return policy_host_overlaps(co->host) || co->ledger.has_peers
                ? vec_need(&w->push, co->t->n_floats, err)
                : slot_alloc_push(w, err);
 }
@@ -222,20 +224,29 @@ program_on_cut(struct worker_slot *w)
 }
 
 void
+program_take_back(struct worker_slot *w)
+{
+    struct prefetch_queue *q = program_get_queue(w);
+    struct err err = ERR_INIT;
+
+    q->takes_part = false;
+    if (dealer_give_back(&w->coordinator->program.dealer, w->rank, q->n,
+                         &err) != 0)
+        coordinator_fail(w->coordinator, &err);
+}
+
+void
 program_forget(struct worker_slot *w)
 {
-    struct dealer *d = &w->coordinator->program.dealer;
-    struct err err = ERR_INIT;
     struct prefetch_queue *q;
 
-    if (!d->queue)
+    if (!w->coordinator->program.dealer.queue)
         return;
     if (w->coordinator->program.giver == w)
         slot_detach(w); /* its values may be arriving in the store */
     program_on_cut(w);
+    program_take_back(w);
     q = program_get_queue(w);
-    if (dealer_give_back(d, w->rank, q->n, &err) != 0)
-        coordinator_fail(w->coordinator, &err);
     *q = (struct prefetch_queue){.v = q->v, .cap = q->cap};
     w->program = (struct slot_program){0};
     w->may_finish = false;

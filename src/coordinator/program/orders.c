@@ -31,6 +31,8 @@ choose_lead(struct coordinator *co)
         const struct worker_slot *w = &co->slot[i];
         bool is_there = w->state == SLOT_READY || w->state == SLOT_IDLE;
 
+        if (w->program.has_ended)
+            continue;
         if (w->program.has_trained &&
             (is_there || co->phase == COORDINATOR_TRAINING)) {
             co->lead = i;
@@ -51,11 +53,18 @@ program_has_rounds(const struct coordinator *co)
            (b->flags & EBSP_BOUND_GAP);
 }
 
+/* Returns the steps of all workers, also those that they still carry. */
+static uint64_t
+count_steps_done(const struct coordinator *co)
+{
+    return co->ledger.steps + co->ledger.carried_reported.steps;
+}
+
 /* A round is a step of each worker, also of one that has missed it. */
 static uint64_t
 count_steps_each(const struct coordinator *co)
 {
-    uint64_t mean = co->ledger.steps / co->c.job->workers;
+    uint64_t mean = count_steps_done(co) / co->c.job->workers;
     uint64_t rounds =
         program_has_rounds(co) ? store_get_version(co->ledger.store) : 0;
 
@@ -73,7 +82,7 @@ send_deal(struct worker_slot *w, uint32_t flags)
     struct buf body = BUF_INIT(FRAME_MAX_BODY);
     struct msg_deal m = {.flags = flags,
                          .steps = p->steps,
-                         .steps_done = co->ledger.steps,
+                         .steps_done = count_steps_done(co),
                          .steps_each = count_steps_each(co),
                          .workers =
                              coordinator_count(co, SLOT_READY, SLOT_IDLE),
@@ -96,13 +105,17 @@ send_deal(struct worker_slot *w, uint32_t flags)
 }
 
 static void
+number_order(struct worker_slot *w)
+{
+    w->order.iteration++;
+    w->order.version = store_get_version(w->coordinator->ledger.store);
+}
+
+static void
 begin_order(struct worker_slot *w, uint32_t flags)
 {
-    const struct ledger *l = &w->coordinator->ledger;
-
-    w->order.iteration++;
-    w->order.version = store_get_version(l->store);
-    w->program.samples = ledger_get_samples(l);
+    number_order(w);
+    w->program.samples = ledger_get_samples(&w->coordinator->ledger);
     send_deal(w, flags);
 }
 
@@ -111,7 +124,7 @@ begin_order(struct worker_slot *w, uint32_t flags)
 bool
 program_has_work(const struct worker_slot *w)
 {
-    if (program_has_own_data(w->coordinator))
+    if (w->program.is_finished || program_has_own_data(w->coordinator))
         return !w->program.is_finished;
     return program_get_queue(w)->n > 0 ||
            assign_has(w->coordinator->ledger.assign, 0);
@@ -154,30 +167,72 @@ count_steps(const struct job *j, const struct policy_host_release *how)
                                                               : how->steps;
 }
 
+/* Fills the prefetch queue for a release.  *steps gets the steps of the order,
+ * or 0 if there is no work for the worker. */
+static int
+deal_steps(struct worker_slot *w, const struct policy_host_release *how,
+           uint32_t *steps, struct err *err)
+{
+    const struct prefetch_queue *q = program_get_queue(w);
+    const struct slot_program *p = &w->program;
+    uint32_t per_step = p->per_step ? p->per_step : 1;
+    uint32_t n = count_steps(w->coordinator->c.job, how);
+
+    if (n < w->order.overlap) /* the program may have taken these */
+        n = w->order.overlap;
+    if (fill_queue(w, p->ahead + per_step * (n + how->overlap), err) != 0)
+        return -1;
+    if (q->n > 0 && q->n < per_step * n) /* the epoch ends */
+        n = q->n > per_step ? q->n / per_step : 1;
+    *steps = q->n > 0 || program_has_own_data(w->coordinator) ? n : 0;
+    return 0;
+}
+
+/* Returns the factor of the program's learning rate.  A step of a peer stands
+ * for an update of all, so lr_scaling applies to it. */
+static double
+get_factor(const struct ledger *l, const struct policy_host_release *how)
+{
+    if (how->contribution == EBSP_PUSH_GRADIENT)
+        return 1;
+    return how->lr_factor *
+           (l->has_peers ? ledger_rate(l, 0, ledger_count_averaged(l, how))
+                         : 1);
+}
+
+/* A worker that carries work gets an order even without steps, so that the
+ * policy can collect that work.  So does one that was lost during a MIX, of
+ * which the policy hears next. */
 int
 program_deal(struct worker_slot *w, const struct policy_host_release *how,
              bool *none, struct err *err)
 {
-    struct coordinator *co = w->coordinator;
-    const struct prefetch_queue *q = program_get_queue(w);
+    struct ledger *l = &w->coordinator->ledger;
     struct slot_program *p = &w->program;
-    uint32_t per_step = p->per_step ? p->per_step : 1;
-    uint32_t steps = count_steps(co->c.job, how);
+    bool is_lost = w->deferred.what & DEFERRED_LEAVE;
+    uint32_t steps = 0;
 
-    if (steps < w->order.overlap) /* the program may have taken these */
-        steps = w->order.overlap;
-    if (fill_queue(w, p->ahead + per_step * (steps + how->overlap), err) != 0)
+    if ((!how->keep && ledger_forget(l, &w->order, err) != 0) ||
+        (!is_lost && !p->is_finished && deal_steps(w, how, &steps, err) != 0))
         return -1;
-    *none = program_has_own_data(co) ? p->is_finished : q->n == 0;
+    *none = steps == 0 && !is_lost && (l->has_peers || !program_carries(w));
     if (*none)
         return 0;
-    p->steps = steps;
-    if (q->n > 0 && q->n < per_step * steps) /* the epoch ends */
-        p->steps = q->n > per_step ? q->n / per_step : 1;
-    p->has_trained = p->is_working = true;
+    if (!is_lost && program_follow_release(w, how, err) != 0)
+        return -1;
+    if (l->has_peers)
+        ledger_count_replica(l, &w->order);
+    w->order.is_empty = steps == 0;
     order_begin(&w->order, how);
-    w->order.lr = how->contribution == EBSP_PUSH_GRADIENT ? 1 : how->lr_factor;
-    choose_lead(co);
+    w->order.lr = get_factor(l, how);
+    p->steps = is_lost ? how->steps : steps;
+    p->is_working = !is_lost;
+    if (steps == 0) {
+        number_order(w);
+        return 0;
+    }
+    p->has_trained = true;
+    choose_lead(w->coordinator);
     begin_order(w, p->is_fresh ? MSG_DEAL_FRESH : 0);
     p->is_fresh = false;
     return 0;
@@ -188,6 +243,8 @@ program_deal(struct worker_slot *w, const struct policy_host_release *how,
 struct msg_cursor
 program_get_key(const struct worker_slot *w)
 {
+    if (program_has_empty_order(w))
+        return (struct msg_cursor){0};
     return (struct msg_cursor){0, w->rank, w->order.iteration, 1};
 }
 
@@ -197,7 +254,7 @@ program_amend_order(const struct worker_slot *w, struct msg_order *m,
 {
     for (uint32_t i = 0; i <= m->overlap; i++)
         step[i] = program_get_key(w);
-    m->n_steps = 1;
+    m->n_steps = !program_has_empty_order(w);
 }
 
 /* The mini-batches are recorded in the event of the push instead. */
@@ -256,6 +313,10 @@ program_on_answer(struct worker_slot *w)
     w->program.is_working = false;
     if (!w->may_finish)
         return;
+    /* The last order repeats the one before, but it is for the program. */
+    w->order.is_empty = false;
+    if (w->order.contribution > EBSP_PUSH_DELTA)
+        w->order.contribution = EBSP_PUSH_DELTA;
     begin_order(w, MSG_DEAL_OVER);
     if (slot_repeat(w, NULL) != 0)
         conn_close(w->conn, false);
@@ -272,6 +333,7 @@ program_let_finish(struct coordinator *co)
             continue;
         w->state = SLOT_STOPPING;
         w->may_finish = true;
+        w->deferred.what = 0; /* a MIX that waits is never completed now */
         w->program.is_working |= w->pushed; /* its numbers are still coming */
         if (!w->program.is_working)
             program_on_answer(w);

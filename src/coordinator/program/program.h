@@ -4,6 +4,7 @@
  *   engine.c  the table
  *   join.c    the programs' tensors and initial values
  *   orders.c  orders and mini-batches, to the last order
+ *   models.c  work that stays in a worker's own model, which its agent holds
  *   pushes.c  what a push stands for; the mini-batches of a bad one
  *   totals.c  sums of the programs' numbers
  *   frames.c  which frames of wire/msg_program.h may come when; TELL, REPORT
@@ -20,7 +21,10 @@ struct slot_program {
     bool is_accepted;  /* its model was accepted */
     bool has_trained;  /* it has got an order */
     bool is_working;   /* it is computing an order */
-    bool is_finished;  /* its own data are used up */
+    bool is_finished;  /* its own data are used up, or it has ended */
+    bool has_ended;    /* and its agent stays, for the worker's model */
+    bool has_model;    /* its agent holds the worker's model */
+    bool has_moved;    /* it has pushed a delta, and only it has the model */
     bool is_fresh;     /* its last push was bad */
     uint32_t ahead;    /* mini-batches that it reads in advance */
     uint32_t per_step; /* mini-batches per step in its last push; 0: one */
@@ -45,6 +49,7 @@ struct run_program {
     uint8_t notice[WIRE_MAX_NOTICE]; /* the lead's last one */
     uint32_t notice_size;
     bool was_warned;      /* about an accuracy outside of 0 to 1 */
+    bool has_local_work;  /* an order has left its work with a worker */
     bool lead_has_ended;  /* no successor may overwrite what it has saved */
     uint64_t warning[32]; /* hashes of those that programs have reported */
     unsigned n_warnings;
@@ -85,6 +90,7 @@ int program_on_values(struct worker_slot *w, const struct frame_head *h,
  * mini-batches already. */
 void program_on_cut(struct worker_slot *w);
 /* The mini-batches of its prefetch queue return to the run's queue. */
+void program_take_back(struct worker_slot *w);
 void program_forget(struct worker_slot *w);
 
 /* orders.c */
@@ -110,6 +116,21 @@ void program_on_answer(struct worker_slot *w);
 /* Programs get the final parameters as soon as they wait for an order. */
 void program_let_finish(struct coordinator *co);
 
+/* models.c */
+/* Returns whether the order has no steps.  The agent answers such an order
+ * alone, from the worker's model. */
+bool program_has_empty_order(const struct worker_slot *w);
+/* Returns whether the worker's model has work that has not flowed on. */
+bool program_carries(const struct worker_slot *w);
+/* Notes what a release does to the worker's model, before it is dealt. */
+int program_follow_release(struct worker_slot *w,
+                           const struct policy_host_release *how,
+                           struct err *err);
+int program_on_fetch(struct worker_slot *w, struct err *err);
+/* The program has taken no step for its order.  Takes the worker out of the
+ * policy, but not the work in its model out of the run. */
+void program_withdraw(struct worker_slot *w, const char *why);
+
 /* pushes.c */
 int program_on_used(struct worker_slot *w, const struct frame_head *h,
                     const void *body, struct err *err);
@@ -123,6 +144,7 @@ int program_accept(struct worker_slot *w, struct err *err);
 bool program_blame_data(struct worker_slot *w);
 /* A program cannot compute its mini-batches again, so another worker does. */
 void program_pass_on(struct worker_slot *w);
+void program_retry(struct worker_slot *w);
 
 /* totals.c */
 int program_on_total(struct worker_slot *w, const struct frame_head *h,
@@ -147,6 +169,8 @@ int program_on_tell(struct worker_slot *w, const struct frame_head *h,
 /* ending.c */
 int program_on_bye(struct worker_slot *w, const struct frame_head *h,
                    const void *body, struct err *err);
+/* The program has ended with success, and its agent has answered the order. */
+void program_on_ended(struct worker_slot *w);
 bool program_end_if_done(struct coordinator *co);
 void program_check_finishing(struct worker_slot *w, int64_t now);
 void program_on_exit(struct worker_slot *w, enum err_code code,

@@ -36,7 +36,8 @@ program_describe_push(const struct worker_slot *w, struct events *e)
 {
     struct buf list;
 
-    events_uint(e, "steps", w->push_msg.n_steps);
+    if (!w->push_msg.is_long) /* else the event has them */
+        events_uint(e, "steps", w->push_msg.n_steps);
     events_seconds(e, "away", w->away_ns);
     events_json(e, "batches",
                 list_batches(program_get_queue(w), count_used(w), &list));
@@ -110,8 +111,10 @@ on_skipped(struct worker_slot *w)
 
     skip(w, count_used(w), "no step");
     w->program.is_finished = co->c.job->program.model.batches == 0;
-    program_on_answer(w);
-    coordinator_worker_pause(co, w, "its program has pushed nothing");
+    if (w->program.used.kind == MSG_USED_ENDED)
+        program_on_ended(w);
+    else
+        program_withdraw(w, "its program has pushed nothing");
     coordinator_settle(co);
 }
 
@@ -126,11 +129,11 @@ program_on_used(struct worker_slot *w, const struct frame_head *h,
     if (msg_get_used(&m, body, h->body_len, err) != 0)
         return -1;
     if (w->state == SLOT_STOPPING) {
-        if (m.kind == MSG_USED_SKIPPED)
+        if (m.kind == MSG_USED_SKIPPED || m.kind == MSG_USED_ENDED)
             program_on_answer(w);
         return 0;
     }
-    if ((!p->is_working || p->has_used) &&
+    if ((!p->is_working || p->has_used || program_has_empty_order(w)) &&
         (m.kind != MSG_USED_IN_VAIN || w->state != SLOT_JOINED))
         return err_set(err, ERR_PROTO, "unexpected USED");
     if (m.serial < q->serial || m.serial - q->serial > q->n)
@@ -149,15 +152,28 @@ program_on_used(struct worker_slot *w, const struct frame_head *h,
 /* ---- good and bad pushes ------------------------------------------------- */
 
 /* A program decides itself how many samples it takes. */
+static bool
+fits_order(const struct worker_slot *w)
+{
+    const struct msg_push *m = &w->push_msg;
+
+    if (program_has_empty_order(w))
+        return m->is_long && m->n_steps == 0 && m->samples == 0;
+    return w->program.has_used &&
+           m->is_long == (w->order.contribution == EBSP_PUSH_LOCAL) &&
+           m->n_steps > 0 && m->n_steps <= w->program.steps && m->samples > 0 &&
+           m->samples <= UINT32_MAX;
+}
+
 bool
 program_take_answer(struct worker_slot *w)
 {
-    const struct msg_push *m = &w->push_msg;
     struct slot_program *p = &w->program;
 
-    if (!p->has_used || m->is_long || m->n_steps > p->steps ||
-        m->samples > UINT32_MAX)
+    if (!fits_order(w) || w->push_msg.missing > 0)
         return false;
+    if (program_has_empty_order(w))
+        p->used = (struct msg_used){.serial = program_get_queue(w)->serial};
     p->is_working = p->has_used = false;
     w->lacks_loss = !p->used.has_loss;
     w->away_ns = p->used.away_ns;
@@ -175,11 +191,13 @@ program_on_late_push(struct worker_slot *w)
 static double
 get_weight_per_sample(const struct worker_slot *w)
 {
-    double x = w->program.used.weight / (double)w->push_msg.samples;
+    double weight = w->program.used.weight;
 
-    return x > 0
-               ? fmin(fmax(x, 1 / MAX_WEIGHT_PER_SAMPLE), MAX_WEIGHT_PER_SAMPLE)
-               : 1;
+    if (weight == 0)
+        return 1;
+    return fmin(
+        fmax(weight / (double)w->push_msg.samples, 1 / MAX_WEIGHT_PER_SAMPLE),
+        MAX_WEIGHT_PER_SAMPLE);
 }
 
 int
@@ -196,7 +214,8 @@ program_accept(struct worker_slot *w, struct err *err)
     s->samples = w->push_msg.samples;
     s->steps = w->push_msg.n_steps;
     s->weight_per_sample = get_weight_per_sample(w);
-    w->program.per_step = n / s->steps;
+    if (s->steps > 0)
+        w->program.per_step = n / s->steps;
     if (n > 0)
         w->program.epochs_begun = s->cursor[n - 1].epoch + 1;
     prefetch_queue_remove(q, n);
@@ -236,7 +255,13 @@ program_pass_on(struct worker_slot *w)
         }
     }
     w->program.is_fresh = true;
-    coordinator_worker_pause(co, w, "its push was rejected");
+}
+
+void
+program_retry(struct worker_slot *w)
+{
+    program_pass_on(w);
+    coordinator_worker_pause(w->coordinator, w, "its push was rejected");
 }
 
 bool
@@ -251,7 +276,8 @@ program_blame_data(struct worker_slot *w)
 
             first->trust.bad_pushes -= first->trust.bad_pushes > 0;
             w->trust.bad_pushes--;
-            program_pass_on(w);
+            if (!ASK_OPTIONAL(w->coordinator->placement->on_bad_push, w))
+                program_retry(w);
             return true;
         }
     return false;

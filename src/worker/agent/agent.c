@@ -184,7 +184,7 @@ on_program_end(uv_poll_t *p, int status, int events)
         return;
     }
     a->has_ended = true;
-    if (up->conn && !up->ending)
+    if (up->conn && !up->ending && !(a->way->outlives && a->way->outlives(a)))
         worker_send_bye(a->w);
 }
 
@@ -314,11 +314,13 @@ static const struct worker_frame frames[] = {
 
 const struct engine worker_agent_engine = {
     .frames = frames,
+    .can_use_replica = true,
     .init = init,
     .open = open_handles,
     .on_connected = on_connected,
     .on_ready = on_ready,
     .is_busy = is_busy,
+    .is_finishing = agent_is_finishing,
     .order = agent_order,
     .go_ahead = agent_go_ahead,
     .feed = agent_feed,

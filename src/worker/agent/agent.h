@@ -9,7 +9,9 @@
  * What follows the joining depends on the way in which the program runs:
  *   step.c      it is dealt mini-batches: from an order to its push
  *               (total.c: its sums over the workers; ahead.c: its steps
- *               between a push and the next order)
+ *               between a push and the next order).  Where a policy leaves
+ *               work with the worker or mixes models, the agent holds the
+ *               worker's model, and the program steps a copy of it
  *   lockstep.c  it runs in lockstep: from a collective call to its result */
 #ifndef EBSP_WORKER_AGENT_AGENT_H
 #define EBSP_WORKER_AGENT_AGENT_H
@@ -47,6 +49,9 @@ struct agent_way {
     void (*on_waiting)(struct agent *a);
     void (*on_ready)(struct agent *a); /* optional; READY was sent */
     void (*on_lost)(struct agent *a);  /* the connection */
+    /* Optional.  The program has ended with success.  True: the worker stays in
+     * the run without it. */
+    bool (*outlives)(struct agent *a);
     /* Continues to hold a result back, at the speed that is emulated now. */
     uv_timer_cb emulate;
     void (*release)(struct agent *a); /* optional */
@@ -71,7 +76,7 @@ struct agent {
     enum agent_stage stage;
     struct job job;
     struct step_order order; /* is set up when the tensors are known */
-    struct shm pulled;       /* memory of w->pulled, and of agent_ahead_add */
+    struct shm pulled;       /* memory of w->pulled, and of agent_get_spare */
     struct shm
         pushed; /* memory of w->state.push, unless the coordinator's is */
     struct emulator emulator;
@@ -127,9 +132,13 @@ void agent_on_peer(uv_poll_t *p, int status, int events);
 bool agent_read(struct agent *a);
 /* is_shared: the inherited memory is the coordinator's. */
 int agent_give_memory(struct agent *a, bool is_shared, struct err *err);
+/* Returns a vector that the program can read, for parameters that were not
+ * pulled as they are. */
+float *agent_get_spare(const struct agent *a);
 
 /* step.c: entries of struct engine and of struct worker_frame. */
 void agent_order(struct worker *w, const struct msg_order *o, size_t have);
+bool agent_is_finishing(const struct worker *w);
 bool agent_go_ahead(struct worker *w);
 void agent_feed(struct worker *w, size_t have);
 int agent_on_deal(struct worker *w, const struct frame_head *h,
@@ -149,7 +158,8 @@ void agent_answer_total(struct agent *a);
 int agent_ahead_prepare(struct agent *a, struct err *err);
 int agent_ahead_keep(struct agent *a, const struct packet_push *p,
                      struct err *err);
-/* Returns the pulled parameters plus the kept movement, in a->pulled. */
+/* Returns the pulled parameters plus the kept movement, in the spare
+ * vector. */
 const float *agent_ahead_add(const struct agent *a, const float *params);
 /* Makes p, a->arrays and w->state.push stand for the kept push, too. */
 void agent_ahead_merge(struct agent *a, struct packet_push *p);

@@ -86,12 +86,11 @@ keep_levels(const struct agent *a, float *v)
 const float *
 agent_ahead_add(const struct agent *a, const float *params)
 {
-    size_t n_bytes = worker_vector_bytes(a->w);
-    float *sum = (void *)(a->pulled.base + shm_stride(n_bytes));
+    float *sum = agent_get_spare(a);
 
     if (a->ahead.push.samples == 0)
         return params;
-    memcpy(sum, params, n_bytes);
+    memcpy(sum, params, worker_vector_bytes(a->w));
     add_moved(a, sum, NULL);
     keep_levels(a, sum);
     return sum;

@@ -86,10 +86,9 @@ make_memory(struct agent *a, bool is_shared, int *fds, struct err *err)
 {
     struct worker *w = a->w;
     size_t n_bytes = worker_vector_bytes(w);
-    /* Only an overlap touches the second one. */
-    size_t n_vectors = is_shared || a->job.program.is_lockstep ? 1 : 2;
 
-    if (shm_new(&a->pulled, "ebsp-pulled", n_vectors * shm_stride(n_bytes),
+    /* The second vector is the spare one, which most runs never touch. */
+    if (shm_new(&a->pulled, "ebsp-pulled", 2 * shm_stride(n_bytes),
                 SHM_PEERS_READ, err) != 0)
         return -1;
     w->pulled = (void *)a->pulled.base;
@@ -130,6 +129,12 @@ agent_give_memory(struct agent *a, bool is_shared, struct err *err)
     close(pair[1]);
     a->stage = AGENT_ACCEPTED;
     return a->way->on_accepted ? a->way->on_accepted(a, err) : 0;
+}
+
+float *
+agent_get_spare(const struct agent *a)
+{
+    return (void *)(a->pulled.base + shm_stride(worker_vector_bytes(a->w)));
 }
 
 /* ---- packets ------------------------------------------------------------- */

@@ -127,10 +127,17 @@ answer(struct agent *a, struct packet_push p, struct err *err)
 {
     struct msg_push *m = &a->order.result;
 
-    a->used = (struct msg_used){.kind = MSG_USED_SKIPPED, .serial = a->n_used};
+    a->used = (struct msg_used){.kind = a->has_ended ? MSG_USED_ENDED
+                                                     : MSG_USED_SKIPPED,
+                                .serial = a->n_used};
     agent_ahead_merge(a, &p);
-    if (p.samples == 0)
+    if (p.samples == 0) {
+        step_order_abandon(&a->order);
         return 0;
+    }
+    m->samples = p.samples;
+    m->n_steps = p.steps < a->deal.steps ? p.steps : a->deal.steps;
+    m->loss = p.has_loss ? p.loss : 0;
     complete_push(a, p.notice_size);
     if (step_order_end(&a->order, err) != 0)
         return -1;
@@ -140,9 +147,6 @@ answer(struct agent *a, struct packet_push p, struct err *err)
     a->used.n_tensors = (uint32_t)a->order.t->n;
     a->used.weight = p.weight;
     a->used.notice_size = (uint32_t)p.notice_size;
-    m->samples = p.samples;
-    m->n_steps = p.steps < a->deal.steps ? p.steps : a->deal.steps;
-    m->loss = p.has_loss ? p.loss : 0;
     return 0;
 }
 
@@ -199,6 +203,26 @@ echo(struct agent *a, struct err *err)
     return buf_ok(&a->arrays, err) == 0 ? take_push(a, &p, err) : -1;
 }
 
+/* Answers an order that the program cannot take, or that leaves it no step. */
+static int
+take_no_push(struct agent *a, struct err *err)
+{
+    a->n_ordered = 0;
+    return take_push(a, &(struct packet_push){0}, err);
+}
+
+/* An order without steps asks for the worker's model, or for the work in it.
+ * The program does not hear of it. */
+static int
+answer_from_model(struct agent *a, struct err *err)
+{
+    if (step_order_end(&a->order, err) != 0)
+        return -1;
+    a->stage = AGENT_WAITING;
+    worker_send_push(a->w);
+    return 0;
+}
+
 /* ---- to the program ------------------------------------------------------ */
 
 static uint32_t
@@ -208,11 +232,10 @@ get_flags(const struct agent *a)
                     a->job.program.model.optimizer == PROGRAM_OWN;
     bool is_fresh = (a->deal.flags & MSG_DEAL_FRESH) ||
                     (a->message.flags & MSG_ORDER_FRESH);
+    bool keeps = !(a->message.flags & MSG_ORDER_PULLS) &&
+                 !step_state_has_model(&a->w->state);
 
-    if (a->deal.flags & MSG_DEAL_OVER)
-        return EBSP_ORDER_OVER;
-    return (a->message.flags & MSG_ORDER_PULLS ? 0 : EBSP_ORDER_KEEP) |
-           (is_local ? EBSP_ORDER_LOCAL : 0) |
+    return (keeps ? EBSP_ORDER_KEEP : 0) | (is_local ? EBSP_ORDER_LOCAL : 0) |
            (is_fresh ? EBSP_ORDER_FRESH : 0);
 }
 
@@ -235,7 +258,7 @@ hand_over(struct agent *a, const float *params, uint32_t flags, uint32_t done)
                              .steps_each = a->deal.steps_each + done,
                              .workers = a->deal.workers};
 
-    if (params == w->pulled || a->ahead.written) {
+    if (params == w->pulled || params == agent_get_spare(a)) {
         p.offset = (uint64_t)((const char *)params - a->pulled.base);
     } else {
         p.region = PACKET_FD_PUBLISHED;
@@ -264,10 +287,10 @@ hand_over_rest(struct agent *a, const float *params, struct err *err)
     uint32_t done = a->ahead.push.samples > 0 ? a->ahead.push.steps : 0;
 
     a->n_ordered = done < a->deal.steps ? a->deal.steps - done : 0;
-    if (a->ahead.written && limit_steps(a, a->n_ordered) == 0) {
-        a->n_ordered = 0;
-        return take_push(a, &(struct packet_push){0}, err);
-    }
+    if (a->ahead.written && limit_steps(a, a->n_ordered) == 0)
+        return take_no_push(a, err);
+    if (step_state_has_model(&a->w->state))
+        params = memcpy(agent_get_spare(a), params, worker_vector_bytes(a->w));
     hand_over(a, agent_ahead_add(a, params), get_flags(a), done);
     return 0;
 }
@@ -289,12 +312,36 @@ agent_go_ahead(struct worker *w)
     return true;
 }
 
+bool
+agent_is_finishing(const struct worker *w)
+{
+    const struct agent *a = w->engine_state;
+
+    return a->deal.flags & MSG_DEAL_OVER;
+}
+
+static int
+hand_over_result(struct agent *a, struct err *err)
+{
+    if (!(a->message.flags & MSG_ORDER_PULLS))
+        return err_set(err, ERR_PROTO, "ORDER: the last one has no parameters");
+    a->stage = AGENT_OVER;
+    a->n_ordered = a->deal.steps;
+    if (a->has_ended)
+        worker_send_bye(a->w);
+    else
+        hand_over(a, a->w->state.params, EBSP_ORDER_OVER, 0);
+    return 0;
+}
+
 /* All parameters have arrived. */
 static int
 begin_order(struct agent *a, struct err *err)
 {
     const float *params;
 
+    if (agent_is_finishing(a->w))
+        return hand_over_result(a, err);
     if (a->message.overlap > 0 && !a->w->join.echo &&
         agent_ahead_prepare(a, err) != 0)
         return -1;
@@ -303,12 +350,13 @@ begin_order(struct agent *a, struct err *err)
         return -1;
     a->order.result.times.pull_ns = a->order.start_ns - a->timing.start_ns;
     a->timing.start_ns = a->order.start_ns;
-    a->stage = a->deal.flags & MSG_DEAL_OVER ? AGENT_OVER : AGENT_WORKING;
+    a->stage = AGENT_WORKING;
     a->n_ordered = a->deal.steps;
-    if (a->stage == AGENT_WORKING)
-        return a->w->join.echo ? echo(a, err) : hand_over_rest(a, params, err);
-    hand_over(a, params, get_flags(a), 0);
-    return 0;
+    if (a->message.n_steps == 0)
+        return answer_from_model(a, err);
+    if (a->has_ended)
+        return take_no_push(a, err);
+    return a->w->join.echo ? echo(a, err) : hand_over_rest(a, params, err);
 }
 
 void
@@ -422,9 +470,25 @@ on_lost(struct agent *a)
     agent_answer_total(a);
 }
 
+/* The worker's model may have work that no other has, so the agent keeps it in
+ * the run. */
+static bool
+outlives(struct agent *a)
+{
+    struct err err = ERR_INIT;
+
+    if (!a->w->ready || a->stage == AGENT_OVER ||
+        !step_state_has_model(&a->w->state))
+        return false;
+    if (a->stage == AGENT_WORKING && take_no_push(a, &err) != 0)
+        uplink_end(&a->w->up, &err);
+    return true;
+}
+
 const struct agent_way agent_dealt_way = {
     .on_packet = on_packet,
     .on_waiting = finish,
     .on_lost = on_lost,
+    .outlives = outlives,
     .emulate = emulate,
 };

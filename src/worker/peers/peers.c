@@ -219,17 +219,20 @@ release(struct worker *w)
 
 /* ---- orders ---- */
 
-/* Pulled parameters replace the replica's model. */
+/* Pulled parameters replace the replica's model.  The final ones pass it by,
+ * because the end of the run may have interrupted its order or its mix. */
 static int
 pull(struct worker *w, const struct msg_order *o, size_t *have, struct err *err)
 {
     struct peers *p = w->placement_state;
     bool pulls = o->flags & peers_placement.pull_flags;
 
+    *have = SIZE_MAX;
+    if (w->engine->is_finishing && w->engine->is_finishing(w))
+        return 0;
     if (p->stage != PEERS_IDLE || o->contribution != EBSP_PUSH_LOCAL ||
         o->n_steps == 0)
         return err_set(err, ERR_PROTO, "unexpected ORDER");
-    *have = SIZE_MAX;
     return replica_begin(p->replica, pulls ? w->state.params : NULL,
                          o->flags & MSG_ORDER_FRESH, err);
 }

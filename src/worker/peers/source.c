@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/vec.h"
+#include "step/levels.h"
 #include "wire/vector_in.h"
 
 #include <ebsp/policy.h>
@@ -142,7 +143,7 @@ unpack(struct peer *x, size_t n_bytes, struct err *err)
     if (codec_decode(r->codec, replica_get_key(r, x->rank), 0, s->want.count,
                      s->packed, n_bytes, difference, err) != 0)
         return -1;
-    vec_add(s->known, difference, s->want.count);
+    levels_add_movement(r->t, s->known, difference);
     s->got = s->known;
     return 0;
 }
