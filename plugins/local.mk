@@ -93,6 +93,7 @@ plugins_local_so_LDADD = -lm
 
 policy_PROGRAMS += plugins/fedbuff.so
 plugins_fedbuff_so_SOURCES = plugins/fedbuff/fedbuff.c plugins/act.h \
+	plugins/fedbuff/quotas.c plugins/fedbuff/quotas.h \
 	plugins/steps.h
 plugins_fedbuff_so_CFLAGS = $(PLUGIN_CFLAGS)
 plugins_fedbuff_so_LDFLAGS = $(PLUGIN_LDFLAGS)

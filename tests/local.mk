@@ -194,6 +194,7 @@ FUZZERS += tests/fuzz/fuzz_control
 BATS_TESTS += tests/bats/ctl.bats tests/bats/ways-to-run.bats
 UNIT_TESTS += tests/unit/test_invite tests/unit/test_own_key
 FUZZERS += tests/fuzz/fuzz_invite
+BATS_TESTS += tests/bats/models.bats
 BATS_TESTS += tests/bats/join.bats tests/bats/join-netns.bats
 EXTRA_DIST += tests/bats/join.bash
 UNIT_TESTS += tests/unit/test_servers tests/unit/test_param_server
@@ -259,6 +260,7 @@ FUZZERS += tests/fuzz/fuzz_script
 BATS_TESTS += tests/bats/chaos.bats tests/bats/peers-chaos.bats
 
 # view
+UNIT_TESTS += tests/unit/test_models
 UNIT_TESTS += tests/unit/test_metrics tests/unit/test_http tests/unit/test_top
 BATS_TESTS += tests/bats/metrics.bats tests/bats/top.bats
 

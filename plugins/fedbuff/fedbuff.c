@@ -2,10 +2,12 @@
 /* Buffered asynchronous aggregation (Nguyen et al. 2022): workers push what
  * their local steps have moved and go on at once; k pushes, weighted by their
  * age, are one update.  With a period the clock makes the updates (Hu et al.
- * 2021).
+ * 2021).  With several models quotas.c says what a push is computed for, and
+ * when it makes an update.
  *
  * A push takes O(1), a LEAVE O(workers), a period O(pushes log pushes). */
 #include "act.h"
+#include "fedbuff/quotas.h"
 #include "steps.h"
 
 #include <stdbool.h>
@@ -15,6 +17,7 @@
 
 struct worker {
     bool is_running, has_finished;
+    uint32_t model;
     struct stint stint;
     uint64_t most_samples; /* the most samples in one of its pushes */
 };
@@ -38,7 +41,8 @@ struct fedbuff {
     uint32_t *ready; /* held workers without a push */
     struct push *push;
     uint32_t n_ready, n_pushes, n_running, n_added;
-    uint32_t n_finished; /* workers that are out of work */
+    uint32_t n_finished;   /* workers that are out of work */
+    struct quotas *quotas; /* NULL: the job has no "models" */
     bool is_started, has_timer;
     int64_t start_ns;
 };
@@ -51,6 +55,7 @@ fedbuff_destroy(void *self)
     free(s->worker);
     free(s->ready);
     free(s->push);
+    free(s->quotas);
     free(s);
 }
 
@@ -75,10 +80,31 @@ read_options(struct fedbuff *s, const struct ebsp_host *host)
                   "choose has no effect without count: all pushes are used");
 }
 
+/* Returns why an option does not go with several models, or NULL. */
+static const char *
+check_models(const struct ebsp_host *host, bool has_models)
+{
+    if (!has_models && (host->option_text(host->ctx, "allocate")[0] != 'e' ||
+                        host->option_number(host->ctx, "ratio") != 2))
+        host->log(host->ctx, EBSP_LOG_WARNING,
+                  "allocate and ratio have no effect without \"models\"");
+    if (!has_models)
+        return NULL;
+    if (host->option_number(host->ctx, "k") != 10)
+        return "with \"models\" k follows from a model's workers: use ratio";
+    if (host->option_number(host->ctx, "epochs") > 0)
+        return "each of the \"models\" has epochs of another length: use steps";
+    return host->option_number(host->ctx, "period") > 0
+               ? "period does not work with \"models\""
+               : NULL;
+}
+
 static void *
 fedbuff_create(const struct ebsp_host *host)
 {
-    struct fedbuff *s = calloc(1, sizeof *s);
+    bool has_models = host->can & EBSP_CAN_MODELS;
+    const char *why = check_models(host, has_models);
+    struct fedbuff *s = why ? NULL : calloc(1, sizeof *s);
 
     if (s) {
         s->host = host;
@@ -86,11 +112,12 @@ fedbuff_create(const struct ebsp_host *host)
         s->worker = calloc(host->max_workers, sizeof *s->worker);
         s->ready = calloc(host->max_workers, sizeof *s->ready);
         s->push = calloc(host->max_workers, sizeof *s->push);
-        if (s->worker && s->ready && s->push)
+        s->quotas = has_models ? quotas_new(host) : NULL;
+        if (s->worker && s->ready && s->push && (s->quotas || !has_models))
             return s;
         fedbuff_destroy(s);
     }
-    host->fail(host->ctx, "out of memory");
+    host->fail(host->ctx, why ? why : "out of memory");
     return NULL;
 }
 
@@ -115,6 +142,9 @@ order(struct fedbuff *s, uint32_t worker, const struct ebsp_event *push)
     struct ebsp_action how = stint_next(&s->worker[worker].stint, push);
 
     how.flags |= EBSP_RELEASE_LEVELS;
+    if (s->quotas && !push) /* its momentum may be that of another model */
+        how.flags |= EBSP_RELEASE_FRESH;
+    how.task = s->worker[worker].model;
     return act_order(s->host, worker, how);
 }
 
@@ -126,7 +156,18 @@ release(struct fedbuff *s, uint32_t worker)
     w->is_running = true;
     w->stint.given = 0;
     s->n_running++;
+    if (s->quotas)
+        w->model = quotas_begin(s->quotas);
     return order(s, worker, NULL);
+}
+
+static void
+stop_running(struct fedbuff *s, struct worker *w)
+{
+    if (w->is_running && s->quotas)
+        quotas_end(s->quotas, w->model);
+    s->n_running -= w->is_running;
+    w->is_running = false;
 }
 
 /* Releases all that are ready, or draws as many as may be active. */
@@ -168,6 +209,8 @@ add_push(struct fedbuff *s, const struct ebsp_event *e)
         return act_drop(s->host, e->worker);
     if (act_add(s->host, e->worker, weigh(s, age)) != 0)
         return -1;
+    if (s->quotas)
+        return quotas_add(s->quotas, e);
     return ++s->n_added == s->k ? commit(s) : 0;
 }
 
@@ -278,8 +321,7 @@ on_push(struct fedbuff *s, const struct ebsp_event *e)
             return -1;
         return order(s, e->worker, e);
     }
-    w->is_running = false;
-    s->n_running--;
+    stop_running(s, w);
     if (s->period_ns == 0)
         return add_push(s, e);
     keep_push(s, e);
@@ -291,7 +333,7 @@ on_leave(struct fedbuff *s, uint32_t worker, bool has_finished)
 {
     s->worker[worker].has_finished = has_finished;
     s->n_finished += has_finished;
-    s->n_running -= s->worker[worker].is_running;
+    stop_running(s, &s->worker[worker]);
     for (uint32_t i = 0; i < s->n_ready; i++)
         if (s->ready[i] == worker)
             s->ready[i] = s->ready[--s->n_ready];
@@ -299,6 +341,18 @@ on_leave(struct fedbuff *s, uint32_t worker, bool has_finished)
         if (s->push[i].worker == worker)
             s->push[i] = s->push[--s->n_pushes];
     return s->n_running + s->n_ready == 0 && s->n_added > 0 ? commit(s) : 0;
+}
+
+/* Workers that are out of work still count, so that buffers keep their size
+ * until the end. */
+static int32_t
+settle_models(struct fedbuff *s)
+{
+    uint32_t n = s->n_running + s->n_ready + s->n_finished;
+
+    quotas_set_workers(s->quotas,
+                       s->active > 0 && s->active < n ? s->active : n);
+    return quotas_flush(s->quotas, n == s->n_finished);
 }
 
 static int32_t
@@ -327,7 +381,7 @@ fedbuff_on_event(void *self, const struct ebsp_event *e)
     default:
         return 0;
     }
-    if (r != 0 || set_timer(s, e) != 0)
+    if (r != 0 || set_timer(s, e) != 0 || (s->quotas && settle_models(s) != 0))
         return -1;
     return s->is_started ? release_ready(s) : 0;
 }
@@ -405,11 +459,28 @@ static const struct ebsp_option options[] = {
         .words = "random|norm|oldest",
         .type = EBSP_OPTION_WORD,
     },
+    {
+        .name = "allocate",
+        .fallback = "equal",
+        .help = "with several models: how they share the workers",
+        .words = "equal|spread",
+        .type = EBSP_OPTION_WORD,
+    },
+    {
+        .name = "ratio",
+        .fallback = "2",
+        .help = "with several models, instead of k: workers for each push of "
+                "an update",
+        .type = EBSP_OPTION_NUMBER,
+        .minimum = 1,
+        .maximum = 1000000,
+    },
 };
 
 static const struct ebsp_policy fedbuff = {
     EBSP_POLICY_HEAD,
     .needs = EBSP_CAN_LOCAL_STEPS | EBSP_CAN_STAY,
+    .offers = EBSP_CAN_MODELS,
     .name = "fedbuff",
     .version = "1.0",
     .summary = "one update for every k pushes of local steps",

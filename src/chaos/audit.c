@@ -26,6 +26,27 @@ chaos_judge(struct chaos_result *r, int which, enum chaos_verdict v,
     va_end(ap);
 }
 
+static double
+get_own_accuracy(const json_t *summary)
+{
+    const json_t *v = json_object_get(summary, "test_accuracy");
+
+    return json_is_number(v) ? json_number_value(v) : NAN;
+}
+
+/* With several models it is their mean. */
+static double
+get_accuracy(const json_t *summary)
+{
+    const json_t *models = json_object_get(summary, "models");
+    double sum = 0;
+
+    for (size_t m = 0; m < json_array_size(models); m++)
+        sum += get_own_accuracy(json_array_get(models, m)) /
+               (double)json_array_size(models);
+    return models ? sum : get_own_accuracy(summary);
+}
+
 int
 chaos_read_summary(const char *run, struct chaos_summary *to, struct err *err)
 {
@@ -53,13 +74,10 @@ chaos_read_summary(const char *run, struct chaos_summary *to, struct err *err)
     if (r == 0)
         r = jcur_str(&root, "status", &status, err);
     if (r == 0) {
-        const json_t *a = json_object_get(doc.root, "test_accuracy");
-
         stopped = json_string_value(json_object_get(doc.root, "stopped"));
         to->is_done = !strcmp(status, "done") && !stopped;
         (void)str_printf(to->status, sizeof to->status, "%s", status);
-        if (json_is_number(a))
-            to->accuracy = json_number_value(a);
+        to->accuracy = get_accuracy(doc.root);
     }
     json_doc_release(&doc);
     return r;
@@ -116,10 +134,9 @@ check_count(struct chaos_result *r, const struct sample_count *c)
 }
 
 void
-chaos_check_samples(struct chaos_result *r, const char *run,
-                    struct sample_audit *samples,
-                    const struct err *contradiction,
-                    const struct chaos_summary *s)
+chaos_check_one(struct chaos_result *r, const char *run,
+                struct sample_audit *samples, const struct err *contradiction,
+                const struct chaos_summary *s)
 {
     struct err why = *contradiction;
     uint32_t epochs = 0;
@@ -158,6 +175,16 @@ chaos_check_samples(struct chaos_result *r, const char *run,
                     "%zu mini-batches, each sample of %u epoch%s %s once",
                     applied, epochs, epochs == 1 ? "" : "s",
                     s->is_done ? "exactly" : "at most");
+}
+
+void
+chaos_check_samples(struct chaos_result *r, const char *run,
+                    struct sample_audit *samples,
+                    const struct err *contradiction,
+                    const struct chaos_summary *s)
+{
+    if (contradiction->code != ERR_OK || !models_audit_check(r, run, samples))
+        chaos_check_one(r, run, samples, contradiction, s);
 }
 
 /* ---- the mean, the bits -------------------------------------------------- */

@@ -101,6 +101,13 @@ void chaos_check_samples(struct chaos_result *r, const char *run,
                          struct sample_audit *samples,
                          const struct err *contradiction,
                          const struct chaos_summary *s);
+/* The two cases of chaos_check_samples.  False: the run has only one model. */
+void chaos_check_one(struct chaos_result *r, const char *run,
+                     struct sample_audit *samples,
+                     const struct err *contradiction,
+                     const struct chaos_summary *s);
+bool models_audit_check(struct chaos_result *r, const char *run,
+                        struct sample_audit *o);
 void chaos_check_mean(struct chaos_result *r, const struct mean_audit *a);
 
 #endif

@@ -9,6 +9,7 @@ libebsp_a_SOURCES += \
 	src/chaos/inject.c \
 	src/chaos/injected_fault.c src/chaos/injected_fault.h \
 	src/chaos/mean_audit.c src/chaos/mean_audit.h \
+	src/chaos/models_audit.c \
 	src/chaos/process_table.c src/chaos/process_table.h \
 	src/chaos/report.c \
 	src/chaos/sample_audit.c src/chaos/sample_audit.h \

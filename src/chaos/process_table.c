@@ -255,6 +255,7 @@ static take_fn *const takers[EVENT_KINDS] = {
     [EVENT_CHECKPOINT] = on_checkpoint,
     [EVENT_CHECKPOINT_FAILED] = on_checkpoint,
     [EVENT_EVAL] = on_eval,
+    [EVENT_MODEL_EVAL] = on_eval,
     [EVENT_END] = on_end,
     [EVENT_OVER] = on_over,
 };

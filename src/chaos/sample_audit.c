@@ -20,11 +20,9 @@ sample_audit_new(struct err *err)
     return o;
 }
 
-void
-sample_audit_free(struct sample_audit *o)
+static void
+free_one(struct sample_audit *o)
 {
-    if (!o)
-        return;
     for (uint32_t i = 0; i < o->n_ranks; i++) {
         mem_free(o->rank[i].order.v);
         mem_free(o->rank[i].carried.v);
@@ -34,6 +32,16 @@ sample_audit_free(struct sample_audit *o)
     mem_free(o->applied.v);
     mix_effect_release(&o->mix);
     mem_free(o);
+}
+
+void
+sample_audit_free(struct sample_audit *o)
+{
+    if (!o)
+        return;
+    for (uint32_t m = 0; m < o->n_models; m++)
+        free_one(o->model[m]);
+    free_one(o);
 }
 
 static int
@@ -342,8 +350,8 @@ static take_fn *const takers[EVENT_KINDS] = {
 };
 
 int
-sample_audit_take(struct sample_audit *o, const struct event *e,
-                  struct err *err)
+sample_audit_take_one(struct sample_audit *o, const struct event *e,
+                      struct err *err)
 {
     if (o->n_stages > 0 && sample_audit_take_stages(o, e, err) != 0)
         return -1;
@@ -353,6 +361,15 @@ sample_audit_take(struct sample_audit *o, const struct event *e,
     if (o->is_lockstep)
         sample_audit_take_lockstep(&o->count, e);
     return o->has_peers ? sample_audit_take_peers(o, e, err) : 0;
+}
+
+int
+sample_audit_take(struct sample_audit *o, const struct event *e,
+                  struct err *err)
+{
+    if (o->n_models > 0 || e->kind == EVENT_MODEL_START)
+        return models_audit_take(o, e, err);
+    return sample_audit_take_one(o, e, err);
 }
 
 /* ---- the check ----------------------------------------------------------- */

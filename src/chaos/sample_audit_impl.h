@@ -5,7 +5,9 @@
 #define EBSP_CHAOS_SAMPLE_AUDIT_IMPL_H
 
 #include "chaos/sample_audit.h"
+#include "job/models/models.h"
 #include "rundir/mix_effect.h"
+#include "rundir/rundir.h"
 
 /* A mini-batch. */
 struct batch {
@@ -53,6 +55,10 @@ struct sample_audit {
                         models of workers */
     uint64_t unmerged; /* samples of the updates after that */
     struct mix_effect mix;
+    /* With several models each has an audit of its own, and a name. */
+    struct sample_audit *model[MODELS_MAX];
+    uint32_t n_models;
+    char name[RUNDIR_SAFE_CAP];
 };
 
 int sample_audit_move(struct batches *to, struct batches *from,
@@ -64,6 +70,11 @@ struct rank *sample_audit_get_rank(struct sample_audit *o, uint32_t rank,
 void sample_audit_undo(struct sample_audit *o, uint64_t version,
                        bool keeps_skips);
 
+/* Each event of a run with one model, and of one with several. */
+int sample_audit_take_one(struct sample_audit *o, const struct event *e,
+                          struct err *err);
+int models_audit_take(struct sample_audit *o, const struct event *e,
+                      struct err *err);
 /* Each event of a decentralized run, after what all runs do with it. */
 int sample_audit_take_peers(struct sample_audit *o, const struct event *e,
                             struct err *err);

@@ -7,6 +7,7 @@
 #include "base/os/installed.h"
 #include "base/vec.h"
 #include "checkpoint/checkpoint.h"
+#include "job/models/models.h"
 #include "job/share.h"
 #include "nn/tensors.h"
 
@@ -76,10 +77,28 @@ open_trained(struct model *m, const char *path, struct log *log,
 {
     if (!fs_exists(path))
         return err_errno(err, "%s", path);
+    if (has_file(path, MODELS_FOLDER) && has_file(path, "events.jsonl"))
+        return err_set(err, ERR_CONFIG,
+                       "%s: this run has several models; expected one of them, "
+                       "%s/" MODELS_FOLDER "/NAME",
+                       path, path);
     m->file = fs_is_dir(path) ? checkpoint_find_model(path, log, err)
                               : mem_strdup(path);
     if (m->file && open_file(m, err) == 0)
         return 0;
+    model_release(m);
+    return -1;
+}
+
+static int
+open_job(struct model *m, const char *path, const struct job_override *o,
+         size_t n, struct err *err)
+{
+    if (job_load_any(&m->job, path, o, n, err) != 0)
+        return -1;
+    if (!m->job.models)
+        return 0;
+    models_refuse(&m->job, err);
     model_release(m);
     return -1;
 }
@@ -94,7 +113,7 @@ model_open(struct model *m, const char *path, const struct job_override *o,
     if (is_job(path, &job, err) != 0)
         return -1;
     if (job)
-        return job_load_any(&m->job, path, o, n, err);
+        return open_job(m, path, o, n, err);
     if (n > 0 && fs_exists(path))
         return err_set(err, ERR_USAGE,
                        "%s: %s changes a job file, not what has been trained",

@@ -8,6 +8,7 @@
 #include "data/catalogue.h"
 #include "fetch/hub.h"
 #include "job/job.h"
+#include "job/models/models.h"
 #include "job/start.h"
 
 #include <stdbool.h>
@@ -79,4 +80,15 @@ cmd_load_job(struct job *j, const char *name, const struct overrides *set,
     return cmd_fetch_model(name, set, err) == 0
                ? job_load_named(j, name, set->v, set->n, err)
                : -1;
+}
+
+int
+cmd_load_models(struct job *j, const char *const *names, size_t n,
+                const struct overrides *set, struct err *err)
+{
+    memset(j, 0, sizeof *j);
+    for (size_t i = 0; i < n; i++)
+        if (cmd_fetch_model(names[i], set, err) != 0)
+            return -1;
+    return models_load(j, names, n, set->v, set->n, err);
 }

@@ -4,6 +4,8 @@
 #ifndef EBSP_CMD_DATA_OPEN_H
 #define EBSP_CMD_DATA_OPEN_H
 
+#include <stddef.h>
+
 struct augment_config;
 struct dataset;
 struct err;
@@ -20,5 +22,10 @@ int cmd_fetch_model(const char *job, const struct overrides *set,
 /* cmd_fetch_model, then job_load_named. */
 int cmd_load_job(struct job *j, const char *name, const struct overrides *set,
                  struct err *err);
+
+/* Like cmd_load_job, for a command that takes several models: one job with
+ * "models", or several names. */
+int cmd_load_models(struct job *j, const char *const *names, size_t n,
+                    const struct overrides *set, struct err *err);
 
 #endif

@@ -63,6 +63,7 @@ libebsp_a_SOURCES += \
 	src/cmd/policy/policy.c src/cmd/policy/policy.h \
 	src/cmd/policy/show.c \
 	src/cmd/policy/template.c \
+	src/cmd/simulate/models.c src/cmd/simulate/models.h \
 	src/cmd/simulate/run.c \
 	src/cmd/simulate/simulate.c src/cmd/simulate/simulate.h \
 	src/cmd/top/ask.c \

@@ -24,7 +24,7 @@ enum { OPT_DATA_DIR = 0x100, OPT_FOLLOW, OPT_JSON };
 struct options {
     const char *run, *data_dir, *policy;
     bool follow, json;
-    bool is_program; /* of the run */
+    const struct job *job; /* of the run */
 };
 
 static const struct argp_option options[] = {
@@ -119,8 +119,23 @@ replay(const struct replay_config *c, struct replay_result *result,
 
 /* ---- result ---- */
 
+/* The name of a model has nothing that JSON would escape. */
 static void
-print_json(const struct replay_result *r, bool is_program)
+print_scores(const struct replay_result *r, const struct job *j)
+{
+    for (uint32_t m = 0; m < job_count_models(j); m++) {
+        if (j->models)
+            printf("%s{\"name\": \"%s\", ", m ? "}, " : "\"models\": [",
+                   job_get_model(j, m)->name);
+        printf("\"test_accuracy\": %.9g, \"test_loss\": %.9g",
+               r->eval[m].accuracy, r->eval[m].loss);
+    }
+    if (j->models)
+        fputs("}]", stdout);
+}
+
+static void
+print_json(const struct replay_result *r, const struct job *j)
 {
     const char *identical = r->differs        ? "false"
                             : r->has_recorded ? "true"
@@ -134,25 +149,27 @@ print_json(const struct replay_result *r, bool is_program)
     if (!alone || json_dump(alone, 0, &b, NULL) != 0)
         buf_adds(&b, "null");
     json_decref(alone);
-    if (is_program)
+    if (job_is_program(j)) {
         printf("{\"samples\": %" PRIu64 ", \"updates\": %" PRIu64
                ", \"identical\": null, \"actions\": %" PRIu64
                ", \"alone\": %s, \"sessions\": %" PRIu32 "}\n",
                r->samples, r->updates, r->actions, b.data, r->sessions);
-    else
+    } else {
         printf("{\"samples\": %" PRIu64 ", \"updates\": %" PRIu64
                ", \"params_hash\": \"%016" PRIx64
                "\", \"identical\": %s, \"actions\": %" PRIu64
                ", \"alone\": %s, "
-               "\"strange_line\": %s, \"test_accuracy\": %.9g, "
-               "\"test_loss\": %.9g, \"sessions\": %" PRIu32 "}\n",
+               "\"strange_line\": %s, ",
                r->samples, r->updates, r->hash, identical, r->actions, b.data,
-               line, r->eval.accuracy, r->eval.loss, r->sessions);
+               line);
+        print_scores(r, j);
+        printf(", \"sessions\": %" PRIu32 "}\n", r->sessions);
+    }
     buf_release(&b);
 }
 
 static void
-print_text(const struct replay_result *r, bool is_program)
+print_text(const struct replay_result *r, const struct job *j)
 {
     char why[sizeof r->why_alone];
 
@@ -164,7 +181,7 @@ print_text(const struct replay_result *r, bool is_program)
                r->actions);
     if (r->sessions > 1)
         printf("%" PRIu32 " sessions\n", r->sessions);
-    if (is_program) {
+    if (job_is_program(j)) {
         printf("%" PRIu64 " samples, %" PRIu64
                " updates; parameters are not compared: their gradients were a "
                "program's\n",
@@ -172,12 +189,17 @@ print_text(const struct replay_result *r, bool is_program)
         return;
     }
     printf("%" PRIu64 " samples, %" PRIu64 " updates, parameters %016" PRIx64
-           "%s\ntest accuracy %.2f%%, test loss %.4f\n",
+           "%s\n",
            r->samples, r->updates, r->hash,
            r->differs         ? ""
            : !r->has_recorded ? " (the run did not come to its end)"
-                              : ", identical with the run",
-           100 * r->eval.accuracy, r->eval.loss);
+                              : ", identical with the run");
+    for (uint32_t m = 0; m < job_count_models(j); m++) {
+        if (j->models)
+            printf("%s: ", job_get_model(j, m)->name);
+        printf("test accuracy %.2f%%, test loss %.4f\n",
+               100 * r->eval[m].accuracy, r->eval[m].loss);
+    }
 }
 
 static const char cause[] =
@@ -213,7 +235,7 @@ report(const struct options *o, const struct replay_result *r, struct err *err)
 {
     char why[sizeof r->why_alone], build[4 * sizeof r->other_build];
 
-    (o->json ? print_json : print_text)(r, o->is_program);
+    (o->json ? print_json : print_text)(r, o->job);
     if (r->misses_policy) {
         str_escape(why, sizeof why, r->why_alone, strlen(r->why_alone));
         fprintf(stderr, "ebsp replay: warning: no policy took part: %s\n", why);
@@ -261,8 +283,8 @@ run(int argc, char **argv, struct err *err)
         return -1;
     config = (struct replay_config){
         .run = o.run, .job = &job, .policy = o.policy, .follow = o.follow};
-    o.is_program = job_is_program(&job);
-    r = o.is_program ? 0 : job_set_data_dir(&job, o.data_dir, err);
+    o.job = &job;
+    r = job_is_program(&job) ? 0 : job_set_data_dir(&job, o.data_dir, err);
     if (r == 0)
         r = watchdog_start(&limits, err);
     if (r == 0)

@@ -9,6 +9,7 @@
 #include "report/atomic_file.h"
 #include "report/csv.h"
 #include "report/matrix.h"
+#include "rundir/rundir.h"
 
 #include <stdbool.h>
 #include <stdio.h>
@@ -153,20 +154,57 @@ write_csv(const struct options *o, const struct subject *s, struct err *err)
 }
 
 static int
+add_one(struct subject *s, const char *path, struct err *err)
+{
+    if (s->n_runs == REPORT_MAX_RUNS)
+        return err_set(err, ERR_USAGE,
+                       "more than %d runs and models; name some of the folders "
+                       "RUN/models/NAME",
+                       REPORT_MAX_RUNS);
+    if (run_data_read(&s->run[s->n_runs], path, err) != 0)
+        return -1;
+    s->n_runs++;
+    return 0;
+}
+
+/* Each of several models is shown like a run of its own. */
+static int
+add_run(struct subject *s, const char *run, struct err *err)
+{
+    char *folder = rundir_model(run, ""), **name = NULL;
+    size_t n = 0;
+    int r = folder ? 0 : err_nomem(err);
+
+    if (r == 0 && fs_is_dir(folder))
+        r = fs_list(folder, &name, &n, err);
+    if (r == 0 && n == 0)
+        r = add_one(s, run, err);
+    for (size_t i = 0; r == 0 && i < n; i++) {
+        char *model = rundir_model(run, name[i]);
+
+        r = model ? add_one(s, model, err) : err_nomem(err);
+        mem_free(model);
+    }
+    fs_names_free(name, n);
+    mem_free(folder);
+    return r;
+}
+
+static int
 read_subject(const struct options *o, struct subject *s, struct err *err)
 {
     if (o->n == 1 && matrix_is(o->path[0]))
         return matrix_read(&s->matrix, o->path[0], err);
-    s->run = mem_alloc(o->n, sizeof *s->run);
+    s->run = mem_alloc(REPORT_MAX_RUNS, sizeof *s->run);
     if (!s->run)
         return err_nomem(err);
-    for (; s->n_runs < o->n; s->n_runs++) {
-        if (matrix_is(o->path[s->n_runs]))
+    for (size_t i = 0; i < o->n; i++) {
+        if (matrix_is(o->path[i]))
             return err_set(err, ERR_USAGE,
                            "%s is the folder of a benchmark, which has a "
                            "report of its own",
-                           o->path[s->n_runs]);
-        if (run_data_read(&s->run[s->n_runs], o->path[s->n_runs], err) != 0)
+                           o->path[i]);
+        if (add_run(s, o->path[i], err) != 0)
             return -1;
     }
     return run_data_label(s->run, s->n_runs, err);

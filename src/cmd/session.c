@@ -8,6 +8,7 @@
 #include "cmd/options/cluster.h"
 #include "cmd/options/numbers.h"
 #include "cmd/session_result.h"
+#include "run/models.h"
 #include "run/preflight.h"
 #include "run/requeue.h"
 #include "rundir/rundir.h"
@@ -312,6 +313,7 @@ void
 session_end(struct session_options *o, struct train *t)
 {
     dataset_free(t->data);
+    run_models_release(t);
     policy_lib_close(&t->policy);
     cluster_release(&t->cluster);
     roster_release(&t->roster);

@@ -2,6 +2,7 @@
 #include "cmd/session_result.h"
 #include "base/buf.h"
 #include "base/str.h"
+#include "coordinator/coordinator.h"
 #include "job/baseline.h"
 #include "job/evaluate.h"
 #include "sim/whatif.h"
@@ -22,14 +23,14 @@ text(const json_t *summary, const char *key)
  * the simulation fails, or when computing times do not explain the run,
  * because links were slow or workers lost.  Nor when workers computed only
  * parts of the network: the time of a whole iteration is then unknown.  Nor in
- * lockstep, which this simulation does not model. */
+ * lockstep or with several models, which this simulation does not model. */
 static void
 print_bsp_cost(const struct train *t, const char *run,
                const struct train_session *s)
 {
     const char *const spec[] = {t->policy.spec, "bsp"};
     struct sim_result result[2], *mine = &result[0], *bsp = &result[1];
-    uint64_t n = s->samples / t->job.batch;
+    uint64_t n = t->models ? 0 : s->samples / t->job.batch;
     uint32_t workers = t->job.workers;
     /* Peers send parts, but compute everything. */
     bool is_partial = (t->policy.p.needs & EBSP_CAN_PARTS) &&
@@ -116,6 +117,26 @@ print_scores(const struct train *t, const json_t *summary,
     print_baseline(t, accuracy, loss);
 }
 
+static void
+print_models(const struct train *t, const json_t *models)
+{
+    static const struct train_session unknown = {.accuracy = NAN};
+
+    for (size_t m = 0; m < json_array_size(models); m++) {
+        const json_t *v = json_array_get(models, m);
+        const struct train one = {.options = t->options,
+                                  .data = t->models[m].data};
+        char name[STR_SHOWN], why[STR_SHOWN], wall[32];
+
+        printf("model %s: %.4g epochs in %s%s%s\n",
+               str_show(name, text(v, "name")), train_get_number(v, "epochs"),
+               str_duration(wall, train_get_number(v, "wall_seconds")),
+               *text(v, "stopped") ? ", " : "",
+               str_show(why, text(v, "stopped")));
+        print_scores(&one, v, &unknown);
+    }
+}
+
 /* Prints the accuracy and the loss that a program has reported for the final
  * parameters. */
 static void
@@ -162,6 +183,8 @@ print(const struct train *t, const char *run, const json_t *summary,
     print_bsp_cost(t, run, s);
     if (t->data)
         print_scores(t, summary, s);
+    else if (t->models)
+        print_models(t, json_object_get(summary, "models"));
     else
         print_told(summary);
     printf("run directory %s\n", str_show(shown, run));

@@ -82,7 +82,7 @@ run(int argc, char **argv, struct err *err)
 
     if (cmd_parse(&argp, argc, argv, &o, err) != 0)
         return -1;
-    if (rundir_check(o.run, err) != 0)
+    if (rundir_check_any(o.run, err) != 0)
         return -1;
     if (o.output && !strcmp(o.output, "-"))
         return write_stdout(o.run, err);

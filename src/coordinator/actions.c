@@ -12,15 +12,15 @@
 void
 coordinator_add_event(const struct worker_slot *w, double weight)
 {
-    const struct coordinator *co = w->coordinator;
+    struct events *e = w->model->c.events;
 
-    events_begin(co->c.events, co->clock.now_ns, "add");
-    events_uint(co->c.events, "rank", w->rank);
-    events_uint(co->c.events, "iteration", w->order.iteration);
-    events_num(co->c.events, "weight", weight);
+    events_begin(e, w->coordinator->clock.now_ns, "add");
+    events_uint(e, "rank", w->rank);
+    events_uint(e, "iteration", w->order.iteration);
+    events_num(e, "weight", weight);
     if (w->order.contribution == EBSP_PUSH_LOCAL)
-        events_int(co->c.events, "local", 1);
-    events_end(co->c.events);
+        events_int(e, "local", 1);
+    events_end(e);
 }
 
 void
@@ -36,8 +36,7 @@ coordinator_commit_event(struct coordinator *co, double weight, double lr,
     events_uint(co->c.events, "samples", samples);
     if (is_covered)
         events_int(co->c.events, "covered", 1);
-    if (task > 0)
-        events_uint(co->c.events, "task", task);
+    events_task(co->c.events, task);
     liars_describe_commit(co);
     events_end(co->c.events);
 }
@@ -50,7 +49,7 @@ driver_add(void *ctx, uint32_t worker, double weight, struct err *err)
 
     coordinator_add_event(w, weight);
     CALL_OPTIONAL(co->placement->on_add, w, weight);
-    return ledger_add(&co->ledger, &w->order, w->push, weight, err);
+    return ledger_add(&w->model->ledger, &w->order, w->push, weight, err);
 }
 
 static int
@@ -110,21 +109,22 @@ driver_drop(void *ctx, uint32_t worker, struct err *err)
 {
     struct coordinator *co = ctx;
     struct worker_slot *w = &co->slot[worker];
+    struct events *e = w->model->c.events;
 
-    events_begin(co->c.events, co->clock.now_ns, "drop");
-    events_uint(co->c.events, "rank", worker);
-    events_uint(co->c.events, "iteration", w->order.iteration);
-    events_end(co->c.events);
+    events_begin(e, co->clock.now_ns, "drop");
+    events_uint(e, "rank", worker);
+    events_uint(e, "iteration", w->order.iteration);
+    events_end(e);
     co->n_given_back += w->order.n + w->order.carried.n;
     CALL_OPTIONAL(co->placement->on_drop, w);
-    return ledger_give_back(&co->ledger, &w->order, err);
+    return ledger_give_back(&w->model->ledger, &w->order, err);
 }
 
 static void
 release_event(struct coordinator *co, const struct worker_slot *w,
               const struct policy_host_release *how)
 {
-    struct events *e = co->c.events;
+    struct events *e = w->model->c.events;
     char part[96];
 
     events_begin(e, co->clock.now_ns, "release");
@@ -132,8 +132,7 @@ release_event(struct coordinator *co, const struct worker_slot *w,
     events_uint(e, "iteration", w->order.iteration);
     events_uint(e, "version", w->order.version);
     events_seconds(e, "held", co->clock.now_ns - w->held_since_ns);
-    if (how->task > 0)
-        events_uint(e, "task", how->task);
+    events_task(e, how->task);
     if (how->keep)
         events_int(e, "keep", 1);
     if (how->fresh)
@@ -165,7 +164,7 @@ release_event(struct coordinator *co, const struct worker_slot *w,
         events_uint(e, "overlap", how->overlap);
     if (how->batch) {
         events_uint(e, "batch", how->batch);
-        events_uint(e, "of", co->c.job->batch);
+        events_uint(e, "of", w->model->c.job->batch);
     }
     co->engine->describe_order(w, e);
     events_end(e);

@@ -3,7 +3,8 @@
  * a broken library, an overheated processor) and must not spoil the parameters;
  * when the pushes of all workers are bad, the training has diverged.  So a bad
  * push counts against its worker only if another worker succeeded on the same
- * or newer parameters. */
+ * or newer parameters.  With several models only those workers count whose last
+ * push or whose order is for the same one. */
 #include "base/clock.h"
 #include "base/str.h"
 #include "coordinator/coordinator_impl.h"
@@ -25,16 +26,18 @@ count_others(const struct coordinator *co, const struct worker_slot *w)
 
     for (uint32_t i = 0; i < co->n_slots; i++) {
         const struct worker_slot *v = &co->slot[i];
+        bool has_pushed = v->trust.model == w->model;
 
-        if (v == w || v->state < SLOT_EXPECTED || v->state > SLOT_CUT)
+        if (v == w || v->state < SLOT_EXPECTED || v->state > SLOT_CUT ||
+            (!has_pushed && v->model != w->model))
             continue;
         o.n++;
-        if (v->trust.bad) {
+        if (has_pushed && v->trust.bad) {
             o.bad++;
             o.finite &= v->trust.is_finite;
             continue;
         }
-        o.witness |= v->trust.good_base > w->push_msg.version;
+        o.witness |= has_pushed && v->trust.good_base > w->push_msg.version;
         o.awaited |= (v->state != SLOT_READY && v->state != SLOT_IDLE) ||
                      policy_host_get_state(co->host, i) == POLICY_HOST_RUNNING;
     }
@@ -44,27 +47,30 @@ count_others(const struct coordinator *co, const struct worker_slot *w)
 void
 coordinator_fail_diverged(struct coordinator *co, const struct worker_slot *w)
 {
+    struct coordinator *model = w->model;
+    const struct ledger *l = &model->ledger;
     const struct msg_push *m;
     double lr = co->engine->show_rate(
-        co, ledger_rate(&co->ledger, assign_get_done(co->ledger.assign), 1));
+        co, ledger_rate(l, assign_get_done(l->assign), 1));
     char now[48] = "";
     bool loss;
 
     for (uint32_t i = 0; w->trust.is_finite && i < co->n_slots; i++)
-        if (co->slot[i].trust.bad && !co->slot[i].trust.is_finite)
+        if (co->slot[i].trust.model == model && co->slot[i].trust.bad &&
+            !co->slot[i].trust.is_finite)
             w = &co->slot[i]; /* NaN or infinity: the better explanation */
     m = &w->push_msg;
     loss = !isfinite(m->loss);
     if (!isnan(lr))
         str_printf(now, sizeof now, " (now %g)", lr);
-    coordinator_failf(co, ERR_DIVERGED,
+    coordinator_failf(model, ERR_DIVERGED,
                       "diverged: %s is %s in iteration %llu of worker %u (%s), "
                       "epoch %.2f; try a lower learning rate%s or "
                       "gradient clipping",
                       loss ? "training loss" : "gradient norm",
                       isnan(loss ? m->loss : m->norm) ? "NaN" : "infinite",
                       (unsigned long long)m->iteration, w->rank, w->host,
-                      ledger_epochs(&co->ledger), now);
+                      ledger_epochs(l), now);
 }
 
 void
@@ -85,11 +91,12 @@ coordinator_retry_or_remove(struct coordinator *co, struct worker_slot *w)
 static void
 accept_all(struct coordinator *co, struct worker_slot *w)
 {
-    co->limits = (struct push_limits){0};
+    w->model->limits = (struct push_limits){0};
     for (uint32_t i = 0; i < co->n_slots; i++) {
         struct worker_slot *v = &co->slot[i];
 
-        if ((v == w || v->trust.parked) && co->phase == COORDINATOR_TRAINING) {
+        if ((v == w || (v->trust.parked && v->model == w->model)) &&
+            co->phase == COORDINATOR_TRAINING) {
             v->trust.parked = v->trust.bad = false;
             push_prove(v);
         }
@@ -116,12 +123,14 @@ coordinator_judge(struct coordinator *co, struct worker_slot *w)
 {
     const struct msg_push *m = &w->push_msg;
     double factor = coordinator_faults(co)->outlier_norm;
-    struct push_limits *limits =
-        co->placement->get_limits ? co->placement->get_limits(w) : &co->limits;
+    struct push_limits *limits = co->placement->get_limits
+                                     ? co->placement->get_limits(w)
+                                     : &w->model->limits;
     enum push_limits_verdict v =
         push_limits_judge(limits, factor, w->order.contribution, m->loss,
                           isfinite(m->distance) ? m->norm : m->distance);
 
+    w->trust.model = w->model;
     if (v == PUSH_GOOD) {
         w->trust.bad = false;
         w->trust.good_base = m->version + 1;

@@ -86,6 +86,7 @@ saved(struct coordinator *co, const struct checkpoint_writer_result *r)
     if (path) {
         mem_free(co->saved.path);
         co->saved.path = path;
+        co->saved.version = r->version;
     }
     log_info(co->c.log, "checkpoint", "%s took=%.3fs", r->path,
              (double)r->cost_ns / (double)NS_PER_S);
@@ -139,6 +140,7 @@ on_result(void *ctx, const struct checkpoint_writer_result *r)
         saved(co, r);
     else
         not_saved(co, r);
+    coordinator_notify(co);
     coordinator_check_over(co);
     if (coordinator_is_over(co)) /* the loop may run only for this result */
         uv_stop(co->loop);

@@ -206,6 +206,7 @@ set_mode(struct coordinator *co, struct run_mode mode)
         [ENGINE_PROGRAM] = &program_engine,
         [ENGINE_LOCKSTEP] = &lockstep_engine,
         [ENGINE_DDP] = &ddp_engine,
+        [ENGINE_MODELS] = &models_engine,
     };
     static const struct placement_ops *const placements[] = {
         [PLACEMENT_CENTRAL] = &central_placement,
@@ -215,6 +216,7 @@ set_mode(struct coordinator *co, struct run_mode mode)
         [PLACEMENT_SUMS] = &sums_placement,
         [PLACEMENT_STAGES] = &stages_placement,
         [PLACEMENT_DDP] = &ddp_placement,
+        [PLACEMENT_MODELS] = &models_placement,
     };
 
     co->mode = mode;
@@ -242,12 +244,50 @@ open_policy(struct coordinator *co, struct err *err)
 
     if (ledger_open_stages(&co->ledger, co->n_slots, &config.tasks, err) != 0)
         return -1;
+    CALL_OPTIONAL(co->engine->configure_host, co, &config);
     co->host = policy_host_new(&config, err);
     if (!co->host || ledger_set_policy(&co->ledger, co->host, err) != 0)
         return -1;
     if (co->ledger.has_peers)
         set_mode(co, (struct run_mode){co->mode.engine, PLACEMENT_PEERS});
     return co->placement->open(co, err);
+}
+
+void
+coordinator_init(struct coordinator *co, uv_loop_t *loop,
+                 const struct coordinator_config *c)
+{
+    co->c = *c;
+    co->loop = loop;
+    co->t = job_get_segments(c->job);
+    co->eval.accuracy = co->eval.best_accuracy = co->eval.loss = NAN;
+    co->eval.own.accuracy = co->eval.worst = NAN;
+    co->kept.score = co->kept.test = SCORE_NONE;
+    co->clock.made_ns = clock_now_ns();
+    co->timer_at_ns = INT64_MAX;
+}
+
+int
+coordinator_open(struct coordinator *co, struct err *err)
+{
+    epoch_timer_start(&co->eval.timer, co->c.job->eval_every,
+                      ledger_epochs(&co->ledger));
+    epoch_timer_start(&co->saved.timer, co->c.job->checkpoint_every,
+                      ledger_epochs(&co->ledger));
+    return coordinator_open_writer(co, err) == 0 ? co->engine->open(co, err)
+                                                 : -1;
+}
+
+void
+coordinator_close_threads(struct coordinator *co)
+{
+    step_thread_close(co->step_thread);
+    co->step_thread = NULL;
+    eval_thread_close(co->eval_thread);
+    co->eval_thread = NULL;
+    best_free(co->kept.best);
+    co->kept.best = NULL;
+    checkpoint_writer_close(co->writer);
 }
 
 struct coordinator *
@@ -264,15 +304,8 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
         err_nomem(err);
         return NULL;
     }
-    co->c = *c;
-    co->loop = loop;
-    co->t = job_get_segments(c->job);
+    coordinator_init(co, loop, c);
     co->n_slots = faults_max_workers(&c->job->faults, c->job->workers);
-    co->eval.accuracy = co->eval.best_accuracy = co->eval.loss = NAN;
-    co->eval.own.accuracy = co->eval.worst = NAN;
-    co->kept.score = co->kept.test = SCORE_NONE;
-    co->clock.made_ns = clock_now_ns();
-    co->timer_at_ns = INT64_MAX;
     set_mode(co, policy_fit_get_mode(c->job, c->servers > 0));
     if (co->engine->load(co, err) != 0)
         goto fail;
@@ -282,16 +315,12 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
         goto fail;
     }
     for (uint32_t i = 0; i < co->n_slots; i++) {
-        co->slot[i].coordinator = co;
+        co->slot[i].coordinator = co->slot[i].model = co;
         co->slot[i].rank = co->slot[i].order.rank = i;
         co->slot[i].shared = SHM_NONE;
     }
     if (job_codec(c->job, &co->codec, err) != 0 || open_policy(co, err) != 0)
         goto fail;
-    epoch_timer_start(&co->eval.timer, c->job->eval_every,
-                      ledger_epochs(&co->ledger));
-    epoch_timer_start(&co->saved.timer, c->job->checkpoint_every,
-                      ledger_epochs(&co->ledger));
     co->listener = listener_new(loop, c->host, 0, c->key,
                                 (struct io_security){.tls = c->tls_always},
                                 &handlers, co, err);
@@ -306,9 +335,9 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
         if (!co->remote)
             goto fail;
     }
-    if (coordinator_open_writer(co, err) != 0 || co->engine->open(co, err) != 0)
-        goto fail;
     if (c->joiners && !(co->joiners = joiners_new(co, err)))
+        goto fail;
+    if (coordinator_open(co, err) != 0)
         goto fail;
     co->tick.data = co->timer.data = co;
     uv_timer_init(loop, &co->tick);
@@ -317,8 +346,8 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
     uv_timer_start(&co->tick, coordinator_on_tick, TICK_MS, TICK_MS);
     return co;
 fail:
-    best_free(co->kept.best);
-    checkpoint_writer_close(co->writer);
+    joiners_close(co->joiners);
+    coordinator_close_threads(co);
     coordinator_close_listeners(co);
     coordinator_free(co);
     return NULL;
@@ -371,6 +400,12 @@ coordinator_get_checkpoint(const struct coordinator *co)
     return co->saved.path;
 }
 
+bool
+coordinator_has_saved(const struct coordinator *co, uint64_t version)
+{
+    return co->saved.path && co->saved.version >= version;
+}
+
 void
 coordinator_set_news(struct coordinator *co, coordinator_news_fn *fn, void *ctx)
 {
@@ -389,13 +424,7 @@ coordinator_close(struct coordinator *co)
     joiners_close(co->joiners);
     co->joiners = NULL;
     CALL_OPTIONAL(co->placement->close, co);
-    step_thread_close(co->step_thread);
-    co->step_thread = NULL;
-    eval_thread_close(co->eval_thread);
-    co->eval_thread = NULL;
-    best_free(co->kept.best);
-    co->kept.best = NULL;
-    checkpoint_writer_close(co->writer);
+    coordinator_close_threads(co);
     uv_close((uv_handle_t *)&co->tick, NULL);
     uv_close((uv_handle_t *)&co->timer, NULL);
 }

@@ -62,10 +62,19 @@ struct coordinator_joiners {
     void *ctx;
 };
 
+/* One model of a job with "models". */
+struct coordinator_model {
+    struct dataset *data;
+    struct augment_config augment;
+    char *dir;    /* its folder in the run directory */
+    char *resume; /* its checkpoint folder, or NULL */
+};
+
 struct coordinator_config {
     struct job *job;            /* that of a program gets its model here */
     const struct dataset *data; /* NULL for a program */
     const struct augment_config *augment;
+    const struct coordinator_model *models; /* of a job with "models" */
     const struct policy_lib *policy;
     const char *run;         /* run directory */
     const char *resume;      /* checkpoint folder, or NULL */
@@ -226,6 +235,11 @@ typedef void coordinator_news_fn(void *ctx);
 void coordinator_set_news(struct coordinator *co, coordinator_news_fn *fn,
                           void *ctx);
 
+/* In a run with "models" each of them has a coordinator, which tells its
+ * status, summary and parameters. */
+const struct coordinator *coordinator_get_model(const struct coordinator *co,
+                                                uint32_t m);
+
 /* Writes summary.json as text; call it after the end. */
 struct buf;
 int coordinator_summary(const struct coordinator *co, struct buf *to,
@@ -235,5 +249,7 @@ int coordinator_summary(const struct coordinator *co, struct buf *to,
 const float *coordinator_peek_params(const struct coordinator *co);
 /* Path of the last checkpoint written, or NULL. */
 const char *coordinator_get_checkpoint(const struct coordinator *co);
+/* Has a checkpoint with at least so many updates been written? */
+bool coordinator_has_saved(const struct coordinator *co, uint64_t version);
 
 #endif

@@ -24,7 +24,8 @@
  * They reach all that differs between runs through two tables:
  *   engine.h         what computes: network/, program/, lockstep/, ddp/
  *   placement.h      where the parameters live: central/, servers/, peers/,
- *                    lockstep/, stages/ */
+ *                    lockstep/, stages/
+ * models/ has both tables for several models. */
 #ifndef EBSP_COORDINATOR_COORDINATOR_IMPL_H
 #define EBSP_COORDINATOR_COORDINATOR_IMPL_H
 
@@ -75,6 +76,9 @@ enum deferred_events {
  * after the other: see life. */
 struct worker_slot {
     struct coordinator *coordinator;
+    /* The coordinator that has the job, the ledger and the events of its order:
+     * the one above, unless the run has several models. */
+    struct coordinator *model;
     uint32_t rank;
     enum slot_state state;
     uint32_t life;
@@ -128,6 +132,7 @@ struct worker_slot {
         bool is_finite;     /* the rejected push is finite, only an outlier */
         uint64_t good_base; /* base version of its last good push, plus 1; 0:
                                there was none */
+        const struct coordinator *model; /* of its last push */
         uint32_t bad_pushes;
     } trust;
     struct slot_liars liars;
@@ -235,6 +240,7 @@ struct coordinator {
     struct {
         struct epoch_timer timer;
         char *path;        /* of the newest checkpoint; NULL: none */
+        uint64_t version;  /* of that one */
         uint64_t n_failed; /* in this session */
         struct err error;  /* of the last failed checkpoint */
     } saved;
@@ -276,6 +282,7 @@ struct coordinator {
     struct param_servers *servers;
     struct run_peering peering;
     struct run_stages *stages;
+    struct run_models *models;
 };
 
 static inline const struct faults *
@@ -290,7 +297,14 @@ coordinator_has_validation(const struct coordinator *co)
     return co->c.data && co->c.data->validation.n > 0;
 }
 
-/* coordinator.c: stops accepting connections. */
+/* coordinator.c: the first and the last step of coordinator_new.  The last
+ * needs the ledger and the policy. */
+void coordinator_init(struct coordinator *co, uv_loop_t *loop,
+                      const struct coordinator_config *c);
+int coordinator_open(struct coordinator *co, struct err *err);
+/* Ends the threads that compute, evaluate and write checkpoints. */
+void coordinator_close_threads(struct coordinator *co);
+/* Stops accepting connections. */
 void coordinator_close_listeners(struct coordinator *co);
 /* Logs a connection that is refused; ctx: the coordinator. */
 void coordinator_on_refused(void *ctx, const char *peer, const struct err *why);
@@ -414,6 +428,8 @@ void mixing_catch_up(struct coordinator *co);
 /* training.c */
 /* Starts the training: all expected workers are ready. */
 void coordinator_begin_training(struct coordinator *co);
+/* Writes the event "start" without its end. */
+void coordinator_begin_start_event(struct coordinator *co, uint32_t workers);
 /* Adds a ready worker to the policy; -1: the run has failed. */
 int coordinator_join_policy(struct coordinator *co, struct worker_slot *w);
 /* After each event: decides pending pushes, gives idle workers returned work,
@@ -502,6 +518,7 @@ void coordinator_remember_failure(struct coordinator *co,
 void coordinator_notify(struct coordinator *co);
 
 /* evaluation.c */
+#define COORDINATOR_TARGET_REACHED "target accuracy reached"
 /* Starts an evaluation of the current parameters. */
 void coordinator_evaluate(struct coordinator *co, bool final);
 /* Takes the result for this version of the parameters; it may end the run. */
@@ -520,7 +537,9 @@ void coordinator_get_sums(const struct coordinator *co,
 /* Context: the coordinator. */
 extern const struct checkpoint_writer_handlers coordinator_writer_handlers;
 
-/* summary.c: the epoch in which so many samples had been used. */
+/* summary.c: returns the content of summary.json; NULL: out of memory. */
+json_t *coordinator_describe(const struct coordinator *co);
+/* The epoch in which so many samples had been used. */
 double coordinator_epoch_of(const struct coordinator *co, uint64_t samples);
 
 /* coordinator.c: logs the number of refused connections that were not logged

@@ -12,6 +12,7 @@
 #include "wire/msg.h"
 
 struct events;
+struct policy_host_config;
 struct policy_host_push;
 struct policy_host_release;
 
@@ -21,6 +22,9 @@ struct engine_ops {
 
     /* Fills the ledger: from the job, or from a checkpoint. */
     int (*load)(struct coordinator *co, struct err *err);
+    /* Optional.  Changes what the policy's host is created with. */
+    void (*configure_host)(const struct coordinator *co,
+                           struct policy_host_config *c);
     /* Sets up the rest, once the checkpoint writer exists. */
     int (*open)(struct coordinator *co, struct err *err);
     /* Optional.  Frees the engine's state, also after a failure of `load`. */
@@ -28,6 +32,8 @@ struct engine_ops {
     /* Optional.  All workers are ready.  True: the engine needs more from them
      * first, and then calls coordinator_begin_if_complete. */
     bool (*delays_start)(struct coordinator *co);
+    /* Optional.  The training begins; the event "start" follows. */
+    void (*on_start)(struct coordinator *co);
     /* Optional.  Adds keys to the open event "start". */
     void (*describe_start)(const struct coordinator *co, struct events *e);
     /* Has a worker shown that the job works?  Until then the error of a worker
@@ -56,7 +62,8 @@ struct engine_ops {
     /* Optional.  Allocates `push` before the process starts.  Without this
      * entry the engine calls slot_alloc_push when it knows the tensors. */
     int (*alloc_push)(struct worker_slot *w, struct err *err);
-    /* The descriptors that a process on this machine inherits. */
+    /* Optional without shared memory.  The descriptors that a process on this
+     * machine inherits. */
     void (*get_shared)(const struct worker_slot *w, int fd[JOIN_FDS]);
     /* Gives up a connected worker that takes too long to become ready. */
     void (*check_joined)(struct worker_slot *w, int64_t now_ns);
@@ -114,6 +121,9 @@ struct engine_ops {
     /* Optional.  Adds to what the policy is told about the push. */
     void (*amend_push)(const struct worker_slot *w,
                        struct policy_host_push *push);
+    /* Optional.  Like amend_push, for what it finds in the push's numbers. */
+    int (*measure_push)(struct worker_slot *w, struct policy_host_push *push,
+                        struct err *err);
     /* Optional.  The worker's samples of the last mini-batch that all workers
      * have shared, or NaN. */
     double (*get_last_share)(const struct worker_slot *w);
@@ -135,5 +145,6 @@ extern const struct engine_ops network_engine;  /* ebsp train */
 extern const struct engine_ops program_engine;  /* ebsp run */
 extern const struct engine_ops lockstep_engine; /* ebsp run -p balance */
 extern const struct engine_ops ddp_engine;      /* ebsp run --ddp */
+extern const struct engine_ops models_engine;   /* ebsp train A B */
 
 #endif

@@ -125,7 +125,7 @@ coordinator_take_evaluation(struct coordinator *co,
     coordinator_notify(co);
     if (co->phase == COORDINATOR_TRAINING && co->c.job->target_accuracy > 0 &&
         co->eval.accuracy >= co->c.job->target_accuracy)
-        coordinator_begin_ending(co, "target accuracy reached");
+        coordinator_begin_ending(co, COORDINATOR_TARGET_REACHED);
 }
 
 void

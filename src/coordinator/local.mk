@@ -52,6 +52,9 @@ libebsp_a_SOURCES += \
 	src/coordinator/lockstep/shares.c \
 	src/coordinator/lockstep/state.c \
 	src/coordinator/lockstep/sum.c \
+	src/coordinator/models/engine.c \
+	src/coordinator/models/model.c src/coordinator/models/models.h \
+	src/coordinator/models/placement.c \
 	src/coordinator/network/dataset_sender.c \
 	src/coordinator/network/dataset_sender.h \
 	src/coordinator/network/engine.c \

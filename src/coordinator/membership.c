@@ -130,7 +130,7 @@ coordinator_leave_policy(struct coordinator *co, struct worker_slot *w,
     events_end(co->c.events);
     if (policy_host_get_state(co->host, w->rank) == POLICY_HOST_RUNNING) {
         co->n_given_back += w->order.n;
-        if (ledger_give_back(&co->ledger, &w->order, &err) != 0) {
+        if (ledger_give_back(&w->model->ledger, &w->order, &err) != 0) {
             coordinator_fail(co, &err);
             return;
         }
@@ -138,7 +138,7 @@ coordinator_leave_policy(struct coordinator *co, struct worker_slot *w,
         w->sums.held_ns += now - w->held_since_ns;
     }
     co->n_given_back += w->order.carried.n + w->order.ahead.n;
-    if (ledger_lose(&co->ledger, &w->order, &err) != 0 ||
+    if (ledger_lose(&w->model->ledger, &w->order, &err) != 0 ||
         policy_host_leave(co->host, now, w->rank, &err) != 0)
         coordinator_fail(co, &err);
 }
@@ -480,7 +480,7 @@ coordinator_worker_start(struct coordinator *co, struct worker_slot *w)
     if (ASK_OPTIONAL(co->placement->prepare, w, shares(co, w), &err) == 0) {
         int shared[JOIN_FDS];
 
-        co->engine->get_shared(w, shared);
+        CALL_OPTIONAL(co->engine->get_shared, w, shared);
         if (w->seat ? seat_start(w->seat, &err) == 0
                     : co->c.starter->start(co->c.starter_ctx, w->rank, w->life,
                                            w->shared.fd >= 0 ? shared : NULL,

@@ -10,7 +10,7 @@
 static uint64_t
 vector_bytes(const struct worker_slot *w)
 {
-    return (uint64_t)w->coordinator->t->n_floats * sizeof(float);
+    return (uint64_t)w->model->t->n_floats * sizeof(float);
 }
 
 /* Releases the parameters that the worker computes on; until then they do not
@@ -80,8 +80,8 @@ send_order(struct worker_slot *w, bool with_params, int64_t held_ns,
 
     if (!step)
         return err_nomem(err);
-    sent = ledger_pull(&co->ledger, &w->order, !with_params);
-    r = ledger_pack_pull(&co->ledger, &w->order, &sent, err);
+    sent = ledger_pull(&w->model->ledger, &w->order, !with_params);
+    r = ledger_pack_pull(&w->model->ledger, &w->order, &sent, err);
     liars_note_order(w, sent);
     m = order_get_message(&w->order, step);
     m.held_ns = held_ns;
@@ -125,7 +125,7 @@ end_hold(struct worker_slot *w, bool with_params, struct err *err)
                           : 0;
 
     /* From here on the worker may write its next contribution. */
-    if (store_flush_push(co->ledger.store, w->push, err) != 0)
+    if (store_flush_push(w->model->ledger.store, w->push, err) != 0)
         return -1;
     w->sums.held_ns += held_ns;
     return co->engine->sends_no_orders
@@ -163,7 +163,7 @@ int
 slot_repeat(struct worker_slot *w, struct err *err)
 {
     w->coordinator->n_given_back += w->order.carried.n;
-    if (ledger_repeat(&w->coordinator->ledger, &w->order, err) != 0)
+    if (ledger_repeat(&w->model->ledger, &w->order, err) != 0)
         return -1;
     return send_order(w, true, 0, err);
 }
@@ -201,8 +201,7 @@ release_shared(struct worker_slot *w)
 static int
 free_push(struct worker_slot *w, struct err *err)
 {
-    if (w->push &&
-        store_flush_push(w->coordinator->ledger.store, w->push, err) != 0)
+    if (w->push && store_flush_push(w->model->ledger.store, w->push, err) != 0)
         return -1;
     if (!w->shared.base)
         mem_free(w->push);

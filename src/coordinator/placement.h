@@ -57,6 +57,9 @@ struct placement_ops {
     /* Optional.  Adds the bytes that did not pass through the coordinator. */
     void (*add_sums)(const struct coordinator *co, struct checkpoint_state *st);
 
+    /* Optional.  Changes summary.json.  Not 0: out of memory. */
+    int (*amend_summary)(const struct coordinator *co, json_t *v);
+
     /* ---- processes of its own, with ranks from WIRE_SERVER_RANK ---- */
 
     /* All of these are optional. */
@@ -161,5 +164,6 @@ extern const struct placement_ops ddp_placement;
 /* In the coordinator, with one stage of them in each worker.  Orders are passes
  * there, so its `open` also replaces some entries of the engine's table. */
 extern const struct placement_ops stages_placement;
+extern const struct placement_ops models_placement;
 
 #endif

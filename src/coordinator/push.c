@@ -105,19 +105,18 @@ push_prove(struct worker_slot *w)
 
 /* What the events "push" and "passed" have in common. */
 static void
-describe_answer(struct coordinator *co, const struct worker_slot *w,
+describe_answer(const struct worker_slot *w,
                 const struct policy_host_push *push)
 {
-    struct events *e = co->c.events;
+    struct events *e = w->model->c.events;
     const struct msg_push *m = &w->push_msg;
     char factor[24];
 
     events_uint(e, "rank", w->rank);
     events_uint(e, "iteration", m->iteration);
-    if (w->order.task > 0)
-        events_uint(e, "task", w->order.task);
+    events_task(e, w->order.task);
     events_uint(e, "base", m->version);
-    events_uint(e, "version", store_get_version(co->ledger.store));
+    events_uint(e, "version", store_get_version(w->model->ledger.store));
     events_uint(e, "samples", m->samples);
     if (!w->lacks_loss)
         events_num(e, "loss", m->loss);
@@ -142,15 +141,17 @@ static void
 push_event(struct coordinator *co, const struct worker_slot *w,
            const struct policy_host_push *push)
 {
-    struct events *e = co->c.events;
+    struct events *e = w->model->c.events;
     const struct msg_push *m = &w->push_msg;
 
     events_begin(e, co->clock.now_ns, "push");
-    describe_answer(co, w, push);
+    describe_answer(w, push);
     if (m->is_long) {
         events_uint(e, "steps", m->n_steps);
         events_num(e, "distance", push->distance);
     }
+    if (push->spread > 0)
+        events_num(e, "spread", push->spread);
     if (push->begin > 0)
         events_num(e, "begin", push->begin);
     CALL_OPTIONAL(co->engine->describe_push, w, e);
@@ -162,7 +163,7 @@ passed_event(struct coordinator *co, const struct worker_slot *w,
              const struct policy_host_push *push)
 {
     events_begin(co->c.events, co->clock.now_ns, "passed");
-    describe_answer(co, w, push);
+    describe_answer(w, push);
     events_end(co->c.events);
 }
 
@@ -180,17 +181,21 @@ push_accept(struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
     struct policy_host_push push =
-        order_take_push(&w->order, co->t, &w->push_msg);
+        order_take_push(&w->order, w->model->t, &w->push_msg);
     struct err err = ERR_INIT;
 
     push.away_ns = w->away_ns;
     link_meter_amend_push(w, &push);
     CALL_OPTIONAL(co->engine->amend_push, w, &push);
+    if (ASK_OPTIONAL(co->engine->measure_push, w, &push, &err) != 0) {
+        coordinator_fail(co, &err);
+        return;
+    }
     w->held_since_ns = co->clock.now_ns;
     (w->order.contribution == EBSP_PUSH_PASS ? passed_event
                                              : push_event)(co, w, &push);
     if (!w->lacks_loss)
-        count_loss(co, w->push_msg.loss);
+        count_loss(w->model, w->push_msg.loss);
     if (co->engine->accept(w, &err) != 0 ||
         policy_host_push(co->host, co->clock.now_ns, w->rank, &push, &err) != 0)
         coordinator_fail(co, &err);

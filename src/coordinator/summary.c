@@ -244,8 +244,7 @@ fill(const struct coordinator *co, json_t *v)
     PUT("threads", INT(co->c.job->threads));
     PUT("seed", INT(co->c.job->seed));
     PUT("batch", INT(co->c.job->batch));
-    PUT("lr_scaling",
-        json_incref(json_object_get(co->c.job->doc.root, "lr_scaling")));
+    PUT("lr_scaling", json_string(lr_scaling_names[co->c.job->lr_scaling]));
     PUT("epochs", number(ledger_epochs(&co->ledger)));
     PUT("samples", INT(st.samples));
     PUT("updates", INT(st.updates));
@@ -294,15 +293,26 @@ fill(const struct coordinator *co, json_t *v)
     PUT("per_worker", workers);
 #undef PUT
 #undef INT
-    return r;
+    return r | ASK_OPTIONAL(co->placement->amend_summary, co, v);
+}
+
+json_t *
+coordinator_describe(const struct coordinator *co)
+{
+    json_t *v = json_object();
+
+    if (v && fill(co, v) == 0)
+        return v;
+    json_decref(v);
+    return NULL;
 }
 
 int
 coordinator_summary(const struct coordinator *co, struct buf *to,
                     struct err *err)
 {
-    json_t *v = json_object();
-    int r = v && fill(co, v) == 0 ? json_dump(v, 2, to, err) : err_nomem(err);
+    json_t *v = coordinator_describe(co);
+    int r = v ? json_dump(v, 2, to, err) : err_nomem(err);
 
     json_decref(v);
     buf_adds(to, "\n");

@@ -142,10 +142,27 @@ policy_event(struct coordinator *co)
 }
 
 void
+coordinator_begin_start_event(struct coordinator *co, uint32_t workers)
+{
+    struct coordinator_status st;
+
+    coordinator_get_status(co, &st);
+    events_begin(co->c.events, co->clock.now_ns, "start");
+    events_str(co->c.events, "policy", co->c.policy->spec);
+    events_uint(co->c.events, "workers", workers);
+    events_uint(co->c.events, "version", store_get_version(co->ledger.store));
+    events_uint(co->c.events, "samples", st.samples);
+    events_uint(co->c.events, "total", st.samples_total);
+    if (st.epochs > 0)
+        events_uint(co->c.events, "epochs", st.epochs);
+    if (co->c.servers > 0)
+        events_uint(co->c.events, "servers", co->c.servers);
+}
+
+void
 coordinator_begin_training(struct coordinator *co)
 {
     uint32_t ready = coordinator_count(co, SLOT_READY, SLOT_READY);
-    struct coordinator_status st;
     struct err err = ERR_INIT;
 
     co->clock.now_ns = co->clock.start_ns = clock_now_ns();
@@ -156,17 +173,8 @@ coordinator_begin_training(struct coordinator *co)
         if (co->slot[i].state == SLOT_READY &&
             coordinator_join_policy(co, &co->slot[i]) != 0)
             return;
-    coordinator_get_status(co, &st);
-    events_begin(co->c.events, co->clock.now_ns, "start");
-    events_str(co->c.events, "policy", co->c.policy->spec);
-    events_uint(co->c.events, "workers", ready);
-    events_uint(co->c.events, "version", store_get_version(co->ledger.store));
-    events_uint(co->c.events, "samples", st.samples);
-    events_uint(co->c.events, "total", st.samples_total);
-    if (st.epochs > 0)
-        events_uint(co->c.events, "epochs", st.epochs);
-    if (co->c.servers > 0)
-        events_uint(co->c.events, "servers", co->c.servers);
+    CALL_OPTIONAL(co->engine->on_start, co);
+    coordinator_begin_start_event(co, ready);
     CALL_OPTIONAL(co->engine->describe_start, co, co->c.events);
     events_end(co->c.events);
     log_info(co->c.log, "run", "training workers=%u policy=%s version=%llu",

@@ -13,7 +13,7 @@
 static size_t
 n_floats(const struct worker_slot *w)
 {
-    return w->order.narrow.n ? w->order.narrow.n : w->coordinator->t->n_floats;
+    return w->order.narrow.n ? w->order.narrow.n : w->model->t->n_floats;
 }
 
 /* ---- parameters ---------------------------------------------------------- */
@@ -103,8 +103,7 @@ transfer_copy(struct worker_slot *w, const struct buf *order,
 static const struct codec *
 get_codec(const struct worker_slot *w)
 {
-    return codecs_get(&w->coordinator->ledger.codecs, CODEC_PUSH,
-                      w->order.bits);
+    return codecs_get(&w->model->ledger.codecs, CODEC_PUSH, w->order.bits);
 }
 
 /* A compressed contribution is not sent in pieces: its bytes for a tensor
@@ -168,7 +167,7 @@ transfer_place_push(struct worker_slot *w, const struct frame_head *h,
                        (unsigned long long)h->bulk_len,
                        (unsigned long long)most);
     if (is_packed(w) && !w->packed &&
-        !(w->packed = mem_alloc(packed_bound(w->coordinator), 1)))
+        !(w->packed = mem_alloc(packed_bound(w->model), 1)))
         return err_nomem(err);
     *bulk = is_packed(w) ? (void *)w->packed : w->push;
     return 0;
@@ -179,7 +178,7 @@ unpack(struct worker_slot *w, size_t n_bytes, struct err *err)
 {
     const struct coordinator *co = w->coordinator;
     struct msg_cursor at = co->engine->get_key(w);
-    uint64_t key = job_codec_key(co->c.job, at.epoch, at.shard, at.first);
+    uint64_t key = job_codec_key(w->model->c.job, at.epoch, at.shard, at.first);
 
     if (codec_decode(get_codec(w), key, 0, n_floats(w), w->packed, n_bytes,
                      w->push, err) != 0)

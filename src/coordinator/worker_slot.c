@@ -12,7 +12,7 @@ slot_set_limits(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
 
-    conn_set_limits(w->conn, co->engine->max_body, transfer_max_bulk(co));
+    conn_set_limits(w->conn, co->engine->max_body, transfer_max_bulk(w->model));
 }
 
 void

@@ -130,7 +130,25 @@ assign_repeat(struct assign *a)
 static uint64_t
 count_left(const struct assign *a)
 {
-    return a->total - a->n_done - a->n_taken;
+    return a->is_closed ? 0 : a->total - a->n_done - a->n_taken;
+}
+
+void
+assign_close(struct assign *a)
+{
+    a->is_closed = true;
+}
+
+bool
+assign_is_closed(const struct assign *a)
+{
+    return a->is_closed;
+}
+
+uint64_t
+assign_count_left(const struct assign *a)
+{
+    return (count_left(a) + a->batch - 1) / a->batch;
 }
 
 /* Takes the first samples of a cursor that was given back; the others stay. */

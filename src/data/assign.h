@@ -69,6 +69,12 @@ void assign_free(struct assign *a);
 /* Lets each shard begin again and again, until all together have given
  * assign_get_total samples.  Call it before anything is taken or loaded. */
 void assign_repeat(struct assign *a);
+/* Hands out no more mini-batches.  That is no part of the saved state. */
+void assign_close(struct assign *a);
+bool assign_is_closed(const struct assign *a);
+/* The mini-batches that may still be handed out, about. */
+uint64_t assign_count_left(const struct assign *a);
+
 /* Takes the next mini-batch for the worker; a static worker's shard is worker %
  * n.  False: none is left for it at this time, or there is no memory to record
  * it.  batch 0 means the default; another value limits the number of

@@ -20,6 +20,7 @@ struct assign {
     uint32_t n_lanes, batch;
     uint32_t epochs; /* that a shard may have */
     uint32_t epochs_done;
+    bool is_closed;
     uint32_t n_behind; /* shards that have not finished epoch `epochs_done` */
     uint64_t total;    /* samples to be used */
     uint64_t n_taken;  /* samples in `taken` */

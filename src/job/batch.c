@@ -2,6 +2,7 @@
 #include "job/batch.h"
 
 #include "base/err.h"
+#include "job/models/models.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -92,13 +93,22 @@ batch_fit_global(struct json_doc *doc, size_t n_samples, struct err *err)
     return json_doc_set_count(doc, "global_batch", half, BATCH_SMALL_DATA, err);
 }
 
-int
-job_set_workers(struct job *j, uint32_t n, const char *origin, struct err *err)
+static int
+set_workers(struct job *j, uint32_t n, const char *origin, struct err *err)
 {
     j->workers = n;
     if (json_doc_set_count(&j->doc, "workers", n, origin, err) != 0)
         return -1;
     return is_share(&j->doc) ? divide(j, err) : 0;
+}
+
+int
+job_set_workers(struct job *j, uint32_t n, const char *origin, struct err *err)
+{
+    for (uint32_t m = 0; j->models && m < j->models->n; m++)
+        if (set_workers(&j->models->job[m], n, origin, err) != 0)
+            return -1;
+    return set_workers(j, n, origin, err);
 }
 
 uint64_t

@@ -11,6 +11,7 @@
 #include "data/rules.h"
 #include "job/batch.h"
 #include "job/fit.h"
+#include "job/models/models.h"
 #include "table/foreign.h"
 
 #include <errno.h>
@@ -48,8 +49,8 @@ choose_dir(const struct json_doc *doc, const char *job_dir)
     return has_data_here(doc) ? "." : named ? named : job_dir;
 }
 
-int
-job_set_data_dir(struct job *j, const char *given, struct err *err)
+static int
+set_data_dir(struct job *j, const char *given, struct err *err)
 {
     const char *dir = given ? given : choose_dir(&j->doc, j->dir);
     char *path = fs_home(dir), *full = path ? realpath(path, NULL) : NULL;
@@ -77,6 +78,15 @@ job_set_data_dir(struct job *j, const char *given, struct err *err)
     mem_free(origin);
     free(full);
     return r;
+}
+
+int
+job_set_data_dir(struct job *j, const char *given, struct err *err)
+{
+    for (uint32_t m = 0; m < job_count_models(j); m++)
+        if (set_data_dir(j->models ? &j->models->job[m] : j, given, err) != 0)
+            return -1;
+    return 0;
 }
 
 /* ---- what the data decides ---------------------------------------------- */

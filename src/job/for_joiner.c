@@ -23,6 +23,7 @@ static const char *const shared_keys[] = {"aggregate",
                                           "compress",
                                           "compress_back",
                                           "data",
+                                          "data_hashes",
                                           "distill",
                                           "early_stopping",
                                           "emulate",
@@ -42,6 +43,7 @@ static const char *const shared_keys[] = {"aggregate",
                                           "max_batch",
                                           "max_seconds",
                                           "min_delta",
+                                          "models",
                                           "name",
                                           "optimizer",
                                           "outer",
@@ -81,6 +83,14 @@ keep_only(json_t *object, const char *const *keys)
 }
 
 static int
+keep_shared(json_t *job, struct err *err)
+{
+    keep_only(job, shared_keys);
+    keep_only(json_object_get(job, "emulate"), shared_emulate_keys);
+    return distill_forget_folder(job, err);
+}
+
+static int
 parse_object(struct json_doc *doc, const char *text, struct err *err)
 {
     if (json_doc_parse(doc, "START", text, strlen(text), err) != 0)
@@ -96,13 +106,18 @@ for_joiner_take_job(const char *text, char *const *command, struct buf *to,
                     struct err *err)
 {
     struct json_doc doc;
+    json_t *model;
+    size_t i;
     int r;
 
     if (parse_object(&doc, text, err) != 0)
         return -1;
-    keep_only(doc.root, shared_keys);
-    keep_only(json_object_get(doc.root, "emulate"), shared_emulate_keys);
-    r = distill_forget_folder(doc.root, err);
+    r = keep_shared(doc.root, err);
+    json_array_foreach(json_object_get(doc.root, "models"), i, model)
+    {
+        if (r == 0)
+            r = keep_shared(model, err);
+    }
     if (r == 0 && command)
         r = program_set_command(doc.root, command, err);
     if (r == 0)

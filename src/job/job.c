@@ -11,6 +11,7 @@
 #include "job/batch.h"
 #include "job/fit.h"
 #include "job/key_paths.h"
+#include "job/models/models.h"
 #include "job/plugin.h"
 #include "job/start.h"
 #include "nn/range.h"
@@ -26,6 +27,7 @@ static const char *const job_keys[] = {
     "description",
     "input",
     "layers",
+    "models",
     "data",
     "data_dir",
     "init_from",
@@ -118,6 +120,12 @@ has_command(const struct job *j)
     return json_object_get(j->doc.root, "command") != NULL;
 }
 
+static const char *const *
+get_keys(const struct job *j)
+{
+    return has_command(j) ? program_keys : j->models ? models_keys : job_keys;
+}
+
 /* Comes before any other check, so that an unknown key is the first error. */
 static int
 read_scalars(struct job *j, const struct jcur *root, struct err *err)
@@ -130,7 +138,7 @@ read_scalars(struct job *j, const struct jcur *root, struct err *err)
     j->policy = "bsp";
     j->eval_every = 1;
     j->data_dir = NULL;
-    if (jcur_object(root, has_command(j) ? program_keys : job_keys, err) != 0 ||
+    if (jcur_object(root, get_keys(j), err) != 0 ||
         jcur_str_or(root, "name", &j->name, err) != 0 ||
         jcur_int_or(root, "epochs", 1, 1 << 24, &epochs, err) != 0 ||
         jcur_int_or(root, "workers", 1, JOB_MAX_WORKERS, &workers, err) != 0 ||
@@ -162,17 +170,17 @@ read_scalars(struct job *j, const struct jcur *root, struct err *err)
     j->progress = (enum lr_progress)progress;
     if (pipeline_read(&j->pipeline, root, err) != 0)
         return -1;
-    return has_command(j) ? 0 : batch_read(j, root, err);
+    return get_keys(j) == job_keys ? batch_read(j, root, err) : 0;
 }
 
 static bool
 may_have(const struct job *j, const char *key)
 {
-    const char *const *k = program_keys;
+    const char *const *k = get_keys(j);
 
     while (*k && strcmp(*k, key) != 0)
         k++;
-    return *k || !job_is_program(j);
+    return *k;
 }
 
 /* Adds a value that was not given, with the origin "default", so that the
@@ -278,7 +286,13 @@ read_network(struct job *j, const struct jcur *root, struct err *err)
     struct jcur assignment = jcur_key(root, "assignment");
     struct jcur augment = jcur_key(root, "augment");
     struct jcur data = jcur_key(root, "data");
+    struct jcur models = jcur_key(root, "models");
 
+    if (j->models)
+        return 0;
+    if (models.v)
+        return jcur_fail(&models, err,
+                         "a job has either \"layers\" or \"models\"");
     j->graph = graph_new(root, err);
     if (!j->graph || distill_read(&j->distill, root, err) != 0 ||
         robust_read(&j->robust, root, j->graph, err) != 0 ||
@@ -292,9 +306,8 @@ read_network(struct job *j, const struct jcur *root, struct err *err)
     return dataset_check(&data, err);
 }
 
-/* Reads everything from doc; doc and dir are set. */
-static int
-read_job(struct job *j, struct err *err)
+int
+job_read(struct job *j, struct err *err)
 {
     struct jcur root = jcur_root(&j->doc);
     struct jcur schedule = jcur_key(&root, "schedule");
@@ -325,7 +338,7 @@ need_graph(struct job *j, int r, struct err *err)
 {
     if (r != 0 || j->graph)
         return r;
-    program_refuse(j, err);
+    (j->models ? models_refuse : program_refuse)(j, err);
     job_release(j);
     return -1;
 }
@@ -345,7 +358,7 @@ job_parse_any(struct job *j, const char *name, const char *dir,
     if (json_doc_parse(&j->doc, name, text, len, err) != 0)
         return -1;
     j->dir = mem_strdup(dir);
-    if (j->dir ? read_job(j, err) == 0 : err_nomem(err) == 0)
+    if (j->dir ? job_read(j, err) == 0 : err_nomem(err) == 0)
         return 0;
     job_release(j);
     return -1;
@@ -407,15 +420,28 @@ prepare_network(struct job *j, json_int_t workers, bool is_installed,
     return fit_to_data(&j->doc, j->dir, is_installed, err);
 }
 
-/* Makes a job of j->doc, or releases it.  dir: folder searched for its data. */
 static int
-complete(struct job *j, const char *dir, bool is_installed,
-         const struct job_override *o, size_t n, struct err *err)
+complete_one(struct job *j, bool is_installed, const struct job_override *o,
+             size_t n, bool is_saved, struct err *err)
 {
     const json_t *workers = json_object_get(j->doc.root, "workers");
     json_int_t given = json_is_integer(workers) ? json_integer_value(workers)
                                                 : JOB_DEFAULT_WORKERS;
+
+    if (override(j, o, n, is_saved, err) != 0 ||
+        (!is_saved && fit_new_data(&j->doc, j->dir, err) != 0) ||
+        (!has_command(j) && prepare_network(j, given, is_installed, err) != 0))
+        return -1;
+    return job_read(j, err);
+}
+
+int
+job_complete(struct job *j, const char *dir, bool is_installed,
+             const struct job_override *o, size_t n, struct err *err)
+{
     bool is_saved = json_object_get(j->doc.root, "origin");
+    bool has_models = json_object_get(j->doc.root, "models") &&
+                      !json_object_get(j->doc.root, "layers");
 
     /* The origins in a saved job do not apply to this one. */
     if (json_is_object(j->doc.root)) {
@@ -425,11 +451,10 @@ complete(struct job *j, const char *dir, bool is_installed,
     j->dir = mem_strdup(dir);
     if (!j->dir)
         err_nomem(err);
-    else if (override(j, o, n, is_saved, err) == 0 &&
-             (is_saved || fit_new_data(&j->doc, j->dir, err) == 0) &&
-             (has_command(j) ||
-              prepare_network(j, given, is_installed, err) == 0) &&
-             read_job(j, err) == 0 && job_find_policy(j, err) == 0)
+    else if ((has_models
+                  ? models_complete(j, o, n, is_saved, err)
+                  : complete_one(j, is_installed, o, n, is_saved, err)) == 0 &&
+             job_find_policy(j, err) == 0)
         return 0;
     job_release(j);
     return -1;
@@ -449,7 +474,7 @@ load(struct job *j, const char *path, bool is_installed,
     memset(j, 0, sizeof *j);
     r = dir ? json_doc_load(&j->doc, path, err) : err_nomem(err);
     if (r == 0)
-        r = complete(j, dir, is_installed, o, n, err);
+        r = job_complete(j, dir, is_installed, o, n, err);
     mem_free(dir);
     return r;
 }
@@ -496,7 +521,7 @@ job_load_program(struct job *j, const char *path, char *const *argv,
                 "%s has a network, not a program: see \"ebsp train --resume\"",
                 path);
     else if (!argv || program_set_command(j->doc.root, argv, err) == 0)
-        return complete(j, ".", false, o, n, err);
+        return job_complete(j, ".", false, o, n, err);
     job_release(j);
     return -1;
 }
@@ -513,6 +538,7 @@ job_release(struct job *j)
     graph_free(j->graph);
     distill_release(&j->distill);
     robust_release(&j->robust);
+    models_free(j->models);
     program_release(&j->program);
     pipeline_release(&j->pipeline);
     emulation_release(&j->emulation);
@@ -555,8 +581,9 @@ trim_emulate(json_t *job, struct err *err)
     return 0;
 }
 
-static int
-dump(const struct job *j, bool is_for_workers, struct buf *to, struct err *err)
+/* Returns the job without its models, or NULL. */
+static json_t *
+describe(const struct job *j, bool is_for_workers, struct err *err)
 {
     json_t *v = json_copy(j->doc.root), *origin = json_object();
     int r = v && origin ? 0 : err_nomem(err);
@@ -574,11 +601,40 @@ dump(const struct job *j, bool is_for_workers, struct buf *to, struct err *err)
             r = err_nomem(err);
     if (r == 0 && json_object_set(v, "origin", origin) != 0)
         r = err_nomem(err);
+    json_decref(origin);
+    if (r == 0)
+        return v;
+    json_decref(v);
+    return NULL;
+}
+
+/* Replaces the names of the models by their effective jobs. */
+static int
+add_models(const struct models *all, bool is_for_workers, json_t *v,
+           struct err *err)
+{
+    int r = json_object_set_new(v, "models", json_array());
+
+    for (uint32_t m = 0; r == 0 && m < all->n; m++)
+        r = json_array_append_new(json_object_get(v, "models"),
+                                  describe(&all->job[m], is_for_workers, err));
+    if (r != 0)
+        return err_nomem(err);
+    return is_for_workers ? models_add_hashes(all, v, err) : 0;
+}
+
+static int
+dump(const struct job *j, bool is_for_workers, struct buf *to, struct err *err)
+{
+    json_t *v = describe(j, is_for_workers, err);
+    int r = v ? 0 : -1;
+
+    if (r == 0 && j->models)
+        r = add_models(j->models, is_for_workers, v, err);
     if (r == 0)
         r = json_dump(v, 2, to, err);
     buf_adds(to, "\n");
     json_decref(v);
-    json_decref(origin);
     return r == 0 ? buf_ok(to, err) : -1;
 }
 

@@ -31,6 +31,7 @@
 struct buf;
 struct data_set;
 struct err;
+struct models;
 struct range;
 
 /* How an update that averages k pushes scales the learning rate, which is
@@ -61,6 +62,7 @@ struct job {
     struct graph *graph;   /* NULL: a program has the network */
     struct program program;
     struct pipeline pipeline;
+    struct models *models; /* NULL, or they have the networks */
     struct optim_config optim;
     struct optim_config outer; /* lr 0: none */
     struct schedule schedule;
@@ -101,7 +103,7 @@ struct job_override {
 };
 
 /* Reads the job and checks everything that needs no data.  This and the next
- * two refuse the job of a program. */
+ * two refuse the job of a program, and one with "models". */
 int job_load(struct job *j, const char *path, const struct job_override *o,
              size_t n, struct err *err);
 /* Like job_load, for a name from the user: the path of a job file, or an
@@ -112,7 +114,7 @@ int job_load_named(struct job *j, const char *name,
 int job_parse(struct job *j, const char *name, const char *dir,
               const char *text, size_t len, struct err *err);
 /* Like job_load_named and job_parse, but these also accept the job of a
- * program, which has no graph. */
+ * program and, but for a text, one with "models".  They have no graph. */
 int job_load_any(struct job *j, const char *name, const struct job_override *o,
                  size_t n, struct err *err);
 int job_parse_any(struct job *j, const char *name, const char *dir,
@@ -122,6 +124,13 @@ int job_parse_any(struct job *j, const char *name, const char *dir,
 int job_load_program(struct job *j, const char *path, char *const *argv,
                      const struct job_override *o, size_t n, struct err *err);
 void job_release(struct job *j);
+
+/* The two steps of loading, for job/models/.  The first makes a job of j->doc,
+ * or releases it; dir: the folder that is searched for its data.  The second
+ * reads j->doc as it is. */
+int job_complete(struct job *j, const char *dir, bool is_installed,
+                 const struct job_override *o, size_t n, struct err *err);
+int job_read(struct job *j, struct err *err);
 
 static inline bool
 job_is_program(const struct job *j)

@@ -111,6 +111,7 @@ const char *const job_key_paths[] = {
     "lr_scaling",
     "max_seconds",
     "min_delta",
+    "models",
     "name",
     "optimizer",
     "optimizer.accumulate",

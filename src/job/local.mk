@@ -20,6 +20,8 @@ libebsp_a_SOURCES += \
 	src/job/losses/robust.c src/job/losses/robust.h \
 	src/job/losses/teacher.c src/job/losses/teacher.h \
 	src/job/max_batch.c src/job/max_batch.h \
+	src/job/models/for_workers.c \
+	src/job/models/models.c src/job/models/models.h \
 	src/job/named_data.c src/job/named_data.h \
 	src/job/pipeline/cuts.c \
 	src/job/pipeline/pipeline.c src/job/pipeline/pipeline.h \

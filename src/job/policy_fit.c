@@ -114,6 +114,7 @@ static const struct abilities engines[] = {
                     .refuse = ddp_refuses,
                     .way_out = "",
                     .refuse_job = ddp_refuses_job},
+    [ENGINE_MODELS] = {.can = CAN_ALL}, /* the policy's host limits it */
 };
 
 static const struct abilities placements[] = {
@@ -127,11 +128,14 @@ static const struct abilities placements[] = {
     [PLACEMENT_SUMS] = {.can = CAN_ALL},
     [PLACEMENT_STAGES] = {.can = CAN_ALL}, /* but see policy/passes.c */
     [PLACEMENT_DDP] = {.can = CAN_ALL},
+    [PLACEMENT_MODELS] = {.can = CAN_ALL},
 };
 
 struct run_mode
 policy_fit_get_mode(const struct job *j, bool has_servers)
 {
+    if (j->models)
+        return (struct run_mode){ENGINE_MODELS, PLACEMENT_MODELS};
     if (j->program.is_ddp)
         return (struct run_mode){ENGINE_DDP, PLACEMENT_DDP};
     if (j->pipeline.n_stages > 0)

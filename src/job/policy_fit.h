@@ -21,13 +21,14 @@ enum engine_kind {
     ENGINE_NETWORK,
     ENGINE_PROGRAM,
     ENGINE_LOCKSTEP,
-    ENGINE_DDP
+    ENGINE_DDP,
+    ENGINE_MODELS
 };
 /* Where the parameters live: in the coordinator, in parameter servers, in
  * workers that mix them, in programs that keep them equal by sums of the
  * coordinator or by those of parameter servers, in the ranks of PyTorch's
  * DistributedDataParallel, or in the coordinator with one stage of them in each
- * worker. */
+ * worker.  Several models have a store each in the coordinator. */
 enum placement_kind {
     PLACEMENT_CENTRAL,
     PLACEMENT_SERVERS,
@@ -35,7 +36,8 @@ enum placement_kind {
     PLACEMENT_PROGRAMS,
     PLACEMENT_SUMS,
     PLACEMENT_STAGES,
-    PLACEMENT_DDP
+    PLACEMENT_DDP,
+    PLACEMENT_MODELS
 };
 
 struct run_mode {

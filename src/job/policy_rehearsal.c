@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "job/job.h"
 #include "job/liars/fit.h"
+#include "job/models/models.h"
 #include "job/policy_fit.h"
 #include "policy/exchange.h"
 #include "policy/host.h"
@@ -217,7 +218,8 @@ policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
         .max_workers = faults_max_workers(&j->faults, j->workers),
         .lacks = policy_fit_get_lacks(r.mode) | shared_get_lacks(&j->shared),
         .lacking = policy_fit_get_lacking(r.mode),
-        .seed = j->seed};
+        .seed = j->seed,
+        .tasks = j->models ? &j->models->tasks : NULL};
 
     if (policy_fit_check_engine(j, r.mode, err) != 0)
         return -1;

@@ -61,8 +61,8 @@ shorten_policy(json_t *job, struct err *err)
     return name == policy ? 0 : shorten(job, "policy", name, err);
 }
 
-int
-job_forget_folders(json_t *job, struct err *err)
+static int
+forget_folders(json_t *job, struct err *err)
 {
     static const char *const keys[] = {"data_dir", "origin", "$schema"};
 
@@ -72,6 +72,20 @@ job_forget_folders(json_t *job, struct err *err)
                    distill_forget_folder(job, err) == 0
                ? shorten_policy(job, err)
                : -1;
+}
+
+int
+job_forget_folders(json_t *job, struct err *err)
+{
+    json_t *model;
+    size_t i;
+
+    json_array_foreach(json_object_get(job, "models"), i, model)
+    {
+        if (forget_folders(model, err) != 0)
+            return -1;
+    }
+    return forget_folders(job, err);
 }
 
 int

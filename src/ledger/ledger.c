@@ -6,6 +6,7 @@
 #include "job/liars/fit.h"
 #include "job/policy_fit.h"
 #include "ledger/init_from.h"
+#include "ledger/models.h"
 #include "ledger/stages.h"
 #include "policy/host.h"
 #include "wire/frame.h"
@@ -42,7 +43,7 @@ ledger_init(struct ledger *l, const struct job *job, const struct dataset *data,
     l->sender = copy_sender_new(0, job_get_segments(job)->n_floats, err);
     if (!l->sender || codecs_init(&l->codecs, job, err) != 0)
         return -1;
-    if (job_is_program(job))
+    if (!job->graph)
         return assign_batches(l, err);
     if (shards_init_for(&l->shards, &job->assign, job->workers, data, job->seed,
                         err) != 0)
@@ -606,7 +607,7 @@ ledger_rate(const struct ledger *l, uint64_t samples, double k)
 uint64_t
 ledger_get_samples(const struct ledger *l)
 {
-    return job_is_program(l->job) ? l->samples : assign_get_done(l->assign);
+    return l->data ? assign_get_done(l->assign) : l->samples;
 }
 
 uint64_t
@@ -614,6 +615,8 @@ ledger_get_total(const struct ledger *l)
 {
     const struct program_model *m = &l->job->program.model;
 
+    if (l->models)
+        return ledger_models_count_total(l->models, l->n_models);
     return job_is_program(l->job) ? m->samples * m->epochs
                                   : assign_get_total(l->assign);
 }
@@ -690,5 +693,7 @@ ledger_params_hash(const struct ledger *l)
 {
     size_t n = job_get_segments(l->job)->n_floats;
 
+    if (l->models)
+        return ledger_models_hash(l->models, l->n_models);
     return wire_hash(store_peek(l->store), n * sizeof(float));
 }

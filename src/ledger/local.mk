@@ -9,6 +9,7 @@ libebsp_a_SOURCES += \
 	src/ledger/suspicion.c src/ledger/suspicion.h \
 	src/ledger/ledger_peers.c \
 	src/ledger/stages.c src/ledger/stages.h \
+	src/ledger/models.c src/ledger/models.h \
 	src/ledger/order.c \
 	src/ledger/ranking.c src/ledger/ranking.h \
 	src/ledger/recalibration.c src/ledger/recalibration.h \

@@ -5,6 +5,7 @@ libebsp_a_SOURCES += \
 	src/metrics/prom.c src/metrics/prom.h \
 	src/metrics/run_stats.c src/metrics/run_stats.h \
 	src/metrics/run_stats_impl.h \
+	src/metrics/run_stats_models.c \
 	src/metrics/run_stats_run.c \
 	src/metrics/run_stats_worker.c \
 	src/metrics/tensorboard.c src/metrics/tensorboard.h \

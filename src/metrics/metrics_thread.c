@@ -46,6 +46,9 @@ read_events(struct metrics_thread *v)
             r = -1;
         if (r == 1 && v->board && e.kind == EVENT_TELL)
             tensorboard_tell(v->board, &e);
+        else if (r == 1 && v->board && e.kind == EVENT_MODEL_EVAL &&
+                 e.task < v->stats.n_models)
+            tensorboard_follow_model(v->board, &v->stats.model[e.task]);
         else if (r == 1 && v->board)
             tensorboard_follow(v->board, &v->stats, e.kind);
     }

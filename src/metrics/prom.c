@@ -317,10 +317,44 @@ put_workers(struct buf *to, const struct run_stats *t)
     }
 }
 
+static double
+get_accuracy(const struct run_stats *t)
+{
+    return t->accuracy;
+}
+
+/* With several models the run has none of these values, but each model has. */
+static void
+put_models(struct buf *to, const struct run_stats *t)
+{
+    static const struct {
+        const char *name, *help;
+        double (*get)(const struct run_stats *model);
+    } gauges[] = {
+        {"epoch", "Passes over the training data done.", run_stats_epoch},
+        {"loss", "Fading mean of the training loss.", run_stats_loss},
+        {"test_accuracy", "Of the last evaluation, 0 to 1.", get_accuracy},
+    };
+
+    for (size_t g = 0; g < ARRAY_LEN(gauges); g++) {
+        head(to, gauges[g].name, "gauge", gauges[g].help);
+        for (uint32_t m = 0; m < t->n_models; m++) {
+            if (isnan(gauges[g].get(&t->model[m])))
+                continue;
+            buf_addf(to, "ebsp_%s{", gauges[g].name);
+            put_label(to, "model", t->model[m].name);
+            buf_adds(to, "} ");
+            put_number(to, gauges[g].get(&t->model[m]));
+        }
+    }
+}
+
 void
 prom_put(struct buf *to, const struct run_stats *t, double start_s, double now)
 {
     put_run(to, t, start_s, now);
+    if (t->model)
+        put_models(to, t);
     if (t->has_peers)
         put_peers(to, &t->peers);
     put_hosts(to, t);

@@ -41,6 +41,7 @@ run_stats_init(struct run_stats *t)
 void
 run_stats_release(struct run_stats *t)
 {
+    run_stats_release_models(t);
     mem_free(t->worker);
     mix_effect_release(&t->mix);
     *t = (struct run_stats){.n = 0};
@@ -107,7 +108,7 @@ feed_votes(struct run_stats *t, const struct event *e, struct err *err)
 }
 
 int
-run_stats_feed(struct run_stats *t, const struct event *e, struct err *err)
+run_stats_feed_one(struct run_stats *t, const struct event *e, struct err *err)
 {
     struct run_stats_worker *w;
 
@@ -128,12 +129,19 @@ run_stats_feed(struct run_stats *t, const struct event *e, struct err *err)
     return 0;
 }
 
+int
+run_stats_feed(struct run_stats *t, const struct event *e, struct err *err)
+{
+    return run_stats_feed_model(t, e, err) == 0 ? run_stats_feed_one(t, e, err)
+                                                : -1;
+}
+
 /* ---- derived values ------------------------------------------------------ */
 
 double
 run_stats_loss(const struct run_stats *t)
 {
-    return t->loss_one > 0 ? t->loss_sum / t->loss_one : NAN;
+    return t->loss_one > 0 && !t->model ? t->loss_sum / t->loss_one : NAN;
 }
 
 double
@@ -141,7 +149,7 @@ run_stats_epoch(const struct run_stats *t)
 {
     if (t->per_epoch > 0)
         return (double)t->samples / (double)t->per_epoch;
-    if (t->total == 0)
+    if (t->total == 0 || t->model)
         return NAN;
     return (double)t->samples * (double)t->epochs / (double)t->total;
 }

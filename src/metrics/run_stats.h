@@ -96,6 +96,10 @@ struct run_stats {
     bool has_peers;
     struct run_stats_peers peers;
     struct mix_effect mix; /* the last one */
+    /* With several models, each has the sums of a run of its own.  Loss, rate,
+     * epoch and accuracy are known only there. */
+    struct run_stats *model;
+    uint32_t n_models;
 };
 
 void run_stats_init(struct run_stats *t);

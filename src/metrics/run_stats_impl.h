@@ -35,4 +35,11 @@ void run_stats_forget_worker(struct run_stats_worker *w);
 void run_stats_enter(const struct run_stats *t, struct run_stats_worker *w,
                      enum run_stats_state state);
 
+/* The two halves of run_stats_feed: for the event's model, and for the run. */
+int run_stats_feed_model(struct run_stats *t, const struct event *e,
+                         struct err *err);
+int run_stats_feed_one(struct run_stats *t, const struct event *e,
+                       struct err *err);
+void run_stats_release_models(struct run_stats *t);
+
 #endif

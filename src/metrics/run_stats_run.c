@@ -12,6 +12,7 @@ run_stats_clear(struct run_stats *t)
     uint32_t n = t->n;
 
     mix_effect_release(&t->mix);
+    run_stats_release_models(t);
     *t = (struct run_stats){.started = NAN,
                             .ended = NAN,
                             .lr = NAN,
@@ -60,9 +61,9 @@ on_start(struct run_stats *t, const struct event *e)
 static void
 on_commit(struct run_stats *t, const struct event *e)
 {
-    t->version = (uint64_t)e->commit.version;
+    t->version = t->model ? t->version + 1 : (uint64_t)e->commit.version;
     t->samples += (uint64_t)e->commit.samples;
-    t->lr = e->commit.lr;
+    t->lr = t->model ? NAN : e->commit.lr;
     t->updates++;
 }
 

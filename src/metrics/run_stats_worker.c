@@ -149,7 +149,9 @@ on_reject(struct run_stats *t, struct run_stats_worker *w,
 static void
 on_add(struct run_stats *t, struct run_stats_worker *w, const struct event *e)
 {
-    uint64_t s = t->version > w->base ? t->version - w->base : 0;
+    uint64_t version =
+        e->task < t->n_models ? t->model[e->task].version : t->version;
+    uint64_t s = version > w->base ? version - w->base : 0;
 
     if (t->has_peers)
         s = w->mixed;

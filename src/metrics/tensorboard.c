@@ -240,6 +240,27 @@ put_test(struct tensorboard *b, const struct run_stats *t)
     put(b, t->t, t->eval_samples, &s);
 }
 
+/* One of several models has its points at its evaluations, and at its own
+ * number of samples. */
+void
+tensorboard_follow_model(struct tensorboard *b, const struct run_stats *model)
+{
+    const struct {
+        const char *group, *name;
+        double v;
+    } point[] = {{"train", "loss", run_stats_loss(model)},
+                 {model->measured, "accuracy", model->accuracy},
+                 {model->measured, "loss", model->test_loss}};
+    struct buf s = BUF_INIT(4096);
+    char tag[2 * MAX_TAG];
+
+    for (size_t i = 0; i < ARRAY_LEN(point); i++)
+        if (str_printf(tag, sizeof tag, "%s/%s/%s", point[i].group,
+                       point[i].name, model->name))
+            add(&s, tag, point[i].v);
+    put(b, model->t, model->eval_samples, &s);
+}
+
 static void
 put_distance(struct tensorboard *b, const struct run_stats *t)
 {

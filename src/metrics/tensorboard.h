@@ -29,4 +29,8 @@ void tensorboard_flush(struct tensorboard *b);
  * is fine. */
 int tensorboard_free(struct tensorboard *b, struct err *err);
 
+/* Adds the points of one of several models, which has just been evaluated. */
+void tensorboard_follow_model(struct tensorboard *b,
+                              const struct run_stats *model);
+
 #endif

@@ -329,7 +329,8 @@ check_release(const struct policy_host *h, const struct policy_host_worker *w,
         return "EBSP_RELEASE_KEEP, but it has no parameters yet";
     if (a->contribution > EBSP_PUSH_LOCAL)
         return "unknown contribution";
-    if (!policy_host_may_order(h, a->task))
+    if (!(w->carries && (a->flags & EBSP_RELEASE_KEEP)) &&
+        !policy_host_may_order(h, a->task))
         return "its task is not ready";
     if (h->has_peers && a->contribution != EBSP_PUSH_LOCAL)
         return "the orders of a decentralized policy are LOCAL";
@@ -590,7 +591,9 @@ policy_host_act(void *ctx, const struct ebsp_action *a)
         return policy_host_fail(h, "%s of task %u: the highest number is %u",
                                 kind->name, a->task, h->config.tasks->n - 1);
     watchdog_leave();
-    r = h->first ? policy_host_defer(h, a) : kind->run(h, a);
+    r = h->first    ? policy_host_defer(h, a)
+        : h->models ? policy_host_act_on_model(h, a)
+                    : kind->run(h, a);
     watchdog_return();
     return r;
 }

@@ -34,6 +34,7 @@ prepare(struct policy_host *h, uint32_t kind, uint32_t worker)
     size_t size =
         minor < ARRAY_LEN(older) ? older[minor] : sizeof h->sent.event;
 
+    policy_host_turn_to(h, worker);
     h->sent.event = (struct ebsp_event){
         .struct_size = (uint32_t)(h->config.future ? sizeof h->sent : size),
         .kind = kind,
@@ -247,6 +248,7 @@ prepare_answer(struct policy_host *h, uint32_t kind, uint32_t worker,
     e->bytes = push->bytes;
     e->transfer_ns = push->transfer_ns;
     e->task = w->task;
+    e->spread = push->spread;
     return e;
 }
 

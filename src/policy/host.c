@@ -168,7 +168,7 @@ policy_host_new(const struct policy_host_config *config, struct err *err)
     if (clocks_init(&h->clocks, n) != 0 || !h->workers || !h->added ||
         !h->finished)
         err_nomem(&h->err);
-    else
+    else if (policy_host_open_models(h) == 0)
         create_policy(h);
     if (h->err.code != ERR_OK) {
         err_set(err, h->err.code, "%s", h->err.text);
@@ -192,6 +192,7 @@ policy_host_free(struct policy_host *h)
     policy_host_free_commands(h);
     clocks_release(&h->clocks);
     time_queue_release(&h->timers);
+    policy_host_free_models(h);
     mem_free(h->workers);
     mem_free(h->added);
     mem_free(h->finished);
@@ -227,13 +228,14 @@ policy_host_check_deadlock(const struct policy_host *h, struct err *err)
 int
 policy_host_check_committed(const struct policy_host *h, struct err *err)
 {
-    if (h->n_added == 0)
+    size_t n = policy_host_count_added(h);
+
+    if (n == 0)
         return 0;
     return err_set(err, ERR_POLICY,
                    "policy \"%s\": %zu push%s added but not committed when the "
                    "last worker left",
-                   policy_host_get_policy(h), h->n_added,
-                   h->n_added > 1 ? "es" : "");
+                   policy_host_get_policy(h), n, n > 1 ? "es" : "");
 }
 
 int
@@ -251,7 +253,7 @@ policy_host_get_stats(const struct policy_host *h,
                       struct policy_host_stats *stats)
 {
     *stats = h->stats;
-    stats->uncommitted = h->n_added;
+    stats->uncommitted = policy_host_count_added(h);
 }
 
 const uint64_t *

@@ -60,7 +60,8 @@ struct policy_host_release {
 };
 
 /* The kinds of orders of a run; as in struct ebsp_host.  Whoever owns the
- * arrays keeps `ready` up to date, and does not move them. */
+ * arrays keeps `ready` up to date, and does not move them.  For models
+ * `ready` is NULL: the host asks the driver. */
 struct policy_host_tasks {
     uint64_t kind; /* EBSP_CAN_STAGES or EBSP_CAN_MODELS */
     uint32_t n;
@@ -73,6 +74,13 @@ struct policy_host_tasks {
      */
     const char *(*refuse)(const void *ctx, const struct ebsp_action *a);
     const void *ctx;
+};
+
+/* What a driver knows about one of several models. */
+struct policy_host_model {
+    uint64_t version;
+    uint64_t left;  /* mini-batches that could be handed out now */
+    bool has_ended; /* it takes no more updates */
 };
 
 /* What a JOIN tells about the worker's link; as in struct ebsp_event. */
@@ -105,6 +113,7 @@ struct policy_host_push {
     struct policy_host_share share;
     uint64_t bytes;      /* which order and push have moved over a link */
     int64_t transfer_ns; /* what that has cost the worker */
+    double spread;       /* as in struct ebsp_event */
 };
 
 /* As in struct ebsp_event. */
@@ -154,6 +163,9 @@ struct policy_host_driver {
                  const struct policy_host_value *values, size_t n);
     /* worker: the one whose `batches` are wanted. */
     struct policy_host_progress (*get_progress)(void *ctx, uint32_t worker);
+    /* With several models: the next calls are about this one. */
+    void (*select_model)(void *ctx, uint32_t model);
+    struct policy_host_model (*get_model)(void *ctx, uint32_t model);
 };
 
 struct policy_host_config {

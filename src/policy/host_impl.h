@@ -87,6 +87,9 @@ struct policy_host {
     struct policy_host_added *added;
     size_t n_added, cap_added;
     uint64_t samples_added;
+    /* With several models the three members above and stats.version are those
+     * of one of them, and this has the others.  Else NULL. */
+    struct policy_host_models *models;
     /* released workers without work: LEAVE(FINISHED) is due */
     uint32_t *finished;
     size_t n_finished, n_told; /* n_told: have got it */
@@ -168,6 +171,17 @@ bool policy_host_may_order(const struct policy_host *h, uint32_t task);
 
 /* The samples of the update that h->added makes. */
 uint64_t policy_host_count_samples(const struct policy_host *h);
+
+/* models.c: only policy_host_act_on_model needs a run with several models. */
+int policy_host_open_models(struct policy_host *h);
+void policy_host_free_models(struct policy_host *h);
+/* Carries out an action with the records of the model that it is about. */
+int policy_host_act_on_model(struct policy_host *h,
+                             const struct ebsp_action *a);
+/* An event about this worker, or EBSP_NO_WORKER, is about to be made. */
+void policy_host_turn_to(struct policy_host *h, uint32_t worker);
+/* The pushes that wait for a COMMIT, of all models. */
+size_t policy_host_count_added(const struct policy_host *h);
 
 /* act_mix.c: queues an action that may wait, or one behind such an action. */
 int policy_host_defer(struct policy_host *h, const struct ebsp_action *a);

@@ -15,6 +15,7 @@ libebsp_a_SOURCES += \
 	src/policy/host_impl.h \
 	src/policy/lib.c src/policy/lib.h \
 	src/policy/mix.c src/policy/mix.h \
+	src/policy/models.c \
 	src/policy/passes.c src/policy/passes.h \
 	src/policy/services.c \
 	src/policy/spec.c src/policy/spec.h \
@@ -23,5 +24,6 @@ libebsp_a_SOURCES += \
 	src/policy/conform/workload.c src/policy/conform/workload.h \
 	src/policy/conform/workload_drive.c \
 	src/policy/conform/workload_impl.h \
+	src/policy/conform/workload_models.c \
 	src/policy/conform/workload_stages.c \
 	src/policy/conform/workload_peers.c

@@ -272,7 +272,7 @@ int
 run_data_read(struct run_data *a, const char *run, struct err *err)
 {
     memset(a, 0, sizeof *a);
-    if (rundir_check(run, err) != 0)
+    if (rundir_check_any(run, err) != 0)
         return -1;
     a->run = mem_strdup(run);
     a->span = mem_alloc(ACCOUNT_SPANS, sizeof *a->span);

@@ -5,9 +5,12 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "job/job.h"
+#include "job/models/models.h"
 #include "rundir/events_read.h"
+#include "rundir/rundir.h"
 
 #include <math.h>
+#include <string.h>
 
 #define MAX_PARTS     JOB_MAX_WORKERS /* of an update: one per worker */
 #define PAST_VERSIONS 64 /* kept, as a run resumes from one of the newest */
@@ -32,14 +35,18 @@ struct past_version {
 struct run_timeline {
     const struct timeline_handlers *h;
     void *ctx;
-    double shift_s;    /* at_s at the begin of this session */
-    double now_s;      /* at_s of the current event */
-    double end_s;      /* the latest */
-    double zero_s;     /* at_s - zero_s: seconds of training */
-    double before_s;   /* seconds of training before this session */
-    bool started;      /* a session has started */
-    int64_t version;   /* of the parameters */
-    uint64_t n_pushes; /* so far */
+    double shift_s;  /* at_s at the begin of this session */
+    double now_s;    /* at_s of the current event */
+    double end_s;    /* the latest */
+    double zero_s;   /* at_s - zero_s: seconds of training */
+    double before_s; /* seconds of training before this session */
+    bool started;    /* a session has started */
+    /* The version of each model's parameters; a run with one has the first. */
+    int64_t version[MODELS_MAX];
+    bool has_models;
+    char only[RUNDIR_SAFE_CAP]; /* the one model that is wanted; "": all */
+    uint32_t only_task;         /* its number, or UINT32_MAX before its start */
+    uint64_t n_pushes;          /* so far */
     struct state *state;
     size_t n_states;
     struct timeline_part *part; /* of the next update */
@@ -146,16 +153,31 @@ on_start(struct run_timeline *s, const struct event *e, struct err *err)
                                .workers = e->start.workers,
                                .policy = e->start.policy};
 
-    s->version = e->start.version;
-    if (s->version == 0)
+    if (!s->has_models)
+        s->version[0] = e->start.version;
+    if (e->start.version == 0)
         s->before_s = 0;
     for (uint64_t i = 0; i < s->n_past && i < PAST_VERSIONS; i++)
-        if (s->past[i].version == s->version)
+        if (!s->has_models && s->past[i].version == e->start.version)
             s->before_s = s->past[i].trained_s;
     s->started = true;
     s->zero_s = s->now_s - s->before_s;
     v.zero_s = s->zero_s;
     return CALL(s, on_start, &v, err);
+}
+
+static int
+on_model_start(struct run_timeline *s, const struct event *e, struct err *err)
+{
+    s->has_models = true;
+    s->version[e->task] = e->start.version;
+    return report_mark(s, e, err);
+}
+
+static uint32_t
+get_model(const struct run_timeline *s, const struct event *e)
+{
+    return s->has_models && e->task < MODELS_MAX ? e->task : 0;
 }
 
 static int
@@ -258,7 +280,8 @@ add_step(struct run_timeline *s, uint32_t rank, struct err *err)
 static int
 on_add(struct run_timeline *s, const struct event *e, struct err *err)
 {
-    struct timeline_part p = {.rank = e->rank, .staleness = -1};
+    struct timeline_part p = {
+        .rank = e->rank, .model = get_model(s, e), .staleness = -1};
     struct state *state = get_state(s, e->rank, err);
 
     if (!state)
@@ -266,8 +289,8 @@ on_add(struct run_timeline *s, const struct event *e, struct err *err)
     if (e->add.is_local)
         return s->has_peers ? add_step(s, e->rank, err) : 0;
     p.id = state->push;
-    if (state->push && state->base >= 0 && state->base <= s->version)
-        p.staleness = s->version - state->base;
+    if (state->push && state->base >= 0 && state->base <= s->version[p.model])
+        p.staleness = s->version[p.model] - state->base;
     state->push = 0;
     return add_part(s, e, p, err);
 }
@@ -309,20 +332,38 @@ on_mix(struct run_timeline *s, const struct event *e, struct err *err)
     return CALL(s, on_mix, &v, err);
 }
 
+/* Moves the parts of this model to the end, in their order, and returns their
+ * number. */
+static size_t
+gather_parts(struct run_timeline *s, uint32_t model)
+{
+    size_t n = 0;
+
+    for (size_t i = s->n_parts; i-- > 0;)
+        if (s->part[i].model == model) {
+            struct timeline_part own = s->part[i];
+
+            s->part[i] = s->part[s->n_parts - ++n];
+            s->part[s->n_parts - n] = own;
+        }
+    return n;
+}
+
 static int
 on_commit(struct run_timeline *s, const struct event *e, struct err *err)
 {
+    size_t n = gather_parts(s, get_model(s, e));
     struct timeline_update u = {.at_s = s->now_s,
                                 .version = e->commit.version,
                                 .pushes = e->commit.pushes,
                                 .samples = e->commit.samples,
                                 .lr = e->commit.lr,
-                                .part = s->part,
-                                .n = s->n_parts,
+                                .part = n ? s->part + s->n_parts - n : NULL,
+                                .n = n,
                                 .is_mix = s->has_peers};
 
-    s->n_parts = 0;
-    s->version = u.version;
+    s->n_parts -= n;
+    s->version[get_model(s, e)] = u.version;
     return CALL(s, on_update, &u, err);
 }
 
@@ -373,6 +414,7 @@ static handle_fn *const handlers[EVENT_KINDS] = {
     [EVENT_START] = on_start,     [EVENT_SNAPSHOT] = on_snapshot,
     [EVENT_RUN] = on_run,         [EVENT_POLICY] = on_policy,
     [EVENT_MIX] = on_mix,         [EVENT_OWN_EVAL] = on_eval,
+    [EVENT_MODEL_EVAL] = on_eval, [EVENT_MODEL_START] = on_model_start,
 };
 
 static int
@@ -389,21 +431,33 @@ handle_event(struct run_timeline *s, const struct event *e, struct err *err)
     return 0;
 }
 
+/* Does the event belong to the model that is wanted?  Then it becomes one of a
+ * run with only this model. */
+static bool
+narrow(struct run_timeline *s, struct event *e)
+{
+    if (e->kind == EVENT_MODEL_START && !strcmp(e->start.name, s->only))
+        s->only_task = e->task;
+    return event_narrow(e, s->only_task);
+}
+
 int
 timeline_read(const char *run, const struct timeline_handlers *h, void *ctx,
               double *end_s, struct err *err)
 {
-    struct run_timeline s = {.h = h, .ctx = ctx};
-    char *path = fs_join(run, "events.jsonl");
+    struct run_timeline s = {.h = h, .ctx = ctx, .only_task = UINT32_MAX};
+    char *owner = rundir_find_owner(run, s.only);
+    char *path = fs_join(owner ? owner : run, "events.jsonl");
     struct events_reader in;
     struct event e;
     int r = path ? events_reader_open(&in, path, err) : err_nomem(err);
 
     mem_free(path);
+    mem_free(owner);
     if (r != 0)
         return -1;
     while ((r = events_reader_next(&in, &e, err)) == 1)
-        if (handle_event(&s, &e, err) != 0) {
+        if ((!*s.only || narrow(&s, &e)) && handle_event(&s, &e, err) != 0) {
             r = -1;
             break;
         }

@@ -58,7 +58,8 @@ struct timeline_wait {
 
 /* A push that an update applied. */
 struct timeline_part {
-    uint64_t id; /* of the push; 0: unknown */
+    uint32_t model; /* 0 unless the run has several */
+    uint64_t id;    /* of the push; 0: unknown */
     uint32_t rank;
     int64_t staleness; /* -1: unknown */
 };

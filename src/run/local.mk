@@ -3,6 +3,7 @@ libebsp_a_SOURCES += \
 	src/run/command.c \
 	src/run/coordinator_node.c src/run/coordinator_node.h \
 	src/run/invite.c src/run/invite.h \
+	src/run/models.c src/run/models.h \
 	src/run/output.c src/run/output.h \
 	src/run/preflight.c src/run/preflight.h \
 	src/run/prepare.c src/run/prepare.h \

@@ -60,11 +60,15 @@ progress_yield(struct progress *p, bool is_bar)
 }
 
 static void
-add_epoch(const struct coordinator_status *st, struct buf *b)
+add_epoch(const struct progress *p, const struct coordinator_status *st,
+          struct buf *b)
 {
     char count[32];
 
-    if (st->epoch == 0 && st->samples > 0) /* a program has not told its data */
+    if (*p->models)
+        buf_addf(b, "epochs %s", p->models);
+    else if (st->epoch == 0 &&
+             st->samples > 0) /* a program has not told its data */
         buf_addf(b, "%s samples", str_count(count, (double)st->samples));
     else if (st->epochs == 0)
         buf_addf(b, "epoch %.2f", st->epoch);
@@ -88,7 +92,7 @@ describe(const struct progress *p, const struct coordinator_status *st,
 {
     char rate[32];
 
-    add_epoch(st, b);
+    add_epoch(p, st, b);
     buf_addf(b, "  %s samples/s", str_count(rate, st->rate));
     if (!isnan(st->loss))
         buf_addf(b, "  loss %.4f", st->loss);
@@ -110,7 +114,7 @@ describe_short(const struct progress *p, const struct coordinator_status *st,
 {
     char rate[32];
 
-    add_epoch(st, b);
+    add_epoch(p, st, b);
     add_eta(st, b);
     if (!isnan(st->loss))
         buf_addf(b, "  loss %.4f", st->loss);
@@ -169,15 +173,21 @@ plain(struct progress *p, const struct coordinator_status *st)
 }
 
 /* Names the epoch of the snapshot: the training has advanced since. */
-static void
-print_evaluation(struct progress *p, const struct coordinator_status *st)
+void
+progress_print_evaluation(struct progress *p, const char *model,
+                          const struct dataset *data,
+                          const struct coordinator_status *st)
 {
     char text[96];
 
+    if (!p->to)
+        return;
     progress_clear(p);
-    fprintf(p->to, "evaluated at epoch %.2f: %s", st->eval_epoch,
-            evaluation_text(text, p->data, st->measured, st->accuracy,
-                            st->test_loss));
+    if (model)
+        fprintf(p->to, "%s: ", model);
+    fprintf(
+        p->to, "evaluated at epoch %.2f: %s", st->eval_epoch,
+        evaluation_text(text, data, st->measured, st->accuracy, st->test_loss));
     if (!isnan(st->own_accuracy))
         fprintf(p->to, "; the workers' own models %.2f%%",
                 100 * st->own_accuracy);
@@ -211,7 +221,7 @@ progress_news(struct progress *p, const struct coordinator_status *st)
     p->phase = (int)st->phase;
     /* An evaluation gets a permanent line; a program prints its own. */
     if (p->data && !isnan(st->accuracy) && !(st->accuracy == p->accuracy))
-        print_evaluation(p, st);
+        progress_print_evaluation(p, NULL, p->data, st);
     p->accuracy = st->accuracy;
     if (st->phase == COORDINATOR_OVER)
         progress_clear(p);

@@ -4,6 +4,8 @@
 #ifndef EBSP_RUN_PROGRESS_H
 #define EBSP_RUN_PROGRESS_H
 
+#include "job/models/models.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -20,6 +22,10 @@ struct progress {
     int64_t shown_ns;           /* when the last plain line was written */
     double accuracy;            /* last accuracy printed */
     int phase;
+    /* With several models: their epochs and accuracies, which take the place
+     * of the run's, and the epoch of each one's last printed evaluation. */
+    char models[512];
+    double model_epoch[MODELS_MAX];
 };
 
 /* Whether `to` is a terminal on which a line can be drawn again. */
@@ -32,6 +38,10 @@ void progress_init(struct progress *p, const struct dataset *data, FILE *to);
 void progress_tick(struct progress *p, const struct coordinator_status *st);
 /* Reports a new evaluation or phase. */
 void progress_news(struct progress *p, const struct coordinator_status *st);
+/* Prints an evaluation.  model: its name if the run has several, else NULL. */
+void progress_print_evaluation(struct progress *p, const char *model,
+                               const struct dataset *data,
+                               const struct coordinator_status *st);
 /* Removes the live line; call it before other output. */
 void progress_clear(void *ctx);
 /* Removes the live line before a program's output is printed. If that output is

@@ -18,6 +18,7 @@
 #include "ledger/teacher_source.h"
 #include "nn/tensors.h"
 #include "run/invite.h"
+#include "run/models.h"
 #include "run/output.h"
 #include "run/progress.h"
 #include "run/workers.h"
@@ -199,17 +200,6 @@ on_exit_of(void *ctx, uint32_t rank, uint32_t life, enum err_code code,
         uv_stop(&r->loop);
 }
 
-static int
-write_in_run(const struct running *r, const char *name, const struct buf *b,
-             struct err *err)
-{
-    char *path = fs_join(r->run, name);
-    int x = path ? fs_write(path, b->data, b->len, err) : err_nomem(err);
-
-    mem_free(path);
-    return x;
-}
-
 /* The job of a program has its tensors by now, which a resume needs. */
 static void
 save_model(struct running *r)
@@ -218,7 +208,7 @@ save_model(struct running *r)
     struct err err = ERR_INIT;
 
     if (job_dump(&r->t->job, &text, &err) != 0 ||
-        write_in_run(r, "job.json", &text, &err) != 0)
+        rundir_write(r->run, "job.json", &text, &err) != 0)
         coordinator_fail(r->coordinator, &err);
     buf_release(&text);
 }
@@ -243,6 +233,7 @@ on_news(void *ctx)
         r->reported = true;
     }
     progress_news(&r->progress, &st);
+    run_models_show(r->t, r->coordinator, &r->progress);
 }
 
 static void
@@ -263,6 +254,7 @@ on_tick(uv_timer_t *t)
         return;
     }
     coordinator_get_status(r->coordinator, &st);
+    run_models_show(r->t, r->coordinator, &r->progress);
     progress_tick(&r->progress, &st);
 }
 
@@ -391,6 +383,8 @@ open_run(struct running *r, bool resumed, struct err *err)
 static int
 find_checkpoint(struct running *r, struct err *err)
 {
+    if (r->t->models)
+        return run_models_open(r->t, r->run, &r->log, err);
     if (!r->t->options->resume)
         return 0;
     if (checkpoint_find(r->run, &r->log, &r->checkpoint, err) != 0)
@@ -404,24 +398,24 @@ find_checkpoint(struct running *r, struct err *err)
 
 /* Keeps the parameters of "init_from", which a replay and a run without a
  * checkpoint begin with: their model may be gone by then. */
-static int
-keep_start(struct running *r, bool resumed, struct err *err)
+int
+train_keep_start(struct job *j, const char *dir, const struct coordinator *co,
+                 bool resumed, struct err *err)
 {
-    const struct segtab *t = job_get_segments(&r->t->job);
+    const struct segtab *t = job_get_segments(j);
     const struct tensors_meta meta = {"format", "pt"};
     char *path;
     int x = 0;
 
-    if (!r->t->job.init_from)
+    if (!j->init_from)
         return 0;
-    path = fs_join(r->run, START_COPY);
+    path = fs_join(dir, START_COPY);
     if (!path)
         x = err_nomem(err);
     else if (!resumed)
-        x = tensors_save(path, t, coordinator_peek_params(r->coordinator),
-                         &meta, 1, err);
+        x = tensors_save(path, t, coordinator_peek_params(co), &meta, 1, err);
     if (x == 0)
-        x = start_set_copy(&r->t->job, path, err);
+        x = start_set_copy(j, path, err);
     mem_free(path);
     return x;
 }
@@ -432,9 +426,11 @@ static int
 begin_run(struct running *r, bool resumed, struct err *err)
 {
     struct buf text = BUF_INIT(JSON_MAX_BYTES), build = BUF_INIT(512);
-    int x = keep_start(r, resumed, err);
+    int x = train_keep_start(&r->t->job, r->run, r->coordinator, resumed, err);
     uint32_t number = 1;
 
+    if (x == 0)
+        x = run_models_begin(r->t, r->coordinator, &r->log, err);
     if (x == 0)
         x = job_dump(&r->t->job, &text, err);
     if (resumed) {
@@ -444,7 +440,7 @@ begin_run(struct running *r, bool resumed, struct err *err)
     if (x == 0 && resumed)
         x = rundir_put_job_aside(r->run, text.data, text.len, &number, err);
     if (x == 0)
-        x = write_in_run(r, "job.json", &text, err);
+        x = rundir_write(r->run, "job.json", &text, err);
     buf_release(&text);
     events_begin(r->events, r->log.start_ns, "run");
     events_str(r->events, "name", r->t->job.name);
@@ -540,6 +536,20 @@ describe_next_steps(const struct running *r, const struct err *failure,
     }
 }
 
+int
+train_check_target(const struct job *j, const struct coordinator *co,
+                   struct err *err)
+{
+    struct coordinator_status st;
+
+    coordinator_get_status(co, &st);
+    if (j->target_accuracy == 0 || st.best_accuracy >= j->target_accuracy)
+        return 0;
+    return err_set(err, ERR_TARGET,
+                   "target accuracy %g was not reached, best was %.4f",
+                   j->target_accuracy, st.best_accuracy);
+}
+
 /* Writes summary.json and reports the result to the caller. */
 static int
 finish(struct running *r, struct err *err)
@@ -556,8 +566,9 @@ finish(struct running *r, struct err *err)
     if (events_sync(r->events, &lost) != 0)
         log_warn(&r->log, "events", "%s", lost.text);
     views_stop(&r->t->views, &r->log);
-    if (coordinator_summary(r->coordinator, &text, &lost) != 0 ||
-        write_in_run(r, "summary.json", &text, &lost) != 0 ||
+    if (run_models_write_summaries(r->t, r->coordinator, &lost) != 0 ||
+        coordinator_summary(r->coordinator, &text, &lost) != 0 ||
+        rundir_write(r->run, "summary.json", &text, &lost) != 0 ||
         lost.code != ERR_OK)
         x = -1;
     if (!strstr(failure->text, r->told))
@@ -570,11 +581,10 @@ finish(struct running *r, struct err *err)
         err_set(err, lost.code, "%s", lost.text);
     } else if (x == 0) {
         report_result(r, &text, &st);
-        if (!r->t->signal && r->t->job.target_accuracy > 0 &&
-            !(st.best_accuracy >= r->t->job.target_accuracy))
-            x = err_set(err, ERR_TARGET,
-                        "target accuracy %g was not reached, best was %.4f",
-                        r->t->job.target_accuracy, st.best_accuracy);
+        if (!r->t->signal &&
+            (train_check_target(&r->t->job, r->coordinator, err) != 0 ||
+             run_models_check_targets(r->t, r->coordinator, err) != 0))
+            x = -1;
     }
     buf_release(&text);
     buf_release(&way);
@@ -648,7 +658,7 @@ share_data(struct running *r)
 {
     struct err err = ERR_INIT;
 
-    if (r->t->servers > 0 || r->t->job.pipeline.n_stages > 0 ||
+    if (r->t->servers > 0 || r->t->models || r->t->job.pipeline.n_stages > 0 ||
         r->t->options->no_sharing || r->t->cluster.options->tls_always)
         return false;
     if (!r->t->data || serialized_share(r->t->data, &err) == 0)
@@ -665,6 +675,7 @@ run_all(struct running *r, struct err *err)
         .job = &r->t->job,
         .data = r->t->data,
         .augment = &r->t->augment,
+        .models = r->t->models,
         .policy = &r->t->policy,
         .run = r->run,
         .resume = r->checkpoint,

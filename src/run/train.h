@@ -13,6 +13,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct coordinator;
+struct coordinator_model;
 struct err;
 
 struct train;
@@ -60,6 +62,9 @@ struct train {
     struct views views;
     struct dataset *data; /* NULL for a program */
     struct augment_config augment;
+    /* For a job with "models", in the place of the two above; else NULL. */
+    struct coordinator_model *models;
+    bool is_model;          /* it stands for one of these: see run/models.h */
     struct buf program_env; /* of a program: job/program_env.h */
     struct buf
         last_lines; /* set by train_run: of the program that failed first */
@@ -67,6 +72,15 @@ struct train {
 };
 
 int train_run(struct train *t, struct err *err);
+
+/* Keeps the parameters of the job's "init_from" in its folder, unless the run
+ * is resumed, and points the job there. */
+int train_keep_start(struct job *j, const char *dir,
+                     const struct coordinator *co, bool resumed,
+                     struct err *err);
+/* ERR_TARGET if the job has a target accuracy that was not reached. */
+int train_check_target(const struct job *j, const struct coordinator *co,
+                       struct err *err);
 
 /* Values that summary.json lacks: this session's part of a resumed run, and the
  * newest evaluation, possibly of an earlier model. */

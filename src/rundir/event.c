@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "job/job.h"
+#include "job/models/models.h"
 
 #include <ebsp/policy.h>
 
@@ -57,12 +58,6 @@ get_text(const struct event *e, const char *key, const char **to,
     return jcur_str_or(&e->at, key, to, err);
 }
 
-static int
-get_task(struct event *e, struct err *err)
-{
-    return get_u32(e, "task", 0, UINT32_MAX, &e->task, err);
-}
-
 /* ---- records ------------------------------------------------------------- */
 
 static int
@@ -114,6 +109,7 @@ read_start(struct event *e, struct err *err)
     v->is_program = jcur_has(&e->at, "per_epoch");
     v->is_lockstep = jcur_has(&e->at, "lockstep");
     return get_text(e, "policy", &v->policy, err) != 0 ||
+           get_text(e, "name", &v->name, err) != 0 ||
            get_count(e, "per_epoch", &v->per_epoch, err) != 0 ||
            get_count(e, "version", &v->version, err) != 0 ||
            get_count(e, "samples", &v->samples, err) != 0 ||
@@ -170,7 +166,7 @@ read_release(struct event *e, struct err *err)
     v->steps = 1;
     if (get_count(e, "iteration", &v->iteration, err) != 0 ||
         get_count(e, "version", &v->version, err) != 0 ||
-        get_task(e, err) != 0 || get_seconds(e, "held", &v->held_s, err) != 0 ||
+        get_seconds(e, "held", &v->held_s, err) != 0 ||
         jcur_num_or(&e->at, "limit", 0, MAX_SECONDS, &limit_s, err) != 0 ||
         get_u32(e, "keep", 0, 1, &keep, err) != 0 ||
         get_u32(e, "contribution", EBSP_PUSH_GRADIENT, EBSP_PUSH_PASS,
@@ -219,7 +215,8 @@ read_push(struct event *e, struct err *err)
     v->base = -1;
     v->steps = 1;
     return get_count(e, "iteration", &v->iteration, err) != 0 ||
-           get_task(e, err) != 0 || get_count(e, "base", &v->base, err) != 0 ||
+           jcur_num_or(&e->at, "spread", 0, INFINITY, &v->spread, err) != 0 ||
+           get_count(e, "base", &v->base, err) != 0 ||
            get_count(e, "samples", &v->samples, err) != 0 ||
            get_measure(e, "loss", &v->loss, err) != 0 ||
            get_measure(e, "norm", &v->norm, err) != 0 ||
@@ -270,7 +267,6 @@ read_commit(struct event *e, struct err *err)
     v->n_votes = json_array_size(json_object_get(e->at.v, "suspicion"));
     return get_count(e, "version", &v->version, err) != 0 ||
            get_count(e, "samples", &v->samples, err) != 0 ||
-           get_task(e, err) != 0 ||
            get_u32(e, "pushes", 0, UINT32_MAX, &v->pushes, err) != 0 ||
            get_measure(e, "weight", &v->weight, err) != 0 ||
            get_measure(e, "lr", &v->lr, err) != 0;
@@ -433,7 +429,49 @@ static const struct kind {
     [EVENT_START] = {"start", false, read_start},
     [EVENT_TELL] = {"tell", true, read_tell},
     [EVENT_WAKE] = {"wake", false, NULL},
+    [EVENT_MODEL_END] = {"end", false, read_end},
+    [EVENT_MODEL_EVAL] = {"eval", false, read_eval},
+    [EVENT_MODEL_START] = {"start", false, read_start},
 };
+
+static const struct {
+    enum event_kind of_run, of_model;
+} twins[] = {
+    {EVENT_END, EVENT_MODEL_END},
+    {EVENT_EVAL, EVENT_MODEL_EVAL},
+    {EVENT_START, EVENT_MODEL_START},
+};
+
+/* The values of a note are the policy's, and may have any name. */
+static int
+read_task(struct event *e, struct err *err)
+{
+    uint32_t most = UINT32_MAX;
+
+    e->has_task = e->kind != EVENT_NOTE && e->kind != EVENT_OTHER &&
+                  jcur_has(&e->at, "task");
+    if (!e->has_task)
+        return 0;
+    for (size_t i = 0; i < ARRAY_LEN(twins); i++)
+        if (e->kind == twins[i].of_run) {
+            e->kind = twins[i].of_model;
+            most = MODELS_MAX - 1;
+        }
+    return get_u32(e, "task", 0, most, &e->task, err);
+}
+
+bool
+event_narrow(struct event *e, uint32_t model)
+{
+    bool is_own = e->has_task && e->task == model;
+
+    for (size_t i = 0; i < ARRAY_LEN(twins); i++)
+        if (e->kind == twins[i].of_run || e->kind == twins[i].of_model) {
+            e->kind = twins[i].of_run;
+            return is_own;
+        }
+    return is_own || !e->has_task;
+}
 
 enum event_kind
 event_find_kind(const char *name, size_t len)
@@ -474,6 +512,8 @@ event_read(struct event *e, const struct json_doc *line, struct err *err)
         e->kind = EVENT_OWN_EVAL;
     if (e->kind == EVENT_ADD && jcur_has(&e->at, "shared"))
         e->kind = EVENT_SHARED_ADD;
+    if (read_task(e, err) != 0)
+        return -1;
     kind = &kinds[e->kind];
     if (kind->has_rank && read_rank(e, err) != 0)
         return -1;

@@ -57,6 +57,10 @@ enum event_kind {
     EVENT_START,
     EVENT_TELL,
     EVENT_WAKE,
+    /* These have a task: they are about one of several models, not the run. */
+    EVENT_MODEL_END,
+    EVENT_MODEL_EVAL,
+    EVENT_MODEL_START,
     EVENT_KINDS
 };
 
@@ -92,6 +96,7 @@ struct event_policy { /* all are required */
 
 struct event_start {
     const char *policy;       /* spec */
+    const char *name;         /* of a model */
     int64_t version, samples; /* done before */
     int64_t total;            /* samples of all epochs */
     uint32_t workers, epochs, servers, stages;
@@ -129,7 +134,7 @@ struct event_push {
     int64_t base; /* version of the parameters; -1: unknown */
     int64_t samples;
     double loss, norm, distance;
-    double begin; /* absent: 0 */
+    double begin, spread; /* absent: 0 */
     double data_s, compute_s;
     double push_s, pull_s; /* transfer while the worker did nothing else */
     double push_hidden_s, pull_hidden_s; /* transfer while it computed */
@@ -209,10 +214,11 @@ struct event {
     const char *name; /* of its kind */
     double t_s;       /* since the program began */
     uint32_t rank;    /* of its worker, or EVENT_NO_RANK */
-    uint32_t task;    /* of a release, a push or a commit */
-    int64_t undone;   /* samples that "leave", "recover" or "end" take back */
-    struct jcur at;   /* the whole line */
-    union {           /* all others have no values that a reader needs */
+    uint32_t task;    /* of its order, or its model */
+    bool has_task;
+    int64_t undone; /* samples that "leave", "recover" or "end" take back */
+    struct jcur at; /* the whole line */
+    union {         /* all others have no values that a reader needs */
         struct event_run run;
         struct event_hello hello;
         struct event_policy policy;
@@ -241,6 +247,10 @@ struct event {
 /* Reads a line.  ERR_CONFIG with its position when it is no event, or has a
  * value that cannot be.  Texts and `at` stay valid as long as the document. */
 int event_read(struct event *e, const struct json_doc *line, struct err *err);
+/* Makes the event one of a run that has only this one of several models.
+ * False: there would be no such event. */
+bool event_narrow(struct event *e, uint32_t model);
+
 /* Returns how many of `samples` remain done after the event has taken back its
  * `undone`. */
 uint64_t event_undo(const struct event *e, uint64_t samples);

@@ -26,6 +26,9 @@ struct events {
     size_t flush_at;   /* bytes in b at which it is written */
     struct err stuck;  /* why b cannot be written at present */
     struct err failed; /* why events were lost */
+    /* The writer of a task has only b, in which it builds one event. */
+    struct events *stream;
+    uint32_t task;
 };
 
 /* Keeps a second run out of the directory, as two would ruin each other's
@@ -83,6 +86,29 @@ events_open(const char *path, bool append, int64_t start_ns, struct err *err)
     return NULL;
 }
 
+struct events *
+events_open_task(struct events *stream, uint32_t task, struct err *err)
+{
+    struct events *e = mem_alloc(1, sizeof *e);
+
+    if (e)
+        *e = (struct events){.start_ns = stream->start_ns,
+                             .b = BUF_INIT(stream->b.max),
+                             .stream = stream,
+                             .task = task};
+    else
+        err_nomem(err);
+    return e;
+}
+
+void
+events_close_task(struct events *e)
+{
+    if (e)
+        buf_release(&e->b);
+    mem_free(e);
+}
+
 /* Bytes that cannot be written stay in the buffer and are written later, so
  * nothing is lost unless the buffer gets too long. */
 void
@@ -91,6 +117,8 @@ events_flush(struct events *e)
     size_t done = 0;
     bool lost;
 
+    if (e && e->stream)
+        e = e->stream;
     if (!e || (e->b.len == 0 && !e->b.bad))
         return;
     lost = e->b.bad;
@@ -230,10 +258,30 @@ events_json(struct events *e, const char *key, const char *v)
 }
 
 void
+events_task(struct events *e, uint32_t task)
+{
+    if (e && !e->stream && task > 0)
+        events_uint(e, "task", task);
+}
+
+/* Moves the open event of a task into the stream, and returns that. */
+static struct events *
+hand_over(struct events *e)
+{
+    events_uint(e, "task", e->task);
+    buf_add(&e->stream->b, e->b.data, e->b.len);
+    e->stream->b.bad |= e->b.bad;
+    buf_clear(&e->b);
+    return e->stream;
+}
+
+void
 events_end(struct events *e)
 {
     if (!e)
         return;
+    if (e->stream)
+        e = hand_over(e);
     buf_adds(&e->b, "}\n");
     if (!e->b.bad)
         e->whole = e->b.len;

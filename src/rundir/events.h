@@ -29,6 +29,12 @@ struct events *events_open(const char *path, bool append, int64_t start_ns,
 int events_sync(struct events *e, struct err *err);
 /* Like events_sync, and then frees the stream. */
 int events_close(struct events *e, struct err *err);
+/* Returns a writer whose events go into `stream` with the key "task".  It is
+ * good for events_begin to events_end, and for events_flush. */
+struct events *events_open_task(struct events *stream, uint32_t task,
+                                struct err *err);
+void events_close_task(struct events *e);
+
 void events_flush(struct events *e);
 int events_check(const struct events *e, struct err *err);
 
@@ -39,6 +45,8 @@ void events_num(struct events *e, const char *key, double v); /* NaN: null */
 void events_seconds(struct events *e, const char *key, int64_t ns);
 void events_str(struct events *e, const char *key, const char *v);
 void events_hex(struct events *e, const char *key, uint64_t v);
+/* Adds "task" unless it is 0, or the writer adds it. */
+void events_task(struct events *e, uint32_t task);
 /* v is JSON text */
 void events_json(struct events *e, const char *key, const char *v);
 void events_end(struct events *e);

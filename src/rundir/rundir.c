@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "base/text.h"
+#include "job/models/models.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -131,10 +132,64 @@ rundir_new(const char *wanted, const char *job_name, struct err *err)
 }
 
 int
+rundir_write(const char *dir, const char *name, const struct buf *text,
+             struct err *err)
+{
+    char *path = fs_join(dir, name);
+    int r = path ? fs_write(path, text->data, text->len, err) : err_nomem(err);
+
+    mem_free(path);
+    return r;
+}
+
+char *
+rundir_model(const char *run, const char *name)
+{
+    return mem_printf("%s/" MODELS_FOLDER "/%s", run, name);
+}
+
+static bool
+has_events(const char *dir)
+{
+    char *path = fs_join(dir, "events.jsonl");
+    bool has = path && fs_exists(path);
+
+    mem_free(path);
+    return has;
+}
+
+char *
+rundir_find_owner(const char *dir, char name[RUNDIR_SAFE_CAP])
+{
+    static const char folder[] = "/" MODELS_FOLDER;
+    char *full = realpath(dir, NULL), *run = NULL;
+    const char *last = full ? strrchr(full, '/') : NULL;
+    int len = last ? (int)(last - full) - (int)strlen(folder) : -1;
+
+    if (len > 0 && !strncmp(full + len, folder, strlen(folder)) &&
+        str_printf(name, RUNDIR_SAFE_CAP, "%s", last + 1))
+        run = mem_printf("%.*s", len, full);
+    free(full);
+    if (run && has_events(run) && !has_events(dir))
+        return run;
+    *name = '\0';
+    mem_free(run);
+    return NULL;
+}
+
+int
 rundir_check(const char *run, struct err *err)
 {
     static const char *const files[] = {"job.json", "events.jsonl"};
+    char name[RUNDIR_SAFE_CAP], *owner = rundir_find_owner(run, name);
 
+    if (owner) {
+        err_set(err, ERR_CONFIG,
+                "%s: this is one model of a run; expected the run, %s", run,
+                owner);
+        mem_free(owner);
+        return -1;
+    }
     if (!fs_exists(run))
         return errno == EACCES
                    ? err_errno(err, "%s", run)
@@ -315,6 +370,16 @@ is_leftover(const char *name)
     if (strncmp(name, "." PREFIX, strlen("." PREFIX)) == 0)
         return true;
     return tmp && tmp[5] && strspn(tmp + 5, "0123456789") == strlen(tmp + 5);
+}
+
+int
+rundir_check_any(const char *dir, struct err *err)
+{
+    char name[RUNDIR_SAFE_CAP], *owner = rundir_find_owner(dir, name);
+    int r = rundir_check(owner ? owner : dir, err);
+
+    mem_free(owner);
+    return r;
 }
 
 bool

@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct buf;
 struct err;
 struct log;
 
@@ -28,6 +29,20 @@ char *rundir_old_job(const char *run, uint32_t number);
  * *number: jobs of the run so far, including this one. */
 int rundir_put_job_aside(const char *run, const char *text, size_t len,
                          uint32_t *number, struct err *err);
+/* Writes a file of the run, or of one of its models, at once. */
+int rundir_write(const char *dir, const char *name, const struct buf *text,
+                 struct err *err);
+
+/* "run/models/NAME", the folder of one model among several; freed with
+ * mem_free. */
+char *rundir_model(const char *run, const char *name);
+/* If `dir` is such a folder, this returns its run (mem_free) and puts the name
+ * into `name`.  Else it returns NULL, and the name is "". */
+char *rundir_find_owner(const char *dir, char name[RUNDIR_SAFE_CAP]);
+
+/* Like rundir_check, but accepts the folder of a model, too. */
+int rundir_check_any(const char *dir, struct err *err);
+
 /* Checks that it is the folder of a run that has begun. */
 int rundir_check(const char *run, struct err *err);
 /* A run that has ended, with or without an error, has a summary. */

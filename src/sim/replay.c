@@ -5,6 +5,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "ledger/models.h"
 #include "ledger/stages.h"
 #include "sim/replay_impl.h"
 
@@ -161,17 +162,19 @@ open_policy(struct replay *p, struct err *why, struct err *err)
 static int
 on_policy(struct replay *p, struct err *err)
 {
-    struct policy_host_config hc = {.lib = &p->lib,
-                                    .driver = &replay_driver,
-                                    .ctx = p,
-                                    .max_workers = p->e.policy.max_workers,
-                                    .lacks = shared_get_lacks(&p->job->shared),
-                                    .seed = p->job->seed};
+    struct policy_host_config hc = {
+        .lib = &p->lib,
+        .driver = &replay_driver,
+        .ctx = p,
+        .max_workers = p->e.policy.max_workers,
+        .lacks = shared_get_lacks(&p->job->shared),
+        .seed = p->job->seed,
+        .tasks = p->job->models ? &p->job->models->tasks : NULL};
     struct err why = ERR_INIT;
 
     if (p->has_policy)
         return jcur_fail(&p->e.at, err, "a second policy in one session");
-    if ((p->l ? learner_reserve(p->l, hc.max_workers, err)
+    if ((p->l ? learners_reserve(p->learners, hc.max_workers, err)
               : replay_program_open(p, hc.max_workers, err)) != 0)
         return -1;
     if (p->l && ledger_open_stages(learner_get_ledger(p->l), hc.max_workers,
@@ -218,7 +221,7 @@ on_end(struct replay *p, struct err *err)
         return -1;
     p->result->recorded_hash = strtoull(hash, NULL, 16);
     p->result->has_recorded = true;
-    if (p->l && ledger_params_hash(learner_get_ledger(p->l)) !=
+    if (p->l && ledger_models_hash(p->learners->ledger, p->learners->n) !=
                     p->result->recorded_hash)
         p->result->differs = true;
     p->over = true;
@@ -306,6 +309,7 @@ static handle_fn *const handlers[EVENT_KINDS] = {
     [EVENT_IDLE] = on_idle,
     [EVENT_FAILURE] = on_failure,
     [EVENT_END] = on_end,
+    [EVENT_MODEL_END] = replay_on_model_end,
     [EVENT_MIX] = on_mix,
     [EVENT_GATHER] = replay_on_gather,
 };
@@ -334,13 +338,16 @@ read_event(struct replay *p, struct err *err)
     }
     while ((r = events_reader_next(&p->trace, &p->e, err)) == 1 &&
            p->e.kind == EVENT_SNAPSHOT)
-        if (replay_on_snapshot(p, err) != 0)
+        if (replay_turn_to_event(p, err) != 0 ||
+            replay_on_snapshot(p, err) != 0)
             return -1;
     if (r == 0)
         p->at_end = p->over = true;
     if (r == 1 && job_is_program(p->c->job))
         replay_program_follow(p);
-    return r < 0 ? -1 : 0;
+    if (r <= 0)
+        return r;
+    return p->over ? 0 : replay_turn_to_event(p, err);
 }
 
 int
@@ -405,13 +412,27 @@ replay_events(struct replay *p, const char *path, struct err *err)
     return r;
 }
 
+static int
+describe_end(const struct learners *all, struct replay_result *result,
+             struct err *err)
+{
+    result->samples = result->updates = 0;
+    result->hash = ledger_models_hash(all->ledger, all->n);
+    for (uint32_t m = 0; m < all->n; m++) {
+        result->samples += ledger_get_samples(all->ledger[m]);
+        result->updates += store_get_version(all->ledger[m]->store);
+        if (learner_evaluate(all->of[m], &result->eval[m], err) != 0)
+            return -1;
+    }
+    return 0;
+}
+
 int
 replay_run(const struct replay_config *c, struct replay_result *result,
            struct err *err)
 {
     struct replay p = {.c = c, .result = result, .left = UINT32_MAX};
     char *path = fs_join(c->run, "events.jsonl");
-    struct ledger *ledger;
     int r = path ? 0 : err_nomem(err);
 
     memset(result, 0, sizeof *result);
@@ -420,13 +441,7 @@ replay_run(const struct replay_config *c, struct replay_result *result,
     if (r == 0 && !p.now) /* the recording is empty */
         r = replay_begin_session(&p, err);
     if (r == 0 && p.l)
-        r = learner_evaluate(p.l, &result->eval, err);
-    if (r == 0 && p.l) {
-        ledger = learner_get_ledger(p.l);
-        result->samples = assign_get_done(ledger->assign);
-        result->updates = store_get_version(ledger->store);
-        result->hash = ledger_params_hash(ledger);
-    }
+        r = describe_end(p.learners, result, err);
     replay_end_session(&p);
     mem_free(p.session);
     mem_free(path);

@@ -13,7 +13,7 @@
 #define EBSP_SIM_REPLAY_H
 
 #include "job/evaluate.h"
-#include "job/job.h"
+#include "job/models/models.h"
 
 #include <stdbool.h>
 
@@ -48,7 +48,7 @@ struct replay_result {
     bool misses_policy;  /* a policy was to take part, but is missing */
     int strange_line; /* first push with another loss or norm than recorded; 0:
                          none */
-    struct evaluation eval;
+    struct evaluation eval[MODELS_MAX]; /* of each model */
 };
 
 /* ERR_FAIL with file:line at the first action that differs from the recorded

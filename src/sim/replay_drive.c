@@ -319,4 +319,6 @@ const struct policy_host_driver replay_driver = {
     .mix = drive_mix,
     .add_shared = drive_add_shared,
     .get_progress = drive_get_progress,
+    .select_model = replay_select_model,
+    .get_model = replay_get_model,
 };

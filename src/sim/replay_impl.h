@@ -11,6 +11,7 @@
 #include "policy/lib.h"
 #include "rundir/events_read.h"
 #include "sim/learner.h"
+#include "sim/learners.h"
 #include "sim/replay.h"
 
 #define REPLAY_OTHER_JOB                                                       \
@@ -22,10 +23,11 @@ struct snapshot;
 /* What the recording says about a session that it has not reached yet. */
 struct session {
     bool is_trained; /* it has a "start", from which the next members are */
-    int64_t version; /* of its first parameters; 0: new ones */
+    int64_t
+        version[MODELS_MAX]; /* of each model's first parameters; 0: new ones */
     uint32_t epochs, servers;
     char policy[512];
-    int64_t next; /* `version` of the next session that trained */
+    int64_t next[MODELS_MAX]; /* `version` of the next session that trained */
 };
 
 struct replay_program {
@@ -39,13 +41,16 @@ struct replay {
     struct replay_result *result;
     const struct job *job; /* of this session */
     struct job *own_job; /* the same, if it differs from the newest session's */
-    struct learner *l;   /* NULL for programs, whose gradients are lost */
+    struct learners *learners; /* NULL for programs, whose gradients are lost */
+    struct learner *l;         /* that of `model`; NULL for programs */
     struct replay_program program; /* takes the place of `l` then */
+    uint32_t model;                /* that the current event is about */
     struct session *session;       /* [n_runs + 1]; 0: before the first "run" */
     uint32_t n_runs;               /* "run" events in the recording */
     uint32_t i_run;                /* those that were passed */
     struct session *now;           /* the one at hand; NULL: none has begun */
-    struct snapshot *kept; /* that the next session resumes from, or NULL */
+    /* What the next session resumes each model from, or NULL. */
+    struct snapshot *kept[MODELS_MAX];
     struct policy_lib lib;
     struct policy_host *host; /* NULL: the recorded actions are followed */
     bool has_policy;          /* the "policy" event was read */
@@ -112,6 +117,13 @@ void replay_program_close(struct replay *p);
 void replay_program_follow(struct replay *p);
 /* Returns the samples that the worker's last push stands for. */
 uint64_t replay_program_count_pushed(const struct replay *p, uint32_t rank);
+
+/* replay_models.c: selects the model of the event that has just been read. */
+int replay_turn_to_event(struct replay *p, struct err *err);
+int replay_on_model_end(struct replay *p, struct err *err);
+/* These are entries of replay_driver. */
+void replay_select_model(void *ctx, uint32_t model);
+struct policy_host_model replay_get_model(void *ctx, uint32_t model);
 
 /* Carries out the current event, which is an action. */
 int replay_follow(struct replay *p, struct err *err);

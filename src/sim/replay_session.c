@@ -28,10 +28,11 @@ add_session(struct replay *p, uint32_t n, struct err *err)
 }
 
 static void
-take_start(struct session *s, const struct event_start *v)
+take_start(struct session *s, const struct event_start *v, bool has_models)
 {
     s->is_trained = true;
-    s->version = v->version;
+    if (!has_models)
+        s->version[0] = v->version;
     s->epochs = v->epochs;
     s->servers = v->servers;
     str_printf(s->policy, sizeof s->policy, "%s", v->policy);
@@ -47,15 +48,20 @@ replay_find_sessions(struct replay *p, const char *path, struct err *err)
 
     if (events_reader_open(&r, path, err) != 0)
         return -1;
-    r.wanted = EVENT_SET(EVENT_RUN) | EVENT_SET(EVENT_START);
+    r.wanted = EVENT_SET(EVENT_RUN) | EVENT_SET(EVENT_START) |
+               EVENT_SET(EVENT_MODEL_START);
     x = add_session(p, 0, err);
     while (x == 0 && (x = events_reader_next(&r, &e, err)) == 1) {
         x = 0;
         if (e.kind == EVENT_RUN) {
             x = add_session(p, ++p->n_runs, err);
+        } else if (e.kind == EVENT_MODEL_START) {
+            p->session[p->n_runs].version[e.task] = e.start.version;
         } else if (!p->session[p->n_runs].is_trained) {
-            take_start(&p->session[p->n_runs], &e.start);
-            p->session[last].next = e.start.version;
+            struct session *s = &p->session[p->n_runs];
+
+            take_start(s, &e.start, p->c->job->models != NULL);
+            memcpy(p->session[last].next, s->version, sizeof s->version);
             last = p->n_runs;
         }
     }
@@ -83,6 +89,24 @@ override_job(const struct session *s, char *epochs, size_t cap, char **policy,
     return n;
 }
 
+/* An earlier session reads its data where the newest one does. */
+static int
+take_data_dirs(struct job *earlier, const struct job *newest, struct err *err)
+{
+    if (!earlier->models != !newest->models ||
+        job_count_models(earlier) != job_count_models(newest))
+        return err_set(err, ERR_CONFIG, "%s has other models than %s",
+                       earlier->doc.name, newest->doc.name);
+    for (uint32_t m = 0; m < job_count_models(newest); m++) {
+        struct job *j = earlier->models ? &earlier->models->job[m] : earlier;
+        const char *dir = job_get_model(newest, m)->data_dir;
+
+        if (dir && fs_is_dir(dir) && job_set_data_dir(j, dir, err) != 0)
+            return -1;
+    }
+    return 0;
+}
+
 /* The job of a session that had other settings than the newest one; NULL: it
  * had the same.  `number` counts the jobs of the run; 0: unknown. */
 static int
@@ -100,11 +124,11 @@ find_job(const struct replay *p, uint32_t number, const struct session *s,
         n = override_job(s, epochs, sizeof epochs, &policy, o);
     if (r == 0 && (there || n > 0)) {
         *job = mem_alloc(1, sizeof **job);
-        r = *job ? (job_is_program(p->c->job) ? job_load_any : job_load)(
+        r = *job ? (p->c->job->graph ? job_load : job_load_any)(
                        *job, there ? old : now, o, n, err)
                  : err_nomem(err);
-        if (r == 0 && p->c->job->data_dir && fs_is_dir(p->c->job->data_dir))
-            r = job_set_data_dir(*job, p->c->job->data_dir, err);
+        if (r == 0)
+            r = take_data_dirs(*job, p->c->job, err);
     }
     mem_free(policy);
     mem_free(old);
@@ -116,38 +140,37 @@ find_job(const struct replay *p, uint32_t number, const struct session *s,
 
 /* Keeps the parameters if the next session continues from them. */
 static int
-keep_snapshot(struct replay *p, struct err *err)
+keep_snapshot(struct replay *p, uint32_t model, struct err *err)
 {
-    struct ledger *ledger = learner_get_ledger(p->l);
+    struct ledger *ledger = p->learners->ledger[model];
     struct checkpoint_state sums = {0};
     struct snapshot *s;
 
-    if (store_get_version(ledger->store) != (uint64_t)p->now->next)
+    if (store_get_version(ledger->store) != (uint64_t)p->now->next[model])
         return 0;
-    s = snapshot_new(p->job, ledger->store, ledger->assign, &sums, err);
+    s = snapshot_new(ledger->job, ledger->store, ledger->assign, &sums, err);
     if (!s)
         return -1;
-    snapshot_free(p->kept);
-    p->kept = s;
+    snapshot_free(p->kept[model]);
+    p->kept[model] = s;
     return 0;
 }
 
 int
 replay_on_snapshot(struct replay *p, struct err *err)
 {
-    return p->l && p->e.snapshot.is_checkpoint ? keep_snapshot(p, err) : 0;
+    return p->l && p->e.snapshot.is_checkpoint ? keep_snapshot(p, p->model, err)
+                                               : 0;
 }
 
 /* Restores a new session from a snapshot of the previous one. */
 static int
-continue_from(struct replay *p, struct learner *l, int64_t version,
-              struct err *err)
+continue_from(const struct replay *p, const struct snapshot *kept,
+              struct ledger *ledger, int64_t version, struct err *err)
 {
-    struct ledger *ledger = learner_get_ledger(l);
-
-    if (p->kept && snapshot_get_version(p->kept) == (uint64_t)version)
-        return snapshot_restore(p->kept, p->job, ledger->store, ledger->assign,
-                                err);
+    if (kept && snapshot_get_version(kept) == (uint64_t)version)
+        return snapshot_restore(kept, ledger->job, ledger->store,
+                                ledger->assign, err);
     return err_set(err, ERR_CONFIG,
                    "%s:%d: the run continues here from version %" PRId64
                    ", which is not recorded: only whole runs can be replayed",
@@ -179,23 +202,27 @@ compare_build(struct replay *p)
 }
 
 static int
-make_learner(struct replay *p, struct job *job, const struct session *s,
-             struct learner **l, struct err *err)
+make_learners(struct replay *p, struct job *job, const struct session *s,
+              struct learners **l, struct err *err)
 {
     if (job_is_program(p->c->job))
         return 0;
     job->n_servers = s->servers; /* their ranges can decide the bits */
-    *l = learner_new(job, err);
+    *l = learners_new(job, err);
     if (!*l)
         return -1;
-    return s->version > 0 ? continue_from(p, *l, s->version, err) : 0;
+    for (uint32_t m = 0; m < (*l)->n; m++)
+        if (s->version[m] > 0 && continue_from(p, p->kept[m], (*l)->ledger[m],
+                                               s->version[m], err) != 0)
+            return -1;
+    return 0;
 }
 
 int
 replay_begin_session(struct replay *p, struct err *err)
 {
     struct job *own = NULL;
-    struct learner *l = NULL;
+    struct learners *l = NULL;
     struct session *s;
     uint32_t number = 0;
 
@@ -211,34 +238,42 @@ replay_begin_session(struct replay *p, struct err *err)
         return 0;
     }
     if (find_job(p, number, s, &own, err) != 0 ||
-        make_learner(p, own ? own : p->c->job, s, &l, err) != 0) {
-        learner_free(l);
+        make_learners(p, own ? own : p->c->job, s, &l, err) != 0) {
+        learners_free(l);
         free_job(own);
         return -1;
     }
     replay_end_session(p);
-    p->l = l;
+    p->learners = l;
+    p->l = l ? l->of[0] : NULL;
     p->now = s;
     p->own_job = own;
     p->job = own ? own : p->c->job;
     p->result->sessions++;
     p->result->has_recorded = false;
     /* The session may end before it saves a checkpoint. */
-    return l && s->version > 0 ? keep_snapshot(p, err) : 0;
+    for (uint32_t m = 0; l && m < l->n; m++)
+        if (s->version[m] > 0 && keep_snapshot(p, m, err) != 0)
+            return -1;
+    return 0;
 }
 
 void
 replay_end_session(struct replay *p)
 {
-    snapshot_free(p->kept); /* it refers to the session's store */
-    p->kept = NULL;
+    for (size_t m = 0; m < MODELS_MAX; m++) {
+        snapshot_free(p->kept[m]); /* it refers to the session's store */
+        p->kept[m] = NULL;
+    }
     policy_host_free(p->host);
     policy_lib_close(&p->lib);
-    learner_free(p->l);
+    learners_free(p->learners);
     replay_program_close(p);
     free_job(p->own_job);
     p->host = NULL;
+    p->learners = NULL;
     p->l = NULL;
+    p->model = 0;
     p->own_job = NULL;
     p->has_policy = p->has_peers = p->is_started = p->over = false;
     p->zero_ns = 0;

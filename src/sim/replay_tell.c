@@ -155,6 +155,7 @@ replay_on_push(struct replay *p, struct err *err)
     push.gradient_norm = p->e.push.norm;
     if (!isnan(p->e.push.distance))
         push.distance = p->e.push.distance;
+    push.spread = p->e.push.spread;
     push.compute_ns = llround(p->e.push.compute_s * 1e9);
     push.bytes = (uint64_t)p->e.push.bytes;
     push.transfer_ns = llround(p->e.push.transfer_s * 1e9);

@@ -48,7 +48,8 @@ has_work(const struct sim *s, uint32_t worker)
 {
     if (!s->c->learner)
         return s->left > 0;
-    return assign_has(learner_get_ledger(s->c->learner)->assign, worker);
+    return assign_has(learner_get_ledger(s->c->learner)->assign, worker) ||
+           sim_has_ready_model(s, worker);
 }
 
 /* Lets one idle worker join for each returned mini-batch, unless it is already
@@ -85,12 +86,15 @@ handle_push(struct sim *s, uint32_t worker, int64_t arrived_ns, struct err *err)
                                     .steps = w->steps,
                                     .begin = w->begin};
 
+    sim_turn_to(s, worker);
     if (s->c->learner) {
         if (learner_check(s->c->learner, worker, err) != 0)
             return -1;
         learner_deliver(s->c->learner, worker);
         push = *learner_get_push(s->c->learner, worker);
     }
+    if (sim_measure_spread(s, worker, &push.spread, err) != 0)
+        return -1;
     push.compute_ns = w->computing_ns;
     push.transfer_ns = arrived_ns - w->ordered_ns - w->computing_ns;
     if (push.transfer_ns < 0) /* an overlap has hidden all of it */
@@ -112,6 +116,7 @@ lose_worker(struct sim *s, uint32_t worker, struct err *err)
 
     if (w->gone_ns)
         return 0;
+    sim_turn_to(s, worker);
     w->gone_ns = s->now_ns > 0 ? s->now_ns : 1;
     s->r->lost++;
     s->n_returned += w->ahead.steps;
@@ -310,10 +315,11 @@ sim_run(const struct sim_config *c, struct sim_result *r, struct err *err)
     }
     if (c->learner)
         learner_get_ledger(c->learner)->suspicion.log = c->log;
-    if (sim_init_stages(&s, &hc, err) == 0)
+    if (sim_init_stages(&s, &hc, err) == 0 &&
+        sim_open_models(&s, &hc, err) == 0)
         s.host = policy_host_new(&hc, err);
     if (!s.host || sim_init_peers(&s, err) != 0 ||
-        sim_init_codecs(&s, err) != 0)
+        (!s.models && sim_init_codecs(&s, err) != 0))
         goto out;
     for (uint32_t i = 0; i < c->n; i++)
         if (join(&s, i, err) != 0)
@@ -327,6 +333,7 @@ out:
     time_queue_release(&s.queue);
     mem_free(s.worker);
     mem_free(s.peer);
+    sim_close_models(&s);
     codecs_release(&s.codecs);
     mem_free(s.has_happened);
     return x;

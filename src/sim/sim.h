@@ -14,6 +14,7 @@
 struct err;
 struct job;
 struct learner;
+struct learners;
 struct log;
 struct policy_lib;
 
@@ -55,7 +56,10 @@ struct sim_config {
     uint64_t seed;
     struct learner *learner; /* computes real gradients; may be NULL */
     const struct job *job;   /* has the codecs; NULL: the learner's, or none */
-    struct log *log;         /* for the policy; may be NULL */
+    /* For a `job` with "models", in the place of `learner`.  Speeds and bytes
+     * are then those of its largest model. */
+    struct learners *learners;
+    struct log *log; /* for the policy; may be NULL */
     /* Called after an event that made an update, under a decentralized policy
      * after each snapshot; may be NULL. */
     int (*on_update)(void *ctx, int64_t now_ns, struct err *err);

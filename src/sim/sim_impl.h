@@ -65,7 +65,8 @@ struct sim {
     size_t n_floats, n_params; /* of the vector that the codecs are for */
     struct sim_peer *peer;     /* [n]; NULL: the policy is not decentralized */
     struct epoch_timer snapshots;
-    bool has_final; /* snapshot: all workers had left */
+    bool has_final;            /* snapshot: all workers had left */
+    struct sim_models *models; /* NULL: the job has no "models" */
 };
 
 extern const struct policy_host_driver sim_driver; /* ctx: struct sim */
@@ -99,6 +100,17 @@ void sim_note_pull(const struct sim *s, struct sim_worker *w,
  * for them. */
 int sim_init_stages(struct sim *s, struct policy_host_config *hc,
                     struct err *err);
+
+/* sim_models.c: without "models" these do nothing. */
+int sim_open_models(struct sim *s, struct policy_host_config *hc,
+                    struct err *err);
+void sim_close_models(struct sim *s);
+/* The next event is about this worker. */
+void sim_turn_to(struct sim *s, uint32_t worker);
+bool sim_has_ready_model(const struct sim *s, uint32_t worker);
+/* The worker's push has arrived. */
+int sim_measure_spread(struct sim *s, uint32_t worker, double *spread,
+                       struct err *err);
 
 /* sim_peers.c */
 int sim_init_peers(struct sim *s, struct err *err);

@@ -29,6 +29,9 @@ struct engine {
     /* The worker has connected to the coordinator, perhaps not for the first
      * time. */
     void (*on_connected)(struct worker *w);
+    /* It could compute, and READY is due.  True: it has begun to set up
+     * something more.  May be NULL. */
+    bool (*delays_ready)(struct worker *w);
     /* The worker has sent READY.  May be NULL. */
     void (*on_ready)(struct worker *w);
 
@@ -37,6 +40,9 @@ struct engine {
     /* Returns whether the next order only brings the final parameters.  May be
      * NULL. */
     bool (*is_finishing)(const struct worker *w);
+    /* An ORDER for this task has come, and its parameters follow.  Sets
+     * w->order.  May be NULL. */
+    int (*select_task)(struct worker *w, uint32_t task, struct err *err);
     /* Starts an order on w->state.params, of which the first `have` floats have
      * arrived.  Takes ownership of o->step. */
     void (*order)(struct worker *w, const struct msg_order *o, size_t have);
@@ -63,5 +69,8 @@ struct engine {
 
 extern const struct engine worker_network_engine; /* network/engine.c */
 extern const struct engine worker_agent_engine;   /* agent/agent.c */
+/* models/engine.c: replaces w->engine if the job has "models".  The engine has
+ * to be released after a failure, too. */
+int worker_take_models(struct worker *w, struct err *err);
 
 #endif

@@ -21,6 +21,7 @@ libebsp_a_SOURCES += \
 	src/worker/agent/socket.c \
 	src/worker/agent/step.c \
 	src/worker/agent/total.c \
+	src/worker/models/engine.c \
 	src/worker/network/compute_thread.c src/worker/network/compute_thread.h \
 	src/worker/network/dataset_fetch.c src/worker/network/dataset_fetch.h \
 	src/worker/network/own_data.c src/worker/network/own_data.h \

@@ -26,11 +26,13 @@ place_params(struct worker *w, const struct frame_head *h, const void *body,
 
     if (!worker_takes_order(w))
         return worker_refuse(h, err);
-    if (n_bytes == 0)
-        return 0;
     if (msg_get_order(&o, body, h->body_len, err) != 0)
         return -1;
     msg_order_release(&o);
+    if (w->engine->select_task && w->engine->select_task(w, o.task, err) != 0)
+        return -1;
+    if (n_bytes == 0)
+        return 0;
     if (o.flags & MSG_ORDER_PACKED) {
         *bulk = worker_place_difference(w, &o, n_bytes, err);
         return *bulk ? 0 : -1;

@@ -28,6 +28,7 @@ worker_send_ready(struct worker *w)
     struct msg_ready m;
 
     if (!w->up.conn || w->ready || w->engine->is_busy(w) ||
+        (w->engine->delays_ready && w->engine->delays_ready(w)) ||
         (w->placement->check_ready && !w->placement->check_ready(w)))
         return;
     /* The last order may be lost, whether it was computed or not. */

@@ -95,7 +95,9 @@ train(struct worker *w, bool *computing, struct err *err)
         w->join.program_env ? &worker_agent_engine : &worker_network_engine;
     w->placement =
         w->join.served ? &worker_servers_placement : &worker_direct_placement;
-    r = w->engine->init(w, err);
+    r = worker_take_models(w, err);
+    if (r == 0)
+        r = w->engine->init(w, err);
     if (r == 0 && w->placement->init)
         r = w->placement->init(w, err);
     if (r == 0)

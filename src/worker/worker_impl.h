@@ -7,7 +7,7 @@
  *   vectors.c           the memory of parameters and contributions
  *   emulation_update.c  the emulated speed and link
  * Two tables hold what differs between runs:
- *   engine.h     who computes: network/ or agent/
+ *   engine.h     who computes: network/, models/ or agent/
  *   placement.h  where the parameters live: direct.c, servers/, peers/ or
  *                stages/ */
 #ifndef EBSP_WORKER_WORKER_IMPL_H
@@ -30,6 +30,7 @@ struct worker {
 
     const struct engine *engine;
     void *engine_state;
+    struct worker_models *models; /* only for models/engine.c */
     const struct placement *placement;
     void *placement_state;
 

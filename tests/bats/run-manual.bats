@@ -27,7 +27,7 @@ told() {
 @test "the page has the events and keys that the source writes" {
     find "$EBSP_SRCDIR/src" -name '*.c' -exec cat {} + | perl -0777 -ne '
         # All entries "describe_..." of engines and placements add their keys.
-        $helper{$1} .= $2 while /^\w*?(put_outcome|describe_\w+)\((.*?)^}/gms;
+        $helper{$1} .= $2 while /^\w*?(put_outcome|events_task|describe_\w+)\((.*?)^}/gms;
         while (/events_begin\([^;]*?,\s*"(\w+)"\)(.*?)events_end/gs) {
             ($event, $body) = ($1, $2);
             $body .= $helper{$_} for $body =~ /(?:\w+_(?=describe_))?(\w+)[(,]/g;
@@ -87,6 +87,7 @@ told() {
     # and all but these have happened here
     comm -23 page seen | grep -vxE -e 'note name|checkpoint_failed .*' \
         -e 'mix (blank|cut|generation|replaced)|end undone|push most' \
+        -e 'start name|push spread|(commit|push|release) task' \
         -e '(lost|leave|retry|emulate|recover|joiner) .*' \
         -e 'release (keep|lr_factor|batch|of|rest|rests)' | diff - /dev/null
 }

@@ -10,6 +10,7 @@
 #include "cmd/data_open.h"
 #include "cmd/options/numbers.h"
 #include "experiment/scenario.h"
+#include "job/models/models.h"
 #include "policy/watchdog.h"
 
 #include <signal.h>
@@ -209,6 +210,8 @@ advise(struct advise *a, const struct options *o, struct err *err)
     if (r == 0)
         r = job_load_any(&a->job, o->check.job, o->check.overrides.v,
                          o->check.overrides.n, err);
+    if (r == 0 && a->job.models)
+        r = models_refuse(&a->job, err);
     if (r == 0)
         r = get_profile(a, o, err);
     if (r != 0)

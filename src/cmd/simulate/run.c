@@ -5,8 +5,10 @@
 #include "base/mem.h"
 #include "cmd/data_open.h"
 #include "cmd/print_json.h"
+#include "cmd/simulate/models.h"
 #include "cmd/simulate/simulate.h"
 #include "experiment/evaluations.h"
+#include "job/models/models.h"
 #include "policy/lib.h"
 #include "sim/learner.h"
 #include "sim/sim.h"
@@ -28,6 +30,7 @@ struct outcome {
     uint64_t hash;          /* --train */
     json_t *curve;          /* --train: evaluations, owned */
     json_t *suspicion;      /* --train with "aggregate": by rank, owned */
+    json_t *models;         /* of a job with "models", owned; else NULL */
 };
 
 struct simulation {
@@ -43,19 +46,11 @@ load_job(struct simulation *s, struct err *err)
 {
     const struct simulate_options *o = s->o;
 
-    if (cmd_load_job(&s->job, o->train, &o->overrides, err) != 0)
+    if (cmd_load_models(&s->job, &o->train, 1, &o->overrides, err) != 0)
         return -1;
     if (job_set_data_dir(&s->job, o->data_dir, err) != 0)
         return -1;
-    if (o->n && job_set_workers(&s->job, o->n, "--workers", err) != 0)
-        return -1;
-    if (o->has_seed) {
-        if (json_doc_set_count(&s->job.doc, "seed", o->seed, "--seed", err) !=
-            0)
-            return -1;
-        s->job.seed = o->seed;
-    }
-    return 0;
+    return o->n ? job_set_workers(&s->job, o->n, "--workers", err) : 0;
 }
 
 static int
@@ -76,7 +71,7 @@ prepare(struct simulation *s, struct err *err)
         c->seed = s->job.seed;
         c->batch = s->job.batch;
         if (!o->bytes)
-            bytes = graph_get_segments(s->job.graph)->n_params * 4;
+            bytes = models_count_params(&s->job) * 4;
     }
     c->net = (struct sim_net){
         .latency_ns = speed_clamp(o->latency_ms * 1e6),
@@ -151,6 +146,9 @@ simulate_one(struct simulation *s, const char *spec, struct outcome *out,
     out->spec = mem_strdup(lib.spec);
     if (!out->spec)
         r = err_nomem(err);
+    else if (s->job.models)
+        r = simulate_models(&s->job, &s->config, &out->r, &out->models,
+                            &out->hash, err);
     else if (s->o->train)
         r = train_one(s, out, err);
     else
@@ -186,7 +184,8 @@ print_table(const struct simulation *s)
 
     printf("%-36s %12s %9s %9s %9s %6s %5s %11s %11s%s\n", "policy",
            "samples/s", "seconds", "waiting", "staleness", "max", "gap",
-           "superstep", "iterations", train ? "  accuracy" : "");
+           "superstep", "iterations",
+           train && !s->job.models ? "  accuracy" : "");
     for (size_t i = 0; i < s->o->n_policies || (i == 0 && train); i++) {
         const struct outcome *o = &s->outcome[i];
         const struct sim_result *r = &o->r;
@@ -202,9 +201,10 @@ print_table(const struct simulation *s)
                o->spec, r->seconds > 0 ? (double)r->samples / r->seconds : 0,
                r->seconds, 100 * r->waiting_share, r->mean_staleness,
                r->max_staleness, r->max_gap, step, iterations);
-        if (train)
+        if (train && !o->models)
             print_accuracy(o);
         putchar('\n');
+        simulate_print_models(o->models);
     }
 }
 
@@ -243,8 +243,11 @@ outcome_json(const struct simulation *s, const struct outcome *o)
                         json_integer((json_int_t)r->bytes_pulled));
     json_object_set_new(v, "bytes_exchanged",
                         json_integer((json_int_t)r->bytes_exchanged));
-    if (v && s->o->train) {
-        snprintf(hash, sizeof hash, "%016" PRIx64, o->hash);
+    snprintf(hash, sizeof hash, "%016" PRIx64, o->hash);
+    if (v && o->models) {
+        json_object_set_new(v, "params_hash", json_string(hash));
+        json_object_set(v, "models", o->models);
+    } else if (v && s->o->train) {
         json_object_set_new(v, "test_accuracy", json_real(o->eval.accuracy));
         json_object_set_new(v, "test_loss", json_real(o->eval.loss));
         if (!isnan(o->eval.worst))
@@ -294,6 +297,7 @@ simulate(const struct simulate_options *o, struct err *err)
         mem_free(s.outcome[i].spec);
         json_decref(s.outcome[i].curve);
         json_decref(s.outcome[i].suspicion);
+        json_decref(s.outcome[i].models);
     }
     mem_free(s.outcome);
     speeds_release(&s.speeds);

@@ -107,7 +107,7 @@ parse(int key, char *arg, struct argp_state *state)
         return 0;
     case 's':
         cmd_count(state, "seed", arg, 0, INT64_MAX, &o->seed);
-        o->has_seed = true;
+        o->seed_text = arg;
         return 0;
     case OPT_BATCH:
         cmd_count(state, "batch", arg, 1, 1 << 24, &v);
@@ -185,6 +185,9 @@ run(int argc, char **argv, struct err *err)
 
     if (r == 0 && o.train && o.batch_text &&
         overrides_flag(&o.overrides, "batch", "batch", o.batch_text) != 0)
+        r = err_nomem(err);
+    if (r == 0 && o.train && o.seed_text &&
+        overrides_flag(&o.overrides, "seed", "seed", o.seed_text) != 0)
         r = err_nomem(err);
     if (r == 0)
         r = watchdog_start(&limits, err);

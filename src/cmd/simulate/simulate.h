@@ -19,9 +19,9 @@ struct simulate_options {
     char **policy; /* specs as given */
     size_t n_policies;
     const char *speeds, *trace, *train, *data_dir;
-    const char *batch_text; /* --batch as given, or NULL */
+    const char *batch_text, *seed_text; /* as given, or NULL */
     uint64_t iterations, seed, bytes;
-    bool has_seed, json, quiet;
+    bool json, quiet;
     uint32_t batch;
     double latency_ms, gbit_per_s, apply_ms, fixed;
     struct overrides overrides;

@@ -162,6 +162,27 @@ add_peers(struct top_view *v, const struct run_stats_peers *p)
                          ", cut edges %llu", (unsigned long long)p->cuts);
 }
 
+/* Each model takes the place of the run's loss and accuracy. */
+static void
+describe_models(struct top_view *v, const struct run_stats *t)
+{
+    *v->training = '\0';
+    for (const struct run_stats *m = t->model; m < t->model + t->n_models;
+         m++) {
+        size_t len = strlen(v->training);
+        char name[4 * sizeof m->name], a[32], b[32], c[32];
+
+        (void)str_printf(
+            v->training + len, sizeof v->training - len,
+            "%s%s: %s %s, loss %s, accuracy %s", len ? "; " : "",
+            str_escape(name, sizeof name, m->name, strlen(m->name)),
+            m->phase == RUN_TRAINING ? "epoch" : "ended at epoch",
+            top_decimal(a, run_stats_epoch(m), 2, 1, ""),
+            top_decimal(b, run_stats_loss(m), 4, 1, ""),
+            top_decimal(c, m->accuracy, 2, 100, "%"));
+    }
+}
+
 static void
 make_head(struct top_view *v, const struct top_source *s,
           const struct top_past *past)
@@ -188,6 +209,8 @@ make_head(struct top_view *v, const struct top_source *s,
                      top_decimal(b, t->accuracy, 2, 100, "%"),
                      top_decimal(c, t->best_accuracy, 2, 100, "%"), t->measured,
                      top_decimal(d, t->test_loss, 4, 1, ""));
+    if (t->model)
+        describe_models(v, t);
     if (t->has_peers)
         add_peers(v, &t->peers);
     if (t->supersteps)

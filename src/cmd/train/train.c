@@ -13,6 +13,8 @@
 #include "cmd/train/plan.h"
 #include "cmd/train/task.h"
 #include "experiment/advice.h"
+#include "job/models/models.h"
+#include "run/models.h"
 #include "run/prepare.h"
 #include "run/servers.h"
 
@@ -22,7 +24,8 @@
 
 struct train_options {
     struct session_options session;
-    const char *job, *data_dir;
+    const char *job[MODELS_MAX], *data_dir;
+    size_t n_jobs;
     struct tuning tuning;
     bool retune; /* --tune or --exact was given */
 };
@@ -77,18 +80,19 @@ parse(int key, char *arg, struct argp_state *state)
         return overrides_flag(&o->session.overrides, "data_dir", "data-dir",
                               arg);
     case ARGP_KEY_ARG:
-        if (state->arg_num > 0)
-            argp_error(state, "expected one job, got \"%s\" too", arg);
-        o->job = arg;
+        if (o->n_jobs == MODELS_MAX)
+            argp_error(state, "expected at most %d jobs", MODELS_MAX);
+        else
+            o->job[o->n_jobs++] = arg;
         return 0;
     case ARGP_KEY_END:
-        if (!o->job && !o->session.run.resume)
+        if (o->n_jobs == 0 && !o->session.run.resume)
             cmd_no_job(state, "lenet5-digits");
-        if (o->job && o->session.run.resume)
+        if (o->n_jobs > 0 && o->session.run.resume)
             argp_error(state,
                        "--resume uses the run's own job: unexpected "
                        "argument \"%s\"",
-                       o->job);
+                       o->job[0]);
         if (o->session.run.resume && o->retune)
             argp_error(state, "--resume RUN keeps how the run is computed; "
                               "--tune and --exact are too much");
@@ -123,14 +127,14 @@ static const struct argp argp = {
 static int
 load_job(const struct train_options *o, struct job *j, struct err *err)
 {
+    const struct overrides *set = &o->session.overrides;
     char *path;
     int r;
 
     if (!o->session.run.resume)
-        return cmd_load_job(j, o->job, &o->session.overrides, err);
+        return cmd_load_models(j, o->job, o->n_jobs, set, err);
     path = session_find_job(&o->session, err);
-    r = path ? job_load(j, path, o->session.overrides.v, o->session.overrides.n,
-                        err)
+    r = path ? models_load(j, &(const char *){path}, 1, set->v, set->n, err)
              : -1;
     mem_free(path);
     return r;
@@ -152,6 +156,8 @@ announce(void *session, const struct train *t)
     session_announce(session, t);
     if (t->options->quiet)
         return;
+    if (t->is_model)
+        fprintf(stderr, "%s: ", t->job.name);
     task_print(stderr, t->data);
     /* Without parameter servers all traffic loads one machine. */
     (void)servers_print_obstacle(
@@ -162,8 +168,9 @@ announce(void *session, const struct train *t)
 }
 
 static int
-dry_run(const struct prepare_options *o, struct train *t, struct err *err)
+dry_run(const void *ctx, struct train *t, struct err *err)
 {
+    const struct prepare_options *o = ctx;
     enum tuning_source source;
 
     if (prepare_dry_run(t, o, err) != 0 ||
@@ -176,6 +183,12 @@ dry_run(const struct prepare_options *o, struct train *t, struct err *err)
     if (prepare_tune(t, o, &source, err) != 0)
         return -1;
     return plan_print_ways(stdout, &t->job, source, err);
+}
+
+static int
+prepare_one(const void *ctx, struct train *t, struct err *err)
+{
+    return prepare_run(t, ctx, err);
 }
 
 /* Checks everything before it starts any process. */
@@ -196,10 +209,12 @@ run_job(const struct train_options *o, struct train *t, struct err *err)
     if (!o->session.run.quiet)
         prepare.tuning.slow = print_slow;
     if (o->session.dry_run)
-        return dry_run(&prepare, t, err);
+        return run_models_prepare(t, dry_run, &prepare, err);
     if (!o->session.run.quiet)
         prepare.open_data = cmd_open_data;
-    return prepare_run(t, &prepare, err) == 0 ? train_run(t, err) : -1;
+    return run_models_prepare(t, prepare_one, &prepare, err) == 0
+               ? train_run(t, err)
+               : -1;
 }
 
 static int

@@ -77,15 +77,6 @@ answer_status(struct control *c, struct local_peer *p)
 
 /* ---- waiting clients ----------------------------------------------------- */
 
-static bool
-has_checkpoint(const struct control *c, uint64_t version)
-{
-    const char *path = coordinator_get_checkpoint(c->coordinator);
-    uint64_t v;
-
-    return path && rundir_version_of(path, &v) && v >= version;
-}
-
 /* Answers a waiting client if its request is done, failed or timed out. */
 static void
 answer_if_done(struct control *c, struct wait *w, bool ended)
@@ -93,7 +84,8 @@ answer_if_done(struct control *c, struct wait *w, bool ended)
     struct local_peer *p = w->peer;
     struct err e = ERR_INIT, why;
 
-    if (w->verb == CONTROL_CHECKPOINT && has_checkpoint(c, w->version)) {
+    if (w->verb == CONTROL_CHECKPOINT &&
+        coordinator_has_saved(c->coordinator, w->version)) {
         w->peer = NULL;
         answer_json(p, json_pack("{s:b, s:o}", "ok", 1, "checkpoint",
                                  control_checkpoint(c->coordinator, c->run)));

@@ -40,7 +40,7 @@ is_due(const struct worker_slot *w, int64_t now_ns)
     if (co->placement->take_push) /* that has measured it */
         return false;
     return w->seat || w->liars.has_misreported ||
-           liars_get_defence(co->c.job) ||
+           liars_get_defence(w->model->c.job) ||
            w->order.iteration % SPOT_CHECK == 1 || is_cheap(w, now_ns);
 }
 
@@ -48,7 +48,7 @@ is_due(const struct worker_slot *w, int64_t now_ns)
 static bool
 is_rejected_anyway(const struct worker_slot *w)
 {
-    const struct coordinator *co = w->coordinator;
+    const struct coordinator *co = w->model;
 
     return push_limits_judge(&co->limits, coordinator_faults(co)->outlier_norm,
                              w->order.contribution, w->push_msg.loss,
@@ -68,7 +68,7 @@ get_square(const struct segment *x, const float *v, size_t n)
 static double
 measure_whole(const struct worker_slot *w)
 {
-    const struct segtab *t = w->coordinator->t;
+    const struct segtab *t = w->model->t;
     double square = 0;
 
     for (const struct segment *x = t->seg; x < t->seg + t->n; x++) {
@@ -83,7 +83,7 @@ measure_whole(const struct worker_slot *w)
 static double
 measure_subnet(const struct worker_slot *w)
 {
-    const struct segtab *t = w->coordinator->t;
+    const struct segtab *t = w->model->t;
     const uint32_t *place = w->order.narrow.place;
     size_t i = 0, n = w->order.narrow.n;
     double square = 0;

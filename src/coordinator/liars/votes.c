@@ -11,7 +11,7 @@ liars_describe_commit(const struct coordinator *co)
     const struct store_vote *v = store_get_votes(co->ledger.store, &n);
 
     for (size_t i = 0; i < n; i++)
-        if (v[i].rank < co->n_slots)
+        if (v[i].rank < JOB_MAX_WORKERS)
             buf_addf(&list, "%s[%u,%.4g]", list.len ? "," : "[", v[i].rank,
                      v[i].suspicion);
     if (list.len > 0) {

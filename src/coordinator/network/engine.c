@@ -8,8 +8,6 @@
 #include "coordinator/network/network.h"
 #include "rundir/rundir.h"
 
-#define MAX_BODY 4096 /* bytes in the body of a worker's frame */
-
 /* ---- the run ------------------------------------------------------------- */
 
 static int
@@ -70,8 +68,8 @@ release(struct coordinator *co)
 }
 
 /* A worker that has become ready has built the network and read the data. */
-static bool
-is_proven(const struct coordinator *co)
+bool
+network_is_proven(const struct coordinator *co)
 {
     return co->phase != COORDINATOR_STARTING;
 }
@@ -82,8 +80,8 @@ get_epochs(const struct coordinator *co)
     return co->c.job->epochs;
 }
 
-static double
-show_rate(const struct coordinator *co, double lr)
+double
+network_show_rate(const struct coordinator *co, double lr)
 {
     (void)co;
     return lr;
@@ -99,14 +97,14 @@ get_shared(const struct worker_slot *w, int fd[JOIN_FDS])
     fd[2] = w->coordinator->c.data->shared.fd;
 }
 
-static void
-check_joined(struct worker_slot *w, int64_t now_ns)
+void
+network_check_joined(struct worker_slot *w, int64_t now_ns)
 {
     deadline_check_ready(w, w->steps.n > 0, now_ns);
 }
 
-static void
-describe_joined(const struct coordinator *co, char *to, size_t cap)
+void
+network_describe_joined(const struct coordinator *co, char *to, size_t cap)
 {
     (void)co;
     str_printf(to, cap, "job and data are not read yet");
@@ -133,13 +131,20 @@ on_data_sent(void *ctx)
     w->since_ns = clock_now_ns();
 }
 
+int
+network_send_data(struct worker_slot *w, struct dataset_sender *sender,
+                  const struct frame_head *h, const void *body, struct err *err)
+{
+    w->n_fetches++;
+    return dataset_sender_start(sender, w->conn, body, h->body_len,
+                                on_data_sent, w, err);
+}
+
 static int
 on_fetch(struct worker_slot *w, const struct frame_head *h, const void *body,
          struct err *err)
 {
-    w->n_fetches++;
-    return dataset_sender_start(w->coordinator->dataset_sender, w->conn, body,
-                                h->body_len, on_data_sent, w, err);
+    return network_send_data(w, w->coordinator->dataset_sender, h, body, err);
 }
 
 static int
@@ -160,15 +165,15 @@ on_ready(struct worker_slot *w, const struct frame_head *h, const void *body,
     return 0;
 }
 
-static bool
-is_stopping(const struct worker_slot *w)
+bool
+network_may_leave(const struct worker_slot *w)
 {
     return w->state == SLOT_STOPPING;
 }
 
-static int
-on_bye(struct worker_slot *w, const struct frame_head *h, const void *body,
-       struct err *err)
+int
+network_on_bye(struct worker_slot *w, const struct frame_head *h,
+               const void *body, struct err *err)
 {
     if (slot_read_bye(w, h, body, err) != 0)
         return -1;
@@ -180,7 +185,7 @@ on_bye(struct worker_slot *w, const struct frame_head *h, const void *body,
 static const struct slot_frame frames[] = {
     {MSG_FETCH, may_fetch, NULL, on_fetch},
     {MSG_READY, slot_is_preparing, NULL, on_ready},
-    {MSG_BYE, is_stopping, NULL, on_bye},
+    {MSG_BYE, network_may_leave, NULL, network_on_bye},
     {0},
 };
 
@@ -188,16 +193,16 @@ const struct engine_ops network_engine = {
     .load = load,
     .open = open_data,
     .release = release,
-    .is_proven = is_proven,
+    .is_proven = network_is_proven,
     .get_epochs = get_epochs,
-    .show_rate = show_rate,
+    .show_rate = network_show_rate,
 
     .frames = frames,
-    .max_body = MAX_BODY,
+    .max_body = NETWORK_MAX_BODY,
     .alloc_push = slot_alloc_push,
     .get_shared = get_shared,
-    .check_joined = check_joined,
-    .describe_joined = describe_joined,
+    .check_joined = network_check_joined,
+    .describe_joined = network_describe_joined,
 
     .has_work = network_has_work,
     .take = network_take,

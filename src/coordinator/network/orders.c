@@ -102,8 +102,7 @@ network_take_answer(struct worker_slot *w)
 {
     const struct msg_push *m = &w->push_msg;
     const struct order *o = &w->order;
-    size_t may_miss =
-        o->flags & MSG_ORDER_PARTIAL ? w->coordinator->t->n_floats : 0;
+    size_t may_miss = o->flags & MSG_ORDER_PARTIAL ? w->model->t->n_floats : 0;
 
     if (m->is_long != ((o->flags & MSG_ORDER_TERMS) != 0) ||
         m->missing > may_miss)
@@ -121,7 +120,7 @@ network_accept(struct worker_slot *w, struct err *err)
     struct coordinator *co = w->coordinator;
 
     co->n_given_back += w->order.n - w->push_msg.n_steps;
-    return ledger_trim(&co->ledger, &w->order, w->push_msg.n_steps, err);
+    return ledger_trim(&w->model->ledger, &w->order, w->push_msg.n_steps, err);
 }
 
 /* The worker computes the same mini-batches again. */
@@ -129,13 +128,14 @@ void
 network_retry(struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
+    struct events *e = w->model->c.events;
     struct err err = ERR_INIT;
 
-    events_begin(co->c.events, co->clock.now_ns, "retry");
-    events_uint(co->c.events, "rank", w->rank);
-    events_uint(co->c.events, "iteration", w->order.iteration);
-    events_uint(co->c.events, "version", store_get_version(co->ledger.store));
-    events_end(co->c.events);
+    events_begin(e, co->clock.now_ns, "retry");
+    events_uint(e, "rank", w->rank);
+    events_uint(e, "iteration", w->order.iteration);
+    events_uint(e, "version", store_get_version(w->model->ledger.store));
+    events_end(e);
     if (slot_repeat(w, &err) != 0)
         coordinator_fail(co, &err);
 }

@@ -219,6 +219,8 @@ prepare(const struct conform_config *c, const struct policy_lib *given,
         return -1;
     workload_draw(&r->config, seed);
     r->config.lib = &r->lib;
+    if (i > 0 || (r->lib.p.needs & EBSP_CAN_MODELS))
+        workload_draw_models(&r->config);
     return 0;
 }
 

@@ -55,7 +55,8 @@ workload_init(struct workload *s, const struct workload_config *c,
             c->speed == WORKLOAD_EQUAL
                 ? WORKLOAD_MS
                 : (int64_t)((double)WORKLOAD_MS * (1 + 9 * rng_unit(&s->rng)));
-    if (workload_init_stages(s, &hc, err) == 0)
+    workload_open_models(s, &hc);
+    if (hc.tasks || workload_init_stages(s, &hc, err) == 0)
         s->host = policy_host_new(&hc, err);
     if (!s->host) {
         workload_release(s);
@@ -153,6 +154,8 @@ push(struct workload *s, uint32_t worker, struct err *err)
         .kind = WORKLOAD_PUSH, .worker = worker, .samples = p.samples};
 
     p.distance = p.gradient_norm * (double)w->n_batches;
+    if (s->config.n_models > 0)
+        p.spread = p.loss * p.loss;
     if (has_links(s)) {
         p.bytes = rng_below(&s->rng, 8 * LINK_VALUES);
         p.transfer_ns = (int64_t)(rng_unit(&s->rng) * (double)w->pace_ns);
@@ -331,6 +334,7 @@ workload_step(struct workload *s, struct err *err)
         r = policy_host_probe(s->host, s->now_ns,
                               1000 + (uint32_t)s->n_steps % 50, err);
     s->n_steps++;
+    workload_change_models(s);
     if (r == 0)
         r = step(s, err);
     if (r == 0)

@@ -77,6 +77,7 @@ struct workload_config {
     enum workload_speed speed;
     double churn;           /* share of steps with a join or leave */
     uint64_t n_steps;       /* steps before it is cut off; 0: runs to the end */
+    uint32_t n_models;      /* 0: the job has no "models" */
     bool future;            /* as in struct policy_host_config */
     bool probe;             /* adds events of unknown kinds */
     workload_observer *see; /* may be NULL */
@@ -85,6 +86,21 @@ struct workload_config {
 
 /* Draws a configuration; leaves lib, flags and observer unchanged. */
 void workload_draw(struct workload_config *c, uint64_t seed);
+
+/* Gives half of the schedules several models if c->lib offers to run them, and
+ * all if it needs them. */
+void workload_draw_models(struct workload_config *c);
+
+#define WORKLOAD_MAX_MODELS 4
+
+struct workload_models {
+    struct policy_host_tasks tasks;
+    uint32_t selected; /* it has its n_uncommitted in struct workload */
+    struct workload_model {
+        bool is_dry, has_ended;
+        uint32_t n_uncommitted;
+    } model[WORKLOAD_MAX_MODELS];
+};
 
 struct workload_worker {
     int64_t done_ns; /* end of its iteration, while running */
@@ -120,6 +136,7 @@ struct workload {
     uint32_t n_present; /* workers that have not left */
     uint32_t n_joined;  /* joins so far */
     uint32_t n_uncommitted;
+    struct workload_models models;
     uint64_t n_pushes, n_steps;
     uint64_t n_wakes; /* without a running worker, since the last push */
     uint64_t digest;  /* of all actions and notes, with their times */

@@ -376,4 +376,6 @@ const struct policy_host_driver workload_driver = {
     .timer = drive_timer,
     .note = drive_note,
     .get_progress = drive_get_progress,
+    .select_model = workload_select_model,
+    .get_model = workload_get_model,
 };

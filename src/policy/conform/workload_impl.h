@@ -60,4 +60,12 @@ void workload_lose_model(struct workload *s, struct workload_worker *w);
 /* After the last snapshot: ERR_POLICY if work is still carried. */
 int workload_check_collected(const struct workload *s, struct err *err);
 
+/* workload_models.c: without models the first two do nothing. */
+void workload_open_models(struct workload *s, struct policy_host_config *hc);
+/* Before each step: some models end, run out of work or get work again. */
+void workload_change_models(struct workload *s);
+/* These are entries of workload_driver. */
+void workload_select_model(void *ctx, uint32_t model);
+struct policy_host_model workload_get_model(void *ctx, uint32_t model);
+
 #endif
