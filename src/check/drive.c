@@ -36,10 +36,12 @@ is_free(const struct check *c, const struct check_node *n)
     return true;
 }
 
+/* A network in stages may be too large for a worker, so it is not computed. */
 static bool
-can_compute(const struct check_node *n)
+can_compute(const struct check *c, const struct check_node *n)
 {
     return n->state == CHECK_IDLE && !n->computed &&
+           !c->job.pipeline.n_stages &&
            n->facts.setup_s >= 0; /* false for NAN */
 }
 
@@ -51,11 +53,11 @@ drive_computing(struct check_run *r)
     for (size_t i = 0; i < r->c->n_nodes; i++) {
         struct check_node *n = &r->c->node[i];
 
-        if (can_compute(n) && is_free(r->c, n)) {
+        if (can_compute(r->c, n) && is_free(r->c, n)) {
             n->computed = true;
             check_run_ask(r, n, "compute", 60);
         }
-        more = more || n->state == CHECK_ASKED || can_compute(n);
+        more = more || n->state == CHECK_ASKED || can_compute(r->c, n);
     }
     return more;
 }

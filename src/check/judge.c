@@ -170,12 +170,14 @@ judge_processor(const struct check *c, struct check_node *n)
              wanted);
 }
 
-/* Lower bound: the data set, parameters and gradient of each worker; layers
- * need more. */
+/* Lower bound: the data set, parameters and gradient of each worker, or three
+ * vectors of a stage; layers need more. */
 static void
 judge_memory(const struct check *c, struct check_node *n)
 {
-    double wanted = n->workers * (c->data_bytes + 2 * c->model_bytes);
+    double stage = (double)(c->job.pipeline.most_floats * sizeof(float));
+    double vectors = stage > 0 ? 3 * stage : 2 * c->model_bytes;
+    double wanted = n->workers * (c->data_bytes + vectors);
     char a[32], b[32];
 
     if (n->facts.memory_available < wanted)

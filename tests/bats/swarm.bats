@@ -56,6 +56,9 @@ gpt() {
     expect 7 train whole.json -r run -p swarm
     stderr_has 'needs a job with "pipeline"'
     expect 3 train j.json -r run --servers 2
+    expect 3 advise j.json
+    expect 3 train j.json -r run --set aggregate.type=median
+    stderr_has 'does not go with "pipeline"'
     expect 3 run -r run --set pipeline.stages=2 -p swarm -- true
     [ ! -e run ]
 }
@@ -94,6 +97,7 @@ gpt() {
 
 @test "wiring by speed and moves each save time" {
     jq '.workers = 9 | .pipeline.round = 24 | .epochs = 10' j.json >new && mv new j.json
+    # shellcheck disable=SC2034 # virtual reads it
     speeds='all:1;6-8:8'
     jq -en --argjson idle "$(virtual seconds swarm:wiring=idle,gain=0)" \
         --argjson fixed "$(virtual seconds swarm:gain=0)" \

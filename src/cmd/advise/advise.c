@@ -174,6 +174,11 @@ static int
 get_profile(struct advise *a, const struct options *o, struct err *err)
 {
     a->source = o->scenario ? o->scenario : o->trace;
+    if (a->job.pipeline.n_stages)
+        return err_set(err, ERR_CONFIG,
+                       "%s: a job with \"pipeline\" runs only under the policy "
+                       "swarm: \"ebsp simulate --train\" predicts its time",
+                       a->job.doc.name);
     if (!a->job.graph && (!a->source || !job_get_segments(&a->job)->n))
         return err_set(err, ERR_CONFIG,
                        "%s: only a run measures a program: try \"ebsp run -r "

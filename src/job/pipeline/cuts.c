@@ -47,8 +47,8 @@ struct block {
     double flop;
 };
 
-/* Of the cuts between two layers with parameters, this takes the last of those
- * with the smallest value.  Returns the number of blocks. */
+/* Between two layers with parameters, this takes the cut with the smallest
+ * value, and the last one among equals.  Returns the number of blocks. */
 static size_t
 find_blocks(const struct graph *g, struct block *block)
 {
