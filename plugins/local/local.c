@@ -109,7 +109,7 @@ go_by_subsets(struct local *s, const struct ebsp_host *host)
         return "subset does not go with epochs, limit, overlap, share, quorum, "
                "plateau, from, via or more than 4096 steps";
     if (!(host->can & EBSP_CAN_PEERS))
-        return "subset does not go with programs or parameter servers: "
+        return "subset does not go with parameter servers: "
                "workers exchange their models themselves";
     s->subset = subset_new(host);
     return s->subset ? NULL : "out of memory";

@@ -199,15 +199,23 @@ static const struct step_kind local_steps = {.begin = begin_local,
 /* ---- steps that move a copy of the replica, and push nothing ------------- */
 
 static int
+load_replica(struct step_order *s, struct err *err)
+{
+    struct replica *r = &s->state->replica;
+
+    s->state->params = replica_load(r);
+    return s->message->flags & MSG_ORDER_ANCHOR ? replica_set_anchor(r, err)
+                                                : 0;
+}
+
+static int
 begin_replica(struct step_order *s, struct err *err)
 {
     int64_t start = clock_now_ns();
 
-    s->state->params = replica_load(&s->state->replica);
-    count_time(s, start);
-    if ((s->message->flags & MSG_ORDER_ANCHOR) &&
-        replica_set_anchor(&s->state->replica, err) != 0)
+    if (load_replica(s, err) != 0)
         return -1;
+    count_time(s, start);
     return need(s, &s->gradient, err);
 }
 
@@ -298,14 +306,6 @@ static const struct step_kind moved_model = {
     .begin = begin_moved_model, .echo = echo_zeros, .end = end_moved_model};
 
 static int
-begin_moved_replica(struct step_order *s, struct err *err)
-{
-    (void)err;
-    s->state->params = replica_load(&s->state->replica);
-    return 0;
-}
-
-static int
 end_moved_replica(struct step_order *s, struct err *err)
 {
     replica_move(&s->state->replica, s->state->push, s->result.n_steps,
@@ -314,7 +314,7 @@ end_moved_replica(struct step_order *s, struct err *err)
 }
 
 static const struct step_kind moved_replica = {
-    .begin = begin_moved_replica, .echo = echo_zeros, .end = end_moved_replica};
+    .begin = load_replica, .echo = echo_zeros, .end = end_moved_replica};
 
 /* A model is kept from the first order on that needs one. */
 static const struct step_kind *

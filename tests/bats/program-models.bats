@@ -35,6 +35,12 @@ runs() {
     agree rounds run
 }
 
+@test "under a threshold for subsets a program tells how far it is from the last mean" {
+    runs local:steps=1,threshold=1e9,subset=1 ./client samples=96
+    jq -es 'map(select(.event == "push" and .iteration > 1)) |
+        any(.distance > 1.5 * .norm)' run/events.jsonl
+}
+
 @test "one worker that blends all of its model into the server's takes local steps" {
     expect 0 run -r rounds -n 1 -p local:steps=3 ./client
     expect 0 run -r run -n 1 -p blend:steps=3,server=1 ./client
