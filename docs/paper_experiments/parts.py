@@ -60,8 +60,8 @@ def rows(e: Experiment, runs: Runs) -> Iterator[list[str]]:
     for v in e.variants:
         cells = runs.bench(e, v)
         done = [cell for cell in cells if cell["status"] == "done"]
-        yield [v.label(),
-               runs.interval(cell["seconds"] * 1000 / PACE_MS for cell in done),
+        steps = [cell["seconds"] * 1000 / PACE_MS for cell in done]
+        yield [v.label(), runs.interval(steps),
                runs.interval(map(count_megabytes, done)), runs.accuracy(cells)]
 
 

@@ -20,8 +20,8 @@ compare() {
     changed=$(virtual params_hash "$2" --set "optimizer.$3")
     test "$plain" "$1" "$changed"
 }
-same() { compare = "$@"; }
-differs() { compare != "$@"; }
+same() { compare '=' "$@"; }
+differs() { compare '!=' "$@"; }
 
 # live SPEC [ARG...]: a run has the bits of virtual time, and of its replay.
 live() {
