@@ -133,7 +133,7 @@ test_debias(void)
         store_new(&two_tensors, &sgd, &(struct store_options){0}, NULL);
 
     for (size_t i = 0; s && i < ARRAY_LEN(update); i++) {
-        const struct store_part part = {update[i].first, N, NULL};
+        const struct store_part part = {.first = update[i].first, .end = N};
 
         memset(store_edit(s), 0, sizeof g);
         if (store_add_part(s, g, &part, EBSP_PUSH_GRADIENT, 1, NULL) != 0 ||

@@ -33,7 +33,8 @@ give_models(struct script *s, const struct policy_host_tasks *tasks)
 
 /* ---- the host ---- */
 
-static const struct policy_host_tasks two = {EBSP_CAN_MODELS, 2, cost, NULL};
+static const struct policy_host_tasks two = {
+    .kind = EBSP_CAN_MODELS, .n = 2, .cost = cost};
 
 /* Worker i computes for model i.  The push of worker s->n is not committed. */
 static int32_t
@@ -194,8 +195,8 @@ settle(struct script *s, const double spread[3])
 static void
 start_fedbuff(struct script *s, const char *spec)
 {
-    static const struct policy_host_tasks three = {EBSP_CAN_MODELS, 3, cost,
-                                                   NULL};
+    static const struct policy_host_tasks three = {
+        .kind = EBSP_CAN_MODELS, .n = 3, .cost = cost};
 
     script_init(s, WORKERS, NULL);
     give_models(s, &three);
