@@ -106,8 +106,8 @@ reserve(struct store *s, struct err *err)
         return 0;
     free_scratch(a);
     a->n_votes = 0;
-    a->rows =
-        mem_alloc(cap * thread_pool_get_size(s->pool), WIDTH * sizeof *a->rows);
+    a->rows = mem_alloc_aligned(cap * thread_pool_get_size(s->pool) * WIDTH *
+                                sizeof *a->rows);
     a->distance = mem_alloc(cap, sizeof *a->distance);
     a->sorted = mem_alloc(cap, sizeof *a->sorted);
     a->pull = mem_alloc(cap, sizeof *a->pull);
@@ -134,6 +134,8 @@ aggregator_copy_push(struct store *s, size_t i, struct err *err)
 
 /* ---- each number for itself ---------------------------------------------- */
 
+/* Two conditions become a minimum and a maximum.  One would become a masked
+ * store, which is many times slower. */
 static VEC_CLONES void
 order_pairs(float *restrict low, float *restrict high, size_t n)
 {
@@ -141,7 +143,7 @@ order_pairs(float *restrict low, float *restrict high, size_t n)
         float a = low[i], b = high[i];
 
         low[i] = b < a ? b : a;
-        high[i] = b < a ? a : b;
+        high[i] = b > a ? b : a;
     }
 }
 

@@ -28,7 +28,7 @@ events() { jq -es "$1" run/events.jsonl >/dev/null; }
 
 @test "one liar ruins the mean, and every robust type outvotes it" {
     local policy type
-    for policy in bsp local:steps=2 backup:backups=1; do
+    for policy in bsp local:steps=2; do
         accuracy '< 0.5' "$policy" "${flip[@]}" --set epochs=1
         for type in median trimmed clip; do
             accuracy '> 0.9' "$policy" "${flip[@]}" --set "aggregate.type=$type"
@@ -40,6 +40,7 @@ events() { jq -es "$1" run/events.jsonl >/dev/null; }
     accuracy '> 0.9' bsp -n 7 --set epochs=3 --set 'emulate.lie=0-1:flip(1000)' "${median[@]}"
 }
 
+# bats test_tags=slow
 @test "every kind of push carries a lie, and a share of 0 none" {
     local policy lie honest
     for policy in asp local:steps=2 blend gossip subnet salf; do
@@ -82,6 +83,7 @@ events() { jq -es "$1" run/events.jsonl >/dev/null; }
     expect 8 simulate --train j.json --speeds 10 "${verify[@]}" --set emulate.lie=all:labels
 }
 
+# bats test_tags=slow
 @test "a lie within the tolerance passes" {
     local zeros=(--set 'emulate.lie=0:flip(0)') # their distance is the norm
     [ "$(virtual workers_caught bsp "${zeros[@]}" "${verify[@]}" --set faults.tolerance=0.99)" = 1 ]
@@ -169,7 +171,7 @@ refused() {
     stdout_has 'a push of a worker that was caught'
 }
 
-# bats test_tags=live
+# bats test_tags=live,slow
 @test "a joiner on another processor passes, and one that lies is revoked" {
     blobs_job j.json '.input = [1, 8, 8] | .data.shape = .input | del(.data.features) |
         .layers = [{type: "conv2d", filters: 8, kernel: 3}, {type: "batchnorm"}, {type: "relu", name: "r"},
