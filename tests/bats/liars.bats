@@ -201,7 +201,7 @@ refused() {
     replays_exactly run
 }
 
-# bats test_tags=live
+# bats test_tags=live,slow
 @test "an honest worker is never accused of a wrong norm" {
     local policy
     blobs_job j.json '.layers |= [.[0], {type: "batchnorm"}] + .[1:] | .epochs = 1'

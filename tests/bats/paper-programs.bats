@@ -14,6 +14,7 @@ holds() {
 @test "cocoa.py keeps solution and prediction together" { holds cocoa bsp; }
 @test "own_rates.py with one rate is gradient descent" { holds own_rates bsp; }
 @test "codistill.py learns only from other workers' outputs" { holds codistill bsp; }
+# bats test_tags=slow
 @test "reinforce.py begins each round at the ratio 1" { holds reinforce bsp; }
 # bats test_tags=slow
 @test "dynamics.py fits when its model has become wrong" { holds dynamics asp; }
