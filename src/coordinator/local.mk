@@ -31,7 +31,6 @@ libebsp_a_SOURCES += \
 	src/coordinator/placement.h \
 	src/coordinator/push.c \
 	src/coordinator/push_limits.c src/coordinator/push_limits.h \
-	src/coordinator/step_thread.c src/coordinator/step_thread.h \
 	src/coordinator/shared/shared.c src/coordinator/shared/shared.h \
 	src/coordinator/summary.c \
 	src/coordinator/training.c \
@@ -60,6 +59,8 @@ libebsp_a_SOURCES += \
 	src/coordinator/network/engine.c \
 	src/coordinator/network/network.h \
 	src/coordinator/network/orders.c \
+	src/coordinator/network/step_thread.c \
+	src/coordinator/network/step_thread.h \
 	src/coordinator/peers/cuts.c \
 	src/coordinator/peers/exchange.c \
 	src/coordinator/peers/peering.c src/coordinator/peers/peering.h \

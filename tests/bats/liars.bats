@@ -110,6 +110,7 @@ refused() {
     refused 'parts of the network' train j.json "${median[@]}" -p salf
     refused 'do not work with "aggregate"' train j.json "${median[@]}" --servers 1
     refused 'do not work with "faults.verify"' train j.json "${verify[@]}" --servers 1
+    refused 'the coordinator trains, too' train j.json "${median[@]}" --set shared.samples=30 -p backup:shared=0.5
     refused 'orders local steps' train j.json "${verify[@]}" -p local
     refused 'set error_feedback to false' train j.json "${verify[@]}" --set compress=int8
     refused 'set error_feedback to false' train j.json "${verify[@]}" -p balance:bits=8

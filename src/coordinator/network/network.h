@@ -3,7 +3,8 @@
  * that each order names.
  *   engine.c          the table; data set, evaluations, frames
  *   orders.c          orders and their answers
- *   dataset_sender.c  sends the data set to a host that lacks it */
+ *   dataset_sender.c  sends the data set to a host that lacks it
+ *   step_thread.c     computes in the coordinator as a worker does */
 #ifndef EBSP_COORDINATOR_NETWORK_NETWORK_H
 #define EBSP_COORDINATOR_NETWORK_NETWORK_H
 

@@ -5,7 +5,7 @@
 #ifndef EBSP_COORDINATOR_SHARED_SHARED_H
 #define EBSP_COORDINATOR_SHARED_SHARED_H
 
-#include "coordinator/step_thread.h"
+#include "coordinator/network/step_thread.h"
 
 struct mix;
 

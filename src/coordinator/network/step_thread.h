@@ -3,8 +3,8 @@
  * goes on.  It has a network of its own (step/network.h) over the coordinator's
  * data set.  Thread and network are made for the first task, so a run without
  * tasks pays nothing. */
-#ifndef EBSP_COORDINATOR_STEP_THREAD_H
-#define EBSP_COORDINATOR_STEP_THREAD_H
+#ifndef EBSP_COORDINATOR_NETWORK_STEP_THREAD_H
+#define EBSP_COORDINATOR_NETWORK_STEP_THREAD_H
 
 #include "base/err.h"
 #include "io/task_thread.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "coordinator/step_thread.h"
+#include "coordinator/network/step_thread.h"
 
 #include "base/buf.h"
 #include "base/mem.h"
