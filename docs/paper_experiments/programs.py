@@ -37,8 +37,8 @@ def cocoa(runs: Runs) -> Iterator[list[str]]:
 
 
 def own_rates(runs: Runs) -> Iterator[list[str]]:
-    one, own = (run(runs, "own_rates.py", *arguments)
-                for arguments in (["--switch=inf"], []))
+    one = run(runs, "own_rates.py", "--switch=inf")
+    own = run(runs, "own_rates.py")
     for seed, a, b in zip(runs.seeds, one, own):
         yield [str(seed), a["steps"], b["steps"],
                f"{int(a['steps']) / int(b['steps']):.1f}"]
@@ -52,8 +52,9 @@ def codistill(runs: Runs) -> Iterator[list[str]]:
 
 
 def reinforce(runs: Runs) -> Iterator[list[str]]:
+    filters: dict[str, list[str]] = {"no": ["--no-filter"], "yes": []}
     for reuse in [4] if runs.quick else [1, 4]:
-        for label, arguments in ("no", ["--no-filter"]), ("yes", []):
+        for label, arguments in filters.items():
             outputs = run(runs, "reinforce.py", f"--reuse={reuse}", *arguments)
             yield [str(reuse), label,
                    figure(runs, outputs, "expected reward", 1, 100),

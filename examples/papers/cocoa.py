@@ -33,10 +33,11 @@ def make_problems(seed: int) -> tuple[Array, Array]:
 def own_columns(first: int | None) -> Array:
     """Worker 0 has `first` columns, and the others share the rest evenly."""
     columns, workers = np.arange(COLUMNS), ebsp.workers()
-    if first is None or workers == 1:
-        return np.array_split(columns, workers)[ebsp.rank()]
-    others = np.array_split(columns[first:], workers - 1)
-    return [columns[:first], *others][ebsp.rank()]
+    parts: list[Array] = np.array_split(columns, workers)
+    if first is not None and workers > 1:
+        parts = np.array_split(columns[first:], workers - 1)
+        parts.insert(0, columns[:first])
+    return parts[ebsp.rank()]
 
 
 def solve(a: Array, y: Array, own: Array, steps: int) -> tuple[Array, Array]:

@@ -105,7 +105,7 @@ def swing(rng: np.random.Generator, model: Array, history: Array,
         mass = 1 if 2 * move < len(history) else 2
         action = plan(rng, model, angle, speed)
         seen = features(angle, speed, action)
-        change = seen @ true_model(mass) + rng.normal(scale=NOISE)
+        change = float(seen @ true_model(mass)) + rng.normal(scale=NOISE)
         error = abs(seen @ model - change)
         history[move] = angle, speed, action, change, error
         speed += change
