@@ -89,7 +89,6 @@ check_keys(const struct job *j, const struct jcur *root, struct err *err)
         {"robust", jcur_has(root, "robust"),
          "its weights need the whole network"},
         {"shared", jcur_has(root, "shared"), "only workers compute passes"},
-        {"models", jcur_has(root, "models"), "a run has one or the other"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(conflicts); i++) {
