@@ -52,8 +52,9 @@ EXPERIMENTS = {
 
 def count_megabytes(cell: Json) -> float:
     """Returns what training has sent, without the models for evaluations."""
-    return float(cell.get("bytes_exchanged")
-                 or cell["bytes_pushed"] + cell["bytes_pulled"]) / 1e6
+    if "distance" in cell["curve"][-1]:  # there is no server
+        return float(cell["bytes_exchanged"]) / 1e6
+    return float(cell["bytes_pushed"] + cell["bytes_pulled"]) / 1e6
 
 
 def rows(e: Experiment, runs: Runs) -> Iterator[list[str]]:

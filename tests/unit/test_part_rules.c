@@ -182,7 +182,9 @@ test_subsets(void)
     ok(mix(3) == 2 && mix(1) == 6 && mix(0) == 0,
        "else twice as many join them");
     push_round(1, 50);
-    ok(mix(0) == 3 && mix(0) == 9 && mix(0) == MOST && order[0].anchors,
+    is_int(mix(0), 3, "one alone is not tested");
+    is_int(mix(0), 9, "a subset grows until it passes");
+    ok(mix(0) == MOST && order[0].anchors,
        "from half of the workers on all do, and their mean is the reference");
     policy_host_leave(s.host, now_ns, MOST - 1, NULL);
     for (uint32_t i = 0; i < MOST - 1; i++)
