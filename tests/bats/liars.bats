@@ -137,7 +137,8 @@ refused() {
     events 'map(select(.event == "commit") | .suspicion | map(.[0]) | sort) | unique == [[0, 1, 2, 3]]'
     expect 0 top --once run
     stdout_has "heard suspicion"
-    grep -E "^ +0 .* $(LC_ALL=C printf %.1f "$(json run/summary.json '.per_worker[0].suspicion')")$" <<<"$output"
+    json_true run/summary.json \
+        ".per_worker[0].suspicion - $(awk '$1 == 0 { print $NF }' <<<"$output") | fabs < 0.1"
 }
 
 # bats test_tags=live
