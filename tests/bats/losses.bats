@@ -15,7 +15,7 @@ setup() {
 }
 
 # The run `large`, with other layers than j.json.
-train_teacher() { expect 0 train j.json -q -r large -n 1 --set layers.fc1.units=40 "$@"; }
+train_teacher() { expect 0 train j.json -q -r large -n 1 --set layers.fc1.units=40; }
 
 # The bits that a job reaches in virtual time.
 reached() { ebsp simulate --train "$@" -n 2 --speeds 1 --json -q | jq -r '.. | .params_hash? // empty'; }
