@@ -25,11 +25,11 @@ def distillation(runs: Runs) -> Iterator[list[str]]:
     yield ["the teacher", f"{100 * reached['test_accuracy']:.1f}"]
     student: Json = {"layers": perceptron(32, 10),
                      "data": {"type": "idx", "limit_train": 1000}}
-    for name, keys in [("the student alone", {}),
-                       ("the student with `distill`",
-                        {"distill": {"teacher": str(teacher)}})]:
-        variant = Variant("bsp", 50, job={**student, **keys})
-        yield [name, runs.accuracy(runs.bench(alone, variant))]
+    taught: Json = {**student, "distill": {"teacher": str(teacher)}}
+    for name, job in [("the student alone", student),
+                      ("the student with `distill`", taught)]:
+        cells = runs.bench(alone, Variant("bsp", 50, job=job))
+        yield [name, runs.accuracy(cells)]
 
 
 def write_traits(path: Path, seed: int) -> None:
