@@ -33,11 +33,16 @@ evaluated() { ebsp eval "$1" --json | jq -e .test_loss; }
     replays
 }
 
-@test "parameter servers and the best model get the same statistics" {
-    expect 0 train j.json -q -r run --servers 1 --set recalibrate=200 --set data.validation=0.1
-    replays_exactly run
-    near "$(evaluated run)" "$(json run/summary.json .test_loss)"
-    [ "$(hash_of run)" = "$(virtual params_hash bsp --set recalibrate=200 --set data.validation=0.1)" ]
+@test "a run with parameter servers gets the same statistics" {
+    live bsp --servers 1 --set recalibrate=200
+    [ "$(hash_of run)" = "$(virtual params_hash bsp --set recalibrate=200)" ]
+}
+
+@test "the best model is kept with the statistics that it was judged by" {
+    expect 0 train j.json -q -r run --set recalibrate=200 --set early_stopping=1 \
+        --set best_by=loss --set min_delta=100
+    json_true run/summary.json '.best_model.epoch < 4'
+    near "$(evaluated run)" "$(json run/summary.json .best_model.loss)"
 }
 
 @test "a network without batch normalization, and a program, refuse the key" {
