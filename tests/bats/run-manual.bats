@@ -49,6 +49,7 @@ told() {
     blobs_job iid.json '.assignment = {"type": "iid"}'
     blobs_job bad.json '.layers[3] = {"type": "mse"} | .optimizer.lr = 1e6'
     blobs_job held.json '.data.validation = 0.1'
+    blobs_job norm.json '.layers = [{type: "batchnorm"}] + .layers | .recalibrate = 20'
     echo 'j.json
         held.json --set robust.type=kl
         j.json -p asp --servers 1
@@ -62,10 +63,12 @@ told() {
         j.json -p blend:steps=1,correct=1 --set shared.samples=30 --pace 1 -n 4
         j.json -p backup:shared=0.5 --set shared.samples=30
         j.json -p fedbuff
-        j.json -p subnet:fit=1,every=4 --slow 0:5 --pace 1
-        j.json -p subnet
+        j.json -p subnet:fit=1,steps=2
+        j.json -p subnet:keep=0.5,rank=change
+        norm.json -p local:threshold=1,subset=1
         j.json -p swarm --set pipeline.stages=2 --slow 0:2
         j.json -p salf:deadline=1 --pace 2
+        j.json -p salf:divide=expected
         j.json -p gossip:late=0.5 --set eval_workers=1
         j.json -p gossip:packed=0.5 --set compress=topk:0.5
         bad.json
