@@ -87,6 +87,9 @@ audited() {
     refused 3 'cannot be set for one model' train both.json --set models.a.workers=1
     refused 3 'expected a job with "layers"' train a.json both.json
     refused 3 'either "layers" or "models"' train a.json --set 'models=["b.json"]'
+    refused 3 'only one model' train both.json --set models.a.pipeline.stages=2
+    refused 3 'only one model' train both.json --set models.b.shared.samples=20
+    refused 3 'use aggregate' train both.json --set faults.verify=1
     refused 3 'has several models' inspect both.json
 }
 
@@ -148,6 +151,17 @@ audited() {
         --set models.b.optimizer.lr=1e6
     stderr_has "model b: diverged"
     json_true run/summary.json '.workers_lost == 0'
+}
+
+# bats test_tags=live
+@test "each model takes the median of its own pushes, and one is recalibrated" {
+    jq '.layers |= .[:1] + [{type: "batchnorm"}] + .[1:] | .recalibrate = 3' a.json >bn.json
+    ebsp train bn.json b.json -q -r run -n 6 -p fedbuff:ratio=1 \
+        --set aggregate.type=median --set 'emulate.lie=0:flip(10)'
+    jq -s . run/events.jsonl >all
+    json_true all '[.[] | select(.suspicion) | .task] | unique == [0, 1]'
+    json_true all '[.[] | select(.recalibrated) | .task] == [0]'
+    audited
 }
 
 # bats test_tags=live,slow

@@ -55,7 +55,7 @@ encode_join(const struct seat *s, struct buf *to, struct err *err)
                      .rank = s->slot->rank,
                      .life = s->life,
                      .threads = c->job->threads,
-                     .push_data = !job_is_program(c->job),
+                     .push_data = c->data || c->models,
                      .data_hash = c->data ? c->data->hash : 0,
                      .job_dir = here,
                      .job = all->job.data,
