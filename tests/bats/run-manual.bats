@@ -30,7 +30,9 @@ told() {
         $helper{$1} .= $2 while /^\w*?(put_outcome|events_task|describe_\w+)\((.*?)^}/gms;
         while (/events_begin\([^;]*?,\s*"(\w+)"\)(.*?)events_end/gs) {
             ($event, $body) = ($1, $2);
-            $body .= $helper{$_} for $body =~ /(?:\w+_(?=describe_))?(\w+)[(,]/g;
+            for my $depth (1, 2) {
+                $body .= $helper{$_} for $body =~ /(?:\w+_(?=describe_))?(\w+)[(,]/g;
+            }
             print "$event\n";
             print "$event $1\n"
                 while $body =~ /(?:events_\w+|put_list)\([^;]*?"(\w+)"/g;
