@@ -41,6 +41,7 @@ runs() {
         any(.distance > 1.5 * .norm)' run/events.jsonl
 }
 
+# bats test_tags=slow
 @test "one worker that blends all of its model into the server's takes local steps" {
     expect 0 run -r rounds -n 1 -p local:steps=3 ./client
     expect 0 run -r run -n 1 -p blend:steps=3,server=1 ./client
@@ -59,7 +60,8 @@ runs() {
     local policy
     for policy in gossip:{overlap=1,merge_from=0.8,topology=ring\,packed=0.5} adpsgd \
         blend:steps=4,{refresh=0.5,elastic=0.9} \
-        local:steps=4,{cycle=0.5\,quorum=0.6,threshold=0.5,via=worker\,share=0.7}; do
+        local:steps=4,{cycle=0.5\,quorum=0.6,via=worker\,share=0.7} \
+        local:steps=4,threshold=0.5,subset={0,1}; do
         runs "$policy" --set compress=int8 --pace 1 --slow 0:3 ./client ahead=2 epochs=4
         json_true run/summary.json '.samples == 400 and .test_loss < 15'
         [[ $(result_of run) == *" -inf 7" ]]

@@ -42,6 +42,7 @@ for rank in 0, 1:
         assert np.allclose(own[name], saved[name], 1e-4, 1e-6), name' "$1"
 }
 
+# bats test_tags=slow
 @test "a NumPy script gossips like the built-in network" {
     equals_network gossip:topology=ring,steps=2,overlap=1
 }
@@ -56,6 +57,7 @@ for rank in 0, 1:
     equals_network local:steps=3,via=worker
 }
 
+# bats test_tags=slow
 @test "PyTorch: the scripts end with the model of the checkpoint, and keep constants" {
     needs torch
     passes 2 mixed.py -p adpsgd
