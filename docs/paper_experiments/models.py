@@ -52,6 +52,6 @@ def rows(runs: Runs) -> Iterator[list[str]]:
                  for m in range(2))]
 
 
-TABLES = [Table("models", "Several models",
+TABLES = [Table("models", "Dividing the workers between two models",
                 ["policy", "b's share of the samples while both train, %",
                  "time until a has 90 %", "time until b has 86 %"], rows)]

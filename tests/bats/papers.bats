@@ -25,7 +25,7 @@ commands_run() {
 #!/usr/bin/env bash
 less=(--epochs 1 --tune off --set 'data={"type":"digits","train":1024,"test":32}')
 case " $* " in
-*" mlp-mnist "*) less+=(--set=layers.fc{1,2}.units=16) ;;
+*" mlp-mnist "*) less+=(--set layers.fc1.units=16) ;;
 " train "*) ;;
 *) less=() ;;
 esac
