@@ -163,10 +163,13 @@ take_data(struct job *j, const json_t *run, struct err *err)
     json_t *data = json_object_get(run, "data");
     json_t *dir = json_object_get(run, "data_dir");
 
-    for (size_t i = 0; i < ARRAY_LEN(same); i++)
-        if (!json_equal(json_object_get(run, same[i]),
-                        json_object_get(j->doc.root, same[i])))
+    for (size_t i = 0; i < ARRAY_LEN(same); i++) {
+        const json_t *a = json_object_get(run, same[i]);
+        const json_t *b = json_object_get(j->doc.root, same[i]);
+
+        if ((a || b) && !json_equal(a, b)) /* both may lack the key */
             return 0;
+    }
     if (!json_is_object(data) || !json_is_string(dir))
         return 0;
     if (json_object_set(j->doc.root, "data", data) != 0 ||

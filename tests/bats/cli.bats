@@ -173,6 +173,10 @@ subcommands() { "$EBSP" help | sed -n 's/^  \([a-z][a-z-]*\) .*/\1/p'; }
         .data = {"type": "raw", "path": "absent.json"}'
     expect 0 train jobs/j.json -q -r run --set data.path=set/set.json
     expect 0 eval run
+    # A job without a name finds its data again, too.
+    jq 'del(.name)' jobs/j.json >jobs/unnamed.json
+    expect 0 train jobs/unnamed.json -q -r unnamed --data "$PWD/set/set.json"
+    expect 0 eval unnamed
 }
 
 @test "a leading ~/ that no shell has replaced is the home folder" {
