@@ -13,6 +13,8 @@
 
 #include <string.h>
 
+#define FEW_SAMPLES 8 /* below this, batch normalization suffers */
+
 /* ---- convolutions -------------------------------------------------------- */
 
 /* A resumed run keeps its algorithms, even where nothing was measured.  In a
@@ -72,18 +74,45 @@ warn_of_fewer_updates(const struct train *t)
             j->batch);
 }
 
-/* Each mini-batch of a pipeline's round has at least one sample. */
+static bool
+has_statistics(const struct segtab *t)
+{
+    for (size_t i = 0; i < t->n; i++)
+        if (t->seg[i].kind == SEGMENT_STAT && !t->seg[i].frozen)
+            return true;
+    return false;
+}
+
+/* The round of a pipeline multiplies "batch" or divides "global_batch", and
+ * each of its mini-batches has at least one sample. */
 static void
 warn_of_long_rounds(const struct train *t)
 {
     const struct job *j = &t->job;
+    const json_t *pipeline = json_object_get(j->doc.root, "pipeline");
     double samples = (double)j->pipeline.round * j->batch;
 
-    if (j->global_batch && samples >= 1.5 * j->global_batch)
+    if (j->pipeline.n_stages == 0)
+        return;
+    if (!j->global_batch) {
+        if (!json_object_get(pipeline, "round"))
+            preflight_note(t,
+                           "%s: note: an update has %u mini-batches with %.0f "
+                           "samples; a lower pipeline.round gives more updates",
+                           t->options->command, j->pipeline.round, samples);
+    } else if (samples >= 1.5 * j->global_batch) {
         preflight_note(t,
                        "%s: note: an update has %.0f samples, not the %u of "
                        "global_batch: lower pipeline.round",
                        t->options->command, samples, j->global_batch);
+    } else if (j->batch < FEW_SAMPLES && j->pipeline.round > 1 &&
+               has_statistics(job_get_segments(j))) {
+        preflight_note(t,
+                       "%s: note: batch normalization gets only %u of the %u "
+                       "samples of global_batch at a time, which can cost "
+                       "accuracy: lower pipeline.round",
+                       t->options->command, j->batch, j->global_batch);
+    }
 }
 
 /* Checks the model of "init_from", and notes the parts that are not used. */

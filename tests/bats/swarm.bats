@@ -187,3 +187,22 @@ END
     cp j.json whole.json
     near "$(loss_of run)" "$(loss_of_bsp)"
 }
+
+@test "quick passes do not set the time limit for a sum on a slow link" {
+    expect 0 train j.json -r run -n 1 --epochs 1 --set batch=96 \
+        --set pipeline.stages=1 --set pipeline.round=5 --set 'layers[0].units=1000' \
+        --net all:rate=1mbit --set faults.min_iteration=0.1 --on-worker-loss abort
+}
+
+@test "a round that changes what is learned gets a note" {
+    local plan=(train --dry-run -p swarm --set pipeline.stages=2)
+    expect 0 "${plan[@]}" whole.json
+    stderr_has "an update has 32 mini-batches with 640 samples"
+    jq 'del(.batch) | .global_batch = 64' whole.json >global.json
+    expect 0 "${plan[@]}" global.json
+    stderr_has "batch normalization gets only 2 of the 64 samples"
+    for job in whole.json global.json; do
+        expect 0 "${plan[@]}" "$job" --set pipeline.round=8
+        [[ $stderr != *pipeline.round* ]]
+    done
+}

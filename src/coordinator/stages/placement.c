@@ -68,12 +68,37 @@ follow_order(struct worker_slot *w, struct err *err)
     return 0;
 }
 
-/* No answer comes in pieces. */
+static enum stages_kind
+get_kind(const struct order *o)
+{
+    if (o->contribution != EBSP_PUSH_PASS)
+        return STAGES_SUM;
+    if (o->pass.follows & 1u << MSG_VALUES_PARAMS)
+        return STAGES_PULL;
+    return o->task % 2 ? STAGES_BACKWARD : STAGES_FORWARD;
+}
+
+/* The time limit of an order follows from earlier ones of its kind.  On a slow
+ * link a whole stage travels far longer than any pass takes. */
+static void
+choose_times(struct worker_slot *w)
+{
+    struct stages_times *t = &w->coordinator->stages->times[w->rank];
+    uint32_t stage = w->order.pass.stage;
+
+    t->of[t->kind] = w->steps;
+    if (t->life != w->life || t->stage != stage)
+        *t = (struct stages_times){.life = w->life, .stage = stage};
+    t->kind = get_kind(&w->order);
+    w->steps = t->of[t->kind];
+}
+
 static void
 on_order(struct worker_slot *w, bool keep)
 {
     (void)keep;
-    w->coming = (struct pieces){0};
+    w->coming = (struct pieces){0}; /* no answer comes in pieces */
+    choose_times(w);
 }
 
 /* ---- answers ------------------------------------------------------------- */
@@ -146,8 +171,9 @@ open_stages(struct coordinator *co, struct err *err)
         s->limits = mem_alloc(4 * (size_t)get_pipeline(co)->n_stages,
                               sizeof *s->limits);
         s->failure = mem_alloc(co->n_slots, sizeof *s->failure);
+        s->times = mem_alloc(co->n_slots, sizeof *s->times);
     }
-    if (!s || !s->limits || !s->failure)
+    if (!s || !s->limits || !s->failure || !s->times)
         return err_nomem(err);
     s->engine = *co->engine;
     s->engine.describe_start = describe_start;
@@ -168,6 +194,7 @@ release(struct coordinator *co)
         return;
     mem_free(co->stages->limits);
     mem_free(co->stages->failure);
+    mem_free(co->stages->times);
     mem_free(co->stages);
 }
 

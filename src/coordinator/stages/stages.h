@@ -6,6 +6,7 @@
 #ifndef EBSP_COORDINATOR_STAGES_STAGES_H
 #define EBSP_COORDINATOR_STAGES_STAGES_H
 
+#include "base/adaptive_timeout.h"
 #include "coordinator/engine.h"
 #include "coordinator/push_limits.h"
 
@@ -16,12 +17,30 @@ struct stages_failure {
     uint32_t batch; /* in the round; UINT32_MAX: the order was for a sum */
 };
 
+/* Orders whose times have nothing in common. */
+enum stages_kind {
+    STAGES_FORWARD,
+    STAGES_BACKWARD,
+    STAGES_PULL, /* a pass that the parameters of its stage come with */
+    STAGES_SUM,
+    STAGES_KINDS
+};
+
+/* How long one process has taken for each kind of order in one stage.  The
+ * history of its last order's kind is in its slot. */
+struct stages_times {
+    uint32_t life, stage;
+    enum stages_kind kind;
+    struct adaptive_timeout of[STAGES_KINDS];
+};
+
 struct run_stages {
     struct engine_ops engine; /* that of the network, changed for passes */
     /* For each task, one for its passes and one for its sums: the norms of
      * their answers have nothing in common. */
     struct push_limits *limits;
     struct stages_failure *failure; /* [n_slots] */
+    struct stages_times *times;     /* [n_slots] */
 };
 
 /* blame.c: these are entries of the two tables. */
