@@ -464,7 +464,7 @@ ledger_commit_added(struct ledger *l, double weight, uint32_t pushes,
     if (store_aggregate(l->store, err) != 0 ||
         (is_covered && store_average(l->store, err) != 0) ||
         store_commit(l->store, l->update.weight, l->update.lr, err) != 0 ||
-        suspicion_take(&l->suspicion, l->store, err) != 0)
+        suspicion_take(&l->suspicion, l->store, &l->job->aggregate, err) != 0)
         return -1;
     ledger_mark_done(l);
     l->n_sized = l->sized_samples = 0;

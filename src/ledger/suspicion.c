@@ -61,20 +61,32 @@ reserve(struct suspicion *s, uint32_t rank, struct err *err)
     return 0;
 }
 
-int
-suspicion_take(struct suspicion *s, const struct store *store, struct err *err)
+/* With fewer pushes than 1 / trim, the trimmed mean leaves out none. */
+static double
+count_needed(const struct aggregate *a)
 {
+    return a->type == AGGREGATE_TRIMMED && a->trim > 0
+               ? fmax(LEAST_VOTES, ceil((1 - 1e-12) / a->trim))
+               : LEAST_VOTES;
+}
+
+int
+suspicion_take(struct suspicion *s, const struct store *store,
+               const struct aggregate *a, struct err *err)
+{
+    const double needed = count_needed(a);
     size_t n;
     const struct store_vote *v = store_get_votes(store, &n);
 
-    if (n > 0 && n < LEAST_VOTES && s->n_before < LEAST_VOTES &&
+    if (n > 0 && (double)n < needed && (double)s->n_before < needed &&
         !s->has_warned) {
         s->has_warned = true;
         log_warn(s->log, "aggregate",
-                 "update %llu has only %zu push%s, and it takes %d to outvote "
-                 "a liar",
+                 "update %llu has only %zu push%s, and it takes %.0f to "
+                 "outvote a liar%s",
                  (unsigned long long)store_get_version(store), n,
-                 n == 1 ? "" : "es", LEAST_VOTES);
+                 n == 1 ? "" : "es", needed,
+                 needed > LEAST_VOTES ? " with this aggregate.trim" : "");
     }
     s->n_before = n;
     for (size_t i = 0; i < n; i++) {

@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct aggregate;
 struct err;
 struct log;
 struct store;
@@ -23,9 +24,9 @@ struct suspicion {
 };
 
 void suspicion_release(struct suspicion *s);
-/* Takes the votes of the store's last update. */
+/* Takes the votes of the store's last update, which `a` has combined. */
 int suspicion_take(struct suspicion *s, const struct store *store,
-                   struct err *err);
+                   const struct aggregate *a, struct err *err);
 /* Returns the mean over all pushes of the rank, or NaN if there was none. */
 double suspicion_get_mean(const struct suspicion *s, uint32_t rank);
 

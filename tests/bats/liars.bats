@@ -69,6 +69,11 @@ events() { jq -es "$1" run/events.jsonl >/dev/null; }
     [[ $stderr != *outvote* ]]
     expect 0 simulate --train j.json --speeds 10 -p asp "${median[@]}"
     [ "$(grep -c 'has only 1 push, and it takes 3 to outvote' <<<"$stderr")" -eq 1 ]
+    # A quarter of three pushes is none.
+    expect 0 simulate --train j.json --speeds 10 -n 3 --set aggregate.type=trimmed
+    stderr_has 'has only 3 pushes, and it takes 4 to outvote'
+    expect 0 simulate --train j.json --speeds 10 -n 4 --set aggregate.type=trimmed
+    [[ $stderr != *outvote* ]]
 }
 
 @test "verifying changes no bit of an honest run, and catches every kind of lie" {
