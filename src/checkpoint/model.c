@@ -77,11 +77,6 @@ open_trained(struct model *m, const char *path, struct log *log,
 {
     if (!fs_exists(path))
         return err_errno(err, "%s", path);
-    if (has_file(path, MODELS_FOLDER) && has_file(path, "events.jsonl"))
-        return err_set(err, ERR_CONFIG,
-                       "%s: this run has several models; expected one of them, "
-                       "%s/" MODELS_FOLDER "/NAME",
-                       path, path);
     m->file = fs_is_dir(path) ? checkpoint_find_model(path, log, err)
                               : mem_strdup(path);
     if (m->file && open_file(m, err) == 0)

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "checkpoint/checkpoint_impl.h"
 #include "checkpoint/manifest.h"
+#include "job/models/models.h"
 #include "nn/tensors.h"
 #include "rundir/rundir.h"
 #include "wire/frame.h"
@@ -65,6 +66,18 @@ checkpoint_find(const char *run, struct log *log, char **path, struct err *err)
     return r;
 }
 
+static bool
+has_models(const char *path)
+{
+    char *models = fs_join(path, MODELS_FOLDER);
+    char *events = fs_join(path, "events.jsonl");
+    bool has = models && events && fs_exists(models) && fs_exists(events);
+
+    mem_free(models);
+    mem_free(events);
+    return has;
+}
+
 /* Returns `path` if it is a checkpoint, and else the checkpoint to use from
  * that run. NULL: an error. */
 static char *
@@ -80,8 +93,14 @@ find_folder(const char *path, struct log *log, struct err *err)
         if (checkpoint_check(path, err) == 0 && !(found = mem_strdup(path)))
             err_nomem(err);
     } else if (checkpoint_find(path, log, &found, err) == 0 && !found) {
-        err_set(err, ERR_SYS, "%s: there is no checkpoint in this folder",
-                path);
+        if (has_models(path))
+            err_set(err, ERR_CONFIG,
+                    "%s: this run has several models; expected one of them, "
+                    "%s/" MODELS_FOLDER "/NAME",
+                    path, path);
+        else
+            err_set(err, ERR_SYS, "%s: there is no checkpoint in this folder",
+                    path);
     }
     return found;
 }

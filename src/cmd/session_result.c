@@ -126,10 +126,11 @@ print_models(const struct train *t, const json_t *models)
         const json_t *v = json_array_get(models, m);
         const struct train one = {.options = t->options,
                                   .data = t->models[m].data};
+        double epochs = train_get_number(v, "epochs");
         char name[STR_SHOWN], why[STR_SHOWN], wall[32];
 
-        printf("model %s: %.4g epochs in %s%s%s\n",
-               str_show(name, text(v, "name")), train_get_number(v, "epochs"),
+        printf("model %s: %.4g epoch%s in %s%s%s\n",
+               str_show(name, text(v, "name")), epochs, epochs == 1 ? "" : "s",
                str_duration(wall, train_get_number(v, "wall_seconds")),
                *text(v, "stopped") ? ", " : "",
                str_show(why, text(v, "stopped")));

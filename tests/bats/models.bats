@@ -91,6 +91,9 @@ audited() {
     refused 3 'only one model' train both.json --set models.b.shared.samples=20
     refused 3 'use aggregate' train both.json --set faults.verify=1
     refused 3 'has several models' inspect both.json
+    refused 3 'faults.verify computes' train both.json --set faults.verify=0.1
+    jq '.faults.verify = 0.1' b.json >wary.json
+    refused 3 'model b: faults.verify computes' train a.json wary.json
 }
 
 # bats test_tags=live
@@ -122,6 +125,9 @@ audited() {
     wait_for run/events.jsonl '"event":"commit".*"task":1' 60
     expect 0 ctl run checkpoint
     stdout_has run/models
+    status_has '[.models[] | [.name, .epochs]] == [["a", 4], ["b", 3]]'
+    expect 0 ctl run status
+    stdout_has "model       b: training, epoch "
     ebsp ctl run stop
     finish "$run"
     json_true run/summary.json 'all(.models[]; .status == "stopped")'
@@ -193,4 +199,15 @@ END
         --set optimizer.lr=0.001
     rm -r first
     audited
+}
+
+# bats test_tags=live
+@test "quick orders for one model do not set the time limit for another" {
+    # Five orders for a, and then one for b that takes far longer.
+    expect 0 train both.json -r run -n 1 -p fedbuff:steps=24 --set models.a.epochs=5 \
+        --set models.b.epochs=1 --set models.b.data.train=240 \
+        --set 'models.b.layers[0].units=20000' --net all:rate=10mbit \
+        --set faults.min_iteration=0.1 --on-worker-loss abort
+    expect 3 train a.json --init-from run --dry-run
+    stderr_has "this run has several models"
 }

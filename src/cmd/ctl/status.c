@@ -77,9 +77,35 @@ duration(char to[CELL], const json_t *v, const char *key)
 /* ---- the run ------------------------------------------------------------- */
 
 static void
-print_run(FILE *to, const json_t *v)
+print_evaluation(FILE *to, const json_t *v)
 {
     char a[CELL], b[CELL], c[CELL], d[CELL], e[CELL];
+
+    fprintf(to, "%-11s accuracy %s after epoch %s, best %s, loss %s\n",
+            json_object_get(v, "measured") ? text(e, v, "measured") : "test",
+            decimal(a, v, "test_accuracy", 2, 100, "%"),
+            decimal(b, v, "test_epoch", 2, 1, ""),
+            decimal(c, v, "best_accuracy", 2, 100, "%"),
+            decimal(d, v, "test_loss", 4, 1, ""));
+}
+
+static void
+print_model(FILE *to, const json_t *v)
+{
+    char a[CELL], b[CELL], c[CELL], d[CELL], e[CELL];
+
+    fprintf(to, "model       %s: %s, epoch %s%s, loss %s\n", text(a, v, "name"),
+            text(b, v, "phase"), decimal(c, v, "epoch", 2, 1, ""),
+            progress_of(d, count(v, "epochs")),
+            decimal(e, v, "train_loss", 4, 1, ""));
+    print_evaluation(to, v);
+}
+
+static void
+print_run(FILE *to, const json_t *v)
+{
+    const json_t *models = json_object_get(v, "models");
+    char a[CELL], b[CELL], c[CELL], d[CELL];
 
     print_text(to, "run         ", v, "run");
     fprintf(to, "coordinator pid %llu, up %s\n", count(v, "pid"),
@@ -91,7 +117,7 @@ print_run(FILE *to, const json_t *v)
     fprintf(to,
             "progress    epoch %s%s, %llu%s samples, %s "
             "samples/s, version %llu\n",
-            decimal(a, v, "epoch", 2, 1, ""),
+            models ? "-" : decimal(a, v, "epoch", 2, 1, ""),
             progress_of(c, count(v, "epochs")), count(v, "samples"),
             progress_of(d, count(v, "samples_total")),
             str_count(b, fmax(0, number(v, "samples_per_second"))),
@@ -103,12 +129,10 @@ print_run(FILE *to, const json_t *v)
             decimal(b, v, "waiting_share", 1, 100, "%"),
             count(v, "max_staleness"),
             decimal(c, v, "mean_staleness", 2, 1, ""));
-    fprintf(to, "%-11s accuracy %s after epoch %s, best %s, loss %s\n",
-            json_object_get(v, "measured") ? text(e, v, "measured") : "test",
-            decimal(a, v, "test_accuracy", 2, 100, "%"),
-            decimal(b, v, "test_epoch", 2, 1, ""),
-            decimal(c, v, "best_accuracy", 2, 100, "%"),
-            decimal(d, v, "test_loss", 4, 1, ""));
+    if (!models)
+        print_evaluation(to, v);
+    for (size_t m = 0; m < json_array_size(models); m++)
+        print_model(to, json_array_get(models, m));
     print_text(to, "note        ", v, "note");
     print_text(to, "checkpoint  ", v, "checkpoint");
 }

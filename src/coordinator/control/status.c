@@ -6,8 +6,9 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "coordinator/control/control.h"
-#include "coordinator/coordinator.h"
+#include "coordinator/coordinator_impl.h"
 #include "coordinator/joiners/joiners.h"
+#include "job/models/models.h"
 
 #include <math.h>
 #include <string.h>
@@ -63,6 +64,53 @@ put_worker(json_t *to, const struct coordinator_worker *w)
     return r | json_array_append_new(to, v);
 }
 
+/* What a run with several models tells of each of them, too. */
+static int
+put_learning(json_t *v, const struct coordinator_status *st)
+{
+    int r = 0;
+
+    PUT("phase", text(phases[st->phase]));
+    PUT("stopped", text(st->stopped));
+    PUT("samples", integer(st->samples));
+    PUT("samples_total", integer(st->samples_total));
+    PUT("epoch", number(st->epoch));
+    PUT("epochs", integer(st->epochs));
+    PUT("version", integer(st->updates));
+    PUT("train_loss", number(st->loss));
+    PUT("measured", text(st->measured));
+    PUT("test_accuracy", number(st->accuracy));
+    PUT("test_loss", number(st->test_loss));
+    PUT("test_epoch", number(isnan(st->accuracy) ? NAN : st->eval_epoch));
+    PUT("best_accuracy", number(st->best_accuracy));
+    return r;
+}
+
+static int
+put_model(json_t *to, const struct coordinator *model)
+{
+    json_t *v = json_object();
+    struct coordinator_status st;
+    int r = 0;
+
+    coordinator_get_status(model, &st);
+    PUT("name", text(model->c.job->name));
+    r |= put_learning(v, &st);
+    return r | json_array_append_new(to, v);
+}
+
+static int
+put_models(json_t *v, const struct coordinator *co)
+{
+    json_t *models = json_array();
+    int r = 0;
+
+    for (uint32_t m = 0; m < co->c.job->models->n; m++)
+        r |= put_model(models, coordinator_get_model(co, m));
+    PUT("models", models);
+    return r;
+}
+
 static int
 put_run(json_t *v, const struct coordinator *co)
 {
@@ -71,28 +119,16 @@ put_run(json_t *v, const struct coordinator *co)
     int r = 0;
 
     coordinator_get_status(co, &st);
-    PUT("phase", text(phases[st.phase]));
-    PUT("stopped", text(st.stopped));
+    r |= put_learning(v, &st);
     PUT("failure", text(*failure ? failure : NULL));
     PUT("policy", text(st.policy));
     PUT("note", text(*st.note ? st.note : NULL));
     PUT("seconds", number(st.seconds));
-    PUT("samples", integer(st.samples));
-    PUT("samples_total", integer(st.samples_total));
-    PUT("epoch", number(st.epoch));
-    PUT("epochs", integer(st.epochs));
-    PUT("version", integer(st.updates));
     PUT("samples_per_second", number(st.rate));
-    PUT("train_loss", number(st.loss));
-    PUT("measured", text(st.measured));
-    PUT("test_accuracy", number(st.accuracy));
-    PUT("test_loss", number(st.test_loss));
-    PUT("test_epoch", number(isnan(st.accuracy) ? NAN : st.eval_epoch));
-    PUT("best_accuracy", number(st.best_accuracy));
     PUT("max_staleness", integer(st.max_staleness));
     PUT("mean_staleness", number(st.mean_staleness));
     PUT("waiting_share", number(st.waiting_share));
-    return r;
+    return co->c.job->models ? r | put_models(v, co) : r;
 }
 
 json_t *

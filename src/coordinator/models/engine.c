@@ -278,6 +278,8 @@ take(struct worker_slot *w, const struct policy_host_release *how, bool *none,
         if (ledger_leave_model(&w->model->ledger, &w->order, w->push, err) != 0)
             return -1;
         w->model = next;
+        /* Its times so far say nothing about an order for this model. */
+        w->steps = (struct adaptive_timeout){0};
         mem_free(w->packed); /* it has the size of the last model */
         w->packed = NULL;
         if (w->conn)

@@ -291,6 +291,20 @@ refuse_keys(const struct job *model, struct err *err)
     return 0;
 }
 
+/* The "faults" of a model give way to the run's, but a defence that its job
+ * asks for must not go silently. */
+static int
+refuse_verify(const json_t *job, struct err *err)
+{
+    const json_t *faults = json_object_get(job, "faults");
+
+    if (json_number_value(json_object_get(faults, "verify")) > 0)
+        return err_set(err, ERR_CONFIG,
+                       "faults.verify computes orders again on one network, "
+                       "but the job has \"models\": use aggregate");
+    return 0;
+}
+
 /* Any worker may be given any model, so each must have work for all of them
  * until its end. */
 static int
@@ -303,11 +317,6 @@ check_model(const struct job *model, struct err *err)
         return jcur_fail(&at, err,
                          "among several models a worker may never finish its "
                          "own shard: set \"repeat\": true");
-
-    if (model->faults.verify > 0)
-        return err_set(err, ERR_CONFIG,
-                       "faults.verify computes orders again on one network, "
-                       "but the job has \"models\": use aggregate");
     return policy_fit_check_central(model, err);
 }
 
@@ -316,12 +325,13 @@ read_models(struct job *j, const struct job_override *o, size_t n,
             const struct source *s, struct err *err)
 {
     struct job_override *own = mem_alloc(n, sizeof *own);
-    int r = own ? 0 : err_nomem(err);
+    int r = own ? refuse_verify(j->doc.root, err) : err_nomem(err);
 
     for (uint32_t m = 0; r == 0 && m < j->models->n; m++) {
         struct job *model = &j->models->job[m];
 
-        if (share_settings(j, model->doc.root, err) != 0 ||
+        if (refuse_verify(model->doc.root, err) != 0 ||
+            share_settings(j, model->doc.root, err) != 0 ||
             job_complete(model, s[m].dir, s[m].is_installed, own,
                          select_overrides(o, n, s, m, own), err) != 0 ||
             refuse_keys(model, err) != 0 || check_model(model, err) != 0)
