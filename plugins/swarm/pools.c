@@ -5,16 +5,23 @@
 
 #include <math.h>
 
+#define FAR_LARGER 10 /* times the cost of another stage */
+
+static double
+get_cost(const struct swarm *s, uint32_t stage)
+{
+    const double *cost = s->host->cost;
+
+    return cost[swarm_forward_task(stage)] + cost[swarm_backward_task(stage)];
+}
+
 /* The mini-batches that the worker would bring through this stage in a
  * nanosecond. */
 static double
 get_capacity(const struct swarm *s, const struct swarm_worker *w,
              uint32_t stage)
 {
-    const double *cost = s->host->cost;
-
-    return 1 / (w->step_ns * (cost[swarm_forward_task(stage)] +
-                              cost[swarm_backward_task(stage)]));
+    return 1 / (w->step_ns * get_cost(s, stage));
 }
 
 /* Sets all capacities, as if the worker `without` were absent, and returns the
@@ -76,6 +83,22 @@ swarm_deal(struct swarm *s)
             enter(s, i, k++ % s->n_stages);
 }
 
+/* The passes of a tiny stage, such as an embedding, consist of waiting for
+ * messages, so its workers seem very slow.  In a far larger stage they are
+ * expected to do at least as well as those that are there. */
+static double
+expect_capacity(const struct swarm *s, const struct swarm_worker *w,
+                uint32_t to)
+{
+    double own = get_capacity(s, w, to), usual;
+
+    if (s->pool[to].size == 0 ||
+        get_cost(s, to) < FAR_LARGER * get_cost(s, w->stage))
+        return own;
+    usual = s->pool[to].capacity / s->pool[to].size;
+    return usual > own ? usual : own;
+}
+
 /* The least capacity if the worker served the stage `to`. */
 static double
 try_move(const struct swarm *s, const struct swarm_worker *w, uint32_t to)
@@ -88,7 +111,7 @@ try_move(const struct swarm *s, const struct swarm_worker *w, uint32_t to)
         if (k == w->stage)
             capacity -= get_capacity(s, w, k);
         if (k == to)
-            capacity += get_capacity(s, w, k);
+            capacity += expect_capacity(s, w, k);
         least = capacity < least ? capacity : least;
     }
     return least;
@@ -109,8 +132,11 @@ swarm_balance(struct swarm *s)
         enough = try_move(s, w, to);
         best = i;
     }
-    if (best != EBSP_NO_WORKER)
-        move(s, best, to);
+    if (best == EBSP_NO_WORKER)
+        return;
+    s->worker[best].step_ns =
+        1 / (expect_capacity(s, &s->worker[best], to) * get_cost(s, to));
+    move(s, best, to);
 }
 
 /* A worker that has a sum hands it over first. */

@@ -206,3 +206,13 @@ END
         [[ $stderr != *pipeline.round* ]]
     done
 }
+
+@test "workers leave a tiny stage, although latency makes them seem slow" {
+    seconds_of() {
+        ebsp simulate --train gpt.json -q --json -n 6 --speeds 100 --latency 2 -p "$1" \
+            --set 'pipeline={"stages": ["h.0.ln_1"], "round": 12}' --epochs 6 |
+            jq -e '.[0].seconds'
+    }
+    gpt gpt.json 16 1
+    jq -en "$(seconds_of swarm) < 0.85 * $(seconds_of swarm:gain=0)"
+}
