@@ -99,6 +99,27 @@ runs() {
     done
 }
 
+@test "programs that stop early before the evaluating one does are part of the mean" {
+    start_held -n 2 -p gossip:share=0 ./client hold@0=2 quit=2 samples=4000
+    wait_for run/events.jsonl '"event":"\(idle\|leave\)","rank":1'
+    touch go
+    ends_with 0
+    jq -es '([.[] | select(.event == "push").samples] | add) ==
+        (.[] | select(.event == "end").samples)' run/events.jsonl
+    grep -qF "its worker's own model" log
+    is_sound run
+}
+
+@test "the model of a program that has dropped out leaves the mean" {
+    start_held -n 2 -p gossip:share=0 ./client hold@0=1 quit@1=2
+    wait_for run/events.jsonl '"event":"idle","rank":1'
+    touch go
+    ends_with 0
+    grep -qF '"event":"leave","rank":1' run/events.jsonl
+    json_true run/summary.json '.status == "done" and .samples == 300'
+    is_sound run
+}
+
 # bats test_tags=slow
 @test "NaN spoils no model, and a bad sample is left out" {
     local policy

@@ -21,7 +21,14 @@ note_early_end(const struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
 
-    co->program.lead_has_ended |= w->rank == co->lead && has_known_end(co);
+    if (w->rank != co->lead || !has_known_end(co))
+        return;
+    if (co->program.has_local_work && !co->program.lead_has_ended)
+        log_warn(co->c.log, "run",
+                 "the program has stopped early, so what it has saved is its "
+                 "worker's own model; the checkpoint has the run's, see "
+                 "`ebsp.load`");
+    co->program.lead_has_ended = true;
 }
 
 static void
@@ -52,24 +59,38 @@ program_on_bye(struct worker_slot *w, const struct frame_head *h,
     return 0;
 }
 
-/* A worker whose program drops out of a run that goes on is dismissed, because
- * its aging model would stay a part of the mean. */
+/* The worker stays at first.  When all programs stop early at the same place,
+ * the lead is often the last of them, and the run's model needs the others. */
 void
 program_on_ended(struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
 
     note_early_end(w);
-    if (has_known_end(co) && !co->program.lead_has_ended) {
-        program_forget(w);
-        slot_stop(w);
-        coordinator_leave_policy(co, w, ENDED);
-        return;
-    }
     w->program.is_finished = w->program.has_ended = true;
     program_take_back(w);
     program_withdraw(w, ENDED);
     follow_lead(co);
+}
+
+/* The lead has not stopped with a program if it pushes more often than its
+ * current step and the mini-batches that it had read ahead explain.  That
+ * worker then has to go, because its aging model would stay in the mean. */
+void
+program_dismiss_ended(const struct worker_slot *lead)
+{
+    struct coordinator *co = lead->coordinator;
+
+    if (!has_known_end(co) || co->phase != COORDINATOR_TRAINING)
+        return;
+    for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
+        if (!w->program.has_ended ||
+            w->program.outlived++ <= lead->program.ahead)
+            continue;
+        program_forget(w);
+        slot_stop(w);
+        coordinator_leave_policy(co, w, ENDED);
+    }
 }
 
 /* The policy may still collect the work of a finished program.  Among peers the

@@ -26,6 +26,7 @@ struct slot_program {
     bool has_model;    /* its agent holds the worker's model */
     bool has_moved;    /* it has pushed a delta, and only it has the model */
     bool is_fresh;     /* its last push was bad */
+    uint32_t outlived; /* pushes of the lead since it has ended */
     uint32_t ahead;    /* mini-batches that it reads in advance */
     uint32_t per_step; /* mini-batches per step in its last push; 0: one */
     uint32_t steps;    /* steps of its order */
@@ -171,6 +172,8 @@ int program_on_bye(struct worker_slot *w, const struct frame_head *h,
                    const void *body, struct err *err);
 /* The program has ended with success, and its agent has answered the order. */
 void program_on_ended(struct worker_slot *w);
+/* To be called before each push of the lead. */
+void program_dismiss_ended(const struct worker_slot *lead);
 bool program_end_if_done(struct coordinator *co);
 void program_check_finishing(struct worker_slot *w, int64_t now);
 void program_on_exit(struct worker_slot *w, enum err_code code,

@@ -101,6 +101,8 @@ on_pushed(struct worker_slot *w, struct msg_used *m, struct err *err)
         return err_set(err, ERR_PROTO, "USED does not fit its model");
     memcpy(w->order.absent, m->absent, m->n_tensors);
     w->program.has_used = true;
+    if (w->rank == w->coordinator->lead)
+        program_dismiss_ended(w);
     return take_settings(w, m, err);
 }
 
