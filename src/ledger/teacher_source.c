@@ -12,10 +12,15 @@
 #include "ledger/init_input.h"
 #include "nn/tensors.h"
 
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define MAX_DIFFERENCES 65536 /* bytes */
+/* Two draws from the same kind of data stay well within these limits. */
+#define MAX_SHIFT   1 /* between two means, in the teacher's deviations */
+#define MAX_STRETCH 3 /* the ratio of two deviations */
+#define FAR_ONE_IN  5 /* a fifth of the columns beyond them is too much */
 
 int
 teacher_source_find(const struct job *job, struct log *log, char **file,
@@ -86,6 +91,81 @@ differs(const json_t *a, const json_t *b, const char *key)
     return x && y && !json_equal(x, y);
 }
 
+/* How a column, a part of an array or the targets are standardized. */
+struct moments {
+    double mean, deviation; /* 0: they are not */
+};
+
+/* `of` has the two numbers, or two lists of them. */
+static struct moments
+get_moments(const json_t *of, size_t i)
+{
+    const json_t *mean = json_object_get(of, "mean");
+    const json_t *deviation = json_object_get(of, "deviation");
+
+    if (json_is_array(mean)) {
+        mean = json_array_get(mean, i);
+        deviation = json_array_get(deviation, i);
+    }
+    return (struct moments){json_number_value(mean),
+                            json_number_value(deviation)};
+}
+
+/* The deviation 1 stands for constant numbers, which no factor changes. */
+static bool
+are_far_apart(struct moments now, struct moments then)
+{
+    if (now.deviation <= 0 || then.deviation <= 0)
+        return false;
+    return fabs(now.mean - then.mean) > MAX_SHIFT * then.deviation ||
+           (now.deviation != 1 && then.deviation != 1 &&
+            fabs(log(now.deviation / then.deviation)) > log(MAX_STRETCH));
+}
+
+/* Fails if part i of `now` and of `then` are far apart. */
+static int
+check_scale(const json_t *now, const json_t *then, size_t i, const char *file,
+            struct err *err)
+{
+    const char *name = json_string_value(json_object_get(now, "name"));
+    const struct moments is = get_moments(now, i), was = get_moments(then, i);
+    char shown[STR_SHOWN];
+
+    if (!are_far_apart(is, was))
+        return 0;
+    return err_set(
+        err, ERR_CONFIG,
+        "%s: has learned %s%s%s with the mean %.3g and the deviation %.3g, but "
+        "the job's data have %.3g and %.3g, so it would misread them: train "
+        "the teacher on data like these",
+        file, name ? "column \"" : "numbers", str_show(shown, name ? name : ""),
+        name ? "\"" : "", was.mean, was.deviation, is.mean, is.deviation);
+}
+
+/* The teacher gets the numbers as this job standardizes them, and its outputs
+ * count in this job's units.  A few of many columns may differ by chance. */
+static int
+check_scales(const json_t *now, const json_t *then, const char *file,
+             struct err *err)
+{
+    const json_t *columns = json_object_get(now, "columns");
+    const size_t n =
+        json_array_size(columns ? columns : json_object_get(now, "mean"));
+
+    for (size_t i = 0, n_far = 0; i < n; i++) {
+        const json_t *x = columns ? json_array_get(columns, i) : now;
+        const json_t *y =
+            columns ? json_array_get(json_object_get(then, "columns"), i)
+                    : then;
+
+        n_far += are_far_apart(get_moments(x, i), get_moments(y, i));
+        if (n_far * FAR_ONE_IN >= n)
+            return check_scale(x, y, i, file, err);
+    }
+    return check_scale(json_object_get(now, "label"),
+                       json_object_get(then, "label"), 0, file, err);
+}
+
 static int
 check_encoding(const json_t *now, const char *file, const char **note,
                struct err *err)
@@ -98,6 +178,8 @@ check_encoding(const json_t *now, const char *file, const char **note,
         r = err_set(
             err, ERR_CONFIG,
             "%s: has learned other classes or tokens than the data have", file);
+    else if (check_scales(now, then, file, err) != 0)
+        r = -1;
     else if (now && then && !json_equal(now, then))
         *note = "the teacher's data were scaled or prepared in another way; it "
                 "now gets the samples as this job prepares them";

@@ -75,6 +75,18 @@ make_table() {
     [ ! -e run ]
 }
 
+@test "a teacher is refused a table that is standardized to other units" {
+    make_table
+    expect 0 train t.json -q -r large -n 1
+    head -n 1000 t.csv >part.csv
+    expect 0 train t.json --dry-run --data part.csv --set distill.teacher=large
+    perl -pe 's/^([\d.]+)/$1 + 5/e' t.csv >shifted.csv
+    expect 3 train t.json --dry-run --data shifted.csv --set distill.teacher=large
+    stderr_has 'has learned column "a" with the mean 1.5'
+    expect 3 train t.json --dry-run --set data.groups=a
+    stderr_has 'column "a" has more than 256 groups'
+}
+
 @test "a language model that is its own teacher stays as it is" {
     perl -e 'print "the quick brown fox jumps over the lazy dog. " x 60' >t.txt
     blobs_job t.json '.input = [16] | .epochs = 1 | .workers = 1 | .optimizer = {lr: 0.1} |

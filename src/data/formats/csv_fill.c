@@ -59,10 +59,14 @@ static int
 fill_group(struct filling *f, const struct table_cell *c, int32_t *to,
            uint32_t line, struct err *err)
 {
+    char shown[STR_SHOWN];
+
     *to = words_add(&f->c->groups, c->s, c->n, err);
     if (*to >= DATA_MAX_GROUPS)
-        return err_set(err, ERR_CONFIG, "%s:%u: more than %d groups", f->source,
-                       line, DATA_MAX_GROUPS);
+        return err_set(err, ERR_CONFIG,
+                       "%s:%u: column \"%s\" has more than %d groups",
+                       f->source, line, str_show(shown, f->c->keys.groups),
+                       DATA_MAX_GROUPS);
     return *to < 0 ? -1 : 0;
 }
 
