@@ -8,6 +8,7 @@
 
 #include <math.h>
 #include <stdlib.h>
+#include <string.h>
 
 struct subnet {
     struct round round;
@@ -16,6 +17,92 @@ struct subnet {
     bool is_ranked;
     double *ns;      /* time of each worker's last order; INFINITY: unknown */
     struct fit *fit; /* not NULL: it gets all events */
+};
+
+static const struct ebsp_option options[] = {
+    {
+        .name = "steps",
+        .fallback = "20",
+        .help = "local steps before each push",
+        .type = EBSP_OPTION_INTEGER,
+        .minimum = 1,
+        .maximum = 4096,
+    },
+    {
+        .name = "parts",
+        .fallback = "0",
+        .help = "parts of each hidden layer in a round",
+        .type = EBSP_OPTION_INTEGER,
+        .maximum = 65536,
+    },
+    {
+        .name = "keep",
+        .fallback = "0",
+        .help = "above 0, instead of rounds: share of the units that a worker "
+                "trains",
+        .type = EBSP_OPTION_NUMBER,
+        .maximum = 1,
+    },
+    {
+        .name = "rate",
+        .fallback = "0.5",
+        .help = "with keep: how far the parameters move towards a push",
+        .type = EBSP_OPTION_NUMBER,
+        .minimum = 0.001,
+        .maximum = 1,
+    },
+    {
+        .name = "rank",
+        .fallback = "random",
+        .help = "with keep: the order of the units",
+        .words = "random|change",
+        .type = EBSP_OPTION_WORD,
+    },
+    {
+        .name = "fit",
+        .fallback = "0",
+        .help = "1, instead of rounds: slower workers train fewer units",
+        .type = EBSP_OPTION_INTEGER,
+        .maximum = 1,
+    },
+    {
+        .name = "least",
+        .fallback = "0.1",
+        .help = "with fit: the smallest share of the units, at first",
+        .type = EBSP_OPTION_NUMBER,
+        .minimum = 0.01,
+        .maximum = 1,
+    },
+    {
+        .name = "every",
+        .fallback = "50",
+        .help = "with fit: updates from one choice of widths to the next",
+        .type = EBSP_OPTION_INTEGER,
+        .minimum = 1,
+        .maximum = 1000000,
+    },
+    {
+        .name = "recover",
+        .fallback = "0.2",
+        .help = "with fit: how much the smallest share grows at a stall",
+        .type = EBSP_OPTION_NUMBER,
+        .maximum = 1,
+    },
+    {
+        .name = "stall",
+        .fallback = "0.05",
+        .help = "with fit: a loss that falls by less than this fraction stalls",
+        .type = EBSP_OPTION_NUMBER,
+        .maximum = 1,
+    },
+    {
+        .name = "age",
+        .fallback = "0.6",
+        .help =
+            "with fit: exponent by which the weight of a push falls with age",
+        .type = EBSP_OPTION_NUMBER,
+        .maximum = 4,
+    },
 };
 
 static void
@@ -27,6 +114,19 @@ subnet_destroy(void *self)
     free(s->ns);
     free(s->fit);
     free(s);
+}
+
+/* Whether an option that follows "fit" in the table has left its default. */
+static bool
+has_option_of_fit(const struct ebsp_host *host)
+{
+    const struct ebsp_option *o = options + sizeof options / sizeof options[0];
+
+    while (strcmp((--o)->name, "fit") != 0)
+        if (host->option_number(host->ctx, o->name) !=
+            strtod(o->fallback, NULL))
+            return true;
+    return false;
 }
 
 /* Reads the options. Returns why they do not go together, or NULL if they do.
@@ -42,7 +142,9 @@ read_options(struct subnet *s, const struct ebsp_host *host)
     if (s->is_ranked && s->keep == 0)
         return "rank=change needs keep";
     if (host->option_number(host->ctx, "fit") == 0)
-        return NULL;
+        return has_option_of_fit(host)
+                   ? "least, every, recover, stall and age need fit=1"
+                   : NULL;
     if (s->keep > 0 || s->parts > 0)
         return "fit does not go with keep or parts";
     s->fit = fit_new(host);
@@ -142,92 +244,6 @@ subnet_bounds(void *self, struct ebsp_bounds *b)
     b->flags = s->keep > 0 || s->fit ? 0 : EBSP_BOUND_STALENESS;
     b->max_staleness = 0;
 }
-
-static const struct ebsp_option options[] = {
-    {
-        .name = "steps",
-        .fallback = "20",
-        .help = "local steps before each push",
-        .type = EBSP_OPTION_INTEGER,
-        .minimum = 1,
-        .maximum = 4096,
-    },
-    {
-        .name = "parts",
-        .fallback = "0",
-        .help = "parts of each hidden layer in a round",
-        .type = EBSP_OPTION_INTEGER,
-        .maximum = 65536,
-    },
-    {
-        .name = "keep",
-        .fallback = "0",
-        .help = "above 0, instead of rounds: share of the units that a worker "
-                "trains",
-        .type = EBSP_OPTION_NUMBER,
-        .maximum = 1,
-    },
-    {
-        .name = "rate",
-        .fallback = "0.5",
-        .help = "with keep: how far the parameters move towards a push",
-        .type = EBSP_OPTION_NUMBER,
-        .minimum = 0.001,
-        .maximum = 1,
-    },
-    {
-        .name = "rank",
-        .fallback = "random",
-        .help = "with keep: the order of the units",
-        .words = "random|change",
-        .type = EBSP_OPTION_WORD,
-    },
-    {
-        .name = "fit",
-        .fallback = "0",
-        .help = "1, instead of rounds: slower workers train fewer units",
-        .type = EBSP_OPTION_INTEGER,
-        .maximum = 1,
-    },
-    {
-        .name = "least",
-        .fallback = "0.1",
-        .help = "with fit: the smallest share of the units, at first",
-        .type = EBSP_OPTION_NUMBER,
-        .minimum = 0.01,
-        .maximum = 1,
-    },
-    {
-        .name = "every",
-        .fallback = "50",
-        .help = "with fit: updates from one choice of widths to the next",
-        .type = EBSP_OPTION_INTEGER,
-        .minimum = 1,
-        .maximum = 1000000,
-    },
-    {
-        .name = "recover",
-        .fallback = "0.2",
-        .help = "with fit: how much the smallest share grows at a stall",
-        .type = EBSP_OPTION_NUMBER,
-        .maximum = 1,
-    },
-    {
-        .name = "stall",
-        .fallback = "0.05",
-        .help = "with fit: a loss that falls by less than this fraction stalls",
-        .type = EBSP_OPTION_NUMBER,
-        .maximum = 1,
-    },
-    {
-        .name = "age",
-        .fallback = "0.6",
-        .help =
-            "with fit: exponent by which the weight of a push falls with age",
-        .type = EBSP_OPTION_NUMBER,
-        .maximum = 4,
-    },
-};
 
 static const struct ebsp_policy subnet = {
     EBSP_POLICY_HEAD,

@@ -84,6 +84,8 @@ load few-sync
     stderr_has "fit does not go with keep"
     expect 7 policy show subnet:rank=change
     stderr_has "needs keep"
+    expect 7 policy show subnet:least=0.5
+    stderr_has "need fit=1"
     expect 7 policy show local:subset=1
     stderr_has "subset needs a threshold"
     expect 7 policy show local:subset=1,threshold=1,quorum=0.5
