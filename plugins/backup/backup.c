@@ -56,8 +56,9 @@ backup_create(const struct ebsp_host *host)
     struct backup *b;
 
     if (shared > 0 && !(host->can & EBSP_CAN_SHARED)) {
-        host->fail(host->ctx, "shared needs a job with shared samples: --set "
-                              "shared.samples=300");
+        host->fail(host->ctx,
+                   "shared needs a job with shared samples, which a program "
+                   "cannot have: ebsp train --set shared.samples=300");
         return NULL;
     }
     b = calloc(1, sizeof *b + host->max_workers * sizeof *b->worker);

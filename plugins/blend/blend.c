@@ -32,8 +32,9 @@ blend_create(const struct ebsp_host *host)
     struct blend *s;
 
     if (correct > 0 && !(host->can & EBSP_CAN_SHARED)) {
-        host->fail(host->ctx, "correct needs a job with shared samples: --set "
-                              "shared.samples=300");
+        host->fail(host->ctx,
+                   "correct needs a job with shared samples, which a program "
+                   "cannot have: ebsp train --set shared.samples=300");
         return NULL;
     }
     s = calloc(1, sizeof *s + host->max_workers);

@@ -122,6 +122,7 @@ end_training(struct coordinator *co, int64_t at_ns)
 {
     if (co->c.job->recalibrate > 0 && !co->hasty)
         recalibrate(co);
+    shared_warn_if_unused(co);
     events_begin(co->c.events, at_ns, "end");
     if (*co->stopped || co->failure.code)
         events_str(co->c.events, "why",

@@ -37,6 +37,15 @@ in_order() {
     done
 }
 
+@test "a run warns if its policy has not used the shared samples" {
+    job '.workers = 1 | .epochs = 1'
+    expect 0 train j.json -r unused -p backup
+    stderr_has '"shared" has had no effect'
+    expect 0 train j.json -r used -p backup:shared=0.5
+    # shellcheck disable=SC2154 # set by expect
+    [[ $stderr != *"no effect"* ]]
+}
+
 @test "backup: shared samples bring the classes of workers that are always late" {
     job '.data.classes = 8 | .layers[2].units = 8 | .optimizer = {lr: 0.1} | .epochs = 8 |
         .assignment = {type: "dirichlet", alpha: 0.01, repeat: true}'

@@ -82,3 +82,14 @@ shared_correct(struct coordinator *co, const struct mix *m, bool *waits,
     co->shared.is_submitted = false;
     return 0;
 }
+
+void
+shared_warn_if_unused(const struct coordinator *co)
+{
+    if (co->c.job->shared.n == 0 || co->hasty ||
+        assign_get_shared(co->ledger.assign) > 0)
+        return;
+    log_warn(co->c.log, "run",
+             "the key \"shared\" has had no effect: the policy has ordered no "
+             "step on these samples; see blend:correct and backup:shared");
+}

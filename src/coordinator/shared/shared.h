@@ -22,5 +22,8 @@ int shared_add(void *ctx, double weight, uint32_t steps, bool *waits,
  * yet, and the MIX will be tried again when they are. */
 int shared_correct(struct coordinator *co, const struct mix *m, bool *waits,
                    struct err *err);
+/* At the end of the training: warns if the job has shared samples, but the
+ * policy has never asked for a step on them. */
+void shared_warn_if_unused(const struct coordinator *co);
 
 #endif
