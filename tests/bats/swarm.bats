@@ -4,7 +4,6 @@
 # Networks in stages, from end to end.  tests/unit/test_stages.c has the cuts, and
 # the equality with bsp under losses at any moment.
 # shellcheck disable=SC2016 # jq has variables of its own
-# shellcheck disable=SC2154 # the loaded files set $stderr
 load ebsp
 load jobs
 load virtual
