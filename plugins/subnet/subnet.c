@@ -181,8 +181,8 @@ leave_gap(const struct subnet *s, uint32_t worker, struct ebsp_action *how)
 
     for (uint32_t i = 0; i < s->round.host->max_workers; i++)
         n_faster += s->round.state[i] != ROUND_ABSENT &&
-                    (s->ns[i] < s->ns[worker] ||
-                     (s->ns[i] == s->ns[worker] && i < worker));
+                    (i < worker ? s->ns[i] <= s->ns[worker]
+                                : s->ns[i] < s->ns[worker]);
     gap = n_faster / s->round.n_present;
     how->flags = EBSP_RELEASE_RANKED | EBSP_RELEASE_BY_CHANGE;
     how->begin = gap + (1 - s->keep);

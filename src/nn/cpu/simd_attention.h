@@ -33,27 +33,27 @@ attend(float *x, size_t keys, size_t first, float scale)
     lanes top[BUNDLE], sum[BUNDLE] = {{0}}, e[BUNDLE];
 
     hide_later_keys(x, keys, first);
-    EACH (j, BUNDLE)
+    UNROLLED (j, BUNDLE)
         top[j] = lanes_load(x + at_key(0, j));
     for (size_t k = 1; k < keys; k++)
-        EACH (j, BUNDLE) {
+        UNROLLED (j, BUNDLE) {
             const lanes v = lanes_load(x + at_key(k, j));
 
             top[j] = lanes_pick(v > top[j], v, top[j]);
         }
     for (size_t k = 0; k < keys; k++) {
-        EACH (j, BUNDLE)
+        UNROLLED (j, BUNDLE)
             e[j] = (lanes_load(x + at_key(k, j)) - top[j]) * scale;
         lanes_exp(e, BUNDLE);
-        EACH (j, BUNDLE) {
+        UNROLLED (j, BUNDLE) {
             lanes_store(x + at_key(k, j), e[j]);
             sum[j] += e[j];
         }
     }
-    EACH (j, BUNDLE)
+    UNROLLED (j, BUNDLE)
         sum[j] = 1 / sum[j];
     for (size_t k = 0; k < keys; k++)
-        EACH (j, BUNDLE)
+        UNROLLED (j, BUNDLE)
             lanes_store(x + at_key(k, j),
                         lanes_load(x + at_key(k, j)) * sum[j]);
 }
@@ -65,11 +65,11 @@ attend_grad(float *g, const float *p, size_t keys, float scale)
     lanes sum[BUNDLE] = {{0}};
 
     for (size_t k = 0; k < keys; k++)
-        EACH (j, BUNDLE)
+        UNROLLED (j, BUNDLE)
             sum[j] = lanes_fma(lanes_load(g + at_key(k, j)),
                                lanes_load(p + at_key(k, j)), sum[j]);
     for (size_t k = 0; k < keys; k++)
-        EACH (j, BUNDLE)
+        UNROLLED (j, BUNDLE)
             lanes_store(g + at_key(k, j),
                         (lanes_load(g + at_key(k, j)) - sum[j]) * scale *
                             lanes_load(p + at_key(k, j)));

@@ -16,8 +16,8 @@
  * computed side by side, which keeps the processor busy. */
 #define BUNDLE ((size_t)SIMD_QUERIES / LANES)
 
-/* A loop over the registers of a bundle; `count` is a constant. */
-#define EACH(j, count) LANES_UNROLL for (size_t j = 0; (j) < (count); (j)++)
+/* A loop whose arrays stay in registers; `count` is a constant. */
+#define UNROLLED(j, count) LANES_UNROLL for (size_t j = 0; (j) < (count); (j)++)
 
 typedef uint32_t lane_bits __attribute__((vector_size(4 * LANES)));
 
@@ -39,7 +39,7 @@ lanes_exp(lanes *x, size_t count)
     const lanes round = lanes_all(0x1.8p23f + 127);
     lanes r[BUNDLE], y[BUNDLE];
 
-    EACH (j, count) {
+    UNROLLED (j, count) {
         const lanes rounded = lanes_fma(x[j], lanes_all(1.44269504f), round);
         const lanes i = rounded - round;
         const lane_mask is_zero = x[j] < -EXP_LIMIT;
@@ -50,10 +50,10 @@ lanes_exp(lanes *x, size_t count)
         x[j] = (lanes)(~is_zero & (lane_mask)((lane_bits)rounded << 23));
         y[j] = lanes_all(1.9875691500e-4f);
     }
-    EACH (k, sizeof term / sizeof *term)
-        EACH (j, count)
+    UNROLLED (k, sizeof term / sizeof *term)
+        UNROLLED (j, count)
             y[j] = lanes_fma(y[j], r[j], lanes_all(term[k]));
-    EACH (j, count)
+    UNROLLED (j, count)
         x[j] *= y[j];
 }
 

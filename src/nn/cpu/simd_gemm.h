@@ -158,7 +158,7 @@ LANES_INLINE void
 run_tiles(struct tile t, size_t rows, size_t width)
 {
     /* Each tile fetches a part of the next rows of a. */
-    const size_t part = t.row > 1 ? t.depth * PANEL / width : 0;
+    const size_t part = t.row > 1 && width > 0 ? t.depth * PANEL / width : 0;
     size_t fetched = 0;
 
     for (size_t due = part; width >= PANEL; width -= PANEL, due += part) {

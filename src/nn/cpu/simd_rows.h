@@ -44,13 +44,13 @@ add_exp(float *x, size_t i, size_t n, float top, float scale, size_t count)
 {
     lanes e[BUNDLE], sum = {0};
 
-    EACH (j, count) {
+    UNROLLED (j, count) {
         const size_t at = i + j * LANES;
 
         e[j] = (fill_rest(lanes_get(x, at, n), at, n, top) - top) * scale;
     }
     lanes_exp(e, count);
-    EACH (j, count) {
+    UNROLLED (j, count) {
         lanes_put(x, i + j * LANES, n, e[j]);
         sum += fill_rest(e[j], i + j * LANES, n, 0);
     }
@@ -159,7 +159,7 @@ gelu_bundle(float *to, const float *g, const float *x, size_t n, size_t count)
 {
     lanes e[BUNDLE];
 
-    EACH (j, count) {
+    UNROLLED (j, count) {
         const lanes v = lanes_get(x, j * LANES, n);
 
         e[j] = v * lanes_fma(v * v, lanes_all(-GELU_3), lanes_all(-GELU_1));
@@ -167,7 +167,7 @@ gelu_bundle(float *to, const float *g, const float *x, size_t n, size_t count)
         e[j] = lanes_pick(e[j] > EXP_LIMIT, lanes_all(EXP_INFINITE), e[j]);
     }
     lanes_exp(e, count);
-    EACH (j, count) {
+    UNROLLED (j, count) {
         const lanes v = lanes_get(x, j * LANES, n), s = 1 / (1 + e[j]);
         const lanes rise =
             v * lanes_fma(v * v, lanes_all(3 * GELU_3), lanes_all(GELU_1));
