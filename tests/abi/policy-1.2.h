@@ -231,7 +231,8 @@ struct ebsp_action {
                             * towards their sums, 0 means 1 */
     int64_t at_ns;         /* WAKE */
     uint64_t cookie;       /* WAKE, MIX */
-    uint32_t steps;        /* RELEASE: local optimizer steps; 0 means 1 */
+    uint32_t steps;        /* RELEASE: local optimizer steps; 0 means 1;
+                            * ADD, MIX: see EBSP_CAN_SHARED */
     uint32_t contribution; /* RELEASE: EBSP_PUSH_* */
     double lr_factor;      /* RELEASE: times the learning rate; 0 means 1 */
     uint32_t batch;        /* RELEASE: samples per step; 0 means the job's */
