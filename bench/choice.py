@@ -12,7 +12,7 @@ cases auto is the best or at most 10 % slower.  It takes some minutes of one
 processor; interrupted, the same command goes on where it was.
 
   --quick            one network, one seed and two scenarios
-  --seeds N          default 2
+  --seeds N          default 6
   --seed S           the first one; default 101
   --work DIR         where the measurements are kept; default ./choice
   --ebsp PROGRAM     default ./ebsp
@@ -79,7 +79,7 @@ def main() -> None:
         description=__doc__, usage=argparse.SUPPRESS,
         formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("--quick", action="store_true")
-    p.add_argument("--seeds", type=positive(int), default=2)
+    p.add_argument("--seeds", type=positive(int), default=6)
     p.add_argument("--seed", type=int, default=101)
     p.add_argument("--work", type=Path, default="choice")
     p.add_argument("--ebsp", default="./ebsp")

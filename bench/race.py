@@ -31,7 +31,7 @@ bench/race_links.py has the scenes of slow links.
   --quick             the scene unequal, for 2 seconds
   --scenes NAME,...   default all
   --contenders NAME,...   default: those that matter in each scene
-  --rounds N          default 3, but 1 for emulated devices and for large
+  --rounds N          default 3 to 5, but 1 for emulated devices and for large
   --seconds S         of each run; default 3 to 30, by the scene
   --ebsp PROGRAM      default ./ebsp, with libebsp.so.1 beside it
   --json FILE         the same figures, and every single one, as JSON
@@ -91,7 +91,7 @@ SCENES = {
                   has_busy_loop=True),
     "cnn": Scene("cnn", 128, [EQUAL], 3, 3, "ddp,ebsp"),
     "resnet18": Scene("resnet18", 128, [EQUAL], 3, 3, "ddp,ebsp"),
-    "gpt": Scene("gpt", 24, [EQUAL], 3, 3, "ddp,ebsp"),
+    "gpt": Scene("gpt", 24, [EQUAL], 5, 4, "ddp,ebsp"),
     "large": Scene("large", 4, [EQUAL], 1, 5, "ddp,ebsp"),
 }
 

@@ -58,7 +58,7 @@ SAMPLE_SECONDS = 0.0025
 EPOCHS_ALONE = 15
 SMOOTHING = 3       # evaluations in a loss
 MOST_EPOCHS = 45    # a contender that needs more has not arrived
-TIMED_SECONDS = 2   # at least, for the time of a step
+TIMED_SECONDS = 4   # at least, for the time of a step
 FULL_MBIT = 100000
 OPPONENTS = ["plain", "fp16", "powersgd:4", "local:4", "local:20",
              "torchft:20", "torchft:50"]
