@@ -171,6 +171,15 @@ subnet_create(const struct ebsp_host *host)
     return NULL;
 }
 
+/* Equal times are ordered by the workers' numbers. */
+static bool
+is_faster(const struct subnet *s, uint32_t a, uint32_t b)
+{
+    if (s->ns[a] != s->ns[b])
+        return s->ns[a] < s->ns[b];
+    return a < b;
+}
+
 /* The r-th fastest of n workers leaves out the units from the share r / n on,
  * so the slowest ones keep those that have changed most.  The order goes from
  * the end of that gap around to its begin. */
@@ -180,9 +189,8 @@ leave_gap(const struct subnet *s, uint32_t worker, struct ebsp_action *how)
     double n_faster = 0, gap;
 
     for (uint32_t i = 0; i < s->round.host->max_workers; i++)
-        n_faster += s->round.state[i] != ROUND_ABSENT &&
-                    (i < worker ? s->ns[i] <= s->ns[worker]
-                                : s->ns[i] < s->ns[worker]);
+        n_faster +=
+            s->round.state[i] != ROUND_ABSENT && is_faster(s, i, worker);
     gap = n_faster / s->round.n_present;
     how->flags = EBSP_RELEASE_RANKED | EBSP_RELEASE_BY_CHANGE;
     how->begin = gap + (1 - s->keep);
