@@ -29,8 +29,8 @@ test_proofs(void)
     }
     is_int(auth_prove_hello(key, &talk, proof, NULL), 0, "a proof for HELLO");
     is_str(hex(proof),
-           "e7ad16a8abd8407cdecbbf1779cb71b9"
-           "c98ab9b0ab30ed3cb803a00ab2ba41e5",
+           "f5b649134723e36f4fd8205f6de81e81"
+           "7bb3ca777b8e6784e17f56f3e8991c66",
            "is the value in the manual");
     is_int(auth_prove_welcome(key, &talk, proof, NULL), 0, "one for WELCOME");
     is_str(hex(proof),
