@@ -283,8 +283,8 @@ links() { grep -oP '\]\(\K[^):#]+(?=[)#])' "$1" | sort -u; }
 
 @test "the index of examples/ links every program" {
     diff <(links "$EBSP_SRCDIR/examples/README.md") \
-        <(find "$EBSP_SRCDIR/examples" -maxdepth 1 -type f ! -name README.md \
-            ! -name local.mk -printf '%f\n' | sort)
+        <(find "$EBSP_SRCDIR/examples" -type f ! -name README.md \
+            ! -name local.mk ! -name '*.pyc' -printf '%P\n' | sort)
 }
 
 @test "the links of the Markdown pages lead to files that exist" {
