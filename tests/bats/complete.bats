@@ -77,7 +77,7 @@ accepted() {
 
 @test "keys of --set, and their values" {
     [ "$(offers train x --set opt)" = optimizer. ]
-    [ "$(offers train x --set=optimizer.n)" = nesterov= ]
+    [ "$(offers train x --set=optimizer.n)" = "nesterov= normalize=" ]
     [ "$(offers train x --set faults.on_worker_loss=d)" = drop ]
     [ "$(offers train x --set compress=b)" = bf16 ]
     [ "$(offers train x --set policy=ssp:s)" = staleness= ]
