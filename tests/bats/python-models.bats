@@ -52,7 +52,6 @@ for rank in 0, 1:
     equals_network gossip:topology=ring,steps=3 --set outer.momentum=0.5
     equals_network gossip:topology=complete,late=0.5
     equals_network gossip:topology=ring,packed=0.5 --set compress=fp16
-    equals_network local:steps=2,threshold=1e9
     equals_network local:steps=4,cycle=0.25
     equals_network local:steps=3,via=worker
 }

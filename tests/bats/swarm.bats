@@ -177,7 +177,8 @@ ulimit -v "$LIMIT_KB"
 MALLOC_ARENA_MAX=1 exec sh -c "${*:3}"
 END
     chmod +x limited
-    local small=(--hosts 127.0.0.2:3 --ssh "$PWD/limited" --servers 0 --on-worker-loss abort)
+    local small=(--hosts 127.0.0.2:3 --ssh "$PWD/limited" --remote-path "$EBSP"
+        --servers 0 --on-worker-loss abort)
     export LIMIT_KB=$((360 * 1024))
     run_ebsp train j.json -r whole "${small[@]}"
     [ "$status" -ne 0 ]
