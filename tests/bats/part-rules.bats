@@ -29,7 +29,7 @@ load few-sync
     live subnet:steps=2,fit=1,every=8 --pace 1 --slow 0:4 --transport tcp
     events reuse 'length > 20'
     expect 0 chaos --check run
-    sed -i '0,/"event":"retain"/{//d}' run/events.jsonl
+    sed -i '/"event":"retain"/d' run/events.jsonl
     run ! ebsp chaos --check run
     [[ $output == *"reused, but not retained"* ]]
     run ! ebsp replay run --follow
