@@ -57,13 +57,12 @@ codec_keep(const struct codec_spec *s, size_t n)
 }
 
 struct codec_spec
-codec_spec_for_bits(const struct codec_spec *own, uint32_t bits)
+codec_spec_for_bits(uint32_t bits)
 {
     enum codec_kind kind = bits <= 4    ? CODEC_INT4
                            : bits <= 8  ? CODEC_INT8
                            : bits <= 16 ? CODEC_BF16
                                         : CODEC_NONE;
 
-    return bits == 0 ? *own
-                     : (struct codec_spec){.kind = kind, .feedback = true};
+    return (struct codec_spec){.kind = kind, .feedback = true};
 }

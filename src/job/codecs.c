@@ -26,7 +26,7 @@ codecs_init_plain(struct codecs *c, const struct job *j, size_t n,
 {
     *c = (struct codecs){0};
     for (size_t i = 0; i < CODECS_BY_BITS; i++) {
-        struct codec_spec spec = codec_spec_for_bits(NULL, widths[i]);
+        struct codec_spec spec = codec_spec_for_bits(widths[i]);
 
         spec.feedback = j && j->compress.feedback;
         if (make(j, n, &spec, &c->by_bits[i], err) != 0)
