@@ -28,7 +28,7 @@ extern "C" {
 #endif
 
 #define EBSP_CLIENT_ABI_MAJOR 1
-#define EBSP_CLIENT_ABI_MINOR 2
+#define EBSP_CLIENT_ABI_MINOR 3
 
 /* Results.  After a negative one ebsp_client_error has the reason. */
 enum {
@@ -356,9 +356,15 @@ struct ebsp_result {
      * 0 in a result without members.  A program that goes on with single steps
      * stays exact, and only lacks the gain. */
     uint32_t steps, reserved;
+    /* Since 1.3.  After the STEP that ends such local steps the program may
+     * take so many more before it asks for the result, and then add their
+     * movement to the mean.  The `uncut` of that STEP must lie behind their
+     * mini-batches. */
+    uint32_t overlap, reserved2;
 };
 
-/* Hands over the call and memory.push, and returns at once. */
+/* Hands over the call and memory.push, and returns at once.  The push is not
+ * the program's until ebsp_result returns. */
 int32_t ebsp_collect(struct ebsp_run *run, const struct ebsp_collective *call);
 /* Waits until all members have made the call, for ever if timeout_ms is
  * negative.  It fails if they have made another one. */

@@ -48,6 +48,8 @@ struct ebsp_run {
     struct ebsp_member member[PACKET_MAX_MEMBERS];
     void *notes; /* their mapping; NULL: they are in the packet */
     size_t n_notes;
+    int64_t called_ns; /* of ebsp_collect; 0: ebsp_result has followed */
+    int64_t ahead_ns;  /* between these two */
 
     /* The rest belongs to ebsp_batch. */
     struct packet_batch queue[PACKET_MAX_HAND]; /* ring of dealt mini-batches */

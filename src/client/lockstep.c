@@ -121,12 +121,14 @@ ebsp_collect(struct ebsp_run *run, const struct ebsp_collective *call)
                                 .weight = c->weight,
                                 .loss = c->loss,
                                 .data_ns = c->data_ns,
-                                .away_ns = c->away_ns};
+                                .away_ns = c->away_ns,
+                                .ahead_ns = run->ahead_ns};
     (void)snprintf(p.what, sizeof p.what, "%s", c->what ? c->what : "");
     for (uint64_t i = 0; i < c->n_parts; i++)
         p.n_note += c->note[i].n;
     r = send_call(run, &p, c);
     run->awaits_order = r == EBSP_OK;
+    run->called_ns = client_now_ns();
     client_forget_notes(run);
     return r;
 }
@@ -230,7 +232,8 @@ read_result(struct ebsp_run *run, size_t n, int fd, struct ebsp_result *r)
         .present = (const uint8_t *)in.bytes + members,
         .state = {is_long ? run->notes : in.bytes + fixed, p.n_notes},
         .transfer_ns = p.transfer_ns,
-        .steps = p.steps};
+        .steps = p.steps,
+        .overlap = p.overlap};
     return read_members(run, in.bytes, r);
 }
 
@@ -249,6 +252,9 @@ ebsp_result(struct ebsp_run *run, struct ebsp_result *result,
         return EBSP_FAILED;
     if (!run->awaits_order)
         return client_fail("no result comes before ebsp_collect");
+    if (run->called_ns > 0)
+        run->ahead_ns = client_now_ns() - run->called_ns;
+    run->called_ns = 0;
     r = client_receive(run->fd, PACKET_RESULT, timeout_ms, run->packet, &n,
                        fds);
     run->awaits_order = r == EBSP_AGAIN;

@@ -173,6 +173,9 @@ struct packet_collect {
     double factor, weight, loss;
     int64_t data_ns, away_ns;
     uint64_t n_note;
+    /* Since 1.3.  The time from the call before this one until the program
+     * asked for its result. */
+    int64_t ahead_ns;
 };
 
 struct packet_member {
@@ -188,7 +191,8 @@ struct packet_result {
     uint32_t region, reserved; /* PACKET_FD_* of the sum */
     uint64_t from, n_notes;
     int64_t transfer_ns;
-    uint32_t steps, reserved2; /* since 1.2 */
+    uint32_t steps, reserved2;   /* since 1.2 */
+    uint32_t overlap, reserved3; /* since 1.3 */
 };
 
 struct packet_report {

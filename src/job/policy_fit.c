@@ -104,7 +104,7 @@ static const struct abilities engines[] = {
                         .name = "a program",
                         .refuse = program_refuses,
                         .way_out = "; for unequal machines try -p balance"},
-    [ENGINE_LOCKSTEP] = {.can = CAN_STEP | EBSP_CAN_BITS,
+    [ENGINE_LOCKSTEP] = {.can = CAN_STEP | EBSP_CAN_BITS | EBSP_CAN_OVERLAP,
                          .name = "a program",
                          .refuse = lockstep_refuses,
                          .way_out = "",

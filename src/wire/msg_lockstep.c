@@ -45,6 +45,7 @@ msg_put_result(struct buf *b, const struct msg_result *m)
     buf_u64(b, m->n_notes);
     buf_u32(b, m->way.steps);
     buf_u32(b, m->way.bits);
+    buf_u32(b, m->way.overlap);
     buf_u32(b, m->n_members);
     buf_u32(b, m->n_tensors);
 }
@@ -118,6 +119,7 @@ msg_get_result(struct msg_result *m, const void *p, size_t n, struct err *err)
     m->n_notes = in_u64(&in, "notes", 0, FRAME_MAX_BULK);
     m->way.steps = rd_u32(&in.r);
     m->way.bits = in_u32(&in, "bits", 0, 32);
+    m->way.overlap = rd_u32(&in.r);
     m->n_members = in_u32(&in, "members", 0, WIRE_MAX_MEMBERS);
     m->n_tensors = in_u32(&in, "tensors", 1, WIRE_MAX_TENSORS);
     m->members = in.r;

@@ -53,7 +53,7 @@ struct msg_member {
 /* How the policy wants the members to exchange from now on. */
 struct msg_way {
     uint32_t steps; /* of the optimizer for each STEP; 0: it is not told */
-    uint32_t bits;  /* as in RELEASE */
+    uint32_t bits, overlap; /* as in RELEASE */
 };
 
 struct msg_result {

@@ -15,6 +15,7 @@ libebsp_a_SOURCES += \
 	src/worker/worker_impl.h \
 	src/worker/agent/agent.c src/worker/agent/agent.h \
 	src/worker/agent/env.c \
+	src/worker/agent/call_times.c src/worker/agent/call_times.h \
 	src/worker/agent/lockstep.c \
 	src/worker/agent/ahead.c \
 	src/worker/agent/packet_in.c src/worker/agent/packet_in.h \

@@ -22,3 +22,6 @@
 
 #define CLIENT_ADDED_1_2 client_added_1_2_now
 #include "client_added_1_2.inc"
+
+#define CLIENT_ADDED_1_3 client_added_1_3_now
+#include "client_added_1_3.inc"

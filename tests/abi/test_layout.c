@@ -26,5 +26,6 @@ main(void)
     compare("1.0", client_layout_1_0, client_layout_now);
     compare("1.1", client_added_1_1, client_added_1_1_now);
     compare("1.2", client_added_1_2, client_added_1_2_now);
+    compare("1.3", client_added_1_3, client_added_1_3_now);
     return done();
 }

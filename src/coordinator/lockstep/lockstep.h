@@ -196,7 +196,8 @@ void lockstep_check_step(struct coordinator *co);
 /* ERR_CONFIG if the limits of all workers leave no room for the mini-batch. */
 int lockstep_check_room(const struct coordinator *co, uint64_t total,
                         struct err *err);
-/* The most steps and the fewest bits that the policy wants for a member. */
+/* The most steps and overlap and the fewest bits that the policy wants for a
+ * member. */
 struct msg_way lockstep_get_way(const struct coordinator *co);
 uint32_t lockstep_get_share(const struct worker_slot *w, uint32_t n_members);
 /* The worker's program had no memory for a share of so many samples. */

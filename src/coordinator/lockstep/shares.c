@@ -30,7 +30,9 @@ lockstep_amend_push(const struct worker_slot *w, struct policy_host_push *push)
 
     push->gradient_norm = 0;
     push->bytes = w->lockstep.n_moved;
-    push->transfer_ns = push->bytes > 0 ? t->push_ns + t->pull_ns : 0;
+    push->transfer_ns = push->bytes > 0 ? t->push_ns + t->push_hidden_ns +
+                                              t->pull_ns + t->pull_hidden_ns
+                                        : 0;
     push->share = (struct policy_host_share){
         .total = w->lockstep.call.total,
         .least = w->coordinator->c.job->program.model.least,
@@ -189,7 +191,7 @@ lockstep_take(struct worker_slot *w, const struct policy_host_release *how,
     w->program.samples = ledger_get_samples(&w->coordinator->ledger);
     w->lockstep.share = how->batch;
     w->lockstep.rests = how->rest;
-    w->lockstep.way = (struct msg_way){how->steps, how->bits};
+    w->lockstep.way = (struct msg_way){how->steps, how->bits, how->overlap};
     return 0;
 }
 
@@ -206,6 +208,8 @@ lockstep_get_way(const struct coordinator *co)
             continue;
         if (own->steps > way.steps)
             way.steps = own->steps;
+        if (own->overlap > way.overlap)
+            way.overlap = own->overlap;
         if (own->bits > 0 && (way.bits == 0 || own->bits < way.bits))
             way.bits = own->bits;
     }

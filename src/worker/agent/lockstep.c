@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The agent of a program in lockstep: passes its collective calls to the
- * coordinator and the results back, sends and receives the tensors unless
- * memory is shared, and accounts for the time between two steps.
- * With parameter
- * servers, all tensors but a state take the route of the placement.
+ * coordinator and the results back, and sends and receives the tensors unless
+ * memory is shared.  With parameter servers, all tensors but a state take the
+ * route of the placement.
  *
  * A lost connection ends the program's membership.  The agent then answers its
  * calls itself, until the program asks to enter again. */
-#include "base/clock.h"
 #include "base/mem.h"
 #include "io/ranges.h"
 #include "sum/range_in.h"
 #include "worker/agent/agent.h"
+#include "worker/agent/call_times.h"
 #include "worker/worker_impl.h"
 
 #include <ebsp/client.h>
@@ -38,11 +37,7 @@ struct lockstep {
     struct range_in coming; /* from the coordinator */
     bool has_sum;           /* from the servers, for this call */
     struct buf held;        /* the body of a RESULT that waits for that sum */
-
-    int64_t answered_ns, called_ns;
-    int64_t first_ns;        /* when the answer began to arrive; 0: not yet */
-    int64_t busy_ns;         /* in the program, since the last STEP */
-    struct work_times times; /* of the calls since the last STEP */
+    struct call_times times;
 };
 
 static const struct segtab *
@@ -86,8 +81,8 @@ end_call(struct lockstep *l)
 {
     l->has_call = l->is_sent = l->has_sum = false;
     buf_clear(&l->held);
-    l->answered_ns = l->agent->w->push_sent_ns = clock_now_ns();
-    l->first_ns = 0;
+    call_times_end(&l->times, l->call.kind == EBSP_COLLECT_ENTER);
+    l->agent->w->push_sent_ns = l->times.answered_ns;
     memset(l->is_early, 0, get_tensors(l)->n);
     shm_release(&l->in.shm);
 }
@@ -106,28 +101,11 @@ answer_out(struct lockstep *l)
     end_call(l);
 }
 
-/* Divides the time of a call, and returns the part that was not waiting. */
-static int64_t
-account_call(struct lockstep *l, int64_t held_ns)
-{
-    int64_t idle_ns = l->first_ns - l->called_ns;
-    struct work_times t = {.wait_ns = held_ns < idle_ns ? held_ns : idle_ns,
-                           .pull_ns = clock_now_ns() - l->first_ns};
-
-    t.push_ns = idle_ns - t.wait_ns;
-    if (l->call.kind == EBSP_COLLECT_ENTER) {
-        l->busy_ns = 0;
-        l->times = (struct work_times){0};
-    } else {
-        work_times_add(&l->times, &t);
-    }
-    work_times_add(&l->agent->w->total.times, &t);
-    return t.push_ns + t.pull_ns;
-}
-
 static int
 pass_result(struct lockstep *l, struct msg_result *m, struct err *err)
 {
+    int64_t transfer_ns = call_times_take_result(&l->times, m->held_ns,
+                                                 &l->agent->w->total.times);
     struct packet_result p = {.flags = m->flags & MSG_RESULT_FOR_PROGRAM,
                               .n_members = m->n_members,
                               .region = m->flags & MSG_RESULT_SHARED
@@ -135,8 +113,9 @@ pass_result(struct lockstep *l, struct msg_result *m, struct err *err)
                                             : PACKET_FD_PULLED,
                               .from = m->from,
                               .n_notes = m->n_notes,
-                              .transfer_ns = account_call(l, m->held_ns),
-                              .steps = m->way.steps};
+                              .transfer_ns = transfer_ns,
+                              .steps = m->way.steps,
+                              .overlap = m->way.overlap};
     struct buf *arrays = &l->agent->arrays;
 
     buf_clear(arrays);
@@ -166,8 +145,8 @@ begin_answer(struct worker *w)
 
     if (!l || !l->is_sent || l->held.len > 0)
         return NULL;
-    if (l->first_ns == 0)
-        l->first_ns = conn_get_frame_start(w->up.conn);
+    if (l->times.first_ns == 0)
+        l->times.first_ns = conn_get_frame_start(w->up.conn);
     return l;
 }
 
@@ -422,51 +401,31 @@ emulate(uv_timer_t *t)
 {
     struct agent *a = t->data;
     struct lockstep *l = a->lockstep;
-    struct work_times *times = &l->call.times;
     double factor;
 
     if (!agent_has_emulated(a, &factor))
         return;
     a->stage = AGENT_WAITING;
-    l->called_ns = clock_now_ns();
     l->call.slowness = emulator_round(factor);
-    times->compute_ns += l->called_ns - a->timing.computed_ns;
+    call_times_send_step(&l->times, &a->timing, &l->call, &a->w->total.times);
     a->w->total.iterations++;
-    work_times_add(&a->w->total.times, times);
-    work_times_add(times, &l->times);
-    l->times = (struct work_times){0};
     if (!a->w->ready && a->w->up.conn) /* it has reconnected meanwhile */
         a->way->on_waiting(a);
     send_call(l);
 }
 
-static int64_t
-clamp(int64_t ns, int64_t most)
-{
-    return ns < 0 ? 0 : ns < most ? ns : most;
-}
-
-/* Divides the program's time since its last STEP, and holds the call back for
- * as long as a slower machine would compute. */
+/* Holds the call back for as long as a slower machine would compute. */
 static void
 begin_step(struct lockstep *l)
 {
     struct agent *a = l->agent;
     struct msg_collect *m = &l->call;
     double equal = (double)m->total * m->batches / a->job.workers;
+    uint64_t iteration = a->timing.iteration + 1;
 
-    m->away_ns = clamp(m->away_ns, l->busy_ns);
-    l->busy_ns -= m->away_ns;
-    m->times.data_ns = clamp(m->times.data_ns, l->busy_ns);
-    m->times.compute_ns = l->busy_ns - m->times.data_ns;
-    a->timing = (struct emulator_order){
-        .iteration = a->timing.iteration + 1,
-        .n_steps = m->batches,
-        .size = equal > 0 ? (double)m->samples / equal : 1,
-        .start_ns = l->called_ns - l->busy_ns,
-        .computed_ns = l->called_ns,
-        .compute_ns = m->times.compute_ns};
-    l->busy_ns = 0;
+    a->timing = call_times_begin_step(&l->times, m);
+    a->timing.iteration = iteration;
+    a->timing.size = equal > 0 ? (double)m->samples / equal : 1;
     a->stage = AGENT_EMULATING;
     emulate(&a->timer);
 }
@@ -495,9 +454,10 @@ static int
 on_collect(struct lockstep *l, size_t n, struct err *err)
 {
     struct msg_collect *m = &l->call;
+    int64_t ahead_ns;
 
-    if (packet_in_collect(m, (uint32_t)get_tensors(l)->n, l->agent->packet, n,
-                          err) != 0)
+    if (packet_in_collect(m, &ahead_ns, (uint32_t)get_tensors(l)->n,
+                          l->agent->packet, n, err) != 0)
         return -1;
     if (m->kind == EBSP_COLLECT_ENTER) /* it may have to be sent again */
         m->n_note = 0;
@@ -508,8 +468,7 @@ on_collect(struct lockstep *l, size_t n, struct err *err)
         range_codec_begin(&l->pushed, m->flags & EBSP_COLLECT_MOVES, err) != 0)
         return -1;
     l->has_call = true;
-    l->called_ns = clock_now_ns();
-    l->busy_ns += l->called_ns - l->answered_ns;
+    call_times_begin(&l->times, ahead_ns, &l->agent->w->total.times);
     if (m->kind == EBSP_COLLECT_STEP) {
         begin_step(l);
     } else {
@@ -615,7 +574,7 @@ on_lost(struct agent *a)
     l->ranges = NULL;
     l->is_in_run = l->is_sent = l->has_sum = false;
     buf_clear(&l->held);
-    l->first_ns = 0;
+    l->times.first_ns = 0;
     shm_release(&l->in.shm);
     if (l->has_call && a->stage == AGENT_WAITING)
         send_call(l);

@@ -169,8 +169,8 @@ packet_in_tell(const void *bytes, size_t n, struct buf *to, struct err *err)
 }
 
 int
-packet_in_collect(struct msg_collect *m, uint32_t n_tensors, const void *bytes,
-                  size_t n, struct err *err)
+packet_in_collect(struct msg_collect *m, int64_t *ahead_ns, uint32_t n_tensors,
+                  const void *bytes, size_t n, struct err *err)
 {
     struct packet_collect p;
     struct packet_arrays in = packet_read(&p, sizeof p, bytes, n);
@@ -196,5 +196,6 @@ packet_in_collect(struct msg_collect *m, uint32_t n_tensors, const void *bytes,
                               .n_tensors = n_tensors,
                               .present = (const uint8_t *)in.bytes};
     memcpy(m->what, p.what, sizeof m->what);
+    *ahead_ns = p.ahead_ns;
     return 0;
 }

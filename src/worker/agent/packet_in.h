@@ -34,7 +34,8 @@ int packet_in_tell(const void *bytes, size_t n, struct buf *to,
 
 struct msg_collect;
 /* Leaves `present` in the packet; a short note follows it there. */
-int packet_in_collect(struct msg_collect *m, uint32_t n_tensors,
-                      const void *bytes, size_t n, struct err *err);
+int packet_in_collect(struct msg_collect *m, int64_t *ahead_ns,
+                      uint32_t n_tensors, const void *bytes, size_t n,
+                      struct err *err);
 
 #endif

@@ -1,0 +1,8 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "client-1.3.h"
+#include "packet-1.3.h"
+
+#include "layout.h"
+
+#define CLIENT_ADDED_1_3 client_added_1_3
+#include "client_added_1_3.inc"
