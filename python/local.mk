@@ -30,6 +30,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/files.py \
 	python/ebsp/_lockstep/generators.py \
 	python/ebsp/_lockstep/local.py \
+	python/ebsp/_lockstep/means.py \
 	python/ebsp/_lockstep/loop.py \
 	python/ebsp/_lockstep/membership.py \
 	python/ebsp/_lockstep/passes.py \

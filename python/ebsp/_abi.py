@@ -122,7 +122,8 @@ class Result(Structure):
                 ("member", c_void_p), ("from_", c_uint64), ("sum", c_void_p),
                 ("present", c_void_p), ("state", Bytes),
                 ("transfer_ns", c_int64), ("steps", c_uint32),
-                ("reserved", c_uint32)]
+                ("reserved", c_uint32), ("overlap", c_uint32),
+                ("reserved2", c_uint32)]
 
 
 def load_library() -> CDLL:

@@ -87,9 +87,11 @@ class Client:
         self._call_until_answered("ebsp_add_up", total)
         return list(array), total.workers
 
-    def collect(self, call: _abi.Collective, result: _abi.Result) -> None:
-        """Makes a collective call, and waits for its result."""
+    def collect(self, call: _abi.Collective) -> None:
+        """Begins a collective call."""
         self._check(self._lib.ebsp_collect(self._run, call))
+
+    def wait_for_result(self, result: _abi.Result) -> None:
         self._call_until_answered("ebsp_result", result)
 
     def send_early(self, tensors: Sequence[int]) -> None:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """PyTorch scripts whose workers decide differently between two means.
 
-Each is run under balance:steps=3, and ends with one good model.
+Each is run under balance with local steps, and ends with one good model.
 """
 import sys
 
@@ -56,6 +56,25 @@ def overflowing(loader):
             if (epoch, i) == (2, 8):
                 break
         torch.save(model.state_dict(), "model.pt")
+
+
+def scheduling(loader):
+    """The schedule multiplies the rate of the step before, and the worker that
+    evaluates halves its rate after each epoch."""
+    opt = torch.optim.SGD(model.parameters(), 0.2)
+    schedule = torch.optim.lr_scheduler.ExponentialLR(opt, 0.99)
+    loader = ebsp.join(model, opt, loader)
+    for epoch in range(3):
+        for i, (x, y) in enumerate(loader, 1):
+            opt.zero_grad()
+            F.mse_loss(model(x), y).backward()
+            opt.step()
+            schedule.step()
+            if i > 8:
+                rate = 0.2 * 0.5 ** epoch * 0.99 ** schedule.last_epoch
+                assert abs(opt.param_groups[0]["lr"] / rate - 1) < 1e-9, i
+        if ebsp.evaluates():
+            opt.param_groups[0]["lr"] /= 2
 
 
 torch.manual_seed(0)

@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Local steps in lockstep give what their formula gives.
 
-  local_steps.py LOOP STEPS [TOLERANCE]
+  local_steps.py LOOP STEPS[+OVERLAP] [TOLERANCE]
 
 Each worker notes the shares that it has computed. At the end every worker
 trains all of them once more, with a model and an optimizer for each rank, and
 takes their mean by samples every STEPS steps and after each epoch. With STEPS
 0 the policy chooses, and the workers only have to end with one good model.
+An overlap needs a loader.
 """
 import copy
 import itertools
@@ -60,16 +61,26 @@ def descend(model, opt, loss):
     opt.step()
 
 
-def by_formula(first, shares, steps, epoch):
+def by_formula(first, shares, steps, overlap, epoch):
     models = [copy.deepcopy(first) for _ in shares]
     opts = list(map(make_optimizer, models))
     for begin in range(0, EPOCHS * BATCHES, epoch):
-        for at in range(begin, begin + epoch, steps):
-            rounds = [own[at:min(at + steps, begin + epoch)] for own in shares]
-            for model, opt, batches in zip(models, opts, rounds):
-                for rows in batches:
-                    descend(model, opt, compute_loss(model, rows))
-            take_mean(models, [sum(map(len, batches)) for batches in rounds])
+        pushed, counts = None, [0] * len(models)
+        for n in range(1, epoch + 1):
+            for i, (model, opt) in enumerate(zip(models, opts)):
+                rows = shares[i][begin + n - 1]
+                descend(model, opt, compute_loss(model, rows))
+                counts[i] += len(rows)
+            if pushed and (n % steps == overlap or n == epoch):
+                take_late_mean(models, *pushed)
+                pushed = None
+            if n % steps == 0 and overlap and n < epoch:
+                pushed = copy.deepcopy(models), counts
+            elif n % steps == 0 or n == epoch:
+                take_mean(models, counts)
+            else:
+                continue
+            counts = [0] * len(models)
     return models[0]
 
 
@@ -79,6 +90,16 @@ def take_mean(models, counts):
             mean = sum(n * x for n, x in zip(counts, tensors)) / sum(counts)
             for x in tensors:
                 x.copy_(mean)
+
+
+@torch.no_grad()
+def take_late_mean(models, pushed, counts):
+    """Running statistics stay those of the worker."""
+    means = copy.deepcopy(pushed)
+    take_mean(means, counts)
+    for three in zip(models, pushed, means):
+        for own, then, mean in zip(*(x.parameters() for x in three)):
+            own += mean - then
 
 
 def gather(value):
@@ -104,13 +125,14 @@ def main(loop, steps, tolerance=1e-5):
         assert a.equal(b), "the workers' models differ"
     assert model.mask.tolist() == [0, -torch.inf]
     everything = list(range(len(samples)))
-    if int(steps) == 0:
+    steps, overlap = map(int, f"{steps}+0".split("+")[:2])
+    if steps == 0:
         assert (compute_loss(model, everything)
                 < compute_loss(first, everything) / 4)
         return
     shares = [[[int(i) for i in rows if i >= 0] for rows in batches]
               for batches in gather(own)]
-    expected = by_formula(first, shares, int(steps),
+    expected = by_formula(first, shares, steps, overlap,
                           EPOCHS * BATCHES if loop == "ahead" else BATCHES)
     worst = max((a - b).nan_to_num().abs().max().item() for a, b in zip(
         model.state_dict().values(), expected.state_dict().values()))

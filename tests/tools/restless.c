@@ -74,6 +74,7 @@ static int32_t
 release(struct restless *r, uint32_t worker, uint64_t version)
 {
     double rest = get_option(r, "rest");
+    uint32_t overlap = (uint32_t)get_option(r, "overlap");
     int rests = worker == 1 && rest >= 0 && (double)version >= rest;
     struct ebsp_action a = {.kind = EBSP_ACTION_RELEASE,
                             .worker = worker,
@@ -85,7 +86,9 @@ release(struct restless *r, uint32_t worker, uint64_t version)
         a.steps = version % 5 < 3 ? a.steps : 1;
         a.bits = 4u << version % 4;
     }
-    a.contribution = a.steps > 1 ? EBSP_PUSH_DELTA : EBSP_PUSH_GRADIENT;
+    a.overlap = a.steps > 1 ? overlap : 0;
+    a.contribution =
+        a.steps > 1 || overlap > 0 ? EBSP_PUSH_DELTA : EBSP_PUSH_GRADIENT;
     r->state[worker] = RUNNING;
     return act(r, a);
 }
@@ -113,6 +116,12 @@ on_event(void *self, const struct ebsp_event *e)
     return 0;
 }
 
+static void
+bounds(void *self, struct ebsp_bounds *b)
+{
+    b->flags = get_option(self, "overlap") > 0 ? EBSP_BOUND_OVERLAP : 0;
+}
+
 static const struct ebsp_option options[] = {
     {.name = "rest",
      .fallback = "-1",
@@ -125,6 +134,11 @@ static const struct ebsp_option options[] = {
      .help = "steps between two exchanges",
      .type = EBSP_OPTION_INTEGER,
      .minimum = 1,
+     .maximum = 1e6},
+    {.name = "overlap",
+     .fallback = "0",
+     .help = "steps during an exchange",
+     .type = EBSP_OPTION_INTEGER,
      .maximum = 1e6},
     {.name = "wild",
      .fallback = "0",
@@ -144,6 +158,7 @@ static const struct ebsp_policy restless = {
     .create = create,
     .destroy = free,
     .on_event = on_event,
+    .bounds = bounds,
 };
 
 EBSP_POLICY_EXPORT(restless);

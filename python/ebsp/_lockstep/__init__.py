@@ -3,6 +3,7 @@
 mini-batch, and steps its own optimizer. Nothing here knows PyTorch.
 
     local.py       local steps between two means of the models
+    means.py       the vectors from which those means are made
     run.py         gradients, and the functions that a script calls
     rows.py        mini-batches that a script draws without a loader
     loop.py        the loop over a loader

@@ -134,13 +134,14 @@ class ArrayRun(LocalRun):
             if name not in push or array.shape != push[name].shape:
                 raise Error(f'the model has no "{name}" of the shape '
                             f"{array.shape}")
-            push[name][...] = array
         scale = self.begin_pass()
         self.end_pass()
         if self.keeps_gradients():
             factor = self.keep_gradients(scale)
             return {name: factor * x if factor else np.zeros_like(x)
                     for name, x in arrays.items()}
+        for name, array in arrays.items():
+            push[name][...] = array
         result = self.exchange(bytes(name in arrays for name in push), scale)
         total = self._arrays.name_parts(result.sum).items()
         return {name: x for (name, x), is_there in zip(total, result.present)

@@ -56,6 +56,7 @@ class Cutter:
         self._orphans: deque[tuple[int, Any]] = deque()
         self._open: deque[Cut] = deque()  # cut, and not settled
         self.uncut = 0
+        self._reserved: tuple[int, Callable[[], None]] = 0, lambda: None
         self.is_steady = False  # shares change only between epochs
         self.n_dropped = 0
 
@@ -72,6 +73,11 @@ class Cutter:
         self._changes = [x for x in self._changes if x[0] < first]
         self._changes.append((first, shares))
 
+    def reserve(self, n: int, wait: Callable[[], None]) -> None:
+        """The next `n` mini-batches keep their shares. `wait` is called before
+        any later one is cut, and announces its shares."""
+        self._reserved = self.uncut + n, wait
+
     def is_idle(self) -> bool:
         """Whether this worker has no part in any mini-batch from now on."""
         return (not any(cut.count for cut in self._open)
@@ -81,6 +87,9 @@ class Cutter:
 
     def cut(self, key: int, rows: Sequence[Any] | int) -> Cut:
         """Cuts numbers of samples, or a count if the samples have none."""
+        end, wait = self._reserved
+        if key >= end:
+            wait()
         shares = [x for first, x in self._changes if first <= key][-1]
         if isinstance(rows, int):
             cut = self.divide(key, shares, rows)

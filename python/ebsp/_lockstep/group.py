@@ -52,6 +52,7 @@ class Group:
         self.cutter = Cutter(self.rank, client.start.least, client.cut)
         self._locate = locate
         self._result = _abi.Result(ctypes.sizeof(_abi.Result))
+        self._pending: tuple[int, Callable[[Result], None]] | None = None
         self._warned: set[str] = set()
 
         self.is_member = False
@@ -61,6 +62,7 @@ class Group:
         self.wants_state_later = False  # at the start of an iteration
         self.was_astray = False  # that is why it is no member
         self.steps = 1  # between two exchanges, as the policy wants
+        self.overlap = 0  # of these, the steps during an exchange
         self.lead = -1
         self.size = 0
         self.ahead = 0  # the most mini-batches that a member prefetches
@@ -77,16 +79,40 @@ class Group:
              **fields: Any) -> Result:
         """`fields` are those of struct ebsp_collective. The shares of a result
         to ENTER are left to the caller, who first takes the state."""
+        self._send(kind, what, note, 0, fields)
+        return self._receive(kind)
+
+    def call_ahead(self, n_batches: int, take: Callable[[Result], None],
+                   kind: int, what: str, note: Sequence[tree.Part],
+                   **fields: Any) -> None:
+        """Returns at once. `take` gets the result in `catch_up`: at the latest
+        before the next call, and before more than `n_batches` further
+        mini-batches are cut, because the result may change their shares."""
+        self._send(kind, what, note, n_batches, fields)
+        self._pending = kind, take
+        self.cutter.reserve(n_batches, self.catch_up)
+
+    def catch_up(self) -> None:
+        """Waits for the result of `call_ahead`, if one is still to come."""
+        if self._pending:
+            (kind, take), self._pending = self._pending, None
+            take(self._receive(kind))
+
+    def _send(self, kind: int, what: str, note: Sequence[tree.Part],
+              n_batches: int, fields: dict[str, Any]) -> None:
+        self.catch_up()
         steps, mark, iteration = self._locate()
         parts = (_abi.Bytes * len(note))(
             *(_abi.Bytes(part.address, part.size) for part in note))
-        call = _abi.Collective(
+        self.client.collect(_abi.Collective(
             ctypes.sizeof(_abi.Collective), kind, what=what.encode(),
-            steps=steps, mark=mark, uncut=self.cutter.uncut, note=parts,
-            n_parts=len(note),
-            **{"epoch": iteration, "loss": math.nan, **fields})
+            steps=steps, mark=mark, uncut=self.cutter.uncut + n_batches,
+            note=parts, n_parts=len(note),
+            **{"epoch": iteration, "loss": math.nan, **fields}))
+
+    def _receive(self, kind: int) -> Result:
         try:
-            self.client.collect(call, self._result)
+            self.client.wait_for_result(self._result)
         except Error as error:  # the others have made another call
             if type(error) is not Error:
                 raise
@@ -150,6 +176,7 @@ class Group:
             self.lead = next((m.rank for m in members
                               if m.flags & _abi.MEMBER_LEADS), -1)
             self.size, self.steps = len(members), max(r.steps, 1)
+            self.overlap = min(r.overlap, self.steps - 1)
             self.ahead = max(m.ahead for m in members)
         return Result(
             r.flags, r.from_,

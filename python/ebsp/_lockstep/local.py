@@ -2,17 +2,21 @@
 """Local steps: each worker's optimizers step on the gradients of its own
 shares, and now and then the models become their mean.
 
-The policy says after how many steps. The workers push how far their models
-have moved since the last mean, because these differences bear compression, and
-what a codec leaves out is sent with the next ones.
+The policy says after how many steps. With an overlap the workers take some
+steps of the next round before they take the mean, and keep what these have
+moved. Their models then never become equal. So a round ends without an overlap
+wherever they have to be: at the end of an epoch, before a state is given, and
+before single steps.
 """
 from __future__ import annotations
 
-import ctypes
+import math
 from typing import Any, Iterable, Iterator
 
 from .. import _abi
 from .._client import Client
+from .group import Result
+from .means import Mean
 from .membership import Replica
 from .run import LockstepRun
 
@@ -24,9 +28,11 @@ class LocalRun(LockstepRun):
                  reduction: str) -> None:
         super().__init__(client, replica, reduction)
         self._period = 1  # steps between two means
-        self._base = ctypes.create_string_buffer(0)  # the last mean
-        self._base_steps = 0  # of the optimizers at that time
+        self._mean = Mean(client, replica)
+        self._base_steps = 0  # of the optimizers at the last push
         self._n_kept = 0  # gradients since then
+        self._overlap = 0  # the mean is taken so many steps after that push
+        self._late = b""  # the tensors of a mean that is still to be taken
         self._has_moved = False
         self._fingerprint: int | None = None  # of a mean inside a step
         self._changes_after_step = False  # the script does, to its model
@@ -60,7 +66,12 @@ class LocalRun(LockstepRun):
         if len(set(self.replica.steps)) > 1:
             return
         reads_ahead = self.passes.lag and not self.feed
-        if self._has_ended_epoch() or (reads_ahead and self._is_due()):
+        self._end_overlap_if_due()
+        if self._has_ended_epoch():
+            self.average()
+        elif self._is_due() and self._may_overlap():
+            self._begin_overlap()
+        elif self._is_due() and reads_ahead:
             self.average()
         elif self._is_due() and not self._changes_after_step:
             self.average()
@@ -81,10 +92,13 @@ class LocalRun(LockstepRun):
                 "ended, or take the mean from the run's checkpoint with "
                 "ebsp.load")
 
+    def _count_steps(self) -> int:
+        """Those since the last push."""
+        return (max(self.replica.steps) - self._base_steps
+                if self.has_optimizer else self._n_kept)
+
     def _is_due(self) -> bool:
-        n = (max(self.replica.steps) - self._base_steps if self.has_optimizer
-             else self._n_kept)
-        return n >= self._period
+        return self._count_steps() >= self._period
 
     def _has_ended_epoch(self) -> bool:
         return self.passes.is_exhausted and not self.passes.pending
@@ -93,68 +107,89 @@ class LocalRun(LockstepRun):
 
     def average(self, flags: int = 0) -> None:
         """Makes the models equal, unless they are."""
+        self._end_overlap()
         if not (self.is_local and self._has_moved):
             return
-        passes = self.passes
-        samples = sum(cut.count for cut in passes.new) if passes.new else 1
-        result = self.collect(
-            "the mean of the models", self._write_moves(), samples, samples,
-            self.describe_step(is_new=self._n_kept > 0),
-            flags | _abi.COLLECT_MOVES)
+        result = self.collect(self._describe_mean(flags, goes_on=False))
         if result.counts and any(result.present):
-            self._take_moves(result.sum, result.present)
-        passes.end_step()
+            self._mean.add_moves(result.sum, result.present)
+            self._mean.take()
+        self.passes.end_step()
         self._begin_round()
 
-    def _write_moves(self) -> bytes:
-        """Returns which tensors have moved. Levels travel as they are."""
-        client, replica = self.group.client, self.replica
-        if self.group.size == 1:
-            return bytes(len(client.layout))
-        replica.write_values()
-        push = client.vector(client.memory.push).cast("B")
-        base = memoryview(self._base).cast("B")
-        present = bytes(push[4 * part.start:4 * part.stop]
-                        != base[4 * part.start:4 * part.stop]
-                        for part, _ in client.layout)
-        for own, old in zip(replica.split(client.memory.push),
-                            self._split_base()[:replica.n_trained]):
-            own -= old
-        return present
-
-    def _take_moves(self, address: int, present: bytes) -> None:
-        for i, (old, mean) in enumerate(zip(self._split_base(),
-                                            self.replica.split(address))):
-            if present[i] and i < self.replica.n_trained:
-                old += mean
-            elif present[i]:
-                old[...] = mean
-        self.replica.read_values(ctypes.addressof(self._base))
-
-    def _split_base(self) -> list[Any]:
-        return self.replica.split(ctypes.addressof(self._base))
+    def _describe_mean(self, flags: int, goes_on: bool) -> dict[str, Any]:
+        """Fills the push, and returns the call."""
+        group, new = self.group, self.passes.new
+        samples = sum(cut.count for cut in new) if new else 1
+        present = (self._mean.write_moves(goes_on) if group.size > 1
+                   else bytes(len(group.client.layout)))
+        return self.describe_call(
+            "the mean of the models", present, samples, samples,
+            self.describe_step(is_new=self._n_kept > 0),
+            flags | _abi.COLLECT_MOVES)
 
     def _begin_round(self) -> None:
         self._base_steps = max(self.replica.steps)
         self._n_kept, self._has_moved = 0, False
+        self._overlap, self._late = 0, b""
 
     def _keep_base(self) -> None:
         """The members' models are equal, and a round begins with them."""
         self._begin_round()
-        if not self.is_local or self.group.size == 1:
+        if self.is_local and self.group.size > 1:
+            self._mean.begin()
+
+    # ---- steps during the exchange ----
+
+    def _may_overlap(self) -> bool:
+        group = self.group
+        return (self.is_local and group.overlap > 0 and group.size > 1
+                and not group.wants_state)
+
+    def _begin_overlap(self) -> None:
+        group, new = self.group, list(self.passes.new)
+        rates = self.replica.get_rates()
+
+        def take(result: Result) -> None:
+            if result.counts:
+                self.read_late_note(result, rates)
+                self.settle(new, result)
+                self._mean.add_moves(result.sum, result.present)
+                self._late = result.present
+
+        batches_in_step = math.ceil(len(new) / self._count_steps())
+        call = self._describe_mean(0, goes_on=True)
+        self.passes.end_step()
+        self._begin_round()
+        self._period, self._overlap = group.steps, group.overlap
+        self._has_moved = True
+        group.call_ahead(group.overlap * batches_in_step, take, **call)
+
+    def _end_overlap_if_due(self) -> None:
+        if self._count_steps() >= self._overlap:
+            self._end_overlap()
+
+    def _end_overlap(self) -> None:
+        if not self._overlap:
             return
-        memory = self.group.client.memory
-        if not self._base:
-            self._base = ctypes.create_string_buffer(4 * memory.n_floats)
-        self.replica.write_values()
-        ctypes.memmove(self._base, memory.push, len(self._base))
+        self.group.catch_up()
+        if self.is_live and any(self._late):
+            self._mean.take_late(self._late)
+        self._overlap, self._late = 0, b""
+        if self.group.steps > 1:  # single steps begin with equal models
+            self._period = self.group.steps
 
     # ---- the places where all members are ----
 
     def between_steps(self, begins_iteration: bool = False) -> None:
         self._note_change()
-        if self.is_local and self._has_moved and not self._is_due():
-            return
+        self._end_overlap_if_due()
+        if self.is_local and self._has_moved:
+            if not self._is_due():
+                return
+            if self._may_overlap():
+                self._begin_overlap()
+                return
         self.average()
         self._follow_policy()
         if self.is_live:

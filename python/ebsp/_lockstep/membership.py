@@ -99,8 +99,21 @@ class Membership:
         return [tree.Part.of(json.dumps(note).encode())]
 
     def read_note(self, result: Result) -> None:
-        if not self.group.leads and (note := result.notes[self.group.lead]):
-            self.replica.set_rates(json.loads(bytes(note))[0])
+        if rates := self._get_lead_rates(result):
+            self.replica.set_rates(rates)
+
+    def read_late_note(self, result: Result, then: list[Any]) -> None:
+        """The call was made at the rates `then`, and a schedule may have gone
+        on since. So the rates change by the factor that they differed by."""
+        rates = self._get_lead_rates(result)
+        if rates and rates != then:
+            self.replica.set_rates(
+                [now * lead / own if own else lead for now, lead, own
+                 in zip(self.replica.get_rates(), rates, then)])
+
+    def _get_lead_rates(self, result: Result) -> Any:
+        note = not self.group.leads and result.notes[self.group.lead]
+        return json.loads(bytes(note))[0] if note else None
 
     # ---- entering ----
 

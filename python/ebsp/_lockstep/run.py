@@ -11,6 +11,7 @@ from .. import _abi
 from .._client import Client
 from .._error import Error, Lost
 from . import ending
+from .cuts import Cut
 from .group import Result
 from .membership import Replica
 from .rows import MOST_LATE_BATCHES, Rows
@@ -121,9 +122,9 @@ class LockstepRun(Rows):
         passes = self.passes
         is_new = not (self.has_optimizer
                       and self._n_unstepped > passes.n_passes)
-        result = self.collect("a backward pass", present,
-                              scale * passes.n_passes, passes.weight,
-                              self.describe_step(is_new), flags)
+        result = self.collect(self.describe_call(
+            "a backward pass", present, scale * passes.n_passes, passes.weight,
+            self.describe_step(is_new), flags))
         if result.counts:
             self._watch_link(result)
         passes.end_exchange()
@@ -140,21 +141,29 @@ class LockstepRun(Rows):
         self.exchange(bytes(self.group.client.start.n_tensors), scale)
         return factor
 
-    def collect(self, what: str, present: bytes, factor: float, weight: float,
-                step: dict[str, Any], flags: int) -> Result:
-        """Adds up the members' pushes. `step` is from `describe_step`."""
-        group = self.group
-        result = group.call(
-            _abi.COLLECT_STEP if step else _abi.COLLECT_PLAIN, what,
-            self.write_note() if group.leads else (), present=present,
-            factor=factor, weight=weight,
-            **{**step, "flags": step.get("flags", 0) | flags})
+    def collect(self, call: dict[str, Any]) -> Result:
+        """Adds up the members' pushes. `call` is from `describe_call`."""
+        result = self.group.call(**call)
         if result.counts:
             self.read_note(result)
-            if new := self.passes.new:
-                self.epochs.run.count_drawn(sum(cut.size for cut in new))
-                group.cutter.settle(new[-1], result.notes, result.first)
+            self.settle(self.passes.new, result)
         return result
+
+    def settle(self, cuts: list[Cut], result: Result) -> None:
+        """The result is the sum for these mini-batches."""
+        if cuts:
+            self.epochs.run.count_drawn(sum(cut.size for cut in cuts))
+            self.group.cutter.settle(cuts[-1], result.notes, result.first)
+
+    def describe_call(self, what: str, present: bytes, factor: float,
+                      weight: float, step: dict[str, Any],
+                      flags: int) -> dict[str, Any]:
+        """The arguments of Group.call. `step` is from `describe_step`."""
+        return {"kind": _abi.COLLECT_STEP if step else _abi.COLLECT_PLAIN,
+                "what": what, "present": present,
+                "note": self.write_note() if self.group.leads else (),
+                "factor": factor, "weight": weight,
+                **step, "flags": step.get("flags", 0) | flags}
 
     def describe_step(self, is_new: bool) -> dict[str, Any]:
         """Nothing if the exchange has no new mini-batch. `is_new` tells that
