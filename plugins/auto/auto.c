@@ -16,6 +16,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* In lockstep version 1.0 never overlaps, and counts the exchange as a part of
+ * the computing. */
+#define AUTO_VERSION "1.1"
+
 #define YOUNG_ROUNDS   5   /* after a worker has joined */
 #define MUCH_FASTER    1.5 /* such a plan needs no patience */
 #define FIRST_PATIENCE 3   /* rounds */
@@ -51,6 +55,7 @@ static const struct ebsp_option options[] = {
         .words = "4|8|16|32",
         .type = EBSP_OPTION_WORD,
     },
+    VERSION_OPTION(AUTO_VERSION, "1.0|1.1"),
 };
 
 static void
@@ -86,6 +91,9 @@ auto_create(const struct ebsp_host *host)
         auto_destroy(c);
         return NULL;
     }
+    c->is_version_1_0 = version_is(host, "1.0");
+    c->b.may_overlap = c->problem.may_overlap =
+        !c->is_version_1_0 && (host->can & EBSP_CAN_OVERLAP);
     c->plan = plan_exact(&c->problem);
     c->batches = 1;
     c->patience = FIRST_PATIENCE;
@@ -119,6 +127,7 @@ tell(struct chooser *c)
     const struct ebsp_value values[] = {
         {"bits", plan->bits},
         {"steps", plan->steps},
+        {"overlap", plan->overlap},
         {"workers", plan->n},
         {"exchange_ms", plan->exchange_ns / 1e6},
     };
@@ -179,6 +188,7 @@ follow_plan(struct chooser *c)
     bool has_choice = !(p->codec_bytes > 0) && p->fewest_bits < PLAN_EXACT_BITS;
 
     c->b.steps = c->plan.steps;
+    c->b.overlap = c->plan.overlap;
     c->b.bits = c->plan.bits < PLAN_EXACT_BITS ? c->plan.bits : 0;
     c->b.fewest_bits = has_choice ? p->fewest_bits : 0;
     c->n_sharing = 0;
@@ -339,7 +349,7 @@ static const struct ebsp_policy policy = {
     .needs = EBSP_CAN_LOCAL_STEPS | EBSP_CAN_BITS,
     .offers = EBSP_OFFERS_SHARES,
     .name = "auto",
-    .version = "1.0",
+    .version = AUTO_VERSION,
     .summary = "balance, with the bits, local steps and machines that the "
                "links allow",
     .options = options,

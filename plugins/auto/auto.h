@@ -34,6 +34,7 @@ struct chooser {
     double least_byte_ns;        /* of the fastest link; 0: there is none */
     uint32_t n_sharing;          /* links in use in this round */
     double batches;              /* in an optimizer step of a program */
+    bool is_version_1_0;
     bool has_had_local_steps;
     bool has_told;
     uint32_t n_young;  /* rounds left in which a change needs no patience */

@@ -95,6 +95,8 @@ add_decision(struct text *t, const struct plan_problem *p,
         add(t, " every %u steps", plan->steps);
     else
         add(t, " at every step");
+    if (plan->overlap > 0)
+        add(t, ", %u of them during the exchange", plan->overlap);
     if (plan->n < p->n) {
         add(t, ", without ");
         add_left_out(t, p, plan);
@@ -116,6 +118,8 @@ add_options(struct text *t, const struct plan_problem *p,
         add(t, "%ssteps=%u", separator, plan->steps);
         separator = ",";
     }
+    if (plan->overlap > 0)
+        add(t, ",overlap=%u", plan->overlap);
     if (*more)
         add(t, "%s%s", separator, more);
     if (plan->n == p->n)

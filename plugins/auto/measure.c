@@ -57,12 +57,19 @@ measure_exchange(struct chooser *c, const struct ebsp_event *e)
         ns / (double)e->bytes / get_expected_byte_ns(c, m);
 }
 
+static int64_t
+get_busy(const struct chooser *c, const struct ebsp_event *e)
+{
+    if (c->is_version_1_0)
+        return e->interval_ns - (e->total > 0 ? 0 : e->transfer_ns);
+    return balance_get_busy(e);
+}
+
 void
 measure_push(struct chooser *c, const struct ebsp_event *e)
 {
     struct measured *m = &c->measured[e->worker];
-    /* In lockstep the interval lacks the exchange already. */
-    int64_t ns = e->interval_ns - (e->total > 0 ? 0 : e->transfer_ns);
+    int64_t ns = get_busy(c, e);
 
     /* A first order also brings the whole model, and may have been left behind
      * by its round. */

@@ -14,6 +14,10 @@
 #define APART      0.5
 #define HALF_APART 12.0
 
+/* An overlap takes at most this share of a round, because a mean that comes a
+ * whole round late can be worse than none. */
+#define MOST_OVERLAP 0.5
+
 /* Each width with its bytes for a number, scales included, and the steps that
  * it needs with error feedback. */
 static const struct width {
@@ -128,14 +132,19 @@ plan_predict(const struct plan_problem *p, struct plan plan)
     uint32_t k = plan_count_links(p, &plan);
     double ns = get_common_time(p, &plan, k);
     double apart = pow(count_equals(p, &plan, k, ns), APART) - 1;
-    double local = plan.steps - 1;
+    /* An overlap adds to the age of the last mean at every step.  Without one
+     * that age is half of the steps on average. */
+    double local = plan.steps - 1 + 2.0 * plan.overlap;
 
     plan.exchange_ns = 0;
     for (uint32_t i = 0; i < plan.n; i++)
         plan.exchange_ns =
             fmax(plan.exchange_ns,
                  plan_get_exchange(p, &p->machine[i].link, plan.bits, k));
-    plan.step_ns = ns + (p->is_lockstep ? plan.exchange_ns / plan.steps : 0);
+    plan.step_ns = ns;
+    if (p->is_lockstep)
+        plan.step_ns +=
+            fmax(0, plan.exchange_ns - plan.overlap * ns) / plan.steps;
     plan.more_steps = get_width(plan.bits)->more_steps *
                       (1 + apart * local / (local + HALF_APART));
     return plan;
@@ -148,6 +157,8 @@ plan_is_more_exact(const struct plan *a, const struct plan *b)
 {
     if (a->steps != b->steps)
         return a->steps < b->steps;
+    if (a->overlap != b->overlap)
+        return a->overlap < b->overlap;
     return a->bits != b->bits ? a->bits > b->bits : a->n > b->n;
 }
 
@@ -207,16 +218,39 @@ advance(const struct plan_problem *p, uint32_t fewest, struct plan *plan)
     return true;
 }
 
+/* Predicts a plan that has no overlap, and gives it one if that is faster.  The
+ * best one hides the exchange, to the nearest step below or above. */
+static struct plan
+fit_overlap(const struct plan_problem *p, struct plan plan)
+{
+    struct plan best = plan_predict(p, plan);
+    double whole;
+
+    if (!p->is_lockstep || !p->may_overlap)
+        return best;
+    whole = best.exchange_ns /
+            get_common_time(p, &plan, plan_count_links(p, &plan));
+    for (int above = 0; above < 2; above++) {
+        plan.overlap = (uint32_t)fmin(floor(whole) + above,
+                                      floor(plan.steps * MOST_OVERLAP));
+        plan = plan_predict(p, plan);
+        if (plan_get_time(&plan) < plan_get_time(&best))
+            best = plan;
+    }
+    return best;
+}
+
 /* Returns the first plan that takes at most limit_ns, or else the fastest. */
 static struct plan
 search(const struct plan_problem *p, uint32_t fewest, double limit_ns)
 {
-    struct plan plan = plan_predict(p, plan_exact(p)), best = plan;
+    struct plan plan = plan_exact(p), best = plan_predict(p, plan);
 
     while (plan_get_time(&best) > limit_ns && advance(p, fewest, &plan)) {
-        plan = plan_predict(p, plan);
-        if (plan_get_time(&plan) < plan_get_time(&best))
-            best = plan;
+        struct plan next = fit_overlap(p, plan);
+
+        if (plan_get_time(&next) < plan_get_time(&best))
+            best = next;
     }
     return best;
 }

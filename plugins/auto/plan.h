@@ -5,8 +5,8 @@
  *
  * The time until a loss is reached is the time of a step times the steps that
  * are needed.  A step has the same samples under every plan.  Fewer bits, local
- * steps and fewer machines shorten its exchange, and the first two cost some
- * more steps. */
+ * steps and fewer machines shorten its exchange, and an overlap hides it.  All
+ * but fewer machines cost some more steps. */
 #ifndef EBSP_AUTO_PLAN_H
 #define EBSP_AUTO_PLAN_H
 
@@ -43,16 +43,18 @@ struct plan_problem {
     /* True: all machines wait for the slowest link.  Else a smaller share can
      * make up for a slow link. */
     bool is_lockstep;
+    bool may_overlap; /* in lockstep, steps may go on during an exchange */
     uint32_t fewest_bits, most_steps;
     double gain; /* exactness is kept where it costs less than this share */
 };
 
 struct plan {
-    uint32_t bits;  /* PLAN_EXACT_BITS with the user's codecs, too */
-    uint32_t steps; /* between two exchanges */
-    uint32_t n;     /* the first so many machines take part */
+    uint32_t bits;    /* PLAN_EXACT_BITS with the user's codecs, too */
+    uint32_t steps;   /* between two exchanges */
+    uint32_t overlap; /* steps that are taken during an exchange */
+    uint32_t n;       /* the first so many machines take part */
     /* plan_predict fills the rest. */
-    double step_ns;     /* with its part of the exchange */
+    double step_ns;     /* with its part of the exchange that is not hidden */
     double exchange_ns; /* of the slowest machine */
     double more_steps;  /* times the steps that exact training needs */
 };
@@ -92,8 +94,8 @@ struct plan plan_predict(const struct plan_problem *p, struct plan plan);
 /* Sorts the machines, the most useful first, and returns the most exact plan
  * that is about as fast as the fastest one. */
 struct plan plan_choose(struct plan_problem *p);
-/* Does `a` give up less than `b`?  Local steps weigh most, then bits, then
- * machines that are left out. */
+/* Does `a` give up less than `b`?  Local steps weigh most, then their overlap,
+ * then bits, then machines that are left out. */
 bool plan_is_more_exact(const struct plan *a, const struct plan *b);
 
 /* Says in words what the plan does and why, and with which options `balance`

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The policy balance: the rounds of rounds.c, with the steps and bits that its
- * options say. */
+/* The policy balance: the rounds of rounds.c, with the steps, overlap and bits
+ * that its options say. */
 #include "balance/balance.h"
 
 #include "balance/options.h"
@@ -20,28 +20,41 @@ balance_destroy(void *self)
     free(self);
 }
 
+/* Reads the options.  Returns why they do not go together, or NULL if they do.
+ */
+static const char *
+configure(struct balance *b, const struct ebsp_host *host)
+{
+    b->steps = (uint32_t)host->option_number(host->ctx, "steps");
+    b->bits = (uint32_t)strtoul(host->option_text(host->ctx, "bits"), NULL, 10);
+    b->overlap = (uint32_t)host->option_number(host->ctx, "overlap");
+    b->may_overlap = b->overlap > 0;
+    b->is_version_1_0 = version_is(host, "1.0");
+    b->tries_again = !b->is_version_1_0 && !version_is(host, "1.1");
+    b->rests_early = !b->tries_again || version_is(host, "1.2");
+    if (b->bits != 0 && !(host->can & EBSP_CAN_BITS))
+        return "bits does not go with --ddp, where PyTorch carries the "
+               "gradients";
+    if (b->overlap >= b->steps)
+        return "overlap needs more steps than itself";
+    if (b->may_overlap && !(host->can & EBSP_CAN_OVERLAP))
+        return "overlap does not go with --ddp, nor with the parameter servers "
+               "of a job";
+    return NULL;
+}
+
 static void *
 balance_create(const struct ebsp_host *host)
 {
     struct balance *b = malloc(sizeof *b);
+    const char *why =
+        b && balance_init(b, host) == 0 ? configure(b, host) : "out of memory";
 
-    if (!b || balance_init(b, host) != 0) {
-        host->fail(host->ctx, "out of memory");
-        balance_destroy(b);
-        return NULL;
-    }
-    b->steps = (uint32_t)host->option_number(host->ctx, "steps");
-    b->bits = (uint32_t)strtoul(host->option_text(host->ctx, "bits"), NULL, 10);
-    if (b->bits != 0 && !(host->can & EBSP_CAN_BITS)) {
-        host->fail(host->ctx, "bits does not go with --ddp, where PyTorch "
-                              "carries the gradients");
-        balance_destroy(b);
-        return NULL;
-    }
-    b->is_version_1_0 = version_is(host, "1.0");
-    b->tries_again = !b->is_version_1_0 && !version_is(host, "1.1");
-    b->rests_early = !b->tries_again || version_is(host, "1.2");
-    return b;
+    if (!why)
+        return b;
+    host->fail(host->ctx, why);
+    balance_destroy(b);
+    return NULL;
 }
 
 static int32_t
@@ -64,6 +77,13 @@ static const struct ebsp_option options[] = {
         .type = EBSP_OPTION_INTEGER,
         .minimum = 1,
         .maximum = STEPS_PER_ORDER,
+    },
+    {
+        .name = "overlap",
+        .fallback = "0",
+        .help = "steps of the next round that are taken during the exchange",
+        .type = EBSP_OPTION_INTEGER,
+        .maximum = STEPS_PER_ORDER - 1,
     },
     {
         .name = "bits",

@@ -30,6 +30,7 @@ struct worker {
     uint32_t pause; /* the length of its last rest */
     int is_recovering; /* its last try was much faster than expected */
     int is_barred;     /* see balance_bar */
+    int is_ahead;      /* its last order had an overlap */
     struct {
         uint32_t least, most; /* the limits of its share */
         uint32_t proven;      /* the largest share that it has computed */
@@ -50,6 +51,8 @@ struct balance {
     int rests_early;      /* in lockstep, however little time it has wasted */
     double gain;          /* sizes change to save this fraction of the time */
     uint32_t steps;       /* of each worker in a round */
+    uint32_t overlap;     /* as in a RELEASE */
+    int may_overlap;      /* that can ever be above 0 */
     uint32_t bits;        /* as in a RELEASE */
     uint32_t fewest_bits; /* likewise, for the tries of barred workers */
 
@@ -70,8 +73,8 @@ struct balance {
 int balance_init(struct balance *b, const struct ebsp_host *host);
 void balance_release(struct balance *b);
 int32_t balance_take_event(struct balance *b, const struct ebsp_event *e);
-/* Applies the pushes of the round, and begins the next one with b->steps and
- * b->bits. */
+/* Applies the pushes of the round, and begins the next one with b->steps,
+ * b->overlap and b->bits. */
 int32_t balance_end_round(struct balance *b);
 /* The round no longer waits for a running worker, and its push will be dropped.
  * This cannot be done in lockstep. */
@@ -88,6 +91,25 @@ balance_is_round_over(const struct balance *b, const struct ebsp_event *e)
 {
     return e->kind >= EBSP_EVENT_START && e->kind <= EBSP_EVENT_LEAVE &&
            b->is_started && b->n_running == 0;
+}
+
+/* The time of a push without its exchange.  The interval lacks the steps that
+ * an overlap has taken before the order. */
+static inline int64_t
+balance_get_busy(const struct ebsp_event *e)
+{
+    int64_t ns = e->interval_ns - e->transfer_ns;
+
+    return ns > e->compute_ns ? ns : e->compute_ns;
+}
+
+/* The time of one step of a push that the shares have to make equal.  A smaller
+ * share makes up for a slow link, unless an overlap does. */
+static inline int64_t
+balance_get_step(const struct balance *b, const struct ebsp_event *e)
+{
+    return (b->overlap > 0 ? balance_get_busy(e) : e->interval_ns) /
+           (int64_t)e->steps;
 }
 
 /* share.c: chooses the sizes of the next round, for the workers that wait. */

@@ -26,7 +26,7 @@ lockstep_observe(struct balance *b, const struct ebsp_event *e)
     if (is_timed || b->total == 0)
         b->total = e->total;
     if (is_timed)
-        cost_observe(&w->cost, samples, e->interval_ns / (int64_t)e->steps);
+        cost_observe(&w->cost, samples, balance_get_step(b, e));
     w->lockstep.least = e->least > b->smallest ? e->least : b->smallest;
     w->lockstep.most =
         b->most && (!e->most || b->most < e->most) ? b->most : e->most;

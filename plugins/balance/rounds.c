@@ -78,17 +78,20 @@ release(struct balance *b, uint32_t i, enum state state)
     struct worker *w = &b->workers[i];
     int is_cheap = state == TRYING && w->is_barred;
     uint32_t steps = is_cheap ? 1 : b->steps;
+    int is_local = steps > 1 || w->is_ahead;
     struct ebsp_action a = {
         .struct_size = sizeof a,
         .kind = EBSP_ACTION_RELEASE,
         .worker = i,
         .flags = (w->lockstep.rests ? EBSP_RELEASE_REST : 0) |
-                 (steps > 1 ? EBSP_RELEASE_SCALED : 0),
+                 (is_local ? EBSP_RELEASE_SCALED : 0),
         .steps = steps,
-        .contribution = steps > 1 ? EBSP_PUSH_DELTA : EBSP_PUSH_GRADIENT,
+        .contribution = is_local ? EBSP_PUSH_DELTA : EBSP_PUSH_GRADIENT,
         .batch = w->order,
-        .bits = is_cheap ? b->fewest_bits : b->bits};
+        .bits = is_cheap ? b->fewest_bits : b->bits,
+        .overlap = state == RUNNING ? b->overlap : 0};
 
+    w->is_ahead = a.overlap > 0;
     w->state = state;
     b->n_running += state == RUNNING;
     return b->host->act(b->host->ctx, &a);
@@ -173,7 +176,7 @@ observe(struct balance *b, const struct ebsp_event *e)
 {
     struct worker *w = &b->workers[e->worker];
     uint64_t samples = e->samples / e->steps; /* of one step */
-    int64_t ns = e->interval_ns / (int64_t)e->steps;
+    int64_t ns = balance_get_step(b, e);
 
     w->is_recovering =
         b->tries_again && w->state == TRYING && is_much_faster(w, samples, ns);
@@ -258,7 +261,8 @@ balance_bounds(void *self, struct ebsp_bounds *bounds)
 {
     const struct balance *b = self;
 
-    bounds->flags = EBSP_BOUND_STALENESS;
+    bounds->flags =
+        EBSP_BOUND_STALENESS | (b->may_overlap ? EBSP_BOUND_OVERLAP : 0);
     bounds->max_staleness = 0;
     if (b->leaves_out)
         return;

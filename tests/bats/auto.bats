@@ -33,6 +33,15 @@ replays() {
     near "$scaled" "$(virtual test_loss local:steps=4 --set optimizer.lr=0.008)"
 }
 
+@test "balance: an overlap is that of local, and loses no sample" {
+    close balance:steps=4,overlap=2 local:steps=4,overlap=2
+    printf '%s\n' 'worker:0 computing 3 kill' >schedule
+    expect 0 chaos j.json -r run --schedule schedule --pace 1 --slow 1:200 \
+        --slow 2:2 -p balance:steps=4,overlap=2
+    json_true run/summary.json '.samples == 1920'
+    replays
+}
+
 @test "balance: shares fit with local steps, too" {
     speeds='all:10;0:30'
     jq -en "$(virtual seconds balance:steps=2) < 0.7 * $(virtual seconds local:steps=2)"

@@ -61,6 +61,15 @@ counts() {
     json_true run/summary.json '.workers_lost == 1 and .samples == 360'
 }
 
+@test "a worker is lost during an overlap, and comes back equal" {
+    order die 1 4
+    order await 0 15
+    trains 0 -n 2 -p "$EBSP_BUILDDIR/tests/tools/restless.so:steps=3,overlap=2"
+    cmp <(cut -d' ' -f-49 model) <(cut -d' ' -f-49 model-1)
+    json_true run/summary.json '.workers_lost == 1'
+    counts 360 0
+}
+
 @test "a newcomer that steps at other times waits for the next epoch" {
     order die 1 1
     order await 0 1

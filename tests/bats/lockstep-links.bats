@@ -28,6 +28,21 @@ most_bytes() {
     [ "$(most_bytes 1)" -lt $((3602 * 8 / 2)) ]
 }
 
+@test "steps during the exchange follow their formula, and hide it" {
+    needs torch
+    passes 3 "local_steps.py with_loader 3+2" -p "$restless:steps=3,overlap=2" \
+        --net 1:delay=20
+    jq -en '[inputs | select(.event == "push" and .rank == 1) | .push_hidden]
+        | max > 0.0001' run/events.jsonl
+    expect 0 replay run --policy "$restless:steps=3,overlap=2"
+    expect 0 chaos --check run
+}
+
+@test "an overlap keeps the schedule, and passes on the rate of the lead" {
+    needs torch
+    passes 2 "local_habits.py scheduling" -p balance:steps=4,overlap=3
+}
+
 @test "the mean ends a step, unless the script then changes its model" {
     passes 2 local_arrays.py -p "$restless:steps=3"
     passes 2 "local_arrays.py changed" -p "$restless:steps=3"
@@ -50,6 +65,8 @@ most_bytes() {
     needs torch
     passes 2 "local_steps.py with_loader 0" -p "$restless:steps=2,wild=1" \
         --net 1:delay=1
+    passes 2 "local_steps.py with_loader 0" \
+        -p "$restless:steps=2,overlap=1,wild=1"
 }
 
 # bats test_tags=slow
@@ -102,6 +119,10 @@ most_bytes() {
     done
     expect 7 run --dry-run --ddp -p balance:bits=4 -- true
     stderr_has "bits does not go with --ddp"
+    expect 7 run --dry-run --ddp -p balance:steps=2,overlap=1 -- true
+    stderr_has "overlap does not go with --ddp"
+    expect 7 run --dry-run -p balance:steps=2,overlap=2 -- true
+    stderr_has "overlap needs more steps than itself"
     for key in optimizer.clip_norm optimizer.clip_value outer.momentum; do
         expect 3 run --dry-run -p balance:steps=2 --set "$key=0.5" -- true
         stderr_has "no effect in lockstep"

@@ -72,6 +72,8 @@ near() {
         passes 2 "lockstep.py $case" -p "$restless" --servers 2
     done
     passes 3 "local_steps.py with_loader 3" -p "$restless:steps=3" --servers 2
+    passes 3 "local_steps.py with_loader 3+1" --servers 2 \
+        -p "$restless:steps=3,overlap=1"
     passes 2 "local_steps.py with_loader 0" -p "$restless:steps=2,wild=1" \
         --servers 2
 }

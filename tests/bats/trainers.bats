@@ -42,13 +42,16 @@ equals_alone() {
 
 # bats test_tags=slow
 @test "after local steps the trainers evaluate and save the workers' mean" {
-    local trainer
+    local trainer overlap
     need_newest_python
     for trainer in hugging_face accelerate lightning; do
-        rm -rf shared-*
-        passes 2 "trainers.py $trainer local" -p balance:steps=2
-        stderr_has "not that of the script alone"
-        cmp model-0 model-1
+        for overlap in 0 1; do
+            rm -rf shared-*
+            passes 2 "trainers.py $trainer local" \
+                -p "balance:steps=2,overlap=$overlap"
+            stderr_has "not that of the script alone"
+            cmp model-0 model-1
+        done
     done
 }
 

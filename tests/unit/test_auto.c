@@ -51,6 +51,8 @@ on_release(void *ctx, uint32_t i, const struct policy_host_release *how,
                      : s->codec_bytes ? s->codec_bytes
                                       : 2 * VALUES * sizeof(float);
     uint32_t n_links = s->n_pushes > 1 ? s->n_pushes - 1 : N - 1;
+    int64_t ahead_ns =
+        llround(sample_ns * (double)(batch * s->w[i].how.overlap));
     struct policy_host_push *p = &s->w[i].push;
 
     (void)finished, (void)err;
@@ -61,14 +63,14 @@ on_release(void *ctx, uint32_t i, const struct policy_host_release *how,
         .bytes = i > 0 ? bytes : 0};
     p->transfer_ns = llround(n_links * (double)p->bytes / s->rate * 1e9);
     if (s->is_lockstep) {
-        p->away_ns = p->transfer_ns;
         p->share =
             (struct policy_host_share){.total = (uint64_t)N * BATCH,
                                        .least = 1,
                                        .flags = i == 0 ? EBSP_SHARE_LEADS : 0};
     }
     s->w[i].is_running = true;
-    s->w[i].done_ns = s->now_ns + p->compute_ns + p->transfer_ns;
+    s->w[i].done_ns = s->now_ns + p->compute_ns + p->transfer_ns -
+                      (ahead_ns < p->transfer_ns ? ahead_ns : p->transfer_ns);
     s->w[i].how = *how;
     s->hash = s->hash * 31 + i + 7 * batch + 1009 * (uint64_t)how->steps +
               100003 * (uint64_t)how->bits;
@@ -185,11 +187,37 @@ exactness_goes_step_by_step(void)
     ok(r.w[0].how.bits == 4 && r.w[0].how.steps > 1 && !r.w[1].how.rest &&
            r.w[0].how.contribution == EBSP_PUSH_DELTA,
        "then the workers take local steps");
-    s.rate = MBIT;
+    s.rate = MBIT / 10;
     r = run("auto", s);
     ok(r.w[1].how.rest && r.w[2].how.rest && r.w[3].how.rest &&
            !r.w[0].how.rest,
        "and in the end all rest but one");
+}
+
+static void
+scripts_compute_during_the_exchange(void)
+{
+    struct world s = {.rate = 50 * MBIT, .is_lockstep = true};
+    /* Three links move 4 bits for each value in both directions. */
+    double exchange_ns = 3 * VALUES / s.rate * 1e9;
+    struct policy_host_release how = run("auto", s).w[0].how;
+
+    ok(fabs(how.overlap - exchange_ns / (BATCH * 2e6)) <= 1 &&
+           2 * how.overlap <= how.steps,
+       "an overlap lasts about as long as the exchange: %u of %u steps",
+       how.overlap, how.steps);
+    is_int(run("auto:version=1.0", s).w[0].how.overlap, 0,
+           "version 1.0 has none");
+    begin(&s, "auto");
+    play(&s, 50);
+    s.rate = 100000 * MBIT;
+    play(&s, 100);
+    ok(s.w[0].how.steps == 1 && s.w[0].how.overlap == 0 &&
+           s.w[0].how.contribution == EBSP_PUSH_GRADIENT,
+       "it ends when the link recovers");
+    end(&s);
+    is_int(run("auto", (struct world){.rate = 50 * MBIT}).w[0].how.overlap, 0,
+           "a job has none, because its shares make up for links");
 }
 
 static void
@@ -274,6 +302,7 @@ main(void)
 {
     fast_links_change_nothing();
     exactness_goes_step_by_step();
+    scripts_compute_during_the_exchange();
     one_machine_begins_alone();
     limits_hold();
     changes_are_followed();
