@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
+	src/nn/cpu/cache.h \
 	src/nn/cpu/dnn.c src/nn/cpu/dnn.h \
 	src/nn/cpu/dnn_release.h \
 	src/nn/cpu/dnn_v2.c \
@@ -66,7 +67,11 @@ libebsp_a_SOURCES += \
 	src/nn/cpu/wino.c src/nn/cpu/wino.h \
 	src/nn/cpu/wino_avx2.c \
 	src/nn/cpu/wino_avx512.c \
+	src/nn/cpu/wino_by_filters.c \
+	src/nn/cpu/wino_by_tiles.c \
 	src/nn/cpu/wino_kernels.h \
+	src/nn/cpu/wino_order.h \
+	src/nn/cpu/wino_tiles.c src/nn/cpu/wino_tiles.h \
 	src/nn/cpu/lanes.h \
 	src/nn/cpu/simd.c src/nn/cpu/simd.h \
 	src/nn/cpu/simd_attention.h \

@@ -12,6 +12,7 @@
 #include "base/rng.h"
 #include "nn/cpu/par.h"
 #include "nn/cpu/wino.h"
+#include "nn/cpu/wino_order.h"
 #include "tap.h"
 
 #include <math.h>
@@ -153,8 +154,9 @@ error_of(const struct trial *t, enum what what, const float *got, size_t n)
 
 /* ---- the trials ---- */
 
+/* A wide trial has several slices of channels in one of its images. */
 static void
-trial_init(struct trial *t, struct dnn *d, struct rng *r)
+trial_init(struct trial *t, bool is_wide, struct dnn *d, struct rng *r)
 {
     static const enum dnn_order orders[] = {DNN_NHWC, DNN_NCHW8C, DNN_NCHW16C};
     int64_t pad[2];
@@ -164,6 +166,8 @@ trial_init(struct trial *t, struct dnn *d, struct rng *r)
     t->n = 1 + (int)rng_below(r, 3);
     t->c = 8 + (int)rng_below(r, 26);
     t->k = 8 + (int)rng_below(r, 26);
+    if (is_wide)
+        *(rng_below(r, 2) ? &t->c : &t->k) += 50 + (int)rng_below(r, 60);
     t->h = t->taps + (int)rng_below(r, 12);
     t->w = t->taps + (int)rng_below(r, 12);
     for (int i = 0; i < 2; i++)
@@ -213,19 +217,18 @@ run(const struct wino *w, const struct trial *t, bool data,
 {
     float *x = floats(from->bytes / 4, NULL);
     float *y = floats(to->bytes / 4, NULL);
-    float *filters = floats(w->filter_floats, NULL);
     float *scratch = floats(wino_run_floats(w), NULL);
     bool padded;
 
     memset(y, 0xff, to->bytes);
     convert(from, in, x, false);
-    wino_filters(w, t->filter, data, filters);
-    wino_run(w, x, filters, data ? NULL : t->bias, NULL, y, scratch);
+    wino_run(w, x, t->filter,
+             &(struct wino_output){.y = y, .bias = data ? NULL : t->bias},
+             scratch);
     convert(to, out, y, true);
     padded = is_padded(to, y);
     mem_free(x);
     mem_free(y);
-    mem_free(filters);
     mem_free(scratch);
     return padded;
 }
@@ -275,29 +278,43 @@ agrees(const struct trial *t, double worst[4])
     return good;
 }
 
-/* True if any number of threads gives the same bits. */
-static bool
-threads_agree(struct trial *t)
+/* Returns the output, then the gradients of the input and of the filters. */
+static float *
+compute_all(struct trial *t, const struct wino_order *order, int threads,
+            size_t *n)
 {
-    size_t n_out = volume(t, true),
-           n_filter = (size_t)(t->k * t->c * t->taps * t->taps);
-    float *y[2], *df[2], db[64];
-    bool same;
+    const size_t n_out = volume(t, true), n_in = volume(t, false);
+    struct wino d;
+    float *all;
 
-    for (int i = 0; i < 2; i++) {
-        t->wino.threads = 1 + 3 * i;
-        par_set_threads(t->wino.threads);
-        y[i] = floats(n_out, NULL);
-        df[i] = floats(n_filter, NULL);
-        run(&t->wino, t, false, t->src, t->x, t->dst, y[i]);
-        gradients(t, df[i], db);
+    *n = n_out + n_in + (size_t)(t->k * t->c * t->taps * t->taps);
+    all = floats(*n, NULL);
+    par_set_threads(threads);
+    t->wino.threads = threads;
+    wino_init_data(&d, &t->wino);
+    d.run_order = t->wino.run_order = t->wino.grad_order = order;
+    run(&t->wino, t, false, t->src, t->x, t->dst, all);
+    run(&d, t, true, t->dst, t->g, t->src, all + n_out);
+    gradients(t, all + n_out + n_in, NULL);
+    return all;
+}
+
+/* True if any order and any number of threads give the same bits. */
+static bool
+bits_agree(struct trial *t)
+{
+    size_t n;
+    float *first = compute_all(t, &wino_by_tiles, 1, &n);
+    float *other[] = {compute_all(t, &wino_by_tiles, 4, &n),
+                      compute_all(t, &wino_by_filters, 1, &n),
+                      compute_all(t, &wino_by_filters, 4, &n)};
+    bool same = true;
+
+    for (size_t i = 0; i < ARRAY_LEN(other); i++) {
+        same &= !memcmp(first, other[i], n * sizeof *first);
+        mem_free(other[i]);
     }
-    same = !memcmp(y[0], y[1], n_out * sizeof *y[0]) &&
-           !memcmp(df[0], df[1], n_filter * sizeof *df[0]);
-    for (int i = 0; i < 2; i++) {
-        mem_free(y[i]);
-        mem_free(df[i]);
-    }
+    mem_free(first);
     return same;
 }
 
@@ -320,7 +337,7 @@ main(void)
     for (int i = 0; i < 60; i++) {
         struct trial t;
 
-        trial_init(&t, &d, &r);
+        trial_init(&t, i % 6 == 0, &d, &r);
         if (!wino_fits(t.src, t.dst, (int64_t[]){t.taps, t.taps},
                        (int64_t[]){1, 1}, (int64_t[]){1, 1}, 1)) {
             skip("no AVX2 here");
@@ -336,14 +353,14 @@ main(void)
                    i, t.n, t.c, t.k, t.h, t.w, t.taps, t.pad[0], t.pad[1],
                    t.threads, (int)t.order);
         }
-        unlike += !threads_agree(&t);
+        unlike += !bits_agree(&t);
         trial_release(&t);
     }
     ok(bad == 0,
        "60 convolutions and their gradients agree (worst: output %.1e, input "
        "%.1e, filters %.1e, bias %.1e)",
        worst[0], worst[1], worst[2], worst[3]);
-    is_int(unlike, 0, "1 and 4 threads give the same bits");
+    is_int(unlike, 0, "both orders, with 1 and 4 threads, give the same bits");
     dnn_close(&d);
     return done();
 }

@@ -155,6 +155,19 @@ lanes_put(float *p, size_t i, size_t n, lanes v)
         lanes_store_some(p + i, lanes_first(n - i), v);
 }
 
+/* Reads n numbers that are `apart` floats from each other; lanes behind them
+ * are 0.  It is fast if n is a constant. */
+LANES_INLINE lanes
+lanes_gather(const float *p, size_t apart, size_t n)
+{
+    lanes v = {0};
+
+    LANES_UNROLL
+    for (size_t i = 0; i < LANES; i++)
+        v[i] = i < n ? p[i * apart] : 0;
+    return v;
+}
+
 /* The sum of all lanes, added in pairs. */
 LANES_INLINE float
 lanes_total(lanes v)

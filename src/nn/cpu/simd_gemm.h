@@ -4,10 +4,12 @@
  * A block of b is copied into panels of PANEL columns, which stream from the
  * second-level cache while ROWS rows of a stay in the first (after Goto and van
  * de Geijn, "Anatomy of high-performance matrix multiplication", 2008).  A
- * single row of a uses each number of b once, so it reads b in place. */
+ * single row of a uses each number of b once, so it reads b in place.  The
+ * rows of a block are too short for the processor to read ahead by itself. */
 #ifndef EBSP_NN_CPU_SIMD_GEMM_H
 #define EBSP_NN_CPU_SIMD_GEMM_H
 
+#include "nn/cpu/cache.h"
 #include "nn/cpu/simd.h"
 #include "nn/cpu/tile.h"
 
@@ -17,7 +19,6 @@
 #define STREAMS 8
 /* a is read in place if its columns are at most so many floats apart. */
 #define NEAR 32
-#define LINE 16 /* floats in a line of the cache */
 
 typedef float quad __attribute__((vector_size(16)));
 
@@ -36,14 +37,6 @@ even_part(size_t n, size_t most, size_t unit)
     size_t parts = (units + most / unit - 1) / (most / unit);
 
     return (units + parts - 1) / parts * unit;
-}
-
-/* Rows of a block are too short for the processor to read ahead by itself.  The
- * address is an integer because it may lie behind the matrix. */
-LANES_INLINE void
-prefetch(const float *p, size_t offset)
-{
-    __builtin_prefetch((const void *)((uintptr_t)p + offset * sizeof *p));
 }
 
 /* ---- copies ---- */
@@ -123,7 +116,7 @@ copy_a(float *to, struct matrix a, size_t rows, size_t depth)
     for (size_t k = 0; k < depth; k++) {
         const float *from = a.at + k * a.column;
 
-        for (size_t r = 0; r < rows + LINE; r += LINE)
+        for (size_t r = 0; r < rows + CACHE_LINE; r += CACHE_LINE)
             prefetch(from, STREAMS * a.column + r);
         for (size_t r = 0; r < whole; r += ROWS)
             memcpy(to + r * depth + k * ROWS, from + r, ROWS * sizeof *to);
@@ -164,7 +157,7 @@ run_tiles(struct tile t, size_t rows, size_t width)
     for (size_t due = part; width >= PANEL; width -= PANEL, due += part) {
         for (size_t r = 0; r < rows; r++)
             prefetch(t.c, r * t.ldc + 2 * PANEL - 1);
-        for (; fetched < due; fetched += LINE)
+        for (; fetched < due; fetched += CACHE_LINE)
             for (size_t r = rows; r < rows + ROWS; r++)
                 prefetch(t.a, r * t.row + fetched);
         tile_run(t, rows, 2);

@@ -17,9 +17,11 @@
 #include "nn/cpu/dnn.h"
 
 struct wino_kernels;
+struct wino_order;
 
 struct wino {
     const struct wino_kernels *kernels;
+    const struct wino_order *run_order, *grad_order;
     size_t lanes; /* channels per vector register */
     size_t n;     /* images */
     struct wino_image {
@@ -35,10 +37,15 @@ struct wino {
     long pad[2];     /* rows above and columns left of the input */
     size_t tiles[2]; /* of an image: rows, columns */
     size_t n_tiles;  /* of all images */
-    size_t block;    /* tiles per step of a thread */
-    size_t chunk;    /* tiles per step of all threads: gradients */
     int threads;
-    size_t filter_floats; /* of all filters, transformed */
+    bool is_exchanged; /* by wino_init_data: the filters are (I, O, k, k) */
+};
+
+/* y (N, O, H', W') gets the convolution plus bias (O), then negative elements
+ * times *slope.  bias and slope may be NULL. */
+struct wino_output {
+    float *y;
+    const float *bias, *slope;
 };
 
 /* Does this processor have the instructions? */
@@ -60,18 +67,13 @@ void wino_init_data(struct wino *d, const struct wino *w);
 size_t wino_run_floats(const struct wino *w);
 size_t wino_grad_floats(const struct wino *w);
 
-/* Transforms `filter` (O, I, k, k) to filter_floats floats.  `exchanged`, after
- * wino_init_data: `filter` is (I, O, k, k), with w's I and O. */
-void wino_filters(const struct wino *w, const float *filter, bool exchanged,
-                  float *to);
-/* y (N, O, H', W') = filters * x (N, I, H, W) + bias (O), then negative
- * elements times *slope.  `filters` are transformed; bias and slope may be
- * NULL. */
+/* Convolves x (N, I, H, W) with the filters (O, I, k, k).  After wino_init_data
+ * these are the filters of the forward pass, as they are. */
 void wino_run(const struct wino *w, const float *x, const float *filters,
-              const float *bias, const float *slope, float *y, float *scratch);
+              const struct wino_output *out, float *scratch);
 /* Computes the gradients of the filters (O, I, k, k) and, if not NULL, of the
  * bias (O) from the input x and the gradient g of the output. */
 void wino_filter_grad(const struct wino *w, const float *x, const float *g,
-                      float *to_filter, float *to_bias, float *scratch);
+                      float *to_filters, float *to_bias, float *scratch);
 
 #endif

@@ -52,11 +52,12 @@ struct wino_kernels {
                         bool flip, float *to, size_t stride);
     void (*to_filter)(float *at, size_t apart, size_t n, int taps,
                       const float *from, size_t stride);
-    /* c (rows, columns) = a (rows, depth) * b (depth, columns).  Rows of a are
+    /* c (rows, columns) += a (rows, depth) * b (depth, columns).  Rows of a are
      * `lda` floats apart, those of c `ldc`.  b is a panel: columns is `lanes`
-     * or twice that. */
+     * or twice that.  `first` sets c instead of adding. */
     void (*product)(const float *a, size_t lda, const float *b, float *c,
-                    size_t ldc, size_t rows, size_t depth, size_t columns);
+                    size_t ldc, size_t rows, size_t depth, size_t columns,
+                    bool first);
     /* c (rows, columns) += a' * b with a (depth, rows) and b (depth, columns),
      * whose rows are lda and ldb floats apart; c is a panel.  `first` sets c
      * instead of adding. */

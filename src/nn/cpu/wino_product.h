@@ -7,14 +7,20 @@
 
 LANES_CODE static inline void
 product(const float *a, size_t lda, const float *b, float *c, size_t ldc,
-        size_t rows, size_t depth, size_t columns)
+        size_t rows, size_t depth, size_t columns, bool first)
 {
-    struct tile t = {.b = b, .row = lda, .deep = 1, .ldc = ldc, .depth = depth};
+    struct tile t = {.b = b,
+                     .row = lda,
+                     .deep = 1,
+                     .ldc = ldc,
+                     .ld_start = ldc,
+                     .depth = depth};
 
     for (size_t r = 0, n; r < rows; r += n) {
         n = tile_rows(rows, r);
         t.a = a + r * lda;
         t.c = c + r * ldc;
+        t.start = first ? NULL : t.c;
         if (columns == PANEL) {
             t.ldb = PANEL;
             tile_run(t, n, 2);

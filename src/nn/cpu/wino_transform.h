@@ -261,9 +261,7 @@ from_filter_of(const float *at, size_t apart, size_t n, int taps, bool flip,
     for (int i = 0; i < area; i++) {
         const float *p = at + (flip ? area - 1 - i : i);
 
-        d[i] = (lanes){0};
-        for (size_t j = 0; j < n; j++)
-            d[i][j] = p[j * apart];
+        d[i] = lanes_gather(p, apart, n);
     }
     spread_taps(d, taps, to, stride);
 }
@@ -272,7 +270,9 @@ LANES_CODE static inline void
 from_filter(const float *at, size_t apart, size_t n, int taps, bool flip,
             float *to, size_t stride)
 {
-    if (taps == 3)
+    if (taps == 3 && n == LANES)
+        from_filter_of(at, apart, LANES, 3, flip, to, stride);
+    else if (taps == 3)
         from_filter_of(at, apart, n, 3, flip, to, stride);
     else
         from_filter_of(at, apart, n, 5, flip, to, stride);
@@ -285,10 +285,10 @@ to_filter_of(float *at, size_t apart, size_t n, int taps, const float *from,
     lanes o[25];
 
     gather_outputs(from, stride, taps, o);
-    LANES_UNROLL
+    for (size_t j = 0; j < n; j++)
+        LANES_UNROLL
     for (int i = 0; i < taps * taps; i++)
-        for (size_t j = 0; j < n; j++)
-            at[j * apart + (size_t)i] = o[i][j];
+        at[j * apart + (size_t)i] = o[i][j];
 }
 
 LANES_CODE static inline void

@@ -11,6 +11,7 @@
  * transposed, with a column for each query. */
 #include "base/json.h"
 #include "base/mem.h"
+#include "nn/cpu/cache.h"
 #include "nn/cpu/par.h"
 #include "nn/layers/types.h"
 #include "nn/outline.h"
@@ -20,7 +21,6 @@
 #include <string.h>
 
 #define BLOCK ((size_t)SIMD_QUERIES)
-#define LINE  ((size_t)16) /* floats */
 
 struct attention_options {
     int64_t heads;
@@ -160,15 +160,15 @@ forward_one(const struct head *h, float *y)
 /* The rows of a head are short and far apart, so the processor does not read
  * ahead by itself.  x has `parts` times D columns. */
 static void
-prefetch(const struct attention *a, const float *x, size_t parts, size_t head,
-         size_t first, size_t n)
+prefetch_head(const struct attention *a, const float *x, size_t parts,
+              size_t head, size_t first, size_t n)
 {
     if (head >= a->p->n * a->heads)
         return;
     x += find_head(a, head, parts * a->width);
     for (size_t i = first * parts; i < (first + n) * parts; i++)
-        for (size_t k = 0; k * a->heads < a->width; k += LINE)
-            __builtin_prefetch(x + i * a->width + k, 0, 2);
+        for (size_t k = 0; k * a->heads < a->width; k += CACHE_LINE)
+            prefetch_far(x, i * a->width + k);
 }
 
 /* The queries of the block at `first`. */
@@ -196,7 +196,7 @@ forward_heads(void *ctx, size_t thread, size_t threads)
             const size_t n = count_queries(a, first),
                          keys = weigh(&h, first, n);
 
-            prefetch(a, a->x, 3, i + 1, first, n);
+            prefetch_head(a, a->x, 3, i + 1, first, n);
             multiply(&h, n, h.size, keys, (struct matrix){h.p, 1, BLOCK}, h.v,
                      y + first * a->width, a->width, false);
         }
@@ -266,8 +266,8 @@ backward_heads(void *ctx, size_t thread, size_t threads)
         for (size_t b = last + 1; b-- > 0;) {
             const size_t first = b * BLOCK, n = count_queries(a, first);
 
-            prefetch(a, a->x, 3, i + 1, first, n);
-            prefetch(a, a->g, 1, i + 1, first, n);
+            prefetch_head(a, a->x, 3, i + 1, first, n);
+            prefetch_head(a, a->g, 1, i + 1, first, n);
             backward_block(&h, g, d, first, n, b < last);
         }
     }

@@ -51,43 +51,30 @@ append(struct plan *p, const struct layer *l, const char *what,
 
 /* ---- forward, and the gradient of the input ---- */
 
-/* Places: weights, transformed weights.  own->rectified means `exchanged`
- * here. */
-static void
-run_filters(const struct plan *p, const struct op *o)
-{
-    const struct own *own = o->ctx;
-
-    wino_filters(&own->wino, plan_at(p, o->place[0]), own->rectified,
-                 plan_at(p, o->place[1]));
-}
-
-/* Places: input, transformed weights, output, scratch, bias. */
+/* Places: input, weights, output, scratch, bias. */
 static void
 run_conv(const struct plan *p, const struct op *o)
 {
     const struct own *own = o->ctx;
+    const struct wino_output out = {
+        .y = plan_at(p, o->place[2]),
+        .bias = own->bias ? plan_at(p, o->place[4]) : NULL,
+        .slope = own->rectified ? &own->slope : NULL};
 
-    wino_run(&own->wino, plan_at(p, o->place[0]), plan_at(p, o->place[1]),
-             own->bias ? plan_at(p, o->place[4]) : NULL,
-             own->rectified ? &own->slope : NULL, plan_at(p, o->place[2]),
+    wino_run(&own->wino, plan_at(p, o->place[0]), plan_at(p, o->place[1]), &out,
              plan_at(p, o->place[3]));
 }
 
 static int
 append_conv(struct plan *p, const struct layer *l, const char *what,
-            const struct own *own, bool exchanged, const struct tensor *x,
+            const struct own *own, const struct tensor *x,
             const struct tensor *weights, const struct tensor *bias,
             const struct tensor *y, struct err *err)
 {
-    struct own filters = {.wino = own->wino, .rectified = exchanged};
-    struct tensor transformed, scratch;
-    const struct tensor *const from[] = {weights, &transformed};
-    const struct tensor *const t[] = {x, &transformed, y, &scratch, bias};
+    struct tensor scratch;
+    const struct tensor *const t[] = {x, weights, y, &scratch, bias};
 
-    if (plan_new_scratch(p, own->wino.filter_floats, &transformed, err) != 0 ||
-        plan_new_scratch(p, wino_run_floats(&own->wino), &scratch, err) != 0 ||
-        append(p, l, "reorder", run_filters, from, 2, &filters, err) != 0)
+    if (plan_new_scratch(p, wino_run_floats(&own->wino), &scratch, err) != 0)
         return -1;
     return append(p, l, what, run_conv, t, bias ? 5 : 4, own, err);
 }
@@ -103,8 +90,7 @@ conv_own_forward(struct plan *p, const struct layer *l,
                       .slope = slope ? *slope : 0.0f};
 
     fill_wino(l, src, dst, &own.wino);
-    return append_conv(p, l, "forward", &own, false, src, weights, bias, dst,
-                       err);
+    return append_conv(p, l, "forward", &own, src, weights, bias, dst, err);
 }
 
 int
@@ -117,7 +103,7 @@ conv_own_data(struct plan *p, const struct layer *l, const struct tensor *dst,
 
     fill_wino(l, src, dst, &w);
     wino_init_data(&own.wino, &w);
-    return append_conv(p, l, "data", &own, true, dst, weights, NULL, src, err);
+    return append_conv(p, l, "data", &own, dst, weights, NULL, src, err);
 }
 
 /* ---- the gradient of the weights ---- */

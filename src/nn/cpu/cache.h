@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Prefetching, for patterns in which the processor does not read ahead by
+ * itself.  Private to nn/. */
+#ifndef EBSP_NN_CPU_CACHE_H
+#define EBSP_NN_CPU_CACHE_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#define CACHE_LINE ((size_t)16) /* floats */
+
+/* The sum is one of integers, because the address may lie behind the array. */
+static inline const void *
+cache_address(const float *p, size_t offset)
+{
+    return (const void *)((uintptr_t)p + offset * sizeof *p);
+}
+
+/* Fetches the line of p[offset] into the first-level cache.  Without inlining,
+ * gcc would drop the calls of a function that has no visible effect. */
+static inline __attribute__((always_inline)) void
+prefetch(const float *p, size_t offset)
+{
+    __builtin_prefetch(cache_address(p, offset));
+}
+
+/* Fetches a line that is needed later into the second-level cache. */
+static inline __attribute__((always_inline)) void
+prefetch_far(const float *p, size_t offset)
+{
+    __builtin_prefetch(cache_address(p, offset), 0, 2);
+}
+
+#endif

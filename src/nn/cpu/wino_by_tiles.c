@@ -1,0 +1,256 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The order for many tiles: all filters are transformed at once, and the tiles
+ * pass by them in blocks. */
+#include "nn/cpu/par.h"
+#include "nn/cpu/wino_order.h"
+#include "nn/cpu/wino_tiles.h"
+
+/* Tiles of a block.  Transformed, it should stay in a near cache with its
+ * products; but each block reads all filters, so more channels get more tiles.
+ */
+#define MIN_BLOCK ((size_t)24)
+#define MAX_BLOCK ((size_t)48)
+/* All threads synchronize twice for each chunk, so a chunk is larger than a
+ * block. */
+#define CHUNK_FLOATS ((size_t)192 * 1024)
+#define MIN_CHUNK    ((size_t)96)
+#define MAX_CHUNK    ((size_t)512)
+
+static size_t
+clamp(size_t v, size_t low, size_t high)
+{
+    return v < low ? low : min_size(v, high);
+}
+
+/* The floats of a transformed tile in one of the 36 matrices. */
+static size_t
+row_of(const struct wino_image *m)
+{
+    return m->groups * m->lanes;
+}
+
+/* ---- filters ---- */
+
+static size_t
+filter_floats(const struct wino *w)
+{
+    return spots_floats(w->in.channels, row_of(&w->out));
+}
+
+/* Each matrix of the transformed filters has one panel after the other. */
+static struct spots
+find_panel(const struct wino *w, float *filters, size_t panel)
+{
+    struct spots s = spots_new(filters, w->in.channels, row_of(&w->out));
+
+    s.at += panel * 2 * w->lanes * w->in.channels;
+    s.row = pair_groups(&w->out, panel) * w->lanes;
+    return s;
+}
+
+/* ---- the convolution ---- */
+
+struct run_job {
+    const struct wino *w;
+    const float *x, *filters;
+    const struct wino_output *out;
+    float *transformed; /* filters */
+    float *blocks;      /* one for each thread */
+};
+
+static size_t
+block_tiles(const struct wino *w)
+{
+    return min_size(
+        clamp((w->in.channels + w->out.channels) / 4, MIN_BLOCK, MAX_BLOCK),
+        w->n_tiles);
+}
+
+static size_t
+both_floats(const struct wino *w, size_t tiles)
+{
+    return strips_floats(strips_of_input(w, NULL, tiles)) +
+           strips_floats(strips_of_output(w, NULL, tiles));
+}
+
+static size_t
+run_floats(const struct wino *w)
+{
+    return filter_floats(w) +
+           (size_t)w->threads * both_floats(w, block_tiles(w));
+}
+
+static void
+transform_filters(void *ctx, size_t begin, size_t end)
+{
+    const struct run_job *j = ctx;
+
+    for (size_t p = begin; p < end; p++)
+        wino_from_filters(j->w, j->filters, p, 0, j->w->in.channels,
+                          find_panel(j->w, j->transformed, p));
+}
+
+static void
+run_block(const struct run_job *j, struct tiles t, struct strips v,
+          struct strips m)
+{
+    const struct wino *w = j->w;
+
+    for (size_t p = 0; p < count_pairs(&w->in); p++)
+        wino_from_input(w, j->x, p, t, strips_find(v, p * 2 * w->lanes));
+    for (size_t s = 0; s < WINO_SPOTS; s++)
+        for (size_t p = 0; p < count_pairs(&w->out); p++) {
+            const struct spots u = find_panel(w, j->transformed, p);
+            const struct spots to = strips_find(m, p * 2 * w->lanes);
+
+            for (size_t c = 0; c < w->in.channels; c += SLICE) {
+                const struct spots a = strips_find(v, c);
+
+                w->kernels->product(
+                    a.at + s * a.stride, a.row, u.at + s * u.stride + c * u.row,
+                    to.at + s * to.stride, to.row, t.n,
+                    min_size(SLICE, w->in.channels - c), u.row, c == 0);
+            }
+        }
+    for (size_t p = 0; p < count_pairs(&w->out); p++)
+        wino_to_output(w, j->out, p, t, strips_find(m, p * 2 * w->lanes));
+}
+
+/* Thread i computes its share of the blocks in its part of the scratch
+ * memory. */
+static void
+run_shares(void *ctx, size_t begin, size_t end)
+{
+    const struct run_job *j = ctx;
+    const struct wino *w = j->w;
+    const size_t threads = (size_t)w->threads, block = block_tiles(w);
+    const size_t n_blocks = (w->n_tiles + block - 1) / block;
+
+    for (size_t i = begin; i < end; i++) {
+        const struct strips v =
+            strips_of_input(w, j->blocks + i * both_floats(w, block), block);
+        const struct strips m =
+            strips_of_output(w, v.at + strips_floats(v), block);
+
+        for (size_t b = n_blocks * i / threads;
+             b < n_blocks * (i + 1) / threads; b++) {
+            const struct tiles t = {b * block,
+                                    min_size(block, w->n_tiles - b * block)};
+
+            run_block(j, t, v, m);
+        }
+    }
+}
+
+static void
+run(const struct wino *w, const float *x, const float *filters,
+    const struct wino_output *out, float *scratch)
+{
+    struct run_job j = {w,   x,       filters,
+                        out, scratch, scratch + filter_floats(w)};
+
+    par_for(count_pairs(&w->out), 1, transform_filters, &j);
+    par_for((size_t)w->threads, 1, run_shares, &j);
+}
+
+/* ---- the gradient of the filters ---- */
+
+/* Processes one chunk of tiles at a time: all threads transform it, then each
+ * multiplies some of the matrices and adds them to the one common sum.  So the
+ * order of the sum does not depend on the number of threads, and neither does
+ * the memory. */
+struct grad_job {
+    const struct wino *w;
+    const float *x, *g;
+    float *to_filters;
+    float *sum;         /* in panels, like transformed filters */
+    struct strips v, u; /* transformed input and gradient */
+    struct tiles chunk;
+};
+
+static size_t
+chunk_tiles(const struct wino *w)
+{
+    const size_t per_tile = WINO_SPOTS * (row_of(&w->in) + row_of(&w->out));
+
+    return min_size(clamp(CHUNK_FLOATS / per_tile, MIN_CHUNK, MAX_CHUNK),
+                    w->n_tiles);
+}
+
+static size_t
+grad_floats(const struct wino *w)
+{
+    return filter_floats(w) + both_floats(w, chunk_tiles(w));
+}
+
+static void
+transform_both(void *ctx, size_t begin, size_t end)
+{
+    const struct grad_job *j = ctx;
+    const struct wino *w = j->w;
+    const struct tiles t = {j->chunk.first + begin, end - begin};
+
+    for (size_t p = 0; p < count_pairs(&w->in); p++)
+        wino_from_input(
+            w, j->x, p, t,
+            spots_from(strips_find(j->v, p * 2 * w->lanes), begin, 0));
+    for (size_t p = 0; p < count_pairs(&w->out); p++)
+        wino_from_grad(
+            w, j->g, p, t,
+            spots_from(strips_find(j->u, p * 2 * w->lanes), begin, 0));
+}
+
+static void
+multiply_spots(void *ctx, size_t begin, size_t end)
+{
+    const struct grad_job *j = ctx;
+    const struct wino *w = j->w;
+
+    for (size_t s = begin; s < end; s++)
+        for (size_t c = 0; c < w->in.channels; c += SLICE) {
+            const struct spots v = strips_find(j->v, c);
+
+            for (size_t p = 0; p < count_pairs(&w->out); p++) {
+                const struct spots u = strips_find(j->u, p * 2 * w->lanes);
+                const struct spots sum =
+                    spots_from(find_panel(w, j->sum, p), c, 0);
+
+                w->kernels->product_add(
+                    v.at + s * v.stride, v.row, u.at + s * u.stride, u.row,
+                    sum.at + s * sum.stride,
+                    min_size(SLICE, w->in.channels - c), j->chunk.n, sum.row,
+                    j->chunk.first == 0);
+            }
+        }
+}
+
+static void
+store_panels(void *ctx, size_t begin, size_t end)
+{
+    const struct grad_job *j = ctx;
+
+    for (size_t p = begin; p < end; p++)
+        wino_to_filters(j->w, j->to_filters, p, 0, j->w->in.channels,
+                        find_panel(j->w, j->sum, p));
+}
+
+static void
+filter_grad(const struct wino *w, const float *x, const float *g,
+            float *to_filters, float *scratch)
+{
+    const size_t chunk = chunk_tiles(w);
+    struct grad_job j = {
+        .w = w, .x = x, .g = g, .to_filters = to_filters, .sum = scratch};
+
+    j.v = strips_of_input(w, scratch + filter_floats(w), chunk);
+    j.u = strips_of_output(w, j.v.at + strips_floats(j.v), chunk);
+    for (size_t first = 0; first < w->n_tiles; first += chunk) {
+        j.chunk = (struct tiles){first, min_size(chunk, w->n_tiles - first)};
+        par_for(j.chunk.n, 8, transform_both, &j);
+        par_for(WINO_SPOTS, 1, multiply_spots, &j);
+    }
+    par_for(count_pairs(&w->out), 1, store_panels, &j);
+}
+
+const struct wino_order wino_by_tiles = {run_floats, grad_floats, run,
+                                         filter_grad};

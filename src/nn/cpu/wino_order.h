@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* An order in which the work of wino.h is done.  Transformed, the filters or
+ * the images exceed the caches; an order keeps one of them whole, and passes
+ * the other through the caches in parts.  All orders give the same bits.
+ * Private to the files of wino.h. */
+#ifndef EBSP_NN_CPU_WINO_ORDER_H
+#define EBSP_NN_CPU_WINO_ORDER_H
+
+#include "nn/cpu/wino.h"
+
+/* So many tiles stay in the caches while wino_by_filters works on them. */
+#define FEW_TILES ((size_t)128)
+
+/* The functions of wino.h with these names, without the bias's gradient. */
+struct wino_order {
+    size_t (*run_floats)(const struct wino *w);
+    size_t (*grad_floats)(const struct wino *w);
+    void (*run)(const struct wino *w, const float *x, const float *filters,
+                const struct wino_output *out, float *scratch);
+    void (*filter_grad)(const struct wino *w, const float *x, const float *g,
+                        float *to_filters, float *scratch);
+};
+
+extern const struct wino_order wino_by_tiles, wino_by_filters;
+
+#endif
