@@ -152,7 +152,7 @@ task_new(struct job *j, const struct tuning *t, struct err *err)
                                           .threads = (int)j->threads,
                                           .full = t->effort == TUNING_FULL,
                                           .exact = t->exact,
-                                          .slow = t->slow,
+                                          .progress = t->progress,
                                           .ctx = t->ctx},
                               .key = BUF_INIT(MAX_CACHE_BYTES),
                               .err = ERR_INIT};

@@ -19,9 +19,8 @@ enum tuning_effort { TUNING_OFF, TUNING_QUICK, TUNING_FULL };
 struct tuning {
     enum tuning_effort effort;
     bool exact; /* direct convolutions only */
-    /* Called before a measurement that will take more than about a second; or
-     * NULL. */
-    void (*slow)(void *ctx);
+    /* Reports on a long measurement, as in nn/cpu/tune.h; it may be NULL. */
+    void (*progress)(void *ctx, int percent);
     void *ctx;
 };
 

@@ -175,3 +175,16 @@ EOF
     expect 0 bench j.json --virtual --seeds 1 -p bsp -o out
     [[ $stderr != *"no locks"* ]]
 }
+
+@test "a long measurement of convolutions says so, and counts up on a terminal" {
+    requires command -v script
+    local plan=(train "$EBSP_SRCDIR/bench/jobs/resnet20.json" --dry-run -v
+        --set data.train=128 --set batch=64)
+    XDG_CACHE_HOME=$PWD/piped expect 0 "${plan[@]}"
+    stderr_has "measuring which convolutions are fastest"
+    [[ $stderr != *$'\r'* ]]
+
+    XDG_CACHE_HOME=$PWD/shown TERM=xterm \
+        run -0 script -qec "'$EBSP' ${plan[*]@Q}" /dev/null
+    [[ $output =~ "measuring: 0 %".*"measuring: "[1-9][0-9]" %"$'\r\e[K'[^m] ]]
+}

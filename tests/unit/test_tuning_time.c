@@ -62,8 +62,9 @@ size_follows_work(void)
 }
 
 static void
-told(void *ctx)
+told(void *ctx, int percent)
 {
+    (void)percent;
     ++*(int *)ctx;
 }
 
@@ -72,8 +73,11 @@ time_is_limited(void)
 {
     struct fixture f = fixture("[16, 24, 24]", CONV CONV TAIL, 1, 1);
     int times = 0;
-    const struct tune_options o = {
-        .batch = 64, .threads = 1, .limit_ns = 1, .slow = told, .ctx = &times};
+    const struct tune_options o = {.batch = 64,
+                                   .threads = 1,
+                                   .limit_ns = 1,
+                                   .progress = told,
+                                   .ctx = &times};
     struct buf b = BUF_INIT(64);
     struct err e = ERR_INIT;
 

@@ -16,6 +16,7 @@
 #include "job/models/models.h"
 #include "run/models.h"
 #include "run/prepare.h"
+#include "run/progress.h"
 #include "run/servers.h"
 
 #include <errno.h>
@@ -140,13 +141,22 @@ load_job(const struct train_options *o, struct job *j, struct err *err)
     return r;
 }
 
+/* On a terminal a second line counts up, and is removed at the end. */
 static void
-print_slow(void *ctx)
+print_tuning(void *ctx, int percent)
 {
     (void)ctx;
-    fflush(stdout); /* the plan first, when both go to the same file */
-    fprintf(stderr, "ebsp train: measuring which convolutions are fastest "
-                    "(--tune off: do not)\n");
+    if (percent == 0) {
+        fflush(stdout); /* the plan first, when both go to the same file */
+        fprintf(stderr, "ebsp train: measuring which convolutions are fastest "
+                        "(--tune off: do not)\n");
+    }
+    if (!progress_is_live(stderr))
+        return;
+    if (percent < 100)
+        fprintf(stderr, "\r\033[Kmeasuring: %d %%", percent);
+    else
+        fputs("\r\033[K", stderr);
 }
 
 /* Prints the notes of every session, and those that only a network has. */
@@ -207,7 +217,7 @@ run_job(const struct train_options *o, struct train *t, struct err *err)
     if (r != 0)
         return r;
     if (!o->session.run.quiet)
-        prepare.tuning.slow = print_slow;
+        prepare.tuning.progress = print_tuning;
     if (o->session.dry_run)
         return run_models_prepare(t, dry_run, &prepare, err);
     if (!o->session.run.quiet)

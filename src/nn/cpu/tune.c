@@ -23,13 +23,13 @@
 #define QUICK_FLOP    1e10
 #define QUICK_SAMPLES ((size_t)16)
 #define QUICK_STEPS   4
-#define LONG_NS       (NS_PER_S / 4) /* slower plans run only twice */
+#define LONG_NS       (NS_PER_S / 40) /* slower plans run only twice */
 #define FULL_STEPS    8
 /* Time for all measurements.  On a busy machine, wall-clock time may be BUSY
  * times as long. */
 #define QUICK_NS (5 * NS_PER_S)
 #define FULL_NS  (60 * NS_PER_S)
-#define BUSY     4
+#define BUSY     1.8
 /* Operations per second of one thread on an ordinary machine, and how often the
  * network runs in all.  If the time is too short for that, fewer samples are
  * used. */
@@ -49,6 +49,7 @@ struct tuner {
     struct tune_times trial, images[N_IMAGES];
     int64_t limit_ns, start, day_start; /* start: of plan_clock_ns */
     int to_try;                         /* ways not yet tried */
+    int percent; /* as last reported; -1: nothing is reported */
 };
 
 bool
@@ -132,6 +133,9 @@ tuner_init(struct tuner *t, struct graph *g, const struct tune_options *o,
     t->n = tune_samples(g, o);
     t->limit_ns = limit_ns(o);
     t->to_try = 2 * count_ways(o);
+    t->percent = o->progress && tune_seconds(g, o) > TUNE_SLOW_S ? 0 : -1;
+    if (t->percent == 0)
+        o->progress(o->ctx, 0);
     if (dnn_open(&t->dnn, err) != 0 || tune_times_init(&t->trial, g, err) != 0)
         return -1;
     for (int i = 0; i < N_IMAGES; i++)
@@ -144,17 +148,34 @@ static int64_t
 spent_ns(const struct tuner *t)
 {
     int64_t own = plan_clock_ns() - t->start;
-    int64_t day = (clock_now_ns() - t->day_start) / BUSY;
+    int64_t day = (int64_t)((double)(clock_now_ns() - t->day_start) / BUSY);
 
     return own > day ? own : day;
 }
 
+static void
+report(struct tuner *t, int percent)
+{
+    if (t->percent >= 0 && percent > t->percent) {
+        t->percent = percent;
+        t->options->progress(t->options->ctx, percent);
+    }
+}
+
+/* It is asked before each operation, so it reports the progress, too: the part
+ * of the time that is used, or of the ways that are tried if that is more. */
 static bool
 is_over(void *ctx)
 {
-    const struct tuner *t = ctx;
+    struct tuner *t = ctx;
+    const int64_t spent = spent_ns(t),
+                  ways = 2 * (int64_t)count_ways(t->options);
 
-    return spent_ns(t) >= t->limit_ns;
+    if (spent >= t->limit_ns)
+        return true;
+    report(t, (int)(99 * spent / t->limit_ns));
+    report(t, (int)(99 * (ways - t->to_try) / ways));
+    return false;
 }
 
 /* Should a plan that has run s times since `start` run again?  `share`: its
@@ -316,8 +337,6 @@ tune_graph(struct graph *g, const struct tune_options *o, struct err *err)
     int threads = par_set_threads(o->threads), r;
     struct tuner t;
 
-    if (o->slow && tune_seconds(g, o) > TUNE_SLOW_S)
-        o->slow(o->ctx);
     g->ways = (struct ways){.layer = mem_alloc(g->n, sizeof *before.layer)};
     r = tuner_init(&t, g, o, err);
     if (!g->ways.layer)
@@ -331,6 +350,7 @@ tune_graph(struct graph *g, const struct tune_options *o, struct err *err)
         mem_free(before.layer);
     }
     tuner_release(&t);
+    report(&t, 100);
     par_set_threads(threads);
     return r;
 }

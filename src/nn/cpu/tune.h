@@ -11,7 +11,7 @@
 
 struct buf;
 
-#define TUNE_SLOW_S 1.0 /* `slow` is called above this estimate */
+#define TUNE_SLOW_S 1.0 /* `progress` is called above this estimate */
 
 struct tune_options {
     size_t batch; /* samples of a mini-batch */
@@ -21,9 +21,9 @@ struct tune_options {
     /* Limit of the measuring time: processor time if one thread computes.  0:
      * about five seconds, or a minute with `full`. */
     int64_t limit_ns;
-    /* Called before measuring if it will take more than about a second; or
-     * NULL. */
-    void (*slow)(void *ctx);
+    /* If measuring will take more than about a second, this is called with
+     * rising percentages, first 0 and last 100.  It may be NULL. */
+    void (*progress)(void *ctx, int percent);
     void *ctx;
 };
 
