@@ -2,6 +2,7 @@
 #include "data/serialized.h"
 
 #include "base/err.h"
+#include "base/fs.h"
 #include "base/mem.h"
 #include "base/rd.h"
 #include "data/kind.h"
@@ -278,6 +279,25 @@ move_split(struct data_split *s, const struct dataset *d, const char *to)
     s->group = moved(s->group, d, to);
 }
 
+/* Writing to the descriptor takes half the time of a copy into the mapping,
+ * which has a fault for each page. */
+static int
+copy_to_shared(const struct dataset *d, struct shm *m, struct err *err)
+{
+    const size_t n_bytes = SERIALIZED_HEAD_BYTES + d->n_bytes;
+    uint8_t head[SERIALIZED_HEAD_BYTES];
+    int fd;
+
+    serialized_make_head(d, head);
+    fd = shm_reserve("ebsp-data");
+    if (fd >= 0 && (fs_write_all(fd, head, sizeof head, err) != 0 ||
+                    fs_write_all(fd, d->memory, d->n_bytes, err) != 0)) {
+        close(fd);
+        return err_wrap(err, "shared memory of %zu bytes", n_bytes);
+    }
+    return shm_new_in(m, fd, n_bytes, SHM_PEERS_READ, err);
+}
+
 int
 serialized_share(struct dataset *d, struct err *err)
 {
@@ -286,12 +306,9 @@ serialized_share(struct dataset *d, struct err *err)
 
     if (d->shared.base)
         return 0;
-    if (shm_new(&m, "ebsp-data", SERIALIZED_HEAD_BYTES + d->n_bytes,
-                SHM_PEERS_READ, err) != 0)
+    if (copy_to_shared(d, &m, err) != 0)
         return -1;
     to = m.base + SERIALIZED_HEAD_BYTES;
-    serialized_make_head(d, (uint8_t *)m.base);
-    memcpy(to, d->memory, d->n_bytes);
     move_split(&d->train, d, to);
     move_split(&d->validation, d, to);
     move_split(&d->test, d, to);
