@@ -10,10 +10,10 @@ scaling, and both run as many processes that do not communicate: how much less
 is done with communication is the loss.  The opponent is
 bench/pytorch/ddp.py, run as by step.py.
 
-  --quick            2 rounds of 2 seconds, resnet20 and mlp
+  --quick            2 rounds, resnet20 and mlp
   --cases NET:N,...  default resnet20:2,alexl:2,mlp:4,lenet:4
-  --rounds N         default 5
-  --seconds S        of each measurement, default 6; three times that for alexl
+  --rounds N         default 3
+  --seconds S        of each measurement, default 1.5; longer for large networks
   --ebsp PROGRAM     default ./ebsp
   --step PROGRAM     default ./bench/step (`make bench/step`)
   --opponent DIR     the folder of PyTorch's ddp.py, or "" for none; default
@@ -31,11 +31,12 @@ import sys
 import tempfile
 
 from script import (BATCH, JOBS, OPPONENT, PYTHON, TUNED, execute, positive,
-                    read_opponent, usable_opponent)
+                    usable_opponent)
 
-WARM_UP = 3  # updates
-# Times --seconds, where a step takes a second.
-LONGER = {"alexl": 3, "resnet56": 2}
+WARM_UP = 1  # updates
+# Times --seconds, so that a run of ebsp has enough updates.
+LONGER = {"alexl": 4, "resnet20": 2, "resnet56": 4, "resnet18-224": 6,
+          "resnet50-224": 9}
 
 
 def options():
@@ -45,14 +46,13 @@ def options():
     p.add_argument("--quick", action="store_true")
     p.add_argument("--cases", default="")
     p.add_argument("--rounds", type=positive(int), default=0)
-    p.add_argument("--seconds", type=positive(float), default=0)
+    p.add_argument("--seconds", type=positive(float), default=1.5)
     p.add_argument("--ebsp", default="./ebsp")
     p.add_argument("--step", default="./bench/step")
     p.add_argument("--opponent", default=OPPONENT)
     p.add_argument("--json")
     o = p.parse_args()
-    o.rounds = o.rounds or (2 if o.quick else 5)
-    o.seconds = o.seconds or (2 if o.quick else 6)
+    o.rounds = o.rounds or (2 if o.quick else 3)
     default = ("resnet20:2,mlp:4" if o.quick
                else "resnet20:2,alexl:2,mlp:4,lenet:4")
     o.opponent = usable_opponent(p, o.opponent, "ddp.py")
@@ -83,6 +83,7 @@ def rate_of(events):
 
 
 def run_ours(o, net, workers):
+    """Returns the samples per second, and the ways of the convolutions."""
     folder = tempfile.mkdtemp(prefix="ebsp-ddp-")
     try:
         execute([o.ebsp, "train", os.path.join(JOBS, net + ".json"),
@@ -91,17 +92,20 @@ def run_ours(o, net, workers):
                  "--epochs", "100000", "--max-seconds",
                  str(seconds(o, net)),
                  "-r", folder + "/run"], dict(os.environ))
-        return rate_of(folder + "/run/events.jsonl") or sys.exit(
+        rate = rate_of(folder + "/run/events.jsonl") or sys.exit(
             f"ddp.py: {net}: too few updates in {seconds(o, net)} s; longer "
             "with --seconds")
+        with open(folder + "/run/job.json") as f:
+            return rate, json.load(f).get("ways")
     finally:
         shutil.rmtree(folder)
 
 
-def run_silent(o, net, workers):
+def run_silent(o, net, workers, ways):
     """Bare steps, all those of each process over the time that they took."""
     command = [o.step, os.path.join(JOBS, net + ".json"), "--batch",
-               str(BATCH[net]), "--seconds", str(seconds(o, net))]
+               str(BATCH[net]), "--seconds", str(o.seconds)]
+    command += ["--ways", ways] if ways else []
     with concurrent.futures.ThreadPoolExecutor(workers) as pool:
         texts = pool.map(lambda _: execute(command, dict(os.environ))[0],
                          range(workers))
@@ -109,30 +113,28 @@ def run_silent(o, net, workers):
     return sum(BATCH[net] * int(m[1]) / float(m[2]) for m in found)
 
 
-def run_theirs(o, row, mode):
-    net, workers = row["net"], row["workers"]
-    text, _ = execute([PYTHON, "ddp.py", net, str(workers),
-                       "--mode", mode, "--batch", str(BATCH[net]), "--layout",
-                       "cl", "--secs", str(seconds(o, net))],
+def run_theirs(o, net, workers):
+    text, _ = execute([PYTHON, "ddp.py", net, str(workers), "--batch",
+                       str(BATCH[net]), "--secs", str(o.seconds)],
                       {**os.environ, **TUNED, "OMP_NUM_THREADS": "1"},
                       o.opponent)
-    rate, row["opponent"] = read_opponent(text)
-    return rate
+    return json.loads(text)
 
 
 def compare(o, net, workers):
-    kinds = {"ours": lambda: run_ours(o, net, workers),
-             "ours_alone": lambda: run_ours(o, net, 1),
-             "ours_silent": lambda: run_silent(o, net, workers)}
-    if o.opponent:
-        kinds["theirs"] = lambda: run_theirs(o, row, "ddp")
-        kinds["theirs_silent"] = lambda: run_theirs(o, row, "none")
-    row = {"net": net, "workers": workers, "batch": BATCH[net],
-           **{k: [] for k in kinds}}
+    row = {"net": net, "workers": workers, "batch": BATCH[net]}
     for _ in range(o.rounds):
-        for kind, run in kinds.items():
-            row[kind].append(run())
-    median = {k: statistics.median(row[k]) for k in kinds}
+        rates = {}
+        rates["ours"], ways = run_ours(o, net, workers)
+        rates["ours_alone"], _ = run_ours(o, net, 1)
+        rates["ours_silent"] = run_silent(o, net, workers, ways)
+        if o.opponent:
+            theirs = run_theirs(o, net, workers)
+            rates.update(theirs=theirs["ddp"], theirs_silent=theirs["silent"])
+            row["opponent"] = theirs["torch"]
+        for kind, rate in rates.items():
+            row.setdefault(kind, []).append(rate)
+    median = {kind: statistics.median(row[kind]) for kind in rates}
     cores = min(workers, len(os.sched_getaffinity(0)))
     row["scaling"] = round(median["ours"] / median["ours_alone"] / cores, 3)
     row["loss"] = round(1 - median["ours"] / median["ours_silent"], 3)

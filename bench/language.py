@@ -19,7 +19,7 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-from script import TUNED, execute, positive
+from script import PYTHON, Opponent, execute, positive
 
 TOP = Path(__file__).resolve().parent.parent
 # Blocks, heads, width, context, mini-batch and tokens, as in pytorch/gpt.py.
@@ -31,31 +31,9 @@ PROMPT, TOKENS = "Once upon a time", 40
 Round = dict[str, float]  # milliseconds by contender
 
 
-class Opponent:
-    """A program of bench/pytorch that answers each line with one line.
-
-    It lives through all rounds, because it takes long to start.  Its first
-    line names its PyTorch, and says that it is ready.
-    """
-
-    def __init__(self, python: str, program: str, *args: str) -> None:
-        self.program = program
-        self.process = subprocess.Popen(
-            [python, str(TOP / "bench/pytorch" / program), *args], text=True,
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-            env={**os.environ, **TUNED})
-
-    def read(self) -> str:
-        assert self.process.stdout
-        line: str = self.process.stdout.readline()
-        if not line:
-            sys.exit(f"language.py: {self.program} has ended with the status "
-                     f"{self.process.wait()}")
-        return line.strip()
-
-    def ask(self, line: str) -> str:
-        print(line, file=self.process.stdin, flush=True)
-        return self.read()
+def start(python: str, program: str, *args: str) -> Opponent:
+    return Opponent([python, str(TOP / "bench/pytorch" / program), *args],
+                    dict(os.environ))
 
 
 def make_job(size: str) -> str:
@@ -126,11 +104,11 @@ def summarize(work: str, threads: int, rounds: list[Round]) -> dict[str, Any]:
 def measure(args: argparse.Namespace) -> dict[str, Any]:
     # All start at once, so that they compile side by side.  Each ends when
     # this program does, which closes its input.
-    trainers = {(size, threads): Opponent(
+    trainers = {(size, threads): start(
         args.python, "gpt.py", size, "--threads", str(threads), "--secs",
         SECONDS, "--turns", *args.modes)
         for size in args.sizes for threads in args.threads}
-    writer = args.model and Opponent(
+    writer = args.model and start(
         args.python, "gpt_generate.py", args.model.removeprefix("hf:"), PROMPT,
         str(TOKENS))
     names = [trainer.read() for trainer in trainers.values()]
@@ -152,8 +130,9 @@ def measure(args: argparse.Namespace) -> dict[str, Any]:
 def main() -> None:
     parser = argparse.ArgumentParser(prog="bench/language.py",
                                      description=__doc__)
-    parser.add_argument("--python", default=sys.executable,
-                        help="the Python that has PyTorch 2 and transformers")
+    parser.add_argument("--python", default=PYTHON,
+                        help="the Python that has PyTorch 2 and transformers; "
+                        "default %(default)s")
     parser.add_argument("--sizes", nargs="+", choices=SIZES,
                         default=[*SIZES])
     parser.add_argument("--threads", nargs="+", type=positive(int),

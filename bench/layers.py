@@ -19,7 +19,7 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from script import BATCH, JOBS
+from script import BATCH, JOBS, NETS
 
 Json = dict[str, Any]
 PASSES = ("forward", "backward")
@@ -101,7 +101,7 @@ def main() -> None:
     p.add_argument("--json", type=Path)
     o = p.parse_args()
     nets = [measure(o.ebsp, net)
-            for net in (["lenet", "mlp"] if o.quick else BATCH)]
+            for net in (["lenet", "mlp"] if o.quick else NETS)]
     page = HEAD.format(build=nets[0]["time"]["build"])
     page += "".join(map(table, nets))
     print(page, end="")

@@ -6,16 +6,16 @@
 
 Processes of one thread train three copies of a module in turn, with the same
 loop: joined to ebsp, under DDP over gloo, and apart, without communication.
-One process apart is the script alone. EBSP_TORCH_PYTHON names the Python with
-PyTorch (/usr/bin/python3). Debian's needs OpenBLAS for a fair comparison: the
-reference BLAS is so slow that it hides all communication.
+One process apart is the script alone. The PyTorch is that of bench/step.py.
+Debian's needs OpenBLAS for a fair comparison: the reference BLAS is so slow
+that it hides all communication.
 
 A ratio is the median over the rounds of that round's ratio. Turns are short,
 because the speed of a virtual machine changes within seconds.
 
   --quick            2 rounds of 1 second, cnn:1 and mlp:4
   --cases NET:N,...  default cnn:1,resnet18:1,cnn:2,resnet18:2,mlp:4
-  --rounds N         default 21
+  --rounds N         default 11
   --seconds S        of each turn, about; default 0.3
   --ebsp PROGRAM     default ./ebsp, with libebsp.so.1 beside it
   --json FILE        the same figures, and every single one, as JSON
@@ -62,7 +62,7 @@ def read_options() -> argparse.Namespace:
     p.add_argument("--quick", action="store_true")
     p.add_argument("--cases", type=read_cases,
                    default="cnn:1,resnet18:1,cnn:2,resnet18:2,mlp:4")
-    p.add_argument("--rounds", type=int, default=21)
+    p.add_argument("--rounds", type=int, default=11)
     p.add_argument("--seconds", type=float, default=0.3)
     p.add_argument("--ebsp", type=Path, default="./ebsp")
     p.add_argument("--json", type=Path)

@@ -6,6 +6,7 @@
 #   refuse WHY      wrong usage: exit status 2
 #   skip WHY        what it needs is not there, which is no failure
 #   find_ebsp       $EBSP, or the one of the build folder that we are in
+#   torch_python    prints the Python of the opponents, as script.py chooses it
 #   is_rate WORD    of a cable: tc's, or "none"
 #   begin NAME      $results: its only JSON file, in the folder that OUT names
 
@@ -31,6 +32,11 @@ find_ebsp() {
         exit 1
     fi
     EBSP=$(readlink -f "$EBSP")
+}
+
+torch_python() {
+    PYTHONPATH=$(dirname "${BASH_SOURCE[0]}") \
+        python3 -Bc 'import script; print(script.PYTHON)'
 }
 
 is_rate() { [[ $1 =~ ^([0-9]+(\.[0-9]+)?[kmg]?bit|none)$ ]]; }

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import os
-import re
 import subprocess
 import sys
 from typing import Callable
@@ -12,9 +11,20 @@ from typing import Callable
 HERE = os.path.dirname(os.path.abspath(__file__))
 JOBS = os.path.join(HERE, "jobs")
 BATCH = {"lenet": 64, "alexs": 128, "alexl": 128, "mlp": 128,
-         "resnet20": 128, "resnet56": 128}
+         "resnet20": 128, "resnet56": 128, "resnet18-224": 16,
+         "resnet50-224": 8}
+# Those that are measured by default; resnet56 only repeats resnet20's layers.
+NETS = [net for net in BATCH if net != "resnet56"]
 
-PYTHON = os.environ.get("EBSP_TORCH_PYTHON", "/usr/bin/python3")
+
+def find_python() -> str:
+    """EBSP_TORCH_PYTHON, or the Python with the newest PyTorch, or ""."""
+    return os.environ.get("EBSP_TORCH_PYTHON") or subprocess.run(
+        [os.path.join(HERE, "../tests/newest-python"), "--installed"],
+        text=True, stdout=subprocess.PIPE).stdout.strip()
+
+
+PYTHON = find_python() or "/usr/bin/python3"
 OPPONENT = os.environ.get("EBSP_TORCH_BENCH", os.path.join(HERE, "pytorch"))
 # PyTorch is fastest when freed tensors stay in the process, on huge pages, and
 # with Debian's OpenBLAS for OpenMP.
@@ -56,11 +66,34 @@ def usable_opponent(p: argparse.ArgumentParser, folder: str,
     return folder
 
 
-def read_opponent(output: str) -> tuple[float, str]:
-    """Returns an opponent's samples/s, and the line that names its PyTorch."""
-    rate = re.findall(r"img/s=([\d.]+)", output)[0]
-    name = re.search(r"^PyTorch .*", output, re.M)
-    return float(rate), name[0] if name else "PyTorch"
+class Opponent:
+    """A program of bench/pytorch that answers each line with one line.
+
+    It lives through all rounds, because it takes long to start.  Its first
+    line names its PyTorch, and says that it is ready.
+    """
+
+    def __init__(self, command: list[str], env: dict[str, str]) -> None:
+        self.command = command
+        self.process = subprocess.Popen(
+            command, env={**env, **TUNED}, text=True,
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+
+    def read(self) -> str:
+        assert self.process.stdout
+        line: str = self.process.stdout.readline()
+        if not line:
+            sys.exit(f"{os.path.basename(sys.argv[0])}: "
+                     f"{' '.join(self.command)}: exit status "
+                     f"{self.process.wait()}")
+        return line.strip()
+
+    def ask(self, line: str) -> str:
+        print(line, file=self.process.stdin, flush=True)
+        return self.read()
+
+    def close(self) -> None:
+        self.process.communicate()
 
 
 def busy() -> float:

@@ -26,7 +26,8 @@
 #include <string.h>
 #include <time.h>
 
-#define MAX_STEPS 100000
+#define MAX_STEPS  100000
+#define WARM_UP_MS 300
 
 struct bench {
     struct json_doc doc;
@@ -106,35 +107,43 @@ make_optimizer(struct bench *b, const struct jcur *job, struct err *err)
     return b->optim ? 0 : -1;
 }
 
-/* Steps until `seconds` are over, after three to warm up: their median and
- * number, and the time of all.  The last one ends after that. */
+static int
+take_step(struct bench *b, struct net_result *r, struct err *err)
+{
+    if (net_step(b->net, &b->batch, b->params, b->grads, NULL, r, err) != 0)
+        return -1;
+    if (b->optim)
+        optim_update(b->optim, b->params, b->grads, 1e-3);
+    else
+        vec_axpy(b->params, -0.01f, b->grads,
+                 graph_get_segments(b->graph)->n_floats);
+    return 0;
+}
+
+/* Warms up, then steps until `seconds` are over: the median and the number of
+ * these steps, and the time of all.  The last one ends after that. */
 static int
 measure(struct bench *b, double seconds, double *ms, size_t *steps,
         double *total_ms, struct net_result *r, struct err *err)
 {
-    size_t n_floats = graph_get_segments(b->graph)->n_floats, n = 0;
     double start = now_ms(b);
+    size_t n = 0;
 
-    for (int warm = 3; n < MAX_STEPS; warm--) {
+    do {
+        if (take_step(b, r, err) != 0)
+            return -1;
+    } while (now_ms(b) - start < WARM_UP_MS);
+    start = now_ms(b);
+    do {
         double t = now_ms(b);
 
-        if (net_step(b->net, &b->batch, b->params, b->grads, NULL, r, err) != 0)
+        if (take_step(b, r, err) != 0)
             return -1;
-        if (b->optim)
-            optim_update(b->optim, b->params, b->grads, 1e-3);
-        else
-            vec_axpy(b->params, -0.01f, b->grads, n_floats);
-        if (warm > 0) {
-            start = now_ms(b);
-            continue;
-        }
         b->ms[n++] = now_ms(b) - t;
-        if (n >= 5 && now_ms(b) - start > seconds * 1e3)
-            break;
-    }
+    } while (n < MAX_STEPS && now_ms(b) - start < seconds * 1e3);
     *total_ms = now_ms(b) - start;
     qsort(b->ms, n, sizeof *b->ms, by_value);
-    *ms = b->ms[n / 2];
+    *ms = (b->ms[(n - 1) / 2] + b->ms[n / 2]) / 2;
     *steps = n;
     return 0;
 }

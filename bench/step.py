@@ -5,15 +5,18 @@
   bench/step.py [options]          in a build folder, after `make bench/step`
 
 Both run in turn (A B A B ...), pinned to the same processors, and the medians
-over the rounds are compared.  The opponent is bench/pytorch/step.py, run by
-the Python that EBSP_TORCH_PYTHON names (/usr/bin/python3).  If that has no
-PyTorch, only ebsp is measured.
+over the rounds are compared.  The ratio is that against PyTorch's faster mode.
+The opponent is bench/pytorch/step.py, run by the Python that EBSP_TORCH_PYTHON
+names, or else by that of tests/newest-python, or else by /usr/bin/python3.  If
+that has no PyTorch, only ebsp is measured.
 
-  --quick            2 rounds of 1 second, one thread
-  --nets A,B,...     of lenet alexs alexl mlp resnet20 resnet56
+  --quick            2 rounds of lenet and mlp, one thread, no compiling
+  --nets A,B,...     of lenet alexs alexl mlp resnet20 resnet56 resnet18-224
+                     resnet50-224; default all but resnet56
+  --modes A,B        of PyTorch: eager, compiled; default both, if it has them
   --threads 1,2      numbers of threads
-  --rounds N         default 5
-  --seconds S        of each measurement, default 3
+  --rounds N         default 3
+  --seconds S        of each measurement, at least; default 1
   --clock WHICH      wall (default), or processor: processor time divided by the
                      threads, where other load disturbs the wall clock
   --tune HOW         off, quick (default) or full: see ebsp-train(1)
@@ -28,18 +31,10 @@ import os
 import re
 import statistics
 
-from script import (BATCH, JOBS, OPPONENT, PYTHON, TUNED, execute, positive,
-                    read_opponent, usable_opponent)
+from script import (BATCH, JOBS, NETS, OPPONENT, PYTHON, Opponent, execute,
+                    positive, usable_opponent)
 
-# The opponent measures with time.perf_counter.
-RUN_OPPONENT = """
-import runpy, sys, time
-if {processor}:
-    time.perf_counter = lambda: time.process_time() / {threads}
-sys.path.insert(0, '.')
-sys.argv = ['step.py'] + {args!r}
-runpy.run_path('step.py', run_name='__main__')
-"""
+MODES = ["eager", "compiled"]
 
 
 def options():
@@ -47,18 +42,19 @@ def options():
         description=__doc__, usage=argparse.SUPPRESS,
         formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("--quick", action="store_true")
-    p.add_argument("--nets", default=",".join(BATCH))
+    p.add_argument("--nets", default=",".join(NETS))
+    p.add_argument("--modes", default=",".join(MODES))
     p.add_argument("--threads", default="")
-    p.add_argument("--rounds", type=positive(int), default=0)
-    p.add_argument("--seconds", type=positive(float), default=0)
+    p.add_argument("--rounds", type=positive(int), default=3)
+    p.add_argument("--seconds", type=positive(float), default=1)
     p.add_argument("--clock", choices=["wall", "processor"], default="wall")
     p.add_argument("--tune", choices=["off", "quick", "full"], default="quick")
     p.add_argument("--step", default="./bench/step")
     p.add_argument("--opponent", default=OPPONENT)
     p.add_argument("--json")
+    if p.parse_args().quick:
+        p.set_defaults(nets="lenet,mlp", modes="eager", rounds=2)
     o = p.parse_args()
-    o.rounds = o.rounds or (2 if o.quick else 5)
-    o.seconds = o.seconds or (1 if o.quick else 3)
     cores = len(os.sched_getaffinity(0))
     default = "1" if o.quick or cores < 2 else "1,2"
     try:
@@ -70,6 +66,9 @@ def options():
     for net in o.nets:
         if net not in BATCH:
             p.error(f'no network "{net}", expected some of {" ".join(BATCH)}')
+    o.modes = o.modes.split(",")
+    if not set(o.modes) <= set(MODES):
+        p.error(f'--modes: expected some of {" ".join(MODES)}')
     if max(o.threads) > cores:
         p.error(f"--threads: expected at most {cores}, the processors here")
     return o
@@ -99,59 +98,65 @@ def run_ours(o, net, threads, ways):
     return float(rate[1]), other, found[1] if found else None
 
 
-def run_theirs(o, net, threads):
-    env = environment(o, OMP_NUM_THREADS=str(threads), **TUNED)
-    args = [net, "--threads", str(threads), "--layout", "cl", "--secs",
-            str(o.seconds)]
-    code = RUN_OPPONENT.format(processor=o.clock == "processor",
-                               threads=threads, args=args)
-    text, other = execute(pinned(threads) + [PYTHON, "-c", code],
-                          env, o.opponent)
-    return *read_opponent(text), other
+def start_opponent(o, threads):
+    return Opponent(
+        pinned(threads) + [
+            PYTHON, os.path.join(o.opponent, "step.py"), "--threads",
+            str(threads), "--secs", str(o.seconds), "--clock", o.clock],
+        environment(o, OMP_NUM_THREADS=str(threads)))
 
 
-def compare(o, net, threads):
+def compare(o, net, threads, opponent, modes):
     """All rounds of one network; the ways are chosen once, in the first."""
     row = {"net": net, "batch": BATCH[net], "threads": threads,
-           "clock": o.clock, "ours": [], "theirs": [], "other_load": 0.0,
-           "ways": None}
+           "clock": o.clock, "other_load": 0.0, "ways": None}
+    rates = {who: [] for who in ["ebsp", *modes]}
     for _ in range(o.rounds):
         rate, other, ways = run_ours(o, net, threads, row["ways"])
-        row["ours"].append(rate)
+        rates["ebsp"].append(rate)
         row["ways"] = row["ways"] or ways
         row["other_load"] = max(row["other_load"], round(other, 2))
-        if o.opponent:
-            rate, row["opponent"], other = run_theirs(o, net, threads)
-            row["theirs"].append(rate)
-            row["other_load"] = max(row["other_load"], round(other, 2))
-    row["ours_median"] = statistics.median(row["ours"])
-    if o.opponent:
-        row["theirs_median"] = statistics.median(row["theirs"])
-        row["ratio"] = round(row["ours_median"] / row["theirs_median"], 3)
-    return row
+        for mode in modes:
+            rates[mode].append(float(opponent.ask(f"{net} {mode}")))
+    medians = {who: statistics.median(rates[who]) for who in rates}
+    if modes:
+        row["ratio"] = round(medians["ebsp"] / max(map(medians.get, modes)), 3)
+    return {**row, "medians": medians, "rates": rates}
+
+
+def print_row(row):
+    nan = float("nan")
+    rates = " ".join(f"{row['medians'].get(who, nan):9.1f}"
+                     for who in ["ebsp", *MODES])
+    print(f"{row['net']:12} {row['threads']:7} {rates} "
+          f"{row.get('ratio', nan):6.2f} "
+          f"{row['other_load']:6.2f}".replace("nan", "  -"), flush=True)
 
 
 def main():
     o = options()
-    rows = []
+    rows, opponent, torch, modes = [], None, None, []
     print(f"samples/s, {o.clock} clock, medians of {o.rounds} rounds; "
           "\"others\": processors busy with other things, at most")
-    print(f"{'network':10} {'threads':>7} {'ebsp':>9} {'PyTorch':>9} "
-          f"{'ratio':>6} {'others':>6}")
+    print(f"{'network':12} {'threads':>7} {'ebsp':>9} {'eager':>9} "
+          f"{'compiled':>9} {'ratio':>6} {'others':>6}")
     for threads in o.threads:
+        if o.opponent:
+            opponent = start_opponent(o, threads)
+            torch = opponent.read()
+            # torch.compile came with PyTorch 2.
+            modes = ["eager"] if torch.startswith("PyTorch 1.") else o.modes
         for net in o.nets:
-            row = compare(o, net, threads)
-            rows.append(row)
-            print(f"{net:10} {threads:7} {row['ours_median']:9.1f} "
-                  f"{row.get('theirs_median', float('nan')):9.1f} "
-                  f"{row.get('ratio', float('nan')):6.2f} "
-                  f"{row['other_load']:6.2f}", flush=True)
-    if o.opponent:
-        print(rows[0]["opponent"])
+            rows.append(compare(o, net, threads, opponent, modes))
+            print_row(rows[-1])
+        if opponent:
+            opponent.close()
+    if torch:
+        print(torch)
     if o.json:
         with open(o.json, "w") as f:
             json.dump({"benchmark": "step", "rounds": o.rounds,
-                       "seconds": o.seconds, "tune": o.tune,
+                       "seconds": o.seconds, "tune": o.tune, "torch": torch,
                        "rows": rows}, f, indent=2)
             f.write("\n")
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Times DistributedDataParallel over gloo: the opponent of bench/ddp.py."""
 import argparse
+import json
 import time
 
 import torch
@@ -10,13 +11,13 @@ from torch import nn
 from nets import NETS, make_with_batch
 from processes import describe_torch, run_group, slowest
 
-LEAST_STEPS = 5
+LEAST_STEPS = 2
 
 
-def train(args: argparse.Namespace) -> None:
-    """The first process prints the sum of the rates of all."""
+def measure(args: argparse.Namespace, communicates: bool) -> float:
+    """Returns the sum of the samples per second of all processes."""
     model, x, y = make_with_batch(args.net, args.batch, args.layout)
-    if args.mode == "ddp":
+    if communicates:
         model = nn.parallel.DistributedDataParallel(
             model, gradient_as_bucket_view=True)
     opt = torch.optim.SGD(model.parameters(), lr=0.01)
@@ -26,28 +27,31 @@ def train(args: argparse.Namespace) -> None:
         began = time.perf_counter()
         for _ in range(steps):
             # DDP's gradients are views of its buckets, and must stay so.
-            opt.zero_grad(set_to_none=args.mode != "ddp")
+            opt.zero_grad(set_to_none=not communicates)
             loss(model(x), y).backward()
             opt.step()
         return (time.perf_counter() - began) / steps
 
-    # Three steps warm up.  The last tells all processes how many to take.
-    time_steps(2)
+    # Two steps warm up, because DDP rebuilds its buckets in the second.  That
+    # step tells all processes how many to take.
+    time_steps(1)
     steps = max(LEAST_STEPS, int(args.secs / slowest(time_steps(1))))
     rate = torch.tensor(len(x) / time_steps(steps))
     dist.all_reduce(rate)
+    return float(rate)
+
+
+def train(args: argparse.Namespace) -> None:
+    """The first process prints the rates with and without communication."""
+    rates = {"ddp": measure(args, True), "silent": measure(args, False)}
     if dist.get_rank() == 0:
-        print(describe_torch())
-        print(f"{args.mode} {args.net} workers={args.processes} "
-              f"batch={len(x)} steps={steps} img/s={float(rate):.1f}")
+        print(json.dumps({"torch": describe_torch(), **rates}))
 
 
 def main() -> None:
     p = argparse.ArgumentParser(description=__doc__)
     p.add_argument("net", choices=NETS)
     p.add_argument("processes", type=int)
-    p.add_argument("--mode", choices=["ddp", "none"], default="ddp",
-                   help="none: the processes do not communicate")
     p.add_argument("--batch", type=int, default=0,
                    help="samples in a step of each process")
     p.add_argument("--layout", choices=["nchw", "cl"], default="cl",

@@ -76,13 +76,31 @@ class Block(nn.Module):
         return y.add_(self.shortcut(x)).relu_()
 
 
+class Bottleneck(nn.Module):
+    """A residual block whose 3x3 convolution has a quarter of the channels."""
+
+    def __init__(self, n_in: int, n_out: int) -> None:
+        super().__init__()
+        width, stride = n_out // 4, 2 if n_out == 2 * n_in else 1
+        self.narrow = normed_conv(n_in, width, 1, 1)
+        self.middle = normed_conv(width, width, 3, stride)
+        self.widen = normed_conv(width, n_out, 1, 1)
+        self.shortcut = (normed_conv(n_in, n_out, 1, stride) if n_out > n_in
+                         else nn.Identity())
+
+    def forward(self, x: Tensor) -> Any:
+        y = self.widen(self.middle(self.narrow(x).relu_()).relu_())
+        return y.add_(self.shortcut(x)).relu_()
+
+
 class ResNet(nn.Module):
     """`widths` are the channels of the stem and of each block after it."""
 
-    def __init__(self, stem: Any, widths: list[int], classes: int) -> None:
+    def __init__(self, stem: Any, block: Callable[[int, int], Any],
+                 widths: list[int], classes: int) -> None:
         super().__init__()
         self.stem = stem
-        self.blocks = nn.Sequential(*map(Block, widths, widths[1:]))
+        self.blocks = nn.Sequential(*map(block, widths, widths[1:]))
         self.pool = nn.AdaptiveAvgPool2d(1)
         self.fc = nn.Linear(widths[-1], classes)
 
@@ -93,14 +111,25 @@ class ResNet(nn.Module):
 def cifar_resnet(n: int) -> Any:
     """The ResNet for CIFAR-10 with 6 n + 2 layers."""
     stem = nn.Sequential(*normed_conv(3, 16, 3, 1), nn.ReLU(inplace=True))
-    return ResNet(stem, [16] * (n + 1) + [32] * n + [64] * n, 10)
+    return ResNet(stem, Block, [16] * (n + 1) + [32] * n + [64] * n, 10)
+
+
+def imagenet_resnet(block: Callable[[int, int], Any],
+                    widths: list[int]) -> Any:
+    stem = nn.Sequential(*normed_conv(3, 64, 7, 2), nn.ReLU(inplace=True),
+                         nn.MaxPool2d(3, 2, 1))
+    return ResNet(stem, block, [64, *widths], 1000)
 
 
 def resnet18() -> Any:
     """The ResNet-18 for ImageNet: 11.7 M parameters."""
-    stem = nn.Sequential(*normed_conv(3, 64, 7, 2), nn.ReLU(inplace=True),
-                         nn.MaxPool2d(3, 2, 1))
-    return ResNet(stem, [64, 64, 64, 128, 128, 256, 256, 512, 512], 1000)
+    return imagenet_resnet(Block, [64, 64, 128, 128, 256, 256, 512, 512])
+
+
+def resnet50() -> Any:
+    """The ResNet-50 for ImageNet: 25.6 M parameters."""
+    return imagenet_resnet(Bottleneck,
+                           [256] * 3 + [512] * 4 + [1024] * 6 + [2048] * 3)
 
 
 class Net(NamedTuple):
@@ -109,7 +138,7 @@ class Net(NamedTuple):
     batch: int        # samples in a mini-batch, unless an option says so
 
 
-MNIST, CIFAR = [1, 28, 28], [3, 32, 32]
+MNIST, CIFAR, IMAGENET = [1, 28, 28], [3, 32, 32], [3, 224, 224]
 NETS = {
     "lenet": Net(lenet, MNIST, 64),
     "alexs": Net(alexs, CIFAR, 128),
@@ -119,6 +148,8 @@ NETS = {
     "resnet18": Net(resnet18, CIFAR, 64),
     "resnet20": Net(partial(cifar_resnet, 3), CIFAR, 128),
     "resnet56": Net(partial(cifar_resnet, 9), CIFAR, 128),
+    "resnet18-224": Net(resnet18, IMAGENET, 16),
+    "resnet50-224": Net(resnet50, IMAGENET, 8),
 }
 
 

@@ -126,24 +126,54 @@ END
     [ "${lines[3]}" = "> | measured first | 12.50 |" ]
 }
 
-@test "the opponent is the tree's, unless EBSP_TORCH_BENCH names another" {
-    # shellcheck disable=SC2016 # for the script
-    printf '%s\n' '#!/bin/sh' 'echo "$PWD" >>"$ASKED"' 'echo img/s=50' >python
-    instead_of_ebsp 'echo 100 samples/s'
+# instead_of_torch RELEASE: ./python notes its program and its questions in
+# ./asked.  Its compiled steps are the faster ones.
+instead_of_torch() {
+    cat >python <<END
+#!/bin/sh
+[ "\$1" != -c ] || exit 0
+echo "\$1" >'$PWD/asked'
+echo 'PyTorch $1, its own BLAS'
+while read -r net mode; do
+    echo "\$net \$mode" >>'$PWD/asked'
+    if [ "\$mode" = eager ]; then echo 50; else echo 80; fi
+done
+END
     chmod +x python
+    instead_of_ebsp 'echo 100 samples/s'
+}
+
+@test "a step is compared with the faster mode of the newest PyTorch" {
+    local step=("$bench/step.py" --nets mlp --threads 1 --rounds 2 --step ./ebsp
+        --json step.json)
+    unset EBSP_TORCH_PYTHON
+    export EBSP_NEWEST_PYTHON=$PWD/python
+
+    instead_of_torch 2.16.0
+    "${step[@]}"
+    [ "$(grep -c 'mlp compiled' asked)" -eq 2 ]
+    "$bench/tables" . | grep -Fx '| mlp (128) | 1 | 100.0 | 50.0 | 80.0 | 1.25 |'
+
+    instead_of_torch 1.13.0
+    "${step[@]}"
+    "$bench/tables" . | grep -Fx '| mlp (128) | 1 | 100.0 | 50.0 | - | 2.00 |'
+}
+
+@test "the opponent is the tree's, unless EBSP_TORCH_BENCH names another" {
+    instead_of_torch 2.16.0
     mkdir other
     touch other/step.py
     local step=("$bench/step.py" --quick --nets mlp --step ./ebsp --json s.json)
-    export EBSP_TORCH_PYTHON=$PWD/python ASKED=$PWD/asked
+    export EBSP_TORCH_PYTHON=$PWD/python
 
     "${step[@]}"
-    [ "$(tail -1 asked)" -ef "$bench/pytorch" ]
-    json_true s.json '.rows[0].ratio == 2'
+    [ "$(head -1 asked)" -ef "$bench/pytorch/step.py" ]
+    json_true s.json '.rows[0].ratio == 2' # --quick does not compile
 
     EBSP_TORCH_BENCH=other "${step[@]}"
-    [ "$(tail -1 asked)" -ef other ]
+    [ "$(head -1 asked)" -ef other/step.py ]
 
     EBSP_TORCH_PYTHON=false run -0 "${step[@]}"
     [[ $output == *"false has no PyTorch, so only ebsp is measured"* ]]
-    json_true s.json '.rows[0] | .ours_median == 100 and .ratio == null'
+    json_true s.json '.rows[0] | .medians == {ebsp: 100} and .ratio == null'
 }
