@@ -60,9 +60,10 @@ relay_collect(const struct program_model *m, const void *bytes, size_t n)
 {
     struct buf body = BUF_INIT(FRAME_MAX_BODY);
     struct msg_collect call;
+    int64_t ahead_ns;
 
-    if (packet_in_collect(&call, &(int64_t){0}, (uint32_t)m->t.n, bytes, n,
-                          NULL) != 0)
+    if (packet_in_collect(&call, &ahead_ns, (uint32_t)m->t.n, bytes, n, NULL) !=
+        0)
         return;
     msg_put_collect(&body, &call);
     if (call.n_note <= PACKET_MAX_INLINE)
