@@ -45,31 +45,41 @@ get_sum(void *ctx, const struct piece *x)
     return store_get_sum(ctx, x);
 }
 
+/* The store knows the sum of parameters that fit into one piece. */
+static int
+send_whole(struct worker_slot *w, const struct buf *order, struct params *p,
+           struct err *err)
+{
+    struct piece all = {0, n_floats(w)};
+    size_t n_bytes = all.count * sizeof *p->v;
+
+    if (all.count <= PIECE_MAX && conn_has_sums(w->conn))
+        return conn_send_summed(w->conn, MSG_ORDER, order->data, order->len,
+                                p->v, n_bytes, get_sum(p, &all), on_sent, p,
+                                err);
+    return conn_send(w->conn, MSG_ORDER, order->data, order->len, p->v, n_bytes,
+                     on_sent, p, err);
+}
+
 int
 transfer_params(struct worker_slot *w, const struct buf *order,
                 struct params *p, struct err *err)
 {
     static const struct delivery_handlers handlers = {.get_sum = get_sum,
                                                       .on_over = on_over};
-    struct piece all = {0, n_floats(w)};
     struct delivery *d = NULL;
     int r;
 
     if (transfer_flag(w) == MSG_ORDER_PARAMS) {
-        r = conn_send_summed(w->conn, MSG_ORDER, order->data, order->len, p->v,
-                             all.count * sizeof *p->v,
-                             all.count > PIECE_MAX
-                                 ? wire_hash(p->v, all.count * sizeof *p->v)
-                                 : get_sum(p, &all),
-                             on_sent, p, err);
+        r = send_whole(w, order, p, err);
     } else {
         r = conn_send_body(w->conn, MSG_ORDER, order, err);
         if (r == 0)
-            d = delivery_new(w->conn, w->order.iteration, p->v, all.count,
+            d = delivery_new(w->conn, w->order.iteration, p->v, n_floats(w),
                              false, &handlers, p, err);
         r = d ? 0 : -1;
         if (d)
-            delivery_ready(d, all.count);
+            delivery_ready(d, n_floats(w));
     }
     if (r != 0)
         store_unref(p);

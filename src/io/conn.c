@@ -106,6 +106,12 @@ conn_is_closing(const struct conn *c)
     return c->phase >= PHASE_FLUSH;
 }
 
+bool
+conn_has_sums(const struct conn *c)
+{
+    return !c->sealed.tls;
+}
+
 void
 conn_set_handlers(struct conn *c, const struct conn_handlers *h, void *ctx)
 {

@@ -37,7 +37,7 @@ struct conn_handlers {
      * return -1 to refuse (err filled; the conn closes). */
     int (*on_body)(void *ctx, struct conn *c, const struct frame_head *h,
                    const void *body, void **bulk, struct err *err);
-    /* The frame is complete, the bulk's sum is right. -1 closes the conn. */
+    /* The frame is complete, its bulk is intact. -1 closes the conn. */
     int (*on_frame)(void *ctx, struct conn *c, const struct frame_head *h,
                     const void *body, void *bulk, struct err *err);
     /* The last call for this conn.  why->code is ERR_OK when conn_close was
@@ -94,8 +94,11 @@ void conn_send_or_close(struct conn *c, uint16_t type, const struct buf *body);
 void conn_send_error(struct conn *c, const struct err *why);
 /* Sends BEAT, unless something is queued: that serves as a heartbeat, too. */
 void conn_beat(struct conn *c);
+/* Returns whether bulks have a checksum on this connection.  In TLS they have
+ * none, because every record is authenticated. */
+bool conn_has_sums(const struct conn *c);
 /* Like conn_send, but takes the bulk's wire_hash, so that a bulk for many peers
- * is hashed only once. */
+ * is hashed only once.  bulk_sum is 0 unless conn_has_sums. */
 int conn_send_summed(struct conn *c, uint16_t type, const void *body,
                      size_t body_len, const void *bulk, size_t bulk_len,
                      uint64_t bulk_sum, conn_sent_fn *done, void *ctx,

@@ -86,7 +86,7 @@ take_frame(struct conn *c, struct err *err)
     const char *name = msg_name(c->head.type);
     void *bulk = c->bulk;
 
-    if (c->head.bulk_len &&
+    if (c->head.bulk_len && conn_has_sums(c) &&
         frame_check_bulk(&c->head, wire_sum_get(c->sum), err) < 0)
         return err_wrap(err, "%s", name);
     /* Before the callback, which may close the conn. */
@@ -158,7 +158,7 @@ conn_take(struct conn *c, const void *p, size_t n)
 {
     if (c->phase == PHASE_HEAD && c->got == 0)
         c->start_ns = c->heard_ns;
-    if (c->phase == PHASE_BULK)
+    if (c->phase == PHASE_BULK && conn_has_sums(c))
         wire_sum_add(c->sum, p, n);
     c->got += n;
     advance(c);

@@ -106,8 +106,10 @@ conn_send(struct conn *c, uint16_t type, const void *body, size_t body_len,
           const void *bulk, size_t bulk_len, conn_sent_fn *done, void *ctx,
           struct err *err)
 {
-    return conn_send_summed(c, type, body, body_len, bulk, bulk_len,
-                            wire_hash(bulk, bulk_len), done, ctx, err);
+    uint64_t sum = conn_has_sums(c) ? wire_hash(bulk, bulk_len) : 0;
+
+    return conn_send_summed(c, type, body, body_len, bulk, bulk_len, sum, done,
+                            ctx, err);
 }
 
 int

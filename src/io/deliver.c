@@ -76,11 +76,12 @@ send_piece(struct delivery *d, const struct piece *x, struct err *err)
 
     msg_put_piece(&body, &m);
     r = buf_ok(&body, err);
-    if (r == 0)
+    if (r == 0 && d->h->get_sum && conn_has_sums(d->c))
         r = conn_send_summed(d->c, MSG_PIECE, body.data, body.len, bulk, n,
-                             d->h->get_sum ? d->h->get_sum(d->ctx, x)
-                                           : wire_hash(bulk, n),
-                             on_sent, d, err);
+                             d->h->get_sum(d->ctx, x), on_sent, d, err);
+    else if (r == 0)
+        r = conn_send(d->c, MSG_PIECE, body.data, body.len, bulk, n, on_sent, d,
+                      err);
     buf_release(&body);
     return r;
 }

@@ -8,7 +8,7 @@
  *        8    4  body length, at most FRAME_MAX_BODY
  *       12    4  reserved, zero
  *       16    8  bulk length in bytes, a multiple of 4
- *       24    8  XXH3-64 of the bulk
+ *       24    8  XXH3-64 of the bulk; zero in TLS, which authenticates it
  *       32    8  XXH3-64 of header bytes 0..31 followed by the body
  *       40       body, then bulk
  *
@@ -25,7 +25,7 @@ struct err;
 /* How the error begins for a frame of another version. */
 #define FRAME_OTHER_VERSION "peer speaks protocol"
 
-#define WIRE_VERSION     5
+#define WIRE_VERSION     6
 #define FRAME_MAGIC      UINT32_C(0x50534245)
 #define FRAME_HEAD_BYTES 40
 #define FRAME_MAX_BODY   ((uint32_t)1 << 20)

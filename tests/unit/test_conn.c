@@ -147,6 +147,23 @@ test_queue_limits(void)
     mem_free(body);
 }
 
+static void
+test_bulk_sum(void)
+{
+    static const float v[] = {1, 2, 3};
+    struct world w;
+    struct err e = ERR_INIT;
+
+    world_init(&w);
+    ok(world_meet(&w), "two meet");
+    push(&w.client, "x", v, ARRAY_LEN(v), &e);
+    WAIT(&w, w.server.n_frame);
+    is_int(w.server.n_frame, 1, "a bulk arrives");
+    ok(w.server.head.bulk_sum == (world_how.tls ? 0 : wire_hash(v, sizeof v)),
+       "it has a sum, except in TLS");
+    ok(world_end(&w), "nothing is left on the loop");
+}
+
 /* ---- what a peer may not do ---------------------------------------------- */
 
 /* A frame of an authenticated peer, body and bulk included. */
@@ -191,6 +208,26 @@ test_truncated(void)
     buf_release(&b);
 }
 
+/* Sends a frame of which the network damages byte i, in TLS as it is in its
+ * record. */
+static void
+send_flipped(struct bare *peer, const struct buf *frame, size_t i)
+{
+    enum { RECORD_HEAD = 5 };
+    uint8_t sent[1024];
+    const void *p = frame->data;
+    size_t n = frame->len;
+
+    if (peer->tls) {
+        tls_write(peer->tls, p, n, NULL);
+        p = tls_take(peer->tls, &n);
+        i += RECORD_HEAD;
+    }
+    memcpy(sent, p, n);
+    sent[i] = (uint8_t)(sent[i] ^ 1 << i % 8);
+    bare_send_raw(peer, sent, n);
+}
+
 static void
 test_flipped(void)
 {
@@ -204,9 +241,7 @@ test_flipped(void)
 
         world_init(&w);
         peer = bare_meet(&w);
-        b.data[i] = (char)(b.data[i] ^ 1 << i % 8);
-        bare_send(&peer, b.data, b.len);
-        b.data[i] = (char)(b.data[i] ^ 1 << i % 8);
+        send_flipped(&peer, &b, i);
         bare_end(&peer);
         WAIT(&w, w.server.n_closed);
         frames += w.server.n_frame;
@@ -280,7 +315,7 @@ test_thrown_out(void)
                "bulk over the limit");
     frame_encode(head, MSG_PUSH, NULL, 0, NULL, 0);
     head[4] = 99;
-    thrown_out(head, sizeof head, "peer speaks protocol 99, this is 5",
+    thrown_out(head, sizeof head, "peer speaks protocol 99, this is 6",
                "another version");
 }
 
@@ -498,6 +533,7 @@ test_all(void)
     test_exchange();
     test_big_bulk();
     test_queue_limits();
+    test_bulk_sum();
     test_truncated();
     test_flipped();
     test_thrown_out();

@@ -29,8 +29,8 @@ test_proofs(void)
     }
     is_int(auth_prove_hello(key, &talk, proof, NULL), 0, "a proof for HELLO");
     is_str(hex(proof),
-           "f5b649134723e36f4fd8205f6de81e81"
-           "7bb3ca777b8e6784e17f56f3e8991c66",
+           "a29e7779928827e804b1b3a01eb4bd9a"
+           "6164a303e88292cbd708b5bc5081755d",
            "is the value in the manual");
     is_int(auth_prove_welcome(key, &talk, proof, NULL), 0, "one for WELCOME");
     is_str(hex(proof),
@@ -463,7 +463,7 @@ test_impostors(void)
            "frame: bulk of 4 bytes, expected at most 0", "bulk for a stranger");
     frame[4] = 99;
     is_str(impostor(frame, sizeof frame, false, false),
-           "peer speaks protocol 99, this is 5", "another version");
+           "peer speaks protocol 99, this is 6", "another version");
 }
 
 static void
@@ -497,7 +497,7 @@ test_busy_worker(void)
     WAIT(&f.w, f.w.client.n_ready);
     uv_close((uv_handle_t *)&timer, NULL);
     bare_close(&other);
-    is_str(fake_end(&f), "peer speaks protocol 99, this is 5",
+    is_str(fake_end(&f), "peer speaks protocol 99, this is 6",
            "what came in time is read before it is late");
 
     fake_init(&f, 200);
