@@ -46,9 +46,10 @@ PLUGIN_CFLAGS = $(WARN_CFLAGS) $(HARD_CFLAGS) $(SAN_CFLAGS) -fPIC -fvisibility=h
 
 # Benchmarks are built when asked for: `make bench/step`, and run by `make bench`
 # (BENCHFLAGS=--quick).
-EXTRA_PROGRAMS = bench/step bench/codec
+EXTRA_PROGRAMS = bench/step bench/codec bench/sockets
 bench_step_LDADD = $(LIBEBSP)
 bench_codec_LDADD = $(LIBEBSP)
+bench_sockets_LDADD = $(LIBEBSP)
 EXTRA_DIST += bench/README.md bench/layers.md bench/jobs bench/results \
 	bench/run bench/tables bench/script.bash bench/script.py \
 	bench/advice.py bench/choice.py \

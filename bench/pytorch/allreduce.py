@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Times gloo's all-reduce: the opponent of `ebsp bench sync`."""
+"""Times gloo's all-reduce: the opponent of `ebsp bench sync`.  Prints JSON."""
 import argparse
+import json
 import statistics
 import time
 
@@ -9,7 +10,7 @@ import torch.distributed as dist
 
 from processes import run_group
 
-ROUNDS = 11
+ROUNDS = 31
 
 
 def measure(args: argparse.Namespace) -> None:
@@ -21,8 +22,10 @@ def measure(args: argparse.Namespace) -> None:
         dist.all_reduce(vector)
         times.append(time.perf_counter() - began)
     if dist.get_rank() == 0:
-        print(f"all_reduce processes={args.processes} {args.millions}M "
-              f"floats: {statistics.median(times) * 1e3:.2f} ms")
+        print(json.dumps({
+            "torch": torch.__version__, "processes": args.processes,
+            "floats": len(vector),
+            "median_ms": round(statistics.median(times) * 1e3, 4)}))
 
 
 def main() -> None:

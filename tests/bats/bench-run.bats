@@ -81,6 +81,24 @@ memory policies growth zipline codecs codecs_cached own_data" ]
     [ "$(cat caches)" = $'---\nremembered\n---' ]
 }
 
+@test "synchronization is compared with bare sockets and with gloo" {
+    # shellcheck disable=SC2016 # for the script
+    instead_of_ebsp 'jq -n "{transport: \"$8\", median_ms: 90, bound_ms: 20}"'
+    mkdir bench
+    printf '%s\n' '#!/bin/sh' 'jq -n "{sockets: 4, median_ms: 55}"' >bench/sockets
+    printf '%s\n' '#!/bin/sh' 'jq -n "{torch: \"2.9.1\", median_ms: 60}"' >python
+    chmod +x bench/sockets python
+
+    EBSP_TORCH_PYTHON=./python "$bench/run" --quick --only sync --out .
+    run -0 "$bench/tables" .
+    [[ $output == *"| shared memory | 90.0 | 20.0 | 4.50 | 60.0 | 1.50 |"* ]]
+    [[ $output == *"| TCP | 90.0 | 75.0 | 1.20 | 60.0 | 1.50 |"*"PyTorch 2.9."* ]]
+
+    EBSP_TORCH_PYTHON=false "$bench/run" --quick --only sync --out .
+    run -0 "$bench/tables" .
+    [[ $output == *"| TCP | 90.0 | 75.0 | 1.20 | - | - |"* ]]
+}
+
 @test "the race counts the samples of all ranks, through a kill" {
     # Each rank notes 10 samples for each twentieth of a second, and is replaced.
     # shellcheck disable=SC2016 # for the script
