@@ -38,6 +38,12 @@ most_bytes() {
     expect 0 chaos --check run
 }
 
+@test "the calls between two epochs take no time from the steps after them" {
+    passes 2 local_times.py -p balance:steps=8 --net all:delay=50
+    jq -en '[inputs | select(.event == "push") | .compute]
+        | length == 4 and min > 0' run/events.jsonl
+}
+
 @test "an overlap keeps the schedule, and passes on the rate of the lead" {
     needs torch
     passes 2 "local_habits.py scheduling" -p balance:steps=4,overlap=3

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import math
+from time import monotonic_ns
 from typing import Any, Callable, NamedTuple, NoReturn, Sequence
 
 from .. import _abi
@@ -54,6 +55,7 @@ class Group:
         self._result = _abi.Result(ctypes.sizeof(_abi.Result))
         self._pending: tuple[int, Callable[[Result], None]] | None = None
         self._warned: set[str] = set()
+        self._waited_ns = 0  # for results
 
         self.is_member = False
         self.is_over = False
@@ -74,6 +76,11 @@ class Group:
     @property
     def is_active(self) -> bool:
         return self.is_member and not self.is_over
+
+    def read_clock(self) -> int:
+        """In nanoseconds. It stands still while this worker waits for a
+        result, because the run counts that time itself."""
+        return monotonic_ns() - self._waited_ns
 
     def call(self, kind: int, what: str, note: Sequence[tree.Part] = (),
              **fields: Any) -> Result:
@@ -111,12 +118,14 @@ class Group:
             **{"epoch": iteration, "loss": math.nan, **fields}))
 
     def _receive(self, kind: int) -> Result:
+        began_ns = monotonic_ns()
         try:
             self.client.wait_for_result(self._result)
         except Error as error:  # the others have made another call
             if type(error) is not Error:
                 raise
             self.fail(str(error))
+        self._waited_ns += monotonic_ns() - began_ns
         result = self._read_result()
         if result.shares and kind != _abi.COLLECT_ENTER:
             self.cutter.announce(result.first, result.shares)

@@ -4,7 +4,6 @@ steps."""
 from __future__ import annotations
 
 import threading
-from time import monotonic_ns
 from typing import Any, Callable, Iterable, Iterator
 
 from .. import _abi
@@ -150,20 +149,20 @@ class Loop(Membership):
         if threading.get_ident() != self._thread:
             raise Error("another thread reads the joined loader: join the "
                         "object that the loop itself reads")
-        began_ns = monotonic_ns()
+        began_ns = self.group.read_clock()
         if not (self.is_live and feed.has_next()):
             return None
         self._n_taken_before -= 1
         if self._n_taken_before < 0 and self._is_between_steps():
-            self.passes.data_ns += monotonic_ns() - began_ns
+            self.passes.data_ns += self.group.read_clock() - began_ns
             self.between_steps()
             if self.is_live and self.wants_rest():
                 self.enter(_abi.COLLECT_IF_FIRST)
-            began_ns = monotonic_ns()
+            began_ns = self.group.read_clock()
         item = feed.take() if self.is_live else None
         if item:
             if self.passes.n_computed > 0:  # else the loader was starting
-                self.passes.data_ns += monotonic_ns() - began_ns
+                self.passes.data_ns += self.group.read_clock() - began_ns
             self._count(item[1])
         return item
 

@@ -74,7 +74,7 @@ class Membership:
         self.replica = replica
         self.group = Group(client, self._locate)
         self.epochs = Epochs()
-        self.passes = Passes()
+        self.passes = Passes(self.group.read_clock)
         self.feed: Feed | None = None
         self.state: dict[str, Any] | None = None  # to be taken when it is live
         self._values = ctypes.create_string_buffer(0)  # and these with it

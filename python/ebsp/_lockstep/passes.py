@@ -8,8 +8,7 @@ accumulate passes before they exchange.
 from __future__ import annotations
 
 from collections import Counter, deque
-from time import monotonic_ns
-from typing import Any
+from typing import Any, Callable
 
 from .. import _abi
 from .cuts import Cut
@@ -19,7 +18,8 @@ _MANY_SIZES = 32  # with more of them a new size is the rule
 
 
 class Passes:
-    def __init__(self) -> None:
+    def __init__(self, read_clock: Callable[[], int]) -> None:
+        self._read_clock = read_clock
         self.pending: deque[Cut] = deque()  # taken by the loop, not computed
         self.current: Cut | None = None  # computed by the last pass
         self.new: list[Cut] = []  # computed since the last exchange
@@ -56,11 +56,11 @@ class Passes:
 
     def go_away(self) -> None:
         """The time until the next mini-batch is not training."""
-        self._away_since_ns = self._away_since_ns or monotonic_ns()
+        self._away_since_ns = self._away_since_ns or self._read_clock()
 
     def come_back(self) -> None:
         if self._away_since_ns:
-            self._away_ns += monotonic_ns() - self._away_since_ns
+            self._away_ns += self._read_clock() - self._away_since_ns
         self._away_since_ns = 0
 
     def deliver(self, cut: Cut) -> None:
