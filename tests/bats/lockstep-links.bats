@@ -44,6 +44,15 @@ most_bytes() {
         | length == 4 and min > 0' run/events.jsonl
 }
 
+@test "calls between two means do not count as the time of the exchange" {
+    passes 2 "local_times.py chatty" -p balance:steps=8 --net all:delay=20
+    # Of the eight calls or more, each has taken 40 ms on the link.
+    jq -en '[inputs | select(.event == "push" and .bytes)
+        | .push + .pull - .transfer] | length == 2 and min > 0.3' \
+        run/events.jsonl
+    expect 0 replay run
+}
+
 @test "an overlap keeps the schedule, and passes on the rate of the lead" {
     needs torch
     passes 2 "local_habits.py scheduling" -p balance:steps=4,overlap=3

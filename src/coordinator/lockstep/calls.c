@@ -290,6 +290,7 @@ lockstep_take_call(struct worker_slot *w)
 
     s->has_called = true;
     s->called_ns = clock_now_ns();
+    lockstep_count_times(w);
     if (w->state == SLOT_STOPPING || co->phase >= COORDINATOR_ENDING)
         lockstep_answer(w, EBSP_RESULT_OVER);
     else if (s->call.kind == EBSP_COLLECT_ENTER)

@@ -62,6 +62,10 @@ struct slot_lockstep {
     uint64_t share;    /* that the policy wants for it; 0: an equal one */
     bool rests;        /* the policy wants none for it */
     struct msg_way way;
+    /* Its time on the link since its last STEP, as its last call has told. */
+    int64_t link_ns;
+    int64_t notes_ns;            /* the part of the calls that had only notes */
+    bool has_only_notes;         /* its last call was one of these */
     uint64_t n_received, n_sent; /* by its connection, up to its last STEP */
     uint64_t n_pushed;           /* bytes of that STEP */
     uint64_t n_moved;            /* and of the STEP before, with its result */
@@ -189,6 +193,8 @@ void lockstep_answer_entries(struct coordinator *co);
 void lockstep_on_cut(struct worker_slot *w);
 
 /* shares.c */
+/* Each call tells the times of the calls since the last STEP. */
+void lockstep_count_times(struct worker_slot *w);
 /* Tells the policy of the worker's STEP. */
 void lockstep_push(struct worker_slot *w);
 /* All members have made a STEP.  Fails the run if it cannot go on so. */

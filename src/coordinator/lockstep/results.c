@@ -209,6 +209,8 @@ lockstep_end_call(struct worker_slot *w)
     w->ordered_ns = clock_now_ns();
     if (s->call.kind != EBSP_COLLECT_STEP && s->call.kind != EBSP_COLLECT_ENTER)
         s->waited_ns += w->ordered_ns - s->called_ns;
+    else
+        s->notes_ns = 0;
     s->has_called = false;
     notes_unref(s->note);
     s->note = NULL;

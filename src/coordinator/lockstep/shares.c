@@ -24,15 +24,31 @@ get_flags(const struct worker_slot *w)
 }
 
 void
+lockstep_count_times(struct worker_slot *w)
+{
+    struct slot_lockstep *s = &w->lockstep;
+    struct work_times t = s->call.times;
+    int64_t ns;
+
+    work_times_clamp(&t, s->called_ns - w->coordinator->clock.made_ns);
+    ns = t.push_ns + t.push_hidden_ns + t.pull_ns + t.pull_hidden_ns;
+    if (s->has_only_notes && ns > s->link_ns)
+        s->notes_ns += ns - s->link_ns;
+    s->link_ns = ns;
+    s->has_only_notes =
+        s->call.kind == EBSP_COLLECT_PLAIN && !msg_has_tensors(&s->call);
+}
+
+/* Calls that have only notes are no part of the transfer: a script that makes
+ * one at every step pays for it however seldom it exchanges. */
+void
 lockstep_amend_push(const struct worker_slot *w, struct policy_host_push *push)
 {
-    const struct work_times *t = &w->lockstep.call.times;
+    int64_t ns = w->lockstep.link_ns - w->lockstep.notes_ns;
 
     push->gradient_norm = 0;
     push->bytes = w->lockstep.n_moved;
-    push->transfer_ns = push->bytes > 0 ? t->push_ns + t->push_hidden_ns +
-                                              t->pull_ns + t->pull_hidden_ns
-                                        : 0;
+    push->transfer_ns = push->bytes > 0 && ns > 0 ? ns : 0;
     push->share = (struct policy_host_share){
         .total = w->lockstep.call.total,
         .least = w->coordinator->c.job->program.model.least,

@@ -472,7 +472,8 @@ on_collect(struct lockstep *l, size_t n, struct err *err)
     if (m->kind == EBSP_COLLECT_STEP) {
         begin_step(l);
     } else {
-        m->away_ns = m->times.data_ns = 0;
+        m->away_ns = 0;
+        m->times = l->times.calls;
         send_call(l);
     }
     return 0;
