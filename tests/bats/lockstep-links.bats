@@ -45,12 +45,20 @@ most_bytes() {
 }
 
 @test "calls between two means do not count as the time of the exchange" {
-    passes 2 "local_times.py chatty" -p balance:steps=8 --net all:delay=20
-    # Of the eight calls or more, each has taken 40 ms on the link.
+    passes 2 "local_times.py chatty" -p balance:steps=4 --net all:delay=20
+    # Of the four calls or more, each has taken 40 ms on the link.
     jq -en '[inputs | select(.event == "push" and .bytes)
-        | .push + .pull - .transfer] | length == 2 and min > 0.3' \
+        | .push + .pull - .transfer] | length == 6 and min > 0.1' \
         run/events.jsonl
     expect 0 replay run
+}
+
+@test "a script that makes a call at every step takes no late means" {
+    passes 2 "local_times.py chatty" -p balance:steps=4,overlap=2
+    stderr_has "at every step, for ebsp.sum(), so the overlap has no effect"
+    passes 2 local_times.py -p balance:steps=2,overlap=1
+    # shellcheck disable=SC2154 # set by run --separate-stderr
+    [[ $stderr != *"overlap has no effect"* ]]
 }
 
 @test "an overlap keeps the schedule, and passes on the rate of the lead" {

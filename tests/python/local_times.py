@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """A NumPy script with two epochs of eight mini-batches, for a slow link.
 
-With the argument "chatty" it calls ebsp.mean after every step.
+With the argument "chatty" it calls ebsp.sum after every step, and finds the
+models equal after every fourth.
 """
 import sys
 
@@ -13,9 +14,10 @@ from common import passed
 w = np.zeros(3)
 batches = ebsp.join({"w": w}, 64, batch=8)
 for epoch in range(2):
-    for i in batches:
+    for step, i in enumerate(batches, 1):
         w += i.mean()
         ebsp.step()
         if sys.argv[1:] == ["chatty"]:
-            ebsp.mean(epoch)
+            models = ebsp.sum({str(ebsp.rank()): w[0]}).values()
+            assert step % 4 or len(set(models)) == 1, step
 passed()

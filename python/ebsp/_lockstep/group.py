@@ -22,6 +22,15 @@ class Place(NamedTuple):
     iteration: int
 
 
+class Streak(NamedTuple):
+    """Counts of steps in a row at each of which the script has waited in a
+    call."""
+
+    first: int
+    last: int
+    what: str  # the last of these calls
+
+
 class Result(NamedTuple):
     """Its memory is valid until the next call."""
 
@@ -56,6 +65,7 @@ class Group:
         self._pending: tuple[int, Callable[[Result], None]] | None = None
         self._warned: set[str] = set()
         self._waited_ns = 0  # for results
+        self.streak = Streak(0, 0, "")
 
         self.is_member = False
         self.is_over = False
@@ -86,6 +96,9 @@ class Group:
              **fields: Any) -> Result:
         """`fields` are those of struct ebsp_collective. The shares of a result
         to ENTER are left to the caller, who first takes the state."""
+        steps, (first, last, _) = self._locate().steps, self.streak
+        self.streak = Streak(first if 0 <= steps - last <= 1 else steps, steps,
+                             what)
         self._send(kind, what, note, 0, fields)
         return self._receive(kind)
 

@@ -20,6 +20,8 @@ from .means import Mean
 from .membership import Replica
 from .run import LockstepRun
 
+_LONG_STREAK = 8  # steps
+
 
 class LocalRun(LockstepRun):
     """Is a LockstepRun for as long as the policy asks for single steps."""
@@ -144,7 +146,21 @@ class LocalRun(LockstepRun):
     def _may_overlap(self) -> bool:
         group = self.group
         return (self.is_local and group.overlap > 0 and group.size > 1
-                and not group.wants_state)
+                and not group.wants_state and not self._waits_at_each_step())
+
+    def _waits_at_each_step(self) -> bool:
+        """The next call would then wait for the exchange, so a late mean would
+        cost accuracy and save no time. Only this round counts, because a
+        newcomer has to come to the same answer."""
+        first, last, what = self.group.streak
+        if first > self._base_steps + 1 or last < max(self.replica.steps) - 1:
+            return False
+        if last - first >= _LONG_STREAK:
+            self.group.warn(
+                f"the workers wait for each other at every step, for {what}, "
+                "so the overlap has no effect and each step costs a round "
+                'trip: see "Slow links" in ebsp-python(7)')
+        return True
 
     def _begin_overlap(self) -> None:
         group, new = self.group, list(self.passes.new)
