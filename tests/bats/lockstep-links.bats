@@ -66,6 +66,12 @@ most_bytes() {
     passes 2 "local_habits.py scheduling" -p balance:steps=4,overlap=3
 }
 
+@test "a plateau that only the lead finds is named with an overlap, too" {
+    needs torch
+    passes 2 "local_habits.py disagreeing" -p balance:steps=4,overlap=2
+    stderr_has "ReduceLROnPlateau decides otherwise than in the lead"
+}
+
 @test "the mean ends a step, unless the script then changes its model" {
     passes 2 local_arrays.py -p "$restless:steps=3"
     passes 2 "local_arrays.py changed" -p "$restless:steps=3"

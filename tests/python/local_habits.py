@@ -77,6 +77,19 @@ def scheduling(loader):
             opt.param_groups[0]["lr"] /= 2
 
 
+def disagreeing(loader):
+    """Only the lead finds that its loss no longer falls."""
+    opt = torch.optim.SGD(model.parameters(), 0.2)
+    plateau = torch.optim.lr_scheduler.ReduceLROnPlateau(opt, "min", 0.5, 0)
+    loader = ebsp.join(model, opt, loader)
+    for epoch in range(3):
+        for x, y in loader:
+            opt.zero_grad()
+            F.mse_loss(model(x), y).backward()
+            opt.step()
+        plateau.step(1 if ebsp.evaluates() else 3 - epoch)
+
+
 torch.manual_seed(0)
 inputs = torch.randn(960, 6)
 targets = inputs @ torch.randn(6, 1) / 3

@@ -100,16 +100,19 @@ class Membership:
 
     def read_note(self, result: Result) -> None:
         if rates := self._get_lead_rates(result):
-            self.replica.set_rates(rates)
+            self.take_rates(rates)
 
     def read_late_note(self, result: Result, then: list[Any]) -> None:
         """The call was made at the rates `then`, and a schedule may have gone
         on since. So the rates change by the factor that they differed by."""
         rates = self._get_lead_rates(result)
         if rates and rates != then:
-            self.replica.set_rates(
+            self.take_rates(
                 [now * lead / own if own else lead for now, lead, own
                  in zip(self.replica.get_rates(), rates, then)])
+
+    def take_rates(self, rates: list[Any]) -> None:
+        self.replica.set_rates(rates)
 
     def _get_lead_rates(self, result: Result) -> Any:
         note = not self.group.leads and result.notes[self.group.lead]

@@ -22,7 +22,6 @@ from torch.optim import Optimizer
 
 from ... import _keep, _process
 from ..._client import Client
-from ..._lockstep.group import Result
 from ..._lockstep.local import LocalRun
 from .._memory import Mapped
 from . import accelerate as _accelerate
@@ -85,9 +84,9 @@ class TorchRun(LocalRun):
             _optimizers.watch_others(self, self._tensors.trained)
         return super().begin_pass()
 
-    def read_note(self, result: Result) -> None:
+    def take_rates(self, rates: list[Any]) -> None:
         own = self.replica.get_rates()
-        super().read_note(result)
+        super().take_rates(rates)
         if (own != self.replica.get_rates() and self.epochs.n_skipped == 0
                 and self._replica.follows_plateau()):
             self.group.warn(
