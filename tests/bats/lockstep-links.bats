@@ -61,6 +61,14 @@ most_bytes() {
     [[ $stderr != *"overlap has no effect"* ]]
 }
 
+@test "the audit finds the samples of a script that ends between two means" {
+    local overlap
+    for overlap in 0 2; do
+        passes 2 "local_times.py early" -p "balance:steps=3,overlap=$overlap"
+        expect 0 chaos --check run
+    done
+}
+
 @test "an overlap keeps the schedule, and passes on the rate of the lead" {
     needs torch
     passes 2 "local_habits.py scheduling" -p balance:steps=4,overlap=3

@@ -2,7 +2,8 @@
 """A NumPy script with two epochs of eight mini-batches, for a slow link.
 
 With the argument "chatty" it calls ebsp.sum after every step, and finds the
-models equal after every fourth.
+models equal after every fourth. With "early" it leaves each epoch after
+seven.
 """
 import sys
 
@@ -20,4 +21,6 @@ for epoch in range(2):
         if sys.argv[1:] == ["chatty"]:
             models = ebsp.sum({str(ebsp.rank()): w[0]}).values()
             assert step % 4 or len(set(models)) == 1, step
+        if sys.argv[1:] == ["early"] and step == 7:
+            break
 passed()

@@ -31,6 +31,9 @@ def finish(worker: Membership) -> None:
         _exit(1, "the script has made no backward pass: if it leaves out "
               "short mini-batches, use drop_last=True, because len(x) is "
               "this worker's share")
+    worker.end_steps()
+    if worker.group.is_over:
+        return
     if worker.group.leads and epochs.run.drawn:
         worker.group.client.tell({"drawn_samples": epochs.run.drawn})
     if worker.group.leads and (n := cutter.n_dropped + cutter.n_orphans):

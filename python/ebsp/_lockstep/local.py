@@ -230,9 +230,8 @@ class LocalRun(LockstepRun):
             self._note_change()
             self.average()
 
-    def end(self) -> bool:
+    def end_steps(self) -> None:
         self.average(_abi.COLLECT_LAST)
-        return self.group.is_active and super().end() or self.group.is_over
 
     def go_live(self) -> None:
         """A newcomer begins the round that the members begin."""

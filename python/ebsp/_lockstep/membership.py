@@ -231,6 +231,9 @@ class Membership:
     def wants_rest(self) -> bool:
         return not self.group.leads and self.group.cutter.is_idle()
 
+    def end_steps(self) -> None:
+        """Exchanges the steps that the others do not have yet."""
+
     def end(self) -> bool:
         """Gives the final state. False if the others go on."""
         if self.state:
