@@ -13,6 +13,9 @@
 /* A worker that has only computed one size is taken to need this share of its
  * time for any size.  Without it, leaving machines out would look too dear. */
 #define UNKNOWN_FIXED 0.1
+/* A link with a limited rate may let an exchange of so many bytes pass at once.
+ */
+#define BURST_BYTES 65536
 
 static void
 set_link(struct chooser *c, struct measured *m, double byte_ns)
@@ -53,6 +56,8 @@ measure_exchange(struct chooser *c, const struct ebsp_event *e)
     m->n_sharing = c->n_sharing > 0 ? c->n_sharing : 1;
     ns = fmax(ns / 10, ns - plan_get_overhead(&link, c->problem.values,
                                               c->plan.bits, m->n_sharing));
+    if (e->bytes < BURST_BYTES && !c->is_version_1_0)
+        ns = fmax(ns, (double)e->bytes * m->byte_ns);
     m->stretch[m->n_exchanges++ % LINK_MEMORY] =
         ns / (double)e->bytes / get_expected_byte_ns(c, m);
 }

@@ -22,6 +22,8 @@ struct world {
     /* What a test sets. */
     double rate;         /* of the link, in bytes per second */
     double sample_ns[N]; /* 0: 2 ms */
+    uint64_t values;     /* 0: VALUES */
+    uint64_t burst;      /* bytes of an exchange that take no time */
     uint64_t codec_bytes;
     bool is_lockstep;
 
@@ -47,9 +49,9 @@ on_release(void *ctx, uint32_t i, const struct policy_host_release *how,
     struct world *s = ctx;
     uint64_t batch = how->batch ? how->batch : BATCH;
     double sample_ns = s->sample_ns[i] > 0 ? s->sample_ns[i] : 2e6;
-    uint64_t bytes = how->bits        ? 2 * VALUES * (uint64_t)how->bits / 8
+    uint64_t bytes = how->bits        ? 2 * s->values * how->bits / 8
                      : s->codec_bytes ? s->codec_bytes
-                                      : 2 * VALUES * sizeof(float);
+                                      : 2 * s->values * sizeof(float);
     uint32_t n_links = s->n_pushes > 1 ? s->n_pushes - 1 : N - 1;
     int64_t ahead_ns =
         llround(sample_ns * (double)(batch * s->w[i].how.overlap));
@@ -61,7 +63,10 @@ on_release(void *ctx, uint32_t i, const struct policy_host_release *how,
         .steps = how->steps,
         .compute_ns = llround(sample_ns * (double)(batch * how->steps)),
         .bytes = i > 0 ? bytes : 0};
-    p->transfer_ns = llround(n_links * (double)p->bytes / s->rate * 1e9);
+    if (p->bytes > 0)
+        p->transfer_ns =
+            llround(fmax(1, n_links * ((double)bytes - (double)s->burst)) /
+                    s->rate * 1e9);
     if (s->is_lockstep) {
         p->share =
             (struct policy_host_share){.total = (uint64_t)N * BATCH,
@@ -107,6 +112,7 @@ begin(struct world *s, const char *spec)
     const struct policy_host_config config = {
         .lib = &s->lib, .driver = &driver, .ctx = s, .max_workers = N};
 
+    s->values = s->values > 0 ? s->values : VALUES;
     if (plugin_open(&s->lib, spec, &s->err) != 0 ||
         !(s->host = policy_host_new(&config, &s->err)))
         return;
@@ -114,7 +120,7 @@ begin(struct world *s, const char *spec)
         policy_host_join_over(
             s->host, 0, i,
             &(struct policy_host_link){.rate = i > 0 ? (uint64_t)s->rate : 0,
-                                       .values = VALUES,
+                                       .values = s->values,
                                        .bytes = s->codec_bytes},
             &s->err);
     policy_host_start(s->host, 0, &s->err);
@@ -297,6 +303,20 @@ noise_causes_no_flapping(void)
        (unsigned long long)most);
 }
 
+static void
+bursts_cause_no_flapping(void)
+{
+    struct world s = {
+        .rate = 5 * MBIT, .values = 20000, .burst = 30000, .is_lockstep = true};
+
+    begin(&s, "auto");
+    play(&s, 50);
+    s.n_plans = 0;
+    play(&s, 500);
+    is_int(s.n_plans, 0, "exchanges that fit into a burst change no plan");
+    end(&s);
+}
+
 int
 main(void)
 {
@@ -307,5 +327,6 @@ main(void)
     limits_hold();
     changes_are_followed();
     noise_causes_no_flapping();
+    bursts_cause_no_flapping();
     return done();
 }
