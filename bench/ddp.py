@@ -35,7 +35,7 @@ from script import (BATCH, JOBS, OPPONENT, PYTHON, TUNED, execute, positive,
 
 WARM_UP = 1  # updates
 # Times --seconds, so that a run of ebsp has enough updates.
-LONGER = {"alexl": 4, "resnet20": 2, "resnet56": 4, "resnet18-224": 6,
+LONGER = {"alexl": 5, "resnet20": 2, "resnet56": 4, "resnet18-224": 6,
           "resnet50-224": 9}
 
 

@@ -204,7 +204,7 @@ run(struct bench *b, const char *path, int threads, size_t batch,
         printf("%s\n", text.data);
     buf_release(&text);
     printf("%s batch %zu threads %d: %.3f ms/step (median of %zu in %.3f s), "
-           "%.1f samples/s, %.1f GFLOP/s forward+backward, %.1f MB, loss "
+           "%.3f samples/s, %.1f GFLOP/s forward+backward, %.1f MB, loss "
            "%.5f\n",
            path, batch, threads, ms, steps, total_ms * 1e-3,
            (double)batch / ms * 1e3,
