@@ -94,6 +94,7 @@ auto_create(const struct ebsp_host *host)
     c->is_version_1_0 = version_is(host, "1.0");
     c->b.may_overlap = c->problem.may_overlap =
         !c->is_version_1_0 && (host->can & EBSP_CAN_OVERLAP);
+    c->problem.is_quiet_alone = !c->is_version_1_0;
     c->plan = plan_exact(&c->problem);
     c->batches = 1;
     c->patience = FIRST_PATIENCE;

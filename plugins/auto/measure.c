@@ -75,10 +75,12 @@ measure_push(struct chooser *c, const struct ebsp_event *e)
 {
     struct measured *m = &c->measured[e->worker];
     int64_t ns = get_busy(c, e);
+    bool is_quiet =
+        c->problem.is_quiet_alone && e->total > 0 && c->b.n_present == 1;
 
     /* A first order also brings the whole model, and may have been left behind
      * by its round. */
-    if (e->bytes > 0 && e->transfer_ns > 0 && m->has_pushed)
+    if (e->bytes > 0 && e->transfer_ns > 0 && m->has_pushed && !is_quiet)
         measure_exchange(c, e);
     m->has_pushed = true;
     if ((e->flags & EBSP_SHARE_UNTIMED) || e->samples < e->steps)

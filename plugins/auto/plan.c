@@ -141,6 +141,8 @@ plan_predict(const struct plan_problem *p, struct plan plan)
         plan.exchange_ns =
             fmax(plan.exchange_ns,
                  plan_get_exchange(p, &p->machine[i].link, plan.bits, k));
+    if (p->is_lockstep && p->is_quiet_alone && plan.n == 1)
+        plan.exchange_ns = 2 * p->machine[0].link.latency_ns;
     plan.step_ns = ns;
     if (p->is_lockstep)
         plan.step_ns +=

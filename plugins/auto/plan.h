@@ -43,7 +43,8 @@ struct plan_problem {
     /* True: all machines wait for the slowest link.  Else a smaller share can
      * make up for a slow link. */
     bool is_lockstep;
-    bool may_overlap; /* in lockstep, steps may go on during an exchange */
+    bool may_overlap;    /* in lockstep, steps may go on during an exchange */
+    bool is_quiet_alone; /* in lockstep, an only machine sends no numbers */
     uint32_t fewest_bits, most_steps;
     double gain; /* exactness is kept where it costs less than this share */
 };

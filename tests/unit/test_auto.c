@@ -26,6 +26,7 @@ struct world {
     uint64_t burst;      /* bytes of an exchange that take no time */
     uint64_t codec_bytes;
     bool is_lockstep;
+    bool is_lead_remote; /* the first machine has that link, too */
 
     struct policy_lib lib;
     struct policy_host *host;
@@ -62,7 +63,7 @@ on_release(void *ctx, uint32_t i, const struct policy_host_release *how,
         .samples = batch * how->steps,
         .steps = how->steps,
         .compute_ns = llround(sample_ns * (double)(batch * how->steps)),
-        .bytes = i > 0 ? bytes : 0};
+        .bytes = i > 0 || s->is_lead_remote ? bytes : 0};
     if (p->bytes > 0)
         p->transfer_ns =
             llround(fmax(1, n_links * ((double)bytes - (double)s->burst)) /
@@ -119,9 +120,10 @@ begin(struct world *s, const char *spec)
     for (uint32_t i = 0; i < N; i++)
         policy_host_join_over(
             s->host, 0, i,
-            &(struct policy_host_link){.rate = i > 0 ? (uint64_t)s->rate : 0,
-                                       .values = s->values,
-                                       .bytes = s->codec_bytes},
+            &(struct policy_host_link){
+                .rate = i > 0 || s->is_lead_remote ? (uint64_t)s->rate : 0,
+                .values = s->values,
+                .bytes = s->codec_bytes},
             &s->err);
     policy_host_start(s->host, 0, &s->err);
 }
@@ -227,6 +229,17 @@ scripts_compute_during_the_exchange(void)
 }
 
 static void
+a_script_alone_needs_no_link(void)
+{
+    struct world s = {
+        .rate = MBIT / 10, .is_lockstep = true, .is_lead_remote = true};
+    struct world r = run("auto", s);
+
+    ok(r.w[1].how.rest && r.w[0].how.steps == 1 && r.w[0].how.overlap == 0,
+       "the only worker of a script takes single steps on any rate");
+}
+
+static void
 one_machine_begins_alone(void)
 {
     struct world s = {.rate = MBIT / 10};
@@ -323,6 +336,7 @@ main(void)
     fast_links_change_nothing();
     exactness_goes_step_by_step();
     scripts_compute_during_the_exchange();
+    a_script_alone_needs_no_link();
     one_machine_begins_alone();
     limits_hold();
     changes_are_followed();
