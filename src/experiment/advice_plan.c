@@ -57,6 +57,8 @@ advice_make_plan(struct advice *a, const struct job *j, const struct profile *p,
         .samples = (double)j->batch * (job_is_program(j) ? 1 : p->n),
         .values = (double)job_get_segments(j)->n_params,
         .is_lockstep = job_is_program(j),
+        .may_overlap = true,
+        .is_quiet_alone = true,
         .fewest_bits = PLAN_FEWEST_BITS,
         .most_steps = MOST_STEPS,
         .gain = GAIN};

@@ -131,6 +131,12 @@ most_bytes() {
     expect 0 replay run
 }
 
+@test "advise knows that auto gives a script an overlap" {
+    passes 2 local_times.py -p balance
+    expect 0 advise run/job.json --scenario thin-link --json
+    json_true <(echo "$output") '.auto | .steps == 4 and .overlap == 2'
+}
+
 @test "the workers of an unseeded script build the same model, so none travels" {
     needs torch
     passes 2 unseeded.py -p auto

@@ -185,9 +185,10 @@ alternatives_json(const struct advise *a)
 static json_t *
 plan_json(const struct advice *a)
 {
-    return json_pack("{s:I, s:I, s:I, s:s}", "bits", (json_int_t)a->plan.bits,
-                     "steps", (json_int_t)a->plan.steps, "workers",
-                     (json_int_t)a->plan.n, "text", a->plan_text);
+    return json_pack(
+        "{s:I, s:I, s:I, s:I, s:s}", "bits", (json_int_t)a->plan.bits, "steps",
+        (json_int_t)a->plan.steps, "overlap", (json_int_t)a->plan.overlap,
+        "workers", (json_int_t)a->plan.n, "text", a->plan_text);
 }
 
 static json_t *
