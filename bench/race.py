@@ -51,7 +51,7 @@ from typing import Any, Callable, Iterable, NamedTuple
 
 from own import HERE, TUNED
 from race_job import Failure, Job, samples_until
-from script import positive
+from script import find_python, positive
 
 SAMPLE_SECONDS = 0.002  # of an emulated device of speed 1
 PHASE_SECONDS = 10
@@ -146,13 +146,6 @@ def names_of(known: Iterable[str]) -> Callable[[str], list[str]]:
                     f'"{name}": expected one of {" ".join(known)}')
         return text.split(",")
     return read
-
-
-def find_python() -> str:
-    """One with a new PyTorch, or ""."""
-    return os.environ.get("EBSP_TORCH_PYTHON") or subprocess.run(
-        [HERE.parent / "tests/newest-python", "--installed"], text=True,
-        stdout=subprocess.PIPE).stdout.strip()
 
 
 def read_options() -> argparse.Namespace:

@@ -50,9 +50,9 @@ from statistics import mean
 from typing import Any, Iterator, NamedTuple
 
 from own import HERE, TUNED
-from race import find_python, names_of
+from race import names_of
 from race_job import Failure, Job
-from script import positive
+from script import find_python, positive
 
 SAMPLE_SECONDS = 0.0025
 EPOCHS_ALONE = 15
