@@ -154,9 +154,15 @@ error_of(const struct trial *t, enum what what, const float *got, size_t n)
 
 /* ---- the trials ---- */
 
-/* A wide trial has several slices of channels in one of its images. */
+enum extent {
+    SMALL,
+    WIDE, /* one of its images has several slices of channels */
+    LONG  /* it has so many tiles that the filters' gradient is summed in parts
+           */
+};
+
 static void
-trial_init(struct trial *t, bool is_wide, struct dnn *d, struct rng *r)
+trial_init(struct trial *t, enum extent extent, struct dnn *d, struct rng *r)
 {
     static const enum dnn_order orders[] = {DNN_NHWC, DNN_NCHW8C, DNN_NCHW16C};
     int64_t pad[2];
@@ -166,7 +172,7 @@ trial_init(struct trial *t, bool is_wide, struct dnn *d, struct rng *r)
     t->n = 1 + (int)rng_below(r, 3);
     t->c = 8 + (int)rng_below(r, 26);
     t->k = 8 + (int)rng_below(r, 26);
-    if (is_wide)
+    if (extent == WIDE)
         *(rng_below(r, 2) ? &t->c : &t->k) += 50 + (int)rng_below(r, 60);
     t->h = t->taps + (int)rng_below(r, 12);
     t->w = t->taps + (int)rng_below(r, 12);
@@ -174,6 +180,8 @@ trial_init(struct trial *t, bool is_wide, struct dnn *d, struct rng *r)
         pad[i] = t->pad[i] = (int)rng_below(r, (uint64_t)t->taps);
     t->oh = t->h + 2 * t->pad[0] - t->taps + 1;
     t->ow = t->w + 2 * t->pad[1] - t->taps + 1;
+    if (extent == LONG)
+        t->n += 400 * 16 / (t->oh * t->ow);
     t->threads = 1 + (int)rng_below(r, 3);
     t->order = orders[rng_below(r, 3)];
     t->src = layout(d, t->n, t->c, t->h, t->w, t->order);
@@ -318,6 +326,35 @@ bits_agree(struct trial *t)
     return same;
 }
 
+/* Four threads take a part each, two take two, and three share every part. */
+static void
+parts_add_up(struct dnn *d, struct rng *r)
+{
+    int wrong = 0, unlike = 0;
+
+    for (int i = 0; i < 3; i++) {
+        struct trial t;
+        size_t n, n_images;
+        float *first;
+
+        trial_init(&t, LONG, d, r);
+        first = compute_all(&t, &wino_by_tiles, 1, &n);
+        n_images = volume(&t, true) + volume(&t, false);
+        wrong += !(error_of(&t, FILTER_GRAD, first + n_images, n - n_images) <
+                   TOLERANCE);
+        for (int threads = 2; threads <= 4; threads++) {
+            float *other = compute_all(&t, &wino_by_tiles, threads, &n);
+
+            unlike += memcmp(first, other, n * sizeof *first) != 0;
+            mem_free(other);
+        }
+        mem_free(first);
+        trial_release(&t);
+    }
+    is_int(wrong, 0, "a gradient in parts agrees");
+    is_int(unlike, 0, "and has the same bits with 1 to 4 threads");
+}
+
 int
 main(void)
 {
@@ -337,7 +374,7 @@ main(void)
     for (int i = 0; i < 60; i++) {
         struct trial t;
 
-        trial_init(&t, i % 6 == 0, &d, &r);
+        trial_init(&t, i % 6 == 0 ? WIDE : SMALL, &d, &r);
         if (!wino_fits(t.src, t.dst, (int64_t[]){t.taps, t.taps},
                        (int64_t[]){1, 1}, (int64_t[]){1, 1}, 1)) {
             skip("no AVX2 here");
@@ -361,6 +398,7 @@ main(void)
        "%.1e, filters %.1e, bias %.1e)",
        worst[0], worst[1], worst[2], worst[3]);
     is_int(unlike, 0, "both orders, with 1 and 4 threads, give the same bits");
+    parts_add_up(&d, &r);
     dnn_close(&d);
     return done();
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The order for many tiles: all filters are transformed at once, and the tiles
  * pass by them in blocks. */
+#include "base/vec.h"
 #include "nn/cpu/par.h"
 #include "nn/cpu/wino_order.h"
 #include "nn/cpu/wino_tiles.h"
@@ -10,11 +11,14 @@
  */
 #define MIN_BLOCK ((size_t)24)
 #define MAX_BLOCK ((size_t)48)
-/* All threads synchronize twice for each chunk, so a chunk is larger than a
- * block. */
+/* Threads that share a chunk synchronize twice for it, so a chunk is larger
+ * than a block. */
 #define CHUNK_FLOATS ((size_t)192 * 1024)
 #define MIN_CHUNK    ((size_t)96)
 #define MAX_CHUNK    ((size_t)512)
+/* The gradient of at most so many filters is summed in so many parts. */
+#define FEW_FILTERS ((size_t)64 * 64)
+#define PARTS       ((size_t)4)
 
 static size_t
 clamp(size_t v, size_t low, size_t high)
@@ -155,10 +159,13 @@ run(const struct wino *w, const float *x, const float *filters,
 
 /* ---- the gradient of the filters ---- */
 
-/* Processes one chunk of tiles at a time: all threads transform it, then each
- * multiplies some of the matrices and adds them to the one common sum.  So the
- * order of the sum does not depend on the number of threads, and neither does
- * the memory. */
+/* The tiles are divided into parts, each with a sum of its own, and a part is
+ * transformed and multiplied chunk by chunk.  The parts depend only on the
+ * shape, so the bits do not depend on the number of threads.
+ *
+ * Where the parts divide evenly, each thread takes some of them.  Otherwise all
+ * threads work on every chunk, and each reads what the others have transformed.
+ * With few filters that takes longer than the products. */
 struct grad_job {
     const struct wino *w;
     const float *x, *g;
@@ -166,7 +173,24 @@ struct grad_job {
     float *sum;         /* in panels, like transformed filters */
     struct strips v, u; /* transformed input and gradient */
     struct tiles chunk;
+    bool is_first; /* chunk of its part */
 };
+
+static size_t
+count_parts(const struct wino *w)
+{
+    return w->in.channels * w->out.channels <= FEW_FILTERS &&
+                   w->n_tiles >= PARTS * MIN_CHUNK
+               ? PARTS
+               : 1;
+}
+
+/* The threads that take parts of their own, or 1 if all work together. */
+static size_t
+count_takers(const struct wino *w)
+{
+    return count_parts(w) % (size_t)w->threads == 0 ? (size_t)w->threads : 1;
+}
 
 static size_t
 chunk_tiles(const struct wino *w)
@@ -180,7 +204,8 @@ chunk_tiles(const struct wino *w)
 static size_t
 grad_floats(const struct wino *w)
 {
-    return filter_floats(w) + both_floats(w, chunk_tiles(w));
+    return count_parts(w) * filter_floats(w) +
+           count_takers(w) * both_floats(w, chunk_tiles(w));
 }
 
 static void
@@ -215,11 +240,11 @@ multiply_spots(void *ctx, size_t begin, size_t end)
                 const struct spots sum =
                     spots_from(find_panel(w, j->sum, p), c, 0);
 
-                w->kernels->product_add(
-                    v.at + s * v.stride, v.row, u.at + s * u.stride, u.row,
-                    sum.at + s * sum.stride,
-                    min_size(SLICE, w->in.channels - c), j->chunk.n, sum.row,
-                    j->chunk.first == 0);
+                w->kernels->product_add(v.at + s * v.stride, v.row,
+                                        u.at + s * u.stride, u.row,
+                                        sum.at + s * sum.stride,
+                                        min_size(SLICE, w->in.channels - c),
+                                        j->chunk.n, sum.row, j->is_first);
             }
         }
 }
@@ -234,21 +259,71 @@ store_panels(void *ctx, size_t begin, size_t end)
                         find_panel(j->w, j->sum, p));
 }
 
+/* Sums a part, with the scratch memory of a taker. */
+static void
+sum_part(struct grad_job j, size_t part, size_t taker)
+{
+    const struct wino *w = j.w;
+    const size_t parts = count_parts(w), chunk = chunk_tiles(w);
+    const size_t begin = w->n_tiles * part / parts;
+    const size_t end = w->n_tiles * (part + 1) / parts;
+    float *own =
+        j.sum + parts * filter_floats(w) + taker * both_floats(w, chunk);
+
+    j.sum += part * filter_floats(w);
+    j.v = strips_of_input(w, own, chunk);
+    j.u = strips_of_output(w, own + strips_floats(j.v), chunk);
+    for (size_t first = begin; first < end; first += chunk) {
+        j.chunk = (struct tiles){first, min_size(chunk, end - first)};
+        j.is_first = first == begin;
+        if (count_takers(w) > 1) {
+            transform_both(&j, 0, j.chunk.n);
+            multiply_spots(&j, 0, WINO_SPOTS);
+        } else {
+            par_for(j.chunk.n, 8, transform_both, &j);
+            par_for(WINO_SPOTS, 1, multiply_spots, &j);
+        }
+    }
+}
+
+static void
+take_parts(void *ctx, size_t begin, size_t end)
+{
+    const struct grad_job *j = ctx;
+    const size_t each = count_parts(j->w) / count_takers(j->w);
+
+    for (size_t part = begin * each; part < end * each; part++)
+        sum_part(*j, part, begin);
+}
+
+/* Adds the sums of the other parts to that of the first. */
+static void
+add_parts(void *ctx, size_t begin, size_t end)
+{
+    const struct grad_job *j = ctx;
+    const struct wino *w = j->w;
+    const size_t stride = find_panel(w, j->sum, 0).stride;
+
+    for (size_t s = begin; s < end; s++)
+        for (size_t part = 1; part < count_parts(w); part++)
+            vec_add(j->sum + s * stride,
+                    j->sum + s * stride + part * filter_floats(w),
+                    w->in.channels * row_of(&w->out));
+}
+
 static void
 filter_grad(const struct wino *w, const float *x, const float *g,
             float *to_filters, float *scratch)
 {
-    const size_t chunk = chunk_tiles(w);
     struct grad_job j = {
         .w = w, .x = x, .g = g, .to_filters = to_filters, .sum = scratch};
 
-    j.v = strips_of_input(w, scratch + filter_floats(w), chunk);
-    j.u = strips_of_output(w, j.v.at + strips_floats(j.v), chunk);
-    for (size_t first = 0; first < w->n_tiles; first += chunk) {
-        j.chunk = (struct tiles){first, min_size(chunk, w->n_tiles - first)};
-        par_for(j.chunk.n, 8, transform_both, &j);
-        par_for(WINO_SPOTS, 1, multiply_spots, &j);
-    }
+    if (count_takers(w) > 1)
+        par_for(count_takers(w), 1, take_parts, &j);
+    else
+        take_parts(&j, 0, 1);
+    if (count_parts(w) > 1)
+        par_for(WINO_SPOTS, 1, add_parts, &j);
     par_for(count_pairs(&w->out), 1, store_panels, &j);
 }
 
