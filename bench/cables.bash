@@ -9,6 +9,7 @@
 #   cable 0 10gbit                   its rate, both ways; "none": no limit
 #   netns_train JOB ARG...           ebsp train, one worker in each
 #   iperf_start; iperf_gbit [-R]     what TCP reaches there
+#   keep_apart                       the two ends get processors of their own
 #   median_of FILE                   of its numbers, one per line
 # shellcheck disable=SC2154 # netns_... are of netns.bash
 bench_dir=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -48,6 +49,20 @@ cable() { # I RATE
     netns_tc "$1" cable "${shape[@]}" && netns_tc c "to$1" "${shape[@]}"
 }
 
+# Hosts share no processors, but here the kernel often runs a receiver on the
+# processor of its sender.  So this shell keeps one half of them, and what runs
+# in the workers' namespaces gets the other.
+far=()
+keep_apart() {
+    local all half
+    read -ra all < <(python3 -c 'import os; print(*os.sched_getaffinity(0))')
+    half=$((${#all[@]} / 2))
+    [ "$half" -gt 0 ] || return 0
+    local IFS=,
+    far=(taskset -c "${all[*]:half}")
+    taskset -pc "${all[*]:0:half}" $$ >/dev/null
+}
+
 # In the place of ssh: hosts are namespaces.
 make_ssh() {
     local i
@@ -60,9 +75,9 @@ END
         for ((i = 0; i < ${#netns_holders[@]} - 1; i++)); do
             echo "$(netns_address "$i")) pid=$(netns_pid "$i") ;;"
         done
-        cat <<'END'
+        cat <<END
 esac
-exec nsenter --net="/proc/$pid/ns/net" -- bash -c "${*:3}"
+exec ${far[*]} nsenter --net="/proc/\$pid/ns/net" -- bash -c "\${*:3}"
 END
     } >ssh
     chmod +x ssh
@@ -90,7 +105,7 @@ iperf_start() {
 }
 iperf_gbit() { within 10 iperf_once "$@"; }
 iperf_once() {
-    in_netns 0 iperf3 -c "$netns_listen" -C cubic -t 3 -O 1 -J "$@" |
+    in_netns 0 "${far[@]}" iperf3 -c "$netns_listen" -C cubic -t 3 -O 1 -J "$@" |
         jq -e '.end.sum_received.bits_per_second / 1e9' 2>/dev/null
 }
 

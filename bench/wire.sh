@@ -1,13 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 # How much of a TCP path parameters and contributions use, against iperf3 on the
-# same path, plain and in TLS.
+# same path, plain and in TLS.  Each end has half of the processors.
 #
 #   bench/wire.sh [--quick] [RATE...]
 #
 # RATE is that of the cable, as tc writes it (1gbit), or "none" for one without
 # a limit; default 1gbit 10gbit none.  Medians of 5 rounds, --quick: one.
-# Needs root, iperf3, jq and ebsp (EBSP=PATH, or ./ebsp).  Prints a table and
+# Needs root, iperf3, jq, python3 and ebsp (EBSP=PATH, or ./ebsp).  Prints a table and
 # leaves the figures as JSON in OUT (default bench-results), wire.json.
 
 set -euo pipefail
@@ -29,9 +29,10 @@ done
 begin wire
 # shellcheck source=bench/cables.bash
 source "$here/cables.bash"
-for tool in iperf3 jq; do command -v "$tool" >/dev/null || skip "needs: $tool"; done
+for tool in iperf3 jq python3; do command -v "$tool" >/dev/null || skip "needs: $tool"; done
 need_netns
 make_netns 1
+keep_apart
 
 # One dense layer of 10^7 numbers and a small one, 40 MB each way; workers do not compute.
 cat >job.json <<'J'
