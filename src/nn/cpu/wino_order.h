@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* An order in which the work of wino.h is done.  Transformed, the filters or
  * the images exceed the caches; an order keeps one of them whole, and passes
- * the other through the caches in parts.  All orders give the same bits.
- * Private to the files of wino.h. */
+ * the other through the caches in parts.  All orders give the same bits, except
+ * where a gradient is summed in parts (wino_by_tiles.c). Private to the files
+ * of wino.h. */
 #ifndef EBSP_NN_CPU_WINO_ORDER_H
 #define EBSP_NN_CPU_WINO_ORDER_H
 
