@@ -150,6 +150,16 @@ conn_get_sent(const struct conn *c)
     return c->sent;
 }
 
+uint64_t
+conn_get_written(const struct conn *c)
+{
+    uint64_t queued = conn_get_queued(c);
+
+    if (c->write_error || c->given <= c->sent + queued)
+        return c->sent;
+    return c->given - queued;
+}
+
 size_t
 conn_get_queued(const struct conn *c)
 {
