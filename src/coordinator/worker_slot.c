@@ -43,7 +43,7 @@ slot_detach(struct worker_slot *w)
     if (!w->conn)
         return;
     w->sums.bytes_pushed += conn_get_received(w->conn);
-    w->sums.bytes_pulled += conn_get_written(w->conn);
+    w->sums.bytes_pulled += conn_get_sent(w->conn);
     conn_set_handlers(w->conn, NULL, NULL);
     conn_close(w->conn, false);
     w->conn = NULL;

@@ -147,13 +147,7 @@ conn_get_received(const struct conn *c)
 uint64_t
 conn_get_sent(const struct conn *c)
 {
-    return c->sent;
-}
-
-uint64_t
-conn_get_written(const struct conn *c)
-{
-    uint64_t queued = conn_get_queued(c);
+    uint64_t queued = conn_get_queued(c) - c->sealed.unencrypted;
 
     if (c->write_error || c->given <= c->sent + queued)
         return c->sent;

@@ -52,11 +52,9 @@ int64_t conn_get_frame_start(const struct conn *c);
 int64_t conn_get_last_heard(const struct conn *c);
 /* Bytes on the connection: with TLS a little more than those of frames. */
 uint64_t conn_get_received(const struct conn *c);
+/* Bytes count once the kernel has taken them.  A quick peer can answer
+ * many frames before the loop reports the end of their writes. */
 uint64_t conn_get_sent(const struct conn *c);
-/* Like conn_get_sent, but with the writes that the kernel has taken and whose
- * end the loop has not reported yet.  A quick peer can answer many frames
- * before that. */
-uint64_t conn_get_written(const struct conn *c);
 /* Bytes not yet written: of frames, or of TLS records once encrypted. */
 size_t conn_get_queued(const struct conn *c);
 const char *conn_get_peer(const struct conn *c); /* "127.0.0.1:4711" */

@@ -75,7 +75,7 @@ struct conn {
 
     int64_t start_ns, heard_ns;
     uint64_t received, sent;
-    uint64_t given;       /* to plain writes, whether or not they have ended */
+    uint64_t given;       /* to writes, whether or not they have ended */
     size_t copied;        /* bytes of bodies in the queue */
     size_t flush_left;    /* bytes queued when the timer last fired */
     const char *deadline; /* what must happen before the timer fires */

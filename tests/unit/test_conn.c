@@ -41,6 +41,9 @@ test_exchange(void)
        "the peer has a name: %s", peer);
 
     is_int(push(&w.client, "hi", v, 1000, &e), 0, "a frame with a bulk");
+    ok(conn_get_sent(w.client.c) + conn_get_queued(w.client.c) >=
+           conn_get_received(w.server.c) + 4000,
+       "is sent or queued before the loop runs");
     WAIT(&w, w.server.n_frame && w.client.n_done);
     is_int(w.server.n_frame, 1, "arrives");
     is_int(w.server.head.type, MSG_PUSH, "with its type");
