@@ -14,6 +14,13 @@ struct work_times {
     int64_t push_hidden_ns, pull_hidden_ns;
 };
 
+/* Limits a duration to the range from 0 to most_ns. */
+static inline int64_t
+clamp_ns(int64_t ns, int64_t most_ns)
+{
+    return ns < 0 ? 0 : ns < most_ns ? ns : most_ns;
+}
+
 void work_times_add(struct work_times *sum, const struct work_times *t);
 /* Limits each of them to most_ns. */
 void work_times_clamp(struct work_times *t, int64_t most_ns);

@@ -5,20 +5,14 @@
 
 #include <math.h>
 
-static int64_t
-clamp(int64_t ns, int64_t most)
-{
-    return ns < 0 ? 0 : ns < most ? ns : most;
-}
-
 /* Returns what changes in the times of a call when its first `ns` are hidden.
  */
 static struct work_times
 hide(const struct work_times *call, int64_t ns)
 {
-    int64_t push_ns = clamp(ns, call->push_ns);
-    int64_t wait_ns = clamp(ns - push_ns, call->wait_ns);
-    int64_t pull_ns = clamp(ns - push_ns - wait_ns, call->pull_ns);
+    int64_t push_ns = clamp_ns(ns, call->push_ns);
+    int64_t wait_ns = clamp_ns(ns - push_ns, call->wait_ns);
+    int64_t pull_ns = clamp_ns(ns - push_ns - wait_ns, call->pull_ns);
 
     return (struct work_times){.push_ns = -push_ns,
                                .wait_ns = -wait_ns,
@@ -31,7 +25,7 @@ hide(const struct work_times *call, int64_t ns)
 static void
 count_ahead(struct call_times *t, int64_t ahead_ns, struct work_times *total)
 {
-    int64_t real_ns = clamp(ahead_ns, t->answered_ns - t->called_ns);
+    int64_t real_ns = clamp_ns(ahead_ns, t->answered_ns - t->called_ns);
     int64_t hidden_ns = (int64_t)fmin((double)real_ns * t->stretch,
                                       (double)(t->answered_ns - t->sent_ns));
     struct work_times change = hide(&t->last, hidden_ns);
@@ -59,9 +53,9 @@ call_times_begin_step(struct call_times *t, struct msg_collect *m)
     int64_t computed_ns = t->called_ns - t->lead_ns;
     int64_t busy_ns;
 
-    m->away_ns = clamp(m->away_ns, t->busy_ns);
+    m->away_ns = clamp_ns(m->away_ns, t->busy_ns);
     busy_ns = t->busy_ns - m->away_ns;
-    m->times.data_ns = clamp(m->times.data_ns, busy_ns);
+    m->times.data_ns = clamp_ns(m->times.data_ns, busy_ns);
     m->times.compute_ns = busy_ns - m->times.data_ns;
     t->busy_ns = t->lead_ns = 0;
     return (struct emulator_order){.n_steps = m->batches,

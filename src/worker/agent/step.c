@@ -99,12 +99,6 @@ complete_push(struct agent *a, size_t notice_size)
     }
 }
 
-static int64_t
-clamp(int64_t ns, int64_t most)
-{
-    return ns < 0 ? 0 : ns < most ? ns : most;
-}
-
 /* Divides the time since the order into evaluating, data and computing. */
 static void
 account(struct agent *a, const struct packet_push *p)
@@ -114,9 +108,9 @@ account(struct agent *a, const struct packet_push *p)
 
     o->n_steps = p->steps;
     o->computed_ns = clock_now_ns();
-    a->used.away_ns = clamp(p->away_ns, o->computed_ns - o->start_ns);
+    a->used.away_ns = clamp_ns(p->away_ns, o->computed_ns - o->start_ns);
     o->start_ns += a->used.away_ns;
-    t->data_ns = clamp(p->data_ns, o->computed_ns - o->start_ns);
+    t->data_ns = clamp_ns(p->data_ns, o->computed_ns - o->start_ns);
     t->compute_ns = o->compute_ns = o->computed_ns - o->start_ns - t->data_ns;
 }
 
