@@ -67,15 +67,18 @@ class LocalRun(LockstepRun):
         self._note_change()
         if len(set(self.replica.steps)) > 1:
             return
-        reads_ahead = self.passes.lag and not self.feed
         self._end_overlap_if_due()
         if self._has_ended_epoch():
             self.average()
-        elif self._is_due() and self._may_overlap():
+        elif self._is_due():
+            self._take_due_mean()
+
+    def _take_due_mean(self) -> None:
+        if self._may_overlap():
             self._begin_overlap()
-        elif self._is_due() and reads_ahead:
+        elif self.passes.lag and not self.feed:  # The loop reads ahead.
             self.average()
-        elif self._is_due() and not self._changes_after_step:
+        elif not self._changes_after_step:
             self.average()
             self._fingerprint = self.replica.fingerprint()
 
