@@ -15,7 +15,6 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "base/str.h"
-#include "base/vec.h"
 #include "nn/cpu/tune.h"
 #include "nn/net.h"
 #include "nn/optim.h"
@@ -33,7 +32,9 @@ struct bench {
     struct json_doc doc;
     struct graph *graph;
     struct net *net;
-    struct optim *optim; /* NULL: plain SGD */
+    struct optim *optim;
+    double lr;
+    int threads;
     struct net_batch batch;
     float *x, *params, *grads;
     int32_t *label;
@@ -98,11 +99,11 @@ static int
 make_optimizer(struct bench *b, const struct jcur *job, struct err *err)
 {
     struct jcur at = jcur_key(job, "optimizer");
-    struct optim_config config;
+    struct optim_config config = {.kind = OPTIM_SGD};
+    const bool is_language = graph_get_tokens(b->graph) > 0;
 
-    if (graph_get_tokens(b->graph) == 0)
-        return 0;
-    if (optim_config_parse(&config, &at, err) == 0)
+    b->lr = is_language ? 1e-3 : 1e-2;
+    if (!is_language || optim_config_parse(&config, &at, err) == 0)
         b->optim = optim_new(&config, graph_get_segments(b->graph), err);
     return b->optim ? 0 : -1;
 }
@@ -112,11 +113,7 @@ take_step(struct bench *b, struct net_result *r, struct err *err)
 {
     if (net_step(b->net, &b->batch, b->params, b->grads, NULL, r, err) != 0)
         return -1;
-    if (b->optim)
-        optim_update(b->optim, b->params, b->grads, 1e-3);
-    else
-        vec_axpy(b->params, -0.01f, b->grads,
-                 graph_get_segments(b->graph)->n_floats);
+    optim_update(b->optim, b->params, b->grads, b->lr, b->threads);
     return 0;
 }
 
@@ -184,6 +181,7 @@ run(struct bench *b, const char *path, int threads, size_t batch,
         repeat_unroll(&b->doc, err) != 0)
         return -1;
     root = jcur_root(&b->doc);
+    b->threads = threads;
     b->graph = graph_new(&root, err);
     if (!b->graph || fill(b, batch, err) != 0 ||
         make_optimizer(b, &root, err) != 0)

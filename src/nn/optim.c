@@ -5,6 +5,8 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/vec.h"
+#include "nn/cpu/cache.h"
+#include "nn/cpu/par.h"
 #include "nn/optim_kernels.h"
 
 #include <math.h>
@@ -506,11 +508,35 @@ optim_move(struct optim *o, const struct optim_step *step,
         kernel_adam(p, g, o->plane[0] + at, o->plane[1] + at, &f.adam, n);
 }
 
+struct update {
+    struct optim *o;
+    struct optim_step step;
+    float *params, *grad;
+};
+
+/* A thread takes a part of every segment, in whole cache lines. */
+static void
+move_share(void *ctx, size_t thread, size_t threads)
+{
+    const struct update *u = ctx;
+    const struct segtab *t = &u->o->table;
+
+    for (const struct segment *s = t->seg; s < t->seg + t->n; s++) {
+        size_t first,
+            n = par_share(s->count, CACHE_LINE, thread, threads, &first);
+
+        optim_move(u->o, &u->step, s, first, n, u->params + s->offset + first,
+                   u->grad + s->offset + first);
+    }
+}
+
 void
-optim_update(struct optim *o, float *params, float *grad, double lr)
+optim_update(struct optim *o, float *params, float *grad, double lr,
+             int threads)
 {
     const struct segtab *t = &o->table;
-    struct optim_step step;
+    struct update u = {.o = o, .params = params, .grad = grad};
+    const int before = par_set_threads(threads);
     double factor = 1;
 
     if (optim_needs_norm(o)) {
@@ -519,13 +545,9 @@ optim_update(struct optim *o, float *params, float *grad, double lr)
                              t->seg[i].count);
         factor = optim_get_factor(o, optim_norm(t, grad));
     }
-    optim_begin(o, lr, factor, &step);
-    for (size_t i = 0; i < t->n; i++) {
-        const struct segment *s = &t->seg[i];
-
-        optim_move(o, &step, s, 0, s->count, params + s->offset,
-                   grad + s->offset);
-    }
+    optim_begin(o, lr, factor, &u.step);
+    par_each(move_share, &u);
+    par_set_threads(before);
 }
 
 void

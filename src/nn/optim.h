@@ -60,8 +60,10 @@ void optim_free(struct optim *o);
 /* Updates params once with gradient grad (clip_value overwrites it) at learning
  * rate lr.  SEGMENT_STAT: p += momentum * (g - p).  Frozen segments stay.
  * Elements are independent of each other except through the norm.  Gaps stay
- * zero.  The same input gives the same bits on every machine. */
-void optim_update(struct optim *o, float *params, float *grad, double lr);
+ * zero.  The same input gives the same bits on every machine, and with any
+ * number of threads; they are those that compute networks. */
+void optim_update(struct optim *o, float *params, float *grad, double lr,
+                  int threads);
 /* Adds the gradient of FedProx's proximal term (Li et al. 2020), which pulls
  * local steps back to their base: grad += proximal * (params - base). */
 void optim_add_proximal(const struct optim *o, const float *params,

@@ -163,7 +163,7 @@ move_model(struct step_order *s, uint32_t samples)
     (void)samples;
     optim_add_proximal(m->optim, m->now, m->is_ahead ? m->base_copy : m->base,
                        s->gradient);
-    optim_update(m->optim, m->now, s->gradient, s->message->lr);
+    optim_update(m->optim, m->now, s->gradient, s->message->lr, s->threads);
 }
 
 /* Running statistics are pushed as their values, not as differences. */
@@ -223,7 +223,7 @@ static void
 move_replica(struct step_order *s, uint32_t samples)
 {
     (void)samples;
-    replica_step(&s->state->replica, s->gradient, s->message->lr);
+    replica_step(&s->state->replica, s->gradient, s->message->lr, s->threads);
 }
 
 static void
@@ -333,8 +333,10 @@ int
 step_order_init(struct step_order *s, const struct job *job,
                 enum step_delivery delivery, struct err *err)
 {
-    *s = (struct step_order){
-        .job = job, .tensors = job_get_segments(job), .delivery = delivery};
+    *s = (struct step_order){.job = job,
+                             .tensors = job_get_segments(job),
+                             .delivery = delivery,
+                             .threads = 1};
     return compressor_init(&s->compressor, job, err);
 }
 

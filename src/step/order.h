@@ -35,6 +35,7 @@ struct step_order {
     const struct job *job;
     const struct segtab *tensors; /* of the job's whole model */
     enum step_delivery delivery;
+    int threads; /* of its optimizer; step_order_init sets 1 */
     struct compressor compressor;
     float *gradient; /* of one step among several; NULL until it is needed */
 

@@ -155,7 +155,7 @@ track(float *restrict tracked, float *restrict last, float *restrict g,
 }
 
 void
-replica_step(struct replica *r, float *gradient, double lr)
+replica_step(struct replica *r, float *gradient, double lr, int threads)
 {
     const struct optim_config *c = &r->job->optim;
     float *half = r->work + r->t->n_floats;
@@ -171,7 +171,7 @@ replica_step(struct replica *r, float *gradient, double lr)
         else if (c->movement > 0)
             vec_axpy(gradient + at, (float)c->movement, half + at, s->count);
     }
-    optim_update(r->optim, r->work, gradient, lr);
+    optim_update(r->optim, r->work, gradient, lr, threads);
     r->ordered.sum += lr;
     r->ordered.n++;
 }

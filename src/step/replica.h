@@ -96,7 +96,7 @@ int replica_begin(struct replica *r, const float *pulled, bool is_fresh,
 /* Returns the parameters to compute on. */
 const float *replica_load(struct replica *r);
 /* Takes one step with this gradient, which it overwrites. */
-void replica_step(struct replica *r, float *gradient, double lr);
+void replica_step(struct replica *r, float *gradient, double lr, int threads);
 /* Takes the place of replica_step for a program, which has its own optimizer:
  * adds the movement of its steps (step/levels.h). */
 void replica_move(struct replica *r, const float *movement, uint32_t steps,

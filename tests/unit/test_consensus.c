@@ -140,7 +140,7 @@ test_swap_while_computing(void)
         abort();
     replica_load(&node[1]);
     mix(&(struct topology){.kind = TOPOLOGY_COMPLETE, .n = 2});
-    replica_step(&node[1], g, 1);
+    replica_step(&node[1], g, 1, 1);
     replica_add(&node[1], 1);
     ok(node[0].model[0] == 3 && node[1].model[0] == 13,
        "the step of a partner that computes comes on top of a swap");
@@ -156,7 +156,7 @@ move(uint32_t i, float by)
     if (replica_begin(&node[i], NULL, false, NULL) != 0)
         abort();
     replica_load(&node[i]);
-    replica_step(&node[i], g, 1);
+    replica_step(&node[i], g, 1, 1);
     replica_add(&node[i], 1);
 }
 
@@ -286,7 +286,7 @@ step(uint32_t i)
         x[k] = params[k];
     for (int k = 0; k < UNKNOWNS; k++)
         g[k] = (float)slope(i, k, x);
-    replica_step(&node[i], g, job.optim.lr);
+    replica_step(&node[i], g, job.optim.lr, 1);
     replica_add(&node[i], 1);
 }
 

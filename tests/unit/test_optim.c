@@ -194,7 +194,7 @@ every_optimizer_follows_its_formula(uint64_t seed)
 
             fill(&r, g, 1);
             reference_update(&c, &ref, g, lr, t);
-            optim_update(o, p, g, lr);
+            optim_update(o, p, g, lr, 1);
         }
         for (size_t i = 0; i < table.n_floats; i++) {
             worst = fmax(worst, fabs(p[i] - ref.p[i]));
@@ -224,7 +224,7 @@ normalized_steps_have_one_length(uint64_t seed)
 
         memcpy(before, p, sizeof p);
         fill(&r, g, pow(10, exponent));
-        optim_update(o, p, g, c.lr);
+        optim_update(o, p, g, c.lr, 1);
         length = sqrt(optim_square_distance(&table, p, before, 0, SIZE_MAX));
         ok(fabs(length - c.lr) < 1e-5, "a normalized step is %.6f long",
            length);
@@ -380,7 +380,7 @@ clipping_bounds_the_gradient(uint64_t seed)
     parse("{\"lr\": 1, \"clip_norm\": 0.25}", &c, NULL);
     o = optim_new(&c, &table, NULL);
     fill(&r, g, 1);
-    optim_update(o, p, g, 1);
+    optim_update(o, p, g, 1, 1);
     /* float rounding of 521 products, and the epsilon in the divisor */
     ok(fabs(optim_norm(&table, p) - 0.25) < 1e-6,
        "an update has the norm of the clipped gradient: %.8f",
@@ -389,10 +389,10 @@ clipping_bounds_the_gradient(uint64_t seed)
     memset(p, 0, sizeof p);
     fill(&r, g, 0.001);
     before = optim_norm(&table, g);
-    optim_update(o, p, g, 1);
+    optim_update(o, p, g, 1, 1);
     ok(optim_norm(&table, p) == before, "a short gradient is left alone");
     g[3] = NAN;
-    optim_update(o, p, g, 1);
+    optim_update(o, p, g, 1, 1);
     ok(isnan(p[3]) && isnan(p[4]), "a NaN is not hidden by clip_norm");
     optim_free(o);
 
@@ -402,7 +402,7 @@ clipping_bounds_the_gradient(uint64_t seed)
     fill(&r, g, 1);
     g[5] = NAN;
     g[6] = -INFINITY;
-    optim_update(o, p, g, 1);
+    optim_update(o, p, g, 1, 1);
     ok(isnan(p[5]) && p[6] == 0.5f, "nor by clip_value");
     for (size_t i = 7; i < 427; i++)
         largest = fmax(largest, fabsf(p[i]));
@@ -425,7 +425,7 @@ state_can_be_saved(uint64_t seed)
         again = optim_new(&c, &table, NULL);
         fill(&r, p, 1);
         fill(&r, g, 1);
-        optim_update(o, p, g, 0.1);
+        optim_update(o, p, g, 0.1, 1);
         memcpy(q, p, sizeof q);
         for (int i = 0; i < optim_planes(o); i++)
             memcpy(optim_plane(again, i), optim_plane(o, i),
@@ -433,8 +433,8 @@ state_can_be_saved(uint64_t seed)
         optim_set_count(again, optim_get_count(o));
         fill(&r, g, 1);
         memcpy(h, g, sizeof h);
-        optim_update(o, p, g, 0.1);
-        optim_update(again, q, h, 0.1);
+        optim_update(o, p, g, 0.1, 1);
+        optim_update(again, q, h, 0.1, 1);
         ok(!memcmp(p, q, sizeof p), "%d planes carry on: %s", optim_planes(o),
            optim_planes(o) ? optim_plane_name(o, 0) : "none");
         optim_free(o);
@@ -594,6 +594,32 @@ fingerprints_tell_tables_apart(void)
     ok(segtab_fingerprint(&t) != h, "a kind counts");
 }
 
+static void
+threads_change_no_bit(uint64_t seed)
+{
+    static const char text[] = "{\"type\": \"adamw\", \"lr\": 0.1, "
+                               "\"weight_decay\": 0.1, \"clip_norm\": 2}";
+    float p[2][560], g[560];
+    struct err e = ERR_INIT;
+    struct optim_config c;
+
+    is_int(parse(text, &c, &e), 0, "an optimizer with moments and clipping");
+    for (int i = 0; i < 2; i++) {
+        struct optim *o = optim_new(&c, &table, &e);
+        struct rng r;
+
+        rng_init(&r, seed);
+        fill(&r, p[i], 1);
+        for (int step = 0; step < STEPS; step++) {
+            fill(&r, g, 1);
+            optim_update(o, p[i], g, c.lr, i == 0 ? 1 : 3);
+        }
+        optim_free(o);
+    }
+    ok(!memcmp(p[1], p[0], sizeof p[0]),
+       "gives the same bits with three threads");
+}
+
 int
 main(void)
 {
@@ -604,6 +630,7 @@ main(void)
     the_proximal_term_spares_statistics();
     bad_options_are_refused();
     vectors_change_no_bit(seed);
+    threads_change_no_bit(seed);
     clipping_bounds_the_gradient(seed);
     state_can_be_saved(seed);
     memory_can_run_out();

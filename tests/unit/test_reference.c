@@ -158,7 +158,7 @@ training_agrees(struct work *w, const struct jcur *root, const struct jcur *job)
         good = good && near("loss", res.loss,
                             json_number_value(json_array_get(losses.v, i)), 1);
         if (good)
-            optim_update(o, w->params, w->grads, c.lr);
+            optim_update(o, w->params, w->grads, c.lr, 1);
     }
     good = good && net_eval(w->net, &b, w->params, &res, &err) == 0 &&
            near("loss", res.loss, num(job, "trained_eval_loss"),
@@ -281,7 +281,7 @@ optimizer_agrees(const struct jcur *at)
     for (uint64_t step = 0; o && step < 5; step++) {
         for (size_t i = 0; i < 8; i++)
             g[i] = refdata_draw(0, REFDATA_GRADIENT + 1 + step, i, 1, 0);
-        optim_update(o, p, g, c.lr);
+        optim_update(o, p, g, c.lr, 1);
     }
     for (size_t i = 0; i < 8; i++)
         most = fmax(most,

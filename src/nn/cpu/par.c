@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "nn/cpu/par.h"
 
+#include "nn/cpu/sizes.h"
+
 /* Calls the runtime's entry points instead of using pragmas: gcc and clang
  * compile pragmas for different runtimes, and a process should have only
  * oneDNN's.  GOMP_parallel is what gcc emits for `#pragma omp parallel`; LLVM's
@@ -48,12 +50,6 @@ int
 par_get_threads(void)
 {
     return omp_get_max_threads();
-}
-
-static size_t
-min_size(size_t a, size_t b)
-{
-    return a < b ? a : b;
 }
 
 size_t

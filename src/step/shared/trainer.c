@@ -13,6 +13,7 @@
 struct shared_trainer {
     const struct job *job;
     size_t n_floats;
+    int threads;
     struct shared_samples samples;
     struct net *net, *teacher;
     struct optim_config plain_sgd;
@@ -33,6 +34,7 @@ shared_trainer_new(const struct job *job, const struct dataset *data,
         return NULL;
     }
     t->job = job;
+    t->threads = threads;
     t->n_floats = tensors->n_floats;
     t->plain_sgd = (struct optim_config){.kind = OPTIM_SGD, .lr = 1};
     t->net = net_new(job->graph, &open, err);
@@ -114,7 +116,7 @@ descend(struct shared_trainer *t, const struct shared_work *w, uint64_t first,
     for (uint64_t number = first; number < first + w->steps; number++) {
         if (differentiate(t, w, number, model, t->gradient, err) != 0)
             return -1;
-        optim_update(t->optim, model, t->gradient, w->lr);
+        optim_update(t->optim, model, t->gradient, w->lr, t->threads);
     }
     return 0;
 }
