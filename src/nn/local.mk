@@ -18,7 +18,7 @@ libebsp_a_SOURCES += \
 	src/nn/layers/attention.c \
 	src/nn/layers/batchnorm.c \
 	src/nn/layers/conv2d.c src/nn/layers/conv2d.h \
-	src/nn/layers/conv2d_wino.c \
+	src/nn/layers/conv2d_own.c \
 	src/nn/layers/dense.c src/nn/layers/dense.h \
 	src/nn/layers/dense_padded.c \
 	src/nn/layers/dense_sequence.c \
@@ -64,6 +64,11 @@ libebsp_a_SOURCES += \
 	src/nn/cpu/tune_times.c src/nn/cpu/tune_times.h \
 	src/nn/cpu/ways.c src/nn/cpu/ways.h \
 	src/nn/cpu/ways_taken.c \
+	src/nn/cpu/igemm.c src/nn/cpu/igemm.h \
+	src/nn/cpu/igemm_grad.c \
+	src/nn/cpu/igemm_pixels.h \
+	src/nn/cpu/igemm_run.c \
+	src/nn/cpu/sizes.h \
 	src/nn/cpu/wino.c src/nn/cpu/wino.h \
 	src/nn/cpu/wino_avx2.c \
 	src/nn/cpu/wino_avx512.c \
@@ -79,6 +84,7 @@ libebsp_a_SOURCES += \
 	src/nn/cpu/simd_avx512.c \
 	src/nn/cpu/simd_exp.h \
 	src/nn/cpu/simd_gemm.h \
+	src/nn/cpu/simd_pixels.h \
 	src/nn/cpu/simd_plain.c \
 	src/nn/cpu/simd_rows.h \
 	src/nn/cpu/simd_table.h \

@@ -333,5 +333,11 @@ int plan_grad_like(struct plan *p, const struct tensor *g, struct tensor *to,
  * `rectified`: g was already multiplied by v->slope where the data are <= 0. */
 int plan_grad_add(struct plan *p, const struct layer *l, struct value *v,
                   const struct tensor *g, bool rectified, struct err *err);
+/* For an operation that can add its term, in this layout, to v->grad while it
+ * computes it.  If v->grad allows that, the term counts as added, and the
+ * result is true.  *rectifies then says whether the operation must multiply
+ * the sum by v->slope where v->data are <= 0. */
+bool plan_grad_join(struct plan *p, struct value *v,
+                    const struct dnn_layout *layout, bool *rectifies);
 
 #endif

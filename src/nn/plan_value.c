@@ -206,6 +206,35 @@ sum_target(struct plan *p, const struct tensor *a, const struct tensor *b,
     return plan_new_tensor(p, a->layout, to, err);
 }
 
+/* The pass that adds the last term to v->grad can apply the relu, too. */
+static bool
+is_relu_due(const struct value *v)
+{
+    return v->rectified && v->producer &&
+           v->n_grads + 1 == v->producer->n_readers &&
+           v->n_rectified < v->n_grads + 1 && v->grad.layout == v->data.layout;
+}
+
+static void
+count_term(struct value *v, bool is_rectified)
+{
+    v->n_grads++;
+    if (is_rectified)
+        v->n_rectified = v->n_grads;
+}
+
+bool
+plan_grad_join(struct plan *p, struct value *v, const struct dnn_layout *layout,
+               bool *rectifies)
+{
+    if (v->n_grads == 0 || v->grad.layout != layout ||
+        grad_buffer(p, &v->grad)->owners != 1)
+        return false;
+    *rectifies = is_relu_due(v);
+    count_term(v, *rectifies);
+    return true;
+}
+
 int
 plan_grad_add(struct plan *p, const struct layer *l, struct value *v,
               const struct tensor *g, bool rectified, struct err *err)
@@ -231,10 +260,7 @@ plan_grad_add(struct plan *p, const struct layer *l, struct value *v,
     if (plan_as(p, l, g, v->grad.layout, &same, err) != 0 ||
         sum_target(p, &v->grad, &same, &to, err) != 0)
         return -1;
-    /* The pass that adds the last term can apply the relu, too. */
-    if (v->rectified && v->producer &&
-        v->n_grads + 1 == v->producer->n_readers &&
-        v->n_rectified < v->n_grads + 1 && to.layout == v->data.layout)
+    if (is_relu_due(v))
         rect = RECT_GRAD;
     in[0] = &v->grad;
     in[1] = &same;
@@ -242,9 +268,7 @@ plan_grad_add(struct plan *p, const struct layer *l, struct value *v,
         0)
         return -1;
     set_grad(p, v, &to);
-    v->n_grads++;
-    if (rect == RECT_GRAD)
-        v->n_rectified = v->n_grads;
+    count_term(v, rect == RECT_GRAD);
     return 0;
 }
 

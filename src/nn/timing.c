@@ -100,7 +100,7 @@ count_flop(const struct op *o)
     if (strcmp(o->what, "forward") != 0 && strcmp(o->what, "data") != 0 &&
         strcmp(o->what, "weights") != 0)
         return 0;
-    if (l->type == &layer_conv2d && strstr(o->how, "wino")) {
+    if (l->type == &layer_conv2d && conv_get_method(o) == BY_WINOGRAD) {
         const struct conv_options *c = l->opt;
         const double taps = (double)c->window.kernel[0];
 

@@ -421,6 +421,24 @@ real_shapes_agree(uint64_t seed)
         " \"padding\": 1}, {\"type\": \"leaky_relu\", \"slope\": 0.1},"
         "{\"type\": \"dense\", \"units\": 10},"
         "{\"type\": \"softmax_cross_entropy\"}]}",
+        /* implicit products, whose gradients join those of other readers */
+        "{\"input\": [32, 9, 8], \"ways\": \"blocked ooo ooo ooo ooo ooo ooo\","
+        " \"layers\": [{\"type\": \"conv2d\", \"filters\": 64, \"kernel\": 1},"
+        "{\"type\": \"relu\", \"name\": \"in\"},"
+        "{\"type\": \"conv2d\", \"filters\": 32, \"kernel\": 1}, {\"type\": "
+        "\"relu\"},"
+        "{\"type\": \"conv2d\", \"filters\": 64, \"kernel\": 1, \"name\": "
+        "\"main\"},"
+        "{\"type\": \"add\", \"input\": [\"main\", \"in\"]},"
+        "{\"type\": \"leaky_relu\", \"slope\": 0.1, \"name\": \"block\"},"
+        "{\"type\": \"conv2d\", \"filters\": 32, \"kernel\": 1, \"stride\": 2,"
+        " \"name\": \"short\"}, {\"type\": \"conv2d\", \"input\": \"block\","
+        " \"filters\": 32, \"kernel\": 3, \"stride\": 2, \"padding\": 1,"
+        " \"name\": \"long\"}, {\"type\": \"add\", \"input\": [\"long\", "
+        "\"short\"]},"
+        "{\"type\": \"conv2d\", \"filters\": 32, \"kernel\": 2},"
+        "{\"type\": \"dense\", \"units\": 10},"
+        "{\"type\": \"softmax_cross_entropy\"}]}",
     };
 
     for (size_t i = 0; i < ARRAY_LEN(jobs); i++) {

@@ -194,6 +194,26 @@ ways_are_as_taken(void)
     release(&f);
 }
 
+static void
+pointwise_ways_are_products(void)
+{
+    struct fixture f =
+        fixture("[3, 8, 8]",
+                "{\"type\": \"conv2d\", \"filters\": 32, \"kernel\": 1},"
+                "{\"type\": \"conv2d\", \"filters\": 32, \"kernel\": 1}," TAIL,
+                1, 1);
+    const char *way[8][N_PASSES];
+    struct err e = ERR_INIT;
+
+    if (graph_set_ways(f.graph, "nhwc ddd odo ddd", &e) != 0 ||
+        graph_find_ways(f.graph, 4, 1, way, &e) != 0)
+        die(e.text);
+    is_str(way[1][PASS_FORWARD], "own implicit gemm",
+           "1x1 filters are no Winograd");
+    is_str(way[1][PASS_DATA], "direct", "and only where the ways say so");
+    release(&f);
+}
+
 int
 main(void)
 {
@@ -202,5 +222,6 @@ main(void)
     run_is_stopped();
     like_layers_are_judged_together();
     ways_are_as_taken();
+    pointwise_ways_are_products();
     return done();
 }

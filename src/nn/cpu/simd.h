@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The inner loops of the layers for sequences, compiled once for each width of
- * vector registers (lanes.h).  All numbers are float32, and each function runs
- * in the calling thread.  Private to nn/. */
+/* The inner loops of the layers for sequences and of igemm.h, compiled once for
+ * each width of vector registers (lanes.h).  All numbers are float32, and each
+ * function runs in the calling thread.  Private to nn/. */
 #ifndef EBSP_NN_CPU_SIMD_H
 #define EBSP_NN_CPU_SIMD_H
 
+#include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 /* Element (i, j) is at[i * row + j * column]; one of the two strides is 1. */
 struct matrix {
@@ -38,6 +40,56 @@ struct gemm {
 #define GEMM_BLOCK_A (64 * GEMM_DEPTH)
 #define GEMM_SCRATCH (GEMM_BLOCK_B + GEMM_BLOCK_A)
 
+/* A panel is as many columns as fill two registers. */
+#define SIMD_MIN_PANEL ((size_t)8)
+#define SIMD_MAX_PANEL ((size_t)32)
+
+/* A panel of the channels of n pixels.  The first register of pixel i is at
+ * at[pixel[i]], and the other one `second` floats behind it. */
+struct panel {
+    const float *at;
+    size_t second;
+    const uint32_t *pixel;
+    size_t n;
+};
+#define NO_PIXEL UINT32_MAX /* lies outside the image; its channels are 0 */
+
+/* The image y gets a convolution, plus the bias, plus its former content if
+ * is_added.  Then elements are multiplied by *slope where `mask`, an image like
+ * y, is <= 0, or without a mask where they are negative.  All pointers but y
+ * may be NULL. */
+struct pixel_output {
+    float *y;
+    const float *bias, *slope, *mask;
+    bool is_added;
+};
+
+#define PIXEL_DEPTH ((size_t)256)      /* most terms of a pixel_product */
+#define PIXEL_ROW   (PIXEL_DEPTH + 16) /* not a power of two, for the cache */
+
+/* a (n, depth) b (depth, panel) goes to n pixels of the output, which lie as in
+ * struct panel.  The rows of a are PIXEL_ROW floats apart.  The product
+ * prefetches the panels `ahead`, and the next b, which is ld_b floats on. */
+struct pixel_product {
+    const float *a, *b;
+    size_t depth, ld_b;
+    struct pixel_output out;
+    const uint32_t *pixel;
+    size_t n, second;
+    const struct panel *ahead;
+    size_t n_ahead;
+};
+
+/* c (panel, panel) gets a' b, with a and b (depth, panel), plus its former
+ * content if is_added.  The product prefetches `ahead`. */
+struct panel_product {
+    const float *a, *b;
+    float *c;
+    size_t depth, ldc;
+    bool is_added;
+    struct panel ahead;
+};
+
 #define SIMD_QUERIES 32 /* that attention handles at a time */
 
 /* Mean and 1 / sqrt(variance + epsilon) of a row. */
@@ -49,6 +101,16 @@ struct simd {
     const char *name;
     /* `scratch` has GEMM_SCRATCH floats. */
     void (*gemm)(const struct gemm *g, float *scratch);
+
+    size_t panel; /* columns */
+    /* Copies b (depth, width) into matrices (depth, panel). */
+    void (*copy_panels)(float *to, struct matrix b, size_t depth, size_t width);
+    /* Copies one of them from a b whose strides are both more than 1. */
+    void (*gather_panel)(float *to, struct matrix b, size_t depth);
+    /* Copies each pixel into a row; the rows are ld floats apart. */
+    void (*copy_pixels)(float *to, size_t ld, const struct panel *from);
+    void (*multiply_pixels)(const struct pixel_product *p);
+    void (*multiply_panels)(const struct panel_product *p);
 
     /* x (keys, SIMD_QUERIES) has a column of scores for each query.  Column i
      * becomes softmax(scale * x) over the keys up to first + i, and 0 below. */

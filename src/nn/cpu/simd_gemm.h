@@ -11,6 +11,7 @@
 
 #include "nn/cpu/cache.h"
 #include "nn/cpu/simd.h"
+#include "nn/cpu/sizes.h"
 #include "nn/cpu/tile.h"
 
 /* The rows of a that are copied at a time. */
@@ -21,23 +22,6 @@
 #define NEAR 32
 
 typedef float quad __attribute__((vector_size(16)));
-
-LANES_INLINE size_t
-least(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
-
-/* The size, a multiple of `unit`, that divides n into equal parts of at most
- * `most`. */
-LANES_INLINE size_t
-even_part(size_t n, size_t most, size_t unit)
-{
-    size_t units = (n + unit - 1) / unit;
-    size_t parts = (units + most / unit - 1) / (most / unit);
-
-    return (units + parts - 1) / parts * unit;
-}
 
 /* ---- copies ---- */
 
@@ -83,7 +67,7 @@ copy_b(float *to, struct matrix b, size_t depth, size_t width)
 
     for (size_t k = 0; b.column == 1 && k < depth; k += STREAMS)
         for (size_t j = 0; j < whole; j += PANEL)
-            for (size_t i = k; i < least(k + STREAMS, depth); i++) {
+            for (size_t i = k; i < min_size(k + STREAMS, depth); i++) {
                 const float *from = b.at + i * b.row + j;
                 float *row = to + j * depth + i * PANEL;
 
@@ -206,11 +190,11 @@ run_block(const struct gemm *g, float *scratch)
 
         if (i % BAND == 0)
             copy_a(band, (struct matrix){t.a, 1, g->a.column},
-                   least(BAND, g->m - i), g->k);
+                   min_size(BAND, g->m - i), g->k);
         t.a = band + i % BAND * g->k;
         t.row = 1;
         t.deep = ROWS;
-        run_tiles(t, least(ROWS, g->m - i), g->n);
+        run_tiles(t, min_size(ROWS, g->m - i), g->n);
     }
 }
 
@@ -292,8 +276,8 @@ gemm(const struct gemm *g, float *scratch)
         for (size_t k = 0; k < g->k; k += depth) {
             struct gemm block = *g;
 
-            block.n = least(width, g->n - j);
-            block.k = least(depth, g->k - k);
+            block.n = min_size(width, g->n - j);
+            block.k = min_size(depth, g->k - k);
             block.a.at += k * g->a.column;
             block.b.at += k * g->b.row + j * g->b.column;
             block.c += j;

@@ -5,12 +5,14 @@
 
 #include "nn/cpu/simd_attention.h"
 #include "nn/cpu/simd_gemm.h"
+#include "nn/cpu/simd_pixels.h"
 #include "nn/cpu/simd_rows.h"
 
 #define SIMD_TABLE(name)                                                       \
     {                                                                          \
-        name, gemm, attend, attend_grad, largest, softmax, sum_rows, norm,     \
-            norm_grad, gelu, gelu_grad                                         \
+        name, gemm, PANEL, copy_b, gather_panel, copy_pixels, multiply_pixels, \
+            multiply_panels, attend, attend_grad, largest, softmax, sum_rows,  \
+            norm, norm_grad, gelu, gelu_grad                                   \
     }
 
 #endif

@@ -13,7 +13,8 @@
 #else
 #    define ROWS 6
 #endif
-#define PANEL (2 * LANES) /* columns */
+#define PANEL           (2 * LANES)                 /* columns */
+#define TILES_PER_PANEL ((PANEL + ROWS - 1) / ROWS) /* if it is a square */
 
 /* c = start + a b.  Element (r, k) of a is a[r * row + k * deep]; the rows of
  * b, c and start are ldb, ldc and ld_start floats apart. */
@@ -34,12 +35,11 @@ tile_rows(size_t n, size_t at)
     return (left + tiles - 1) / tiles;
 }
 
-/* rows and wide (registers per row, 1 or 2) are constants after inlining. */
+/* Computes a tile into `sum`, not into t.c.  rows and wide (registers per row,
+ * 1 or 2) are constants after inlining. */
 LANES_INLINE void
-tile_sum(struct tile t, size_t rows, size_t wide)
+tile_multiply(struct tile t, size_t rows, size_t wide, lanes sum[ROWS][2])
 {
-    lanes sum[ROWS][2];
-
     LANES_UNROLL
     for (size_t r = 0; r < rows; r++)
         LANES_UNROLL
@@ -61,6 +61,14 @@ tile_sum(struct tile t, size_t rows, size_t wide)
                 sum[r][1] = lanes_fma(x, b1, sum[r][1]);
         }
     }
+}
+
+LANES_INLINE void
+tile_sum(struct tile t, size_t wide, size_t rows)
+{
+    lanes sum[ROWS][2];
+
+    tile_multiply(t, rows, wide, sum);
     LANES_UNROLL
     for (size_t r = 0; r < rows; r++)
         LANES_UNROLL
@@ -68,35 +76,35 @@ tile_sum(struct tile t, size_t rows, size_t wide)
         lanes_store(t.c + r * t.ldc + j * LANES, sum[r][j]);
 }
 
-#define CASE(n)                                                                \
+/* Calls f(..., n) with n, from 1 to ROWS, as a constant. */
+#define TILE_SWITCH(n, f, ...)                                                 \
+    switch (n) {                                                               \
+        TILE_CASES(f, __VA_ARGS__)                                             \
+    default:                                                                   \
+        break;                                                                 \
+    }
+#define TILE_CASE(n, f, ...)                                                   \
 case n:                                                                        \
-    tile_sum(t, n, wide);                                                      \
+    f(__VA_ARGS__, n);                                                         \
     break;
+#define TILE_PAIR(n, ...)                                                      \
+    TILE_CASE(n, __VA_ARGS__) TILE_CASE((n) + 1, __VA_ARGS__)
+#define TILE_SIX(n, ...)                                                       \
+    TILE_PAIR(n, __VA_ARGS__)                                                  \
+    TILE_PAIR((n) + 2, __VA_ARGS__) TILE_PAIR((n) + 4, __VA_ARGS__)
+#if ROWS == 14
+#    define TILE_CASES(...)                                                    \
+        TILE_SIX(1, __VA_ARGS__)                                               \
+        TILE_SIX(7, __VA_ARGS__) TILE_PAIR(13, __VA_ARGS__)
+#else
+#    define TILE_CASES(...) TILE_SIX(1, __VA_ARGS__)
+#endif
 
 /* Computes a tile of up to ROWS rows. */
 LANES_INLINE void
 tile_run(struct tile t, size_t rows, size_t wide)
 {
-    switch (rows) {
-#if ROWS == 14
-        CASE(14)
-        CASE(13)
-        CASE(12)
-        CASE(11)
-        CASE(10)
-        CASE(9)
-        CASE(8)
-        CASE(7)
-#endif
-        CASE(6)
-        CASE(5)
-        CASE(4)
-        CASE(3)
-        CASE(2)
-        CASE(1)
-    default:
-        break;
-    }
+    TILE_SWITCH(rows, tile_sum, t, wide)
 }
 
 #endif

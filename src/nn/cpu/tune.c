@@ -12,6 +12,7 @@
 #include "nn/cpu/par.h"
 #include "nn/cpu/tune_times.h"
 #include "nn/dummy.h"
+#include "nn/layers/conv2d.h"
 #include "nn/layers/types.h"
 #include "nn/plan.h"
 
@@ -231,7 +232,7 @@ static bool
 has_way(const struct plan *p, enum way way)
 {
     for (size_t i = 0; i < p->n_ops; i++)
-        if (strstr(p->op[i].how, "wino"))
+        if (conv_get_method(&p->op[i]) != BY_DIRECT)
             return true;
     return way == WAY_DIRECT;
 }

@@ -3,6 +3,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "nn/layers/conv2d.h"
 #include "nn/layers/types.h"
 #include "nn/plan.h"
 
@@ -15,8 +16,8 @@ tune_times_init(struct tune_times *t, const struct graph *g, struct err *err)
     t->rest = 0;
     t->pass = mem_alloc(g->n, sizeof *t->pass);
     t->best = mem_alloc(g->n, sizeof *t->best);
-    t->wino = mem_alloc(g->n, sizeof *t->wino);
-    return t->pass && t->best && t->wino ? 0 : err_nomem(err);
+    t->is_other = mem_alloc(g->n, sizeof *t->is_other);
+    return t->pass && t->best && t->is_other ? 0 : err_nomem(err);
 }
 
 void
@@ -24,7 +25,7 @@ tune_times_release(struct tune_times *t)
 {
     mem_free(t->pass);
     mem_free(t->best);
-    mem_free(t->wino);
+    mem_free(t->is_other);
 }
 
 /* Returns the sum that the time of an operation is added to. */
@@ -40,14 +41,14 @@ tune_times_enter(struct tune_times *t, const struct plan *p, const int64_t *ns,
                  size_t n_ran)
 {
     memset(t->pass, 0, t->graph->n * sizeof *t->pass);
-    memset(t->wino, 0, t->graph->n * sizeof *t->wino);
+    memset(t->is_other, 0, t->graph->n * sizeof *t->is_other);
     t->rest = 0;
     for (size_t i = 0; i < n_ran; i++) {
         const struct op *o = &p->op[i];
 
         *account(t, o) += (double)ns[i] * 1e-9;
-        if (strstr(o->how, "wino"))
-            t->wino[o->layer->index][o->pass] = true;
+        if (conv_get_method(o) != BY_DIRECT)
+            t->is_other[o->layer->index][o->pass] = true;
     }
     for (size_t i = n_ran; i < p->n_ops; i++)
         *account(t, &p->op[i]) = 0;
@@ -71,7 +72,7 @@ tune_times_wins(const struct tune_times *trial, const struct tune_times *than,
     if (l[i].type != &layer_conv2d)
         return false;
     for (size_t j = 0; j < trial->graph->n; j++)
-        if (is_like(&l[i], &l[j]) && trial->wino[j][k] &&
+        if (is_like(&l[i], &l[j]) && trial->is_other[j][k] &&
             trial->pass[j][k] > 0 && than->pass[j][k] > 0) {
             now += trial->pass[j][k];
             before += than->pass[j][k];

@@ -18,9 +18,9 @@ struct plan;
  * are used. */
 struct tune_times {
     const struct graph *graph;
-    double (*pass)[N_PASSES]; /* 0: not measured */
-    double rest;              /* all other operations */
-    bool (*wino)[N_PASSES];   /* not by the direct algorithm */
+    double (*pass)[N_PASSES];   /* 0: not measured */
+    double rest;                /* all other operations */
+    bool (*is_other)[N_PASSES]; /* not by oneDNN's direct algorithm */
     enum way (*best)[N_PASSES];
 };
 

@@ -25,12 +25,12 @@ enum images {
 };
 
 /* The algorithm of one pass of a convolution.  If oneDNN has no Winograd, ours
- * replaces it; if that does not fit either (other processors, other shapes),
- * the direct one. */
+ * replaces it; if none of ours fits (other processors, other shapes),
+ * oneDNN's direct one. */
 enum way {
     WAY_DIRECT,   /* d */
     WAY_WINOGRAD, /* w: oneDNN's */
-    WAY_OWN,      /* o: our Winograd (wino.h) */
+    WAY_OWN,      /* o: ours, wino.h or else igemm.h */
     N_WAYS
 };
 enum pass { PASS_FORWARD, PASS_DATA, PASS_WEIGHTS, N_PASSES };
@@ -51,10 +51,10 @@ void graph_get_ways(const struct graph *g, struct buf *to);
 /* "rule", "blocked" or "nhwc". */
 const char *graph_get_images(const struct graph *g);
 /* Describes what training with mini-batches of this size uses on this machine:
- * "direct", "winograd" or "own winograd" for each pass, "own winograd (not for
- * this shape: direct)" if that is not what the ways specify, and "none" for a
- * pass that is not needed.  `way` has one row per layer, with NULL for layers
- * that are not convolutions. */
+ * "direct", "winograd", "own winograd" or "own implicit gemm" for each pass,
+ * "own winograd (not for this shape: direct)" if that is not what the ways
+ * specify, and "none" for a pass that is not needed.  `way` has one row per
+ * layer, with NULL for layers that are not convolutions. */
 int graph_find_ways(const struct graph *g, size_t batch, int threads,
                     const char *(*way)[N_PASSES], struct err *err);
 

@@ -5,36 +5,38 @@
 #include "base/mem.h"
 #include "nn/cpu/par.h"
 #include "nn/cpu/wino.h"
+#include "nn/layers/conv2d.h"
 #include "nn/layers/types.h"
 #include "nn/plan.h"
 
 #include <string.h>
 
-enum taken { NOT_COMPUTED, BY_DIRECT, BY_WINOGRAD };
+struct taken {
+    bool is_computed;
+    enum conv_method method;
+};
 
 static const char *
-name_way(enum way asked, enum taken taken)
+name_way(enum way asked, struct taken taken)
 {
-    if (taken == NOT_COMPUTED)
+    if (!taken.is_computed)
         return "none";
-    if (asked == WAY_WINOGRAD) {
-        if (taken == BY_WINOGRAD)
-            return "winograd";
+    if (taken.method == BY_IGEMM)
+        return "own implicit gemm";
+    if (taken.method == BY_WINOGRAD)
+        return asked == WAY_OWN ? "own winograd" : "winograd";
+    if (asked == WAY_WINOGRAD)
         return "winograd (not for this shape: direct)";
-    }
-    if (asked == WAY_OWN) {
-        if (taken == BY_WINOGRAD)
-            return "own winograd";
+    if (asked == WAY_OWN)
         return wino_has_kernels()
                    ? "own winograd (not for this shape: direct)"
                    : "own winograd (not on this processor: direct)";
-    }
     return "direct";
 }
 
 /* Looks at the computations, not at the reordering around them. */
 static void
-find_taken(const struct plan *p, enum taken (*taken)[N_PASSES])
+find_taken(const struct plan *p, struct taken (*taken)[N_PASSES])
 {
     static const char *const names[] = {"forward", "data", "weights"};
 
@@ -44,12 +46,12 @@ find_taken(const struct plan *p, enum taken (*taken)[N_PASSES])
         for (int k = 0; o->layer->type == &layer_conv2d && k < N_PASSES; k++)
             if (!strcmp(o->what, names[k]))
                 taken[o->layer->index][k] =
-                    strstr(o->how, "wino") ? BY_WINOGRAD : BY_DIRECT;
+                    (struct taken){true, conv_get_method(o)};
     }
 }
 
 static int
-make_plan(const struct graph *g, size_t batch, enum taken (*taken)[N_PASSES],
+make_plan(const struct graph *g, size_t batch, struct taken (*taken)[N_PASSES],
           struct err *err)
 {
     struct plan *p = NULL;
@@ -70,7 +72,7 @@ int
 graph_find_ways(const struct graph *g, size_t batch, int threads,
                 const char *(*way)[N_PASSES], struct err *err)
 {
-    enum taken(*taken)[N_PASSES];
+    struct taken(*taken)[N_PASSES];
     int before = par_set_threads(threads), r;
 
     taken = mem_alloc(g->n, sizeof *taken);

@@ -120,16 +120,28 @@ wino_init(struct wino *w, const struct dnn_layout *src,
     divide(w);
 }
 
+/* The gradient of the input is a convolution with the rotated filters, whose
+ * tiles cover the input.  Without padding they can be many more than those of
+ * the output: 36 for 16 in LeNet.  Then the adjoint order is faster. */
 void
 wino_init_data(struct wino *d, const struct wino *w)
 {
+    struct wino rotated;
+
     *d = *w;
     d->is_exchanged = true;
     d->in = w->out;
     d->out = w->in;
-    d->pad[0] = w->taps - 1 - w->pad[0];
-    d->pad[1] = w->taps - 1 - w->pad[1];
-    divide(d);
+    rotated = *d;
+    rotated.is_flipped = true;
+    rotated.pad[0] = w->taps - 1 - w->pad[0];
+    rotated.pad[1] = w->taps - 1 - w->pad[1];
+    divide(&rotated);
+    if (rotated.run_order == &wino_by_tiles &&
+        3 * w->n_tiles <= 2 * rotated.n_tiles)
+        d->run_order = &wino_adjoint;
+    else
+        *d = rotated;
 }
 
 size_t

@@ -39,6 +39,7 @@ struct wino {
     size_t n_tiles;  /* of all images */
     int threads;
     bool is_exchanged; /* by wino_init_data: the filters are (I, O, k, k) */
+    bool is_flipped;   /* the filters are rotated by 180 degrees */
 };
 
 /* y (N, O, H', W') gets the convolution plus bias (O), then negative elements
@@ -59,8 +60,8 @@ void wino_init(struct wino *w, const struct dnn_layout *src,
                const struct dnn_layout *dst, int taps, const int64_t *pad,
                int threads);
 /* Makes d the convolution that computes the gradient of w's input: its input is
- * the gradient of w's output, and its filters are w's, rotated by 180 degrees
- * and with the first two dimensions exchanged. */
+ * the gradient of w's output, and its filters are w's, with the first two
+ * dimensions exchanged. */
 void wino_init_data(struct wino *d, const struct wino *w);
 
 /* Scratch memory of wino_run and of wino_filter_grad, in floats. */

@@ -9,6 +9,7 @@ const struct wino_kernels wino_avx2 = {
     .from_input = from_input,
     .from_grad = from_grad,
     .to_output = to_output,
+    .add_to_input = add_to_input,
     .from_filter = from_filter,
     .to_filter = to_filter,
     .product = product,

@@ -130,7 +130,7 @@ compute_gradient(const struct job *j, size_t panel, struct spots u,
 {
     const struct wino *w = j->w;
 
-    wino_from_grad(w, j->g, panel, j->batch, u);
+    wino_from_grad(w, &w->out, j->g, panel, j->batch, u);
     for (size_t c = 0; c < w->in.channels; c += SLICE) {
         const size_t rows = min_size(SLICE, w->in.channels - c);
         const struct spots v = strips_find(j->v, c);

@@ -6,6 +6,8 @@
 #include "nn/cpu/wino_order.h"
 #include "nn/cpu/wino_tiles.h"
 
+#include <string.h>
+
 /* Tiles of a block.  Transformed, it should stay in a near cache with its
  * products; but each block reads all filters, so more channels get more tiles.
  */
@@ -95,13 +97,11 @@ transform_filters(void *ctx, size_t begin, size_t end)
 }
 
 static void
-run_block(const struct run_job *j, struct tiles t, struct strips v,
-          struct strips m)
+multiply_block(const struct run_job *j, struct tiles t, struct strips v,
+               struct strips m)
 {
     const struct wino *w = j->w;
 
-    for (size_t p = 0; p < count_pairs(&w->in); p++)
-        wino_from_input(w, j->x, p, t, strips_find(v, p * 2 * w->lanes));
     for (size_t s = 0; s < WINO_SPOTS; s++)
         for (size_t p = 0; p < count_pairs(&w->out); p++) {
             const struct spots u = find_panel(w, j->transformed, p);
@@ -116,45 +116,94 @@ run_block(const struct run_job *j, struct tiles t, struct strips v,
                     min_size(SLICE, w->in.channels - c), u.row, c == 0);
             }
         }
-    for (size_t p = 0; p < count_pairs(&w->out); p++)
-        wino_to_output(w, j->out, p, t, strips_find(m, p * 2 * w->lanes));
 }
 
-/* Thread i computes its share of the blocks in its part of the scratch
- * memory. */
+/* The scratch memory of a thread: a block's transformed input and output. */
 static void
-run_shares(void *ctx, size_t begin, size_t end)
+find_block(const struct run_job *j, size_t thread, struct strips *v,
+           struct strips *m)
+{
+    const struct wino *w = j->w;
+    const size_t block = block_tiles(w);
+
+    *v = strips_of_input(w, j->blocks + thread * both_floats(w, block), block);
+    *m = strips_of_output(w, v->at + strips_floats(*v), block);
+}
+
+static void
+run_share(void *ctx, size_t thread, size_t threads)
 {
     const struct run_job *j = ctx;
     const struct wino *w = j->w;
-    const size_t threads = (size_t)w->threads, block = block_tiles(w);
-    const size_t n_blocks = (w->n_tiles + block - 1) / block;
+    struct tiles t;
+    struct strips v, m;
+    size_t left =
+        par_share(w->n_tiles, block_tiles(w), thread, threads, &t.first);
 
-    for (size_t i = begin; i < end; i++) {
-        const struct strips v =
-            strips_of_input(w, j->blocks + i * both_floats(w, block), block);
-        const struct strips m =
-            strips_of_output(w, v.at + strips_floats(v), block);
-
-        for (size_t b = n_blocks * i / threads;
-             b < n_blocks * (i + 1) / threads; b++) {
-            const struct tiles t = {b * block,
-                                    min_size(block, w->n_tiles - b * block)};
-
-            run_block(j, t, v, m);
-        }
+    find_block(j, thread, &v, &m);
+    for (; left > 0; left -= t.n, t.first += t.n) {
+        t.n = min_size(block_tiles(w), left);
+        for (size_t p = 0; p < count_pairs(&w->in); p++)
+            wino_from_input(w, j->x, p, t, strips_find(v, p * 2 * w->lanes));
+        multiply_block(j, t, v, m);
+        for (size_t p = 0; p < count_pairs(&w->out); p++)
+            wino_to_output(w, j->out, p, t, strips_find(m, p * 2 * w->lanes));
     }
+}
+
+/* The tiles of an image overlap, so each thread takes whole images. */
+static void
+run_adjoint_share(void *ctx, size_t thread, size_t threads)
+{
+    const struct run_job *j = ctx;
+    const struct wino *w = j->w;
+    const size_t each = w->tiles[0] * w->tiles[1];
+    struct tiles t;
+    struct strips v, m;
+    size_t left = par_share(w->n_tiles, each, thread, threads, &t.first);
+
+    find_block(j, thread, &v, &m);
+    memset(j->out->y + t.first / each * w->out.floats, 0,
+           left / each * w->out.floats * sizeof(float));
+    for (; left > 0; left -= t.n, t.first += t.n) {
+        t.n = min_size(block_tiles(w), left);
+        for (size_t p = 0; p < count_pairs(&w->in); p++)
+            wino_from_grad(w, &w->in, j->x, p, t,
+                           strips_find(v, p * 2 * w->lanes));
+        multiply_block(j, t, v, m);
+        for (size_t p = 0; p < count_pairs(&w->out); p++)
+            wino_add_to_output(w, j->out->y, p, t,
+                               strips_find(m, p * 2 * w->lanes));
+    }
+}
+
+static struct run_job
+begin_run(const struct wino *w, const float *x, const float *filters,
+          const struct wino_output *out, float *scratch)
+{
+    struct run_job j = {w,   x,       filters,
+                        out, scratch, scratch + filter_floats(w)};
+
+    par_for(count_pairs(&w->out), 1, transform_filters, &j);
+    return j;
 }
 
 static void
 run(const struct wino *w, const float *x, const float *filters,
     const struct wino_output *out, float *scratch)
 {
-    struct run_job j = {w,   x,       filters,
-                        out, scratch, scratch + filter_floats(w)};
+    struct run_job j = begin_run(w, x, filters, out, scratch);
 
-    par_for(count_pairs(&w->out), 1, transform_filters, &j);
-    par_for((size_t)w->threads, 1, run_shares, &j);
+    par_each(run_share, &j);
+}
+
+static void
+run_adjoint(const struct wino *w, const float *x, const float *filters,
+            const struct wino_output *out, float *scratch)
+{
+    struct run_job j = begin_run(w, x, filters, out, scratch);
+
+    par_each(run_adjoint_share, &j);
 }
 
 /* ---- the gradient of the filters ---- */
@@ -221,7 +270,7 @@ transform_both(void *ctx, size_t begin, size_t end)
             spots_from(strips_find(j->v, p * 2 * w->lanes), begin, 0));
     for (size_t p = 0; p < count_pairs(&w->out); p++)
         wino_from_grad(
-            w, j->g, p, t,
+            w, &w->out, j->g, p, t,
             spots_from(strips_find(j->u, p * 2 * w->lanes), begin, 0));
 }
 
@@ -329,3 +378,4 @@ filter_grad(const struct wino *w, const float *x, const float *g,
 
 const struct wino_order wino_by_tiles = {run_floats, grad_floats, run,
                                          filter_grad};
+const struct wino_order wino_adjoint = {run_floats, NULL, run_adjoint, NULL};

@@ -45,6 +45,10 @@ struct wino_kernels {
     void (*to_output)(const struct wino_window *w, float *at, int edge,
                       const float *from, size_t stride, const float *bias,
                       const float *slope);
+    /* The transpose of from_input: adds to 6 x 6 pixels.  It also divides by
+     * the factors of from_grad, since from_filter has applied them, too. */
+    void (*add_to_input)(const struct wino_window *w, float *at,
+                         const float *from, size_t stride);
     /* Transforms n filters (up to `lanes`) of taps x taps (3 or 5), `apart`
      * floats from each other.  `flip`: rotated by 180 degrees, for the gradient
      * of the input. */

@@ -23,5 +23,9 @@ struct wino_order {
 };
 
 extern const struct wino_order wino_by_tiles, wino_by_filters;
+/* It computes only the gradient of the input, with the tiles and the padding of
+ * the forward pass, whose transforms it takes backwards.  Its bits are others.
+ */
+extern const struct wino_order wino_adjoint;
 
 #endif

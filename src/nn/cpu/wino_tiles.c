@@ -129,12 +129,12 @@ wino_from_input(const struct wino *w, const float *x, size_t pair,
 }
 
 void
-wino_from_grad(const struct wino *w, const float *grad, size_t pair,
-               struct tiles t, struct spots to)
+wino_from_grad(const struct wino *w, const struct wino_image *m,
+               const float *grad, size_t pair, struct tiles t, struct spots to)
 {
-    struct walk k = walk_from(w, &w->out, t.first, pair, NULL);
+    struct walk k = walk_from(w, m, t.first, pair, NULL);
 
-    for (size_t i = 0; i < t.n; i++, walk_on(&k, w, &w->out, grad))
+    for (size_t i = 0; i < t.n; i++, walk_on(&k, w, m, grad))
         for (size_t j = 0; j < k.groups; j++)
             w->kernels->from_grad(&k.window[j], grad + k.at[j], w->edge,
                                   spots_from(to, i, j * w->lanes).at,
@@ -156,6 +156,19 @@ wino_to_output(const struct wino *w, const struct wino_output *out, size_t pair,
             w->kernels->to_output(&k.window[j], out->y + k.at[j], w->edge,
                                   spots_from(from, i, j * w->lanes).at,
                                   from.stride, bias[j], out->slope);
+}
+
+void
+wino_add_to_output(const struct wino *w, float *y, size_t pair, struct tiles t,
+                   struct spots from)
+{
+    struct walk k = walk_from(w, &w->out, t.first, pair, w->pad);
+
+    for (size_t i = 0; i < t.n; i++, walk_on(&k, w, &w->out, y))
+        for (size_t j = 0; j < k.groups; j++)
+            w->kernels->add_to_input(&k.window[j], y + k.at[j],
+                                     spots_from(from, i, j * w->lanes).at,
+                                     from.stride);
 }
 
 /* Sums the pixels of each image, then the images: errors of a long sum stay
@@ -196,7 +209,7 @@ wino_from_filters(const struct wino *w, const float *filters, size_t panel,
                 prefetch(filters, at + FILTERS_AHEAD * input + k);
             w->kernels->from_filter(
                 filters + (outputs ? at : 0), output, outputs, w->taps,
-                w->is_exchanged, to.at + i * to.row + j * w->lanes, to.stride);
+                w->is_flipped, to.at + i * to.row + j * w->lanes, to.stride);
         }
 }
 

@@ -4,6 +4,7 @@
 #ifndef EBSP_NN_CPU_WINO_TILES_H
 #define EBSP_NN_CPU_WINO_TILES_H
 
+#include "nn/cpu/sizes.h"
 #include "nn/cpu/wino.h"
 #include "nn/cpu/wino_kernels.h"
 
@@ -22,12 +23,6 @@ struct spots {
 struct tiles {
     size_t first, n;
 };
-
-static inline size_t
-min_size(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
 
 static inline struct spots
 spots_new(float *at, size_t rows, size_t row)
@@ -104,14 +99,18 @@ strips_find(struct strips s, size_t c)
                      s.tiles, min_size(s.width, s.channels - strip * s.width));
 }
 
-/* These transform a pair of the input, of the output's gradient and of the
- * output.  The spots have a row for each of the tiles. */
+/* These transform a pair of the input, of a gradient with the layout m, and of
+ * the output.  The spots have a row for each of the tiles. */
 void wino_from_input(const struct wino *w, const float *x, size_t pair,
                      struct tiles t, struct spots to);
-void wino_from_grad(const struct wino *w, const float *grad, size_t pair,
-                    struct tiles t, struct spots to);
+void wino_from_grad(const struct wino *w, const struct wino_image *m,
+                    const float *grad, size_t pair, struct tiles t,
+                    struct spots to);
 void wino_to_output(const struct wino *w, const struct wino_output *out,
                     size_t pair, struct tiles t, struct spots from);
+/* Adds the overlapping tiles of wino_adjoint to a pair of its output. */
+void wino_add_to_output(const struct wino *w, float *y, size_t pair,
+                        struct tiles t, struct spots from);
 
 /* These transform the filters from the input channels first .. first + n - 1 to
  * a panel.  The spots have a row for each of these channels. */

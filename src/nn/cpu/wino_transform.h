@@ -27,6 +27,23 @@ axis_input(const lanes *d, size_t s, lanes *o, size_t t)
     o[5 * t] = lanes_fma(four, d[s], d[5 * s] - five * d[3 * s]);
 }
 
+/* B m, with each element of m divided by the factor that axis_taps gives it. */
+LANES_INLINE void
+axis_adjoint(const lanes *m, size_t s, lanes *o, size_t t)
+{
+    const lanes first = 4 * m[0], last = m[5 * s];
+    const lanes sum = -6 * (m[s] + m[2 * s]), diff = -6 * (m[s] - m[2 * s]);
+    const lanes sum2 = 24 * (m[3 * s] + m[4 * s]);
+    const lanes diff2 = 48 * (m[3 * s] - m[4 * s]);
+
+    o[0] = 4 * first;
+    o[t] = 4 * (last - diff) - diff2;
+    o[2 * t] = -5 * first - 4 * sum - sum2;
+    o[3 * t] = diff + diff2 - 5 * last;
+    o[4 * t] = first + sum + sum2;
+    o[5 * t] = last;
+}
+
 /* G g for n taps: the polynomial of the taps at the points. */
 LANES_INLINE void
 axis_taps(const lanes *g, size_t s, int n, lanes *o, size_t t)
@@ -246,6 +263,42 @@ to_output(const struct wino_window *w, float *at, int edge, const float *from,
         output_tile(w, at, 4, from, stride, bias, slope);
     else
         output_tile(w, at, 2, from, stride, bias, slope);
+}
+
+LANES_INLINE void
+add_pixel(const struct wino_window *w, float *at, long y, long x, lanes v)
+{
+    const size_t row = (size_t)(w->top + y), column = (size_t)(w->left + x);
+    const lane_mask mask = lanes_first(w->n);
+
+    if (column >= (size_t)w->width || row >= (size_t)w->height)
+        return;
+    at += row * row_floats(w) + column * w->pixel;
+    if (w->n == LANES)
+        lanes_store(at, lanes_load(at) + v);
+    else
+        lanes_store_some(at, mask, lanes_load_some(at, mask) + v);
+}
+
+LANES_CODE static inline void
+add_to_input(const struct wino_window *window, float *at, const float *from,
+             size_t stride)
+{
+    const struct wino_window w = *window;
+    lanes m[WINO_EDGE], e[WINO_SPOTS];
+
+    for (size_t x = 0; x < WINO_EDGE; x++) {
+        LANES_UNROLL
+        for (size_t y = 0; y < WINO_EDGE; y++)
+            m[y] = lanes_load(from + (y * WINO_EDGE + x) * stride);
+        axis_adjoint(m, 1, e + x, WINO_EDGE);
+    }
+    for (long y = 0; y < WINO_EDGE; y++) {
+        axis_adjoint(e + y * WINO_EDGE, 1, m, 1);
+        LANES_UNROLL
+        for (long x = 0; x < WINO_EDGE; x++)
+            add_pixel(&w, at, y, x, m[x]);
+    }
 }
 
 /* ---- filters ---- */

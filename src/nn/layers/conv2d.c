@@ -119,6 +119,7 @@ forward_conv2d(struct plan *p, const struct layer *l, struct err *err)
                                     {DNN_WEIGHTS, &s->weights},
                                     {DNN_BIAS, has_bias},
                                     {DNN_DST, &out->data}};
+    const struct conv_algorithm *own;
     float slope, *rectifier;
     struct conv c;
 
@@ -137,10 +138,10 @@ forward_conv2d(struct plan *p, const struct layer *l, struct err *err)
     if (o->bias && plan_segment(p, l, SEG_BIAS, PLACE_PARAMS, 1, &o->filters,
                                 &bias, err) != 0)
         return -1;
-    if (conv_is_own(p, l, PASS_FORWARD, s->src.layout, out->data.layout)) {
+    own = conv_find_own(p, l, s->src.layout, out->data.layout);
+    if (own) {
         s->weights = weights;
-        return conv_own_forward(p, l, &s->src, &weights, has_bias, rectifier,
-                                &out->data, err);
+        return conv_own_forward(p, l, own, &weights, has_bias, rectifier, err);
     }
     if (plan_as(p, l, &weights, s->desc->layout[DNN_WEIGHTS], &s->weights,
                 err) != 0)
@@ -181,6 +182,7 @@ backward_weights(struct plan *p, const struct layer *l, struct conv *c,
     const struct dnn_layout *layout = plan_out(p, l)->data.layout;
     struct tensor dst, end, bias = {.mem = NULL};
     const struct tensor *has_bias = o->bias ? &bias : NULL;
+    const struct conv_algorithm *own;
 
     p->pass = PASS_WEIGHTS;
     if (plan_segment(p, l, SEG_WEIGHT, PLACE_GRADS, c->n_dims, c->dim, &end,
@@ -189,12 +191,12 @@ backward_weights(struct plan *p, const struct layer *l, struct conv *c,
     if (o->bias && plan_segment(p, l, SEG_BIAS, PLACE_GRADS, 1, &o->filters,
                                 &bias, err) != 0)
         return -1;
-    if (!conv_is_own(p, l, PASS_WEIGHTS, s->src.layout, layout)) {
+    own = conv_find_own(p, l, s->src.layout, layout);
+    if (!own) {
         if (primitive_weights(p, l, c, g, &end, has_bias, err) != 0)
             return -1;
     } else if (plan_as(p, l, g, layout, &dst, err) != 0 ||
-               conv_own_weights(p, l, &s->src, &dst, &end, has_bias, err) !=
-                   0) {
+               conv_own_weights(p, l, own, &dst, &end, has_bias, err) != 0) {
         return -1;
     }
     plan_done(p, l, 0, l->n_seg);
@@ -234,19 +236,19 @@ backward_data(struct plan *p, const struct layer *l, struct conv *c,
     const struct dnn_layout *x_md = plan_state(p, l)->src.layout;
     const struct dnn_layout *y_md = plan_out(p, l)->data.layout;
     struct tensor dst, plain, src = {.mem = NULL};
+    const struct conv_algorithm *own;
 
     p->pass = PASS_DATA;
     if (plan_segment(p, l, SEG_WEIGHT, PLACE_PARAMS, c->n_dims, c->dim, &plain,
                      err) != 0)
         return -1;
-    if (!conv_is_own(p, l, PASS_DATA, x_md, y_md)) {
-        if (primitive_data(p, l, c, g, &plain, &src, err) != 0)
-            return -1;
-    } else if (plan_as(p, l, g, y_md, &dst, err) != 0 ||
-               plan_new_tensor(p, x_md, &src, err) != 0 ||
-               conv_own_data(p, l, &dst, &plain, &src, err) != 0) {
+    own = conv_find_own(p, l, x_md, y_md);
+    if (own)
+        return plan_as(p, l, g, y_md, &dst, err) != 0
+                   ? -1
+                   : conv_own_data(p, l, own, &dst, &plain, err);
+    if (primitive_data(p, l, c, g, &plain, &src, err) != 0)
         return -1;
-    }
     return plan_grad_add(p, l, plan_in(p, l, 0), &src, false, err);
 }
 

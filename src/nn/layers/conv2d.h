@@ -13,23 +13,36 @@ struct conv_options {
 
 enum { SEG_WEIGHT, SEG_BIAS };
 
-/* ---- our own algorithm (conv2d_wino.c) ---- */
+/* By oneDNN's direct algorithm, by its Winograd or ours, or by igemm.h. */
+enum conv_method { BY_DIRECT, BY_WINOGRAD, BY_IGEMM };
 
-/* Is it chosen for `pass`, and does it fit these layouts? */
-bool conv_is_own(const struct plan *p, const struct layer *l, enum pass pass,
-                 const struct dnn_layout *src, const struct dnn_layout *dst);
-/* src and dst, or their gradients, have these layouts; weights (O, I, k, k),
- * bias (O, or NULL) and their gradients are segments.  `slope`: of the relu
- * after the convolution, or NULL. */
+/* Of an operation of a convolution; BY_DIRECT for all others, too. */
+enum conv_method conv_get_method(const struct op *o);
+
+/* ---- our own algorithms (conv2d_own.c) ---- */
+
+struct conv_algorithm;
+
+/* The one that is chosen for the current pass of the plan and fits these
+ * layouts, or NULL. */
+const struct conv_algorithm *conv_find_own(const struct plan *p,
+                                           const struct layer *l,
+                                           const struct dnn_layout *src,
+                                           const struct dnn_layout *dst);
+/* These append the current pass.  The input is the `src` of the layer's state,
+ * and g is the gradient of the output, in the layout of the output.  Weights
+ * (O, I, kh, kw), bias (O, or NULL) and their gradients are segments.  `slope`:
+ * of the relu after the convolution, or NULL. */
 int conv_own_forward(struct plan *p, const struct layer *l,
-                     const struct tensor *src, const struct tensor *weights,
-                     const struct tensor *bias, const float *slope,
-                     const struct tensor *dst, struct err *err);
+                     const struct conv_algorithm *a,
+                     const struct tensor *weights, const struct tensor *bias,
+                     const float *slope, struct err *err);
+/* Adds the result to the gradient of the layer's input. */
 int conv_own_data(struct plan *p, const struct layer *l,
-                  const struct tensor *dst, const struct tensor *weights,
-                  const struct tensor *src, struct err *err);
+                  const struct conv_algorithm *a, const struct tensor *g,
+                  const struct tensor *weights, struct err *err);
 int conv_own_weights(struct plan *p, const struct layer *l,
-                     const struct tensor *src, const struct tensor *dst,
+                     const struct conv_algorithm *a, const struct tensor *g,
                      const struct tensor *weights, const struct tensor *bias,
                      struct err *err);
 
