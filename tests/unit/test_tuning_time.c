@@ -167,6 +167,40 @@ like_layers_are_judged_together(void)
     release(&f);
 }
 
+/* The way that is taken if it needs so many per cent of the direct one's time.
+ */
+static enum way
+take_at(const char *how, int64_t percent)
+{
+    struct fixture f = fixture("[8, 8, 8]", CONV TAIL, 1, 1);
+    struct op op = {.layer = f.graph->layer, .how = how};
+    const struct plan p = {.op = &op, .n_ops = 1};
+    struct tune_times best, trial;
+    struct err e = ERR_INIT;
+    enum way taken;
+
+    if (tune_times_init(&best, f.graph, &e) != 0 ||
+        tune_times_init(&trial, f.graph, &e) != 0)
+        die(e.text);
+    best.pass[0][PASS_FORWARD] = 1;
+    tune_times_enter(&trial, &p, &(int64_t){percent * NS_PER_S / 100}, 1);
+    tune_times_take(&best, &trial, WAY_OWN);
+    taken = best.best[0][PASS_FORWARD];
+    tune_times_release(&trial);
+    tune_times_release(&best);
+    release(&f);
+    return taken;
+}
+
+static void
+ties_are_decided_by_the_method(void)
+{
+    is_int(take_at("own:winograd", 100), WAY_DIRECT, "Winograd must be faster");
+    is_int(take_at("own:igemm", 100), WAY_OWN,
+           "implicit products may be level");
+    is_int(take_at("own:igemm", 120), WAY_DIRECT, "but not clearly slower");
+}
+
 static void
 ways_are_as_taken(void)
 {
@@ -221,6 +255,7 @@ main(void)
     time_is_limited();
     run_is_stopped();
     like_layers_are_judged_together();
+    ties_are_decided_by_the_method();
     ways_are_as_taken();
     pointwise_ways_are_products();
     return done();

@@ -3,7 +3,6 @@
 
 #include "base/err.h"
 #include "base/mem.h"
-#include "nn/layers/conv2d.h"
 #include "nn/layers/types.h"
 #include "nn/plan.h"
 
@@ -16,8 +15,8 @@ tune_times_init(struct tune_times *t, const struct graph *g, struct err *err)
     t->rest = 0;
     t->pass = mem_alloc(g->n, sizeof *t->pass);
     t->best = mem_alloc(g->n, sizeof *t->best);
-    t->is_other = mem_alloc(g->n, sizeof *t->is_other);
-    return t->pass && t->best && t->is_other ? 0 : err_nomem(err);
+    t->method = mem_alloc(g->n, sizeof *t->method);
+    return t->pass && t->best && t->method ? 0 : err_nomem(err);
 }
 
 void
@@ -25,7 +24,7 @@ tune_times_release(struct tune_times *t)
 {
     mem_free(t->pass);
     mem_free(t->best);
-    mem_free(t->is_other);
+    mem_free(t->method);
 }
 
 /* Returns the sum that the time of an operation is added to. */
@@ -41,14 +40,14 @@ tune_times_enter(struct tune_times *t, const struct plan *p, const int64_t *ns,
                  size_t n_ran)
 {
     memset(t->pass, 0, t->graph->n * sizeof *t->pass);
-    memset(t->is_other, 0, t->graph->n * sizeof *t->is_other);
+    memset(t->method, 0, t->graph->n * sizeof *t->method);
     t->rest = 0;
     for (size_t i = 0; i < n_ran; i++) {
         const struct op *o = &p->op[i];
 
         *account(t, o) += (double)ns[i] * 1e-9;
         if (conv_get_method(o) != BY_DIRECT)
-            t->is_other[o->layer->index][o->pass] = true;
+            t->method[o->layer->index][o->pass] = conv_get_method(o);
     }
     for (size_t i = n_ran; i < p->n_ops; i++)
         *account(t, &p->op[i]) = 0;
@@ -72,7 +71,7 @@ tune_times_wins(const struct tune_times *trial, const struct tune_times *than,
     if (l[i].type != &layer_conv2d)
         return false;
     for (size_t j = 0; j < trial->graph->n; j++)
-        if (is_like(&l[i], &l[j]) && trial->is_other[j][k] &&
+        if (is_like(&l[i], &l[j]) && trial->method[j][k] != BY_DIRECT &&
             trial->pass[j][k] > 0 && than->pass[j][k] > 0) {
             now += trial->pass[j][k];
             before += than->pass[j][k];
@@ -91,6 +90,15 @@ tune_times_wins_any(const struct tune_times *trial,
     return false;
 }
 
+/* Large networks are measured on very few samples.  Where our implicit products
+ * are level with oneDNN there, they are a tenth faster on a whole mini-batch,
+ * which no longer fits the caches.  So they may be a little slower. */
+static double
+find_part(const struct tune_times *trial, size_t i, int k)
+{
+    return trial->method[i][k] == BY_IGEMM ? 1.08 : BETTER;
+}
+
 void
 tune_times_take(struct tune_times *t, const struct tune_times *trial,
                 enum way way)
@@ -102,7 +110,8 @@ tune_times_take(struct tune_times *t, const struct tune_times *trial,
     /* Compare all before changing any time: equal layers count together. */
     for (size_t i = 0; i < n; i++)
         for (int k = 0; k < N_PASSES; k++)
-            if (way == WAY_DIRECT || tune_times_wins(trial, t, i, k, BETTER))
+            if (way == WAY_DIRECT ||
+                tune_times_wins(trial, t, i, k, find_part(trial, i, k)))
                 t->best[i][k] = way;
     for (size_t i = 0; i < n; i++)
         for (int k = 0; k < N_PASSES; k++)

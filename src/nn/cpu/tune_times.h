@@ -5,11 +5,9 @@
 #define EBSP_NN_CPU_TUNE_TIMES_H
 
 #include "nn/cpu/ways.h"
-#include "nn/layer.h"
+#include "nn/layers/conv2d.h"
 
 #include <stdint.h>
-
-struct plan;
 
 /* Another way must take less than this part of the best time to replace it. */
 #define BETTER 0.97
@@ -18,9 +16,9 @@ struct plan;
  * are used. */
 struct tune_times {
     const struct graph *graph;
-    double (*pass)[N_PASSES];   /* 0: not measured */
-    double rest;                /* all other operations */
-    bool (*is_other)[N_PASSES]; /* not by oneDNN's direct algorithm */
+    double (*pass)[N_PASSES]; /* 0: not measured */
+    double rest;              /* all other operations */
+    enum conv_method (*method)[N_PASSES];
     enum way (*best)[N_PASSES];
 };
 
