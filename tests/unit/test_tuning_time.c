@@ -167,10 +167,9 @@ like_layers_are_judged_together(void)
     release(&f);
 }
 
-/* The way that is taken if it needs so many per cent of the direct one's time.
- */
+/* The way that is taken if it needs this time, and the direct one 100 ns. */
 static enum way
-take_at(const char *how, int64_t percent)
+take_at(const char *how, int64_t ns)
 {
     struct fixture f = fixture("[8, 8, 8]", CONV TAIL, 1, 1);
     struct op op = {.layer = f.graph->layer, .how = how};
@@ -182,8 +181,8 @@ take_at(const char *how, int64_t percent)
     if (tune_times_init(&best, f.graph, &e) != 0 ||
         tune_times_init(&trial, f.graph, &e) != 0)
         die(e.text);
-    best.pass[0][PASS_FORWARD] = 1;
-    tune_times_enter(&trial, &p, &(int64_t){percent * NS_PER_S / 100}, 1);
+    best.pass[0][PASS_FORWARD] = 100e-9;
+    tune_times_enter(&trial, &p, &ns, 1);
     tune_times_take(&best, &trial, WAY_OWN);
     taken = best.best[0][PASS_FORWARD];
     tune_times_release(&trial);
