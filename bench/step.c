@@ -158,11 +158,12 @@ choose_ways(struct graph *g, const struct tuning *how, size_t batch,
                                    .threads = threads,
                                    .full = !strcmp(how->tune, "full"),
                                    .exact = how->exact};
+    bool is_cut_short;
 
     if (how->ways)
         return graph_set_ways(g, how->ways, err);
     return strcmp(how->tune, "off") != 0 && tune_is_useful(g, &o)
-               ? tune_graph(g, &o, err)
+               ? tune_graph(g, &o, &is_cut_short, err)
                : 0;
 }
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
 	src/cmd/cmd.c src/cmd/cmd.h \
+	src/cmd/print_tuning.c src/cmd/print_tuning.h \
 	src/cmd/data_open.c src/cmd/data_open.h \
 	src/cmd/export.c \
 	src/cmd/help.c \

@@ -115,6 +115,7 @@ struct tuning_task {
     bool is_ahead; /* the thread has the graph's ways, `result` and `err` */
     pthread_t thread;
     int result;
+    bool is_cut_short;
     struct err err;
 };
 
@@ -169,7 +170,8 @@ measure(void *task)
 {
     struct tuning_task *k = task;
 
-    k->result = tune_graph(k->job->graph, &k->options, &k->err);
+    k->result =
+        tune_graph(k->job->graph, &k->options, &k->is_cut_short, &k->err);
     return NULL;
 }
 
@@ -215,6 +217,8 @@ tuning_end(struct tuning_task *k, enum tuning_source *source, struct err *err)
     k->is_ahead = false;
     if (k->result != 0)
         return err_set(err, k->err.code, "%s", k->err.text);
+    if (k->is_cut_short)
+        *source = k->source = TUNING_IN_PART;
     return store_ways(k, err);
 }
 

@@ -25,10 +25,11 @@ struct tuning {
 };
 
 enum tuning_source {
-    TUNING_RULES,   /* nothing worth measuring */
-    TUNING_JOB,     /* the job contains them */
-    TUNING_CACHE,   /* remembered */
-    TUNING_MEASURED /* measured by this call */
+    TUNING_RULES,    /* nothing worth measuring */
+    TUNING_JOB,      /* the job contains them */
+    TUNING_CACHE,    /* remembered */
+    TUNING_MEASURED, /* measured by this call */
+    TUNING_IN_PART   /* the time ran out, so they are not remembered */
 };
 
 /* Stores the ways in the job's graph and document ("ways"), so that every

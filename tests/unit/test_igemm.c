@@ -13,8 +13,8 @@
 #include <math.h>
 #include <string.h>
 
-/* Of the largest result.  A sum of a few thousand products in single precision
- * is off by about 1e-6 of it, and a missing product by 1e-2. */
+/* Errors are parts of the largest result.  A sum of a few thousand products in
+ * single precision is off by about 1e-6, and a missing product by 1e-2. */
 #define TOLERANCE 1e-5
 #define TRIALS    48
 

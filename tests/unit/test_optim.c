@@ -601,7 +601,7 @@ threads_change_no_bit(uint64_t seed)
                                "\"weight_decay\": 0.1, \"clip_norm\": 2}";
     float p[2][560], g[560];
     struct err e = ERR_INIT;
-    struct optim_config c;
+    struct optim_config c = {0};
 
     is_int(parse(text, &c, &e), 0, "an optimizer with moments and clipping");
     for (int i = 0; i < 2; i++) {

@@ -73,19 +73,27 @@ time_is_limited(void)
 {
     struct fixture f = fixture("[16, 24, 24]", CONV CONV TAIL, 1, 1);
     int times = 0;
-    const struct tune_options o = {.batch = 64,
-                                   .threads = 1,
-                                   .limit_ns = 1,
-                                   .progress = told,
-                                   .ctx = &times};
+    struct tune_options o = {.batch = 64,
+                             .threads = 1,
+                             .limit_ns = 1,
+                             .progress = told,
+                             .ctx = &times};
     struct buf b = BUF_INIT(64);
     struct err e = ERR_INIT;
+    bool is_cut_short = false;
 
-    if (tune_graph(f.graph, &o, &e) != 0)
+    if (tune_graph(f.graph, &o, &is_cut_short, &e) != 0)
         die(e.text);
     graph_get_ways(f.graph, &b);
     is_str(b.data, "blocked ddd ddd ddd", "without time the rules hold");
     is_int(times, 0, "and no notice comes");
+    ok(is_cut_short, "the measurement is cut short");
+    o.limit_ns = INT64_MAX / 1000;
+    o.batch = 4;
+    o.progress = NULL;
+    if (tune_graph(f.graph, &o, &is_cut_short, &e) != 0)
+        die(e.text);
+    ok(!is_cut_short, "with enough time it is not");
     buf_release(&b);
     release(&f);
 }
@@ -205,9 +213,9 @@ ways_are_as_taken(void)
 {
     const char *own = wino_has_kernels()
                           ? "own winograd"
-                          : "own winograd (not on this processor: direct)";
+                          : "own (not on this processor: direct)";
     const char *unfit =
-        wino_has_kernels() ? "own winograd (not for this shape: direct)" : own;
+        wino_has_kernels() ? "own (not for this shape: direct)" : own;
     struct fixture f = fixture("[3, 8, 8]", CONV CONV TAIL, 1, 1);
     const char *way[8][N_PASSES];
     struct err e = ERR_INIT;

@@ -3,6 +3,7 @@
 #include "base/buf.h"
 #include "base/str.h"
 #include "cmd/inspect/inspect.h"
+#include "cmd/print_tuning.h"
 #include "job/tuning.h"
 
 #include <string.h>
@@ -10,11 +11,13 @@
 int
 inspect_measure(struct job *j, struct timing *p, struct err *err)
 {
-    const struct tuning quick = {.effort = TUNING_QUICK};
+    struct tuning_notice notice = {"ebsp inspect", ""};
+    struct tuning quick = {.effort = TUNING_QUICK};
     enum tuning_source source;
 
     if (!j->graph)
         return program_refuse(j, err);
+    print_tuning_as(&quick, &notice);
     if (tuning_choose(j, &quick, &source, err) != 0)
         return -1;
     return timing_measure(p, j->graph, j->batch, (int)j->threads, err);

@@ -14,14 +14,20 @@ plan_print_ways(FILE *to, const struct job *j, enum tuning_source source,
                 struct err *err)
 {
     static const char *const sources[] = {"rules", "the job", "measured before",
-                                          "measured now"};
+                                          "measured now", "measured in part"};
     const struct graph *g = j->graph;
     const size_t n = graph_get_layers(g);
     const char *(*way)[N_PASSES] = mem_alloc(n, sizeof *way);
     int r = way ? graph_find_ways(g, j->batch, (int)j->threads, way, err)
                 : err_nomem(err);
     struct layer_info info;
+    int width = 16;
 
+    for (size_t i = 0; r == 0 && i < n; i++) {
+        graph_get_layer(g, i, &info);
+        if (way[i][PASS_FORWARD] && (int)strlen(info.name) > width)
+            width = (int)strlen(info.name);
+    }
     if (r == 0)
         fprintf(to, "\nways        images %s (%s)\n", graph_get_images(g),
                 sources[source]);
@@ -29,7 +35,7 @@ plan_print_ways(FILE *to, const struct job *j, enum tuning_source source,
         if (!way[i][PASS_FORWARD])
             continue;
         graph_get_layer(g, i, &info);
-        fprintf(to, "%-16s forward %s, data %s, weights %s\n", info.name,
+        fprintf(to, "%-*s forward %s, data %s, weights %s\n", width, info.name,
                 way[i][PASS_FORWARD], way[i][PASS_DATA], way[i][PASS_WEIGHTS]);
     }
     mem_free(way);

@@ -9,6 +9,7 @@
 #include "cmd/options/emulate.h"
 #include "cmd/options/overrides.h"
 #include "cmd/options/views.h"
+#include "cmd/print_tuning.h"
 #include "cmd/session.h"
 #include "cmd/train/plan.h"
 #include "cmd/train/task.h"
@@ -16,7 +17,6 @@
 #include "job/models/models.h"
 #include "run/models.h"
 #include "run/prepare.h"
-#include "run/progress.h"
 #include "run/servers.h"
 
 #include <errno.h>
@@ -141,24 +141,6 @@ load_job(const struct train_options *o, struct job *j, struct err *err)
     return r;
 }
 
-/* On a terminal a second line counts up, and is removed at the end. */
-static void
-print_tuning(void *ctx, int percent)
-{
-    (void)ctx;
-    if (percent == 0) {
-        fflush(stdout); /* the plan first, when both go to the same file */
-        fprintf(stderr, "ebsp train: measuring which convolutions are fastest "
-                        "(--tune off: do not)\n");
-    }
-    if (!progress_is_live(stderr))
-        return;
-    if (percent < 100)
-        fprintf(stderr, "\r\033[Kmeasuring: %d %%", percent);
-    else
-        fputs("\r\033[K", stderr);
-}
-
 /* Prints the notes of every session, and those that only a network has. */
 static void
 announce(void *session, const struct train *t)
@@ -205,6 +187,7 @@ prepare_one(const void *ctx, struct train *t, struct err *err)
 static int
 run_job(const struct train_options *o, struct train *t, struct err *err)
 {
+    struct tuning_notice notice = {"ebsp train", " (--tune off: do not)"};
     struct log log = {.console = stderr, .console_level = LOG_WARN};
     struct prepare_options prepare = {
         .tuning = o->tuning, .retune = o->retune, .log = &log};
@@ -217,7 +200,7 @@ run_job(const struct train_options *o, struct train *t, struct err *err)
     if (r != 0)
         return r;
     if (!o->session.run.quiet)
-        prepare.tuning.progress = print_tuning;
+        print_tuning_as(&prepare.tuning, &notice);
     if (o->session.dry_run)
         return run_models_prepare(t, dry_run, &prepare, err);
     if (!o->session.run.quiet)

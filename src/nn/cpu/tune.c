@@ -50,7 +50,8 @@ struct tuner {
     struct tune_times trial, images[N_IMAGES];
     int64_t limit_ns, start, day_start; /* start: of plan_clock_ns */
     int to_try;                         /* ways not yet tried */
-    int percent; /* as last reported; -1: nothing is reported */
+    bool has_run[N_WAYS]; /* a whole step, or no layer has that way */
+    int percent;          /* as last reported; -1: nothing is reported */
 };
 
 bool
@@ -201,7 +202,7 @@ goes_on(struct tuner *t, int s, int64_t start, int64_t share,
 
 /* Runs a plan several times; t->trial gets the best time of each operation. */
 static int
-time_plan(struct tuner *t, struct plan *p, char *arena,
+time_plan(struct tuner *t, struct plan *p, char *arena, enum way way,
           const struct tune_times *than, struct err *err)
 {
     int64_t *spent = mem_alloc(2 * p->n_ops, sizeof *spent);
@@ -221,6 +222,7 @@ time_plan(struct tuner *t, struct plan *p, char *arena,
         n_ran = s == 0 ? p->n_ran : n_ran;
         tune_times_enter(&t->trial, p, best, n_ran);
     }
+    t->has_run[way] |= n_ran == p->n_ops;
     p->spent_ns = NULL;
     p->stop = NULL;
     mem_free(spent);
@@ -256,10 +258,13 @@ time_way(struct tuner *t, enum images images, enum way way, struct err *err)
         return -1;
     if (has_way(p, way)) {
         arena = mem_alloc_aligned(p->arena_bytes);
-        r = arena ? time_plan(t, p, arena, way == WAY_DIRECT ? NULL : to, err)
+        r = arena ? time_plan(t, p, arena, way, way == WAY_DIRECT ? NULL : to,
+                              err)
                   : err_nomem(err);
         if (r == 0)
             tune_times_take(to, &t->trial, way);
+    } else {
+        t->has_run[way] = true;
     }
     t->to_try--;
     mem_free(arena);
@@ -332,7 +337,8 @@ choose(struct tuner *t, struct err *err)
 }
 
 int
-tune_graph(struct graph *g, const struct tune_options *o, struct err *err)
+tune_graph(struct graph *g, const struct tune_options *o, bool *is_cut_short,
+           struct err *err)
 {
     struct ways before = g->ways;
     int threads = par_set_threads(o->threads), r;
@@ -350,8 +356,9 @@ tune_graph(struct graph *g, const struct tune_options *o, struct err *err)
     } else {
         mem_free(before.layer);
     }
+    *is_cut_short = r == 0 && !t.has_run[o->exact ? WAY_DIRECT : WAY_OWN];
     tuner_release(&t);
-    report(&t, 100);
+    report(&t, *is_cut_short ? TUNE_CUT_SHORT : 100);
     par_set_threads(threads);
     return r;
 }

@@ -52,7 +52,7 @@ void graph_get_ways(const struct graph *g, struct buf *to);
 const char *graph_get_images(const struct graph *g);
 /* Describes what training with mini-batches of this size uses on this machine:
  * "direct", "winograd", "own winograd" or "own implicit gemm" for each pass,
- * "own winograd (not for this shape: direct)" if that is not what the ways
+ * "own (not for this shape: direct)" if that is not what the ways
  * specify, and "none" for a pass that is not needed.  `way` has one row per
  * layer, with NULL for layers that are not convolutions. */
 int graph_find_ways(const struct graph *g, size_t batch, int threads,

@@ -28,9 +28,8 @@ name_way(enum way asked, struct taken taken)
     if (asked == WAY_WINOGRAD)
         return "winograd (not for this shape: direct)";
     if (asked == WAY_OWN)
-        return wino_has_kernels()
-                   ? "own winograd (not for this shape: direct)"
-                   : "own winograd (not on this processor: direct)";
+        return wino_has_kernels() ? "own (not for this shape: direct)"
+                                  : "own (not on this processor: direct)";
     return "direct";
 }
 

@@ -16,7 +16,7 @@ enum { SEG_WEIGHT, SEG_BIAS };
 /* By oneDNN's direct algorithm, by its Winograd or ours, or by igemm.h. */
 enum conv_method { BY_DIRECT, BY_WINOGRAD, BY_IGEMM };
 
-/* Of an operation of a convolution; BY_DIRECT for all others, too. */
+/* Operations that are no convolution count as BY_DIRECT. */
 enum conv_method conv_get_method(const struct op *o);
 
 /* ---- our own algorithms (conv2d_own.c) ---- */
