@@ -64,19 +64,19 @@ libebsp_a_SOURCES += \
 	src/nn/cpu/tune_times.c src/nn/cpu/tune_times.h \
 	src/nn/cpu/ways.c src/nn/cpu/ways.h \
 	src/nn/cpu/ways_taken.c \
-	src/nn/cpu/igemm.c src/nn/cpu/igemm.h \
-	src/nn/cpu/igemm_grad.c \
-	src/nn/cpu/igemm_pixels.h \
-	src/nn/cpu/igemm_run.c \
+	src/nn/cpu/conv/igemm.c src/nn/cpu/conv/igemm.h \
+	src/nn/cpu/conv/igemm_grad.c \
+	src/nn/cpu/conv/igemm_pixels.h \
+	src/nn/cpu/conv/igemm_run.c \
 	src/nn/cpu/sizes.h \
-	src/nn/cpu/wino.c src/nn/cpu/wino.h \
-	src/nn/cpu/wino_avx2.c \
-	src/nn/cpu/wino_avx512.c \
-	src/nn/cpu/wino_by_filters.c \
-	src/nn/cpu/wino_by_tiles.c \
-	src/nn/cpu/wino_kernels.h \
-	src/nn/cpu/wino_order.h \
-	src/nn/cpu/wino_tiles.c src/nn/cpu/wino_tiles.h \
+	src/nn/cpu/conv/wino.c src/nn/cpu/conv/wino.h \
+	src/nn/cpu/conv/wino_avx2.c \
+	src/nn/cpu/conv/wino_avx512.c \
+	src/nn/cpu/conv/wino_by_filters.c \
+	src/nn/cpu/conv/wino_by_tiles.c \
+	src/nn/cpu/conv/wino_kernels.h \
+	src/nn/cpu/conv/wino_order.h \
+	src/nn/cpu/conv/wino_tiles.c src/nn/cpu/conv/wino_tiles.h \
 	src/nn/cpu/lanes.h \
 	src/nn/cpu/simd.c src/nn/cpu/simd.h \
 	src/nn/cpu/simd_attention.h \
@@ -89,5 +89,5 @@ libebsp_a_SOURCES += \
 	src/nn/cpu/simd_rows.h \
 	src/nn/cpu/simd_table.h \
 	src/nn/cpu/tile.h \
-	src/nn/cpu/wino_product.h \
-	src/nn/cpu/wino_transform.h
+	src/nn/cpu/conv/wino_product.h \
+	src/nn/cpu/conv/wino_transform.h

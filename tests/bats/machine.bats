@@ -188,3 +188,9 @@ EOF
         run -0 script -qec "'$EBSP' ${plan[*]@Q}" /dev/null
     [[ $output =~ "measuring: 0 %".*"measuring: "[1-9][0-9]" %"$'\r\e[K'[^m] ]]
 }
+
+@test "inspect --time says so, too, when it measures for long" {
+    XDG_CACHE_HOME=$PWD/cache expect 0 inspect --time \
+        "$EBSP_SRCDIR/bench/jobs/resnet20.json" --set batch=64
+    stderr_has "ebsp inspect: measuring which convolutions are fastest"
+}

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "conv_trial.h"
-#include "nn/cpu/igemm.h"
+#include "nn/cpu/conv/igemm.h"
 #include "nn/cpu/par.h"
 #include "tap.h"
 

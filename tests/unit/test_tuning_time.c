@@ -3,10 +3,10 @@
  * plan makes of ways that it does not have. */
 #include "base/buf.h"
 #include "net_fixture.h"
+#include "nn/cpu/conv/wino.h"
 #include "nn/cpu/dnn.h"
 #include "nn/cpu/tune.h"
 #include "nn/cpu/tune_times.h"
-#include "nn/cpu/wino.h"
 #include "nn/plan.h"
 
 #define CONV "{'type': 'conv2d', 'filters': 16, 'kernel': 3, 'padding': 1},"

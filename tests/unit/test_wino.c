@@ -11,9 +11,9 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "conv_trial.h"
+#include "nn/cpu/conv/wino.h"
+#include "nn/cpu/conv/wino_order.h"
 #include "nn/cpu/par.h"
-#include "nn/cpu/wino.h"
-#include "nn/cpu/wino_order.h"
 #include "tap.h"
 
 #include <string.h>

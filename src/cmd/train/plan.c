@@ -9,6 +9,8 @@
 #include "launch/hosts.h"
 #include "nn/cpu/ways.h"
 
+#include <string.h>
+
 int
 plan_print_ways(FILE *to, const struct job *j, enum tuning_source source,
                 struct err *err)

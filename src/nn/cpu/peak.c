@@ -2,8 +2,8 @@
 #include "nn/cpu/peak.h"
 
 #include "base/vec.h"
+#include "nn/cpu/conv/wino.h"
 #include "nn/cpu/par.h"
-#include "nn/cpu/wino.h"
 #include "nn/plan.h"
 
 #if defined(__x86_64__)

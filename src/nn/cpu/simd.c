@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "nn/cpu/simd.h"
 
+#include "nn/cpu/conv/wino.h"
 #include "nn/cpu/dnn.h"
 #include "nn/cpu/par.h"
-#include "nn/cpu/wino.h"
 
 /* The shares of threads are multiples of these, which fill whole tiles. */
 #define SHARE_ROWS    ((size_t)6)

@@ -3,8 +3,8 @@
  * ways specify; only its operations show that. */
 #include "base/err.h"
 #include "base/mem.h"
+#include "nn/cpu/conv/wino.h"
 #include "nn/cpu/par.h"
-#include "nn/cpu/wino.h"
 #include "nn/layers/conv2d.h"
 #include "nn/layers/types.h"
 #include "nn/plan.h"

@@ -2,9 +2,9 @@
 /* Convolutions by our own algorithms, as operations of a plan. */
 #include "base/err.h"
 #include "base/mem.h"
-#include "nn/cpu/igemm.h"
+#include "nn/cpu/conv/igemm.h"
+#include "nn/cpu/conv/wino.h"
 #include "nn/cpu/par.h"
-#include "nn/cpu/wino.h"
 #include "nn/layers/conv2d.h"
 
 #include <string.h>

@@ -3,7 +3,7 @@
  * are positions, its columns output channels, and it sums over taps and input
  * channels.  A block of the input stays in the second-level cache, and the
  * panels of the filters pass through the first. */
-#include "nn/cpu/igemm_pixels.h"
+#include "nn/cpu/conv/igemm_pixels.h"
 #include "nn/cpu/par.h"
 
 /* The most positions of a block.  The next block is prefetched, so the cache

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the pixels of a block of positions.  Private to the files of
  * igemm.h. */
-#ifndef EBSP_NN_CPU_IGEMM_PIXELS_H
-#define EBSP_NN_CPU_IGEMM_PIXELS_H
+#ifndef EBSP_NN_CPU_CONV_IGEMM_PIXELS_H
+#define EBSP_NN_CPU_CONV_IGEMM_PIXELS_H
 
-#include "nn/cpu/igemm.h"
+#include "nn/cpu/conv/igemm.h"
 #include "nn/cpu/sizes.h"
 
 /* The positions first .. first + n - 1 of a phase, counted through all images,

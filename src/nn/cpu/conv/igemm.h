@@ -7,8 +7,8 @@
  *
  * Images and filters are as in wino.h.  The bits do not depend on the number of
  * threads.  Private to nn/. */
-#ifndef EBSP_NN_CPU_IGEMM_H
-#define EBSP_NN_CPU_IGEMM_H
+#ifndef EBSP_NN_CPU_CONV_IGEMM_H
+#define EBSP_NN_CPU_CONV_IGEMM_H
 
 #include "nn/cpu/dnn.h"
 #include "nn/cpu/simd.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The geometry of igemm.h: which pixels meet which taps. */
-#include "nn/cpu/igemm.h"
+#include "nn/cpu/conv/igemm.h"
 
-#include "nn/cpu/igemm_pixels.h"
+#include "nn/cpu/conv/igemm_pixels.h"
 #include "nn/layers/window.h"
 
 /* A register must not reach into the next block of channels, and the offsets

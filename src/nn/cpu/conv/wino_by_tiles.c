@@ -2,9 +2,9 @@
 /* The order for many tiles: all filters are transformed at once, and the tiles
  * pass by them in blocks. */
 #include "base/vec.h"
+#include "nn/cpu/conv/wino_order.h"
+#include "nn/cpu/conv/wino_tiles.h"
 #include "nn/cpu/par.h"
-#include "nn/cpu/wino_order.h"
-#include "nn/cpu/wino_tiles.h"
 
 #include <string.h>
 

@@ -4,10 +4,10 @@
  * the other through the caches in parts.  All orders give the same bits, except
  * where a gradient is summed in parts (wino_by_tiles.c). Private to the files
  * of wino.h. */
-#ifndef EBSP_NN_CPU_WINO_ORDER_H
-#define EBSP_NN_CPU_WINO_ORDER_H
+#ifndef EBSP_NN_CPU_CONV_WINO_ORDER_H
+#define EBSP_NN_CPU_CONV_WINO_ORDER_H
 
-#include "nn/cpu/wino.h"
+#include "nn/cpu/conv/wino.h"
 
 /* So many tiles stay in the caches while wino_by_filters works on them. */
 #define FEW_TILES ((size_t)128)

@@ -11,8 +11,8 @@
  *
  * Transformed data are 36 matrices (positions of the 6 x 6 points), `stride`
  * floats apart. */
-#ifndef EBSP_NN_CPU_WINO_KERNELS_H
-#define EBSP_NN_CPU_WINO_KERNELS_H
+#ifndef EBSP_NN_CPU_CONV_WINO_KERNELS_H
+#define EBSP_NN_CPU_CONV_WINO_KERNELS_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -5,7 +5,7 @@
  * stay in the second-level cache, and those of the other pass through the
  * first. */
 #include "base/vec.h"
-#include "nn/cpu/igemm_pixels.h"
+#include "nn/cpu/conv/igemm_pixels.h"
 #include "nn/cpu/par.h"
 
 #include <string.h>

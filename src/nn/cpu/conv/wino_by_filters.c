@@ -4,9 +4,9 @@
  * a panel of the output channels.  So the transformed filters, 38 MB for 512
  * channels, never exist as a whole.  The convolution transforms them again for
  * each batch; the gradient of the filters has all tiles in one batch. */
+#include "nn/cpu/conv/wino_order.h"
+#include "nn/cpu/conv/wino_tiles.h"
 #include "nn/cpu/par.h"
-#include "nn/cpu/wino_order.h"
-#include "nn/cpu/wino_tiles.h"
 
 struct job {
     const struct wino *w;

@@ -11,8 +11,8 @@
  * Rounding: the transforms add and subtract numbers with factors up to 10 along
  * each axis, so errors are two to seven times those of a direct sum;
  * docs/performance.md says how the tests bound them. */
-#ifndef EBSP_NN_CPU_WINO_H
-#define EBSP_NN_CPU_WINO_H
+#ifndef EBSP_NN_CPU_CONV_WINO_H
+#define EBSP_NN_CPU_CONV_WINO_H
 
 #include "nn/cpu/dnn.h"
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The transforms of wino_kernels.h, in the registers of lanes.h. */
-#ifndef EBSP_NN_CPU_WINO_TRANSFORM_H
-#define EBSP_NN_CPU_WINO_TRANSFORM_H
+#ifndef EBSP_NN_CPU_CONV_WINO_TRANSFORM_H
+#define EBSP_NN_CPU_CONV_WINO_TRANSFORM_H
 
+#include "nn/cpu/conv/wino_kernels.h"
 #include "nn/cpu/lanes.h"
-#include "nn/cpu/wino_kernels.h"
 
 /* Transforms along one axis, with the matrices of the paper written out.  `s`
  * and `t` are the distances of elements, so that rows and columns use the same

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "nn/cpu/wino_tiles.h"
+#include "nn/cpu/conv/wino_tiles.h"
 
 #include "nn/cpu/cache.h"
 

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Applies the transforms of wino_kernels.h to images and filters, for a few
  * channels at a time.  Private to the files of wino.h. */
-#ifndef EBSP_NN_CPU_WINO_TILES_H
-#define EBSP_NN_CPU_WINO_TILES_H
+#ifndef EBSP_NN_CPU_CONV_WINO_TILES_H
+#define EBSP_NN_CPU_CONV_WINO_TILES_H
 
+#include "nn/cpu/conv/wino.h"
+#include "nn/cpu/conv/wino_kernels.h"
 #include "nn/cpu/sizes.h"
-#include "nn/cpu/wino.h"
-#include "nn/cpu/wino_kernels.h"
 
 /* Floats between the 36 matrices: at distances of a power of two they would
  * share cache lines. */

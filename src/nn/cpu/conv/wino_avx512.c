@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#define LANES 8
+#define LANES 16
 
-#include "nn/cpu/wino_product.h"
-#include "nn/cpu/wino_transform.h"
+#include "nn/cpu/conv/wino_product.h"
+#include "nn/cpu/conv/wino_transform.h"
 
-const struct wino_kernels wino_avx2 = {
+const struct wino_kernels wino_avx512 = {
     .lanes = LANES,
     .from_input = from_input,
     .from_grad = from_grad,

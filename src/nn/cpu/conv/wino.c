@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "nn/cpu/wino.h"
+#include "nn/cpu/conv/wino.h"
 
+#include "nn/cpu/conv/wino_order.h"
+#include "nn/cpu/conv/wino_tiles.h"
 #include "nn/cpu/par.h"
-#include "nn/cpu/wino_order.h"
-#include "nn/cpu/wino_tiles.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The products of wino_kernels.h, in the tiles of tile.h. */
-#ifndef EBSP_NN_CPU_WINO_PRODUCT_H
-#define EBSP_NN_CPU_WINO_PRODUCT_H
+#ifndef EBSP_NN_CPU_CONV_WINO_PRODUCT_H
+#define EBSP_NN_CPU_CONV_WINO_PRODUCT_H
 
 #include "nn/cpu/tile.h"
 
