@@ -28,7 +28,7 @@ LIBEBSP = libebsp.a $(DNNL_LIBS) $(UV_LIBS) $(JANSSON_LIBS) $(CRYPTO_LIBS) \
 	$(ARCHIVE_LIBS) $(ZLIB_LIBS) $(XXHASH_LIBS) $(MHD_LIBS) $(NCURSES_LIBS) \
 	$(IMAGE_LIBS) $(UNISTRING_LIBS) $(PCRE2_LIBS)
 
-ebsp_SOURCES = src/main.c
+ebsp_SOURCES = src/cmd/main.c
 ebsp_LDADD = $(LIBEBSP)
 
 # The installed headers.
@@ -76,42 +76,42 @@ bench: all $(EXTRA_PROGRAMS) tests/tools/photos$(EXEEXT)
 CLEANFILES += $(EXTRA_PROGRAMS)
 
 include src/base/local.mk
-include src/nn/local.mk
-include src/table/local.mk
-include src/image/local.mk
-include src/text/local.mk
-include src/data/local.mk
-include src/wire/local.mk
 include src/client/local.mk
-include src/codec/local.mk
-include src/io/local.mk
-include src/policy/local.mk
-include src/job/local.mk
-include src/metrics/local.mk
-include src/checkpoint/local.mk
-include src/ledger/local.mk
-include src/step/local.mk
-include src/rundir/local.mk
-include src/speed/local.mk
-include src/coordinator/local.mk
-include src/paramserver/local.mk
-include src/worker/local.mk
-include src/launch/local.mk
-include src/invite/local.mk
-include src/join/local.mk
-include src/sim/local.mk
-include src/chaos/local.mk
-include src/report/local.mk
-include src/experiment/local.mk
-include src/predict/local.mk
-include src/export/local.mk
-include src/fetch/local.mk
+include src/nn/local.mk
+include src/data/fetch/local.mk
+include src/data/image/local.mk
+include src/data/sets/local.mk
+include src/data/table/local.mk
+include src/data/text/local.mk
+include src/net/codec/local.mk
+include src/net/io/local.mk
+include src/net/wire/local.mk
+include src/core/checkpoint/local.mk
+include src/core/job/local.mk
+include src/core/ledger/local.mk
+include src/core/policy/local.mk
+include src/core/rundir/local.mk
+include src/core/speed/local.mk
+include src/core/step/local.mk
+include src/core/store/local.mk
+include src/core/sum/local.mk
+include src/hosts/check/local.mk
+include src/hosts/cluster/local.mk
+include src/hosts/invite/local.mk
+include src/hosts/join/local.mk
+include src/hosts/launch/local.mk
+include src/study/chaos/local.mk
+include src/study/experiment/local.mk
+include src/study/report/local.mk
+include src/study/sim/local.mk
+include src/apply/export/local.mk
+include src/apply/predict/local.mk
+include src/live/coordinator/local.mk
+include src/live/metrics/local.mk
+include src/live/paramserver/local.mk
+include src/live/run/local.mk
+include src/live/worker/local.mk
 include src/cmd/local.mk
-include src/store/local.mk
-include src/sum/local.mk
-include src/check/local.mk
-include src/cluster/local.mk
-include src/run/local.mk
 include plugins/local.mk
 include models/local.mk
 include scenarios/local.mk

@@ -5,7 +5,7 @@
  *   codec [--params N] [--seconds S]
  *
  * Not built by `make`; see bench/README.md. */
-#include "codec/codec.h"
+#include "net/codec/codec.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/rng.h"

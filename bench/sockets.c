@@ -82,7 +82,7 @@ work(void *end)
     return NULL;
 }
 
-/* Sets the options that src/io/conn.c sets. */
+/* Sets the options that src/net/io/conn.c sets. */
 static void
 set_options(int fd)
 {

@@ -5,9 +5,9 @@
  *
  * `make timeline` writes it to docs/figures/timeline.svg. */
 #include "base/err.h"
-#include "policy/lib.h"
-#include "sim/sim.h"
-#include "speed/speed.h"
+#include "core/policy/lib.h"
+#include "core/speed/speed.h"
+#include "study/sim/sim.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -7,7 +7,7 @@ EXTRA_DIST += packaging/bundle packaging/start.py packaging/wheel
 # The program of the bundle looks for libraries beside itself.  RPATH, unlike
 # RUNPATH, comes before LD_LIBRARY_PATH and holds for libraries of libraries.
 EXTRA_PROGRAMS += packaging/ebsp
-packaging_ebsp_SOURCES = src/main.c
+packaging_ebsp_SOURCES = src/cmd/main.c
 # It is linked with libcurl, so that the bundle gets that library, too.
 packaging_ebsp_LDADD = $(LIBEBSP) $(CURL_LIBS)
 packaging_ebsp_LDFLAGS = $(AM_LDFLAGS) -Wl,--no-as-needed -Wl,--disable-new-dtags \

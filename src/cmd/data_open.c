@@ -5,11 +5,11 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "cmd/options/overrides.h"
-#include "data/catalogue.h"
-#include "fetch/hub.h"
-#include "job/job.h"
-#include "job/models/models.h"
-#include "job/start.h"
+#include "core/job/job.h"
+#include "core/job/models/models.h"
+#include "core/job/start.h"
+#include "data/fetch/hub.h"
+#include "data/sets/catalogue.h"
 
 #include <stdbool.h>
 #include <stdio.h>

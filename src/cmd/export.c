@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ebsp export: a trained network in the formats of other programs. */
+#include "apply/export/hf.h"
+#include "apply/export/onnx.h"
+#include "apply/export/pytorch.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "checkpoint/model.h"
 #include "cmd/cmd.h"
-#include "data/formats/npz.h"
-#include "export/hf.h"
-#include "export/onnx.h"
-#include "export/pytorch.h"
+#include "core/checkpoint/model.h"
+#include "data/sets/formats/npz.h"
 #include "nn/tensors.h"
 
 enum { OPT_NPZ = 0x100, OPT_ONNX, OPT_PYTORCH, OPT_HF };

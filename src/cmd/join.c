@@ -5,14 +5,14 @@
 #include "base/fs.h"
 #include "base/log.h"
 #include "base/str.h"
-#include "cluster/cluster.h"
 #include "cmd/cmd.h"
 #include "cmd/options/numbers.h"
-#include "job/program_env.h"
-#include "join/joiner.h"
-#include "run/output.h"
-#include "run/progress.h"
-#include "wire/msg_joiner.h"
+#include "core/job/program_env.h"
+#include "hosts/cluster/cluster.h"
+#include "hosts/join/joiner.h"
+#include "live/run/output.h"
+#include "live/run/progress.h"
+#include "net/wire/msg_joiner.h"
 
 #include <errno.h>
 #include <limits.h>

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ebsp predict: what a trained network says about photos, rows and arrays. */
+#include "apply/predict/print.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/os/machine.h"
-#include "checkpoint/model.h"
 #include "cmd/cmd.h"
 #include "cmd/options/numbers.h"
-#include "predict/print.h"
+#include "core/checkpoint/model.h"
 
 enum { OPT_CSV = 0x100, OPT_JSON, OPT_THREADS, OPT_TOP };
 

@@ -2,7 +2,7 @@
 #include "cmd/print_layers.h"
 
 #include "base/str.h"
-#include "job/job.h"
+#include "core/job/job.h"
 #include "nn/segment.h"
 
 #include <string.h>

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cmd/print_tuning.h"
 
-#include "job/tuning.h"
+#include "core/job/tuning.h"
+#include "live/run/progress.h"
 #include "nn/cpu/tune.h"
-#include "run/progress.h"
 
 #include <stdio.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ebsp replay: repeats a run, bit for bit. */
-#include "sim/replay.h"
+#include "study/sim/replay.h"
 
 #include "base/buf.h"
 #include "base/clock.h"
@@ -10,9 +10,9 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "cmd/cmd.h"
-#include "policy/watchdog.h"
-#include "run/progress.h"
-#include "rundir/rundir.h"
+#include "core/policy/watchdog.h"
+#include "core/rundir/rundir.h"
+#include "live/run/progress.h"
 
 #include <inttypes.h>
 #include <stdbool.h>

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ebsp report: makes a page about runs, or about a benchmark. */
-#include "report/report.h"
+#include "study/report/report.h"
 
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
 #include "cmd/cmd.h"
-#include "report/atomic_file.h"
-#include "report/csv.h"
-#include "report/matrix.h"
-#include "rundir/rundir.h"
+#include "core/rundir/rundir.h"
+#include "study/report/atomic_file.h"
+#include "study/report/csv.h"
+#include "study/report/matrix.h"
 
 #include <stdbool.h>
 #include <stdio.h>

@@ -9,8 +9,8 @@
 #include "cmd/options/views.h"
 #include "cmd/options/words.h"
 #include "cmd/session.h"
-#include "job/program_env.h"
-#include "run/prepare.h"
+#include "core/job/program_env.h"
+#include "live/run/prepare.h"
 
 #include <stdio.h>
 

@@ -8,10 +8,10 @@
 #include "cmd/options/cluster.h"
 #include "cmd/options/numbers.h"
 #include "cmd/session_result.h"
-#include "run/models.h"
-#include "run/preflight.h"
-#include "run/requeue.h"
-#include "rundir/rundir.h"
+#include "core/rundir/rundir.h"
+#include "live/run/models.h"
+#include "live/run/preflight.h"
+#include "live/run/requeue.h"
 
 #include <signal.h>
 #include <stdlib.h>

@@ -6,8 +6,8 @@
 
 #include "cmd/options/emulate.h"
 #include "cmd/options/overrides.h"
-#include "run/supervise.h"
-#include "run/train.h"
+#include "live/run/supervise.h"
+#include "live/run/train.h"
 
 struct session_options {
     struct overrides overrides;

@@ -2,10 +2,10 @@
 #include "cmd/session_result.h"
 #include "base/buf.h"
 #include "base/str.h"
-#include "coordinator/coordinator.h"
-#include "job/baseline.h"
-#include "job/evaluate.h"
-#include "sim/whatif.h"
+#include "core/job/baseline.h"
+#include "core/job/evaluate.h"
+#include "live/coordinator/coordinator.h"
+#include "study/sim/whatif.h"
 
 #include <math.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #ifndef EBSP_CMD_SESSION_RESULT_H
 #define EBSP_CMD_SESSION_RESULT_H
 
-#include "run/train.h"
+#include "live/run/train.h"
 
 /* Prints the result as text, with the command that continues the run. */
 void session_print_result(void *ctx, const struct train *t, const char *run,

@@ -5,9 +5,9 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "cmd/cmd.h"
-#include "report/atomic_file.h"
-#include "report/chrome.h"
-#include "rundir/rundir.h"
+#include "core/rundir/rundir.h"
+#include "study/report/atomic_file.h"
+#include "study/report/chrome.h"
 
 #include <stdio.h>
 #include <string.h>

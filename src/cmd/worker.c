@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ebsp worker: a worker process.  ebsp train starts it, not the user. */
-#include "worker/worker.h"
+#include "live/worker/worker.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "cmd/cmd.h"
-#include "launch/jump.h"
-#include "launch/send/bundle.h"
-#include "launch/send/send.h"
-#include "launch/srun.h"
-#include "launch/tunnel.h"
-#include "wire/join.h"
-#include "worker/handshake.h"
+#include "hosts/launch/jump.h"
+#include "hosts/launch/send/bundle.h"
+#include "hosts/launch/send/send.h"
+#include "hosts/launch/srun.h"
+#include "hosts/launch/tunnel.h"
+#include "live/worker/handshake.h"
+#include "net/wire/join.h"
 
 #include <signal.h>
 #include <stdbool.h>

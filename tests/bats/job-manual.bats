@@ -34,7 +34,7 @@ job_keys() { "$EBSP_SRCDIR/tests/bats/job-keys" "$@"; }
         /^outer:/{/scaled/!d}
         /^job (origin|\$schema)$/d; s/^job //
         s/^normalize /augment.normalize./; s/:[^ ]*//; s/ /./; p' | LC_ALL=C sort -u |
-        diff - <(sed -n 's/^    "\(.*\)",$/\1/p' "$EBSP_SRCDIR/src/job/key_paths.c")
+        diff - <(sed -n 's/^    "\(.*\)",$/\1/p' "$EBSP_SRCDIR/src/core/job/key_paths.c")
     blobs_job j.json '.lr = 1'
     expect 3 inspect j.json
     stderr_has 'unknown key, did you mean "optimizer.lr"?'

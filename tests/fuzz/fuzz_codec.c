@@ -2,7 +2,7 @@
 /* Compressed pushes.  The first byte chooses kind and range; the rest is what a
  * stranger sends.  What is accepted can be encoded and decoded again. */
 #include "base/mem.h"
-#include "codec/copy.h"
+#include "net/codec/copy.h"
 
 #include <stdlib.h>
 #include <string.h>

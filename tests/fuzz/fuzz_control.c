@@ -3,7 +3,7 @@
  * run's answer to "status". */
 #include "base/err.h"
 #include "cmd/ctl/ctl.h"
-#include "coordinator/control/control.h"
+#include "live/coordinator/control/control.h"
 
 #include <stdint.h>
 #include <stdlib.h>

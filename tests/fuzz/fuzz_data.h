@@ -6,7 +6,7 @@
 
 #include "base/err.h"
 #include "base/json.h"
-#include "data/dataset.h"
+#include "data/sets/dataset.h"
 
 #include <stdint.h>
 #include <stdio.h>

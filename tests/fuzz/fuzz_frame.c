@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A header and what follows it, as a peer could send them. */
 #include "base/err.h"
-#include "wire/frame.h"
+#include "net/wire/frame.h"
 
 #include <stdlib.h>
 #include <string.h>

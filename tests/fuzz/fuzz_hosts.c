@@ -2,7 +2,7 @@
 /* Host files: whatever is in them, what comes out can be given to ssh. */
 #include "base/err.h"
 #include "base/mem.h"
-#include "launch/hosts.h"
+#include "hosts/launch/hosts.h"
 
 #include <stdlib.h>
 #include <string.h>

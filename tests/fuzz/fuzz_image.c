@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The input is a photo; its first byte says what is to be made of it. */
 #include "base/err.h"
-#include "image/resize.h"
+#include "data/image/resize.h"
 
 #include <stdlib.h>
 

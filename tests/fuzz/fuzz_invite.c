@@ -3,8 +3,8 @@
  * START that a hostile coordinator sends to a joiner. */
 #include "base/err.h"
 #include "base/json.h"
-#include "invite/roster.h"
-#include "join/task.h"
+#include "hosts/invite/roster.h"
+#include "hosts/join/task.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,7 @@
  * written as it was read. */
 #include "base/buf.h"
 #include "base/str.h"
-#include "launch/send/manifest.h"
+#include "hosts/launch/send/manifest.h"
 
 #include <limits.h>
 #include <stdlib.h>

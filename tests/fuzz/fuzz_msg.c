@@ -2,11 +2,11 @@
 /* The body of a message: the first byte says of which type, the rest is it. */
 #include "base/buf.h"
 #include "base/err.h"
-#include "wire/msg_joiner.h"
-#include "wire/msg_lockstep.h"
-#include "wire/msg_peers.h"
-#include "wire/msg_program.h"
-#include "wire/msg_servers.h"
+#include "net/wire/msg_joiner.h"
+#include "net/wire/msg_lockstep.h"
+#include "net/wire/msg_peers.h"
+#include "net/wire/msg_program.h"
+#include "net/wire/msg_servers.h"
 
 #include <stdlib.h>
 #include <string.h>

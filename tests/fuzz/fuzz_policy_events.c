@@ -10,8 +10,8 @@
 #include "base/mem.h"
 #include "base/rd.h"
 #include "base/str.h"
-#include "policy/host.h"
-#include "policy/lib.h"
+#include "core/policy/host.h"
+#include "core/policy/lib.h"
 
 #include <math.h>
 #include <stdbool.h>

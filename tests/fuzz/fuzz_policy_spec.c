@@ -3,9 +3,9 @@
  * Input: "SPEC \0 WORDS \0 FALLBACK". */
 #include "base/err.h"
 #include "base/mem.h"
-#include "policy/description.h"
-#include "policy/lib.h"
-#include "policy/spec.h"
+#include "core/policy/description.h"
+#include "core/policy/lib.h"
+#include "core/policy/spec.h"
 
 #include <math.h>
 #include <stdint.h>

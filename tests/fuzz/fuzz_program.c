@@ -2,10 +2,10 @@
 /* The socket of an agent, and its messages.  The input is a row of packets,
  * each behind its length as u32. */
 #include "base/buf.h"
-#include "job/program.h"
-#include "wire/msg_lockstep.h"
-#include "wire/msg_program.h"
-#include "worker/agent/packet_in.h"
+#include "core/job/program.h"
+#include "live/worker/agent/packet_in.h"
+#include "net/wire/msg_lockstep.h"
+#include "net/wire/msg_program.h"
 
 #include <stdlib.h>
 

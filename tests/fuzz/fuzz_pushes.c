@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Files of "ebsp zipline": read, look ahead, decide. */
 #include "base/err.h"
-#include "speed/pushes.h"
+#include "core/speed/pushes.h"
 
 #include <stdint.h>
 #include <stdlib.h>

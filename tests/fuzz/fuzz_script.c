@@ -2,7 +2,7 @@
 /* Schedules of ebsp chaos: whatever is in them, what comes out can be done. */
 #include "base/err.h"
 #include "base/mem.h"
-#include "chaos/script.h"
+#include "study/chaos/script.h"
 
 #include <stdlib.h>
 #include <string.h>

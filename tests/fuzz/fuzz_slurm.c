@@ -3,8 +3,8 @@
  * and has a place for each worker. */
 #include "../unit/variables.h"
 #include "base/err.h"
-#include "launch/hosts.h"
-#include "launch/slurm.h"
+#include "hosts/launch/hosts.h"
+#include "hosts/launch/slurm.h"
 
 #include <stdlib.h>
 

@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "base/number.h"
 #include "base/text.h"
-#include "table/loose.h"
+#include "data/table/loose.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -4,7 +4,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/text.h"
-#include "speed/times.h"
+#include "core/speed/times.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,7 @@
  * the same when the text arrives byte by byte. */
 #include "base/buf.h"
 #include "base/err.h"
-#include "text/tokenizer.h"
+#include "data/text/tokenizer.h"
 
 #include <stdlib.h>
 #include <string.h>

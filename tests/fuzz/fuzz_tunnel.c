@@ -2,7 +2,7 @@
 /* The frames of a tunnel: however the bytes are cut, the same ones come out. */
 #include "base/buf.h"
 #include "base/rd.h"
-#include "launch/tunnel_frames.h"
+#include "hosts/launch/tunnel_frames.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -35,10 +35,10 @@ verdict "no unbounded or unchecked functions" "$(calls \
 verdict "no hidden random state" "$(calls \
     'rand|srand|random|srandom|drand48|srand48|lrand48' "${all[@]}")"
 
-# Only src/cmd and src/main.c may print and end the process, and the parent process
+# Only src/cmd may print and end the process, and the parent process
 # of a coordinator, which ends as the coordinator has.
 mapfile -t library < <(files 'src/*.[ch]' 'plugins/*.[ch]' |
-    matches -vE '^src/(cmd/|main\.c|run/supervise\.c)')
+    matches -vE '^src/(cmd/|live/run/supervise\.c)')
 verdict "library code neither prints nor exits" "$(calls \
     'printf|vprintf|puts|putchar|perror|exit|abort' "${library[@]}")"
 

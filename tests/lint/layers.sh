@@ -4,72 +4,74 @@
 # shellcheck source=tests/lint/lint.bash
 . "$(dirname "${BASH_SOURCE[0]}")/lint.bash"
 
+# The wings are the folders of src/, from the lowest to the highest.
+wings='base client nn data net core hosts study apply live cmd'
+
 # Module, then the modules it may include besides itself: never upward, never
-# sideways, and downward only where it is written here.  `ebsp` is the policy
+# sideways, and downward only where it is written here.  A module is a wing or a
+# folder in one, and is known by its last name.  `ebsp` is the policy
 # ABI, `plugins` the pure libraries below plugins/ (zipline, auto/plan.h).
 # A name with a slash is one header: a job reads the numbers of an emulated link, which have
 # no socket.  A parameter server is started as a worker.  An experiment is a
 # matrix of runs, some of them simulated: so sim lies below it, not beside it.
-# main undoes first what OpenMP did before it began.
 modules='
 base
-wire        base ebsp
-client      ebsp
-nn          base
-codec       base
-io          base wire
-table       base
-image       base
-text        base
-data        base nn image table text
-policy      base ebsp
-speed       base table plugins
-job         base nn codec data text policy speed io/link.h table/foreign.h wire/frame.h ebsp
-rundir      base data job
-store       base wire nn job/liars/aggregate.h
-checkpoint  base nn policy job rundir store wire/frame.h
-ledger      base wire nn codec data policy job checkpoint store ebsp
-step        base wire nn codec data job
-invite      base wire io/auth.h
-sum         base wire io nn codec job store
-coordinator base wire io invite nn codec data policy job step sum ledger checkpoint rundir speed store ebsp
-paramserver base wire io nn codec job store sum ebsp
-worker      base wire io nn codec data job step sum speed client/packet.h launch/guard.h launch/proc.h paramserver/param_server.h
-launch      base wire io invite/invitation.h
-join        base wire io job invite launch
-sim         base nn codec data policy job step ledger checkpoint rundir speed store ebsp wire
-experiment  base nn data policy job rundir speed launch check sim io/link.h ebsp plugins
-chaos       base io data job rundir launch
-report      base job rundir
-metrics     base io job rundir
-cluster     base job launch wire/frame.h
-fetch       base data
-predict     base nn data image table text job
-export      base nn data image table text job predict/model_signature.h
-check       base wire io nn data policy job launch cluster
-run         base wire io invite nn data policy job ledger/init_from.h ledger/teacher_source.h checkpoint rundir store coordinator launch sim metrics cluster check
-cmd         base wire io invite join nn codec image table text data policy job ledger checkpoint rundir speed store coordinator worker launch sim experiment chaos report metrics cluster check run fetch predict export ebsp plugins
-main        base cmd nn/cpu/omp_places.h
+client           ebsp
+nn               base
+data/table       base
+data/image       base
+data/text        base
+data/sets        base nn image table text
+data/fetch       base sets
+net/wire         base ebsp
+net/codec        base
+net/io           base wire
+core/policy      base ebsp
+core/speed       base table plugins
+core/job         base nn codec sets text policy speed io/link.h table/foreign.h wire/frame.h ebsp
+core/rundir      base sets job
+core/store       base wire nn job/liars/aggregate.h
+core/checkpoint  base nn policy job rundir store wire/frame.h
+core/sum         base wire io nn codec job store
+core/ledger      base wire nn codec sets policy job checkpoint store ebsp
+core/step        base wire nn codec sets job
+hosts/invite     base wire io/auth.h
+hosts/launch     base wire io invite/invitation.h
+hosts/join       base wire io job invite launch
+hosts/cluster    base job launch wire/frame.h
+hosts/check      base wire io nn sets policy job launch cluster
+study/sim        base nn codec sets policy job step ledger checkpoint rundir speed store ebsp wire
+study/experiment base nn sets policy job rundir speed launch check sim io/link.h ebsp plugins
+study/chaos      base io sets job rundir launch
+study/report     base job rundir
+apply/predict    base nn sets image table text job
+apply/export     base nn sets image table text job predict/model_signature.h
+live/coordinator base wire io invite nn codec sets policy job step sum ledger checkpoint rundir speed store ebsp
+live/paramserver base wire io nn codec job store sum ebsp
+live/worker      base wire io nn codec sets job step sum speed client/packet.h launch/guard.h launch/proc.h paramserver/param_server.h
+live/metrics     base io job rundir
+live/run         base wire io invite nn sets policy job ledger/init_from.h ledger/teacher_source.h checkpoint rundir store coordinator launch sim metrics cluster check
+cmd              base wire io invite join nn codec image table text sets policy job ledger checkpoint rundir speed store coordinator worker launch sim experiment chaos report metrics cluster check run fetch predict export ebsp plugins
 '
 
 # Header of a library, then the only places that may include it.
 doors='
 jansson[.]h                      src/base/json[.]h
 (oneapi/dnnl/)?dnnl[a-z_]*[.]h   src/nn/cpu/dnn[_.]
-uv(/.*)?[.]h                     src/io/
-openssl/.*                       src/(io/|fetch/sha256[.]c)
-curl/.*                          src/fetch/libcurl[.]h
-(archive|archive_entry|zlib)[.]h src/data/
-(jpeglib|jerror)[.]h             src/image/jpeg[.]c
-png[.]h                          src/image/png[.]c
-webp/.*                          src/image/webp[.]c
-(xxhash|xxh_x86dispatch)[.]h     src/wire/
+uv(/.*)?[.]h                     src/net/io/
+openssl/.*                       src/(net/io/|data/fetch/sha256[.]c)
+curl/.*                          src/data/fetch/libcurl[.]h
+(archive|archive_entry|zlib)[.]h src/data/sets/
+(jpeglib|jerror)[.]h             src/data/image/jpeg[.]c
+png[.]h                          src/data/image/png[.]c
+webp/.*                          src/data/image/webp[.]c
+(xxhash|xxh_x86dispatch)[.]h     src/net/wire/
 uni(norm|str)[.]h                src/base/compose[.]c
-pcre2[.]h                        src/text/pattern[.]c
-dlfcn[.]h                        src/(policy/|fetch/libcurl[.]c)
-microhttpd[.]h                   src/metrics/http[.]c
+pcre2[.]h                        src/data/text/pattern[.]c
+dlfcn[.]h                        src/(core/policy/|data/fetch/libcurl[.]c)
+microhttpd[.]h                   src/live/metrics/http[.]c
 n?curses[.]h                     src/cmd/top/screen[.]c
-argp[.]h                         src/(cmd/|main[.]c)
+argp[.]h                         src/cmd/
 '
 
 # includes FILE...: "file line target" of each #include, <> or "" kept.
@@ -85,35 +87,49 @@ includes() {
 mapfile -t sources < <(files 'src/*.[ch]' 'include/*.h' 'plugins/*.[ch]')
 all=$(includes "${sources[@]}")
 
-# Quoted includes of src/: written from src/, and allowed by the table.
-verdict "src includes downward only" "$(awk -v modules="$modules" '
+verdict "every folder of src is a wing" "$(files 'src/*' | cut -d / -f 2 | uniq |
+    matches -vxE "${wings// /|}" | sed 's|.*|src/& is no wing of layers.sh|')"
+
+# Quoted includes of src/: written from src/, and allowed by both tables.
+verdict "src includes downward only" "$(awk -v wings="$wings" -v modules="$modules" '
+    # Returns the module of a path below src/, or "".  Sets `wing`, and `short`
+    # to the path from the module on.
+    function module_of(path,    part) {
+        split(path, part, "/")
+        wing = part[1]
+        short = wing in known ? path : substr(path, length(wing) + 2)
+        return wing in known ? wing : (wing "/" part[2]) in known ? part[2] : ""
+    }
     BEGIN {
-        n = split(modules, line, "\n")
-        for (i = 1; i <= n; i++) {
-            m = split(line[i], word, " ")
+        for (i = split(wings, word, " "); i > 0; i--)
+            height[word[i]] = i
+        known["ebsp"] = 1
+        for (i = split(modules, line, "\n"); i > 0; i--) {
+            if (!(m = split(line[i], word, " ")))
+                continue
+            known[word[1]] = 1
+            sub(/.*\//, "", word[1])
             for (j = 1; j <= m; j++)
-                may[word[1], word[j]] = known[word[j]] = 1
+                may[word[1], word[j]] = 1
         }
     }
-    $1 ~ /^src\// && $3 ~ /^"/ {
-        split($1, part, "/")
-        from = part[2] ~ /\.[ch]$/ ? "main" : part[2]
+    $1 ~ /^src\// && $3 ~ /^"/ && $3 != "\"config.h\"" {
+        from = module_of(substr($1, 5))
+        own = height[wing]
         target = substr($3, 2, length($3) - 2)
+        to = module_of(target)
         where = $1 ":" $2 ": "
-        slash = index(target, "/")
-        to = substr(target, 1, slash - 1)
-        if (target == "config.h")
-            next
-        if (!(to in known) && slash &&
-            !system("test -f \"plugins/" target "\""))
+        if (!to && !system("test -f \"plugins/" target "\""))
             to = "plugins"
-        if (!(from in known))
-            print where "module " from " is not in the table of layers.sh"
-        else if (!slash || target ~ /\.\./)
-            print where "\"" target "\" is not written from src/"
-        else if (!(to in known))
-            print where "no module " to
-        else if (!((from, to) in may) && !((from, target) in may))
+        if (!from)
+            print where "its module is not in the table of layers.sh"
+        else if (target !~ /\// || target ~ /\.\./)
+            print where $3 " is not written from src/"
+        else if (!to)
+            print where $3 " is in no module"
+        else if (height[wing] > own)
+            print where "the wing " wing " lies higher"
+        else if (!((from, to) in may) && !((from, short) in may))
             print where from " must not include " to "/"
     }' <<<"$all")"
 
@@ -132,8 +148,8 @@ verdict "plugins include nothing of src" "$(awk '
 
 # Only the folder of an engine or of a placement knows its state and functions;
 # the other files of the coordinator go through the two tables.
-mapfile -t common < <(files 'src/coordinator/*.c' |
-    matches -vE '^src/coordinator/(network|program|lockstep|ddp|central|servers|peers|stages|shared|models)/')
+mapfile -t common < <(files 'src/live/coordinator/*.c' |
+    matches -vE '^src/live/coordinator/(network|program|lockstep|ddp|central|servers|peers|stages|shared|models)/')
 verdict "the coordinator's common files know no engine and no placement" "$(
     matches -nHE -e '(co|w|coordinator|\])(->|[.])(program|lockstep|peering|servers|stages)\b' \
         -e '\b(network|program|lockstep|ddp|central|servers|param_servers|peering)_\w+\(' \

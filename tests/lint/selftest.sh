@@ -65,22 +65,24 @@ expect_red() {
     verdict "$1: $2" "$bad"
 }
 
-red layers "base must not include wire/" src/base/b.c '#include "wire/w.h"'
-red layers "sim must not include coordinator/" src/sim/b.c '#include "coordinator/other.h"'
-red layers "wire must not include nn/" src/wire/b.c '  # include "nn/n.h"'
-red layers "module new is not in the table" src/new/b.c '#include "base/a.h"'
+red layers "the wing net lies higher" src/base/b.c '#include "net/wire/w.h"'
+red layers "worker must not include coordinator/" src/live/worker/b.c \
+    '#include "live/coordinator/other.h"'
+red layers "wire must not include nn/" src/net/wire/b.c '  # include "nn/n.h"'
+red layers "its module is not in the table" src/net/new/b.c '#include "base/a.h"'
+red layers "src/new is no wing" src/new/b.c
 red layers "not written from src/" src/base/b.c '#include "a.h"'
 red layers "not written from src/" src/base/b.c '#include "../base/a.h"'
-red layers "src/coordinator/b.c:2:int b = w->program" src/coordinator/b.c \
+red layers "src/live/coordinator/b.c:2:int b = w->program" src/live/coordinator/b.c \
     'int b = w->program.steps;'
-red layers "no module nowhere" src/cmd/b.c '#include "nowhere/a.h"'
+red layers "is in no module" src/cmd/b.c '#include "nowhere/a.h"'
 red layers "plugins/p/p.c:2" plugins/p/p.c '#include "base/a.h"'
 red layers "src/nn/b.c:2: <jansson.h>" src/nn/b.c '#include <jansson.h>'
-red layers "src/io/b.c:2: <dnnl.h>" src/io/b.c '#include <dnnl.h>'
+red layers "src/net/io/b.c:2: <dnnl.h>" src/net/io/b.c '#include <dnnl.h>'
 red layers "src/nn/plan.c:2: <dnnl.h>" src/nn/plan.c '#include <dnnl.h>'
 red layers "src/nn/b.c:2: <openssl/sha.h>" src/nn/b.c '#include <openssl/sha.h>'
 red layers "src/cmd/b.c:2: <uv.h>" src/cmd/b.c '#include <uv.h>'
-red layers "src/store/b.c:2: <argp.h>" src/store/b.c '#include <argp.h>'
+red layers "src/core/store/b.c:2: <argp.h>" src/core/store/b.c '#include <argp.h>'
 red layers "policy.h:2: <unistd.h>" include/ebsp/policy.h '#include <unistd.h>'
 
 clean_tree
@@ -119,8 +121,8 @@ for call in 'strcpy(a, b)' 'sprintf(a, "x")' 'atoi (s)' 'system(s)' \
     red banned "src/cmd/b.c:3: ${call//[!a-z]*/}" src/cmd/b.c '/*' \
         "*/ $call;" 2>/dev/null
 done
-red banned "src/store/b.c:2: printf" src/store/b.c 'void f(void) { printf("x"); }'
-red banned "src/store/b.c:2: exit" src/store/b.c 'void f(void) { exit(1); }'
+red banned "src/core/store/b.c:2: printf" src/core/store/b.c 'void f(void) { printf("x"); }'
+red banned "src/core/store/b.c:2: exit" src/core/store/b.c 'void f(void) { exit(1); }'
 
 red headers "src/base/b.h does not compile alone" src/base/b.h \
     '#ifndef EBSP_BASE_B_H' '#define EBSP_BASE_B_H' 'size_t b(void);' '#endif'

@@ -45,11 +45,12 @@ verdict "only tests look beside the source" "$(
     printf '%s\n' "${text[@]}" | matches -v '^tests/' |
         xargs -d '\n' grep -nHF '../sha''red' || [ $? -eq 123 ])"
 
-# "ledger/ledger.c" is below src/.
+# "ledger/ledger.c" is below src/, or in one of its wings.
 verdict "the sources that HACKING.md names exist" "$(
     [ ! -e HACKING.md ] || matches -oP '\x60\K\w+(/[\w-]+)+\.[ch](?=\x60)' HACKING.md |
         matches -v NAME | while read -r file; do
-        [ -e "$file" ] || [ -e "src/$file" ] || echo "HACKING.md: no $file"
+        [ -e "$file" ] || [ -n "$(files "src/$file" "src/*/$file")" ] ||
+            echo "HACKING.md: no $file"
     done)"
 
 if have jq; then

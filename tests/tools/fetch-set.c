@@ -10,8 +10,8 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
-#include "fetch/fetch.h"
-#include "fetch/sha256.h"
+#include "data/fetch/fetch.h"
+#include "data/fetch/sha256.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -43,7 +43,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/vec.h"
-#include "worker/handshake.h"
+#include "live/worker/handshake.h"
 
 #include <signal.h>
 #include <string.h>

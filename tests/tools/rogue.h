@@ -3,8 +3,8 @@
 #ifndef EBSP_ROGUE_H
 #define EBSP_ROGUE_H
 
+#include "core/step/network.h"
 #include "rogue_wire.h"
-#include "step/network.h"
 
 #include <stdbool.h>
 

@@ -2,7 +2,7 @@
 #include "rogue_wire.h"
 
 #include "base/clock.h"
-#include "io/auth.h"
+#include "net/io/auth.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A worker's end of a connection that also does what no connection of src/io/
- * would: plain, blocking, one thread. */
+/* A worker's end of a connection that also does what no connection of
+ * src/net/io/ would: plain, blocking, one thread. */
 #ifndef EBSP_ROGUE_WIRE_H
 #define EBSP_ROGUE_WIRE_H
 
 #include "base/buf.h"
-#include "wire/join.h"
-#include "wire/msg.h"
+#include "net/wire/join.h"
+#include "net/wire/msg.h"
 
 #include <stdbool.h>
 

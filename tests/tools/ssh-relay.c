@@ -12,7 +12,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/json.h"
-#include "wire/join.h"
+#include "net/wire/join.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -4,7 +4,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/str.h"
-#include "text/tokenizer.h"
+#include "data/text/tokenizer.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -6,8 +6,8 @@
 #include "base/err.h"
 #include "base/str.h"
 #include "cmd/generate/model.h"
+#include "data/text/tokenizer.h"
 #include "nn/net.h"
-#include "text/tokenizer.h"
 
 #include <stdio.h>
 

@@ -6,7 +6,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "codec/codec.h"
+#include "net/codec/codec.h"
 #include "tap.h"
 
 #include <math.h>

@@ -7,7 +7,7 @@
 #include "base/fs.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "data/dataset.h"
+#include "data/sets/dataset.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/fs.h"
-#include "io/local.h"
+#include "net/io/local.h"
 
 #include <errno.h>
 #include <signal.h>

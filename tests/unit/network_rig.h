@@ -4,8 +4,8 @@
 #define EBSP_NETWORK_RIG_H
 
 #include "base/vec.h"
+#include "core/step/network.h"
 #include "net_fixture.h"
-#include "step/network.h"
 
 struct rig {
     struct network n;

@@ -9,8 +9,8 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
-#include "io/auth.h"
-#include "io/conn_priv.h"
+#include "net/io/auth.h"
+#include "net/io/conn_priv.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -5,8 +5,8 @@
 
 #include "base/fs.h"
 #include "base/str.h"
-#include "policy/lib.h"
-#include "policy/spec.h"
+#include "core/policy/lib.h"
+#include "core/policy/spec.h"
 
 #include <stdbool.h>
 #include <stdlib.h>

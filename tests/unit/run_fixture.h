@@ -9,8 +9,8 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "checkpoint/checkpoint.h"
-#include "rundir/rundir.h"
+#include "core/checkpoint/checkpoint.h"
+#include "core/rundir/rundir.h"
 #include "tap.h"
 
 #include <ebsp/policy.h>

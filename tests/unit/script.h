@@ -5,8 +5,8 @@
 #define EBSP_TEST_SCRIPT_H
 
 #include "base/err.h"
-#include "policy/host.h"
-#include "policy/lib.h"
+#include "core/policy/host.h"
+#include "core/policy/lib.h"
 
 #include <stdio.h>
 #include <string.h>

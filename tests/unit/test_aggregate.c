@@ -2,8 +2,8 @@
 /* Median, trimmed mean and centered clipping against their formulas. */
 #include "base/mem.h"
 #include "base/rng.h"
-#include "job/liars/aggregate.h"
-#include "store/store.h"
+#include "core/job/liars/aggregate.h"
+#include "core/store/store.h"
 #include "tap.h"
 
 #include <ebsp/policy.h>

@@ -4,7 +4,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "data/assign.h"
+#include "data/sets/assign.h"
 #include "tap.h"
 
 #include <math.h>

@@ -3,9 +3,9 @@
  * the others share one.  The times are exact, so each run is always the same.
  */
 #include "base/err.h"
+#include "core/policy/host.h"
+#include "core/policy/lib.h"
 #include "plugins.h"
-#include "policy/host.h"
-#include "policy/lib.h"
 #include "tap.h"
 
 #include <ebsp/policy.h>

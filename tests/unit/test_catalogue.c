@@ -2,8 +2,8 @@
 /* What the table of public data sets says can be used. */
 #include "tap.h"
 
-#include "data/catalogue.h"
-#include "fetch/sha256.h"
+#include "data/fetch/sha256.h"
+#include "data/sets/catalogue.h"
 
 #include <string.h>
 

@@ -2,9 +2,9 @@
 /* How ebsp check evaluates its measurements. */
 #include "base/mem.h"
 #include "base/rng.h"
-#include "check/check.h"
+#include "hosts/check/check.h"
+#include "net/wire/join.h"
 #include "tap.h"
-#include "wire/join.h"
 
 #include <math.h>
 

@@ -3,7 +3,7 @@
 #include "run_fixture.h"
 
 #include "base/clock.h"
-#include "coordinator/checkpoint_writer.h"
+#include "live/coordinator/checkpoint_writer.h"
 
 #define MAX_RESULTS 16
 

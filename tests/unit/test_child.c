@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
-#include "io/child.h"
+#include "net/io/child.h"
 
 #include <poll.h>
 #include <signal.h>

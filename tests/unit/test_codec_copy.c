@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compressed parameters: both ends keep the same copy, and it follows the
  * vector. */
-#include "codec/copy.h"
 #include "codec_rig.h"
+#include "net/codec/copy.h"
 
 static const char *const names[] = {"none", "fp16",     "bf16",        "int8",
                                     "int4", "topk:0.1", "randomk:0.2", "sign"};

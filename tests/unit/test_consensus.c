@@ -3,7 +3,7 @@
  * alone, and where each optimizer ends on least squares with unequal data. */
 #include "base/rng.h"
 #include "base/str.h"
-#include "step/replica.h"
+#include "core/step/replica.h"
 #include "tap.h"
 #include "topology/topology.h"
 

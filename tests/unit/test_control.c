@@ -4,7 +4,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
-#include "coordinator/control/control.h"
+#include "live/coordinator/control/control.h"
 
 static int
 read_text(struct control_request *q, const char *text, struct err *err)

@@ -7,11 +7,11 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "csv_files.h"
-#include "data/archive.h"
-#include "data/dataset.h"
-#include "data/row_code.h"
-#include "data/test_share.h"
-#include "table/sheet.h"
+#include "data/sets/archive.h"
+#include "data/sets/dataset.h"
+#include "data/sets/row_code.h"
+#include "data/sets/test_share.h"
+#include "data/table/sheet.h"
 #include "tap.h"
 
 #include <fcntl.h>

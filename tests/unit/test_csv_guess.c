@@ -3,9 +3,9 @@
  * the old rules made of them, and how a model reads other tables. */
 #include "base/buf.h"
 #include "csv_files.h"
-#include "data/row_code.h"
-#include "table/date.h"
-#include "table/sheet.h"
+#include "data/sets/row_code.h"
+#include "data/table/date.h"
+#include "data/table/sheet.h"
 #include "tap.h"
 
 #include <math.h>

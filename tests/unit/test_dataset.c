@@ -4,7 +4,7 @@
 #include "base/fs.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "data/dataset.h"
+#include "data/sets/dataset.h"
 #include "tap.h"
 
 #include <archive.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Dealing the mini-batches of programs, on drawn runs. */
 #include "base/rng.h"
-#include "ledger/dealer.h"
+#include "core/ledger/dealer.h"
 #include "tap.h"
 
 #define RUNS        300

@@ -3,9 +3,9 @@
  * its own account of the supersteps, from the events alone, and finds the best
  * plan of each by trying out all there are. */
 #include "base/err.h"
+#include "core/policy/conform/conform.h"
+#include "core/policy/conform/workload.h"
 #include "plugins.h"
-#include "policy/conform/conform.h"
-#include "policy/conform/workload.h"
 #include "tap.h"
 
 #include <math.h>

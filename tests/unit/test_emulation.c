@@ -8,9 +8,9 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "job/emulation.h"
-#include "speed/ranked.h"
-#include "worker/emulator.h"
+#include "core/job/emulation.h"
+#include "core/speed/ranked.h"
+#include "live/worker/emulator.h"
 
 #include <math.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "job/epoch_timer.h"
+#include "core/job/epoch_timer.h"
 #include "tap.h"
 
 int

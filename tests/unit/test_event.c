@@ -2,8 +2,8 @@
 /* Lines of events as records, and the reader of a whole stream. */
 #include "base/err.h"
 #include "base/fs.h"
-#include "rundir/event.h"
-#include "rundir/events_read.h"
+#include "core/rundir/event.h"
+#include "core/rundir/events_read.h"
 #include "tap.h"
 
 #include <math.h>

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The host under a decentralized policy: what it refuses, and in which order
  * the driver gets the rest. */
-#include "policy/conform/workload.h"
-#include "policy/exchange.h"
+#include "core/policy/conform/workload.h"
+#include "core/policy/exchange.h"
 #include "script.h"
 #include "tap.h"
 

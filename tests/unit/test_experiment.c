@@ -2,9 +2,9 @@
 /* Statistics, the axes of a matrix, and what is made of its cells. */
 #include "base/err.h"
 #include "base/mem.h"
-#include "experiment/advice.h"
-#include "experiment/experiment.h"
-#include "experiment/stats.h"
+#include "study/experiment/advice.h"
+#include "study/experiment/experiment.h"
+#include "study/experiment/stats.h"
 #include "tap.h"
 
 #include <math.h>

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Layers that are not trained: no gradient, no update, less to compute. */
+#include "core/step/gradient_progress.h"
+#include "core/store/store.h"
 #include "net_fixture.h"
-#include "step/gradient_progress.h"
-#include "store/store.h"
 
 #include <ebsp/policy.h>
 

@@ -2,9 +2,9 @@
 /* The policies without a server: their actions in chosen situations, and all
  * topologies and options on random schedules. */
 #include "base/mem.h"
+#include "core/policy/conform/workload.h"
+#include "core/policy/exchange.h"
 #include "plugins.h"
-#include "policy/conform/workload.h"
-#include "policy/exchange.h"
 #include "script.h"
 #include "tap.h"
 

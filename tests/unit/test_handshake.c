@@ -3,7 +3,7 @@
  * cost. */
 #include "bare.h"
 
-#include "io/admission.h"
+#include "net/io/admission.h"
 
 static const char *
 hex(const uint8_t proof[WIRE_PROOF_BYTES])

@@ -3,8 +3,8 @@
 #include "base/err.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "data/loader.h"
-#include "data/serialized.h"
+#include "data/sets/loader.h"
+#include "data/sets/serialized.h"
 #include "tap.h"
 
 #include <math.h>

@@ -3,8 +3,8 @@
 #include "tap.h"
 
 #include "base/err.h"
-#include "launch/hosts.h"
-#include "launch/route.h"
+#include "hosts/launch/hosts.h"
+#include "hosts/launch/route.h"
 
 #include <unistd.h>
 

@@ -6,7 +6,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
-#include "metrics/http.h"
+#include "live/metrics/http.h"
 
 #include <errno.h>
 #include <netinet/in.h>

@@ -8,7 +8,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "image/resize.h"
+#include "data/image/resize.h"
 
 #include <stdbool.h>
 #include <webp/encode.h>

@@ -8,7 +8,7 @@
 #include "base/fs.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "data/dataset.h"
+#include "data/sets/dataset.h"
 
 #include <stdbool.h>
 #include <unistd.h>

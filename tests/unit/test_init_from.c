@@ -4,8 +4,8 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
-#include "job/job.h"
-#include "ledger/init_from.h"
+#include "core/job/job.h"
+#include "core/ledger/init_from.h"
 #include "tap.h"
 
 #include <math.h>

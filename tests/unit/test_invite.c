@@ -3,12 +3,12 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"
-#include "invite/roster.h"
-#include "job/for_joiner.h"
-#include "job/job.h"
-#include "job/key_paths.h"
-#include "join/neighbours.h"
-#include "join/task.h"
+#include "core/job/for_joiner.h"
+#include "core/job/job.h"
+#include "core/job/key_paths.h"
+#include "hosts/invite/roster.h"
+#include "hosts/join/neighbours.h"
+#include "hosts/join/task.h"
 #include "tap.h"
 
 #define SECRET                                                                 \

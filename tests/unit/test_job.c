@@ -4,11 +4,11 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
-#include "job/job.h"
-#include "rundir/events.h"
-#include "rundir/rundir.h"
+#include "core/job/job.h"
+#include "core/rundir/events.h"
+#include "core/rundir/rundir.h"
+#include "net/wire/join.h"
 #include "tap.h"
-#include "wire/join.h"
 
 #include <math.h>
 #include <signal.h>

@@ -6,11 +6,11 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
-#include "launch/hosts.h"
-#include "launch/launch.h"
-#include "launch/ssh.h"
-#include "launch/ssh_path.h"
-#include "wire/frame.h"
+#include "hosts/launch/hosts.h"
+#include "hosts/launch/launch.h"
+#include "hosts/launch/ssh.h"
+#include "hosts/launch/ssh_path.h"
+#include "net/wire/frame.h"
 
 #include <signal.h>
 #include <unistd.h>

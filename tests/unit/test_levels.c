@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A program's buffers in a worker's own model: those that change are averaged,
  * and constants keep their bits. */
-#include "step/levels.h"
-#include "step/replica.h"
+#include "core/step/levels.h"
+#include "core/step/replica.h"
 #include "tap.h"
 
 #include <math.h>

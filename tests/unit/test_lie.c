@@ -4,8 +4,8 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/vec.h"
+#include "core/step/lie.h"
 #include "nn/net.h"
-#include "step/lie.h"
 #include "tap.h"
 
 #include <math.h>

@@ -2,7 +2,7 @@
 /* Emulated links: in numbers, and under connections. */
 #include "pair.h"
 
-#include "io/link.h"
+#include "net/io/link.h"
 
 #define MS INT64_C(1000000)
 

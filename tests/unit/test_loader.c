@@ -3,8 +3,8 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "data/augment.h"
-#include "data/loader.h"
+#include "data/sets/augment.h"
+#include "data/sets/loader.h"
 #include "tap.h"
 
 #include <math.h>

@@ -2,12 +2,12 @@
 /* The formulas of local work, on numbers that are exact in float32, and the
  * policies that use them, on random schedules. */
 #include "base/mem.h"
+#include "core/policy/conform/workload.h"
+#include "core/step/model.h"
+#include "core/store/store.h"
 #include "nn/subnet.h"
 #include "plugins.h"
-#include "policy/conform/workload.h"
 #include "script.h"
-#include "step/model.h"
-#include "store/store.h"
 #include "tap.h"
 
 #define N 32

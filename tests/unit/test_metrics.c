@@ -8,12 +8,12 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/rd.h"
-#include "metrics/metrics_thread.h"
-#include "metrics/prom.h"
-#include "metrics/run_stats.h"
-#include "metrics/tensorboard.h"
-#include "metrics/tfevents.h"
-#include "rundir/follow.h"
+#include "core/rundir/follow.h"
+#include "live/metrics/metrics_thread.h"
+#include "live/metrics/prom.h"
+#include "live/metrics/run_stats.h"
+#include "live/metrics/tensorboard.h"
+#include "live/metrics/tfevents.h"
 
 #include <math.h>
 #include <unistd.h>

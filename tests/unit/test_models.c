@@ -4,8 +4,8 @@
 #include "script.h"
 #include "tap.h"
 
-#include "job/models/models.h"
-#include "ledger/models.h"
+#include "core/job/models/models.h"
+#include "core/ledger/models.h"
 #include "plugins.h"
 
 #include <math.h>

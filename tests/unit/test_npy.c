@@ -5,8 +5,8 @@
 #include "base/fs.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "data/dataset.h"
-#include "data/numtype.h"
+#include "data/sets/dataset.h"
+#include "data/sets/numtype.h"
 #include "tap.h"
 
 #include <archive.h>

@@ -5,10 +5,10 @@
 #include "base/fs.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "report/chrome.h"
-#include "report/csv.h"
-#include "report/report.h"
-#include "report/run_data.h"
+#include "study/report/chrome.h"
+#include "study/report/csv.h"
+#include "study/report/report.h"
+#include "study/report/run_data.h"
 #include "tap.h"
 
 #include <stdlib.h>

@@ -3,11 +3,11 @@
  * and what a joiner makes of a listener with another protocol. */
 #include "base/buf.h"
 #include "base/err.h"
-#include "io/conn_priv.h"
-#include "join/joiner.h"
+#include "hosts/join/joiner.h"
+#include "net/io/conn_priv.h"
+#include "net/wire/msg_joiner.h"
+#include "net/wire/msg_servers.h"
 #include "tap.h"
-#include "wire/msg_joiner.h"
-#include "wire/msg_servers.h"
 
 #include <netinet/in.h>
 #include <signal.h>

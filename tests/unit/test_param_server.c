@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
-#include "paramserver/param_server_impl.h"
+#include "live/paramserver/param_server_impl.h"
 #include "tap.h"
 
 #include <ebsp/policy.h>

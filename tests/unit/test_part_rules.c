@@ -2,8 +2,8 @@
 /* What subnet:fit=1, subnet:rank=change, local:subset=1 and
  * salf:divide=expected decide after pushes with given times, losses and
  * distances. */
+#include "core/policy/exchange.h"
 #include "plugins.h"
-#include "policy/exchange.h"
 #include "script.h"
 #include "tap.h"
 

@@ -3,9 +3,9 @@
  * become final. */
 #include "base/err.h"
 #include "base/rng.h"
-#include "step/gradient_progress.h"
+#include "core/step/gradient_progress.h"
+#include "net/wire/pieces.h"
 #include "tap.h"
-#include "wire/pieces.h"
 
 /* Sends as much as can be sent when `ready` floats are there; each piece is
  * marked in `seen` and comes to the other side.  False: something is wrong. */

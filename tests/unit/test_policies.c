@@ -5,9 +5,9 @@
  * and action.  The host has checked before that the action is legal and that
  * the declared bounds hold; struct schedule, that nothing is lost. */
 #include "base/err.h"
+#include "core/policy/conform/conform.h"
+#include "core/policy/conform/workload.h"
 #include "plugins.h"
-#include "policy/conform/conform.h"
-#include "policy/conform/workload.h"
 #include "tap.h"
 
 #include <math.h>

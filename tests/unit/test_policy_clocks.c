@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Clocks against the obvious way to keep them. */
 #include "base/rng.h"
-#include "policy/clocks.h"
+#include "core/policy/clocks.h"
 #include "tap.h"
 
 #define N      13

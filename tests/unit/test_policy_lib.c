@@ -4,10 +4,10 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "core/policy/description.h"
+#include "core/policy/lib.h"
+#include "core/policy/spec.h"
 #include "plugins.h"
-#include "policy/description.h"
-#include "policy/lib.h"
-#include "policy/spec.h"
 #include "tap.h"
 
 #include <math.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Callbacks that do not return and callbacks that crash, each in a process of
  * its own; all at once, for they take seconds. */
-#include "policy/watchdog.h"
+#include "core/policy/watchdog.h"
 #include "script.h"
 #include "tap.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Predictions have the digits that printf gives, in every form. */
+#include "apply/predict/print.h"
+#include "apply/predict/samples.h"
 #include "base/rng.h"
-#include "predict/print.h"
-#include "predict/samples.h"
 #include "tap.h"
 
 #include <math.h>

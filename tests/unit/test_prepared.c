@@ -6,8 +6,8 @@
 #include "base/fs.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "data/prepared.h"
-#include "data/serialized.h"
+#include "data/sets/prepared.h"
+#include "data/sets/serialized.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>

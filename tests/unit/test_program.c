@@ -3,11 +3,11 @@
  * and what the store makes of a program's pushes. */
 #include "base/buf.h"
 #include "base/err.h"
-#include "job/job.h"
-#include "store/store.h"
+#include "core/job/job.h"
+#include "core/store/store.h"
+#include "live/worker/agent/packet_in.h"
+#include "net/wire/msg_program.h"
 #include "tap.h"
-#include "wire/msg_program.h"
-#include "worker/agent/packet_in.h"
 
 #include <ebsp/policy.h>
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Which pushes are not to be trusted. */
 #include "base/rng.h"
-#include "coordinator/push_limits.h"
+#include "live/coordinator/push_limits.h"
 #include "tap.h"
 
 #include <ebsp/policy.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Ranked units and retained pushes: the ledger, and the rules of the host. */
 #include "base/mem.h"
-#include "ledger/ledger.h"
+#include "core/ledger/ledger.h"
 #include "nn/layer.h"
 #include "script.h"
 #include "tap.h"

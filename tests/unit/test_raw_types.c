@@ -6,7 +6,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "data/dataset.h"
+#include "data/sets/dataset.h"
 #include "tap.h"
 
 #include <math.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The statistics that "recalibrate" measures, against those of the data. */
 #include "base/err.h"
-#include "ledger/recalibration.h"
+#include "core/ledger/recalibration.h"
 #include "tap.h"
 
 #include <math.h>

@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
-#include "job/job.h"
+#include "core/job/job.h"
 #include "tap.h"
 
 #include <unistd.h>

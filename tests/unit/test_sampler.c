@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How often each token is drawn. */
+#include "apply/predict/sampler.h"
 #include "base/err.h"
-#include "predict/sampler.h"
 #include "tap.h"
 
 #include <math.h>

@@ -6,7 +6,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/json.h"
-#include "data/serialized.h"
+#include "data/sets/serialized.h"
 
 #include <unistd.h>
 

@@ -6,11 +6,11 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "coordinator/servers/param_servers.h"
+#include "core/store/store.h"
+#include "live/coordinator/servers/param_servers.h"
+#include "net/wire/msg_servers.h"
 #include "nn/range.h"
-#include "store/store.h"
 #include "tap.h"
-#include "wire/msg_servers.h"
 
 #include <ebsp/policy.h>
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Shared samples: which they are, what the coordinator computes on them, and
  * what a policy may ask for. */
+#include "core/step/shared/samples.h"
+#include "core/step/shared/trainer.h"
 #include "network_rig.h"
 #include "script.h"
-#include "step/shared/samples.h"
-#include "step/shared/trainer.h"
 
 #define DATA                                                                   \
     "'input': [5], 'data': {'type': 'blobs', 'classes': 3, 'features': 5, "    \

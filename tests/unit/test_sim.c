@@ -2,8 +2,8 @@
 /* The parts of the simulator that arithmetic can check. */
 #include "base/err.h"
 #include "base/rng.h"
-#include "sim/trace.h"
-#include "speed/speed.h"
+#include "core/speed/speed.h"
+#include "study/sim/trace.h"
 #include "tap.h"
 
 #include <math.h>

@@ -3,8 +3,8 @@
 #include "tap.h"
 
 #include "base/err.h"
-#include "launch/hosts.h"
-#include "launch/slurm.h"
+#include "hosts/launch/hosts.h"
+#include "hosts/launch/slurm.h"
 #include "variables.h"
 
 #define JOB "SLURM_JOB_ID=7\n"

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Files of float64 are distinguished from files of float32, whose values may be
  * any. */
-#include "data/formats/sniff.h"
+#include "data/sets/formats/sniff.h"
 
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/rng.h"
-#include "data/formats/dtype.h"
+#include "data/sets/formats/dtype.h"
 #include "tap.h"
 
 #include <math.h>

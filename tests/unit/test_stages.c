@@ -3,12 +3,12 @@
  * trains as bsp does, whoever is lost at whatever moment. */
 #include "base/mem.h"
 #include "base/rng.h"
-#include "ledger/stages.h"
+#include "core/ledger/stages.h"
+#include "core/policy/conform/conform.h"
+#include "core/policy/passes.h"
 #include "plugins.h"
-#include "policy/conform/conform.h"
-#include "policy/passes.h"
 #include "script.h"
-#include "sim/learner.h"
+#include "study/sim/learner.h"
 #include "tap.h"
 
 #include <math.h>

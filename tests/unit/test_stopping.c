@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "job/stopping.h"
+#include "core/job/stopping.h"
 
 #include "base/buf.h"
 #include "base/json.h"

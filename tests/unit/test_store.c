@@ -2,7 +2,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/os/shm.h"
-#include "store/store.h"
+#include "core/store/store.h"
 #include "tap.h"
 
 #include <ebsp/policy.h>

@@ -5,9 +5,9 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "base/text.h"
-#include "table/sheet.h"
-#include "table/value.h"
-#include "table/words.h"
+#include "data/table/sheet.h"
+#include "data/table/value.h"
+#include "data/table/words.h"
 #include "tap.h"
 
 #include <math.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Files of times, as scripts, people and spreadsheets write them. */
-#include "speed/times.h"
+#include "core/speed/times.h"
 
 #include "base/err.h"
 #include "base/mem.h"

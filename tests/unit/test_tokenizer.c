@@ -3,8 +3,8 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "data/text/tokenizer.h"
 #include "tap.h"
-#include "text/tokenizer.h"
 
 #define BAD "\xef\xbf\xbd" /* U+FFFD */
 

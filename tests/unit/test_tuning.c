@@ -3,7 +3,7 @@
  * and remembered. */
 #include "base/buf.h"
 #include "base/fs.h"
-#include "job/tuning.h"
+#include "core/job/tuning.h"
 #include "net_fixture.h"
 #include "nn/cpu/ways.h"
 

@@ -6,7 +6,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "wire/msg.h"
+#include "net/wire/msg.h"
 
 #include <math.h>
 #include <stdbool.h>

@@ -3,9 +3,9 @@
  * that can send anything at any time. */
 #include "pair.h"
 
-#include "wire/pieces.h"
-#include "worker/network/compute_thread.h"
-#include "worker/worker_impl.h"
+#include "live/worker/network/compute_thread.h"
+#include "live/worker/worker_impl.h"
+#include "net/wire/pieces.h"
 
 #include <ebsp/policy.h>
 

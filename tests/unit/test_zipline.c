@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "cmd/zipline/zipline.h"
-#include "speed/pushes.h"
+#include "core/speed/pushes.h"
 #include "tap.h"
 #include "zipline/baseline.h"
 #include "zipline/search.h"

@@ -9,9 +9,9 @@
 #include "cmd/cmd.h"
 #include "cmd/data_open.h"
 #include "cmd/options/numbers.h"
-#include "experiment/scenario.h"
-#include "job/models/models.h"
-#include "policy/watchdog.h"
+#include "core/job/models/models.h"
+#include "core/policy/watchdog.h"
+#include "study/experiment/scenario.h"
 
 #include <signal.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #define EBSP_CMD_ADVISE_ADVISE_H
 
 #include "cmd/check/options.h"
-#include "experiment/advice.h"
+#include "study/experiment/advice.h"
 
 #include <stdbool.h>
 

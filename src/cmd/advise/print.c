@@ -3,7 +3,7 @@
 #include "base/str.h"
 #include "cmd/advise/advise.h"
 #include "cmd/print_json.h"
-#include "experiment/experiment.h"
+#include "study/experiment/experiment.h"
 
 #include <inttypes.h>
 #include <math.h>

@@ -6,13 +6,13 @@
 #include "base/mem.h"
 #include "base/os/machine.h"
 #include "base/str.h"
-#include "cluster/cluster.h"
 #include "cmd/bench/sync.h"
 #include "cmd/cmd.h"
 #include "cmd/data_open.h"
 #include "cmd/options/numbers.h"
-#include "experiment/pool.h"
-#include "rundir/rundir.h"
+#include "core/rundir/rundir.h"
+#include "hosts/cluster/cluster.h"
+#include "study/experiment/pool.h"
 
 #include <errno.h>
 #include <math.h>

@@ -4,7 +4,7 @@
 #define EBSP_CMD_BENCH_BENCH_H
 
 #include "cmd/options/overrides.h"
-#include "experiment/bench.h"
+#include "study/experiment/bench.h"
 
 #include <stdbool.h>
 #include <stdio.h>

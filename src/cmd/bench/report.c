@@ -5,7 +5,7 @@
 #include "base/str.h"
 #include "cmd/bench/bench.h"
 #include "cmd/print_json.h"
-#include "run/progress.h"
+#include "live/run/progress.h"
 
 #include <stdio.h>
 

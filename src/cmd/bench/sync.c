@@ -10,8 +10,8 @@
 #include "base/mem.h"
 #include "cmd/cmd.h"
 #include "cmd/options/numbers.h"
-#include "experiment/memory_bound.h"
-#include "rundir/events_read.h"
+#include "core/rundir/events_read.h"
+#include "study/experiment/memory_bound.h"
 
 #include <errno.h>
 #include <spawn.h>

@@ -4,7 +4,7 @@
 #ifndef EBSP_CMD_CHAOS_CHAOS_H
 #define EBSP_CMD_CHAOS_CHAOS_H
 
-#include "chaos/chaos.h"
+#include "study/chaos/chaos.h"
 
 struct err;
 

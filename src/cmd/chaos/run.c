@@ -4,7 +4,7 @@
 #include "base/str.h"
 #include "cmd/chaos/chaos.h"
 #include "cmd/print_json.h"
-#include "coordinator/control/control.h"
+#include "live/coordinator/control/control.h"
 
 #include <signal.h>
 #include <stdio.h>

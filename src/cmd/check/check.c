@@ -7,9 +7,9 @@
 #include "base/mem.h"
 #include "cmd/cmd.h"
 #include "cmd/data_open.h"
-#include "job/program_env.h"
-#include "policy/watchdog.h"
-#include "run/servers.h"
+#include "core/job/program_env.h"
+#include "core/policy/watchdog.h"
+#include "live/run/servers.h"
 
 #include <signal.h>
 #include <string.h>

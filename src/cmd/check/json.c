@@ -4,8 +4,8 @@
 #include "base/err.h"
 #include "cmd/check/options.h"
 #include "cmd/print_json.h"
-#include "wire/frame.h"
-#include "wire/join.h"
+#include "net/wire/frame.h"
+#include "net/wire/join.h"
 
 #include <inttypes.h>
 #include <math.h>

@@ -3,11 +3,11 @@
 #ifndef EBSP_CMD_CHECK_OPTIONS_H
 #define EBSP_CMD_CHECK_OPTIONS_H
 
-#include "check/check.h"
 #include "cmd/options/cluster.h"
 #include "cmd/options/emulate.h"
 #include "cmd/options/overrides.h"
 #include "cmd/options/program.h"
+#include "hosts/check/check.h"
 
 #include <stdio.h>
 

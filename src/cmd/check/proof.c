@@ -7,8 +7,8 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "job/program_env.h"
-#include "launch/guard.h"
+#include "core/job/program_env.h"
+#include "hosts/launch/guard.h"
 
 #include <errno.h>
 #include <poll.h>

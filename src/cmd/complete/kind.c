@@ -9,9 +9,9 @@
 #include "cmd/complete/complete.h"
 #include "cmd/top/top.h"
 #include "cmd/zipline/zipline.h"
-#include "codec/codec.h"
-#include "data/catalogue.h"
-#include "rundir/rundir.h"
+#include "core/rundir/rundir.h"
+#include "data/sets/catalogue.h"
+#include "net/codec/codec.h"
 
 #include <ctype.h>
 #include <string.h>

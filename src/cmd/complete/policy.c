@@ -5,9 +5,9 @@
 #include "base/mem.h"
 #include "base/os/installed.h"
 #include "cmd/complete/complete.h"
-#include "experiment/experiment.h"
-#include "policy/lib.h"
-#include "policy/spec.h"
+#include "core/policy/lib.h"
+#include "core/policy/spec.h"
+#include "study/experiment/experiment.h"
 
 #include <string.h>
 

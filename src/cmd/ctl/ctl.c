@@ -12,13 +12,13 @@
 #include "base/str.h"
 #include "cmd/cmd.h"
 #include "cmd/options/numbers.h"
-#include "coordinator/control/control.h"
-#include "invite/invitation.h"
-#include "io/local.h"
-#include "job/emulation.h"
-#include "run/coordinator_node.h"
-#include "rundir/run_address.h"
-#include "rundir/rundir.h"
+#include "core/job/emulation.h"
+#include "core/rundir/run_address.h"
+#include "core/rundir/rundir.h"
+#include "hosts/invite/invitation.h"
+#include "live/coordinator/control/control.h"
+#include "live/run/coordinator_node.h"
+#include "net/io/local.h"
 
 #include <errno.h>
 #include <stdbool.h>

@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "cmd/ctl/ctl.h"
-#include "run/progress.h"
+#include "live/run/progress.h"
 
 #include <math.h>
 #include <stdbool.h>

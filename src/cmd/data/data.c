@@ -8,7 +8,7 @@
 #include "base/str.h"
 #include "cmd/cmd.h"
 #include "cmd/options/numbers.h"
-#include "fetch/sha256.h"
+#include "data/fetch/sha256.h"
 
 #include <stdint.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #define EBSP_CMD_DATA_DATA_H
 
 #include "cmd/options/overrides.h"
-#include "fetch/fetch.h"
+#include "data/fetch/fetch.h"
 
 #include <stdbool.h>
 #include <stddef.h>

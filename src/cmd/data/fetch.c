@@ -4,7 +4,7 @@
 #include "base/hint.h"
 #include "base/mem.h"
 #include "cmd/data/data.h"
-#include "data/sets.h"
+#include "data/sets/sets.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "cmd/data/data.h"
-#include "data/sets.h"
+#include "data/sets/sets.h"
 
 #include <stdio.h>
 

@@ -2,12 +2,12 @@
 /* ebsp data show DATA */
 #include "cmd/data/show.h"
 
+#include "apply/predict/cifar_names.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "cmd/data/data.h"
 #include "cmd/print_json.h"
-#include "data/contact_sheet.h"
-#include "predict/cifar_names.h"
+#include "data/sets/contact_sheet.h"
 
 #include <math.h>
 #include <stdio.h>

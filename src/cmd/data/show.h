@@ -4,8 +4,8 @@
 #define EBSP_CMD_DATA_SHOW_H
 
 #include "base/str.h"
-#include "data/row_code.h"
-#include "job/named_data.h"
+#include "core/job/named_data.h"
+#include "data/sets/row_code.h"
 
 struct shown {
     struct named_data data;

@@ -4,8 +4,8 @@
 #include "base/err.h"
 #include "cmd/data/show.h"
 #include "cmd/print_json.h"
-#include "data/windows.h"
-#include "text/tokenizer.h"
+#include "data/sets/windows.h"
+#include "data/text/tokenizer.h"
 
 #include <stdio.h>
 

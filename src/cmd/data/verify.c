@@ -5,8 +5,8 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "cmd/data/data.h"
-#include "data/sets.h"
-#include "fetch/sums.h"
+#include "data/fetch/sums.h"
+#include "data/sets/sets.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -3,8 +3,8 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "cmd/data/data.h"
-#include "data/sets.h"
-#include "fetch/unpack.h"
+#include "data/fetch/unpack.h"
+#include "data/sets/sets.h"
 
 #include <stdio.h>
 #include <string.h>

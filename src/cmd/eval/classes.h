@@ -3,8 +3,8 @@
 #ifndef EBSP_CMD_EVAL_CLASSES_H
 #define EBSP_CMD_EVAL_CLASSES_H
 
+#include "apply/predict/model_signature.h"
 #include "base/json.h"
-#include "predict/model_signature.h"
 
 #include <stdint.h>
 

@@ -5,14 +5,14 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "checkpoint/model.h"
 #include "cmd/cmd.h"
 #include "cmd/data_open.h"
 #include "cmd/eval/classes.h"
 #include "cmd/options/numbers.h"
 #include "cmd/print_json.h"
-#include "job/evaluate.h"
-#include "job/share.h"
+#include "core/checkpoint/model.h"
+#include "core/job/evaluate.h"
+#include "core/job/share.h"
 #include "nn/tensors.h"
 
 #include <math.h>

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ebsp generate: continues a text with a language model. */
-#include "predict/generate.h"
+#include "apply/predict/generate.h"
 
 #include "base/err.h"
 #include "base/os/machine.h"
 #include "cmd/cmd.h"
 #include "cmd/generate/model.h"
 #include "cmd/options/numbers.h"
-#include "text/tokenizer.h"
+#include "data/text/tokenizer.h"
 
 #include <stdio.h>
 #include <unistd.h>

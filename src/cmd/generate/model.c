@@ -8,9 +8,9 @@
 #include "base/str.h"
 #include "cmd/data_open.h"
 #include "cmd/options/overrides.h"
-#include "ledger/init_from.h"
+#include "core/ledger/init_from.h"
+#include "data/text/tokenizer.h"
 #include "nn/tensors.h"
-#include "text/tokenizer.h"
 
 #include <math.h>
 #include <string.h>

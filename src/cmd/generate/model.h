@@ -3,7 +3,7 @@
 #ifndef EBSP_CMD_GENERATE_MODEL_H
 #define EBSP_CMD_GENERATE_MODEL_H
 
-#include "checkpoint/model.h"
+#include "core/checkpoint/model.h"
 
 struct tokenizer;
 

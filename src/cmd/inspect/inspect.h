@@ -3,7 +3,7 @@
 #ifndef EBSP_CMD_INSPECT_INSPECT_H
 #define EBSP_CMD_INSPECT_INSPECT_H
 
-#include "checkpoint/model.h"
+#include "core/checkpoint/model.h"
 #include "nn/timing.h"
 
 /* The names of enum segment_kind. */

@@ -4,7 +4,7 @@
 #include "base/str.h"
 #include "cmd/inspect/inspect.h"
 #include "cmd/print_tuning.h"
-#include "job/tuning.h"
+#include "core/job/tuning.h"
 
 #include <string.h>
 

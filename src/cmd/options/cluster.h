@@ -4,8 +4,8 @@
 #ifndef EBSP_CMD_OPTIONS_CLUSTER_H
 #define EBSP_CMD_OPTIONS_CLUSTER_H
 
-#include "cluster/cluster.h"
 #include "cmd/options/overrides.h"
+#include "hosts/cluster/cluster.h"
 
 #include <argp.h>
 

@@ -5,7 +5,7 @@
 #define EBSP_CMD_OPTIONS_EMULATE_H
 
 #include "cmd/options/overrides.h"
-#include "job/emulation.h"
+#include "core/job/emulation.h"
 
 #include <argp.h>
 #include <stdint.h>

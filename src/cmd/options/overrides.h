@@ -4,7 +4,7 @@
 #ifndef EBSP_CMD_OPTIONS_OVERRIDES_H
 #define EBSP_CMD_OPTIONS_OVERRIDES_H
 
-#include "job/job.h"
+#include "core/job/job.h"
 
 #include <argp.h>
 #include <stddef.h>

@@ -5,8 +5,8 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
-#include "cluster/cluster.h"
 #include "cmd/cmd.h"
+#include "hosts/cluster/cluster.h"
 
 #include <stdlib.h>
 #include <unistd.h>

@@ -5,7 +5,7 @@
 #define EBSP_CMD_OPTIONS_PROGRAM_H
 
 #include "cmd/options/overrides.h"
-#include "job/max_batch.h"
+#include "core/job/max_batch.h"
 
 struct program_options {
     char **argv; /* ended by NULL; NULL: no command was given */

@@ -2,7 +2,7 @@
 #ifndef EBSP_CMD_OPTIONS_VIEWS_H
 #define EBSP_CMD_OPTIONS_VIEWS_H
 
-#include "run/views.h"
+#include "live/run/views.h"
 
 #include <argp.h>
 

@@ -5,7 +5,7 @@
 #include "base/hint.h"
 #include "base/str.h"
 #include "base/synonym.h"
-#include "job/key_paths.h"
+#include "core/job/key_paths.h"
 
 #include <ctype.h>
 #include <string.h>

@@ -5,7 +5,7 @@
 #include "base/json.h"
 #include "base/str.h"
 #include "cmd/policy/policy.h"
-#include "policy/conform/conform.h"
+#include "core/policy/conform/conform.h"
 
 #include <errno.h>
 #include <stdio.h>

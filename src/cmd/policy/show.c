@@ -6,9 +6,9 @@
 #include "base/str.h"
 #include "cmd/policy/policy.h"
 #include "cmd/print_json.h"
-#include "policy/abi.h"
-#include "policy/host.h"
-#include "policy/lib.h"
+#include "core/policy/abi.h"
+#include "core/policy/host.h"
+#include "core/policy/lib.h"
 
 #include <stdio.h>
 #include <string.h>

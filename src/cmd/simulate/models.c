@@ -3,10 +3,10 @@
 
 #include "base/err.h"
 #include "base/str.h"
-#include "experiment/evaluations.h"
-#include "experiment/experiment.h"
-#include "ledger/models.h"
-#include "sim/learners.h"
+#include "core/ledger/models.h"
+#include "study/experiment/evaluations.h"
+#include "study/experiment/experiment.h"
+#include "study/sim/learners.h"
 
 #include <inttypes.h>
 #include <stdio.h>

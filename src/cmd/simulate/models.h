@@ -4,7 +4,7 @@
 #define EBSP_CMD_SIMULATE_MODELS_H
 
 #include "base/json.h"
-#include "sim/sim.h"
+#include "study/sim/sim.h"
 
 /* A model ends at the first evaluation that reaches its target accuracy.
  * *models gets a list with the result of each; the caller owns it, also after a

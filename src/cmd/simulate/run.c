@@ -7,12 +7,12 @@
 #include "cmd/print_json.h"
 #include "cmd/simulate/models.h"
 #include "cmd/simulate/simulate.h"
-#include "experiment/evaluations.h"
-#include "job/models/models.h"
-#include "policy/lib.h"
-#include "sim/learner.h"
-#include "sim/sim.h"
-#include "sim/trace.h"
+#include "core/job/models/models.h"
+#include "core/policy/lib.h"
+#include "study/experiment/evaluations.h"
+#include "study/sim/learner.h"
+#include "study/sim/sim.h"
+#include "study/sim/trace.h"
 
 #include <inttypes.h>
 #include <math.h>

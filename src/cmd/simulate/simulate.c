@@ -7,9 +7,9 @@
 #include "base/mem.h"
 #include "cmd/cmd.h"
 #include "cmd/options/numbers.h"
-#include "experiment/experiment.h"
-#include "policy/watchdog.h"
-#include "speed/speed.h"
+#include "core/policy/watchdog.h"
+#include "core/speed/speed.h"
+#include "study/experiment/experiment.h"
 
 #include <errno.h>
 #include <math.h>

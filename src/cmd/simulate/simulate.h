@@ -4,7 +4,7 @@
 #define EBSP_CMD_SIMULATE_SIMULATE_H
 
 #include "cmd/options/overrides.h"
-#include "job/job.h"
+#include "core/job/job.h"
 
 #include <stdbool.h>
 #include <stddef.h>

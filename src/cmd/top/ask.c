@@ -7,9 +7,9 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "cmd/top/top.h"
-#include "coordinator/control/control.h"
-#include "io/local.h"
-#include "rundir/rundir.h"
+#include "core/rundir/rundir.h"
+#include "live/coordinator/control/control.h"
+#include "net/io/local.h"
 
 #include <errno.h>
 #include <string.h>

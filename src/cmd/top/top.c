@@ -8,8 +8,8 @@
 #include "base/str.h"
 #include "cmd/cmd.h"
 #include "cmd/options/numbers.h"
-#include "run/coordinator_node.h"
-#include "rundir/run_address.h"
+#include "core/rundir/run_address.h"
+#include "live/run/coordinator_node.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -8,8 +8,8 @@
 #ifndef EBSP_CMD_TOP_TOP_H
 #define EBSP_CMD_TOP_TOP_H
 
-#include "metrics/run_stats.h"
-#include "rundir/follow.h"
+#include "core/rundir/follow.h"
+#include "live/metrics/run_stats.h"
 
 #include <stdbool.h>
 #include <stddef.h>

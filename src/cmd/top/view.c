@@ -4,8 +4,8 @@
 #include "base/os/shell.h"
 #include "base/str.h"
 #include "cmd/top/top.h"
-#include "run/progress.h"
-#include "rundir/rundir.h"
+#include "core/rundir/rundir.h"
+#include "live/run/progress.h"
 
 #include <math.h>
 #include <stdlib.h>

@@ -5,8 +5,8 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "cmd/print_layers.h"
-#include "codec/codec.h"
-#include "launch/hosts.h"
+#include "hosts/launch/hosts.h"
+#include "net/codec/codec.h"
 #include "nn/cpu/ways.h"
 
 #include <string.h>

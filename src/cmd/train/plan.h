@@ -3,8 +3,8 @@
 #ifndef EBSP_CMD_TRAIN_PLAN_H
 #define EBSP_CMD_TRAIN_PLAN_H
 
-#include "job/job.h"
-#include "job/tuning.h"
+#include "core/job/job.h"
+#include "core/job/tuning.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
 #include "cmd/train/task.h"
 
 #include "base/str.h"
-#include "data/dataset.h"
+#include "data/sets/dataset.h"
 
 #define MAX_NAMES 6
 

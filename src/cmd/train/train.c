@@ -13,11 +13,11 @@
 #include "cmd/session.h"
 #include "cmd/train/plan.h"
 #include "cmd/train/task.h"
-#include "experiment/advice.h"
-#include "job/models/models.h"
-#include "run/models.h"
-#include "run/prepare.h"
-#include "run/servers.h"
+#include "core/job/models/models.h"
+#include "live/run/models.h"
+#include "live/run/prepare.h"
+#include "live/run/servers.h"
+#include "study/experiment/advice.h"
 
 #include <errno.h>
 #include <stdio.h>

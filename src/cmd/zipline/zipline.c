@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "cmd/cmd.h"
 #include "cmd/options/numbers.h"
-#include "speed/pushes.h"
+#include "core/speed/pushes.h"
 #include "zipline/baseline.h"
 
 #include <math.h>

@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checkpoints: RUN/checkpoint-VERSION/ with model.safetensors, one
+ * optim-PLANE.safetensors for each plane of the optimizer, state.json and
+ * manifest.json.  A checkpoint is written to a draft, synced and renamed, so a
+ * failure never damages earlier ones. */
+#ifndef EBSP_CORE_CHECKPOINT_CHECKPOINT_H
+#define EBSP_CORE_CHECKPOINT_CHECKPOINT_H
+
+#include "core/job/job.h"
+#include "core/policy/host.h"
+#include "core/store/store.h"
+
+struct assign;
+struct buf;
+struct err;
+struct log;
+
+/* What a run needs besides parameters, optimizer and cursors: sums over all its
+ * sessions. */
+struct checkpoint_state {
+    uint64_t data_hash;  /* dataset.hash */
+    double wall_seconds; /* time spent training */
+    uint64_t bytes_pushed, bytes_pulled, bytes_exchanged;
+    uint64_t pushes, dropped, applied;
+    uint64_t max_staleness, sum_staleness; /* of applied pushes */
+    uint64_t max_gap;
+    uint64_t failed_checkpoints;
+    uint64_t samples, steps;  /* for a program, as in struct ledger */
+    double best_accuracy;     /* NaN: none yet */
+    struct patience patience; /* best.samples 0: no evaluation yet */
+    uint64_t histogram[POLICY_HOST_HISTOGRAM];
+    /* The parameters have changed without an update, so a checkpoint of the
+     * same version is replaced.  This is not saved. */
+    bool is_revised;
+};
+
+/* Everything that a checkpoint holds, at one moment: a reference to the
+ * parameters, a copy of the rest.  Create and free it on the store's thread;
+ * any thread may read it. */
+struct snapshot;
+
+struct snapshot *snapshot_new(const struct job *job, struct store *store,
+                              const struct assign *assign,
+                              const struct checkpoint_state *state,
+                              struct err *err);
+/* A snapshot of a remote store (store_is_remote) lacks the numbers.  Returns
+ * where they belong: the parameters (0), then each plane of the optimizer; NULL
+ * after the last. */
+float *snapshot_get_vector(struct snapshot *s, int i);
+/* The state of a program in lockstep, whose bytes ebsp does not read. */
+struct program_state {
+    const char *bytes;
+    size_t n;
+    void (*release)(void *ctx); /* is called by snapshot_free */
+    void *ctx;
+};
+void snapshot_lend_program_state(struct snapshot *s,
+                                 const struct program_state *state);
+void snapshot_free(struct snapshot *s);
+/* Fills a store and an assignment of the same network, as checkpoint_load does
+ * from a folder.  Call it before taking the first reference to the
+ * parameters. */
+int snapshot_restore(const struct snapshot *s, const struct job *job,
+                     struct store *store, struct assign *assign,
+                     struct err *err);
+uint64_t snapshot_get_version(const struct snapshot *s);
+
+/* Where to write.  Everything is borrowed. */
+struct checkpoint_place {
+    const char *run;      /* run directory */
+    const char *job_text; /* job_dump_shared: goes into the model file */
+    /* The encoding of the data set as JSON, which also goes into the model
+     * file; or NULL. */
+    const char *encoding;
+    const struct segtab *t; /* the layout of the parameters */
+    uint32_t keep;          /* checkpoints, including the new one; at least 1 */
+    const uint64_t *last_good; /* the last one known to be whole, or NULL */
+};
+
+/* Writes run/checkpoint-VERSION, then removes older ones beyond `keep` and
+ * those between last_good and the new one (a resume skipped them as damaged).
+ * An existing whole one of this version is kept. */
+int checkpoint_write(const struct checkpoint_place *place,
+                     const struct snapshot *s, struct err *err);
+
+/* Reads a whole checkpoint folder and compares it with its manifest. */
+int checkpoint_check(const char *path, struct err *err);
+/* Path of the newest whole checkpoint of a run, freed with mem_free; NULL when
+ * it has no checkpoint at all.  Damaged ones are skipped with a warning; it is
+ * an error when all are damaged. */
+int checkpoint_find(const char *run, struct log *log, char **path,
+                    struct err *err);
+/* Returns the path of the model file for a folder, or NULL on an error. Free it
+ * with mem_free. A folder that contains a model is a checkpoint. Any other
+ * folder is taken as a run, which stands for its best model if it keeps one,
+ * and else for its newest whole checkpoint. */
+char *checkpoint_find_model(const char *path, struct log *log, struct err *err);
+/* Appends the state of a program in lockstep from a checked checkpoint. */
+int checkpoint_read_program_state(const char *path, struct buf *to,
+                                  struct err *err);
+/* Fills store, assign and state from a checked checkpoint folder.  The caller
+ * sets state->data_hash.  Refuses other data, another seed, other shards and
+ * parameters whose checksum differs from the saved one. */
+int checkpoint_load(const char *path, const struct job *job,
+                    struct store *store, struct assign *assign,
+                    struct checkpoint_state *state, struct err *err);
+
+#endif

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Shared by writing (checkpoint.c) and reading (read.c). */
+#ifndef EBSP_CORE_CHECKPOINT_CHECKPOINT_IMPL_H
+#define EBSP_CORE_CHECKPOINT_CHECKPOINT_IMPL_H
+
+#include "core/checkpoint/checkpoint.h"
+#include "nn/tensors.h"
+
+#include <stddef.h>
+
+#define CHECKPOINT_FORMAT  1
+#define CHECKPOINT_MODEL   "model.safetensors"
+#define CHECKPOINT_PROGRAM "program.safetensors"
+#define CHECKPOINT_STATE   "state.json"
+
+/* Fills in what a model file says about itself: its job and the encoding of its
+ * data, so that "ebsp eval" and "ebsp predict" need nothing else. Returns how
+ * many entries there are. */
+#define CHECKPOINT_META 3
+size_t checkpoint_fill_meta(const struct checkpoint_place *place,
+                            struct tensors_meta meta[CHECKPOINT_META]);
+
+/* Integer sums, by their name in state.json. */
+struct checkpoint_sum {
+    const char *key;
+    size_t offset; /* of a uint64_t in struct checkpoint_state */
+};
+#define CHECKPOINT_SUMS       10
+#define CHECKPOINT_FIRST_SUMS 9 /* older checkpoints lack the others */
+extern const struct checkpoint_sum checkpoint_sums[CHECKPOINT_SUMS];
+
+/* "optim-momentum.safetensors"; freed with mem_free. */
+char *checkpoint_plane_name(const char *plane);
+
+#endif

@@ -1,0 +1,8 @@
+# SPDX-License-Identifier: Apache-2.0
+libebsp_a_SOURCES += \
+	src/core/checkpoint/best.c src/core/checkpoint/best.h \
+	src/core/checkpoint/checkpoint.c src/core/checkpoint/checkpoint.h \
+	src/core/checkpoint/checkpoint_impl.h \
+	src/core/checkpoint/manifest.c src/core/checkpoint/manifest.h \
+	src/core/checkpoint/model.c src/core/checkpoint/model.h \
+	src/core/checkpoint/read.c

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What of a job follows from its data, and from the model that it starts from.
+ */
+#ifndef EBSP_CORE_JOB_FIT_H
+#define EBSP_CORE_JOB_FIT_H
+
+#include "core/job/job.h"
+
+/* Completes the data of a job that is new, not one that a run has stored: they
+ * get the newest rules, and the type "npy" if --data names arrays. */
+int fit_new_data(struct json_doc *doc, const char *job_dir, struct err *err);
+
+/* Before the groups of a new job with a text are unrolled: it takes the
+ * tokenizer of its "init_from", and the sizes of a GPT-2 if its layers have the
+ * names of one.  What an option has set stays. */
+int fit_to_pretrained(struct json_doc *doc, const char *job_dir,
+                      struct err *err);
+
+/* Before the network is read: the shape of its input when the job names none,
+ * and "units": "classes".  Opens the data only if one of them is wanted, and
+ * then lowers "global_batch" of an installed job if the data set is small. */
+int fit_to_data(struct json_doc *doc, const char *job_dir, bool is_installed,
+                struct err *err);
+
+#endif

@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "core/job/for_joiner.h"
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "core/job/job.h"
+
+#include <string.h>
+
+/* The keys that a joiner's worker gets.  None of them names a program, a
+ * variable, a file or a machine, with three exceptions: no worker loads the
+ * plugin of "policy", a worker opens "data" only below the folder that its
+ * joiner names, and it is always sent the teacher of "distill".
+ * tests/unit/test_invite.c fails for a new key of jobs until it is listed here
+ * or there. */
+static const char *const shared_keys[] = {"aggregate",
+                                          "assignment",
+                                          "augment",
+                                          "batch",
+                                          "best_by",
+                                          "checkpoint_every",
+                                          "checkpoint_keep",
+                                          "compress",
+                                          "compress_back",
+                                          "data",
+                                          "data_hashes",
+                                          "distill",
+                                          "early_stopping",
+                                          "emulate",
+                                          "epochs",
+                                          "error_feedback",
+                                          "eval_every",
+                                          "eval_workers",
+                                          "faults",
+                                          "freeze",
+                                          "global_batch",
+                                          "input",
+                                          "join_limit",
+                                          "layers",
+                                          "lockstep",
+                                          "loop",
+                                          "lr_scaling",
+                                          "max_batch",
+                                          "max_seconds",
+                                          "min_delta",
+                                          "models",
+                                          "name",
+                                          "optimizer",
+                                          "outer",
+                                          "pipeline",
+                                          "policy",
+                                          "progress",
+                                          "recalibrate",
+                                          "robust",
+                                          "schedule",
+                                          "seed",
+                                          "servers",
+                                          "shared",
+                                          "target_accuracy",
+                                          "tensors",
+                                          "ways",
+                                          "workers",
+                                          NULL};
+/* The other keys of "emulate" could name the files of traces. */
+static const char *const shared_emulate_keys[] = {"fixed", "lie", NULL};
+
+static void
+keep_only(json_t *object, const char *const *keys)
+{
+    const char *key;
+    json_t *value;
+    void *next;
+
+    json_object_foreach_safe(object, next, key, value)
+    {
+        const char *const *k = keys;
+
+        while (*k && strcmp(*k, key) != 0)
+            k++;
+        if (!*k)
+            (void)json_object_del(object, key);
+    }
+}
+
+static int
+keep_shared(json_t *job, struct err *err)
+{
+    keep_only(job, shared_keys);
+    keep_only(json_object_get(job, "emulate"), shared_emulate_keys);
+    return distill_forget_folder(job, err);
+}
+
+static int
+parse_object(struct json_doc *doc, const char *text, struct err *err)
+{
+    if (json_doc_parse(doc, "START", text, strlen(text), err) != 0)
+        return -1;
+    if (json_is_object(doc->root))
+        return 0;
+    json_doc_release(doc);
+    return err_set(err, ERR_PROTO, "START: expected an object");
+}
+
+int
+for_joiner_take_job(const char *text, char *const *command, struct buf *to,
+                    struct err *err)
+{
+    struct json_doc doc;
+    json_t *model;
+    size_t i;
+    int r;
+
+    if (parse_object(&doc, text, err) != 0)
+        return -1;
+    r = keep_shared(doc.root, err);
+    json_array_foreach(json_object_get(doc.root, "models"), i, model)
+    {
+        if (r == 0)
+            r = keep_shared(model, err);
+    }
+    if (r == 0 && command)
+        r = program_set_command(doc.root, command, err);
+    if (r == 0)
+        r = json_dump(doc.root, 0, to, err);
+    json_doc_release(&doc);
+    return r;
+}
+
+/* Keeps the files that are words of the command, or with NULL all of them. */
+int
+for_joiner_take_files(const char *text, char *const *command, struct buf *to,
+                      struct err *err)
+{
+    json_t *v, *named;
+    struct json_doc doc;
+    int r;
+
+    if (parse_object(&doc, text, err) != 0)
+        return -1;
+    named = json_object_get(doc.root, "files");
+    v = json_pack("{s:o}", "files",
+                  command ? json_object() : json_incref(named));
+    r = v ? 0 : -1;
+    for (; r == 0 && command && *command; command++)
+        if (json_is_integer(json_object_get(named, *command)))
+            r = json_object_set(json_object_get(v, "files"), *command,
+                                json_object_get(named, *command));
+    r = r == 0 ? json_dump(v, 0, to, err) : err_nomem(err);
+    json_decref(v);
+    json_doc_release(&doc);
+    return r;
+}
+
+int
+for_joiner_describe(const struct job *j, const char *program_env,
+                    struct buf *job, struct buf *files, struct err *err)
+{
+    struct buf whole = BUF_INIT(JSON_MAX_BYTES);
+    int r = job_dump_for_workers(j, &whole, err);
+
+    if (r == 0)
+        r = for_joiner_take_job(whole.data, NULL, job, err);
+    if (r == 0 && program_env)
+        r = for_joiner_take_files(program_env, NULL, files, err);
+    buf_release(&whole);
+    return r;
+}

@@ -1,0 +1,329 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "core/job/named_data.h"
+
+#include "base/buf.h"
+#include "base/compose.h"
+#include "base/err.h"
+#include "base/fs.h"
+#include "base/mem.h"
+#include "base/os/cache.h"
+#include "base/os/installed.h"
+#include "core/job/job.h"
+#include "data/sets/archive.h"
+#include "data/sets/catalogue.h"
+#include "data/sets/formats/npy_samples.h"
+#include "data/sets/rules.h"
+#include "data/sets/sets.h"
+#include "data/table/foreign.h"
+
+#include <string.h>
+
+#define MAX_READ    1000 /* samples of a .npy file that are read */
+#define MAX_CLASSES 256  /* labels of the idx format are bytes */
+
+/* The overrides that the user has given. */
+struct settings {
+    const struct job_override *v;
+    size_t n;
+};
+
+/* Arrays are opened with their plain numbers, which the user knows. */
+static struct dataset *
+open_plain(struct json_doc *doc, const char *data_dir, const char *job_dir,
+           uint64_t seed, struct err *err)
+{
+    json_t *data = json_object_get(doc->root, "data");
+    const char *type = json_string_value(json_object_get(data, "type"));
+    struct jcur root = jcur_root(doc), at = jcur_key(&root, "data");
+
+    if (type && !strcmp(type, "npy") &&
+        json_object_set_new(data, "standardize", json_false()) != 0) {
+        err_nomem(err);
+        return NULL;
+    }
+    return dataset_open(&at, data_dir, job_dir, seed, err);
+}
+
+/* ---- jobs ---------------------------------------------------------------- */
+
+static int
+open_job(struct named_data *d, const char *path, const struct settings *set,
+         struct err *err)
+{
+    const struct shape *input;
+    struct job j;
+
+    if (job_load_named(&j, path, set->v, set->n, err) != 0)
+        return -1;
+    if (job_set_data_dir(&j, NULL, err) == 0)
+        d->set = open_plain(&j.doc, j.data_dir, j.dir, j.seed, err);
+    /* The samples take the shape of the network's input: 784 numbers may be an
+     * image. */
+    input = graph_get_input(j.graph);
+    if (d->set && shape_count(input) == shape_count(&d->set->shape))
+        d->set->shape = *input;
+    job_release(&j);
+    return d->set ? 0 : -1;
+}
+
+/* ---- files and folders --------------------------------------------------- */
+
+/* Names of files that show the type of the data, or of the folder that holds
+ * them. */
+static const struct sign {
+    const char *name, *type;
+} signs[] = {
+    {"train-images-idx3-ubyte", "idx"},
+    {"train-images-idx3-ubyte.gz", "idx"},
+    {"raw/train-images-idx3-ubyte", "idx"},
+    {"raw/train-images-idx3-ubyte.gz", "idx"},
+    {"MNIST/raw/train-images-idx3-ubyte", "idx"},
+    {"MNIST/raw/train-images-idx3-ubyte.gz", "idx"},
+    {"data_batch_1.bin", "cifar10"},
+    {"cifar-10-batches-bin", "cifar10"},
+    {"cifar-10-binary.tar.gz", "cifar10"},
+    {"train.bin", "cifar100"},
+    {"cifar-100-binary", "cifar100"},
+    {"cifar-100-binary.tar.gz", "cifar100"},
+};
+
+static const char *
+find_type(const char *path, bool is_dir)
+{
+    const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
+
+    for (size_t i = 0; i < ARRAY_LEN(signs); i++) {
+        char *in = is_dir ? fs_join(path, signs[i].name) : NULL;
+        bool found =
+            is_dir ? in && fs_exists(in) : !strcmp(name, signs[i].name);
+
+        mem_free(in);
+        if (found)
+            return signs[i].type;
+    }
+    if (is_dir && !strcmp(name, "tiny-shakespeare"))
+        return "text";
+    return is_dir ? "images"
+           : strstr(name, "-labels-idx") || strstr(name, "-images-idx") ? "idx"
+                                                                        : "csv";
+}
+
+/* Opens the data of the job {"data": {"type": type, key: path}}. */
+static int
+open_data_as(struct named_data *d, const char *type, const char *key,
+             const char *path, const struct settings *set, struct err *err)
+{
+    struct buf text = BUF_INIT(JSON_MAX_BYTES);
+    json_t *job =
+        json_pack("{s:{s:s, s:o}}", "data", "type", type, key, json_text(path));
+    struct json_doc doc = {0};
+    int r;
+
+    if (!strcmp(type, "idx")) /* the labels will show the real number */
+        (void)json_object_set_new(json_object_get(job, "data"), "classes",
+                                  json_integer(MAX_CLASSES));
+    r = job ? json_dump(job, 0, &text, err) : err_nomem(err);
+    json_decref(job);
+    if (r == 0)
+        r = json_doc_parse(&doc, path, text.data, text.len, err);
+    for (size_t i = 0; r == 0 && i < set->n; i++)
+        r = json_doc_set(&doc, set->v[i].path, set->v[i].value,
+                         set->v[i].origin, err);
+    if (r == 0)
+        r = data_rules_set_newest(json_object_get(doc.root, "data"), err);
+    if (r == 0) {
+        d->set = open_plain(&doc, NULL, "", 1, err);
+        r = d->set ? 0 : -1;
+    }
+    json_doc_release(&doc);
+    buf_release(&text);
+    return r;
+}
+
+static int
+open_data(struct named_data *d, const char *type, const char *path,
+          const struct settings *set, struct err *err)
+{
+    return open_data_as(d, type, "path", path, set, err);
+}
+
+/* Reads the first samples of an array without labels; *n is the number of all.
+ */
+static int
+read_array(struct dataset *d, struct input *in, size_t *n, struct err *err)
+{
+    enum npy_layout layout = NPY_UNKNOWN;
+    struct npy_header h;
+    void **to;
+    size_t k;
+    int r;
+
+    if (npy_header_read(&h, in, err) != 0 ||
+        npy_samples_shape(&h, d->source, &layout, &d->shape, err) != 0)
+        return -1;
+    d->type = npy_samples_type(&h);
+    *n = (size_t)h.dim[0];
+    d->train.n = *n < MAX_READ ? *n : MAX_READ;
+    k = shape_count(&d->shape) * (d->type == DATA_U8 ? 1 : sizeof(float));
+    d->memory = mem_alloc_aligned(d->train.n * k);
+    to = mem_alloc(*n, sizeof *to);
+    for (size_t i = 0; to && i < d->train.n; i++)
+        to[i] = (char *)d->memory + i * k;
+    d->train.x = d->memory;
+    r = to && d->memory ? npy_samples_read(in, &h, layout, to, err)
+                        : err_nomem(err);
+    mem_free(to);
+    return r == 0 ? input_verify(in, err) : -1;
+}
+
+static int
+open_array(struct named_data *d, const char *path, struct err *err)
+{
+    struct input *in = input_open(path, INPUT_GZIP, err);
+    int r = -1;
+
+    if (!in)
+        return -1;
+    d->set = mem_alloc(1, sizeof *d->set);
+    if (d->set) {
+        d->set->kind = "npy";
+        d->set->source = mem_strdup(path);
+    }
+    if (d->set && d->set->source)
+        r = read_array(d->set, in, &d->n[0], err);
+    else
+        err_nomem(err);
+    input_close(in);
+    return r;
+}
+
+/* Opens a file that begins as a JSON object does.  With "shape" and "train" it
+ * describes raw arrays.  Without any key that a job needs it has the data
+ * itself, and the reader of tables says what to do with such a file. */
+static int
+open_object(struct named_data *d, const char *path, const struct settings *set,
+            struct err *err)
+{
+    struct json_doc doc = {0};
+    const char *type = NULL;
+
+    if (json_doc_load(&doc, path, NULL) == 0) {
+        if (json_object_get(doc.root, "shape") &&
+            json_object_get(doc.root, "train"))
+            type = "raw";
+        else if (json_object_size(doc.root) > 0 &&
+                 !json_object_get(doc.root, "layers") &&
+                 !json_object_get(doc.root, "command") &&
+                 !json_object_get(json_object_get(doc.root, "data"), "type"))
+            type = "csv";
+    }
+    json_doc_release(&doc);
+    return type ? open_data(d, type, path, set, err)
+                : open_job(d, path, set, err);
+}
+
+static int
+open_file(struct named_data *d, const char *path, const struct settings *set,
+          struct err *err)
+{
+    char head[FOREIGN_HEAD + 1] = "";
+    struct input *in = input_open(path, INPUT_PLAIN, err);
+    const struct foreign *f;
+    size_t n = 0;
+    int r = in ? input_read_some(in, head, FOREIGN_HEAD, &n, err) : -1;
+
+    input_close(in);
+    if (r != 0)
+        return -1;
+    f = foreign_find(head, n);
+    if (f && f->kind == FOREIGN_NPZ)
+        return open_data(d, "npy", path, set, err);
+    if (f && f->kind == FOREIGN_NPY)
+        return set->n ? open_data_as(d, "npy", "x", path, set, err)
+                      : open_array(d, path, err);
+    if (n > 0 && head[strspn(head, " \t\r\n")] == '{' &&
+        !(f && f->kind == FOREIGN_LINES))
+        return open_object(d, path, set, err);
+    return open_data(d, find_type(path, false), path, set, err);
+}
+
+/* Returns the existing path for a name, or NULL.  One file of a data set that
+ * has several stands for its folder. */
+static char *
+find_path(const char *name)
+{
+    char *path = compose_find(name);
+    const char *slash = path ? strrchr(path, '/') : NULL;
+    char *folder;
+
+    if (!path || fs_is_dir(path) || !strcmp(find_type(path, false), "csv") ||
+        strstr(path, ".tar.gz"))
+        return path;
+    folder =
+        slash ? mem_printf("%.*s", (int)(slash - path), path) : mem_strdup(".");
+    mem_free(path);
+    return folder;
+}
+
+/* ---- names --------------------------------------------------------------- */
+
+static int
+open_by_name(struct named_data *d, const char *name, const struct settings *set,
+             struct err *err)
+{
+    char *job = NULL;
+    int r;
+
+    if (catalogue_find(name))
+        return err_set(err, ERR_CONFIG,
+                       "%s is not here; \"ebsp data fetch %s\" gets it", name,
+                       name);
+    if (installed_find(INSTALLED_JOBS, name, &job, err) != 0)
+        return -1;
+    r = job ? open_job(d, name, set, err)
+            : err_set(err, ERR_CONFIG,
+                      "no \"%.100s\": expected a job, a table, an array, a "
+                      "folder of photos or the name of a data set",
+                      name);
+    mem_free(job);
+    return r;
+}
+
+int
+named_data_open(struct named_data *d, const char *name,
+                const struct job_override *o, size_t n, struct err *err)
+{
+    const struct settings set = {o, n};
+    char *path = find_path(name), *run;
+    int r;
+
+    *d = (struct named_data){.set = NULL};
+    if (!path)
+        path = sets_find(name, NULL);
+    run = path && fs_is_dir(path) ? fs_join(path, "job.json") : NULL;
+    if (!path)
+        r = open_by_name(d, name, &set, err);
+    else if (run && fs_exists(run))
+        r = open_job(d, run, &set, err);
+    else if (run)
+        r = open_data(d, find_type(path, true), path, &set, err);
+    else
+        r = open_file(d, path, &set, err);
+    mem_free(run);
+    mem_free(path);
+    if (r != 0) {
+        named_data_release(d);
+        return r;
+    }
+    d->set->train.n -= d->set->n_set_aside;
+    if (d->n[0] == 0)
+        memcpy(d->n, (size_t[]){d->set->train.n, d->set->test.n}, sizeof d->n);
+    return r;
+}
+
+void
+named_data_release(struct named_data *d)
+{
+    dataset_free(d->set);
+    d->set = NULL;
+}

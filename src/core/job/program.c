@@ -1,0 +1,342 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "core/job/program.h"
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/mem.h"
+#include "base/os/shell.h"
+#include "core/job/job.h"
+
+#include <math.h>
+#include <string.h>
+
+const char *const program_keys[] = {"name",
+                                    "description",
+                                    "command",
+                                    "chdir",
+                                    "env",
+                                    "join_limit",
+                                    "lockstep",
+                                    "max_batch",
+                                    "ddp",
+                                    "tensors",
+                                    "loop",
+                                    "optimizer",
+                                    "outer",
+                                    "lr_scaling",
+                                    "compress",
+                                    "compress_back",
+                                    "error_feedback",
+                                    "workers",
+                                    "threads",
+                                    "servers",
+                                    "policy",
+                                    "seed",
+                                    "checkpoint_every",
+                                    "checkpoint_keep",
+                                    "max_seconds",
+                                    "target_accuracy",
+                                    "faults",
+                                    "aggregate",
+                                    "emulate",
+                                    "hosts",
+                                    "origin",
+                                    NULL};
+
+/* ---- the command --------------------------------------------------------- */
+
+bool
+program_is_script(const char *word)
+{
+    static const char *const ends[] = {".py", ".sh", ".jl",  ".R",
+                                       ".pl", ".rb", ".lua", ".js"};
+    const char *dot = strrchr(word, '.');
+
+    for (size_t i = 0; dot && i < ARRAY_LEN(ends); i++)
+        if (!strcmp(dot, ends[i]))
+            return true;
+    return false;
+}
+
+/* What a user calls the program: "train.py" of python3 -u src/train.py, the
+ * module of python3 -m, else the first word. */
+static const char *
+find_title(const json_t *command)
+{
+    const char *title = "", *before = "";
+
+    for (size_t i = 0; i < json_array_size(command); i++) {
+        const char *word = json_string_value(json_array_get(command, i));
+        bool is_it =
+            program_is_script(word) || (i == 2 && !strcmp(before, "-m"));
+
+        if (i == 0 || is_it)
+            title = word;
+        if (is_it)
+            break;
+        before = word;
+    }
+    return strrchr(title, '/') ? strrchr(title, '/') + 1 : title;
+}
+
+int
+program_set_command(json_t *job, char *const *argv, struct err *err)
+{
+    json_t *command = json_array();
+    const char *title;
+    size_t n;
+
+    if (json_object_set_new(job, "command", command) != 0)
+        return err_nomem(err);
+    for (; *argv; argv++)
+        if (json_array_append_new(command, json_string(*argv)) != 0)
+            return err_set(err, ERR_USAGE, "\"%s\" of the command is not UTF-8",
+                           *argv);
+    if (json_object_get(job, "name"))
+        return 0;
+    title = find_title(command);
+    n = program_is_script(title) ? (size_t)(strrchr(title, '.') - title)
+                                 : strlen(title);
+    return json_object_set_new(job, "name", json_stringn(title, n)) == 0
+               ? 0
+               : err_nomem(err);
+}
+
+int
+program_forget_folders(json_t *job, struct err *err)
+{
+    const json_t *command = json_object_get(job, "command");
+
+    json_object_del(job, "chdir");
+    json_object_del(job, "env");
+    if (command &&
+        json_object_set_new(job, "command",
+                            json_pack("[s]", find_title(command))) != 0)
+        return err_nomem(err);
+    return 0;
+}
+
+int
+program_refuse(const struct job *j, struct err *err)
+{
+    return err_set(err, ERR_CONFIG,
+                   "%s: the network is in %s: evaluate it there, see ebsp.load "
+                   "in ebsp-python(7); \"ebsp run --resume RUN\" trains on, "
+                   "\"ebsp advise RUN/job.json --trace RUN\" compares policies",
+                   j->doc.name,
+                   find_title(json_object_get(j->doc.root, "command")));
+}
+
+const char *
+program_ask_about_join(const struct program *p)
+{
+    return p->is_ddp ? "does it use DistributedDataParallel?"
+                     : "does it call `ebsp.join`?";
+}
+
+/* ---- reading ------------------------------------------------------------- */
+
+/* A list of at least `least` strings; absent: empty. */
+static int
+read_words(const struct jcur *root, const char *key, size_t least,
+           const char ***to, struct err *err)
+{
+    struct jcur list = jcur_key(root, key);
+    size_t n = 0;
+
+    if (list.v && jcur_array(&list, least, &n, err) != 0)
+        return -1;
+    *to = mem_alloc(n + 1, sizeof **to);
+    if (!*to)
+        return err_nomem(err);
+    for (size_t i = 0; i < n; i++) {
+        struct jcur at = jcur_at(&list, i);
+
+        (*to)[i] = json_string_value(at.v);
+        if (!(*to)[i])
+            return jcur_fail(&at, err, "expected a string");
+    }
+    return 0;
+}
+
+static int
+quote_command(struct program *p, struct err *err)
+{
+    struct buf text = BUF_INIT(4 * JSON_MAX_BYTES);
+    size_t len;
+    int r;
+
+    for (size_t i = 0; p->argv[i]; i++) {
+        buf_adds(&text, i ? " " : "");
+        shell_add_word(&text, p->argv[i]);
+    }
+    r = buf_ok(&text, err);
+    p->text = buf_take(&text, &len);
+    return r;
+}
+
+/* Only clipping is the job's: the program sends all other settings. */
+static int
+read_optimizer(struct job *j, const struct jcur *root, struct err *err)
+{
+    static const char *const known[] = {"clip_norm", "clip_value", NULL};
+    struct jcur at = jcur_key(root, "optimizer");
+    int scaling = LR_SCALING_NONE;
+
+    j->optim = (struct optim_config){.lr = 1};
+    if (at.v && jcur_object(&at, known, err) != 0)
+        return err_wrap(err, "a program has its own optimizer, and ebsp only "
+                             "clips its gradients");
+    if (jcur_enum_or(root, "lr_scaling", lr_scaling_names, &scaling, err) !=
+            0 ||
+        (at.v && (jcur_num_or(&at, "clip_norm", 0, INFINITY,
+                              &j->optim.clip_norm, err) != 0 ||
+                  jcur_num_or(&at, "clip_value", 0, INFINITY,
+                              &j->optim.clip_value, err) != 0)))
+        return -1;
+    j->lr_scaling = (enum lr_scaling)scaling;
+    return 0;
+}
+
+static int
+read_max_batch(struct program *p, const struct jcur *root, struct err *err)
+{
+    struct jcur at = jcur_key(root, "max_batch");
+    struct err why = ERR_INIT;
+    const char *text = "";
+
+    if (jcur_str_or(root, "max_batch", &text, err) != 0)
+        return -1;
+    if (!*text || max_batch_add(&p->max_batch, text, &why) == 0)
+        return 0;
+    return jcur_fail(&at, err, "%s", why.text);
+}
+
+/* A process group takes no further rank.  The least `max_workers` means as many
+ * as start. */
+static int
+read_ddp(struct job *j, const struct jcur *root, struct err *err)
+{
+    if (jcur_bool_or(root, "ddp", &j->program.is_ddp, err) != 0)
+        return -1;
+    if (j->program.is_ddp) {
+        j->program.is_lockstep = true;
+        j->faults.max_workers = 1;
+    }
+    return 0;
+}
+
+/* Derives what other jobs say themselves. */
+static void
+follow_model(struct job *j)
+{
+    const struct program_model *m = &j->program.model;
+    uint64_t batch =
+        m->batches ? (m->samples + m->batches - 1) / m->batches : m->batch;
+
+    j->epochs = m->epochs && m->batches ? m->epochs : PROGRAM_ENDLESS;
+    j->batch = batch > 0 && batch <= INT32_MAX ? (uint32_t)batch : 1;
+    j->optim.kind = m->optimizer == PROGRAM_ADAM    ? OPTIM_ADAM
+                    : m->optimizer == PROGRAM_ADAMW ? OPTIM_ADAMW
+                                                    : OPTIM_SGD;
+    j->optim.n_groups = m->n_groups ? m->n_groups : 1;
+    /* Any push may bring a momentum, so the store needs its plane. */
+    j->optim.momentum = m->optimizer == PROGRAM_SGD;
+}
+
+int
+program_read(struct job *j, const struct jcur *root, struct err *err)
+{
+    struct program *p = &j->program;
+    struct jcur faults = jcur_key(root, "faults");
+
+    p->dir = ".";
+    p->join_limit = 600;
+    if (read_words(root, "command", 1, &p->argv, err) != 0 ||
+        read_words(root, "env", 0, &p->env, err) != 0 ||
+        jcur_str_or(root, "chdir", &p->dir, err) != 0 ||
+        jcur_num_or(root, "join_limit", 0.1, 1e6, &p->join_limit, err) != 0 ||
+        jcur_bool_or(root, "lockstep", &p->is_lockstep, err) != 0 ||
+        read_max_batch(p, root, err) != 0 || read_ddp(j, root, err) != 0 ||
+        quote_command(p, err) != 0 || read_optimizer(j, root, err) != 0 ||
+        (jcur_has(root, "tensors") &&
+         program_model_read(&p->model, root, err) != 0))
+        return -1;
+    /* A program evaluates, saves and compiles between steps: its usual time
+     * says nothing about the next one. */
+    if (!faults.v || !jcur_has(&faults, "min_iteration"))
+        j->faults.iteration.least_ns = j->faults.iteration.most_ns;
+    j->eval_every = 0;
+    follow_model(j);
+    return 0;
+}
+
+int
+program_take_model(struct job *j, const struct jcur *object, struct err *err)
+{
+    static const char *const keys[] = {"loop", "tensors"};
+    struct program_model m;
+    int r = program_model_read(&m, object, err);
+
+    for (size_t i = 0; r == 0 && i < ARRAY_LEN(keys); i++)
+        if (json_object_set(j->doc.root, keys[i],
+                            json_object_get(object->v, keys[i])) != 0)
+            r = err_nomem(err);
+    if (r != 0) {
+        program_model_release(&m);
+        return -1;
+    }
+    program_model_release(&j->program.model);
+    j->program.model = m;
+    follow_model(j);
+    return 0;
+}
+
+int
+program_dump_model(const struct job *j, struct buf *to, struct err *err)
+{
+    json_t *v =
+        json_pack("{s:O, s:O}", "loop", json_object_get(j->doc.root, "loop"),
+                  "tensors", json_object_get(j->doc.root, "tensors"));
+    int r = v ? json_dump(v, 0, to, err) : err_nomem(err);
+
+    json_decref(v);
+    return r;
+}
+
+int
+program_set_lockstep(struct job *j, bool is_offered, struct err *err)
+{
+    struct program *p = &j->program;
+
+    if (p->is_ddp && !is_offered && strcmp(j->policy, "bsp") != 0)
+        return err_set(err, ERR_USAGE,
+                       "policy \"%s\": with --ddp all ranks step together, so "
+                       "only bsp and balance apply",
+                       j->policy);
+    if (p->is_lockstep == is_offered || p->is_ddp)
+        return 0;
+    if (p->model.t.n > 0)
+        return err_set(err, ERR_CONFIG,
+                       "policy \"%s\" %s mini-batches, but the run has %s them "
+                       "so far; ebsp.load begins a new run with its model",
+                       j->policy, is_offered ? "divides" : "deals",
+                       is_offered ? "dealt" : "divided");
+    p->is_lockstep = is_offered;
+    return json_object_set_new(j->doc.root, "lockstep",
+                               json_boolean(is_offered)) == 0
+               ? 0
+               : err_nomem(err);
+}
+
+void
+program_release(struct program *p)
+{
+    program_model_release(&p->model);
+    max_batch_release(&p->max_batch);
+    max_batch_release(&p->host_max_batch);
+    mem_free(p->argv);
+    mem_free(p->env);
+    mem_free(p->text);
+    mem_free(p->python);
+}

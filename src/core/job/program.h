@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The job of "ebsp run": a program computes the gradients, and has network,
+ * data and settings.  Such a job has a "command", and no graph.  Its "tensors"
+ * and "loop" are known when the first program has joined.  See ebsp-run(1). */
+#ifndef EBSP_CORE_JOB_PROGRAM_H
+#define EBSP_CORE_JOB_PROGRAM_H
+
+#include "base/json.h"
+#include "core/job/max_batch.h"
+#include "nn/segment.h"
+
+struct buf;
+struct err;
+struct job;
+
+#define PROGRAM_MAX_GROUPS 1024
+/* job.epochs of a program that does not tell its own. */
+#define PROGRAM_ENDLESS (1u << 24)
+
+/* In the order of EBSP_OPTIMIZER_*. */
+enum program_optimizer {
+    PROGRAM_OWN,
+    PROGRAM_SGD,
+    PROGRAM_ADAM,
+    PROGRAM_ADAMW
+};
+extern const char *const program_optimizer_names[];
+
+/* What a program tells when it joins (struct ebsp_start). */
+struct program_model {
+    struct segtab t;  /* t.n 0: none has joined yet */
+    uint32_t batches; /* of an epoch; 0: each worker has data of its own */
+    uint32_t epochs;  /* 0: unknown */
+    uint64_t samples; /* of an epoch; 0: unknown */
+    uint64_t constants, data; /* hashes */
+    enum program_optimizer optimizer;
+    uint32_t n_groups;
+    uint32_t batch,
+        least; /* lockstep: samples of a mini-batch and of a share */
+};
+
+/* Strings belong to the job's document. */
+struct program {
+    const char **argv; /* ended by NULL; NULL: the job has a network instead */
+    const char **env;  /* "NAME" or "NAME=VALUE", ended by NULL */
+    const char *dir;   /* where it runs, on every host */
+    char *text;        /* the command as a user would type it */
+    char *python;      /* this host's interpreter, in argv[0]; or NULL */
+    double join_limit; /* seconds */
+    bool is_lockstep;  /* every worker runs every step; else it is dealt some */
+    struct max_batch max_batch;
+    struct max_batch host_max_batch; /* for the workers of the start */
+    bool is_ddp; /* in lockstep, with gradients that PyTorch carries */
+    struct program_model model;
+};
+
+/* ---- program_model.c ----------------------------------------------------- */
+
+/* Reads "tensors" and "loop" of an object, which is hostile.  Release the model
+ * also after a failure. */
+int program_model_read(struct program_model *m, const struct jcur *object,
+                       struct err *err);
+void program_model_release(struct program_model *m);
+/* ERR_CONFIG with the first difference of `m` from `known`, the model that
+ * `owner` has ("worker 0").  The hash of the data may differ. */
+int program_model_compare(const struct program_model *m,
+                          const struct program_model *known, const char *owner,
+                          struct err *err);
+
+/* ---- program.c ----------------------------------------------------------- */
+
+/* The keys that such a job may have. */
+extern const char *const program_keys[];
+/* Reads those of them that other jobs lack or read differently. */
+int program_read(struct job *j, const struct jcur *root, struct err *err);
+void program_release(struct program *p);
+/* Makes "tensors" and "loop" of an object those of the job.  Invalidates its
+ * segments. */
+int program_take_model(struct job *j, const struct jcur *object,
+                       struct err *err);
+/* Appends the object that program_take_model takes, as JSON. */
+int program_dump_model(const struct job *j, struct buf *to, struct err *err);
+/* Chooses between lockstep and dealing by what the policy offers.  ERR_CONFIG
+ * if a resumed run was of the other kind. */
+int program_set_lockstep(struct job *j, bool is_offered, struct err *err);
+/* Asks whether the program does what makes it join, for a message. */
+const char *program_ask_about_join(const struct program *p);
+/* Sets "command" of a job's document; argv ends with NULL. */
+int program_set_command(json_t *job, char *const *argv, struct err *err);
+/* Removes what names the author's machine from a job's document. */
+int program_forget_folders(json_t *job, struct err *err);
+/* Does the name end like that of a script: train.py? */
+bool program_is_script(const char *word);
+/* ERR_CONFIG for a command that needs the network, with what helps. */
+int program_refuse(const struct job *j, struct err *err);
+
+#endif

@@ -1,0 +1,281 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "core/job/program_env.h"
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/fs.h"
+#include "base/mem.h"
+#include "base/str.h"
+#include "core/job/program.h"
+#include "net/wire/frame.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define BUNDLE   "EBSP_BUNDLE" /* names the folder of an ebsp that was sent */
+#define MAX_FILE ((size_t)16 << 20) /* larger ones are data, not compared */
+
+/* Returns the hash of a file, or 0 if it is not to be compared. An executable
+ * is not, because it is built for its host. */
+static json_int_t
+hash_file(const char *dir, const char *name)
+{
+    struct buf b = BUF_INIT(MAX_FILE);
+    char *path = fs_join(dir, name);
+    json_int_t hash = 0;
+
+    if (path && fs_read_regular(path, &b, NULL) == 0 && b.len > 0 &&
+        strncmp(b.data, "\177ELF", 4) != 0)
+        hash = (json_int_t)(wire_hash(b.data, b.len) >> 1 | 1);
+    buf_release(&b);
+    mem_free(path);
+    return hash;
+}
+
+/* ---- describing ---------------------------------------------------------- */
+
+/* word: "NAME=VALUE", or "NAME" for its value here. */
+static int
+add_variable(json_t *env, const char *word, struct err *err)
+{
+    size_t n = strcspn(word, "=");
+    const char *value = word[n] ? word + n + 1 : getenv(word);
+    char name[256];
+
+    if (n == 0 || !str_printf(name, sizeof name, "%.*s", (int)n, word))
+        return err_set(err, ERR_USAGE, "--env: expected NAME or NAME=VALUE");
+    if (!value)
+        return err_set(err, ERR_USAGE, "--env %s: it is not set here", name);
+    if (json_object_set_new(env, name, json_string(value)) != 0)
+        return err_set(err, ERR_USAGE, "the value of %s is not UTF-8", name);
+    return 0;
+}
+
+int
+program_env_describe(const struct program *p, struct buf *to, struct err *err)
+{
+    static const char *const always[] = {
+        "PATH", "PYTHONPATH", "LD_LIBRARY_PATH", "VIRTUAL_ENV", "CONDA_PREFIX"};
+    json_t *v = json_pack("{s:{}, s:{}}", "env", "files");
+    json_t *env = json_object_get(v, "env");
+    json_t *files = json_object_get(v, "files");
+    const char *dir = fs_is_dir(p->dir) ? p->dir : ".";
+    int r = v ? 0 : err_nomem(err);
+
+    for (size_t i = 0; r == 0 && i < ARRAY_LEN(always); i++)
+        if (getenv(always[i]))
+            r = add_variable(env, always[i], err);
+    for (size_t i = 0; r == 0 && p->env[i]; i++)
+        r = add_variable(env, p->env[i], err);
+    for (size_t i = 0; r == 0 && p->argv[i]; i++) {
+        json_int_t hash = hash_file(dir, p->argv[i]);
+
+        if (hash && json_object_set_new(files, p->argv[i], json_integer(hash)))
+            r = err_nomem(err);
+    }
+    if (r == 0)
+        r = json_dump(v, 0, to, err);
+    json_decref(v);
+    return r;
+}
+
+char *
+program_env_adapt(const char *text, const char *dir, const char *python,
+                  struct err *err)
+{
+    struct buf adapted = BUF_INIT(JSON_MAX_BYTES);
+    json_t *v = json_loads(text, 0, NULL);
+    json_t *own = json_pack("{s:s*, s:s*}", "dir", dir, "python", python);
+    int r = json_object_update_new(v, own) == 0 ? json_dump(v, 0, &adapted, err)
+                                                : err_nomem(err);
+
+    json_decref(v);
+    if (r != 0)
+        buf_release(&adapted);
+    return buf_take(&adapted, NULL);
+}
+
+/* ---- entering ------------------------------------------------------------ */
+
+static int
+change_folder(const char *dir, struct err *err)
+{
+    char *path = fs_home(dir);
+    int r = path ? 0 : err_nomem(err);
+
+    if (path && (chdir(path) != 0 || setenv("PWD", path, true) != 0))
+        r = err_set(err, ERR_CONFIG,
+                    "folder %s: %s; --chdir names one that every host has, and "
+                    "--send copies one there",
+                    path, strerror(errno));
+    mem_free(path);
+    return r;
+}
+
+/* The host's own PATH stays behind the user's. */
+static int
+set_variable(const char *name, const char *value, struct err *err)
+{
+    const char *own = strcmp(name, "PATH") == 0 ? getenv(name) : NULL;
+    char *both = own && strcmp(own, value) != 0
+                     ? mem_printf("%s:%s", value, own)
+                     : mem_strdup(value);
+    int r = both && setenv(name, both, true) == 0 ? 0 : err_nomem(err);
+
+    mem_free(both);
+    return r;
+}
+
+/* Puts the folder `top` + `sub` in front of a list of folders, or behind it. */
+static int
+add_to_list(const char *name, const char *top, const char *sub, bool is_first,
+            struct err *err)
+{
+    const char *old = getenv(name);
+    char *list = !old || !*old ? mem_printf("%s%s", top, sub)
+                 : is_first    ? mem_printf("%s%s:%s", top, sub, old)
+                               : mem_printf("%s:%s%s", old, top, sub);
+    int r = list && setenv(name, list, true) == 0 ? 0 : err_nomem(err);
+
+    mem_free(list);
+    return r;
+}
+
+/* An ebsp that was sent to this host (launch/send/bundle.h) has put its own
+ * libraries first in LD_LIBRARY_PATH.  They would displace those of PyTorch. */
+static void
+hide_bundled_libraries(void)
+{
+    const char *list = getenv("LD_LIBRARY_PATH");
+    const char *rest = list ? strchr(list, ':') : NULL;
+
+    if (rest)
+        (void)setenv("LD_LIBRARY_PATH", rest + 1, true);
+    else
+        (void)unsetenv("LD_LIBRARY_PATH");
+}
+
+/* Lets the program find the Python package and the library of that ebsp. */
+static int
+offer_bundle(const char *bundle, struct err *err)
+{
+    if (add_to_list("PYTHONPATH", bundle, "/tree/python", true, err) != 0 ||
+        add_to_list("LD_LIBRARY_PATH", bundle, "/tree", false, err) != 0)
+        return -1;
+    return unsetenv(BUNDLE);
+}
+
+/* The interpreter replaces a command such as python3.  Its folder comes first
+ * in PATH, for commands that call Python themselves. */
+static int
+use_python(struct program *p, const char *python, struct err *err)
+{
+    const char *slash = strrchr(p->argv[0], '/');
+    char folder[PATH_MAX];
+
+    mem_free(p->python);
+    p->python = fs_home(python);
+    if (!p->python)
+        return err_nomem(err);
+    if (program_env_find_executable(p->python, err) != 0)
+        return err_wrap(err, "python= of this host");
+    if (strncmp(slash ? slash + 1 : p->argv[0], "python", 6) == 0)
+        p->argv[0] = p->python;
+    slash = strrchr(p->python, '/');
+    if (!slash)
+        return 0;
+    (void)str_printf(folder, sizeof folder, "%.*s", (int)(slash - p->python),
+                     p->python);
+    return add_to_list("PATH", folder, "", true, err);
+}
+
+static bool
+is_executable(const char *path)
+{
+    return access(path, X_OK) == 0 && !fs_is_dir(path);
+}
+
+int
+program_env_find_executable(const char *name, struct err *err)
+{
+    const char *given = getenv("PATH");
+    const char *dirs = given ? given : "/bin:/usr/bin";
+    char path[PATH_MAX];
+
+    if (strchr(name, '/') && is_executable(name))
+        return 0;
+    for (size_t n; !strchr(name, '/'); dirs += n + 1) {
+        n = strcspn(dirs, ":");
+        if (str_printf(path, sizeof path, "%.*s%s%s", (int)n, dirs,
+                       n ? "/" : "", name) &&
+            is_executable(path))
+            return 0;
+        if (!dirs[n])
+            break;
+    }
+    if (is_executable(name))
+        return err_set(err, ERR_CONFIG,
+                       "\"%s\" is not in PATH: did you mean ./%s?", name, name);
+    if (fs_exists(name))
+        return err_set(err, ERR_CONFIG,
+                       "\"%s\" is not executable: name its interpreter in "
+                       "front of it, such as python3",
+                       name);
+    return err_set(err, ERR_CONFIG, "\"%s\": no such program", name);
+}
+
+static int
+compare_file(const char *name, json_int_t expected, struct buf *notes,
+             struct err *err)
+{
+    const char *how =
+        fs_exists(name) ? "another one than the coordinator's" : "missing";
+
+    if (hash_file("", name) == expected)
+        return 0;
+    if (program_is_script(name))
+        return err_set(err, ERR_CONFIG,
+                       "%s on this host is %s: copy it there, or use --send",
+                       name, how);
+    buf_addf(notes, "%s on this host is %s\n", name, how);
+    return 0;
+}
+
+int
+program_env_enter(struct program *p, const char *text, bool compare,
+                  struct buf *notes, struct err *err)
+{
+    const char *bundle = getenv(BUNDLE), *name, *dir, *python;
+    struct json_doc doc;
+    json_t *v;
+    int r;
+
+    if (!p->argv)
+        return err_set(err, ERR_PROTO, "stdin: a job without a command");
+    if (json_doc_parse(&doc, "stdin", text, strlen(text), err) != 0)
+        return -1;
+    dir = json_string_value(json_object_get(doc.root, "dir"));
+    python = json_string_value(json_object_get(doc.root, "python"));
+    r = change_folder(dir ? dir : p->dir, err);
+    if (bundle)
+        hide_bundled_libraries();
+    json_object_foreach(json_object_get(doc.root, "env"), name, v)
+    {
+        if (r == 0 && json_is_string(v))
+            r = set_variable(name, json_string_value(v), err);
+    }
+    if (r == 0 && bundle)
+        r = offer_bundle(bundle, err);
+    if (r == 0 && python)
+        r = use_python(p, python, err);
+    json_object_foreach(json_object_get(doc.root, "files"), name, v)
+    {
+        if (r == 0 && compare)
+            r = compare_file(name, json_integer_value(v), notes, err);
+    }
+    json_doc_release(&doc);
+    return r == 0 ? program_env_find_executable(p->argv[0], err) : -1;
+}

@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The tensors and the loop of a program: from JSON, and against each other. */
+#include "core/job/program.h"
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "base/str.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define MAX_FLOATS ((uint64_t)1 << 34)
+
+const char *const program_optimizer_names[] = {"own", "sgd", "adam", "adamw",
+                                               NULL};
+
+/* ---- reading ------------------------------------------------------------- */
+
+static int
+read_hash(const struct jcur *loop, const char *key, uint64_t *to,
+          struct err *err)
+{
+    const char *hex = "0";
+
+    if (jcur_str_or(loop, key, &hex, err) != 0)
+        return -1;
+    *to = strtoull(hex, NULL, 16);
+    return 0;
+}
+
+static int
+read_loop(struct program_model *m, const struct jcur *loop, struct err *err)
+{
+    static const char *const known[] = {
+        "batches",   "samples", "epochs", "optimizer", "groups",
+        "constants", "data",    "batch",  "least",     NULL};
+    int64_t batches = 0, samples = 0, epochs = 0, groups = 0;
+    int64_t batch = 0, least = 1;
+    int kind = PROGRAM_OWN;
+
+    if (jcur_object(loop, known, err) != 0 ||
+        jcur_int(loop, "batches", 0, INT32_MAX, &batches, err) != 0 ||
+        jcur_int(loop, "samples", 0, INT64_MAX / PROGRAM_ENDLESS, &samples,
+                 err) != 0 ||
+        jcur_int(loop, "epochs", 0, PROGRAM_ENDLESS, &epochs, err) != 0 ||
+        jcur_enum_or(loop, "optimizer", program_optimizer_names, &kind, err) !=
+            0 ||
+        jcur_int(loop, "groups", kind != PROGRAM_OWN,
+                 kind != PROGRAM_OWN ? PROGRAM_MAX_GROUPS : 0, &groups,
+                 err) != 0 ||
+        jcur_int_or(loop, "batch", 0, INT32_MAX, &batch, err) != 0 ||
+        jcur_int_or(loop, "least", 1, INT32_MAX, &least, err) != 0 ||
+        read_hash(loop, "constants", &m->constants, err) != 0 ||
+        read_hash(loop, "data", &m->data, err) != 0)
+        return -1;
+    m->batches = (uint32_t)batches;
+    m->samples = (uint64_t)samples;
+    m->epochs = (uint32_t)epochs;
+    m->optimizer = (enum program_optimizer)kind;
+    m->n_groups = (uint32_t)groups;
+    m->batch = (uint32_t)batch;
+    m->least = (uint32_t)least;
+    return 0;
+}
+
+/* s has its name and offset. */
+static int
+read_shape(struct segment *s, const struct jcur *tensor, struct err *err)
+{
+    struct jcur shape = jcur_key(tensor, "shape");
+    size_t n = 0;
+
+    if (jcur_array(&shape, 0, &n, err) != 0)
+        return -1;
+    if (n > SEGMENT_DIMS)
+        return jcur_fail(&shape, err, "more than %d dimensions", SEGMENT_DIMS);
+    s->n_dims = (int)n;
+    s->count = 1;
+    for (size_t d = 0; d < n; d++) {
+        s->dim[d] = json_integer_value(json_array_get(shape.v, d));
+        if (s->dim[d] < 1)
+            return err_set(err, ERR_CONFIG, "tensor \"%s\" is empty", s->name);
+        if (s->offset >= MAX_FLOATS ||
+            (uint64_t)s->dim[d] > (MAX_FLOATS - s->offset) / s->count)
+            return err_set(err, ERR_CONFIG,
+                           "with tensor \"%s\" there are more than %" PRIu64
+                           " numbers",
+                           s->name, MAX_FLOATS);
+        s->count *= (size_t)s->dim[d];
+    }
+    return 0;
+}
+
+/* names: those that are taken, as keys. */
+static int
+add_tensor(struct program_model *m, const struct jcur *at, json_t *names,
+           struct err *err)
+{
+    static const char *const known[] = {"name", "shape", "level", "group",
+                                        NULL};
+    struct segment *s = &m->t.seg[m->t.n];
+    const char *name = "";
+    int64_t group = 0;
+
+    if (jcur_object(at, known, err) != 0 ||
+        jcur_str(at, "name", &name, err) != 0 ||
+        jcur_bool_or(at, "level", &s->is_level, err) != 0 ||
+        jcur_int_or(at, "group", 0, m->n_groups ? m->n_groups - 1 : 0, &group,
+                    err) != 0)
+        return -1;
+    if (!*name || !str_printf(s->name, sizeof s->name, "%s", name))
+        return jcur_fail(at, err, "expected a name of 1 to %zu bytes",
+                         sizeof s->name - 1);
+    if (json_object_get(names, name))
+        return err_set(err, ERR_CONFIG, "tensor \"%s\": the name is taken",
+                       name);
+    if (json_object_set_new(names, name, json_true()) != 0)
+        return err_nomem(err);
+    s->kind = s->is_level ? SEGMENT_STAT : SEGMENT_WEIGHT;
+    s->group = (uint32_t)group;
+    s->offset = m->t.n_floats;
+    if (read_shape(s, at, err) != 0)
+        return -1;
+    m->t.n++;
+    m->t.n_floats +=
+        (s->count + SEGMENT_ALIGN - 1) / SEGMENT_ALIGN * SEGMENT_ALIGN;
+    m->t.n_params += s->is_level ? 0 : s->count;
+    return 0;
+}
+
+int
+program_model_read(struct program_model *m, const struct jcur *object,
+                   struct err *err)
+{
+    struct jcur loop = jcur_key(object, "loop");
+    struct jcur tensors = jcur_key(object, "tensors");
+    json_t *names;
+    size_t n = 0;
+    int r;
+
+    *m = (struct program_model){0};
+    if (read_loop(m, &loop, err) != 0 || jcur_array(&tensors, 1, &n, err) != 0)
+        return -1;
+    m->t.seg = mem_alloc(n, sizeof *m->t.seg);
+    if (!m->t.seg)
+        return err_nomem(err);
+    names = json_pack("{s:b}", "__metadata__", true); /* safetensors' own */
+    r = names ? 0 : err_nomem(err);
+    for (size_t i = 0; r == 0 && i < n; i++) {
+        struct jcur at = jcur_at(&tensors, i);
+
+        r = add_tensor(m, &at, names, err);
+    }
+    json_decref(names);
+    return r;
+}
+
+void
+program_model_release(struct program_model *m)
+{
+    mem_free(m->t.seg);
+    *m = (struct program_model){0};
+}
+
+/* ---- comparing ----------------------------------------------------------- */
+
+#define DESCRIBED 512
+
+/* All that counts of tensor i: "\"fc.weight\" (10x784) of group 1". */
+static void
+describe(const struct segtab *t, size_t i, char to[DESCRIBED])
+{
+    char shape[SEGMENT_DIMS * 16] = "", group[24] = "";
+    const struct segment *s;
+
+    if (i >= t->n) {
+        str_printf(to, DESCRIBED, "none");
+        return;
+    }
+    s = &t->seg[i];
+    for (int d = 0; d < s->n_dims; d++)
+        str_printf(shape + strlen(shape), sizeof shape - strlen(shape),
+                   "%s%" PRId64, d ? "x" : "", s->dim[d]);
+    if (s->group)
+        str_printf(group, sizeof group, " of group %" PRIu32, s->group);
+    str_printf(to, DESCRIBED, "\"%s\" (%s%s)%s", s->name,
+               *shape ? shape : "a number", s->is_level ? ", not trained" : "",
+               group);
+}
+
+int
+program_model_compare(const struct program_model *m,
+                      const struct program_model *known, const char *owner,
+                      struct err *err)
+{
+    const struct {
+        const char *what;
+        uint32_t here, there;
+    } counts[] = {
+        {"mini-batches in an epoch", m->batches, known->batches},
+        {"samples in a mini-batch", m->batch, known->batch},
+        {"epochs", m->epochs, known->epochs},
+        {"groups of settings", m->n_groups, known->n_groups},
+    };
+    char here[DESCRIBED], there[DESCRIBED];
+
+    for (size_t i = 0; i < m->t.n || i < known->t.n; i++) {
+        describe(&m->t, i, here);
+        describe(&known->t, i, there);
+        if (strcmp(here, there) != 0)
+            return err_set(err, ERR_CONFIG,
+                           "its tensor %zu is %s, but %s has %s", i, here,
+                           owner, there);
+    }
+    if (m->optimizer != known->optimizer)
+        return err_set(err, ERR_CONFIG, "its optimizer is %s, but %s has %s",
+                       program_optimizer_names[m->optimizer], owner,
+                       program_optimizer_names[known->optimizer]);
+    for (size_t i = 0; i < ARRAY_LEN(counts); i++)
+        if (counts[i].here != counts[i].there)
+            return err_set(
+                err, ERR_CONFIG, "it has %" PRIu32 " %s, but %s has %" PRIu32,
+                counts[i].here, counts[i].what, owner, counts[i].there);
+    if (m->constants != known->constants)
+        return err_set(
+            err, ERR_CONFIG,
+            "its frozen tensors have other values than those of %s: load them "
+            "from the same file, or seed the generator that draws them",
+            owner);
+    return 0;
+}

@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "core/job/start.h"
+
+#include "base/err.h"
+#include "base/fs.h"
+#include "base/mem.h"
+#include "base/os/cache.h"
+#include "base/os/installed.h"
+#include "base/str.h"
+#include "core/job/job.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+static int
+set(struct json_doc *doc, const char *path, struct err *err)
+{
+    json_t *v = json_text(path);
+
+    return v && json_object_set_new(doc->root, "init_from", v) == 0
+               ? 0
+               : err_nomem(err);
+}
+
+/* ---- models of the hub ---- */
+
+#define HUB_PREFIX "hf:"
+
+/* A file or folder of this name takes precedence. */
+static bool
+is_of_hub(const char *named)
+{
+    return !strncmp(named, HUB_PREFIX, strlen(HUB_PREFIX)) && !fs_exists(named);
+}
+
+/* The length of the name of an owner or model at p, or 0. */
+static size_t
+measure_name(const char *p)
+{
+    size_t n = 0;
+
+    while (isalnum((unsigned char)p[n]) ||
+           (n > 0 && p[n] && strchr("._-", p[n])) || p[n] == '_')
+        n++;
+    return n;
+}
+
+char *
+start_hub_folder(const char *model, struct err *err)
+{
+    size_t owner = measure_name(model);
+    size_t name = model[owner] == '/' ? measure_name(model + owner + 1) : 0;
+    char *hub, *folder, shown[STR_SHOWN];
+
+    if (owner == 0 || name == 0 || model[owner + 1 + name]) {
+        err_set(err, ERR_CONFIG, "expected hf:OWNER/NAME, got \"hf:%s\"",
+                str_show(shown, model));
+        return NULL;
+    }
+    hub = cache_folder("hub", err);
+    folder = hub ? fs_join(hub, model) : NULL;
+    if (hub && !folder)
+        err_nomem(err);
+    mem_free(hub);
+    return folder;
+}
+
+char *
+start_find_hub_model(const char *job, const struct job_override *o, size_t n)
+{
+    char *path = installed_resolve(INSTALLED_JOBS, job, NULL), *model = NULL;
+    struct json_doc doc = {0};
+    const char *named = NULL;
+    struct stat file;
+
+    /* A pipe can be read only once. */
+    if (path && stat(path, &file) == 0 && S_ISREG(file.st_mode) &&
+        json_doc_load(&doc, path, NULL) == 0)
+        named = json_string_value(json_object_get(doc.root, "init_from"));
+    for (size_t i = 0; i < n; i++)
+        if (!strcmp(o[i].path, "init_from"))
+            named = o[i].value;
+    if (named && is_of_hub(named))
+        model = mem_strdup(named + strlen(HUB_PREFIX));
+    json_doc_release(&doc);
+    mem_free(path);
+    return model;
+}
+
+/* ---- any model ---- */
+
+int
+start_resolve(const struct json_doc *doc, const char *job_dir, char **path,
+              struct err *err)
+{
+    struct jcur root = jcur_root(doc);
+    const char *named = NULL;
+    char *full;
+
+    *path = NULL;
+    if (jcur_str_or(&root, "init_from", &named, err) != 0)
+        return -1;
+    if (!named || strstr(named, "://")) /* refused when it is read */
+        return 0;
+    *path =
+        is_of_hub(named)
+            ? start_hub_folder(named + strlen(HUB_PREFIX), err)
+            : fs_join(json_doc_origin(doc, "init_from") ? "" : job_dir, named);
+    full = *path ? realpath(*path, NULL) : NULL;
+    if (full) {
+        mem_free(*path);
+        *path = mem_strdup(full);
+    }
+    free(full);
+    return *path ? 0 : err_nomem(err);
+}
+
+int
+start_find(struct json_doc *doc, const char *job_dir, struct err *err)
+{
+    char *path;
+    int r = start_resolve(doc, job_dir, &path, err);
+
+    if (path)
+        r = set(doc, path, err);
+    mem_free(path);
+    return r;
+}
+
+int
+start_set_copy(struct job *j, const char *path, struct err *err)
+{
+    if (!j->init_from)
+        return 0;
+    if (set(&j->doc, START_COPY, err) != 0)
+        return -1;
+    mem_free(j->start_copy);
+    j->init_from = j->start_copy = mem_strdup(path);
+    return j->init_from ? 0 : err_nomem(err);
+}

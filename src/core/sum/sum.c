@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The weighted sum of the members' pushes.  It is one pass over memory, in the
+ * order of the terms, so its bits do not depend on the number of threads. */
+#include "core/sum/sum.h"
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "base/os/thread_pool.h"
+#include "base/vec.h"
+#include "core/job/job.h"
+#include "core/store/store.h"
+#include "net/io/ranges.h"
+
+struct pass {
+    const struct sum *s;
+    const struct sum_term *term, *end;
+    unsigned n_parts;
+};
+
+int
+sum_init(struct sum *s, const struct job *job, struct range range, float *v,
+         struct err *err)
+{
+    unsigned n_threads = store_choose_threads(range.count);
+
+    *s = (struct sum){.t = job_get_segments(job),
+                      .range = range,
+                      .packed.codec = {.job = job, .own = &job->compress_back}};
+    s->v = v;
+    s->present = mem_alloc(s->t->n, 1);
+    if (!s->present)
+        return err_nomem(err);
+    if (n_threads > 1 && !(s->pool = thread_pool_new(n_threads, err)))
+        return -1;
+    return 0;
+}
+
+void
+sum_release(struct sum *s)
+{
+    range_codec_release(&s->packed.codec);
+    mem_free(s->packed.piece);
+    mem_free(s->packed.bytes);
+    thread_pool_free(s->pool);
+    mem_free(s->present);
+}
+
+static bool
+has(const struct sum_term *x, size_t tensor)
+{
+    return x->present && x->present[tensor];
+}
+
+bool
+sum_find_present(struct sum *s, const struct sum_term *term, size_t n)
+{
+    bool has_any = false;
+
+    for (size_t i = 0; i < s->t->n; i++) {
+        s->present[i] = false;
+        for (size_t k = 0; k < n; k++)
+            s->present[i] |= has(&term[k], i);
+        has_any |= s->present[i];
+    }
+    return has_any;
+}
+
+/* A level is the mean of the pushes that have it. */
+static double
+get_divisor(const struct pass *p, size_t tensor)
+{
+    double weight = 0;
+
+    for (const struct sum_term *x = p->term; x < p->end; x++)
+        if (!p->s->t->seg[tensor].is_level || has(x, tensor))
+            weight += x->weight;
+    return weight;
+}
+
+/* first and end count from the beginning of the sum's range. */
+static void
+add_floats(const struct pass *p, size_t tensor, size_t first, size_t end)
+{
+    double divisor = get_divisor(p, tensor);
+    bool is_level = p->s->t->seg[tensor].is_level;
+
+    for (size_t at = first; at < end; at += VEC_BLOCK) {
+        bool is_first = true;
+
+        for (const struct sum_term *x = p->term; x < p->end; x++) {
+            if (!has(x, tensor))
+                continue;
+            (is_first ? vec_set_scaled : vec_axpy)(
+                p->s->v + at,
+                (float)((is_level ? x->weight : x->factor) / divisor),
+                x->push + at, vec_block(at, end));
+            is_first = false;
+        }
+    }
+}
+
+static void
+add_part(void *ctx, unsigned part)
+{
+    const struct pass *p = ctx;
+    const struct range *r = &p->s->range;
+    size_t length = (r->count / p->n_parts / VEC_BLOCK + 1) * VEC_BLOCK;
+    size_t end =
+        (part + 1) * length < r->count ? (part + 1) * length : r->count;
+
+    for (size_t i = 0; i < p->s->t->n; i++) {
+        size_t at;
+        size_t n = segment_clip(&p->s->t->seg[i], r->first + part * length,
+                                r->first + end, &at);
+
+        if (n > 0)
+            add_floats(p, i, at - r->first, at - r->first + n);
+    }
+}
+
+void
+sum_add_up(struct sum *s, const struct sum_term *term, size_t n)
+{
+    struct pass p = {s, term, term + n, thread_pool_get_size(s->pool)};
+
+    thread_pool_run(s->pool, p.n_parts, add_part, &p);
+}
+
+bool
+sum_check_finite(struct sum *s)
+{
+    const struct range *r = &s->range;
+
+    for (size_t i = 0; i < s->t->n; i++) {
+        size_t at;
+        size_t n =
+            segment_clip(&s->t->seg[i], r->first, r->first + r->count, &at);
+
+        if (n > 0 && s->present[i] &&
+            !vec_all_finite(s->v + (at - r->first), n)) {
+            range_codec_forget(&s->packed.codec);
+            return false;
+        }
+    }
+    return true;
+}
+
+void
+sum_offer(const struct sum *s, struct ranges *to)
+{
+    for (size_t i = 0; i < s->t->n; i++) {
+        struct range x = range_clip_tensor(s->t, i, &s->range);
+
+        if (s->present[i] && x.count > 0)
+            ranges_add(to, x.first, x.count);
+    }
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* One file from the first of several addresses that has it. */
+#ifndef EBSP_DATA_FETCH_DOWNLOAD_H
+#define EBSP_DATA_FETCH_DOWNLOAD_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+struct err;
+
+struct download {
+    const char *name;       /* for messages */
+    const char *const *url; /* tried in this order */
+    size_t n_urls;
+    const char *path, *part; /* the part becomes the file when it is whole */
+    uint64_t n_bytes;        /* 0: unknown */
+    const char *sha256;      /* NULL: unknown */
+    const char *git_id;      /* NULL: unknown */
+    const char *token;       /* as in struct http_get */
+    uint64_t max_bytes;
+    unsigned timeout_s;             /* without a byte */
+    void (*warn)(const char *text); /* an address does not work */
+};
+
+/* A part that is left by an earlier call, however that ended, is continued. */
+int download(const struct download *d, struct err *err);
+
+#endif

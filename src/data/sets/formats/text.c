@@ -1,0 +1,263 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A text, as tokens for a language model (sets/windows.h).  It is read twice,
+ * piece by piece: to measure it and to find its characters, then to write its
+ * tokens into the cache. */
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/mem.h"
+#include "data/sets/formats/text_files.h"
+#include "data/sets/prepared.h"
+#include "data/sets/progress.h"
+#include "data/sets/windows.h"
+#include "data/text/tokenizer.h"
+
+#include <string.h>
+
+#define MAKER "text 1"
+#define MEGA  1000000
+
+static int
+text_check(const struct jcur *data, struct err *err)
+{
+    static const char *const known[] = {DATA_KEYS, "path", "tokenizer",
+                                        "windows", NULL};
+    const char *text;
+    int64_t windows;
+
+    if (jcur_object(data, known, err) != 0 ||
+        jcur_str(data, "path", &text, err) != 0 ||
+        jcur_int_or(data, "windows", 1, DATA_MAX_SAMPLES, &windows, err) != 0)
+        return -1;
+    if (json_is_object(json_object_get(data->v, "tokenizer")))
+        return 0;
+    return jcur_str_or(data, "tokenizer", &text, err);
+}
+
+/* The path of a file that a key names, or NULL with an error. */
+static char *
+find(const struct data_request *r, const char *key, const char *name,
+     struct err *err)
+{
+    char *path = data_find(r, name, err);
+
+    if (!path)
+        (void)data_missing(r, key, name, err);
+    return path;
+}
+
+/* The key names a tokenizer, or has one as a model stores it. */
+static struct tokenizer *
+open_tokenizer(const struct data_request *r, struct err *err)
+{
+    struct jcur stored = jcur_key(r->data, "tokenizer");
+    const char *name = "characters";
+    struct tokenizer *t;
+    char *path;
+
+    if (json_is_object(stored.v))
+        return tokenizer_restore(&stored, err);
+    if (jcur_str_or(r->data, "tokenizer", &name, err) != 0)
+        return NULL;
+    if (!tokenizer_is_file(name))
+        return tokenizer_open(name, err);
+    path = find(r, "tokenizer", name, err);
+    t = path ? tokenizer_open(path, err) : NULL;
+    mem_free(path);
+    return t;
+}
+
+struct text {
+    struct dataset *d;
+    struct text_files files;
+    struct tokenizer *tokenizer;
+    struct prepared *kept;
+    uint64_t n_bytes; /* of UTF-8 in all files */
+
+    /* The state of the second reading. */
+    struct data_progress progress;
+    uint64_t n_read;   /* bytes */
+    struct buf tokens; /* of one piece, as uint32_t */
+    void *to;          /* has room for `room` tokens, and n_tokens are there */
+    size_t room, n_tokens;
+};
+
+/* ---- the key in the cache ---- */
+
+/* The tokens depend on the files and the tokenizer, and on no other key. */
+static int
+begin_key(struct text *t, bool is_other, struct err *err)
+{
+    const struct jcur stored = {.v = tokenizer_store(t->tokenizer)};
+
+    t->kept = stored.v ? prepared_new(MAKER, &stored, err) : NULL;
+    if (!stored.v)
+        err_nomem(err);
+    json_decref(stored.v);
+    if (!t->kept)
+        return -1;
+    prepared_add(t->kept, &is_other, sizeof is_other);
+    for (size_t i = 0; i < t->files.n; i++) {
+        const struct stat *st = &t->files.file[i].st;
+
+        prepared_add(t->kept, &st->st_ino, sizeof st->st_ino);
+        prepared_add_file(t->kept, "", (uint64_t)st->st_size, &st->st_mtim);
+    }
+    return 0;
+}
+
+/* ---- the first reading ---- */
+
+static int
+survey_piece(void *ctx, const char *text, size_t n, bool is_last, size_t *used,
+             struct err *err)
+{
+    struct text *t = ctx;
+
+    (void)is_last;
+    *used = n;
+    t->n_bytes += n;
+    return tokenizer_learns(t->tokenizer)
+               ? tokenizer_learn(t->tokenizer, text, n, err)
+               : 0;
+}
+
+static int
+survey(struct text *t, struct err *err)
+{
+    struct dataset *d = t->d;
+
+    for (size_t i = 0; i < t->files.n; i++)
+        if (text_file_read(t->files.file[i].path, survey_piece, t, err) != 0)
+            return -1;
+    if (t->n_bytes == 0)
+        return err_set(err, ERR_CONFIG, "%s: no text", d->source);
+    d->type = DATA_TOKENS;
+    d->shape = (struct shape){1, {1}};
+    d->n_classes = tokenizer_get_count(t->tokenizer);
+    if (d->n_classes > DATA_MAX_CLASSES)
+        return err_set(err, ERR_CONFIG, "the tokenizer has more than %d tokens",
+                       DATA_MAX_CLASSES);
+    d->encoding = json_pack("{s:s, s:o}", "type", "text", "tokenizer",
+                            tokenizer_store(t->tokenizer));
+    return d->encoding ? 0 : err_nomem(err);
+}
+
+/* ---- the second reading ---- */
+
+static int
+put(struct text *t, const uint32_t *token, size_t n, struct err *err)
+{
+    if (n > t->room - t->n_tokens)
+        return err_set(err, ERR_CONFIG, "more than %zu tokens: %s", t->room,
+                       t->room == DATA_MAX_SAMPLES
+                           ? "the text is too long"
+                           : "it has grown while it was read");
+    windows_put_tokens(t->d, t->to, t->n_tokens, token, n);
+    t->n_tokens += n;
+    return 0;
+}
+
+static int
+tokenize_piece(void *ctx, const char *text, size_t n, bool is_last,
+               size_t *used, struct err *err)
+{
+    struct text *t = ctx;
+
+    buf_clear(&t->tokens);
+    if (tokenizer_encode(t->tokenizer, text, n, is_last, used, &t->tokens,
+                         err) != 0)
+        return -1;
+    t->n_read += *used;
+    data_progress_show(&t->progress, (size_t)(t->n_read / MEGA));
+    return put(t, (const void *)t->tokens.data,
+               t->tokens.len / sizeof(uint32_t), err);
+}
+
+static int
+tokenize(struct text *t, struct err *err)
+{
+    uint32_t end;
+    const bool has_end = tokenizer_find_end(t->tokenizer, &end);
+    int r = 0;
+
+    t->progress =
+        data_progress_begin("MB of text", (size_t)(t->n_bytes / MEGA));
+    for (size_t i = 0; r == 0 && i < t->files.n; i++) {
+        if (i > 0 && has_end)
+            r = put(t, &end, 1, err);
+        if (r == 0)
+            r = text_file_read(t->files.file[i].path, tokenize_piece, t, err);
+    }
+    data_progress_end(&t->progress);
+    return r;
+}
+
+/* The tokens for testing, of n. */
+static size_t
+last_tenth(size_t n)
+{
+    return n - n * 9 / 10;
+}
+
+/* The number of tokens is known only at the end.  So there is room for one for
+ * each byte, and for two more for each file: its end, and a space that a
+ * tokenizer may put before it.  Behind the first GiB, which the cache allocates
+ * at once, pages that stay empty take no memory. */
+static int
+fill(struct text *t, struct err *err)
+{
+    struct dataset *d = t->d;
+    struct data_room to[2];
+    size_t n_train;
+
+    t->room = data_min(t->n_bytes + 2 * t->files.n, DATA_MAX_SAMPLES);
+    if (prepared_alloc(t->kept, d, d->is_other ? 0 : t->room,
+                       d->is_other ? t->room : last_tenth(t->room), to,
+                       err) != 0)
+        return -1;
+    t->to = to[d->is_other].x;
+    if (tokenize(t, err) != 0)
+        return -1;
+    n_train = d->is_other ? 0 : t->n_tokens - last_tenth(t->n_tokens);
+    memmove(to[1].x, (char *)t->to + n_train * data_sample_bytes(d),
+            (t->n_tokens - n_train) * data_sample_bytes(d));
+    if (prepared_trim(t->kept, d, n_train, t->n_tokens - n_train, err) != 0)
+        return -1;
+    return prepared_finish(t->kept, d, err);
+}
+
+/* ---- all ---- */
+
+static int
+read_text(struct text *t, const struct data_request *r, struct err *err)
+{
+    struct dataset *d = t->d;
+    const char *name;
+
+    if (jcur_str(r->data, "path", &name, err) != 0 ||
+        !(d->source = find(r, "path", name, err)) ||
+        !(t->tokenizer = open_tokenizer(r, err)) ||
+        text_files_list(&t->files, d->source, err) != 0 ||
+        begin_key(t, r->learned, err) != 0)
+        return -1;
+    d->is_other = r->learned;
+    if (prepared_find(t->kept, d))
+        return 0;
+    d->is_other = r->learned; /* a damaged file of the cache has cleared it */
+    return survey(t, err) == 0 ? fill(t, err) : -1;
+}
+
+static int
+text_open(struct dataset *d, const struct data_request *r, struct err *err)
+{
+    struct text t = {.d = d, .tokens = BUF_INIT(SIZE_MAX / 2)};
+    int status = read_text(&t, r, err);
+
+    buf_release(&t.tokens);
+    prepared_free(t.kept);
+    tokenizer_free(t.tokenizer);
+    text_files_release(&t.files);
+    return status;
+}
+
+const struct data_kind data_text = {"text", text_check, text_open};

@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Turns UTF-8 into tokens, which are numbered from 0, and tokens into UTF-8.
+ * Threads may share a tokenizer that no longer learns. */
+#ifndef EBSP_DATA_TEXT_TOKENIZER_H
+#define EBSP_DATA_TEXT_TOKENIZER_H
+
+#include "base/json.h"
+
+struct tokenizer;
+
+/* `name` is "characters", "bytes", or the path of a tokenizer.json.  The file
+ * must describe a byte-level BPE; a feature that would not give exactly the
+ * tokens of Hugging Face's `tokenizers` is ERR_CONFIG. */
+struct tokenizer *tokenizer_open(const char *name, struct err *err);
+/* Is this name a path? */
+bool tokenizer_is_file(const char *name);
+void tokenizer_free(struct tokenizer *t);
+
+/* "characters" has no tokens at first.  It must be shown the whole text, in
+ * pieces of whole characters, and numbers the characters in the order of
+ * Unicode.  Other tokenizers, and restored ones, learn nothing. */
+bool tokenizer_learns(const struct tokenizer *t);
+int tokenizer_learn(struct tokenizer *t, const char *text, size_t n,
+                    struct err *err);
+
+/* Everything that tokenizer_restore needs, for a model file; no path is in it.
+ * NULL: out of memory. */
+json_t *tokenizer_store(const struct tokenizer *t);
+/* The document is untrusted, and may be released afterwards. */
+struct tokenizer *tokenizer_restore(const struct jcur *stored, struct err *err);
+
+/* A tokenizer.json that gives the same tokens; NULL: out of memory. */
+json_t *tokenizer_describe(const struct tokenizer *t);
+
+/* All tokens are below this number. */
+uint32_t tokenizer_get_count(const struct tokenizer *t);
+/* The token that stands between documents, if the tokenizer has one. */
+bool tokenizer_find_end(const struct tokenizer *t, uint32_t *token);
+
+/* Appends the tokens of n bytes to `to`, each as a uint32_t.  A text may be cut
+ * into pieces anywhere, and gives the same tokens as in one piece.  *used tells
+ * how many bytes were taken: all if `is_last`.  The tokens of the others depend
+ * on what follows, so the next piece must begin with them; they are about one
+ * word.  ERR_CONFIG: the text is not UTF-8, or has a character without a token.
+ */
+int tokenizer_encode(const struct tokenizer *t, const char *text, size_t n,
+                     bool is_last, size_t *used, struct buf *to,
+                     struct err *err);
+
+/* The first bytes of a character that the next token may complete.  It is all
+ * zeros at the start of a text. */
+struct token_rest {
+    char byte[4];
+    size_t n;
+};
+/* Appends the characters that the token completes.  What cannot become UTF-8 is
+ * replaced by U+FFFD, and a token that does not exist has no text. */
+void tokenizer_decode(const struct tokenizer *t, uint32_t token,
+                      struct token_rest *rest, struct buf *to);
+/* Ends the text: an incomplete character becomes U+FFFD. */
+void tokenizer_decode_end(struct token_rest *rest, struct buf *to);
+
+#endif

@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The machines of a run: their names, how processes are started on them, and
+ * the addresses at which they reach the coordinator. */
+#ifndef EBSP_HOSTS_CLUSTER_CLUSTER_H
+#define EBSP_HOSTS_CLUSTER_CLUSTER_H
+
+#include "base/err.h"
+#include "core/job/job.h"
+#include "hosts/launch/hosts.h"
+#include "hosts/launch/launch.h"
+#include "hosts/launch/remote.h"
+#include "hosts/launch/route.h"
+#include "hosts/launch/slurm.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+
+struct buf;
+struct srun;
+struct ssh;
+
+struct cluster_options {
+    const char *hosts, *ssh, *remote_path, *listen, *remote_data_dir;
+    const char *send; /* the folder that hosts get, or NULL */
+    uint32_t fanout;
+    enum remote_tunnel tunnel;
+    bool insecure, tls_always, push_data, send_ebsp;
+    bool takes_joiners; /* as in struct hosts */
+    bool is_dry; /* nothing will be started: hosts need not be known here */
+};
+#define CLUSTER_OPTIONS_INIT                                                   \
+    {                                                                          \
+        .fanout = LAUNCH_FANOUT                                                \
+    }
+
+/* The words of --tunnel, in the order of enum remote_tunnel, and NULL. */
+extern const char *const cluster_tunnel_words[];
+
+/* Appends the options that are not part of the job: " --ssh ..." and so on. */
+void cluster_add_options(const struct cluster_options *o, struct buf *to);
+
+struct cluster {
+    const struct cluster_options *options;
+    struct hosts hosts; /* empty: any number of workers on this machine */
+    bool *is_remote; /* [hosts.n]: on another machine: connects to `remote` */
+    size_t *serving; /* hosts that have parameter servers; NULL: all */
+    size_t n_serving;
+    struct ssh *ssh;
+    struct slurm slurm;      /* the allocation whose nodes are the hosts */
+    struct srun *srun;       /* starts processes in it; NULL: no allocation */
+    struct remotes *remotes; /* tunnels, and what the hosts are sent */
+    struct launch_options launch;
+    char remote[ROUTE_CAP]; /* address of this machine to listen on for workers
+                               on other machines; "": there are none */
+    uint16_t remote_port;   /* 0: any */
+    struct err no_address;  /* with is_dry: why a run would have no `remote` */
+    struct err no_gpus;     /* why the GPUs of the allocation are not known */
+};
+
+/* Reads the job's hosts; sets the number of workers to the hosts' slots unless
+ * the job sets it; checks that there are enough slots; finds the address of
+ * this machine that the hosts connect to.  Resolves names, which may take a
+ * while. */
+int cluster_init(struct cluster *c, const struct cluster_options *o,
+                 struct job *j, struct err *err);
+void cluster_release(struct cluster *c);
+
+/* ---- Slurm (allocation.c) ------------------------------------------------ */
+
+/* Takes the nodes, tasks and processors of the allocation when the job says
+ * "slurm", or when it names no hosts and there is an allocation; else leaves
+ * c->srun NULL.  Sets the job's workers and threads to match, unless the user
+ * has set them on the command line. */
+int cluster_take_allocation(struct cluster *c, struct job *j, struct err *err);
+/* "srun ebsp ..." starts the command once for each task, but only the first one
+ * may take the allocation.  In the other tasks this prints a note and returns
+ * true; the command then ends with success. */
+bool cluster_is_spare_task(const struct job *j, const char *command, FILE *to);
+/* The address of this machine that a node connects to; "": the node is this
+ * machine. */
+int cluster_find_source(const char *node, char source[ROUTE_CAP],
+                        struct err *err);
+/* Prints a line about the allocation after `before`; nothing without one. */
+void cluster_print_allocation(FILE *to, const char *before,
+                              const struct cluster *c, const struct job *j);
+
+/* ---- addresses and tunnels (addresses.c) --------------------------------- */
+
+/* Sets is_remote and `remote`, and gives a tunnel to the hosts for which this
+ * machine has no address. */
+int cluster_find_addresses(struct cluster *c, struct err *err);
+/* Checks a host that is not among the hosts of the run.  If its workers would
+ * need an address on which the run does not listen, it gets a tunnel, or else
+ * that is an error. */
+int cluster_find(const struct cluster *c, const char *host, bool *is_remote,
+                 struct err *err);
+
+/* Names what makes the workers of a job connect to each other, for a message;
+ * NULL: they do not. */
+const char *cluster_name_links(const struct job *j, bool has_peers);
+#define CLUSTER_SERVERS "parameter servers" /* the name for their links */
+bool cluster_has_several_hosts(const struct cluster *c, const struct job *j);
+
+/* ---- what hosts are sent (supplies.c) ------------------------------------ */
+
+/* Lists the files of --send and --send-ebsp, and checks their limits. */
+int cluster_list_supplies(struct cluster *c, const struct job *j,
+                          struct err *err);
+/* Returns the path of `inner` relative to the folder `outer`, "" for that
+ * folder itself; free it with mem_free.  NULL: it does not lie inside. */
+char *cluster_find_inside(const char *outer, const char *inner);
+/* Replaces *env, a program's environment (job/program_env.h) or NULL, by that
+ * for a host, with its own folder and interpreter.  The cluster owns it. */
+int cluster_adapt_program(const struct cluster *c, const struct job *j,
+                          const char *host, char **env, struct err *err);
+
+/* ---- more ---------------------------------------------------------------- */
+
+/* Tests whether this machine can listen for workers on other machines;
+ * ERR_SYS. */
+int cluster_try_listen(const struct cluster *c, struct err *err);
+
+/* Raises the limit of open files for n processes, on any machine, and if
+ * possible for `most`; ERR_SYS, with the number, when that fails. */
+int cluster_make_room(uint32_t n, uint32_t most, struct err *err);
+
+#endif

@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the hosts of a run are sent, and where a program runs on each. */
+#include "hosts/cluster/cluster.h"
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/fs.h"
+#include "base/mem.h"
+#include "base/str.h"
+#include "core/job/program_env.h"
+#include "hosts/launch/send/manifest.h"
+#include "hosts/launch/send/send.h"
+#include "net/wire/frame.h"
+
+#include <ctype.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define SENT_CACHE "~/.cache/ebsp/sent"
+
+static bool
+resolve(const char *path, char to[PATH_MAX])
+{
+    char *expanded = fs_home(path);
+    bool is_found = expanded && realpath(expanded, to);
+
+    mem_free(expanded);
+    return is_found;
+}
+
+char *
+cluster_find_inside(const char *outer, const char *inner)
+{
+    char top[PATH_MAX], path[PATH_MAX];
+    size_t n;
+
+    if (!resolve(outer, top) || !resolve(inner, path))
+        return NULL;
+    n = strlen(top);
+    if (strncmp(top, path, n) != 0 || (path[n] && path[n] != '/'))
+        return NULL;
+    return mem_strdup(path + n + (path[n] == '/'));
+}
+
+/* Each folder of each machine has its own place on a host, and finds it again
+ * in the next run. */
+static char *
+choose_place(const char *folder)
+{
+    char origin[HOST_MAX_NAME + 1 + PATH_MAX] = "", base[40];
+    size_t n;
+
+    (void)gethostname(origin, HOST_MAX_NAME);
+    n = strlen(origin);
+    (void)str_printf(origin + n, sizeof origin - n, "%s", folder);
+    (void)str_printf(base, sizeof base, "%s", strrchr(folder, '/') + 1);
+    for (char *p = base; *p; p++)
+        if (!isascii((unsigned char)*p) || !isalnum((unsigned char)*p))
+            *p = '-';
+    return mem_printf(SENT_CACHE "/%s-%08x", base,
+                      (unsigned)wire_hash(origin, strlen(origin)));
+}
+
+static int
+list_folder(struct cluster *c, const struct job *j, struct err *err)
+{
+    struct remotes *all = c->remotes;
+    char folder[PATH_MAX], *inside;
+
+    if (!job_is_program(j))
+        return err_set(err, ERR_USAGE, "only a program needs a folder");
+    if (!resolve(c->options->send, folder))
+        return err_set(err, ERR_CONFIG, "no such folder");
+    all->manifest.max = SEND_MAX_MANIFEST;
+    if (send_list(folder, &all->manifest, err) != 0)
+        return -1;
+    inside = cluster_find_inside(folder, j->program.dir);
+    if (!inside)
+        return err_set(
+            err, ERR_CONFIG,
+            "the program's folder %s does not lie in it; see --chdir",
+            j->program.dir);
+    mem_free(inside);
+    all->folder = mem_strdup(folder);
+    all->there = choose_place(folder);
+    return all->folder && all->there ? 0 : err_nomem(err);
+}
+
+static int
+name_bundle(struct remotes *all, struct err *err)
+{
+    struct bundle b;
+    int r = bundle_init(&b, err);
+
+    memcpy(all->bundle, b.name, sizeof all->bundle);
+    bundle_release(&b);
+    return r;
+}
+
+int
+cluster_list_supplies(struct cluster *c, const struct job *j, struct err *err)
+{
+    const struct cluster_options *o = c->options;
+
+    if (o->send && list_folder(c, j, err) != 0)
+        return err_wrap(err, "--send %s", o->send);
+    if (o->send_ebsp && name_bundle(c->remotes, err) != 0)
+        return err_wrap(err, "--send-ebsp");
+    for (size_t i = 0; i < c->hosts.n; i++) {
+        const struct host *host = &c->hosts.v[i];
+        struct remote *r;
+
+        if (!host->dir)
+            continue;
+        r = remotes_get(c->remotes, host->name);
+        if (!r)
+            return err_nomem(err);
+        r->dir = host->dir;
+    }
+    return 0;
+}
+
+/* Sets *dir to the program's folder on a host; NULL: that of the job. */
+static int
+find_folder(const struct remotes *all, const struct remote *r,
+            const struct job *j, char **dir, struct err *err)
+{
+    const char *top = r->dir ? r->dir : all->there;
+    char *inside =
+        all->folder ? cluster_find_inside(all->folder, j->program.dir) : NULL;
+
+    *dir = NULL;
+    if (top)
+        *dir = inside && *inside ? mem_printf("%s/%s", top, inside)
+                                 : mem_strdup(top);
+    mem_free(inside);
+    return top && !*dir ? err_nomem(err) : 0;
+}
+
+int
+cluster_adapt_program(const struct cluster *c, const struct job *j,
+                      const char *host, char **env, struct err *err)
+{
+    const json_t *at = json_object_get(c->hosts.index, host);
+    const char *python = at ? c->hosts.v[json_integer_value(at)].python : NULL;
+    struct remote *r;
+    char *dir;
+
+    if (!*env || host_is_local(host))
+        return 0;
+    r = remotes_get(c->remotes, host);
+    if (!r)
+        return err_nomem(err);
+    if (!r->program_env && find_folder(c->remotes, r, j, &dir, err) == 0) {
+        r->program_env = program_env_adapt(*env, dir, python, err);
+        mem_free(dir);
+    }
+    *env = r->program_env;
+    return *env ? 0 : -1;
+}

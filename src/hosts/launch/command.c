@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The commands by which a launcher starts processes. */
+#include "hosts/launch/process.h"
+
+#include "base/mem.h"
+#include "base/str.h"
+#include "hosts/launch/srun.h"
+#include "hosts/launch/ssh.h"
+
+static const char *const worker[] = {"worker", "--join-from-stdin", NULL};
+
+/* The child copies its arguments, so the texts need not outlive its start. */
+struct texts {
+    char port[8];
+    char bundled[sizeof "~/" BUNDLE_CACHE "//ebsp" + BUNDLE_CAP_NAME];
+    const char *parent[4];
+};
+
+static struct ssh_session
+describe_session(const struct process *p, struct texts *t)
+{
+    static const char *const none[] = {NULL};
+    static const char *const receiver[] = {"worker", "--receive", NULL};
+    static const char *const far_end[] = {"worker", "--tunnel", NULL};
+    const struct launcher *l = p->launcher;
+    const struct remotes *all = l->options.remotes;
+    const char *ebsp = ssh_get_remote_path(l->options.ssh);
+
+    if (p->remote->has_bundle) {
+        (void)str_printf(t->bundled, sizeof t->bundled,
+                         "~/" BUNDLE_CACHE "/%s/ebsp", all->bundle);
+        ebsp = t->bundled;
+    }
+    if (p->step == REMOTE_INSTALL) {
+        t->parent[0] = "--install";
+        t->parent[1] = all->bundle;
+        t->parent[2] = ebsp;
+        return (struct ssh_session){t->parent, "sh", none, true};
+    }
+    if (p->step == REMOTE_SEND) {
+        t->parent[0] = "--send";
+        t->parent[1] = all->folder;
+        t->parent[2] = p->remote->dir ? p->remote->dir : all->there;
+        return (struct ssh_session){t->parent, ebsp, receiver, true};
+    }
+    if (!p->remote->is_tunneled)
+        return (struct ssh_session){NULL, ebsp, worker, false};
+    (void)str_printf(t->port, sizeof t->port, "%u", l->tunnel_port);
+    t->parent[0] = "--tunnel-to";
+    t->parent[1] = t->port;
+    return (struct ssh_session){t->parent, ebsp, far_end, false};
+}
+
+static const char **
+make_remote_argv(const struct process *p, struct texts *t, struct err *err)
+{
+    static const char *const step[] = {"worker", "--join-from-stdin",
+                                       "--pass-signals-on", NULL};
+    const struct launch_options *o = &p->launcher->options;
+    struct ssh_session session;
+
+    if (is_step(p))
+        return srun_argv(o->srun, p->host, step, err);
+    if (!p->remote)
+        return ssh_argv(o->ssh, p->host, p->ssh_path->jumps, worker, err);
+    session = describe_session(p, t);
+    return ssh_session_argv(o->ssh, p->host, p->ssh_path->jumps, &session, err);
+}
+
+struct child *
+process_start_child(struct process *p, const struct child_handlers *h,
+                    struct err *err)
+{
+    static const char *const here[] = {"/proc/self/exe", "worker",
+                                       "--join-from-stdin", NULL};
+    struct texts texts = {0};
+    const char **there = NULL;
+    struct child *child;
+
+    if (is_remote(p) && !(there = make_remote_argv(p, &texts, err)))
+        return NULL;
+    child = child_new_with(p->launcher->loop, there ? there : here, p->shared,
+                           p->join.shared ? JOIN_FDS : 0, h, p, err);
+    mem_free(there);
+    return child;
+}

@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tells the user how a process of a launcher has ended. */
+#include "hosts/launch/process.h"
+
+#include "base/buf.h"
+#include "hosts/launch/srun.h"
+#include "hosts/launch/ssh.h"
+#include "hosts/launch/tunnel.h"
+
+#define SHOWN_LINES 4
+
+/* Returns the local program that runs a remote process. */
+static const char *
+get_carrier(const struct process *p)
+{
+    return is_step(p) ? "srun" : "ssh";
+}
+
+/* A worker ends with a code of enum err_code.  Any other status does not come
+ * from ebsp and counts as a lost worker. */
+static enum err_code
+code_of(int64_t status, int signal)
+{
+    if (signal != 0 || status == 0)
+        return ERR_WORKERS;
+    if ((status >= ERR_FAIL && status <= ERR_TARGET) || status == ERR_BUG)
+        return (enum err_code)status;
+    return ERR_WORKERS;
+}
+
+/* Appends the last lines of output, without the greeting. */
+static void
+add_last_lines(struct buf *to, const struct child *c)
+{
+    char version[JOIN_VERSION_CAP];
+    const char *shown[CHILD_LAST_LINES], *line;
+    uint32_t protocol;
+    int n = 0;
+
+    for (int i = 0; (line = child_get_last_line(c, i)); i++)
+        if (!join_is_greeting(line, &protocol, version) &&
+            strncmp(line, JOIN_ANSWER, strlen(JOIN_ANSWER)) != 0 &&
+            strncmp(line, TUNNEL_READY, strlen(TUNNEL_READY)) != 0 &&
+            strncmp(line, JOIN_GPU, strlen(JOIN_GPU)) != 0)
+            shown[n++] = line;
+    for (int i = n > SHOWN_LINES ? n - SHOWN_LINES : 0; i < n; i++)
+        buf_addf(to, "\n  | %.100s", shown[i]);
+}
+
+static enum err_code
+explain(const struct process *p, int status, struct buf *to)
+{
+    const struct launch_options *o = &p->launcher->options;
+    bool greeted = p->state == JOINED;
+
+    if (p->state == SUPPLYING) {
+        buf_adds(to, p->step == REMOTE_INSTALL
+                         ? "--send-ebsp has failed; install ebsp there by hand "
+                           "if this one cannot run there"
+                         : "--send has failed");
+        return status == ERR_CONFIG ? ERR_CONFIG : ERR_SYS;
+    }
+    return is_step(p)
+               ? srun_explain(o->srun, status, greeted, p->child, to)
+               : ssh_explain(o->ssh, p->host, status, greeted, p->child, to);
+}
+
+enum err_code
+process_explain_end(const struct process *p, int64_t status, int signal,
+                    struct buf *how)
+{
+    enum err_code code = code_of(status, signal), explained = ERR_OK;
+
+    if (is_remote(p) && p->refused.code != ERR_PROTO)
+        buf_addf(how, "%s: ", p->host);
+    if (p->refused.code == ERR_OK && is_remote(p) && signal == 0)
+        explained = explain(p, (int)status, how);
+    if (p->refused.code != ERR_OK) {
+        code = p->refused.code;
+        buf_adds(how, p->refused.text);
+    } else if (explained != ERR_OK) {
+        code = explained;
+    } else if (signal != 0) {
+        buf_addf(how, "%s%skilled by signal %d (%s)",
+                 is_remote(p) ? get_carrier(p) : "",
+                 is_remote(p) ? " was " : "", signal, strsignal(signal));
+    } else {
+        buf_addf(how, "ended with exit status %d", (int)status);
+    }
+    add_last_lines(how, p->child);
+    return code;
+}

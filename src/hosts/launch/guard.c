@@ -1,0 +1,220 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "hosts/launch/guard.h"
+
+#include "base/clock.h"
+#include "base/err.h"
+#include "hosts/launch/proc.h"
+#include "hosts/launch/slurm.h"
+#include "net/wire/join.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define TITLE      "ebsp-guard"
+#define LOOK_MS    10  /* between two looks at processes that are to end */
+#define CANNOT_RUN 127 /* exit status, as of a shell */
+/* Within this time Slurm has signalled all processes of a step. */
+#define SPREAD_NS (NS_PER_S / 4)
+
+/* Collects children that have ended; *status gets that of `program`.  False:
+ * no child is left. */
+static bool
+reap(pid_t program, int *status)
+{
+    pid_t pid;
+    int how;
+
+    while ((pid = waitpid(-1, &how, WNOHANG)) > 0)
+        if (pid == program)
+            *status = how;
+    return pid == 0;
+}
+
+static void
+end_descendants(pid_t program, int *status)
+{
+    int64_t last_ns = clock_now_ns() + JOIN_GRACE_S * NS_PER_S;
+
+    if (!reap(program, status))
+        return;
+    proc_signal_descendants(SIGTERM);
+    proc_signal_descendants(SIGCONT);
+    while (reap(program, status)) {
+        (void)poll(NULL, 0, LOOK_MS);
+        if (clock_now_ns() > last_ns)
+            proc_signal_descendants(SIGKILL);
+    }
+}
+
+/* ---- the guard process --------------------------------------------------- */
+
+/* Overwrites its parent's command line, so that a pkill -f for the parent
+ * spares the guard. */
+static void
+set_title(void)
+{
+    char line[256];
+    int fd = open("/proc/self/cmdline", O_RDONLY | O_CLOEXEC);
+    ssize_t n;
+
+    (void)prctl(PR_SET_NAME, TITLE);
+    if (fd < 0)
+        return;
+    n = read(fd, line, sizeof line - 1);
+    close(fd);
+    if (n < (ssize_t)sizeof TITLE)
+        return;
+    line[n] = '\0';
+    if (strcmp(line, program_invocation_name) != 0) /* started by a loader */
+        return;
+    memset(program_invocation_name, 0, (size_t)n);
+    memcpy(program_invocation_name, TITLE, sizeof TITLE);
+}
+
+static _Noreturn void
+become_program(const char *const *argv)
+{
+    sigset_t none;
+
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+    for (int i = 1; i < NSIG; i++)
+        (void)signal(i, SIG_DFL);
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+    execvp(argv[0], (char **)(uintptr_t)argv);
+    fprintf(stderr, "%s: %s\n", argv[0], strerror(errno));
+    _exit(CANNOT_RUN);
+}
+
+/* What the guard waits for. */
+struct watch {
+    struct pollfd p[2]; /* the parent's socket, and the guard's signals */
+    bool is_signalled;  /* with one of the signals by which Slurm ends a run */
+};
+
+static bool
+is_parent_done(const struct watch *w)
+{
+    return w->p[0].revents != 0;
+}
+
+/* Waits for the parent or for a signal; -1 is no limit. */
+static void
+wait_once(struct watch *w, int ms)
+{
+    struct signalfd_siginfo info;
+
+    (void)poll(w->p, 2, ms);
+    while (read(w->p[1].fd, &info, sizeof info) == sizeof info)
+        w->is_signalled |=
+            info.ssi_signo == SIGTERM || info.ssi_signo == SIGINT ||
+            info.ssi_signo == SIGUSR1 || info.ssi_signo == SIGUSR2;
+}
+
+/* Slurm signals all processes of a step, in any order, so the program may end
+ * before the coordinator has heard of the signal.  That is no lost worker: the
+ * guard keeps the end to itself until the coordinator has stopped the parent.
+ */
+static void
+wait_for_stop(struct watch *w, int status)
+{
+    int64_t begin_ns = clock_now_ns();
+
+    while (!is_parent_done(w)) {
+        int64_t limit_ns = status != 0 ? SPREAD_NS : 0;
+
+        if (w->is_signalled)
+            limit_ns = JOIN_GRACE_S * NS_PER_S;
+        if (clock_now_ns() - begin_ns >= limit_ns)
+            return;
+        wait_once(w, LOOK_MS);
+    }
+}
+
+/* fd: to the parent, and the highest descriptor that the parent has opened. */
+static _Noreturn void
+become_guard(int fd, const char *const *argv)
+{
+    struct watch w = {.p = {{.fd = fd, .events = POLLIN}, {.events = POLLIN}}};
+    int status = -1;
+    pid_t program;
+    sigset_t all;
+
+    sigfillset(&all);
+    sigprocmask(SIG_SETMASK, &all, NULL);
+    (void)setsid();
+    (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
+    set_title();
+    for (int i = 0; i < fd; i++)
+        if (i != STDOUT_FILENO && i != STDERR_FILENO)
+            close(i);
+    (void)!open("/dev/null", O_RDONLY);
+    w.p[1].fd = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
+    program = w.p[1].fd < 0 ? -1 : fork();
+    if (program == 0)
+        become_program(argv);
+    if (program < 0) {
+        fprintf(stderr, "%s: %s\n", argv[0], strerror(errno));
+        _exit(CANNOT_RUN);
+    }
+    while (reap(program, &status) && status < 0 && !is_parent_done(&w))
+        wait_once(&w, -1);
+    if (slurm_is_here(getenv))
+        wait_for_stop(&w, status);
+    end_descendants(program, &status);
+    (void)send(fd, &status, sizeof status, MSG_NOSIGNAL);
+    _exit(0);
+}
+
+/* ---- its parent ---------------------------------------------------------- */
+
+int
+guard_start(struct guard *g, const char *const *argv, struct err *err)
+{
+    int fd[2];
+    pid_t pid;
+
+    /* If the guard is killed, this process does its work. */
+    (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
+    (void)signal(SIGCHLD, SIG_DFL);
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fd) != 0)
+        return err_errno(err, "start \"%s\"", argv[0]);
+    pid = fork();
+    if (pid == 0)
+        become_guard(fd[1], argv);
+    if (pid < 0) {
+        err_errno(err, "start \"%s\"", argv[0]);
+        close(fd[0]);
+    } else {
+        *g = (struct guard){pid, fd[0]};
+    }
+    close(fd[1]);
+    return pid < 0 ? -1 : 0;
+}
+
+int
+guard_end(struct guard *g)
+{
+    int status = 0; /* the guard's own, unless it tells the program's */
+
+    if (g->pid == 0)
+        return 0;
+    (void)shutdown(g->fd, SHUT_WR);
+    while (waitpid(g->pid, &status, 0) < 0 && errno == EINTR)
+        continue;
+    (void)recv(g->fd, &status, sizeof status, MSG_DONTWAIT);
+    end_descendants(0, &status);
+    close(g->fd);
+    g->pid = 0;
+    return status;
+}

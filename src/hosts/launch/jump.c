@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "hosts/launch/jump.h"
+
+#include "base/err.h"
+#include "base/mem.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* The command of --ssh, for the second ssh. */
+#define VARIABLE "EBSP_JUMP_SSH"
+
+/* Less than the limit of the first ssh (ssh.c), so that the second one can
+ * report which host does not answer. */
+static char batch[] = "-oBatchMode=yes",
+            limit[] = "-oConnectTimeout=8", *const options[] = {batch, limit};
+
+int
+jump_exec_first(char **argv, struct err *err)
+{
+    const char *program = argv[0];
+    char self[32]; /* no characters that a shell would interpret */
+
+    snprintf(self, sizeof self, "/proc/%d/exe", (int)getppid());
+    if (setenv(VARIABLE, program, 1) != 0)
+        return err_errno(err, "environment");
+    argv[0] = self;
+    execvp(program, argv);
+    return err_errno(err, "start \"%s\"", program);
+}
+
+bool
+jump_is_second(int argc, char **argv)
+{
+    return argc > 1 && argv[1][0] == '-' && getenv(VARIABLE);
+}
+
+int
+jump_exec_second(int argc, char **argv, struct err *err)
+{
+    size_t n = 0, n_args = (size_t)argc;
+    char **all = mem_alloc(n_args + ARRAY_LEN(options) + 1, sizeof *all);
+    const char *program = getenv(VARIABLE);
+
+    if (!all)
+        return err_nomem(err);
+    all[n++] = argv[0]; /* for one more jump host */
+    for (size_t i = 0; i < ARRAY_LEN(options); i++)
+        all[n++] = options[i];
+    for (size_t i = 1; i < n_args; i++)
+        all[n++] = argv[i];
+    /* NOLINTNEXTLINE(*NonNull*): jump_is_second has seen the variable. */
+    execvp(program, all);
+    mem_free(all);
+    return err_errno(err, "start \"%s\"", program);
+}

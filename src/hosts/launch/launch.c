@@ -1,0 +1,714 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "hosts/launch/launch.h"
+
+#include "base/buf.h"
+#include "base/clock.h"
+#include "base/mem.h"
+#include "base/str.h"
+#include "hosts/launch/process.h"
+#include "hosts/launch/srun.h"
+#include "hosts/launch/ssh.h"
+#include "hosts/launch/tunnel.h"
+#include "net/wire/frame.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+/* After a refusal by an sshd the next tries follow after 0.5, 1, 2, 4, 4 ...
+ * seconds. */
+#define MAX_REFUSALS  7
+#define FIRST_WAIT_MS 500
+#define LAST_WAIT_MS  4000
+/* Time for the network and for login scripts; ssh gives up earlier on a host
+ * that does not answer.  Only a slow machine needs the local limit. */
+#define REMOTE_LIMIT_MS 20000
+#define LOCAL_LIMIT_MS  60000
+#define SRUN_LIMIT_MS   60000 /* Slurm may have to wake up the node */
+#define MAX_NOISE       1000  /* lines before the greeting */
+
+struct launcher *
+launcher_new(uv_loop_t *loop, const struct launch_options *options,
+             const struct launch_handlers *h, void *ctx, struct err *err)
+{
+    struct launcher *l = mem_alloc(1, sizeof *l);
+
+    if (!l) {
+        err_nomem(err);
+        return NULL;
+    }
+    l->loop = loop;
+    l->options = *options;
+    l->h = *h;
+    l->ctx = ctx;
+    machine_name_network(l->network);
+    memcpy(l->loopback, TUNNEL_ADDRESS, sizeof TUNNEL_ADDRESS);
+    return l;
+}
+
+void
+launcher_set_tunnel_end(struct launcher *l, uint16_t port, bool tls)
+{
+    l->tunnel_port = port;
+    l->tunnel_tls = tls;
+}
+
+static bool
+runs_program(const struct process *p)
+{
+    return p->state == JOINED && p->join.task == JOIN_TRAIN &&
+           p->join.program_env;
+}
+
+/* srun has a process beside it that ends the step when srun is killed, so only
+ * srun itself is killed. */
+static void
+kill_child(struct process *p, int signal)
+{
+    if (is_step(p))
+        (void)child_kill_alone(p->child, signal);
+    else
+        (void)child_kill(p->child, signal);
+}
+
+/* ---- the list ------------------------------------------------------------ */
+
+static void
+list_add(struct launcher *l, struct process *p)
+{
+    p->prev = l->last;
+    *(l->last ? &l->last->next : &l->first) = p;
+    l->last = p;
+    l->n++;
+}
+
+static void
+list_remove(struct launcher *l, struct process *p)
+{
+    *(p->prev ? &p->prev->next : &l->first) = p->next;
+    *(p->next ? &p->next->prev : &l->last) = p->prev;
+    l->n--;
+}
+
+static bool
+must_wait(const struct process *p)
+{
+    return (p->ssh_path && gateway_is_busy(p->ssh_path->gateway)) ||
+           (p->remote && p->remote->is_busy);
+}
+
+static bool
+can_begin(const struct process *p)
+{
+    return p->state == QUEUED && !p->wait && (p->cancelled || !must_wait(p));
+}
+
+/* Returns the next process to start. */
+static struct process *
+next_queued(const struct launcher *l)
+{
+    for (struct process *p = l->first; p; p = p->next)
+        if (can_begin(p))
+            return p;
+    return NULL;
+}
+
+/* Every change of a state goes through here, to keep the counters right. */
+static void
+set_state(struct process *p, enum state to)
+{
+    struct launcher *l = p->launcher;
+
+    l->n_starting -= p->state == ASKING || p->state == STARTING;
+    l->n_starting += to == ASKING || to == STARTING;
+    if (p->ssh_path) {
+        p->ssh_path->gateway->n_starting -= p->state == STARTING;
+        p->ssh_path->gateway->n_starting += to == STARTING;
+    }
+    p->state = to;
+}
+
+/* ---- the end ------------------------------------------------------------- */
+
+static void
+close_shared(struct process *p)
+{
+    for (int i = 0; i < JOIN_FDS; i++) {
+        if (p->shared[i] >= 0)
+            close(p->shared[i]);
+        p->shared[i] = -1;
+    }
+}
+
+static void start_queued(struct launcher *l);
+
+/* Reports the end of a process and frees it. */
+static void
+report(struct process *p, enum err_code code, const char *how)
+{
+    struct launcher *l = p->launcher;
+
+    list_remove(l, p);
+    set_state(p, QUEUED);
+    l->h.on_exit(l->ctx, p->join.rank, p->join.life, code, how);
+    close_shared(p);
+    explicit_bzero(&p->join, sizeof p->join);
+    mem_free(p);
+    start_queued(l);
+}
+
+/* ---- retries ------------------------------------------------------------- */
+
+static void
+free_timer(uv_handle_t *timer)
+{
+    mem_free(timer);
+}
+
+static void
+on_waited(uv_timer_t *timer)
+{
+    struct process *p = timer->data;
+
+    p->wait = NULL;
+    uv_close((uv_handle_t *)timer, free_timer);
+    start_queued(p->launcher);
+}
+
+/* Queues the process again after a delay.  False: out of memory. */
+static bool
+retry_later(struct process *p)
+{
+    int64_t ms = FIRST_WAIT_MS;
+    char line[80];
+
+    p->wait = mem_alloc(1, sizeof *p->wait);
+    if (!p->wait)
+        return false;
+    for (int i = 0; i < p->n_refusals && ms < LAST_WAIT_MS; i++)
+        ms *= 2;
+    p->n_refusals++;
+    set_state(p, QUEUED);
+    p->child = NULL; /* frees itself afterwards */
+    uv_timer_init(p->launcher->loop, p->wait);
+    p->wait->data = p;
+    loop_start_timer(p->wait, on_waited, ms);
+    (void)str_printf(line, sizeof line,
+                     "sshd refuses the connection, next try in %.1f s",
+                     (double)ms / 1e3);
+    p->launcher->h.on_line(p->launcher->ctx, p->join.rank, line);
+    return true;
+}
+
+/* Too many logins at the same time, by this launcher or others: limits the
+ * gateway to fewer than are starting. */
+static bool
+was_refused(struct process *p, int64_t status, int signal)
+{
+    struct gateway *g = p->ssh_path ? p->ssh_path->gateway : NULL;
+
+    if (p->state != STARTING || !is_remote(p) || is_step(p) || signal != 0 ||
+        p->refused.code != ERR_OK || !ssh_was_refused(p->child, (int)status))
+        return false;
+    /* NOLINTNEXTLINE(*NullDereference): ssh starts only with a path. */
+    if (g->limit >= g->n_starting)
+        g->limit = g->n_starting > 1 ? g->n_starting - 1 : 1;
+    return p->n_refusals < MAX_REFUSALS;
+}
+
+/* Returns whether the session has ended as planned, and another one follows. */
+static bool
+take_result(struct process *p, int status)
+{
+    struct remotes *all = p->launcher->options.remotes;
+
+    if (p->state == SUPPLYING)
+        return remotes_finish_step(all, p->remote, status);
+    if (p->state != JOINED || !p->join.knock || status != JOIN_UNREACHED)
+        return false;
+    if (all->links_for) {
+        remotes_refuse_tunnel(all, "it", &p->refused);
+        return false;
+    }
+    p->remote->is_tunneled = true;
+    remotes_note_tunnel(all, p->host);
+    return true;
+}
+
+static void
+on_exit_of(void *ctx, int64_t status, int signal)
+{
+    struct process *p = ctx;
+    struct buf how = BUF_INIT(4096);
+    enum err_code code;
+
+    if (p->step != REMOTE_WORK)
+        p->remote->is_busy = false;
+    if (signal == 0 && take_result(p, (int)status)) {
+        set_state(p, QUEUED);
+        p->child = NULL; /* frees itself afterwards */
+        start_queued(p->launcher);
+        return;
+    }
+    if (was_refused(p, status, signal) && retry_later(p)) {
+        start_queued(p->launcher);
+        return;
+    }
+    code = process_explain_end(p, status, signal, &how);
+    p->child = NULL; /* frees itself afterwards */
+    report(p, code, how.data ? how.data : "ended");
+    buf_release(&how);
+}
+
+static void
+refuse(struct process *p, const struct err *why)
+{
+    if (p->refused.code == ERR_OK)
+        p->refused = *why;
+    kill_child(p, SIGKILL);
+}
+
+/* ---- start --------------------------------------------------------------- */
+
+/* Points the join at the tunnel, or asks for a knock where one may follow. */
+static void
+direct_join(struct process *p)
+{
+    struct launcher *l = p->launcher;
+
+    p->join.knock = NULL;
+    if (p->tunnel_port != 0) {
+        p->join.host = l->loopback;
+        p->join.port = p->tunnel_port;
+        p->join.tls = l->tunnel_tls;
+    } else if (p->remote && l->options.remotes->tunnel == TUNNEL_AUTO &&
+               p->join.port != 0) {
+        p->join.knock = l->network;
+    }
+}
+
+static int
+send_join(struct process *p, struct err *err)
+{
+    struct buf input = BUF_INIT(JOIN_MAX_BYTES + 64);
+    int r = join_encode(&p->join, &input, err);
+
+    if (r == 0)
+        r = child_write(p->child, input.data, input.len, err);
+    if (input.data)
+        explicit_bzero(input.data, input.len); /* the key is in it */
+    buf_release(&input);
+    if (!p->join.knock)
+        explicit_bzero(p->join.key, sizeof p->join.key);
+    return r;
+}
+
+static int
+send_input(struct process *p, struct err *err)
+{
+    const struct remotes *all = p->launcher->options.remotes;
+
+    if (p->step == REMOTE_INSTALL)
+        return 0;
+    if (p->step == REMOTE_SEND)
+        return child_write(p->child, all->manifest.data, all->manifest.len,
+                           err);
+    direct_join(p);
+    return send_join(p, err);
+}
+
+static void
+on_greeting(struct process *p, uint32_t protocol, const char *version)
+{
+    struct launcher *l = p->launcher;
+    struct err why = ERR_INIT;
+
+    child_set_alarm(p->child, 0);
+    if (protocol != WIRE_VERSION) {
+        err_set(&why, ERR_PROTO,
+                "%s runs ebsp %s (protocol %u), this is %s (protocol %d): "
+                "install the same version there, or name it by --remote-path; "
+                "--send-ebsp copies this one there",
+                p->host, version, protocol, join_version(), WIRE_VERSION);
+        refuse(p, &why);
+        return;
+    }
+    set_state(p, p->step == REMOTE_WORK ? JOINED : SUPPLYING);
+    if (runs_program(p)) /* its guard holds the pipes until all have ended */
+        child_linger(p->child, (uint64_t)JOIN_GRACE_S * 1000);
+    if (send_input(p, &why) != 0)
+        refuse(p, &why);
+    start_queued(l);
+}
+
+/* Returns whether this line reports a signal. */
+static bool
+take_signal(const struct process *p, const char *line)
+{
+    const struct launcher *l = p->launcher;
+    size_t n = strlen(JOIN_SIGNAL);
+    uint64_t signum;
+
+    if (!is_step(p) || strncmp(line, JOIN_SIGNAL, n) != 0 ||
+        !str_u64(line + n, &signum) || signum < 1 || signum >= NSIG)
+        return false;
+    if (l->h.on_signal)
+        l->h.on_signal(l->ctx, p->join.rank, (int)signum);
+    return true;
+}
+
+static void
+take_gpu(const struct process *p, const char *line)
+{
+    const struct launcher *l = p->launcher;
+    unsigned long n;
+    char *name;
+
+    if (!l->h.on_gpu || strncmp(line, JOIN_GPU, strlen(JOIN_GPU)) != 0)
+        return;
+    n = strtoul(line + strlen(JOIN_GPU), &name, 10);
+    if (n > 0 && *name == ' ')
+        l->h.on_gpu(l->ctx, p->join.rank, n, name + 1);
+}
+
+/* Returns whether the line is a word of the far end or of a sender. */
+static bool
+take_own_line(struct process *p, enum child_stream from, const char *line)
+{
+    uint64_t port;
+
+    if (p->state == STARTING && p->remote && p->remote->is_tunneled &&
+        from == CHILD_OUT &&
+        strncmp(line, TUNNEL_READY, strlen(TUNNEL_READY)) == 0 &&
+        str_u64(line + strlen(TUNNEL_READY), &port) && port <= UINT16_MAX) {
+        p->tunnel_port = (uint16_t)port;
+        return true;
+    }
+    if (p->step == REMOTE_WORK ||
+        strncmp(line, JOIN_NOTE, strlen(JOIN_NOTE)) != 0)
+        return false;
+    remotes_note(p->launcher->options.remotes, "%s: %s", p->host,
+                 line + strlen(JOIN_NOTE));
+    return true;
+}
+
+static void
+on_line(void *ctx, enum child_stream from, const char *line)
+{
+    struct process *p = ctx;
+    char version[JOIN_VERSION_CAP];
+    struct err why = ERR_INIT;
+    uint32_t protocol;
+
+    if (take_own_line(p, from, line))
+        return;
+    if (p->state == STARTING && from == CHILD_OUT &&
+        p->refused.code == ERR_OK) {
+        if (join_is_greeting(line, &protocol, version)) {
+            on_greeting(p, protocol, version);
+            return;
+        }
+        if (++p->n_lines > MAX_NOISE) {
+            err_set(&why, ERR_PROTO,
+                    "%s: more than %d lines and no greeting of ebsp among "
+                    "them; is it a login script that prints them?",
+                    p->host, MAX_NOISE);
+            refuse(p, &why);
+        }
+    }
+    if (from == CHILD_OUT && runs_program(p))
+        take_gpu(p, line);
+    if (*line && (from != CHILD_OUT || !take_signal(p, line)) &&
+        !runs_program(p))
+        p->launcher->h.on_line(p->launcher->ctx, p->join.rank, line);
+}
+
+static void
+on_bytes(void *ctx, enum child_stream from, const char *bytes, size_t n)
+{
+    const struct process *p = ctx;
+
+    if (runs_program(p))
+        p->launcher->h.on_output(p->launcher->ctx, p->join.rank,
+                                 from == CHILD_ERR, bytes, n);
+}
+
+static void
+on_alarm(void *ctx)
+{
+    struct process *p = ctx;
+    struct err why = ERR_INIT;
+
+    if (is_step(p))
+        err_set(
+            &why, ERR_SYS,
+            "no word of \"%s worker\" within %d s, though srun runs: is the "
+            "node down, or its slurmd",
+            srun_get_remote_path(p->launcher->options.srun),
+            SRUN_LIMIT_MS / 1000);
+    else if (is_remote(p)) /* the next try would fail, too */
+        err_set(&why, ERR_CONFIG,
+                "no word of \"%s worker\" within %d s, though ssh runs: does a "
+                "login script, or a jump host, wait for something there",
+                ssh_get_remote_path(p->launcher->options.ssh),
+                REMOTE_LIMIT_MS / 1000);
+    else
+        err_set(&why, ERR_SYS, "no word of \"ebsp worker\" within %d s",
+                LOCAL_LIMIT_MS / 1000);
+    refuse(p, &why);
+}
+
+static int64_t
+greeting_limit_ms(const struct process *p)
+{
+    if (is_step(p))
+        return SRUN_LIMIT_MS;
+    return is_remote(p) ? REMOTE_LIMIT_MS : LOCAL_LIMIT_MS;
+}
+
+static const struct child_handlers handlers = {.on_line = on_line,
+                                               .on_bytes = on_bytes,
+                                               .on_alarm = on_alarm,
+                                               .on_exit = on_exit_of};
+
+/* Copies the descriptors: a process may be queued for longer than the caller's
+ * are open. */
+static int
+copy_shared(struct process *p, const int shared[JOIN_FDS], struct err *err)
+{
+    for (int i = 0; i < JOIN_FDS; i++)
+        p->shared[i] = -1;
+    for (int i = 0; p->join.shared && i < JOIN_FDS; i++) {
+        p->shared[i] = fcntl(shared[i], F_DUPFD_CLOEXEC, 0);
+        if (p->shared[i] < 0)
+            return err_set(err, ERR_SYS, "descriptors for a worker: %s",
+                           strerror(errno));
+    }
+    return 0;
+}
+
+static int
+spawn(struct process *p, struct err *err)
+{
+    p->step = p->remote ? p->remote->step : REMOTE_WORK;
+    p->child = process_start_child(p, &handlers, err);
+    close_shared(p);
+    if (!p->child)
+        return -1;
+    if (p->remote)
+        p->remote->is_busy = p->step != REMOTE_WORK;
+    child_set_alarm(p->child, (uint64_t)clock_limit(greeting_limit_ms(p)));
+    set_state(p, STARTING);
+    return 0;
+}
+
+static void
+on_path(void *ctx, const struct ssh_path_found *found)
+{
+    struct process *p = ctx;
+
+    set_state(p, QUEUED);
+    p->child = NULL; /* frees itself afterwards */
+    p->ssh_path = ssh_paths_find(&p->launcher->ssh_paths, p->host);
+    if (!p->ssh_path)
+        p->ssh_path = ssh_paths_add(&p->launcher->ssh_paths, p->host,
+                                    *found->gateway ? found->gateway : p->host,
+                                    found->jumps);
+    start_queued(p->launcher);
+}
+
+/* Starts the process, or first asks ssh for the path to its host. */
+static int
+begin(struct process *p, struct err *err)
+{
+    struct launcher *l = p->launcher;
+
+    if (l->options.remotes && is_remote(p) &&
+        !(p->remote = remotes_get(l->options.remotes, p->host)))
+        return err_nomem(err);
+    if (!p->ssh_path)
+        p->ssh_path = ssh_paths_find(&l->ssh_paths, p->host);
+    if (!p->ssh_path && is_remote(p) && !is_step(p))
+        p->child = ssh_path_query(l->loop, l->options.ssh, p->host, on_path, p);
+    if (p->child) {
+        set_state(p, ASKING);
+        return 0;
+    }
+    if (!p->ssh_path)
+        p->ssh_path = ssh_paths_add(&l->ssh_paths, p->host, p->host, false);
+    if (!p->ssh_path)
+        return err_nomem(err);
+    return must_wait(p) ? 0 : spawn(p, err);
+}
+
+/* Starts as many processes as `fanout` allows.  Only called from the loop,
+ * because it may call on_exit. */
+static void
+start_queued(struct launcher *l)
+{
+    struct process *p;
+
+    if (l->is_starting) /* called from on_exit: the loop below continues */
+        return;
+    l->is_starting = true;
+    while (l->n_starting < l->options.fanout && (p = next_queued(l))) {
+        struct err err = ERR_INIT;
+
+        if (p->cancelled)
+            report(p, ERR_WORKERS, "was cancelled before its start");
+        else if (begin(p, &err) != 0)
+            report(p, err.code, err.text);
+    }
+    l->is_starting = false;
+}
+
+/* ---- calls --------------------------------------------------------------- */
+
+/* A cancelled process is reported when its turn comes: after others have
+ * started or when its timer ends. */
+static void
+cancel(struct process *p)
+{
+    p->cancelled = true;
+    if (p->wait)
+        loop_start_timer(p->wait, on_waited, 0);
+}
+
+static void
+kill_process(struct process *p, int signal)
+{
+    if (p->child)
+        kill_child(p, signal);
+    cancel(p);
+}
+
+int
+launch_start(struct launcher *l, const char *host, const struct join *j,
+             const int shared[JOIN_FDS], struct err *err)
+{
+    size_t n = strlen(host) + 1;
+    struct process *p = mem_alloc(1, sizeof *p + n);
+
+    if (!p)
+        return err_nomem(err);
+    for (struct process *old = l->first; old; old = old->next)
+        if (old->join.rank == j->rank)
+            kill_process(old, SIGKILL);
+    p->launcher = l;
+    memcpy(p->host, host, n);
+    p->join = *j;
+    if (copy_shared(p, shared, err) != 0 ||
+        (l->n_starting < l->options.fanout && begin(p, err) != 0)) {
+        close_shared(p);
+        explicit_bzero(&p->join, sizeof p->join);
+        mem_free(p);
+        return -1;
+    }
+    list_add(l, p);
+    return 0;
+}
+
+static struct process *
+newest(const struct launcher *l, uint32_t rank)
+{
+    for (struct process *p = l->last; p; p = p->prev)
+        if (p->join.rank == rank)
+            return p;
+    return NULL;
+}
+
+bool
+launcher_has_joined(const struct launcher *l, uint32_t rank)
+{
+    const struct process *p = newest(l, rank);
+
+    return p && p->state == JOINED;
+}
+
+uint16_t
+launcher_get_tunnel_port(const struct launcher *l, uint32_t rank)
+{
+    const struct process *p = newest(l, rank);
+
+    return p ? p->tunnel_port : 0;
+}
+
+const char *
+launcher_describe(const struct launcher *l, uint32_t rank)
+{
+    const struct process *p = newest(l, rank);
+
+    if (!p)
+        return "no process";
+    switch (p->state) {
+    case QUEUED:
+        return p->wait ? "its sshd refuses connections, it is tried again"
+                       : "others are being started first, see --fanout";
+    case ASKING:
+        return "\"ssh -G\" has not reported the address yet";
+    case STARTING:
+        return is_step(p)     ? "srun runs, no greeting yet"
+               : is_remote(p) ? "ssh runs, no greeting yet"
+                              : "started, no greeting yet";
+    case SUPPLYING:
+        return "its host is being sent files";
+    default:
+        return "it has greeted, and not connected yet";
+    }
+}
+
+int
+launcher_send(struct launcher *l, uint32_t rank, const char *text,
+              struct err *err)
+{
+    struct process *p = newest(l, rank);
+
+    if (!p || p->state != JOINED)
+        return err_set(err, ERR_WORKERS, "no process has joined");
+    return child_write(p->child, text, strlen(text), err);
+}
+
+void
+launcher_kill_rank(struct launcher *l, uint32_t rank, int signal)
+{
+    struct process *p = newest(l, rank);
+
+    if (p)
+        kill_process(p, signal);
+}
+
+void
+launcher_kill(struct launcher *l, int signal)
+{
+    for (struct process *p = l->first; p; p = p->next)
+        kill_process(p, signal);
+}
+
+uint32_t
+launcher_get_running(const struct launcher *l)
+{
+    return l->n;
+}
+
+void
+launcher_close_stdin(struct launcher *l)
+{
+    for (struct process *p = l->first; p; p = p->next) {
+        cancel(p);
+        if (p->state == SUPPLYING)
+            kill_child(p, SIGKILL);
+        else if (p->state == STARTING || p->state == JOINED)
+            child_close_stdin(p->child);
+    }
+}
+
+void
+launcher_free(struct launcher *l)
+{
+    if (l)
+        ssh_paths_release(&l->ssh_paths);
+    mem_free(l);
+}

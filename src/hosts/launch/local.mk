@@ -1,0 +1,33 @@
+# SPDX-License-Identifier: Apache-2.0
+libebsp_a_SOURCES += \
+	src/hosts/launch/command.c \
+	src/hosts/launch/explain.c \
+	src/hosts/launch/expand.c src/hosts/launch/expand.h \
+	src/hosts/launch/guard.c src/hosts/launch/guard.h \
+	src/hosts/launch/hosts.c src/hosts/launch/hosts.h \
+	src/hosts/launch/hosts_read.c \
+	src/hosts/launch/jump.c src/hosts/launch/jump.h \
+	src/hosts/launch/launch.c src/hosts/launch/launch.h \
+	src/hosts/launch/piped.c src/hosts/launch/piped.h \
+	src/hosts/launch/proc.c src/hosts/launch/proc.h \
+	src/hosts/launch/proc_tcp.c \
+	src/hosts/launch/process.h \
+	src/hosts/launch/remote.c src/hosts/launch/remote.h \
+	src/hosts/launch/route.c src/hosts/launch/route.h \
+	src/hosts/launch/send/block.c \
+	src/hosts/launch/send/bundle.c src/hosts/launch/send/bundle.h \
+	src/hosts/launch/send/git.c \
+	src/hosts/launch/send/install.c \
+	src/hosts/launch/send/list.c \
+	src/hosts/launch/send/manifest.c src/hosts/launch/send/manifest.h \
+	src/hosts/launch/send/receiver.c \
+	src/hosts/launch/send/send.h \
+	src/hosts/launch/send/sender.c \
+	src/hosts/launch/slurm.c src/hosts/launch/slurm.h \
+	src/hosts/launch/slurm_gpus.c \
+	src/hosts/launch/srun.c src/hosts/launch/srun.h \
+	src/hosts/launch/ssh.c src/hosts/launch/ssh.h \
+	src/hosts/launch/ssh_path.c src/hosts/launch/ssh_path.h \
+	src/hosts/launch/train_process.c src/hosts/launch/train_process.h \
+	src/hosts/launch/tunnel.c src/hosts/launch/tunnel.h \
+	src/hosts/launch/tunnel_frames.c src/hosts/launch/tunnel_frames.h

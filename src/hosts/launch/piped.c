@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "hosts/launch/piped.h"
+
+#include "base/err.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+void
+piped_close(int *fd)
+{
+    if (*fd >= 0)
+        close(*fd);
+    *fd = -1;
+}
+
+static _Noreturn void
+become(const char *const *argv, int in, int out, bool is_quiet)
+{
+    int errors = is_quiet ? open("/dev/null", O_WRONLY | O_CLOEXEC) : -1;
+
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+    (void)signal(SIGPIPE, SIG_DFL);
+    if (errors >= 0)
+        (void)dup2(errors, STDERR_FILENO);
+    if (dup2(in, STDIN_FILENO) >= 0 && dup2(out, STDOUT_FILENO) >= 0)
+        execvp(argv[0], (char **)(uintptr_t)argv);
+    _exit(PIPED_CANNOT_RUN);
+}
+
+int
+piped_start(struct piped *p, const char *const *argv, bool is_quiet,
+            struct err *err)
+{
+    int in[2] = {-1, -1}, out[2] = {-1, -1};
+    pid_t pid = -1;
+
+    (void)signal(SIGCHLD, SIG_DFL); /* if it is ignored, no status is kept */
+    if (pipe2(in, O_CLOEXEC) == 0 && pipe2(out, O_CLOEXEC) == 0)
+        pid = fork();
+    if (pid == 0)
+        become(argv, in[0], out[1], is_quiet);
+    if (pid < 0) {
+        err_errno(err, "start \"%s\"", argv[0]);
+        piped_close(&in[1]);
+        piped_close(&out[0]);
+    }
+    piped_close(&in[0]);
+    piped_close(&out[1]);
+    *p = (struct piped){.pid = pid, .to = in[1], .from = out[0]};
+    return pid < 0 ? -1 : 0;
+}
+
+/* Reads nothing behind the line, and cuts one that does not fit. */
+static bool
+read_line(const struct piped *p, char *line, size_t cap)
+{
+    size_t len = 0;
+    bool has_byte;
+    char c;
+
+    while ((has_byte = read(p->from, &c, 1) == 1) && c != '\n')
+        if (len + 1 < cap)
+            line[len++] = c;
+    line[len] = '\0';
+    return has_byte || len > 0;
+}
+
+bool
+piped_pass_lines(const struct piped *p, const char *start)
+{
+    char line[512];
+
+    while (read_line(p, line, sizeof line)) {
+        dprintf(STDOUT_FILENO, "%s\n", line);
+        if (strncmp(line, start, strlen(start)) == 0)
+            return true;
+    }
+    return false;
+}
+
+int
+piped_wait(struct piped *p)
+{
+    int status = 0;
+
+    piped_close(&p->to);
+    piped_close(&p->from);
+    while (waitpid(p->pid, &status, 0) < 0 && errno == EINTR)
+        continue;
+    return status;
+}

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Processes of this machine, read from /proc. */
+#ifndef EBSP_HOSTS_LAUNCH_PROC_H
+#define EBSP_HOSTS_LAUNCH_PROC_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+struct err;
+
+/* Lists the children of a process that run this same executable and have not
+ * ended, oldest first; at most cap. */
+size_t proc_children(pid_t parent, pid_t *to, size_t cap);
+/* Opens a descriptor for a process that runs this same executable, so that a
+ * signal cannot reach another process that gets its number later; -1: there is
+ * none. */
+int proc_open(pid_t pid);
+int proc_signal(int pidfd, int signum, struct err *err);
+/* Lists the processes that have not ended and have NAME=VALUE in their
+ * environment, without this one. */
+size_t proc_marked(const char *marker, pid_t *to, size_t cap);
+/* Is it a child of `ancestor`, or of one of its descendants? */
+bool proc_descends(pid_t pid, pid_t ancestor);
+/* Sends a signal to all descendants of this process. */
+void proc_signal_descendants(int signum);
+/* Resident bytes and open descriptors; false: it has ended. */
+bool proc_usage(pid_t pid, uint64_t *memory, uint64_t *files);
+/* Returns how many bytes a process has sent over TCP, on all its connections,
+ * to processes of this machine that have not read them yet. */
+uint64_t proc_unread(pid_t pid);
+/* Returns whether another user has opened the connection between these ports
+ * of this machine; false if the system does not tell. */
+bool proc_is_stranger(uint16_t from_port, uint16_t to_port);
+
+/* Finds the start of the first n words of a line of /proc; returns how many
+ * there are. */
+size_t proc_words(const char *line, const char **word, size_t n);
+
+#endif

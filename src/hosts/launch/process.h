@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Shared by launch.c, command.c and explain.c. */
+#ifndef EBSP_HOSTS_LAUNCH_PROCESS_H
+#define EBSP_HOSTS_LAUNCH_PROCESS_H
+
+#include "base/os/machine.h"
+#include "hosts/launch/hosts.h"
+#include "hosts/launch/launch.h"
+#include "hosts/launch/remote.h"
+#include "hosts/launch/ssh_path.h"
+#include "net/io/child.h"
+
+#include <string.h>
+
+enum state {
+    QUEUED,
+    ASKING,    /* "ssh -G" runs, to find the path to the host */
+    STARTING,  /* no greeting yet */
+    SUPPLYING, /* its host is sent ebsp or the folder */
+    JOINED
+};
+
+struct process {
+    struct launcher *launcher;
+    struct process *prev, *next; /* in order of launch_start */
+    struct join
+        join; /* strings borrowed; the key is wiped once it is not needed */
+    enum state state;
+    bool cancelled;       /* it starts no further session */
+    int shared[JOIN_FDS]; /* descriptors, until it is started; or -1 */
+    struct child *child;  /* NULL while QUEUED */
+    const struct ssh_path *ssh_path; /* NULL: not known yet */
+    uv_timer_t *wait;                /* delays a QUEUED process; or NULL */
+    int n_refusals;                  /* by an sshd */
+    int n_lines;                     /* while STARTING */
+    struct err refused;              /* why it was killed before it joined */
+    struct remote *remote;           /* of a host that ssh reaches; or NULL */
+    enum remote_step step;           /* what `child` does */
+    uint16_t tunnel_port;            /* of the far end; 0: none */
+    char host[];
+};
+
+struct launcher {
+    uv_loop_t *loop;
+    struct launch_options options;
+    struct launch_handlers h;
+    void *ctx;
+    struct process *first, *last;
+    uint32_t n, n_starting; /* n_starting: ASKING or STARTING */
+    struct ssh_paths ssh_paths;
+    bool is_starting;
+    uint16_t tunnel_port; /* of the listener at which tunnels end */
+    bool tunnel_tls;
+    char network[MACHINE_CAP_NETWORK]; /* of this process */
+    char loopback[16];                 /* TUNNEL_ADDRESS, for struct join */
+};
+
+static inline bool
+is_remote(const struct process *p)
+{
+    return strcmp(p->host, HOST_LOCAL) != 0;
+}
+
+static inline bool
+is_step(const struct process *p)
+{
+    return is_remote(p) && p->launcher->options.srun;
+}
+
+/* Starts the child for p->step: here, by srun or by ssh (command.c). */
+struct child *process_start_child(struct process *p,
+                                  const struct child_handlers *h,
+                                  struct err *err);
+/* Appends how its child has ended, and returns the exit status for a run that
+ * ends because of it (explain.c). */
+enum err_code process_explain_end(const struct process *p, int64_t status,
+                                  int signal, struct buf *how);
+
+#endif

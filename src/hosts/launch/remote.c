@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "hosts/launch/remote.h"
+
+#include "base/err.h"
+#include "base/mem.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+static struct remote *
+find(const struct remotes *all, const char *host)
+{
+    struct remote *r = all->first;
+
+    while (r && strcmp(r->name, host) != 0)
+        r = r->next;
+    return r;
+}
+
+static enum remote_step
+get_step_after_install(const struct remotes *all)
+{
+    return all->folder ? REMOTE_SEND : REMOTE_WORK;
+}
+
+struct remote *
+remotes_get(struct remotes *all, const char *host)
+{
+    struct remote *r = find(all, host);
+    size_t n = strlen(host) + 1;
+
+    if (r)
+        return r;
+    r = mem_alloc(1, sizeof *r + n);
+    if (!r)
+        return NULL;
+    memcpy(r->name, host, n);
+    r->step = *all->bundle ? REMOTE_INSTALL : get_step_after_install(all);
+    r->is_tunneled = all->tunnel == TUNNEL_ALWAYS;
+    r->next = all->first;
+    all->first = r;
+    return r;
+}
+
+bool
+remotes_is_tunneled(const struct remotes *all, const char *host)
+{
+    const struct remote *r = find(all, host);
+
+    return r && r->is_tunneled;
+}
+
+/* The list has the newest host first. */
+const char *
+remotes_find_tunneled(const struct remotes *all)
+{
+    const char *oldest = NULL;
+
+    for (const struct remote *r = all->first; r; r = r->next)
+        if (r->is_tunneled)
+            oldest = r->name;
+    return oldest;
+}
+
+bool
+remotes_have_supplies(const struct remotes *all)
+{
+    return *all->bundle || all->folder;
+}
+
+void
+remotes_note(const struct remotes *all, const char *fmt, ...)
+{
+    char text[1024];
+    va_list ap;
+
+    if (!all->on_note)
+        return;
+    va_start(ap, fmt);
+    (void)vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    all->on_note(all->ctx, text);
+}
+
+void
+remotes_note_tunnel(struct remotes *all, const char *host)
+{
+    if (all->has_told || all->tunnel != TUNNEL_AUTO)
+        return;
+    all->has_told = true;
+    remotes_note(all,
+                 "%s has no direct way to this machine; the traffic of such "
+                 "hosts goes through ssh (--tunnel)",
+                 host);
+}
+
+int
+remotes_refuse_tunnel(const struct remotes *all, const char *host,
+                      struct err *err)
+{
+    return err_set(err, ERR_SYS,
+                   "%s %s, but the hosts must connect to each other for %s, "
+                   "and a tunnel through ssh leads only to the coordinator",
+                   host,
+                   all->tunnel == TUNNEL_ALWAYS
+                       ? "has a tunnel (--tunnel always)"
+                       : "has no direct way to this machine",
+                   all->links_for);
+}
+
+bool
+remotes_finish_step(const struct remotes *all, struct remote *r, int status)
+{
+    bool installs = r->step == REMOTE_INSTALL;
+
+    if (status != 0 && !(installs && status == BUNDLE_NOT_NEEDED))
+        return false;
+    if (installs)
+        r->has_bundle = status == 0;
+    r->step = installs ? get_step_after_install(all) : REMOTE_WORK;
+    return true;
+}
+
+void
+remotes_release(struct remotes *all)
+{
+    struct remote *next;
+
+    for (; all->first; all->first = next) {
+        next = all->first->next;
+        mem_free(all->first->program_env);
+        mem_free(all->first);
+    }
+    mem_free(all->folder);
+    mem_free(all->there);
+    buf_release(&all->manifest);
+}

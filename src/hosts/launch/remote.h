@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What is known about the hosts that ssh reaches: which of them need a tunnel,
+ * and what each of them still has to be sent.  It outlives a launcher, so that
+ * a run profits from what was found out before it. */
+#ifndef EBSP_HOSTS_LAUNCH_REMOTE_H
+#define EBSP_HOSTS_LAUNCH_REMOTE_H
+
+#include "base/buf.h"
+#include "hosts/launch/send/bundle.h"
+
+#include <stdbool.h>
+
+struct err;
+
+enum remote_tunnel { TUNNEL_AUTO, TUNNEL_ALWAYS, TUNNEL_NEVER };
+
+/* What an ssh session does on a host, in the order in which it is done. */
+enum remote_step { REMOTE_INSTALL, REMOTE_SEND, REMOTE_WORK };
+
+struct remote {
+    struct remote *next;
+    enum remote_step step; /* the next one */
+    bool is_busy;          /* a step before REMOTE_WORK is running */
+    bool is_tunneled;
+    bool has_bundle;   /* its ebsp is the one that was sent */
+    const char *dir;   /* receives the folder; NULL: remotes.there does */
+    char *program_env; /* as it is on this host; NULL: not made yet */
+    char name[];
+};
+
+struct remotes {
+    struct remote *first;
+    enum remote_tunnel tunnel;
+    /* What needs connections between the hosts, so that no further host may
+     * get a tunnel: "--ddp"; or NULL. */
+    const char *links_for;
+    char bundle[BUNDLE_CAP_NAME]; /* name of the one to send; "": none */
+    char *folder, *there; /* the folder to send, here and on a host; or NULL */
+    struct buf manifest;  /* of that folder, as a block */
+    bool has_told;        /* the user knows of tunnels */
+    void (*on_note)(void *ctx, const char *text); /* for the user; or NULL */
+    void *ctx;
+};
+
+/* Adds the host if it is new.  NULL: out of memory. */
+struct remote *remotes_get(struct remotes *all, const char *host);
+bool remotes_is_tunneled(const struct remotes *all, const char *host);
+/* Returns the name of a host with a tunnel, or NULL. */
+const char *remotes_find_tunneled(const struct remotes *all);
+bool remotes_have_supplies(const struct remotes *all);
+void remotes_note(const struct remotes *all, const char *fmt, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Tells the user that a host needs a tunnel, unless another one did before. */
+void remotes_note_tunnel(struct remotes *all, const char *host);
+/* ERR_SYS: the host has or needs a tunnel, though all->links_for is set. */
+int remotes_refuse_tunnel(const struct remotes *all, const char *host,
+                          struct err *err);
+/* Records that the host's step is done, with this exit status.  False: the
+ * status means a failure. */
+bool remotes_finish_step(const struct remotes *all, struct remote *r,
+                         int status);
+void remotes_release(struct remotes *all);
+
+#endif

@@ -1,0 +1,256 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Chooses the files of a folder that are sent. */
+#include "hosts/launch/send/send.h"
+
+#include "base/buf.h"
+#include "base/clock.h"
+#include "base/err.h"
+#include "base/fs.h"
+#include "base/mem.h"
+#include "base/str.h"
+#include "hosts/invite/invitation.h"
+#include "hosts/launch/send/manifest.h"
+#include "net/wire/frame.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define MAX_NAMES ((size_t)256 << 20) /* bytes that git may print */
+#define N_LARGEST 3                   /* files that a refusal names */
+
+struct listing {
+    const char *dir;
+    struct send_manifest m; /* has room for one file above the limit */
+    uint64_t n_bytes;
+    char folder[PATH_MAX]; /* that was looked at last */
+    bool is_run;           /* that folder is a run directory, or in one */
+};
+
+static bool
+has_file(const char *dir, size_t len, const char *name)
+{
+    char path[PATH_MAX];
+
+    return str_printf(path, sizeof path, "%.*s/%s", (int)len, dir, name) &&
+           fs_exists(path);
+}
+
+/* Runs leave their checkpoints and secrets beside the script. */
+static bool
+is_in_run(struct listing *l, const char *path)
+{
+    size_t len = (size_t)(strrchr(path, '/') - path);
+
+    if (strlen(l->folder) == len && strncmp(l->folder, path, len) == 0)
+        return l->is_run;
+    (void)str_printf(l->folder, sizeof l->folder, "%.*s", (int)len, path);
+    l->is_run = false;
+    for (size_t i = strlen(l->dir) + 1; i <= len && !l->is_run; i++)
+        l->is_run = path[i] == '/' && has_file(path, i, "events.jsonl") &&
+                    has_file(path, i, "job.json");
+    return l->is_run;
+}
+
+/* Its secret is for those to whom the user gives it. */
+static bool
+is_invitation(const char *path, const struct stat *st)
+{
+    struct invitation v;
+    bool is_one = S_ISREG(st->st_mode) && st->st_size < INVITATION_CAP &&
+                  invitation_load(&v, path, NULL) == 0;
+
+    explicit_bzero(&v, sizeof v);
+    return is_one;
+}
+
+static int
+add_file(struct listing *l, const char *path, const struct stat *st,
+         struct err *err)
+{
+    struct send_file *f = &l->m.v[l->m.n++];
+    char target[PATH_MAX] = "";
+
+    f->name = mem_strdup(path + strlen(l->dir) + 1);
+    if (!f->name)
+        return err_nomem(err);
+    if (S_ISREG(st->st_mode)) {
+        f->mode = st->st_mode & 0777;
+        f->size = (uint64_t)st->st_size;
+        l->n_bytes += f->size;
+        return 0;
+    }
+    if (readlink(path, target, sizeof target - 1) < 0)
+        return err_errno(err, "%s", path);
+    f->target = mem_strdup(target);
+    return f->target ? 0 : err_nomem(err);
+}
+
+/* NOLINTBEGIN(misc-no-recursion): repositories nest, up to PATH_MAX. */
+static int add_folder(struct listing *l, const char *dir, struct err *err);
+
+static int
+add_name(struct listing *l, const char *dir, const char *name, struct err *err)
+{
+    int len = (int)strlen(name) - (name[strlen(name) - 1] == '/');
+    char path[PATH_MAX];
+    struct stat st;
+
+    if (!str_printf(path, sizeof path, "%s/%.*s", dir, len, name))
+        return err_set(err, ERR_CONFIG, "a name is too long: %.100s...", name);
+    if (!send_is_name(path + strlen(l->dir) + 1) || is_in_run(l, path))
+        return 0;
+    if (lstat(path, &st) != 0) /* git lists tracked files that were deleted */
+        return errno == ENOENT || errno == ENOTDIR ? 0
+                                                   : err_errno(err, "%s", path);
+    if (S_ISDIR(st.st_mode))
+        return has_file(path, strlen(path), ".git") ? add_folder(l, path, err)
+                                                    : 0;
+    if ((!S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)) ||
+        is_invitation(path, &st))
+        return 0;
+    return add_file(l, path, &st, err);
+}
+
+/* git names a file with a conflict several times in a row. */
+static int
+add_folder(struct listing *l, const char *dir, struct err *err)
+{
+    struct buf names = BUF_INIT(MAX_NAMES);
+    int r = send_ask_git(dir, &names, err);
+    const char *last = "";
+
+    for (size_t at = 0; r == 0 && at < names.len && l->m.n <= SEND_MAX_FILES;
+         at += strlen(last) + 1) {
+        const char *name = names.data + at;
+
+        if (*name && strcmp(name, last) != 0)
+            r = add_name(l, dir, name, err);
+        last = name;
+    }
+    buf_release(&names);
+    return r;
+}
+/* NOLINTEND(misc-no-recursion) */
+
+/* ---- limits -------------------------------------------------------------- */
+
+static int
+by_name(const void *a, const void *b)
+{
+    return strcmp(((const struct send_file *)a)->name,
+                  ((const struct send_file *)b)->name);
+}
+
+static int
+by_size(const void *a, const void *b)
+{
+    const struct send_file *x = a, *y = b;
+
+    return x->size == y->size ? by_name(a, b) : x->size < y->size ? 1 : -1;
+}
+
+static int
+refuse_size(struct listing *l, struct err *err)
+{
+    struct buf names = BUF_INIT(1024);
+    char size[32], limit[32];
+
+    qsort(l->m.v, l->m.n, sizeof *l->m.v, by_size);
+    for (size_t i = 0; i < l->m.n && i < N_LARGEST; i++)
+        buf_addf(&names, "%s%.80s (%s)", i ? ", " : "", l->m.v[i].name,
+                 str_bytes(size, (double)l->m.v[i].size));
+    if (buf_ok(&names, err) == 0)
+        err_set(err, ERR_CONFIG,
+                "%s, but at most %s are sent; the largest files are %s; name "
+                "in .gitignore what the hosts do not need",
+                str_bytes(size, (double)l->n_bytes),
+                str_bytes(limit, SEND_MAX_BYTES), names.data);
+    buf_release(&names);
+    return -1;
+}
+
+/* Names the folder at the top that has most of the files, which are sorted. */
+static int
+refuse_count(const struct send_manifest *m, struct err *err)
+{
+    size_t first = 0, most = 0;
+    const char *fullest = "";
+
+    for (size_t i = 0; i < m->n; i++) {
+        const char *name = m->v[first].name;
+
+        if (strncmp(name, m->v[i].name, strcspn(name, "/") + 1) != 0)
+            first = i;
+        if (i - first > most) {
+            most = i - first;
+            fullest = m->v[first].name;
+        }
+    }
+    return err_set(err, ERR_CONFIG,
+                   "more than %d files%s%.*s; name in .gitignore what the "
+                   "hosts do not need",
+                   SEND_MAX_FILES, most ? ", many of them in " : "",
+                   (int)strcspn(fullest, "/"), fullest);
+}
+
+/* ---- the manifest -------------------------------------------------------- */
+
+static int
+hash_file(const char *dir, struct send_file *f, struct err *err)
+{
+    struct buf bytes = BUF_INIT(SEND_MAX_BYTES);
+    char *path = mem_printf("%s/%s", dir, f->name);
+    int r = path ? fs_read_regular(path, &bytes, err) : err_nomem(err);
+
+    f->size = bytes.len;
+    f->hash = wire_hash(bytes.data, bytes.len);
+    buf_release(&bytes);
+    mem_free(path);
+    return r;
+}
+
+static int
+fill(struct listing *l, struct err *err)
+{
+    struct stat st;
+
+    if (stat(l->dir, &st) != 0 || !S_ISDIR(st.st_mode))
+        return err_set(err, ERR_CONFIG, "no such folder");
+    l->m.inode = st.st_ino;
+    l->m.changed_ns = st.st_ctim.tv_sec * NS_PER_S + st.st_ctim.tv_nsec;
+    if (add_folder(l, l->dir, err) != 0)
+        return -1;
+    if (l->n_bytes > SEND_MAX_BYTES)
+        return refuse_size(l, err);
+    qsort(l->m.v, l->m.n, sizeof *l->m.v, by_name);
+    if (l->m.n > SEND_MAX_FILES)
+        return refuse_count(&l->m, err);
+    for (size_t i = 0; i < l->m.n; i++)
+        if (!l->m.v[i].target && hash_file(l->dir, &l->m.v[i], err) != 0)
+            return -1;
+    return 0;
+}
+
+int
+send_list(const char *dir, struct buf *to, struct err *err)
+{
+    struct buf bytes = BUF_INIT(SEND_MAX_MANIFEST);
+    struct listing l = {.dir = dir};
+    int r;
+
+    l.m.v = mem_alloc(SEND_MAX_FILES + 1, sizeof *l.m.v);
+    r = l.m.v ? fill(&l, err) : err_nomem(err);
+    if (r == 0) {
+        send_manifest_encode(&l.m, &bytes);
+        buf_u32(to, (uint32_t)bytes.len);
+        buf_add(to, bytes.data, bytes.len);
+        r = buf_ok(&bytes, err) == 0 ? buf_ok(to, err) : -1;
+    }
+    buf_release(&bytes);
+    send_manifest_release(&l.m);
+    return r;
+}

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Copies a folder to a host, for --send.  A sender here runs ssh, which runs a
+ * receiver there.  After the receiver's greeting (wire/join.h) they exchange
+ * blocks, each a length in four bytes and so many bytes:
+ *
+ *   sender                          receiver
+ *   the folder on the host    --->
+ *   the manifest              --->  removes the files that are no longer in it
+ *                             <---  a byte for each file; 1: it is wanted
+ *   each wanted file          --->
+ *
+ * So no name travels from the host to the sender. */
+#ifndef EBSP_HOSTS_LAUNCH_SEND_SEND_H
+#define EBSP_HOSTS_LAUNCH_SEND_SEND_H
+
+#include <stddef.h>
+
+struct buf;
+struct err;
+
+/* ---- git.c --------------------------------------------------------------- */
+
+/* Appends the names below `dir` that git does not ignore, each with a zero
+ * behind it.  The folder need not be a repository.  Some of the names may not
+ * exist, and that of a repository inside it stands for all its files. */
+int send_ask_git(const char *dir, struct buf *names, struct err *err);
+
+/* ---- list.c -------------------------------------------------------------- */
+
+/* Appends the manifest of a folder, as a block.  ERR_CONFIG, before any file is
+ * read, if the folder exceeds the limits of launch/send/manifest.h. */
+int send_list(const char *dir, struct buf *to, struct err *err);
+
+/* ---- block.c ------------------------------------------------------------- */
+
+int send_write_block(int fd, const void *bytes, size_t n, struct err *err);
+/* Replaces the content of `to`; a block above to->max is an error. */
+int send_read_block(int fd, struct buf *to, struct err *err);
+
+/* ---- sender.c, receiver.c ------------------------------------------------ */
+
+/* Passes the receiver's greeting on to standard output, and then reads the
+ * block of send_list from standard input.  *status is that of waitpid for ssh:
+ * a failure of the receiver shows there. */
+int send_run_sender(const char *dir, const char *there, const char *const *ssh,
+                    int *status, struct err *err);
+/* Reads blocks from `in` and answers on `out`. */
+int send_run_receiver(int in, int out, struct err *err);
+
+#endif

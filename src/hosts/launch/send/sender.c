@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "hosts/launch/send/send.h"
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/fs.h"
+#include "base/mem.h"
+#include "base/str.h"
+#include "hosts/launch/piped.h"
+#include "hosts/launch/send/manifest.h"
+#include "net/wire/join.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+struct sender {
+    const char *dir;
+    struct piped ssh;
+    struct send_manifest m;
+    struct buf block, wanted;
+    size_t n_files, n_bytes; /* that were sent */
+    struct err lost;         /* why the receiver takes nothing more */
+};
+
+/* Sends the file as it is now, which may be hours after it was listed. */
+static int
+send_file(struct sender *s, const struct send_file *f, struct err *err)
+{
+    struct buf bytes = BUF_INIT(SEND_MAX_BYTES - s->n_bytes);
+    char *path = mem_printf("%s/%s", s->dir, f->name);
+    int r = path ? fs_read_regular(path, &bytes, err) : err_nomem(err);
+
+    if (r == 0)
+        r = send_write_block(s->ssh.to, bytes.data, bytes.len, &s->lost);
+    s->n_files++;
+    s->n_bytes += bytes.len;
+    buf_release(&bytes);
+    mem_free(path);
+    return r;
+}
+
+static int
+send_all(struct sender *s, const char *there, struct err *err)
+{
+    if (send_read_block(STDIN_FILENO, &s->block, err) != 0 ||
+        send_manifest_decode(&s->m, s->block.data, s->block.len, err) != 0 ||
+        send_write_block(s->ssh.to, there, strlen(there), &s->lost) != 0 ||
+        send_write_block(s->ssh.to, s->block.data, s->block.len, &s->lost) !=
+            0 ||
+        send_read_block(s->ssh.from, &s->wanted, &s->lost) != 0)
+        return -1;
+    if (s->wanted.len != s->m.n)
+        return err_set(err, ERR_PROTO, "the host answers for %zu of %zu files",
+                       s->wanted.len, s->m.n);
+    for (size_t i = 0; i < s->m.n; i++)
+        if (s->wanted.data[i] && !s->m.v[i].target &&
+            send_file(s, &s->m.v[i], err) != 0)
+            return -1;
+    return 0;
+}
+
+int
+send_run_sender(const char *dir, const char *there, const char *const *ssh,
+                int *status, struct err *err)
+{
+    struct sender s = {.dir = dir,
+                       .block = BUF_INIT(SEND_MAX_MANIFEST),
+                       .wanted = BUF_INIT(SEND_MAX_FILES)};
+    char size[32];
+    int r = 0;
+
+    if (piped_start(&s.ssh, ssh, false, err) != 0)
+        return -1;
+    if (piped_pass_lines(&s.ssh, JOIN_GREETING))
+        r = send_all(&s, there, err);
+    *status = piped_wait(&s.ssh);
+    if (s.lost.code != ERR_OK)
+        r = *status != 0 ? 0 : err_set(err, s.lost.code, "%s", s.lost.text);
+    else if (r == 0 && *status == 0 && s.n_files > 0)
+        dprintf(STDERR_FILENO, JOIN_NOTE "sent %zu file%s (%s) to %s\n",
+                s.n_files, s.n_files == 1 ? "" : "s",
+                str_bytes(size, (double)s.n_bytes), there);
+    send_manifest_release(&s.m);
+    buf_release(&s.block);
+    buf_release(&s.wanted);
+    return r;
+}

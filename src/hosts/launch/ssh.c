@@ -1,0 +1,355 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "hosts/launch/ssh.h"
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/mem.h"
+#include "net/io/child.h"
+
+#include <assert.h>
+#include <ctype.h>
+#include <stddef.h>
+#include <string.h>
+
+#define MAX_WORDS 64
+
+struct ssh {
+    char *command; /* as given by the user */
+    char *text;    /* the command, with a zero after each word */
+    const char *word[MAX_WORDS];
+    size_t n_words;
+    char *remote_path;
+};
+
+/* ssh must not wait for input, forwards nothing, and must not become the master
+ * of a shared connection: it would not end with the worker.  Everything else
+ * follows the user's configuration, above all host keys. */
+static const char *const options[] = {
+    "-T", /* no terminal */
+    "-a", /* no agent */
+    "-x", /* no X11 */
+    "-oBatchMode=yes",
+    "-oConnectTimeout=10",
+    "-oClearAllForwardings=yes",
+    "-oControlMaster=no",
+    "-oPermitLocalCommand=no",
+    "-oRemoteCommand=none",
+    "--",
+};
+
+/* ---- options of the user ------------------------------------------------- */
+
+static int
+split(struct ssh *s, const char *command, struct err *err)
+{
+    char *to = s->text;
+
+    for (const char *p = command;; s->n_words++) {
+        char quote = '\0';
+
+        while (isspace((unsigned char)*p))
+            p++;
+        if (!*p)
+            break;
+        if (s->n_words == MAX_WORDS)
+            return err_set(err, ERR_USAGE, "--ssh: more than %d words",
+                           MAX_WORDS);
+        s->word[s->n_words] = to;
+        for (; *p && (quote || !isspace((unsigned char)*p)); p++) {
+            if (quote ? *p == quote : *p == '\'' || *p == '"')
+                quote = quote ? '\0' : *p;
+            else
+                *to++ = *p;
+        }
+        if (quote)
+            return err_set(err, ERR_USAGE, "--ssh: no closing %c in \"%s\"",
+                           quote, command);
+        *to++ = '\0';
+    }
+    if (s->n_words == 0 || !*s->word[0])
+        return err_set(err, ERR_USAGE, "--ssh: expected a command, got \"%s\"",
+                       command);
+    return 0;
+}
+
+static int
+check_remote_path(const char *path, struct err *err)
+{
+    const char *p = strncmp(path, "~/", 2) == 0 ? path + 2 : path;
+
+    if (!*p || *p == '-')
+        return err_set(err, ERR_USAGE,
+                       "--remote-path: expected the path of ebsp on the "
+                       "hosts, got \"%s\"",
+                       path);
+    for (; *p; p++)
+        if (!isascii((unsigned char)*p) ||
+            (!isalnum((unsigned char)*p) && !strchr("/._+-", *p)))
+            return err_set(err, ERR_USAGE,
+                           "--remote-path \"%s\": letters, digits and /._+- "
+                           "only; anything else may mean something to a "
+                           "login shell",
+                           path);
+    return 0;
+}
+
+struct ssh *
+ssh_new(const char *command, const char *remote_path, struct err *err)
+{
+    struct ssh *s = mem_alloc(1, sizeof *s);
+
+    if (!s) {
+        err_nomem(err);
+        return NULL;
+    }
+    if (!command)
+        command = "ssh";
+    if (!remote_path)
+        remote_path = "ebsp";
+    s->text = mem_alloc(strlen(command) + 1, 1);
+    s->command = mem_strdup(command);
+    s->remote_path = mem_strdup(remote_path);
+    if (!s->text || !s->command || !s->remote_path)
+        err_nomem(err);
+    else if (split(s, command, err) == 0 &&
+             check_remote_path(remote_path, err) == 0)
+        return s;
+    ssh_free(s);
+    return NULL;
+}
+
+void
+ssh_free(struct ssh *s)
+{
+    if (!s)
+        return;
+    mem_free(s->text);
+    mem_free(s->command);
+    mem_free(s->remote_path);
+    mem_free(s);
+}
+
+const char *
+ssh_get_remote_path(const struct ssh *s)
+{
+    return s->remote_path;
+}
+
+/* ---- the command --------------------------------------------------------- */
+
+/* Removes the brackets of "user@[::1]", which only ebsp uses. */
+static void
+put_host(char *to, const char *host)
+{
+    for (; *host; host++)
+        if (*host != '[' && *host != ']')
+            *to++ = *host;
+    *to = '\0';
+}
+
+/* Runs ssh through this program, which asks the kernel to kill it when the
+ * parent ends. */
+#define GUARD "/proc/self/exe", "worker"
+static const char *const plain[] = {GUARD, "--exec", NULL}, *const jumping[] = {
+                                                                GUARD,
+                                                                "--exec-jump",
+                                                                NULL};
+
+static size_t
+count(const char *const *words)
+{
+    size_t n = 0;
+
+    while (words[n])
+        n++;
+    return n;
+}
+
+static const char **
+add(const char **to, const char *const *words, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        *to++ = words[i];
+    return to;
+}
+
+/* GUARD... SSH... FLAG... OPTION... HOST WORD... in one block. */
+static const char **
+make_argv(const struct ssh *s, const char *const *guard,
+          const char *const *flags, const char *host, const char *const *words)
+{
+    size_t n = count(guard) + s->n_words + count(flags) + ARRAY_LEN(options) +
+               1 + count(words) + 1;
+    const char **argv = mem_alloc(1, n * sizeof *argv + strlen(host) + 1), **to;
+
+    if (!argv)
+        return NULL;
+    put_host((char *)(argv + n), host);
+    to = add(argv, guard, count(guard));
+    to = add(to, s->word, s->n_words);
+    to = add(to, flags, count(flags));
+    to = add(to, options, ARRAY_LEN(options));
+    *to++ = (const char *)(argv + n);
+    add(to, words, count(words));
+    return argv;
+}
+
+const char **
+ssh_session_argv(const struct ssh *s, const char *host, bool jumps,
+                 const struct ssh_session *session, struct err *err)
+{
+    static const char *const none[] = {NULL}, *const compress[] = {"-C", NULL};
+    const char *const *guard = jumps ? jumping : plain;
+    /* "exec" replaces the shell by ebsp, so that sshd is its parent and it dies
+     * with the session.  "exec" is the same in every shell. */
+    const char *remote[8] = {"exec", session->program};
+    const char *local[12] = {GUARD}, **end = local, **argv;
+
+    assert(count(session->words) + 3 <= ARRAY_LEN(remote));
+    add(remote + 2, session->words, count(session->words));
+    if (session->parent) {
+        assert(count(session->parent) + count(guard) + 3 <= ARRAY_LEN(local));
+        end = add(local + 2, session->parent, count(session->parent));
+    }
+    add(end, guard, count(guard));
+    argv = make_argv(s, local, session->is_compressed ? compress : none, host,
+                     remote);
+    if (!argv)
+        err_nomem(err);
+    return argv;
+}
+
+const char **
+ssh_argv(const struct ssh *s, const char *host, bool jumps,
+         const char *const *words, struct err *err)
+{
+    const struct ssh_session session = {.program = s->remote_path,
+                                        .words = words};
+
+    return ssh_session_argv(s, host, jumps, &session, err);
+}
+
+const char **
+ssh_config_argv(const struct ssh *s, const char *host)
+{
+    static const char *const flags[] = {"-G", NULL}, *const none[] = {NULL};
+    const char *slash = strrchr(s->word[0], '/');
+
+    if (strcmp(slash ? slash + 1 : s->word[0], "ssh") != 0)
+        return NULL;
+    return make_argv(s, plain, flags, host, none);
+}
+
+/* ---- errors of ssh ------------------------------------------------------- */
+
+static const char refused[] =
+    "its sshd, or that of a jump host, closes the connection before the login: "
+    "is it busy (MaxStartups in its sshd_config), or does it ban this machine";
+
+/* A text in the last lines of ssh, and its meaning. %s: the host, %c: the
+ * command of --ssh. */
+static const struct meaning {
+    const char *text;
+    enum err_code code;
+    const char *advice;
+} meanings[] = {
+    {"has changed and you have requested strict checking", ERR_PROTO,
+     "its host key is not the one in known_hosts: find out why before you "
+     "forget the old one with \"ssh-keygen -R\""},
+    {"Host key verification failed", ERR_PROTO,
+     "its host key is not known: run \"%c %s true\" once by hand and compare "
+     "the fingerprint"},
+    {"Permission denied", ERR_PROTO,
+     "\"%c -oBatchMode=yes %s true\" must work without a password: put your "
+     "public key into ~/.ssh/authorized_keys there, or load it into ssh-agent"},
+    {"Could not resolve hostname", ERR_CONFIG,
+     "no such host: is the name right, an alias missing in ~/.ssh/config, or "
+     "is it a host file that is not there"},
+    {"Connection refused", ERR_SYS,
+     "no sshd answers there: does it run, on this port"},
+    {"timed out", ERR_SYS,
+     "no answer: is the host up, and not behind a firewall"},
+    {"No route to host", ERR_SYS, "is the host up, and in this network"},
+    {"administratively prohibited", ERR_SYS,
+     "the jump host lets no connection through: see AllowTcpForwarding in its "
+     "sshd_config"},
+    {"closed by", ERR_SYS, refused},
+    {"reset by", ERR_SYS, refused},
+    {"", ERR_SYS, ""}, /* matches everything */
+};
+
+static bool
+has_printed(const struct child *c, const char *text)
+{
+    const char *line;
+
+    for (int i = 0; (line = child_get_last_line(c, i)); i++)
+        if (strstr(line, text))
+            return true;
+    return *text == '\0';
+}
+
+static const struct meaning *
+find_meaning(const struct child *c)
+{
+    const struct meaning *m = meanings;
+
+    while (!has_printed(c, m->text))
+        m++;
+    return m;
+}
+
+bool
+ssh_was_refused(const struct child *c, int status)
+{
+    return status == 255 && find_meaning(c)->advice == refused;
+}
+
+static enum err_code
+explain_ssh(const struct ssh *s, const char *host, const struct child *c,
+            struct buf *to)
+{
+    const struct meaning *m = find_meaning(c);
+
+    buf_addf(to, "ssh cannot connect%s", *m->advice ? ": " : "");
+    for (const char *p = m->advice; *p; p++)
+        if (*p != '%')
+            buf_add(to, p, 1);
+        else if (*++p == 'c')
+            buf_addf(to, "%.200s", s->command);
+        else
+            buf_adds(to, host);
+    return m->code;
+}
+
+enum err_code
+ssh_explain(const struct ssh *s, const char *host, int status, bool greeted,
+            const struct child *c, struct buf *to)
+{
+    if (greeted && status != 255)
+        return ERR_OK;
+    if (greeted) {
+        buf_adds(to, "the worker was killed there, or the connection is lost "
+                     "(ssh ended with exit status 255)");
+        return ERR_WORKERS;
+    }
+    if (has_printed(c, "ebsp worker: start \"")) { /* printed by --exec */
+        buf_addf(to, "no command \"%s\" here, see --ssh", s->word[0]);
+        return ERR_CONFIG;
+    }
+    if (status == 255)
+        return explain_ssh(s, host, c, to);
+    if (status == 127 || has_printed(c, "not found") ||
+        has_printed(c, "Unknown command") ||
+        has_printed(c, "No such file or directory"))
+        buf_addf(to,
+                 "no \"%s\" there: install ebsp, or say by --remote-path "
+                 "where it is; --send-ebsp copies this one there",
+                 s->remote_path);
+    else
+        buf_addf(to,
+                 "\"%s worker\" ended with exit status %d and did not say "
+                 "which ebsp it is; --send-ebsp copies this one there",
+                 s->remote_path, status);
+    return ERR_CONFIG;
+}

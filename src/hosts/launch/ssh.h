@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs a command on another host with OpenSSH, with the user's own
+ * configuration, jump hosts and host keys.  ssh is started from an array, never
+ * by a shell; the remote command is constant, so that no login shell (sh, csh,
+ * fish) finds anything in it to interpret. */
+#ifndef EBSP_HOSTS_LAUNCH_SSH_H
+#define EBSP_HOSTS_LAUNCH_SSH_H
+
+#include "base/err.h"
+
+#include <stdbool.h>
+
+struct buf;
+struct child;
+struct ssh;
+
+/* command: ssh and its first arguments, split at blanks; '...' and "..." keep
+ * blanks together, nothing else is special; NULL: "ssh".  remote_path: ebsp on
+ * the hosts, without characters that are special to a shell (all expand a
+ * leading ~/ alike); NULL: "ebsp", found in PATH there.  ERR_USAGE. */
+struct ssh *ssh_new(const char *command, const char *remote_path,
+                    struct err *err);
+void ssh_free(struct ssh *s);
+const char *ssh_get_remote_path(const struct ssh *s);
+
+/* Returns an array, ended by NULL, that runs "REMOTE_PATH WORD..." on a host.
+ * The words are constants of ebsp, the host has passed hosts_check_name.
+ * jumps: ssh uses a jump host (launch/ssh_path.h).  One block, free with
+ * mem_free; borrows from `s` and the words.  The command dies with this
+ * process. */
+const char **ssh_argv(const struct ssh *s, const char *host, bool jumps,
+                      const char *const *words, struct err *err);
+/* Like ssh_argv, for any program, and below a process of ebsp. */
+struct ssh_session {
+    const char *const *parent; /* its words after "ebsp worker"; NULL: none */
+    const char *program;       /* on the host; like remote_path */
+    const char *const *words;
+    bool is_compressed;
+};
+const char **ssh_session_argv(const struct ssh *s, const char *host, bool jumps,
+                              const struct ssh_session *session,
+                              struct err *err);
+/* Like ssh_argv, for "ssh -G HOST", which prints the configuration for a host.
+ * NULL: the command may not be OpenSSH's, or out of memory. */
+const char **ssh_config_argv(const struct ssh *s, const char *host);
+
+/* ssh has ended with this status: appends the reason and a remedy if ssh or the
+ * remote shell has failed, not ebsp there (ERR_OK).  greeted: ebsp there has
+ * sent its greeting.  Reads the last lines of `c`.  ERR_WORKERS: a worker is
+ * lost; ERR_SYS: the next try may succeed; ERR_PROTO, ERR_CONFIG: the user has
+ * to change something first. */
+enum err_code ssh_explain(const struct ssh *s, const char *host, int status,
+                          bool greeted, const struct child *c, struct buf *to);
+
+/* ssh has ended with this status before the greeting of ebsp: returns whether
+ * an sshd has closed the connection before the login, as it does when too many
+ * begin at the same time.  The next try may succeed. */
+bool ssh_was_refused(const struct child *c, int status);
+
+#endif

@@ -1,0 +1,175 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Requests to a running job: ebsp-ctl(1). */
+#include "base/clock.h"
+#include "live/coordinator/control/control.h"
+#include "live/coordinator/coordinator_impl.h"
+
+#include <math.h>
+
+int
+coordinator_add_worker(struct coordinator *co, const char *host, uint32_t *rank,
+                       struct err *err)
+{
+    struct worker_slot *w = coordinator_find_free_rank(co);
+    uint32_t max_batch = 0;
+
+    if (co->phase >= COORDINATOR_ENDING)
+        return err_set(err, ERR_FAIL, "the run is ending");
+    if (!w)
+        return err_set(err, ERR_FAIL,
+                       "all %u ranks are taken; start a run with more: "
+                       "--max-workers",
+                       co->n_slots);
+    if (co->c.starter->place(co->c.starter_ctx, w->rank, host, &max_batch,
+                             err) != 0 ||
+        (co->engine->on_added && co->engine->on_added(w, max_batch, err) != 0))
+        return -1;
+    coordinator_expect(w);
+    *rank = w->rank;
+    coordinator_worker_start(co, w);
+    return 0;
+}
+
+int
+coordinator_remove_worker(struct coordinator *co, uint32_t rank,
+                          struct err *err)
+{
+    struct worker_slot *w = rank < co->n_slots ? &co->slot[rank] : NULL;
+    uint32_t min = coordinator_faults(co)->min_workers;
+
+    if (co->phase >= COORDINATOR_ENDING)
+        return err_set(err, ERR_FAIL, "the run is ending");
+    if (!w || w->state == SLOT_ABSENT || w->state == SLOT_STOPPING)
+        return err_set(err, ERR_USAGE, "there is no worker %u", rank);
+    if (coordinator_count_remaining(co) <= min)
+        return err_set(err, ERR_USAGE,
+                       "worker %u is needed: the run wants at least %u", rank,
+                       min);
+    coordinator_worker_dismiss(co, w, "removed on demand");
+    coordinator_settle(co);
+    return 0;
+}
+
+int
+coordinator_cut_worker(struct coordinator *co, uint32_t rank, struct err *err)
+{
+    struct worker_slot *w = rank < co->n_slots ? &co->slot[rank] : NULL;
+
+    if (!w || !w->conn)
+        return err_set(err, ERR_USAGE, "there is no connection of worker %u",
+                       rank);
+    if (co->phase >= COORDINATOR_ENDING || w->state == SLOT_STOPPING)
+        coordinator_worker_left(co, w);
+    else
+        coordinator_worker_cut(co, w, "cut off on demand");
+    coordinator_settle(co);
+    return 0;
+}
+
+int
+coordinator_sever_link(struct coordinator *co, uint32_t rank, struct err *err)
+{
+    const struct worker_slot *w = rank < co->n_slots ? &co->slot[rank] : NULL;
+
+    if (!co->placement->sever)
+        return err_set(err, ERR_USAGE,
+                       "this policy has no links between workers");
+    if (!w || (w->state != SLOT_READY && w->state != SLOT_IDLE))
+        return err_set(err, ERR_USAGE, "worker %u takes no part", rank);
+    co->placement->sever(w);
+    return 0;
+}
+
+int
+coordinator_ask_checkpoint(struct coordinator *co, struct err *err)
+{
+    if (co->phase != COORDINATOR_TRAINING)
+        return err_set(err, ERR_FAIL, "the run is %s",
+                       co->phase == COORDINATOR_STARTING ? "starting"
+                                                         : "ending");
+    coordinator_save_checkpoint(co, false);
+    return 0;
+}
+
+uint64_t
+coordinator_get_failed_checkpoints(const struct coordinator *co,
+                                   struct err *last)
+{
+    *last = co->saved.error;
+    return co->saved.n_failed;
+}
+
+struct joiners *
+control_get_joiners(const struct coordinator *co)
+{
+    return co->joiners;
+}
+
+/* ---- status of workers --------------------------------------------------- */
+
+uint32_t
+coordinator_get_worker_count(const struct coordinator *co)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < co->n_slots; i++)
+        if (co->slot[i].used)
+            n = i + 1;
+    return n;
+}
+
+uint32_t
+coordinator_get_lead(const struct coordinator *co)
+{
+    return co->lead;
+}
+
+void
+coordinator_get_worker(const struct coordinator *co, uint32_t rank,
+                       struct coordinator_worker *to)
+{
+    static const char *const names[] = {
+        [SLOT_ABSENT] = "absent",    [SLOT_EXPECTED] = "starting",
+        [SLOT_JOINED] = "reading",   [SLOT_READY] = "held",
+        [SLOT_IDLE] = "idle",        [SLOT_CUT] = "cut",
+        [SLOT_STOPPING] = "leaving",
+    };
+    const struct worker_slot *w = &co->slot[rank];
+    const struct faults *f = coordinator_faults(co);
+    double ns = (double)NS_PER_S;
+    int64_t median = adaptive_timeout_median_ns(&w->steps);
+
+    *to = (struct coordinator_worker){
+        .rank = rank,
+        .life = w->life,
+        .state = w->state == SLOT_EXPECTED && w->is_vacant ? "vacant"
+                                                           : names[w->state],
+        .host = w->host,
+        .pid = w->pid,
+        .iterations = w->sums.iterations,
+        .clock = policy_host_get_clock(co->host, rank),
+        .last_heard_s = NAN,
+        .silence_limit_s = NAN,
+        .share =
+            co->engine->get_last_share ? co->engine->get_last_share(w) : NAN,
+        .iteration_median_s = NAN,
+        .iteration_limit_s = NAN,
+        .restarts = w->restarts,
+        .bad_pushes = w->trust.bad_pushes,
+        .is_mixing = ASK_OPTIONAL(co->placement->is_mixing, w),
+    };
+    if (w->state == SLOT_READY &&
+        policy_host_get_state(co->host, rank) == POLICY_HOST_RUNNING)
+        to->state = "running";
+    if (w->conn) {
+        to->last_heard_s =
+            (double)(clock_now_ns() - conn_get_last_heard(w->conn)) / ns;
+        to->silence_limit_s =
+            (double)adaptive_timeout_limit_ns(&w->beats, &f->silence) / ns;
+    }
+    if (median >= 0) {
+        to->iteration_median_s = (double)median / ns;
+        to->iteration_limit_s =
+            (double)adaptive_timeout_limit_ns(&w->steps, &f->iteration) / ns;
+    }
+}

@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The engine and the placement of a script for torchrun (ebsp run --ddp).  Its
+ * ranks run in lockstep, and most entries are those of lockstep/.  But PyTorch
+ * carries the gradients and the script keeps its own checkpoints, so no call
+ * has tensors, and no worker can enter a run that has begun. */
+#include "live/coordinator/central/central.h"
+#include "live/coordinator/coordinator_impl.h"
+
+/* A process group needs all of its ranks. */
+static int
+open_engine(struct coordinator *co, struct err *err)
+{
+    co->c.job->faults.min_workers = co->c.job->workers;
+    return lockstep_open(co, err);
+}
+
+/* A process group cannot take a new rank, so all ranks start again.  They count
+ * their restarts together. */
+static void
+restart_others(struct worker_slot *lost)
+{
+    struct coordinator *co = lost->coordinator;
+
+    for (struct worker_slot *w = co->slot; w < co->slot + co->c.job->workers;
+         w++)
+        if (w != lost) {
+            w->tries = lost->tries;
+            coordinator_worker_restart(co, w, "all ranks start again");
+        }
+}
+
+/* Each rank ends when its script does, and the run ends with the last one. */
+static int
+on_bye(struct worker_slot *w, const struct frame_head *h, const void *body,
+       struct err *err)
+{
+    if (slot_read_bye(w, h, body, err) != 0)
+        return -1;
+    lockstep_forget(w);
+    coordinator_leave_policy(w->coordinator, w, "its program has ended");
+    coordinator_worker_left(w->coordinator, w);
+    coordinator_settle(w->coordinator);
+    return 0;
+}
+
+static const struct slot_frame frames[] = {
+    {MSG_COLLECT, lockstep_may_call, lockstep_place_note, lockstep_on_collect},
+    {MSG_REPORT, program_is_accepted, NULL, lockstep_on_report},
+    {MSG_MODEL, program_is_joined, NULL, lockstep_on_model},
+    {MSG_READY, program_may_be_ready, NULL, program_on_ready},
+    {MSG_BYE, program_may_say_bye, NULL, on_bye},
+    {0},
+};
+
+const struct engine_ops ddp_engine = {
+    LOCKSTEP_COMMON_OPS,
+    .open = open_engine,
+    .frames = frames,
+    .on_replace = restart_others,
+};
+
+/* ---- the placement ------------------------------------------------------- */
+
+static bool
+have_all_asked(const struct coordinator *co)
+{
+    for (uint32_t i = 0; i < co->c.job->workers; i++)
+        if (!co->slot[i].lockstep.has_called)
+            return false;
+    return true;
+}
+
+/* After a restart the ranks enter together, as they do at the start. */
+static void
+catch_up(struct coordinator *co)
+{
+    struct run_lockstep *l = &co->lockstep;
+    const struct result entry = {.has_members = true};
+    uint32_t n = co->c.job->workers;
+
+    if (l->is_advancing || co->phase != COORDINATOR_TRAINING)
+        return;
+    if (lockstep_count_members(co) > 0) {
+        lockstep_advance(co);
+    } else if (have_all_asked(co)) {
+        l->is_advancing = true;
+        for (uint32_t i = 0; i < n; i++)
+            lockstep_admit(&co->slot[i]);
+        for (uint32_t i = 0; i < n; i++) {
+            lockstep_send(&co->slot[i], &entry);
+            lockstep_end_call(&co->slot[i]);
+        }
+        l->is_advancing = false;
+    }
+}
+
+/* There is no model here, so a checkpoint is put off for ever. */
+static bool
+defer(struct coordinator *co, enum snapshot_request what, const char *why)
+{
+    (void)co, (void)why;
+    return what != REQUEST_STOP;
+}
+
+const struct placement_ops ddp_placement = {
+    .open = central_open,
+    .catch_up = catch_up,
+    .start_due = central_start_due,
+
+    .prepare = slot_prepare,
+    .on_ready = lockstep_on_ready,
+
+    .is_bypassed = true,
+    .sum = lockstep_sum,
+
+    .defer = defer,
+};

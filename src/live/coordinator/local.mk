@@ -1,0 +1,88 @@
+# SPDX-License-Identifier: Apache-2.0
+libebsp_a_SOURCES += \
+	src/live/coordinator/actions.c \
+	src/live/coordinator/bad_push.c \
+	src/live/coordinator/checkpoint_writer.c src/live/coordinator/checkpoint_writer.h \
+	src/live/coordinator/checkpointing.c \
+	src/live/coordinator/coordinator.c src/live/coordinator/coordinator.h \
+	src/live/coordinator/coordinator_impl.h \
+	src/live/coordinator/ddp/engine.c \
+	src/live/coordinator/deadlines.c \
+	src/live/coordinator/emulation.c \
+	src/live/coordinator/ending.c \
+	src/live/coordinator/engine.h \
+	src/live/coordinator/eval_thread.c src/live/coordinator/eval_thread.h \
+	src/live/coordinator/evaluation.c \
+	src/live/coordinator/joiners/callers.c \
+	src/live/coordinator/joiners/joiner.c \
+	src/live/coordinator/joiners/joiners.c src/live/coordinator/joiners/joiners.h \
+	src/live/coordinator/joiners/joiners_impl.h \
+	src/live/coordinator/joiners/seats.c \
+	src/live/coordinator/liars/liars.h \
+	src/live/coordinator/liars/measure.c \
+	src/live/coordinator/liars/verify.c \
+	src/live/coordinator/liars/votes.c \
+	src/live/coordinator/link_meter.c src/live/coordinator/link_meter.h \
+	src/live/coordinator/membership.c \
+	src/live/coordinator/mix_event.c src/live/coordinator/mix_event.h \
+	src/live/coordinator/mixing.c \
+	src/live/coordinator/ops.h \
+	src/live/coordinator/orders.c \
+	src/live/coordinator/placement.h \
+	src/live/coordinator/push.c \
+	src/live/coordinator/push_limits.c src/live/coordinator/push_limits.h \
+	src/live/coordinator/shared/shared.c src/live/coordinator/shared/shared.h \
+	src/live/coordinator/summary.c \
+	src/live/coordinator/training.c \
+	src/live/coordinator/transfer.c \
+	src/live/coordinator/worker_slot.c \
+	src/live/coordinator/central/central.c src/live/coordinator/central/central.h \
+	src/live/coordinator/control/admin.c \
+	src/live/coordinator/control/control.c src/live/coordinator/control/control.h \
+	src/live/coordinator/control/read.c \
+	src/live/coordinator/control/status.c \
+	src/live/coordinator/lockstep/calls.c \
+	src/live/coordinator/lockstep/engine.c \
+	src/live/coordinator/lockstep/frames.c \
+	src/live/coordinator/lockstep/lockstep.h \
+	src/live/coordinator/lockstep/members.c \
+	src/live/coordinator/lockstep/placement.c \
+	src/live/coordinator/lockstep/results.c \
+	src/live/coordinator/lockstep/shares.c \
+	src/live/coordinator/lockstep/state.c \
+	src/live/coordinator/lockstep/sum.c \
+	src/live/coordinator/models/engine.c \
+	src/live/coordinator/models/model.c src/live/coordinator/models/models.h \
+	src/live/coordinator/models/placement.c \
+	src/live/coordinator/network/dataset_sender.c \
+	src/live/coordinator/network/dataset_sender.h \
+	src/live/coordinator/network/engine.c \
+	src/live/coordinator/network/network.h \
+	src/live/coordinator/network/orders.c \
+	src/live/coordinator/network/step_thread.c \
+	src/live/coordinator/network/step_thread.h \
+	src/live/coordinator/peers/cuts.c \
+	src/live/coordinator/peers/exchange.c \
+	src/live/coordinator/peers/peering.c src/live/coordinator/peers/peering.h \
+	src/live/coordinator/peers/placement.c \
+	src/live/coordinator/peers/snapshot.c \
+	src/live/coordinator/program/ending.c \
+	src/live/coordinator/program/engine.c \
+	src/live/coordinator/program/frames.c \
+	src/live/coordinator/program/join.c \
+	src/live/coordinator/program/models.c \
+	src/live/coordinator/program/orders.c \
+	src/live/coordinator/program/program.h \
+	src/live/coordinator/program/pushes.c \
+	src/live/coordinator/program/totals.c \
+	src/live/coordinator/servers/gather.c \
+	src/live/coordinator/servers/param_servers.c \
+	src/live/coordinator/servers/param_servers.h \
+	src/live/coordinator/servers/param_servers_impl.h \
+	src/live/coordinator/servers/param_servers_receive.c \
+	src/live/coordinator/servers/processes.c \
+	src/live/coordinator/servers/sums.c \
+	src/live/coordinator/servers/placement.c \
+	src/live/coordinator/stages/blame.c \
+	src/live/coordinator/stages/placement.c src/live/coordinator/stages/stages.h \
+	src/live/coordinator/servers/servers.h

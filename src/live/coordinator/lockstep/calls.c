@@ -1,0 +1,302 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Completes the call that all members have made.  The lead's call is the one
+ * that counts; a member that has made another one is sent out or fails. */
+#include "base/clock.h"
+#include "base/str.h"
+#include "live/coordinator/coordinator_impl.h"
+
+#include <string.h>
+
+#define EACH_SLOT(w, co)                                                       \
+    for (struct worker_slot * (w) = (co)->slot;                                \
+         (w) < (co)->slot + (co)->n_slots; (w)++)
+
+static struct worker_slot *
+get_lead(const struct coordinator *co)
+{
+    return &co->slot[co->lead];
+}
+
+static bool
+is_complete(const struct coordinator *co)
+{
+    EACH_SLOT (w, co)
+        if (w->lockstep.is_member && !w->lockstep.has_called)
+            return false;
+    return co->phase == COORDINATOR_TRAINING &&
+           get_lead(co)->lockstep.is_member;
+}
+
+/* ---- calls that differ --------------------------------------------------- */
+
+static bool
+is_same_kind(const struct msg_collect *a, const struct msg_collect *b)
+{
+    return a->kind == b->kind && !strcmp(a->what, b->what);
+}
+
+/* When the lead's program ends, the others stop wherever they are. */
+static bool
+agrees(const struct msg_collect *m, const struct msg_collect *lead)
+{
+    if (lead->kind == EBSP_COLLECT_END)
+        return !(m->flags & EBSP_COLLECT_BY_USER);
+    if ((m->flags | lead->flags) & EBSP_COLLECT_LAST)
+        return !strcmp(m->what, lead->what);
+    return is_same_kind(m, lead) && m->steps == lead->steps &&
+           m->mark == lead->mark;
+}
+
+static void
+refuse(struct worker_slot *w, const struct worker_slot *other)
+{
+    const struct msg_collect *m = &w->lockstep.call, *o = &other->lockstep.call;
+    char why[WIRE_TEXT_CAP];
+
+    if (is_same_kind(m, o))
+        str_printf(why, sizeof why,
+                   "workers %u and %u have come to %s at different places, "
+                   "after %llu and "
+                   "%llu steps: all must take the same mini-batches and step "
+                   "at the same "
+                   "times, so decide by ebsp.mean(loss) and not by a worker's "
+                   "own loss",
+                   w->rank, other->rank, m->what, (unsigned long long)m->steps,
+                   (unsigned long long)o->steps);
+    else
+        str_printf(why, sizeof why,
+                   "worker %u has come to %s, but worker %u to %s: all workers "
+                   "must make this call, so it cannot depend on the rank, on "
+                   "ebsp.evaluates() or on a worker's own samples",
+                   w->rank, m->what, other->rank, o->what);
+    lockstep_refuse(w, why);
+}
+
+static void
+send_out(struct worker_slot *w, uint32_t flags, const char *why)
+{
+    lockstep_dismiss(w, why);
+    lockstep_answer(w, EBSP_RESULT_OUT | flags);
+}
+
+static void
+settle_difference(struct worker_slot *w, struct worker_slot *lead)
+{
+    const struct msg_collect *m = &w->lockstep.call, *l = &lead->lockstep.call;
+
+    if (w->lockstep.is_newcomer && m->kind != EBSP_COLLECT_END) {
+        send_out(w, EBSP_RESULT_ASTRAY, "it is out of step");
+    } else if ((l->flags & ~m->flags & EBSP_COLLECT_BY_USER) &&
+               !w->lockstep.is_newcomer) {
+        refuse(lead, w);
+    } else if (m->kind == EBSP_COLLECT_END) {
+        log_warn(w->coordinator->c.log, "run",
+                 "worker %u (%s): its program has ended before the others",
+                 w->rank, w->host);
+        send_out(w, 0, "its program has ended");
+    } else {
+        refuse(w, lead);
+    }
+}
+
+/* Returns whether the call is still complete afterwards. */
+static bool
+settle_differences(struct coordinator *co)
+{
+    EACH_SLOT (w, co)
+        if (is_complete(co) && w->lockstep.is_member &&
+            !agrees(&w->lockstep.call, &get_lead(co)->lockstep.call))
+            settle_difference(w, get_lead(co));
+    return is_complete(co);
+}
+
+/* ---- completing ---------------------------------------------------------- */
+
+static bool
+may_enter(const struct worker_slot *w)
+{
+    const struct msg_collect *m = &w->lockstep.call;
+
+    return lockstep_is_entering(w) &&
+           (!(m->flags & EBSP_COLLECT_IN_EPOCH) ||
+            m->epoch <= get_lead(w->coordinator)->lockstep.call.epoch);
+}
+
+static uint32_t
+get_wishes(const struct coordinator *co)
+{
+    uint32_t flags = 0;
+
+    if (co->lockstep.wants_checkpoint || co->lockstep.stop.asked_ns)
+        return EBSP_RESULT_WANTS_STATE;
+    EACH_SLOT (w, co)
+        if (lockstep_is_entering(w))
+            flags |= may_enter(w) ? EBSP_RESULT_WANTS_STATE
+                                  : EBSP_RESULT_WANTS_STATE_LATER;
+    return flags;
+}
+
+/* Newcomers get `state` in place of `r`. */
+static void
+answer_members(struct coordinator *co, const struct result *r,
+               const struct result *state)
+{
+    EACH_SLOT (w, co)
+        if (w->lockstep.is_member && w->conn)
+            lockstep_send(w, w->lockstep.call.kind == EBSP_COLLECT_ENTER ? state
+                                                                         : r);
+    EACH_SLOT (w, co)
+        if (w->lockstep.is_member)
+            lockstep_end_call(w);
+}
+
+static void
+complete_sum(struct coordinator *co)
+{
+    struct run_lockstep *l = &co->lockstep;
+    const struct slot_lockstep *lead = &get_lead(co)->lockstep;
+    struct result r = {.has_members = true};
+
+    if (lead->call.kind == EBSP_COLLECT_STEP) {
+        notes_unref(l->last_step.note);
+        l->last_step.note = notes_ref(lead->note);
+        l->last_step.epoch = lead->call.epoch;
+        lockstep_check_step(co);
+    }
+    if (co->phase == COORDINATOR_TRAINING)
+        co->placement->sum(co, &r);
+    if (lockstep_join_notes(co, &r.notes) != 0)
+        coordinator_failf(co, ERR_NOMEM, "out of memory");
+    if (co->phase != COORDINATOR_TRAINING) {
+        notes_unref(r.notes);
+        return;
+    }
+    co->placement->start_due(co);
+    r.flags |= get_wishes(co);
+    answer_members(co, &r, NULL);
+    notes_unref(r.notes);
+}
+
+/* The workers that wait to enter get the final state, too. */
+static void
+complete_run(struct coordinator *co, struct result *r, struct result *state)
+{
+    if (state->has_sum)
+        lockstep_keep_final_state(co, state->notes);
+    r->flags = EBSP_RESULT_OVER;
+    state->flags |= EBSP_RESULT_OVER;
+    EACH_SLOT (w, co)
+        if (!co->hasty && state->has_sum && w->lockstep.has_called &&
+            !w->lockstep.is_member) {
+            w->state = SLOT_STOPPING;
+            lockstep_send(w, state);
+            lockstep_end_call(w);
+        }
+    if (!co->hasty)
+        answer_members(co, r, NULL);
+    lockstep_end_run(co);
+}
+
+/* No program has evaluated and saved.  The members end, and the replacement of
+ * the lost lead does it from a checkpoint of the final state. */
+static void
+complete_without_saver(struct coordinator *co, struct notes *state)
+{
+    lockstep_keep_state(co, state);
+    EACH_SLOT (w, co)
+        if (w->lockstep.is_member)
+            send_out(w, EBSP_RESULT_OVER, "its program has ended");
+}
+
+static void
+complete_state(struct coordinator *co)
+{
+    struct run_lockstep *l = &co->lockstep;
+    const struct slot_lockstep *lead = &get_lead(co)->lockstep;
+    bool is_end = lead->call.kind == EBSP_COLLECT_END;
+    struct result r = {.has_members = true};
+    struct result state = {.flags = EBSP_RESULT_STATE,
+                           .has_members = true,
+                           .has_sum = l->is_lead_told && lockstep_add_up(co),
+                           .notes = notes_ref(lead->note)};
+
+    if (!l->is_lead_told || (!state.has_sum && !is_end)) {
+        l->lacks_saver |= is_end;
+        r.flags = EBSP_RESULT_WANTS_STATE;
+        answer_members(co, &r, NULL);
+    } else if (lead->call.flags & EBSP_COLLECT_TO_ALL) {
+        state.flags |= get_wishes(co);
+        answer_members(co, &state, NULL);
+    } else if (is_end && l->lacks_saver && state.has_sum) {
+        complete_without_saver(co, state.notes);
+    } else if (is_end || l->stop.asked_ns) {
+        complete_run(co, &r, &state);
+    } else {
+        if (l->wants_checkpoint)
+            lockstep_keep_state(co, state.notes);
+        EACH_SLOT (w, co)
+            if (may_enter(w) && lockstep_count_members(co) < WIRE_MAX_MEMBERS)
+                lockstep_admit(w);
+        lockstep_turn_away(co);
+        r.flags = get_wishes(co) & EBSP_RESULT_WANTS_STATE_LATER;
+        state.flags |= r.flags;
+        answer_members(co, &r, &state);
+    }
+    notes_unref(state.notes);
+}
+
+static void
+complete(struct coordinator *co)
+{
+    const struct msg_collect *lead = &get_lead(co)->lockstep.call;
+
+    EACH_SLOT (w, co)
+        if (w->lockstep.is_member && w->lockstep.call.uncut > co->lockstep.from)
+            co->lockstep.from = w->lockstep.call.uncut;
+    co->ledger.steps = lead->steps;
+    if (lead->kind >= EBSP_COLLECT_STATE)
+        complete_state(co);
+    else
+        complete_sum(co);
+}
+
+/* Admitting a worker settles the coordinator, which calls this again; so does
+ * the loop, until the members stay the same. */
+void
+lockstep_advance(struct coordinator *co)
+{
+    struct run_lockstep *l = &co->lockstep;
+
+    if (l->is_advancing)
+        return;
+    l->is_advancing = true;
+    do {
+        l->has_changed = false;
+        lockstep_answer_entries(co);
+        if (settle_differences(co))
+            complete(co);
+    } while (l->has_changed && co->phase == COORDINATOR_TRAINING);
+    EACH_SLOT (w, co)
+        if (w->lockstep.has_called) /* it is not the one that is stuck */
+            w->ordered_ns = co->clock.now_ns;
+    l->is_advancing = false;
+}
+
+void
+lockstep_take_call(struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+    struct slot_lockstep *s = &w->lockstep;
+
+    s->has_called = true;
+    s->called_ns = clock_now_ns();
+    lockstep_count_times(w);
+    if (w->state == SLOT_STOPPING || co->phase >= COORDINATOR_ENDING)
+        lockstep_answer(w, EBSP_RESULT_OVER);
+    else if (s->call.kind == EBSP_COLLECT_ENTER)
+        lockstep_ask_entry(w);
+    else if (!s->is_member)
+        lockstep_answer(w, EBSP_RESULT_OUT);
+    else if (s->call.kind == EBSP_COLLECT_STEP)
+        lockstep_push(w);
+}

@@ -1,0 +1,149 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The table of the engine of programs in lockstep, and its small entries. */
+#include "base/mem.h"
+#include "live/coordinator/coordinator_impl.h"
+
+#include <string.h>
+
+/* The job's limit for the rank goes before that of its host.  What an earlier
+ * worker of the rank has shown does not count. */
+static int
+set_limit(struct worker_slot *w, uint32_t max_batch, struct err *err)
+{
+    uint32_t own;
+
+    if (max_batch_get(&w->coordinator->c.job->program.max_batch, w->rank, &own,
+                      err) != 0)
+        return -1;
+    memset(&w->lockstep.rank, 0, sizeof w->lockstep.rank);
+    w->lockstep.rank.most = own ? own : max_batch;
+    return 0;
+}
+
+int
+lockstep_open(struct coordinator *co, struct err *err)
+{
+    if (co->c.job->workers > WIRE_MAX_MEMBERS)
+        return err_set(err, ERR_CONFIG,
+                       "%u workers, but at most %d can share a mini-batch",
+                       co->c.job->workers, WIRE_MAX_MEMBERS);
+    for (uint32_t i = 0; i < co->n_slots; i++) {
+        uint32_t of_host;
+
+        if (max_batch_get(&co->c.job->program.host_max_batch, i, &of_host,
+                          err) != 0 ||
+            set_limit(&co->slot[i], of_host, err) != 0)
+            return -1;
+    }
+    return program_reserve_params(co, err);
+}
+
+void
+lockstep_release(struct coordinator *co)
+{
+    struct run_lockstep *l = &co->lockstep;
+
+    for (uint32_t i = 0; co->slot && i < co->n_slots; i++) {
+        lockstep_clear_slot(&co->slot[i]);
+        range_in_release(&co->slot[i].lockstep.coming);
+        mem_free(co->slot[i].lockstep.present);
+    }
+    notes_unref(l->last_step.note);
+    notes_unref(l->state);
+    range_codec_release(&l->pushed);
+    sum_release(&l->sum);
+    shm_release(&l->shared);
+    program_close(co);
+}
+
+static int
+check_limits(const struct coordinator *co, struct err *err)
+{
+    const struct program_model *m = &co->c.job->program.model;
+
+    for (uint32_t i = 0; i < co->c.job->workers; i++) {
+        uint32_t most = co->slot[i].lockstep.rank.most;
+
+        if (most > 0 && most < m->least)
+            return err_set(err, ERR_CONFIG,
+                           "the limit of worker %u (max_batch) is %u, but the "
+                           "model needs at least %u samples in a share",
+                           i, most, m->least);
+    }
+    return lockstep_check_room(co, m->batch, err);
+}
+
+/* The store has no values to begin with, even if a checkpoint has filled it:
+ * the last checkpoint of a run needs the state of its lead. */
+bool
+lockstep_delays_start(struct coordinator *co)
+{
+    struct err err = ERR_INIT;
+
+    co->has_params = false;
+    if (check_limits(co, &err) == 0)
+        return false;
+    coordinator_fail(co, &err);
+    return true;
+}
+
+void
+lockstep_describe_start(const struct coordinator *co, struct events *e)
+{
+    program_describe_start(co, e);
+    events_int(e, "lockstep", 1);
+}
+
+/* After a lack of memory another process gets a smaller share. */
+bool
+lockstep_is_proven(const struct coordinator *co)
+{
+    return co->lockstep.has_lacked_memory || program_is_proven(co);
+}
+
+/* A program that is no member waits, or skips epochs, for as long as it takes.
+ */
+void
+lockstep_check_joined(struct worker_slot *w, int64_t now_ns)
+{
+    if (!w->program.has_trained)
+        program_check_joined(w, now_ns);
+}
+
+void
+lockstep_forget(struct worker_slot *w)
+{
+    lockstep_on_cut(w);
+    program_forget(w);
+}
+
+bool
+lockstep_has_work(const struct worker_slot *w)
+{
+    return w->lockstep.is_member;
+}
+
+void
+lockstep_describe_order(const struct worker_slot *w, struct events *e)
+{
+    events_uint(e, "steps", w->lockstep.way.steps);
+}
+
+int
+lockstep_accept_push(struct worker_slot *w, struct err *err)
+{
+    (void)err;
+    w->order.samples = w->push_msg.samples;
+    return 0;
+}
+
+const struct engine_ops lockstep_engine = {
+    LOCKSTEP_COMMON_OPS,
+    .open = lockstep_open,
+    .let_finish = lockstep_let_finish,
+    .frames = lockstep_frames,
+    .is_idle_until_ready = true,
+    .check_finishing = program_check_finishing,
+    .on_added = set_limit,
+    .on_exit = program_on_exit,
+};

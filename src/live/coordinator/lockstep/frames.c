@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The frames of an agent whose program runs in lockstep. */
+#include "base/mem.h"
+#include "base/str.h"
+#include "live/coordinator/coordinator_impl.h"
+
+#include <string.h>
+
+/* Only the lead's note may be longer: it can hold a whole optimizer. */
+#define MAX_NOTE ((uint64_t)64 << 20)
+
+int
+lockstep_on_model(struct worker_slot *w, const struct frame_head *h,
+                  const void *body, struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+
+    if (program_read_model(w, h, body, err) != 0)
+        return -1;
+    if (lockstep_open_sum(co, err) != 0) {
+        coordinator_fail(co, err);
+        return -1;
+    }
+    if (!w->lockstep.present)
+        w->lockstep.present = mem_alloc(co->t->n, 1);
+    return w->lockstep.present ? program_send_accept(w, err) : err_nomem(err);
+}
+
+/* ---- a call -------------------------------------------------------------- */
+
+bool
+lockstep_may_call(const struct worker_slot *w)
+{
+    return w->has_sent_ready && !w->lockstep.has_called;
+}
+
+static int
+place_range(struct worker_slot *w, const struct frame_head *h, const void *body,
+            void **bulk, struct err *err)
+{
+    struct run_lockstep *l = &w->coordinator->lockstep;
+    struct range_in *in = &w->lockstep.coming;
+
+    *in = (struct range_in){&l->pushed, l->sum.range, w->push, in->packed};
+    return range_in_place(in, h, body, bulk, err);
+}
+
+static int
+on_range(struct worker_slot *w, const struct frame_head *h, const void *body,
+         struct err *err)
+{
+    return range_in_add(&w->lockstep.coming, h, body, err);
+}
+
+int
+lockstep_place_note(struct worker_slot *w, const struct frame_head *h,
+                    const void *body, void **bulk, struct err *err)
+{
+    const struct coordinator *co = w->coordinator;
+    struct slot_lockstep *s = &w->lockstep;
+    struct msg_collect *m = &s->call;
+
+    if (msg_get_collect(m, body, h->body_len, err) != 0)
+        return -1;
+    if (m->n_tensors != co->t->n || h->bulk_len != msg_pad_note(m->n_note))
+        return slot_fail_unexpected(h, err);
+    if (m->n_note > MAX_NOTE && w->rank != co->lead)
+        return err_set(err, ERR_CONFIG,
+                       "%s passes %llu bytes to the others, but the limit is "
+                       "64 MiB",
+                       m->what, (unsigned long long)m->n_note);
+    m->present = memcpy(s->present, m->present, m->n_tensors);
+    notes_unref(s->note);
+    s->note = m->n_note > 0 ? notes_new(m->n_note) : NULL;
+    if (s->note)
+        *bulk = s->note->bytes;
+    return s->note || m->n_note == 0 ? 0 : err_nomem(err);
+}
+
+int
+lockstep_on_collect(struct worker_slot *w, const struct frame_head *h,
+                    const void *body, struct err *err)
+{
+    (void)h, (void)body, (void)err;
+    w->program.has_trained = true;
+    lockstep_take_call(w);
+    coordinator_settle(w->coordinator);
+    return 0;
+}
+
+/* ---- the other frames ---------------------------------------------------- */
+
+int
+lockstep_on_report(struct worker_slot *w, const struct frame_head *h,
+                   const void *body, struct err *err)
+{
+    struct msg_report m;
+
+    if (msg_get_report(&m, body, h->body_len, err) != 0)
+        return -1;
+    if (m.kind == EBSP_REPORT_NO_MEMORY)
+        lockstep_limit_share(w, m.samples);
+    return program_on_report(w, h, body, err);
+}
+
+/* A member's program may end without END; if it is the lead's, the run ends. */
+static int
+on_bye(struct worker_slot *w, const struct frame_head *h, const void *body,
+       struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+    bool ends_run = w->lockstep.is_member && w->rank == co->lead &&
+                    co->phase == COORDINATOR_TRAINING;
+
+    if (slot_read_bye(w, h, body, err) != 0)
+        return -1;
+    lockstep_on_cut(w);
+    coordinator_leave_policy(co, w, "its program has ended");
+    coordinator_worker_left(co, w);
+    if (ends_run) {
+        log_warn(co->c.log, "checkpoint",
+                 "the run ends without a new one: the program of worker %u has "
+                 "ended abruptly, as with os._exit()",
+                 w->rank);
+        lockstep_end_run(co);
+    }
+    coordinator_settle(co);
+    return 0;
+}
+
+const struct slot_frame lockstep_frames[] = {
+    {MSG_COLLECT, lockstep_may_call, lockstep_place_note, lockstep_on_collect},
+    {MSG_RANGE, lockstep_may_call, place_range, on_range},
+    {MSG_TELL, program_is_accepted, NULL, program_on_tell},
+    {MSG_REPORT, program_is_accepted, NULL, lockstep_on_report},
+    {MSG_MODEL, program_is_joined, NULL, lockstep_on_model},
+    {MSG_READY, program_may_be_ready, NULL, program_on_ready},
+    {MSG_BYE, program_may_say_bye, NULL, on_bye},
+    {0},
+};

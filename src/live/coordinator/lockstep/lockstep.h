@@ -1,0 +1,266 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The engine and the placement of programs in lockstep (ebsp/client.h).  Each
+ * member has the whole model and its own optimizer, and all make the same
+ * collective calls.  The coordinator completes one call after the other: it
+ * adds up tensors, passes notes on, and says who the members are and which
+ * shares the policy wants for them.  It knows neither samples nor optimizers.
+ *
+ * Programs join as in program/, whose entries this engine shares.
+ *   engine.c     the table of the engine
+ *   placement.c  the table of the placement; the end of a run
+ *   frames.c     the frames of wire/msg_lockstep.h
+ *   calls.c      completes a call, or deals with calls that differ
+ *   members.c    workers that enter, rest or are lost; the lead
+ *   shares.c     steps as pushes for the policy; shares and their limits
+ *   sum.c        the weighted sum of the pushes
+ *   results.c    sends results
+ *   state.c      the lead's state, into and out of checkpoints */
+#ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_LOCKSTEP_H
+#define EBSP_LIVE_COORDINATOR_LOCKSTEP_LOCKSTEP_H
+
+#include "base/buf.h"
+#include "base/os/shm.h"
+#include "core/sum/range_in.h"
+#include "core/sum/sum.h"
+#include "live/coordinator/engine.h"
+#include "live/coordinator/placement.h"
+#include "net/wire/msg_lockstep.h"
+
+#include <ebsp/client.h>
+
+struct snapshot;
+
+/* Notes of programs, which live until the last frame with them is sent. */
+struct notes {
+    unsigned refs;
+    char *bytes; /* padded as in a frame */
+    size_t n;
+};
+
+/* A result, as far as it is the same for all who get it. */
+struct result {
+    uint32_t flags;          /* EBSP_RESULT_*, MSG_RESULT_* */
+    bool has_members;        /* else it says nothing about them */
+    bool has_sum, is_packed; /* with MSG_RESULT_SERVED the servers send it */
+    /* Those of the members, and then a state; only a state with
+     * EBSP_RESULT_STATE or without members.  NULL: none. */
+    struct notes *notes;
+};
+
+/* The state of the program that has a rank. */
+struct slot_lockstep {
+    bool is_member;
+    uint64_t entry;   /* members that entered earlier have a lower one */
+    bool is_newcomer; /* it has entered a run that was under way */
+
+    bool has_called; /* it waits for the result of `call` */
+    struct msg_collect call;
+    uint8_t *present;   /* [tensors] of the call */
+    struct notes *note; /* of the call; NULL: none */
+    int64_t called_ns;
+    int64_t waited_ns; /* in other calls since its last STEP */
+    uint64_t share;    /* that the policy wants for it; 0: an equal one */
+    bool rests;        /* the policy wants none for it */
+    struct msg_way way;
+    /* Its time on the link since its last STEP, as its last call has told. */
+    int64_t link_ns;
+    int64_t notes_ns;            /* the part of the calls that had only notes */
+    bool has_only_notes;         /* its last call was one of these */
+    uint64_t n_received, n_sent; /* by its connection, up to its last STEP */
+    uint64_t n_pushed;           /* bytes of that STEP */
+    uint64_t n_moved;            /* and of the STEP before, with its result */
+
+    struct range_in coming; /* receives pushes */
+    struct ranges *ranges;  /* sends sums; NULL: none so far */
+    struct buf result; /* the body of RESULT, while it waits for `ranges` */
+    struct notes *result_notes;
+    bool gets_packed;
+
+    /* This outlives the rank's process. */
+    struct {
+        uint32_t most;       /* the limit of its share; 0: none */
+        uint32_t proven;     /* the largest share that it has computed */
+        int64_t pause_ns;    /* the length of its last rest; 0: it had none */
+        int64_t rest_end_ns; /* it does not enter before */
+    } rank;
+};
+
+struct run_lockstep {
+    struct shm shared; /* the floats of `sum`; base NULL: no model is known */
+    struct sum sum;
+    struct range_codec pushed;      /* decodes pushes */
+    bool has_told_moves;            /* the run has said that steps are local */
+    bool is_advancing, has_changed; /* see lockstep_advance */
+
+    uint64_t n_entries;
+    bool is_lead_told; /* the lead knows that it is */
+    bool lacks_saver;  /* the lead was lost after the last step */
+    uint64_t from;     /* the first mini-batch that no member has cut */
+    uint64_t total;    /* the largest mini-batch so far */
+    struct {
+        uint64_t epoch;
+        struct notes *note;
+    } last_step; /* of the lead */
+
+    bool wants_checkpoint;
+    struct notes *state; /* the lead's, while a checkpoint is being taken */
+    struct {
+        int64_t asked_ns; /* 0: not asked */
+        bool is_due;      /* nothing is waited for any longer */
+        char why[96];
+    } stop;
+    bool has_lacked_memory; /* some program has */
+    bool was_warned;        /* about a slow evaluation */
+};
+
+/* The entries of struct engine_ops that the engine of ddp/ has, too. */
+/* clang-format off */
+#define LOCKSTEP_COMMON_OPS \
+    .load = program_load, \
+    .release = lockstep_release, \
+    .delays_start = lockstep_delays_start, \
+    .describe_start = lockstep_describe_start, \
+    .is_proven = lockstep_is_proven, \
+    .end_if_done = lockstep_end_if_done, \
+    .get_epochs = program_get_epochs, \
+    .show_rate = program_show_rate, \
+    .max_body = FRAME_MAX_BODY, \
+    .get_shared = program_get_shared, \
+    .check_joined = lockstep_check_joined, \
+    .describe_joined = program_describe_joined, \
+    .on_cut = lockstep_on_cut, \
+    .forget = lockstep_forget, \
+    .has_work = lockstep_has_work, \
+    .take = lockstep_take, \
+    .sends_no_orders = true, \
+    .describe_order = lockstep_describe_order, \
+    .long_step_level = LOG_INFO, \
+    .describe_push = lockstep_describe_push, \
+    .amend_push = lockstep_amend_push, \
+    .get_last_share = lockstep_get_last_share, \
+    .accept = lockstep_accept_push
+/* clang-format on */
+
+/* Functions without a comment are entries of the two tables. */
+
+/* engine.c */
+int lockstep_open(struct coordinator *co, struct err *err);
+void lockstep_release(struct coordinator *co);
+bool lockstep_delays_start(struct coordinator *co);
+void lockstep_describe_start(const struct coordinator *co, struct events *e);
+bool lockstep_is_proven(const struct coordinator *co);
+void lockstep_check_joined(struct worker_slot *w, int64_t now_ns);
+void lockstep_forget(struct worker_slot *w);
+bool lockstep_has_work(const struct worker_slot *w);
+void lockstep_describe_order(const struct worker_slot *w, struct events *e);
+int lockstep_accept_push(struct worker_slot *w, struct err *err);
+
+/* frames.c */
+extern const struct slot_frame lockstep_frames[];
+int lockstep_on_model(struct worker_slot *w, const struct frame_head *h,
+                      const void *body, struct err *err);
+bool lockstep_may_call(const struct worker_slot *w);
+int lockstep_place_note(struct worker_slot *w, const struct frame_head *h,
+                        const void *body, void **bulk, struct err *err);
+int lockstep_on_collect(struct worker_slot *w, const struct frame_head *h,
+                        const void *body, struct err *err);
+int lockstep_on_report(struct worker_slot *w, const struct frame_head *h,
+                       const void *body, struct err *err);
+
+/* calls.c */
+/* Takes a call that has arrived with its tensors and its note. */
+void lockstep_take_call(struct worker_slot *w);
+/* Does all that is due: completes the call that all members have made, and
+ * answers workers that want to enter. */
+void lockstep_advance(struct coordinator *co);
+
+/* members.c */
+uint32_t lockstep_count_members(const struct coordinator *co);
+/* Has the worker asked to enter, and may it now? */
+bool lockstep_is_entering(const struct worker_slot *w);
+/* Makes it a member; the policy hears of it unless the run starts with it. */
+void lockstep_admit(struct worker_slot *w);
+/* Takes a member out of the calls and the policy; its process stays. */
+void lockstep_dismiss(struct worker_slot *w, const char *why);
+/* Lets the workers rest that were just admitted but are not wanted by the
+ * policy, before they get any state. */
+void lockstep_turn_away(struct coordinator *co);
+/* Handles ENTER. */
+void lockstep_ask_entry(struct worker_slot *w);
+/* Answers workers that want to enter, as far as that needs no member's state.
+ */
+void lockstep_answer_entries(struct coordinator *co);
+void lockstep_on_cut(struct worker_slot *w);
+
+/* shares.c */
+/* Each call tells the times of the calls since the last STEP. */
+void lockstep_count_times(struct worker_slot *w);
+/* Tells the policy of the worker's STEP. */
+void lockstep_push(struct worker_slot *w);
+/* All members have made a STEP.  Fails the run if it cannot go on so. */
+void lockstep_check_step(struct coordinator *co);
+/* ERR_CONFIG if the limits of all workers leave no room for the mini-batch. */
+int lockstep_check_room(const struct coordinator *co, uint64_t total,
+                        struct err *err);
+/* The most steps and overlap and the fewest bits that the policy wants for a
+ * member. */
+struct msg_way lockstep_get_way(const struct coordinator *co);
+uint32_t lockstep_get_share(const struct worker_slot *w, uint32_t n_members);
+/* The worker's program had no memory for a share of so many samples. */
+void lockstep_limit_share(struct worker_slot *w, uint64_t samples);
+int lockstep_take(struct worker_slot *w, const struct policy_host_release *how,
+                  bool *none, struct err *err);
+void lockstep_describe_push(const struct worker_slot *w, struct events *e);
+double lockstep_get_last_share(const struct worker_slot *w);
+void lockstep_amend_push(const struct worker_slot *w,
+                         struct policy_host_push *push);
+
+/* sum.c */
+int lockstep_open_sum(struct coordinator *co, struct err *err);
+/* Adds up the pushes of the members' call.  Returns whether any has a tensor.
+ */
+bool lockstep_add_up(struct coordinator *co);
+/* Only notes which tensors that sum has, and returns the same. */
+bool lockstep_find_present(struct coordinator *co);
+/* placement_ops.sum for a sum that the coordinator computes and compresses. */
+void lockstep_sum(struct coordinator *co, struct result *r);
+
+/* results.c */
+/* Returns n bytes of zeros with one reference, or NULL. */
+struct notes *notes_new(size_t n);
+struct notes *notes_ref(struct notes *x); /* NULL is fine for both */
+void notes_unref(struct notes *x);
+/* Joins the notes of the members' call.  -1: out of memory. */
+int lockstep_join_notes(const struct coordinator *co, struct notes **all);
+/* Sends the result of the worker's call.  The caller then ends the call. */
+void lockstep_send(struct worker_slot *w, const struct result *r);
+void lockstep_end_call(struct worker_slot *w);
+/* These send a result that has only flags, or the reason why the call fails,
+ * and end the call. */
+void lockstep_answer(struct worker_slot *w, uint32_t flags);
+void lockstep_refuse(struct worker_slot *w, const char *why);
+/* Forgets what was being sent, and the call. */
+void lockstep_clear_slot(struct worker_slot *w);
+
+/* state.c */
+/* Takes a checkpoint of the lead's state, whose values are in the sum. */
+void lockstep_keep_state(struct coordinator *co, struct notes *state);
+/* Keeps the lead's state for the last checkpoint, which the run's end takes. */
+void lockstep_keep_final_state(struct coordinator *co, struct notes *state);
+int lockstep_save(struct coordinator *co, struct snapshot *snapshot,
+                  bool is_final, struct err *err);
+/* Goes back to the newest checkpoint: fills the sum with its values.  *state is
+ * NULL if there is none, and then the run begins again. */
+int lockstep_recover(struct coordinator *co, struct notes **state,
+                     struct err *err);
+
+/* placement.c */
+bool lockstep_defer(struct coordinator *co, enum snapshot_request what,
+                    const char *why);
+/* Ends the run now, with the state that it has. */
+void lockstep_end_run(struct coordinator *co);
+void lockstep_let_finish(struct coordinator *co);
+void lockstep_on_ready(struct worker_slot *w);
+bool lockstep_end_if_done(struct coordinator *co);
+
+#endif

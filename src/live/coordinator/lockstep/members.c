@@ -1,0 +1,229 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Who the members are.  The workers of the start are members at once; later
+ * ones wait until the members give their state (calls.c), or get that of a
+ * checkpoint if no member is left. */
+#include "base/clock.h"
+#include "live/coordinator/coordinator_impl.h"
+
+#include <math.h>
+
+#define FIRST_REST_NS clock_limit(30 * NS_PER_S)
+#define MOST_REST_NS  (3600 * NS_PER_S)
+#define STATE_VECTORS                                                          \
+    3                     /* the parameters, and two of an optimizer like Adam \
+                           */
+#define REST_PER_STATE 50 /* times as long as the states hold the run up */
+
+uint32_t
+lockstep_count_members(const struct coordinator *co)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < co->n_slots; i++)
+        n += co->slot[i].lockstep.is_member;
+    return n;
+}
+
+/* A newcomer does not take over even if its rank is lower, because its script
+ * lacks what the others have counted and remembered, such as the best loss. */
+static void
+choose_lead(struct coordinator *co)
+{
+    const struct worker_slot *lead = NULL;
+
+    for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
+         w++)
+        if (w->lockstep.is_member &&
+            (!lead || w->lockstep.entry < lead->lockstep.entry))
+            lead = w;
+    if (lead && lead->rank != co->lead) {
+        co->lead = lead->rank;
+        co->lockstep.is_lead_told = false;
+    }
+}
+
+/* ---- leaving ------------------------------------------------------------- */
+
+static void
+remove_member(struct worker_slot *w)
+{
+    w->lockstep.is_member = false;
+    w->coordinator->lockstep.has_changed = true;
+    if (w->coordinator->phase == COORDINATOR_TRAINING)
+        choose_lead(w->coordinator);
+}
+
+void
+lockstep_on_cut(struct worker_slot *w)
+{
+    lockstep_clear_slot(w);
+    remove_member(w);
+}
+
+void
+lockstep_dismiss(struct worker_slot *w, const char *why)
+{
+    remove_member(w);
+    w->state = SLOT_JOINED;
+    coordinator_leave_policy(w->coordinator, w, why);
+}
+
+/* Where the link was measured, returns of all workers over such links are to
+ * cost the run little. */
+static int64_t
+get_first_rest(const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+    double bytes = (double)co->t->n_floats * sizeof(float) * STATE_VECTORS *
+                   (coordinator_count_remaining(co) - 1);
+    double s = w->meter.rate > 0 ? REST_PER_STATE * bytes / w->meter.rate : 0;
+
+    return (int64_t)fmax(fmin(s * NS_PER_S, MOST_REST_NS - 1),
+                         (double)FIRST_REST_NS);
+}
+
+/* Each rest is twice as long as the one before, because a return costs a state
+ * and some slow steps. */
+static void
+begin_rest(struct worker_slot *w)
+{
+    int64_t last_ns = w->lockstep.rank.pause_ns;
+    int64_t pause_ns = last_ns == 0 ? get_first_rest(w) : 2 * last_ns;
+
+    w->lockstep.rank.pause_ns = pause_ns < MOST_REST_NS ? pause_ns : last_ns;
+    w->lockstep.rank.rest_end_ns = clock_now_ns() + w->lockstep.rank.pause_ns;
+    log_line(w->coordinator->c.log, last_ns == 0 ? LOG_WARN : LOG_INFO, "run",
+             "worker %u (%s) is too slow to be of use: it rests, and is tried "
+             "again now and then",
+             w->rank, w->host);
+    w->lockstep.rests = false; /* the policy decides anew when it returns */
+    lockstep_dismiss(w, "it rests");
+}
+
+void
+lockstep_turn_away(struct coordinator *co)
+{
+    for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++)
+        if (w->lockstep.is_member && w->lockstep.rests && w->rank != co->lead &&
+            w->lockstep.call.kind == EBSP_COLLECT_ENTER)
+            begin_rest(w);
+}
+
+/* ---- entering ------------------------------------------------------------ */
+
+bool
+lockstep_is_entering(const struct worker_slot *w)
+{
+    const struct slot_lockstep *s = &w->lockstep;
+
+    /* The policy learns from a push that it has to release newcomers at once.
+     */
+    return s->has_called && !s->is_member &&
+           program_is_proven(w->coordinator) && w->state != SLOT_STOPPING &&
+           clock_now_ns() >= s->rank.rest_end_ns;
+}
+
+void
+lockstep_admit(struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+    struct slot_lockstep *s = &w->lockstep;
+
+    s->entry = co->lockstep.n_entries++;
+    s->is_newcomer = w->state != SLOT_READY;
+    s->is_member = true;
+    s->waited_ns = 0;
+    choose_lead(co);
+    if (w->state != SLOT_READY)
+        slot_become_ready(w);
+}
+
+static bool
+is_behind(const struct worker_slot *w)
+{
+    const struct msg_collect *m = &w->lockstep.call;
+
+    return (m->flags & EBSP_COLLECT_IF_FIRST) ||
+           ((m->flags & EBSP_COLLECT_IN_EPOCH) &&
+            m->epoch < w->coordinator->lockstep.last_step.epoch);
+}
+
+void
+lockstep_ask_entry(struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+
+    if (co->phase == COORDINATOR_STARTING)
+        slot_become_ready(w);
+    else if (w->lockstep.is_member && w->rank == co->lead)
+        lockstep_answer(w, 0); /* it has become the lead meanwhile */
+    else if (w->lockstep.is_member && w->lockstep.rests)
+        begin_rest(w);
+    else if (w->lockstep.is_member)
+        lockstep_dismiss(w, "it enters again");
+    else if (!is_behind(w))
+        log_info(co->c.log, "run", "rank=%u waits to enter", w->rank);
+}
+
+/* The workers that the policy knows begin together, and one that it does not
+ * want leads only if there is no other.  After a loss of all members one worker
+ * begins, and the others are its newcomers. */
+static void
+admit_first(struct coordinator *co, struct worker_slot *first)
+{
+    co->lockstep.from = 0;
+    co->lockstep.lacks_saver = false;
+    if (first->state != SLOT_READY) {
+        lockstep_admit(first);
+        return;
+    }
+    for (struct worker_slot *w = first; w < co->slot + co->n_slots; w++)
+        if (w->state == SLOT_READY && !w->lockstep.rests)
+            lockstep_admit(w);
+    for (struct worker_slot *w = first; w < co->slot + co->n_slots; w++)
+        if (w->state == SLOT_READY && !w->lockstep.is_member)
+            lockstep_admit(w);
+}
+
+static void
+begin_anew(struct coordinator *co, struct worker_slot *first)
+{
+    struct result r = {.has_members = true};
+    struct err err = ERR_INIT;
+
+    if (lockstep_recover(co, &r.notes, &err) != 0) {
+        coordinator_fail(co, &err);
+        return;
+    }
+    r.has_sum = r.notes != NULL;
+    r.flags = r.notes ? EBSP_RESULT_STATE : 0;
+    admit_first(co, first);
+    lockstep_turn_away(co);
+    co->lockstep.has_changed = true;
+    for (struct worker_slot *w = first; w < co->slot + co->n_slots; w++)
+        if (w->lockstep.is_member && w->conn) {
+            lockstep_send(w, &r);
+            lockstep_end_call(w);
+        }
+    notes_unref(r.notes);
+}
+
+void
+lockstep_answer_entries(struct coordinator *co)
+{
+    const struct result behind = {.flags = EBSP_RESULT_OUT | EBSP_RESULT_BEHIND,
+                                  .notes = co->lockstep.last_step.note};
+    bool has_members = lockstep_count_members(co) > 0;
+
+    for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
+        if (!w->lockstep.has_called || w->lockstep.is_member)
+            continue;
+        if (has_members && is_behind(w)) {
+            lockstep_send(w, &behind);
+            lockstep_end_call(w);
+        } else if (!has_members && !checkpoint_writer_is_busy(co->writer)) {
+            begin_anew(co, w);
+            return;
+        }
+    }
+}

@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The placement in which programs hold the parameters.  A checkpoint or an
+ * early end has to wait until they are between two steps and give their state.
+ */
+#include "base/clock.h"
+#include "base/str.h"
+#include "live/coordinator/central/central.h"
+#include "live/coordinator/coordinator_impl.h"
+
+/* How long an early end waits for that. */
+#define STOP_NS clock_limit(120 * NS_PER_S)
+
+/* ---- the end ------------------------------------------------------------- */
+
+void
+lockstep_end_run(struct coordinator *co)
+{
+    struct run_lockstep *l = &co->lockstep;
+
+    l->stop.is_due = true;
+    coordinator_begin_ending(co, *l->stop.why ? l->stop.why : NULL);
+}
+
+static bool
+defer_stop(struct coordinator *co, const char *why)
+{
+    struct run_lockstep *l = &co->lockstep;
+
+    if (l->stop.is_due || co->phase != COORDINATOR_TRAINING ||
+        co->failure.code != ERR_OK || lockstep_count_members(co) == 0)
+        return false;
+    if (l->stop.asked_ns == 0) {
+        l->stop.asked_ns = clock_now_ns();
+        str_printf(l->stop.why, sizeof l->stop.why, "%s", why ? why : "");
+    }
+    return true;
+}
+
+bool
+lockstep_defer(struct coordinator *co, enum snapshot_request what,
+               const char *why)
+{
+    struct run_lockstep *l = &co->lockstep;
+
+    if (what == REQUEST_STOP)
+        return defer_stop(co, why);
+    l->wants_checkpoint = !l->state;
+    return l->wants_checkpoint;
+}
+
+static bool
+is_stop_overdue(struct coordinator *co)
+{
+    int64_t asked_ns = co->lockstep.stop.asked_ns;
+
+    if (asked_ns == 0 ||
+        (lockstep_count_members(co) > 0 &&
+         deadline_get_elapsed(co, asked_ns, clock_now_ns()) <= STOP_NS))
+        return false;
+    log_warn(co->c.log, "checkpoint",
+             "the run ends without a new one: no program has come to the end "
+             "of a step");
+    return true;
+}
+
+bool
+lockstep_end_if_done(struct coordinator *co)
+{
+    struct err err = ERR_INIT;
+
+    if (!is_stop_overdue(co) && coordinator_count_remaining(co) > 0)
+        return false;
+    if (co->lockstep.lacks_saver && co->lockstep.stop.asked_ns == 0) {
+        err_set(&err, ERR_WORKERS,
+                "the program that evaluates and saves was lost after the last "
+                "step: %s",
+                co->first_loss.text);
+        coordinator_remember_failure(co, &err);
+    }
+    lockstep_end_run(co);
+    return true;
+}
+
+/* The members go on to the end of their programs, and so do the workers that
+ * have got the final state. */
+void
+lockstep_let_finish(struct coordinator *co)
+{
+    for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
+        if (!w->conn || (!w->lockstep.is_member && w->state != SLOT_STOPPING))
+            continue;
+        w->state = SLOT_STOPPING;
+        w->may_finish = true;
+        if (w->lockstep.has_called)
+            lockstep_answer(w, EBSP_RESULT_OVER);
+    }
+}
+
+/* ---- the table ----------------------------------------------------------- */
+
+/* The worker becomes ready for the policy only when it is admitted. */
+void
+lockstep_on_ready(struct worker_slot *w)
+{
+    conn_set_limits(w->conn, FRAME_MAX_BODY, FRAME_MAX_BULK);
+}
+
+const struct placement_ops programs_placement = {
+    .open = central_open,
+    .catch_up = lockstep_advance,
+    .start_due = central_start_due,
+
+    .prepare = slot_prepare,
+    .on_ready = lockstep_on_ready,
+
+    .is_bypassed = true,
+    .sum = lockstep_sum,
+
+    .defer = lockstep_defer,
+    .save = lockstep_save,
+};

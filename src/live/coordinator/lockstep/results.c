@@ -1,0 +1,252 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Sends results.  There is one sum for all workers: the next one is computed
+ * only when every member has made its next call, and so has read this one. */
+#include "base/clock.h"
+#include "base/mem.h"
+#include "live/coordinator/coordinator_impl.h"
+#include "net/io/ranges.h"
+
+#include <string.h>
+
+/* ---- notes --------------------------------------------------------------- */
+
+struct notes *
+notes_new(size_t n)
+{
+    struct notes *x = mem_alloc(1, sizeof *x);
+    char *bytes = mem_alloc(msg_pad_note(n), 1);
+
+    if (x && bytes) {
+        *x = (struct notes){.refs = 1, .bytes = bytes, .n = n};
+        return x;
+    }
+    mem_free(x);
+    mem_free(bytes);
+    return NULL;
+}
+
+struct notes *
+notes_ref(struct notes *x)
+{
+    if (x)
+        x->refs++;
+    return x;
+}
+
+void
+notes_unref(struct notes *x)
+{
+    if (!x || --x->refs > 0)
+        return;
+    mem_free(x->bytes);
+    mem_free(x);
+}
+
+static struct notes *
+get_note(const struct worker_slot *w)
+{
+    return w->lockstep.is_member ? w->lockstep.note : NULL;
+}
+
+int
+lockstep_join_notes(const struct coordinator *co, struct notes **all)
+{
+    struct notes *last = NULL;
+    size_t n = 0;
+
+    for (uint32_t i = 0; i < co->n_slots; i++)
+        if (get_note(&co->slot[i])) {
+            last = get_note(&co->slot[i]);
+            n += last->n;
+        }
+    if (!last || last->n == n) {
+        *all = notes_ref(last);
+        return 0;
+    }
+    *all = notes_new(n);
+    n = 0;
+    for (uint32_t i = 0; *all && i < co->n_slots; i++) {
+        const struct notes *x = get_note(&co->slot[i]);
+
+        if (x) {
+            memcpy((*all)->bytes + n, x->bytes, x->n);
+            n += x->n;
+        }
+    }
+    return *all ? 0 : -1;
+}
+
+/* ---- the frames of a result ---------------------------------------------- */
+
+static void
+put_members(const struct coordinator *co, const struct result *r, uint32_t n,
+            struct buf *b)
+{
+    bool has_notes = r->notes && !(r->flags & EBSP_RESULT_STATE);
+
+    for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
+         w++) {
+        const struct slot_lockstep *s = &w->lockstep;
+        struct msg_member m;
+
+        if (!s->is_member)
+            continue;
+        m = (struct msg_member){
+            .rank = w->rank,
+            .flags =
+                (w->rank == co->lead ? EBSP_MEMBER_LEADS : 0) |
+                (s->call.kind != EBSP_COLLECT_ENTER ? EBSP_MEMBER_CALLED : 0),
+            .share = lockstep_get_share(w, n),
+            .most = s->rank.most,
+            .ahead = w->program.ahead,
+            .n_note = has_notes && s->note ? s->note->n : 0};
+        msg_put_member(b, &m);
+    }
+}
+
+static void
+put_body(struct worker_slot *w, const struct result *r, bool is_shared)
+{
+    const struct coordinator *co = w->coordinator;
+    struct buf *b = &w->lockstep.result;
+    struct msg_result m = {
+        .flags = r->flags | (is_shared ? MSG_RESULT_SHARED : 0),
+        .from = co->lockstep.from,
+        .held_ns = clock_now_ns() - w->lockstep.called_ns,
+        .n_notes = r->notes ? r->notes->n : 0,
+        .way = r->has_members ? lockstep_get_way(co) : (struct msg_way){0},
+        .n_members = r->has_members ? lockstep_count_members(co) : 0,
+        .n_tensors = (uint32_t)co->t->n};
+
+    b->max = FRAME_MAX_BODY;
+    buf_clear(b);
+    msg_put_result(b, &m);
+    if (m.n_members > 0)
+        put_members(co, r, m.n_members, b);
+    for (size_t i = 0; i < co->t->n; i++)
+        buf_u8(b, r->has_sum && co->lockstep.sum.present[i]);
+}
+
+static void
+on_sent(void *ctx, int status)
+{
+    (void)status; /* a failure closes the connection: on_closed handles it */
+    notes_unref(ctx);
+}
+
+static void
+send_frame(void *ctx)
+{
+    struct worker_slot *w = ctx;
+    const struct buf *body = &w->lockstep.result;
+    struct notes *x = w->lockstep.result_notes;
+
+    w->lockstep.result_notes = NULL;
+    if (!w->conn || body->bad ||
+        conn_send(w->conn, MSG_RESULT, body->data, body->len,
+                  x ? x->bytes : NULL, x ? msg_pad_note(x->n) : 0, on_sent, x,
+                  NULL) != 0) {
+        notes_unref(x);
+        if (w->conn)
+            conn_close(w->conn, false);
+    }
+}
+
+static size_t
+pack(void *ctx, struct msg_range *m, void *to)
+{
+    const struct worker_slot *w = ctx;
+
+    return w->lockstep.gets_packed
+               ? sum_copy_packed(&w->coordinator->lockstep.sum, m, to)
+               : 0;
+}
+
+static void
+send_sum(struct worker_slot *w)
+{
+    static const struct ranges_handlers handlers = {pack, send_frame};
+    const struct coordinator *co = w->coordinator;
+    struct slot_lockstep *s = &w->lockstep;
+
+    if (!s->ranges)
+        s->ranges = ranges_new(w->conn, co->lockstep.sum.v, &handlers, w);
+    if (!s->ranges) {
+        conn_close(w->conn, false);
+        return;
+    }
+    sum_offer(&co->lockstep.sum, s->ranges);
+    ranges_flush(s->ranges);
+}
+
+void
+lockstep_send(struct worker_slot *w, const struct result *r)
+{
+    struct coordinator *co = w->coordinator;
+    bool is_shared = w->shared.base && !w->has_link;
+
+    if (r->has_members && w->rank == co->lead)
+        co->lockstep.is_lead_told = true;
+    put_body(w, r, is_shared);
+    notes_unref(w->lockstep.result_notes);
+    w->lockstep.result_notes = notes_ref(r->notes);
+    w->lockstep.gets_packed = r->is_packed;
+    if (r->has_sum && !is_shared && !(r->flags & MSG_RESULT_SERVED))
+        send_sum(w);
+    else
+        send_frame(w);
+}
+
+/* ---- the end of a call --------------------------------------------------- */
+
+/* The policy times a worker from its release, so the waits in calls other than
+ * STEP have to be taken out. */
+void
+lockstep_end_call(struct worker_slot *w)
+{
+    struct slot_lockstep *s = &w->lockstep;
+
+    w->ordered_ns = clock_now_ns();
+    if (s->call.kind != EBSP_COLLECT_STEP && s->call.kind != EBSP_COLLECT_ENTER)
+        s->waited_ns += w->ordered_ns - s->called_ns;
+    else
+        s->notes_ns = 0;
+    s->has_called = false;
+    notes_unref(s->note);
+    s->note = NULL;
+}
+
+void
+lockstep_answer(struct worker_slot *w, uint32_t flags)
+{
+    lockstep_send(w, &(struct result){.flags = flags});
+    lockstep_end_call(w);
+}
+
+void
+lockstep_refuse(struct worker_slot *w, const char *why)
+{
+    struct result r = {.flags = MSG_RESULT_REFUSED,
+                       .notes = notes_new(strlen(why))};
+
+    if (r.notes)
+        memcpy(r.notes->bytes, why, r.notes->n);
+    lockstep_send(w, &r);
+    lockstep_end_call(w);
+    notes_unref(r.notes);
+}
+
+void
+lockstep_clear_slot(struct worker_slot *w)
+{
+    struct slot_lockstep *s = &w->lockstep;
+
+    ranges_close(s->ranges);
+    notes_unref(s->note);
+    notes_unref(s->result_notes);
+    buf_release(&s->result);
+    *s = (struct slot_lockstep){.is_member = s->is_member,
+                                .present = s->present,
+                                .coming = s->coming,
+                                .rank = s->rank};
+}

@@ -1,0 +1,286 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the policy sees of a run in lockstep: a STEP is a push, and a release
+ * says which share it wants.  The programs cut their mini-batches by these
+ * shares. */
+#include "base/clock.h"
+#include "live/coordinator/coordinator_impl.h"
+
+#include <ebsp/policy.h>
+
+#include <math.h>
+
+/* An evaluation holds the others up if it takes this much longer than the
+ * lead's, and twice as long. */
+#define SLOW_EVALUATION_NS clock_limit(2 * NS_PER_S)
+
+/* ---- pushes -------------------------------------------------------------- */
+
+static uint32_t
+get_flags(const struct worker_slot *w)
+{
+    return (w->lockstep.call.flags & EBSP_COLLECT_UNTIMED ? EBSP_SHARE_UNTIMED
+                                                          : 0) |
+           (w->rank == w->coordinator->lead ? EBSP_SHARE_LEADS : 0);
+}
+
+void
+lockstep_count_times(struct worker_slot *w)
+{
+    struct slot_lockstep *s = &w->lockstep;
+    struct work_times t = s->call.times;
+    int64_t ns;
+
+    work_times_clamp(&t, s->called_ns - w->coordinator->clock.made_ns);
+    ns = t.push_ns + t.push_hidden_ns + t.pull_ns + t.pull_hidden_ns;
+    if (s->has_only_notes && ns > s->link_ns)
+        s->notes_ns += ns - s->link_ns;
+    s->link_ns = ns;
+    s->has_only_notes =
+        s->call.kind == EBSP_COLLECT_PLAIN && !msg_has_tensors(&s->call);
+}
+
+/* Calls that have only notes are no part of the transfer: a script that makes
+ * one at every step pays for it however seldom it exchanges. */
+void
+lockstep_amend_push(const struct worker_slot *w, struct policy_host_push *push)
+{
+    int64_t ns = w->lockstep.link_ns - w->lockstep.notes_ns;
+
+    push->gradient_norm = 0;
+    push->bytes = w->lockstep.n_moved;
+    push->transfer_ns = push->bytes > 0 && ns > 0 ? ns : 0;
+    push->share = (struct policy_host_share){
+        .total = w->lockstep.call.total,
+        .least = w->coordinator->c.job->program.model.least,
+        .most = w->lockstep.rank.most,
+        .flags = get_flags(w)};
+}
+
+void
+lockstep_describe_push(const struct worker_slot *w, struct events *e)
+{
+    struct policy_host_push push;
+
+    lockstep_amend_push(w, &push);
+    events_uint(e, "steps", w->push_msg.n_steps);
+    events_seconds(e, "away", w->away_ns);
+    events_uint(e, "total", push.share.total);
+    events_uint(e, "least", push.share.least);
+    if (push.share.most)
+        events_uint(e, "most", push.share.most);
+    if (push.share.flags & EBSP_SHARE_UNTIMED)
+        events_int(e, "untimed", 1);
+    if (push.share.flags & EBSP_SHARE_LEADS)
+        events_int(e, "leads", 1);
+}
+
+double
+lockstep_get_last_share(const struct worker_slot *w)
+{
+    return w->lockstep.is_member && w->push_msg.n_steps > 0
+               ? (double)w->push_msg.samples / w->push_msg.n_steps
+               : NAN;
+}
+
+/* A STEP brings the times of the one before, so it is given the bytes of that
+ * one, too. */
+static void
+count_bytes(struct worker_slot *w)
+{
+    struct slot_lockstep *s = &w->lockstep;
+    uint64_t n_received = conn_get_received(w->conn);
+    uint64_t n_sent = conn_get_sent(w->conn);
+    /* The coordinator does not see what goes to parameter servers. */
+    bool is_known =
+        (!w->shared.base || w->has_link) && w->coordinator->c.servers == 0;
+
+    s->n_moved =
+        is_known && s->n_sent > 0 ? s->n_pushed + (n_sent - s->n_sent) : 0;
+    s->n_pushed = n_received - s->n_received;
+    s->n_received = n_received;
+    s->n_sent = n_sent;
+}
+
+void
+lockstep_push(struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+    struct slot_lockstep *s = &w->lockstep;
+    struct msg_collect *m = &s->call;
+    uint64_t share = m->samples / m->batches;
+
+    /* This STEP repeats one that was refused. */
+    if (policy_host_get_state(co->host, w->rank) != POLICY_HOST_RUNNING)
+        return;
+    co->clock.now_ns = co->clock.last_event_ns = clock_now_ns();
+    work_times_clamp(&m->times, co->clock.now_ns - co->clock.made_ns);
+    slot_limit_time(&m->away_ns, co->clock.made_ns);
+    adaptive_timeout_add(&w->steps, co->clock.now_ns - w->ordered_ns);
+    w->push_msg = (struct msg_push){.iteration = w->order.iteration,
+                                    .version = w->order.version,
+                                    .n_steps = m->batches,
+                                    .samples = m->samples,
+                                    .loss = isnan(m->loss) ? 0 : m->loss,
+                                    .norm = NAN,
+                                    .times = m->times,
+                                    .factor = m->slowness};
+    w->lacks_loss = !isfinite(m->loss);
+    w->away_ns = m->away_ns + s->waited_ns;
+    w->sums.iterations++;
+    w->cuts = 0;
+    s->waited_ns = 0;
+    count_bytes(w);
+    if (share > s->rank.proven)
+        s->rank.proven = (uint32_t)share;
+    if (m->total > co->lockstep.total)
+        co->lockstep.total = m->total;
+    push_accept(w);
+}
+
+static void
+check_evaluation(const struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+    int64_t own_ns = w->lockstep.call.away_ns;
+    int64_t lead_ns = co->slot[co->lead].lockstep.call.away_ns;
+
+    if (co->lockstep.was_warned || w->sums.iterations < 2 ||
+        w->lockstep.is_newcomer || own_ns - lead_ns < SLOW_EVALUATION_NS ||
+        own_ns < 2 * lead_ns)
+        return;
+    co->lockstep.was_warned = true;
+    log_warn(
+        co->c.log, "run",
+        "worker %u (%s) has held up the others for %.1f s between two "
+        "epochs: if it evaluates there, `if ebsp.evaluates():` leaves that "
+        "to one worker",
+        w->rank, w->host, (double)(own_ns - lead_ns) / (double)NS_PER_S);
+}
+
+static void
+tell_of_moves(struct coordinator *co)
+{
+    if (co->lockstep.has_told_moves || lockstep_count_members(co) < 2 ||
+        !(co->slot[co->lead].lockstep.call.flags & EBSP_COLLECT_MOVES))
+        return;
+    co->lockstep.has_told_moves = true;
+    log_warn(co->c.log, "run",
+             "each worker takes steps of its own between two means of the "
+             "models, so the result is not that of the script alone");
+}
+
+void
+lockstep_check_step(struct coordinator *co)
+{
+    struct err err = ERR_INIT;
+
+    tell_of_moves(co);
+    for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
+         w++) {
+        if (!w->lockstep.is_member)
+            continue;
+        check_evaluation(w);
+        if (policy_host_get_state(co->host, w->rank) != POLICY_HOST_RUNNING)
+            err_set(
+                &err, ERR_POLICY,
+                "policy \"%s\" holds worker %u although all have pushed: in "
+                "lockstep it has to work in rounds",
+                policy_host_get_policy(co->host), w->rank);
+    }
+    if (err.code != ERR_OK ||
+        lockstep_check_room(co, co->slot[co->lead].lockstep.call.total, &err) !=
+            0)
+        coordinator_give_up(co, &err);
+}
+
+/* ---- shares -------------------------------------------------------------- */
+
+int
+lockstep_take(struct worker_slot *w, const struct policy_host_release *how,
+              bool *none, struct err *err)
+{
+    (void)err;
+    *none = false;
+    order_begin(&w->order, how);
+    w->order.iteration++;
+    w->order.version = store_get_version(w->coordinator->ledger.store);
+    w->program.samples = ledger_get_samples(&w->coordinator->ledger);
+    w->lockstep.share = how->batch;
+    w->lockstep.rests = how->rest;
+    w->lockstep.way = (struct msg_way){how->steps, how->bits, how->overlap};
+    return 0;
+}
+
+struct msg_way
+lockstep_get_way(const struct coordinator *co)
+{
+    struct msg_way way = {.steps = 1};
+
+    for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
+         w++) {
+        const struct msg_way *own = &w->lockstep.way;
+
+        if (!w->lockstep.is_member)
+            continue;
+        if (own->steps > way.steps)
+            way.steps = own->steps;
+        if (own->overlap > way.overlap)
+            way.overlap = own->overlap;
+        if (own->bits > 0 && (way.bits == 0 || own->bits < way.bits))
+            way.bits = own->bits;
+    }
+    return way;
+}
+
+uint32_t
+lockstep_get_share(const struct worker_slot *w, uint32_t n_members)
+{
+    const struct coordinator *co = w->coordinator;
+    uint64_t equal = co->lockstep.total / n_members;
+
+    if (w->lockstep.rests && w->rank != co->lead)
+        return 0;
+    if (w->lockstep.share > 0)
+        return (uint32_t)w->lockstep.share;
+    return equal > 0 ? (uint32_t)equal : 1;
+}
+
+int
+lockstep_check_room(const struct coordinator *co, uint64_t total,
+                    struct err *err)
+{
+    uint64_t room = 0;
+
+    for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
+         w++)
+        if (w->state >= SLOT_EXPECTED && w->state <= SLOT_CUT)
+            room += w->lockstep.rank.most ? w->lockstep.rank.most : total;
+    if (room >= total)
+        return 0;
+    return err_set(
+        err, ERR_CONFIG,
+        "a mini-batch has %llu samples, but the limits of all workers "
+        "(max_batch) add up to %llu: add a worker, or accumulate "
+        "smaller mini-batches in the script",
+        (unsigned long long)total, (unsigned long long)room);
+}
+
+/* Its last good share becomes its limit, or half of the bad one if that has
+ * once been good, too. */
+void
+lockstep_limit_share(struct worker_slot *w, uint64_t samples)
+{
+    struct coordinator *co = w->coordinator;
+    uint32_t proven = w->lockstep.rank.proven;
+    uint64_t most = proven > 0 && proven < samples ? proven : samples / 2;
+
+    if (most < co->c.job->program.model.least || most > INT32_MAX)
+        return;
+    w->lockstep.rank.most = w->lockstep.rank.proven = (uint32_t)most;
+    co->lockstep.has_lacked_memory = true;
+    log_warn(co->c.log, "run",
+             "worker %u (%s) has no memory for %llu samples, and gets at most "
+             "%llu from now on; next time say --max-batch %u:%llu",
+             w->rank, w->host, (unsigned long long)samples,
+             (unsigned long long)most, w->rank, (unsigned long long)most);
+}

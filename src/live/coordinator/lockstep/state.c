@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The lead's state in checkpoints: its values are the model file, and its note
+ * lies beside it.  The coordinator keeps no copy of either while the run
+ * trains.
+ */
+#include "base/mem.h"
+#include "live/coordinator/coordinator_impl.h"
+
+#include <string.h>
+
+static size_t
+count_bytes(const struct coordinator *co)
+{
+    return co->t->n_floats * sizeof(float);
+}
+
+/* ---- saving -------------------------------------------------------------- */
+
+/* A lead without a note has an empty one. */
+static bool
+hold_state(struct coordinator *co, struct notes *state)
+{
+    co->lockstep.state = state ? notes_ref(state) : notes_new(0);
+    return co->lockstep.state != NULL;
+}
+
+void
+lockstep_keep_state(struct coordinator *co, struct notes *state)
+{
+    if (hold_state(co, state))
+        coordinator_save_checkpoint(co, false);
+    notes_unref(co->lockstep.state);
+    co->lockstep.state = NULL;
+}
+
+void
+lockstep_keep_final_state(struct coordinator *co, struct notes *state)
+{
+    memcpy(store_edit(co->ledger.store), co->lockstep.sum.v, count_bytes(co));
+    co->has_params = hold_state(co, state);
+}
+
+static void
+release_state(void *ctx)
+{
+    notes_unref(ctx);
+}
+
+int
+lockstep_save(struct coordinator *co, struct snapshot *snapshot, bool is_final,
+              struct err *err)
+{
+    struct notes *state = notes_ref(co->lockstep.state);
+
+    (void)err;
+    memcpy(snapshot_get_vector(snapshot, 0), co->lockstep.sum.v,
+           count_bytes(co));
+    snapshot_lend_program_state(
+        snapshot,
+        &(struct program_state){state->bytes, state->n, release_state, state});
+    checkpoint_writer_submit(co->writer, snapshot, is_final);
+    return 0;
+}
+
+/* ---- going back ---------------------------------------------------------- */
+
+/* The version counts the policy's rounds, which are not undone. */
+static int
+load_values(struct coordinator *co, const char *path, struct err *err)
+{
+    struct ledger *l = &co->ledger;
+    uint64_t version = store_get_version(l->store);
+    struct checkpoint_state st = {0};
+    int r = checkpoint_load(path, co->c.job, l->store, l->assign, &st, err);
+
+    store_set_version(l->store, version);
+    if (r != 0)
+        return -1;
+    l->samples = st.samples;
+    memcpy(co->lockstep.sum.v, store_peek(l->store), count_bytes(co));
+    memset(co->lockstep.sum.present, true, co->t->n);
+    return 0;
+}
+
+static int
+load_state(const char *path, struct notes **state, struct err *err)
+{
+    struct buf file = BUF_INIT(FRAME_MAX_BULK);
+    int r = checkpoint_read_program_state(path, &file, err);
+    size_t n = file.len;
+
+    buf_add(&file, "\0\0\0", 3); /* the padding of a frame */
+    *state = r == 0 && !file.bad ? notes_new(0) : NULL;
+    if (*state) {
+        mem_free((*state)->bytes);
+        (*state)->bytes = buf_take(&file, &(*state)->n);
+        (*state)->n = n;
+    } else if (r == 0) {
+        r = err_nomem(err);
+    }
+    buf_release(&file);
+    return r;
+}
+
+static void
+log_recovery(struct coordinator *co, const char *path, uint64_t lost)
+{
+    events_begin(co->c.events, co->clock.now_ns, "recover");
+    events_uint(co->c.events, "samples", co->ledger.samples);
+    events_uint(co->c.events, "undone", lost);
+    events_end(co->c.events);
+    if (lost > 0)
+        log_warn(
+            co->c.log, "run",
+            "all workers were lost: the run goes back by %llu samples, to %s",
+            (unsigned long long)lost,
+            path ? path : "its start; --checkpoint-every saves more often");
+}
+
+int
+lockstep_recover(struct coordinator *co, struct notes **state, struct err *err)
+{
+    const char *path = co->saved.path ? co->saved.path : co->c.resume;
+    uint64_t samples = co->ledger.samples;
+
+    *state = NULL;
+    co->ledger.samples = 0;
+    if (path &&
+        (load_values(co, path, err) != 0 || load_state(path, state, err) != 0))
+        return err_wrap(err, "resume");
+    notes_unref(co->lockstep.last_step.note);
+    co->lockstep.last_step.note = NULL;
+    co->lockstep.last_step.epoch = 0;
+    if (co->lockstep.n_entries > 0)
+        log_recovery(co, path, samples - co->ledger.samples);
+    return 0;
+}

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The sum of a call, where the coordinator has the pushes. */
+#include "live/coordinator/coordinator_impl.h"
+
+#include <fcntl.h>
+
+int
+lockstep_open_sum(struct coordinator *co, struct err *err)
+{
+    struct run_lockstep *l = &co->lockstep;
+    int inherited = co->program.reserved_fd;
+
+    if (l->shared.base)
+        return 0;
+    l->pushed =
+        (struct range_codec){.job = co->c.job, .own = &co->c.job->compress};
+    if (shm_new_in(&l->shared,
+                   inherited >= 0 ? fcntl(inherited, F_DUPFD_CLOEXEC, 0)
+                                  : shm_reserve("ebsp-sum"),
+                   co->t->n_floats * sizeof(float), SHM_PEERS_READ, err) != 0)
+        return -1;
+    return sum_init(&l->sum, co->c.job, (struct range){0, co->t->n_floats},
+                    (void *)l->shared.base, err);
+}
+
+/* A push of weight 0 is not read, so it may hold NaN. */
+static size_t
+list_terms(const struct coordinator *co, struct sum_term *term)
+{
+    uint32_t kind = co->slot[co->lead].lockstep.call.kind;
+    size_t n = 0;
+
+    for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
+         w++) {
+        const struct msg_collect *m = &w->lockstep.call;
+
+        if (w->lockstep.is_member && m->weight > 0 &&
+            (kind < EBSP_COLLECT_STATE || w->rank == co->lead))
+            term[n++] =
+                (struct sum_term){w->push, m->present, m->factor, m->weight};
+    }
+    return n;
+}
+
+bool
+lockstep_find_present(struct coordinator *co)
+{
+    struct sum_term term[WIRE_MAX_MEMBERS];
+
+    return sum_find_present(&co->lockstep.sum, term, list_terms(co, term));
+}
+
+bool
+lockstep_add_up(struct coordinator *co)
+{
+    struct sum_term term[WIRE_MAX_MEMBERS];
+
+    if (!lockstep_find_present(co))
+        return false;
+    sum_add_up(&co->lockstep.sum, term, list_terms(co, term));
+    return true;
+}
+
+void
+lockstep_sum(struct coordinator *co, struct result *r)
+{
+    struct run_lockstep *l = &co->lockstep;
+    uint32_t flags = co->slot[co->lead].lockstep.call.flags;
+    struct err err = ERR_INIT;
+
+    r->has_sum = lockstep_add_up(co);
+    if (!r->has_sum)
+        return;
+    if (sum_pack(&l->sum, lockstep_get_way(co).bits, flags & EBSP_COLLECT_MOVES,
+                 &err) != 0)
+        coordinator_fail(co, &err);
+    r->is_packed = l->sum.packed.n_pieces > 0;
+    if ((r->is_packed || l->pushed.codec) && !sum_check_finite(&l->sum))
+        r->flags |= MSG_RESULT_NOT_FINITE;
+}

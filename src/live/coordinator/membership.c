@@ -1,0 +1,537 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Workers that take part.  A rank's states: expected - joined - ready (or
+ * idle), and from any of them to cut (the connection broke, the process may
+ * come back) or lost (it will not).  The job decides what follows a loss. */
+#include "base/clock.h"
+#include "base/str.h"
+#include "live/coordinator/coordinator_impl.h"
+
+/* Delay before a failed process is started again; it doubles each time. */
+#define BACKOFF_NS     (NS_PER_S / 10)
+#define MAX_BACKOFF_NS (10 * NS_PER_S)
+/* Failure counts reset after this much time in the run. */
+#define GOOD_NS  (3600 * NS_PER_S)
+#define MAX_CUTS 8 /* lost connections in a row without a push */
+/* After this process was stopped, losses are excused for the time to reconnect
+ * and this long: until ssh has noticed its lost connection. */
+#define WAKE_NS       (60 * NS_PER_S)
+#define FETCH_WAIT_NS clock_limit(2 * NS_PER_S) /* see count_left_behind */
+
+uint32_t
+coordinator_count(const struct coordinator *co, enum slot_state first,
+                  enum slot_state last)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < co->n_slots; i++)
+        n += co->slot[i].state >= first && co->slot[i].state <= last;
+    return n;
+}
+
+/* Workers that take part, are starting or may come back. */
+uint32_t
+coordinator_count_remaining(const struct coordinator *co)
+{
+    return coordinator_count(co, SLOT_EXPECTED, SLOT_CUT);
+}
+
+/* ---- joining ------------------------------------------------------------- */
+
+/* A policy that adapts to links does not wait long for workers that still get
+ * the data set.  This returns how many it begins without. */
+static uint32_t
+count_left_behind(const struct coordinator *co)
+{
+    int64_t now = clock_now_ns();
+    bool has_waited = false, is_fetching = false;
+    uint32_t n = 0;
+
+    for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
+         w++) {
+        has_waited |=
+            w->state == SLOT_READY && now - w->held_since_ns > FETCH_WAIT_NS;
+        is_fetching |= slot_is_preparing(w) && w->n_fetches > 0;
+        n += slot_is_preparing(w); /* one worker fetches for its whole host */
+    }
+    return has_waited && is_fetching && link_meter_is_wanted(co) ? n : 0;
+}
+
+void
+coordinator_begin_if_complete(struct coordinator *co)
+{
+    if (co->phase != COORDINATOR_STARTING ||
+        coordinator_count(co, SLOT_READY, SLOT_READY) == 0 ||
+        coordinator_count(co, SLOT_EXPECTED, SLOT_JOINED) >
+            count_left_behind(co) ||
+        coordinator_count(co, SLOT_CUT, SLOT_CUT) > 0)
+        return;
+    if (!ASK_OPTIONAL(co->engine->delays_start, co) &&
+        !ASK_OPTIONAL(co->placement->delays_start, co))
+        coordinator_begin_training(co);
+}
+
+void
+coordinator_worker_ready(struct coordinator *co, struct worker_slot *w)
+{
+    if (mixing_defer(w, DEFERRED_READY))
+        return;
+    co->clock.now_ns = clock_now_ns();
+    w->trust.bad = w->trust.parked = false;
+    order_drop_copy(&w->order);
+    events_begin(co->c.events, co->clock.now_ns, "ready");
+    events_uint(co->c.events, "rank", w->rank);
+    events_uint(co->c.events, "life", w->life);
+    events_str(co->c.events, "host", w->host);
+    events_uint(co->c.events, "pid", w->pid);
+    events_seconds(co->c.events, "setup", w->sums.setup_ns);
+    events_end(co->c.events);
+    log_info(co->c.log, "run",
+             "ready rank=%u life=%u host=%s pid=%llu setup=%.3fs", w->rank,
+             w->life, w->host, (unsigned long long)w->pid,
+             (double)w->sums.setup_ns / (double)NS_PER_S);
+    if (co->phase == COORDINATOR_STARTING)
+        coordinator_begin_if_complete(co);
+    else if (co->phase == COORDINATOR_TRAINING &&
+             coordinator_join_policy(co, w) == 0)
+        coordinator_settle(co);
+}
+
+/* ---- leaving ------------------------------------------------------------- */
+
+/* Takes the worker out of the policy.  Its mini-batch returns to the queue
+ * first, so that a worker released by the policy may take it. */
+void
+coordinator_leave_policy(struct coordinator *co, struct worker_slot *w,
+                         const char *why)
+{
+    struct err err = ERR_INIT;
+    int64_t now = clock_now_ns();
+
+    if (w->sums.present_since_ns && now - w->sums.present_since_ns > GOOD_NS)
+        w->tries = w->trust.bad_pushes = 0;
+    if (w->sums.present_since_ns)
+        w->sums.present_ns += now - w->sums.present_since_ns;
+    w->sums.present_since_ns = 0;
+    w->trust.bad = w->trust.parked = false;
+    liars_forget(w);
+    CALL_OPTIONAL(co->placement->on_leave, w);
+    if (mixing_defer(w, DEFERRED_LEAVE)) {
+        str_printf(w->deferred.why, sizeof w->deferred.why, "%s", why);
+        return;
+    }
+    if (co->phase != COORDINATOR_TRAINING ||
+        !policy_host_knows(co->host, w->rank))
+        return;
+    co->clock.now_ns = now;
+    events_begin(co->c.events, now, "leave");
+    events_uint(co->c.events, "rank", w->rank);
+    events_str(co->c.events, "why", why);
+    CALL_OPTIONAL(co->placement->describe_loss, co, w);
+    events_end(co->c.events);
+    if (policy_host_get_state(co->host, w->rank) == POLICY_HOST_RUNNING) {
+        co->n_given_back += w->order.n;
+        if (ledger_give_back(&w->model->ledger, &w->order, &err) != 0) {
+            coordinator_fail(co, &err);
+            return;
+        }
+    } else if (policy_host_get_state(co->host, w->rank) == POLICY_HOST_HELD) {
+        w->sums.held_ns += now - w->held_since_ns;
+    }
+    co->n_given_back += w->order.carried.n + w->order.ahead.n;
+    if (ledger_lose(&w->model->ledger, &w->order, &err) != 0 ||
+        policy_host_leave(co->host, now, w->rank, &err) != 0)
+        coordinator_fail(co, &err);
+}
+
+void
+coordinator_worker_pause(struct coordinator *co, struct worker_slot *w,
+                         const char *why)
+{
+    w->state = SLOT_IDLE;
+    coordinator_leave_policy(co, w, why);
+}
+
+/* Takes the worker out of connections and policy.  False: the run is ending,
+ * and nothing else is to be done. */
+static bool
+take_out(struct coordinator *co, struct worker_slot *w, const char *why)
+{
+    slot_detach(w);
+    CALL_OPTIONAL(co->placement->on_detach, w);
+    CALL_OPTIONAL(co->engine->on_cut, w);
+    coordinator_leave_policy(co, w, why);
+    if (co->phase < COORDINATOR_ENDING)
+        return true;
+    w->state = SLOT_ABSENT;
+    coordinator_check_over(co);
+    return false;
+}
+
+void
+coordinator_worker_cut(struct coordinator *co, struct worker_slot *w,
+                       const char *why)
+{
+    char text[WIRE_TEXT_CAP];
+
+    if (co->phase < COORDINATOR_ENDING && ++w->cuts > MAX_CUTS) {
+        str_printf(text, sizeof text,
+                   "its connection was lost %u times without a push: %s",
+                   w->cuts, why);
+        coordinator_worker_lost(co, w, ERR_WORKERS, text);
+        return;
+    }
+    if (!take_out(co, w, why))
+        return;
+    w->state = SLOT_CUT;
+    w->since_ns = clock_now_ns();
+    str_printf(w->why, sizeof w->why, "%s", why);
+    log_info(co->c.log, "run", "cut rank=%u host=%s: %s", w->rank, w->host,
+             why);
+}
+
+/* Would the error occur in another process, too? */
+static bool
+is_hopeless(const struct coordinator *co, const struct worker_slot *w,
+            enum err_code code)
+{
+    return !co->engine->is_proven(co) && w->life == 0 && code != ERR_WORKERS &&
+           code != ERR_SYS;
+}
+
+void
+slot_describe(const struct worker_slot *w, const char *why, char *to,
+              size_t cap)
+{
+    str_printf(to, cap, "worker %u%s%s%s: %s", w->rank, *w->host ? " (" : "",
+               w->host, *w->host ? ")" : "", why);
+}
+
+static void
+lost_event(struct coordinator *co, const struct worker_slot *w, const char *why,
+           const char *then)
+{
+    events_begin(co->c.events, clock_now_ns(), "lost");
+    events_uint(co->c.events, "rank", w->rank);
+    events_uint(co->c.events, "life", w->life);
+    events_str(co->c.events, "host", w->host);
+    events_str(co->c.events, "why", why);
+    events_str(co->c.events, "then", then);
+    events_end(co->c.events);
+}
+
+static void
+check_enough(struct coordinator *co)
+{
+    uint32_t left = coordinator_count_remaining(co),
+             min = coordinator_faults(co)->min_workers;
+
+    struct err err = ERR_INIT;
+
+    if (co->phase >= COORDINATOR_ENDING || left >= min)
+        return;
+    err_set(&err, ERR_WORKERS,
+            "%u worker%s left, at least %u wanted; the first one was lost "
+            "because: %s",
+            left, left == 1 ? "" : "s", min,
+            co->first_loss.code ? co->first_loss.text : "it was removed");
+    coordinator_give_up(co, &err);
+}
+
+/* A worker that gave up the coordinator while that was stopped has not failed:
+ * it is started again whatever the job's rule for losses, once for each
+ * stop. */
+static bool
+is_excused(const struct coordinator *co, const struct worker_slot *w,
+           enum err_code code)
+{
+    return co->clock.woke_ns && w->excused_ns != co->clock.woke_ns &&
+           (code == ERR_SYS || code == ERR_WORKERS) &&
+           clock_now_ns() - co->clock.woke_ns <
+               coordinator_faults(co)->rejoin_ns + WAKE_NS;
+}
+
+static void
+replace(struct worker_slot *w)
+{
+    int64_t wait = BACKOFF_NS;
+
+    for (uint32_t i = 0; i < w->tries && wait < MAX_BACKOFF_NS; i++)
+        wait *= 2;
+    w->restarts++;
+    w->life++;
+    w->has_process = false; /* its end will carry the old life */
+    w->trust.bad_pushes = 0;
+    w->state = SLOT_EXPECTED;
+    w->since_ns = clock_now_ns();
+    w->start_at_ns = w->since_ns + wait;
+    w->sent_error = false;
+    w->cuts = 0;
+    w->beats = w->steps = (struct adaptive_timeout){0};
+}
+
+static void
+drop(struct coordinator *co, struct worker_slot *w, const char *text)
+{
+    uint32_t left;
+
+    w->state = SLOT_ABSENT;
+    check_enough(co);
+    if (co->phase >= COORDINATOR_ENDING ||
+        co->failure.code) { /* the failure names the loss */
+        log_info(co->c.log, "run", "%s", text);
+        return;
+    }
+    left = coordinator_count_remaining(co);
+    log_warn(co->c.log, "run", "%s\ngoing on with %u worker%s", text, left,
+             left == 1 ? "" : "s");
+    coordinator_begin_if_complete(co);
+}
+
+/* Joiners come and go, so the job's rule for losses does not apply to their
+ * workers.  If the run cannot do without this one, it waits for the next. */
+static void
+part_with_joined(struct coordinator *co, struct worker_slot *w, const char *why,
+                 const char *text)
+{
+    if (co->phase == COORDINATOR_TRAINING &&
+        coordinator_count_remaining(co) > 1) {
+        lost_event(co, w, why, "drop");
+        drop(co, w, text);
+        return;
+    }
+    lost_event(co, w, why, "replace");
+    log_warn(co->c.log, "run", "%s\nwaiting for a joiner", text);
+    replace(w);
+    w->is_vacant = true;
+    check_enough(co);
+}
+
+void
+coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
+                        enum err_code code, const char *why)
+{
+    const struct faults *f = coordinator_faults(co);
+    struct err err = ERR_INIT;
+    char text[sizeof err.text];
+    bool again;
+
+    slot_describe(w, why, text, sizeof text);
+    coordinator_notice_sleep(co, clock_now_ns());
+    CALL_OPTIONAL(co->engine->forget, w);
+    if (!take_out(co, w, why))
+        return;
+    co->n_lost++;
+    err_set(&co->first_loss, code, "%s", text); /* keeps the first one */
+    slot_kill(w);
+    if (w->seat) {
+        seat_on_lost(w->seat, code, why);
+        part_with_joined(co, w, why, text);
+        return;
+    }
+    if (is_excused(co, w, code)) {
+        lost_event(co, w, why, "replace");
+        log_warn(co->c.log, "run",
+                 "%s\nstarting it again: it was the coordinator that was "
+                 "stopped, so this counts as no restart",
+                 text);
+        w->excused_ns = co->clock.woke_ns;
+        replace(w);
+        CALL_OPTIONAL(co->engine->on_replace, w);
+        return;
+    }
+    if (f->on_loss == ON_LOSS_ABORT || w->is_hopeless ||
+        (f->on_loss == ON_LOSS_REPLACE && is_hopeless(co, w, code))) {
+        lost_event(co, w, why, "abort");
+        w->state = SLOT_ABSENT;
+        err_set(&err, code, "%s", text);
+        coordinator_give_up(co, &err);
+        return;
+    }
+    again = f->on_loss == ON_LOSS_REPLACE && w->tries < f->max_restarts;
+    lost_event(co, w, why, again ? "replace" : "drop");
+    if (again) {
+        log_warn(co->c.log, "run", "%s\nstarting it again (%u of %u)", text,
+                 w->tries + 1, f->max_restarts);
+        replace(w);
+        w->tries++;
+        CALL_OPTIONAL(co->engine->on_replace, w);
+    } else {
+        drop(co, w, text);
+    }
+}
+
+void
+coordinator_worker_restart(struct coordinator *co, struct worker_slot *w,
+                           const char *why)
+{
+    CALL_OPTIONAL(co->engine->forget, w);
+    if (!take_out(co, w, why))
+        return;
+    slot_kill(w);
+    replace(w);
+}
+
+void
+coordinator_worker_missed(struct coordinator *co, struct worker_slot *w)
+{
+    char text[sizeof co->first_loss.text];
+
+    slot_describe(w, w->why, text, sizeof text);
+    co->n_lost++;
+    err_set(&co->first_loss, ERR_WORKERS, "%s", text);
+    lost_event(co, w, w->why, "end");
+    log_line(co->c.log, co->failure.code ? LOG_INFO : LOG_WARN, "run",
+             "%s\nit has not come back by the end", text);
+    slot_kill(w);
+}
+
+void
+coordinator_worker_dismiss(struct coordinator *co, struct worker_slot *w,
+                           const char *why)
+{
+    log_warn(co->c.log, "run", "worker %u (%s) is removed: %s", w->rank,
+             w->host, why);
+    lost_event(co, w, why, "remove");
+    CALL_OPTIONAL(co->engine->forget, w);
+    coordinator_leave_policy(co, w, why);
+    if (co->phase >= COORDINATOR_ENDING)
+        return;
+    if (!w->conn)
+        slot_kill(w);
+    slot_stop(w);
+    check_enough(co);
+    coordinator_begin_if_complete(co);
+}
+
+void
+coordinator_worker_left(struct coordinator *co, struct worker_slot *w)
+{
+    if (w->state == SLOT_ABSENT)
+        return;
+    slot_detach(w);
+    CALL_OPTIONAL(co->placement->on_detach, w);
+    w->state = SLOT_ABSENT;
+    w->since_ns = clock_now_ns();
+    coordinator_check_over(co);
+}
+
+/* ---- processes ----------------------------------------------------------- */
+
+struct worker_slot *
+coordinator_find_free_rank(struct coordinator *co)
+{
+    struct worker_slot *w = NULL;
+
+    for (struct worker_slot *v = co->slot; v < co->slot + co->n_slots; v++) {
+        bool is_free = !v->has_process && !v->seat && !v->deferred.what;
+
+        if (v->state == SLOT_EXPECTED && v->is_vacant)
+            return is_free ? v : NULL;
+        if (is_free && v->state == SLOT_ABSENT && (!w || (w->used && !v->used)))
+            w = v;
+    }
+    return w;
+}
+
+void
+coordinator_expect(struct worker_slot *w)
+{
+    if (w->used && !w->is_vacant) /* a vacant rank has its next life already */
+        w->life++;
+    w->restarts = w->tries = w->trust.bad_pushes = w->cuts = 0;
+    w->sent_error = w->is_hopeless = w->is_vacant = false;
+    w->beats = w->steps = (struct adaptive_timeout){0};
+    *w->host = '\0';
+    w->state = SLOT_EXPECTED;
+}
+
+void
+slot_kill(struct worker_slot *w)
+{
+    const struct coordinator_config *c = &w->coordinator->c;
+
+    if (w->has_process && w->seat)
+        seat_kill(w->seat);
+    else if (w->has_process)
+        c->starter->kill(c->starter_ctx, w->rank);
+}
+
+static bool
+shares(const struct coordinator *co, const struct worker_slot *w)
+{
+    return co->c.share && !w->has_link && !w->seat &&
+           co->c.starter->is_here(co->c.starter_ctx, w->rank);
+}
+
+void
+coordinator_worker_start(struct coordinator *co, struct worker_slot *w)
+{
+    struct err err = ERR_INIT;
+
+    w->start_at_ns = 0;
+    w->since_ns = clock_now_ns();
+    w->used = w->has_process = true;
+    w->has_link = coordinator_has_link(co, w->rank);
+    w->n_emulations = co->n_emulations;
+    events_begin(co->c.events, w->since_ns, "spawn");
+    events_uint(co->c.events, "rank", w->rank);
+    events_uint(co->c.events, "life", w->life);
+    events_end(co->c.events);
+    if (ASK_OPTIONAL(co->placement->prepare, w, shares(co, w), &err) == 0) {
+        int shared[JOIN_FDS];
+
+        CALL_OPTIONAL(co->engine->get_shared, w, shared);
+        if (w->seat ? seat_start(w->seat, &err) == 0
+                    : co->c.starter->start(co->c.starter_ctx, w->rank, w->life,
+                                           w->shared.fd >= 0 ? shared : NULL,
+                                           &err) == 0)
+            return;
+    }
+    w->has_process = false;
+    coordinator_worker_lost(co, w, err.code, err.text);
+}
+
+void
+coordinator_start_workers(struct coordinator *co)
+{
+    struct err err = ERR_INIT;
+
+    if (ASK_OPTIONAL(co->placement->start_servers, co, &err) != 0) {
+        coordinator_fail(co, &err);
+        return;
+    }
+    for (uint32_t i = 0; i < co->c.job->workers; i++) {
+        co->slot[i].state = SLOT_EXPECTED;
+        co->slot[i].start_at_ns = co->clock.made_ns;
+        co->slot[i].is_vacant = co->c.joiners && i >= co->c.joiners->n_own;
+    }
+    for (uint32_t i = 0; i < co->c.job->workers; i++)
+        if (co->phase == COORDINATOR_STARTING && !co->slot[i].is_vacant)
+            coordinator_worker_start(co, &co->slot[i]);
+}
+
+void
+coordinator_worker_exited(struct coordinator *co, uint32_t rank, uint32_t life,
+                          enum err_code code, const char *how)
+{
+    struct worker_slot *w;
+
+    if (rank >= WIRE_SERVER_RANK) {
+        CALL_OPTIONAL(co->placement->on_server_exit, co,
+                      rank - WIRE_SERVER_RANK, how);
+        return;
+    }
+    w = &co->slot[rank];
+    if (life != w->life) /* another process has the rank */
+        return;
+    w->has_process = false;
+    CALL_OPTIONAL(co->engine->on_exit, w, code, how);
+    if (co->phase == COORDINATOR_OVER || w->state == SLOT_ABSENT)
+        return;
+    if (co->phase == COORDINATOR_ENDING || w->state == SLOT_STOPPING)
+        coordinator_worker_left(co, w);
+    else {
+        coordinator_worker_lost(co, w, code, how);
+        coordinator_settle(co);
+    }
+}

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The engine of `ebsp train`: workers compute the job's network on mini-batches
+ * that each order names.
+ *   engine.c          the table; data set, evaluations, frames
+ *   orders.c          orders and their answers
+ *   dataset_sender.c  sends the data set to a host that lacks it
+ *   step_thread.c     computes in the coordinator as a worker does */
+#ifndef EBSP_LIVE_COORDINATOR_NETWORK_NETWORK_H
+#define EBSP_LIVE_COORDINATOR_NETWORK_NETWORK_H
+
+#include "live/coordinator/engine.h"
+
+#define NETWORK_MAX_BODY 4096 /* bytes in the body of a worker's frame */
+
+struct dataset_sender;
+
+/* engine.c: these entries of the table and of its frames suit other engines
+ * with a built-in network, too. */
+bool network_is_proven(const struct coordinator *co);
+double network_show_rate(const struct coordinator *co, double lr);
+void network_check_joined(struct worker_slot *w, int64_t now_ns);
+void network_describe_joined(const struct coordinator *co, char *to,
+                             size_t cap);
+bool network_may_leave(const struct worker_slot *w);
+int network_on_bye(struct worker_slot *w, const struct frame_head *h,
+                   const void *body, struct err *err);
+/* Answers FETCH with this data set. */
+int network_send_data(struct worker_slot *w, struct dataset_sender *sender,
+                      const struct frame_head *h, const void *body,
+                      struct err *err);
+
+/* orders.c: these are entries of struct engine_ops. */
+bool network_has_work(const struct worker_slot *w);
+int network_take(struct worker_slot *w, const struct policy_host_release *how,
+                 bool *none, struct err *err);
+struct msg_cursor network_get_key(const struct worker_slot *w);
+void network_describe_order(const struct worker_slot *w, struct events *e);
+bool network_take_answer(struct worker_slot *w);
+int network_accept(struct worker_slot *w, struct err *err);
+void network_retry(struct worker_slot *w);
+
+#endif

@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* How programs end: early by themselves, or after the run has ended. */
+#include "base/clock.h"
+#include "live/coordinator/coordinator_impl.h"
+
+#define FINISH_S 30 /* seconds for a program to finish after a user's stop */
+
+#define ENDED "its program has ended"
+
+/* Without a known end, programs finish their loops one after the other. */
+static bool
+has_known_end(const struct coordinator *co)
+{
+    return !program_has_own_data(co) && co->c.job->epochs != PROGRAM_ENDLESS;
+}
+
+/* The program has ended without an error while the run trains.  If it is the
+ * lead, it has stopped early, and the run has to end, too. */
+static void
+note_early_end(const struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+
+    if (w->rank != co->lead || !has_known_end(co))
+        return;
+    if (co->program.has_local_work && !co->program.lead_has_ended)
+        log_warn(co->c.log, "run",
+                 "the program has stopped early, so what it has saved is its "
+                 "worker's own model; the checkpoint has the run's, see "
+                 "`ebsp.load`");
+    co->program.lead_has_ended = true;
+}
+
+static void
+follow_lead(struct coordinator *co)
+{
+    if (co->program.lead_has_ended && co->phase == COORDINATOR_TRAINING)
+        coordinator_begin_ending(
+            co, "the evaluating program has ended before its last epoch");
+}
+
+int
+program_on_bye(struct worker_slot *w, const struct frame_head *h,
+               const void *body, struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+
+    if (slot_read_bye(w, h, body, err) != 0)
+        return -1;
+    if (co->phase == COORDINATOR_TRAINING && w->state != SLOT_STOPPING) {
+        note_early_end(w);
+        slot_detach(w);
+        program_forget(w);
+        coordinator_leave_policy(co, w, ENDED);
+    }
+    coordinator_worker_left(co, w);
+    follow_lead(co);
+    coordinator_settle(co);
+    return 0;
+}
+
+/* The worker stays at first.  When all programs stop early at the same place,
+ * the lead is often the last of them, and the run's model needs the others. */
+void
+program_on_ended(struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+
+    note_early_end(w);
+    w->program.is_finished = w->program.has_ended = true;
+    program_take_back(w);
+    program_withdraw(w, ENDED);
+    follow_lead(co);
+}
+
+/* The lead has not stopped with a program if it pushes more often than its
+ * current step and the mini-batches that it had read ahead explain.  That
+ * worker then has to go, because its aging model would stay in the mean. */
+void
+program_dismiss_ended(const struct worker_slot *lead)
+{
+    struct coordinator *co = lead->coordinator;
+
+    if (!has_known_end(co) || co->phase != COORDINATOR_TRAINING)
+        return;
+    for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
+        if (!w->program.has_ended ||
+            w->program.outlived++ <= lead->program.ahead)
+            continue;
+        program_forget(w);
+        slot_stop(w);
+        coordinator_leave_policy(co, w, ENDED);
+    }
+}
+
+/* The policy may still collect the work of a finished program.  Among peers the
+ * end then waits for a snapshot. */
+bool
+program_end_if_done(struct coordinator *co)
+{
+    for (uint32_t i = 0; i < co->n_slots; i++) {
+        const struct worker_slot *w = &co->slot[i];
+
+        if (w->state >= SLOT_EXPECTED && w->state <= SLOT_CUT &&
+            (!w->program.is_finished || w->state == SLOT_READY))
+            return false;
+    }
+    if (co->ledger.has_peers && !policy_host_is_drained(co->host))
+        return false;
+    coordinator_begin_ending(
+        co, co->c.job->epochs == PROGRAM_ENDLESS
+                ? NULL
+                : "the programs have ended before their last epoch");
+    return co->phase != COORDINATOR_TRAINING;
+}
+
+/* After the training a program tests and saves, for as long as it likes unless
+ * a user has asked for the end. */
+void
+program_check_finishing(struct worker_slot *w, int64_t now)
+{
+    struct coordinator *co = w->coordinator;
+    int64_t asked = co->clock.stop_asked_ns;
+
+    program_answer_totals(co); /* an ending run is no longer settled */
+    if (co->hasty) {
+        slot_stop(w);
+    } else if (asked &&
+               deadline_get_elapsed(co, asked, now) > FINISH_S * NS_PER_S) {
+        log_warn(co->c.log, "run",
+                 "worker %u (%s): its program is ended: it still runs %d s "
+                 "after the stop",
+                 w->rank, w->host, FINISH_S);
+        slot_stop(w);
+    } else if (w->conn && !deadline_is_silent(co, w, now) &&
+               w->program.is_working) {
+        (void)deadline_is_stuck(co, w, now);
+    }
+}
+
+/* A program that fails after the training may not have saved its model. */
+void
+program_on_exit(struct worker_slot *w, enum err_code code, const char *how)
+{
+    struct coordinator *co = w->coordinator;
+    struct err err = {.code = ERR_FAIL};
+
+    if (!w->may_finish || w->has_bye)
+        return;
+    slot_describe(w, how, err.text, sizeof err.text);
+    if (code == ERR_FAIL || w->rank == co->lead)
+        coordinator_remember_failure(co, &err);
+    else
+        log_warn(co->c.log, "run", "after the training: %s", err.text);
+}

@@ -1,0 +1,151 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The table of the engine of `ebsp run`, and its small entries. */
+#include "base/clock.h"
+#include "base/str.h"
+#include "live/coordinator/coordinator_impl.h"
+
+#include <math.h>
+#include <unistd.h>
+
+/* ---- the run ------------------------------------------------------------- */
+
+/* The ledger is made again when the first program has described its tensors. */
+int
+program_load(struct coordinator *co, struct err *err)
+{
+    co->program.reserved_fd = -1;
+    return coordinator_load(co, false, -1, err);
+}
+
+/* Workers on this machine inherit the memory of the parameters before its size
+ * is known. */
+int
+program_reserve_params(struct coordinator *co, struct err *err)
+{
+    (void)err;
+    if (co->c.share)
+        co->program.reserved_fd = shm_reserve("ebsp-parameters");
+    co->c.share = co->program.reserved_fd >= 0;
+    return 0;
+}
+
+void
+program_close(struct coordinator *co)
+{
+    for (uint32_t i = 0; co->slot && i < co->n_slots; i++)
+        program_forget_totals(&co->slot[i]);
+    dealer_release(&co->program.dealer);
+    if (co->program.reserved_fd >= 0)
+        close(co->program.reserved_fd);
+}
+
+void
+program_describe_start(const struct coordinator *co, struct events *e)
+{
+    events_uint(e, "per_epoch", ledger_get_per_epoch(&co->ledger));
+}
+
+/* Most errors of a script show only in its first step. */
+bool
+program_is_proven(const struct coordinator *co)
+{
+    struct policy_host_stats hs;
+
+    policy_host_get_stats(co->host, &hs);
+    return hs.pushes > 0;
+}
+
+uint32_t
+program_get_epochs(const struct coordinator *co)
+{
+    return co->c.job->program.model.epochs;
+}
+
+/* The rate of the ledger only multiplies the program's own rate. */
+double
+program_show_rate(const struct coordinator *co, double lr)
+{
+    if (co->c.job->program.model.optimizer == PROGRAM_OWN)
+        return NAN;
+    return lr * optim_get_group(store_get_optim(co->ledger.store), 0)->lr;
+}
+
+/* ---- workers ------------------------------------------------------------- */
+
+/* A program has no data set here, so the parameters take its place. */
+void
+program_get_shared(const struct worker_slot *w, int fd[JOIN_FDS])
+{
+    const struct coordinator *co = w->coordinator;
+
+    fd[0] = fd[2] = co->program.reserved_fd >= 0
+                        ? co->program.reserved_fd
+                        : store_get_fd(co->ledger.store);
+    fd[1] = w->shared.fd;
+}
+
+void
+program_check_joined(struct worker_slot *w, int64_t now_ns)
+{
+    struct coordinator *co = w->coordinator;
+    const struct program *p = &co->c.job->program;
+    int64_t waited_ns = deadline_get_elapsed(co, w->since_ns, now_ns);
+    char why[320];
+
+    if (w->program.has_trained) {
+        deadline_check_ready(w, true, now_ns);
+    } else if ((double)waited_ns / (double)NS_PER_S > p->join_limit) {
+        str_printf(why, sizeof why,
+                   "`%.200s` has not joined within %g s: %s "
+                   " --join-limit gives it more time",
+                   p->text, p->join_limit, program_ask_about_join(p));
+        coordinator_worker_lost(co, w, ERR_CONFIG, why);
+    }
+}
+
+void
+program_describe_joined(const struct coordinator *co, char *to, size_t cap)
+{
+    str_printf(to, cap, "`%.200s` has not joined yet", co->c.job->program.text);
+}
+
+const struct engine_ops program_engine = {
+    .load = program_load,
+    .open = program_reserve_params,
+    .release = program_close,
+    .delays_start = program_ask_values,
+    .describe_start = program_describe_start,
+    .is_proven = program_is_proven,
+    .on_settled = program_answer_totals,
+    .end_if_done = program_end_if_done,
+    .let_finish = program_let_finish,
+    .get_epochs = program_get_epochs,
+    .show_rate = program_show_rate,
+
+    .frames = program_frames,
+    .max_body = FRAME_MAX_BODY,
+    .get_shared = program_get_shared,
+    .check_joined = program_check_joined,
+    .describe_joined = program_describe_joined,
+    .check_finishing = program_check_finishing,
+    .on_cut = program_on_cut,
+    .forget = program_forget,
+    .on_exit = program_on_exit,
+
+    .has_work = program_has_work,
+    .wakes_idle = true,
+    .take = program_deal,
+    .get_key = program_get_key,
+    .amend_order = program_amend_order,
+    .on_fetch = program_on_fetch,
+    .describe_order = program_describe_order,
+    .long_step_level = LOG_INFO, /* a script may test and save between steps */
+
+    .take_answer = program_take_answer,
+    .describe_push = program_describe_push,
+    .accept = program_accept,
+    .blame_data = program_blame_data,
+    .retry = program_retry,
+    .pass_on = program_pass_on,
+    .on_late_push = program_on_late_push,
+};

@@ -1,0 +1,253 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Handles programs that join and leave. The first one to join describes its
+ * model to the coordinator, and all others must have the same model. */
+#include "base/buf.h"
+#include "base/mem.h"
+#include "base/str.h"
+#include "base/vec.h"
+#include "live/coordinator/coordinator_impl.h"
+
+#include <string.h>
+
+/* ---- the model ----------------------------------------------------------- */
+
+static int
+compare(const struct worker_slot *w, const struct jcur *root, struct err *err)
+{
+    const struct coordinator *co = w->coordinator;
+    const struct program_model *known = &co->c.job->program.model;
+    char owner[32] = "the checkpoint";
+    struct program_model m;
+    int r = program_model_read(&m, root, err);
+
+    if (co->program.dealer.queue)
+        str_printf(owner, sizeof owner, "worker %u", co->program.owner);
+    else /* a resumed run may have become longer */
+        m.epochs = known->epochs;
+    if (r == 0)
+        r = program_model_compare(&m, known, owner, err);
+    if (r == 0 && m.data != known->data)
+        log_warn(co->c.log, "run",
+                 "worker %u (%s): its samples differ from those of %s: does "
+                 "the program split its data without a seed (random_split), or "
+                 "do its files or their order differ?",
+                 w->rank, w->host, owner);
+    program_model_release(&m);
+    return r;
+}
+
+/* The store takes over the descriptor that workers have inherited. */
+static int
+load_state(struct coordinator *co, struct err *err)
+{
+    int reserved_fd = co->program.reserved_fd;
+
+    if (co->placement->is_bypassed) /* workers read nothing of the store */
+        return coordinator_load(co, false, -1, err);
+    co->program.reserved_fd = -1;
+    return coordinator_load(co, co->c.share, reserved_fd, err);
+}
+
+/* Rebuilds all that depends on the tensor table, once a program has sent its
+ * own.  Until here the ledger has had no tensors, or those of a checkpoint,
+ * which is enough for a status and for the summary of a run that ends early.
+ * After a failure the coordinator still has the old ledger. */
+static int
+take_model(struct coordinator *co, const struct jcur *model, struct err *err)
+{
+    struct program_model *now = &co->c.job->program.model, before = *now;
+    struct ledger old = co->ledger;
+
+    *now = (struct program_model){0};
+    co->ledger = (struct ledger){0};
+    if (program_take_model(co->c.job, model, err) != 0 ||
+        load_state(co, err) != 0) {
+        ledger_release(&co->ledger);
+        program_model_release(now);
+        co->ledger = old;
+        *now = before;
+        return -1;
+    }
+    ledger_release(&old);
+    program_model_release(&before);
+    codec_free(co->codec);
+    return job_codec(co->c.job, &co->codec, err) == 0
+               ? coordinator_open_writer(co, err)
+               : -1;
+}
+
+static int
+take_first(struct worker_slot *w, const struct jcur *root, struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+    struct run_program *p = &co->program;
+
+    if (take_model(co, root, err) != 0 ||
+        ledger_set_policy(&co->ledger, co->host, err) != 0 ||
+        dealer_init(&p->dealer, co->ledger.assign, co->n_slots, err) != 0 ||
+        ASK_OPTIONAL(co->placement->on_model, co, err) != 0) {
+        coordinator_fail(co, err);
+        return -1;
+    }
+    p->owner = w->rank;
+    if (co->c.job->program.model.batches == 0)
+        log_info(co->c.log, "run",
+                 "each program reads data of its own: nothing makes sure that "
+                 "a sample is used once");
+    return 0;
+}
+
+/* During an overlap a program writes its memory for pushes while the last one
+ * still counts, so the coordinator cannot read them there.  Nor can a snapshot
+ * of a replica go there, because it does not wait for the program. */
+static int
+alloc_push(struct worker_slot *w, struct err *err)
+{
+    const struct coordinator *co = w->coordinator;
+
+    return policy_host_overlaps(co->host) || co->ledger.has_peers
+               ? vec_need(&w->push, co->t->n_floats, err)
+               : slot_alloc_push(w, err);
+}
+
+int
+program_send_accept(struct worker_slot *w, struct err *err)
+{
+    struct buf body = BUF_INIT(8);
+
+    if (!w->order.absent)
+        w->order.absent = mem_alloc(w->coordinator->t->n, 1);
+    if (!w->order.absent ||
+        (!w->program.is_accepted && alloc_push(w, err) != 0))
+        return err_nomem(err);
+    w->program.is_accepted = true;
+    slot_set_limits(w);
+    buf_u8(&body, w->shared.base != NULL);
+    conn_send_or_close(w->conn, MSG_ACCEPT, &body);
+    buf_release(&body);
+    return 0;
+}
+
+int
+program_read_model(struct worker_slot *w, const struct frame_head *h,
+                   const void *body, struct err *err)
+{
+    const struct coordinator *co = w->coordinator;
+    bool is_first = !co->program.dealer.queue;
+    struct json_doc doc;
+    struct jcur root;
+    int64_t ahead = 0;
+    int r;
+
+    if (json_doc_parse(&doc, "MODEL", body, h->body_len, err) != 0)
+        return -1;
+    root = jcur_root(&doc);
+    r = jcur_int(&root, "ahead", 0, UINT32_MAX, &ahead, err);
+    if (r == 0 && (!is_first || co->c.resume))
+        r = compare(w, &root, err);
+    if (r == 0 && is_first)
+        r = take_first(w, &root, err);
+    json_doc_release(&doc);
+    w->program.ahead =
+        ahead < WIRE_MAX_DEALT ? (uint32_t)ahead : WIRE_MAX_DEALT;
+    return r;
+}
+
+int
+program_on_model(struct worker_slot *w, const struct frame_head *h,
+                 const void *body, struct err *err)
+{
+    return program_read_model(w, h, body, err) == 0
+               ? program_send_accept(w, err)
+               : -1;
+}
+
+/* ---- initial values ------------------------------------------------------ */
+
+bool
+program_ask_values(struct coordinator *co)
+{
+    const struct worker_slot *w = co->slot;
+
+    if (co->has_params)
+        return false;
+    if (co->program.giver)
+        return true;
+    while (w->state != SLOT_READY)
+        w++;
+    co->program.giver = w;
+    if (co->placement->is_bypassed) /* else pushes are as large */
+        conn_set_limits(w->conn, co->engine->max_body,
+                        co->t->n_floats * sizeof(float));
+    if (conn_send_type(w->conn, MSG_INITIAL) != 0)
+        conn_close(w->conn, false);
+    return true;
+}
+
+int
+program_on_values(struct worker_slot *w, const struct frame_head *h,
+                  const void *body, struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+    float *v = store_edit(co->ledger.store);
+    const struct segtab *t = co->t;
+
+    (void)h, (void)body, (void)err;
+    slot_set_limits(w);
+    for (size_t i = 0; i < t->n; i++) { /* gaps are always zero */
+        size_t end = t->seg[i].offset + t->seg[i].count;
+        size_t next = t->seg[i].offset + segtab_get_span(t, i);
+
+        memset(v + end, 0, (next - end) * sizeof *v);
+    }
+    co->has_params = true;
+    co->program.giver = NULL;
+    coordinator_begin_if_complete(co);
+    return 0;
+}
+
+/* ---- leaving ------------------------------------------------------------- */
+
+void
+program_on_cut(struct worker_slot *w)
+{
+    struct run_program *p = &w->coordinator->program;
+
+    program_forget_totals(w);
+    if (!p->dealer.queue)
+        return;
+    if (p->giver == w)
+        p->giver = NULL;
+    program_get_queue(w)->takes_part = false;
+    w->program.is_working = w->program.has_used = false;
+    w->program.sent = 0;
+}
+
+void
+program_take_back(struct worker_slot *w)
+{
+    struct prefetch_queue *q = program_get_queue(w);
+    struct err err = ERR_INIT;
+
+    q->takes_part = false;
+    if (dealer_give_back(&w->coordinator->program.dealer, w->rank, q->n,
+                         &err) != 0)
+        coordinator_fail(w->coordinator, &err);
+}
+
+void
+program_forget(struct worker_slot *w)
+{
+    struct prefetch_queue *q;
+
+    if (!w->coordinator->program.dealer.queue)
+        return;
+    if (w->coordinator->program.giver == w)
+        slot_detach(w); /* its values may be arriving in the store */
+    program_on_cut(w);
+    program_take_back(w);
+    q = program_get_queue(w);
+    *q = (struct prefetch_queue){.v = q->v, .cap = q->cap};
+    w->program = (struct slot_program){0};
+    w->may_finish = false;
+}

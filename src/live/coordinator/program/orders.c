@@ -1,0 +1,341 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Orders for programs: their mini-batches, and the last order of a run. */
+#include "base/buf.h"
+#include "live/coordinator/coordinator_impl.h"
+
+#include <ebsp/policy.h>
+
+struct prefetch_queue *
+program_get_queue(const struct worker_slot *w)
+{
+    return &w->coordinator->program.dealer.queue[w->rank];
+}
+
+bool
+program_has_own_data(const struct coordinator *co)
+{
+    return co->c.job->program.model.batches == 0;
+}
+
+/* Chooses the lead, the program that evaluates: the lowest rank that trains, or
+ * else the lowest that is ready. It stays the lead while it reconnects, unless
+ * the run ends. */
+static void
+choose_lead(struct coordinator *co)
+{
+    bool found = false;
+
+    if (co->program.lead_has_ended)
+        return;
+    for (uint32_t i = 0; i < co->n_slots; i++) {
+        const struct worker_slot *w = &co->slot[i];
+        bool is_there = w->state == SLOT_READY || w->state == SLOT_IDLE;
+
+        if (w->program.has_ended)
+            continue;
+        if (w->program.has_trained &&
+            (is_there || co->phase == COORDINATOR_TRAINING)) {
+            co->lead = i;
+            return;
+        }
+        if (is_there && !found)
+            co->lead = i;
+        found |= is_there;
+    }
+}
+
+bool
+program_has_rounds(const struct coordinator *co)
+{
+    const struct ebsp_bounds *b = policy_host_get_bounds(co->host);
+
+    return (b->flags & EBSP_BOUND_STALENESS) && b->max_staleness == 0 &&
+           (b->flags & EBSP_BOUND_GAP);
+}
+
+/* Returns the steps of all workers, also those that they still carry. */
+static uint64_t
+count_steps_done(const struct coordinator *co)
+{
+    return co->ledger.steps + co->ledger.carried_reported.steps;
+}
+
+/* A round is a step of each worker, also of one that has missed it. */
+static uint64_t
+count_steps_each(const struct coordinator *co)
+{
+    uint64_t mean = count_steps_done(co) / co->c.job->workers;
+    uint64_t rounds =
+        program_has_rounds(co) ? store_get_version(co->ledger.store) : 0;
+
+    return rounds > mean ? rounds : mean;
+}
+
+/* Sends the part of the prefetch queue that the worker does not know yet. */
+static void
+send_deal(struct worker_slot *w, uint32_t flags)
+{
+    const struct coordinator *co = w->coordinator;
+    const struct prefetch_queue *q = program_get_queue(w);
+    struct slot_program *p = &w->program;
+    uint32_t known = p->sent > q->serial ? (uint32_t)(p->sent - q->serial) : 0;
+    struct buf body = BUF_INIT(FRAME_MAX_BODY);
+    struct msg_deal m = {.flags = flags,
+                         .steps = p->steps,
+                         .steps_done = count_steps_done(co),
+                         .steps_each = count_steps_each(co),
+                         .workers =
+                             coordinator_count(co, SLOT_READY, SLOT_IDLE),
+                         .serial = q->serial + known,
+                         .n = q->n - known};
+
+    if (w->rank == co->lead)
+        m.flags |= MSG_DEAL_EVALUATES;
+    else
+        m.notice_size = co->program.notice_size;
+    msg_put_deal(&body, &m);
+    for (uint32_t i = known; i < q->n; i++) {
+        buf_u32(&body, q->v[i].at.epoch);
+        buf_u32(&body, (uint32_t)q->v[i].at.first);
+    }
+    buf_add(&body, co->program.notice, m.notice_size);
+    p->sent = q->serial + q->n;
+    conn_send_or_close(w->conn, MSG_DEAL, &body);
+    buf_release(&body);
+}
+
+static void
+number_order(struct worker_slot *w)
+{
+    w->order.iteration++;
+    w->order.version = store_get_version(w->coordinator->ledger.store);
+}
+
+static void
+begin_order(struct worker_slot *w, uint32_t flags)
+{
+    number_order(w);
+    w->program.samples = ledger_get_samples(&w->coordinator->ledger);
+    send_deal(w, flags);
+}
+
+/* ---- while it trains ----------------------------------------------------- */
+
+bool
+program_has_work(const struct worker_slot *w)
+{
+    if (w->program.is_finished || program_has_own_data(w->coordinator))
+        return !w->program.is_finished;
+    return program_get_queue(w)->n > 0 ||
+           assign_has(w->coordinator->ledger.assign, 0);
+}
+
+/* A round never mixes two epochs, as a mini-batch of one process would not: a
+ * worker for which the epoch has nothing left gets no order.  It leaves the
+ * policy, and is invited back while the others finish the round. */
+static int
+fill_queue(struct worker_slot *w, uint32_t wanted, struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+    struct dealer *d = &co->program.dealer;
+    const struct prefetch_queue *q = program_get_queue(w);
+    uint64_t round = store_get_version(co->ledger.store) + 1;
+
+    d->in_turns = program_has_rounds(co);
+    if (dealer_fill(d, w->rank, wanted, q->epoch, err) != 0)
+        return -1;
+    if (q->n == 0 && d->in_turns && dealer_has_dealt(d) &&
+        w->program.sat_out != round) {
+        w->program.sat_out = round;
+        return 0;
+    }
+    while (q->n == 0 && assign_has(d->assign, 0))
+        if (dealer_fill(d, w->rank, wanted, assign_peek_epoch(d->assign, 0),
+                        err) != 0)
+            return -1;
+    return 0;
+}
+
+/* An order with a time limit asks for more steps than it will do: its prefetch
+ * queue must not take the whole epoch. */
+static uint32_t
+count_steps(const struct job *j, const struct policy_host_release *how)
+{
+    uint32_t part = (j->program.model.batches + j->workers - 1) / j->workers;
+
+    return how->limit_ns > 0 && part > 0 && part < how->steps ? part
+                                                              : how->steps;
+}
+
+/* Fills the prefetch queue for a release.  *steps gets the steps of the order,
+ * or 0 if there is no work for the worker. */
+static int
+deal_steps(struct worker_slot *w, const struct policy_host_release *how,
+           uint32_t *steps, struct err *err)
+{
+    const struct prefetch_queue *q = program_get_queue(w);
+    const struct slot_program *p = &w->program;
+    uint32_t per_step = p->per_step ? p->per_step : 1;
+    uint32_t n = count_steps(w->coordinator->c.job, how);
+
+    if (n < w->order.overlap) /* the program may have taken these */
+        n = w->order.overlap;
+    if (fill_queue(w, p->ahead + per_step * (n + how->overlap), err) != 0)
+        return -1;
+    if (q->n > 0 && q->n < per_step * n) /* the epoch ends */
+        n = q->n > per_step ? q->n / per_step : 1;
+    *steps = q->n > 0 || program_has_own_data(w->coordinator) ? n : 0;
+    return 0;
+}
+
+/* Returns the factor of the program's learning rate.  A step of a peer stands
+ * for an update of all, so lr_scaling applies to it. */
+static double
+get_factor(const struct ledger *l, const struct policy_host_release *how)
+{
+    if (how->contribution == EBSP_PUSH_GRADIENT)
+        return 1;
+    return how->lr_factor *
+           (l->has_peers ? ledger_rate(l, 0, ledger_count_averaged(l, how))
+                         : 1);
+}
+
+/* A worker that carries work gets an order even without steps, so that the
+ * policy can collect that work.  So does one that was lost during a MIX, of
+ * which the policy hears next. */
+int
+program_deal(struct worker_slot *w, const struct policy_host_release *how,
+             bool *none, struct err *err)
+{
+    struct ledger *l = &w->coordinator->ledger;
+    struct slot_program *p = &w->program;
+    bool is_lost = w->deferred.what & DEFERRED_LEAVE;
+    uint32_t steps = 0;
+
+    if ((!how->keep && ledger_forget(l, &w->order, err) != 0) ||
+        (!is_lost && !p->is_finished && deal_steps(w, how, &steps, err) != 0))
+        return -1;
+    *none = steps == 0 && !is_lost && (l->has_peers || !program_carries(w));
+    if (*none)
+        return 0;
+    if (!is_lost && program_follow_release(w, how, err) != 0)
+        return -1;
+    if (l->has_peers)
+        ledger_count_replica(l, &w->order);
+    w->order.is_empty = steps == 0;
+    order_begin(&w->order, how);
+    w->order.lr = get_factor(l, how);
+    p->steps = is_lost ? how->steps : steps;
+    p->is_working = !is_lost;
+    if (steps == 0) {
+        number_order(w);
+        return 0;
+    }
+    p->has_trained = true;
+    choose_lead(w->coordinator);
+    begin_order(w, p->is_fresh ? MSG_DEAL_FRESH : 0);
+    p->is_fresh = false;
+    return 0;
+}
+
+/* The agent learns its mini-batches from DEAL, so ORDER names only one position
+ * that stands for the whole order. */
+struct msg_cursor
+program_get_key(const struct worker_slot *w)
+{
+    if (program_has_empty_order(w))
+        return (struct msg_cursor){0};
+    return (struct msg_cursor){0, w->rank, w->order.iteration, 1};
+}
+
+void
+program_amend_order(const struct worker_slot *w, struct msg_order *m,
+                    struct msg_cursor *step)
+{
+    for (uint32_t i = 0; i <= m->overlap; i++)
+        step[i] = program_get_key(w);
+    m->n_steps = !program_has_empty_order(w);
+}
+
+/* The mini-batches are recorded in the event of the push instead. */
+void
+program_describe_order(const struct worker_slot *w, struct events *e)
+{
+    events_uint(e, "steps", w->program.steps);
+}
+
+/* Fails the run if two programs have different lists of mini-batches for an
+ * epoch. A number names the same samples only if all programs shuffle alike. */
+static void
+compare_order(const struct worker_slot *w, const struct msg_ask *m)
+{
+    struct coordinator *co = w->coordinator;
+    struct epoch_order *known =
+        &co->program.order[m->epoch % PROGRAM_EPOCHS_COMPARED];
+
+    if (!known->hash || known->epoch < m->epoch)
+        *known = (struct epoch_order){m->epoch, w->rank, m->order};
+    else if (known->epoch == m->epoch && known->hash != m->order)
+        coordinator_failf(
+            co, ERR_CONFIG,
+            "worker %u (%s) has other mini-batches in epoch %u than worker %u, "
+            "so samples would be used twice: does the sampler draw from a "
+            "random generator of its own?",
+            w->rank, w->host, m->epoch, known->rank);
+}
+
+int
+program_on_ask(struct worker_slot *w, const struct frame_head *h,
+               const void *body, struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+    const struct prefetch_queue *q = program_get_queue(w);
+    struct msg_ask m;
+
+    if (msg_get_ask(&m, body, h->body_len, err) != 0)
+        return -1;
+    if (m.order && co->phase == COORDINATOR_TRAINING)
+        compare_order(w, &m);
+    if (!m.wants)
+        return 0;
+    if (w->state != SLOT_STOPPING && m.serial >= q->serial + q->n &&
+        dealer_fill(&co->program.dealer, w->rank, q->n + 1, m.epoch, err) != 0)
+        return -1;
+    send_deal(w, MSG_DEAL_ANSWERS);
+    return 0;
+}
+
+/* ---- the end ------------------------------------------------------------- */
+
+void
+program_on_answer(struct worker_slot *w)
+{
+    w->program.is_working = false;
+    if (!w->may_finish)
+        return;
+    /* The last order repeats the one before, but it is for the program. */
+    w->order.is_empty = false;
+    if (w->order.contribution > EBSP_PUSH_DELTA)
+        w->order.contribution = EBSP_PUSH_DELTA;
+    begin_order(w, MSG_DEAL_OVER);
+    if (slot_repeat(w, NULL) != 0)
+        conn_close(w->conn, false);
+}
+
+void
+program_let_finish(struct coordinator *co)
+{
+    choose_lead(co);
+    for (uint32_t i = 0; i < co->n_slots; i++) {
+        struct worker_slot *w = &co->slot[i];
+
+        if (!w->conn || (w->state != SLOT_READY && w->state != SLOT_IDLE))
+            continue;
+        w->state = SLOT_STOPPING;
+        w->may_finish = true;
+        w->deferred.what = 0; /* a MIX that waits is never completed now */
+        w->program.is_working |= w->pushed; /* its numbers are still coming */
+        if (!w->program.is_working)
+            program_on_answer(w);
+    }
+}

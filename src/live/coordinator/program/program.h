@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The engine of `ebsp run`: a user's program computes (job/program.h), and is
+ * dealt its mini-batches ahead of their use.
+ *   engine.c  the table
+ *   join.c    the programs' tensors and initial values
+ *   orders.c  orders and mini-batches, to the last order
+ *   models.c  work that stays in a worker's own model, which its agent holds
+ *   pushes.c  what a push stands for; the mini-batches of a bad one
+ *   totals.c  sums of the programs' numbers
+ *   frames.c  which frames of wire/msg_program.h may come when; TELL, REPORT
+ *   ending.c  programs that end, early or after the run */
+#ifndef EBSP_LIVE_COORDINATOR_PROGRAM_PROGRAM_H
+#define EBSP_LIVE_COORDINATOR_PROGRAM_PROGRAM_H
+
+#include "core/ledger/dealer.h"
+#include "live/coordinator/engine.h"
+#include "net/wire/msg_program.h"
+
+/* The state of the program that has a rank. */
+struct slot_program {
+    bool is_accepted;  /* its model was accepted */
+    bool has_trained;  /* it has got an order */
+    bool is_working;   /* it is computing an order */
+    bool is_finished;  /* its own data are used up, or it has ended */
+    bool has_ended;    /* and its agent stays, for the worker's model */
+    bool has_model;    /* its agent holds the worker's model */
+    bool has_moved;    /* it has pushed a delta, and only it has the model */
+    bool is_fresh;     /* its last push was bad */
+    uint32_t outlived; /* pushes of the lead since it has ended */
+    uint32_t ahead;    /* mini-batches that it reads in advance */
+    uint32_t per_step; /* mini-batches per step in its last push; 0: one */
+    uint32_t steps;    /* steps of its order */
+    uint64_t samples;  /* samples that the run had used at its order */
+    uint64_t sent;    /* serial of the first mini-batch that it does not know */
+    uint64_t sat_out; /* version + 1 of the last round that it left out */
+    bool has_used;    /* USED has come, its PUSH not yet */
+    struct msg_used used;  /* without the arrays */
+    uint32_t epochs_begun; /* 1 + the epoch of its last push; 0: none */
+    struct totals *totals; /* its last numbers for totals.c, or NULL */
+};
+
+#define PROGRAM_EPOCHS_COMPARED 64
+
+struct run_program {
+    struct dealer dealer; /* has no queues until a model is known */
+    int reserved_fd;      /* memory for the parameters until then, or -1 */
+    uint32_t owner;       /* rank whose model the others must have */
+    const struct worker_slot *giver; /* asked for initial values, or NULL */
+    bool has_settings;
+    uint8_t notice[WIRE_MAX_NOTICE]; /* the lead's last one */
+    uint32_t notice_size;
+    bool was_warned;      /* about an accuracy outside of 0 to 1 */
+    bool has_local_work;  /* an order has left its work with a worker */
+    bool lead_has_ended;  /* no successor may overwrite what it has saved */
+    uint64_t warning[32]; /* hashes of those that programs have reported */
+    unsigned n_warnings;
+    struct epoch_order {
+        uint32_t epoch, rank;
+        uint64_t hash; /* hash of that rank's mini-batches, or 0 */
+    } order[PROGRAM_EPOCHS_COMPARED];
+};
+
+/* Functions without a comment are entries of struct engine_ops or of struct
+ * slot_frame. */
+
+/* engine.c: entries that the engine of lockstep/ has, too. */
+int program_load(struct coordinator *co, struct err *err);
+int program_reserve_params(struct coordinator *co, struct err *err);
+void program_close(struct coordinator *co);
+void program_describe_start(const struct coordinator *co, struct events *e);
+bool program_is_proven(const struct coordinator *co);
+uint32_t program_get_epochs(const struct coordinator *co);
+double program_show_rate(const struct coordinator *co, double lr);
+void program_get_shared(const struct worker_slot *w, int fd[JOIN_FDS]);
+void program_check_joined(struct worker_slot *w, int64_t now_ns);
+void program_describe_joined(const struct coordinator *co, char *to,
+                             size_t cap);
+
+/* join.c */
+/* The two halves of program_on_model: checks or takes the model; answers. */
+int program_read_model(struct worker_slot *w, const struct frame_head *h,
+                       const void *body, struct err *err);
+int program_send_accept(struct worker_slot *w, struct err *err);
+int program_on_model(struct worker_slot *w, const struct frame_head *h,
+                     const void *body, struct err *err);
+/* Asks the lowest rank for its initial values, unless the store has them. */
+bool program_ask_values(struct coordinator *co);
+int program_on_values(struct worker_slot *w, const struct frame_head *h,
+                      const void *body, struct err *err);
+/* The worker keeps its prefetch queue, because the program may have read those
+ * mini-batches already. */
+void program_on_cut(struct worker_slot *w);
+/* The mini-batches of its prefetch queue return to the run's queue. */
+void program_take_back(struct worker_slot *w);
+void program_forget(struct worker_slot *w);
+
+/* orders.c */
+/* The queues exist from when the first program has described its model. */
+struct prefetch_queue *program_get_queue(const struct worker_slot *w);
+/* Does each program read its own data, instead of being dealt mini-batches? */
+bool program_has_own_data(const struct coordinator *co);
+/* Does every update wait for the pushes of all workers, as under bsp? */
+bool program_has_rounds(const struct coordinator *co);
+bool program_has_work(const struct worker_slot *w);
+/* Fills w->order, and sends the DEAL that comes before its ORDER. */
+int program_deal(struct worker_slot *w, const struct policy_host_release *how,
+                 bool *none, struct err *err);
+struct msg_cursor program_get_key(const struct worker_slot *w);
+void program_amend_order(const struct worker_slot *w, struct msg_order *m,
+                         struct msg_cursor *step);
+void program_describe_order(const struct worker_slot *w, struct events *e);
+int program_on_ask(struct worker_slot *w, const struct frame_head *h,
+                   const void *body, struct err *err);
+/* The worker has answered its order.  If the run has ended, it gets the final
+ * parameters now. */
+void program_on_answer(struct worker_slot *w);
+/* Programs get the final parameters as soon as they wait for an order. */
+void program_let_finish(struct coordinator *co);
+
+/* models.c */
+/* Returns whether the order has no steps.  The agent answers such an order
+ * alone, from the worker's model. */
+bool program_has_empty_order(const struct worker_slot *w);
+/* Returns whether the worker's model has work that has not flowed on. */
+bool program_carries(const struct worker_slot *w);
+/* Notes what a release does to the worker's model, before it is dealt. */
+int program_follow_release(struct worker_slot *w,
+                           const struct policy_host_release *how,
+                           struct err *err);
+int program_on_fetch(struct worker_slot *w, struct err *err);
+/* The program has taken no step for its order.  Takes the worker out of the
+ * policy, but not the work in its model out of the run. */
+void program_withdraw(struct worker_slot *w, const char *why);
+
+/* pushes.c */
+int program_on_used(struct worker_slot *w, const struct frame_head *h,
+                    const void *body, struct err *err);
+bool program_take_answer(struct worker_slot *w);
+void program_on_late_push(struct worker_slot *w);
+void program_describe_push(const struct worker_slot *w, struct events *e);
+/* Moves the mini-batches of a good push from the prefetch queue to w->order. */
+int program_accept(struct worker_slot *w, struct err *err);
+/* Leaves out the mini-batches of a bad push that were bad on another worker,
+ * too.  False: there are none. */
+bool program_blame_data(struct worker_slot *w);
+/* A program cannot compute its mini-batches again, so another worker does. */
+void program_pass_on(struct worker_slot *w);
+void program_retry(struct worker_slot *w);
+
+/* totals.c */
+int program_on_total(struct worker_slot *w, const struct frame_head *h,
+                     const void *body, struct err *err);
+/* Answers the workers that need not wait for their sums any longer. */
+void program_answer_totals(struct coordinator *co);
+void program_forget_totals(struct worker_slot *w);
+
+/* frames.c */
+extern const struct slot_frame program_frames[];
+bool program_is_joined(const struct worker_slot *w);
+bool program_is_accepted(const struct worker_slot *w);
+bool program_may_be_ready(const struct worker_slot *w);
+bool program_may_say_bye(const struct worker_slot *w);
+int program_on_ready(struct worker_slot *w, const struct frame_head *h,
+                     const void *body, struct err *err);
+int program_on_report(struct worker_slot *w, const struct frame_head *h,
+                      const void *body, struct err *err);
+int program_on_tell(struct worker_slot *w, const struct frame_head *h,
+                    const void *body, struct err *err);
+
+/* ending.c */
+int program_on_bye(struct worker_slot *w, const struct frame_head *h,
+                   const void *body, struct err *err);
+/* The program has ended with success, and its agent has answered the order. */
+void program_on_ended(struct worker_slot *w);
+/* To be called before each push of the lead. */
+void program_dismiss_ended(const struct worker_slot *lead);
+bool program_end_if_done(struct coordinator *co);
+void program_check_finishing(struct worker_slot *w, int64_t now);
+void program_on_exit(struct worker_slot *w, enum err_code code,
+                     const char *how);
+
+#endif

@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The entries that both placements with parameter servers have: they start and
+ * end the servers, send workers their addresses, and count their traffic. */
+#include "base/buf.h"
+#include "base/clock.h"
+#include "base/str.h"
+#include "live/coordinator/central/central.h"
+#include "live/coordinator/coordinator_impl.h"
+
+/* ---- workers and servers ------------------------------------------------- */
+
+void
+servers_announce(struct worker_slot *w)
+{
+    struct buf body = BUF_INIT(FRAME_MAX_BODY);
+    struct msg_servers m;
+
+    if (!param_servers_is_ready(w->coordinator->servers))
+        return;
+    param_servers_describe(w->coordinator->servers, &m);
+    msg_put_servers(&body, &m);
+    conn_send_or_close(w->conn, MSG_SERVERS, &body);
+    buf_release(&body);
+}
+
+/* Logs how the parameters are divided among the servers. */
+static void
+log_ranges(const struct coordinator *co)
+{
+    uint32_t n = param_servers_get_size(co->servers);
+    size_t all = co->t->n_floats;
+    char bytes[32];
+
+    for (uint32_t k = 0; k < n; k++) {
+        struct param_servers_server m;
+
+        param_servers_get_server(co->servers, k, &m);
+        log_info(
+            co->c.log, "servers",
+            "server=%u host=%s pid=%llu address=%s parameters=%s share=%.2f%%",
+            k, m.host, (unsigned long long)m.pid, m.address,
+            str_bytes(bytes, (double)m.range.count * sizeof(float)),
+            100.0 * (double)m.range.count / (double)all);
+    }
+}
+
+void
+servers_announce_all(struct coordinator *co)
+{
+    log_ranges(co);
+    for (uint32_t i = 0; i < co->n_slots; i++)
+        if (co->slot[i].state == SLOT_JOINED && co->slot[i].conn)
+            servers_announce(&co->slot[i]);
+}
+
+void
+servers_bar(const struct worker_slot *w, uint32_t life)
+{
+    struct msg_command m = {
+        .command = SERVER_BAR, .rank = w->rank, .life = life};
+
+    param_servers_command(w->coordinator->servers, &m);
+}
+
+void
+servers_forget(const struct worker_slot *w)
+{
+    struct msg_command m = {
+        .command = SERVER_FORGET, .rank = w->rank, .life = w->life};
+
+    param_servers_command(w->coordinator->servers, &m);
+}
+
+/* ---- the processes ------------------------------------------------------- */
+
+int
+servers_open(struct coordinator *co, const struct param_servers_handlers *h,
+             struct err *err)
+{
+    co->servers = param_servers_new(co->c.servers, h, co, err);
+    return co->servers ? central_open(co, err) : -1;
+}
+
+int
+servers_assign(struct coordinator *co, struct err *err)
+{
+    return param_servers_assign(co->servers, co->c.job, co->ledger.store, err);
+}
+
+void
+servers_on_lost(void *ctx, uint32_t k, const struct err *why)
+{
+    struct coordinator *co = ctx;
+
+    (void)k;
+    if (co->phase != COORDINATOR_OVER)
+        coordinator_fail(co, why);
+}
+
+int
+servers_start(struct coordinator *co, struct err *err)
+{
+    for (uint32_t k = 0; k < co->c.servers; k++)
+        if (co->c.starter->serve(co->c.starter_ctx, k, err) != 0)
+            return -1;
+    return 0;
+}
+
+int
+servers_attach(struct coordinator *co, struct conn *c,
+               const struct msg_hello *hello, struct err *err)
+{
+    struct msg_address a = coordinator_get_address(co, c);
+
+    return param_servers_attach(co->servers, c, hello, a.host, a.tls, err);
+}
+
+void
+servers_check(struct coordinator *co, int64_t now_ns)
+{
+    param_servers_tick(co->servers, now_ns, co->clock.excused_ns,
+                       coordinator_faults(co)->silence.most_ns,
+                       co->c.start_timeout_ms * (NS_PER_S / 1000));
+}
+
+void
+servers_on_exit(struct coordinator *co, uint32_t k, const char *how)
+{
+    param_servers_exited(co->servers, k, how);
+}
+
+/* A server that has lost its connection is the better reason for the end. */
+void
+servers_on_failure(struct coordinator *co, const struct err *why)
+{
+    (void)why;
+    param_servers_settle(co->servers);
+}
+
+void
+servers_on_over(struct coordinator *co)
+{
+    if (co->concluded)
+        param_servers_stop(co->servers);
+}
+
+void
+servers_close(struct coordinator *co)
+{
+    param_servers_close(co->servers);
+}
+
+void
+servers_release(struct coordinator *co)
+{
+    param_servers_free(co->servers);
+}
+
+/* ---- statistics ---------------------------------------------------------- */
+
+void
+servers_add_sums(const struct coordinator *co, struct checkpoint_state *st)
+{
+    for (uint32_t k = 0; k < param_servers_get_size(co->servers); k++) {
+        struct param_servers_server m;
+
+        param_servers_get_server(co->servers, k, &m);
+        st->bytes_pushed += m.received;
+        st->bytes_pulled += m.sent;
+    }
+}
+
+json_t *
+servers_describe(const struct coordinator *co)
+{
+    uint32_t n = param_servers_get_size(co->servers);
+    json_t *v = json_array();
+
+    for (uint32_t k = 0; k < n; k++) {
+        struct param_servers_server m;
+
+        param_servers_get_server(co->servers, k, &m);
+        json_array_append_new(
+            v, json_pack("{s:s, s:s, s:I, s:f, s:I, s:I}", "host", m.host,
+                         "address", m.address, "bytes",
+                         (json_int_t)(m.range.count * sizeof(float)), "share",
+                         m.range.count
+                             ? (double)m.range.count / (double)co->t->n_floats
+                             : 0.0,
+                         "bytes_received", (json_int_t)m.received, "bytes_sent",
+                         (json_int_t)m.sent));
+    }
+    return v;
+}

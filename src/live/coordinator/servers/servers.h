@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The two placements with parameter servers, each of which has one range of the
+ * vector.  The ledger's store is remote: it counts, but has no numbers.
+ *   placement.c       the servers hold the parameters, and get the policy's
+ *                     actions
+ *   gather.c          fetches their numbers
+ *   sums.c            the servers add up the pushes of programs in lockstep
+ *   processes.c       the entries that both tables have
+ *   param_servers*.c  the connections to the servers */
+#ifndef EBSP_LIVE_COORDINATOR_SERVERS_SERVERS_H
+#define EBSP_LIVE_COORDINATOR_SERVERS_SERVERS_H
+
+#include "live/coordinator/placement.h"
+#include "live/coordinator/servers/param_servers.h"
+
+/* processes.c */
+int servers_open(struct coordinator *co, const struct param_servers_handlers *h,
+                 struct err *err);
+/* Tells the connected workers where the servers are, once these are ready. */
+void servers_announce_all(struct coordinator *co);
+/* An entry of struct param_servers_handlers: ends the run. */
+void servers_on_lost(void *ctx, uint32_t k, const struct err *why);
+/* These are entries of struct placement_ops. */
+int servers_assign(struct coordinator *co, struct err *err);
+void servers_announce(struct worker_slot *w);
+void servers_forget(const struct worker_slot *w);
+void servers_bar(const struct worker_slot *w, uint32_t life);
+int servers_start(struct coordinator *co, struct err *err);
+int servers_attach(struct coordinator *co, struct conn *c,
+                   const struct msg_hello *hello, struct err *err);
+void servers_check(struct coordinator *co, int64_t now_ns);
+void servers_on_exit(struct coordinator *co, uint32_t k, const char *how);
+void servers_on_failure(struct coordinator *co, const struct err *why);
+void servers_on_over(struct coordinator *co);
+void servers_close(struct coordinator *co);
+void servers_release(struct coordinator *co);
+void servers_add_sums(const struct coordinator *co,
+                      struct checkpoint_state *st);
+json_t *servers_describe(const struct coordinator *co);
+
+/* gather.c: these are entries of struct placement_ops. */
+int servers_evaluate(struct coordinator *co, bool is_final, struct err *err);
+int servers_save(struct coordinator *co, struct snapshot *snapshot,
+                 bool is_final, struct err *err);
+bool servers_on_ending(struct coordinator *co);
+
+#endif

@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The placement of programs in lockstep whose sums parameter servers compute.
+ * An agent makes its call only when every server has its part of the push.  So
+ * the coordinator completes calls as it does without servers, and a member that
+ * is lost counts on all servers or on none. */
+#include "base/buf.h"
+#include "live/coordinator/central/central.h"
+#include "live/coordinator/coordinator_impl.h"
+
+#include <ebsp/policy.h>
+
+static void
+sum(struct coordinator *co, struct result *r)
+{
+    struct buf terms = BUF_INIT(FRAME_MAX_BODY);
+    struct msg_command m = {.command = SERVER_SUM,
+                            .kind = co->slot[co->lead].lockstep.call.flags &
+                                            EBSP_COLLECT_MOVES
+                                        ? EBSP_PUSH_DELTA
+                                        : EBSP_PUSH_GRADIENT,
+                            .bits = lockstep_get_way(co).bits};
+
+    r->has_sum = lockstep_find_present(co);
+    if (!r->has_sum)
+        return;
+    r->flags |= MSG_RESULT_SERVED;
+    for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
+         w++) {
+        const struct msg_collect *call = &w->lockstep.call;
+
+        if (w->lockstep.is_member)
+            msg_put_term(&terms,
+                         &(struct msg_term){w->rank, msg_has_tensors(call),
+                                            call->factor, call->weight});
+    }
+    m.list = (struct msg_list){terms.data, (uint32_t)terms.len};
+    if (terms.bad)
+        coordinator_failf(co, ERR_NOMEM, "out of memory");
+    else
+        param_servers_command(co->servers, &m);
+    buf_release(&terms);
+}
+
+static void
+on_ready(void *ctx)
+{
+    servers_announce_all(ctx);
+}
+
+static int
+open_servers(struct coordinator *co, struct err *err)
+{
+    static const struct param_servers_handlers handlers = {
+        .on_ready = on_ready, .on_lost = servers_on_lost};
+
+    return servers_open(co, &handlers, err);
+}
+
+const struct placement_ops sums_placement = {
+    .open = open_servers,
+    .on_model = servers_assign,
+    .on_over = servers_on_over,
+    .close = servers_close,
+    .release = servers_release,
+    .catch_up = lockstep_advance,
+    .start_due = central_start_due,
+    .on_failure = servers_on_failure,
+    .add_sums = servers_add_sums,
+
+    .start_servers = servers_start,
+    .attach_server = servers_attach,
+    .check_servers = servers_check,
+    .on_server_exit = servers_on_exit,
+    .describe_servers = servers_describe,
+
+    .prepare = slot_prepare,
+    .on_attach = servers_announce,
+    .on_ready = lockstep_on_ready,
+    .on_detach = servers_forget,
+    .bar = servers_bar,
+
+    .is_bypassed = true,
+    .sum = sum,
+
+    .defer = lockstep_defer,
+    .save = lockstep_save,
+};

@@ -1,0 +1,189 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Starts the training, and does what is due after each event.  Every call that
+ * feeds the policy writes an event, so that a replay can repeat it: join,
+ * start, push, leave, wake. */
+#include "base/clock.h"
+#include "live/coordinator/coordinator_impl.h"
+
+static void
+join_event(struct coordinator *co, const struct worker_slot *w,
+           const struct policy_host_link *link)
+{
+    struct events *e = co->c.events;
+
+    events_begin(e, co->clock.now_ns, "join");
+    events_uint(e, "rank", w->rank);
+    if (link->rate > 0 || link->latency_ns > 0) {
+        events_uint(e, "rate", link->rate);
+        events_seconds(e, "latency", link->latency_ns);
+    }
+    if (link->values > 0)
+        events_uint(e, "values", link->values);
+    if (link->bytes > 0)
+        events_uint(e, "bytes", link->bytes);
+    events_end(e);
+}
+
+int
+coordinator_join_policy(struct coordinator *co, struct worker_slot *w)
+{
+    struct policy_host_link link;
+    struct err err = ERR_INIT;
+
+    w->held_since_ns =
+        co->clock.now_ns; /* the wait at the policy begins here */
+    if (w->sums.present_since_ns == 0)
+        w->sums.present_since_ns = co->clock.now_ns;
+    if (link_meter_get(w, &link, &err) == 0) {
+        join_event(co, w, &link);
+        if (policy_host_join_over(co->host, co->clock.now_ns, w->rank, &link,
+                                  &err) == 0)
+            return 0;
+    }
+    coordinator_fail(co, &err);
+    return -1;
+}
+
+/* Gives returned mini-batches to idle workers: invites one worker for each, or
+ * all of them if no other worker could take the work. */
+static void
+invite_idle(struct coordinator *co)
+{
+    struct policy_host_stats hs;
+    uint64_t invite = co->n_given_back;
+
+    co->n_given_back = 0;
+    policy_host_get_stats(co->host, &hs);
+    if (hs.running + hs.held == 0 || co->engine->wakes_idle)
+        invite = co->n_slots;
+    for (uint32_t i = 0; invite > 0 && i < co->n_slots; i++) {
+        struct worker_slot *w = &co->slot[i];
+
+        if (policy_host_is_waiting(co->host)) {
+            co->n_given_back += invite;
+            return;
+        }
+        if (w->state != SLOT_IDLE || !co->engine->has_work(w))
+            continue;
+        w->state = SLOT_READY;
+        invite--;
+        if (coordinator_join_policy(co, w) != 0)
+            return;
+    }
+}
+
+/* No worker is active or expected and no timer is pending, so an uncommitted
+ * push can never be committed: report it. */
+static int
+check_committed(struct coordinator *co, struct err *err)
+{
+    struct policy_host_stats hs;
+
+    policy_host_get_stats(co->host, &hs);
+    if (hs.running > 0 || hs.held > 0 || co->timer_at_ns != INT64_MAX ||
+        coordinator_count(co, SLOT_EXPECTED, SLOT_READY) > 0 ||
+        coordinator_count(co, SLOT_CUT, SLOT_CUT) > 0)
+        return 0;
+    return policy_host_check_committed(co->host, err);
+}
+
+void
+coordinator_start_due(struct coordinator *co, double epochs)
+{
+    if (epoch_timer_is_due(&co->eval.timer, epochs))
+        coordinator_evaluate(co, false);
+    /* After a failure the writer asks for the next checkpoint itself. */
+    if (epoch_timer_is_due(&co->saved.timer, epochs) &&
+        !checkpoint_writer_is_holding_off(co->writer))
+        coordinator_save_checkpoint(co, false);
+}
+
+void
+coordinator_settle(struct coordinator *co)
+{
+    struct err err = ERR_INIT;
+
+    if (co->phase != COORDINATOR_TRAINING)
+        return;
+    if (events_check(co->c.events, &err) != 0 && !co->log_lost) {
+        co->log_lost = true;
+        log_warn(co->c.log, "events", "%s; training continues", err.text);
+    }
+    CALL_OPTIONAL(co->placement->catch_up, co);
+    coordinator_judge_parked(co);
+    if (co->phase == COORDINATOR_TRAINING)
+        invite_idle(co);
+    CALL_OPTIONAL(co->engine->on_settled, co);
+    if (co->phase != COORDINATOR_TRAINING ||
+        ASK_OPTIONAL(co->placement->end_if_done, co) ||
+        ASK_OPTIONAL(co->engine->end_if_done, co))
+        return;
+    err_clear(&err);
+    if (check_committed(co, &err) != 0)
+        coordinator_fail(co, &err);
+    else
+        co->placement->start_due(co);
+}
+
+/* What a replay needs to create the same policy.  `clock` is the time of the
+ * policy's clock at this event's `t`. */
+static void
+policy_event(struct coordinator *co)
+{
+    struct events *e = co->c.events;
+
+    events_begin(e, co->clock.now_ns, "policy");
+    events_str(e, "spec", co->c.policy->spec);
+    events_str(e, "plugin_version", co->c.policy->p.version);
+    events_uint(e, "max_workers", policy_host_get_max_workers(co->host));
+    events_int(e, "clock", co->clock.now_ns);
+    CALL_OPTIONAL(co->placement->describe_policy, co);
+    events_end(e);
+}
+
+void
+coordinator_begin_start_event(struct coordinator *co, uint32_t workers)
+{
+    struct coordinator_status st;
+
+    coordinator_get_status(co, &st);
+    events_begin(co->c.events, co->clock.now_ns, "start");
+    events_str(co->c.events, "policy", co->c.policy->spec);
+    events_uint(co->c.events, "workers", workers);
+    events_uint(co->c.events, "version", store_get_version(co->ledger.store));
+    events_uint(co->c.events, "samples", st.samples);
+    events_uint(co->c.events, "total", st.samples_total);
+    if (st.epochs > 0)
+        events_uint(co->c.events, "epochs", st.epochs);
+    if (co->c.servers > 0)
+        events_uint(co->c.events, "servers", co->c.servers);
+}
+
+void
+coordinator_begin_training(struct coordinator *co)
+{
+    uint32_t ready = coordinator_count(co, SLOT_READY, SLOT_READY);
+    struct err err = ERR_INIT;
+
+    co->clock.now_ns = co->clock.start_ns = clock_now_ns();
+    co->clock.last_event_ns = co->clock.now_ns;
+    co->phase = COORDINATOR_TRAINING;
+    policy_event(co);
+    for (uint32_t i = 0; i < co->n_slots; i++)
+        if (co->slot[i].state == SLOT_READY &&
+            coordinator_join_policy(co, &co->slot[i]) != 0)
+            return;
+    CALL_OPTIONAL(co->engine->on_start, co);
+    coordinator_begin_start_event(co, ready);
+    CALL_OPTIONAL(co->engine->describe_start, co, co->c.events);
+    events_end(co->c.events);
+    log_info(co->c.log, "run", "training workers=%u policy=%s version=%llu",
+             ready, co->c.policy->spec,
+             (unsigned long long)store_get_version(co->ledger.store));
+    if (policy_host_start(co->host, co->clock.now_ns, &err) != 0) {
+        coordinator_fail(co, &err);
+        return;
+    }
+    coordinator_notify(co);
+    coordinator_settle(co);
+}

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The sums of each model in a run with several. */
+#include "base/err.h"
+#include "base/mem.h"
+#include "live/metrics/run_stats_impl.h"
+
+/* The models begin in the order of their numbers. */
+static int
+add_model(struct run_stats *t, const struct event *e, struct err *err)
+{
+    struct run_stats *more;
+
+    if (e->task != t->n_models)
+        return 0;
+    more = mem_resize(t->model, t->n_models, t->n_models + 1, sizeof *more);
+    if (!more)
+        return err_nomem(err);
+    t->model = more;
+    run_stats_init(&more[t->n_models++]);
+    run_stats_copy_text(more[e->task].name, sizeof more->name, e->start.name);
+    return 0;
+}
+
+int
+run_stats_feed_model(struct run_stats *t, const struct event *e,
+                     struct err *err)
+{
+    struct run_stats *model;
+    struct event own = *e;
+
+    if (e->kind == EVENT_MODEL_START && add_model(t, e, err) != 0)
+        return -1;
+    if (!e->has_task || e->task >= t->n_models)
+        return 0;
+    model = &t->model[e->task];
+    if (e->kind == EVENT_MODEL_END && model->total > model->samples &&
+        t->total >= model->total)
+        t->total -= model->total - model->samples;
+    (void)event_narrow(&own, e->task);
+    return run_stats_feed_one(model, &own, err);
+}
+
+void
+run_stats_release_models(struct run_stats *t)
+{
+    for (uint32_t m = 0; m < t->n_models; m++) {
+        mem_free(t->model[m].worker);
+        mix_effect_release(&t->model[m].mix);
+    }
+    mem_free(t->model);
+}

@@ -1,0 +1,19 @@
+# SPDX-License-Identifier: Apache-2.0
+libebsp_a_SOURCES += \
+	src/live/run/command.c \
+	src/live/run/coordinator_node.c src/live/run/coordinator_node.h \
+	src/live/run/invite.c src/live/run/invite.h \
+	src/live/run/models.c src/live/run/models.h \
+	src/live/run/output.c src/live/run/output.h \
+	src/live/run/preflight.c src/live/run/preflight.h \
+	src/live/run/prepare.c src/live/run/prepare.h \
+	src/live/run/progress.c src/live/run/progress.h \
+	src/live/run/ranks.c src/live/run/ranks.h \
+	src/live/run/requeue.c src/live/run/requeue.h \
+	src/live/run/servers.c src/live/run/servers.h \
+	src/live/run/supervise.c src/live/run/supervise.h \
+	src/live/run/traceback.c src/live/run/traceback.h \
+	src/live/run/train.c src/live/run/train.h \
+	src/live/run/tunnels.c src/live/run/tunnels.h \
+	src/live/run/views.c src/live/run/views.h \
+	src/live/run/workers.c src/live/run/workers.h

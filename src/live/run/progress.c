@@ -1,0 +1,228 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "live/run/progress.h"
+
+#include "base/buf.h"
+#include "base/clock.h"
+#include "base/str.h"
+#include "core/job/evaluate.h"
+#include "live/coordinator/coordinator.h"
+
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#define PLAIN_NS (10 * NS_PER_S)
+#define BAR      16
+#define WIDE     120 /* columns needed for the bar and all values */
+
+bool
+progress_is_live(FILE *to)
+{
+    const char *term = getenv("TERM");
+
+    return isatty(fileno(to)) && term && strcmp(term, "dumb") != 0;
+}
+
+const char *
+progress_of(char to[32], uint64_t total)
+{
+    snprintf(to, 32, " of %llu", (unsigned long long)total);
+    return total ? to : "";
+}
+
+void
+progress_init(struct progress *p, const struct dataset *data, FILE *to)
+{
+    *p =
+        (struct progress){.to = to, .data = data, .accuracy = NAN, .phase = -1};
+    p->live = to && progress_is_live(to);
+}
+
+void
+progress_clear(void *ctx)
+{
+    struct progress *p = ctx;
+
+    if (p->to && p->drawn) {
+        fputs("\r\033[K", p->to);
+        fflush(p->to);
+        p->drawn = false;
+    }
+}
+
+void
+progress_yield(struct progress *p, bool is_bar)
+{
+    progress_clear(p);
+    p->yields = is_bar;
+}
+
+static void
+add_epoch(const struct progress *p, const struct coordinator_status *st,
+          struct buf *b)
+{
+    char count[32];
+
+    if (*p->models)
+        buf_addf(b, "epochs %s", p->models);
+    else if (st->epoch == 0 &&
+             st->samples > 0) /* a program has not told its data */
+        buf_addf(b, "%s samples", str_count(count, (double)st->samples));
+    else if (st->epochs == 0)
+        buf_addf(b, "epoch %.2f", st->epoch);
+    else
+        buf_addf(b, "epoch %.2f/%u", st->epoch, st->epochs);
+}
+
+static void
+add_eta(const struct coordinator_status *st, struct buf *b)
+{
+    double left = (double)st->samples_total - (double)st->samples;
+    char eta[32];
+
+    if (st->phase == COORDINATOR_TRAINING && st->rate > 0 && left >= 0)
+        buf_addf(b, "  ETA %s", str_duration(eta, left / st->rate));
+}
+
+static void
+describe(const struct progress *p, const struct coordinator_status *st,
+         struct buf *b)
+{
+    char rate[32];
+
+    add_epoch(p, st, b);
+    buf_addf(b, "  %s samples/s", str_count(rate, st->rate));
+    if (!isnan(st->loss))
+        buf_addf(b, "  loss %.4f", st->loss);
+    if (!isnan(st->accuracy) && (!p->data || p->data->n_classes))
+        buf_addf(b, "  accuracy %.2f%%", 100 * st->accuracy);
+    buf_addf(b, "  staleness %.1f (max %llu)  waiting %.0f%%",
+             st->mean_staleness, (unsigned long long)st->max_staleness,
+             100 * st->waiting_share);
+    if (*st->note)
+        buf_addf(b, "  %s", st->note);
+    add_eta(st, b);
+}
+
+/* The short form for a narrow terminal, the most important values first: the
+ * end may be cut off. */
+static void
+describe_short(const struct progress *p, const struct coordinator_status *st,
+               struct buf *b)
+{
+    char rate[32];
+
+    add_epoch(p, st, b);
+    add_eta(st, b);
+    if (!isnan(st->loss))
+        buf_addf(b, "  loss %.4f", st->loss);
+    if (!isnan(st->accuracy) && (!p->data || p->data->n_classes))
+        buf_addf(b, "  accuracy %.2f%%", 100 * st->accuracy);
+    buf_addf(b, "  %s/s  staleness %.1f  waiting %.0f%%",
+             str_count(rate, st->rate), st->mean_staleness,
+             100 * st->waiting_share);
+}
+
+static void
+draw(struct progress *p, const struct coordinator_status *st)
+{
+    struct buf b = BUF_INIT(1024);
+    struct winsize size;
+    int width = 80, full;
+
+    if (ioctl(fileno(p->to), TIOCGWINSZ, &size) == 0 && size.ws_col > 0)
+        width = size.ws_col;
+    if (st->phase == COORDINATOR_STARTING) {
+        buf_addf(&b, "starting: %u of %u workers ready", st->workers_ready,
+                 st->workers);
+    } else if (st->phase == COORDINATOR_ENDING) {
+        buf_adds(&b, "ending: waiting for workers and the last evaluation");
+    } else if (width < WIDE) {
+        describe_short(p, st, &b);
+    } else {
+        full =
+            st->samples_total
+                ? (int)(BAR * (double)st->samples / (double)st->samples_total)
+                : 0;
+        for (int i = 0; i < BAR; i++)
+            buf_u8(&b, i < full ? '#' : '.');
+        buf_adds(&b, " ");
+        describe(p, st, &b);
+    }
+    if (!b.bad)
+        fprintf(p->to, "\r\033[K%.*s", width - 1, b.data);
+    fflush(p->to);
+    p->drawn = true;
+    buf_release(&b);
+}
+
+static void
+plain(struct progress *p, const struct coordinator_status *st)
+{
+    struct buf b = BUF_INIT(1024);
+
+    progress_clear(p);
+    describe(p, st, &b);
+    if (!b.bad)
+        fprintf(p->to, "%s\n", b.data);
+    fflush(p->to);
+    p->shown_ns = clock_now_ns();
+    buf_release(&b);
+}
+
+/* Names the epoch of the snapshot: the training has advanced since. */
+void
+progress_print_evaluation(struct progress *p, const char *model,
+                          const struct dataset *data,
+                          const struct coordinator_status *st)
+{
+    char text[96];
+
+    if (!p->to)
+        return;
+    progress_clear(p);
+    if (model)
+        fprintf(p->to, "%s: ", model);
+    fprintf(
+        p->to, "evaluated at epoch %.2f: %s", st->eval_epoch,
+        evaluation_text(text, data, st->measured, st->accuracy, st->test_loss));
+    if (!isnan(st->own_accuracy))
+        fprintf(p->to, "; the workers' own models %.2f%%",
+                100 * st->own_accuracy);
+    fputc('\n', p->to);
+    fflush(p->to);
+}
+
+void
+progress_tick(struct progress *p, const struct coordinator_status *st)
+{
+    if (!p->to || p->yields || st->phase == COORDINATOR_OVER)
+        return;
+    if (p->live)
+        draw(p, st);
+    else if (st->phase == COORDINATOR_TRAINING &&
+             clock_now_ns() - p->shown_ns > PLAIN_NS)
+        plain(p, st);
+}
+
+void
+progress_news(struct progress *p, const struct coordinator_status *st)
+{
+    if (!p->to)
+        return;
+    if (p->phase == COORDINATOR_STARTING && st->phase == COORDINATOR_TRAINING) {
+        progress_clear(p);
+        fprintf(p->to, "training: %u worker%s, policy %s\n", st->workers,
+                st->workers == 1 ? "" : "s", st->policy);
+        p->shown_ns = clock_now_ns();
+    }
+    p->phase = (int)st->phase;
+    /* An evaluation gets a permanent line; a program prints its own. */
+    if (p->data && !isnan(st->accuracy) && !(st->accuracy == p->accuracy))
+        progress_print_evaluation(p, NULL, p->data, st);
+    p->accuracy = st->accuracy;
+    if (st->phase == COORDINATOR_OVER)
+        progress_clear(p);
+}

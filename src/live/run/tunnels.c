@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "live/run/tunnels.h"
+
+#include "hosts/check/reach.h"
+#include "live/run/preflight.h"
+#include "live/run/train.h"
+
+static void
+on_note(void *ctx, const char *text)
+{
+    const struct train *t = ctx;
+
+    if (!t->options->quiet)
+        preflight_note(t, "%s: note: %s", t->options->command, text);
+}
+
+/* Peers of a single host meet on its loopback.  While the coordinator has
+ * another address, it takes a loopback address for that of its own machine. */
+static void
+stay_on_loopback(struct cluster *c)
+{
+    c->remote[0] = '\0';
+    for (size_t i = 0; i < c->hosts.n; i++)
+        c->is_remote[i] = false;
+}
+
+int
+tunnels_prepare(struct train *t, struct err *err)
+{
+    const char *links_for = cluster_name_links(&t->job, t->has_peers), *host;
+    struct cluster *c = &t->cluster;
+    struct remotes *all = c->remotes;
+    bool is_spread = cluster_has_several_hosts(c, &t->job);
+    bool is_unsure = links_for && *c->remote && all->tunnel == TUNNEL_AUTO;
+
+    all->on_note = on_note;
+    all->ctx = t;
+    all->has_told = true; /* not before it is known that the run can use one */
+    if (!c->options->is_dry && (is_unsure || remotes_have_supplies(all)) &&
+        reach_visit(c, &t->job, err) != 0)
+        return -1;
+    all->has_told = false;
+    all->links_for = t->has_peers || is_spread ? links_for : NULL;
+    host = remotes_find_tunneled(all);
+    if (!host)
+        return 0;
+    if (links_for && is_spread)
+        return remotes_refuse_tunnel(all, host, err);
+    if (t->has_peers)
+        stay_on_loopback(c);
+    remotes_note_tunnel(all, host);
+    return 0;
+}

@@ -1,0 +1,331 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "live/worker/agent/agent.h"
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "base/str.h"
+#include "live/worker/worker_impl.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#define NS_PER_MS 1000000
+
+/* ---- the coordinator ----------------------------------------------------- */
+
+void
+agent_send(const struct agent *a, uint16_t type, const struct buf *body)
+{
+    if (a->w->up.conn)
+        conn_send_or_close(a->w->up.conn, type, body);
+}
+
+void
+agent_send_ask(const struct agent *a, const struct msg_ask *m)
+{
+    struct buf body = BUF_INIT(64);
+
+    msg_put_ask(&body, m);
+    agent_send(a, MSG_ASK, &body);
+    buf_release(&body);
+}
+
+void
+agent_send_told(struct agent *a)
+{
+    if (a->told.len > 0)
+        agent_send(a, MSG_TELL, &a->told);
+    if (a->w->up.conn || a->told.len > a->told.max / 2)
+        buf_clear(&a->told);
+}
+
+static void
+on_connected(struct worker *w)
+{
+    struct agent *a = w->engine_state;
+
+    agent_send_told(a);
+    if (a->ask.wants)
+        agent_send_ask(a, &a->ask);
+    if (a->has_ended)
+        worker_send_bye(w);
+    else if (a->stage == AGENT_DESCRIBED)
+        agent_send(a, MSG_MODEL, &a->model_text);
+    else if (a->stage == AGENT_WAITING)
+        a->way->on_waiting(a);
+}
+
+static void
+on_ready(struct worker *w)
+{
+    struct agent *a = w->engine_state;
+
+    if (a->way->on_ready)
+        a->way->on_ready(a);
+}
+
+static void
+on_lost(struct worker *w)
+{
+    struct agent *a = w->engine_state;
+
+    a->way->on_lost(a);
+}
+
+static void
+on_values_sent(void *ctx, int status)
+{
+    (void)ctx;
+    (void)status; /* a failure closes the connection */
+}
+
+/* The coordinator accepts the model.  The one byte says whether it shares its
+ * memory. */
+static int
+on_accept(struct worker *w, const struct frame_head *h, const void *body,
+          struct err *err)
+{
+    struct agent *a = w->engine_state;
+
+    if (a->stage != AGENT_DESCRIBED || h->body_len != 1)
+        return worker_refuse(h, err);
+    if (agent_give_memory(a, *(const uint8_t *)body, err) != 0)
+        uplink_end(&w->up, err);
+    return 0;
+}
+
+/* The coordinator asks for the program's initial values. */
+static int
+on_initial(struct worker *w, const struct frame_head *h, const void *body,
+           struct err *err)
+{
+    struct agent *a = w->engine_state;
+
+    (void)body;
+    if (a->stage != AGENT_WAITING)
+        return worker_refuse(h, err);
+    return conn_send(w->up.conn, MSG_INITIAL, NULL, 0, w->state.push,
+                     worker_vector_bytes(w), on_values_sent, a, err);
+}
+
+/* ---- emulation ----------------------------------------------------------- */
+
+/* The loop's timers count milliseconds, so the last one is slept. */
+bool
+agent_has_emulated(struct agent *a, double *factor)
+{
+    int64_t left =
+        emulator_get_end(&a->emulator, &a->timing, factor) - clock_now_ns();
+
+    if (left > NS_PER_MS) {
+        loop_start_timer(&a->timer, a->way->emulate, left / NS_PER_MS);
+        return false;
+    }
+    uv_timer_stop(&a->timer);
+    if (left > 0)
+        (void)nanosleep(&(struct timespec){.tv_nsec = left}, NULL);
+    return true;
+}
+
+static int
+change_speed(struct worker *w, struct err *err)
+{
+    struct agent *a = w->engine_state;
+
+    if (emulator_set(&a->emulator, w->join.slow, w->join.pace_ms, err) != 0)
+        return -1;
+    if (a->stage == AGENT_EMULATING)
+        a->way->emulate(&a->timer);
+    return 0;
+}
+
+/* ---- the program's process ----------------------------------------------- */
+
+/* Turns the way the program ended into an error. After a signal a replacement
+ * may succeed, but after an exception it will not, so the error codes
+ * differ. */
+static int
+judge_end(const struct agent *a, int status, struct err *err)
+{
+    const char *command = a->job.program.text;
+
+    if (WIFSIGNALED(status))
+        return err_set(err, ERR_WORKERS,
+                       "`%.200s` was killed by signal %d (%s)", command,
+                       WTERMSIG(status), strsignal(WTERMSIG(status)));
+    if (WEXITSTATUS(status) != 0)
+        return err_set(err, ERR_FAIL, "`%.200s` ended with exit status %d",
+                       command, WEXITSTATUS(status));
+    if (!a->has_joined)
+        return err_set(err, ERR_CONFIG, "`%.200s` ended and never joined: %s",
+                       command, program_ask_about_join(&a->job.program));
+    return 0;
+}
+
+static void
+on_program_end(uv_poll_t *p, int status, int events)
+{
+    struct agent *a = p->data;
+    struct uplink *up = &a->w->up;
+    struct err err = ERR_INIT;
+
+    (void)status;
+    (void)events;
+    uv_close((uv_handle_t *)p, NULL);
+    (void)judge_end(a, guard_end(&a->guard), &err);
+    /* Its last packets may say why it has failed. */
+    while (a->fd >= 0 && !up->ending && agent_read(a))
+        continue;
+    if (err.code != ERR_OK) {
+        uplink_end(up, &err);
+        return;
+    }
+    a->has_ended = true;
+    if (up->conn && !up->ending && !(a->way->outlives && a->way->outlives(a)))
+        worker_send_bye(a->w);
+}
+
+/* ---- the table ----------------------------------------------------------- */
+
+/* Starts the program. */
+static int
+init(struct worker *w, struct err *err)
+{
+    struct agent *a = mem_alloc(1, sizeof *a);
+    const struct join *j = &w->join;
+    struct job *job;
+
+    if (!a)
+        return err_nomem(err);
+    w->engine_state = a;
+    job = &a->job;
+    a->w = w;
+    a->listen_fd = a->fd = a->deal_fd = -1;
+    a->model_text.max = a->told.max = a->arrays.max = a->ahead.arrays.max =
+        FRAME_MAX_BODY;
+    emulator_init(&a->emulator, j->rank, j->seed, w->zero_ns);
+    if (emulator_set(&a->emulator, j->slow, j->pace_ms, err) != 0 ||
+        job_parse_any(job, "job.json", j->job_dir, j->job, strlen(j->job),
+                      err) != 0 ||
+        agent_set_environment(job, j, err) != 0 || agent_listen(a, err) != 0)
+        return -1;
+    a->way = job->program.is_lockstep ? &agent_lockstep_way : &agent_dealt_way;
+    return guard_start(&a->guard, job->program.argv, err);
+}
+
+static void
+open_handles(struct worker *w)
+{
+    struct agent *a = w->engine_state;
+    uv_loop_t *loop = &w->up.loop;
+
+    a->guard_poll.data = a->listen_poll.data = a->timer.data = a;
+    uv_timer_init(loop, &a->timer);
+    uv_poll_init(loop, &a->guard_poll, a->guard.fd);
+    uv_poll_init(loop, &a->listen_poll, a->listen_fd);
+    uv_poll_start(&a->guard_poll, UV_READABLE, on_program_end);
+    uv_poll_start(&a->listen_poll, UV_READABLE, agent_on_peer);
+}
+
+static bool
+is_busy(const struct worker *w)
+{
+    const struct agent *a = w->engine_state;
+
+    return a->stage != AGENT_WAITING;
+}
+
+static void
+close_handles(struct worker *w)
+{
+    struct agent *a = w->engine_state;
+    uv_handle_t *all[] = {(uv_handle_t *)&a->guard_poll,
+                          (uv_handle_t *)&a->listen_poll,
+                          (uv_handle_t *)&a->poll, (uv_handle_t *)&a->timer};
+
+    for (size_t i = 0; i < ARRAY_LEN(all); i++)
+        if (all[i]->data && !uv_is_closing(all[i]))
+            uv_close(all[i], NULL);
+}
+
+static void
+close_socket(int fd)
+{
+    if (fd >= 0)
+        close(fd);
+}
+
+/* Waits until all processes of the program have ended. */
+static void
+agent_free(struct agent *a)
+{
+    if (!a)
+        return;
+    /* This comes first, or the program would report that the run is lost. */
+    (void)guard_end(&a->guard);
+    close_socket(a->listen_fd);
+    close_socket(a->fd);
+    close_socket(a->deal_fd);
+    if (a->way && a->way->release)
+        a->way->release(a);
+    step_order_release(&a->order);
+    job_release(&a->job);
+    a->w->pulled = NULL; /* it was lent to the worker */
+    shm_release(&a->pulled);
+    shm_release(&a->pushed);
+    emulator_release(&a->emulator);
+    model_in_clear(&a->model);
+    msg_order_release(&a->message);
+    buf_release(&a->model_text);
+    buf_release(&a->told);
+    buf_release(&a->arrays);
+    buf_release(&a->ahead.arrays);
+    mem_free(a->ahead.moved);
+    mem_free(a);
+}
+
+/* Reports a failure as a marked line on stdout, because standard error belongs
+ * to the program. It sends no ERROR frame: the coordinator would then kill the
+ * ssh that still carries the program's traceback. */
+static void
+release(struct worker *w, struct err *failure)
+{
+    char shown[STR_SHOWN];
+
+    agent_free(w->engine_state);
+    if (!failure)
+        return;
+    dprintf(STDOUT_FILENO, JOIN_FAILED "%s\n", str_show(shown, failure->text));
+    *failure->text = '\0';
+}
+
+static const struct worker_frame frames[] = {
+    {MSG_DEAL, agent_on_deal, NULL},
+    {MSG_TOTAL, agent_on_total, NULL},
+    {MSG_ACCEPT, on_accept, NULL},
+    {MSG_INITIAL, on_initial, NULL},
+    {MSG_RANGE, agent_on_range, agent_place_range},
+    {MSG_RESULT, agent_on_result, agent_place_notes},
+    {0},
+};
+
+const struct engine worker_agent_engine = {
+    .frames = frames,
+    .can_use_replica = true,
+    .init = init,
+    .open = open_handles,
+    .on_connected = on_connected,
+    .on_ready = on_ready,
+    .is_busy = is_busy,
+    .is_finishing = agent_is_finishing,
+    .order = agent_order,
+    .go_ahead = agent_go_ahead,
+    .feed = agent_feed,
+    .end_feed = on_lost,
+    .emulate = change_speed,
+    .close = close_handles,
+    .release = release,
+};

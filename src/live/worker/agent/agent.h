@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The agent is the engine of a worker for which a user's program computes.  The
+ * worker talks to the coordinator like every other, whatever the program does
+ * meanwhile, and shares the vectors with the program's library
+ * (client/packet.h).
+ *   agent.c   the engine's table, the program's process, the coordinator
+ *   env.c     the program's environment
+ *   socket.c  the program's connection: joining, memory, packets
+ * What follows the joining depends on the way in which the program runs:
+ *   step.c      it is dealt mini-batches: from an order to its push
+ *               (total.c: its sums over the workers; ahead.c: its steps
+ *               between a push and the next order).  Where a policy leaves
+ *               work with the worker or mixes models, the agent holds the
+ *               worker's model, and the program steps a copy of it
+ *   lockstep.c  it runs in lockstep: from a collective call to its result */
+#ifndef EBSP_LIVE_WORKER_AGENT_AGENT_H
+#define EBSP_LIVE_WORKER_AGENT_AGENT_H
+
+#include "base/buf.h"
+#include "core/step/order.h"
+#include "hosts/launch/guard.h"
+#include "live/worker/agent/packet_in.h"
+#include "live/worker/emulator.h"
+#include "net/io/loop.h"
+#include "net/wire/msg_program.h"
+
+struct join;
+struct worker;
+
+enum agent_stage {
+    AGENT_STARTED,   /* the program has not told all its tensors yet */
+    AGENT_DESCRIBED, /* ACCEPT is to come */
+    AGENT_ACCEPTED,  /* the program writes its initial values */
+    AGENT_WAITING,   /* for an order */
+    AGENT_PULLING,   /* for the parameters of the order */
+    AGENT_WORKING,   /* the program has the order */
+    AGENT_EMULATING, /* a slower machine would still compute */
+    AGENT_OVER       /* the program has the final parameters */
+};
+
+struct agent;
+
+struct agent_way {
+    /* Optional.  The program has got its memory. */
+    int (*on_accepted)(struct agent *a, struct err *err);
+    /* Handles a packet of n bytes in a->packet, other than TELL and REPORT. */
+    int (*on_packet)(struct agent *a, uint32_t type, size_t n, struct err *err);
+    /* The coordinator is connected, and the program waits for it. */
+    void (*on_waiting)(struct agent *a);
+    void (*on_ready)(struct agent *a); /* optional; READY was sent */
+    void (*on_lost)(struct agent *a);  /* the connection */
+    /* Optional.  The program has ended with success.  True: the worker stays in
+     * the run without it. */
+    bool (*outlives)(struct agent *a);
+    /* Continues to hold a result back, at the speed that is emulated now. */
+    uv_timer_cb emulate;
+    void (*release)(struct agent *a); /* optional */
+};
+
+extern const struct agent_way agent_dealt_way, agent_lockstep_way;
+
+/* The program answers the steps of an overlap with a push of their own, which
+ * the agent keeps for the next order. */
+struct agent_ahead {
+    /* Where the program writes its pushes.  NULL before the first overlap:
+     * until then that is w->state.push. */
+    const float *written;
+    struct packet_push push; /* zeros: none is kept */
+    struct buf arrays;       /* of that push */
+    float *moved;
+};
+
+struct agent {
+    struct worker *w;
+    const struct agent_way *way;
+    enum agent_stage stage;
+    struct job job;
+    struct step_order order; /* is set up when the tensors are known */
+    struct shm pulled;       /* memory of w->pulled, and of agent_get_spare */
+    struct shm
+        pushed; /* memory of w->state.push, unless the coordinator's is */
+    struct emulator emulator;
+
+    struct guard guard;
+    bool has_joined;            /* the run has answered the program */
+    bool has_ended;             /* the program has ended with success */
+    int listen_fd, fd, deal_fd; /* -1: none */
+    pid_t peer;                 /* process that has connected; 0: none */
+    uv_poll_t guard_poll, listen_poll, poll;
+    uv_timer_t timer; /* of the emulation */
+    struct model_in model;
+    struct buf model_text;
+    char packet[PACKET_MAX_BYTES];
+    int packet_fd; /* that has come with it, for a handler to take; or -1 */
+
+    struct lockstep *lockstep; /* lockstep.c has its state here */
+
+    uint64_t n_dealt, n_used;        /* mini-batches */
+    struct msg_ask ask;              /* `wants` is set until it is answered */
+    struct buf told;                 /* numbers that wait for a connection */
+    struct msg_deal deal;            /* that came with the order */
+    uint8_t notice[WIRE_MAX_NOTICE]; /* of `deal` */
+    struct msg_order message;        /* the last ORDER */
+    struct emulator_order timing;
+    uint32_t n_ordered; /* steps that the program was told to take */
+    struct agent_ahead ahead;
+    struct msg_used used;
+    struct buf arrays;      /* of `used` */
+    struct msg_total total; /* the program waits for its sums unless n is 0 */
+};
+
+/* agent.c */
+/* Sends a frame if there is a connection. */
+void agent_send(const struct agent *a, uint16_t type, const struct buf *body);
+void agent_send_ask(const struct agent *a, const struct msg_ask *m);
+void agent_send_told(struct agent *a);
+/* Returns false and starts a->timer while a slower machine would still compute
+ * a->timing.  Else *factor is the emulated slowness. */
+bool agent_has_emulated(struct agent *a, double *factor);
+/* Sets ERR_PROTO for a packet that must not come now, and returns -1. */
+int agent_fail_unexpected(uint32_t type, struct err *err);
+
+/* env.c: prepares this process for the program to inherit from. */
+int agent_set_environment(struct job *job, const struct join *j,
+                          struct err *err);
+
+/* socket.c */
+/* Listens, and names the socket in the environment. */
+int agent_listen(struct agent *a, struct err *err);
+void agent_on_peer(uv_poll_t *p, int status, int events);
+/* Handles the next packet; false: none is there. */
+bool agent_read(struct agent *a);
+/* is_shared: the inherited memory is the coordinator's. */
+int agent_give_memory(struct agent *a, bool is_shared, struct err *err);
+/* Returns a vector that the program can read, for parameters that were not
+ * pulled as they are. */
+float *agent_get_spare(const struct agent *a);
+
+/* step.c: entries of struct engine and of struct worker_frame. */
+void agent_order(struct worker *w, const struct msg_order *o, size_t have);
+bool agent_is_finishing(const struct worker *w);
+bool agent_go_ahead(struct worker *w);
+void agent_feed(struct worker *w, size_t have);
+int agent_on_deal(struct worker *w, const struct frame_head *h,
+                  const void *body, struct err *err);
+
+/* total.c */
+/* Passes on the packet TOTAL of n bytes. */
+int agent_add_up(struct agent *a, size_t n, struct err *err);
+int agent_on_total(struct worker *w, const struct frame_head *h,
+                   const void *body, struct err *err);
+/* Answers a program that waits for sums with the numbers of a->total. */
+void agent_answer_total(struct agent *a);
+
+/* ahead.c; p and a->arrays are what the program has just pushed. */
+/* Gives the worker its own memory for pushes, before an order with an overlap.
+ */
+int agent_ahead_prepare(struct agent *a, struct err *err);
+int agent_ahead_keep(struct agent *a, const struct packet_push *p,
+                     struct err *err);
+/* Returns the pulled parameters plus the kept movement, in the spare
+ * vector. */
+const float *agent_ahead_add(const struct agent *a, const float *params);
+/* Makes p, a->arrays and w->state.push stand for the kept push, too. */
+void agent_ahead_merge(struct agent *a, struct packet_push *p);
+
+/* lockstep.c: entries of struct worker_frame. */
+int agent_place_range(struct worker *w, const struct frame_head *h,
+                      const void *body, void **bulk, struct err *err);
+int agent_on_range(struct worker *w, const struct frame_head *h,
+                   const void *body, struct err *err);
+int agent_place_notes(struct worker *w, const struct frame_head *h,
+                      const void *body, void **bulk, struct err *err);
+int agent_on_result(struct worker *w, const struct frame_head *h,
+                    const void *body, struct err *err);
+
+#endif

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "live/worker/agent/call_times.h"
+
+#include "base/clock.h"
+
+#include <math.h>
+
+/* Returns what changes in the times of a call when its first `ns` are hidden.
+ */
+static struct work_times
+hide(const struct work_times *call, int64_t ns)
+{
+    int64_t push_ns = clamp_ns(ns, call->push_ns);
+    int64_t wait_ns = clamp_ns(ns - push_ns, call->wait_ns);
+    int64_t pull_ns = clamp_ns(ns - push_ns - wait_ns, call->pull_ns);
+
+    return (struct work_times){.push_ns = -push_ns,
+                               .wait_ns = -wait_ns,
+                               .pull_ns = -pull_ns,
+                               .push_hidden_ns = push_ns,
+                               .pull_hidden_ns = pull_ns};
+}
+
+/* Counts the work that the program has done during its last call. */
+static void
+count_ahead(struct call_times *t, int64_t ahead_ns, struct work_times *total)
+{
+    int64_t real_ns = clamp_ns(ahead_ns, t->answered_ns - t->called_ns);
+    int64_t hidden_ns = (int64_t)fmin((double)real_ns * t->stretch,
+                                      (double)(t->answered_ns - t->sent_ns));
+    struct work_times change = hide(&t->last, hidden_ns);
+
+    work_times_add(&t->calls, &change);
+    work_times_add(total, &change);
+    t->busy_ns += real_ns;
+    t->lead_ns += hidden_ns - real_ns;
+}
+
+void
+call_times_begin(struct call_times *t, int64_t ahead_ns,
+                 struct work_times *total)
+{
+    count_ahead(t, ahead_ns, total);
+    t->called_ns = t->sent_ns = clock_now_ns();
+    t->busy_ns += t->called_ns - t->answered_ns;
+    t->last = (struct work_times){0};
+    t->stretch = 1;
+}
+
+struct emulator_order
+call_times_begin_step(struct call_times *t, struct msg_collect *m)
+{
+    int64_t computed_ns = t->called_ns - t->lead_ns;
+    int64_t busy_ns;
+
+    m->away_ns = clamp_ns(m->away_ns, t->busy_ns);
+    busy_ns = t->busy_ns - m->away_ns;
+    m->times.data_ns = clamp_ns(m->times.data_ns, busy_ns);
+    m->times.compute_ns = busy_ns - m->times.data_ns;
+    t->busy_ns = t->lead_ns = 0;
+    return (struct emulator_order){.n_steps = m->batches,
+                                   .start_ns = computed_ns - busy_ns,
+                                   .computed_ns = computed_ns,
+                                   .compute_ns = m->times.compute_ns};
+}
+
+void
+call_times_send_step(struct call_times *t, const struct emulator_order *o,
+                     struct msg_collect *m, struct work_times *total)
+{
+    t->sent_ns = clock_now_ns();
+    if (o->computed_ns > o->start_ns)
+        t->stretch = (double)(t->sent_ns - o->start_ns) /
+                     (double)(o->computed_ns - o->start_ns);
+    m->times.compute_ns += t->sent_ns - o->computed_ns;
+    work_times_add(total, &m->times);
+    work_times_add(&m->times, &t->calls);
+    t->calls = (struct work_times){0};
+}
+
+int64_t
+call_times_take_result(struct call_times *t, int64_t held_ns,
+                       struct work_times *total)
+{
+    int64_t idle_ns = t->first_ns - t->sent_ns;
+    int64_t wait_ns = held_ns < idle_ns ? held_ns : idle_ns;
+
+    t->last = (struct work_times){.push_ns = idle_ns - wait_ns,
+                                  .wait_ns = wait_ns,
+                                  .pull_ns = clock_now_ns() - t->first_ns};
+    work_times_add(&t->calls, &t->last);
+    work_times_add(total, &t->last);
+    return t->last.push_ns + t->last.pull_ns;
+}
+
+void
+call_times_end(struct call_times *t, bool is_entry)
+{
+    t->answered_ns = clock_now_ns();
+    t->first_ns = 0;
+    if (is_entry)
+        *t = (struct call_times){.called_ns = t->answered_ns,
+                                 .sent_ns = t->answered_ns,
+                                 .answered_ns = t->answered_ns};
+}

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Divides the time of a program in lockstep into its work and its collective
+ * calls.  The program may go on working while a call is under way; that part of
+ * the call is hidden. */
+#ifndef EBSP_LIVE_WORKER_AGENT_CALL_TIMES_H
+#define EBSP_LIVE_WORKER_AGENT_CALL_TIMES_H
+
+#include "live/worker/emulator.h"
+#include "net/wire/msg_lockstep.h"
+
+struct call_times {
+    /* These are moments of the last call. */
+    int64_t called_ns;
+    int64_t sent_ns;  /* later than called_ns if a slow machine is emulated */
+    int64_t first_ns; /* when its answer began to arrive; 0: not yet */
+    int64_t answered_ns;
+    struct work_times last; /* its parts */
+    double stretch; /* the emulation has multiplied the work before it by this
+                     */
+
+    /* These are sums since the last STEP. */
+    struct work_times calls;
+    int64_t busy_ns; /* in the program */
+    /* The emulated machine has worked so much longer during calls than the
+     * program has. */
+    int64_t lead_ns;
+};
+
+/* The program makes a call.  It has worked for ahead_ns after its last call,
+ * before it asked for the result.  `total` has the times of the whole run. */
+void call_times_begin(struct call_times *t, int64_t ahead_ns,
+                      struct work_times *total);
+/* Divides the work before a STEP into m->times and m->away_ns, and returns it
+ * for the emulator, without iteration and size. */
+struct emulator_order call_times_begin_step(struct call_times *t,
+                                            struct msg_collect *m);
+/* The emulated machine has done that work, too.  Completes m->times. */
+void call_times_send_step(struct call_times *t, const struct emulator_order *o,
+                          struct msg_collect *m, struct work_times *total);
+/* The result has arrived, after the coordinator has held the call for held_ns.
+ * Returns the rest of the call's time. */
+int64_t call_times_take_result(struct call_times *t, int64_t held_ns,
+                               struct work_times *total);
+/* The program has its answer.  With `is_entry` its earlier work is forgotten.
+ */
+void call_times_end(struct call_times *t, bool is_entry);
+
+#endif

@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The environment of a program: the user's, and this worker's share of its
+ * host. */
+#include "base/err.h"
+#include "base/fs.h"
+#include "base/mem.h"
+#include "base/os/gpus.h"
+#include "base/os/installed.h"
+#include "base/os/machine.h"
+#include "base/str.h"
+#include "core/job/program_env.h"
+#include "live/worker/agent/agent.h"
+#include "net/wire/join.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define THREADS "OMP_NUM_THREADS"
+#define HOOK    "ebsp/_ddp/site"
+
+static int
+set_count(const char *name, size_t value, bool replace)
+{
+    char text[24];
+
+    str_printf(text, sizeof text, "%zu", value);
+    return setenv(name, text, replace);
+}
+
+static int
+share_processors(const struct job *job, const struct join *j)
+{
+    unsigned n =
+        machine_count_cpus() / (j->local_workers ? j->local_workers : 1);
+
+    if (json_object_get(job->doc.root, "threads"))
+        return set_count(THREADS, job->threads, true);
+    return set_count(THREADS, n ? n : 1, false);
+}
+
+/* Gives the program one GPU, and tells the coordinator which one. */
+static int
+choose_gpu(uint32_t local_rank)
+{
+    char name[GPUS_CAP_NAME];
+    struct gpus g;
+
+    gpus_find("", &g);
+    if (g.n > 0)
+        dprintf(STDOUT_FILENO, JOIN_GPU "%zu %s\n", g.n,
+                gpus_name(&g, local_rank, name));
+    return gpus_take(&g, local_rank);
+}
+
+/* Python runs the hook's sitecustomize.py before the script.  Where no library
+ * comes with this program, the hook loads the system's. */
+static int
+add_hook(struct err *err)
+{
+    const char *old = getenv("PYTHONPATH");
+    char *folder = NULL, *library = NULL, *path = NULL;
+    int r = installed_find_folder(INSTALLED_PYTHON, HOOK "/sitecustomize",
+                                  &folder, err);
+
+    if (r == 0 && !folder)
+        r = err_set(err, ERR_CONFIG,
+                    "--ddp: " HOOK " is not installed with ebsp on this host");
+    if (r == 0)
+        r = installed_find(INSTALLED_LIBRARIES, "libebsp", &library, err);
+    if (r == 0) {
+        path = old && *old ? mem_printf("%s/" HOOK ":%s", folder, old)
+                           : fs_join(folder, HOOK);
+        if (!path || setenv("PYTHONPATH", path, true) != 0 ||
+            (library && setenv("EBSP_LIBRARY", library, false) != 0))
+            r = err_nomem(err);
+    }
+    mem_free(folder);
+    mem_free(library);
+    mem_free(path);
+    return r;
+}
+
+static int
+enter(struct program *p, const struct join *j, struct err *err)
+{
+    struct buf notes = BUF_INIT(1 << 16);
+    int r = program_env_enter(p, j->program_env, j->is_elsewhere, &notes, err);
+    char *rest = notes.data;
+
+    while (rest && *rest)
+        dprintf(STDOUT_FILENO, JOIN_WARNING "%s\n", strsep(&rest, "\n"));
+    buf_release(&notes);
+    return r;
+}
+
+int
+agent_set_environment(struct job *job, const struct join *j, struct err *err)
+{
+    /* With these, frameworks would open a process group of their own. */
+    static const char *const foreign[] = {"RANK",        "WORLD_SIZE",
+                                          "LOCAL_RANK",  "LOCAL_WORLD_SIZE",
+                                          "MASTER_ADDR", "MASTER_PORT"};
+
+    for (size_t i = 0; i < ARRAY_LEN(foreign); i++)
+        (void)unsetenv(foreign[i]);
+    if (enter(&job->program, j, err) != 0)
+        return -1;
+    if ((job->program.is_lockstep ? setenv(PACKET_LOCKSTEP, "1", true)
+                                  : unsetenv(PACKET_LOCKSTEP)) != 0)
+        return err_nomem(err);
+    if (set_count("EBSP_RANK", j->rank, true) != 0 ||
+        set_count("EBSP_WORKERS", job->workers, true) != 0 ||
+        set_count("EBSP_RESTARTS", j->life, true) != 0 ||
+        set_count("EBSP_SCRIPT_SEED", j->script_seed, true) != 0 ||
+        set_count("PYTHONUNBUFFERED", 1, true) != 0 ||
+        share_processors(job, j) != 0)
+        return err_nomem(err);
+    if (job->program.is_ddp) /* the script chooses its GPU by LOCAL_RANK */
+        return add_hook(err);
+    return choose_gpu(j->local_rank) == 0 ? 0 : err_nomem(err);
+}

@@ -1,0 +1,609 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The agent of a program in lockstep: passes its collective calls to the
+ * coordinator and the results back, and sends and receives the tensors unless
+ * memory is shared.  With parameter servers, all tensors but a state take the
+ * route of the placement.
+ *
+ * A lost connection ends the program's membership.  The agent then answers its
+ * calls itself, until the program asks to enter again. */
+#include "base/mem.h"
+#include "core/sum/range_in.h"
+#include "live/worker/agent/agent.h"
+#include "live/worker/agent/call_times.h"
+#include "live/worker/worker_impl.h"
+#include "net/io/ranges.h"
+
+#include <ebsp/client.h>
+
+#include <string.h>
+
+struct note {
+    struct shm shm;                    /* has a long note */
+    char bytes[PACKET_MAX_INLINE + 4]; /* and this a short one */
+};
+
+struct lockstep {
+    struct agent *agent;
+    bool is_in_run; /* it has sent ENTER over this connection */
+    bool has_call;  /* the program waits for a result */
+    bool is_sent;   /* and the coordinator will get the call */
+    struct msg_collect call;
+    uint8_t present[PACKET_MAX_TENSORS];
+    uint8_t is_early[PACKET_MAX_TENSORS]; /* sent before the call */
+    struct note out, in;
+    struct ranges *ranges; /* of this connection; NULL: none so far */
+    struct range_codec pushed, pulled;
+    uint64_t n_packed;
+    struct range_in coming; /* from the coordinator */
+    bool has_sum;           /* from the servers, for this call */
+    struct buf held;        /* the body of a RESULT that waits for that sum */
+    struct call_times times;
+};
+
+static const struct segtab *
+get_tensors(const struct lockstep *l)
+{
+    return l->agent->order.tensors;
+}
+
+static const struct codec *
+get_codec(const struct lockstep *l)
+{
+    return l->pushed.codec;
+}
+
+static bool
+is_remote(const struct lockstep *l)
+{
+    const struct worker *w = l->agent->w;
+
+    return !worker_shares_memory(w) ||
+           (w->up.conn && conn_has_link(w->up.conn));
+}
+
+/* ---- to the program ------------------------------------------------------ */
+
+static void
+send_result(struct lockstep *l, struct packet_result *p,
+            const struct buf *arrays)
+{
+    struct agent *a = l->agent;
+
+    p->head = (struct packet_head){PACKET_RESULT, sizeof *p};
+    p->flags |= is_remote(l) && !get_codec(l) ? EBSP_RESULT_REMOTE : 0;
+    /* Fails only if it has ended. */
+    (void)packet_send(a->fd, &p->head, arrays->data, arrays->len, &l->in.shm.fd,
+                      p->n_notes > PACKET_MAX_INLINE);
+}
+
+static void
+end_call(struct lockstep *l)
+{
+    l->has_call = l->is_sent = l->has_sum = false;
+    buf_clear(&l->held);
+    call_times_end(&l->times, l->call.kind == EBSP_COLLECT_ENTER);
+    l->agent->w->push_sent_ns = l->times.answered_ns;
+    memset(l->is_early, 0, get_tensors(l)->n);
+    shm_release(&l->in.shm);
+}
+
+static void
+answer_out(struct lockstep *l)
+{
+    struct packet_result p = {.flags = EBSP_RESULT_OUT,
+                              .region = PACKET_FD_PULLED};
+    struct buf none = BUF_INIT(PACKET_MAX_BYTES);
+
+    for (size_t i = 0; i < get_tensors(l)->n; i++)
+        buf_u8(&none, 0);
+    send_result(l, &p, &none);
+    buf_release(&none);
+    end_call(l);
+}
+
+static int
+pass_result(struct lockstep *l, struct msg_result *m, struct err *err)
+{
+    int64_t transfer_ns = call_times_take_result(&l->times, m->held_ns,
+                                                 &l->agent->w->total.times);
+    struct packet_result p = {.flags = m->flags & MSG_RESULT_FOR_PROGRAM,
+                              .n_members = m->n_members,
+                              .region = m->flags & MSG_RESULT_SHARED
+                                            ? PACKET_FD_PUBLISHED
+                                            : PACKET_FD_PULLED,
+                              .from = m->from,
+                              .n_notes = m->n_notes,
+                              .transfer_ns = transfer_ns,
+                              .steps = m->way.steps,
+                              .overlap = m->way.overlap};
+    struct buf *arrays = &l->agent->arrays;
+
+    buf_clear(arrays);
+    for (uint32_t i = 0; i < m->n_members; i++) {
+        struct msg_member x = msg_get_member(&m->members);
+        struct packet_member member = {x.rank,  x.flags, x.share, x.most,
+                                       x.ahead, 0,       x.n_note};
+
+        buf_add(arrays, &member, sizeof member);
+    }
+    buf_add(arrays, m->present, m->n_tensors);
+    if (m->n_notes <= PACKET_MAX_INLINE)
+        buf_add(arrays, l->in.bytes, m->n_notes);
+    if (buf_ok(arrays, err) != 0)
+        return -1;
+    send_result(l, &p, arrays);
+    return 0;
+}
+
+/* ---- from the coordinator ------------------------------------------------ */
+
+/* Returns the state if the coordinator may answer now, else NULL. */
+static struct lockstep *
+begin_answer(struct worker *w)
+{
+    struct lockstep *l = ((struct agent *)w->engine_state)->lockstep;
+
+    if (!l || !l->is_sent || l->held.len > 0)
+        return NULL;
+    if (l->times.first_ns == 0)
+        l->times.first_ns = conn_get_frame_start(w->up.conn);
+    return l;
+}
+
+int
+agent_place_range(struct worker *w, const struct frame_head *h,
+                  const void *body, void **bulk, struct err *err)
+{
+    struct lockstep *l = begin_answer(w);
+
+    return l ? range_in_place(&l->coming, h, body, bulk, err)
+             : worker_refuse(h, err);
+}
+
+int
+agent_on_range(struct worker *w, const struct frame_head *h, const void *body,
+               struct err *err)
+{
+    struct agent *a = w->engine_state;
+
+    return range_in_add(&a->lockstep->coming, h, body, err);
+}
+
+int
+agent_place_notes(struct worker *w, const struct frame_head *h,
+                  const void *body, void **bulk, struct err *err)
+{
+    struct lockstep *l = begin_answer(w);
+    struct msg_result m;
+
+    if (!l)
+        return worker_refuse(h, err);
+    if (msg_get_result(&m, body, h->body_len, err) != 0)
+        return -1;
+    if (h->bulk_len != msg_pad_note(m.n_notes) ||
+        m.n_tensors != get_tensors(l)->n)
+        return worker_refuse(h, err);
+    *bulk = l->in.bytes;
+    if (m.n_notes <= PACKET_MAX_INLINE)
+        return 0;
+    if (shm_new(&l->in.shm, "ebsp-notes", h->bulk_len, SHM_PEERS_READ, err) !=
+        0)
+        return -1;
+    *bulk = l->in.shm.base;
+    return 0;
+}
+
+static int
+take_result(struct lockstep *l, const void *body, size_t n, struct err *err)
+{
+    static const struct packet_head refuse = {PACKET_REFUSE, sizeof refuse};
+    struct agent *a = l->agent;
+    struct msg_result m;
+
+    if (msg_get_result(&m, body, n, err) != 0)
+        return -1;
+    if ((m.flags & MSG_RESULT_SERVED) && !l->has_sum) {
+        buf_add(&l->held, body, n);
+        return buf_ok(&l->held, err);
+    }
+    a->has_joined = true;
+    if (m.flags & (MSG_RESULT_NOT_FINITE | EBSP_RESULT_OUT))
+        range_codec_forget(&l->pushed);
+    if (m.n_members > 0 && range_codec_choose(&l->pushed, m.way.bits, err) != 0)
+        return -1;
+    if (!(m.flags & MSG_RESULT_REFUSED)) {
+        if (pass_result(l, &m, err) != 0)
+            return -1;
+    } else {
+        (void)packet_send(a->fd, &refuse, l->in.bytes,
+                          m.n_notes <= PACKET_MAX_INLINE ? m.n_notes : 0, NULL,
+                          0);
+    }
+    end_call(l);
+    return 0;
+}
+
+int
+agent_on_result(struct worker *w, const struct frame_head *h, const void *body,
+                struct err *err)
+{
+    struct agent *a = w->engine_state;
+
+    return take_result(a->lockstep, body, h->body_len, err);
+}
+
+/* ---- from parameter servers ---------------------------------------------- */
+
+static bool
+is_waiting(void *ctx)
+{
+    const struct lockstep *l = ctx;
+
+    return l->is_sent && !l->has_sum;
+}
+
+static int
+on_summed(void *ctx, bool is_finite, struct err *err)
+{
+    struct lockstep *l = ctx;
+
+    l->has_sum = true;
+    if (!is_finite)
+        range_codec_forget(&l->pushed);
+    return l->held.len > 0 ? take_result(l, l->held.data, l->held.len, err) : 0;
+}
+
+/* ---- to the coordinator -------------------------------------------------- */
+
+/* A state is never compressed. */
+static bool
+is_packed(const struct lockstep *l)
+{
+    return get_codec(l) && l->has_call && l->call.kind <= EBSP_COLLECT_PLAIN;
+}
+
+/* A tensor that leaves early is copied, because the program may add to it yet.
+ */
+static size_t
+pack(void *ctx, struct msg_range *m, void *to)
+{
+    struct lockstep *l = ctx;
+    const struct worker *w = l->agent->w;
+    const float *v = w->state.push + m->first;
+
+    m->is_packed = is_packed(l);
+    if (m->is_packed) {
+        m->key = job_codec_key(&l->agent->job, 0, w->join.rank, l->n_packed++);
+        m->bits = l->pushed.bits;
+        return codec_encode(get_codec(l), l->pushed.remainder, m->key, m->first,
+                            m->count, v, to);
+    }
+    if (l->has_call)
+        return 0;
+    memcpy(to, v, m->count * sizeof *v);
+    return m->count * sizeof *v;
+}
+
+static void
+on_note_sent(void *ctx, int status)
+{
+    (void)status; /* a failure closes the connection */
+    shm_release(ctx);
+    mem_free(ctx);
+}
+
+static void
+on_short_note_sent(void *ctx, int status)
+{
+    (void)ctx, (void)status;
+}
+
+/* The frame takes over the memory of a long note. */
+static int
+send_frame(struct lockstep *l, const struct buf *body)
+{
+    struct conn *c = l->agent->w->up.conn;
+    size_t n_bytes = msg_pad_note(l->call.n_note);
+    struct shm *note;
+
+    if (!l->out.shm.base)
+        return conn_send(c, MSG_COLLECT, body->data, body->len, l->out.bytes,
+                         n_bytes, on_short_note_sent, NULL, NULL);
+    note = mem_alloc(1, sizeof *note);
+    if (!note ||
+        conn_send(c, MSG_COLLECT, body->data, body->len, l->out.shm.base,
+                  n_bytes, on_note_sent, note, NULL) != 0) {
+        mem_free(note);
+        return -1;
+    }
+    *note = l->out.shm;
+    l->out.shm = SHM_NONE;
+    return 0;
+}
+
+static void
+send_collect(void *ctx)
+{
+    struct lockstep *l = ctx;
+    struct buf body = BUF_INIT(FRAME_MAX_BODY);
+
+    msg_put_collect(&body, &l->call);
+    l->is_sent = true;
+    if (body.bad || send_frame(l, &body) != 0)
+        conn_close(l->agent->w->up.conn, false);
+    buf_release(&body);
+}
+
+static bool
+open_ranges(struct lockstep *l)
+{
+    static const struct ranges_handlers handlers = {pack, send_collect};
+    struct worker *w = l->agent->w;
+
+    if (!l->ranges)
+        l->ranges = ranges_new(w->up.conn, w->state.push, &handlers, l);
+    if (!l->ranges)
+        conn_close(w->up.conn, false);
+    return l->ranges != NULL;
+}
+
+static void
+add_tensor(struct lockstep *l, size_t i)
+{
+    const struct segtab *t = get_tensors(l);
+
+    ranges_add(l->ranges, t->seg[i].offset, segtab_get_span(t, i));
+}
+
+/* The call itself follows when the servers have the tensors. */
+static void
+push_to_servers(struct lockstep *l, bool resends)
+{
+    struct worker *w = l->agent->w;
+
+    for (size_t i = 0; i < l->call.n_tensors; i++)
+        if (l->present[i] && (resends || !l->is_early[i]))
+            w->placement->sums->add(w, i);
+    w->placement->sums->flush(w, l->present);
+}
+
+/* Sends the call, or answers it if the program is out of the run.  ENTER waits
+ * for a connection. */
+static void
+send_call(struct lockstep *l)
+{
+    const struct worker *w = l->agent->w;
+    const struct sum_route *route = w->placement->sums;
+    bool resends = l->call.flags & EBSP_COLLECT_RESEND;
+
+    if (l->call.kind == EBSP_COLLECT_ENTER && !w->ready)
+        return;
+    l->is_in_run |= l->call.kind == EBSP_COLLECT_ENTER;
+    if (!l->is_in_run) {
+        answer_out(l);
+    } else if (!is_remote(l) && !is_packed(l)) {
+        send_collect(l);
+    } else if (route && l->call.kind <= EBSP_COLLECT_PLAIN &&
+               msg_has_tensors(&l->call)) {
+        push_to_servers(l, resends);
+    } else if (open_ranges(l)) {
+        for (size_t i = 0; i < l->call.n_tensors; i++)
+            if (l->present[i] && (resends || route || !l->is_early[i]))
+                add_tensor(l, i);
+        ranges_flush(l->ranges);
+    }
+}
+
+/* ---- from the program ---------------------------------------------------- */
+
+static void
+emulate(uv_timer_t *t)
+{
+    struct agent *a = t->data;
+    struct lockstep *l = a->lockstep;
+    double factor;
+
+    if (!agent_has_emulated(a, &factor))
+        return;
+    a->stage = AGENT_WAITING;
+    l->call.slowness = emulator_round(factor);
+    call_times_send_step(&l->times, &a->timing, &l->call, &a->w->total.times);
+    a->w->total.iterations++;
+    if (!a->w->ready && a->w->up.conn) /* it has reconnected meanwhile */
+        a->way->on_waiting(a);
+    send_call(l);
+}
+
+/* Holds the call back for as long as a slower machine would compute. */
+static void
+begin_step(struct lockstep *l)
+{
+    struct agent *a = l->agent;
+    struct msg_collect *m = &l->call;
+    double equal = (double)m->total * m->batches / a->job.workers;
+    uint64_t iteration = a->timing.iteration + 1;
+
+    a->timing = call_times_begin_step(&l->times, m);
+    a->timing.iteration = iteration;
+    a->timing.size = equal > 0 ? (double)m->samples / equal : 1;
+    a->stage = AGENT_EMULATING;
+    emulate(&a->timer);
+}
+
+static int
+take_note(struct lockstep *l, const uint8_t *bytes, struct err *err)
+{
+    uint64_t n = l->call.n_note;
+    int fd = l->agent->packet_fd;
+
+    shm_release(&l->out.shm);
+    if (n <= PACKET_MAX_INLINE) {
+        memcpy(l->out.bytes, bytes, n);
+        memset(l->out.bytes + n, 0, 4);
+        return 0;
+    }
+    l->agent->packet_fd = -1;
+    if (shm_attach(&l->out.shm, fd, SHM_PEERS_READ, err) != 0)
+        return -1;
+    return l->out.shm.n_bytes >= msg_pad_note(n)
+               ? 0
+               : err_set(err, ERR_PROTO, "the program's note is too short");
+}
+
+static int
+on_collect(struct lockstep *l, size_t n, struct err *err)
+{
+    struct msg_collect *m = &l->call;
+    int64_t ahead_ns;
+
+    if (packet_in_collect(m, &ahead_ns, (uint32_t)get_tensors(l)->n,
+                          l->agent->packet, n, err) != 0)
+        return -1;
+    if (m->kind == EBSP_COLLECT_ENTER) /* it may have to be sent again */
+        m->n_note = 0;
+    if (take_note(l, m->present + m->n_tensors, err) != 0)
+        return -1;
+    m->present = memcpy(l->present, m->present, m->n_tensors);
+    if (msg_has_tensors(m) && m->kind <= EBSP_COLLECT_PLAIN &&
+        range_codec_begin(&l->pushed, m->flags & EBSP_COLLECT_MOVES, err) != 0)
+        return -1;
+    l->has_call = true;
+    call_times_begin(&l->times, ahead_ns, &l->agent->w->total.times);
+    if (m->kind == EBSP_COLLECT_STEP) {
+        begin_step(l);
+    } else {
+        m->away_ns = 0;
+        m->times = l->times.calls;
+        send_call(l);
+    }
+    return 0;
+}
+
+static void
+on_early(struct lockstep *l, size_t n)
+{
+    struct packet_head head;
+    struct packet_arrays in =
+        packet_read(&head, sizeof head, l->agent->packet, n);
+    struct worker *w = l->agent->w;
+    const struct sum_route *route = w->placement->sums;
+    uint32_t i;
+
+    if (!l->is_in_run || !is_remote(l) || get_codec(l) ||
+        (!route && !open_ranges(l)))
+        return;
+    for (size_t at = 0; at + sizeof i <= in.n; at += sizeof i) {
+        memcpy(&i, in.bytes + at, sizeof i);
+        if (i >= get_tensors(l)->n || l->is_early[i])
+            continue;
+        l->is_early[i] = true;
+        if (route)
+            route->add(w, i);
+        else
+            add_tensor(l, i);
+    }
+    if (route)
+        route->send(w);
+    else
+        ranges_send(l->ranges);
+}
+
+/* ---- the table ----------------------------------------------------------- */
+
+static int
+on_packet(struct agent *a, uint32_t type, size_t n, struct err *err)
+{
+    if (type == PACKET_COLLECT && !a->lockstep->has_call)
+        return on_collect(a->lockstep, n, err);
+    if (type == PACKET_EARLY && !a->lockstep->has_call)
+        on_early(a->lockstep, n);
+    else
+        return agent_fail_unexpected(type, err);
+    return 0;
+}
+
+static void
+on_waiting(struct agent *a)
+{
+    worker_send_ready(a->w);
+}
+
+static void
+on_ready(struct agent *a)
+{
+    static const struct sum_handlers handlers = {pack, send_collect, is_waiting,
+                                                 on_summed};
+    struct lockstep *l = a->lockstep;
+    struct worker *w = a->w;
+
+    conn_set_limits(w->up.conn, FRAME_MAX_BODY, FRAME_MAX_BULK);
+    if (w->placement->sums)
+        w->placement->sums->open(w, &handlers, l);
+    if (l->has_call && l->call.kind == EBSP_COLLECT_ENTER)
+        send_call(l);
+}
+
+static int
+on_accepted(struct agent *a, struct err *err)
+{
+    a->lockstep = mem_alloc(1, sizeof *a->lockstep);
+    if (!a->lockstep)
+        return err_nomem(err);
+    a->lockstep->agent = a;
+    a->lockstep->pushed =
+        (struct range_codec){.job = &a->job, .own = &a->job.compress};
+    a->lockstep->pulled =
+        (struct range_codec){.job = &a->job, .own = &a->job.compress_back};
+    a->lockstep->coming =
+        (struct range_in){.codec = &a->lockstep->pulled,
+                          .range.count = worker_vector_floats(a->w),
+                          .v = a->w->pulled};
+    a->lockstep->held.max = FRAME_MAX_BODY;
+    a->stage = AGENT_WAITING;
+    on_waiting(a);
+    return 0;
+}
+
+static void
+on_lost(struct agent *a)
+{
+    struct lockstep *l = a->lockstep;
+
+    if (!l)
+        return;
+    ranges_close(l->ranges);
+    l->ranges = NULL;
+    l->is_in_run = l->is_sent = l->has_sum = false;
+    buf_clear(&l->held);
+    l->times.first_ns = 0;
+    shm_release(&l->in.shm);
+    if (l->has_call && a->stage == AGENT_WAITING)
+        send_call(l);
+}
+
+static void
+release(struct agent *a)
+{
+    struct lockstep *l = a->lockstep;
+
+    if (!l)
+        return;
+    ranges_close(l->ranges);
+    range_codec_release(&l->pushed);
+    range_codec_release(&l->pulled);
+    range_in_release(&l->coming);
+    buf_release(&l->held);
+    shm_release(&l->in.shm);
+    shm_release(&l->out.shm);
+    mem_free(l);
+}
+
+const struct agent_way agent_lockstep_way = {
+    .on_accepted = on_accepted,
+    .on_packet = on_packet,
+    .on_waiting = on_waiting,
+    .on_ready = on_ready,
+    .on_lost = on_lost,
+    .emulate = emulate,
+    .release = release,
+};

@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "live/worker/agent/packet_in.h"
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/str.h"
+#include "core/job/program.h"
+#include "net/wire/msg_lockstep.h"
+#include "net/wire/msg_program.h"
+
+#include <ebsp/client.h>
+
+#include <inttypes.h>
+#include <string.h>
+
+_Static_assert(PACKET_ALIGN == SEGMENT_ALIGN, "both sides compute offsets");
+_Static_assert(PACKET_MAX_HAND == WIRE_MAX_DEALT, "both sides queue as many");
+_Static_assert(PACKET_MAX_NOTICE == WIRE_MAX_NOTICE, "a notice is passed on");
+_Static_assert(PACKET_MAX_GROUPS == PROGRAM_MAX_GROUPS, "a PUSH has to fit");
+_Static_assert(PACKET_MAX_MEMBERS == WIRE_MAX_MEMBERS, "a RESULT has to fit");
+_Static_assert(PACKET_MAX_TENSORS == WIRE_MAX_TENSORS, "a RESULT has to fit");
+
+static int
+fail_malformed(struct err *err)
+{
+    return err_set(err, ERR_PROTO, "the program has sent a malformed packet");
+}
+
+static int
+add_lockstep(struct model_in *m, const struct packet_open *p, struct err *err)
+{
+    json_t *loop = json_object_get(m->v, "loop");
+
+    if (p->batches > 0 || p->optimizer != PROGRAM_OWN)
+        return err_set(err, ERR_CONFIG,
+                       "in lockstep `batches` and `optimizer` are 0");
+    if (json_object_set_new(loop, "batch",
+                            json_integer((json_int_t)p->batch)) ||
+        json_object_set_new(loop, "least",
+                            json_integer(p->least ? p->least : 1)))
+        return err_nomem(err);
+    return 0;
+}
+
+static int
+read_open(struct model_in *m, const void *bytes, size_t n, struct err *err)
+{
+    char constants[20], data[20];
+    struct packet_open p;
+
+    (void)packet_read(&p, sizeof p, bytes, n);
+    if (p.major != EBSP_CLIENT_ABI_MAJOR)
+        return err_set(
+            err, ERR_CONFIG,
+            "its libebsp has ABI %" PRIu32
+            ", but this ebsp has ABI %d: install both from the same release",
+            p.major, EBSP_CLIENT_ABI_MAJOR);
+    if (p.optimizer > PROGRAM_ADAMW)
+        return err_set(err, ERR_CONFIG, "this ebsp has no optimizer %" PRIu32,
+                       p.optimizer);
+    if (p.n_tensors < 1 || p.n_tensors > PACKET_MAX_TENSORS)
+        return fail_malformed(err);
+    str_printf(constants, sizeof constants, "%016" PRIx64, p.constants);
+    str_printf(data, sizeof data, "%016" PRIx64, p.data);
+    m->n_missing = p.n_tensors;
+    m->v = json_pack("{s:I, s:{s:I, s:I, s:I, s:s, s:I, s:s, s:s}, s:[]}",
+                     "ahead", (json_int_t)p.ahead, "loop", "batches",
+                     (json_int_t)p.batches, "samples", (json_int_t)p.samples,
+                     "epochs", (json_int_t)p.epochs, "optimizer",
+                     program_optimizer_names[p.optimizer], "groups",
+                     (json_int_t)p.n_groups, "constants", constants, "data",
+                     data, "tensors");
+    m->is_lockstep = p.lockstep != 0;
+    if (!m->v)
+        return err_nomem(err);
+    return m->is_lockstep ? add_lockstep(m, &p, err) : 0;
+}
+
+static int
+read_tensor(struct model_in *m, const void *bytes, size_t n, struct err *err)
+{
+    struct packet_tensor p;
+    json_t *v;
+    int r = 0;
+
+    (void)packet_read(&p, sizeof p, bytes, n);
+    if (p.n_dims > PACKET_MAX_DIMS || !memchr(p.name, 0, sizeof p.name))
+        return fail_malformed(err);
+    if (p.kind > EBSP_TENSOR_LEVEL)
+        return err_set(err, ERR_CONFIG, "tensor \"%s\": unknown kind %" PRIu32,
+                       p.name, p.kind);
+    v = json_pack("{s:s, s:[]}", "name", p.name, "shape");
+    if (!v)
+        return err_set(err, ERR_CONFIG, "tensor \"%s\": its name is not UTF-8",
+                       p.name);
+    for (uint32_t d = 0; d < p.n_dims; d++)
+        r |= json_array_append_new(json_object_get(v, "shape"),
+                                   json_integer(p.dim[d]));
+    if (p.kind == EBSP_TENSOR_LEVEL)
+        r |= json_object_set_new(v, "level", json_true());
+    if (p.group)
+        r |= json_object_set_new(v, "group", json_integer(p.group));
+    r |= json_array_append_new(json_object_get(m->v, "tensors"), v);
+    m->n_missing--;
+    return r == 0 ? 0 : err_nomem(err);
+}
+
+int
+packet_in_model(struct model_in *m, const void *bytes, size_t n,
+                struct err *err)
+{
+    uint32_t type = packet_get_type(bytes, n);
+
+    if (type == PACKET_OPEN && !m->v)
+        return read_open(m, bytes, n, err);
+    if (type == PACKET_TENSOR && m->n_missing > 0)
+        return read_tensor(m, bytes, n, err);
+    return fail_malformed(err);
+}
+
+void
+model_in_clear(struct model_in *m)
+{
+    json_decref(m->v);
+    *m = (struct model_in){0};
+}
+
+int
+packet_in_push(struct packet_push *p, const struct program_model *m,
+               const void *bytes, size_t n, struct buf *arrays, struct err *err)
+{
+    struct packet_arrays in = packet_read(p, sizeof *p, bytes, n);
+    struct packet_setting s;
+
+    buf_clear(arrays);
+    if (p->samples == 0)
+        return 0;
+    if (p->samples > UINT32_MAX || !(p->weight >= 0) ||
+        p->notice_size > PACKET_MAX_NOTICE ||
+        in.n < m->n_groups * sizeof s + m->t.n + p->notice_size)
+        return fail_malformed(err);
+    for (uint32_t g = 0; g < m->n_groups; g++, in.bytes += sizeof s) {
+        memcpy(&s, in.bytes, sizeof s);
+        msg_put_setting(
+            arrays, &(struct msg_setting){s.lr, s.decay, s.momentum, s.beta1,
+                                          s.beta2, s.epsilon, s.nesterov != 0});
+    }
+    buf_add(arrays, in.bytes, m->t.n + p->notice_size);
+    return buf_ok(arrays, err);
+}
+
+int
+packet_in_tell(const void *bytes, size_t n, struct buf *to, struct err *err)
+{
+    struct packet_head head;
+    struct packet_arrays in = packet_read(&head, sizeof head, bytes, n);
+    struct packet_number p;
+    struct msg_number m;
+
+    for (size_t i = 0; i < in.n / sizeof p; i++) {
+        memcpy(&p, in.bytes + i * sizeof p, sizeof p);
+        if (!*p.name || !memchr(p.name, 0, sizeof p.name))
+            return fail_malformed(err);
+        memcpy(m.name, p.name, sizeof m.name);
+        m.value = p.value;
+        msg_put_number(to, &m);
+    }
+    return buf_ok(to, err);
+}
+
+int
+packet_in_collect(struct msg_collect *m, int64_t *ahead_ns, uint32_t n_tensors,
+                  const void *bytes, size_t n, struct err *err)
+{
+    struct packet_collect p;
+    struct packet_arrays in = packet_read(&p, sizeof p, bytes, n);
+
+    if (in.n < n_tensors + (p.n_note > PACKET_MAX_INLINE ? 0 : p.n_note) ||
+        p.n_note > FRAME_MAX_BULK || !memchr(p.what, 0, sizeof p.what))
+        return fail_malformed(err);
+    *m = (struct msg_collect){.kind = p.kind,
+                              .flags = p.flags,
+                              .batches = p.batches ? p.batches : 1,
+                              .steps = p.steps,
+                              .mark = p.mark,
+                              .epoch = p.epoch,
+                              .uncut = p.uncut,
+                              .samples = p.samples,
+                              .total = p.total,
+                              .factor = p.factor,
+                              .weight = p.weight,
+                              .loss = p.loss,
+                              .away_ns = p.away_ns,
+                              .times.data_ns = p.data_ns,
+                              .n_note = p.n_note,
+                              .n_tensors = n_tensors,
+                              .present = (const uint8_t *)in.bytes};
+    memcpy(m->what, p.what, sizeof m->what);
+    *ahead_ns = p.ahead_ns;
+    return 0;
+}

@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A placement is where the parameters live, as a worker sees it: where its
+ * pulls come from and where its pushes go.  The rest of the worker knows it
+ * only by this table.
+ *
+ * worker.c chooses between the coordinator and parameter servers at the start.
+ * That the parameters live in the workers is only announced by the frame PEERS,
+ * after the first READY; then the peers replace the coordinator's table. */
+#ifndef EBSP_LIVE_WORKER_PLACEMENT_H
+#define EBSP_LIVE_WORKER_PLACEMENT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct err;
+struct frame_head;
+struct msg_order;
+struct msg_range;
+struct worker;
+struct worker_frame;
+
+/* What an agent in lockstep does for a struct sum_route. */
+struct sum_handlers {
+    /* As in io/ranges.h. */
+    size_t (*pack)(void *ctx, struct msg_range *m, void *to);
+    /* The whole push has arrived where it is added up. */
+    void (*on_pushed)(void *ctx);
+    /* Returns whether a sum may come now. */
+    bool (*is_waiting)(void *ctx);
+    /* The whole sum is in w->pulled.  is_finite: it is not known to be
+     * otherwise. */
+    int (*on_summed)(void *ctx, bool is_finite, struct err *err);
+};
+
+/* Carries the pushes of a program in lockstep, and their sum, past the
+ * coordinator.  A failure closes the coordinator's connection. */
+struct sum_route {
+    /* Comes first, each time the worker has sent READY. */
+    void (*open)(struct worker *w, const struct sum_handlers *h, void *ctx);
+    /* Adds a tensor of w->state.push to those that wait. */
+    void (*add)(struct worker *w, size_t tensor);
+    /* Starts to send those that wait. */
+    void (*send)(struct worker *w);
+    /* Like `send`, but completes the push; on_pushed follows.  present:
+     * [tensors], borrowed until then. */
+    void (*flush)(struct worker *w, const uint8_t *present);
+};
+
+struct placement {
+    /* The frames of the coordinator that only this placement understands. */
+    const struct worker_frame *frames;
+    /* The ways in which an order may bring parameters: MSG_ORDER_* flags. */
+    uint32_t pull_flags;
+
+    /* Creates w->placement_state.  May be NULL. */
+    int (*init)(struct worker *w, struct err *err);
+    /* Returns whether READY may be sent; a placement that says no calls
+     * worker_send_ready later, or ends the worker.  NULL: always. */
+    bool (*check_ready)(struct worker *w);
+
+    /* An order has come, and w->state.params is where its parameters are or
+     * will be.  Sets *have to the number of floats that have arrived, or to
+     * SIZE_MAX for all; the engine is fed the rest as it comes. */
+    int (*pull)(struct worker *w, const struct msg_order *o, size_t *have,
+                struct err *err);
+    /* The last n floats of the contribution v are final, while the engine still
+     * computes the others.  May be NULL. */
+    void (*push_early)(struct worker *w, const float *v, size_t n);
+    /* Sends the frame w->push, and the contribution w->state.push. */
+    void (*push)(struct worker *w);
+    /* Returns how long, up to now_ns, some of the contribution was being sent.
+     * May be NULL if push_early is. */
+    int64_t (*get_sending_ns)(const struct worker *w, int64_t now_ns);
+    /* NULL: in lockstep the coordinator adds up. */
+    const struct sum_route *sums;
+
+    /* Runs every second.  The coordinator may now be silent for limit_ns, a
+     * limit that adapts to the network up to most_ns.  May be NULL. */
+    void (*on_beat)(struct worker *w, int64_t now_ns, int64_t limit_ns,
+                    int64_t most_ns);
+    /* The coordinator is lost, or the worker ends: stops all transfers, and
+     * closes the placement's own connections. */
+    void (*detach)(struct worker *w);
+    /* Frees w->placement_state, which may be NULL. */
+    void (*release)(struct worker *w);
+};
+
+extern const struct placement worker_direct_placement;  /* direct.c */
+extern const struct placement worker_servers_placement; /* servers/links.c */
+
+/* Handles PEERS, and makes the peers the worker's placement if they are not
+ * yet (peers/peers.c). */
+int peers_on_invitation(struct worker *w, const struct frame_head *h,
+                        const void *body, struct err *err);
+/* The engine knows the job now: if that has stages, they become the worker's
+ * placement (stages/placement.c). */
+int stages_take_over(struct worker *w, struct err *err);
+
+#endif

@@ -1,0 +1,293 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The placement in which parameter servers hold the parameters: its table, and
+ * the worker's connections to the servers. */
+#include "live/worker/servers/links.h"
+
+#include "base/mem.h"
+#include "net/io/ranges.h"
+#include "net/wire/vector_in.h"
+
+#define CONNECT_LIMIT_MS 10000
+
+/* Closes the connection to the coordinator, which then starts over with this
+ * worker. Losing one server is as bad as losing all. */
+static void
+close_coordinator(struct worker *w)
+{
+    if (w->up.conn && !w->up.ending)
+        conn_close(w->up.conn, false);
+}
+
+static void
+stop_sending(struct server_link *p)
+{
+    if (p->leaving)
+        delivery_stop(p->leaving);
+    ranges_close(p->out);
+    p->out = NULL;
+}
+
+static void
+detach_link(struct server_link *p)
+{
+    p->stale = p->connecting;
+    p->open = 0;
+    p->coming = (struct pieces){0};
+    p->has_copy = p->owes_have = p->has_sum = false;
+    stop_sending(p);
+    if (!p->conn)
+        return;
+    conn_set_handlers(p->conn, NULL, NULL);
+    conn_close(p->conn, false);
+    p->conn = NULL;
+}
+
+/* Ends the worker if it has never been ready: if the network has not let it
+ * reach a server so far, retrying would not help. */
+static void
+on_unreachable(struct server_link *p, const struct err *why)
+{
+    struct err err = ERR_INIT;
+
+    if (p->w->ready_ns != 0) {
+        close_coordinator(p->w); /* it may be back later */
+        return;
+    }
+    err_set(&err, ERR_SYS,
+            "parameter server at %s port %u: %s; hosts have to reach each "
+            "other for that, without it: --servers 0",
+            p->server.host, p->server.port, why->text);
+    uplink_fail(&p->w->up, &err);
+}
+
+static int
+on_body(void *ctx, struct conn *c, const struct frame_head *h, const void *body,
+        void **bulk, struct err *err)
+{
+    (void)c;
+    switch (h->type) {
+    case MSG_PIECE:
+        return server_link_place_piece(ctx, h, body, bulk, err);
+    case MSG_RANGE:
+        return server_link_place_range(ctx, h, body, bulk, err);
+    default:
+        return vector_in_refuse(h, err);
+    }
+}
+
+static int
+on_frame(void *ctx, struct conn *c, const struct frame_head *h,
+         const void *body, void *bulk, struct err *err)
+{
+    struct server_link *p = ctx;
+    struct msg_error e;
+
+    (void)c;
+    (void)bulk;
+    switch (h->type) {
+    case MSG_OPEN:
+        return server_link_on_open(p, body, h->body_len, err);
+    case MSG_PIECE:
+        return server_link_on_piece(p, h, body, err);
+    case MSG_RANGE:
+    case MSG_SENT:
+        return server_link_on_sum(p, h, body, err);
+    case MSG_HAVE:
+        return server_link_on_have(p, h, err);
+    case MSG_BEAT:
+        return 0;
+    case MSG_ERROR:
+        if (msg_get_error(&e, body, h->body_len, err) != 0)
+            return -1;
+        return err_set(err, (enum err_code)e.code, "server: %s", e.text);
+    default:
+        return worker_refuse(h, err);
+    }
+}
+
+static void
+on_closed(void *ctx, struct conn *c, const struct err *why)
+{
+    struct server_link *p = ctx;
+
+    (void)c;
+    (void)why;
+    p->conn = NULL;
+    stop_sending(p);
+    close_coordinator(p->w);
+}
+
+static const struct conn_handlers handlers = {
+    .on_body = on_body, .on_frame = on_frame, .on_closed = on_closed};
+
+static void connect_link(struct server_link *p);
+
+static void
+on_connected(void *ctx, struct conn *c, const struct err *why)
+{
+    struct server_link *p = ctx;
+    struct worker *w = p->w;
+
+    p->connecting = false;
+    if (p->stale || w->up.ending || !w->up.conn) {
+        if (c)
+            conn_close(c, false);
+        if (p->stale && !w->up.ending && w->up.conn)
+            connect_link(p);
+        return;
+    }
+    if (!c) {
+        on_unreachable(p, why);
+        return;
+    }
+    p->conn = c;
+    conn_set_handlers(c, &handlers, p);
+    conn_set_limits(c, WIRE_MAX_HELLO,
+                    FRAME_MAX_BULK); /* on_body checks each */
+    worker_send_ready(w);
+}
+
+static void
+connect_link(struct server_link *p)
+{
+    const struct join *j = &p->w->join;
+    bool tls = server_links_of(p->w)->tls;
+    struct conn_request to = {.host = p->server.host,
+                              .port = p->server.port,
+                              .how = {.tls = tls, .insecure = !tls},
+                              .key = j->key,
+                              .is_own_key = j->is_joiner,
+                              .rank = j->rank,
+                              .life = j->life,
+                              .timeout_ms = CONNECT_LIMIT_MS};
+    struct err err = ERR_INIT;
+
+    p->stale = false;
+    p->connecting = true;
+    if (conn_connect(&p->w->up.loop, &to, on_connected, p, &err) == 0)
+        return;
+    p->connecting = false;
+    on_unreachable(p, &err);
+}
+
+/* SERVERS names the servers, anew on each connection to the coordinator. */
+static int
+on_servers(struct worker *w, const struct frame_head *h, const void *body,
+           struct err *err)
+{
+    struct server_links *all = server_links_of(w);
+    struct msg_servers m;
+
+    if (w->ready)
+        return worker_refuse(h, err);
+    if (msg_get_servers(&m, body, h->body_len, err) != 0)
+        return -1;
+    if (!all) {
+        all = mem_alloc(1, sizeof *all + m.n * sizeof(struct server_link));
+        if (!all)
+            return err_nomem(err);
+        all->n = m.n;
+        w->placement_state = all;
+    }
+    if (m.n != all->n)
+        return err_set(err, ERR_PROTO, "SERVERS: %u of them, there were %u",
+                       m.n, all->n);
+    all->tls = m.tls;
+    for (uint32_t k = 0; k < m.n; k++) {
+        struct server_link *p = &all->link[k];
+
+        detach_link(p);
+        p->w = w;
+        p->server = m.server[k];
+        if (!p->connecting)
+            connect_link(p);
+    }
+    return 0;
+}
+
+/* READY waits until all servers are connected.  The worker fails if they hold
+ * more or fewer floats than its model has. */
+static bool
+check_ready(struct worker *w)
+{
+    const struct server_links *all = server_links_of(w);
+    const struct msg_server *last;
+    struct err err = ERR_INIT;
+
+    if (!all)
+        return false;
+    for (uint32_t k = 0; k < all->n; k++)
+        if (!all->link[k].conn)
+            return false;
+    last = &all->link[all->n - 1].server;
+    if (last->first + last->count == worker_vector_floats(w))
+        return true;
+    err_set(&err, ERR_PROTO, "the servers hold %llu numbers, not %zu",
+            (unsigned long long)(last->first + last->count),
+            worker_vector_floats(w));
+    uplink_fail(&w->up, &err);
+    return false;
+}
+
+/* Sends heartbeats.  A server that is silent for most_ns is lost. */
+static void
+on_beat(struct worker *w, int64_t now_ns, int64_t limit_ns, int64_t most_ns)
+{
+    const struct server_links *all = server_links_of(w);
+
+    (void)limit_ns;
+    for (uint32_t k = 0; all && k < all->n; k++) {
+        struct conn *c = all->link[k].conn;
+        int64_t heard = c ? conn_get_last_heard(c) : now_ns;
+
+        if (heard < w->up.excused_ns)
+            heard = w->up.excused_ns;
+        if (now_ns - heard > most_ns)
+            close_coordinator(w);
+        else if (c)
+            conn_beat(c);
+    }
+}
+
+static void
+detach(struct worker *w)
+{
+    struct server_links *all = server_links_of(w);
+
+    for (uint32_t k = 0; all && k < all->n; k++)
+        detach_link(&all->link[k]);
+}
+
+static void
+release(struct worker *w)
+{
+    struct server_links *all = server_links_of(w);
+
+    if (!all)
+        return;
+    for (uint32_t k = 0; k < all->n; k++) {
+        copy_receiver_release(&all->link[k].differences);
+        range_in_release(&all->link[k].in);
+    }
+    range_codec_release(&all->sums.codec);
+    mem_free(all);
+}
+
+static const struct worker_frame frames[] = {
+    {MSG_SERVERS, on_servers, NULL},
+    {0},
+};
+
+const struct placement worker_servers_placement = {
+    .frames = frames,
+    .pull_flags = MSG_ORDER_SERVED,
+    .check_ready = check_ready,
+    .pull = server_links_pull,
+    .push_early = server_links_push_early,
+    .push = server_links_push,
+    .get_sending_ns = server_links_get_sending_ns,
+    .sums = &server_links_sums,
+    .on_beat = on_beat,
+    .detach = detach,
+    .release = release,
+};

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A worker's links to the parameter servers.  Each server has a range of the
+ * vector: it sends these parameters and receives this part of the contribution.
+ *   links.c     the placement's table, and the connections
+ *   transfer.c  the pulls and pushes over them
+ *   sums.c      the pushes and sums of a program in lockstep */
+#ifndef EBSP_LIVE_WORKER_SERVERS_LINKS_H
+#define EBSP_LIVE_WORKER_SERVERS_LINKS_H
+
+#include "core/sum/range_in.h"
+#include "live/worker/worker_impl.h"
+#include "net/io/deliver.h"
+#include "net/wire/msg_servers.h"
+
+/* The link to one parameter server. */
+struct server_link {
+    struct worker *w;
+    struct msg_server server;
+    struct conn *conn;      /* NULL: not connected */
+    bool connecting, stale; /* stale: to a previous server */
+    uint64_t open;          /* iteration that the server has opened; 0: none */
+    struct pieces coming;   /* the server's parameters */
+    struct delivery *leaving;
+    bool given;      /* all of its contribution is queued */
+    int64_t busy_ns; /* how long some of its contribution was being sent */
+    bool has_copy;   /* w->pulled has the last parameters that it has sent */
+    const struct codec *codec; /* of the difference that is coming, or NULL */
+    struct copy_receiver differences;
+
+    /* In lockstep: */
+    struct ranges *out; /* NULL: nothing was pushed over this connection */
+    struct range_in in;
+    bool owes_have; /* for a push that is complete */
+    bool has_sum;   /* and the other servers have not sent all of theirs */
+};
+
+struct server_links {
+    uint32_t n;
+    bool tls;
+    bool ordered;   /* an order has come, and no server has repeated it */
+    const float *v; /* the contribution */
+    size_t final;   /* floats at the end of `v` that can be sent */
+    bool complete;  /* all of `v` can be sent */
+    bool accounted; /* all of `v` is sent and accounted for */
+    struct {
+        const struct sum_handlers *h; /* NULL: the run is not in lockstep */
+        void *ctx;
+        const uint8_t *present; /* of the push that is being completed */
+        struct range_codec codec;
+        bool is_finite;
+    } sums;
+    struct server_link link[];
+};
+
+/* Returns NULL until SERVERS has come. */
+static inline struct server_links *
+server_links_of(const struct worker *w)
+{
+    return w->placement_state;
+}
+
+/* transfer.c: the frames of a server. */
+int server_link_place_piece(struct server_link *p, const struct frame_head *h,
+                            const void *body, void **bulk, struct err *err);
+int server_link_on_open(struct server_link *p, const void *body, size_t n,
+                        struct err *err);
+int server_link_on_piece(struct server_link *p, const struct frame_head *h,
+                         const void *body, struct err *err);
+
+/* sums.c: the frames of a server in lockstep, and the table. */
+int server_link_place_range(struct server_link *p, const struct frame_head *h,
+                            const void *body, void **bulk, struct err *err);
+int server_link_on_sum(struct server_link *p, const struct frame_head *h,
+                       const void *body, struct err *err);
+int server_link_on_have(struct server_link *p, const struct frame_head *h,
+                        struct err *err);
+extern const struct sum_route server_links_sums;
+
+/* transfer.c: entries of struct placement. */
+int server_links_pull(struct worker *w, const struct msg_order *o, size_t *have,
+                      struct err *err);
+void server_links_push_early(struct worker *w, const float *v, size_t n);
+void server_links_push(struct worker *w);
+int64_t server_links_get_sending_ns(const struct worker *w, int64_t now_ns);
+
+#endif

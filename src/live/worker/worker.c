@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The main thread of a worker.  It sends READY when the set-up is done, then
+ * turns orders into pushes.  When its connection breaks it reconnects under the
+ * same rank (io/uplink.h); only the end of stdin, a STOP or a refusal ends
+ * it. */
+#include "live/worker/worker.h"
+
+#include "base/clock.h"
+#include "base/err.h"
+#include "base/mem.h"
+#include "live/paramserver/param_server.h"
+#include "live/worker/handshake.h"
+#include "live/worker/knock.h"
+#include "live/worker/probe/probe.h"
+#include "live/worker/worker_impl.h"
+
+static void
+on_connected(void *ctx)
+{
+    struct worker *w = ctx;
+    struct err err = ERR_INIT;
+
+    w->heard_ns = clock_now_ns();
+    if (worker_set_link(w, w->up.conn, &err) != 0)
+        uplink_fail(&w->up, &err);
+    else
+        w->engine->on_connected(w);
+}
+
+/* The engine finishes its order, unless it still waits for parameters. */
+static void
+on_lost(void *ctx)
+{
+    struct worker *w = ctx;
+
+    w->ready = false;
+    worker_drop_next(w);
+    w->placement->detach(w);
+    w->engine->end_feed(w);
+}
+
+static int64_t
+on_beat(void *ctx, int64_t now)
+{
+    static const struct adaptive_timeout_bounds early = {
+        .k = 10, .least_ns = 5 * NS_PER_S, .most_ns = 30 * NS_PER_S};
+    struct worker *w = ctx;
+    const struct adaptive_timeout_bounds *b =
+        w->ready ? &w->order->job->faults.silence : &early;
+    int64_t limit_ns = adaptive_timeout_limit_ns(&w->silence, b);
+
+    if (w->placement->on_beat)
+        w->placement->on_beat(w, now, limit_ns, b->most_ns);
+    return limit_ns;
+}
+
+static void
+on_end(void *ctx)
+{
+    struct worker *w = ctx;
+
+    worker_drop_next(w);
+    w->placement->detach(w);
+    w->engine->close(w);
+}
+
+static int
+run_loop(struct worker *w, bool *computing, struct err *err)
+{
+    static const struct uplink_handlers h = {.frames = &worker_handlers,
+                                             .on_connected = on_connected,
+                                             .on_lost = on_lost,
+                                             .on_beat = on_beat,
+                                             .on_end = on_end,
+                                             .returns = true};
+    int r;
+
+    if (uplink_open(&w->up, &w->join, &h, w, err) != 0)
+        return -1;
+    if (w->engine->open && !w->up.ending)
+        w->engine->open(w);
+    r = uplink_run(&w->up, err);
+    *computing = w->engine->stop && !w->engine->stop(w);
+    if (!*computing)
+        uplink_release(&w->up);
+    return r;
+}
+
+static int
+train(struct worker *w, bool *computing, struct err *err)
+{
+    int r;
+
+    w->engine =
+        w->join.program_env ? &worker_agent_engine : &worker_network_engine;
+    w->placement =
+        w->join.served ? &worker_servers_placement : &worker_direct_placement;
+    r = worker_take_models(w, err);
+    if (r == 0)
+        r = w->engine->init(w, err);
+    if (r == 0 && w->placement->init)
+        r = w->placement->init(w, err);
+    if (r == 0)
+        r = run_loop(w, computing, err);
+    if (*computing)
+        return r;
+    w->engine->release(w, r == 0 ? NULL : err);
+    w->placement->release(w);
+    worker_release_vectors(w);
+    return r;
+}
+
+int
+worker_run(bool *computing, struct err *err)
+{
+    struct worker *w = mem_alloc(1, sizeof *w);
+    int r;
+
+    *computing = false;
+    if (!w)
+        return err_nomem(err);
+    w->start_ns = clock_now_ns();
+    if (worker_die_with_parent(err) != 0 ||
+        worker_handshake(&w->join, err) != 0) {
+        mem_free(w);
+        return -1;
+    }
+    w->zero_ns = clock_now_ns() - (int64_t)(w->join.age_ms * 1e6);
+    worker_knock(&w->join);
+    r = w->join.task == JOIN_PROBE   ? probe_run(&w->join, err)
+        : w->join.task == JOIN_SERVE ? param_server_run(&w->join, err)
+                                     : train(w, computing, err);
+    if (*computing) /* everything is still in use */
+        return r;
+    join_release(&w->join);
+    mem_free(w);
+    return r;
+}

@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The messages of an agent whose program runs in lockstep (ebsp/client.h).  It
+ * joins as in msg_program.h, up to READY, and gets no ORDER.
+ *
+ *   coordinator                      agent
+ *              <------------------  RANGE (+ numbers)   unless memory is shared
+ *              <------------------  COLLECT (+ its note)
+ *   RANGE (+ numbers) ----------->                      when all have called
+ *   RESULT (+ all notes) -------->                      and so on
+ *              <------------------  TELL, REPORT        at any time
+ *              <------------------  BYE
+ *
+ * Notes are padded with zeros to a multiple of four bytes.  The arrays of a
+ * message that was read stay in its body. */
+#ifndef EBSP_NET_WIRE_MSG_LOCKSTEP_H
+#define EBSP_NET_WIRE_MSG_LOCKSTEP_H
+
+#include "base/rd.h"
+#include "net/wire/msg.h"
+
+#define WIRE_MAX_MEMBERS 1024
+#define WIRE_MAX_TENSORS 8192
+#define WIRE_WHAT_CAP    48
+
+/* The fields of struct ebsp_collective, and the agent's account of its time. */
+struct msg_collect {
+    uint32_t kind, flags, batches;
+    char what[WIRE_WHAT_CAP];
+    uint64_t steps, mark, epoch, uncut, samples, total;
+    double factor, weight, loss;
+    int64_t away_ns;
+    struct work_times times; /* STEP: since the last one */
+    uint32_t slowness;       /* emulated, as `factor` of PUSH */
+    uint64_t n_note;
+    uint32_t n_tensors;
+    const uint8_t *present; /* [n_tensors] */
+};
+
+/* These flags of RESULT follow those of EBSP_RESULT_*. */
+enum {
+    MSG_RESULT_SHARED = 1u << 16,     /* the sum is in shared memory */
+    MSG_RESULT_NOT_FINITE = 1u << 17, /* told only if pushes are compressed */
+    MSG_RESULT_REFUSED = 1u << 18,    /* the notes are the reason, as text */
+    MSG_RESULT_SERVED = 1u << 19,     /* parameter servers send the sum */
+    MSG_RESULT_FOR_PROGRAM = 0xffff
+};
+
+struct msg_member {
+    uint32_t rank, flags, share, most, ahead;
+    uint64_t n_note;
+};
+
+/* How the policy wants the members to exchange from now on. */
+struct msg_way {
+    uint32_t steps; /* of the optimizer for each STEP; 0: it is not told */
+    uint32_t bits, overlap; /* as in RELEASE */
+};
+
+struct msg_result {
+    uint32_t flags;
+    uint64_t from;
+    int64_t held_ns; /* the call has waited for those of others */
+    uint64_t n_notes;
+    struct msg_way way;
+    uint32_t n_members, n_tensors;
+    struct rd members;
+    const uint8_t *present; /* [n_tensors] */
+};
+
+/* A part of a vector. */
+struct msg_range {
+    uint64_t first, count; /* floats */
+    bool is_packed;        /* by the codec of these bits, with this key */
+    uint32_t bits;
+    uint64_t key;
+};
+
+struct msg_report {
+    uint32_t kind; /* EBSP_REPORT_* */
+    uint64_t samples;
+    char text[WIRE_TEXT_CAP];
+};
+
+static inline uint64_t
+msg_pad_note(uint64_t n_bytes)
+{
+    return n_bytes + -n_bytes % 4;
+}
+
+bool msg_has_tensors(const struct msg_collect *m);
+
+void msg_put_collect(struct buf *b, const struct msg_collect *m);
+/* The caller appends the members, and then `present`. */
+void msg_put_result(struct buf *b, const struct msg_result *m);
+void msg_put_member(struct buf *b, const struct msg_member *m);
+void msg_put_range(struct buf *b, const struct msg_range *m);
+void msg_put_report(struct buf *b, const struct msg_report *m);
+
+/* ERR_PROTO. */
+int msg_get_collect(struct msg_collect *m, const void *p, size_t n,
+                    struct err *err);
+int msg_get_result(struct msg_result *m, const void *p, size_t n,
+                   struct err *err);
+/* Reads the next of the members of a RESULT. */
+struct msg_member msg_get_member(struct rd *members);
+/* The range must lie in a vector of n_floats. */
+int msg_get_range(struct msg_range *m, uint64_t n_floats, const void *p,
+                  size_t n, struct err *err);
+int msg_get_report(struct msg_report *m, const void *p, size_t n,
+                   struct err *err);
+
+#endif

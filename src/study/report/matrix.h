@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The folder of a benchmark (ebsp-bench(1)): writes its bench.json as a page,
+ * as text and as data.  A missing member is unknown, and no member is
+ * trusted. */
+#ifndef EBSP_STUDY_REPORT_MATRIX_H
+#define EBSP_STUDY_REPORT_MATRIX_H
+
+#include "base/json.h"
+
+#include <stdbool.h>
+#include <stdio.h>
+
+struct err;
+
+struct matrix {
+    char *dir;
+    struct json_doc doc;
+};
+
+/* True for the folder of a benchmark. */
+bool matrix_is(const char *dir);
+int matrix_read(struct matrix *m, const char *dir, struct err *err);
+void matrix_release(struct matrix *m);
+
+/* Like report_write. */
+void matrix_write(const struct matrix *m, FILE *f, struct err *why);
+void matrix_write_text(const struct matrix *m, FILE *f);
+/* Writes curves.csv, with the evaluations of all cells, to `dir`; the
+ * benchmark's own bench.csv has the rest. */
+int matrix_write_csv(const struct matrix *m, const char *dir, struct err *err);
+
+#endif
