@@ -41,7 +41,7 @@ refuses() {
     build new.so ebsp/policy.h
     expect 0 train j.json -q -r run -p ./old.so
     expect 0 replay run --json --policy ./new.so
-    jq -e '.identical and .actions > 99' <<<"$output"
+    jq_true '.identical and .actions > 99' <<<"$output"
 }
 
 @test "a plugin builds as C99 and C11 without a warning" {

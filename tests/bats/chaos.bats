@@ -126,7 +126,7 @@ END
                 --compare --tolerance 1 j.json -- --pace 20 -p "$policy" "${strict[@]}"
             [ "$status" -eq 0 ]
             checked end samples processes accuracy replay
-            ! jq -e '.faults | length > 2' report || break
+            ! jq_true '.faults | length > 2' report || break
         done
         checked faults
         json_true report '.faults | length > 2'

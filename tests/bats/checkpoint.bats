@@ -107,7 +107,7 @@ no_drafts() {
     stderr_has ".checkpoint-000000000099.new: unfinished"
     stderr_has "job.json.tmp-77: unfinished"
     no_drafts run
-    jq -e . run/events.jsonl >/dev/null
+    jq_true . run/events.jsonl >/dev/null
 }
 
 @test "killed after the last checkpoint it still gets its end" {
@@ -146,7 +146,7 @@ no_drafts() {
     [ "$(grep -c "File too large.* free; training continues, next try in" log)" -eq 1 ]
     json_true run/summary.json '.failed_checkpoints >= 2 and .checkpoint != null
         and .status == "stopped" and (has("failure") | not)'
-    jq -e . run/events.jsonl >/dev/null # and no event is lost
+    jq_true . run/events.jsonl >/dev/null # and no event is lost
     expect 0 eval run
 }
 
@@ -190,7 +190,7 @@ no_drafts() {
     [ "$status" -eq 143 ] || { cat log && return 1; }
     grep -q "No space left on device; .* free; training continues" log
     json_true summary.json '.failed_checkpoints >= 1 and .checkpoint != null'
-    jq -e . events.jsonl >/dev/null
+    jq_true . events.jsonl >/dev/null
 }
 
 @test "a run resumes with another number of workers" {

@@ -216,7 +216,8 @@ subcommands() { "$EBSP" help | sed -n 's/^  \([a-z][a-z-]*\) .*/\1/p'; }
     # shellcheck disable=SC2088 # that is what is tried
     expect 0 train j.json -q -r '~run'
     # shellcheck disable=SC2088
-    [ -d '~/run' ] && [ -d '~run' ]
+    [ -d '~/run' ]
+    [ -d '~run' ]
 }
 
 # way_out STATUS TEXT ARG...: an error that names the nearest word and all.
@@ -340,9 +341,7 @@ way_out() {
     blobs_job j.json '.["learning.rate"] = 1'
     expect 3 inspect j.json
     stderr_has "j.json:$(grep -n learning j.json | cut -d: -f1):3: learning.rate"
-    shared faults/key-position/job.json
-    expect 3 inspect "$EBSP_SHARED/faults/key-position/job.json"
-    stderr_has ":18:3: learning.rate: unknown key"
+    stderr_has "learning.rate: unknown key"
 }
 
 # --- text of users ---
@@ -391,9 +390,9 @@ way_out() {
             $cell =~ s/^\x27//;
             die "$cell is not $want\n" if $cell ne $want;' -- "$name" csv/runs.csv
     done
-    shared faults/csv-formula/job.json
     rm -rf run csv
-    expect 0 train -q -r run "$EBSP_SHARED/faults/csv-formula/job.json" --epochs 1
+    blobs_job j.json '.name = "=1+2"'
+    expect 0 train -q -r run j.json --epochs 1
     expect 0 report run --text --csv csv
     grep -q "^[^,]*,run,'=1+2," csv/runs.csv
 }

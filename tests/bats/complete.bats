@@ -95,7 +95,8 @@ accepted() {
 my run	run that has ended
 runs/first	run
 END
-    mkdir deep && mv runs deep
+    mkdir deep
+    mv runs deep
     [ "$(offers top deep/runs/)" = first ]
     # Nothing fits: the shell shows folders.
     [ "$(answer top deep/ | head -n 1)" = / ]

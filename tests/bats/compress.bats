@@ -108,8 +108,8 @@ everywhere() {
     expect 0 train j.json -q -r mixed -p blend:steps=2,worker=0.5
     replays mixed
     printf '%s\n' 'worker:0 computing 3 kill' 'worker:1 computing 6 cut' >schedule
-    ebsp chaos j.json -r run --json --schedule schedule --pace 2 -p asp >report || true
-    json_true report '.checks.samples.verdict == "ok"'
+    expect 0 chaos j.json -r run --schedule schedule --pace 2 -p asp
+    stdout_has "exactly once"
     replays run
     expect 0 train --resume run -q --epochs 5
     replays run

@@ -30,7 +30,7 @@ end() {
 
 # status_is EXPRESSION: of the status as JSON.
 status_is() {
-    "$EBSP" ctl run status --json >now.json && jq -e "$1" now.json >/dev/null
+    "$EBSP" ctl run status --json >now.json && jq_true "$1" now.json >/dev/null
 }
 reaches() {
     within 30 status_is "$1" && return

@@ -133,7 +133,8 @@ has_size() { [ "$(stat -c %s "$2")" -eq "$1" ]; }
     # Its sum is unknown: only the server can tell that it is another one.
     expect 5 data fetch "$url/new/data.bin"
     has_size 100000 "$sets/.data.bin.part/data.bin.part"
-    tr '\000-\377' '\001-\377\000' <data.bin >other && mv other data.bin
+    tr '\000-\377' '\001-\377\000' <data.bin >other
+    mv other data.bin
     expect 0 data fetch "$url/new/../ok/data.bin"
     is_whole
 }

@@ -30,7 +30,7 @@ stopped_early() {
 # accuracy the run and its events report.
 keeps_best() {
     expect 0 eval "$1" --json
-    jq -e --argjson event "$(grep '"event":"best"' "$1/events.jsonl" | tail -n 1)" \
+    jq_true --argjson event "$(grep '"event":"best"' "$1/events.jsonl" | tail -n 1)" \
         --slurpfile summary "$1/summary.json" '
         (.test_accuracy - $event.accuracy | fabs) < 1e-9 and
         (.test_loss - $event.loss | fabs) < 1e-6 * (1 + .test_loss) and

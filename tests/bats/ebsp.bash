@@ -30,7 +30,9 @@ ebsp_setup() {
 }
 
 ebsp_teardown() {
-    local pid left=()
+    local pid left=() status=0
+    [ ! -e "$BATS_TEST_TMPDIR.failed" ] || ! cat "$BATS_TEST_TMPDIR.failed" ||
+        status=1
     if ((${#pids[@]})); then
         kill "${pids[@]}" 2>/dev/null || true
         for pid in "${pids[@]}"; do
@@ -38,7 +40,7 @@ ebsp_teardown() {
         done
     fi
     # A worker notices that its coordinator is gone; it may take a moment.
-    within "$leftover_grace" no_leftovers && return
+    within "$leftover_grace" no_leftovers && return "$status"
     mapfile -t left < <(leftovers)
     for pid in "${left[@]}"; do
         echo "left behind: $pid $(tr '\0' ' ' <"/proc/$pid/cmdline")" >&2
@@ -49,6 +51,13 @@ ebsp_teardown() {
 
 setup() { ebsp_setup; }
 teardown() { ebsp_teardown; }
+
+# fail_later MESSAGE: makes the test fail at its end.  A helper needs this inside
+# "$(...)", where its exit status is lost and two empty answers are equal.
+fail_later() {
+    echo "$1" >>"$BATS_TEST_TMPDIR.failed"
+    return 1
+}
 
 # --- running ---------------------------------------------------------------
 
@@ -154,10 +163,19 @@ json() {
     jq -r "$2" -- "$1"
 }
 
+# jq_true ARG...: runs jq, which must print something, and neither false nor null.
+# The option -e of jq passes an empty input, and looks only at the last value.
+jq_true() {
+    local values
+    values=$(jq -c "$@") || return
+    echo "$values"
+    ! grep -qxE 'false|null|' <<<"$values"
+}
+
 # json_true FILE EXPRESSION: the jq expression holds; else shows the file.
 json_true() {
     command -v jq >/dev/null || skip "needs: jq"
-    jq -e "$2" -- "$1" >/dev/null && return
+    jq_true "$2" -- "$1" >/dev/null && return
     echo "not true in $1: $2"
     cat -- "$1"
     return 1

@@ -27,8 +27,8 @@ events() { jq -es "map(select(.event == \"$1\")) | $2" run/events.jsonl; }
 survives() {
     rm -rf run
     printf '%s\n' 'worker:0 computing 3 kill' 'worker:1 computing 6 kill' >schedule
-    ebsp chaos j.json -r run --json --schedule schedule --pace 2 -p "$1" >report || true
-    json_true report '.checks.samples.verdict == "ok"'
+    expect 0 chaos j.json -r run --schedule schedule --pace 2 -p "$1"
+    stdout_has "exactly once"
     json_true run/summary.json '.status == "done"'
     replays
 }

@@ -64,6 +64,19 @@ is_ended() { ! pgrep -f "$1"; }
     [[ $output == *"# skip no no-such-file beside the source"* ]]
 }
 
+@test "json_true fails without a value, and if any value is false" {
+    inner ': >f' 'json_true f ".a == 1"'
+    [ "$status" -eq 1 ]
+    inner 'echo "[1, 2]" >f' 'json_true f ".[] == 2"'
+    [ "$status" -eq 1 ]
+}
+
+@test "a helper that fails inside a substitution fails the test" {
+    inner '[ "$(fail_later "no run")" = "" ]'
+    [ "$status" -eq 1 ]
+    [[ $output == *"no run"* ]]
+}
+
 @test "json_true looks at the value" {
     requires command -v jq
     inner 'echo "{\"a\": 1}" >f' 'json_true f ".a == 1"' \

@@ -111,7 +111,7 @@ base_of_blobs() {
     mkdir elsewhere
     mv run elsewhere
     expect 0 replay elsewhere/run --json
-    jq -e .identical <<<"$output"
+    jq_true .identical <<<"$output"
     expect 0 train elsewhere/run/job.json -q -r again
     [ "$(hash_of again)" = "$hash" ]
     # as if it had been killed before its first checkpoint
@@ -121,7 +121,7 @@ base_of_blobs() {
     # later the layers are trained that were frozen
     expect 0 train --resume elsewhere/run -q --epochs 2 --set freeze=fc2
     expect 0 replay elsewhere/run --json
-    jq -e '.identical and .sessions == 3' <<<"$output"
+    jq_true '.identical and .sessions == 3' <<<"$output"
     expect 2 train --resume again --init-from elsewhere/run
     stderr_has 'init_from is for a new run'
 }

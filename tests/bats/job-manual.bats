@@ -173,7 +173,7 @@ examples() {
             jq -s '.[0] + .[1] | if .data.type == "cifar10" then
                 .layers[2].units = 10 else . end' base.json excerpt.json >"$file"
         fi
-        jq -e .layers "$file" >/dev/null || continue # describes raw arrays
+        jq_true .layers "$file" >/dev/null || continue # describes raw arrays
         n=$((n + 1))
         expect 0 inspect "$file"
         expect 0 train --dry-run "$file"
@@ -200,7 +200,7 @@ examples() {
     local file n=0 numbers bytes targets
     examples
     for file in example-*.json; do
-        jq -e .train.x "$file" >/dev/null 2>&1 || continue
+        jq_true .train.x "$file" >/dev/null 2>&1 || continue
         n=$((n + 1))
         numbers=$(jq '.shape | reduce .[] as $d (1; . * $d)' "$file")
         bytes=$(jq 'if .type == "uint8" then 1 else 4 end' "$file")

@@ -28,7 +28,9 @@ EOF
 }
 
 # hash_of RUN: checksum of the parameters that a run reached.
-hash_of() { json "$1/summary.json" .params_hash; }
+hash_of() {
+    jq_true -r .params_hash "$1/summary.json" || fail_later "$1 has no checksum"
+}
 
 # replays_exactly RUN: one process that repeats the events of the run reaches its
 # bits.  So the run has computed what its events say, in whatever order they came.

@@ -125,7 +125,8 @@ END
     local page=$EBSP_SRCDIR/man/ebsp-tutorial.7.pod desktop laptop
     mapfile -t desktop < <(sed -n 's/^    desktop\$ //p' "$page")
     mapfile -t laptop < <(sed -n 's/^    laptop\$ //p' "$page")
-    [ "${#desktop[@]}" -eq 2 ] && [ "${#laptop[@]}" -eq 1 ]
+    [ "${#desktop[@]}" -eq 2 ]
+    [ "${#laptop[@]}" -eq 1 ]
     PATH=$EBSP_BUILDDIR:$PATH
     bg log nsenter --net="/proc/$(netns_pid $home)/ns/net" -- bash -c \
         "${desktop[0]} -r run --epochs 1 --tune off --set data.limit_train=512 --set data.limit_test=128"

@@ -41,7 +41,7 @@ has_pushed() { # NAME FROM
 # status_has EXPRESSION: it is true in the status of the run.
 status_has() {
     local json
-    json=$(ebsp ctl run status --json) && jq -e "$1" <<<"$json" >/dev/null
+    json=$(ebsp ctl run status --json) && jq_true "$1" <<<"$json" >/dev/null
 }
 
 # completes NAME...: the run and these joiners end with success, and each sample

@@ -182,7 +182,8 @@ joins_table() {
     stdout_has "result"
     completes
     grep -q result log
-    [ -s env.0 ] && [ -s env.1 ]
+    [ -s env.0 ]
+    [ -s env.1 ]
     run ! grep PRIVATE env.0
     [ -z "$(find . -name ran)" ]
 }
@@ -289,5 +290,6 @@ joins_table() {
     expect 2 train j.json --invite invitation --advertise example.org:0
     expect 0 train j.json --invite invitation --listen 127.0.0.1 -n 3 --hosts local --dry-run
     stdout_has "joiners     2 of the workers"
-    [ ! -e invitation ] && [ ! -e runs ]
+    [ ! -e invitation ]
+    [ ! -e runs ]
 }

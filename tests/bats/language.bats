@@ -37,7 +37,7 @@ tokens_of() {
     expect 0 replay run
     cp run/checkpoint-*/model.safetensors .
     expect 0 eval model.safetensors --data text.txt --all --json
-    jq -e '.samples == 237 and .perplexity < 1.5' <<<"$output"
+    jq_true '.samples == 237 and .perplexity < 1.5' <<<"$output"
     rm -r run text.txt cache
     # longer than the context
     expect 0 generate model.safetensors 'a caf' --temperature 0 --tokens 32
@@ -66,7 +66,7 @@ tokens_of() {
     for name in wide.txt old.txt text.txt.gz parts; do
         [ "$(tokens_of --set "data.path=$name")" = "$want" ]
     done
-    tokens_of --set data.tokenizer=bytes | jq -e '.tokens == 256 and .test == 200'
+    tokens_of --set data.tokenizer=bytes | jq_true '.tokens == 256 and .test == 200'
 }
 
 @test "a text that does not fit is refused with the cause" {
@@ -119,7 +119,7 @@ tokens_of() {
         expect 0 simulate --train lm.json -n 4 --speeds 'all:100;0:200' \
             -p "$policy" --json -q
         # Guessing by the frequencies of the characters gives 2.2.
-        jq -e '[.. | .test_loss? | numbers] | last < 2' <<<"$output" || {
+        jq_true '[.. | .test_loss? | numbers] | last < 2' <<<"$output" || {
             echo "$policy: $output" && return 1
         }
     done

@@ -63,7 +63,7 @@ events() { jq -es "$1" run/events.jsonl >/dev/null; }
 
 @test "the suspect is named once, and so is an update without a majority" {
     expect 0 simulate --train j.json --speeds 10 --json "${flip[@]}" "${median[@]}" --set epochs=20
-    jq -e '.[0].suspicion | .[0] > 3 and (.[1:] | max) < 2' <<<"$output"
+    jq_true '.[0].suspicion | .[0] > 3 and (.[1:] | max) < 2' <<<"$output"
     [ "$(grep -c 'is suspect' <<<"$stderr")" -eq 1 ]
     stderr_has 'worker 0 is suspect'
     [[ $stderr != *outvote* ]]
@@ -84,7 +84,7 @@ events() { jq -es "$1" run/events.jsonl >/dev/null; }
     done
     expect 0 simulate --train j.json --speeds 10 --json --set faults.verify=0.5 \
         --set 'emulate.lie=0:flip(1);1:noise(1);2:labels'
-    jq -e '.[0] | .workers_caught == 3 and .samples == 1920' <<<"$output"
+    jq_true '.[0] | .workers_caught == 3 and .samples == 1920' <<<"$output"
     expect 8 simulate --train j.json --speeds 10 "${verify[@]}" --set emulate.lie=all:labels
 }
 

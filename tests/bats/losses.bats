@@ -113,10 +113,10 @@ make_table() {
     best=$(jq -s '[.[] | select(.event == "eval") | .worst] | max' run/events.jsonl)
     json_true run/summary.json "(.test_worst - $best | fabs) < 1e-6"
     expect 0 eval run --json
-    jq -e "(.test_worst - $best | fabs) < 1e-6 and .test_worst < .test_accuracy" <<<"$output"
+    jq_true "(.test_worst - $best | fabs) < 1e-6 and .test_worst < .test_accuracy" <<<"$output"
     cut -d, -f 1,2,4 t.csv >other.csv
     expect 0 eval run --data other.csv --all --json
-    jq -e 'has("test_worst") | not' <<<"$output"
+    jq_true 'has("test_worst") | not' <<<"$output"
     expect 3 train t.json -q --set data.groups=sort
     stderr_has 'no column "sort" with the groups'
 }

@@ -68,7 +68,7 @@ END
 
 # bats test_tags=slow
 @test "the commands for programs run" {
-    commands | grep '^ebsp run ' >list || skip "the page has none"
+    commands | grep '^ebsp run ' >list
     commands_run list
 }
 

@@ -89,7 +89,7 @@ END
 
 # has_rate RATE: the last mix was of steps with it.
 has_rate() {
-    grep '"event":"commit".*}' run/events.jsonl | tail -n 1 | jq -e ".lr - $1 | fabs < 1e-6"
+    grep '"event":"commit".*}' run/events.jsonl | tail -n 1 | jq_true ".lr - $1 | fabs < 1e-6"
 }
 
 @test "the learning rate follows the number of workers, as under bsp" {

@@ -81,7 +81,7 @@ train_shapes() {
     rm -r new/discs
     echo 'not a photo' >new/squares/b.jpg
     expect 0 eval run --data new --all --classes --json
-    jq -e '[.classes[].samples] == [0, 20, 20] and .test_accuracy > 0.9' <<<"$output"
+    jq_true '[.classes[].samples] == [0, 20, 20] and .test_accuracy > 0.9' <<<"$output"
     stderr_has '1 of 41 photos cannot be read'
     mv new/squares new/stars
     expect 3 eval run --data new --all
@@ -91,7 +91,7 @@ train_shapes() {
 @test "eval --classes adds up to the accuracy of all" {
     learn_shapes
     expect 0 eval run --classes --json
-    jq -e '.samples == ([.classes[].samples] | add) and
+    jq_true '.samples == ([.classes[].samples] | add) and
         [.classes[].class] == ["discs", "squares", "triangles"] and
         all(.classes[]; .samples == (.taken_for | add)) and
         (([range(3) as $i | .classes[$i].taken_for[$i]] | add) / .samples
@@ -179,7 +179,7 @@ EOF
     expect 0 train j.json -q -r run --epochs 40
     printf 'size\n100\n' >new.csv
     expect 0 predict run new.csv --json
-    jq -e '.line == 2 and (.value - 400000 | fabs) < 8000' <<<"$output"
+    jq_true '.line == 2 and (.value - 400000 | fabs) < 8000' <<<"$output"
 }
 
 # --- arrays ----------------------------------------------------------------

@@ -115,7 +115,7 @@ as_seen() {
 
 # The paces are more than nine tenths of the time of all orders.
 calm() {
-    jq -e '(map(.pace * .steps) | add) > 0.9 * (map(.ms + .transfer) | add)' \
+    jq_true '(map(.pace * .steps) | add) > 0.9 * (map(.ms + .transfer) | add)' \
         orders.json >/dev/null
 }
 

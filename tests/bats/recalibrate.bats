@@ -15,7 +15,7 @@ setup() {
 }
 
 # evaluated MODEL: its test loss.
-evaluated() { ebsp eval "$1" --json | jq -e .test_loss; }
+evaluated() { ebsp eval "$1" --json | jq_true .test_loss; }
 
 @test "the result is saved and evaluated with new statistics, and replayed" {
     local plain

@@ -213,7 +213,8 @@ EOF
     expect 0 train j.json -r run -q -n 3 -p ./lazy.so
     alone 7 '/lazy.so") is loaded only when asked for with --policy'
     # nor if only the recording has it
-    jq '.policy = "asp"' run/job.json >x && mv x run/job.json
+    jq '.policy = "asp"' run/job.json >x
+    mv x run/job.json
     sed -i 's|"spec":"lazy"|"spec":"./lazy.so"|' run/events.jsonl
     alone 7 '("./lazy.so") is loaded only when asked for with --policy'
     driven --policy ./lazy.so
@@ -357,7 +358,8 @@ recording() {
         'push 0' 'add 0' commit 'idle 0' 'retry 1' 'push 1' 'add 1' commit
     [ "$hash" != "$stale" ]
     fresh=$hash
-    jq '.workers = 1' run/job.json >x && mv x run/job.json
+    jq '.workers = 1' run/job.json >x
+    mv x run/job.json
     recording policy 'join 0' start 'release 0 0' \
         'push 0' 'add 0' commit 'release 0 20' 'push 0' 'add 0' commit
     [ "$hash" = "$fresh" ]
@@ -375,7 +377,8 @@ recording() {
     fresh=$hash
     recording "${begin[@]}" "${one[@]}" "${two[@]}"
     [ "$hash" != "$fresh" ]
-    jq '.error_feedback = false' run/job.json >x && mv x run/job.json
+    jq '.error_feedback = false' run/job.json >x
+    mv x run/job.json
     recording "${begin[@]}" "${one[@]}" "${two[@]}"
     [ "$hash" = "$fresh" ]
 }
@@ -383,7 +386,8 @@ recording() {
 @test "a recording that cannot be is refused with its line" {
     blobs_job j.json
     expect 0 train j.json -r run -q -n 2 -p backup
-    mkdir bad && cp run/job.json bad
+    mkdir bad
+    cp run/job.json bad
     first() { grep -m 1 "\"event\":\"$1\"" run/events.jsonl; }
     damaged() { # WHY SED-PROGRAM EVENT...
         local why=$1 program=$2
@@ -416,7 +420,8 @@ recording() {
 @test "the options of the recording are those of the job" {
     blobs_job j.json
     expect 0 train j.json -r run -q -n 2 -p ssp:staleness=1
-    jq '.policy = "ssp:staleness=2"' run/job.json >x && mv x run/job.json
+    jq '.policy = "ssp:staleness=2"' run/job.json >x
+    mv x run/job.json
     expect 3 replay run
     stderr_has 'was made with the policy "ssp:staleness=1", but job.json has "ssp:staleness=2"'
     sed -i 's/"spec":"[^"]*"/"spec":"ssp:stale=1"/' run/events.jsonl
@@ -447,7 +452,8 @@ recording() {
     # the contributions show since when
     stderr_has "since the push in line"
     sed -i 's/"max_workers":[0-9]*/"max_workers":1/' run/events.jsonl
-    jq '.workers = 1' run/job.json >x && mv x run/job.json
+    jq '.workers = 1' run/job.json >x
+    mv x run/job.json
     expect 3 replay run --follow
     stderr_has "events.jsonl:"
 }

@@ -226,7 +226,7 @@ load jobs
         fi
         finish "$pid"
         expect 0 eval run --json
-        jq -e --slurpfile s run/summary.json \
+        jq_true --slurpfile s run/summary.json \
             '$s[0].test_loss == null or .test_loss == $s[0].test_loss' <<<"$output"
     done
 }

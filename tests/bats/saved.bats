@@ -71,7 +71,7 @@ all_alike() {
 bench() {
     rm -rf out
     ebsp bench -q --virtual --seeds 1 --epochs 1 --pace 10 --json -o out \
-        -p bsp --scenario "./$1" job.json | jq -e '.cells[].seconds'
+        -p bsp --scenario "./$1" job.json | jq_true '.cells[].seconds'
 }
 
 @test "a scenario" {
@@ -115,14 +115,49 @@ bench() {
     : >schedule
     expect 3 chaos --schedule schedule job.json
     stderr_has 'schedule: no fault in this schedule'
-    shared faults
-    local faults=$EBSP_SHARED/faults
-    expect 3 train -q -r run "$faults/numpy-default-types/job.json"
+
+    # NumPy's default types are float64 and int64.
+    perl -e 'print pack "d*", map { $_ % 17 } 1 .. 8 * 60' >x
+    perl -e 'print pack "q*", map { $_ % 3 } 1 .. 60' >y
+    jq -n '{x: "x", labels: "y"} | {shape: [8], classes: 3, train: ., test: .}' >set.json
+    blobs_job job.json '.data = {type: "raw", path: "set.json"}'
+    expect 3 train -q -r run job.json
     stderr_has 'these are float64 numbers'
-    expect 3 train -q -r run "$faults/npy-files/job.json"
+    perl -e 'print "\x93NUMPY\1\0v\0", " " x 117, "\n", "\1" x 480' >x
+    expect 3 train -q -r run job.json
     stderr_has 'has the header of a NumPy file (.npy)'
-    expect 0 train --dry-run "$faults/cifar-missing-batch/job.json"
+}
+
+# image_job TYPE SHAPE: writes job.json for a data set in this folder.
+image_job() {
+    jq -n --arg type "$1" --argjson shape "$2" '{input: $shape, data: {$type},
+        layers: [{type: "dense", units: 10}, {type: "softmax_cross_entropy"}],
+        batch: 10, epochs: 1, optimizer: {lr: 0.01}, workers: 1}' >job.json
+}
+
+@test "a missing batch of CIFAR-10 is reported" {
+    local name
+    mkdir cifar-10-batches-bin
+    for name in data_batch_{1,2,4,5} test_batch; do
+        perl -e 'print chr($_ % 10), chr($_) x 3072 for 1 .. 20' \
+            >"cifar-10-batches-bin/$name.bin"
+    done
+    image_job cifar10 '[3, 32, 32]'
+    expect 0 train --dry-run job.json
     stderr_has '80 training samples only: no data_batch_3.bin'
-    expect 0 train --dry-run "$faults/mnist-dot-names/job.json"
+}
+
+@test "MNIST is found under names with a dot" {
+    local part
+    mkdir mnist
+    for part in train:60 t10k:20; do
+        perl -e 'print pack("N4", 0x803, $ARGV[0], 28, 28),
+            map { chr($_) x 784 } 1 .. $ARGV[0]' "${part#*:}" \
+            >"mnist/${part%:*}-images.idx3-ubyte"
+        perl -e 'print pack("N2", 0x801, $ARGV[0]), map { chr $_ % 10 } 1 .. $ARGV[0]' \
+            "${part#*:}" >"mnist/${part%:*}-labels.idx1-ubyte"
+    done
+    image_job idx '[1, 28, 28]'
+    expect 0 train --dry-run job.json
     stdout_has '60 training and 20 test samples'
 }

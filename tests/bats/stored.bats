@@ -33,7 +33,7 @@ recorded() {
         [ "$status" -eq 0 ] ||
             [[ $status -eq 1 && $stderr == *"(other data, processor, "* ]] ||
             { echo "$run: $status $stderr" && return 1; }
-        jq -e --argjson n "$(recorded "$run")" \
+        jq_true --argjson n "$(recorded "$run")" \
             '.alone == null and .actions == $n' <<<"$output" ||
             { echo "$run: of $(recorded "$run") actions: $output" && return 1; }
     done
@@ -87,7 +87,7 @@ recorded() {
         expect 0 inspect "$run"
         expect 0 eval "$run" --json --data-dir data
         [ -e "$run/summary.json" ] || continue
-        jq -e --argjson old "$(json "$run/summary.json" .test_accuracy)" \
+        jq_true --argjson old "$(json "$run/summary.json" .test_accuracy)" \
             '$old == null or (.test_accuracy - $old | fabs) < 0.02' <<<"$output"
     done
 }

@@ -25,7 +25,7 @@ loss_of() { json "$1/summary.json" .test_loss; }
 
 # loss_of_bsp [ARG...]: in virtual time.
 loss_of_bsp() {
-    ebsp simulate --train whole.json -q --json --speeds 1 "$@" | jq -e '.[0].test_loss'
+    ebsp simulate --train whole.json -q --json --speeds 1 "$@" | jq_true '.[0].test_loss'
 }
 
 # gpt FILE UNITS BLOCKS: a language model with a last layer of its own.
@@ -45,7 +45,7 @@ gpt() {
     expect 0 inspect j.json --set pipeline.compress=bf16
     [[ $output =~ 2\ +[0-9]+\ B\ +[0-9]+%\ +640\ B\ +fc2\ to\ loss ]]
     expect 0 inspect j.json --json
-    jq -e '.stages | map(.first) == ["fc1", "dropout1", "fc2"] and
+    jq_true '.stages | map(.first) == ["fc1", "dropout1", "fc2"] and
         map(.value_bytes) == [0, 1280, 1280] and
         (map(.share) | add - 1 | fabs) < 1e-9' <<<"$output"
 }
@@ -96,7 +96,8 @@ gpt() {
 }
 
 @test "wiring by speed and moves each save time" {
-    jq '.workers = 9 | .pipeline.round = 24 | .epochs = 10' j.json >new && mv new j.json
+    jq '.workers = 9 | .pipeline.round = 24 | .epochs = 10' j.json >new
+    mv new j.json
     # shellcheck disable=SC2034 # virtual reads it
     speeds='all:1;6-8:8'
     jq -en --argjson idle "$(virtual seconds swarm:wiring=idle,gain=0)" \
@@ -212,7 +213,7 @@ END
     seconds_of() {
         ebsp simulate --train gpt.json -q --json -n 6 --speeds 100 --latency 2 -p "$1" \
             --set 'pipeline={"stages": ["h.0.ln_1"], "round": 12}' --epochs 6 |
-            jq -e '.[0].seconds'
+            jq_true '.[0].seconds'
     }
     gpt gpt.json 16 1
     jq -en "$(seconds_of swarm) < 0.85 * $(seconds_of swarm:gain=0)"

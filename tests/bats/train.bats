@@ -144,7 +144,7 @@ load jobs
     c=$(json run/summary.json .checkpoint)
     for path in run "$c" "$c/model.safetensors"; do
         expect 0 eval "$path" --json
-        jq -e --argjson want "$want" \
+        jq_true --argjson want "$want" \
             '.test_accuracy - $want | fabs < 1e-6' <<<"$output"
     done
     expect 3 eval j.json

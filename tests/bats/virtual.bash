@@ -5,7 +5,8 @@
 # virtual KEY SPEC [ARG...]: a value of a training in virtual time.
 virtual() {
     ebsp simulate --train j.json -q --json --speeds "${speeds:-10}" -p "${@:2}" |
-        jq -er "first(.. | objects | select(has(\"$1\"))).$1" | grep .
+        jq_true -r "first(.. | objects | select(has(\"$1\"))).$1" ||
+        fail_later "no $1 in virtual time: ${*:2}"
 }
 
 # near A B: equal but for the rounding of 100 float32 updates.

@@ -70,7 +70,8 @@ EOF
         stderr_has "${case#*:}"
     done
     expect 7 check -n 2 -p ./own.so -- touch started
-    [ ! -e run ] && [ ! -e started ]
+    [ ! -e run ]
+    [ ! -e started ]
 }
 
 @test "a plugin cannot go on from a model that only the program has" {
