@@ -14,14 +14,6 @@ setup() {
     blobs_job j.json '.workers = 4 | .optimizer.lr = 0.002'
 }
 
-# events KIND EXPRESSION: holds for the list of these events of the run.
-events() { jq -es "map(select(.event == \"$1\")) | $2" run/events.jsonl; }
-
-replays() {
-    ebsp replay run --json | jq -en 'input | .identical and .actions > 9'
-    ebsp replay run --json --follow | jq -en 'input.identical'
-}
-
 @test "balance: local steps of equal workers are those of local" {
     close balance:steps=4 local:steps=4
     [ "$(virtual params_hash balance:steps=1)" = "$(virtual params_hash bsp)" ]
@@ -69,10 +61,10 @@ replays() {
     stderr_has '(-p balance:bits=4,steps='
     stderr_has ',gain=3,leave_out=0)'
     # The emulated link is a limit: a busy machine only makes it look worse.
-    events join '.[0] | .values > 2000 and (has("rate") | not)'
-    events join '.[1] | .rate > 0 and .latency >= 0.002'
-    events note 'any(.name == "plan" and .bits == 4 and .steps > 1)'
-    events push 'any(.rank == 1 and .bytes > 0 and .transfer > 0)'
+    events_of join '.[0] | .values > 2000 and (has("rate") | not)'
+    events_of join '.[1] | .rate > 0 and .latency >= 0.002'
+    events_of note 'any(.name == "plan" and .bits == 4 and .steps > 1)'
+    events_of push 'any(.rank == 1 and .bytes > 0 and .transfer > 0)'
     replays
 }
 
@@ -91,13 +83,13 @@ replays() {
     ebsp ctl run stop
     finish $!
     [ "$status" -eq 0 ]
-    events start '.[0].workers == 1'
+    events_of start '.[0].workers == 1'
     replays
 }
 
 @test "other policies measure no link" {
     expect 0 train j.json -r run -p balance --epochs 1 --transport tcp
-    events join 'all(has("rate") or has("values") | not)'
+    events_of join 'all(has("rate") or has("values") | not)'
 }
 
 @test "auto keeps the job's codecs" {
@@ -105,7 +97,7 @@ replays() {
     expect 0 train j.json -r run -p auto:leave_out=0 --pace 5 \
         --set compress=int8 --net 1:rate=20mbit
     stderr_has "so auto uses the job's codecs every "
-    events release 'all(has("bits") | not)'
+    events_of release 'all(has("bits") | not)'
 }
 
 @test "advise tells what auto would do" {

@@ -7,13 +7,6 @@ load ebsp
 load jobs
 load virtual
 
-# replays RUN [ARG...]: it gives its bits again.
-replays() {
-    ebsp replay "$@" --json >o.json
-    json_true o.json '.identical == true'
-    [ "$(json o.json .params_hash)" = "$(hash_of "$1")" ]
-}
-
 # everywhere SPEC [ARG...]: shared memory, TCP, replay and virtual time agree.
 everywhere() {
     local how hash
@@ -24,7 +17,7 @@ everywhere() {
         ebsp train j.json -q -r run --transport $how -p "$@"
         [ "$(hash_of run)" = "$hash" ]
     done
-    replays run -p "$1"
+    replays_exactly run -p "$1"
 }
 
 # bats test_tags=heavy
@@ -106,13 +99,13 @@ everywhere() {
 @test "compressed parameters replay after mixes, losses and a resume" {
     blobs_job j.json '.workers = 3 | .compress_back = "int4" | .checkpoint_every = 1'
     expect 0 train j.json -q -r mixed -p blend:steps=2,worker=0.5
-    replays mixed
+    replays_exactly mixed
     printf '%s\n' 'worker:0 computing 3 kill' 'worker:1 computing 6 cut' >schedule
     expect 0 chaos j.json -r run --schedule schedule --pace 2 -p asp
     stdout_has "exactly once"
-    replays run
+    replays_exactly run
     expect 0 train --resume run -q --epochs 5
-    replays run
+    replays_exactly run
 }
 
 @test "compress_back is refused where no server sends all parameters" {
@@ -138,5 +131,5 @@ everywhere() {
     json_true run/summary.json ".test_loss / $(virtual test_loss asp) - 1 | fabs < 0.002"
     everywhere "$policy" --set compress=topk:0.2 --set compress_back=sign
     expect 0 train j.json -q -r many -n 3 -p "$policy"
-    replays many --follow
+    replays_exactly many --follow
 }

@@ -24,20 +24,9 @@ start() {
     train=$!
 }
 
-# pid_of RANK: of its newest process that has connected.
-pid_of() {
-    jq -r --argjson rank "$1" \
-        'select(.event == "hello" and .rank == $rank) | .pid' \
-        run/events.jsonl | tail -n 1
-}
-
-# events N TEXT: there are N events with TEXT.
-events() {
-    [ -e run/events.jsonl ] && [ "$(grep -c -e "$2" run/events.jsonl)" -ge "$1" ]
-}
 # pushes RANK N: it has pushed so often.
 pushes() {
-    events "$2" "\"event\":\"push\",\"rank\":$1,"
+    has_events "$2" "\"event\":\"push\",\"rank\":$1,"
 }
 
 # good SAMPLES: the run has ended well.
@@ -73,7 +62,7 @@ good() {
         kill -KILL "$(pid_of 0)"
         within 10 pushes 1 9
         kill -KILL "$(pid_of 1)"
-        within 10 events 2 '"event":"spawn".*"life":1'
+        within 10 has_events 2 '"event":"spawn".*"life":1'
         # the coordinator's newest child
         kill -KILL "$(pgrep -nP "$train")"
         good 5760
@@ -88,7 +77,7 @@ good() {
         start -n 3 -p "$policy" --pace 200 --set epochs=5
         within 10 pushes 2 5
         kill -KILL "$(pid_of 0)" "$(pid_of 1)" "$(pid_of 2)"
-        within 20 events 3 '"event":"ready".*"life":1'
+        within 20 has_events 3 '"event":"ready".*"life":1'
         good 2400
         json_true run/summary.json '.workers_lost == 3 and
             ([.per_worker[].restarts] == [1, 1, 1])'
@@ -98,7 +87,7 @@ good() {
 @test "kill -9 after a request to stop" {
     # worker 1 has nothing left, and is stopped, when the other one ends
     start -n 2 -p asp --pace 100 --slow 0:20 --set epochs=1 --set batch=240
-    within 10 events 1 '"event":"idle","rank":1'
+    within 10 has_events 1 '"event":"idle","rank":1'
     kill -STOP "$(pid_of 1)"
     wait_for run/events.jsonl '"event":"end"'
     kill -KILL "$(pid_of 1)"
@@ -112,7 +101,7 @@ good() {
     # worker 1 would need 36 s for its part, which no other worker does
     start -n 2 --pace 50 --slow 1:5 --max-restarts 2 --set epochs=12 "${own[@]}"
     for life in 0 1 2; do
-        within 10 events 1 "\"event\":\"ready\",\"rank\":1,\"life\":$life,"
+        within 10 has_events 1 "\"event\":\"ready\",\"rank\":1,\"life\":$life,"
         kill -KILL "$(pid_of 1)"
     done
     good 5760
@@ -128,7 +117,7 @@ good() {
     within 10 pushes 1 3
     stopped=$(pid_of 1)
     kill -STOP "$stopped"
-    within 20 events 1 '"event":"ready","rank":1,"life":1,'
+    within 20 has_events 1 '"event":"ready","rank":1,"life":1,'
     is_gone "$stopped"
     good 7200
     grep -q 'worker 1 (.*no sign of life for' log
@@ -140,9 +129,9 @@ good() {
     within 10 pushes 1 3
     stopped=$(pid_of 1)
     kill -STOP "$stopped"
-    within 20 events 1 '"event":"leave","rank":1,.*no sign of life'
+    within 20 has_events 1 '"event":"leave","rank":1,.*no sign of life'
     kill -CONT "$stopped"
-    within 20 events 2 '"event":"ready","rank":1,"life":0,'
+    within 20 has_events 2 '"event":"ready","rank":1,"life":0,'
     [ "$(pid_of 1)" = "$stopped" ]
     good 7200
     json_true run/summary.json '.workers_lost == 0 and
@@ -160,7 +149,7 @@ good() {
     kill -STOP "$train"
     within 20 others_than "$before" # the workers try to come back
     kill -CONT "$train"
-    within 20 events 6 '"event":"ready"' # all have come back
+    within 20 has_events 6 '"event":"ready"' # all have come back
     good 7200
     json_true run/summary.json '.workers_lost == 0 and
         ([.per_worker[].restarts] == [0, 0, 0])'

@@ -5,12 +5,6 @@
 # It learns slowly, so that the test loss shows every difference.
 job() { blobs_job j.json ".workers = 4 | .optimizer.lr = 0.002 | ${1:-.}"; }
 
-# replays: the run gives its bits again, with its policy and without.
-replays() {
-    ebsp replay run --json | jq -en 'input | .identical and .actions > 9'
-    ebsp replay run --json --follow | jq -en 'input.identical'
-}
-
 # live SPEC [ARG...]: a whole run.
 live() {
     echo "live $*"
@@ -19,9 +13,6 @@ live() {
     json_true run/summary.json '.samples == 1920'
     replays
 }
-
-# events KIND EXPRESSION: holds for the list of these events of the run.
-events() { jq -es "map(select(.event == \"$1\")) | $2" run/events.jsonl; }
 
 # survives SPEC: two workers are killed, and each sample is used once.
 survives() {

@@ -31,12 +31,12 @@ load ../tools/rogue
 @test "local: members take turns, rounds grow on a plateau, all share the last" {
     job
     live local:steps=2,share=0.5
-    events release '[range(0; length; 4) as $i | .[$i:$i + 4] | map(.rank) | sort] |
+    events_of release '[range(0; length; 4) as $i | .[$i:$i + 4] | map(.rank) | sort] |
         unique == [[0, 1, 2, 3]]'
     live local:steps=1,plateau=1
-    events commit 'map(.samples / 80)[:5] == [1, 1, 2, 4, 8]'
+    events_of commit 'map(.samples / 80)[:5] == [1, 1, 2, 4, 8]'
     live local:steps=10
-    events release 'map(.steps)[-4:] == [4, 4, 4, 4]'
+    events_of release 'map(.steps)[-4:] == [4, 4, 4, 4]'
 }
 
 @test "local: a live run has the bits of virtual time, by every transport" {
@@ -47,9 +47,9 @@ load ../tools/rogue
         live local:steps=7,cycle=0.25 --transport $how
         [ "$(hash_of run)" = "$hash" ]
     done
-    events release '(map(.lr_factor // 1) | min) == 0.25'
+    events_of release '(map(.lr_factor // 1) | min) == 0.25'
     live local:steps=50,cycle=0.25 --transport tcp --set compress=int8
-    events release 'any(.steps == 0)'
+    events_of release 'any(.steps == 0)'
     live local:steps=7,cycle=0.25,quorum=0.5
 }
 
@@ -77,20 +77,20 @@ load ../tools/rogue
     local policy=local:steps=24,quorum=0.75 # one round takes all samples
     job
     live "$policy"
-    events commit 'map(.pushes) == [3, 1] and (.[1].weight / .[0].weight - 1 | fabs) < 1e-9'
+    events_of commit 'map(.pushes) == [3, 1] and (.[1].weight / .[0].weight - 1 | fabs) < 1e-9'
     live "$policy,via=worker"
-    events add 'map(.weight) == [1, 1, 1, 1 / 3]'
+    events_of add 'map(.weight) == [1, 1, 1, 1 / 3]'
     live "$policy,via=worker,version=1.0"
-    events add 'map(.weight) == [1, 1, 1, 1]'
+    events_of add 'map(.weight) == [1, 1, 1, 1]'
     # Worker 0 does most of its shard alone: only the end of that counts less.
     live local:steps=1,quorum=0.75,weight=equal --set assignment.type=iid --pace 1 --slow 0:100
-    events commit 'map(select(.pushes == 1).weight) | first == 1 and last == 1 / 3'
+    events_of commit 'map(select(.pushes == 1).weight) | first == 1 and last == 1 / 3'
 }
 
 @test "local: a limit ends the orders of a live run" {
     job
     live local:limit=5 --pace 2 --slow 0:3
-    events push 'all(.steps <= if .rank == 0 then 1 else 3 end)'
+    events_of push 'all(.steps <= if .rank == 0 then 1 else 3 end)'
 }
 
 @test "fedbuff: is asp with one step, and one update old among equals" {
@@ -100,20 +100,20 @@ load ../tools/rogue
     [ "$(virtual max_staleness fedbuff:k=4,steps=2)" -eq 1 ]
     live fedbuff:k=3,steps=4,active=3
     live fedbuff:steps=4,period=2,count=2,choose=norm
-    events commit 'all(.pushes <= 2)'
+    events_of commit 'all(.pushes <= 2)'
 }
 
 @test "fedbuff: the last two samples of a run are no whole update" {
     job '.workers = 1 | .data.train = 482 | .epochs = 1'
     expect 0 train j.json -q -r run -p fedbuff:steps=4,period=1
-    events commit '.[-1].samples == 2 and all(.weight * 80 - 1 | fabs < 1e-6)'
+    events_of commit '.[-1].samples == 2 and all(.weight * 80 - 1 | fabs < 1e-6)'
 }
 
 @test "local: a threshold that is always passed is none" {
     job '.outer.momentum = 0.5'
     close local:steps=3 local:steps=3,threshold=1e-12
     live local:steps=3,threshold=1e6
-    events commit 'length == 1'
+    events_of commit 'length == 1'
 }
 
 @test "blend: alone it is local, and elastic moves both sides equally" {
@@ -121,9 +121,9 @@ load ../tools/rogue
     close local blend:server=1 -n 1
     run ! close local blend -n 1
     live blend:steps=4,elastic=0.9
-    events mix 'all(.edges | map(select(.[0] != .[1])[2]) | .[0] == .[1])'
+    events_of mix 'all(.edges | map(select(.[0] != .[1])[2]) | .[0] == .[1])'
     # also at the end, when the others are out of work
-    events mix 'all(.edges[0][2] == 0.9 / 4)'
+    events_of mix 'all(.edges[0][2] == 0.9 / 4)'
     expect 1 replay run -p blend:steps=4,elastic=0.8
     stderr_has 'mixes by other edges'
     job '.layers[0].units = 12000 | .optimizer.lr = 1e-5' # travels in pieces
@@ -156,10 +156,10 @@ load ../tools/rogue
     close bsp salf:divide=all
     speeds='all:10;0:13' run ! close bsp salf
     live salf:deadline=1 --pace 1 --slow 0:1000
-    events push 'any(.begin == 1)'
+    events_of push 'any(.begin == 1)'
     job "$images | .optimizer.clip_norm = 1"
     live salf:deadline=1e-6 --transport tcp
-    events push 'all(.begin > 0 and .begin < 1)'
+    events_of push 'all(.begin > 0 and .begin < 1)'
     live salf:deadline=1e-6,divide=all
 }
 
@@ -172,8 +172,8 @@ load ../tools/rogue
     close bsp salf:version=1.0
     speeds='all:10;0:10.5' close bsp salf
     live salf
-    events release 'any(has("limit"))'
-    events release 'all(.version >= 5 or (has("limit") | not))'
+    events_of release 'any(has("limit"))'
+    events_of release 'all(.version >= 5 or (has("limit") | not))'
 }
 
 @test "subnet: one part is local; more parts send less" {
@@ -200,13 +200,10 @@ load ../tools/rogue
         echo "$spec"
         rogue_train "nan-norm,n=${spec%/*}" -q -p "${spec#*/}" --pace 1
         json_true run/summary.json '.samples == 1920 and .workers_lost == 0'
-        events retry 'length == 1'
+        events_of retry 'length == 1'
         replays
     done
 }
-
-# pid_of RANK: its first process.
-pid_of() { sed -n "/\"ready\",\"rank\":$1,/{p;q}" run/events.jsonl | jq .pid; }
 
 # Begins a run whose first mix waits for worker 0, which is stopped.
 stall_mix() {
@@ -228,8 +225,8 @@ stall_mix() {
     kill -KILL "$(pid_of 0)"
     finish "$pid" 60
     json_true run/summary.json '.status == "done" and .samples == 1920'
-    events mix '.[0].without == [0, 1]'
-    events commit '.[0] | .weight == 3 and .samples == 40'
+    events_of mix '.[0].without == [0, 1]'
+    events_of commit '.[0] | .weight == 3 and .samples == 40'
     replays
 }
 
@@ -248,7 +245,7 @@ stall_mix() {
     job '.outer = {type: "adam", lr: 0.01} |
         .assignment = {type: "dirichlet", repeat: true}'
     live local:steps=3
-    events release 'any(.epoch >= 4)'
+    events_of release 'any(.epoch >= 4)'
     expect 0 train --resume run -q --epochs 5
     json_true run/summary.json '.samples == 2400'
     replays

@@ -32,11 +32,40 @@ hash_of() {
     jq_true -r .params_hash "$1/summary.json" || fail_later "$1 has no checksum"
 }
 
-# replays_exactly RUN: one process that repeats the events of the run reaches its
-# bits.  So the run has computed what its events say, in whatever order they came.
+# replays_exactly RUN [ARG...]: one process that repeats the events of the run
+# reaches its bits.  So the run has computed what its events say, in whatever order
+# they came.
 replays_exactly() {
-    expect 0 replay "$1"
+    expect 0 replay "$@"
     stdout_has "parameters $(hash_of "$1"), identical with the run"
+}
+
+# replays: the run in run/ gives its bits again, with its policy and without.
+replays() {
+    ebsp replay run --json | jq_true '.identical and .actions > 9'
+    ebsp replay run --json --follow | jq_true .identical
+}
+
+# events_true EXPRESSION: holds for the array of all events of run/.
+events_true() { json_true <(jq -s . run/events.jsonl) "$1"; }
+
+# events_of KIND EXPRESSION: holds for the array of the events of this kind.
+events_of() { events_true "map(select(.event == \"$1\")) | $2"; }
+
+# has_events N PATTERN: at least N events of run/ match, so far.
+has_events() {
+    [ -e run/events.jsonl ] && [ "$(grep -c -e "$2" run/events.jsonl)" -ge "$1" ]
+}
+
+# count_of RANK KIND: how many such events this worker has had so far.
+count_of() { grep -c "\"event\":\"$2\".*\"rank\":$1[,}]" run/events.jsonl || true; }
+
+# has_had RANK KIND N: they are at least N.
+has_had() { [ "$(count_of "$1" "$2")" -ge "$3" ]; }
+
+# pid_of RANK: prints the id of its newest process that has connected.
+pid_of() {
+    grep "\"event\":\"hello\",\"rank\":$1," run/events.jsonl | tail -n 1 | jq .pid
 }
 
 # hurry: the run in run/ has had a slow pace, so that it could not end before the

@@ -21,8 +21,6 @@ client=$EBSP_BUILDDIR/tests/tools/client
 
 # accuracy CONDITION SPEC [ARG...]: of a training in virtual time.
 accuracy() { jq -en "$(virtual test_accuracy "${@:2}") | ., . $1"; }
-# events FILTER: it is true of the array of all events.
-events() { jq -es "$1" run/events.jsonl >/dev/null; }
 
 # ---- in virtual time ----
 
@@ -139,7 +137,7 @@ refused() {
     stderr_has 'worker 0 is suspect'
     replays_exactly run
     json_true run/summary.json '.test_accuracy > 0.9 and .per_worker[0].suspicion > 3'
-    events 'map(select(.event == "commit") | .suspicion | map(.[0]) | sort) | unique == [[0, 1, 2, 3]]'
+    events_true 'map(select(.event == "commit") | .suspicion | map(.[0]) | sort) | unique == [[0, 1, 2, 3]]'
     expect 0 top --once run
     stdout_has "heard suspicion"
     json_true run/summary.json \
@@ -168,7 +166,7 @@ refused() {
         expect 0 train j.json -r run -q -n 3 "${flip[@]}" "${verify[@]}" "${how[@]}" "${own[@]}"
         stderr_has 'worker 0 ('
         stderr_has 'push 1 is false'
-        events 'map(select(.event == "caught") | .rank) == [0] and
+        events_true 'map(select(.event == "caught") | .rank) == [0] and
             all(.rank != 0 or (.event != "push" and .event != "add"))'
         json_true run/summary.json '.workers_caught == 1 and .samples == 1920'
         expect 0 chaos --check run --replay
@@ -204,7 +202,7 @@ refused() {
     # Without a defence at least the first push is measured, and after a wrong
     # report every one.
     goes_on bsp 'hidden:nan,n=1,every=5' --max-bad-pushes 99
-    events '[.[] | select(.event == "reject") | .iteration][:3] == [1, 5, 9]'
+    events_true '[.[] | select(.event == "reject") | .iteration][:3] == [1, 5, 9]'
     replays_exactly run
 }
 

@@ -91,10 +91,6 @@ reaches() { # FROM ADDRESS PORT
         and any(.event == "push" and .transfer > 6)' run/events.jsonl
 }
 
-events() { # RANK EVENT: how many
-    grep -c "\"event\":\"$2\".*\"rank\":$1[,}]" run/events.jsonl || true
-}
-has_events() { [ "$(events "$1" "$2")" -ge "$3" ]; }
 have_passed() { [ "$SECONDS" -ge "$1" ]; }
 
 @test "a cable is pulled out for 10 seconds: the worker is dropped, the others continue, it reconnects" {
@@ -104,16 +100,16 @@ have_passed() { [ "$SECONDS" -ge "$1" ]; }
     bg log "${train[@]}" j.json -r run --pace 20
     pid=$!
     wait_for run/events.jsonl '"event":"push"' 40
-    within 20 has_events 1 push 10
+    within 20 has_had 1 push 10
     back=$((SECONDS + 10))
     netns_down 1
     wait_for run/events.jsonl '"event":"leave".*"rank":1'
-    within 20 has_events 0 push $(($(events 0 push) + 10))
+    within 20 has_had 0 push $(($(count_of 0 push) + 10))
     within 20 have_passed "$back"
-    [ "$(events 1 join)" -eq 1 ]
+    [ "$(count_of 1 join)" -eq 1 ]
     netns_up 1
-    within 60 has_events 1 join 2
-    within 20 has_events 1 push $(($(events 1 push) + 10))
+    within 60 has_had 1 join 2
+    within 20 has_had 1 push $(($(count_of 1 push) + 10))
     kill -TERM "$pid"
     finish "$pid"
     cat log

@@ -27,7 +27,7 @@ load few-sync
 @test "fit: a live run reuses pushes, and the audit knows which ones it may" {
     job "$images"
     live subnet:steps=2,fit=1,every=8 --pace 1 --slow 0:4 --transport tcp
-    events reuse 'length > 20'
+    events_of reuse 'length > 20'
     expect 0 chaos --check run
     sed -i '/"event":"retain"/d' run/events.jsonl
     run ! ebsp chaos --check run
@@ -41,7 +41,7 @@ load few-sync
     expect 0 train j.json -q -r first
     job '.workers = 1 | .checkpoint_every = 2 | .init_from = "first"'
     live subnet:steps=3,keep=0.5,rank=change
-    events release 'all(.ranked == 2)'
+    events_of release 'all(.ranked == 2)'
     mv run whole
     cp -r whole run
     rm -r "$(json run/summary.json .checkpoint | sed 's|.*/|run/|')" first
@@ -55,7 +55,7 @@ load few-sync
     [ "$(virtual params_hash salf:divide=expected)" = "$(virtual params_hash salf)" ]
     speeds='all:uniform(5,40)' run ! close salf:deadline=10{,\,divide=expected}
     live salf:deadline=1,divide=expected --pace 1 --slow 'all:uniform(1,4)'
-    events debias 'length > 0'
+    events_of debias 'length > 0'
 }
 
 @test "subset: a threshold that all exceed gives plain rounds" {

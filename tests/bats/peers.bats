@@ -12,17 +12,11 @@ setup() {
     blobs_job j.json '.optimizer = {lr: 0.2} | .workers = 4 | .epochs = 2'
 }
 
-# replays [ARG...]: to the bit.
-replays() {
-    expect 0 replay run --json "$@"
-    json_true <(echo "$output") '.identical == true'
-}
-
 trains() {
     rm -rf run
     expect 0 train j.json -r run -q "$@"
     json_true run/summary.json '.samples == 960'
-    replays
+    replays_exactly run
 }
 
 # start ARG...: a run that lasts until `stop`.
@@ -37,14 +31,8 @@ stop() {
     expect 0 ctl run stop
     finish "$train"
     [ "$status" -eq 0 ] || { cat log && false; }
-    replays
+    replays_exactly run
 }
-
-pid_of() {
-    grep "\"event\":\"hello\",\"rank\":$1," run/events.jsonl | tail -n 1 | jq .pid
-}
-
-events_true() { json_true <(jq -s . run/events.jsonl) "$1"; }
 
 # Three hosts; they reach the coordinator, but not each other.
 hosts() {
@@ -74,7 +62,7 @@ END
         [ "$(hash_of run)" = "$want" ]
     done
     json_true run/summary.json '.test_accuracy > 0.9'
-    replays --follow
+    replays_exactly run --follow
 }
 
 @test "with global_batch a complete graph learns what bsp learns" {
@@ -84,7 +72,7 @@ END
     loss=$(json run/summary.json .test_loss)
     trains -p gossip:topology=complete
     json_true run/summary.json ".test_loss / $loss - 1 | fabs < 1e-3"
-    replays --follow
+    replays_exactly run --follow
 }
 
 # has_rate RATE: the last mix was of steps with it.
@@ -101,7 +89,7 @@ has_rate() {
     expect 0 ctl run remove-worker 0
     within 30 has_rate 0.15
     stop
-    replays --follow
+    replays_exactly run --follow
     sed -i 's/,"recounted":1//' run/events.jsonl # a run that kept its first rate
     expect 1 replay run
 }
@@ -110,7 +98,7 @@ has_rate() {
     trains -p gossip --set optimizer.tracking=true
     expect 0 train --resume run -q --epochs 3 -p bsp --set optimizer.tracking=false \
         --set optimizer.momentum=0.5
-    replays
+    replays_exactly run
     expect 5 train --resume run -q --epochs 4 --set 'optimizer={"type":"adam","lr":0.01}'
     stderr_has "was saved with another optimizer"
 }
@@ -154,7 +142,7 @@ has_rate() {
     wait_for run/events.jsonl '"without":\[1\]'
     wait_for run/events.jsonl '"blank":\[1\]'
     stop
-    replays --follow
+    replays_exactly run --follow
 }
 
 @test "tracking starts anew after a loss, in a replay too" {
@@ -162,7 +150,7 @@ has_rate() {
     kill -KILL "$(pid_of 1)"
     wait_for run/events.jsonl '"generation".*"flowed":\[0,1,2,3\]'
     stop
-    replays --follow
+    replays_exactly run --follow
     sed -i 's/"generation":[0-9]*,//' run/events.jsonl
     expect 1 replay run --follow
 }
@@ -191,7 +179,7 @@ has_rate() {
     epochs=$(json run/summary.json '.samples / 480 + 2 | floor')
     expect 0 train --resume run -q --epochs "$epochs"
     json_true run/summary.json ".samples == $epochs * 480"
-    replays
+    replays_exactly run
 }
 
 @test "hosts that cannot reach each other are named before the start" {

@@ -125,7 +125,7 @@ END
     TOKEN=hush expect 0 run -r run "${hosts[@]}" --env TOKEN sh train.sh orphan=1
     stdout_has "with hush"
     [ "$(result_of run)" = "$(result_of here)" ]
-    is_dead "$(pid_of 1 orphan)"
+    is_dead "$(program_of 1 orphan)"
     expect 1 run "${hosts[@]}" sh train.sh fail=1
     [[ $stderr == *'  | Error: as asked' ]]
     # the hosts share this folder: the script changes when ssh starts

@@ -32,7 +32,7 @@ setup() { program_setup; }
 
 @test "a run whose program was killed says how to resume it" {
     start_held -n 1 --on-worker-loss abort ./client hold=3
-    kill -KILL "$(pid_of 0)"
+    kill -KILL "$(program_of 0)"
     ends_with 8
     grep -F 'to go on: ebsp run --resume run' log
 }
@@ -46,7 +46,7 @@ setup() { program_setup; }
 @test "a kill before the model is saved fails the run, and a resume saves it" {
     start_held -n 2 ./client hold_at_end@0=1
     wait_for run/events.jsonl '"event":"checkpoint"'
-    kill -KILL "$(pid_of 0)"
+    kill -KILL "$(program_of 0)"
     ends_with 1
     touch go
     expect 0 run --resume run
@@ -112,8 +112,8 @@ setup() { program_setup; }
 @test "kill -9 of a program, an agent or a guard loses nothing, leaves nothing" {
     local orphans pid
     start_held -n 4 ./client hold@3=5 ahead=2 orphan=1
-    orphans=("$(pid_of 0 orphan)" "$(pid_of 1 orphan)" "$(pid_of 2 orphan)")
-    kill -KILL "$(pid_of 0)" "$(agent_of 1)" $(($(ps -o ppid= "$(pid_of 2)")))
+    orphans=("$(program_of 0 orphan)" "$(program_of 1 orphan)" "$(program_of 2 orphan)")
+    kill -KILL "$(program_of 0)" "$(agent_of 1)" $(($(ps -o ppid= "$(program_of 2)")))
     for pid in 0 1 2; do
         wait_for run/log "ready rank=$pid life=1"
         is_dead "${orphans[pid]}"
@@ -123,13 +123,13 @@ setup() { program_setup; }
     grep -q 'orphan=1` was killed by signal 9' log
     json_true run/summary.json '.workers_lost == 3 and .test_loss != null'
     once run
-    is_dead "$(pid_of 3 orphan)"
+    is_dead "$(program_of 3 orphan)"
 }
 
 @test "no process outlives a killed coordinator, even one that ignores SIGTERM" {
     local pid all
     start_held -n 2 ./client hold=2 orphan=1 orphan@1=2
-    all=("$(pid_of 0)" "$(pid_of 1)" "$(pid_of 0 orphan)" "$(pid_of 1 orphan)")
+    all=("$(program_of 0)" "$(program_of 1)" "$(program_of 0 orphan)" "$(program_of 1 orphan)")
     kill -KILL "$run"
     for pid in "${all[@]}"; do
         within 20 is_dead "$pid"
@@ -190,7 +190,7 @@ setup() { program_setup; }
     start_held -n 2 ./client hold_at_end=1
     kill "$run"
     ends_with 143
-    is_dead "$(pid_of 0)"
+    is_dead "$(program_of 0)"
 }
 
 @test "a step has an hour, however fast those before it were" {

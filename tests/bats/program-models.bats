@@ -134,7 +134,7 @@ runs() {
     for policy in gossip blend:steps=2,worker=0.5; do
         rm -rf run go
         start_held -n 3 -p "$policy" --max-workers 4 ./client hold@0=3 ahead=2 epochs=8
-        kill -KILL "$(pid_of 1)"
+        kill -KILL "$(program_of 1)"
         cut_off 2
         ebsp ctl run add-worker local
         wait_for run/log "ready rank=1 life=1"

@@ -24,8 +24,8 @@ once() {
     stdout_has "exactly once"
 }
 
-# pid_of RANK [orphan]: of the newest program of "run", or of what it has left.
-pid_of() {
+# program_of RANK [orphan]: of the newest program of "run", or of what it has left.
+program_of() {
     wait_for run/log "rank=$1 ${2:-pid} " >&2 &&
         sed -n "s/.* rank=$1 ${2:-pid} //p" run/log | tail -n 1
 }

@@ -23,7 +23,7 @@ evaluated() { ebsp eval "$1" --json | jq_true .test_loss; }
     live gossip --set recalibrate=200
     json_true run/summary.json ".test_loss < 0.5 * $plain"
     near "$(evaluated run)" "$(json run/summary.json .test_loss)"
-    events eval "all(.loss < $plain)"
+    events_of eval "all(.loss < $plain)"
 }
 
 @test "training does not depend on it, also when a recalibrated run is resumed" {

@@ -54,7 +54,7 @@ same_bits() {
 @test "programs that are killed, cut off or push NaN lose nothing" {
     start_held -n 4 --servers 2 ./client hold@0=4 nan@3=2 ahead=2
     cut_off 1
-    kill -KILL "$(pid_of 2)"
+    kill -KILL "$(program_of 2)"
     wait_for run/log "ready rank=2 life=1"
     touch go
     ends_with 0

@@ -13,12 +13,6 @@ linear='.layers = [{type: "dense", units: 3, bias: false}, {type: "mse"}] | .opt
 # simulated KEY ARG...: that figure of a training in virtual time.
 simulated() { ebsp simulate --train j.json -q --json "${@:2}" | jq ".. | .$1? // empty" | head -n 1; }
 
-# replays: the run gives its bits again, with its policy and without.
-replays() {
-    ebsp replay run --json | jq -en 'input | .identical and .actions > 9'
-    ebsp replay run --json --follow | jq -en 'input.identical'
-}
-
 # in_order STEPS: each use of the shared samples begins where the last one ended.
 in_order() {
     jq -es --argjson steps "$1" 'map(.shared // empty) |

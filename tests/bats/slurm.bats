@@ -241,7 +241,7 @@ EOF
     wait_for run/events.jsonl '"push"' 40
     # Slurm signals the processes in any order.  This one is the worst.
     local program
-    program=$(pid_of 1)
+    program=$(program_of 1)
     kill -TERM "$(ps -o ppid= -p "$program" | xargs)" "$program"
     within 10 is_dead "$program"
     scancel --signal=TERM "$job"

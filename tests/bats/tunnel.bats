@@ -36,9 +36,7 @@ start_run() {
     run=$!
     wait_for run/events.jsonl '"event":"push"' 60
 }
-count() { grep -c "\"event\":\"$2\".*\"rank\":$1[,}]" run/events.jsonl || true; }
-has() { [ "$(count "$1" "$2")" -ge "$3" ]; } # RANK EVENT N
-works() { within 60 has "$1" push $(($(count "$1" push) + 3)); }
+works() { within 60 has_had "$1" push $(($(count_of "$1" push) + 3)); }
 # find_process MACHINE PATTERN: the first one whose command line matches.
 find_process() {
     pgrep -f -- "$2" | grep -m 1 -xFf <(nat_processes "$1")
@@ -107,13 +105,13 @@ find_process() {
     nat_hosts=$(netns_address 0),local
     start_run --max-restarts 10 --max-workers 3 -p asp
     cut_off 0
-    within 20 has 0 join 2
+    within 20 has_had 0 join 2
     works 0
-    [ "$(count 0 lost)" -eq 0 ]
+    [ "$(count_of 0 lost)" -eq 0 ]
     for victim in '0 join-from-stdin' '0 ^[^ ]*ebsp.worker.--tunnel$' \
         'home tunnel-to' 'home ^ssh'; do
         kill -KILL "$(find_process "${victim%% *}" "${victim#* }")"
-        within 60 has 0 hello $((++n + 1))
+        within 60 has_had 0 hello $((++n + 1))
         works 0
     done
     expect 0 ctl run add-worker "$(netns_address 1)"
@@ -131,7 +129,7 @@ find_process() {
     start_run --supervise --set checkpoint_every=1
     kill -STOP "$(find_process 1 join-from-stdin)"
     kill -KILL "$(pgrep -P "$run")"
-    within 60 has 1 hello 2
+    within 60 has_had 1 hello 2
     works 1
     kill -STOP "$(find_process 0 join-from-stdin)"
     kill -KILL "$(pgrep -P "$run")" "$run"
@@ -144,7 +142,7 @@ find_process() {
     start_run --set 'faults={"min_silence": 1, "max_silence": 4, "rejoin": 60}'
     works 1
     netns_down 1
-    within 30 has 1 leave 1
+    within 30 has_had 1 leave 1
     netns_up 1
     in_netns 1 ip route replace default via "$netns_listen"
     works 1
@@ -162,7 +160,7 @@ find_process() {
     home 0 run -r run --set 'faults={"min_silence": 2, "max_silence": 2}' \
         -- ./client pad=300000 epochs=1 samples=8
     run ! grep '"event":"\(lost\|leave\)".*silen' run/events.jsonl
-    [ "$(count 0 hello)" -eq 1 ]
+    [ "$(count_of 0 hello)" -eq 1 ]
 }
 
 @test "another user of the host cannot take the tunnel" {
