@@ -182,7 +182,7 @@ answer(struct rogue *r)
     if (due)
         rogue_spoil(r, &m, &n);
     if (due && rogue_does(r, "pieces"))
-        n = rogue_push_pieces(r, &m, copy);
+        n = rogue_push_pieces(r, &m, copy, n / sizeof *copy);
     msg_put_push(&body, &m);
     if (due && (strncmp(r->deed.what, "half", 4) == 0 || rogue_does(r, "slow")))
         rogue_push_strangely(r, &body, push);

@@ -223,10 +223,10 @@ send_piece(struct rogue *r, struct msg_piece m, const float *bulk, size_t n)
 }
 
 size_t
-rogue_push_pieces(struct rogue *r, struct msg_push *m, const float *v)
+rogue_push_pieces(struct rogue *r, struct msg_push *m, const float *v, size_t n)
 {
     const char *how = r->deed.value[0];
-    size_t n = r->network.order.tensors->n_floats, half = n / 2;
+    size_t half = n / 2;
     struct msg_piece last = {m->iteration, half, n - half};
     struct msg_piece first = {m->iteration, 0, half};
     bool well = strcmp(how, "well") == 0;
