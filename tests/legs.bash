@@ -7,10 +7,27 @@
 #   legs_of COMMAND...                those of another script that counts so
 #   legs_end                          the slowest tests, then "N passed, N failed";
 #                                     status 1 when any failed
+#
+# A skip counts as a failure unless tests/skips has its reason.
 
 legs_into() {
     logs=$1 passed=0 failed=0 skipped=0
     : >"$logs/times"
+    mapfile -t good_reasons < <(
+        grep -qx ID=debian /etc/os-release 2>/dev/null || other='|other'
+        sed -nE "s/^(any${other:-}) +//p" "$(dirname "${BASH_SOURCE[0]}")/skips")
+}
+
+# unlisted_skips LOG: prints the skips that have no good reason.
+unlisted_skips() {
+    local result pattern
+    sed -n 's/^SKIP: //p' "$1" | while IFS= read -r result; do
+        for pattern in "${good_reasons[@]}"; do
+            # shellcheck disable=SC2053 # it is a pattern
+            [[ $result != *@("# SKIP "|" - ")$pattern ]] || continue 2
+        done
+        echo "skipped, but tests/skips lacks the reason: $result"
+    done
 }
 
 # results FOLDER: the files that automake's TAP driver wrote, those of other
@@ -43,12 +60,14 @@ times_of() {
 
 # tally FOLDER: adds up the results below it, shows what failed.
 tally() {
-    local file name bad p=0 f=0 s=0
+    local file name bad unlisted p=0 f=0 s=0
     while read -r file; do
         p=$((p + $(grep -cE '^:test-result: (PASS|XFAIL)' "$file" || true)))
-        s=$((s + $(grep -c '^:test-result: SKIP' "$file" || true)))
+        mapfile -t unlisted < <(unlisted_skips "${file%.trs}.log")
+        ((${#unlisted[@]} == 0)) || printf '%s\n' "${unlisted[@]}"
+        s=$((s + $(grep -c '^:test-result: SKIP' "$file" || true) - ${#unlisted[@]}))
         bad=$(grep -cE '^:test-result: (FAIL|XPASS|ERROR)' "$file" || true)
-        f=$((f + bad))
+        f=$((f + bad + ${#unlisted[@]}))
         name=${file#"$logs/"}
         times_of "${file%.trs}" "${name%.trs}" >>"$logs/times"
         if ((bad)); then

@@ -294,7 +294,7 @@ BATS_TESTS += tests/bats/policy-pages.bats tests/bats/complete.bats
 BATS_TESTS += tests/bats/quickstart.bats tests/bats/manual.bats \
 	tests/bats/helpers.bats tests/bats/install.bats tests/bats/dist.bats \
 	tests/bats/bundle.bats tests/bats/deb.bats
-EXTRA_DIST += tests/legs.bash tests/distro tests/newest-python
+EXTRA_DIST += tests/legs.bash tests/skips tests/distro tests/newest-python
 
 # docs
 BATS_TESTS += tests/bats/job-manual.bats tests/bats/run-manual.bats \
@@ -388,6 +388,7 @@ AM_TESTS_ENVIRONMENT = \
 	EBSP_SRCDIR='$(abs_top_srcdir)' EBSP_BUILDDIR='$(abs_top_builddir)' \
 	EBSP='$(abs_top_builddir)/ebsp$(EXEEXT)' \
 	CC='$(filter-out ccache,$(CC))' \
+	EBSP_SANITIZE='$(filter -fsanitize=%,$(SAN_CFLAGS))' \
 	EBSP_SHARED="$${EBSP_SHARED:-$(abs_top_srcdir)/../shared}" \
 	NN_TESTS='$(NN_TESTS)' \
 	OMP_WAIT_POLICY="$${OMP_WAIT_POLICY:-passive}" \
@@ -396,13 +397,12 @@ AM_TESTS_ENVIRONMENT = \
 	TSAN_OPTIONS="$${TSAN_OPTIONS:-suppressions=$(SUPPRESSIONS)/tsan}" \
 	UBSAN_OPTIONS="$${UBSAN_OPTIONS:-print_stacktrace=1}"; \
 	export EBSP_SRCDIR EBSP_BUILDDIR EBSP CC EBSP_SHARED NN_TESTS \
-	OMP_WAIT_POLICY \
+	EBSP_SANITIZE OMP_WAIT_POLICY \
 	ASAN_OPTIONS LSAN_OPTIONS TSAN_OPTIONS UBSAN_OPTIONS;
 
-# Parts of `make check`, from the shortest on.  Variants, which set
-# EBSP_BATS_TAGS, leave out what the plain build has shown.  (A line that goes on
-# within quotes would give the shell a test called "\".)
-UNIT_PART = `test -n '$(EBSP_BATS_TAGS)' || echo $(NN_TESTS_AGAIN)` \
+# Parts of `make check`, from the shortest on.  Variants, which set EBSP_VARIANT,
+# leave out what the plain build has shown.
+UNIT_PART = `test -n '$(EBSP_VARIANT)' || echo $(NN_TESTS_AGAIN)` \
 	$(filter-out $(TIMED_UNIT_TESTS),$(UNIT_TESTS)) $(FUZZERS)
 # These assert that something happens before a time limit, so each runs alone.
 TIMED_UNIT_TESTS = tests/unit/test_child tests/unit/test_conn \
@@ -437,16 +437,22 @@ LONG_TESTS = tests/bats/faults.bats tests/bats/chaos.bats tests/bats/peers.bats 
 LONG_TESTS += $(PYTHON_TESTS)
 BATS_IN_ORDER = $(LONG_TESTS) $(filter-out $(LONG_TESTS),$(BATS_TESTS))
 
+# End-to-end tests need neither the unit tests nor the fuzz targets to be built.
+TEST_TOOLS = $(filter tests/tools/% tests/torch/%,$(check_PROGRAMS))
+
 # Runs the end-to-end cases that $tags and EBSP_BATS_TAGS both select.
 CHECK_TAGGED = tags=$$tags$${EBSP_BATS_TAGS:+,$$EBSP_BATS_TAGS} && \
 	files=`cd $(srcdir) && tests/bats/tagged "$$tags" $(BATS_IN_ORDER)` && \
-	EBSP_BATS_TAGS=$$tags $(MAKE) check TEST_SUITE_LOG=$@.log TESTS="$$files"
+	EBSP_BATS_TAGS=$$tags $(MAKE) check TEST_SUITE_LOG=$@.log TESTS="$$files" \
+		check_PROGRAMS='$(TEST_TOOLS)'
 check-together:
 	+tags='!alone,!slow' && $(CHECK_TAGGED)
 check-alone:
 	+tags=alone && $(CHECK_TAGGED) -j1
 check-slow:
 	+tags=slow && $(CHECK_TAGGED)
+check-debian-torch:
+	+export EBSP_TORCH_PYTHON=/usr/bin/python3 && tags=core && $(CHECK_TAGGED)
 check-system:
 	status=0; \
 	$(MAKE) check-together || status=$$?; \
@@ -464,17 +470,22 @@ lint-deep:
 	EBSP_TIDY_NODES=225000 $(MAKE) lint LINT_TESTS=tests/lint/tidy.sh
 
 # The same tests on other builds, each in a folder below variants/.
-VARIANT = +MAKE='$(MAKE)' bash $(srcdir)/tests/variant
+VARIANT = MAKE='$(MAKE)' bash $(srcdir)/tests/variant
 CLANG = CC='$(strip $(filter ccache,$(CC)) clang)'
 SANITIZED = CC='$(CC)' CFLAGS='-O1 -g1' --enable-sanitizers
+ASAN_SYSTEM = $(VARIANT) asan check-together $(SANITIZED)=address,undefined
 check-clang:
-	$(VARIANT) clang check-unit $(CLANG) CFLAGS=-O2
+	+$(VARIANT) clang check-unit $(CLANG) CFLAGS=-O2
 check-asan:
-	$(VARIANT) asan check-unit $(SANITIZED)=address,undefined
+	+$(VARIANT) asan check-unit $(SANITIZED)=address,undefined
+check-asan-live:
+	+EBSP_BATS_TAGS=sanitized $(ASAN_SYSTEM)
 check-asan-system:
-	$(VARIANT) asan check-together $(SANITIZED)=address,undefined
+	+EBSP_BATS_TAGS='!heavy,!plain' $(ASAN_SYSTEM)
+check-asan-heavy:
+	+EBSP_BATS_TAGS='heavy,!plain' $(ASAN_SYSTEM)
 check-tsan:
-	$(VARIANT) tsan check-unit $(SANITIZED)=thread
+	+$(VARIANT) tsan check-unit $(SANITIZED)=thread
 check-valgrind:
 	$(MAKE) check TESTS='$(UNIT_TESTS)' TEST_SUITE_LOG=check-valgrind.log \
 		LOG_FLAGS='valgrind -q --error-exitcode=99 --leak-check=full \
@@ -494,7 +505,7 @@ if FUZZING
 	        $(srcdir)/tests/fuzz/corpus/$$name || exit 1; \
 	done
 else
-	$(VARIANT) fuzz check-fuzz $(CLANG) CFLAGS='-O1 -g1' --enable-fuzzing
+	+$(VARIANT) fuzz check-fuzz $(CLANG) CFLAGS='-O1 -g1' --enable-fuzzing
 endif
 # What a release holds, one path per line, for dist.sh.
 print-dist:
@@ -502,11 +513,12 @@ print-dist:
 print-prefix:
 	@echo '$(prefix)'
 .PHONY: check-unit check-quick check-together check-alone check-slow \
-	check-system check-live check-clang check-asan check-asan-system \
+	check-debian-torch check-system check-live check-clang check-asan \
+	check-asan-live check-asan-system check-asan-heavy \
 	check-tsan check-valgrind check-fuzz lint lint-deep print-dist print-prefix
 
 CLEANFILES += check-unit.log check-timed.log check-quick.log check-together.log \
-	check-alone.log check-slow.log check-valgrind.log \
+	check-alone.log check-slow.log check-debian-torch.log check-valgrind.log \
 	lint.log $(LINT_TESTS:.sh=.log) $(LINT_TESTS:.sh=.trs)
 distclean-local:
 	rm -rf variants findings tests/lint/tidy.passed

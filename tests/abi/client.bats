@@ -17,7 +17,8 @@ compile() {
         "$EBSP_SRCDIR/examples/linear.c" "$@"
 }
 with_this_library() {
-    compile -L"$EBSP_BUILDDIR" -Wl,-rpath,"$EBSP_BUILDDIR" -lebsp
+    compile ${EBSP_SANITIZE:+"$EBSP_SANITIZE"} \
+        -L"$EBSP_BUILDDIR" -Wl,-rpath,"$EBSP_BUILDDIR" -lebsp
 }
 with_own_library() {
     compile -D_GNU_SOURCE -I"$EBSP_SRCDIR/src" "$EBSP_SRCDIR"/src/client/*.c

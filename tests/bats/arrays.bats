@@ -2,11 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # Arrays of NumPy as the data of a job: their scales, and what a model keeps of them.
 load ebsp
-load python
 
 setup() {
     ebsp_setup
-    use_test_python
+    python_in_path
     requires command -v jq
     requires python3 -c 'import numpy'
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# bats file_tags=heavy
+# bats file_tags=plain
 # The scripts of bench/, without measuring anything: what takes the place of
 # ebsp is a script of the test.
 load ebsp

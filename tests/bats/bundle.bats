@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# bats file_tags=heavy,slow
+# bats file_tags=slow
 # The archive of `make bundle` runs wherever it is unpacked, whatever is
 # installed there.
 load ebsp

@@ -242,14 +242,12 @@ has_size() { [ "$(stat -c %s "$2")" -eq "$1" ]; }
     [ "$(grep -cx /stall/data.bin requests)" -eq 1 ]
 }
 
-# A library that is preloaded does not go with the sanitizers.
-# bats test_tags=heavy
 @test "without locks two processes fetch for themselves" {
     local library=$EBSP_BUILDDIR/tests/tools/nolocks.so
     [ -e "$library" ] || skip "needs: make tests/tools/nolocks.so"
-    bg first env LD_PRELOAD="$library" "$EBSP" data fetch --sha256 "$sum" \
+    bg first env LD_PRELOAD="$(sanitizer_runtime) $library" "$EBSP" data fetch --sha256 "$sum" \
         "$url/cut/data.bin"
-    bg second env LD_PRELOAD="$library" "$EBSP" data fetch --sha256 "$sum" \
+    bg second env LD_PRELOAD="$(sanitizer_runtime) $library" "$EBSP" data fetch --sha256 "$sum" \
         "$url/cut/data.bin"
     finish "${pids[-2]}"
     [ "$status" -eq 0 ]

@@ -32,6 +32,7 @@ is_as_expected() {
     [[ $output$stderr == *"shares: $1"*'same: True'* ]]
 }
 
+# bats test_tags=core
 @test "unequal shares give the parameters of torchrun, also after a kill" {
     prepare
     run_torchrun

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# bats file_tags=heavy
+# bats file_tags=plain
 # What debian/ repeats of other files, and `make deb` without its tools.
 # tests/distro builds, installs and uses the packages.
 load ebsp

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# bats file_tags=heavy,slow
+# bats file_tags=slow
 # A release has the same bytes for every user, time and folder.
 load ebsp
 

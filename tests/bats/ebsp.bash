@@ -145,6 +145,49 @@ leftovers() {
 }
 no_leftovers() { [ -z "$(leftovers)" ]; }
 
+# --- sanitizers and Python -------------------------------------------------
+
+# sanitizer_runtime: prints the library that must be the first of a process if the
+# code of this build is to run in it.  A plain build has none.
+sanitizer_runtime() {
+    [[ ${EBSP_SANITIZE:-} != *address* ]] || ${CC:-cc} -print-file-name=libasan.so
+}
+
+# Each test gets a home folder of its own.
+users_home=$HOME
+
+# newest_python: prints the Python with the newest PyTorch; fails without one.
+newest_python() {
+    HOME=$users_home "$EBSP_SRCDIR/tests/newest-python" --installed
+}
+
+# use_python [PYTHON]: from here on $python is this interpreter, started so that it
+# can load the libebsp.so of this build.  The default is EBSP_TORCH_PYTHON, else
+# the one with the newest PyTorch, else Debian's.
+use_python() {
+    local runtime real=${1:-${EBSP_TORCH_PYTHON:-}}
+    [ -n "$real" ] || real=$(newest_python) || real=/usr/bin/python3
+    runtime=$(sanitizer_runtime)
+    python=$BATS_TEST_TMPDIR.python/python3
+    mkdir -p "${python%/*}"
+    {
+        echo '#!/bin/sh'
+        # The sanitizer looks for the exceptions of C++ at the start, and Python
+        # does not free its memory at the end.
+        # shellcheck disable=SC2016 # the script expands it
+        [ -z "$runtime" ] || printf 'export LD_PRELOAD="%s libstdc++.so.6" %s\n' \
+            "$runtime" 'ASAN_OPTIONS="$ASAN_OPTIONS:detect_leaks=0"'
+        printf 'exec "%s" "$@"\n' "$real"
+    } >"$python"
+    chmod +x "$python"
+}
+
+# python_in_path: makes the command "python3" that of use_python.
+python_in_path() {
+    use_python
+    PATH=${python%/*}:$PATH
+}
+
 # --- conditions and files --------------------------------------------------
 
 # requires CMD...: skips, does not fail, when the machine lacks something.

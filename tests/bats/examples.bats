@@ -86,8 +86,8 @@ page_runs() {
 @test "the example of ebsp-trace(1) runs" { page_runs ebsp-trace.1.pod; }
 @test "the examples of ebsp-train(1) run" { page_runs ebsp-train.1.pod; }
 script_to_run() {
-    requires /usr/bin/python3 -c 'import numpy'
-    ln -s /usr/bin/python3 bin/
+    python_in_path
+    requires python3 -c 'import numpy'
     ln -s "$EBSP_SRCDIR/examples" .
     export PYTHONPATH=$EBSP_SRCDIR/python PYTHONDONTWRITEBYTECODE=1 \
         EBSP_LIBRARY=$EBSP_BUILDDIR/libebsp.so.1
@@ -168,9 +168,8 @@ tutorial_runs() {
 }
 
 @test "the PyTorch script of ebsp-tutorial(7) runs" {
-    requires /usr/bin/python3 -c \
-        'import importlib.util as u; assert u.find_spec("torch")'
     script_to_run
+    requires python3 -c 'import importlib.util as u; assert u.find_spec("torch")'
     tutorial_runs "$script_section" 1
     [ -s classifier.pt ]
 }
@@ -304,13 +303,14 @@ links() { grep -oP '\]\(\K[^):#]+(?=[)#])' "$1" | sort -u; }
         n=$((n + 1))
         # a source, or what is built
         compgen -G "$EBSP_SRCDIR/$word" || compgen -G "$EBSP_SRCDIR/src/$word" ||
-            compgen -G "$EBSP_SRCDIR/$word.c" ||
+            compgen -G "$EBSP_SRCDIR/src/*/$word" || compgen -G "$EBSP_SRCDIR/$word.c" ||
             compgen -G "$EBSP_BUILDDIR/$word" || {
             echo "no $word" && return 1
         }
     done < <(cat "$EBSP_SRCDIR/HACKING.md" "$readme" |
         grep -oE '\b[a-z][a-z-]*/[A-Za-z0-9_./-]+(\[ch\])?' | grep -v '[A-Z]' |
-        grep -E "^(src|$(cd "$EBSP_SRCDIR/src" && echo */ | sed 's|/ *|\||g')\
+        grep -E "^(src|$(cd "$EBSP_SRCDIR/src" && printf '%s\n' */ {data,net,core,hosts,study,apply,live}/*/ |
+            awk -F / '{ printf "%s|", $(NF - 1) }')\
 plugins|include|models|tests|man)/" | sed 's/[.]$//' | sort -u)
     [ "$n" -gt 20 ]
 }

@@ -7,7 +7,7 @@ load jobs
 
 setup() {
     ebsp_setup
-    use_test_python
+    python_in_path
     requires command -v jq
 }
 

@@ -356,6 +356,7 @@ rates() { jq -r 'select(.event == "commit") | .lr' "$1/events.jsonl"; }
 schema_accepts() { ask_schema accept "$@"; }
 schema_refuses() { ask_schema refuse "$@"; }
 ask_schema() {
+    python_in_path
     requires python3 -c 'import jsonschema'
     python3 - "$schema" "$@" <<'EOF_PYTHON'
 import json, sys

@@ -39,6 +39,7 @@ long_job() { blobs_job j.json ".epochs = 20 | .eval_every = 0 | ${1:-.}"; }
     grep -q joiner2@ run/report.html
 }
 
+# bats test_tags=sanitized
 @test "more joiners than -n come and go, and the run outlasts all of them" {
     long_job '.faults.rejoin = 0.2'
     invite train j.json -n 1 --pace 400
@@ -212,6 +213,7 @@ joins_table() {
     completes a
 }
 
+# bats test_tags=sanitized
 @test "programs in lockstep go on when all joiners were gone" {
     local shares=$EBSP_BUILDDIR/tests/tools/shares
     invite run -n 2 -p balance --pace 400 -- "$shares"

@@ -39,6 +39,7 @@ counts() {
     stdout_has "360 were drawn, $1 applied and $2 dropped"
 }
 
+# bats test_tags=sanitized,core
 @test "the others take over a lost worker's samples, and it comes back equal" {
     order die 1 6
     order await 0 12
@@ -94,6 +95,7 @@ counts() {
     equals_alone
 }
 
+# bats test_tags=core
 @test "a run that is stopped and resumed with more workers equals the script" {
     needs torch
     order pause 0 7

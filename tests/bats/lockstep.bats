@@ -12,6 +12,7 @@ equals_alone() {
         "${@:3}"
 }
 
+# bats test_tags=core
 @test "two optimizers, accumulation, clipping, schedules and an average" {
     equals_alone 3 optimizers
 }
@@ -24,6 +25,7 @@ equals_alone() {
     equals_alone 4 gan
 }
 
+# bats test_tags=core
 @test "a mean over tokens; sparse, frozen, unused and checkpointed layers" {
     equals_alone 2 tokens
 }
@@ -36,6 +38,7 @@ equals_alone() {
     equals_alone 2 unloaded
 }
 
+# bats test_tags=core
 @test "generated data, and a script without an optimizer" {
     equals_alone 2 stream
 }
@@ -48,6 +51,7 @@ equals_alone() {
     equals_alone 2 statistics
 }
 
+# bats test_tags=sanitized
 @test "NumPy arrays, with gradients and with movements" {
     local restless=$EBSP_BUILDDIR/tests/tools/restless.so
     passes 3 "lockstep_arrays.py momentum" -p "$restless"
@@ -107,11 +111,6 @@ all_equal_alone() {
         "py:31: len(loader.dataset) counts an epoch" ]
     [ "$(grep -o 'py:.* the same file' run/log)" = \
         "py:38: several workers write the same file" ]
-}
-
-@test "the newest PyTorch" {
-    need_newest_python
-    equals_alone 2 optimizers --net 1:delay=1
 }
 
 # bats test_tags=slow

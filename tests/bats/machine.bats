@@ -140,11 +140,9 @@ in_group() {
 without_locks() {
     local library=$EBSP_BUILDDIR/tests/tools/nolocks.so
     [ -e "$library" ] || skip "needs: make tests/tools/nolocks.so"
-    LD_PRELOAD=$library "$@"
+    LD_PRELOAD="$(sanitizer_runtime) $library" "$@"
 }
 
-# A library that is preloaded does not go with the sanitizers.
-# bats test_tags=heavy
 @test "--push-data works on a file system without locks, and reports it" {
     blobs_job j.json
     # in the place of ssh: what follows the host runs here
@@ -165,8 +163,6 @@ EOF
     [ -z "$(find .cache/ebsp/data -name '*.part*')" ]
 }
 
-# A library that is preloaded does not go with the sanitizers.
-# bats test_tags=heavy
 @test "a bench works on a file system without locks, and reports it" {
     blobs_job j.json '.epochs = 1'
     without_locks expect 0 bench j.json --virtual --seeds 1 -p bsp -o out

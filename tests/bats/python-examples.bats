@@ -19,7 +19,8 @@ learns() {
 
 # fits_line EXAMPLE COMPILER...
 fits_line() {
-    "${@:2}" -Wall -Werror -I"$EBSP_SRCDIR/include" -o linear "$examples/$1" \
+    "${@:2}" ${EBSP_SANITIZE:+"$EBSP_SANITIZE"} -Wall -Werror \
+        -I"$EBSP_SRCDIR/include" -o linear "$examples/$1" \
         -L"$EBSP_BUILDDIR" -Wl,-rpath,"$EBSP_BUILDDIR" -lebsp
     [ "$(./linear)" = 'y = 3.00 x -1.00' ]
     expect 0 run -r run -n 2 -- ./linear
@@ -76,7 +77,8 @@ fits_line() {
 @test "the example of ebsp-client(3)" {
     sed -n '/^=head1 EXAMPLE/,/^=head1/s/^    //p' \
         "$EBSP_SRCDIR/man/ebsp-client.3.pod" >page.c
-    ${CC:-cc} -Wall -Werror -I"$EBSP_SRCDIR/include" -o page page.c \
+    ${CC:-cc} ${EBSP_SANITIZE:+"$EBSP_SANITIZE"} -Wall -Werror \
+        -I"$EBSP_SRCDIR/include" -o page page.c \
         -L"$EBSP_BUILDDIR" -Wl,-rpath,"$EBSP_BUILDDIR" -lebsp
     expect 0 run -n 2 -- ./page
     stdout_has '7.00'

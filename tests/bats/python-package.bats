@@ -10,6 +10,9 @@ load ../tools/sshd
 
 teardown() { sshd_teardown; }
 
+# A virtual environment sees the packages of the system's Python only.
+export EBSP_TORCH_PYTHON=/usr/bin/python3
+
 # The files of the package in source/, because pip builds where they are.
 copy_source() {
     mkdir source
@@ -34,12 +37,14 @@ installs() {
     python=$PWD/env/bin/python passes 1 arrays.py
 }
 
+# bats test_tags=plain
 @test "pip installs from a folder, and leaves build/ to autotools" {
     copy_source
     installs ./source
     [ ! -e source/build ]
 }
 
+# bats test_tags=plain
 @test "pip installs from a git repository" {
     requires git --version
     copy_source

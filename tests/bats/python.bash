@@ -3,12 +3,9 @@
 # For tests of the Python package; their programs are in tests/python.
 # Importing PyTorch takes seconds, so one program checks many things.
 
-# Looked up here, because each test gets a home folder of its own.
-newest_python=$("$EBSP_SRCDIR/tests/newest-python" --installed) || true
-
 setup() {
     ebsp_setup
-    python=${EBSP_TORCH_PYTHON:-/usr/bin/python3}
+    use_python
     programs=$EBSP_SRCDIR/tests/python
     export PYTHONPATH=$EBSP_SRCDIR/python PYTHONDONTWRITEBYTECODE=1 \
         EBSP_LIBRARY=$EBSP_BUILDDIR/libebsp.so.1 OMP_NUM_THREADS=1
@@ -22,12 +19,13 @@ needs() {
         2>/dev/null || skip "needs: $1 for $python"
 }
 
-# need_newest_python: from here on $python has the newest PyTorch, transformers,
-# PEFT, accelerate, Lightning and timm.  Skips if they are not installed.
+# need_newest_python: the case needs the newest PyTorch, or transformers, PEFT,
+# accelerate, Lightning or timm.  Skips if they are not installed.
 need_newest_python() {
-    [ -n "$newest_python" ] ||
+    local newest
+    newest=$(newest_python) ||
         skip "needs: the newest PyTorch, which tests/newest-python installs"
-    python=$newest_python
+    use_python "$newest"
     export HF_HUB_OFFLINE=1
 }
 
@@ -59,15 +57,4 @@ each_batch_once() {
 # each_sample TIMES: the programs have recorded each of 50 samples so often.
 each_sample() {
     diff <(seq -f "$1 %g" 0 49) <(sort -n trained | uniq -c | sed 's/^ *//')
-}
-
-# use_test_python: makes "python3" the interpreter that has NumPy and PyTorch,
-# which need not be the first one in PATH.
-use_test_python() {
-    local bin=$BATS_TEST_TMPDIR/.python
-    mkdir "$bin"
-    printf '#!/bin/sh\nexec "%s" "$@"\n' "${EBSP_TORCH_PYTHON:-/usr/bin/python3}" \
-        >"$bin/python3"
-    chmod +x "$bin/python3"
-    PATH=$bin:$PATH
 }

@@ -1,8 +1,7 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
 # bats file_tags=heavy,live
-# Training loops of PyTorch and NumPy under "ebsp run".  tests/distro repeats
-# those tagged "core" with a later PyTorch.
+# Training loops of PyTorch and NumPy under "ebsp run".
 load ebsp
 load python
 

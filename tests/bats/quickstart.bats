@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# bats file_tags=heavy
+# bats file_tags=plain
 # What quickstart says and runs, with stand-ins for the system's programs.
 # shellcheck disable=SC2016 # the stand-ins expand their variables
 load ebsp
@@ -13,7 +13,9 @@ setup() {
     sed "s|/etc/os-release|$PWD/os-release|" "$EBSP_SRCDIR/quickstart" \
         >tree/quickstart
     chmod +x tree/quickstart
-    cp "$EBSP_SRCDIR/tests/legs.bash" tree/tests
+    sed "s|/etc/os-release|$PWD/os-release|" "$EBSP_SRCDIR/tests/legs.bash" \
+        >tree/tests/legs.bash
+    cp "$EBSP_SRCDIR/tests/skips" tree/tests
     # Every package is installed but those in the file "absent".
     : >absent
     tool dpkg-query 'sed -n "s/^\([a-z+0-9-]\{2,\}\) .*/\1 installed/p" \
@@ -213,9 +215,10 @@ END
 
 # The targets that each command makes; each has one result.  The installation of
 # PyTorch is one more.
-of_check=(lint all check-unit check-together check-alone)
-of_check_all=(check-slow check-asan check-asan-system check-clang check-tsan
-    check-valgrind check-fuzz lint-deep distcheck wheel)
+of_check=(lint all check-unit check-together check-debian-torch check-asan-live
+    check-alone)
+of_check_all=(check-slow check-asan check-asan-system check-asan-heavy check-clang
+    check-tsan check-valgrind check-fuzz lint-deep distcheck wheel)
 
 # instead_of NAME SCRIPT: takes the place of tests/NAME.
 instead_of() {
@@ -235,24 +238,42 @@ instead_of() {
     echo ':test-result: PASS 2 - fine' >>check-unit.trs
     run tree/quickstart check
     [ "$status" -eq 0 ]
-    [ "${lines[-1]}" = "7 passed, 0 failed" ]
+    [ "${lines[-1]}" = "9 passed, 0 failed" ]
 }
 
 @test "check counts again, not on top, when it runs again" {
     fake_project
     tree/quickstart check
     run tree/quickstart check
-    [ "${lines[-1]}" = "6 passed, 0 failed" ]
+    [ "${lines[-1]}" = "8 passed, 0 failed" ]
+}
+
+# skip_in TARGET REASON: one more result of this target is a skip.
+skip_in() {
+    echo ':test-result: SKIP' >>"$1.trs"
+    echo "SKIP: x.bats 2 a case # SKIP $2" >>"$1.log"
+}
+
+@test "a skip fails unless its reason is listed for this system" {
+    fake_project
+    skip_in check-together 'needs: a GPU'
+    skip_in check-together 'needs: command -v chromium'
+    run -1 tree/quickstart check
+    [[ $output == *"tests/skips lacks the reason: x.bats 2 "*chromium* ]]
+    [ "${lines[-1]}" = "8 passed, 1 failed, 1 skipped" ]
+    printf 'ID=ubuntu\nID_LIKE=debian\n' >os-release
+    run -0 tree/quickstart check
+    [ "${lines[-1]}" = "8 passed, 0 failed, 2 skipped" ]
 }
 
 @test "check lists failed and skipped parts" {
     fake_project
-    echo ':test-result: SKIP 2 - no data' >>check-together.trs
+    skip_in check-together 'needs: a GPU'
     echo ':test-result: FAIL 2 - broken' >>check-alone.trs
     run tree/quickstart check
     [ "$status" -eq 1 ]
     [[ $output == *"FAIL 2 - broken"*"the reason"* ]]
-    [ "${lines[-1]}" = "6 passed, 1 failed, 1 skipped" ]
+    [ "${lines[-1]}" = "8 passed, 1 failed, 1 skipped" ]
 }
 
 @test "a build that breaks is a failed check" {
@@ -261,7 +282,7 @@ instead_of() {
     run tree/quickstart check
     [ "$status" -eq 1 ]
     [[ $output == *"exit status 2"*"check-alone.trs: No such file"* ]]
-    [ "${lines[-1]}" = "5 passed, 1 failed" ]
+    [ "${lines[-1]}" = "7 passed, 1 failed" ]
 }
 
 @test "PyTorch that cannot be installed is a failed check" {
@@ -269,7 +290,7 @@ instead_of() {
     instead_of newest-python 'echo "no index" >&2; exit 1'
     run -1 tree/quickstart check
     [[ $output == *"newest PyTorch"*"exit status 1"*"no index"* ]]
-    [ "${lines[-1]}" = "5 passed, 1 failed" ]
+    [ "${lines[-1]}" = "7 passed, 1 failed" ]
 }
 
 @test "the download of PyTorch ends with a check that fails early" {
@@ -295,7 +316,7 @@ instead_of() {
     rm distcheck.trs
     run tree/quickstart check-all
     [ "$status" -eq 1 ]
-    [ "${lines[-1]}" = "15 passed, 1 failed" ]
+    [ "${lines[-1]}" = "18 passed, 1 failed" ]
 }
 
 @test "lint comes first, and a failed lint or build ends the check" {
@@ -315,6 +336,18 @@ instead_of() {
     fake_project
     tree/quickstart check-all
     [ "$(xargs <made)" = "${of_check[*]} ${of_check_all[*]}" ]
+}
+
+@test "check-all runs the legs that are named, and refuses other names" {
+    fake_project
+    run -0 tree/quickstart check-all tsan slow
+    [ "$(xargs <made)" = "check-tsan check-slow" ]
+    [[ $output == *"== tsan: "*"== pytorch: "*"== slow: "* ]]
+    rm made
+    run -1 tree/quickstart check-all tsan quick
+    [[ $output == *'no leg "quick"'* ]]
+    [ ! -e made ]
+    tree/quickstart legs | grep '^tsan .*thread sanitizer'
 }
 
 @test "check ends with the 20 slowest tests: programs, and cases of BATS" {
@@ -344,10 +377,10 @@ END
     fake_project
     cp -r "$EBSP_SRCDIR/.ci" tree
     run -0 tree/.ci/run
-    [ "${lines[-1]}" = "6 passed, 0 failed" ]
+    [ "${lines[-1]}" = "8 passed, 0 failed" ]
     echo ':test-result: FAIL 2 - broken' >>check-unit.trs
     run -1 tree/.ci/run
-    [ "${lines[-1]}" = "6 passed, 1 failed" ]
+    [ "${lines[-1]}" = "8 passed, 1 failed" ]
 }
 
 @test "the last line of check-all counts the results on another system, too" {
@@ -356,24 +389,24 @@ END
     instead_of distro 'echo "$1: fine"; echo "3 passed, 0 failed, 1 skipped"'
     run -0 tree/quickstart check-all
     [[ $output == *"trixie: fine"* ]]
-    [ "${lines[-1]}" = "25 passed, 0 failed, 3 skipped" ]
+    [ "${lines[-1]}" = "28 passed, 0 failed, 3 skipped" ]
     # one that cannot be tried
     instead_of distro 'echo "0 passed, 0 failed, 1 skipped"; exit 77'
     run -0 tree/quickstart check-all
-    [ "${lines[-1]}" = "16 passed, 0 failed, 3 skipped" ]
+    [ "${lines[-1]}" = "19 passed, 0 failed, 3 skipped" ]
 }
 
 @test "check-all fails when the other system does, however that ends" {
     fake_project
     instead_of distro 'echo "7 passed, 2 failed"; exit 1'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "37 passed, 6 failed" ]
+    [ "${lines[-1]}" = "40 passed, 6 failed" ]
     instead_of distro 'echo "no end"; kill -KILL $$'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "16 passed, 3 failed" ]
+    [ "${lines[-1]}" = "19 passed, 3 failed" ]
     instead_of distro 'echo "7 passed, 0 failed"; exit 5'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "37 passed, 3 failed" ]
+    [ "${lines[-1]}" = "40 passed, 3 failed" ]
 }
 
 @test "tagged names the files in which bats finds a case with these tags" {

@@ -77,14 +77,16 @@ survives() {
     have_passed 1
 }
 
-# bats test_tags=slow
 @test "the Hugging Face Trainer takes a replacement, and is resumed" {
     survives hugging_face
 }
 
-# bats test_tags=slow
 @test "Lightning takes a replacement, and is resumed" {
     survives lightning
+}
+
+@test "accelerate takes a replacement, and is resumed" {
+    survives accelerate
 }
 
 # bats test_tags=slow

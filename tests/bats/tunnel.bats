@@ -42,6 +42,7 @@ find_process() {
     pgrep -f -- "$2" | grep -m 1 -xFf <(nat_processes "$1")
 }
 
+# bats test_tags=sanitized
 @test "behind a NAT a run takes tunnels, says so once, and has the same bits" {
     make_nat 2
     nat_hosts+=:2
@@ -197,14 +198,15 @@ END
 # bats test_tags=slow
 @test "the rented GPU of ebsp-tutorial(7) trains in lockstep" {
     local command
-    requires /usr/bin/python3 -c 'import torch'
+    use_python
+    requires "$python" -c 'import torch'
     make_nat 1
     rm "$sshd_dir/bin/ebsp"
     mkdir bin
     printf '#!/bin/sh\nexec %s -F %s "$@"\n' "$(type -P ssh)" \
         "$sshd_dir/ssh_config" >bin/ssh
     chmod +x bin/ssh
-    ln -s "$EBSP" /usr/bin/python3 bin
+    ln -s "$EBSP" "$python" bin
     cp -r "$EBSP_SRCDIR/examples" .
     printf 'Host gpu\n    HostName %s\n' "$(netns_address 0)" >>"$sshd_dir/ssh_config"
     sshd_client_config gpu >>"$sshd_dir/ssh_config"

@@ -657,7 +657,7 @@ real_mnist(const char *shared)
     struct dataset *d;
 
     if (!data || !fs_is_dir(data)) {
-        skip("no mnist in $EBSP_SHARED/data");
+        skip("no data/mnist beside the source");
     } else {
         d = open_in(root, "{\"type\": \"idx\"}", &e);
         ok(d && d->train.n == 60000 && d->test.n == 10000, "MNIST %s", e.text);
@@ -688,7 +688,7 @@ real_cifar(const char *shared)
     bool even = true;
 
     if (!file || !fs_exists(file)) {
-        skip("no cifar-10-binary.tar.gz in $EBSP_SHARED/data");
+        skip("no data/cifar-10-binary.tar.gz beside the source");
     } else {
         d = open_in(root, "{\"type\": \"cifar10\"}", &e);
         ok(d && d->train.n >= 10000 && d->test.n == 10000, "CIFAR-10 %s",

@@ -511,7 +511,7 @@ published_data_set_is_solved(void)
     snprintf(folder, sizeof folder, "%s/zipline", shared ? shared : "");
     snprintf(path, sizeof path, "%s/expected.json", folder);
     if (!shared || access(path, R_OK) != 0) {
-        skip("no shared/zipline/expected.json");
+        skip("no zipline/expected.json beside the source");
         return;
     }
     if (json_doc_load(&doc, path, &err) != 0) {
