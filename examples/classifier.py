@@ -2,9 +2,10 @@
 """A convolutional network learns the direction of stripes in noisy images.
 
     python3 classifier.py
-    ebsp run -n 2 -- python3 classifier.py
+    ebsp run -n 2 -p balance -- python3 classifier.py
 
-The four lines with "ebsp" are all that a plain PyTorch script lacks.
+Besides joining, it tests and saves the model in only one worker, and reports
+the accuracy to the run. It runs under bsp, too.
 """
 import torch
 import torch.nn.functional as F

@@ -7,6 +7,7 @@ dist_example_DATA = \
 	examples/linear.c \
 	examples/linear.f90 \
 	examples/lora.py \
+	examples/plain.py \
 	examples/softmax.py \
 	examples/transformer.py \
 	examples/with_hf_trainer.py \

@@ -171,14 +171,17 @@ tutorial_runs() {
     script_to_run
     requires python3 -c 'import importlib.util as u; assert u.find_spec("torch")'
     tutorial_runs "$script_section" 1
-    [ -s classifier.pt ]
+    # The run prints the losses of the script alone.
+    python3 examples/plain.py >alone
+    diff alone <(grep '^epoch' <<<"$output")
+    [ "$(wc -l <alone)" -eq 3 ]
 }
 
 @test "the loop that ebsp-tutorial(7) shows is that of the example" {
     sed -n "$script_section"'{/^    import/,/^$/s/^  *//p}' "$tutorial" |
         grep -vxF ... >shown
-    [ "$(grep -c ebsp shown)" -eq 4 ]
-    run grep -vxFf <(sed 's/^ *//' "$EBSP_SRCDIR/examples/classifier.py") shown
+    [ "$(grep -c ebsp shown)" -eq 2 ]
+    run grep -vxFf <(sed 's/^ *//' "$EBSP_SRCDIR/examples/plain.py") shown
     [ -z "$output" ]
 }
 
