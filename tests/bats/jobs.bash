@@ -54,7 +54,8 @@ events_of() { events_true "map(select(.event == \"$1\")) | $2"; }
 
 # has_events N PATTERN: at least N events of run/ match, so far.
 has_events() {
-    [ -e run/events.jsonl ] && [ "$(grep -c -e "$2" run/events.jsonl)" -ge "$1" ]
+    [ -e run/events.jsonl ] || return
+    [ "$(grep -c -e "$2" run/events.jsonl)" -ge "$1" ]
 }
 
 # count_of RANK KIND: how many such events this worker has had so far.

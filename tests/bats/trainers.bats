@@ -55,15 +55,16 @@ equals_alone() {
     done
 }
 
-# survives CASE: an epoch has three steps.  The lead dies after the first epoch,
+# survives CASE [STEPS]: an epoch has three steps.  The lead dies after the first epoch,
 # and its replacement enters in the second.  That one leads after the next
-# death, and the run is stopped and resumed in the third epoch.
+# death, and the run is stopped and resumed in the third epoch.  With STEPS the
+# second death and the stop come so much later.
 survives() {
     need_newest_python
     echo 3 >do-die-0
     echo 4 >do-await-1
-    echo 6 >do-die-1
-    echo 7 >do-pause-0
+    echo $((6 + ${2:-0})) >do-die-1
+    echo $((7 + ${2:-0})) >do-pause-0
     bg log ebsp run -r run -n 2 -p "$EBSP_BUILDDIR/tests/tools/restless.so" \
         -- "$python" "$programs/trainers.py" "$1" disturbed
     within 200 test -e paused
@@ -86,7 +87,8 @@ survives() {
 }
 
 @test "accelerate takes a replacement, and is resumed" {
-    survives accelerate
+    # Its loader reads ahead, so the replacement enters only in the third epoch.
+    survives accelerate 3
 }
 
 # bats test_tags=slow

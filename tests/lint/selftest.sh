@@ -154,5 +154,7 @@ clean_tree
 # shellcheck disable=SC2016
 printf '#!/usr/bin/env bats\n@test "x" {\n  rm $HOME\n}\n' >"$tree/b.bats"
 expect_red shell "b.bats:3:"
+printf '#!/usr/bin/env bats\n@test "x" {\n  [ -e a ] && [ -e b ]\n  :\n}\n' >"$tree/b.bats"
+expect_red shell "b.bats:3:  [ -e a ] &&"
 
 done_linting

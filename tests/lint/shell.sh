@@ -15,4 +15,10 @@ if have shellcheck; then
 else
     skip "shellcheck finds nothing" "shellcheck is not installed"
 fi
+
+# The shell goes on after a command that fails in these places.
+mapfile -t cases < <(files '*.bats' 'tests/*.bash')
+verdict "no assertion of a test is without effect" "$(
+    matches -nHE -e '^ *\[ [^]]* \] && \[ [^]]* \]$' -e '\bjq -e ' /dev/null "${cases[@]}" |
+        matches -vE '^[^ ]*: *#|^tests/lint/')"
 done_linting

@@ -97,6 +97,14 @@ def hugging_face_resumed(folder):
     return list(trainer.model.parameters())
 
 
+def make_loader():
+    samples = data(65)
+    # A successor of the lead would shuffle with its own generator.
+    order = (DistributedSampler(samples, 1, 0) if "disturbed" in sys.argv
+             else RandomSampler(samples))
+    return DataLoader(samples, 16, sampler=order)
+
+
 def accelerate(folder):
     from accelerate import Accelerator
 
@@ -104,7 +112,7 @@ def accelerate(folder):
     model = network()
     opt = torch.optim.AdamW(model.parameters(), 0.01, eps=1e-3)
     model, opt, loader, schedule = accelerator.prepare(
-        model, opt, DataLoader(data(65), 16, True),
+        model, opt, make_loader(),
         torch.optim.lr_scheduler.StepLR(opt, 2, 0.8))
     loader = ebsp.torch.join(model, opt, loader)
     for epoch in range(4):
@@ -114,6 +122,9 @@ def accelerate(folder):
                 opt.step()
                 schedule.step()
                 opt.zero_grad()
+            if accelerator.sync_gradients:
+                after_step()
+        after_epoch()
     accelerator.save_state(folder)
     return list(model.parameters())
 
@@ -168,12 +179,7 @@ def lightning(folder):
         accelerator="cpu", max_epochs=4, accumulate_grad_batches=2,
         gradient_clip_val=0.5, default_root_dir=folder, log_every_n_steps=1,
         enable_progress_bar=False, callbacks=[history])
-    samples = data(65)
-    # A successor of the lead would shuffle with its own generator.
-    order = (DistributedSampler(samples, 1, 0) if "disturbed" in sys.argv
-             else RandomSampler(samples))
-    trainer.fit(model, DataLoader(samples, 16, sampler=order),
-                DataLoader(data(), 16))
+    trainer.fit(model, make_loader(), DataLoader(data(), 16))
     return [*model.parameters(), torch.tensor(history.seen)]
 
 
