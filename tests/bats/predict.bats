@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # What trained networks say about photos, rows of tables and arrays that they have
 # not seen.
+# shellcheck disable=SC2016 # variables of jq
 load ebsp
 load jobs
 

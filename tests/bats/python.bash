@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
+# shellcheck disable=SC2154 # use_python sets $python
 # For tests of the Python package; their programs are in tests/python.
 # Importing PyTorch takes seconds, so one program checks many things.
 

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # bats file_tags=live
 # Checkpoints, interruption and --resume.
+# shellcheck disable=SC2016 # variables of jq
 load ebsp
 load jobs
 

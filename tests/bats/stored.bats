@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # What earlier versions stored opens whole: tests/stored/make wrote it, once for
 # each format version.
+# shellcheck disable=SC2016 # variables of jq
 load ebsp
 
 setup_file() {

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # bats file_tags=live
 # ebsp train, eval, inspect: what a run does and leaves behind.
+# shellcheck disable=SC2016 # variables of jq
 load ebsp
 load jobs
 
