@@ -40,7 +40,7 @@ values(void)
        "values that a push lacks");
     json_doc_release(&doc);
     (void)read_line(&e, &doc, "{\"t\":1,\"event\":\"release\",\"rank\":3}");
-    ok(e.release.steps == 1 && e.release.lr_factor == 1,
+    ok(e.release.steps == 1 && e.release.how.lr_factor == 1,
        "values that a release lacks");
     json_doc_release(&doc);
     (void)read_line(&e, &doc,

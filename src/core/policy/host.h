@@ -37,7 +37,8 @@ struct policy_host;
 /* The order of the hidden units. */
 enum unit_order { UNITS_SHUFFLED, UNITS_BY_NORM, UNITS_BY_CHANGE };
 
-/* The settings of a released worker; see struct ebsp_action. */
+/* The settings of a released worker; see struct ebsp_action.  Each has a row
+ * in the table of rundir/event_release.c. */
 struct policy_host_release {
     bool keep;             /* continue with its current parameters */
     uint32_t steps;        /* at least 1 */

@@ -5,13 +5,12 @@
 #include "base/mem.h"
 #include "core/job/job.h"
 #include "core/job/models/models.h"
+#include "core/rundir/event_release.h"
 
 #include <ebsp/policy.h>
 
 #include <math.h>
 #include <string.h>
-
-#define MAX_SECONDS 1e9
 
 /* ---- values -------------------------------------------------------------- */
 
@@ -36,7 +35,7 @@ get_u32(const struct event *e, const char *key, uint32_t min, uint32_t max,
 static int
 get_seconds(const struct event *e, const char *key, double *to, struct err *err)
 {
-    return jcur_num_or(&e->at, key, 0, MAX_SECONDS, to, err);
+    return jcur_num_or(&e->at, key, 0, EVENT_MAX_SECONDS, to, err);
 }
 
 static int
@@ -132,67 +131,29 @@ read_join(struct event *e, struct err *err)
 }
 
 static int
-read_parts(struct event *e, struct err *err)
-{
-    struct event_release *v = &e->release;
-    struct jcur at = jcur_key(&e->at, "part");
-    json_int_t draw;
-
-    v->partial = jcur_has(&e->at, "partial");
-    if (!at.v)
-        return 0;
-    if (get_u32(e, "ranked", 1, 2, &v->ranked, err) != 0)
-        return -1;
-    if (json_unpack(at.v, "[FFI!]", &v->begin, &v->end, &draw) != 0 ||
-        v->begin < 0 || v->begin >= fmin(v->end, 1) ||
-        v->end > (v->ranked ? v->begin : 0) + 1 || v->keep ||
-        v->contribution != EBSP_PUSH_MODEL)
-        return jcur_fail(&at, err,
-                         "expected [begin, end, draw] of a pulled model");
-    v->draw = (uint64_t)draw;
-    return 0;
-}
-
-static int
 read_release(struct event *e, struct err *err)
 {
     struct event_release *v = &e->release;
     struct data_cursor *c = &v->first;
     int64_t first = 0;
-    uint32_t keep = 0;
-    double limit_s = 0;
 
-    v->lr_factor = 1;
     v->steps = 1;
     if (get_count(e, "iteration", &v->iteration, err) != 0 ||
         get_count(e, "version", &v->version, err) != 0 ||
         get_seconds(e, "held", &v->held_s, err) != 0 ||
-        jcur_num_or(&e->at, "limit", 0, MAX_SECONDS, &limit_s, err) != 0 ||
-        get_u32(e, "keep", 0, 1, &keep, err) != 0 ||
-        get_u32(e, "contribution", EBSP_PUSH_GRADIENT, EBSP_PUSH_PASS,
-                &v->contribution, err) != 0 ||
-        jcur_num_or(&e->at, "lr_factor", 0, INFINITY, &v->lr_factor, err) !=
-            0 ||
-        get_u32(e, "batch", 0, UINT32_MAX, &v->batch, err) != 0 ||
-        get_u32(e, "bits", 4, 32, &v->bits, err) != 0 ||
-        get_u32(e, "overlap", 0, UINT32_MAX, &v->overlap, err) != 0 ||
+        event_release_read(&v->how, &e->at, err) != 0 ||
         get_u32(e, "of", 0, UINT32_MAX, &v->of, err) != 0 ||
-        get_u32(e, "steps", keep ? 0 : 1, EVENT_MAX_STEPS, &v->steps, err) !=
-            0 ||
+        get_u32(e, "steps", v->how.keep ? 0 : 1, EVENT_MAX_STEPS, &v->steps,
+                err) != 0 ||
         get_u32(e, "epoch", 0, UINT32_MAX, &c->epoch, err) != 0 ||
         get_count(e, "first", &first, err) != 0 ||
         get_u32(e, "count", 1, UINT32_MAX, &c->count, err) != 0 ||
         get_u32(e, "shard", 0, UINT32_MAX, &c->shard, err) != 0)
         return -1;
-    v->keep = keep;
-    v->fresh = jcur_has(&e->at, "fresh");
-    v->scaled = jcur_has(&e->at, "scaled");
-    v->levels = jcur_has(&e->at, "levels");
-    v->rests = jcur_has(&e->at, "rests");
-    v->anchors = jcur_has(&e->at, "anchors");
-    v->limit_ns = llround(limit_s * 1e9);
+    if (v->steps > 0)
+        v->how.steps = v->steps;
     c->first = (uint64_t)first;
-    return read_parts(e, err);
+    return 0;
 }
 
 static int
@@ -505,7 +466,7 @@ event_read(struct event *e, const struct json_doc *line, struct err *err)
     if (!json_is_object(line->root))
         return jcur_fail(&e->at, err, "expected an object");
     if (jcur_str(&e->at, "event", &e->name, err) != 0 ||
-        jcur_num_or(&e->at, "t", 0, MAX_SECONDS, &e->t_s, err) != 0)
+        jcur_num_or(&e->at, "t", 0, EVENT_MAX_SECONDS, &e->t_s, err) != 0)
         return -1; /* a trace made by other programs may have no times */
     e->kind = event_find_kind(e->name, strlen(e->name));
     if (e->kind == EVENT_EVAL && jcur_has(&e->at, "rank"))

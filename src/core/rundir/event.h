@@ -8,6 +8,7 @@
 #define EBSP_CORE_RUNDIR_EVENT_H
 
 #include "base/json.h"
+#include "core/policy/host.h"
 #include "data/sets/assign.h"
 
 #include <stdbool.h>
@@ -67,8 +68,9 @@ enum event_kind {
 /* A set of kinds: EVENT_SET(EVENT_PUSH) | EVENT_SET(EVENT_RELEASE). */
 #define EVENT_SET(kind) (UINT64_C(1) << (kind))
 
-#define EVENT_NO_RANK   UINT32_MAX
-#define EVENT_MAX_STEPS 4096 /* most steps of an order */
+#define EVENT_NO_RANK     UINT32_MAX
+#define EVENT_MAX_STEPS   4096 /* most steps of an order */
+#define EVENT_MAX_SECONDS 1e9  /* the longest time in an event */
 
 /* The factor by which the displayed moving average of the training loss decays
  * at each push. */
@@ -111,21 +113,11 @@ struct event_join { /* the worker's link, as in struct ebsp_event */
 
 struct event_release {
     int64_t iteration;
-    int64_t version; /* of the parameters */
-    double held_s;   /* how long the policy held the worker */
-    bool keep;
-    bool fresh, scaled, levels, partial, rests, anchors;
-    double begin, end; /* of the hidden units; end 0: all */
-    uint64_t draw;
-    uint32_t ranked; /* enum unit_order */
-    int64_t limit_ns;
-    uint32_t contribution; /* EBSP_PUSH_* */
-    double lr_factor;      /* absent: 1 */
-    uint32_t batch;        /* 0: the job's */
-    uint32_t of;           /* the job's, if `batch` is another; 0: unknown */
-    uint32_t bits;         /* 0: the job's codecs */
-    uint32_t overlap;
-    uint32_t steps;           /* absent: 1 */
+    int64_t version;                /* of the parameters */
+    double held_s;                  /* how long the policy held the worker */
+    struct policy_host_release how; /* its `steps` are those below, or 1 */
+    uint32_t of;    /* the job's batch, if how.batch is another; 0: unknown */
+    uint32_t steps; /* that the order has got; absent: 1 */
     struct data_cursor first; /* event_get_batch returns all */
 };
 

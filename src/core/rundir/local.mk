@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
 	src/core/rundir/event.c src/core/rundir/event.h \
+	src/core/rundir/event_release.c src/core/rundir/event_release.h \
 	src/core/rundir/events.c src/core/rundir/events.h \
 	src/core/rundir/events_read.c src/core/rundir/events_read.h \
 	src/core/rundir/follow.c src/core/rundir/follow.h \

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the coordinator does with the actions of a policy. */
 #include "base/clock.h"
-#include "base/str.h"
+#include "core/rundir/event_release.h"
 #include "live/coordinator/coordinator_impl.h"
 
 #include <ebsp/policy.h>
@@ -125,47 +125,15 @@ release_event(struct coordinator *co, const struct worker_slot *w,
               const struct policy_host_release *how)
 {
     struct events *e = w->model->c.events;
-    char part[96];
 
     events_begin(e, co->clock.now_ns, "release");
     events_uint(e, "rank", w->rank);
     events_uint(e, "iteration", w->order.iteration);
     events_uint(e, "version", w->order.version);
     events_seconds(e, "held", co->clock.now_ns - w->held_since_ns);
-    events_task(e, how->task);
-    if (how->keep)
-        events_int(e, "keep", 1);
-    if (how->fresh)
-        events_int(e, "fresh", 1);
-    if (how->scaled)
-        events_int(e, "scaled", 1);
-    if (how->rest)
-        events_int(e, "rests", 1);
-    if (how->levels)
-        events_int(e, "levels", 1);
-    if (how->limit_ns)
-        events_seconds(e, "limit", how->limit_ns);
-    if (how->partial)
-        events_int(e, "partial", 1);
-    if (how->end > 0 && str_printf(part, sizeof part, "[%.17g,%.17g,%lld]",
-                                   how->begin, how->end, (long long)how->draw))
-        events_json(e, "part", part);
-    if (how->ranked != UNITS_SHUFFLED)
-        events_uint(e, "ranked", how->ranked);
-    if (how->anchors)
-        events_int(e, "anchors", 1);
-    if (how->contribution)
-        events_uint(e, "contribution", how->contribution);
-    if (how->lr_factor != 1.0)
-        events_num(e, "lr_factor", how->lr_factor);
-    if (how->bits)
-        events_uint(e, "bits", how->bits);
-    if (how->overlap)
-        events_uint(e, "overlap", how->overlap);
-    if (how->batch) {
-        events_uint(e, "batch", how->batch);
+    event_release_write(how, e);
+    if (how->batch)
         events_uint(e, "of", w->model->c.job->batch);
-    }
     co->engine->describe_order(w, e);
     events_end(e);
 }

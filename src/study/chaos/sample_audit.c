@@ -113,11 +113,11 @@ on_release(struct sample_audit *o, const struct event *e, struct err *err)
     if (!r)
         return -1;
     r->order.n = 0; /* a push that was not added is dropped */
-    if (!e->release.keep || r->is_overwritten)
+    if (!e->release.how.keep || r->is_overwritten)
         r->carried.n = 0;
     r->is_mixed = r->is_overwritten = false;
-    r->is_local = e->release.contribution == EBSP_PUSH_LOCAL;
-    r->is_limited = e->release.limit_ns > 0;
+    r->is_local = e->release.how.contribution == EBSP_PUSH_LOCAL;
+    r->is_limited = e->release.how.limit_ns > 0;
     for (uint32_t i = 0; !o->is_program && i < e->release.steps; i++)
         if (event_get_batch(e, i, &c, err) != 0 ||
             append(&r->order,

@@ -98,7 +98,7 @@ sample_audit_take_peers(struct sample_audit *o, const struct event *e,
 {
     switch (e->kind) {
     case EVENT_RELEASE:
-        if (e->release.keep && !o->rank[e->rank].has_model)
+        if (e->release.how.keep && !o->rank[e->rank].has_model)
             return jcur_fail(&e->at, err,
                              "keeps a model that it does not have");
         o->rank[e->rank].has_model = true;

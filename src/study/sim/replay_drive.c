@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "core/rundir/event_release.h"
 #include "study/sim/replay_impl.h"
 
 #include <ebsp/policy.h>
@@ -200,35 +201,11 @@ static int
 compare_wishes(const struct replay *p, const struct policy_host_release *how,
                struct err *err)
 {
-    const struct event_release *v = &p->e.release;
-    const struct {
-        const char *key;
-        double then, now;
-    } f[] = {
-        {"task", p->e.task, how->task},
-        {"keep", v->keep, how->keep},
-        {"contribution", v->contribution, how->contribution},
-        {"lr_factor", v->lr_factor, how->lr_factor},
-        {"batch", v->batch, how->batch},
-        {"bits", v->bits, how->bits},
-        {"overlap", v->overlap, how->overlap},
-        {"fresh", v->fresh, how->fresh},
-        {"scaled", v->scaled, how->scaled},
-        {"rests", v->rests, how->rest},
-        {"levels", v->levels, how->levels},
-        {"limit", (double)v->limit_ns / 1e9, (double)how->limit_ns / 1e9},
-        {"partial", v->partial, how->partial},
-        {"part", v->begin, how->begin},
-        {"part", v->end, how->end},
-        {"part", (double)v->draw, (double)how->draw},
-        {"ranked", v->ranked, how->ranked},
-        {"anchors", v->anchors, how->anchors},
-    };
+    double then, now;
+    const char *key =
+        event_release_compare(&p->e.release.how, how, &then, &now);
 
-    for (size_t i = 0; i < ARRAY_LEN(f); i++)
-        if (compare(p, POLICY, f[i].key, f[i].then, f[i].now, err) != 0)
-            return -1;
-    return 0;
+    return key ? compare(p, POLICY, key, then, now, err) : 0;
 }
 
 /* Compares the worker's order. */

@@ -25,24 +25,7 @@ static int
 follow_release(struct replay *p, struct err *err)
 {
     const struct event_release *v = &p->e.release;
-    struct policy_host_release how = {.keep = v->keep,
-                                      .contribution = v->contribution,
-                                      .steps = v->steps ? v->steps : 1,
-                                      .lr_factor = v->lr_factor,
-                                      .batch = v->batch,
-                                      .bits = v->bits,
-                                      .overlap = v->overlap,
-                                      .fresh = v->fresh,
-                                      .scaled = v->scaled,
-                                      .levels = v->levels,
-                                      .limit_ns = v->limit_ns,
-                                      .partial = v->partial,
-                                      .begin = v->begin,
-                                      .end = v->end,
-                                      .draw = v->draw,
-                                      .ranked = (enum unit_order)v->ranked,
-                                      .anchors = v->anchors,
-                                      .task = p->e.task};
+    const struct policy_host_release *how = &v->how;
     const struct jcur *at = &p->e.at;
     const struct order *s;
     uint32_t rank, shard;
@@ -54,17 +37,18 @@ follow_release(struct replay *p, struct err *err)
     s = learner_get_order(p->l, rank);
     if (order_is_pending(s))
         return jcur_fail(at, err, "worker %u is released a second time", rank);
-    if (how.keep && s->iteration == 0 && !s->mixed && !s->has_replica)
+    if (how->keep && s->iteration == 0 && !s->mixed && !s->has_replica)
         return jcur_fail(at, err, "worker %u has no parameters to keep", rank);
-    if (p->has_peers && (how.contribution != EBSP_PUSH_LOCAL || how.end > 0))
+    if (p->has_peers && (how->contribution != EBSP_PUSH_LOCAL || how->end > 0))
         return jcur_fail(at, err, "the order is not LOCAL");
-    if (how.keep && s->carried.n > 0 && how.contribution == EBSP_PUSH_GRADIENT)
+    if (how->keep && s->carried.n > 0 &&
+        how->contribution == EBSP_PUSH_GRADIENT)
         return jcur_fail(at, err, "worker %u carries local work", rank);
-    if ((how.overlap > 0 || s->ahead.n > 0) &&
-        (how.contribution != EBSP_PUSH_DELTA || how.limit_ns > 0 ||
-         how.end > 0))
+    if ((how->overlap > 0 || s->ahead.n > 0) &&
+        (how->contribution != EBSP_PUSH_DELTA || how->limit_ns > 0 ||
+         how->end > 0))
         return jcur_fail(at, err, "only plain deltas overlap");
-    if (learner_release(p->l, rank, shard, &how, &none, err) != 0)
+    if (learner_release(p->l, rank, shard, how, &none, err) != 0)
         return -1;
     if (s->is_empty && v->steps == 0)
         return 0;

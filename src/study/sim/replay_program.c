@@ -78,8 +78,8 @@ follow_worker(struct replay *p, struct replay_worker *w)
 
     switch (e->kind) {
     case EVENT_RELEASE:
-        w->is_local = e->release.contribution == EBSP_PUSH_LOCAL;
-        keeps = e->release.keep;
+        w->is_local = e->release.how.contribution == EBSP_PUSH_LOCAL;
+        keeps = e->release.how.keep;
         break;
     case EVENT_PUSH:
         w->pushed = (uint64_t)e->push.samples;

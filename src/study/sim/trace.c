@@ -123,7 +123,7 @@ read_times(const char *path, uint64_t n_bytes, struct ranks *ranks,
         struct times *of = get_times(ranks, e.rank, err);
 
         if (of && e.kind == EVENT_RELEASE) {
-            of->steps = e.release.limit_ns > 0 ? 0 : e.release.steps;
+            of->steps = e.release.how.limit_ns > 0 ? 0 : e.release.steps;
             of->of = e.release.of;
         }
         r = of ? 0 : -1;
