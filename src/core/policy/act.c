@@ -47,21 +47,23 @@ policy_host_get_held(struct policy_host *h, const char *what, uint32_t worker,
     return w;
 }
 
-/* Makes room for one more push in h->added. */
+/* Makes room for one more push in h->model->added. */
 static int
 reserve_added(struct policy_host *h)
 {
     struct policy_host_added *v;
 
-    if (h->n_added >= MAX_ADDED)
-        return policy_host_fail(h, "%zu pushes without a COMMIT", h->n_added);
-    if (h->n_added < h->cap_added)
+    if (h->model->n_added >= MAX_ADDED)
+        return policy_host_fail(h, "%zu pushes without a COMMIT",
+                                h->model->n_added);
+    if (h->model->n_added < h->model->cap_added)
         return 0;
-    v = mem_resize(h->added, h->cap_added, 2 * h->cap_added, sizeof *v);
+    v = mem_resize(h->model->added, h->model->cap_added,
+                   2 * h->model->cap_added, sizeof *v);
     if (!v)
         return err_nomem(&h->err);
-    h->added = v;
-    h->cap_added *= 2;
+    h->model->added = v;
+    h->model->cap_added *= 2;
     return 0;
 }
 
@@ -94,7 +96,7 @@ reuse(struct policy_host *h, const struct ebsp_action *a)
     if (d->reuse && d->reuse(h->config.ctx, a->worker, a->weight, &h->err) != 0)
         return policy_host_driver_failed(h, "reuse");
     w->is_retained = a->flags & EBSP_ADD_RETAIN;
-    h->added[h->n_added++] =
+    h->model->added[h->model->n_added++] =
         (struct policy_host_added){w->retained_version, a->worker, true};
     return 0;
 }
@@ -126,9 +128,9 @@ do_add(struct policy_host *h, const struct ebsp_action *a)
     w->carries = w->is_local;
     if (w->is_local)
         return 0;
-    h->added[h->n_added++] =
+    h->model->added[h->model->n_added++] =
         (struct policy_host_added){w->base_version, a->worker, false};
-    h->samples_added += w->samples;
+    h->model->samples_added += w->samples;
     return 0;
 }
 
@@ -166,10 +168,10 @@ policy_host_count_push(struct policy_host *h, uint32_t worker,
 int
 policy_host_count_staleness(struct policy_host *h)
 {
-    for (const struct policy_host_added *a = h->added;
-         a < h->added + h->n_added; a++)
+    for (const struct policy_host_added *a = h->model->added;
+         a < h->model->added + h->model->n_added; a++)
         if ((a->is_reused ? check_staleness : policy_host_count_push)(
-                h, a->worker, h->stats.version - a->base_version) != 0)
+                h, a->worker, h->model->version - a->base_version) != 0)
             return -1;
     return 0;
 }
@@ -177,10 +179,10 @@ policy_host_count_staleness(struct policy_host *h)
 void
 policy_host_count_update(struct policy_host *h)
 {
-    h->n_added = 0;
-    h->samples_added = 0;
+    h->model->n_added = 0;
+    h->model->samples_added = 0;
     h->n_drops = 0;
-    h->stats.version++;
+    h->model->version++;
 }
 
 static bool
@@ -219,7 +221,7 @@ check_commit(struct policy_host *h, const struct ebsp_action *a)
     const struct policy_host_tasks *t = h->config.tasks;
     const char *why = t->refuse ? t->refuse(t->ctx, a) : NULL;
 
-    if (h->n_added == 0)
+    if (h->model->n_added == 0)
         return policy_host_fail(h, "COMMIT of nothing: no push was added");
     if (!t->refuse &&
         (a->flags &
@@ -238,7 +240,7 @@ do_commit(struct policy_host *h, const struct ebsp_action *a)
         debias(h, a) != 0)
         return -1;
     if (d->commit &&
-        d->commit(h->config.ctx, a->weight, (uint32_t)h->n_added,
+        d->commit(h->config.ctx, a->weight, (uint32_t)h->model->n_added,
                   policy_host_count_samples(h), a->flags & EBSP_COMMIT_COVERED,
                   a->task, &h->err) != 0)
         return policy_host_driver_failed(h, "commit");
@@ -406,7 +408,7 @@ do_release(struct policy_host *h, const struct ebsp_action *a)
     w->is_local = how.contribution == EBSP_PUSH_LOCAL;
     if (!how.keep) {
         w->carries = false;
-        w->base_version = h->stats.version;
+        w->base_version = h->model->version;
         w->has_params = how.end == 0;
     }
     h->stats.held--;

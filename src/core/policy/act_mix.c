@@ -62,7 +62,7 @@ read_mix(struct policy_host *h, const struct ebsp_action *a, struct mix *m)
 static int
 check_members(struct policy_host *h, const struct mix *m)
 {
-    if (h->n_added > 0 && mix_count_givers(m) > 0)
+    if (h->model->n_added > 0 && mix_count_givers(m) > 0)
         return policy_host_fail(
             h, "MIX into the server before the COMMIT of what was added");
     for (const struct mix_member *x = m->member; x < m->member + m->n; x++) {
@@ -91,12 +91,12 @@ record(struct policy_host *h, const struct mix *m)
         struct policy_host_worker *w = &h->workers[x->worker];
 
         if (mix_gives(x)) {
-            h->added[h->n_added++] =
+            h->model->added[h->model->n_added++] =
                 (struct policy_host_added){w->base_version, x->worker, false};
             w->carries = false;
         }
         if (mix_takes(x)) {
-            w->base_version = h->stats.version;
+            w->base_version = h->model->version;
             w->has_params = true;
             w->carries &= x->own > 0;
         }

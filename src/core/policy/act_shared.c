@@ -25,7 +25,7 @@ policy_host_add_shared(struct policy_host *h, const struct ebsp_action *a,
     const struct policy_host_driver *d = h->config.driver;
     const char *wrong = policy_host_check_shared(h, a);
 
-    if (!wrong && h->n_added == 0)
+    if (!wrong && h->model->n_added == 0)
         wrong = "it must follow the ADD of a push to the same update";
     if (wrong)
         return policy_host_fail(h, "ADD of the server: %s", wrong);

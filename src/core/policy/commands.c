@@ -195,7 +195,7 @@ policy_host_end_exchange(struct policy_host *h, struct exchange *x)
 {
     int r = 0;
 
-    h->stats.version++;
+    h->model->version++;
     h->exchanges.generation += x->n_cut > 0 || exchange_has_loss(x);
     for (size_t i = 0; r == 0 && i < x->n; i++) {
         const struct exchange_member *m = &x->member[i];

@@ -40,7 +40,7 @@ prepare(struct policy_host *h, uint32_t kind, uint32_t worker)
         .kind = kind,
         .now_ns = h->now_ns,
         .worker = worker,
-        .version = h->stats.version,
+        .version = h->model->version,
     };
     if (h->config.lib->p.needs & EBSP_CAN_STAY)
         tell_progress(h, &h->sent.event);

@@ -133,6 +133,28 @@ create_policy(struct policy_host *h)
                : 0;
 }
 
+/* Returns -1 if memory runs out. */
+static int
+open_updates(struct policy_host *h)
+{
+    const struct policy_host_tasks *t = h->config.tasks;
+    uint32_t n = t->kind == EBSP_CAN_MODELS ? t->n : 1;
+
+    h->model = h->updates = mem_alloc(n, sizeof *h->updates);
+    if (!h->updates)
+        return -1;
+    for (; h->n_models < n; h->n_models++) {
+        struct policy_host_updates *u = &h->updates[h->n_models];
+
+        u->version = h->config.version;
+        u->cap_added = h->config.max_workers;
+        u->added = mem_alloc(u->cap_added, sizeof *u->added);
+        if (!u->added)
+            return -1;
+    }
+    return 0;
+}
+
 struct policy_host *
 policy_host_new(const struct policy_host_config *config, struct err *err)
 {
@@ -158,15 +180,12 @@ policy_host_new(const struct policy_host_config *config, struct err *err)
     watchdog_set_name(&h->name, config->lib->p.name);
     h->now_ns = INT64_MIN;
     h->reported_ns = INT64_MAX;
-    h->stats.version = config->version;
-    h->cap_added = n;
     h->workers = mem_alloc(n, sizeof *h->workers);
-    h->added = mem_alloc(n, sizeof *h->added);
     h->finished = mem_alloc(n, sizeof *h->finished);
     rng_init_key(&h->rng, config->seed, RNG_POLICY, 0, 0);
     policy_host_lend(h);
-    if (clocks_init(&h->clocks, n) != 0 || !h->workers || !h->added ||
-        !h->finished)
+    if (clocks_init(&h->clocks, n) != 0 || !h->workers ||
+        open_updates(h) != 0 || !h->finished)
         err_nomem(&h->err);
     else if (policy_host_open_models(h) == 0)
         create_policy(h);
@@ -192,9 +211,11 @@ policy_host_free(struct policy_host *h)
     policy_host_free_commands(h);
     clocks_release(&h->clocks);
     time_queue_release(&h->timers);
-    policy_host_free_models(h);
+    mem_free(h->models);
     mem_free(h->workers);
-    mem_free(h->added);
+    for (uint32_t m = 0; m < h->n_models; m++)
+        mem_free(h->updates[m].added);
+    mem_free(h->updates);
     mem_free(h->finished);
     mem_free(h->values);
     mem_free(h);
@@ -253,6 +274,7 @@ policy_host_get_stats(const struct policy_host *h,
                       struct policy_host_stats *stats)
 {
     *stats = h->stats;
+    stats->version = h->model->version;
     stats->uncommitted = policy_host_count_added(h);
 }
 

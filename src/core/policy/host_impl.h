@@ -65,6 +65,14 @@ struct policy_host_added {
     bool is_reused; /* it was added before, and has been counted */
 };
 
+/* The updates of one model: how many it has had, and the pushes of the next. */
+struct policy_host_updates {
+    uint64_t version;
+    struct policy_host_added *added;
+    size_t n_added, cap_added;
+    uint64_t samples_added;
+};
+
 /* A MIX that waits for the driver, or an action behind it. */
 struct policy_host_deferred {
     struct ebsp_action action;
@@ -84,12 +92,11 @@ struct policy_host {
     int64_t now_ns;
     struct policy_host_worker *workers;
     struct clocks clocks;
-    struct policy_host_added *added;
-    size_t n_added, cap_added;
-    uint64_t samples_added;
-    /* With several models the three members above and stats.version are those
-     * of one of them, and this has the others.  Else NULL. */
-    struct policy_host_models *models;
+    struct policy_host_updates *updates; /* [n_models] */
+    uint32_t n_models;
+    /* Those of the model that the current event or action is about. */
+    struct policy_host_updates *model;
+    struct policy_host_models *models; /* NULL: the job has no "models" */
     /* released workers without work: LEAVE(FINISHED) is due */
     uint32_t *finished;
     size_t n_finished, n_told; /* n_told: have got it */
@@ -111,9 +118,9 @@ struct policy_host {
     uint32_t n_wakes;    /* consecutive WAKEs */
     uint64_t n_reports;  /* MIXED since the last push */
     struct ebsp_bounds bounds;
-    uint32_t most;    /* most workers at once, so far */
-    uint64_t n_drops; /* consecutive DROPs without a COMMIT */
-    struct policy_host_stats stats;
+    uint32_t most;                  /* most workers at once, so far */
+    uint64_t n_drops;               /* consecutive DROPs without a COMMIT */
+    struct policy_host_stats stats; /* without `version` and `uncommitted` */
     uint64_t histogram[POLICY_HOST_HISTOGRAM];
     struct rng rng;
     struct policy_host_value *values; /* of a note */
@@ -155,7 +162,7 @@ struct policy_host_worker *policy_host_get_held(struct policy_host *h,
                                                 const char *what,
                                                 uint32_t worker,
                                                 bool want_push);
-/* Counts the update that has applied h->added. */
+/* Counts the update that has applied h->model->added. */
 void policy_host_count_update(struct policy_host *h);
 int policy_host_count_staleness(struct policy_host *h);
 int policy_host_count_push(struct policy_host *h, uint32_t worker,
@@ -169,13 +176,12 @@ int policy_host_check_tasks(struct policy_host *h);
  * driver then finds no work for it. */
 bool policy_host_may_order(const struct policy_host *h, uint32_t task);
 
-/* The samples of the update that h->added makes. */
+/* The samples of the update that h->model->added makes. */
 uint64_t policy_host_count_samples(const struct policy_host *h);
 
 /* models.c: only policy_host_act_on_model needs a run with several models. */
 int policy_host_open_models(struct policy_host *h);
-void policy_host_free_models(struct policy_host *h);
-/* Carries out an action with the records of the model that it is about. */
+/* Carries out an action on the model that it is about. */
 int policy_host_act_on_model(struct policy_host *h,
                              const struct ebsp_action *a);
 /* An event about this worker, or EBSP_NO_WORKER, is about to be made. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Several models (EBSP_CAN_MODELS).  Each has a version and an accumulator of
- * its own.  The rest of the host knows one model: this file gives it the
- * records of the one that an event or an action is about. */
+ * its own.  The rest of the host knows one model: this file points
+ * h->model at the one that an event or an action is about. */
 #include "core/policy/host_impl.h"
 
 #include "base/mem.h"
@@ -10,18 +10,9 @@
 #define MODELS_CAN                                                             \
     (EBSP_CAN_LOCAL_STEPS | EBSP_CAN_ELASTIC | EBSP_CAN_STAY | EBSP_CAN_MODELS)
 
-/* As in struct policy_host, which has them while the model is selected. */
-struct records {
-    struct policy_host_added *added;
-    size_t n_added, cap_added;
-    uint64_t samples_added, version;
-};
-
 struct policy_host_models {
     struct policy_host_tasks tasks;
-    uint32_t *ready;
-    uint32_t selected;
-    struct records records[];
+    uint32_t ready[]; /* of each model */
 };
 
 /* A driver that knows no models has endless work for each. */
@@ -47,17 +38,7 @@ count_ready(struct policy_host *h)
 static void
 select_model(struct policy_host *h, uint32_t model)
 {
-    struct policy_host_models *all = h->models;
-    const struct records *next = &all->records[model];
-
-    all->records[all->selected] = (struct records){
-        h->added, h->n_added, h->cap_added, h->samples_added, h->stats.version};
-    all->selected = model;
-    h->added = next->added;
-    h->n_added = next->n_added;
-    h->cap_added = next->cap_added;
-    h->samples_added = next->samples_added;
-    h->stats.version = next->version;
+    h->model = &h->updates[model];
     if (h->config.driver->select_model)
         h->config.driver->select_model(h->config.ctx, model);
 }
@@ -70,8 +51,8 @@ policy_host_open_models(struct policy_host *h)
 
     if (h->config.tasks->kind != EBSP_CAN_MODELS)
         return 0;
-    all = h->models = mem_alloc(1, sizeof *all + n * sizeof *all->records);
-    if (!all || !(all->ready = mem_alloc(n, sizeof *all->ready)))
+    all = h->models = mem_alloc(1, sizeof *all + n * sizeof *all->ready);
+    if (!all)
         return err_nomem(&h->err);
     all->tasks = *h->config.tasks;
     if (!all->tasks.ready) /* else the driver keeps its own */
@@ -79,32 +60,11 @@ policy_host_open_models(struct policy_host *h)
     h->config.tasks = &all->tasks;
     h->config.lacks |= ~MODELS_CAN;
     h->config.lacking = "a job with \"models\"";
-    h->stats.version = ask_driver(h, 0).version;
-    for (uint32_t m = 1; m < n; m++) {
-        all->records[m] =
-            (struct records){.added = mem_alloc(h->cap_added, sizeof *h->added),
-                             .cap_added = h->cap_added,
-                             .version = ask_driver(h, m).version};
-        if (!all->records[m].added)
-            return err_nomem(&h->err);
-    }
+    for (uint32_t m = 0; m < n; m++)
+        h->updates[m].version = ask_driver(h, m).version;
     count_ready(h);
     policy_host_lend(h); /* with `ready`, and without what the run lacks */
     return 0;
-}
-
-void
-policy_host_free_models(struct policy_host *h)
-{
-    struct policy_host_models *all = h->models;
-
-    if (!all)
-        return;
-    for (uint32_t m = 0; m < all->tasks.n; m++)
-        if (m != all->selected)
-            mem_free(all->records[m].added);
-    mem_free(all->ready);
-    mem_free(all);
 }
 
 void
@@ -119,14 +79,11 @@ policy_host_turn_to(struct policy_host *h, uint32_t worker)
 size_t
 policy_host_count_added(const struct policy_host *h)
 {
-    const struct policy_host_models *all = h->models;
     size_t n = 0;
 
-    if (!all)
-        return h->n_added;
-    for (uint32_t m = 0; m < all->tasks.n; m++)
-        if (!ask_driver(h, m).has_ended)
-            n += m == all->selected ? h->n_added : all->records[m].n_added;
+    for (uint32_t m = 0; m < h->n_models; m++)
+        if (!h->models || !ask_driver(h, m).has_ended)
+            n += h->updates[m].n_added;
     return n;
 }
 

@@ -60,5 +60,5 @@ policy_host_count_samples(const struct policy_host *h)
 {
     const struct policy_host_tasks *t = h->config.tasks;
 
-    return h->samples_added / (t->adds > 0 ? t->adds : 1);
+    return h->model->samples_added / (t->adds > 0 ? t->adds : 1);
 }
