@@ -21,7 +21,8 @@ count_codec_bytes(const struct sim *s)
 {
     const struct policy_host_release how = {.steps = 1};
 
-    if (!s->codecs.named[CODEC_PUSH] && !s->codecs.named[CODEC_PULL])
+    if (!s->model->codecs.named[CODEC_PUSH] &&
+        !s->model->codecs.named[CODEC_PULL])
         return 0;
     return sim_count_pushed(s, &how) +
            sim_count_pulled(s, &(struct sim_worker){.has_copy = true}, &how);
@@ -37,7 +38,7 @@ join(struct sim *s, uint32_t worker, struct err *err)
     struct policy_host_link link = {
         .rate = ns > 0 ? PROBE_BYTES * NS_PER_S / (uint64_t)ns : 0,
         .latency_ns = latency_ns,
-        .values = s->c->net.pull_bytes / sizeof(float),
+        .values = s->model->pull_bytes / sizeof(float),
         .bytes = count_codec_bytes(s)};
 
     return policy_host_join_over(s->host, s->now_ns, worker, &link, err);
@@ -46,9 +47,9 @@ join(struct sim *s, uint32_t worker, struct err *err)
 static bool
 has_work(const struct sim *s, uint32_t worker)
 {
-    if (!s->c->learner)
+    if (!s->model->learner)
         return s->left > 0;
-    return assign_has(learner_get_ledger(s->c->learner)->assign, worker) ||
+    return assign_has(learner_get_ledger(s->model->learner)->assign, worker) ||
            sim_has_ready_model(s, worker);
 }
 
@@ -60,7 +61,7 @@ rejoin_idle(struct sim *s, struct err *err)
     uint64_t invite = s->n_returned;
 
     s->n_returned = 0;
-    if (s->n_idle == 0 || (!s->c->learner && s->left == 0))
+    if (s->n_idle == 0 || (!s->model->learner && s->left == 0))
         return 0;
     for (uint32_t i = 0; invite > 0 && i < s->c->n; i++) {
         struct sim_worker *w = &s->worker[i];
@@ -87,11 +88,11 @@ handle_push(struct sim *s, uint32_t worker, int64_t arrived_ns, struct err *err)
                                     .begin = w->begin};
 
     sim_turn_to(s, worker);
-    if (s->c->learner) {
-        if (learner_check(s->c->learner, worker, err) != 0)
+    if (s->model->learner) {
+        if (learner_check(s->model->learner, worker, err) != 0)
             return -1;
-        learner_deliver(s->c->learner, worker);
-        push = *learner_get_push(s->c->learner, worker);
+        learner_deliver(s->model->learner, worker);
+        push = *learner_get_push(s->model->learner, worker);
     }
     if (sim_measure_spread(s, worker, &push.spread, err) != 0)
         return -1;
@@ -130,7 +131,8 @@ lose_worker(struct sim *s, uint32_t worker, struct err *err)
     if ((state == POLICY_HOST_RUNNING &&
          sim_driver.drop(s, worker, err) != 0) ||
         sim_forget(s, worker, err) != 0 ||
-        (s->c->learner && learner_lose(s->c->learner, worker, err) != 0))
+        (s->model->learner &&
+         learner_lose(s->model->learner, worker, err) != 0))
         return -1;
     return policy_host_leave(s->host, s->now_ns, worker, err);
 }
@@ -157,8 +159,8 @@ verify_push(struct sim *s, uint32_t worker, int64_t arrived_ns, struct err *err)
 {
     bool is_false = false;
 
-    if (s->c->learner &&
-        learner_verify(s->c->learner, worker, &is_false, err) != 0)
+    if (s->model->learner &&
+        learner_verify(s->model->learner, worker, &is_false, err) != 0)
         return -1;
     if (!is_false)
         return handle_push(s, worker, arrived_ns, err);
@@ -315,12 +317,14 @@ sim_run(const struct sim_config *c, struct sim_result *r, struct err *err)
     }
     if (c->learner)
         learner_get_ledger(c->learner)->suspicion.log = c->log;
-    if (sim_init_stages(&s, &hc, err) == 0 &&
-        sim_open_models(&s, &hc, err) == 0)
+    if (sim_open_models(&s, &hc, err) == 0 &&
+        sim_init_stages(&s, &hc, err) == 0)
         s.host = policy_host_new(&hc, err);
-    if (!s.host || sim_init_peers(&s, err) != 0 ||
-        (!s.models && sim_init_codecs(&s, err) != 0))
+    if (!s.host || sim_init_peers(&s, err) != 0)
         goto out;
+    for (uint32_t m = 0; m < s.n_models; m++)
+        if (sim_init_codecs(&s.models[m], c->job, err) != 0)
+            goto out;
     for (uint32_t i = 0; i < c->n; i++)
         if (join(&s, i, err) != 0)
             goto out;
@@ -334,7 +338,6 @@ out:
     mem_free(s.worker);
     mem_free(s.peer);
     sim_close_models(&s);
-    codecs_release(&s.codecs);
     mem_free(s.has_happened);
     return x;
 }

@@ -18,7 +18,7 @@ sim_later(int64_t t, int64_t by_ns)
 double
 sim_get_unit_ns(const struct sim *s)
 {
-    return s->c->unit_ns > 0 ? s->c->unit_ns : 1e6;
+    return s->model->unit_ns > 0 ? s->model->unit_ns : 1e6;
 }
 
 int64_t
@@ -66,10 +66,11 @@ sim_forget(struct sim *s, uint32_t worker, struct err *err)
 
     if (w->carried == 0)
         return 0;
-    s->n_returned += w->carried / s->c->batch + 1;
+    s->n_returned += w->carried / s->model->batch + 1;
     s->left += w->carried;
     set_carried(s, w, 0);
-    return s->c->learner ? learner_forget(s->c->learner, worker, err) : 0;
+    return s->model->learner ? learner_forget(s->model->learner, worker, err)
+                             : 0;
 }
 
 static int
@@ -79,7 +80,9 @@ on_add(void *ctx, uint32_t worker, double weight, struct err *err)
     struct sim_worker *w = &s->worker[worker];
 
     set_carried(s, w, w->is_local ? w->carried + w->samples : 0);
-    return s->c->learner ? learner_add(s->c->learner, worker, weight, err) : 0;
+    return s->model->learner
+               ? learner_add(s->model->learner, worker, weight, err)
+               : 0;
 }
 
 static int
@@ -87,7 +90,8 @@ on_retain(void *ctx, uint32_t worker, struct err *err)
 {
     const struct sim *s = ctx;
 
-    return s->c->learner ? learner_retain(s->c->learner, worker, err) : 0;
+    return s->model->learner ? learner_retain(s->model->learner, worker, err)
+                             : 0;
 }
 
 static int
@@ -95,8 +99,9 @@ on_reuse(void *ctx, uint32_t worker, double weight, struct err *err)
 {
     const struct sim *s = ctx;
 
-    return s->c->learner ? learner_reuse(s->c->learner, worker, weight, err)
-                         : 0;
+    return s->model->learner
+               ? learner_reuse(s->model->learner, worker, weight, err)
+               : 0;
 }
 
 static int
@@ -104,7 +109,8 @@ on_debias(void *ctx, uint32_t rounds, struct err *err)
 {
     const struct sim *s = ctx;
 
-    return s->c->learner ? learner_debias(s->c->learner, rounds, err) : 0;
+    return s->model->learner ? learner_debias(s->model->learner, rounds, err)
+                             : 0;
 }
 
 static int
@@ -120,9 +126,9 @@ on_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
     s->server_free_ns = sim_later(start, s->c->net.apply_ns);
     s->r->updates++;
     s->r->samples += samples;
-    return s->c->learner ? learner_commit(s->c->learner, weight, pushes,
-                                          is_covered, &lr, err)
-                         : 0;
+    return s->model->learner ? learner_commit(s->model->learner, weight, pushes,
+                                              is_covered, &lr, err)
+                             : 0;
 }
 
 /* A step of the coordinator on shared samples takes as long as an update. */
@@ -144,8 +150,9 @@ on_add_shared(void *ctx, double weight, uint32_t steps, bool *waits,
 
     *waits = false;
     take_shared_steps(s, steps > 0 ? steps : 1);
-    return s->c->learner ? learner_add_shared(s->c->learner, weight, steps, err)
-                         : 0;
+    return s->model->learner
+               ? learner_add_shared(s->model->learner, weight, steps, err)
+               : 0;
 }
 
 static int
@@ -157,7 +164,7 @@ on_drop(void *ctx, uint32_t worker, struct err *err)
     s->left += s->worker[worker].samples;
     if (!s->worker[worker].is_local && sim_forget(s, worker, err) != 0)
         return -1;
-    return s->c->learner ? learner_drop(s->c->learner, worker, err) : 0;
+    return s->model->learner ? learner_drop(s->model->learner, worker, err) : 0;
 }
 
 /* The coordinator asks for the models, and does nothing else until they are
@@ -166,12 +173,12 @@ static int
 on_mix(void *ctx, struct mix *m, bool *waits, struct err *err)
 {
     struct sim *s = ctx;
-    uint64_t bytes = s->c->net.pull_bytes; /* a model is not compressed */
+    uint64_t bytes = s->model->pull_bytes; /* a model is not compressed */
     int64_t start =
         s->now_ns > s->server_free_ns ? s->now_ns : s->server_free_ns;
 
     *waits = false;
-    if (s->c->learner && learner_mix(s->c->learner, m, err) != 0)
+    if (s->model->learner && learner_mix(s->model->learner, m, err) != 0)
         return -1;
     for (const struct mix_member *x = m->member; x < m->member + m->n; x++) {
         struct sim_worker *w = &s->worker[x->worker];
@@ -214,11 +221,11 @@ take_work(struct sim *s, uint32_t worker, const struct policy_host_release *how,
           struct sim_ahead *ahead, struct err *err)
 {
     struct sim_worker *w = &s->worker[worker];
-    uint64_t batch = how->batch ? how->batch : s->c->batch;
+    uint64_t batch = how->batch ? how->batch : s->model->batch;
     const struct order *o;
     bool none;
 
-    if (!s->c->learner) {
+    if (!s->model->learner) {
         w->samples = w->ahead.samples;
         if (w->samples < how->steps * batch)
             w->samples += take_samples(s, how->steps * batch - w->samples);
@@ -227,9 +234,10 @@ take_work(struct sim *s, uint32_t worker, const struct policy_host_release *how,
         ahead->steps = (uint32_t)((ahead->samples + batch - 1) / batch);
         return 0;
     }
-    if (learner_release(s->c->learner, worker, worker, how, &none, err) != 0)
+    if (learner_release(s->model->learner, worker, worker, how, &none, err) !=
+        0)
         return -1;
-    o = learner_get_order(s->c->learner, worker);
+    o = learner_get_order(s->model->learner, worker);
     w->steps = none ? 0 : o->n;
     w->samples = none ? 0 : o->samples;
     ahead->steps = (uint32_t)o->ahead.n;
@@ -251,9 +259,9 @@ measure(const struct sim *s, const struct policy_host_release *how,
     struct ledger *l;
 
     size->time = size->bytes = how->end > 0 ? how->end - how->begin : 1;
-    if (how->end == 0 || !s->c->learner)
+    if (how->end == 0 || !s->model->learner)
         return 0;
-    l = learner_get_ledger(s->c->learner);
+    l = learner_get_ledger(s->model->learner);
     if (subnet_set(&l->subnet, l->job->graph, &l->job->doc,
                    how->end - how->begin, err) != 0)
         return -1;
@@ -273,9 +281,9 @@ get_unit_ns(const struct sim *s, const struct policy_host_release *how,
 {
     double unit_ns = sim_get_unit_ns(s);
 
-    return how->batch
-               ? unit_ns * speed_size_factor(s->c->fixed, samples, s->c->batch)
-               : unit_ns;
+    return how->batch ? unit_ns * speed_size_factor(s->c->fixed, samples,
+                                                    s->model->batch)
+                      : unit_ns;
 }
 
 /* Times are known in advance here, so a limit becomes a number of steps. */
@@ -300,7 +308,7 @@ static int
 cut_short(struct sim *s, uint32_t worker, int64_t limit_ns, struct err *err)
 {
     struct sim_worker *w = &s->worker[worker];
-    struct learner *l = s->c->learner;
+    struct learner *l = s->model->learner;
 
     if (w->computing_ns > limit_ns) {
         const struct graph *g = l ? learner_get_ledger(l)->job->graph : NULL;
@@ -440,8 +448,9 @@ on_get_progress(void *ctx, uint32_t worker)
     uint64_t done = s->r->samples + s->carried;
     double share;
 
-    if (c->learner)
-        return ledger_get_progress(learner_get_ledger(c->learner), worker);
+    if (s->model->learner)
+        return ledger_get_progress(learner_get_ledger(s->model->learner),
+                                   worker);
     share = done ? (double)done / (double)(c->iterations * c->batch) : 0;
     return (struct policy_host_progress){.share = share,
                                          .epochs = share,

@@ -7,6 +7,7 @@
 #include "base/time_queue.h"
 #include "core/job/codecs.h"
 #include "core/job/epoch_timer.h"
+#include "core/ledger/models.h"
 #include "study/sim/sim.h"
 
 /* An item of the queue is a worker that has computed its push; with these bits
@@ -45,10 +46,25 @@ struct sim_peer {
         known; /* hash of the takers of this one; of its last packed one */
 };
 
+/* One model of the job.  The first members are as in struct sim_config, and
+ * take the place of these. */
+struct sim_model {
+    struct learner *learner;
+    uint32_t batch;
+    double unit_ns;
+    uint64_t push_bytes, pull_bytes;
+    struct codecs codecs;
+    size_t n_floats, n_params; /* of the vector that the codecs are for */
+    struct spread spread;      /* measured only in a job with "models" */
+};
+
 struct sim {
     const struct sim_config *c;
+    struct sim_model *models; /* [n_models] */
+    uint32_t n_models;
+    struct sim_model *model; /* that the current event or action is about */
     struct policy_host *host;
-    struct policy_host_driver driver; /* of a job with stages */
+    struct policy_host_driver driver; /* of a job with stages or "models" */
     struct time_queue queue;
     struct sim_worker *worker;
     int64_t now_ns;         /* of the current event */
@@ -61,12 +77,9 @@ struct sim {
     uint32_t n_idle;
     bool *has_happened; /* [n_losses]: it has happened */
     struct sim_result *r;
-    struct codecs codecs;
-    size_t n_floats, n_params; /* of the vector that the codecs are for */
-    struct sim_peer *peer;     /* [n]; NULL: the policy is not decentralized */
+    struct sim_peer *peer; /* [n]; NULL: the policy is not decentralized */
     struct epoch_timer snapshots;
-    bool has_final;            /* snapshot: all workers had left */
-    struct sim_models *models; /* NULL: the job has no "models" */
+    bool has_final; /* snapshot: all workers had left */
 };
 
 extern const struct policy_host_driver sim_driver; /* ctx: struct sim */
@@ -85,7 +98,9 @@ int sim_forget(struct sim *s, uint32_t worker, struct err *err);
 void sim_collect(struct sim *s, uint32_t worker);
 
 /* sim_bytes.c */
-int sim_init_codecs(struct sim *s, struct err *err);
+/* job: has the codecs of a model without a learner; may be NULL. */
+int sim_init_codecs(struct sim_model *m, const struct job *job,
+                    struct err *err);
 /* These return the bytes of the whole network's parameters for an order, and of
  * the push that answers it. */
 uint64_t sim_count_pulled(const struct sim *s, const struct sim_worker *w,
@@ -101,11 +116,13 @@ void sim_note_pull(const struct sim *s, struct sim_worker *w,
 int sim_init_stages(struct sim *s, struct policy_host_config *hc,
                     struct err *err);
 
-/* sim_models.c: without "models" these do nothing. */
+/* sim_models.c: fills s->models, but for their codecs.  For a job with "models"
+ * it also gives the host their tasks, and a driver for them. */
 int sim_open_models(struct sim *s, struct policy_host_config *hc,
                     struct err *err);
 void sim_close_models(struct sim *s);
-/* The next event is about this worker. */
+/* The next event is about this worker.  Without "models" this function and the
+ * two below do nothing. */
 void sim_turn_to(struct sim *s, uint32_t worker);
 bool sim_has_ready_model(const struct sim *s, uint32_t worker);
 /* The worker's push has arrived. */

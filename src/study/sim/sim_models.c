@@ -1,38 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Several models in virtual time.  The rest of the simulator knows one learner
- * with its sizes: this file gives it those of the model that an event or an
- * action is about. */
+/* The models of a simulated job.  The rest of the simulator knows one model:
+ * if there are several, this file points s->model at the one that an event or
+ * an action is about. */
 #include "base/err.h"
 #include "base/mem.h"
-#include "core/ledger/models.h"
 #include "study/sim/learner_impl.h"
 #include "study/sim/learners.h"
 #include "study/sim/sim_impl.h"
 
 #include <math.h>
 
-struct sim_models {
-    struct learners *learners;
-    struct policy_host_driver driver;
-    struct sim_model {
-        /* As in struct sim, which borrows them while the model is selected. */
-        struct sim_config c;
-        struct codecs codecs;
-        size_t n_floats, n_params;
-        struct spread spread;
-    } model[];
-};
-
 static void
 select_model(void *ctx, uint32_t model)
 {
     struct sim *s = ctx;
-    const struct sim_model *x = &s->models->model[model];
 
-    s->c = &x->c;
-    s->codecs = x->codecs;
-    s->n_floats = x->n_floats;
-    s->n_params = x->n_params;
+    s->model = &s->models[model];
 }
 
 static struct policy_host_model
@@ -40,7 +23,7 @@ get_model(void *ctx, uint32_t model)
 {
     const struct sim *s = ctx;
 
-    return ledger_describe_model(s->models->learners->ledger[model]);
+    return ledger_describe_model(s->c->learners->ledger[model]);
 }
 
 static int
@@ -48,7 +31,7 @@ on_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
            bool *finished, struct err *err)
 {
     struct sim *s = ctx;
-    struct learners *all = s->models->learners;
+    struct learners *all = s->c->learners;
     uint32_t last = all->model[worker];
 
     if (learners_move(all, worker, how->task, err) != 0)
@@ -65,65 +48,60 @@ count_params(const struct job *j, uint32_t model)
 
 /* Speeds are those of the model with the most FLOP, and bytes those of the one
  * with the most parameters. */
-static struct sim_config
-configure(const struct sim_config *run, uint32_t m)
+static void
+scale_model(struct sim_model *x, const struct sim_config *c, uint32_t m)
 {
-    const struct job *j = run->job;
-    struct sim_config c = *run;
+    const struct job *j = c->job;
     double share =
         (double)count_params(j, m) / fmax(1, (double)models_count_params(j));
 
-    c.learner = run->learners->of[m];
-    c.batch = job_get_model(j, m)->batch;
-    c.unit_ns = (run->unit_ns > 0 ? run->unit_ns : 1e6) * j->models->cost[m];
-    c.net.push_bytes = (uint64_t)round(share * (double)run->net.push_bytes);
-    c.net.pull_bytes = (uint64_t)round(share * (double)run->net.pull_bytes);
-    return c;
+    x->learner = c->learners->of[m];
+    x->batch = job_get_model(j, m)->batch;
+    x->unit_ns = (c->unit_ns > 0 ? c->unit_ns : 1e6) * j->models->cost[m];
+    x->push_bytes = (uint64_t)round(share * (double)c->net.push_bytes);
+    x->pull_bytes = (uint64_t)round(share * (double)c->net.pull_bytes);
+}
+
+static void
+open_several(struct sim *s, struct policy_host_config *hc)
+{
+    for (uint32_t m = 0; m < s->n_models; m++)
+        scale_model(&s->models[m], s->c, m);
+    s->driver = sim_driver;
+    s->driver.release = on_release;
+    s->driver.select_model = select_model;
+    s->driver.get_model = get_model;
+    hc->driver = &s->driver;
+    hc->tasks = &s->c->job->models->tasks;
 }
 
 int
 sim_open_models(struct sim *s, struct policy_host_config *hc, struct err *err)
 {
-    const struct sim_config *run = s->c;
-    struct sim_models *all;
+    const struct sim_config *c = s->c;
+    uint32_t n = c->learners ? c->learners->n : 1;
 
-    if (!run->learners)
-        return 0;
-    all = s->models =
-        mem_alloc(1, sizeof *all + run->learners->n * sizeof *all->model);
-    if (!all)
+    s->model = s->models = mem_alloc(n, sizeof *s->models);
+    if (!s->models)
         return err_nomem(err);
-    all->learners = run->learners;
-    all->driver = sim_driver;
-    all->driver.release = on_release;
-    all->driver.select_model = select_model;
-    all->driver.get_model = get_model;
-    hc->driver = &all->driver;
-    hc->tasks = &run->job->models->tasks;
-    for (uint32_t m = 0; m < all->learners->n; m++) {
-        struct sim_model *x = &all->model[m];
-        struct sim one = {.c = &x->c};
-        int r;
-
-        x->c = configure(run, m);
-        r = sim_init_codecs(&one, err);
-        x->codecs = one.codecs;
-        x->n_floats = one.n_floats;
-        x->n_params = one.n_params;
-        if (r != 0)
-            return -1;
-    }
-    select_model(s, 0);
+    s->n_models = n;
+    if (c->learners)
+        open_several(s, hc);
+    else
+        *s->model = (struct sim_model){.learner = c->learner,
+                                       .batch = c->batch,
+                                       .unit_ns = c->unit_ns,
+                                       .push_bytes = c->net.push_bytes,
+                                       .pull_bytes = c->net.pull_bytes};
     return 0;
 }
 
 void
 sim_close_models(struct sim *s)
 {
-    for (uint32_t m = 0; s->models && m < s->models->learners->n; m++) {
-        codecs_release(&s->models->model[m].codecs);
-        spread_release(&s->models->model[m].spread);
-        s->codecs = (struct codecs){0};
+    for (uint32_t m = 0; m < s->n_models; m++) {
+        codecs_release(&s->models[m].codecs);
+        spread_release(&s->models[m].spread);
     }
     mem_free(s->models);
 }
@@ -131,15 +109,15 @@ sim_close_models(struct sim *s)
 void
 sim_turn_to(struct sim *s, uint32_t worker)
 {
-    if (s->models)
-        select_model(s, s->models->learners->model[worker]);
+    if (s->c->learners)
+        select_model(s, s->c->learners->model[worker]);
 }
 
 bool
 sim_has_ready_model(const struct sim *s, uint32_t worker)
 {
-    for (uint32_t m = 0; s->models && m < s->models->learners->n; m++)
-        if (assign_has(s->models->learners->ledger[m]->assign, worker))
+    for (uint32_t m = 0; s->c->learners && m < s->n_models; m++)
+        if (assign_has(s->c->learners->ledger[m]->assign, worker))
             return true;
     return false;
 }
@@ -148,12 +126,12 @@ int
 sim_measure_spread(struct sim *s, uint32_t worker, double *spread,
                    struct err *err)
 {
-    const struct learner *l = s->c->learner;
+    const struct learner *l = s->model->learner;
     const struct learner_worker *p;
 
-    if (!s->models)
+    if (!s->c->learners)
         return 0;
     p = &l->worker[worker];
-    return spread_add(&s->models->model[p->order.task].spread, &l->ledger,
-                      &p->order, p->state.push, spread, err);
+    return spread_add(&s->models[p->order.task].spread, &l->ledger, &p->order,
+                      p->state.push, spread, err);
 }

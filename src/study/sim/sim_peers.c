@@ -17,13 +17,14 @@
 static const struct job *
 get_job(const struct sim *s)
 {
-    return s->c->learner ? learner_get_ledger(s->c->learner)->job : NULL;
+    return s->model->learner ? learner_get_ledger(s->model->learner)->job
+                             : NULL;
 }
 
 int
 sim_init_peers(struct sim *s, struct err *err)
 {
-    struct learner *l = s->c->learner;
+    struct learner *l = s->model->learner;
 
     if (l && ledger_set_policy(learner_get_ledger(l), s->host, err) != 0)
         return -1;
@@ -42,17 +43,17 @@ count_model_bytes(const struct sim *s, const struct exchange *x)
     double halves = get_job(s) && get_job(s)->optim.tracking ? 2 : 1;
 
     return (uint64_t)(halves * (x->end - x->begin) *
-                      (double)s->c->net.pull_bytes);
+                      (double)s->model->pull_bytes);
 }
 
 /* A packed difference is enough for takers that had the one before. */
 static uint64_t
 count_bytes(const struct sim *s, const struct exchange *x, uint32_t giver)
 {
-    if (!(x->flags & EBSP_MIX_PACKED) || !s->c->learner ||
+    if (!(x->flags & EBSP_MIX_PACKED) || !s->model->learner ||
         s->peer[giver].takers != s->peer[giver].known)
         return count_model_bytes(s, x);
-    return learner_count_packed(s->c->learner, giver);
+    return learner_count_packed(s->model->learner, giver);
 }
 
 static void
@@ -111,7 +112,7 @@ get_member_ns(const struct sim *s, uint32_t worker, int hops)
 static int64_t
 fetch(struct sim *s, const struct exchange_member *m)
 {
-    uint64_t bytes = m->gives ? s->c->net.pull_bytes : 0;
+    uint64_t bytes = m->gives ? s->model->pull_bytes : 0;
 
     s->r->bytes_pushed += bytes;
     return sim_transfer(
@@ -175,7 +176,7 @@ sim_end_exchange(struct sim *s, uint64_t id, int64_t at_ns, struct err *err)
         return 0;
     s->now_ns = at_ns;
     s->r->updates++;
-    if (s->c->learner && learner_exchange(s->c->learner, x, err) != 0)
+    if (s->model->learner && learner_exchange(s->model->learner, x, err) != 0)
         return -1;
     for (size_t i = 0; i < x->n; i++)
         if (!x->member[i].is_lost && account(s, x, &x->member[i], err) != 0)
@@ -192,7 +193,7 @@ static bool
 is_due(struct sim *s)
 {
     const struct ledger *l =
-        s->c->learner ? learner_get_ledger(s->c->learner) : NULL;
+        s->model->learner ? learner_get_ledger(s->model->learner) : NULL;
 
     return l && !ledger_is_computed(l) &&
            epoch_timer_is_due(&s->snapshots, ledger_get_progress(l, 0).epochs);

@@ -29,7 +29,7 @@ count_pulled(const struct sim *s, const struct ledger *l, const struct order *o)
             continue;
         (void)ledger_get_input(l, o, kind, &n_bytes);
         sum += kind == MSG_VALUES_PARAMS
-                   ? count_stage_bytes(l, o, s->c->net.pull_bytes)
+                   ? count_stage_bytes(l, o, s->model->pull_bytes)
                    : n_bytes;
     }
     return sum;
@@ -39,8 +39,8 @@ count_pulled(const struct sim *s, const struct ledger *l, const struct order *o)
 static int
 schedule(struct sim *s, uint32_t worker, int64_t t, struct err *err)
 {
-    const struct ledger *l = learner_get_ledger(s->c->learner);
-    const struct order *o = learner_get_order(s->c->learner, worker);
+    const struct ledger *l = learner_get_ledger(s->model->learner);
+    const struct order *o = learner_get_order(s->model->learner, worker);
     const struct pipeline *p = &l->job->pipeline;
     const bool is_pass = o->contribution == EBSP_PUSH_PASS;
     struct sim_worker *w = &s->worker[worker];
@@ -51,7 +51,7 @@ schedule(struct sim *s, uint32_t worker, int64_t t, struct err *err)
     w->ordered_ns = t;
     w->pull_bytes = count_pulled(s, l, o);
     w->push_bytes = is_pass ? o->pass.answer_bytes
-                            : count_stage_bytes(l, o, s->c->net.push_bytes);
+                            : count_stage_bytes(l, o, s->model->push_bytes);
     s->r->bytes_pulled += w->pull_bytes;
     t = sim_transfer(s, worker, &s->out_free_ns, t, w->pull_bytes);
     w->computing_ns = is_pass
@@ -71,7 +71,8 @@ on_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
     struct sim_worker *w = &s->worker[worker];
     int64_t t = s->now_ns > s->server_free_ns ? s->now_ns : s->server_free_ns;
 
-    if (learner_release(s->c->learner, worker, worker, how, finished, err) != 0)
+    if (learner_release(s->model->learner, worker, worker, how, finished,
+                        err) != 0)
         return -1;
     w->held_ns += t - w->held_since_ns;
     return *finished ? 0 : schedule(s, worker, t, err);
@@ -80,7 +81,8 @@ on_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
 int
 sim_init_stages(struct sim *s, struct policy_host_config *hc, struct err *err)
 {
-    struct ledger *l = s->c->learner ? learner_get_ledger(s->c->learner) : NULL;
+    struct ledger *l =
+        s->model->learner ? learner_get_ledger(s->model->learner) : NULL;
 
     if (!l || l->job->pipeline.n_stages == 0)
         return 0;
