@@ -140,13 +140,14 @@ static void
 on_thought(void *ctx)
 {
     struct process_table *s = ctx;
-    const struct err *e = compute_thread_get_error(s->w.engine_state);
+    const struct err *e = compute_thread_get_error(s->w.model->engine_state);
 
     if (e->code != ERR_OK) {
         printf("# %s\n", e->text);
         s->n_wrong++;
     } else if (!s->w.ready) {
-        s->w.order = &compute_thread_get_network(s->w.engine_state)->order;
+        s->w.model->order =
+            &compute_thread_get_network(s->w.model->engine_state)->order;
         s->n = worker_vector_floats(&s->w);
         s->params = mem_alloc_aligned(s->n * sizeof *s->params);
         s->got = mem_alloc_aligned(s->n * sizeof *s->got);
@@ -169,13 +170,13 @@ on_final(void *ctx, const float *v, size_t n)
 static bool
 is_busy(const struct worker *w)
 {
-    return compute_thread_is_busy(w->engine_state);
+    return compute_thread_is_busy(w->model->engine_state);
 }
 
 static void
 start_order(struct worker *w, const struct msg_order *o, size_t have)
 {
-    compute_thread_order(w->engine_state, &w->state, o, have);
+    compute_thread_order(w->model->engine_state, &w->model->state, o, have);
 }
 
 static bool
@@ -210,18 +211,20 @@ begin(struct process_table *s)
     s->world.client.c = NULL;
     conn_set_handlers(s->c, &coordinator, s);
     conn_set_handlers(s->w.up.conn, &worker_handlers, &s->w);
-    s->w.join = (struct join){.job = (char *)(uintptr_t)JOB,
-                              .job_dir = (char *)(uintptr_t) "/",
-                              .threads = 1,
-                              .echo = true};
+    s->w.join = (struct join){
+        .job_dir = (char *)(uintptr_t) "/", .threads = 1, .echo = true};
+    s->w.model = s->w.models;
+    s->w.n_models = 1;
+    s->w.model->text.job = (char *)(uintptr_t)JOB;
     s->w.engine = &engine;
     s->w.placement = &worker_direct_placement;
     if (s->w.placement->init(&s->w, &e) == 0)
-        s->w.engine_state = compute_thread_new(&s->world.loop, &s->w.join, NULL,
-                                               NULL, NULL, 0, &h, s, &e);
-    if (!s->w.engine_state)
+        s->w.model->engine_state =
+            compute_thread_new(&s->world.loop, &s->w.join, &s->w.model->text,
+                               NULL, NULL, NULL, 0, &h, s, &e);
+    if (!s->w.model->engine_state)
         printf("# %s\n", e.text);
-    return s->w.engine_state;
+    return s->w.model->engine_state;
 }
 
 static bool
@@ -234,7 +237,7 @@ end(struct process_table *s)
     conn_set_handlers(s->w.up.conn, NULL, NULL);
     conn_close(s->w.up.conn, false);
     s->w.placement->detach(&s->w);
-    r = compute_thread_stop(s->w.engine_state);
+    r = compute_thread_stop(s->w.model->engine_state);
     r &= world_end(&s->world);
     s->w.placement->release(&s->w);
     worker_release_vectors(&s->w);

@@ -41,8 +41,8 @@ place_piece(struct worker *w, const struct frame_head *h, const void *body,
 {
     struct direct *d = w->placement_state;
 
-    return vector_in_place(&d->coming, w->iteration, h, body, w->pulled, bulk,
-                           err);
+    return vector_in_place(&d->coming, w->iteration, h, body, w->model->pulled,
+                           bulk, err);
 }
 
 static int
@@ -115,9 +115,9 @@ static void
 push(struct worker *w)
 {
     struct direct *d = w->placement_state;
-    const struct compressor *packed = &w->order->compressor;
-    bool is_subnet = w->order->t != w->order->tensors;
-    size_t n = w->order->t->n_floats;
+    const struct compressor *packed = &w->model->order->compressor;
+    bool is_subnet = w->model->order->t != w->model->order->tensors;
+    size_t n = w->model->order->t->n_floats;
 
     if (w->push.flags == MSG_PUSH_STAYS) {
         send_push(w, NULL, 0);
@@ -128,14 +128,14 @@ push(struct worker *w)
     } else if (packed->n_bytes > 0) {
         send_push(w, packed->bytes, packed->n_bytes);
     } else if (n <= PIECE_MAX || is_subnet) {
-        send_push(w, w->state.push, n * sizeof(float));
+        send_push(w, w->model->state.push, n * sizeof(float));
     } else {
         w->push.flags = MSG_PUSH_PIECES;
         d->is_push_due = true;
         if (d->is_queued)
             send_push(w, NULL, 0);
         else
-            send_pieces(w, w->state.push, n);
+            send_pieces(w, w->model->state.push, n);
     }
 }
 

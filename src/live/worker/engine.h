@@ -3,8 +3,9 @@
  * start, and the rest of the worker knows it only by this table.
  *
  * An engine calls back three times.  When it knows the model's tensors it sets
- * w->order; when it can compute it calls worker_send_ready; and when an order
- * is done it calls worker_send_push.  All entries run on the main thread. */
+ * w->model->order; when it can compute it calls worker_send_ready; and when an
+ * order is done it calls worker_send_push.  All entries run on the main
+ * thread. */
 #ifndef EBSP_LIVE_WORKER_ENGINE_H
 #define EBSP_LIVE_WORKER_ENGINE_H
 
@@ -23,7 +24,8 @@ struct engine {
     /* Its orders can compute on a replica, as decentralized policies need. */
     bool can_use_replica;
 
-    /* Creates w->engine_state, before the loop and any thread exist. */
+    /* Creates each model's engine_state, before the loop and any thread
+     * exist. */
     int (*init)(struct worker *w, struct err *err);
     /* Puts the engine on the loop, which exists now.  May be NULL. */
     void (*open)(struct worker *w);
@@ -42,10 +44,10 @@ struct engine {
      * NULL. */
     bool (*is_finishing)(const struct worker *w);
     /* An ORDER for this task has come, and its parameters follow.  Sets
-     * w->order.  May be NULL. */
+     * w->model.  May be NULL. */
     int (*select_task)(struct worker *w, uint32_t task, struct err *err);
-    /* Starts an order on w->state.params, of which the first `have` floats have
-     * arrived.  Takes ownership of o->step. */
+    /* Starts an order on w->model->state.params, of which the first `have`
+     * floats have arrived.  Takes ownership of o->step. */
     void (*order)(struct worker *w, const struct msg_order *o, size_t have);
     /* The result has been pushed: starts the order's overlap, if it has one,
      * and returns true then.  The engine calls worker_end_overlap later. */
@@ -63,15 +65,13 @@ struct engine {
     /* The loop has ended.  Returns false if a thread still computes; then
      * nothing is released.  May be NULL. */
     bool (*stop)(struct worker *w);
-    /* Frees w->engine_state, also after a failed init.  failure: why the worker
-     * ends, or NULL; an engine that reports it clears its text. */
+    /* Frees what init has created, also after a failed init.  failure: why the
+     * worker ends, or NULL; an engine that reports it clears its text. */
     void (*release)(struct worker *w, struct err *failure);
 };
 
 extern const struct engine worker_network_engine; /* network/engine.c */
 extern const struct engine worker_agent_engine;   /* agent/agent.c */
-/* models/engine.c: replaces w->engine if the job has "models".  The engine has
- * to be released after a failure, too. */
-int worker_take_models(struct worker *w, struct err *err);
+extern const struct engine worker_models_engine;  /* models/engine.c */
 
 #endif

@@ -27,7 +27,7 @@ libebsp_a_SOURCES += \
 	src/live/worker/network/dataset_fetch.c src/live/worker/network/dataset_fetch.h \
 	src/live/worker/network/own_data.c src/live/worker/network/own_data.h \
 	src/live/worker/network/teacher_file.c src/live/worker/network/teacher_file.h \
-	src/live/worker/network/engine.c \
+	src/live/worker/network/engine.c src/live/worker/network/network.h \
 	src/live/worker/peers/mix.c \
 	src/live/worker/peers/peers.c src/live/worker/peers/peers.h \
 	src/live/worker/peers/source.c \

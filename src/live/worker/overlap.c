@@ -50,7 +50,7 @@ start(struct worker *w)
     /* The first result of a repeated order was bad, and so may be what local
      * steps have left behind. */
     if (w->overlap.is_repeated)
-        step_state_reset(&w->state);
+        step_state_reset(&w->model->state);
     w->engine->order(w, &w->overlap.next, w->overlap.have);
 }
 
@@ -78,7 +78,7 @@ worker_feed(struct worker *w, size_t have)
 void
 worker_end_overlap(struct worker *w)
 {
-    const struct work_times *t = &w->order->result.times;
+    const struct work_times *t = &w->model->order->result.times;
 
     w->overlap.is_running = false;
     w->overlap.end_ns = clock_now_ns();

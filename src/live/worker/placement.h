@@ -28,7 +28,7 @@ struct sum_handlers {
     void (*on_pushed)(void *ctx);
     /* Returns whether a sum may come now. */
     bool (*is_waiting)(void *ctx);
-    /* The whole sum is in w->pulled.  is_finite: it is not known to be
+    /* The whole sum is in w->model->pulled.  is_finite: it is not known to be
      * otherwise. */
     int (*on_summed)(void *ctx, bool is_finite, struct err *err);
 };
@@ -38,7 +38,7 @@ struct sum_handlers {
 struct sum_route {
     /* Comes first, each time the worker has sent READY. */
     void (*open)(struct worker *w, const struct sum_handlers *h, void *ctx);
-    /* Adds a tensor of w->state.push to those that wait. */
+    /* Adds a tensor of w->model->state.push to those that wait. */
     void (*add)(struct worker *w, size_t tensor);
     /* Starts to send those that wait. */
     void (*send)(struct worker *w);
@@ -59,15 +59,15 @@ struct placement {
      * worker_send_ready later, or ends the worker.  NULL: always. */
     bool (*check_ready)(struct worker *w);
 
-    /* An order has come, and w->state.params is where its parameters are or
-     * will be.  Sets *have to the number of floats that have arrived, or to
+    /* An order has come, and w->model->state.params is where its parameters are
+     * or will be.  Sets *have to the number of floats that have arrived, or to
      * SIZE_MAX for all; the engine is fed the rest as it comes. */
     int (*pull)(struct worker *w, const struct msg_order *o, size_t *have,
                 struct err *err);
     /* The last n floats of the contribution v are final, while the engine still
      * computes the others.  May be NULL. */
     void (*push_early)(struct worker *w, const float *v, size_t n);
-    /* Sends the frame w->push, and the contribution w->state.push. */
+    /* Sends the frame w->push, and the contribution w->model->state.push. */
     void (*push)(struct worker *w);
     /* Returns how long, up to now_ns, some of the contribution was being sent.
      * May be NULL if push_early is. */

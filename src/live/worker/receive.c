@@ -44,12 +44,12 @@ place_params(struct worker *w, const struct frame_head *h, const void *body,
                        n_bytes, worker_vector_bytes(w));
     if (worker_use_pulled(w, err) != 0)
         return -1;
-    *bulk = w->pulled;
+    *bulk = w->model->pulled;
     return 0;
 }
 
-/* Points w->state.params at the order's parameters.  An order that brings none
- * keeps those that the worker has. */
+/* Points w->model->state.params at the order's parameters.  An order that
+ * brings none keeps those that the worker has. */
 static int
 choose_params(struct worker *w, const struct frame_head *h,
               const struct msg_order *o, struct err *err)
@@ -87,7 +87,7 @@ accept_order(struct worker *w, const struct frame_head *h,
     w->iteration = o->iteration;
     if (w->placement->pull(w, o, have, err) != 0)
         return -1;
-    if (!step_state_has_params(&w->state))
+    if (!step_state_has_params(&w->model->state))
         return err_set(err, ERR_PROTO,
                        "ORDER: the first one has no parameters");
     return 0;

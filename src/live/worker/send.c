@@ -32,13 +32,13 @@ worker_send_ready(struct worker *w)
         (w->placement->check_ready && !w->placement->check_ready(w)))
         return;
     /* The last order may be lost, whether it was computed or not. */
-    step_state_reset(&w->state);
+    step_state_reset(&w->model->state);
     w->has_copy = false;
     w->push_sent_ns = clock_now_ns();
     if (w->ready_ns == 0)
         w->ready_ns = w->push_sent_ns;
     m = (struct msg_ready){
-        .segments_hash = segtab_fingerprint(w->order->tensors),
+        .segments_hash = segtab_fingerprint(w->model->order->tensors),
         .n_floats = worker_vector_floats(w),
         .data_hash = w->data_hash,
         .setup_ns = w->ready_ns - w->start_ns,
@@ -110,7 +110,7 @@ account(struct worker *w)
 void
 worker_send_push(struct worker *w)
 {
-    w->push = w->order->result;
+    w->push = w->model->order->result;
     account(w);
     w->placement->push(w);
     w->overlap.is_running = !w->up.ending && w->engine->go_ahead(w);

@@ -9,7 +9,7 @@
 size_t
 worker_vector_floats(const struct worker *w)
 {
-    return w->order->tensors->n_floats;
+    return w->model->order->tensors->n_floats;
 }
 
 size_t
@@ -29,7 +29,7 @@ worker_attach_memory(struct worker *w, int params_fd, int push_fd,
         return -1;
     if (w->contribution.n_bytes < worker_vector_bytes(w))
         return err_set(err, ERR_PROTO, "too little memory is shared");
-    step_state_lend_push(&w->state, w->contribution.base);
+    step_state_lend_push(&w->model->state, w->contribution.base);
     return 0;
 }
 
@@ -42,25 +42,34 @@ worker_shares_memory(const struct worker *w)
 int
 worker_use_pulled(struct worker *w, struct err *err)
 {
-    if (vec_need(&w->pulled, worker_vector_floats(w), err) != 0)
+    if (vec_need(&w->model->pulled, worker_vector_floats(w), err) != 0)
         return -1;
-    w->state.params = w->pulled;
+    w->model->state.params = w->model->pulled;
     return 0;
 }
 
 size_t
 worker_max_bulk(const struct worker *w)
 {
-    size_t packed = codecs_bound(&w->order->compressor.codecs, CODEC_PULL,
-                                 worker_vector_floats(w));
+    size_t most = 0;
 
-    return packed > worker_vector_bytes(w) ? packed : worker_vector_bytes(w);
+    for (uint32_t m = 0; m < w->n_models; m++) {
+        const struct step_order *o = w->models[m].order;
+        size_t n = o->tensors->n_floats;
+        size_t packed = codecs_bound(&o->compressor.codecs, CODEC_PULL, n);
+
+        if (packed > most)
+            most = packed;
+        if (n * sizeof(float) > most)
+            most = n * sizeof(float);
+    }
+    return most;
 }
 
 static const struct codec *
 get_codec(const struct worker *w, const struct msg_order *o)
 {
-    return codecs_get(&w->order->compressor.codecs, CODEC_PULL, o->bits);
+    return codecs_get(&w->model->order->compressor.codecs, CODEC_PULL, o->bits);
 }
 
 void *
@@ -72,16 +81,17 @@ worker_place_difference(struct worker *w, const struct msg_order *o,
                 w->has_copy ? "a codec" : "earlier parameters");
         return NULL;
     }
-    w->differences.n = worker_vector_floats(w);
-    return copy_receiver_place(&w->differences, get_codec(w, o), n_bytes, err);
+    w->model->differences.n = worker_vector_floats(w);
+    return copy_receiver_place(&w->model->differences, get_codec(w, o), n_bytes,
+                               err);
 }
 
 int
 worker_add_difference(struct worker *w, const struct msg_order *o,
                       size_t n_bytes, struct err *err)
 {
-    if (copy_receive(&w->differences, get_codec(w, o), n_bytes, w->pulled,
-                     err) != 0)
+    if (copy_receive(&w->model->differences, get_codec(w, o), n_bytes,
+                     w->model->pulled, err) != 0)
         return err_wrap(err, "ORDER");
     return 0;
 }
@@ -93,7 +103,7 @@ worker_use_slot(struct worker *w, uint32_t slot, struct err *err)
 
     if (!w->published.base || slot >= w->published.n_bytes / stride)
         return err_set(err, ERR_PROTO, "no slot %u of parameters", slot);
-    w->state.params =
+    w->model->state.params =
         (const float *)(const void *)(w->published.base + slot * stride);
     return 0;
 }
@@ -101,9 +111,11 @@ worker_use_slot(struct worker *w, uint32_t slot, struct err *err)
 void
 worker_release_vectors(struct worker *w)
 {
-    step_state_release(&w->state);
-    mem_free(w->pulled);
-    copy_receiver_release(&w->differences);
+    for (uint32_t m = 0; m < w->n_models; m++) {
+        step_state_release(&w->models[m].state);
+        mem_free(w->models[m].pulled);
+        copy_receiver_release(&w->models[m].differences);
+    }
     shm_release(&w->published);
     shm_release(&w->contribution);
 }

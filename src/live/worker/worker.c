@@ -46,7 +46,7 @@ on_beat(void *ctx, int64_t now)
         .k = 10, .least_ns = 5 * NS_PER_S, .most_ns = 30 * NS_PER_S};
     struct worker *w = ctx;
     const struct adaptive_timeout_bounds *b =
-        w->ready ? &w->order->job->faults.silence : &early;
+        w->ready ? &w->model->order->job->faults.silence : &early;
     int64_t limit_ns = adaptive_timeout_limit_ns(&w->silence, b);
 
     if (w->placement->on_beat)
@@ -86,16 +86,32 @@ run_loop(struct worker *w, bool *computing, struct err *err)
     return r;
 }
 
+/* Lists the models of the job, and chooses the engine.  The engine has to be
+ * released after a failure, too. */
+static int
+choose_engine(struct worker *w, struct err *err)
+{
+    struct model_text text[MODELS_MAX] = {{w->join.job, w->join.data_hash}};
+    uint32_t n = 0;
+    int r = models_split(w->join.job, text, &n, err);
+
+    w->engine = n > 0                 ? &worker_models_engine
+                : w->join.program_env ? &worker_agent_engine
+                                      : &worker_network_engine;
+    w->n_models = n > 0 ? n : 1;
+    for (uint32_t m = 0; m < w->n_models; m++)
+        w->models[m].text = text[m];
+    w->model = w->models;
+    return r;
+}
+
 static int
 train(struct worker *w, bool *computing, struct err *err)
 {
-    int r;
+    int r = choose_engine(w, err);
 
-    w->engine =
-        w->join.program_env ? &worker_agent_engine : &worker_network_engine;
     w->placement =
         w->join.served ? &worker_servers_placement : &worker_direct_placement;
-    r = worker_take_models(w, err);
     if (r == 0)
         r = w->engine->init(w, err);
     if (r == 0 && w->placement->init)

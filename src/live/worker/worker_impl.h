@@ -16,6 +16,7 @@
 #include "base/adaptive_timeout.h"
 #include "base/err.h"
 #include "base/os/shm.h"
+#include "core/job/models/models.h"
 #include "core/step/order.h"
 #include "live/worker/engine.h"
 #include "live/worker/placement.h"
@@ -23,28 +24,40 @@
 #include "net/io/uplink.h"
 #include "net/wire/join.h"
 
-struct worker {
-    struct join join;
-    struct uplink up;
-    bool ready; /* READY was sent on this connection */
-
-    const struct engine *engine;
+/* What a worker has once for each model of its job. */
+struct engine_model {
+    struct model_text text; /* its job; the join owns that of an only model */
     void *engine_state;
-    struct worker_models *models; /* only for models/engine.c */
-    const struct placement *placement;
-    void *placement_state;
 
     /* The engine's order in progress, with the job and the tensors; NULL until
      * the engine knows those.  While the engine is busy, it alone uses the rest
      * of this and `state`; only mixes change the replica meanwhile. */
     const struct step_order *order;
     struct step_state state;
-    uint64_t data_hash; /* of the engine's data set; 0: it has none */
+    uint64_t data_hash; /* of the data set that the engine has opened */
 
     /* Parameters that come over a connection; NULL until it is needed. */
     float *pulled;
-    bool has_copy; /* `pulled` has the last parameters of this connection */
     struct copy_receiver differences; /* to these */
+};
+
+struct worker {
+    struct join join;
+    struct uplink up;
+    bool ready; /* READY was sent on this connection */
+
+    const struct engine *engine;
+    const struct placement *placement;
+    void *placement_state;
+
+    struct engine_model models[MODELS_MAX];
+    uint32_t n_models;          /* 1, unless the job has "models" */
+    struct engine_model *model; /* of the last order, or being set up */
+    /* For READY: the hash of the engine's data set, or 0 if it has none; with
+     * "models" one of all networks and data sets. */
+    uint64_t data_hash;
+    /* model->pulled has the last parameters of this connection. */
+    bool has_copy;
     /* Memory shared with a coordinator on this machine: its published
      * parameters, and the place of state.push. */
     struct shm published, contribution;
@@ -115,12 +128,12 @@ bool worker_takes_order(const struct worker *w);
 void worker_start_order(struct worker *w, const struct msg_order *o,
                         bool is_repeated, size_t have);
 void worker_feed(struct worker *w, size_t have);
-/* The engine has finished the overlap, and has its times in w->order. */
+/* The engine has finished the overlap, and has its times in w->model->order. */
 void worker_end_overlap(struct worker *w);
 /* Drops an order that waits, because its connection is lost. */
 void worker_drop_next(struct worker *w);
 
-/* vectors.c; all but the last need w->order. */
+/* vectors.c; all but the last need w->model->order. */
 size_t worker_vector_floats(const struct worker *w);
 size_t worker_vector_bytes(const struct worker *w);
 /* Maps the memory of a coordinator on this machine, and closes both
@@ -129,12 +142,13 @@ int worker_attach_memory(struct worker *w, int params_fd, int push_fd,
                          struct err *err);
 /* Returns whether the coordinator can read contributions where they are. */
 bool worker_shares_memory(const struct worker *w);
-/* Makes the next order compute on w->pulled, which is allocated if need be. */
+/* Makes the next order compute on w->model->pulled, which is allocated if need
+ * be. */
 int worker_use_pulled(struct worker *w, struct err *err);
-/* The most bytes of parameters in an ORDER. */
+/* The most bytes of parameters in an ORDER, for any model. */
 size_t worker_max_bulk(const struct worker *w);
 /* For an order with MSG_ORDER_PACKED: the first returns the place for its bulk,
- * and the second adds that to w->pulled. */
+ * and the second adds that to w->model->pulled. */
 void *worker_place_difference(struct worker *w, const struct msg_order *o,
                               size_t n_bytes, struct err *err);
 int worker_add_difference(struct worker *w, const struct msg_order *o,

@@ -45,7 +45,7 @@ agent_send_told(struct agent *a)
 static void
 on_connected(struct worker *w)
 {
-    struct agent *a = w->engine_state;
+    struct agent *a = w->model->engine_state;
 
     agent_send_told(a);
     if (a->ask.wants)
@@ -61,7 +61,7 @@ on_connected(struct worker *w)
 static void
 on_ready(struct worker *w)
 {
-    struct agent *a = w->engine_state;
+    struct agent *a = w->model->engine_state;
 
     if (a->way->on_ready)
         a->way->on_ready(a);
@@ -70,7 +70,7 @@ on_ready(struct worker *w)
 static void
 on_lost(struct worker *w)
 {
-    struct agent *a = w->engine_state;
+    struct agent *a = w->model->engine_state;
 
     a->way->on_lost(a);
 }
@@ -88,7 +88,7 @@ static int
 on_accept(struct worker *w, const struct frame_head *h, const void *body,
           struct err *err)
 {
-    struct agent *a = w->engine_state;
+    struct agent *a = w->model->engine_state;
 
     if (a->stage != AGENT_DESCRIBED || h->body_len != 1)
         return worker_refuse(h, err);
@@ -102,12 +102,12 @@ static int
 on_initial(struct worker *w, const struct frame_head *h, const void *body,
            struct err *err)
 {
-    struct agent *a = w->engine_state;
+    struct agent *a = w->model->engine_state;
 
     (void)body;
     if (a->stage != AGENT_WAITING)
         return worker_refuse(h, err);
-    return conn_send(w->up.conn, MSG_INITIAL, NULL, 0, w->state.push,
+    return conn_send(w->up.conn, MSG_INITIAL, NULL, 0, w->model->state.push,
                      worker_vector_bytes(w), on_values_sent, a, err);
 }
 
@@ -133,7 +133,7 @@ agent_has_emulated(struct agent *a, double *factor)
 static int
 change_speed(struct worker *w, struct err *err)
 {
-    struct agent *a = w->engine_state;
+    struct agent *a = w->model->engine_state;
 
     if (emulator_set(&a->emulator, w->join.slow, w->join.pace_ms, err) != 0)
         return -1;
@@ -200,7 +200,7 @@ init(struct worker *w, struct err *err)
 
     if (!a)
         return err_nomem(err);
-    w->engine_state = a;
+    w->model->engine_state = a;
     job = &a->job;
     a->w = w;
     a->listen_fd = a->fd = a->deal_fd = -1;
@@ -219,7 +219,7 @@ init(struct worker *w, struct err *err)
 static void
 open_handles(struct worker *w)
 {
-    struct agent *a = w->engine_state;
+    struct agent *a = w->model->engine_state;
     uv_loop_t *loop = &w->up.loop;
 
     a->guard_poll.data = a->listen_poll.data = a->timer.data = a;
@@ -233,7 +233,7 @@ open_handles(struct worker *w)
 static bool
 is_busy(const struct worker *w)
 {
-    const struct agent *a = w->engine_state;
+    const struct agent *a = w->model->engine_state;
 
     return a->stage != AGENT_WAITING;
 }
@@ -241,7 +241,7 @@ is_busy(const struct worker *w)
 static void
 close_handles(struct worker *w)
 {
-    struct agent *a = w->engine_state;
+    struct agent *a = w->model->engine_state;
     uv_handle_t *all[] = {(uv_handle_t *)&a->guard_poll,
                           (uv_handle_t *)&a->listen_poll,
                           (uv_handle_t *)&a->poll, (uv_handle_t *)&a->timer};
@@ -273,7 +273,7 @@ agent_free(struct agent *a)
         a->way->release(a);
     step_order_release(&a->order);
     job_release(&a->job);
-    a->w->pulled = NULL; /* it was lent to the worker */
+    a->w->model->pulled = NULL; /* it was lent to the worker */
     shm_release(&a->pulled);
     shm_release(&a->pushed);
     emulator_release(&a->emulator);
@@ -295,7 +295,7 @@ release(struct worker *w, struct err *failure)
 {
     char shown[STR_SHOWN];
 
-    agent_free(w->engine_state);
+    agent_free(w->model->engine_state);
     if (!failure)
         return;
     dprintf(STDOUT_FILENO, JOIN_FAILED "%s\n", str_show(shown, failure->text));

@@ -63,7 +63,7 @@ extern const struct agent_way agent_dealt_way, agent_lockstep_way;
  * the agent keeps for the next order. */
 struct agent_ahead {
     /* Where the program writes its pushes.  NULL before the first overlap:
-     * until then that is w->state.push. */
+     * until then that is w->model->state.push. */
     const float *written;
     struct packet_push push; /* zeros: none is kept */
     struct buf arrays;       /* of that push */
@@ -76,9 +76,9 @@ struct agent {
     enum agent_stage stage;
     struct job job;
     struct step_order order; /* is set up when the tensors are known */
-    struct shm pulled;       /* memory of w->pulled, and of agent_get_spare */
-    struct shm
-        pushed; /* memory of w->state.push, unless the coordinator's is */
+    struct shm pulled; /* memory of w->model->pulled, and of agent_get_spare */
+    struct shm pushed; /* memory of w->model->state.push, unless the
+                          coordinator's is */
     struct emulator emulator;
 
     struct guard guard;
@@ -161,7 +161,7 @@ int agent_ahead_keep(struct agent *a, const struct packet_push *p,
 /* Returns the pulled parameters plus the kept movement, in the spare
  * vector. */
 const float *agent_ahead_add(const struct agent *a, const float *params);
-/* Makes p, a->arrays and w->state.push stand for the kept push, too. */
+/* Makes p, a->arrays and w->model->state.push stand for the kept push, too. */
 void agent_ahead_merge(struct agent *a, struct packet_push *p);
 
 /* lockstep.c: entries of struct worker_frame. */

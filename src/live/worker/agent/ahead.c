@@ -20,7 +20,7 @@ get_absent(const struct agent *a, const struct buf *arrays,
 int
 agent_ahead_prepare(struct agent *a, struct err *err)
 {
-    struct step_state *state = &a->w->state;
+    struct step_state *state = &a->w->model->state;
 
     if (worker_shares_memory(a->w))
         return err_set(err, ERR_PROTO, "ORDER: an overlap in shared memory");
@@ -74,7 +74,7 @@ keep_levels(const struct agent *a, float *v)
 
     for (size_t i = 0; i < t->n; i++) {
         const struct segment *s = &t->seg[i];
-        const void *pushed = a->w->state.push + s->offset;
+        const void *pushed = a->w->model->state.push + s->offset;
         const void *own = a->ahead.moved + s->offset;
         size_t n_bytes = s->count * sizeof *v;
 
@@ -121,7 +121,7 @@ void
 agent_ahead_merge(struct agent *a, struct packet_push *p)
 {
     struct agent_ahead *kept = &a->ahead;
-    float *push = a->w->state.push;
+    float *push = a->w->model->state.push;
 
     if (kept->written && p->samples > 0)
         memcpy(push, kept->written, worker_vector_bytes(a->w));

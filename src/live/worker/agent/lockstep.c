@@ -141,7 +141,7 @@ pass_result(struct lockstep *l, struct msg_result *m, struct err *err)
 static struct lockstep *
 begin_answer(struct worker *w)
 {
-    struct lockstep *l = ((struct agent *)w->engine_state)->lockstep;
+    struct lockstep *l = ((struct agent *)w->model->engine_state)->lockstep;
 
     if (!l || !l->is_sent || l->held.len > 0)
         return NULL;
@@ -164,7 +164,7 @@ int
 agent_on_range(struct worker *w, const struct frame_head *h, const void *body,
                struct err *err)
 {
-    struct agent *a = w->engine_state;
+    struct agent *a = w->model->engine_state;
 
     return range_in_add(&a->lockstep->coming, h, body, err);
 }
@@ -227,7 +227,7 @@ int
 agent_on_result(struct worker *w, const struct frame_head *h, const void *body,
                 struct err *err)
 {
-    struct agent *a = w->engine_state;
+    struct agent *a = w->model->engine_state;
 
     return take_result(a->lockstep, body, h->body_len, err);
 }
@@ -269,7 +269,7 @@ pack(void *ctx, struct msg_range *m, void *to)
 {
     struct lockstep *l = ctx;
     const struct worker *w = l->agent->w;
-    const float *v = w->state.push + m->first;
+    const float *v = w->model->state.push + m->first;
 
     m->is_packed = is_packed(l);
     if (m->is_packed) {
@@ -341,7 +341,7 @@ open_ranges(struct lockstep *l)
     struct worker *w = l->agent->w;
 
     if (!l->ranges)
-        l->ranges = ranges_new(w->up.conn, w->state.push, &handlers, l);
+        l->ranges = ranges_new(w->up.conn, w->model->state.push, &handlers, l);
     if (!l->ranges)
         conn_close(w->up.conn, false);
     return l->ranges != NULL;
@@ -557,7 +557,7 @@ on_accepted(struct agent *a, struct err *err)
     a->lockstep->coming =
         (struct range_in){.codec = &a->lockstep->pulled,
                           .range.count = worker_vector_floats(a->w),
-                          .v = a->w->pulled};
+                          .v = a->w->model->pulled};
     a->lockstep->held.max = FRAME_MAX_BODY;
     a->stage = AGENT_WAITING;
     on_waiting(a);

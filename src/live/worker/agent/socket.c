@@ -61,8 +61,8 @@ take_model(struct agent *a, struct err *err)
     if (json_dump(a->model.v, 0, &a->model_text, NULL) != 0)
         return err_set(err, ERR_CONFIG,
                        "names and shapes of the tensors take more than 1 MiB");
-    a->w->order = &a->order;
-    a->w->state.lie = lie_find(a->job.lies, a->w->join.rank);
+    a->w->model->order = &a->order;
+    a->w->model->state.lie = lie_find(a->job.lies, a->w->join.rank);
     a->stage = AGENT_DESCRIBED;
     agent_send(a, MSG_MODEL, &a->model_text);
     return 0;
@@ -91,7 +91,7 @@ make_memory(struct agent *a, bool is_shared, int *fds, struct err *err)
     if (shm_new(&a->pulled, "ebsp-pulled", 2 * shm_stride(n_bytes),
                 SHM_PEERS_READ, err) != 0)
         return -1;
-    w->pulled = (void *)a->pulled.base;
+    w->model->pulled = (void *)a->pulled.base;
     fds[PACKET_FD_PULLED] = fds[PACKET_FD_PUBLISHED] = a->pulled.fd;
     if (is_shared) {
         fds[PACKET_FD_PUBLISHED] = JOIN_FD_PARAMS;
@@ -102,7 +102,7 @@ make_memory(struct agent *a, bool is_shared, int *fds, struct err *err)
     }
     if (shm_new(&a->pushed, "ebsp-push", n_bytes, SHM_PEERS_WRITE, err) != 0)
         return -1;
-    step_state_lend_push(&w->state, a->pushed.base);
+    step_state_lend_push(&w->model->state, a->pushed.base);
     fds[PACKET_FD_PUSH] = a->pushed.fd;
     return 0;
 }

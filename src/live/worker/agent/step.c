@@ -227,7 +227,7 @@ get_flags(const struct agent *a)
     bool is_fresh = (a->deal.flags & MSG_DEAL_FRESH) ||
                     (a->message.flags & MSG_ORDER_FRESH);
     bool keeps = !(a->message.flags & MSG_ORDER_PULLS) &&
-                 !step_state_has_model(&a->w->state);
+                 !step_state_has_model(&a->w->model->state);
 
     return (keeps ? EBSP_ORDER_KEEP : 0) | (is_local ? EBSP_ORDER_LOCAL : 0) |
            (is_fresh ? EBSP_ORDER_FRESH : 0);
@@ -252,7 +252,7 @@ hand_over(struct agent *a, const float *params, uint32_t flags, uint32_t done)
                              .steps_each = a->deal.steps_each + done,
                              .workers = a->deal.workers};
 
-    if (params == w->pulled || params == agent_get_spare(a)) {
+    if (params == w->model->pulled || params == agent_get_spare(a)) {
         p.offset = (uint64_t)((const char *)params - a->pulled.base);
     } else {
         p.region = PACKET_FD_PUBLISHED;
@@ -283,7 +283,7 @@ hand_over_rest(struct agent *a, const float *params, struct err *err)
     a->n_ordered = done < a->deal.steps ? a->deal.steps - done : 0;
     if (a->ahead.written && limit_steps(a, a->n_ordered) == 0)
         return take_no_push(a, err);
-    if (step_state_has_model(&a->w->state))
+    if (step_state_has_model(&a->w->model->state))
         params = memcpy(agent_get_spare(a), params, worker_vector_bytes(a->w));
     hand_over(a, agent_ahead_add(a, params), get_flags(a), done);
     return 0;
@@ -292,7 +292,7 @@ hand_over_rest(struct agent *a, const float *params, struct err *err)
 bool
 agent_go_ahead(struct worker *w)
 {
-    struct agent *a = w->engine_state;
+    struct agent *a = w->model->engine_state;
     uint32_t steps = limit_steps(a, a->message.overlap);
 
     if (steps == 0 || a->n_ordered == 0 || w->join.echo)
@@ -301,7 +301,7 @@ agent_go_ahead(struct worker *w)
     a->stage = AGENT_WORKING;
     a->timing.start_ns = clock_now_ns();
     a->order.result.times = (struct work_times){0};
-    hand_over(a, w->pulled, EBSP_ORDER_KEEP | EBSP_ORDER_LOCAL,
+    hand_over(a, w->model->pulled, EBSP_ORDER_KEEP | EBSP_ORDER_LOCAL,
               a->order.result.n_steps);
     return true;
 }
@@ -309,7 +309,7 @@ agent_go_ahead(struct worker *w)
 bool
 agent_is_finishing(const struct worker *w)
 {
-    const struct agent *a = w->engine_state;
+    const struct agent *a = w->model->engine_state;
 
     return a->deal.flags & MSG_DEAL_OVER;
 }
@@ -324,7 +324,7 @@ hand_over_result(struct agent *a, struct err *err)
     if (a->has_ended)
         worker_send_bye(a->w);
     else
-        hand_over(a, a->w->state.params, EBSP_ORDER_OVER, 0);
+        hand_over(a, a->w->model->state.params, EBSP_ORDER_OVER, 0);
     return 0;
 }
 
@@ -339,7 +339,8 @@ begin_order(struct agent *a, struct err *err)
     if (a->message.overlap > 0 && !a->w->join.echo &&
         agent_ahead_prepare(a, err) != 0)
         return -1;
-    params = step_order_begin(&a->order, &a->w->state, &a->message, NULL, err);
+    params = step_order_begin(&a->order, &a->w->model->state, &a->message, NULL,
+                              err);
     if (!params)
         return -1;
     a->order.result.times.pull_ns = a->order.start_ns - a->timing.start_ns;
@@ -356,7 +357,7 @@ begin_order(struct agent *a, struct err *err)
 void
 agent_feed(struct worker *w, size_t have)
 {
-    struct agent *a = w->engine_state;
+    struct agent *a = w->model->engine_state;
     struct err err = ERR_INIT;
 
     if (a->stage == AGENT_PULLING && have >= worker_vector_floats(w) &&
@@ -367,7 +368,7 @@ agent_feed(struct worker *w, size_t have)
 void
 agent_order(struct worker *w, const struct msg_order *o, size_t have)
 {
-    struct agent *a = w->engine_state;
+    struct agent *a = w->model->engine_state;
 
     msg_order_release(&a->message);
     a->message = *o;
@@ -376,7 +377,7 @@ agent_order(struct worker *w, const struct msg_order *o, size_t have)
     a->stage = AGENT_PULLING;
     a->has_joined = true;
     if (a->deal.flags & MSG_DEAL_FRESH)
-        step_state_reset(&w->state);
+        step_state_reset(&w->model->state);
     /* The overlap went on from a model whose push was rejected. */
     if ((a->deal.flags & MSG_DEAL_FRESH) && a->ahead.push.samples > 0)
         give_back(a);
@@ -388,7 +389,7 @@ int
 agent_on_deal(struct worker *w, const struct frame_head *h, const void *body,
               struct err *err)
 {
-    struct agent *a = w->engine_state;
+    struct agent *a = w->model->engine_state;
     struct packet_deal p = {.head = {PACKET_DEAL, sizeof p}};
     struct packet_batch b;
     struct msg_deal m;
@@ -472,7 +473,7 @@ outlives(struct agent *a)
     struct err err = ERR_INIT;
 
     if (!a->w->ready || a->stage == AGENT_OVER ||
-        !step_state_has_model(&a->w->state))
+        !step_state_has_model(&a->w->model->state))
         return false;
     if (a->stage == AGENT_WORKING && take_no_push(a, &err) != 0)
         uplink_end(&a->w->up, &err);

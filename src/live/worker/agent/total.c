@@ -51,7 +51,7 @@ int
 agent_on_total(struct worker *w, const struct frame_head *h, const void *body,
                struct err *err)
 {
-    struct agent *a = w->engine_state;
+    struct agent *a = w->model->engine_state;
     struct msg_total m;
 
     if (msg_get_total(&m, body, h->body_len, err) != 0)

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "core/job/models/models.h"
 #include "live/worker/emulator.h"
 #include "net/wire/join.h"
 #include "net/wire/pieces.h"
@@ -17,6 +18,7 @@ enum stage { STAGE_BUSY, STAGE_DONE, STAGE_IDLE, STAGE_STOP };
 
 struct compute_thread {
     const struct join *join;
+    const struct model_text *model;
     const char *blob, *teacher;
     struct dataset *data; /* for the set-up, which takes it over */
     uv_async_t done;
@@ -209,7 +211,7 @@ compute_loop(void *arg)
 {
     struct compute_thread *t = arg;
     const struct join *j = t->join;
-    struct network_setup setup = {.job = j->job,
+    struct network_setup setup = {.job = t->model->job,
                                   .job_dir = j->job_dir,
                                   .data_dir = j->data_dir,
                                   .blob = t->blob,
@@ -217,7 +219,7 @@ compute_loop(void *arg)
                                   .data = t->data,
                                   .threads = (int)j->threads,
                                   .shared = j->shared,
-                                  .data_hash = j->data_hash,
+                                  .data_hash = t->model->data_hash,
                                   .echo = j->echo};
 
     linger(t);
@@ -281,7 +283,8 @@ on_closed(uv_handle_t *handle)
 }
 
 struct compute_thread *
-compute_thread_new(uv_loop_t *loop, const struct join *j, const char *blob,
+compute_thread_new(uv_loop_t *loop, const struct join *j,
+                   const struct model_text *model, const char *blob,
                    const char *teacher, struct dataset *data, int64_t zero_ns,
                    const struct compute_thread_handlers *h, void *ctx,
                    struct err *err)
@@ -298,6 +301,7 @@ compute_thread_new(uv_loop_t *loop, const struct join *j, const char *blob,
         return NULL;
     }
     t->join = j;
+    t->model = model;
     t->blob = blob;
     t->teacher = teacher;
     t->data = data;

@@ -13,6 +13,7 @@
 
 struct err;
 struct join;
+struct model_text;
 struct compute_thread;
 
 /* Called on the loop. */
@@ -23,12 +24,13 @@ struct compute_thread_handlers {
     void (*on_final)(void *ctx, const float *v, size_t n);
 };
 
-/* Starts the set-up.  Borrows the join and both paths.  blob: file with the
- * data set, or NULL.  data: the opened data set, taken over unless this fails,
- * or NULL.  Without either the join says where the data is.  teacher: as in
- * struct network_setup.  zero_ns: start of the run. */
+/* Starts the set-up.  Borrows the join, the model and both paths.  blob: file
+ * with the data set, or NULL.  data: the opened data set, taken over unless
+ * this fails, or NULL.  Without either the join says where the data is.
+ * teacher: as in struct network_setup.  zero_ns: start of the run. */
 struct compute_thread *
-compute_thread_new(uv_loop_t *loop, const struct join *j, const char *blob,
+compute_thread_new(uv_loop_t *loop, const struct join *j,
+                   const struct model_text *model, const char *blob,
                    const char *teacher, struct dataset *data, int64_t zero_ns,
                    const struct compute_thread_handlers *h, void *ctx,
                    struct err *err);

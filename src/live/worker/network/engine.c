@@ -2,7 +2,7 @@
 /* The engine of a job with a built-in network.  It fetches the data set and the
  * teacher if the coordinator has to send them, then starts the thread that
  * computes. */
-#include "live/worker/worker_impl.h"
+#include "live/worker/network/network.h"
 
 #include "base/mem.h"
 #include "live/worker/network/compute_thread.h"
@@ -26,9 +26,9 @@ struct network_engine {
 static int
 finish_set_up(struct worker *w, const struct network *n, struct err *err)
 {
-    w->order = &n->order;
-    w->state.lie = lie_find(n->job.lies, w->join.rank);
-    w->data_hash = n->data->hash;
+    w->model->order = &n->order;
+    w->model->state.lie = lie_find(n->job.lies, w->join.rank);
+    w->data_hash = w->model->data_hash = n->data->hash;
     if (stages_take_over(w, err) != 0)
         return -1;
     return w->join.shared
@@ -42,13 +42,13 @@ static void
 on_done(void *ctx)
 {
     struct worker *w = ctx;
-    const struct network_engine *e = w->engine_state;
+    const struct network_engine *e = w->model->engine_state;
     struct err err = *compute_thread_get_error(e->thread);
 
     if (w->up.ending)
         return;
     if (err.code != ERR_OK ||
-        (!w->order &&
+        (!w->model->order &&
          finish_set_up(w, compute_thread_get_network(e->thread), &err) != 0)) {
         uplink_fail(&w->up, &err);
         return;
@@ -87,13 +87,13 @@ start_thread(struct worker *w)
 {
     static const struct compute_thread_handlers h = {.on_done = on_done,
                                                      .on_final = on_final};
-    struct network_engine *e = w->engine_state;
+    struct network_engine *e = w->model->engine_state;
     struct err err = ERR_INIT;
 
     note_threads(&w->join);
-    e->thread =
-        compute_thread_new(&w->up.loop, &w->join, e->blob, e->teacher.fetched,
-                           e->own_data, w->zero_ns, &h, w, &err);
+    e->thread = compute_thread_new(&w->up.loop, &w->join, &w->model->text,
+                                   e->blob, e->teacher.fetched, e->own_data,
+                                   w->zero_ns, &h, w, &err);
     if (e->thread)
         e->own_data = NULL;
     else
@@ -112,7 +112,7 @@ ask(void *ctx, const struct msg_fetch *m)
 static bool
 lacks_data(const struct worker *w)
 {
-    const struct network_engine *e = w->engine_state;
+    const struct network_engine *e = w->model->engine_state;
 
     return w->join.push_data && !e->own_data && !e->blob;
 }
@@ -123,7 +123,7 @@ static void
 on_fetched(void *ctx, const char *path, const struct err *why)
 {
     struct worker *w = ctx;
-    struct network_engine *e = w->engine_state;
+    struct network_engine *e = w->model->engine_state;
     struct err err = *why;
 
     /* The fetch frees itself later, so the path stays valid. */
@@ -144,7 +144,7 @@ start_fetch(struct worker *w, uint64_t hash)
 {
     static const struct dataset_fetch_handlers h = {.ask = ask,
                                                     .on_done = on_fetched};
-    struct network_engine *e = w->engine_state;
+    struct network_engine *e = w->model->engine_state;
     struct err err = ERR_INIT;
 
     e->fetch = dataset_fetch_new(&w->up.loop, hash, &h, w, &err);
@@ -156,20 +156,20 @@ start_fetch(struct worker *w, uint64_t hash)
 static void
 set_up(struct worker *w)
 {
-    const struct network_engine *e = w->engine_state;
+    const struct network_engine *e = w->model->engine_state;
 
     if (lacks_data(w))
-        start_fetch(w, w->join.data_hash);
+        start_fetch(w, w->model->text.data_hash);
     else if (e->teacher.is_missing)
         start_fetch(w, e->teacher.checksum);
     else
         start_thread(w);
 }
 
-static void
-on_connected(struct worker *w)
+void
+worker_network_on_connected(struct worker *w)
 {
-    const struct network_engine *e = w->engine_state;
+    const struct network_engine *e = w->model->engine_state;
 
     if (e->thread)
         worker_send_ready(w);
@@ -183,7 +183,7 @@ static int
 place_data(struct worker *w, const struct frame_head *h, const void *body,
            void **bulk, struct err *err)
 {
-    const struct network_engine *e = w->engine_state;
+    const struct network_engine *e = w->model->engine_state;
 
     return e->fetch ? dataset_fetch_on_body(e->fetch, h, body, bulk, err)
                     : vector_in_refuse(h, err);
@@ -193,7 +193,7 @@ static int
 on_data(struct worker *w, const struct frame_head *h, const void *body,
         struct err *err)
 {
-    const struct network_engine *e = w->engine_state;
+    const struct network_engine *e = w->model->engine_state;
 
     (void)body;
     (void)err;
@@ -204,117 +204,135 @@ on_data(struct worker *w, const struct frame_head *h, const void *body,
 
 /* ---- the table ----------------------------------------------------------- */
 
+/* Returns NULL until the model's data set is there. */
 static struct compute_thread *
-get_thread(const struct worker *w)
+get_thread(const struct engine_model *m)
 {
-    const struct network_engine *e = w->engine_state;
+    const struct network_engine *e = m->engine_state;
 
     return e->thread;
 }
 
 static int
-init(struct worker *w, struct err *err)
+init_model(struct engine_model *m, const struct join *j, struct err *err)
 {
     struct network_engine *e = mem_alloc(1, sizeof *e);
     struct err why = ERR_INIT;
 
     if (!e)
         return err_nomem(err);
-    w->engine_state = e;
-    if (w->join.is_joiner && w->join.data_dir)
-        e->own_data = own_data_open(&w->join, &why);
+    m->engine_state = e;
+    if (j->is_joiner && j->data_dir)
+        e->own_data = own_data_open(j, &m->text, &why);
     if (why.code != ERR_OK)
         fprintf(stderr, JOIN_NOTE "the run sends its data set: %s\n", why.text);
-    return teacher_file_look(&e->teacher, &w->join, err);
+    return teacher_file_look(&e->teacher, m->text.job, j->is_joiner, err);
 }
 
-static bool
-is_busy(const struct worker *w)
+int
+worker_network_init(struct worker *w, struct err *err)
 {
-    return !w->order || compute_thread_is_busy(get_thread(w));
+    for (uint32_t m = 0; m < w->n_models; m++)
+        if (init_model(&w->models[m], &w->join, err) != 0)
+            return -1;
+    return 0;
 }
 
-static void
-order(struct worker *w, const struct msg_order *o, size_t have)
+bool
+worker_network_is_busy(const struct worker *w)
 {
-    compute_thread_order(get_thread(w), &w->state, o, have);
+    return !w->model->order || compute_thread_is_busy(get_thread(w->model));
 }
 
-static bool
-go_ahead(struct worker *w)
+void
+worker_network_order(struct worker *w, const struct msg_order *o, size_t have)
 {
-    return compute_thread_go_ahead(get_thread(w));
+    compute_thread_order(get_thread(w->model), &w->model->state, o, have);
 }
 
-static void
-feed(struct worker *w, size_t have)
+bool
+worker_network_go_ahead(struct worker *w)
 {
-    compute_thread_feed(get_thread(w), have);
+    return compute_thread_go_ahead(get_thread(w->model));
 }
 
-static void
-end_feed(struct worker *w)
+void
+worker_network_feed(struct worker *w, size_t have)
 {
-    if (get_thread(w))
-        compute_thread_end_feed(get_thread(w));
+    compute_thread_feed(get_thread(w->model), have);
+}
+
+void
+worker_network_end_feed(struct worker *w)
+{
+    if (get_thread(w->model))
+        compute_thread_end_feed(get_thread(w->model));
 }
 
 /* A thread that starts later reads the speed from the join. */
-static int
-emulate(struct worker *w, struct err *err)
+int
+worker_network_emulate(struct worker *w, struct err *err)
 {
-    struct compute_thread *t = get_thread(w);
+    for (uint32_t m = 0; m < w->n_models; m++) {
+        struct compute_thread *t = get_thread(&w->models[m]);
 
-    return t ? compute_thread_emulate(t, w->join.slow, w->join.pace_ms, err)
-             : 0;
+        if (t &&
+            compute_thread_emulate(t, w->join.slow, w->join.pace_ms, err) != 0)
+            return -1;
+    }
+    return 0;
 }
 
-static void
-close_fetch(struct worker *w)
+void
+worker_network_close(struct worker *w)
 {
-    const struct network_engine *e = w->engine_state;
+    const struct network_engine *e = w->model->engine_state;
 
     dataset_fetch_close(e->fetch);
 }
 
 static bool
-stop(struct worker *w)
+stop_thread(const struct engine_model *m)
 {
-    return !get_thread(w) || compute_thread_stop(get_thread(w));
+    return !get_thread(m) || compute_thread_stop(get_thread(m));
 }
 
-/* The fetch and the thread have freed themselves on the loop. */
-static void
-release(struct worker *w, struct err *failure)
+/* Only the thread of w->model can be computing, so it comes first. */
+bool
+worker_network_stop(struct worker *w)
 {
-    struct network_engine *e = w->engine_state;
+    if (!stop_thread(w->model))
+        return false;
+    for (uint32_t m = 0; m < w->n_models; m++)
+        if (&w->models[m] != w->model && !stop_thread(&w->models[m]))
+            return false;
+    return true;
+}
 
+/* The fetch and the threads have freed themselves on the loop. */
+void
+worker_network_release(struct worker *w, struct err *failure)
+{
     (void)failure;
-    if (!e)
-        return;
-    dataset_free(e->own_data);
-    mem_free(e->blob);
-    mem_free(e->teacher.fetched);
-    mem_free(e);
+    for (uint32_t m = 0; m < w->n_models; m++) {
+        struct network_engine *e = w->models[m].engine_state;
+
+        if (!e)
+            continue;
+        dataset_free(e->own_data);
+        mem_free(e->blob);
+        mem_free(e->teacher.fetched);
+        mem_free(e);
+    }
 }
 
-static const struct worker_frame frames[] = {
+const struct worker_frame worker_network_frames[] = {
     {MSG_DATA, on_data, place_data},
     {0},
 };
 
 const struct engine worker_network_engine = {
-    .frames = frames,
+    WORKER_NETWORK_COMMON_OPS,
     .can_use_replica = true,
-    .init = init,
-    .on_connected = on_connected,
-    .is_busy = is_busy,
-    .order = order,
-    .go_ahead = go_ahead,
-    .feed = feed,
-    .end_feed = end_feed,
-    .emulate = emulate,
-    .close = close_fetch,
-    .stop = stop,
-    .release = release,
+    .release = worker_network_release,
 };

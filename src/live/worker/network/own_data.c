@@ -7,6 +7,7 @@
 #include "base/os/cache.h"
 #include "base/os/confine.h"
 #include "core/job/job.h"
+#include "core/job/models/models.h"
 #include "net/io/loop.h"
 #include "net/wire/join.h"
 
@@ -31,14 +32,14 @@ read_confined(void *arg)
 }
 
 struct dataset *
-own_data_open(const struct join *j, struct err *err)
+own_data_open(const struct join *j, const struct model_text *m, struct err *err)
 {
     struct reading r = {
         .folder = j->data_dir, .cache = cache_folder(NULL, err), .err = err};
     uv_thread_t thread;
 
     if (r.cache && fs_mkdir(r.cache, true, err) == 0 &&
-        job_parse(&r.job, "job.json", j->job_dir, j->job, strlen(j->job),
+        job_parse(&r.job, "job.json", j->job_dir, m->job, strlen(m->job),
                   err) == 0) {
         if (uv_thread_create(&thread, read_confined, &r) == 0)
             uv_thread_join(&thread);
@@ -47,7 +48,7 @@ own_data_open(const struct join *j, struct err *err)
         job_release(&r.job);
     }
     mem_free(r.cache);
-    if (!r.data || r.data->hash == j->data_hash)
+    if (!r.data || r.data->hash == m->data_hash)
         return r.data;
     err_set(err, ERR_CONFIG, "%s differs from the run's", r.data->source);
     dataset_free(r.data);

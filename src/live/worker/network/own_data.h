@@ -8,9 +8,11 @@
 struct dataset;
 struct err;
 struct join;
+struct model_text;
 
-/* Returns the data set of the job if it is below j->data_dir and has
- * j->data_hash.  Else NULL; the error is for the user of this machine alone. */
-struct dataset *own_data_open(const struct join *j, struct err *err);
+/* Returns the data set of the model if it is below j->data_dir and has
+ * m->data_hash.  Else NULL; the error is for the user of this machine alone. */
+struct dataset *own_data_open(const struct join *j, const struct model_text *m,
+                              struct err *err);
 
 #endif

@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "core/job/losses/distill.h"
 #include "core/job/losses/teacher.h"
-#include "net/wire/join.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -22,7 +21,8 @@ look(struct teacher_file *f, const char *path, bool is_joiner, struct err *err)
 
 /* A job that cannot be read is reported when the network is built. */
 int
-teacher_file_look(struct teacher_file *f, const struct join *j, struct err *err)
+teacher_file_look(struct teacher_file *f, const char *job, bool is_joiner,
+                  struct err *err)
 {
     struct distill distill = {0};
     struct json_doc doc;
@@ -30,12 +30,12 @@ teacher_file_look(struct teacher_file *f, const struct join *j, struct err *err)
     int r;
 
     *f = (struct teacher_file){0};
-    if (json_doc_parse(&doc, "job.json", j->job, strlen(j->job), NULL) != 0)
+    if (json_doc_parse(&doc, "job.json", job, strlen(job), NULL) != 0)
         return 0;
     root = jcur_root(&doc);
     r = distill_read(&distill, &root, err);
     if (distill.teacher)
-        r = look(f, distill.teacher, j->is_joiner, err);
+        r = look(f, distill.teacher, is_joiner, err);
     distill_release(&distill);
     json_doc_release(&doc);
     return r;

@@ -9,7 +9,6 @@
 #include <stdint.h>
 
 struct err;
-struct join;
 
 struct teacher_file {
     bool is_missing;   /* it has to be fetched, */
@@ -17,7 +16,8 @@ struct teacher_file {
     char *fetched;     /* its path in the cache, or NULL; mem_free it */
 };
 
-int teacher_file_look(struct teacher_file *f, const struct join *j,
+/* job: as text. */
+int teacher_file_look(struct teacher_file *f, const char *job, bool is_joiner,
                       struct err *err);
 /* Takes the file that was fetched.  A damaged one is removed, so that it is
  * sent again the next time. */

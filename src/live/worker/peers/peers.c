@@ -123,7 +123,7 @@ static const struct placement peers_placement;
 static int
 take_over(struct worker *w, bool may_share, struct err *err)
 {
-    const struct job *job = w->order->job;
+    const struct job *job = w->model->order->job;
     uint32_t n = faults_max_workers(&job->faults, job->workers);
     struct peers *p = mem_alloc(1, sizeof *p);
 
@@ -134,8 +134,9 @@ take_over(struct worker *w, bool may_share, struct err *err)
     }
     p->w = w;
     p->n_ranks = n;
-    p->replica = &w->state.replica;
-    replica_init(p->replica, job, w->order->compressor.codec, w->join.rank);
+    p->replica = &w->model->state.replica;
+    replica_init(p->replica, job, w->model->order->compressor.codec,
+                 w->join.rank);
     if (may_share)
         share_vectors(p);
     w->placement->release(w);
@@ -233,7 +234,7 @@ pull(struct worker *w, const struct msg_order *o, size_t *have, struct err *err)
     if (p->stage != PEERS_IDLE || o->contribution != EBSP_PUSH_LOCAL ||
         o->n_steps == 0)
         return err_set(err, ERR_PROTO, "unexpected ORDER");
-    return replica_begin(p->replica, pulls ? w->state.params : NULL,
+    return replica_begin(p->replica, pulls ? w->model->state.params : NULL,
                          o->flags & MSG_ORDER_FRESH, err);
 }
 

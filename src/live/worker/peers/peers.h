@@ -74,7 +74,7 @@ struct peers {
     struct worker *w;
     struct msg_peers setup;
     struct listener *listener;
-    struct replica *replica; /* that of w->state */
+    struct replica *replica; /* that of w->model->state */
     struct shm memory;       /* holds the vectors, if others may map them */
     uint64_t token;          /* in the name of that memory */
     struct peer **peer;      /* [n_ranks]; NULL until it is needed */

@@ -23,7 +23,8 @@ struct server_link {
     struct delivery *leaving;
     bool given;      /* all of its contribution is queued */
     int64_t busy_ns; /* how long some of its contribution was being sent */
-    bool has_copy;   /* w->pulled has the last parameters that it has sent */
+    /* w->model->pulled has the last parameters that it has sent. */
+    bool has_copy;
     const struct codec *codec; /* of the difference that is coming, or NULL */
     struct copy_receiver differences;
 

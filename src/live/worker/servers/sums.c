@@ -24,7 +24,7 @@ on_queued(void *ctx)
     struct buf body = BUF_INIT(FRAME_MAX_BODY);
     struct msg_sent m = {.is_finite = true,
                          .present = {server_links_of(p->w)->sums.present,
-                                     (uint32_t)p->w->order->tensors->n}};
+                                     (uint32_t)p->w->model->order->tensors->n}};
 
     msg_put_sent(&body, &m);
     conn_send_or_close(p->conn, MSG_SENT, &body);
@@ -40,14 +40,14 @@ open_route(struct worker *w, const struct sum_handlers *h, void *ctx)
     all->sums.h = h;
     all->sums.ctx = ctx;
     all->sums.is_finite = true;
-    all->sums.codec.job = w->order->job;
-    all->sums.codec.own = &w->order->job->compress_back;
+    all->sums.codec.job = w->model->order->job;
+    all->sums.codec.own = &w->model->order->job->compress_back;
     for (struct server_link *p = all->link; p < all->link + all->n; p++) {
         struct range r = {(size_t)p->server.first, (size_t)p->server.count};
 
-        p->in = (struct range_in){&all->sums.codec, r, w->pulled + r.first,
-                                  p->in.packed};
-        p->out = ranges_new(p->conn, w->state.push, &handlers, p);
+        p->in = (struct range_in){&all->sums.codec, r,
+                                  w->model->pulled + r.first, p->in.packed};
+        p->out = ranges_new(p->conn, w->model->state.push, &handlers, p);
         if (!p->out)
             conn_close(p->conn, false);
     }
@@ -60,7 +60,7 @@ add(struct worker *w, size_t tensor)
 
     for (struct server_link *p = all->link; p < all->link + all->n; p++) {
         struct range x =
-            range_clip_tensor(w->order->tensors, tensor, &p->in.range);
+            range_clip_tensor(w->model->order->tensors, tensor, &p->in.range);
 
         if (p->out && x.count > 0)
             ranges_add(p->out, x.first, x.count);

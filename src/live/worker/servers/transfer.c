@@ -53,9 +53,9 @@ server_link_on_open(struct server_link *p, const void *body, size_t n,
         return err_set(err, ERR_PROTO, "unexpected OPEN");
     if (m.params && !w->engine->is_busy(w) && worker_use_pulled(w, err) != 0)
         return -1;
-    if (m.params && !w->pulled)
+    if (m.params && !w->model->pulled)
         return err_set(err, ERR_PROTO, "OPEN: no parameters were ordered");
-    p->codec = m.is_packed ? codecs_get(&w->order->compressor.codecs,
+    p->codec = m.is_packed ? codecs_get(&w->model->order->compressor.codecs,
                                         CODEC_PULL, m.bits)
                            : NULL;
     if (m.is_packed && (!p->codec || !p->has_copy))
@@ -79,7 +79,8 @@ server_link_place_piece(struct server_link *p, const struct frame_head *h,
 {
     if (!p->codec)
         return vector_in_place(&p->coming, p->open, h, body,
-                               p->w->pulled + p->server.first, bulk, err);
+                               p->w->model->pulled + p->server.first, bulk,
+                               err);
     if (vector_in_check_packed(&p->coming, p->open, h, body, SIZE_MAX, err) !=
         0)
         return -1;
@@ -96,8 +97,9 @@ server_link_on_piece(struct server_link *p, const struct frame_head *h,
     struct worker *w = p->w;
 
     if (vector_in_add(&p->coming, p->open, h, body, err) != 0 ||
-        (p->codec && copy_receive(&p->differences, p->codec, h->bulk_len,
-                                  w->pulled + p->server.first, err) != 0))
+        (p->codec &&
+         copy_receive(&p->differences, p->codec, h->bulk_len,
+                      w->model->pulled + p->server.first, err) != 0))
         return -1;
     p->has_copy = pieces_is_whole(&p->coming);
     w->pulled_ns = clock_now_ns();
@@ -194,7 +196,7 @@ begin_delivery(struct server_link *p, struct err *err)
     static const struct delivery_handlers h = {.on_given = on_given,
                                                .on_over = on_over};
     const struct server_links *all = server_links_of(p->w);
-    const struct compressor *c = &p->w->order->compressor;
+    const struct compressor *c = &p->w->model->order->compressor;
     const size_t *at = &c->begin[p - all->link];
 
     p->leaving =
@@ -247,6 +249,6 @@ server_links_push(struct worker *w)
     w->push.flags = MSG_PUSH_SERVED;
     worker_send_push_frame(w, NULL, 0, false);
     server_links_of(w)->complete = true;
-    server_links_push_early(w, w->state.push, worker_vector_floats(w));
+    server_links_push_early(w, w->model->state.push, worker_vector_floats(w));
     account(w);
 }

@@ -21,7 +21,7 @@ struct stages {
 static const struct pipeline *
 get_pipeline(const struct worker *w)
 {
-    return &w->order->job->pipeline;
+    return &w->model->order->job->pipeline;
 }
 
 static uint32_t
@@ -62,7 +62,8 @@ pull(struct worker *w, const struct msg_order *o, size_t *have, struct err *err)
     const uint32_t last_forward = 2 * p->n_stages - 2;
 
     if (!(o->flags & MSG_ORDER_STAGE) || o->task > last_forward + 1 ||
-        o->task == last_forward || o->step[0].count > w->order->job->batch)
+        o->task == last_forward ||
+        o->step[0].count > w->model->order->job->batch)
         return err_set(err, ERR_PROTO, "ORDER: this job has no such pass");
     if (o->contribution == EBSP_PUSH_PASS)
         await_pass(s, p, o);
@@ -70,9 +71,9 @@ pull(struct worker *w, const struct msg_order *o, size_t *have, struct err *err)
         return err_set(err, ERR_PROTO,
                        "ORDER: what follows is not what the pass needs");
     conn_set_limits(w->up.conn, FRAME_MAX_BODY, pipeline_get_max_bulk(p));
-    w->state.params = s->input[MSG_VALUES_PARAMS];
-    w->state.stage.value = s->input[MSG_VALUES_VALUE];
-    w->state.stage.gradient = s->input[MSG_VALUES_GRADIENT];
+    w->model->state.params = s->input[MSG_VALUES_PARAMS];
+    w->model->state.stage.value = s->input[MSG_VALUES_VALUE];
+    w->model->state.stage.gradient = s->input[MSG_VALUES_GRADIENT];
     *have = o->follows ? 0 : SIZE_MAX;
     return 0;
 }
@@ -126,8 +127,8 @@ on_values(struct worker *w, const struct frame_head *h, const void *body,
 static void
 push(struct worker *w)
 {
-    worker_send_push_frame(w, w->state.stage.answer,
-                           w->state.stage.answer_bytes, true);
+    worker_send_push_frame(w, w->model->state.stage.answer,
+                           w->model->state.stage.answer_bytes, true);
 }
 
 /* ---- the table ----------------------------------------------------------- */
