@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the coordinator does with the actions of a policy. */
 #include "base/clock.h"
+#include "core/ledger/models.h"
 #include "core/rundir/event_release.h"
 #include "live/coordinator/coordinator_impl.h"
 
@@ -24,21 +25,24 @@ coordinator_add_event(const struct worker_slot *w, double weight)
 }
 
 void
-coordinator_commit_event(struct coordinator *co, double weight, double lr,
-                         uint32_t pushes, uint64_t samples, bool is_covered,
-                         uint32_t task)
+coordinator_commit_event(const struct trained_model *m, double weight,
+                         double lr, uint32_t pushes, uint64_t samples,
+                         bool is_covered, uint32_t task)
 {
-    events_begin(co->c.events, co->clock.now_ns, "commit");
-    events_uint(co->c.events, "version", store_get_version(co->ledger.store));
-    events_num(co->c.events, "weight", weight);
-    events_num(co->c.events, "lr", co->engine->show_rate(co, lr));
-    events_uint(co->c.events, "pushes", pushes);
-    events_uint(co->c.events, "samples", samples);
+    const struct coordinator *co = m->coordinator;
+    struct events *e = m->c.events;
+
+    events_begin(e, co->clock.now_ns, "commit");
+    events_uint(e, "version", store_get_version(m->ledger.store));
+    events_num(e, "weight", weight);
+    events_num(e, "lr", co->engine->show_rate(co, lr));
+    events_uint(e, "pushes", pushes);
+    events_uint(e, "samples", samples);
     if (is_covered)
-        events_int(co->c.events, "covered", 1);
-    events_task(co->c.events, task);
-    liars_describe_commit(co);
-    events_end(co->c.events);
+        events_int(e, "covered", 1);
+    events_task(e, task);
+    liars_describe_commit(m);
+    events_end(e);
 }
 
 static int
@@ -62,7 +66,7 @@ driver_retain(void *ctx, uint32_t worker, struct err *err)
     events_uint(co->c.events, "rank", worker);
     events_uint(co->c.events, "iteration", w->order.iteration);
     events_end(co->c.events);
-    return ledger_retain(&co->ledger, &w->order, w->push, err);
+    return ledger_retain(&w->model->ledger, &w->order, w->push, err);
 }
 
 static int
@@ -76,7 +80,7 @@ driver_reuse(void *ctx, uint32_t worker, double weight, struct err *err)
     events_uint(co->c.events, "iteration", s->retained->order.iteration);
     events_num(co->c.events, "weight", weight);
     events_end(co->c.events);
-    return ledger_reuse(&co->ledger, s, weight, err);
+    return ledger_reuse(&co->model->ledger, s, weight, err);
 }
 
 static int
@@ -87,7 +91,7 @@ driver_debias(void *ctx, uint32_t rounds, struct err *err)
     events_begin(co->c.events, co->clock.now_ns, "debias");
     events_uint(co->c.events, "rounds", rounds);
     events_end(co->c.events);
-    return store_debias(co->ledger.store, rounds, err);
+    return store_debias(co->model->ledger.store, rounds, err);
 }
 
 static int
@@ -95,12 +99,13 @@ driver_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
               bool is_covered, uint32_t task, struct err *err)
 {
     struct coordinator *co = ctx;
+    struct trained_model *m = co->selected;
     double lr;
 
-    if (ledger_commit(&co->ledger, weight, pushes, is_covered, &lr, err) != 0)
+    if (ledger_commit(&m->ledger, weight, pushes, is_covered, &lr, err) != 0)
         return -1;
     CALL_OPTIONAL(co->placement->on_commit, co);
-    coordinator_commit_event(co, weight, lr, pushes, samples, is_covered, task);
+    coordinator_commit_event(m, weight, lr, pushes, samples, is_covered, task);
     return 0;
 }
 
@@ -170,7 +175,8 @@ on_timer(uv_timer_t *t)
     struct err err = ERR_INIT;
     int64_t now_ns = clock_now_ns();
 
-    if (co->phase != COORDINATOR_TRAINING || policy_host_is_waiting(co->host))
+    if (co->state.phase != COORDINATOR_TRAINING ||
+        policy_host_is_waiting(co->host))
         return;
     if (now_ns < co->timer_at_ns) { /* the loop's clock is coarser */
         driver_timer(co, co->timer_at_ns);
@@ -224,7 +230,23 @@ driver_get_progress(void *ctx, uint32_t worker)
 {
     const struct coordinator *co = ctx;
 
-    return ledger_get_progress(&co->ledger, worker);
+    return ledger_get_progress(&co->selected->ledger, worker);
+}
+
+static void
+driver_select_model(void *ctx, uint32_t model)
+{
+    struct coordinator *co = ctx;
+
+    co->selected = &co->model[model];
+}
+
+static struct policy_host_model
+driver_get_model(void *ctx, uint32_t model)
+{
+    const struct coordinator *co = ctx;
+
+    return ledger_describe_model(&co->model[model].ledger);
 }
 
 const struct policy_host_driver coordinator_driver = {
@@ -241,4 +263,6 @@ const struct policy_host_driver coordinator_driver = {
     .timer = driver_timer,
     .note = driver_note,
     .get_progress = driver_get_progress,
+    .select_model = driver_select_model,
+    .get_model = driver_get_model,
 };

@@ -19,6 +19,14 @@ struct others {
     bool finite;  /* all bad pushes are only outliers */
 };
 
+/* Among several models a worker is for none until its first order. */
+static bool
+works_for(const struct worker_slot *w, const struct trained_model *m)
+{
+    return w->model == m && (w->order.iteration > 0 ||
+                             coordinator_get_only_model(w->coordinator));
+}
+
 static struct others
 count_others(const struct coordinator *co, const struct worker_slot *w)
 {
@@ -29,7 +37,7 @@ count_others(const struct coordinator *co, const struct worker_slot *w)
         bool has_pushed = v->trust.model == w->model;
 
         if (v == w || v->state < SLOT_EXPECTED || v->state > SLOT_CUT ||
-            (!has_pushed && v->model != w->model))
+            (!has_pushed && !works_for(v, w->model)))
             continue;
         o.n++;
         if (has_pushed && v->trust.bad) {
@@ -47,7 +55,7 @@ count_others(const struct coordinator *co, const struct worker_slot *w)
 void
 coordinator_fail_diverged(struct coordinator *co, const struct worker_slot *w)
 {
-    struct coordinator *model = w->model;
+    struct trained_model *model = w->model;
     const struct ledger *l = &model->ledger;
     const struct msg_push *m;
     double lr = co->engine->show_rate(
@@ -63,14 +71,15 @@ coordinator_fail_diverged(struct coordinator *co, const struct worker_slot *w)
     loss = !isfinite(m->loss);
     if (!isnan(lr))
         str_printf(now, sizeof now, " (now %g)", lr);
-    coordinator_failf(model, ERR_DIVERGED,
-                      "diverged: %s is %s in iteration %llu of worker %u (%s), "
-                      "epoch %.2f; try a lower learning rate%s or "
-                      "gradient clipping",
-                      loss ? "training loss" : "gradient norm",
-                      isnan(loss ? m->loss : m->norm) ? "NaN" : "infinite",
-                      (unsigned long long)m->iteration, w->rank, w->host,
-                      ledger_epochs(l), now);
+    trained_model_failf(
+        model, ERR_DIVERGED,
+        "diverged: %s is %s in iteration %llu of worker %u (%s), "
+        "epoch %.2f; try a lower learning rate%s or "
+        "gradient clipping",
+        loss ? "training loss" : "gradient norm",
+        isnan(loss ? m->loss : m->norm) ? "NaN" : "infinite",
+        (unsigned long long)m->iteration, w->rank, w->host, ledger_epochs(l),
+        now);
 }
 
 void
@@ -96,7 +105,7 @@ accept_all(struct coordinator *co, struct worker_slot *w)
         struct worker_slot *v = &co->slot[i];
 
         if ((v == w || (v->trust.parked && v->model == w->model)) &&
-            co->phase == COORDINATOR_TRAINING) {
+            co->state.phase == COORDINATOR_TRAINING) {
             v->trust.parked = v->trust.bad = false;
             push_prove(v);
         }
@@ -167,7 +176,8 @@ void
 coordinator_judge_parked(struct coordinator *co)
 {
     for (uint32_t i = 0; i < co->n_slots; i++)
-        if (co->slot[i].trust.parked && co->phase == COORDINATOR_TRAINING &&
+        if (co->slot[i].trust.parked &&
+            co->state.phase == COORDINATOR_TRAINING &&
             !policy_host_is_waiting(co->host))
             decide(co, &co->slot[i]);
 }

@@ -4,16 +4,13 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "core/job/models/models.h"
 #include "core/ledger/stages.h"
 #include "live/coordinator/coordinator_impl.h"
 #include "net/wire/msg_joiner.h"
 
-#include <math.h>
 #include <string.h>
 
-/* Published vectors besides one for each worker: the newest one and those being
- * evaluated or saved. */
-#define SPARE_SLOTS   4
 #define TICK_MS       250
 #define REFUSED_SHOWN 10 /* refused connections logged one by one */
 #define REFUSED_NS    (10 * NS_PER_S) /* period of that limit */
@@ -71,22 +68,22 @@ on_peer(void *ctx, struct conn *c, const struct msg_hello *hello,
     if (co->joiners && hello->rank >= WIRE_INVITED_RANK)
         return joiners_on_peer(co->joiners, c, hello, err);
     if (hello->rank >= WIRE_SERVER_RANK)
-        return co->placement->attach_server
-                   ? co->placement->attach_server(co, c, hello, err)
+        return co->placement->servers
+                   ? co->placement->servers->attach(co, c, hello, err)
                    : err_set(err, ERR_FAIL,
                              "no such parameter server is waited for");
     if (hello->rank >= co->n_slots)
         return err_set(err, ERR_PROTO, "rank %u of %u workers", hello->rank,
                        co->n_slots);
     w = &co->slot[hello->rank];
-    if (co->phase >= COORDINATOR_ENDING)
+    if (co->state.phase >= COORDINATOR_ENDING)
         return err_set(err, ERR_FAIL, "the run is ending");
     if (is_awaited(w, hello->life) && w->conn) {
         /* the worker noticed the lost connection first */
         coordinator_worker_cut(co, w, "it connected again");
         coordinator_settle(co);
     }
-    if (co->phase >= COORDINATOR_ENDING)
+    if (co->state.phase >= COORDINATOR_ENDING)
         return err_set(err, ERR_FAIL, "the run is ending");
     if (!is_awaited(w, hello->life))
         return err_set(err, ERR_FAIL, "worker %u was replaced or removed",
@@ -149,55 +146,6 @@ coordinator_log_refused(struct coordinator *co, int64_t now)
     co->refused.logged_ns = now;
 }
 
-int
-coordinator_load(struct coordinator *co, bool share, int reserved_fd,
-                 struct err *err)
-{
-    const struct job *job = co->c.job;
-    struct store_options store = {
-        .n_slots = share ? co->n_slots + SPARE_SLOTS : 0,
-        .reserved = reserved_fd >= 0 ? &reserved_fd : NULL,
-        .threads = store_choose_threads(co->t->n_floats),
-        .is_remote = co->placement->is_bypassed,
-    };
-
-    if (ledger_init(&co->ledger, job, co->c.data, &store, err) != 0)
-        return -1;
-    co->ledger.suspicion.log = co->c.log;
-    if (share && store_get_fd(co->ledger.store) < 0) {
-        co->c.share = false;
-        log_warn(co->c.log, "run",
-                 "no shared memory for the parameters, see \"ulimit -f\"; "
-                 "workers here use connections");
-    }
-    if (!co->c.resume)
-        return ledger_init_from(&co->ledger, err);
-    if (checkpoint_load(co->c.resume, job, co->ledger.store, co->ledger.assign,
-                        &co->before, err) != 0)
-        return err_wrap(err, "resume");
-    co->eval.best_accuracy = co->before.best_accuracy;
-    co->ledger.samples = co->before.samples;
-    co->ledger.steps = co->before.steps;
-    co->samples_before = ledger_get_samples(&co->ledger);
-    co->has_params = true;
-    return 0;
-}
-
-int
-coordinator_open_writer(struct coordinator *co, struct err *err)
-{
-    const struct coordinator_config *c = &co->c;
-    struct checkpoint_writer *writer = checkpoint_writer_new(
-        co->loop, c->run, c->job, c->data ? c->data->encoding : NULL, c->resume,
-        &coordinator_writer_handlers, co, err);
-
-    if (!writer)
-        return -1;
-    checkpoint_writer_close(co->writer);
-    co->writer = writer;
-    return 0;
-}
-
 static void
 set_mode(struct coordinator *co, struct run_mode mode)
 {
@@ -220,7 +168,9 @@ set_mode(struct coordinator *co, struct run_mode mode)
     };
 
     co->mode = mode;
-    co->engine = engines[mode.engine];
+    /* With stages the network gets orders for passes. */
+    co->engine = mode.placement == PLACEMENT_STAGES ? &stages_engine
+                                                    : engines[mode.engine];
     co->placement = placements[mode.placement];
 }
 
@@ -239,55 +189,65 @@ open_policy(struct coordinator *co, struct err *err)
             policy_fit_get_lacks(co->mode) | shared_get_lacks(&c->job->shared),
         .lacking = policy_fit_get_lacking(co->mode),
         .seed = c->job->seed,
-        .version = store_get_version(co->ledger.store),
+        .version = store_get_version(co->model->ledger.store),
+        .tasks = c->job->models ? &c->job->models->tasks : NULL,
         .log = c->log};
 
-    if (ledger_open_stages(&co->ledger, co->n_slots, &config.tasks, err) != 0)
+    if (ledger_open_stages(&co->model->ledger, co->n_slots, &config.tasks,
+                           err) != 0)
         return -1;
-    CALL_OPTIONAL(co->engine->configure_host, co, &config);
     co->host = policy_host_new(&config, err);
-    if (!co->host || ledger_set_policy(&co->ledger, co->host, err) != 0)
+    if (!co->host)
         return -1;
-    if (co->ledger.has_peers)
+    for (uint32_t m = 0; m < co->n_models; m++)
+        if (ledger_set_policy(&co->model[m].ledger, co->host, err) != 0)
+            return -1;
+    if (co->model->ledger.has_peers)
         set_mode(co, (struct run_mode){co->mode.engine, PLACEMENT_PEERS});
     return co->placement->open(co, err);
 }
 
-void
-coordinator_init(struct coordinator *co, uv_loop_t *loop,
-                 const struct coordinator_config *c)
+/* Creates the models and the slots of the workers. */
+static int
+load(struct coordinator *co, struct err *err)
 {
-    co->c = *c;
-    co->loop = loop;
-    co->t = job_get_segments(c->job);
-    co->eval.accuracy = co->eval.best_accuracy = co->eval.loss = NAN;
-    co->eval.own.accuracy = co->eval.worst = NAN;
-    co->kept.score = co->kept.test = SCORE_NONE;
-    co->clock.made_ns = clock_now_ns();
-    co->timer_at_ns = INT64_MAX;
+    uint32_t n_models = job_count_models(co->c.job);
+
+    co->selected = co->model = mem_alloc(n_models, sizeof *co->model);
+    if (!co->model)
+        return err_nomem(err);
+    co->n_models = n_models;
+    if (co->engine->load(co, err) != 0)
+        return -1;
+    co->slot = mem_alloc(co->n_slots, sizeof *co->slot);
+    if (!co->slot)
+        return err_nomem(err);
+    for (uint32_t i = 0; i < co->n_slots; i++) {
+        co->slot[i].coordinator = co;
+        co->slot[i].model = co->model;
+        co->slot[i].rank = co->slot[i].order.rank = i;
+        co->slot[i].shared = SHM_NONE;
+    }
+    return 0;
 }
 
-int
-coordinator_open(struct coordinator *co, struct err *err)
+static int
+open_models(struct coordinator *co, struct err *err)
 {
-    epoch_timer_start(&co->eval.timer, co->c.job->eval_every,
-                      ledger_epochs(&co->ledger));
-    epoch_timer_start(&co->saved.timer, co->c.job->checkpoint_every,
-                      ledger_epochs(&co->ledger));
-    return coordinator_open_writer(co, err) == 0 ? co->engine->open(co, err)
-                                                 : -1;
+    for (uint32_t m = 0; m < co->n_models; m++)
+        if (trained_model_open(&co->model[m], err) != 0)
+            return -1;
+    return co->engine->open(co, err);
 }
 
-void
-coordinator_close_threads(struct coordinator *co)
+/* Ends the threads that compute, evaluate and write checkpoints. */
+static void
+close_threads(struct coordinator *co)
 {
     step_thread_close(co->step_thread);
     co->step_thread = NULL;
-    eval_thread_close(co->eval_thread);
-    co->eval_thread = NULL;
-    best_free(co->kept.best);
-    co->kept.best = NULL;
-    checkpoint_writer_close(co->writer);
+    for (uint32_t m = 0; m < co->n_models; m++)
+        trained_model_close(&co->model[m]);
 }
 
 struct coordinator *
@@ -304,21 +264,14 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
         err_nomem(err);
         return NULL;
     }
-    coordinator_init(co, loop, c);
+    co->c = *c;
+    co->loop = loop;
+    co->clock.made_ns = clock_now_ns();
+    co->timer_at_ns = INT64_MAX;
     co->n_slots = faults_max_workers(&c->job->faults, c->job->workers);
     set_mode(co, policy_fit_get_mode(c->job, c->servers > 0));
-    if (co->engine->load(co, err) != 0)
+    if (load(co, err) != 0)
         goto fail;
-    co->slot = mem_alloc(co->n_slots, sizeof *co->slot);
-    if (!co->slot) {
-        err_nomem(err);
-        goto fail;
-    }
-    for (uint32_t i = 0; i < co->n_slots; i++) {
-        co->slot[i].coordinator = co->slot[i].model = co;
-        co->slot[i].rank = co->slot[i].order.rank = i;
-        co->slot[i].shared = SHM_NONE;
-    }
     if (job_codec(c->job, &co->codec, err) != 0 || open_policy(co, err) != 0)
         goto fail;
     co->listener = listener_new(loop, c->host, 0, c->key,
@@ -337,7 +290,7 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
     }
     if (c->joiners && !(co->joiners = joiners_new(co, err)))
         goto fail;
-    if (coordinator_open(co, err) != 0)
+    if (open_models(co, err) != 0)
         goto fail;
     co->tick.data = co->timer.data = co;
     uv_timer_init(loop, &co->tick);
@@ -347,7 +300,7 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
     return co;
 fail:
     joiners_close(co->joiners);
-    coordinator_close_threads(co);
+    close_threads(co);
     coordinator_close_listeners(co);
     coordinator_free(co);
     return NULL;
@@ -378,32 +331,44 @@ coordinator_close_listeners(struct coordinator *co)
 bool
 coordinator_is_over(const struct coordinator *co)
 {
-    return co->phase == COORDINATOR_OVER &&
-           !checkpoint_writer_is_busy(co->writer);
+    if (co->state.phase != COORDINATOR_OVER)
+        return false;
+    for (uint32_t m = 0; m < co->n_models; m++)
+        if (checkpoint_writer_is_busy(co->model[m].writer))
+            return false;
+    return true;
 }
 
-const float *
-coordinator_peek_params(const struct coordinator *co)
+const struct trained_model *
+coordinator_get_model(const struct coordinator *co, uint32_t m)
 {
-    return store_peek(co->ledger.store);
+    return &co->model[m];
+}
+
+uint64_t
+coordinator_count_samples(const struct coordinator *co)
+{
+    uint64_t n = 0;
+
+    for (uint32_t m = 0; m < co->n_models; m++)
+        n += ledger_get_samples(&co->model[m].ledger);
+    return n;
+}
+
+uint64_t
+coordinator_count_updates(const struct coordinator *co)
+{
+    uint64_t n = 0;
+
+    for (uint32_t m = 0; m < co->n_models; m++)
+        n += store_get_version(co->model[m].ledger.store);
+    return n;
 }
 
 const struct err *
 coordinator_get_failure(const struct coordinator *co)
 {
-    return &co->failure;
-}
-
-const char *
-coordinator_get_checkpoint(const struct coordinator *co)
-{
-    return co->saved.path;
-}
-
-bool
-coordinator_has_saved(const struct coordinator *co, uint64_t version)
-{
-    return co->saved.path && co->saved.version >= version;
+    return &co->state.failure;
 }
 
 void
@@ -416,15 +381,18 @@ coordinator_set_news(struct coordinator *co, coordinator_news_fn *fn, void *ctx)
 void
 coordinator_close(struct coordinator *co)
 {
-    co->phase = COORDINATOR_OVER;
+    co->state.phase = COORDINATOR_OVER;
+    for (uint32_t m = 0; m < co->n_models; m++)
+        co->model[m].state->phase = COORDINATOR_OVER;
     coordinator_close_listeners(co);
     for (uint32_t i = 0; i < co->n_slots; i++)
         if (co->slot[i].conn)
             conn_close(co->slot[i].conn, false);
     joiners_close(co->joiners);
     co->joiners = NULL;
-    CALL_OPTIONAL(co->placement->close, co);
-    coordinator_close_threads(co);
+    if (co->placement->servers)
+        co->placement->servers->close(co);
+    close_threads(co);
     uv_close((uv_handle_t *)&co->tick, NULL);
     uv_close((uv_handle_t *)&co->timer, NULL);
 }
@@ -439,9 +407,11 @@ coordinator_free(struct coordinator *co)
     for (uint32_t i = 0; co->slot && i < co->n_slots; i++)
         slot_release(&co->slot[i]);
     CALL_OPTIONAL(co->engine->release, co);
-    ledger_release(&co->ledger);
+    for (uint32_t m = 0; m < co->n_models; m++)
+        trained_model_release(&co->model[m]);
     codec_free(co->codec);
     mem_free(co->slot);
-    mem_free(co->saved.path);
+    mem_free(co->model);
+    mem_free(co->models_dir);
     mem_free(co);
 }

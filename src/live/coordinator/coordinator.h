@@ -21,6 +21,7 @@ struct log;
 struct policy_lib;
 struct coordinator;
 struct roster;
+struct trained_model;
 
 /* Starts and ends processes for the coordinator.  `life` is the number of
  * processes that a rank had before.  The owner reports their ends with
@@ -235,21 +236,29 @@ typedef void coordinator_news_fn(void *ctx);
 void coordinator_set_news(struct coordinator *co, coordinator_news_fn *fn,
                           void *ctx);
 
-/* In a run with "models" each of them has a coordinator, which tells its
- * status, summary and parameters. */
-const struct coordinator *coordinator_get_model(const struct coordinator *co,
-                                                uint32_t m);
-
 /* Writes summary.json as text; call it after the end. */
 struct buf;
 int coordinator_summary(const struct coordinator *co, struct buf *to,
                         struct err *err);
-/* The parameters before the first update; parameter servers get theirs from
- * here. */
-const float *coordinator_peek_params(const struct coordinator *co);
-/* Path of the last checkpoint written, or NULL. */
+/* Path of the last checkpoint written, or NULL.  With "models" it is the folder
+ * of all of them, once each has a checkpoint. */
 const char *coordinator_get_checkpoint(const struct coordinator *co);
 /* Has a checkpoint with at least so many updates been written? */
 bool coordinator_has_saved(const struct coordinator *co, uint64_t version);
+
+/* ---- models -------------------------------------------------------------- */
+
+/* m is 0 unless the job has "models". */
+const struct trained_model *coordinator_get_model(const struct coordinator *co,
+                                                  uint32_t m);
+/* What the status says about workers and the policy is that of the run. */
+void trained_model_get_status(const struct trained_model *m,
+                              struct coordinator_status *st);
+/* Writes summary.json of one of several models, which has nothing about the
+ * workers. */
+int trained_model_summary(const struct trained_model *m, struct buf *to,
+                          struct err *err);
+/* The parameters before the first update. */
+const float *trained_model_peek_params(const struct trained_model *m);
 
 #endif

@@ -12,8 +12,7 @@
  *   actions.c        the actions of the policy
  *   mixing.c         MIX, and the events that wait while it fetches models
  *   deadlines.c      deadlines and heartbeats
- *   evaluation.c     evaluations
- *   checkpointing.c  checkpoints
+ *   trained_model.h  one model, with its evaluations and checkpoints
  *   ending.c         the end of a run
  *   emulation.c      what workers emulate, changed on demand
  *   summary.c        status and summary.json
@@ -32,16 +31,12 @@
 #include "base/adaptive_timeout.h"
 #include "base/log.h"
 #include "base/os/shm.h"
-#include "core/job/epoch_timer.h"
 #include "core/job/policy_fit.h"
-#include "core/ledger/ledger.h"
 #include "core/policy/host.h"
 #include "core/policy/lib.h"
 #include "core/rundir/events.h"
-#include "live/coordinator/checkpoint_writer.h"
 #include "live/coordinator/coordinator.h"
 #include "live/coordinator/engine.h"
-#include "live/coordinator/eval_thread.h"
 #include "live/coordinator/joiners/joiners.h"
 #include "live/coordinator/liars/liars.h"
 #include "live/coordinator/link_meter.h"
@@ -50,9 +45,9 @@
 #include "live/coordinator/peers/peering.h"
 #include "live/coordinator/placement.h"
 #include "live/coordinator/program/program.h"
-#include "live/coordinator/push_limits.h"
 #include "live/coordinator/servers/servers.h"
 #include "live/coordinator/shared/shared.h"
+#include "live/coordinator/trained_model.h"
 #include "net/wire/pieces.h"
 
 enum slot_state {
@@ -76,9 +71,9 @@ enum deferred_events {
  * after the other: see life. */
 struct worker_slot {
     struct coordinator *coordinator;
-    /* The coordinator that has the job, the ledger and the events of its order:
-     * the one above, unless the run has several models. */
-    struct coordinator *model;
+    /* That of its order, whose job, ledger and events apply to the order and to
+     * its push.  Before the first order it is the first model. */
+    struct trained_model *model;
     uint32_t rank;
     enum slot_state state;
     uint32_t life;
@@ -132,7 +127,7 @@ struct worker_slot {
         bool is_finite;     /* the rejected push is finite, only an outlier */
         uint64_t good_base; /* base version of its last good push, plus 1; 0:
                                there was none */
-        const struct coordinator *model; /* of its last push */
+        const struct trained_model *model; /* of its last push */
         uint32_t bad_pushes;
     } trust;
     struct slot_liars liars;
@@ -182,18 +177,18 @@ struct coordinator {
     uv_timer_t timer;        /* timer of the policy */
     int64_t timer_at_ns;     /* when `timer` is due; INT64_MAX: never */
 
-    const struct segtab *t;
+    /* [n_models].  Only a job with "models" has more than one, so the code of
+     * all other engines and placements means the only one by co->model. */
+    struct trained_model *model;
+    uint32_t n_models;
+    struct trained_model *selected; /* that the policy's host is busy with */
     struct codec *codec; /* compression of contributions; NULL: none */
-    struct ledger ledger;
-    bool has_params; /* the store has initial values, or a checkpoint's */
     uint32_t
         lead; /* the rank that speaks for the run: see coordinator_get_lead */
     uint32_t n_emulations; /* changes to the emulation settings */
     struct policy_host *host;
-    struct eval_thread *eval_thread;
     struct step_thread *step_thread; /* NULL until it gets a task */
-    struct checkpoint_writer *writer;
-    struct worker_slot *slot; /* [n_slots], by rank */
+    struct worker_slot *slot;        /* [n_slots], by rank */
     uint32_t n_slots;
     struct {
         bool has_asked;    /* for the models of the MIX that waits */
@@ -201,12 +196,9 @@ struct coordinator {
         uint32_t n_owed;   /* models, and results of steps on shared samples */
     } mixing;
     struct run_shared shared;
-    struct push_limits limits;
     struct run_liars liars;
 
-    enum coordinator_phase phase;
-    char stopped[96]; /* why the run was stopped early; "" if it was not */
-    struct err failure;
+    struct training_state state;
     struct err first_loss; /* why the first worker was lost */
     uint32_t n_lost;
     uint64_t n_rejected;  /* rejected pushes */
@@ -218,7 +210,7 @@ struct coordinator {
         char last[160];
     } refused; /* refused connections */
     struct {
-        int64_t made_ns, start_ns, end_ns, ending_since_ns;
+        int64_t made_ns, ending_since_ns;
         int64_t now_ns;        /* time of the event being handled */
         int64_t last_event_ns; /* time of the last push */
         int64_t logged_ns;     /* when a wait was last logged */
@@ -230,39 +222,10 @@ struct coordinator {
         int64_t beat_ns;       /* when BEAT was last sent */
         int64_t stop_asked_ns; /* when a user asked for the end; 0: never */
     } clock;
-    bool concluded;        /* the final parameters are known */
-    bool is_recalibrated;  /* they have new running statistics */
-    bool hasty;            /* interrupted: pending evaluations are skipped */
     uint64_t n_given_back; /* mini-batches that returned to the queue */
 
-    struct checkpoint_state before; /* sums over earlier sessions */
-    uint64_t samples_before;
-    struct {
-        struct epoch_timer timer;
-        char *path;        /* of the newest checkpoint; NULL: none */
-        uint64_t version;  /* of that one */
-        uint64_t n_failed; /* in this session */
-        struct err error;  /* of the last failed checkpoint */
-    } saved;
-
-    double loss_sum, loss_weight; /* fading mean of the training loss */
-    struct {
-        struct epoch_timer timer;
-        double accuracy, loss, worst, best_accuracy;
-        uint64_t samples; /* consumed by the newest evaluated model */
-        uint64_t version; /* of that model */
-        int64_t ns;
-        struct {
-            double sum, n;   /* accuracies that wait for the run's evaluation */
-            double accuracy; /* their last mean; NAN: there is none */
-        } own;               /* the workers' own models, see "eval_workers" */
-    } eval;
-    struct {
-        struct best *best;  /* NULL: the last model counts, not the best one */
-        struct score score; /* SCORE_NONE: no model is kept yet */
-        struct score test;  /* what it reaches on the test samples */
-        struct patience patience;
-    } kept;
+    char *models_dir; /* has the folders of "models"; NULL: an ordinary run */
+    struct err checkpoint_error; /* of the last failed one */
     char note[96];
     struct {
         struct {
@@ -276,7 +239,6 @@ struct coordinator {
     bool log_lost; /* the event stream failed, and a warning was logged */
 
     /* Only the folder of an engine or a placement uses its member here. */
-    struct dataset_sender *dataset_sender;
     struct run_program program;
     struct run_lockstep lockstep;
     struct param_servers *servers;
@@ -291,19 +253,17 @@ coordinator_faults(const struct coordinator *co)
     return &co->c.job->faults;
 }
 
-static inline bool
-coordinator_has_validation(const struct coordinator *co)
+/* Returns NULL for a job with "models", even if it lists only one. */
+static inline struct trained_model *
+coordinator_get_only_model(const struct coordinator *co)
 {
-    return co->c.data && co->c.data->validation.n > 0;
+    return co->c.job->models ? NULL : co->model;
 }
 
-/* coordinator.c: the first and the last step of coordinator_new.  The last
- * needs the ledger and the policy. */
-void coordinator_init(struct coordinator *co, uv_loop_t *loop,
-                      const struct coordinator_config *c);
-int coordinator_open(struct coordinator *co, struct err *err);
-/* Ends the threads that compute, evaluate and write checkpoints. */
-void coordinator_close_threads(struct coordinator *co);
+/* coordinator.c */
+/* These add up all models. */
+uint64_t coordinator_count_samples(const struct coordinator *co);
+uint64_t coordinator_count_updates(const struct coordinator *co);
 /* Stops accepting connections. */
 void coordinator_close_listeners(struct coordinator *co);
 /* Logs a connection that is refused; ctx: the coordinator. */
@@ -313,13 +273,6 @@ void coordinator_on_refused(void *ctx, const char *peer, const struct err *why);
  * on the address that all workers reach the coordinator at. */
 struct msg_address coordinator_get_address(const struct coordinator *co,
                                            const struct conn *c);
-/* Fills the ledger and the sums of earlier sessions, from the job or from a
- * checkpoint.  share: the parameters lie in shared memory, which is reserved_fd
- * unless that is -1. */
-int coordinator_load(struct coordinator *co, bool share, int reserved_fd,
-                     struct err *err);
-/* Makes a checkpoint writer for the job's tensors, in place of the old one. */
-int coordinator_open_writer(struct coordinator *co, struct err *err);
 
 /* worker_slot.c */
 extern const struct conn_handlers slot_handlers;
@@ -398,8 +351,8 @@ int transfer_place_piece(struct worker_slot *w, const struct frame_head *h,
                          const void *body, void **bulk, struct err *err);
 int transfer_on_piece(struct worker_slot *w, const struct frame_head *h,
                       const void *body, struct err *err);
-/* Largest bulk that a worker may send, in bytes. */
-uint64_t transfer_max_bulk(const struct coordinator *co);
+/* Largest bulk that a worker may send for the model, in bytes. */
+uint64_t transfer_max_bulk(const struct trained_model *m);
 /* PUSH: returns the place for its bulk. */
 int transfer_place_push(struct worker_slot *w, const struct frame_head *h,
                         const void *body, void **bulk, struct err *err);
@@ -411,8 +364,8 @@ int transfer_take_push(struct worker_slot *w, const struct msg_push *m,
 /* actions.c */
 extern const struct policy_host_driver coordinator_driver;
 void coordinator_add_event(const struct worker_slot *w, double weight);
-void coordinator_commit_event(struct coordinator *co, double weight, double lr,
-                              uint32_t pushes, uint64_t samples,
+void coordinator_commit_event(const struct trained_model *m, double weight,
+                              double lr, uint32_t pushes, uint64_t samples,
                               bool is_covered, uint32_t task);
 
 /* mixing.c */
@@ -428,16 +381,16 @@ void mixing_catch_up(struct coordinator *co);
 /* training.c */
 /* Starts the training: all expected workers are ready. */
 void coordinator_begin_training(struct coordinator *co);
-/* Writes the event "start" without its end. */
-void coordinator_begin_start_event(struct coordinator *co, uint32_t workers);
+/* Writes the event "start" of the run or of a model, without its end. */
+void coordinator_begin_start_event(const struct coordinator *co,
+                                   struct events *e,
+                                   const struct coordinator_status *st,
+                                   uint32_t workers);
 /* Adds a ready worker to the policy; -1: the run has failed. */
 int coordinator_join_policy(struct coordinator *co, struct worker_slot *w);
 /* After each event: decides pending pushes, gives idle workers returned work,
  * starts due evaluations and checkpoints, ends a finished run. */
 void coordinator_settle(struct coordinator *co);
-/* Starts the evaluation and the checkpoint that are due after so many epochs.
- */
-void coordinator_start_due(struct coordinator *co, double epochs);
 
 /* bad_push.c */
 /* True when the push that has just arrived is good.  Else it is rejected, and
@@ -500,6 +453,11 @@ uint32_t coordinator_count(const struct coordinator *co, enum slot_state first,
 uint32_t coordinator_count_remaining(const struct coordinator *co);
 
 /* ending.c */
+/* Moves a run or a model into the phase ENDING. */
+void training_state_begin_ending(struct training_state *s, const char *why);
+/* Writes the event "end" of the run or of a model, up to its reason. */
+void training_state_begin_end_event(const struct training_state *s,
+                                    struct events *e, int64_t at_ns);
 int coordinator_failf(struct coordinator *co, enum err_code code,
                       const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
@@ -517,30 +475,21 @@ void coordinator_remember_failure(struct coordinator *co,
                                   const struct err *why);
 void coordinator_notify(struct coordinator *co);
 
-/* evaluation.c */
-#define COORDINATOR_TARGET_REACHED "target accuracy reached"
-/* Starts an evaluation of the current parameters. */
-void coordinator_evaluate(struct coordinator *co, bool final);
-/* Takes the result for this version of the parameters; it may end the run. */
-void coordinator_take_evaluation(struct coordinator *co,
-                                 const struct eval_thread_result *r,
-                                 uint64_t version);
-eval_thread_fn coordinator_on_evaluated; /* ctx: the coordinator */
-
 /* checkpointing.c */
-/* Takes a checkpoint now; it is written while the training continues. final:
- * the end waits for it, and a failure to write it fails the run. */
-void coordinator_save_checkpoint(struct coordinator *co, bool final);
-/* Sums over all sessions of the run. */
+/* Takes a checkpoint of each model that still trains. */
+void coordinator_save_checkpoints(struct coordinator *co);
+/* Sums over all sessions of the run.  What a checkpoint has about its own model
+ * is left to trained_model_get_sums. */
 void coordinator_get_sums(const struct coordinator *co,
                           struct checkpoint_state *st);
-/* Context: the coordinator. */
-extern const struct checkpoint_writer_handlers coordinator_writer_handlers;
+/* The seconds for which earlier sessions have trained. */
+double coordinator_get_earlier_seconds(const struct coordinator *co);
 
-/* summary.c: returns the content of summary.json; NULL: out of memory. */
-json_t *coordinator_describe(const struct coordinator *co);
-/* The epoch in which so many samples had been used. */
-double coordinator_epoch_of(const struct coordinator *co, uint64_t samples);
+/* summary.c */
+/* The seconds for which this session has trained so far. */
+double training_state_get_seconds(const struct training_state *s);
+/* A hash of the parameters of all models. */
+uint64_t coordinator_hash_params(const struct coordinator *co);
 
 /* coordinator.c: logs the number of refused connections that were not logged
  * one by one. */

@@ -33,7 +33,7 @@ log_running(struct coordinator *co, int64_t now)
         log_line(co->c.log, co->engine->long_step_level, "run",
                  "update %llu: waiting %.1f s for worker %u (%s), last push "
                  "%llu, heartbeat %.1f s ago",
-                 (unsigned long long)store_get_version(co->ledger.store),
+                 (unsigned long long)coordinator_count_updates(co),
                  seconds(now - co->clock.last_event_ns), i, w->host,
                  (unsigned long long)w->sums.iterations,
                  seconds(now - conn_get_last_heard(w->conn)));
@@ -291,9 +291,10 @@ tick_training(struct coordinator *co, int64_t now)
     unsigned slot = co->rate.n++ % RATE_SLOTS;
 
     co->rate.past[slot].ns = now;
-    co->rate.past[slot].samples = ledger_get_samples(&co->ledger);
+    co->rate.past[slot].samples = coordinator_count_samples(co);
     if (co->c.job->max_seconds > 0 &&
-        co->before.wall_seconds + seconds(now - co->clock.start_ns) >=
+        coordinator_get_earlier_seconds(co) +
+                seconds(now - co->state.start_ns) >=
             co->c.job->max_seconds) {
         coordinator_begin_ending(co, "time is up");
         return;
@@ -338,13 +339,15 @@ coordinator_on_tick(uv_timer_t *t)
     link_meter_advance(co);
     if (link_meter_is_wanted(co))
         coordinator_begin_if_complete(co);
-    CALL_OPTIONAL(co->placement->check_servers, co, now);
-    for (uint32_t i = 0; i < co->n_slots && co->phase != COORDINATOR_OVER; i++)
+    if (co->placement->servers)
+        co->placement->servers->check(co, now);
+    for (uint32_t i = 0; i < co->n_slots && co->state.phase != COORDINATOR_OVER;
+         i++)
         check_worker(co, &co->slot[i], now);
     coordinator_settle(co);
-    if (co->phase == COORDINATOR_STARTING &&
+    if (co->state.phase == COORDINATOR_STARTING &&
         now - co->clock.logged_ns > QUIET_NS)
         log_starting(co, now);
-    if (co->phase == COORDINATOR_TRAINING)
+    if (co->state.phase == COORDINATOR_TRAINING)
         tick_training(co, now);
 }

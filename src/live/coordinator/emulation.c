@@ -106,7 +106,7 @@ coordinator_emulate(struct coordinator *co, enum emulation_key key,
     struct emulation new = {0};
     int r;
 
-    if (co->phase >= COORDINATOR_ENDING)
+    if (co->state.phase >= COORDINATOR_ENDING)
         return err_set(err, ERR_FAIL, "the run is ending");
     if (key == EMULATE_NET && co->placement->is_bypassed)
         return err_set(err, ERR_FAIL,

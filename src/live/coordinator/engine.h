@@ -12,7 +12,6 @@
 #include "net/wire/msg.h"
 
 struct events;
-struct policy_host_config;
 struct policy_host_push;
 struct policy_host_release;
 
@@ -20,12 +19,10 @@ struct policy_host_release;
 struct engine_ops {
     /* ---- the run ---- */
 
-    /* Fills the ledger: from the job, or from a checkpoint. */
+    /* Initializes the models, and loads them: from the job, or from a
+     * checkpoint. */
     int (*load)(struct coordinator *co, struct err *err);
-    /* Optional.  Changes what the policy's host is created with. */
-    void (*configure_host)(const struct coordinator *co,
-                           struct policy_host_config *c);
-    /* Sets up the rest, once the checkpoint writer exists. */
+    /* Sets up the rest, once the checkpoint writers exist. */
     int (*open)(struct coordinator *co, struct err *err);
     /* Optional.  Frees the engine's state, also after a failure of `load`. */
     void (*release)(struct coordinator *co);
@@ -47,8 +44,8 @@ struct engine_ops {
     /* Optional.  The run ends in good order.  Sets `may_finish` of the workers
      * that are not to be stopped at once. */
     void (*let_finish)(struct coordinator *co);
-    /* The epochs of the whole run; 0: unknown. */
-    uint32_t (*get_epochs)(const struct coordinator *co);
+    /* The epochs of the model's whole training; 0: unknown. */
+    uint32_t (*get_epochs)(const struct trained_model *m);
     /* Converts a learning rate of the ledger to the one that users see. */
     double (*show_rate)(const struct coordinator *co, double lr);
 
@@ -145,6 +142,7 @@ extern const struct engine_ops network_engine;  /* ebsp train */
 extern const struct engine_ops program_engine;  /* ebsp run */
 extern const struct engine_ops lockstep_engine; /* ebsp run -p balance */
 extern const struct engine_ops ddp_engine;      /* ebsp run --ddp */
+extern const struct engine_ops stages_engine;   /* a job with "pipeline" */
 extern const struct engine_ops models_engine;   /* ebsp train A B */
 
 #endif

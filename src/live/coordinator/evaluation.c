@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Evaluations of a live run: starting one, and handling the result. */
+/* Evaluations of a model: starting one, and handling the result. */
 #include "base/clock.h"
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
@@ -9,26 +9,27 @@
 #define SNAPSHOT_BYTES ((size_t)1 << 30) /* limit for waiting snapshots */
 
 void
-coordinator_evaluate(struct coordinator *co, bool final)
+trained_model_evaluate(struct trained_model *m, bool final)
 {
     struct err err = ERR_INIT;
-    size_t bytes = co->t->n_floats * sizeof(float);
+    size_t bytes = m->t->n_floats * sizeof(float);
 
-    if (ASK_OPTIONAL(co->placement->defer, co, REQUEST_EVALUATION, NULL))
+    if (ASK_OPTIONAL(m->coordinator->placement->defer, m->coordinator,
+                     REQUEST_EVALUATION, NULL))
         return;
     if (!final &&
-        eval_thread_get_pending(co->eval_thread) * bytes > SNAPSHOT_BYTES) {
-        log_warn(co->c.log, "evaluation",
+        eval_thread_get_pending(m->eval_thread) * bytes > SNAPSHOT_BYTES) {
+        log_warn(m->c.log, "evaluation",
                  "falls behind, the snapshot after %.2f epochs is left out",
-                 ledger_epochs(&co->ledger));
+                 ledger_epochs(&m->ledger));
         return;
     }
-    events_begin(co->c.events, clock_now_ns(), "snapshot");
-    events_str(co->c.events, "of", "evaluation");
-    events_uint(co->c.events, "version", store_get_version(co->ledger.store));
-    events_end(co->c.events);
-    if (co->placement->evaluate(co, final, &err) != 0)
-        coordinator_fail(co, &err);
+    events_begin(m->c.events, clock_now_ns(), "snapshot");
+    events_str(m->c.events, "of", "evaluation");
+    events_uint(m->c.events, "version", store_get_version(m->ledger.store));
+    events_end(m->c.events);
+    if (m->coordinator->placement->evaluate(m, final, &err) != 0)
+        m->c.handlers->fail(m, &err);
 }
 
 static void
@@ -41,115 +42,117 @@ describe_accuracy(struct events *e, const struct evaluation *v)
 
 /* The kept model on the test samples. */
 static void
-on_tested(struct coordinator *co, const struct eval_thread_result *r)
+on_tested(struct trained_model *m, const struct eval_thread_result *r)
 {
-    co->kept.score = r->best;
-    co->kept.test = (struct score){r->eval.accuracy, r->eval.loss,
-                                   r->best.samples, r->eval.worst};
-    events_begin(co->c.events, clock_now_ns(), "best");
-    events_uint(co->c.events, "samples", r->best.samples);
-    events_num(co->c.events, "loss", r->eval.loss);
-    describe_accuracy(co->c.events, &r->eval);
-    events_seconds(co->c.events, "took", r->cost_ns);
-    events_end(co->c.events);
-    log_info(co->c.log, "evaluation",
+    m->kept.score = r->best;
+    m->kept.test = (struct score){r->eval.accuracy, r->eval.loss,
+                                  r->best.samples, r->eval.worst};
+    events_begin(m->c.events, clock_now_ns(), "best");
+    events_uint(m->c.events, "samples", r->best.samples);
+    events_num(m->c.events, "loss", r->eval.loss);
+    describe_accuracy(m->c.events, &r->eval);
+    events_seconds(m->c.events, "took", r->cost_ns);
+    events_end(m->c.events);
+    log_info(m->c.log, "evaluation",
              "best model: samples=%llu test accuracy=%.4f loss=%.4f",
              (unsigned long long)r->best.samples, r->eval.accuracy,
              r->eval.loss);
 }
 
-/* Ends the run if this evaluation was one too many without a better one.  Where
- * a short training is faster than its evaluations, it is over already: what it
- * did since then does not count, and the run says the same. */
+/* Ends the training if this evaluation was one too many without a better one.
+ * Where a short training is faster than its evaluations, it is over already:
+ * what it did since then does not count, and the run says the same. */
 static void
-take_best(struct coordinator *co, const struct eval_thread_result *r)
+take_best(struct trained_model *m, const struct eval_thread_result *r)
 {
     char why[96];
 
     if (r->not_kept.code != ERR_OK)
-        log_warn(co->c.log, "evaluation", "the best model is not kept: %s",
+        log_warn(m->c.log, "evaluation", "the best model is not kept: %s",
                  r->not_kept.text);
-    co->kept.score = r->best;
-    co->kept.patience = r->patience;
+    m->kept.score = r->best;
+    m->kept.patience = r->patience;
     if (!r->is_over)
         return;
     str_printf(why, sizeof why, "after epoch %.4g, no better since epoch %.4g",
-               coordinator_epoch_of(co, r->samples),
-               coordinator_epoch_of(co, r->patience.best.samples));
-    if (co->phase == COORDINATOR_TRAINING)
-        coordinator_begin_ending(co, why);
-    else if (!*co->stopped)
-        str_printf(co->stopped, sizeof co->stopped, "%s", why);
+               trained_model_epoch_of(m, r->samples),
+               trained_model_epoch_of(m, r->patience.best.samples));
+    if (m->state->phase == COORDINATOR_TRAINING)
+        m->c.handlers->end(m, why);
+    else if (!*m->state->stopped)
+        str_printf(m->state->stopped, sizeof m->state->stopped, "%s", why);
 }
 
 /* The workers' own models come before the run's, which tells their mean. */
 static void
-eval_event(struct coordinator *co, const struct eval_thread_result *r)
+eval_event(struct trained_model *m, const struct eval_thread_result *r)
 {
-    events_begin(co->c.events, clock_now_ns(), "eval");
-    events_uint(co->c.events, "samples", r->samples);
-    events_seconds(co->c.events, "at", r->taken_ns - co->clock.start_ns);
-    events_num(co->c.events, "loss", r->eval.loss);
-    describe_accuracy(co->c.events, &r->eval);
-    events_seconds(co->c.events, "took", r->cost_ns);
-    if (coordinator_has_validation(co))
-        events_str(co->c.events, "of", "validation");
+    events_begin(m->c.events, clock_now_ns(), "eval");
+    events_uint(m->c.events, "samples", r->samples);
+    events_seconds(m->c.events, "at", r->taken_ns - m->state->start_ns);
+    events_num(m->c.events, "loss", r->eval.loss);
+    describe_accuracy(m->c.events, &r->eval);
+    events_seconds(m->c.events, "took", r->cost_ns);
+    if (trained_model_has_validation(m))
+        events_str(m->c.events, "of", "validation");
     if (r->is_own) {
-        events_uint(co->c.events, "rank", r->rank);
-        co->eval.own.sum += r->eval.accuracy;
-        co->eval.own.n++;
-    } else if (co->eval.own.n > 0) {
-        co->eval.own.accuracy = co->eval.own.sum / co->eval.own.n;
-        events_num(co->c.events, "own_accuracy", co->eval.own.accuracy);
-        co->eval.own.sum = co->eval.own.n = 0;
+        events_uint(m->c.events, "rank", r->rank);
+        m->eval.own.sum += r->eval.accuracy;
+        m->eval.own.n++;
+    } else if (m->eval.own.n > 0) {
+        m->eval.own.accuracy = m->eval.own.sum / m->eval.own.n;
+        events_num(m->c.events, "own_accuracy", m->eval.own.accuracy);
+        m->eval.own.sum = m->eval.own.n = 0;
     }
-    events_end(co->c.events);
+    events_end(m->c.events);
 }
 
 void
-coordinator_take_evaluation(struct coordinator *co,
-                            const struct eval_thread_result *r,
-                            uint64_t version)
+trained_model_take_evaluation(struct trained_model *m,
+                              const struct eval_thread_result *r,
+                              uint64_t version)
 {
-    co->eval.accuracy = r->eval.accuracy;
-    co->eval.loss = r->eval.loss;
-    co->eval.worst = r->eval.worst;
-    co->eval.samples = r->samples;
-    co->eval.version = version;
-    co->eval.best_accuracy = fmax(co->eval.best_accuracy, co->eval.accuracy);
-    eval_event(co, r);
-    log_info(co->c.log, "evaluation",
+    m->eval.accuracy = r->eval.accuracy;
+    m->eval.loss = r->eval.loss;
+    m->eval.worst = r->eval.worst;
+    m->eval.samples = r->samples;
+    m->eval.version = version;
+    m->eval.best_accuracy = fmax(m->eval.best_accuracy, m->eval.accuracy);
+    eval_event(m, r);
+    log_info(m->c.log, "evaluation",
              "samples=%llu accuracy=%.4f loss=%.4f took=%.3fs",
              (unsigned long long)r->samples, r->eval.accuracy, r->eval.loss,
              (double)r->cost_ns / (double)NS_PER_S);
-    coordinator_notify(co);
-    if (co->phase == COORDINATOR_TRAINING && co->c.job->target_accuracy > 0 &&
-        co->eval.accuracy >= co->c.job->target_accuracy)
-        coordinator_begin_ending(co, COORDINATOR_TARGET_REACHED);
+    m->c.handlers->on_news(m);
+    if (m->state->phase == COORDINATOR_TRAINING &&
+        m->c.job->target_accuracy > 0 &&
+        m->eval.accuracy >= m->c.job->target_accuracy)
+        m->c.handlers->end(m, COORDINATOR_TARGET_REACHED);
 }
 
 void
-coordinator_on_evaluated(void *ctx, const struct eval_thread_result *r)
+trained_model_on_evaluated(void *ctx, const struct eval_thread_result *r)
 {
-    struct coordinator *co = ctx;
+    struct trained_model *m = ctx;
     uint64_t version = r->params ? r->params->version : 0;
 
     if (r->params)
         store_unref(r->params);
-    if (co->phase == COORDINATOR_OVER) /* from coordinator_close: too late */
+    /* A result from coordinator_close comes too late. */
+    if (m->state->phase == COORDINATOR_OVER)
         return;
     if (r->err.code != ERR_OK) {
-        coordinator_fail(co, &r->err);
+        m->c.handlers->fail(m, &r->err);
         return;
     }
-    co->eval.ns += r->cost_ns;
+    m->eval.ns += r->cost_ns;
     if (!r->params)
-        on_tested(co, r);
+        on_tested(m, r);
     else if (r->is_own && !r->is_late)
-        eval_event(co, r);
+        eval_event(m, r);
     else if (!r->is_late)
-        coordinator_take_evaluation(co, r, version);
-    if (co->kept.best && r->params && !r->is_own && !r->is_late)
-        take_best(co, r);
-    coordinator_check_over(co);
+        trained_model_take_evaluation(m, r, version);
+    if (m->kept.best && r->params && !r->is_own && !r->is_late)
+        take_best(m, r);
+    m->c.handlers->check_over(m);
 }

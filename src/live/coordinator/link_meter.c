@@ -139,7 +139,8 @@ link_meter_delays_ready(struct worker_slot *w)
 
     m->delays_ready =
         (m->state == LINK_METER_WAITING || m->state == LINK_METER_RUNNING) &&
-        (co->phase == COORDINATOR_STARTING || !co->engine->sends_no_orders);
+        (co->state.phase == COORDINATOR_STARTING ||
+         !co->engine->sends_no_orders);
     return m->delays_ready;
 }
 
@@ -154,7 +155,7 @@ link_meter_get(const struct worker_slot *w, struct policy_host_link *link,
         return 0;
     link->rate = (uint64_t)w->meter.rate;
     link->latency_ns = w->meter.round_trip_ns / 2;
-    link->values = co->t->n_floats;
+    link->values = co->model->t->n_floats;
     return job_count_codec_bytes(co->c.job, &link->bytes, err);
 }
 

@@ -33,6 +33,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/push_limits.c src/live/coordinator/push_limits.h \
 	src/live/coordinator/shared/shared.c src/live/coordinator/shared/shared.h \
 	src/live/coordinator/summary.c \
+	src/live/coordinator/trained_model.c src/live/coordinator/trained_model.h \
 	src/live/coordinator/training.c \
 	src/live/coordinator/transfer.c \
 	src/live/coordinator/worker_slot.c \
@@ -52,7 +53,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/lockstep/state.c \
 	src/live/coordinator/lockstep/sum.c \
 	src/live/coordinator/models/engine.c \
-	src/live/coordinator/models/model.c src/live/coordinator/models/models.h \
+	src/live/coordinator/models/models.h \
 	src/live/coordinator/models/placement.c \
 	src/live/coordinator/network/dataset_sender.c \
 	src/live/coordinator/network/dataset_sender.h \

@@ -59,7 +59,7 @@ count_left_behind(const struct coordinator *co)
 void
 coordinator_begin_if_complete(struct coordinator *co)
 {
-    if (co->phase != COORDINATOR_STARTING ||
+    if (co->state.phase != COORDINATOR_STARTING ||
         coordinator_count(co, SLOT_READY, SLOT_READY) == 0 ||
         coordinator_count(co, SLOT_EXPECTED, SLOT_JOINED) >
             count_left_behind(co) ||
@@ -89,9 +89,9 @@ coordinator_worker_ready(struct coordinator *co, struct worker_slot *w)
              "ready rank=%u life=%u host=%s pid=%llu setup=%.3fs", w->rank,
              w->life, w->host, (unsigned long long)w->pid,
              (double)w->sums.setup_ns / (double)NS_PER_S);
-    if (co->phase == COORDINATOR_STARTING)
+    if (co->state.phase == COORDINATOR_STARTING)
         coordinator_begin_if_complete(co);
-    else if (co->phase == COORDINATOR_TRAINING &&
+    else if (co->state.phase == COORDINATOR_TRAINING &&
              coordinator_join_policy(co, w) == 0)
         coordinator_settle(co);
 }
@@ -119,7 +119,7 @@ coordinator_leave_policy(struct coordinator *co, struct worker_slot *w,
         str_printf(w->deferred.why, sizeof w->deferred.why, "%s", why);
         return;
     }
-    if (co->phase != COORDINATOR_TRAINING ||
+    if (co->state.phase != COORDINATOR_TRAINING ||
         !policy_host_knows(co->host, w->rank))
         return;
     co->clock.now_ns = now;
@@ -157,10 +157,11 @@ static bool
 take_out(struct coordinator *co, struct worker_slot *w, const char *why)
 {
     slot_detach(w);
-    CALL_OPTIONAL(co->placement->on_detach, w);
+    if (co->placement->servers)
+        co->placement->servers->forget(w);
     CALL_OPTIONAL(co->engine->on_cut, w);
     coordinator_leave_policy(co, w, why);
-    if (co->phase < COORDINATOR_ENDING)
+    if (co->state.phase < COORDINATOR_ENDING)
         return true;
     w->state = SLOT_ABSENT;
     coordinator_check_over(co);
@@ -173,7 +174,7 @@ coordinator_worker_cut(struct coordinator *co, struct worker_slot *w,
 {
     char text[WIRE_TEXT_CAP];
 
-    if (co->phase < COORDINATOR_ENDING && ++w->cuts > MAX_CUTS) {
+    if (co->state.phase < COORDINATOR_ENDING && ++w->cuts > MAX_CUTS) {
         str_printf(text, sizeof text,
                    "its connection was lost %u times without a push: %s",
                    w->cuts, why);
@@ -227,7 +228,7 @@ check_enough(struct coordinator *co)
 
     struct err err = ERR_INIT;
 
-    if (co->phase >= COORDINATOR_ENDING || left >= min)
+    if (co->state.phase >= COORDINATOR_ENDING || left >= min)
         return;
     err_set(&err, ERR_WORKERS,
             "%u worker%s left, at least %u wanted; the first one was lost "
@@ -276,8 +277,8 @@ drop(struct coordinator *co, struct worker_slot *w, const char *text)
 
     w->state = SLOT_ABSENT;
     check_enough(co);
-    if (co->phase >= COORDINATOR_ENDING ||
-        co->failure.code) { /* the failure names the loss */
+    if (co->state.phase >= COORDINATOR_ENDING ||
+        co->state.failure.code) { /* the failure names the loss */
         log_info(co->c.log, "run", "%s", text);
         return;
     }
@@ -293,7 +294,7 @@ static void
 part_with_joined(struct coordinator *co, struct worker_slot *w, const char *why,
                  const char *text)
 {
-    if (co->phase == COORDINATOR_TRAINING &&
+    if (co->state.phase == COORDINATOR_TRAINING &&
         coordinator_count_remaining(co) > 1) {
         lost_event(co, w, why, "drop");
         drop(co, w, text);
@@ -380,7 +381,7 @@ coordinator_worker_missed(struct coordinator *co, struct worker_slot *w)
     co->n_lost++;
     err_set(&co->first_loss, ERR_WORKERS, "%s", text);
     lost_event(co, w, w->why, "end");
-    log_line(co->c.log, co->failure.code ? LOG_INFO : LOG_WARN, "run",
+    log_line(co->c.log, co->state.failure.code ? LOG_INFO : LOG_WARN, "run",
              "%s\nit has not come back by the end", text);
     slot_kill(w);
 }
@@ -394,7 +395,7 @@ coordinator_worker_dismiss(struct coordinator *co, struct worker_slot *w,
     lost_event(co, w, why, "remove");
     CALL_OPTIONAL(co->engine->forget, w);
     coordinator_leave_policy(co, w, why);
-    if (co->phase >= COORDINATOR_ENDING)
+    if (co->state.phase >= COORDINATOR_ENDING)
         return;
     if (!w->conn)
         slot_kill(w);
@@ -409,7 +410,8 @@ coordinator_worker_left(struct coordinator *co, struct worker_slot *w)
     if (w->state == SLOT_ABSENT)
         return;
     slot_detach(w);
-    CALL_OPTIONAL(co->placement->on_detach, w);
+    if (co->placement->servers)
+        co->placement->servers->forget(w);
     w->state = SLOT_ABSENT;
     w->since_ns = clock_now_ns();
     coordinator_check_over(co);
@@ -496,7 +498,8 @@ coordinator_start_workers(struct coordinator *co)
 {
     struct err err = ERR_INIT;
 
-    if (ASK_OPTIONAL(co->placement->start_servers, co, &err) != 0) {
+    if (co->placement->servers &&
+        co->placement->servers->start(co, &err) != 0) {
         coordinator_fail(co, &err);
         return;
     }
@@ -506,7 +509,7 @@ coordinator_start_workers(struct coordinator *co)
         co->slot[i].is_vacant = co->c.joiners && i >= co->c.joiners->n_own;
     }
     for (uint32_t i = 0; i < co->c.job->workers; i++)
-        if (co->phase == COORDINATOR_STARTING && !co->slot[i].is_vacant)
+        if (co->state.phase == COORDINATOR_STARTING && !co->slot[i].is_vacant)
             coordinator_worker_start(co, &co->slot[i]);
 }
 
@@ -517,8 +520,8 @@ coordinator_worker_exited(struct coordinator *co, uint32_t rank, uint32_t life,
     struct worker_slot *w;
 
     if (rank >= WIRE_SERVER_RANK) {
-        CALL_OPTIONAL(co->placement->on_server_exit, co,
-                      rank - WIRE_SERVER_RANK, how);
+        if (co->placement->servers)
+            co->placement->servers->on_exit(co, rank - WIRE_SERVER_RANK, how);
         return;
     }
     w = &co->slot[rank];
@@ -526,9 +529,9 @@ coordinator_worker_exited(struct coordinator *co, uint32_t rank, uint32_t life,
         return;
     w->has_process = false;
     CALL_OPTIONAL(co->engine->on_exit, w, code, how);
-    if (co->phase == COORDINATOR_OVER || w->state == SLOT_ABSENT)
+    if (co->state.phase == COORDINATOR_OVER || w->state == SLOT_ABSENT)
         return;
-    if (co->phase == COORDINATOR_ENDING || w->state == SLOT_STOPPING)
+    if (co->state.phase == COORDINATOR_ENDING || w->state == SLOT_STOPPING)
         coordinator_worker_left(co, w);
     else {
         coordinator_worker_lost(co, w, code, how);

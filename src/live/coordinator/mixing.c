@@ -17,7 +17,7 @@ ask(struct coordinator *co, const struct mix *m, struct err *err)
     for (const struct mix_member *x = m->member; x < m->member + m->n; x++) {
         struct worker_slot *w = &co->slot[x->worker];
 
-        if (!ledger_fetch(&co->ledger, &w->order, x))
+        if (!ledger_fetch(&co->model->ledger, &w->order, x))
             continue;
         w->owes_model = !(w->deferred.what & DEFERRED_LEAVE);
         co->mixing.n_owed += w->owes_model;
@@ -32,26 +32,27 @@ ask(struct coordinator *co, const struct mix *m, struct err *err)
 static int
 install(struct coordinator *co, const struct mix *m, struct err *err)
 {
-    uint64_t done = ledger_get_samples(&co->ledger);
+    uint64_t done = ledger_get_samples(&co->model->ledger);
     double lr;
 
     mix_event(co->c.events, co->clock.now_ns, m,
-              assign_get_shared(co->ledger.assign));
+              assign_get_shared(co->model->ledger.assign));
     for (const struct mix_member *x = m->member; x < m->member + m->n; x++) {
         struct worker_slot *w = &co->slot[x->worker];
 
         if (mix_gives(x))
             coordinator_add_event(w, x->to_server);
-        if (ledger_mix_member(&co->ledger, &w->order, m, x, w->push, err) != 0)
+        if (ledger_mix_member(&co->model->ledger, &w->order, m, x, w->push,
+                              err) != 0)
             return -1;
     }
     if (mix_count_givers(m) == 0)
         return 0;
-    if (ledger_mix_commit(&co->ledger, m, &lr, err) != 0)
+    if (ledger_mix_commit(&co->model->ledger, m, &lr, err) != 0)
         return -1;
-    coordinator_commit_event(co, 1 / mix_get_divisor(m), lr,
-                             mix_count_givers(m),
-                             ledger_get_samples(&co->ledger) - done, false, 0);
+    coordinator_commit_event(
+        co->model, 1 / mix_get_divisor(m), lr, mix_count_givers(m),
+        ledger_get_samples(&co->model->ledger) - done, false, 0);
     return 0;
 }
 
@@ -101,7 +102,8 @@ mixing_defer(struct worker_slot *w, enum deferred_events what)
         w->deferred.what = 0;
         stop_waiting_for(w);
     }
-    if (co->phase != COORDINATOR_TRAINING || !policy_host_is_waiting(co->host))
+    if (co->state.phase != COORDINATOR_TRAINING ||
+        !policy_host_is_waiting(co->host))
         return false;
     if (!w->deferred.what)
         w->deferred.since_ns = what == DEFERRED_LEAVE ? 0 : clock_now_ns();
@@ -150,7 +152,7 @@ resume(struct coordinator *co)
 void
 mixing_catch_up(struct coordinator *co)
 {
-    while (co->phase == COORDINATOR_TRAINING && co->mixing.n_owed == 0) {
+    while (co->state.phase == COORDINATOR_TRAINING && co->mixing.n_owed == 0) {
         if (policy_host_is_waiting(co->host)) {
             resume(co);
         } else if (!co->mixing.has_deferred || !tell_next(co)) {

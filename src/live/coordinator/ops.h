@@ -10,6 +10,7 @@
 struct coordinator;
 struct err;
 struct frame_head;
+struct trained_model;
 struct worker_slot;
 
 /* These call an entry of a table that may be NULL.  An absent entry does

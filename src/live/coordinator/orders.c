@@ -174,7 +174,8 @@ slot_stop(struct worker_slot *w)
     bool reads = w->state == SLOT_JOINED;
 
     if (!w->conn) {
-        if (w->state == SLOT_CUT && w->coordinator->phase == COORDINATOR_ENDING)
+        if (w->state == SLOT_CUT &&
+            w->coordinator->state.phase == COORDINATOR_ENDING)
             coordinator_worker_missed(w->coordinator, w);
         w->state = SLOT_ABSENT;
         return;

@@ -26,25 +26,43 @@ enum snapshot_request {
     REQUEST_FINISH = 8 /* the end, if no work has come back by then */
 };
 
+/* The processes of parameter servers.  Their ranks begin at
+ * WIRE_SERVER_RANK. */
+struct server_ops {
+    int (*start)(struct coordinator *co, struct err *err);
+    int (*attach)(struct coordinator *co, struct conn *c,
+                  const struct msg_hello *hello, struct err *err);
+    /* A program has told the tensors, and the ledger has them. */
+    int (*assign)(struct coordinator *co, struct err *err);
+    void (*check)(struct coordinator *co, int64_t now_ns);
+    void (*on_exit)(struct coordinator *co, uint32_t k, const char *how);
+    /* The worker's connection is closed. */
+    void (*forget)(const struct worker_slot *w);
+    /* The key of a joiner's worker, which has this life, must open nothing any
+     * more. */
+    void (*bar)(const struct worker_slot *w, uint32_t life);
+    /* Closes their connections; no handler runs afterwards. */
+    void (*close)(struct coordinator *co);
+    /* Returns the value of "servers" in summary.json. */
+    json_t *(*describe)(const struct coordinator *co);
+};
+
 /* Entries that are marked as optional may be NULL. */
 struct placement_ops {
     /* ---- the run ---- */
 
     /* Sets up the placement's state, once ledger and policy exist. */
     int (*open)(struct coordinator *co, struct err *err);
-    /* Optional.  Closes connections; no handler runs afterwards. */
-    void (*close)(struct coordinator *co);
     /* Optional.  Frees the state, also after a failure of `open`. */
     void (*release)(struct coordinator *co);
-    /* Optional.  A program has told the tensors, and the ledger has them. */
-    int (*on_model)(struct coordinator *co, struct err *err);
     /* Optional.  All workers are ready.  True: the placement needs more from
      * them first, and then calls coordinator_begin_if_complete. */
     bool (*delays_start)(struct coordinator *co);
     /* Optional.  Adds keys to the open event "policy". */
     void (*describe_policy)(struct coordinator *co);
-    /* Optional.  After each event: completes the mixes that can be. */
-    void (*catch_up)(struct coordinator *co);
+    /* Optional.  After each event: goes on with what has waited for several
+     * workers.  That is a mix, or in lockstep a call and its sum. */
+    void (*advance)(struct coordinator *co);
     /* Optional.  Ends the run if all mini-batches are done, and returns true
      * then.  Without this entry `start_due` has to end the run. */
     bool (*end_if_done)(struct coordinator *co);
@@ -56,20 +74,8 @@ struct placement_ops {
     void (*on_over)(struct coordinator *co);
     /* Optional.  Adds the bytes that did not pass through the coordinator. */
     void (*add_sums)(const struct coordinator *co, struct checkpoint_state *st);
-
-    /* Optional.  Changes summary.json.  Not 0: out of memory. */
-    int (*amend_summary)(const struct coordinator *co, json_t *v);
-
-    /* ---- processes of its own, with ranks from WIRE_SERVER_RANK ---- */
-
-    /* All of these are optional. */
-    int (*start_servers)(struct coordinator *co, struct err *err);
-    int (*attach_server)(struct coordinator *co, struct conn *c,
-                         const struct msg_hello *hello, struct err *err);
-    void (*check_servers)(struct coordinator *co, int64_t now_ns);
-    void (*on_server_exit)(struct coordinator *co, uint32_t k, const char *how);
-    /* Returns the value of "servers" in summary.json. */
-    json_t *(*describe_servers)(const struct coordinator *co);
+    /* Optional.  The placement has parameter servers. */
+    const struct server_ops *servers;
 
     /* ---- a worker's process and connection ---- */
 
@@ -80,11 +86,6 @@ struct placement_ops {
     void (*on_attach)(struct worker_slot *w);
     /* The worker has sent READY.  Calls slot_become_ready, now or later. */
     void (*on_ready)(struct worker_slot *w);
-    /* Optional.  The worker's connection is closed. */
-    void (*on_detach)(const struct worker_slot *w);
-    /* Optional.  The key of a joiner's worker, which has this life, must open
-     * nothing any more. */
-    void (*bar)(const struct worker_slot *w, uint32_t life);
     /* Optional.  The worker leaves the policy. */
     void (*on_leave)(struct worker_slot *w);
     /* Optional.  Adds the work that is lost to the open event: "leave" of this
@@ -143,14 +144,14 @@ struct placement_ops {
     bool (*defer)(struct coordinator *co, enum snapshot_request what,
                   const char *why);
     /* Gets the parameters to the evaluation thread, now or later. */
-    int (*evaluate)(struct coordinator *co, bool is_final, struct err *err);
+    int (*evaluate)(struct trained_model *m, bool is_final, struct err *err);
     /* Completes a checkpoint's numbers and passes it to the writer, now or
      * later.  Takes over the snapshot unless it fails. */
-    int (*save)(struct coordinator *co, struct snapshot *snapshot,
+    int (*save)(struct trained_model *m, struct snapshot *snapshot,
                 bool is_final, struct err *err);
     /* Optional.  The training has ended.  True: the store does not have the
-     * final parameters yet; coordinator_take_final_params follows when it
-     * has. */
+     * final parameters yet, and the placement concludes the run when it has,
+     * as coordinator_take_final_params does. */
     bool (*on_ending)(struct coordinator *co);
 };
 
@@ -161,8 +162,7 @@ extern const struct placement_ops programs_placement; /* in their programs */
 /* In their programs, with sums that parameter servers compute. */
 extern const struct placement_ops sums_placement;
 extern const struct placement_ops ddp_placement;
-/* In the coordinator, with one stage of them in each worker.  Orders are passes
- * there, so its `open` also replaces some entries of the engine's table. */
+/* In the coordinator, with one stage of them in each worker. */
 extern const struct placement_ops stages_placement;
 extern const struct placement_ops models_placement;
 

@@ -85,7 +85,8 @@ push_judge(struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
 
-    if (co->phase != COORDINATOR_TRAINING || mixing_defer(w, DEFERRED_PUSH))
+    if (co->state.phase != COORDINATOR_TRAINING ||
+        mixing_defer(w, DEFERRED_PUSH))
         return;
     co->clock.now_ns = co->clock.last_event_ns = clock_now_ns();
     adaptive_timeout_add(&w->steps, co->clock.now_ns - w->ordered_ns);
@@ -169,11 +170,10 @@ passed_event(struct coordinator *co, const struct worker_slot *w,
 
 /* Updates the fading mean of the training loss. */
 static void
-count_loss(struct coordinator *co, double loss)
+count_loss(struct trained_model *m, double loss)
 {
-    co->loss_sum =
-        EVENT_LOSS_FADE * co->loss_sum + (1 - EVENT_LOSS_FADE) * loss;
-    co->loss_weight = EVENT_LOSS_FADE * co->loss_weight + (1 - EVENT_LOSS_FADE);
+    m->loss_sum = EVENT_LOSS_FADE * m->loss_sum + (1 - EVENT_LOSS_FADE) * loss;
+    m->loss_weight = EVENT_LOSS_FADE * m->loss_weight + (1 - EVENT_LOSS_FADE);
 }
 
 void

@@ -3,6 +3,8 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/json.h"
+#include "core/job/models/models.h"
+#include "core/ledger/models.h"
 #include "live/coordinator/coordinator_impl.h"
 
 #include <math.h>
@@ -15,13 +17,14 @@ seconds(int64_t ns)
     return (double)ns / (double)NS_PER_S;
 }
 
-static int64_t
-trained_ns(const struct coordinator *co)
+/* ---- status -------------------------------------------------------------- */
+
+double
+training_state_get_seconds(const struct training_state *s)
 {
-    if (co->clock.start_ns == 0)
+    if (s->start_ns == 0)
         return 0;
-    return (co->clock.end_ns ? co->clock.end_ns : clock_now_ns()) -
-           co->clock.start_ns;
+    return seconds((s->end_ns ? s->end_ns : clock_now_ns()) - s->start_ns);
 }
 
 /* Time that a worker has taken part, until now or the end of the training. */
@@ -31,7 +34,7 @@ present_ns(const struct coordinator *co, const struct worker_slot *w)
     if (w->sums.present_since_ns == 0)
         return w->sums.present_ns;
     return w->sums.present_ns +
-           (co->clock.end_ns ? co->clock.end_ns : clock_now_ns()) -
+           (co->state.end_ns ? co->state.end_ns : clock_now_ns()) -
            w->sums.present_since_ns;
 }
 
@@ -39,23 +42,29 @@ present_ns(const struct coordinator *co, const struct worker_slot *w)
 static int64_t
 held_ns(const struct coordinator *co, const struct worker_slot *w)
 {
-    if (co->phase != COORDINATOR_TRAINING ||
+    if (co->state.phase != COORDINATOR_TRAINING ||
         policy_host_get_state(co->host, w->rank) != POLICY_HOST_HELD)
         return w->sums.held_ns;
     return w->sums.held_ns + clock_now_ns() - w->held_since_ns;
 }
 
+static double
+mean_rate(const struct coordinator_status *st)
+{
+    return st->seconds > 0 ? (double)st->samples_session / st->seconds : 0;
+}
+
 /* Samples per second over the last ticks; over the whole training at the
  * end. */
 static double
-recent_rate(const struct coordinator *co, double trained, uint64_t samples)
+recent_rate(const struct coordinator *co, const struct coordinator_status *st)
 {
     unsigned n = co->rate.n < RATE_SLOTS ? co->rate.n : RATE_SLOTS;
     unsigned last, first;
     double span;
 
-    if (n < 2 || co->phase != COORDINATOR_TRAINING)
-        return trained > 0 ? (double)samples / trained : 0;
+    if (n < 2 || co->state.phase != COORDINATOR_TRAINING)
+        return mean_rate(st);
     last = (co->rate.n - 1) % RATE_SLOTS;
     first = (co->rate.n - n) % RATE_SLOTS;
     span = seconds(co->rate.past[last].ns - co->rate.past[first].ns);
@@ -67,20 +76,14 @@ recent_rate(const struct coordinator *co, double trained, uint64_t samples)
                     : 0;
 }
 
-double
-coordinator_epoch_of(const struct coordinator *co, uint64_t samples)
-{
-    uint64_t per_epoch = ledger_get_per_epoch(&co->ledger);
-
-    return per_epoch ? (double)samples / (double)per_epoch : 0;
-}
-
-void
-coordinator_get_status(const struct coordinator *co,
-                       struct coordinator_status *st)
+/* Fills in all but what is about samples, updates and evaluations.  s: the
+ * state of the run or of a model. */
+static void
+begin_status(const struct coordinator *co, const struct training_state *s,
+             struct coordinator_status *st)
 {
     struct policy_host_stats hs;
-    double held = 0, present = 0, trained = seconds(trained_ns(co));
+    double held = 0, present = 0;
 
     policy_host_get_stats(co->host, &hs);
     memset(st, 0, sizeof *st);
@@ -88,35 +91,92 @@ coordinator_get_status(const struct coordinator *co,
         held += seconds(held_ns(co, &co->slot[i]));
         present += seconds(present_ns(co, &co->slot[i]));
     }
-    st->phase = co->phase;
-    st->stopped = *co->stopped ? co->stopped : NULL;
+    st->phase = s->phase;
+    st->stopped = *s->stopped ? s->stopped : NULL;
     st->policy = co->c.policy->spec;
     st->workers_ready = coordinator_count(co, SLOT_READY, SLOT_IDLE);
-    st->workers = co->phase < COORDINATOR_ENDING
+    st->workers = co->state.phase < COORDINATOR_ENDING
                       ? coordinator_count_remaining(co)
                       : co->c.job->workers;
     st->workers_lost = co->n_lost;
-    st->samples = ledger_get_samples(&co->ledger);
-    st->samples_total = ledger_get_total(&co->ledger);
-    st->samples_session = st->samples - co->samples_before;
-    st->epochs = co->engine->get_epochs(co);
-    st->epoch = ledger_epochs(&co->ledger);
-    st->updates = store_get_version(co->ledger.store);
-    st->seconds = trained;
-    st->rate = recent_rate(co, trained, st->samples_session);
-    st->loss = co->loss_weight > 0 ? co->loss_sum / co->loss_weight : NAN;
-    st->accuracy = co->eval.accuracy;
-    st->own_accuracy = co->eval.own.accuracy;
-    st->test_loss = co->eval.loss;
-    st->eval_epoch = coordinator_epoch_of(co, co->eval.samples);
-    st->measured = coordinator_has_validation(co) ? "validation" : "test";
-    st->best_accuracy = co->eval.best_accuracy;
+    st->seconds = training_state_get_seconds(s);
     st->max_staleness = hs.max_staleness;
     st->mean_staleness =
         hs.applied ? (double)hs.sum_staleness / (double)hs.applied : 0;
     memcpy(st->note, co->note, sizeof st->note);
     st->waiting_share = present > 0 ? held / present : 0;
 }
+
+void
+trained_model_get_status(const struct trained_model *m,
+                         struct coordinator_status *st)
+{
+    begin_status(m->coordinator, m->state, st);
+    st->samples = ledger_get_samples(&m->ledger);
+    st->samples_total = ledger_get_total(&m->ledger);
+    st->samples_session = st->samples - m->samples_before;
+    st->epochs = m->coordinator->engine->get_epochs(m);
+    st->epoch = ledger_epochs(&m->ledger);
+    st->updates = store_get_version(m->ledger.store);
+    st->rate = mean_rate(st);
+    st->loss = m->loss_weight > 0 ? m->loss_sum / m->loss_weight : NAN;
+    st->accuracy = m->eval.accuracy;
+    st->own_accuracy = m->eval.own.accuracy;
+    st->test_loss = m->eval.loss;
+    st->eval_epoch = trained_model_epoch_of(m, m->eval.samples);
+    st->measured = trained_model_has_validation(m) ? "validation" : "test";
+    st->best_accuracy = m->eval.best_accuracy;
+}
+
+static void
+list_ledgers(const struct coordinator *co, struct ledger *to[MODELS_MAX])
+{
+    for (uint32_t m = 0; m < co->n_models; m++)
+        to[m] = &co->model[m].ledger;
+}
+
+/* Samples and updates of several models add up; their epochs and evaluations
+ * do not. */
+static void
+add_up_status(const struct coordinator *co, struct coordinator_status *st)
+{
+    struct ledger *ledgers[MODELS_MAX];
+
+    list_ledgers(co, ledgers);
+    begin_status(co, &co->state, st);
+    st->samples = st->samples_session = coordinator_count_samples(co);
+    for (uint32_t m = 0; m < co->n_models; m++)
+        st->samples_session -= co->model[m].samples_before;
+    st->samples_total = ledger_models_count_total(ledgers, co->n_models);
+    st->updates = coordinator_count_updates(co);
+    st->loss = st->test_loss = NAN;
+    st->accuracy = st->own_accuracy = st->best_accuracy = NAN;
+    st->measured = "test";
+}
+
+void
+coordinator_get_status(const struct coordinator *co,
+                       struct coordinator_status *st)
+{
+    const struct trained_model *only = coordinator_get_only_model(co);
+
+    if (only)
+        trained_model_get_status(only, st);
+    else
+        add_up_status(co, st);
+    st->rate = recent_rate(co, st);
+}
+
+uint64_t
+coordinator_hash_params(const struct coordinator *co)
+{
+    struct ledger *ledgers[MODELS_MAX];
+
+    list_ledgers(co, ledgers);
+    return ledger_models_hash(ledgers, co->n_models);
+}
+
+/* ---- summary.json -------------------------------------------------------- */
 
 static json_t *
 number(double v)
@@ -133,8 +193,10 @@ worker_json(const struct worker_slot *w)
     int64_t wall = w->bye.wall_ns;
     int64_t parts =
         t->compute_ns + t->data_ns + t->push_ns + t->wait_ns + t->pull_ns;
+    const struct trained_model *only =
+        coordinator_get_only_model(w->coordinator);
     double suspicion =
-        suspicion_get_mean(&w->coordinator->ledger.suspicion, w->rank);
+        only ? suspicion_get_mean(&only->ledger.suspicion, w->rank) : NAN;
     json_t *sec = NULL;
 
     if (w->has_bye)
@@ -186,17 +248,17 @@ histogram_json(const uint64_t bins[POLICY_HOST_HISTOGRAM])
 
 /* null: the last model counts, or none is kept yet. */
 static json_t *
-best_json(const struct coordinator *co)
+best_json(const struct trained_model *m)
 {
-    const struct score *s = &co->kept.score;
+    const struct score *s = &m->kept.score;
     json_t *v;
 
-    if (!co->kept.best || (isnan(s->accuracy) && isnan(s->loss)))
+    if (!m->kept.best || (isnan(s->accuracy) && isnan(s->loss)))
         return json_null();
     v = json_pack("{s:f, s:I, s:s}", "epoch",
-                  coordinator_epoch_of(co, s->samples), "samples",
+                  trained_model_epoch_of(m, s->samples), "samples",
                   (json_int_t)s->samples, "of",
-                  coordinator_has_validation(co) ? "validation" : "test");
+                  trained_model_has_validation(m) ? "validation" : "test");
     json_object_set_new(v, "accuracy", number(s->accuracy));
     if (!isnan(s->worst))
         json_object_set_new(v, "worst", number(s->worst));
@@ -204,117 +266,234 @@ best_json(const struct coordinator *co)
     return v;
 }
 
-static int
-fill(const struct coordinator *co, json_t *v)
+static json_t *
+workers_json(const struct coordinator *co)
 {
+    json_t *v = json_array();
+
+    for (uint32_t i = 0; i < co->n_slots; i++)
+        if (co->slot[i].used)
+            json_array_append_new(v, worker_json(&co->slot[i]));
+    return v;
+}
+
+/* What a summary is about.  That of an ordinary run has the keys of both
+ * pointers.  With "models" the run's has those of the first, and each model's
+ * those of the second. */
+struct summary {
+    const struct coordinator *run;     /* NULL: nothing about workers */
+    const struct trained_model *model; /* NULL: nothing about one model */
+
+    const struct job *job;
+    const struct training_state *state;
     struct coordinator_status st;
     struct checkpoint_state sums;
-    json_t *workers = json_array();
-    char hash[20];
-    struct score test = SCORE_NONE;
-    int r = 0;
+    uint64_t params_hash;
+    bool is_resumed;
+    const char *checkpoint; /* NULL: none */
+};
 
-    coordinator_get_status(co, &st);
-    coordinator_get_sums(co, &sums);
-    if (co->kept.best)
-        test = co->kept.test;
-    else if (co->eval.version == st.updates) /* the saved model was evaluated */
-        test = (struct score){st.accuracy, st.test_loss, co->eval.samples,
-                              co->eval.worst};
-    for (uint32_t i = 0; i < co->n_slots; i++) {
-        if (co->slot[i].used)
-            json_array_append_new(workers, worker_json(&co->slot[i]));
-    }
-    snprintf(hash, sizeof hash, "%016llx",
-             (unsigned long long)ledger_params_hash(&co->ledger));
+/* The functions below return what is not 0 if memory runs out. */
 #define PUT(key, value) r |= json_object_set_new(v, key, value)
 #define INT(value)      json_integer((json_int_t)(value))
-    PUT("name", json_string(co->c.job->name));
-    PUT("status", json_string(co->failure.code ? "failed"
-                              : *co->stopped   ? "stopped"
-                                               : "done"));
-    if (co->failure.code)
+
+static int
+put_head(json_t *v, const struct summary *s)
+{
+    const struct err *failure = &s->state->failure;
+    int r = 0;
+
+    PUT("name", json_string(s->job->name));
+    PUT("status", json_string(failure->code   ? "failed"
+                              : s->st.stopped ? "stopped"
+                                              : "done"));
+    if (failure->code)
         PUT("failure",
-            json_pack("{s:i, s:o}", "exit_status", (int)co->failure.code,
-                      "text", json_text(co->failure.text)));
-    if (*co->stopped)
-        PUT("stopped", json_text(co->stopped));
-    PUT("policy", json_text(co->c.policy->spec));
-    PUT("workers", INT(co->c.job->workers));
-    PUT("threads", INT(co->c.job->threads));
-    PUT("seed", INT(co->c.job->seed));
-    PUT("batch", INT(co->c.job->batch));
-    PUT("lr_scaling", json_string(lr_scaling_names[co->c.job->lr_scaling]));
-    PUT("epochs", number(ledger_epochs(&co->ledger)));
-    PUT("samples", INT(st.samples));
-    PUT("updates", INT(st.updates));
-    PUT("pushes", INT(sums.pushes));
-    PUT("dropped_pushes", INT(sums.dropped));
+            json_pack("{s:i, s:o}", "exit_status", (int)failure->code, "text",
+                      json_text(failure->text)));
+    if (s->st.stopped)
+        PUT("stopped", json_text(s->st.stopped));
+    PUT("policy", json_text(s->st.policy));
+    PUT("workers", INT(s->job->workers));
+    PUT("threads", INT(s->job->threads));
+    PUT("seed", INT(s->job->seed));
+    if (s->model) {
+        PUT("batch", INT(s->job->batch));
+        PUT("lr_scaling", json_string(lr_scaling_names[s->job->lr_scaling]));
+        PUT("epochs", number(s->st.epoch));
+    }
+    PUT("samples", INT(s->st.samples));
+    PUT("updates", INT(s->st.updates));
+    return r;
+}
+
+static int
+put_pushes(json_t *v, const struct summary *s)
+{
+    const struct coordinator *co = s->run;
+    int r = 0;
+
+    PUT("pushes", INT(s->sums.pushes));
+    PUT("dropped_pushes", INT(s->sums.dropped));
     PUT("rejected_pushes", INT(co->n_rejected));
     PUT("workers_lost", INT(co->n_lost));
     if (coordinator_faults(co)->verify > 0)
         PUT("workers_caught", INT(co->liars.n_caught));
     PUT("first_loss",
         co->first_loss.code ? json_text(co->first_loss.text) : json_null());
-    PUT("wall_seconds", number(sums.wall_seconds));
-    PUT("samples_per_second",
-        number(sums.wall_seconds > 0 ? (double)st.samples / sums.wall_seconds
-                                     : 0));
-    PUT("train_loss", number(st.loss));
+    return r;
+}
+
+static int
+put_scores(json_t *v, const struct summary *s)
+{
+    const struct trained_model *m = s->model;
+    struct score test = SCORE_NONE;
+    int r = 0;
+
+    if (m->kept.best)
+        test = m->kept.test;
+    else if (m->eval.version == s->st.updates) /* the saved one was evaluated */
+        test = (struct score){m->eval.accuracy, m->eval.loss, m->eval.samples,
+                              m->eval.worst};
+    PUT("train_loss", number(s->st.loss));
     PUT("test_loss", number(test.loss));
     PUT("test_accuracy", number(test.accuracy));
     if (!isnan(test.worst))
         PUT("test_worst", number(test.worst));
-    if (!isnan(co->eval.own.accuracy))
-        PUT("own_accuracy", number(co->eval.own.accuracy));
-    PUT("best_accuracy", number(sums.best_accuracy));
-    if (co->kept.best)
-        PUT("best_model", best_json(co));
-    PUT("eval_seconds", number(seconds(co->eval.ns)));
-    PUT("max_staleness", INT(sums.max_staleness));
-    PUT("mean_staleness",
-        number(sums.applied ? (double)sums.sum_staleness / (double)sums.applied
-                            : 0));
-    PUT("staleness_histogram", histogram_json(sums.histogram));
-    PUT("max_gap", INT(sums.max_gap));
-    PUT("waiting_share", number(st.waiting_share));
-    PUT("link_share", number(get_link_share(co)));
-    PUT("bytes_pushed", INT(sums.bytes_pushed));
-    PUT("bytes_pulled", INT(sums.bytes_pulled));
-    PUT("bytes_exchanged", INT(sums.bytes_exchanged));
-    PUT("cut_edges", INT(co->n_cut_edges));
-    PUT("servers", co->placement->describe_servers
-                       ? co->placement->describe_servers(co)
-                       : json_null());
-    PUT("params_hash", json_string(hash));
-    PUT("resumed", co->c.resume ? json_true() : json_false());
-    PUT("checkpoint", co->saved.path ? json_text(co->saved.path) : json_null());
-    PUT("failed_checkpoints", INT(sums.failed_checkpoints));
-    PUT("per_worker", workers);
-#undef PUT
-#undef INT
-    return r | ASK_OPTIONAL(co->placement->amend_summary, co, v);
+    if (!isnan(m->eval.own.accuracy))
+        PUT("own_accuracy", number(m->eval.own.accuracy));
+    PUT("best_accuracy", number(m->eval.best_accuracy));
+    if (m->kept.best)
+        PUT("best_model", best_json(m));
+    PUT("eval_seconds", number(seconds(m->eval.ns)));
+    return r;
 }
 
-json_t *
-coordinator_describe(const struct coordinator *co)
+static int
+put_traffic(json_t *v, const struct summary *s)
 {
-    json_t *v = json_object();
+    const struct coordinator *co = s->run;
+    const struct checkpoint_state *sums = &s->sums;
+    int r = 0;
 
-    if (v && fill(co, v) == 0)
-        return v;
+    PUT("max_staleness", INT(sums->max_staleness));
+    PUT("mean_staleness", number(sums->applied ? (double)sums->sum_staleness /
+                                                     (double)sums->applied
+                                               : 0));
+    PUT("staleness_histogram", histogram_json(sums->histogram));
+    PUT("max_gap", INT(sums->max_gap));
+    PUT("waiting_share", number(s->st.waiting_share));
+    PUT("link_share", number(get_link_share(co)));
+    PUT("bytes_pushed", INT(sums->bytes_pushed));
+    PUT("bytes_pulled", INT(sums->bytes_pulled));
+    PUT("bytes_exchanged", INT(sums->bytes_exchanged));
+    PUT("cut_edges", INT(co->n_cut_edges));
+    PUT("servers", co->placement->servers ? co->placement->servers->describe(co)
+                                          : json_null());
+    return r;
+}
+
+static int
+put_all(json_t *v, const struct summary *s)
+{
+    double wall = s->sums.wall_seconds;
+    char hash[20];
+    int r = put_head(v, s);
+
+    if (s->run)
+        r |= put_pushes(v, s);
+    PUT("wall_seconds", number(wall));
+    PUT("samples_per_second",
+        number(wall > 0 ? (double)s->st.samples / wall : 0));
+    if (s->model)
+        r |= put_scores(v, s);
+    if (s->run)
+        r |= put_traffic(v, s);
+    snprintf(hash, sizeof hash, "%016llx", (unsigned long long)s->params_hash);
+    PUT("params_hash", json_string(hash));
+    PUT("resumed", json_boolean(s->is_resumed));
+    PUT("checkpoint", s->checkpoint ? json_text(s->checkpoint) : json_null());
+    PUT("failed_checkpoints", INT(s->sums.failed_checkpoints));
+    if (s->run)
+        PUT("per_worker", workers_json(s->run));
+    return r;
+}
+
+/* run: as in struct summary. */
+static int
+put_model(json_t *v, const struct trained_model *m,
+          const struct coordinator *run)
+{
+    struct summary s = {.run = run,
+                        .model = m,
+                        .job = m->c.job,
+                        .state = m->state,
+                        .params_hash = ledger_params_hash(&m->ledger),
+                        .is_resumed = m->c.resume != NULL,
+                        .checkpoint = m->saved.path};
+
+    trained_model_get_status(m, &s.st);
+    trained_model_get_sums(m, &s.sums);
+    return put_all(v, &s);
+}
+
+/* The summary of a job with "models" ends with a list of theirs. */
+static int
+put_models(json_t *v, const struct coordinator *co)
+{
+    struct summary s = {.run = co,
+                        .job = co->c.job,
+                        .state = &co->state,
+                        .params_hash = coordinator_hash_params(co),
+                        .checkpoint = coordinator_get_checkpoint(co)};
+    json_t *list = json_array();
+    int r = 0;
+
+    for (uint32_t m = 0; m < co->n_models; m++) {
+        json_t *one = json_object();
+
+        r |= put_model(one, &co->model[m], NULL);
+        r |= json_array_append_new(list, one);
+        s.is_resumed |= co->model[m].c.resume != NULL;
+    }
+    coordinator_get_status(co, &s.st);
+    coordinator_get_sums(co, &s.sums);
+    r |= put_all(v, &s);
+    PUT("models", list);
+    return r;
+}
+
+#undef PUT
+#undef INT
+
+/* Takes over v.  has_failed: memory ran out while it was filled. */
+static int
+dump(json_t *v, bool has_failed, struct buf *to, struct err *err)
+{
+    int r = has_failed ? err_nomem(err) : json_dump(v, 2, to, err);
+
     json_decref(v);
-    return NULL;
+    buf_adds(to, "\n");
+    return r == 0 ? buf_ok(to, err) : -1;
 }
 
 int
 coordinator_summary(const struct coordinator *co, struct buf *to,
                     struct err *err)
 {
-    json_t *v = coordinator_describe(co);
-    int r = v ? json_dump(v, 2, to, err) : err_nomem(err);
+    const struct trained_model *only = coordinator_get_only_model(co);
+    json_t *v = json_object();
+    int r = only ? put_model(v, only, co) : put_models(v, co);
 
-    json_decref(v);
-    buf_adds(to, "\n");
-    return r == 0 ? buf_ok(to, err) : -1;
+    return dump(v, r != 0, to, err);
+}
+
+int
+trained_model_summary(const struct trained_model *m, struct buf *to,
+                      struct err *err)
+{
+    json_t *v = json_object();
+
+    return dump(v, put_model(v, m, NULL) != 0, to, err);
 }

@@ -88,33 +88,22 @@ check_committed(struct coordinator *co, struct err *err)
 }
 
 void
-coordinator_start_due(struct coordinator *co, double epochs)
-{
-    if (epoch_timer_is_due(&co->eval.timer, epochs))
-        coordinator_evaluate(co, false);
-    /* After a failure the writer asks for the next checkpoint itself. */
-    if (epoch_timer_is_due(&co->saved.timer, epochs) &&
-        !checkpoint_writer_is_holding_off(co->writer))
-        coordinator_save_checkpoint(co, false);
-}
-
-void
 coordinator_settle(struct coordinator *co)
 {
     struct err err = ERR_INIT;
 
-    if (co->phase != COORDINATOR_TRAINING)
+    if (co->state.phase != COORDINATOR_TRAINING)
         return;
     if (events_check(co->c.events, &err) != 0 && !co->log_lost) {
         co->log_lost = true;
         log_warn(co->c.log, "events", "%s; training continues", err.text);
     }
-    CALL_OPTIONAL(co->placement->catch_up, co);
+    CALL_OPTIONAL(co->placement->advance, co);
     coordinator_judge_parked(co);
-    if (co->phase == COORDINATOR_TRAINING)
+    if (co->state.phase == COORDINATOR_TRAINING)
         invite_idle(co);
     CALL_OPTIONAL(co->engine->on_settled, co);
-    if (co->phase != COORDINATOR_TRAINING ||
+    if (co->state.phase != COORDINATOR_TRAINING ||
         ASK_OPTIONAL(co->placement->end_if_done, co) ||
         ASK_OPTIONAL(co->engine->end_if_done, co))
         return;
@@ -142,44 +131,44 @@ policy_event(struct coordinator *co)
 }
 
 void
-coordinator_begin_start_event(struct coordinator *co, uint32_t workers)
+coordinator_begin_start_event(const struct coordinator *co, struct events *e,
+                              const struct coordinator_status *st,
+                              uint32_t workers)
 {
-    struct coordinator_status st;
-
-    coordinator_get_status(co, &st);
-    events_begin(co->c.events, co->clock.now_ns, "start");
-    events_str(co->c.events, "policy", co->c.policy->spec);
-    events_uint(co->c.events, "workers", workers);
-    events_uint(co->c.events, "version", store_get_version(co->ledger.store));
-    events_uint(co->c.events, "samples", st.samples);
-    events_uint(co->c.events, "total", st.samples_total);
-    if (st.epochs > 0)
-        events_uint(co->c.events, "epochs", st.epochs);
+    events_begin(e, co->clock.now_ns, "start");
+    events_str(e, "policy", st->policy);
+    events_uint(e, "workers", workers);
+    events_uint(e, "version", st->updates);
+    events_uint(e, "samples", st->samples);
+    events_uint(e, "total", st->samples_total);
+    if (st->epochs > 0)
+        events_uint(e, "epochs", st->epochs);
     if (co->c.servers > 0)
-        events_uint(co->c.events, "servers", co->c.servers);
+        events_uint(e, "servers", co->c.servers);
 }
 
 void
 coordinator_begin_training(struct coordinator *co)
 {
     uint32_t ready = coordinator_count(co, SLOT_READY, SLOT_READY);
+    struct coordinator_status st;
     struct err err = ERR_INIT;
 
-    co->clock.now_ns = co->clock.start_ns = clock_now_ns();
+    co->clock.now_ns = co->state.start_ns = clock_now_ns();
     co->clock.last_event_ns = co->clock.now_ns;
-    co->phase = COORDINATOR_TRAINING;
+    co->state.phase = COORDINATOR_TRAINING;
     policy_event(co);
     for (uint32_t i = 0; i < co->n_slots; i++)
         if (co->slot[i].state == SLOT_READY &&
             coordinator_join_policy(co, &co->slot[i]) != 0)
             return;
     CALL_OPTIONAL(co->engine->on_start, co);
-    coordinator_begin_start_event(co, ready);
+    coordinator_get_status(co, &st);
+    coordinator_begin_start_event(co, co->c.events, &st, ready);
     CALL_OPTIONAL(co->engine->describe_start, co, co->c.events);
     events_end(co->c.events);
     log_info(co->c.log, "run", "training workers=%u policy=%s version=%llu",
-             ready, co->c.policy->spec,
-             (unsigned long long)store_get_version(co->ledger.store));
+             ready, co->c.policy->spec, (unsigned long long)st.updates);
     if (policy_host_start(co->host, co->clock.now_ns, &err) != 0) {
         coordinator_fail(co, &err);
         return;

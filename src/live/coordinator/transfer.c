@@ -131,19 +131,19 @@ stays(const struct worker_slot *w)
 }
 
 static uint64_t
-packed_bound(const struct coordinator *co)
+packed_bound(const struct trained_model *m)
 {
-    return codecs_bound(&co->ledger.codecs, CODEC_PUSH, co->t->n_floats);
+    return codecs_bound(&m->ledger.codecs, CODEC_PUSH, m->t->n_floats);
 }
 
 uint64_t
-transfer_max_bulk(const struct coordinator *co)
+transfer_max_bulk(const struct trained_model *m)
 {
-    uint64_t plain = (uint64_t)co->t->n_floats * sizeof(float);
+    uint64_t plain = (uint64_t)m->t->n_floats * sizeof(float);
 
-    if (co->placement->is_bypassed)
+    if (m->coordinator->placement->is_bypassed)
         return 0;
-    return packed_bound(co) > plain ? packed_bound(co) : plain;
+    return packed_bound(m) > plain ? packed_bound(m) : plain;
 }
 
 void

@@ -89,8 +89,8 @@ slot_read_ready(struct worker_slot *w, const struct frame_head *h,
 
     if (msg_get_ready(m, body, h->body_len, err) != 0)
         return -1;
-    if (m->n_floats != co->t->n_floats ||
-        m->segments_hash != segtab_fingerprint(co->t))
+    if (m->n_floats != co->model->t->n_floats ||
+        m->segments_hash != segtab_fingerprint(co->model->t))
         return err_set(err, ERR_PROTO,
                        "it has built another network from the same job");
     return 0;
@@ -242,7 +242,7 @@ on_closed(void *ctx, struct conn *c, const struct err *why)
     w->sums.bytes_pushed += conn_get_received(c);
     w->sums.bytes_pulled += conn_get_sent(c);
     w->conn = NULL;
-    if (co->phase >= COORDINATOR_ENDING || w->state == SLOT_STOPPING) {
+    if (co->state.phase >= COORDINATOR_ENDING || w->state == SLOT_STOPPING) {
         coordinator_worker_left(co, w);
         return;
     }

@@ -125,7 +125,7 @@ run_models_show(const struct train *t, const struct coordinator *co,
         char accuracy[16] = "";
         struct coordinator_status st;
 
-        coordinator_get_status(coordinator_get_model(co, m), &st);
+        trained_model_get_status(coordinator_get_model(co, m), &st);
         if (!isnan(st.accuracy) && st.eval_epoch != p->model_epoch[m]) {
             p->model_epoch[m] = st.eval_epoch;
             progress_print_evaluation(p, name, t->models[m].data, &st);
@@ -148,7 +148,7 @@ run_models_write_summaries(const struct train *t, const struct coordinator *co,
 
     for (uint32_t m = 0; r == 0 && m < count(t); m++) {
         buf_clear(&text);
-        r = coordinator_summary(coordinator_get_model(co, m), &text, err);
+        r = trained_model_summary(coordinator_get_model(co, m), &text, err);
         if (r == 0)
             r = rundir_write(t->models[m].dir, "summary.json", &text, err);
     }

@@ -399,7 +399,7 @@ find_checkpoint(struct running *r, struct err *err)
 /* Keeps the parameters of "init_from", which a replay and a run without a
  * checkpoint begin with: their model may be gone by then. */
 int
-train_keep_start(struct job *j, const char *dir, const struct coordinator *co,
+train_keep_start(struct job *j, const char *dir, const struct trained_model *m,
                  bool resumed, struct err *err)
 {
     const struct segtab *t = job_get_segments(j);
@@ -413,7 +413,7 @@ train_keep_start(struct job *j, const char *dir, const struct coordinator *co,
     if (!path)
         x = err_nomem(err);
     else if (!resumed)
-        x = tensors_save(path, t, coordinator_peek_params(co), &meta, 1, err);
+        x = tensors_save(path, t, trained_model_peek_params(m), &meta, 1, err);
     if (x == 0)
         x = start_set_copy(j, path, err);
     mem_free(path);
@@ -426,7 +426,9 @@ static int
 begin_run(struct running *r, bool resumed, struct err *err)
 {
     struct buf text = BUF_INIT(JSON_MAX_BYTES), build = BUF_INIT(512);
-    int x = train_keep_start(&r->t->job, r->run, r->coordinator, resumed, err);
+    int x = train_keep_start(&r->t->job, r->run,
+                             coordinator_get_model(r->coordinator, 0), resumed,
+                             err);
     uint32_t number = 1;
 
     if (x == 0)
@@ -537,12 +539,12 @@ describe_next_steps(const struct running *r, const struct err *failure,
 }
 
 int
-train_check_target(const struct job *j, const struct coordinator *co,
+train_check_target(const struct job *j, const struct trained_model *m,
                    struct err *err)
 {
     struct coordinator_status st;
 
-    coordinator_get_status(co, &st);
+    trained_model_get_status(m, &st);
     if (j->target_accuracy == 0 || st.best_accuracy >= j->target_accuracy)
         return 0;
     return err_set(err, ERR_TARGET,
@@ -582,7 +584,9 @@ finish(struct running *r, struct err *err)
     } else if (x == 0) {
         report_result(r, &text, &st);
         if (!r->t->signal &&
-            (train_check_target(&r->t->job, r->coordinator, err) != 0 ||
+            (train_check_target(&r->t->job,
+                                coordinator_get_model(r->coordinator, 0),
+                                err) != 0 ||
              run_models_check_targets(r->t, r->coordinator, err) != 0))
             x = -1;
     }

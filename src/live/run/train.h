@@ -13,9 +13,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct coordinator;
 struct coordinator_model;
 struct err;
+struct trained_model;
 
 struct train;
 struct train_session;
@@ -76,10 +76,10 @@ int train_run(struct train *t, struct err *err);
 /* Keeps the parameters of the job's "init_from" in its folder, unless the run
  * is resumed, and points the job there. */
 int train_keep_start(struct job *j, const char *dir,
-                     const struct coordinator *co, bool resumed,
+                     const struct trained_model *m, bool resumed,
                      struct err *err);
 /* ERR_TARGET if the job has a target accuracy that was not reached. */
-int train_check_target(const struct job *j, const struct coordinator *co,
+int train_check_target(const struct job *j, const struct trained_model *m,
                        struct err *err);
 
 /* Values that summary.json lacks: this session's part of a resumed run, and the

@@ -19,7 +19,7 @@ central_open(struct coordinator *co, struct err *err)
 bool
 central_end_if_done(struct coordinator *co)
 {
-    if (!ledger_is_done(&co->ledger))
+    if (!ledger_is_done(&co->model->ledger))
         return false;
     coordinator_begin_ending(co, NULL);
     return true;
@@ -28,35 +28,34 @@ central_end_if_done(struct coordinator *co)
 void
 central_start_due(struct coordinator *co)
 {
-    coordinator_start_due(co, ledger_epochs(&co->ledger));
+    trained_model_start_due(co->model, ledger_epochs(&co->model->ledger));
 }
 
 int
-central_evaluate(struct coordinator *co, bool is_final, struct err *err)
+central_evaluate(struct trained_model *m, bool is_final, struct err *err)
 {
-    struct params *p = store_ref(co->ledger.store);
+    struct params *p = store_ref(m->ledger.store);
 
     (void)is_final;
-    if (eval_thread_submit(co->eval_thread, p,
-                           assign_get_done(co->ledger.assign), clock_now_ns(),
-                           err) == 0)
+    if (eval_thread_submit(m->eval_thread, p, assign_get_done(m->ledger.assign),
+                           clock_now_ns(), err) == 0)
         return 0;
     store_unref(p);
     return -1;
 }
 
 int
-central_save(struct coordinator *co, struct snapshot *snapshot, bool is_final,
+central_save(struct trained_model *m, struct snapshot *snapshot, bool is_final,
              struct err *err)
 {
     (void)err;
-    checkpoint_writer_submit(co->writer, snapshot, is_final);
+    checkpoint_writer_submit(m->writer, snapshot, is_final);
     return 0;
 }
 
 const struct placement_ops central_placement = {
     .open = central_open,
-    .catch_up = mixing_catch_up,
+    .advance = mixing_catch_up,
     .end_if_done = central_end_if_done,
     .start_due = central_start_due,
 

@@ -13,7 +13,7 @@ coordinator_add_worker(struct coordinator *co, const char *host, uint32_t *rank,
     struct worker_slot *w = coordinator_find_free_rank(co);
     uint32_t max_batch = 0;
 
-    if (co->phase >= COORDINATOR_ENDING)
+    if (co->state.phase >= COORDINATOR_ENDING)
         return err_set(err, ERR_FAIL, "the run is ending");
     if (!w)
         return err_set(err, ERR_FAIL,
@@ -37,7 +37,7 @@ coordinator_remove_worker(struct coordinator *co, uint32_t rank,
     struct worker_slot *w = rank < co->n_slots ? &co->slot[rank] : NULL;
     uint32_t min = coordinator_faults(co)->min_workers;
 
-    if (co->phase >= COORDINATOR_ENDING)
+    if (co->state.phase >= COORDINATOR_ENDING)
         return err_set(err, ERR_FAIL, "the run is ending");
     if (!w || w->state == SLOT_ABSENT || w->state == SLOT_STOPPING)
         return err_set(err, ERR_USAGE, "there is no worker %u", rank);
@@ -58,7 +58,7 @@ coordinator_cut_worker(struct coordinator *co, uint32_t rank, struct err *err)
     if (!w || !w->conn)
         return err_set(err, ERR_USAGE, "there is no connection of worker %u",
                        rank);
-    if (co->phase >= COORDINATOR_ENDING || w->state == SLOT_STOPPING)
+    if (co->state.phase >= COORDINATOR_ENDING || w->state == SLOT_STOPPING)
         coordinator_worker_left(co, w);
     else
         coordinator_worker_cut(co, w, "cut off on demand");
@@ -83,11 +83,11 @@ coordinator_sever_link(struct coordinator *co, uint32_t rank, struct err *err)
 int
 coordinator_ask_checkpoint(struct coordinator *co, struct err *err)
 {
-    if (co->phase != COORDINATOR_TRAINING)
+    if (co->state.phase != COORDINATOR_TRAINING)
         return err_set(err, ERR_FAIL, "the run is %s",
-                       co->phase == COORDINATOR_STARTING ? "starting"
-                                                         : "ending");
-    coordinator_save_checkpoint(co, false);
+                       co->state.phase == COORDINATOR_STARTING ? "starting"
+                                                               : "ending");
+    coordinator_save_checkpoints(co);
     return 0;
 }
 
@@ -95,8 +95,12 @@ uint64_t
 coordinator_get_failed_checkpoints(const struct coordinator *co,
                                    struct err *last)
 {
-    *last = co->saved.error;
-    return co->saved.n_failed;
+    uint64_t n = 0;
+
+    for (uint32_t m = 0; m < co->n_models; m++)
+        n += co->model[m].saved.n_failed;
+    *last = co->checkpoint_error;
+    return n;
 }
 
 struct joiners *

@@ -87,13 +87,13 @@ put_learning(json_t *v, const struct coordinator_status *st)
 }
 
 static int
-put_model(json_t *to, const struct coordinator *model)
+put_model(json_t *to, const struct trained_model *model)
 {
     json_t *v = json_object();
     struct coordinator_status st;
     int r = 0;
 
-    coordinator_get_status(model, &st);
+    trained_model_get_status(model, &st);
     PUT("name", text(model->c.job->name));
     r |= put_learning(v, &st);
     return r | json_array_append_new(to, v);
@@ -105,8 +105,8 @@ put_models(json_t *v, const struct coordinator *co)
     json_t *models = json_array();
     int r = 0;
 
-    for (uint32_t m = 0; m < co->c.job->models->n; m++)
-        r |= put_model(models, coordinator_get_model(co, m));
+    for (uint32_t m = 0; m < co->n_models; m++)
+        r |= put_model(models, &co->model[m]);
     PUT("models", models);
     return r;
 }

@@ -72,13 +72,13 @@ have_all_asked(const struct coordinator *co)
 
 /* After a restart the ranks enter together, as they do at the start. */
 static void
-catch_up(struct coordinator *co)
+advance(struct coordinator *co)
 {
     struct run_lockstep *l = &co->lockstep;
     const struct result entry = {.has_members = true};
     uint32_t n = co->c.job->workers;
 
-    if (l->is_advancing || co->phase != COORDINATOR_TRAINING)
+    if (l->is_advancing || co->state.phase != COORDINATOR_TRAINING)
         return;
     if (lockstep_count_members(co) > 0) {
         lockstep_advance(co);
@@ -104,7 +104,7 @@ defer(struct coordinator *co, enum snapshot_request what, const char *why)
 
 const struct placement_ops ddp_placement = {
     .open = central_open,
-    .catch_up = catch_up,
+    .advance = advance,
     .start_due = central_start_due,
 
     .prepare = slot_prepare,

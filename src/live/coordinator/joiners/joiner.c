@@ -155,7 +155,7 @@ on_closed(void *ctx, struct conn *c, const struct err *why)
 
     (void)c;
     j->conn = NULL;
-    if (co->phase == COORDINATOR_OVER)
+    if (co->state.phase == COORDINATOR_OVER)
         return;
     joiner_report(j, "cut");
     if (why->code != ERR_OK)

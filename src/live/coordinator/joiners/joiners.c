@@ -60,7 +60,8 @@ check_joiner(struct joiner *j, int64_t now)
     if (j->verdict.code != ERR_OK) {
         log_warn(co->c.log, "joiners", "%s is sent away", j->name);
         joiner_dismiss(j, &j->verdict, "sent away");
-    } else if (j->conn && is_done(j) && co->phase == COORDINATOR_TRAINING) {
+    } else if (j->conn && is_done(j) &&
+               co->state.phase == COORDINATOR_TRAINING) {
         joiner_dismiss(j, NULL, "done");
     }
 }
@@ -242,9 +243,9 @@ coordinator_release_joiners(struct coordinator *co, bool is_interrupted)
         return;
     if (is_interrupted)
         err_set(&why, ERR_SYS, "the run is interrupted");
-    else if (co->failure.code != ERR_OK) /* its text may name private files */
+    else if (co->state.failure.code) /* its text may name private files */
         err_set(&why, ERR_FAIL, "the run has failed with exit status %d",
-                (int)co->failure.code);
+                (int)co->state.failure.code);
     uv_timer_stop(&co->joiners->tick);
     callers_close(co->joiners, false);
     for (struct joiner *j = co->joiners->first; j; j = j->next)

@@ -137,12 +137,12 @@ seats_fill(struct joiner *j, int64_t now)
         struct worker_slot *w;
 
         if (s->slot || s->is_retired || now < s->rest_end_ns ||
-            j->verdict.code != ERR_OK || co->phase >= COORDINATOR_ENDING)
+            j->verdict.code != ERR_OK || co->state.phase >= COORDINATOR_ENDING)
             continue;
         w = coordinator_find_free_rank(co);
-        if (!w && co->phase == COORDINATOR_TRAINING)
+        if (!w && co->state.phase == COORDINATOR_TRAINING)
             tell_of_full_run(j);
-        if (!w || (co->phase == COORDINATOR_STARTING && !w->is_vacant))
+        if (!w || (co->state.phase == COORDINATOR_STARTING && !w->is_vacant))
             return;
         /* The limit of the host that had this rank does not apply any more. */
         if (ASK_OPTIONAL(co->engine->on_added, w, 0, &j->verdict) != 0)
@@ -225,7 +225,8 @@ seat_end(struct seat *s, enum err_code code, const char *how)
     const struct coordinator_joiners *c = w->coordinator->c.joiners;
 
     c->on_exit(c->ctx, w->rank, s->life, code, how);
-    CALL_OPTIONAL(w->coordinator->placement->bar, w, s->life);
+    if (w->coordinator->placement->servers)
+        w->coordinator->placement->servers->bar(w, s->life);
     s->is_retired = !s->is_lost;
     s->slot = NULL;
     w->seat = NULL;

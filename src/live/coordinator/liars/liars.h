@@ -12,6 +12,7 @@
 
 struct coordinator;
 struct params;
+struct trained_model;
 struct worker_slot;
 
 struct slot_liars {
@@ -46,6 +47,6 @@ void liars_forget(struct worker_slot *w);
 void liars_release(struct worker_slot *w);
 
 /* votes.c: adds "suspicion" to the open event "commit". */
-void liars_describe_commit(const struct coordinator *co);
+void liars_describe_commit(const struct trained_model *m);
 
 #endif

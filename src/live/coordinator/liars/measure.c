@@ -48,9 +48,8 @@ is_due(const struct worker_slot *w, int64_t now_ns)
 static bool
 is_rejected_anyway(const struct worker_slot *w)
 {
-    const struct coordinator *co = w->model;
-
-    return push_limits_judge(&co->limits, coordinator_faults(co)->outlier_norm,
+    return push_limits_judge(&w->model->limits,
+                             w->model->c.job->faults.outlier_norm,
                              w->order.contribution, w->push_msg.loss,
                              w->push_msg.norm) != PUSH_GOOD;
 }

@@ -84,7 +84,7 @@ convict(struct worker_slot *w, const struct proof_gap *gap)
              w->rank, w->host, (unsigned long long)w->order.iteration,
              gap->distance, gap->norm);
     co->liars.n_caught++;
-    ledger_distrust_round(&co->ledger);
+    ledger_distrust_round(&co->model->ledger);
     err_set(&co->first_loss, ERR_WORKERS, "worker %u (%s): a false push",
             w->rank, w->host);
     coordinator_worker_dismiss(co, w, "a false push");
@@ -134,7 +134,7 @@ on_done(struct step_task *t)
 
     if (w)
         w->liars.verification = NULL;
-    if (w && w->coordinator->phase == COORDINATOR_TRAINING)
+    if (w && w->coordinator->state.phase == COORDINATOR_TRAINING)
         decide(w, v);
     verification_free(v);
 }
@@ -158,7 +158,7 @@ begin(struct worker_slot *w, struct err *err)
                               .missing = w->push_msg.missing,
                               .params = v->params ? v->params->v : v->copy->v};
     v->proof.order.n_steps = w->push_msg.n_steps;
-    if (ledger_copy_inputs(&w->coordinator->ledger, &w->order, &v->proof.inputs,
+    if (ledger_copy_inputs(&w->model->ledger, &w->order, &v->proof.inputs,
                            err) != 0 ||
         step_thread_submit(w->coordinator, &v->task, err) != 0) {
         verification_free(v);

@@ -4,11 +4,11 @@
 #include "live/coordinator/coordinator_impl.h"
 
 void
-liars_describe_commit(const struct coordinator *co)
+liars_describe_commit(const struct trained_model *m)
 {
     struct buf list = BUF_INIT(JSON_MAX_BYTES);
     size_t n;
-    const struct store_vote *v = store_get_votes(co->ledger.store, &n);
+    const struct store_vote *v = store_get_votes(m->ledger.store, &n);
 
     for (size_t i = 0; i < n; i++)
         if (v[i].rank < JOB_MAX_WORKERS)
@@ -16,7 +16,7 @@ liars_describe_commit(const struct coordinator *co)
                      v[i].suspicion);
     if (list.len > 0) {
         buf_adds(&list, "]");
-        events_json(co->c.events, "suspicion", list.bad ? "null" : list.data);
+        events_json(m->c.events, "suspicion", list.bad ? "null" : list.data);
     }
     buf_release(&list);
 }

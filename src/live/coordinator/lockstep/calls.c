@@ -23,7 +23,7 @@ is_complete(const struct coordinator *co)
     EACH_SLOT (w, co)
         if (w->lockstep.is_member && !w->lockstep.has_called)
             return false;
-    return co->phase == COORDINATOR_TRAINING &&
+    return co->state.phase == COORDINATOR_TRAINING &&
            get_lead(co)->lockstep.is_member;
 }
 
@@ -163,11 +163,11 @@ complete_sum(struct coordinator *co)
         l->last_step.epoch = lead->call.epoch;
         lockstep_check_step(co);
     }
-    if (co->phase == COORDINATOR_TRAINING)
+    if (co->state.phase == COORDINATOR_TRAINING)
         co->placement->sum(co, &r);
     if (lockstep_join_notes(co, &r.notes) != 0)
         coordinator_failf(co, ERR_NOMEM, "out of memory");
-    if (co->phase != COORDINATOR_TRAINING) {
+    if (co->state.phase != COORDINATOR_TRAINING) {
         notes_unref(r.notes);
         return;
     }
@@ -186,13 +186,13 @@ complete_run(struct coordinator *co, struct result *r, struct result *state)
     r->flags = EBSP_RESULT_OVER;
     state->flags |= EBSP_RESULT_OVER;
     EACH_SLOT (w, co)
-        if (!co->hasty && state->has_sum && w->lockstep.has_called &&
+        if (!co->state.hasty && state->has_sum && w->lockstep.has_called &&
             !w->lockstep.is_member) {
             w->state = SLOT_STOPPING;
             lockstep_send(w, state);
             lockstep_end_call(w);
         }
-    if (!co->hasty)
+    if (!co->state.hasty)
         answer_members(co, r, NULL);
     lockstep_end_run(co);
 }
@@ -253,7 +253,7 @@ complete(struct coordinator *co)
     EACH_SLOT (w, co)
         if (w->lockstep.is_member && w->lockstep.call.uncut > co->lockstep.from)
             co->lockstep.from = w->lockstep.call.uncut;
-    co->ledger.steps = lead->steps;
+    co->model->ledger.steps = lead->steps;
     if (lead->kind >= EBSP_COLLECT_STATE)
         complete_state(co);
     else
@@ -275,7 +275,7 @@ lockstep_advance(struct coordinator *co)
         lockstep_answer_entries(co);
         if (settle_differences(co))
             complete(co);
-    } while (l->has_changed && co->phase == COORDINATOR_TRAINING);
+    } while (l->has_changed && co->state.phase == COORDINATOR_TRAINING);
     EACH_SLOT (w, co)
         if (w->lockstep.has_called) /* it is not the one that is stuck */
             w->ordered_ns = co->clock.now_ns;
@@ -291,7 +291,7 @@ lockstep_take_call(struct worker_slot *w)
     s->has_called = true;
     s->called_ns = clock_now_ns();
     lockstep_count_times(w);
-    if (w->state == SLOT_STOPPING || co->phase >= COORDINATOR_ENDING)
+    if (w->state == SLOT_STOPPING || co->state.phase >= COORDINATOR_ENDING)
         lockstep_answer(w, EBSP_RESULT_OVER);
     else if (s->call.kind == EBSP_COLLECT_ENTER)
         lockstep_ask_entry(w);

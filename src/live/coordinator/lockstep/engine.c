@@ -80,7 +80,7 @@ lockstep_delays_start(struct coordinator *co)
 {
     struct err err = ERR_INIT;
 
-    co->has_params = false;
+    co->model->has_params = false;
     if (check_limits(co, &err) == 0)
         return false;
     coordinator_fail(co, &err);

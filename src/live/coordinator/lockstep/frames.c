@@ -22,7 +22,7 @@ lockstep_on_model(struct worker_slot *w, const struct frame_head *h,
         return -1;
     }
     if (!w->lockstep.present)
-        w->lockstep.present = mem_alloc(co->t->n, 1);
+        w->lockstep.present = mem_alloc(co->model->t->n, 1);
     return w->lockstep.present ? program_send_accept(w, err) : err_nomem(err);
 }
 
@@ -62,7 +62,8 @@ lockstep_place_note(struct worker_slot *w, const struct frame_head *h,
 
     if (msg_get_collect(m, body, h->body_len, err) != 0)
         return -1;
-    if (m->n_tensors != co->t->n || h->bulk_len != msg_pad_note(m->n_note))
+    if (m->n_tensors != co->model->t->n ||
+        h->bulk_len != msg_pad_note(m->n_note))
         return slot_fail_unexpected(h, err);
     if (m->n_note > MAX_NOTE && w->rank != co->lead)
         return err_set(err, ERR_CONFIG,
@@ -110,7 +111,7 @@ on_bye(struct worker_slot *w, const struct frame_head *h, const void *body,
 {
     struct coordinator *co = w->coordinator;
     bool ends_run = w->lockstep.is_member && w->rank == co->lead &&
-                    co->phase == COORDINATOR_TRAINING;
+                    co->state.phase == COORDINATOR_TRAINING;
 
     if (slot_read_bye(w, h, body, err) != 0)
         return -1;

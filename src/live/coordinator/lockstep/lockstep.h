@@ -5,6 +5,18 @@
  * adds up tensors, passes notes on, and says who the members are and which
  * shares the policy wants for them.  It knows neither samples nor optimizers.
  *
+ * A step goes through these calls.  For each member:
+ *   1. lockstep_on_collect reads its COLLECT, and lockstep_take_call notes that
+ *      it waits for a result.
+ *   2. lockstep_push makes up a PUSH with the times and samples of the step,
+ *      and push_accept gives that to the policy.  It has no numbers.
+ *   3. The policy's ADD and COMMIT only count.  With RELEASE it says which
+ *      share it wants, and lockstep_take notes that.  No ORDER is sent.
+ *   4. coordinator_settle calls lockstep_advance, as placement_ops.advance.
+ * When that finds that the last member has called:
+ *   5. placement_ops.sum adds up the tensors, or has parameter servers do it.
+ *   6. lockstep_send gives each member the sum and the next shares.
+ *
  * Programs join as in program/, whose entries this engine shares.
  *   engine.c     the table of the engine
  *   placement.c  the table of the placement; the end of a run
@@ -247,7 +259,7 @@ void lockstep_clear_slot(struct worker_slot *w);
 void lockstep_keep_state(struct coordinator *co, struct notes *state);
 /* Keeps the lead's state for the last checkpoint, which the run's end takes. */
 void lockstep_keep_final_state(struct coordinator *co, struct notes *state);
-int lockstep_save(struct coordinator *co, struct snapshot *snapshot,
+int lockstep_save(struct trained_model *m, struct snapshot *snapshot,
                   bool is_final, struct err *err);
 /* Goes back to the newest checkpoint: fills the sum with its values.  *state is
  * NULL if there is none, and then the run begins again. */

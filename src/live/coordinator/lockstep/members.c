@@ -49,7 +49,7 @@ remove_member(struct worker_slot *w)
 {
     w->lockstep.is_member = false;
     w->coordinator->lockstep.has_changed = true;
-    if (w->coordinator->phase == COORDINATOR_TRAINING)
+    if (w->coordinator->state.phase == COORDINATOR_TRAINING)
         choose_lead(w->coordinator);
 }
 
@@ -74,8 +74,8 @@ static int64_t
 get_first_rest(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
-    double bytes = (double)co->t->n_floats * sizeof(float) * STATE_VECTORS *
-                   (coordinator_count_remaining(co) - 1);
+    double bytes = (double)co->model->t->n_floats * sizeof(float) *
+                   STATE_VECTORS * (coordinator_count_remaining(co) - 1);
     double s = w->meter.rate > 0 ? REST_PER_STATE * bytes / w->meter.rate : 0;
 
     return (int64_t)fmax(fmin(s * NS_PER_S, MOST_REST_NS - 1),
@@ -153,7 +153,7 @@ lockstep_ask_entry(struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
 
-    if (co->phase == COORDINATOR_STARTING)
+    if (co->state.phase == COORDINATOR_STARTING)
         slot_become_ready(w);
     else if (w->lockstep.is_member && w->rank == co->lead)
         lockstep_answer(w, 0); /* it has become the lead meanwhile */
@@ -221,7 +221,8 @@ lockstep_answer_entries(struct coordinator *co)
         if (has_members && is_behind(w)) {
             lockstep_send(w, &behind);
             lockstep_end_call(w);
-        } else if (!has_members && !checkpoint_writer_is_busy(co->writer)) {
+        } else if (!has_members &&
+                   !checkpoint_writer_is_busy(co->model->writer)) {
             begin_anew(co, w);
             return;
         }

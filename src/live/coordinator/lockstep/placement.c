@@ -26,8 +26,8 @@ defer_stop(struct coordinator *co, const char *why)
 {
     struct run_lockstep *l = &co->lockstep;
 
-    if (l->stop.is_due || co->phase != COORDINATOR_TRAINING ||
-        co->failure.code != ERR_OK || lockstep_count_members(co) == 0)
+    if (l->stop.is_due || co->state.phase != COORDINATOR_TRAINING ||
+        co->state.failure.code != ERR_OK || lockstep_count_members(co) == 0)
         return false;
     if (l->stop.asked_ns == 0) {
         l->stop.asked_ns = clock_now_ns();
@@ -107,7 +107,7 @@ lockstep_on_ready(struct worker_slot *w)
 
 const struct placement_ops programs_placement = {
     .open = central_open,
-    .catch_up = lockstep_advance,
+    .advance = lockstep_advance,
     .start_due = central_start_due,
 
     .prepare = slot_prepare,

@@ -116,14 +116,14 @@ put_body(struct worker_slot *w, const struct result *r, bool is_shared)
         .n_notes = r->notes ? r->notes->n : 0,
         .way = r->has_members ? lockstep_get_way(co) : (struct msg_way){0},
         .n_members = r->has_members ? lockstep_count_members(co) : 0,
-        .n_tensors = (uint32_t)co->t->n};
+        .n_tensors = (uint32_t)co->model->t->n};
 
     b->max = FRAME_MAX_BODY;
     buf_clear(b);
     msg_put_result(b, &m);
     if (m.n_members > 0)
         put_members(co, r, m.n_members, b);
-    for (size_t i = 0; i < co->t->n; i++)
+    for (size_t i = 0; i < co->model->t->n; i++)
         buf_u8(b, r->has_sum && co->lockstep.sum.present[i]);
 }
 

@@ -203,8 +203,8 @@ lockstep_take(struct worker_slot *w, const struct policy_host_release *how,
     *none = false;
     order_begin(&w->order, how);
     w->order.iteration++;
-    w->order.version = store_get_version(w->coordinator->ledger.store);
-    w->program.samples = ledger_get_samples(&w->coordinator->ledger);
+    w->order.version = store_get_version(w->model->ledger.store);
+    w->program.samples = ledger_get_samples(&w->model->ledger);
     w->lockstep.share = how->batch;
     w->lockstep.rests = how->rest;
     w->lockstep.way = (struct msg_way){how->steps, how->bits, how->overlap};

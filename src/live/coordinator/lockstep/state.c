@@ -11,7 +11,7 @@
 static size_t
 count_bytes(const struct coordinator *co)
 {
-    return co->t->n_floats * sizeof(float);
+    return co->model->t->n_floats * sizeof(float);
 }
 
 /* ---- saving -------------------------------------------------------------- */
@@ -28,7 +28,7 @@ void
 lockstep_keep_state(struct coordinator *co, struct notes *state)
 {
     if (hold_state(co, state))
-        coordinator_save_checkpoint(co, false);
+        trained_model_save_checkpoint(co->model, false);
     notes_unref(co->lockstep.state);
     co->lockstep.state = NULL;
 }
@@ -36,8 +36,9 @@ lockstep_keep_state(struct coordinator *co, struct notes *state)
 void
 lockstep_keep_final_state(struct coordinator *co, struct notes *state)
 {
-    memcpy(store_edit(co->ledger.store), co->lockstep.sum.v, count_bytes(co));
-    co->has_params = hold_state(co, state);
+    memcpy(store_edit(co->model->ledger.store), co->lockstep.sum.v,
+           count_bytes(co));
+    co->model->has_params = hold_state(co, state);
 }
 
 static void
@@ -47,9 +48,10 @@ release_state(void *ctx)
 }
 
 int
-lockstep_save(struct coordinator *co, struct snapshot *snapshot, bool is_final,
+lockstep_save(struct trained_model *m, struct snapshot *snapshot, bool is_final,
               struct err *err)
 {
+    const struct coordinator *co = m->coordinator;
     struct notes *state = notes_ref(co->lockstep.state);
 
     (void)err;
@@ -58,7 +60,7 @@ lockstep_save(struct coordinator *co, struct snapshot *snapshot, bool is_final,
     snapshot_lend_program_state(
         snapshot,
         &(struct program_state){state->bytes, state->n, release_state, state});
-    checkpoint_writer_submit(co->writer, snapshot, is_final);
+    checkpoint_writer_submit(m->writer, snapshot, is_final);
     return 0;
 }
 
@@ -68,7 +70,7 @@ lockstep_save(struct coordinator *co, struct snapshot *snapshot, bool is_final,
 static int
 load_values(struct coordinator *co, const char *path, struct err *err)
 {
-    struct ledger *l = &co->ledger;
+    struct ledger *l = &co->model->ledger;
     uint64_t version = store_get_version(l->store);
     struct checkpoint_state st = {0};
     int r = checkpoint_load(path, co->c.job, l->store, l->assign, &st, err);
@@ -78,7 +80,7 @@ load_values(struct coordinator *co, const char *path, struct err *err)
         return -1;
     l->samples = st.samples;
     memcpy(co->lockstep.sum.v, store_peek(l->store), count_bytes(co));
-    memset(co->lockstep.sum.present, true, co->t->n);
+    memset(co->lockstep.sum.present, true, co->model->t->n);
     return 0;
 }
 
@@ -106,7 +108,7 @@ static void
 log_recovery(struct coordinator *co, const char *path, uint64_t lost)
 {
     events_begin(co->c.events, co->clock.now_ns, "recover");
-    events_uint(co->c.events, "samples", co->ledger.samples);
+    events_uint(co->c.events, "samples", co->model->ledger.samples);
     events_uint(co->c.events, "undone", lost);
     events_end(co->c.events);
     if (lost > 0)
@@ -120,11 +122,12 @@ log_recovery(struct coordinator *co, const char *path, uint64_t lost)
 int
 lockstep_recover(struct coordinator *co, struct notes **state, struct err *err)
 {
-    const char *path = co->saved.path ? co->saved.path : co->c.resume;
-    uint64_t samples = co->ledger.samples;
+    const char *path =
+        co->model->saved.path ? co->model->saved.path : co->c.resume;
+    uint64_t samples = co->model->ledger.samples;
 
     *state = NULL;
-    co->ledger.samples = 0;
+    co->model->ledger.samples = 0;
     if (path &&
         (load_values(co, path, err) != 0 || load_state(path, state, err) != 0))
         return err_wrap(err, "resume");
@@ -132,6 +135,6 @@ lockstep_recover(struct coordinator *co, struct notes **state, struct err *err)
     co->lockstep.last_step.note = NULL;
     co->lockstep.last_step.epoch = 0;
     if (co->lockstep.n_entries > 0)
-        log_recovery(co, path, samples - co->ledger.samples);
+        log_recovery(co, path, samples - co->model->ledger.samples);
     return 0;
 }

@@ -17,9 +17,11 @@ lockstep_open_sum(struct coordinator *co, struct err *err)
     if (shm_new_in(&l->shared,
                    inherited >= 0 ? fcntl(inherited, F_DUPFD_CLOEXEC, 0)
                                   : shm_reserve("ebsp-sum"),
-                   co->t->n_floats * sizeof(float), SHM_PEERS_READ, err) != 0)
+                   co->model->t->n_floats * sizeof(float), SHM_PEERS_READ,
+                   err) != 0)
         return -1;
-    return sum_init(&l->sum, co->c.job, (struct range){0, co->t->n_floats},
+    return sum_init(&l->sum, co->c.job,
+                    (struct range){0, co->model->t->n_floats},
                     (void *)l->shared.base, err);
 }
 

@@ -1,40 +1,93 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The placement of a run with several models: it has them evaluated and saved,
  * ends them, and ends with the last one. */
-#include "base/fs.h"
-#include "base/mem.h"
+#include "base/clock.h"
 #include "live/coordinator/central/central.h"
 #include "live/coordinator/models/models.h"
+
+/* ---- the end of the run -------------------------------------------------- */
 
 /* Have all models reached this phase? */
 static bool
 have_reached(const struct coordinator *co, enum coordinator_phase phase)
 {
-    for (uint32_t m = 0; m < co->models->n; m++)
-        if (co->models->model[m]->phase < phase)
+    for (uint32_t m = 0; m < co->n_models; m++)
+        if (co->model[m].state->phase < phase)
             return false;
     return true;
 }
 
-/* ---- checkpoints --------------------------------------------------------- */
-
-/* A model that has ended has its last checkpoint already. */
+/* All models are evaluated and saved. */
 static void
-save_all(struct coordinator *co)
+conclude(struct coordinator *co)
 {
-    for (uint32_t m = 0; m < co->models->n; m++)
-        if (co->models->model[m]->phase == COORDINATOR_TRAINING)
-            coordinator_save_checkpoint(co->models->model[m], false);
+    struct events *e = co->c.events;
+
+    training_state_begin_end_event(&co->state, e, clock_now_ns());
+    events_uint(e, "samples", coordinator_count_samples(co));
+    events_uint(e, "updates", coordinator_count_updates(co));
+    events_hex(e, "params_hash", coordinator_hash_params(co));
+    events_end(e);
+    co->state.concluded = true;
+    coordinator_notify(co);
+    coordinator_check_over(co);
 }
 
-static bool
-defer(struct coordinator *co, enum snapshot_request what, const char *why)
+/* ---- what a model asks of the run ---------------------------------------- */
+
+static void
+on_news(struct trained_model *m)
 {
-    (void)why;
-    if (what == REQUEST_CHECKPOINT)
-        save_all(co);
-    return what == REQUEST_CHECKPOINT;
+    struct coordinator *co = m->coordinator;
+
+    coordinator_notify(co);
+    if (co->state.phase == COORDINATOR_TRAINING &&
+        have_reached(co, COORDINATOR_ENDING))
+        coordinator_begin_ending(co, NULL);
+    else if (co->state.phase == COORDINATOR_ENDING && !co->state.concluded &&
+             have_reached(co, COORDINATOR_OVER))
+        conclude(co);
 }
+
+static void
+end_model(struct trained_model *m, const char *why)
+{
+    if (m->state->phase >= COORDINATOR_ENDING)
+        return;
+    training_state_begin_ending(m->state, why);
+    ledger_end(&m->ledger);
+    trained_model_end_training(m, m->state->end_ns);
+    log_info(m->c.log, "run", "ending: %s", why ? why : "all epochs done");
+    trained_model_conclude(m);
+}
+
+static void
+check_over(struct trained_model *m)
+{
+    if (m->state->phase != COORDINATOR_ENDING || !m->state->concluded ||
+        trained_model_is_busy(m))
+        return;
+    m->state->phase = COORDINATOR_OVER;
+    on_news(m);
+}
+
+static void
+fail(struct trained_model *m, const struct err *why)
+{
+    struct err named = *why;
+
+    err_wrap(&named, "model %s", m->c.job->name);
+    coordinator_fail(m->coordinator, &named);
+}
+
+const struct trained_model_handlers models_handlers = {
+    .on_news = on_news,
+    .end = end_model,
+    .check_over = check_over,
+    .fail = fail,
+};
+
+/* ---- the table ----------------------------------------------------------- */
 
 /* When the checkpoint of one model is due, all are saved. */
 static void
@@ -42,58 +95,19 @@ start_due(struct coordinator *co)
 {
     bool is_due = false;
 
-    for (uint32_t m = 0; m < co->models->n; m++) {
-        struct coordinator *model = co->models->model[m];
-        double epochs = ledger_epochs(&model->ledger);
+    for (struct trained_model *m = co->model; m < co->model + co->n_models;
+         m++) {
+        double epochs = ledger_epochs(&m->ledger);
 
-        if (model->phase != COORDINATOR_TRAINING)
+        if (m->state->phase != COORDINATOR_TRAINING)
             continue;
-        if (epoch_timer_is_due(&model->eval.timer, epochs))
-            coordinator_evaluate(model, false);
-        is_due |= epoch_timer_is_due(&model->saved.timer, epochs) &&
-                  !checkpoint_writer_is_holding_off(model->writer);
+        if (epoch_timer_is_due(&m->eval.timer, epochs))
+            trained_model_evaluate(m, false);
+        is_due |= epoch_timer_is_due(&m->saved.timer, epochs) &&
+                  !checkpoint_writer_is_holding_off(m->writer);
     }
     if (is_due)
-        save_all(co);
-}
-
-/* The checkpoint of the run is the folder of all models, once each has one. */
-static void
-count_saved(struct coordinator *co)
-{
-    bool is_whole = true;
-    uint64_t n_failed = 0;
-
-    co->saved.version = 0;
-    for (uint32_t m = 0; m < co->models->n; m++) {
-        const struct coordinator *model = co->models->model[m];
-
-        is_whole &= model->saved.path != NULL;
-        co->saved.version += model->saved.version;
-        n_failed += model->saved.n_failed;
-        if (checkpoint_writer_is_holding_off(model->writer))
-            co->saved.error = model->saved.error;
-    }
-    co->saved.n_failed = n_failed;
-    if (is_whole && !co->saved.path)
-        co->saved.path = fs_join(co->c.run, MODELS_FOLDER);
-}
-
-/* ---- the end ------------------------------------------------------------- */
-
-void
-models_on_news(void *ctx)
-{
-    struct coordinator *co = ctx;
-
-    count_saved(co);
-    coordinator_notify(co);
-    if (co->phase == COORDINATOR_TRAINING &&
-        have_reached(co, COORDINATOR_ENDING))
-        coordinator_begin_ending(co, NULL);
-    else if (co->phase == COORDINATOR_ENDING && !co->concluded &&
-             have_reached(co, COORDINATOR_OVER))
-        coordinator_take_final_params(co);
+        coordinator_save_checkpoints(co);
 }
 
 /* An evaluation ends a model that reaches its target, so only a resumed run
@@ -101,96 +115,64 @@ models_on_news(void *ctx)
 static bool
 end_if_done(struct coordinator *co)
 {
-    for (uint32_t m = 0; m < co->models->n; m++) {
-        struct coordinator *model = co->models->model[m];
-        double target = model->c.job->target_accuracy;
+    for (struct trained_model *m = co->model; m < co->model + co->n_models;
+         m++) {
+        double target = m->c.job->target_accuracy;
 
-        if (model->phase != COORDINATOR_TRAINING)
+        if (m->state->phase != COORDINATOR_TRAINING)
             continue;
-        if (!central_end_if_done(model) && target > 0 &&
-            model->eval.best_accuracy >= target)
-            coordinator_begin_ending(model, COORDINATOR_TARGET_REACHED);
+        if (ledger_is_done(&m->ledger))
+            end_model(m, NULL);
+        else if (target > 0 && m->eval.best_accuracy >= target)
+            end_model(m, COORDINATOR_TARGET_REACHED);
     }
-    return co->phase != COORDINATOR_TRAINING;
+    return co->state.phase != COORDINATOR_TRAINING;
 }
 
-/* The run has its end when each model is evaluated and saved. */
+/* At least one model has yet to write its last checkpoint, so on_news concludes
+ * the run later. */
 static bool
 on_ending(struct coordinator *co)
 {
-    const char *why = co->failure.code ? co->failure.text : co->stopped;
+    const struct training_state *s = &co->state;
 
-    for (uint32_t m = 0; m < co->models->n; m++) {
-        struct coordinator *model = co->models->model[m];
-
-        if (model->phase < COORDINATOR_ENDING)
-            model->hasty = co->hasty;
-        coordinator_begin_ending(model, why);
+    for (struct trained_model *m = co->model; m < co->model + co->n_models;
+         m++) {
+        if (m->state->phase < COORDINATOR_ENDING)
+            m->state->hasty = s->hasty;
+        end_model(m, s->failure.code ? s->failure.text : s->stopped);
     }
-    return !have_reached(co, COORDINATOR_OVER);
+    return true;
 }
 
 /* After a failure of the run its models have failed, too. */
 static void
 on_over(struct coordinator *co)
 {
-    for (uint32_t m = 0; m < co->models->n; m++) {
-        struct coordinator *model = co->models->model[m];
+    for (uint32_t m = 0; m < co->n_models; m++) {
+        struct training_state *s = co->model[m].state;
 
-        if (model->phase == COORDINATOR_OVER)
+        if (s->phase == COORDINATOR_OVER)
             continue;
-        if (model->phase == COORDINATOR_TRAINING)
-            model->clock.end_ns = co->clock.end_ns;
-        model->failure = co->failure;
-        model->phase = COORDINATOR_OVER;
+        if (s->phase == COORDINATOR_TRAINING)
+            s->end_ns = co->state.end_ns;
+        s->failure = co->state.failure;
+        s->phase = COORDINATOR_OVER;
     }
-}
-
-static void
-close_models(struct coordinator *co)
-{
-    for (uint32_t m = 0; m < co->models->n; m++)
-        coordinator_close(co->models->model[m]);
-}
-
-/* What differs between models is in the list "models". */
-static int
-amend_summary(const struct coordinator *co, json_t *v)
-{
-    static const char *const of_model[] = {
-        "batch",     "lr_scaling",    "epochs",        "train_loss",
-        "test_loss", "test_accuracy", "best_accuracy", "eval_seconds"};
-    json_t *list = json_array();
-    bool is_resumed = false;
-    int r = 0;
-
-    for (size_t i = 0; i < ARRAY_LEN(of_model); i++)
-        (void)json_object_del(v, of_model[i]);
-    for (uint32_t m = 0; m < co->models->n; m++) {
-        r |= json_array_append_new(list,
-                                   coordinator_describe(co->models->model[m]));
-        is_resumed |= co->models->model[m]->c.resume != NULL;
-    }
-    r |= json_object_set_new(v, "resumed", json_boolean(is_resumed));
-    return r | json_object_set_new(v, "models", list);
-}
-
-const struct coordinator *
-coordinator_get_model(const struct coordinator *co, uint32_t m)
-{
-    return co->models->model[m];
 }
 
 const struct placement_ops models_placement = {
     .open = central_open,
-    .close = close_models,
     .end_if_done = end_if_done,
     .start_due = start_due,
     .on_over = on_over,
-    .amend_summary = amend_summary,
+
     .prepare = slot_prepare,
     .on_ready = slot_become_ready,
+
     .pull = slot_pull,
-    .defer = defer,
+
+    .evaluate = central_evaluate,
+    .save = central_save,
     .on_ending = on_ending,
 };

@@ -10,16 +10,23 @@
 
 /* ---- the run ------------------------------------------------------------- */
 
-static int
-load(struct coordinator *co, struct err *err)
+int
+network_load_model(struct trained_model *m, bool share, struct err *err)
 {
-    co->before.data_hash = dataset_get_split_hash(co->c.data);
-    if (coordinator_load(co, co->c.share, -1, err) != 0)
+    m->before.data_hash = dataset_get_split_hash(m->c.data);
+    m->has_params = true;
+    return trained_model_load(m, share, -1, err);
+}
+
+int
+network_load(struct coordinator *co, struct err *err)
+{
+    trained_model_init_only(co);
+    if (network_load_model(co->model, co->c.share, err) != 0)
         return -1;
-    co->has_params = true;
     /* A run that was interrupted after its last update still has to write its
      * end. */
-    if (co->c.resume && ledger_is_done(&co->ledger) &&
+    if (co->c.resume && ledger_is_done(&co->model->ledger) &&
         rundir_has_ended(co->c.run))
         return err_set(err, ERR_USAGE,
                        "resume: all %u epochs are done; ask for more with "
@@ -30,54 +37,64 @@ load(struct coordinator *co, struct err *err)
 
 /* A job with validation samples or early stopping keeps its best model. */
 static int
-keep_best(struct coordinator *co, struct err *err)
+keep_best(struct trained_model *m, struct err *err)
 {
-    const struct stopping *s = &co->c.job->stopping;
-    const struct dataset *d = co->c.data;
+    const struct stopping *s = &m->c.job->stopping;
+    const struct dataset *d = m->c.data;
 
     if (d->validation.n == 0 && s->patience == 0)
-        return best_remove(co->c.run, err);
-    co->kept.best =
-        best_new(checkpoint_writer_get_place(co->writer), s, d->n_classes > 0,
-                 co->c.resume ? &co->before.patience : NULL, err);
-    if (!co->kept.best)
+        return best_remove(m->c.dir, err);
+    m->kept.best =
+        best_new(checkpoint_writer_get_place(m->writer), s, d->n_classes > 0,
+                 m->c.resume ? &m->before.patience : NULL, err);
+    if (!m->kept.best)
         return -1;
-    co->kept.score = best_get_score(co->kept.best);
-    co->kept.patience = best_get_patience(co->kept.best);
+    m->kept.score = best_get_score(m->kept.best);
+    m->kept.patience = best_get_patience(m->kept.best);
     return 0;
 }
 
 static int
-open_data(struct coordinator *co, struct err *err)
+open_data(struct trained_model *m, struct err *err)
 {
-    const struct coordinator_config *c = &co->c;
+    const struct trained_model_config *c = &m->c;
 
-    co->dataset_sender = dataset_sender_new(c->data, &c->job->distill, err);
-    if (!co->dataset_sender || keep_best(co, err) != 0)
+    m->dataset_sender = dataset_sender_new(c->data, &c->job->distill, err);
+    if (!m->dataset_sender || keep_best(m, err) != 0)
         return -1;
-    co->eval_thread =
-        eval_thread_new(co->loop, c->job, c->data, c->augment, co->kept.best,
-                        coordinator_on_evaluated, co, err);
-    return co->eval_thread ? 0 : -1;
+    m->eval_thread =
+        eval_thread_new(m->coordinator->loop, c->job, c->data, c->augment,
+                        m->kept.best, trained_model_on_evaluated, m, err);
+    return m->eval_thread ? 0 : -1;
 }
 
-static void
-release(struct coordinator *co)
+int
+network_open(struct coordinator *co, struct err *err)
 {
-    dataset_sender_free(co->dataset_sender);
+    for (uint32_t m = 0; m < co->n_models; m++)
+        if (open_data(&co->model[m], err) != 0)
+            return -1;
+    return 0;
+}
+
+void
+network_close(struct coordinator *co)
+{
+    for (uint32_t m = 0; m < co->n_models; m++)
+        dataset_sender_free(co->model[m].dataset_sender);
 }
 
 /* A worker that has become ready has built the network and read the data. */
 bool
 network_is_proven(const struct coordinator *co)
 {
-    return co->phase != COORDINATOR_STARTING;
+    return co->state.phase != COORDINATOR_STARTING;
 }
 
-static uint32_t
-get_epochs(const struct coordinator *co)
+uint32_t
+network_get_epochs(const struct trained_model *m)
 {
-    return co->c.job->epochs;
+    return m->c.job->epochs;
 }
 
 double
@@ -89,10 +106,10 @@ network_show_rate(const struct coordinator *co, double lr)
 
 /* ---- workers ------------------------------------------------------------- */
 
-static void
-get_shared(const struct worker_slot *w, int fd[JOIN_FDS])
+void
+network_get_shared(const struct worker_slot *w, int fd[JOIN_FDS])
 {
-    fd[0] = store_get_fd(w->coordinator->ledger.store);
+    fd[0] = store_get_fd(w->model->ledger.store);
     fd[1] = w->shared.fd;
     fd[2] = w->coordinator->c.data->shared.fd;
 }
@@ -144,7 +161,7 @@ static int
 on_fetch(struct worker_slot *w, const struct frame_head *h, const void *body,
          struct err *err)
 {
-    return network_send_data(w, w->coordinator->dataset_sender, h, body, err);
+    return network_send_data(w, w->model->dataset_sender, h, body, err);
 }
 
 static int
@@ -182,7 +199,7 @@ network_on_bye(struct worker_slot *w, const struct frame_head *h,
     return 0;
 }
 
-static const struct slot_frame frames[] = {
+const struct slot_frame network_frames[] = {
     {MSG_FETCH, may_fetch, NULL, on_fetch},
     {MSG_READY, slot_is_preparing, NULL, on_ready},
     {MSG_BYE, network_may_leave, NULL, network_on_bye},
@@ -190,27 +207,13 @@ static const struct slot_frame frames[] = {
 };
 
 const struct engine_ops network_engine = {
-    .load = load,
-    .open = open_data,
-    .release = release,
-    .is_proven = network_is_proven,
-    .get_epochs = get_epochs,
-    .show_rate = network_show_rate,
-
-    .frames = frames,
-    .max_body = NETWORK_MAX_BODY,
+    NETWORK_COMMON_OPS,
+    .load = network_load,
+    .release = network_close,
+    .frames = network_frames,
     .alloc_push = slot_alloc_push,
-    .get_shared = get_shared,
-    .check_joined = network_check_joined,
-    .describe_joined = network_describe_joined,
-
+    .get_shared = network_get_shared,
     .has_work = network_has_work,
     .take = network_take,
-    .get_key = network_get_key,
-    .describe_order = network_describe_order,
-    .long_step_level = LOG_WARN,
-
-    .take_answer = network_take_answer,
     .accept = network_accept,
-    .retry = network_retry,
 };

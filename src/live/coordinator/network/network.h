@@ -14,8 +14,34 @@
 
 struct dataset_sender;
 
-/* engine.c: these entries of the table and of its frames suit other engines
- * with a built-in network, too. */
+/* The entries of struct engine_ops that the engines of stages/ and models/
+ * have, too. */
+/* clang-format off */
+#define NETWORK_COMMON_OPS \
+    .open = network_open, \
+    .is_proven = network_is_proven, \
+    .get_epochs = network_get_epochs, \
+    .show_rate = network_show_rate, \
+    .max_body = NETWORK_MAX_BODY, \
+    .check_joined = network_check_joined, \
+    .describe_joined = network_describe_joined, \
+    .get_key = network_get_key, \
+    .describe_order = network_describe_order, \
+    .long_step_level = LOG_WARN, \
+    .take_answer = network_take_answer, \
+    .retry = network_retry
+/* clang-format on */
+
+/* engine.c: functions without a comment are entries of the table or of its
+ * frames. */
+extern const struct slot_frame network_frames[];
+int network_load(struct coordinator *co, struct err *err);
+/* Loads a model that has a data set; share as in trained_model_load. */
+int network_load_model(struct trained_model *m, bool share, struct err *err);
+int network_open(struct coordinator *co, struct err *err);
+void network_close(struct coordinator *co);
+uint32_t network_get_epochs(const struct trained_model *m);
+void network_get_shared(const struct worker_slot *w, int fd[JOIN_FDS]);
 bool network_is_proven(const struct coordinator *co);
 double network_show_rate(const struct coordinator *co, double lr);
 void network_check_joined(struct worker_slot *w, int64_t now_ns);

@@ -15,7 +15,7 @@ _Static_assert(WIRE_MAX_STEPS <= EVENT_MAX_STEPS, "readers refuse the event");
 static bool
 has_owner(const struct coordinator *co, uint32_t shard)
 {
-    for (uint32_t i = shard; i < co->n_slots; i += co->ledger.shards.n)
+    for (uint32_t i = shard; i < co->n_slots; i += co->model->ledger.shards.n)
         if (co->slot[i].state >= SLOT_EXPECTED && co->slot[i].state <= SLOT_CUT)
             return true;
     return false;
@@ -28,9 +28,9 @@ find_work(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
 
-    if (!assign_has(co->ledger.assign, w->rank))
-        for (uint32_t i = 0; i < co->ledger.shards.n; i++)
-            if (assign_has(co->ledger.assign, i) && !has_owner(co, i))
+    if (!assign_has(co->model->ledger.assign, w->rank))
+        for (uint32_t i = 0; i < co->model->ledger.shards.n; i++)
+            if (assign_has(co->model->ledger.assign, i) && !has_owner(co, i))
                 return i;
     return w->rank;
 }
@@ -38,15 +38,15 @@ find_work(const struct worker_slot *w)
 bool
 network_has_work(const struct worker_slot *w)
 {
-    return assign_has(w->coordinator->ledger.assign, find_work(w));
+    return assign_has(w->model->ledger.assign, find_work(w));
 }
 
 int
 network_take(struct worker_slot *w, const struct policy_host_release *how,
              bool *none, struct err *err)
 {
-    return ledger_take(&w->coordinator->ledger, &w->order, find_work(w), how,
-                       none, err);
+    return ledger_take(&w->model->ledger, &w->order, find_work(w), how, none,
+                       err);
 }
 
 struct msg_cursor

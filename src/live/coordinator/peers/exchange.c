@@ -65,7 +65,7 @@ send_want(struct worker_slot *w)
     struct buf body = BUF_INIT(64);
 
     msg_put_want(&body,
-                 &(struct msg_want){.count = w->coordinator->t->n_floats,
+                 &(struct msg_want){.count = w->model->t->n_floats,
                                     .may_share = w->shared.base != NULL});
     peering_ask(w, MSG_WANT, &body);
 }
@@ -117,7 +117,7 @@ is_symmetric(const struct coordinator *co, const struct exchange *x)
     for (size_t i = 0; !x->is_group && i < x->n_edges; i++)
         if (!may_take(x, exchange_find(x, x->edge[i].from), x->edge[i].to))
             return false;
-    return x->n == co->ledger.n_replicas;
+    return x->n == co->model->ledger.n_replicas;
 }
 
 /* Warns of settings of the job that do not suit the policy, once, at the first
@@ -181,7 +181,7 @@ get_model(void *ctx, uint32_t worker)
 static int
 record(struct coordinator *co, struct exchange *x, struct err *err)
 {
-    uint64_t done = ledger_get_samples(&co->ledger);
+    uint64_t done = ledger_get_samples(&co->model->ledger);
     uint32_t n_givers = 0;
     double lr;
 
@@ -196,15 +196,16 @@ record(struct coordinator *co, struct exchange *x, struct err *err)
             exchange_get_overlap_ns(x, w->held_since_ns, co->clock.now_ns);
         n_givers += m->gives;
         co->n_given_back += m->gives || m->keeps ? 0 : w->order.carried.n;
-        if (ledger_exchange_member(&co->ledger, &w->order, m, err) != 0)
+        if (ledger_exchange_member(&co->model->ledger, &w->order, m, err) != 0)
             return -1;
     }
-    if (ledger_exchange(&co->ledger, x, get_model, co, &lr, err) != 0)
+    if (ledger_exchange(&co->model->ledger, x, get_model, co, &lr, err) != 0)
         return -1;
     co->peering.bytes += x->bytes;
     mix_event_of_exchange(co->c.events, co->clock.now_ns, x);
-    coordinator_commit_event(co, 1, lr, n_givers,
-                             ledger_get_samples(&co->ledger) - done, false, 0);
+    coordinator_commit_event(co->model, 1, lr, n_givers,
+                             ledger_get_samples(&co->model->ledger) - done,
+                             false, 0);
     return 0;
 }
 
@@ -249,7 +250,8 @@ conclude(struct coordinator *co, struct exchange *x)
 void
 peering_install(struct coordinator *co)
 {
-    while (co->peering.has_complete && co->phase == COORDINATOR_TRAINING) {
+    while (co->peering.has_complete &&
+           co->state.phase == COORDINATOR_TRAINING) {
         struct exchange *x = policy_host_get_exchanges(co->host);
 
         while (x && (x->n_tries == 0 || x->n_owed > 0))

@@ -173,7 +173,7 @@ place_model(struct worker_slot *w, const struct frame_head *h, const void *body,
 {
     (void)body;
     if (h->bulk_len != 0 &&
-        h->bulk_len != w->coordinator->t->n_floats * sizeof(float))
+        h->bulk_len != w->model->t->n_floats * sizeof(float))
         return slot_fail_unexpected(h, err);
     *bulk = w->push;
     return 0;

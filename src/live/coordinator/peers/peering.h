@@ -73,7 +73,7 @@ bool peering_defer(struct coordinator *co, enum snapshot_request what,
                    const char *why);
 void peering_start_due(struct coordinator *co);
 void peering_describe_loss(struct coordinator *co, const struct worker_slot *w);
-int peering_evaluate(struct coordinator *co, bool is_final, struct err *err);
+int peering_evaluate(struct trained_model *m, bool is_final, struct err *err);
 /* A snapshot is in the store: repeats the requests that have waited for it. */
 void peering_grant(struct coordinator *co);
 

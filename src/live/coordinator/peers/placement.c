@@ -24,8 +24,8 @@ release(struct coordinator *co)
 static void
 describe_policy(struct coordinator *co)
 {
-    events_uint(co->c.events, "peers", co->ledger.n_peers);
-    if (co->ledger.scales_by_replicas)
+    events_uint(co->c.events, "peers", co->model->ledger.n_peers);
+    if (co->model->ledger.scales_by_replicas)
         events_uint(co->c.events, "recounted", 1);
 }
 
@@ -115,7 +115,7 @@ const struct placement_ops peers_placement = {
     .release = release,
     .delays_start = peering_try_hosts,
     .describe_policy = describe_policy,
-    .catch_up = peering_install,
+    .advance = peering_install,
     .start_due = peering_start_due,
     .on_failure = on_failure,
     .add_sums = add_sums,

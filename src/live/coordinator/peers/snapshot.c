@@ -14,8 +14,8 @@ peering_defer(struct coordinator *co, enum snapshot_request what,
 {
     struct run_peering *p = &co->peering;
 
-    if (co->ledger.n_replicas == 0 || p->is_granting ||
-        co->phase != COORDINATOR_TRAINING)
+    if (co->model->ledger.n_replicas == 0 || p->is_granting ||
+        co->state.phase != COORDINATOR_TRAINING)
         return false;
     if (why && !(p->requests & what))
         str_printf(p->why, sizeof p->why, "%s", why);
@@ -29,9 +29,10 @@ gather(struct coordinator *co)
 {
     struct err err = ERR_INIT;
 
-    if (co->phase != COORDINATOR_TRAINING)
+    if (co->state.phase != COORDINATOR_TRAINING)
         return;
-    if (!ledger_is_computed(&co->ledger)) /* a loss may have returned work */
+    /* A loss may have returned work. */
+    if (!ledger_is_computed(&co->model->ledger))
         co->peering.requests &= ~(unsigned)REQUEST_FINISH;
     else if (policy_host_is_drained(co->host))
         co->peering.requests |= REQUEST_FINISH;
@@ -52,8 +53,9 @@ gather(struct coordinator *co)
 void
 peering_start_due(struct coordinator *co)
 {
-    if (!ledger_is_computed(&co->ledger))
-        coordinator_start_due(co, ledger_get_progress(&co->ledger, 0).epochs);
+    if (!ledger_is_computed(&co->model->ledger))
+        trained_model_start_due(
+            co->model, ledger_get_progress(&co->model->ledger, 0).epochs);
     gather(co);
 }
 
@@ -77,7 +79,7 @@ void
 peering_grant(struct coordinator *co)
 {
     struct run_peering *p = &co->peering;
-    const struct ledger *l = &co->ledger;
+    const struct ledger *l = &co->model->ledger;
     bool finishes = (p->requests & REQUEST_FINISH) && ledger_is_computed(l);
 
     p->is_granting = true;
@@ -89,9 +91,9 @@ peering_grant(struct coordinator *co)
             co, p->requests & REQUEST_STOP && *p->why ? p->why : NULL);
     } else {
         if (p->requests & REQUEST_EVALUATION)
-            coordinator_evaluate(co, false);
+            trained_model_evaluate(co->model, false);
         if (p->requests & REQUEST_CHECKPOINT)
-            coordinator_save_checkpoint(co, false);
+            trained_model_save_checkpoint(co->model, false);
     }
     p->is_granting = false;
     p->requests = 0;
@@ -103,11 +105,11 @@ peering_grant(struct coordinator *co)
 void
 peering_describe_loss(struct coordinator *co, const struct worker_slot *w)
 {
-    const struct batch_list *unsaved = &co->ledger.unsaved;
+    const struct batch_list *unsaved = &co->model->ledger.unsaved;
     uint64_t samples = batch_list_get_samples(unsaved);
 
     if (samples == 0 ||
-        (w && !(w->order.has_replica && co->ledger.n_replicas == 1)))
+        (w && !(w->order.has_replica && co->model->ledger.n_replicas == 1)))
         return;
     co->n_given_back += unsaved->n;
     events_uint(co->c.events, "undone", samples);
@@ -125,19 +127,19 @@ evaluate_own(struct coordinator *co, bool is_final, struct err *err)
 
     /* Own models must not delay the result that may end the run. */
     if (!is_final && (j->target_accuracy > 0 || j->stopping.patience > 0) &&
-        eval_thread_get_pending(co->eval_thread) > 0)
+        eval_thread_get_pending(co->model->eval_thread) > 0)
         return 0;
     for (uint32_t i = 0; i < j->eval_workers && i < co->n_slots; i++) {
         struct params *p;
 
         if (!co->slot[i].peering.is_in_snapshot)
             continue;
-        p = store_alloc_params(co->ledger.store);
+        p = store_alloc_params(co->model->ledger.store);
         if (!p)
             return err_nomem(err);
-        memcpy(p->v, co->slot[i].push, co->t->n_floats * sizeof *p->v);
-        if (eval_thread_submit_own(co->eval_thread, i, p,
-                                   ledger_get_samples(&co->ledger),
+        memcpy(p->v, co->slot[i].push, co->model->t->n_floats * sizeof *p->v);
+        if (eval_thread_submit_own(co->model->eval_thread, i, p,
+                                   ledger_get_samples(&co->model->ledger),
                                    clock_now_ns(), err) != 0) {
             store_unref(p);
             return -1;
@@ -147,9 +149,9 @@ evaluate_own(struct coordinator *co, bool is_final, struct err *err)
 }
 
 int
-peering_evaluate(struct coordinator *co, bool is_final, struct err *err)
+peering_evaluate(struct trained_model *m, bool is_final, struct err *err)
 {
-    if (evaluate_own(co, is_final, err) != 0)
+    if (evaluate_own(m->coordinator, is_final, err) != 0)
         return -1;
-    return central_evaluate(co, is_final, err);
+    return central_evaluate(m, is_final, err);
 }

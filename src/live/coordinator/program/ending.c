@@ -34,7 +34,7 @@ note_early_end(const struct worker_slot *w)
 static void
 follow_lead(struct coordinator *co)
 {
-    if (co->program.lead_has_ended && co->phase == COORDINATOR_TRAINING)
+    if (co->program.lead_has_ended && co->state.phase == COORDINATOR_TRAINING)
         coordinator_begin_ending(
             co, "the evaluating program has ended before its last epoch");
 }
@@ -47,7 +47,7 @@ program_on_bye(struct worker_slot *w, const struct frame_head *h,
 
     if (slot_read_bye(w, h, body, err) != 0)
         return -1;
-    if (co->phase == COORDINATOR_TRAINING && w->state != SLOT_STOPPING) {
+    if (co->state.phase == COORDINATOR_TRAINING && w->state != SLOT_STOPPING) {
         note_early_end(w);
         slot_detach(w);
         program_forget(w);
@@ -81,7 +81,7 @@ program_dismiss_ended(const struct worker_slot *lead)
 {
     struct coordinator *co = lead->coordinator;
 
-    if (!has_known_end(co) || co->phase != COORDINATOR_TRAINING)
+    if (!has_known_end(co) || co->state.phase != COORDINATOR_TRAINING)
         return;
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
         if (!w->program.has_ended ||
@@ -105,13 +105,13 @@ program_end_if_done(struct coordinator *co)
             (!w->program.is_finished || w->state == SLOT_READY))
             return false;
     }
-    if (co->ledger.has_peers && !policy_host_is_drained(co->host))
+    if (co->model->ledger.has_peers && !policy_host_is_drained(co->host))
         return false;
     coordinator_begin_ending(
         co, co->c.job->epochs == PROGRAM_ENDLESS
                 ? NULL
                 : "the programs have ended before their last epoch");
-    return co->phase != COORDINATOR_TRAINING;
+    return co->state.phase != COORDINATOR_TRAINING;
 }
 
 /* After the training a program tests and saves, for as long as it likes unless
@@ -123,7 +123,7 @@ program_check_finishing(struct worker_slot *w, int64_t now)
     int64_t asked = co->clock.stop_asked_ns;
 
     program_answer_totals(co); /* an ending run is no longer settled */
-    if (co->hasty) {
+    if (co->state.hasty) {
         slot_stop(w);
     } else if (asked &&
                deadline_get_elapsed(co, asked, now) > FINISH_S * NS_PER_S) {

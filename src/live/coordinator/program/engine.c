@@ -14,7 +14,8 @@ int
 program_load(struct coordinator *co, struct err *err)
 {
     co->program.reserved_fd = -1;
-    return coordinator_load(co, false, -1, err);
+    trained_model_init_only(co);
+    return trained_model_load(co->model, false, -1, err);
 }
 
 /* Workers on this machine inherit the memory of the parameters before its size
@@ -42,7 +43,7 @@ program_close(struct coordinator *co)
 void
 program_describe_start(const struct coordinator *co, struct events *e)
 {
-    events_uint(e, "per_epoch", ledger_get_per_epoch(&co->ledger));
+    events_uint(e, "per_epoch", ledger_get_per_epoch(&co->model->ledger));
 }
 
 /* Most errors of a script show only in its first step. */
@@ -56,9 +57,9 @@ program_is_proven(const struct coordinator *co)
 }
 
 uint32_t
-program_get_epochs(const struct coordinator *co)
+program_get_epochs(const struct trained_model *m)
 {
-    return co->c.job->program.model.epochs;
+    return m->c.job->program.model.epochs;
 }
 
 /* The rate of the ledger only multiplies the program's own rate. */
@@ -67,7 +68,8 @@ program_show_rate(const struct coordinator *co, double lr)
 {
     if (co->c.job->program.model.optimizer == PROGRAM_OWN)
         return NAN;
-    return lr * optim_get_group(store_get_optim(co->ledger.store), 0)->lr;
+    return lr *
+           optim_get_group(store_get_optim(co->model->ledger.store), 0)->lr;
 }
 
 /* ---- workers ------------------------------------------------------------- */
@@ -80,7 +82,7 @@ program_get_shared(const struct worker_slot *w, int fd[JOIN_FDS])
 
     fd[0] = fd[2] = co->program.reserved_fd >= 0
                         ? co->program.reserved_fd
-                        : store_get_fd(co->ledger.store);
+                        : store_get_fd(co->model->ledger.store);
     fd[1] = w->shared.fd;
 }
 

@@ -48,13 +48,14 @@ program_on_tell(struct worker_slot *w, const struct frame_head *h,
                 const void *body, struct err *err)
 {
     struct coordinator *co = w->coordinator;
-    bool is_same = co->eval.version == w->order.version, is_evaluation = false;
+    bool is_same = co->model->eval.version == w->order.version,
+         is_evaluation = false;
     struct eval_thread_result result = {
         .samples = w->program.samples,
         .taken_ns = w->ordered_ns,
         .cost_ns = clock_now_ns() - w->ordered_ns,
-        .eval = {.accuracy = is_same ? co->eval.accuracy : NAN,
-                 .loss = is_same ? co->eval.loss : NAN}};
+        .eval = {.accuracy = is_same ? co->model->eval.accuracy : NAN,
+                 .loss = is_same ? co->model->eval.loss : NAN}};
     struct msg_number m;
     struct rd r;
 
@@ -75,7 +76,7 @@ program_on_tell(struct worker_slot *w, const struct frame_head *h,
         }
     }
     if (is_evaluation)
-        coordinator_take_evaluation(co, &result, w->order.version);
+        trained_model_take_evaluation(co->model, &result, w->order.version);
     return 0;
 }
 
@@ -159,9 +160,9 @@ place_values(struct worker_slot *w, const struct frame_head *h,
     struct coordinator *co = w->coordinator;
 
     (void)body;
-    if (h->bulk_len != co->t->n_floats * sizeof(float))
+    if (h->bulk_len != co->model->t->n_floats * sizeof(float))
         return slot_fail_unexpected(h, err);
-    *bulk = store_edit(co->ledger.store);
+    *bulk = store_edit(co->model->ledger.store);
     return 0;
 }
 

@@ -43,9 +43,9 @@ load_state(struct coordinator *co, struct err *err)
     int reserved_fd = co->program.reserved_fd;
 
     if (co->placement->is_bypassed) /* workers read nothing of the store */
-        return coordinator_load(co, false, -1, err);
+        return trained_model_load(co->model, false, -1, err);
     co->program.reserved_fd = -1;
-    return coordinator_load(co, co->c.share, reserved_fd, err);
+    return trained_model_load(co->model, co->c.share, reserved_fd, err);
 }
 
 /* Rebuilds all that depends on the tensor table, once a program has sent its
@@ -56,15 +56,15 @@ static int
 take_model(struct coordinator *co, const struct jcur *model, struct err *err)
 {
     struct program_model *now = &co->c.job->program.model, before = *now;
-    struct ledger old = co->ledger;
+    struct ledger old = co->model->ledger;
 
     *now = (struct program_model){0};
-    co->ledger = (struct ledger){0};
+    co->model->ledger = (struct ledger){0};
     if (program_take_model(co->c.job, model, err) != 0 ||
         load_state(co, err) != 0) {
-        ledger_release(&co->ledger);
+        ledger_release(&co->model->ledger);
         program_model_release(now);
-        co->ledger = old;
+        co->model->ledger = old;
         *now = before;
         return -1;
     }
@@ -72,7 +72,7 @@ take_model(struct coordinator *co, const struct jcur *model, struct err *err)
     program_model_release(&before);
     codec_free(co->codec);
     return job_codec(co->c.job, &co->codec, err) == 0
-               ? coordinator_open_writer(co, err)
+               ? trained_model_open_writer(co->model, err)
                : -1;
 }
 
@@ -83,9 +83,11 @@ take_first(struct worker_slot *w, const struct jcur *root, struct err *err)
     struct run_program *p = &co->program;
 
     if (take_model(co, root, err) != 0 ||
-        ledger_set_policy(&co->ledger, co->host, err) != 0 ||
-        dealer_init(&p->dealer, co->ledger.assign, co->n_slots, err) != 0 ||
-        ASK_OPTIONAL(co->placement->on_model, co, err) != 0) {
+        ledger_set_policy(&co->model->ledger, co->host, err) != 0 ||
+        dealer_init(&p->dealer, co->model->ledger.assign, co->n_slots, err) !=
+            0 ||
+        (co->placement->servers &&
+         co->placement->servers->assign(co, err) != 0)) {
         coordinator_fail(co, err);
         return -1;
     }
@@ -105,8 +107,8 @@ alloc_push(struct worker_slot *w, struct err *err)
 {
     const struct coordinator *co = w->coordinator;
 
-    return policy_host_overlaps(co->host) || co->ledger.has_peers
-               ? vec_need(&w->push, co->t->n_floats, err)
+    return policy_host_overlaps(co->host) || co->model->ledger.has_peers
+               ? vec_need(&w->push, co->model->t->n_floats, err)
                : slot_alloc_push(w, err);
 }
 
@@ -116,7 +118,7 @@ program_send_accept(struct worker_slot *w, struct err *err)
     struct buf body = BUF_INIT(8);
 
     if (!w->order.absent)
-        w->order.absent = mem_alloc(w->coordinator->t->n, 1);
+        w->order.absent = mem_alloc(w->model->t->n, 1);
     if (!w->order.absent ||
         (!w->program.is_accepted && alloc_push(w, err) != 0))
         return err_nomem(err);
@@ -169,7 +171,7 @@ program_ask_values(struct coordinator *co)
 {
     const struct worker_slot *w = co->slot;
 
-    if (co->has_params)
+    if (co->model->has_params)
         return false;
     if (co->program.giver)
         return true;
@@ -178,7 +180,7 @@ program_ask_values(struct coordinator *co)
     co->program.giver = w;
     if (co->placement->is_bypassed) /* else pushes are as large */
         conn_set_limits(w->conn, co->engine->max_body,
-                        co->t->n_floats * sizeof(float));
+                        co->model->t->n_floats * sizeof(float));
     if (conn_send_type(w->conn, MSG_INITIAL) != 0)
         conn_close(w->conn, false);
     return true;
@@ -189,8 +191,8 @@ program_on_values(struct worker_slot *w, const struct frame_head *h,
                   const void *body, struct err *err)
 {
     struct coordinator *co = w->coordinator;
-    float *v = store_edit(co->ledger.store);
-    const struct segtab *t = co->t;
+    float *v = store_edit(co->model->ledger.store);
+    const struct segtab *t = co->model->t;
 
     (void)h, (void)body, (void)err;
     slot_set_limits(w);
@@ -200,7 +202,7 @@ program_on_values(struct worker_slot *w, const struct frame_head *h,
 
         memset(v + end, 0, (next - end) * sizeof *v);
     }
-    co->has_params = true;
+    co->model->has_params = true;
     co->program.giver = NULL;
     coordinator_begin_if_complete(co);
     return 0;

@@ -34,7 +34,7 @@ choose_lead(struct coordinator *co)
         if (w->program.has_ended)
             continue;
         if (w->program.has_trained &&
-            (is_there || co->phase == COORDINATOR_TRAINING)) {
+            (is_there || co->state.phase == COORDINATOR_TRAINING)) {
             co->lead = i;
             return;
         }
@@ -57,7 +57,7 @@ program_has_rounds(const struct coordinator *co)
 static uint64_t
 count_steps_done(const struct coordinator *co)
 {
-    return co->ledger.steps + co->ledger.carried_reported.steps;
+    return co->model->ledger.steps + co->model->ledger.carried_reported.steps;
 }
 
 /* A round is a step of each worker, also of one that has missed it. */
@@ -66,7 +66,7 @@ count_steps_each(const struct coordinator *co)
 {
     uint64_t mean = count_steps_done(co) / co->c.job->workers;
     uint64_t rounds =
-        program_has_rounds(co) ? store_get_version(co->ledger.store) : 0;
+        program_has_rounds(co) ? store_get_version(co->model->ledger.store) : 0;
 
     return rounds > mean ? rounds : mean;
 }
@@ -108,14 +108,14 @@ static void
 number_order(struct worker_slot *w)
 {
     w->order.iteration++;
-    w->order.version = store_get_version(w->coordinator->ledger.store);
+    w->order.version = store_get_version(w->model->ledger.store);
 }
 
 static void
 begin_order(struct worker_slot *w, uint32_t flags)
 {
     number_order(w);
-    w->program.samples = ledger_get_samples(&w->coordinator->ledger);
+    w->program.samples = ledger_get_samples(&w->model->ledger);
     send_deal(w, flags);
 }
 
@@ -127,7 +127,7 @@ program_has_work(const struct worker_slot *w)
     if (w->program.is_finished || program_has_own_data(w->coordinator))
         return !w->program.is_finished;
     return program_get_queue(w)->n > 0 ||
-           assign_has(w->coordinator->ledger.assign, 0);
+           assign_has(w->model->ledger.assign, 0);
 }
 
 /* A round never mixes two epochs, as a mini-batch of one process would not: a
@@ -139,7 +139,7 @@ fill_queue(struct worker_slot *w, uint32_t wanted, struct err *err)
     struct coordinator *co = w->coordinator;
     struct dealer *d = &co->program.dealer;
     const struct prefetch_queue *q = program_get_queue(w);
-    uint64_t round = store_get_version(co->ledger.store) + 1;
+    uint64_t round = store_get_version(co->model->ledger.store) + 1;
 
     d->in_turns = program_has_rounds(co);
     if (dealer_fill(d, w->rank, wanted, q->epoch, err) != 0)
@@ -207,7 +207,7 @@ int
 program_deal(struct worker_slot *w, const struct policy_host_release *how,
              bool *none, struct err *err)
 {
-    struct ledger *l = &w->coordinator->ledger;
+    struct ledger *l = &w->model->ledger;
     struct slot_program *p = &w->program;
     bool is_lost = w->deferred.what & DEFERRED_LEAVE;
     uint32_t steps = 0;
@@ -294,7 +294,7 @@ program_on_ask(struct worker_slot *w, const struct frame_head *h,
 
     if (msg_get_ask(&m, body, h->body_len, err) != 0)
         return -1;
-    if (m.order && co->phase == COORDINATOR_TRAINING)
+    if (m.order && co->state.phase == COORDINATOR_TRAINING)
         compare_order(w, &m);
     if (!m.wants)
         return 0;

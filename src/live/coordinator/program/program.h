@@ -69,7 +69,7 @@ int program_reserve_params(struct coordinator *co, struct err *err);
 void program_close(struct coordinator *co);
 void program_describe_start(const struct coordinator *co, struct events *e);
 bool program_is_proven(const struct coordinator *co);
-uint32_t program_get_epochs(const struct coordinator *co);
+uint32_t program_get_epochs(const struct trained_model *m);
 double program_show_rate(const struct coordinator *co, double lr);
 void program_get_shared(const struct worker_slot *w, int fd[JOIN_FDS]);
 void program_check_joined(struct worker_slot *w, int64_t now_ns);

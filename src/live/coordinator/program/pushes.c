@@ -62,7 +62,7 @@ skip(struct worker_slot *w, uint32_t n, const char *why)
     events_end(co->c.events);
     buf_release(&list);
     for (uint32_t i = 0; i < n; i++)
-        assign_done(co->ledger.assign, &q->v[i].at);
+        assign_done(co->model->ledger.assign, &q->v[i].at);
     prefetch_queue_remove(q, n);
 }
 
@@ -85,7 +85,7 @@ take_settings(const struct worker_slot *w, struct msg_used *m, struct err *err)
     for (uint32_t g = 0; g < m->n_groups; g++) {
         if (msg_get_setting(&s, &m->settings, err) != 0)
             return -1;
-        store_set_setting(co->ledger.store, g, &s);
+        store_set_setting(co->model->ledger.store, g, &s);
     }
     co->program.has_settings = true;
     return 0;

@@ -39,9 +39,9 @@ on_evaluation(void *ctx, bool arrived)
     struct err err = ERR_INIT;
 
     mem_free(ctx);
-    if (arrived && x.coordinator->phase != COORDINATOR_OVER) {
-        if (eval_thread_submit(x.coordinator->eval_thread, x.params, x.samples,
-                               x.taken_ns, &err) == 0)
+    if (arrived && x.coordinator->state.phase != COORDINATOR_OVER) {
+        if (eval_thread_submit(x.coordinator->model->eval_thread, x.params,
+                               x.samples, x.taken_ns, &err) == 0)
             return;
         coordinator_fail(x.coordinator, &err);
     }
@@ -49,18 +49,18 @@ on_evaluation(void *ctx, bool arrived)
 }
 
 int
-servers_evaluate(struct coordinator *co, bool is_final, struct err *err)
+servers_evaluate(struct trained_model *m, bool is_final, struct err *err)
 {
-    struct gathering x = {.coordinator = co,
-                          .samples = assign_get_done(co->ledger.assign),
+    struct gathering x = {.coordinator = m->coordinator,
+                          .samples = assign_get_done(m->ledger.assign),
                           .taken_ns = clock_now_ns()};
 
-    if (!store_is_remote(co->ledger.store))
-        return central_evaluate(co, is_final, err);
-    x.params = store_alloc_params(co->ledger.store);
+    if (!store_is_remote(m->ledger.store))
+        return central_evaluate(m, is_final, err);
+    x.params = store_alloc_params(m->ledger.store);
     if (!x.params)
         return err_nomem(err);
-    if (gather(co, &x, &x.params->v, 1, on_evaluation, err) == 0)
+    if (gather(m->coordinator, &x, &x.params->v, 1, on_evaluation, err) == 0)
         return 0;
     store_unref(x.params);
     return -1;
@@ -72,27 +72,28 @@ on_checkpoint(void *ctx, bool arrived)
     struct gathering x = *(struct gathering *)ctx;
 
     mem_free(ctx);
-    if (arrived && x.coordinator->phase != COORDINATOR_OVER)
-        checkpoint_writer_submit(x.coordinator->writer, x.snapshot, false);
+    if (arrived && x.coordinator->state.phase != COORDINATOR_OVER)
+        checkpoint_writer_submit(x.coordinator->model->writer, x.snapshot,
+                                 false);
     else
         snapshot_free(x.snapshot);
 }
 
 int
-servers_save(struct coordinator *co, struct snapshot *snapshot, bool is_final,
+servers_save(struct trained_model *m, struct snapshot *snapshot, bool is_final,
              struct err *err)
 {
-    struct gathering x = {.coordinator = co, .snapshot = snapshot};
+    struct gathering x = {.coordinator = m->coordinator, .snapshot = snapshot};
     float *v[PARAM_SERVERS_VECTORS];
     uint32_t n = 0;
 
-    if (!store_is_remote(co->ledger.store))
-        return central_save(co, snapshot, is_final, err);
+    if (!store_is_remote(m->ledger.store))
+        return central_save(m, snapshot, is_final, err);
     for (; n < PARAM_SERVERS_VECTORS &&
            (v[n] = snapshot_get_vector(snapshot, (int)n));
          n++)
         ;
-    return gather(co, &x, v, n, on_checkpoint, err);
+    return gather(m->coordinator, &x, v, n, on_checkpoint, err);
 }
 
 /* Programs pull the final parameters after the end of the training. */
@@ -112,9 +113,9 @@ on_end(void *ctx, bool arrived)
 {
     struct coordinator *co = ctx;
 
-    if (!arrived || co->phase != COORDINATOR_ENDING)
+    if (!arrived || co->state.phase != COORDINATOR_ENDING)
         return;
-    store_make_local(co->ledger.store);
+    store_make_local(co->model->ledger.store);
     if (!are_needed(co))
         param_servers_stop(co->servers);
     coordinator_take_final_params(co);
@@ -123,7 +124,7 @@ on_end(void *ctx, bool arrived)
 static int
 gather_all(struct coordinator *co, struct err *err)
 {
-    struct store *store = co->ledger.store;
+    struct store *store = co->model->ledger.store;
     float *v[PARAM_SERVERS_VECTORS] = {store_edit(store)};
     uint32_t n = 1;
 
@@ -138,7 +139,7 @@ servers_on_ending(struct coordinator *co)
     struct err err = ERR_INIT;
 
     if (!param_servers_is_loaded(co->servers)) { /* nothing was trained */
-        store_make_local(co->ledger.store);
+        store_make_local(co->model->ledger.store);
         return false;
     }
     if (gather_all(co, &err) != 0)

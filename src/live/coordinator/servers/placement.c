@@ -14,7 +14,7 @@ on_ready(void *ctx)
     struct coordinator *co = ctx;
 
     servers_announce_all(co);
-    if (co->has_params)
+    if (co->model->has_params)
         param_servers_load(co->servers);
 }
 
@@ -70,16 +70,18 @@ static void
 on_add(struct worker_slot *w, double weight)
 {
     const struct coordinator *co = w->coordinator;
-    struct ledger_term term = ledger_get_term(&co->ledger, &w->order, weight);
+    struct ledger_term term =
+        ledger_get_term(&co->model->ledger, &w->order, weight);
     struct msg_command m = {.command = SERVER_ADD,
                             .rank = w->rank,
                             .iteration = w->order.iteration,
                             .kind = term.kind,
                             .weight = term.weight};
 
-    for (size_t i = 0; w->order.absent && i < co->t->n; i++)
+    for (size_t i = 0; w->order.absent && i < co->model->t->n; i++)
         if (w->order.absent[i])
-            m.list = (struct msg_list){w->order.absent, (uint32_t)co->t->n};
+            m.list =
+                (struct msg_list){w->order.absent, (uint32_t)co->model->t->n};
     param_servers_command(co->servers, &m);
 }
 
@@ -88,11 +90,11 @@ on_commit(struct coordinator *co)
 {
     struct buf settings = BUF_INIT(FRAME_MAX_BODY);
     struct msg_command m = {.command = SERVER_COMMIT,
-                            .weight = co->ledger.update.weight,
-                            .lr = co->ledger.update.lr};
+                            .weight = co->model->ledger.update.weight,
+                            .lr = co->model->ledger.update.lr};
 
     for (uint32_t g = 0; g < co->c.job->program.model.n_groups; g++) {
-        struct msg_setting s = store_get_setting(co->ledger.store, g);
+        struct msg_setting s = store_get_setting(co->model->ledger.store, g);
 
         msg_put_setting(&settings, &s);
     }
@@ -157,26 +159,17 @@ open_servers(struct coordinator *co, struct err *err)
 
 const struct placement_ops servers_placement = {
     .open = open_servers,
-    .on_model = servers_assign,
     .delays_start = delays_start,
     .on_over = servers_on_over,
-    .close = servers_close,
     .release = servers_release,
     .end_if_done = central_end_if_done,
     .start_due = central_start_due,
     .on_failure = servers_on_failure,
     .add_sums = servers_add_sums,
-
-    .start_servers = servers_start,
-    .attach_server = servers_attach,
-    .check_servers = servers_check,
-    .on_server_exit = servers_on_exit,
-    .describe_servers = servers_describe,
+    .servers = &servers_processes,
 
     .on_attach = servers_announce,
     .on_ready = slot_become_ready,
-    .on_detach = servers_forget,
-    .bar = servers_bar,
 
     .is_bypassed = true,
     .pull = pull,

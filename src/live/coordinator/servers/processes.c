@@ -28,7 +28,7 @@ static void
 log_ranges(const struct coordinator *co)
 {
     uint32_t n = param_servers_get_size(co->servers);
-    size_t all = co->t->n_floats;
+    size_t all = co->model->t->n_floats;
     char bytes[32];
 
     for (uint32_t k = 0; k < n; k++) {
@@ -53,8 +53,8 @@ servers_announce_all(struct coordinator *co)
             servers_announce(&co->slot[i]);
 }
 
-void
-servers_bar(const struct worker_slot *w, uint32_t life)
+static void
+bar(const struct worker_slot *w, uint32_t life)
 {
     struct msg_command m = {
         .command = SERVER_BAR, .rank = w->rank, .life = life};
@@ -62,8 +62,8 @@ servers_bar(const struct worker_slot *w, uint32_t life)
     param_servers_command(w->coordinator->servers, &m);
 }
 
-void
-servers_forget(const struct worker_slot *w)
+static void
+forget(const struct worker_slot *w)
 {
     struct msg_command m = {
         .command = SERVER_FORGET, .rank = w->rank, .life = w->life};
@@ -84,7 +84,8 @@ servers_open(struct coordinator *co, const struct param_servers_handlers *h,
 int
 servers_assign(struct coordinator *co, struct err *err)
 {
-    return param_servers_assign(co->servers, co->c.job, co->ledger.store, err);
+    return param_servers_assign(co->servers, co->c.job, co->model->ledger.store,
+                                err);
 }
 
 void
@@ -93,12 +94,12 @@ servers_on_lost(void *ctx, uint32_t k, const struct err *why)
     struct coordinator *co = ctx;
 
     (void)k;
-    if (co->phase != COORDINATOR_OVER)
+    if (co->state.phase != COORDINATOR_OVER)
         coordinator_fail(co, why);
 }
 
-int
-servers_start(struct coordinator *co, struct err *err)
+static int
+start(struct coordinator *co, struct err *err)
 {
     for (uint32_t k = 0; k < co->c.servers; k++)
         if (co->c.starter->serve(co->c.starter_ctx, k, err) != 0)
@@ -106,25 +107,25 @@ servers_start(struct coordinator *co, struct err *err)
     return 0;
 }
 
-int
-servers_attach(struct coordinator *co, struct conn *c,
-               const struct msg_hello *hello, struct err *err)
+static int
+attach(struct coordinator *co, struct conn *c, const struct msg_hello *hello,
+       struct err *err)
 {
     struct msg_address a = coordinator_get_address(co, c);
 
     return param_servers_attach(co->servers, c, hello, a.host, a.tls, err);
 }
 
-void
-servers_check(struct coordinator *co, int64_t now_ns)
+static void
+check(struct coordinator *co, int64_t now_ns)
 {
     param_servers_tick(co->servers, now_ns, co->clock.excused_ns,
                        coordinator_faults(co)->silence.most_ns,
                        co->c.start_timeout_ms * (NS_PER_S / 1000));
 }
 
-void
-servers_on_exit(struct coordinator *co, uint32_t k, const char *how)
+static void
+on_server_exit(struct coordinator *co, uint32_t k, const char *how)
 {
     param_servers_exited(co->servers, k, how);
 }
@@ -140,12 +141,12 @@ servers_on_failure(struct coordinator *co, const struct err *why)
 void
 servers_on_over(struct coordinator *co)
 {
-    if (co->concluded)
+    if (co->state.concluded)
         param_servers_stop(co->servers);
 }
 
-void
-servers_close(struct coordinator *co)
+static void
+close_servers(struct coordinator *co)
 {
     param_servers_close(co->servers);
 }
@@ -170,8 +171,8 @@ servers_add_sums(const struct coordinator *co, struct checkpoint_state *st)
     }
 }
 
-json_t *
-servers_describe(const struct coordinator *co)
+static json_t *
+describe(const struct coordinator *co)
 {
     uint32_t n = param_servers_get_size(co->servers);
     json_t *v = json_array();
@@ -184,11 +185,23 @@ servers_describe(const struct coordinator *co)
             v, json_pack("{s:s, s:s, s:I, s:f, s:I, s:I}", "host", m.host,
                          "address", m.address, "bytes",
                          (json_int_t)(m.range.count * sizeof(float)), "share",
-                         m.range.count
-                             ? (double)m.range.count / (double)co->t->n_floats
-                             : 0.0,
+                         m.range.count ? (double)m.range.count /
+                                             (double)co->model->t->n_floats
+                                       : 0.0,
                          "bytes_received", (json_int_t)m.received, "bytes_sent",
                          (json_int_t)m.sent));
     }
     return v;
 }
+
+const struct server_ops servers_processes = {
+    .start = start,
+    .attach = attach,
+    .assign = servers_assign,
+    .check = check,
+    .on_exit = on_server_exit,
+    .forget = forget,
+    .bar = bar,
+    .close = close_servers,
+    .describe = describe,
+};

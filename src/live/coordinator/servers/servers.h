@@ -20,27 +20,20 @@ int servers_open(struct coordinator *co, const struct param_servers_handlers *h,
 void servers_announce_all(struct coordinator *co);
 /* An entry of struct param_servers_handlers: ends the run. */
 void servers_on_lost(void *ctx, uint32_t k, const struct err *why);
-/* These are entries of struct placement_ops. */
+/* Divides the tensors among the servers. */
 int servers_assign(struct coordinator *co, struct err *err);
+/* These are entries of struct placement_ops. */
+extern const struct server_ops servers_processes;
 void servers_announce(struct worker_slot *w);
-void servers_forget(const struct worker_slot *w);
-void servers_bar(const struct worker_slot *w, uint32_t life);
-int servers_start(struct coordinator *co, struct err *err);
-int servers_attach(struct coordinator *co, struct conn *c,
-                   const struct msg_hello *hello, struct err *err);
-void servers_check(struct coordinator *co, int64_t now_ns);
-void servers_on_exit(struct coordinator *co, uint32_t k, const char *how);
 void servers_on_failure(struct coordinator *co, const struct err *why);
 void servers_on_over(struct coordinator *co);
-void servers_close(struct coordinator *co);
 void servers_release(struct coordinator *co);
 void servers_add_sums(const struct coordinator *co,
                       struct checkpoint_state *st);
-json_t *servers_describe(const struct coordinator *co);
 
 /* gather.c: these are entries of struct placement_ops. */
-int servers_evaluate(struct coordinator *co, bool is_final, struct err *err);
-int servers_save(struct coordinator *co, struct snapshot *snapshot,
+int servers_evaluate(struct trained_model *m, bool is_final, struct err *err);
+int servers_save(struct trained_model *m, struct snapshot *snapshot,
                  bool is_final, struct err *err);
 bool servers_on_ending(struct coordinator *co);
 

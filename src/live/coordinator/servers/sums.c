@@ -58,26 +58,17 @@ open_servers(struct coordinator *co, struct err *err)
 
 const struct placement_ops sums_placement = {
     .open = open_servers,
-    .on_model = servers_assign,
     .on_over = servers_on_over,
-    .close = servers_close,
     .release = servers_release,
-    .catch_up = lockstep_advance,
+    .advance = lockstep_advance,
     .start_due = central_start_due,
     .on_failure = servers_on_failure,
     .add_sums = servers_add_sums,
-
-    .start_servers = servers_start,
-    .attach_server = servers_attach,
-    .check_servers = servers_check,
-    .on_server_exit = servers_on_exit,
-    .describe_servers = servers_describe,
+    .servers = &servers_processes,
 
     .prepare = slot_prepare,
     .on_attach = servers_announce,
     .on_ready = lockstep_on_ready,
-    .on_detach = servers_forget,
-    .bar = servers_bar,
 
     .is_bypassed = true,
     .sum = sum,

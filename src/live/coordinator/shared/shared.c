@@ -9,7 +9,8 @@ compute(struct step_task *t, struct network *n, struct err *err)
 {
     const struct run_shared *s = (const struct run_shared *)t;
 
-    return network_run_shared(n, &s->coordinator->ledger.shared.work, err);
+    return network_run_shared(n, &s->coordinator->model->ledger.shared.work,
+                              err);
 }
 
 static void
@@ -18,7 +19,7 @@ on_computed(struct step_task *t)
     struct coordinator *co = ((struct run_shared *)t)->coordinator;
 
     co->mixing.n_owed--;
-    if (co->phase != COORDINATOR_TRAINING)
+    if (co->state.phase != COORDINATOR_TRAINING)
         return;
     if (t->err.code != ERR_OK)
         coordinator_fail(co, &t->err);
@@ -49,16 +50,16 @@ shared_add(void *ctx, double weight, uint32_t steps, bool *waits,
 
     *waits = !co->shared.is_submitted;
     if (*waits)
-        return ledger_shared_begin_add(&co->ledger, steps, err) == 0
+        return ledger_shared_begin_add(&co->model->ledger, steps, err) == 0
                    ? submit(co, err)
                    : -1;
     co->shared.is_submitted = false;
     events_begin(co->c.events, co->clock.now_ns, "add");
     events_num(co->c.events, "weight", weight);
     events_uint(co->c.events, "steps", steps);
-    events_uint(co->c.events, "shared", co->ledger.shared.work.first);
+    events_uint(co->c.events, "shared", co->model->ledger.shared.work.first);
     events_end(co->c.events);
-    return ledger_shared_add(&co->ledger, weight, err);
+    return ledger_shared_add(&co->model->ledger, weight, err);
 }
 
 static const float *
@@ -75,8 +76,8 @@ shared_correct(struct coordinator *co, const struct mix *m, bool *waits,
 {
     *waits = !co->shared.is_submitted;
     if (*waits)
-        return ledger_shared_begin_mix(&co->ledger, m, get_fetched, co, err) ==
-                       0
+        return ledger_shared_begin_mix(&co->model->ledger, m, get_fetched, co,
+                                       err) == 0
                    ? submit(co, err)
                    : -1;
     co->shared.is_submitted = false;
@@ -84,12 +85,12 @@ shared_correct(struct coordinator *co, const struct mix *m, bool *waits,
 }
 
 void
-shared_warn_if_unused(const struct coordinator *co)
+shared_warn_if_unused(const struct trained_model *m)
 {
-    if (co->c.job->shared.n == 0 || co->hasty ||
-        assign_get_shared(co->ledger.assign) > 0)
+    if (m->c.job->shared.n == 0 || m->state->hasty ||
+        assign_get_shared(m->ledger.assign) > 0)
         return;
-    log_warn(co->c.log, "run",
+    log_warn(m->c.log, "run",
              "the key \"shared\" has had no effect: the policy has ordered no "
              "step on these samples; see blend:correct and backup:shared");
 }

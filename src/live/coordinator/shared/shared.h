@@ -8,6 +8,7 @@
 #include "live/coordinator/network/step_thread.h"
 
 struct mix;
+struct trained_model;
 
 struct run_shared {
     struct step_task task;
@@ -24,6 +25,6 @@ int shared_correct(struct coordinator *co, const struct mix *m, bool *waits,
                    struct err *err);
 /* At the end of the training: warns if the job has shared samples, but the
  * policy has never asked for a step on them. */
-void shared_warn_if_unused(const struct coordinator *co);
+void shared_warn_if_unused(const struct trained_model *m);
 
 #endif

@@ -11,7 +11,7 @@
 static uint64_t
 get_round(const struct coordinator *co)
 {
-    return store_get_version(co->ledger.store) + 1;
+    return store_get_version(co->model->ledger.store) + 1;
 }
 
 struct push_limits *
@@ -98,7 +98,7 @@ stages_has_work(const struct worker_slot *w)
     struct policy_host_stats hs;
 
     policy_host_get_stats(co->host, &hs);
-    return !ledger_is_done(&co->ledger) &&
+    return !ledger_is_done(&co->model->ledger) &&
            (co->stages->failure[w->rank].round != get_round(co) ||
             hs.running + hs.held == 0);
 }

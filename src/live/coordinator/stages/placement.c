@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The table of stages, and what travels between the round and the workers.  All
- * of it goes over connections: shared memory would show a worker the whole
+/* The two tables of stages, and what travels between the round and the workers.
+ * All of it goes over connections: shared memory would show a worker the whole
  * network. */
 #include "base/buf.h"
 #include "base/mem.h"
 #include "core/ledger/stages.h"
 #include "live/coordinator/central/central.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/network/network.h"
 #include "live/coordinator/stages/stages.h"
 
 #include <ebsp/policy.h>
@@ -40,7 +41,7 @@ on_sent(void *ctx, int status)
 static int
 send_values(struct worker_slot *w, uint32_t kind, struct err *err)
 {
-    struct ledger *l = &w->coordinator->ledger;
+    struct ledger *l = &w->model->ledger;
     struct buf body = BUF_INIT(64);
     struct params *p = store_ref(l->store);
     size_t n_bytes;
@@ -141,25 +142,41 @@ take_push(struct worker_slot *w, const struct frame_head *h, struct err *err)
         return -1;
     w->lacks_loss = o->contribution == EBSP_PUSH_PASS &&
                     o->pass.stage + 1 < get_pipeline(co)->n_stages;
-    return ledger_measure_answer(&co->ledger, o, w->push, &w->push_msg, err);
+    return ledger_measure_answer(&co->model->ledger, o, w->push, &w->push_msg,
+                                 err);
 }
 
 static int
 accept_answer(struct worker_slot *w, struct err *err)
 {
     (void)err;
-    ledger_accept_answer(&w->coordinator->ledger, &w->order, w->push,
+    ledger_accept_answer(&w->model->ledger, &w->order, w->push,
                          w->push_msg.loss);
     return 0;
 }
 
-/* ---- the table ----------------------------------------------------------- */
+/* ---- the tables ---------------------------------------------------------- */
 
 static void
 describe_start(const struct coordinator *co, struct events *e)
 {
     events_uint(e, "stages", get_pipeline(co)->n_stages);
 }
+
+const struct engine_ops stages_engine = {
+    NETWORK_COMMON_OPS,
+    .load = network_load,
+    .release = network_close,
+    .describe_start = describe_start,
+    .frames = network_frames,
+    .alloc_push = alloc_answer,
+    .get_shared = network_get_shared,
+    .has_work = stages_has_work,
+    .wakes_idle = true,
+    .take = network_take,
+    .accept = accept_answer,
+    .blame_data = stages_blame,
+};
 
 static int
 open_stages(struct coordinator *co, struct err *err)
@@ -175,21 +192,12 @@ open_stages(struct coordinator *co, struct err *err)
     }
     if (!s || !s->limits || !s->failure || !s->times)
         return err_nomem(err);
-    s->engine = *co->engine;
-    s->engine.describe_start = describe_start;
-    s->engine.alloc_push = alloc_answer;
-    s->engine.has_work = stages_has_work;
-    s->engine.wakes_idle = true;
-    s->engine.accept = accept_answer;
-    s->engine.blame_data = stages_blame;
-    co->engine = &s->engine;
     return central_open(co, err);
 }
 
 static void
 release(struct coordinator *co)
 {
-    co->engine = &network_engine;
     if (!co->stages)
         return;
     mem_free(co->stages->limits);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The placement of a job with stages: the coordinator has all parameters, and a
- * worker those of one stage.  ledger/stages.h keeps the round.
- *   placement.c  the table; what travels with orders and answers
+/* The engine and the placement of a job with stages: the coordinator has all
+ * parameters, a worker those of one stage.  ledger/stages.h keeps the round.
+ *   placement.c  the two tables; what travels with orders and answers
  *   blame.c      who is at fault for a bad answer */
 #ifndef EBSP_LIVE_COORDINATOR_STAGES_STAGES_H
 #define EBSP_LIVE_COORDINATOR_STAGES_STAGES_H
@@ -35,7 +35,6 @@ struct stages_times {
 };
 
 struct run_stages {
-    struct engine_ops engine; /* that of the network, changed for passes */
     /* For each task, one for its passes and one for its sums: the norms of
      * their answers have nothing in common. */
     struct push_limits *limits;
