@@ -17,6 +17,18 @@ int omp_get_thread_limit(void);
 int omp_get_max_active_levels(void);
 void omp_set_dynamic(int on);
 
+/* The thread sanitizer does not see how the runtime starts its threads and
+ * waits for them.  So it is told: all that a thread did before SIGNAL(p) has
+ * happened when another one passes AWAIT(p). */
+#ifdef __SANITIZE_THREAD__
+#    include <sanitizer/tsan_interface.h>
+#    define SIGNAL(p) __tsan_release(p)
+#    define AWAIT(p)  __tsan_acquire(p)
+#else
+#    define SIGNAL(p) (void)(p)
+#    define AWAIT(p)  (void)(p)
+#endif
+
 struct loop {
     size_t n, grain;
     void (*fn)(void *ctx, size_t begin, size_t end);
@@ -69,9 +81,11 @@ struct team {
 static void
 run_member(void *data)
 {
-    const struct team *t = data;
+    struct team *t = data;
 
+    AWAIT(&t->fn);
     t->fn(t->ctx, (size_t)omp_get_thread_num(), (size_t)omp_get_num_threads());
+    SIGNAL(&t->ctx);
 }
 
 void
@@ -80,10 +94,13 @@ par_each(void (*fn)(void *ctx, size_t thread, size_t threads), void *ctx)
     struct team t = {fn, ctx};
     int threads = omp_get_max_threads();
 
-    if (threads == 1)
+    if (threads == 1) {
         fn(ctx, 0, 1);
-    else
-        GOMP_parallel(run_member, &t, (unsigned)threads, 0);
+        return;
+    }
+    SIGNAL(&t.fn);
+    GOMP_parallel(run_member, &t, (unsigned)threads, 0);
+    AWAIT(&t.ctx);
 }
 
 static void
