@@ -199,8 +199,15 @@ measure_push(struct worker_slot *w, struct policy_host_push *push,
 }
 
 const struct engine_ops models_engine = {
-    NETWORK_COMMON_OPS,       .load = load,     .release = release,
-    .on_start = on_start,     .frames = frames, .alloc_push = alloc_push,
-    .has_work = has_work,     .take = take,     .measure_push = measure_push,
+    NETWORK_COMMON_OPS,
+    /* These know of more than one model. */
+    .load = load,
+    .release = release,
+    .on_start = on_start,
+    .frames = frames,
+    .alloc_push = alloc_push,
+    .has_work = has_work,
+    .take = take,
+    .measure_push = measure_push,
     .accept = network_accept,
 };
