@@ -250,6 +250,12 @@ BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/lockstep-faults.bats tests/bats/lockstep-links.bats
 EXTRA_DIST += tests/bats/python.bash tests/python
 
+# a stand-in for a GPU; its first test builds it into tests/standin/built
+BATS_TESTS += tests/bats/standin.bats
+EXTRA_DIST += tests/standin/README.md tests/standin/build.sh \
+	tests/standin/standin.py tests/standin/standin.cpp \
+	$(srcdir)/tests/standin/*.hpp
+
 # formats of earlier versions
 BATS_TESTS += tests/bats/stored.bats
 EXTRA_DIST += tests/stored
@@ -521,7 +527,7 @@ CLEANFILES += check-unit.log check-timed.log check-quick.log check-together.log 
 	check-alone.log check-slow.log check-debian-torch.log check-valgrind.log \
 	lint.log $(LINT_TESTS:.sh=.log) $(LINT_TESTS:.sh=.trs)
 distclean-local:
-	rm -rf variants findings tests/lint/tidy.passed
+	rm -rf variants findings tests/lint/tidy.passed tests/standin/built
 
 # A policy that changes the shares of programs in lockstep in every round.
 check_PROGRAMS += tests/tools/restless.so

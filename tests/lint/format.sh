@@ -14,7 +14,8 @@ elif ! "$program" --version | grep -q 'version 14\.'; then
     skip "$rule" "$("$program" --version) is not version 14"
 else
     # Old headers under tests/abi are frozen as they were.
-    mapfile -t sources < <(files '*.[ch]' | matches -v '^tests/abi/.*\.h$')
+    mapfile -t sources < <(files '*.[ch]' '*.[ch]pp' |
+        matches -v '^tests/abi/.*\.h$')
     verdict "$rule" "$("$program" --dry-run -Werror "${sources[@]}" 2>&1 ||
         true)"
 fi

@@ -14,7 +14,7 @@ sys.exit(not all(map(importlib.util.find_spec, sys.argv[1:])))' "$@" 2>/dev/null
 rule="flake8 finds nothing"
 if has_modules flake8; then
     verdict "$rule" "$("$python" -m flake8 python examples tests/python \
-        setup.py packaging/start.py \
+        tests/standin setup.py packaging/start.py \
         bench/{choice.py,language.py,layers.py,own.py,pytorch,race*.py} \
         bench/{script.py,tables} \
         docs/{experiments.py,few-sync,gossip,gossip-formulas} \

@@ -5,8 +5,8 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lint.bash"
 
 # Program text, whatever its language.
-mapfile -t code < <(files '*.c' '*.h' '*.mk' '*.sh' '*.bash' '*.bats' \
-    Makefile.am configure.ac '*.pc.in'; scripts '')
+mapfile -t code < <(files '*.[ch]' '*.[ch]pp' '*.mk' '*.sh' '*.bash' \
+    '*.bats' Makefile.am configure.ac '*.pc.in'; scripts '')
 # Everything that people read; a corpus is bytes, the licence is not ours.
 mapfile -t text < <(files '*' | matches -v -e '^tests/fuzz/corpus/.*/' \
     -e '^LICENSE$' | xargs -d '\n' grep -lI '')
@@ -32,7 +32,7 @@ verdict "no folder of src has more than 50 files directly in it" "$(
         awk '$1 > 50 { print $2 ": " $1 " files" }')"
 
 # Such a comment lacks its subject, or leans on the one before it.
-mapfile -t sources < <(files '*.c' '*.h')
+mapfile -t sources < <(files '*.[ch]' '*.[ch]pp')
 verdict 'no comment begins with "Of" or "The same"' \
     "$(matches -nHE '/\* (Of|The same)\b' "${sources[@]}")"
 

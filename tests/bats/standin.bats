@@ -1,0 +1,64 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=heavy
+# The GPU that tests/standin makes of the processor, and the Python package on it.
+# shellcheck disable=SC2154 # setup sets $python and $programs
+load ebsp
+load python
+
+restless=$EBSP_BUILDDIR/tests/tools/restless.so
+
+# need_standin: from here on $python can import it, and there are two devices.
+need_standin() {
+    local built=$EBSP_BUILDDIR/tests/standin/built
+    need_newest_python
+    requires command -v "${CXX:-g++}"
+    "$EBSP_SRCDIR/tests/standin/build.sh" "$python" "$built"
+    export PYTHONPATH=$PYTHONPATH:$built CUDA_VISIBLE_DEVICES=0,1
+}
+
+# trained_on DEVICE...: names what each rank has used.
+trained_on() { diff <(printf '%s\n' "$@") <(head -qn 1 model-*); }
+
+have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
+
+@test "the stand-in has the memory, waits, copies and errors of CUDA" {
+    need_standin
+    CUDA_VISIBLE_DEVICES=1,-1,0 STANDIN_MEMORY=0,1048576 STANDIN_FLOPS=1e6 \
+        STANDIN_BUS=1e9 STANDIN_PIN=none,writable \
+        "$python" "$programs/standin_device.py"
+}
+
+# bats test_tags=live
+@test "balance: two devices and a processor equal the script alone" {
+    need_standin
+    passes 3 'standin_train.py --cpu 2' -p balance
+    trained_on 'stand-in 0' 'stand-in 1' cpu
+    have_equal_models
+}
+
+# bats test_tags=live
+@test "float16 with a GradScaler equals the script alone, whatever the shares" {
+    need_standin
+    passes 2 'standin_train.py --half' -p "$restless"
+    have_equal_models
+}
+
+# bats test_tags=live
+@test "bsp: devices that can and cannot pin memory equal one process" {
+    need_standin
+    STANDIN_PIN=all,none passes 2 'standin_train.py --dealt' -p bsp
+    trained_on 'stand-in 0' 'stand-in 1'
+    each_batch_once 3 5
+}
+
+# bats test_tags=live
+@test "a killed worker is replaced on its device, and ends with the same model" {
+    need_standin
+    STANDIN_PIN=writable passes 2 'standin_train.py --kill' -p "$restless" \
+        --on-worker-loss replace
+    trained_on 'stand-in 0' 'stand-in 1'
+    have_equal_models
+    json_true run/summary.json '.workers_lost == 1 and .samples == 240'
+    expect 0 chaos --check run
+}

@@ -1,0 +1,182 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`import standin` gives PyTorch a CUDA device that is made of the processor.
+
+README.md describes it and its variables. This module replaces the functions of
+torch.cuda that would call the driver, and the library all that is below them.
+"""
+from __future__ import annotations
+
+import ctypes
+import itertools
+import os
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import torch
+
+# Values of cudaError_t, and flags of cudaHostRegister.
+_INVALID_VALUE, _NOT_SUPPORTED = 1, 801
+_READ_ONLY, _ALL_FLAGS = 0x08, 0x0f
+# The library has its own kernels for these operators, or they touch no values.
+_NOT_COMPUTING = {
+    "empty", "empty_strided", "resize_", "set_", "copy_", "view", "as_strided",
+    "_reshape_alias", "unfold", "view_as_real", "view_as_complex", "is_set_to"}
+# These have no kernel for CUDA, but would choose one of cuDNN.
+_CONVOLUTIONS = {"aten::convolution", "aten::convolution_backward"}
+
+
+class State(ctypes.Structure):
+    """The settings and counters of the device; state.hpp explains each."""
+    _fields_ = [(name, ctypes.c_double) for name in (
+        "memory", "flops", "bus", "n_devices", "has_error", "used", "peak",
+        "kernels", "waits", "copies_up", "bytes_up", "copies_down",
+        "bytes_down", "pageable", "stale")]
+
+
+_library = ctypes.CDLL(str(Path(__file__).with_name("libstandin.so")))
+_library.standin_spend.restype = ctypes.c_double
+state = State.in_dll(_library, "standin_state")
+# CUDA ignores all entries from the first invalid one on.
+_visible = [int(entry) for entry in itertools.takewhile(
+    str.isdigit, os.environ.get("CUDA_VISIBLE_DEVICES", "0").split(","))]
+
+
+def spend(seconds: float) -> float:
+    """Queues work of this length. Returns when it ends, by time.monotonic."""
+    return float(_library.standin_spend(ctypes.c_double(seconds)))
+
+
+def _get_setting(name: str, default: str) -> str:
+    """Returns the first visible device's entry in a variable."""
+    entries = os.environ.get(f"STANDIN_{name}", default).split(",")
+    return entries[_visible[0] % len(entries)]
+
+
+class _Event(ctypes.Structure):
+    """Is torch.cuda.Event, and to the library a `Mark` of stream.hpp."""
+    _fields_ = [("_time", ctypes.c_double), ("_n_copies", ctypes.c_uint64)]
+
+    def __init__(self, *flags: bool, **named_flags: bool) -> None:
+        super().__init__()
+
+    def record(self, stream: _Stream | None = None) -> None:
+        _library.standin_record(ctypes.byref(self))
+
+    def query(self) -> bool:
+        return bool(_library.standin_query(ctypes.byref(self)))
+
+    def synchronize(self) -> None:
+        _library.standin_wait(ctypes.byref(self))
+
+
+class _Stream:
+    """Is the default stream, which is the only one."""
+
+    def record_event(self) -> _Event:
+        event = _Event()
+        event.record(self)
+        return event
+
+    def query(self) -> bool:
+        return self.record_event().query()
+
+    def synchronize(self) -> None:
+        self.record_event().synchronize()
+
+
+def _is_mapped(begin: int, end: int, permission: str) -> bool:
+    """Tells whether all of a range is mapped with the permission r or w."""
+    for line in Path("/proc/self/maps").read_text().splitlines():
+        addresses, permissions = line.split()[:2]
+        low, high = (int(address, 16) for address in addresses.split("-"))
+        if low <= begin < high and permission in permissions:
+            begin = high
+    return begin >= end
+
+
+def _remember(error: int) -> int:
+    """Leaves an error for the next launch; a success clears none."""
+    if error:
+        state.has_error = error
+    return error
+
+
+def _register(address: int, size: int, flags: int) -> int:
+    """Is cudaHostRegister."""
+    supported = _get_setting("PIN", "all")
+    if supported == "none" or (flags & _READ_ONLY and supported != "all"):
+        return _remember(_NOT_SUPPORTED)
+    permission = "r" if flags & _READ_ONLY else "w"
+    if (size == 0 or flags & ~_ALL_FLAGS
+            or not _is_mapped(address, address + size, permission)):
+        return _remember(_INVALID_VALUE)
+    return _remember(_library.standin_register(ctypes.c_void_p(address),
+                                               ctypes.c_size_t(size)))
+
+
+def _unregister(address: int) -> int:
+    """Is cudaHostUnregister."""
+    return _remember(_library.standin_unregister(ctypes.c_void_p(address)))
+
+
+def _exchange_device(index: int) -> int:
+    """Chooses a device and returns the old one, unless `index` is negative."""
+    if index < 0:
+        return -1
+    if index >= len(_visible):
+        raise RuntimeError("CUDA error: invalid device ordinal")
+    old: int = _library.standin_get_device()
+    _library.standin_set_device(index)
+    return old
+
+
+def _replace_kernels() -> None:
+    core: Any = torch._C
+    computing = [
+        name.encode() for name in core._dispatch_get_all_op_names()
+        if name.startswith("aten::")
+        and name.removeprefix("aten::").split(".")[0] not in _NOT_COMPUTING
+        and (name in _CONVOLUTIONS
+             or core._dispatch_has_kernel_for_dispatch_key(name, "CUDA"))]
+    _library.standin_install(
+        (ctypes.c_char_p * (len(computing) + 1))(*computing, None))
+
+
+def _replace_functions() -> None:
+    cuda: Any = torch.cuda
+    stream = _Stream()
+    vars(cuda).update(
+        _initialized=True,
+        _lazy_init=lambda: None,
+        init=lambda: None,
+        is_available=lambda: True,
+        device_count=lambda: len(_visible),
+        current_device=lambda: _library.standin_get_device(),
+        set_device=lambda device: _exchange_device(
+            cuda._get_device_index(device)),
+        _exchange_device=_exchange_device,
+        _maybe_exchange_device=_exchange_device,
+        get_device_name=lambda device=None: f"stand-in {_visible[0]}",
+        get_device_capability=lambda device=None: (8, 6),
+        is_bf16_supported=lambda including_emulation=True: True,
+        default_generators=tuple(torch.Generator() for _ in _visible),
+        empty_cache=lambda: None,
+        cudart=lambda: SimpleNamespace(cudaHostRegister=_register,
+                                       cudaHostUnregister=_unregister),
+        Event=_Event,
+        current_stream=lambda device=None: stream,
+        is_current_stream_capturing=lambda: False,
+        synchronize=lambda device=None: stream.synchronize())
+    # This module has imported the originals by name.
+    for name in "_lazy_init", "current_device", "device_count":
+        setattr(cuda.random, name, getattr(cuda, name))
+
+
+if _visible:
+    state.n_devices = len(_visible)
+    state.memory = float(_get_setting("MEMORY", "1e18"))
+    state.flops = float(_get_setting("FLOPS", "1e18"))
+    state.bus = float(_get_setting("BUS", "1e18"))
+    _replace_kernels()
+    _replace_functions()
