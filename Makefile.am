@@ -51,7 +51,7 @@ bench_step_LDADD = $(LIBEBSP)
 bench_codec_LDADD = $(LIBEBSP)
 bench_sockets_LDADD = $(LIBEBSP)
 EXTRA_DIST += bench/README.md bench/layers.md bench/jobs bench/results \
-	bench/run bench/tables bench/script.bash bench/script.py \
+	bench/run bench/tables bench/pages.py bench/script.bash bench/script.py \
 	bench/advice.py bench/choice.py \
 	bench/ddp.py bench/growth.py bench/language.py bench/layers.py \
 	bench/memory.py bench/own.py bench/own_data.py bench/start.py bench/step.py \
@@ -66,9 +66,7 @@ EXTRA_DIST += bench/README.md bench/layers.md bench/jobs bench/results \
 	bench/pytorch/race_text_torchft.py \
 	bench/pytorch/race_text_plain.py \
 	bench/pytorch/race_work.py bench/pytorch/turns.py
-EXTRA_DIST += docs/experiments.py docs/few-bits docs/few-sync docs/few-sync.md \
-	docs/gossip docs/gossip-formulas docs/gossip.md docs/performance.md \
-	docs/reproduce docs/reproduction.md docs/figures
+EXTRA_DIST += $(srcdir)/docs/*.md docs/figures
 
 bench: all $(EXTRA_PROGRAMS) tests/tools/photos$(EXEEXT)
 	$(srcdir)/bench/run $(BENCHFLAGS)
@@ -121,7 +119,7 @@ include models/local.mk
 include scenarios/local.mk
 include completions/local.mk
 include man/local.mk
-include docs/local.mk
+include experiments/local.mk
 include examples/local.mk
 include python/local.mk
 include packaging/local.mk

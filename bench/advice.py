@@ -8,7 +8,7 @@ against the times that `ebsp bench --virtual` measures until an accuracy.
 A recommended policy that is not among the usual ones is measured, too.  Times are
 means over the seeds.  The last line says in how many cases the recommended policy
 is the best one or at most 10 % slower.  Interrupted, the same command goes on where
-it was; with the same --work it shares its runs with docs/reproduce.
+it was; with the same --work it shares its runs with experiments/reproduce.
 
   --quick            digits, one seed and two scenarios only
   --data DIR         folder with mnist/ and cifar-10-batches-bin/ (or its archive):

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Programs for "ebsp run"; tests/bats/python-examples.bats runs them.
+exampledir = $(docdir)/examples
 dist_example_DATA = \
 	examples/README.md \
 	examples/classifier.py \
@@ -12,6 +13,9 @@ dist_example_DATA = \
 	examples/transformer.py \
 	examples/with_hf_trainer.py \
 	examples/with_lightning.py
+
+# A batch script; tests/bats/slurm.bats runs it.
+dist_example_SCRIPTS = examples/slurm.sh
 
 # Methods of papers; tests/bats/paper-programs.bats runs them.
 paperexampledir = $(exampledir)/papers

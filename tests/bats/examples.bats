@@ -234,7 +234,7 @@ readme=$EBSP_SRCDIR/README.md
 
 @test "the picture of the README is what make timeline draws" {
     grep -F '](docs/figures/timeline.svg)' "$readme"
-    EBSP_POLICY_PATH=$EBSP_BUILDDIR/plugins "$EBSP_BUILDDIR/docs/timeline" >drawn
+    EBSP_POLICY_PATH=$EBSP_BUILDDIR/plugins "$EBSP_BUILDDIR/experiments/timeline" >drawn
     diff "$EBSP_SRCDIR/docs/figures/timeline.svg" drawn
 }
 
@@ -291,7 +291,7 @@ links() { grep -oP '\]\(\K[^):#]+(?=[)#])' "$1" | sort -u; }
 
 @test "the links of the Markdown pages lead to files that exist" {
     local page target
-    for page in "$EBSP_SRCDIR"/{.,bench,docs,examples,models,python}/*.md; do
+    for page in "$EBSP_SRCDIR"/{.,bench,docs,examples,experiments,models,python,tests/standin}/*.md; do
         while IFS= read -r target; do
             [ -e "${page%/*}/$target" ] || {
                 echo "$page: no $target" && return 1

@@ -73,18 +73,33 @@ END
 }
 
 # bats test_tags=slow
-@test "docs/papers --quick makes every table of the page, and no other" {
+@test "experiments/run papers --quick makes every table of the page, and no other" {
     shared data/mnist
-    "$python" "$EBSP_SRCDIR/docs/papers" --quick --ebsp "$EBSP" \
+    "$python" "$EBSP_SRCDIR/experiments/run" papers --quick --ebsp "$EBSP" \
         --data-dir "$EBSP_SHARED/data" >tables
     # The headings that have a table, each with the head of that table.
     heads() { awk '/^### / { h = $0 } /^\|/ && h { print h, $0; h = "" }' "$1" | sort; }
     diff <(heads "$page") <(heads tables)
 }
 
-@test "docs/papers refuses an unknown experiment, and --quick for the page" {
-    run -2 "$python" "$EBSP_SRCDIR/docs/papers" telepathy
+@test "experiments/run refuses an unknown experiment, and --quick for the page" {
+    run -2 "$python" "$EBSP_SRCDIR/experiments/run" papers telepathy
     stdout_has 'there is no experiment "telepathy"'
-    run -2 "$python" "$EBSP_SRCDIR/docs/papers" --quick --page page.md
+    run -2 "$python" "$EBSP_SRCDIR/experiments/run" papers --quick --page page.md
     stdout_has 'do not belong in the page'
+}
+
+@test "every experiment finds a table with its own head in its page" {
+    PYTHONPATH=$EBSP_SRCDIR/experiments:$EBSP_SRCDIR/bench "$python" - <<'END'
+import os, pathlib, pages, suites
+docs = pathlib.Path(os.environ["EBSP_SRCDIR"], "docs")
+shared = {"few-bits": "few-sync", "gossip-formulas": "gossip"}
+known = suites.find()
+assert known.keys() > shared.keys()
+for suite, tables in known.items():
+    for t in tables.values():
+        text = pages.read(docs / f"{shared.get(suite, suite)}.md",
+                          pages.table_under(t.heading, t.n_before))
+        assert text and text.startswith(pages.table(t.head, [])), t.name
+END
 }

@@ -105,7 +105,7 @@ waits_again() {
     blobs_job job.json '.epochs = 30 | .eval_every = 0'
     expect 0 train job.json -q -r whole -n 4 --set checkpoint_every=1
     PATH=$(dirname "$EBSP"):$PATH job=$(sbatch --parsable -o out \
-        --cpus-per-task=1 "$EBSP_SRCDIR/docs/examples/slurm.sh" job.json \
+        --cpus-per-task=1 "$EBSP_SRCDIR/examples/slurm.sh" job.json \
         --pace 20)
     wait_for "run-$job/events.jsonl" '"commit"' 40
     scancel --signal=TERM "$job"

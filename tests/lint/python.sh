@@ -16,9 +16,8 @@ if has_modules flake8; then
     verdict "$rule" "$("$python" -m flake8 python examples tests/python \
         tests/standin setup.py packaging/start.py \
         bench/{choice.py,language.py,layers.py,own.py,pytorch,race*.py} \
-        bench/{script.py,tables} \
-        docs/{experiments.py,few-sync,gossip,gossip-formulas} \
-        docs/{papers,paper_experiments} 2>&1 ||
+        bench/{pages.py,script.py,tables} \
+        experiments experiments/{reproduce,run} 2>&1 ||
         echo "exit status $?")"
 else
     skip "$rule" "flake8 is not installed"

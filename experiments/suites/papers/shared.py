@@ -2,9 +2,8 @@
 """The coordinator trains on shared samples: real ones, and coded ones."""
 from collections.abc import Callable, Iterator
 
-from experiments import Experiment, Json, Variant, ramp
-
-from paper_experiments import Runs, Table
+from mnist import Experiment, Json, Variant, ramp
+from runs import Runs, Table
 
 CORRECTING = Experiment("Correcting old models", [
     Variant("blend", 2),

@@ -1,32 +1,33 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Computes two experiments of docs/gossip.md in NumPy, without ebsp.
-
-It tells whether a figure follows from the method or from ebsp's code.
-"""
-import argparse
+"""Two rules of gossip in NumPy, for the network of mnist.py, without ebsp."""
+import gzip
 import math
-from collections.abc import Iterator
 from pathlib import Path
 
 import numpy as np
 from numpy.typing import NDArray
 
-from experiments import interval, print_table
-
 Floats = NDArray[np.float32]
 Indices = NDArray[np.int64]
 
-WORKERS, BATCH, SEEDS = 16, 32, 3
+WORKERS, BATCH = 16, 32
 STEPS_PER_EPOCH = 118
 SHAPES = [(128, 784), (128,), (10, 128), (10,)]
 ENDS = np.cumsum([math.prod(shape) for shape in SHAPES])
 
 
+def read_bytes(path: Path) -> NDArray[np.uint8]:
+    """Reads a file, or else the packed one of the same name."""
+    if path.exists():
+        return np.fromfile(path, np.uint8)
+    with gzip.open(f"{path}.gz") as packed:
+        return np.frombuffer(packed.read(), np.uint8)
+
+
 class Samples:
     def __init__(self, folder: Path, part: str) -> None:
-        pixels = np.fromfile(folder / f"{part}-images-idx3-ubyte", np.uint8)
-        labels = np.fromfile(folder / f"{part}-labels-idx1-ubyte", np.uint8)
+        pixels = read_bytes(folder / f"{part}-images-idx3-ubyte")
+        labels = read_bytes(folder / f"{part}-labels-idx1-ubyte")
         self.x = pixels[16:].reshape(-1, 784).astype(np.float32) / 255
         self.y = labels[8:]
 
@@ -84,43 +85,13 @@ def keep_apart(w: Workers, epochs: int, lr: float) -> float:
     return math.sqrt(m.var(0).sum())
 
 
-def mix_late(w: Workers, late: float, test: Samples) -> float:
+def mix_late(w: Workers, epochs: int, late: float, test: Samples) -> float:
     """The last accuracy in % under complete,late=L."""
     m, k = w.models, round((1 - late) * ENDS[-1])
-    for _ in range(3 * STEPS_PER_EPOCH):
+    for _ in range(epochs * STEPS_PER_EPOCH):
         m[:, :k] = m[:, :k].mean(0)
         step = 0.3 * w.gradients()
         m[:, k:] = m[:, k:].mean(0)
         m -= step
     _, logits = forward(m.mean(0), test.x)
     return 100 * float(np.mean(logits.argmax(1) == test.y))
-
-
-def run_all(train: Samples, test: Samples) -> Iterator[list[str]]:
-    for epochs, lr in (5, 0.1), (5, 0.5), (40, 0.1):
-        values = [keep_apart(Workers(train, 0, seed), epochs, lr)
-                  for seed in range(SEEDS)]
-        yield [f"`consensus=3`, {epochs} epochs, rate {lr}", "distance",
-               interval(values, SEEDS, 3)]
-    for late in 0, 0.5:
-        values = [mix_late(Workers(train, 0.5, seed), late, test)
-                  for seed in range(SEEDS)]
-        yield [f"`topology=complete,late={late}`", "merged",
-               interval(values, SEEDS, 1)]
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("mnist", type=Path, help="folder of unpacked files")
-    parser.add_argument("--page", type=Path, help="update its table, too")
-    args = parser.parse_args()
-    try:
-        train, test = Samples(args.mnist, "train"), Samples(args.mnist, "t10k")
-    except OSError as error:
-        parser.error(str(error))
-    print_table("The same formulas in NumPy", ["run", "figure", "NumPy"],
-                run_all(train, test), args.page)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,29 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The experiments of docs/papers.md, one module for each mechanism.
-
-A module lists its experiments in `TABLES`, and docs/papers finds it by itself:
-
-    def rows(runs: Runs) -> Iterator[list[str]]:
-        for v in MNIST.variants:
-            cells = runs.bench(MNIST, v)
-            yield [v.label(), runs.accuracy(cells)]
-
-    TABLES = [Table("short-name", "Its heading in the page",
-                    ["policy", "accuracy, %"], rows)]
-"""
+"""What an experiment is, and how it runs ebsp and sums up its seeds."""
 import argparse
 import hashlib
 import json
+import statistics
 import subprocess
 import sys
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from experiments import Experiment, Json, Variant, bench, interval, make_job
+from mnist import PACE_MS, Experiment, Json, Variant, make_job
 
-EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
+TOP = Path(__file__).resolve().parents[1]
 QUICK_DATA = {"limit_train": 1024, "limit_test": 128}
+# Student's t for 95 %, by the number of seeds
+T95 = {2: 12.71, 3: 4.30, 4: 3.18, 5: 2.78, 6: 2.57, 7: 2.45, 8: 2.36}
 
 
 def output_of(command: list[str]) -> str:
@@ -41,6 +33,7 @@ class Runs:
         self._args = args
         self.folder = folder
         self.quick: bool = args.quick
+        self.text: Path | None = args.text
         self.seeds = range(1, args.seeds + 1)
         folder.mkdir(parents=True, exist_ok=True)
 
@@ -50,7 +43,20 @@ class Runs:
         A variant that is in the folder already is not computed again.
         """
         v = self._shortened(e, v)
-        return bench(self._args, self._place(e, v), e, v)
+        folder = self._place(e, v)
+        folder.mkdir(exist_ok=True)
+        job, scenario = folder / "job.json", folder / "scenario.json"
+        job.write_text(json.dumps(make_job(e, v)))
+        scenario.write_text(json.dumps({
+            "name": "machines", "pace": PACE_MS, "slow": v.slow or e.slow,
+            **e.scenario}))
+        target = [f"--target-accuracy={e.target}"] if e.target else []
+        cells: list[Json] = json.loads(self.ebsp_with_data(
+            "bench", job, "--virtual", "--quiet", "--json",
+            f"--policy={v.policy}", f"--scenario={scenario}",
+            f"--seeds={len(self.seeds)}", f"--jobs={self._args.jobs}",
+            f"--output={folder / 'bench'}", *target))["cells"]
+        return cells
 
     def job_file(self, e: Experiment, v: Variant) -> Path:
         """Writes the variant's job, for commands other than `ebsp bench`."""
@@ -69,15 +75,31 @@ class Runs:
         options = [f"--data-dir={folder}"] if folder else []
         return self.ebsp(*arguments, *options)
 
+    def find_mnist(self) -> Path:
+        """Returns the folder of its files."""
+        if self._args.data_dir:
+            return Path(self._args.data_dir, "mnist")
+        return Path(self.ebsp("data", "where", "mnist").strip())
+
     def program(self, name: str, options: Iterable[object],
                 arguments: Iterable[object]) -> str:
         """Returns the output of `ebsp run OPTIONS examples/NAME ARGUMENTS`."""
         return self.ebsp("run", "--quiet", *options, "--", sys.executable,
-                         EXAMPLES / name, *arguments)
+                         TOP / "examples" / name, *arguments)
 
     def interval(self, values: Iterable[float], digits: int = 0) -> str:
-        """Returns the mean and the 95 % interval of a figure of each seed."""
-        return interval(list(values), len(self.seeds), digits)
+        """Returns the mean and the 95 % interval of a figure of each seed.
+
+        If some seeds lack the figure, it returns the mean of the others.
+        """
+        figures, n = list(values), len(self.seeds)
+        if not figures:
+            return "never"
+        mean = f"{statistics.mean(figures):.{digits}f}"
+        if len(figures) < n:
+            return f"{mean} ({len(figures)} of {n})"
+        half = T95[n] * statistics.stdev(figures) / n ** 0.5
+        return f"{mean} ± {half:.{digits}f}"
 
     def accuracy(self, cells: list[Json]) -> str:
         """Returns the interval of the cells' last accuracy, in %."""
@@ -106,3 +128,4 @@ class Table:
     heading: str  # of its section in the page
     head: list[str]
     rows: Callable[[Runs], Iterable[list[str]]]
+    n_before: int = 0  # tables that its section has before it

@@ -5,8 +5,8 @@ import shutil
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
-from experiments import PACE_MS, Experiment, Json, Variant
-from paper_experiments import Runs, Table
+from mnist import PACE_MS, Experiment, Json, Variant
+from runs import Runs, Table
 
 ROUND = 32
 DYNAMIC = {"assignment": {"type": "dynamic"}}

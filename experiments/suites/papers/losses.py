@@ -4,9 +4,8 @@ import json
 from collections.abc import Iterator
 from pathlib import Path
 
-from experiments import Experiment, Json, Variant
-
-from paper_experiments import Runs, Table
+from mnist import Experiment, Json, Variant
+from runs import Runs, Table
 
 
 def perceptron(hidden: int, outputs: int) -> list[Json]:

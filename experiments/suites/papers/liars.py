@@ -4,9 +4,8 @@ import json
 import statistics
 from collections.abc import Iterator
 
-from experiments import Experiment, Json, Variant
-
-from . import Runs, Table
+from mnist import Experiment, Json, Variant
+from runs import Runs, Table
 
 DIVERGED = 9  # the exit status
 LIARS = 3

@@ -4,9 +4,8 @@ import json
 from collections.abc import Iterator
 from dataclasses import replace
 
-from experiments import Experiment, Json, Variant, ramp
-
-from . import Runs, Table
+from mnist import Experiment, Json, Variant, ramp
+from runs import Runs, Table
 
 WORKERS = 16
 EPOCHS = 20  # at most

@@ -7,9 +7,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 
-from experiments import Experiment, Json, Variant
-
-from . import Runs, Table
+from mnist import Experiment, Json, Variant
+from runs import Runs, Table
 
 RING = "gossip:topology=ring"
 OVERLAP = RING + ",overlap=1"

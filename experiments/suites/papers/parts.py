@@ -3,9 +3,8 @@
 from collections.abc import Iterator
 from functools import partial
 
-from experiments import PACE_MS, Experiment, Json, Variant, each, ramp
-
-from . import Runs, Table
+from mnist import PACE_MS, Experiment, Json, Variant, each, ramp
+from runs import Runs, Table
 
 FIT = "subnet:fit=1,steps=10"
 SALF = f"salf:deadline={PACE_MS},divide="

@@ -3,7 +3,7 @@
 import shutil
 from collections.abc import Iterator
 
-from . import Runs, Table
+from runs import Runs, Table
 
 Output = dict[str, str]  # the lines "name: value" of a program
 

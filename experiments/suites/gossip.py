@@ -1,21 +1,15 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the experiments of docs/gossip.md in virtual time; prints their tables.
-
-Needs MNIST (ebsp data fetch mnist).  What is in the output folder is not
-computed again.
-"""
-import argparse
+"""The experiments of docs/gossip.md, in virtual time."""
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import partial
 
-from experiments import (PACE_MS, Experiment, Json, Variant, bench, each,
-                         interval, print_table, read_arguments)
+from mnist import PACE_MS, Experiment, Json, Variant, each
+from runs import Runs, Table
 
 Figures = dict[str, float]  # of one run, by column
 
 DIGITS = {"own": 1, "merged": 1, "MB": 0, "time": 0, "distance": 3}
-LETTERS = "abcdefgh"
 RING = "gossip:topology=ring"
 COMPLETE = "gossip:topology=complete"
 ALONE = "gossip:share=0"
@@ -37,11 +31,11 @@ def packed(share: float, weight: float) -> Variant:
 
 
 EXPERIMENTS = {
-    1: Experiment(
+    "topologies": Experiment(
         "Topologies",
         each(3, RING, "gossip:topology=hypercube", COMPLETE),
         alpha=0.05, lr=0.3),
-    2: Experiment(
+    "momentum": Experiment(
         "Momentum and gradient tracking",
         [with_sgd("own momentum", momentum=0.9),
          with_sgd("quasi-global", momentum=0.9,
@@ -50,35 +44,35 @@ EXPERIMENTS = {
                  {"outer": {"momentum": 0.9, "scaled": True}}),
          with_sgd("tracking, rate 0.5", lr=0.5, tracking=True)],
         alpha=0.02),
-    3: Experiment(
+    "rare": Experiment(
         "Rare exchanges",
         each(5, ALONE, "gossip:share=0.2"), lr=0.2),
-    4: Experiment(
+    "merge": Experiment(
         "Exchanges at the start or at the end",
         each(5, ALONE + ",merge_from=0,merge_to=0.05",
              ALONE + ",merge_from=0.95"), lr=0.2),
-    5: Experiment(
+    "varying": Experiment(
         "Step times that vary",
         each(2, "bsp", "gossip", "gossip:overlap=1"),
         slow="all:lognormal(1,0.5)"),
-    6: Experiment(
+    "slow": Experiment(
         "One slow worker",
         [Variant(policy, 3, job=OFTEN) for policy in
          ("bsp", "adpsgd", "adpsgd:exchange=pull")],
         0.9, alpha=0.5, lr=0.2, slow="0:5"),
-    7: Experiment(
+    "compressed": Experiment(
         "Compressed exchanges",
         [Variant(RING, 3), packed(0.1, 0.4), packed(0.01, 0.1),
          packed(0.01, 0.4)], alpha=0.5, lr=0.2),
-    8: Experiment(
+    "lost": Experiment(
         "Lost exchanges",
         each(3, RING, RING + ",loss=0.5", RING + ",loss=0.8"),
         alpha=0.5, lr=0.2),
-    9: Experiment(
+    "control": Experiment(
         "Controlling the distance",
         each(3, RING, RING + ",control=1", RING + ",control=0.3"),
         alpha=0.05, lr=0.3),
-    10: Experiment(
+    "apart": Experiment(
         "Keeping the models apart",
         [Variant(ALTERNATING, 5, job=COSINE),
          Variant(APART, 5, job=COSINE),
@@ -87,16 +81,16 @@ EXPERIMENTS = {
          Variant(ALTERNATING, 40, "40 epochs", COSINE),
          Variant(APART, 40, "40 epochs", COSINE)],
         alpha=0),
-    11: Experiment(
+    "via-worker": Experiment(
         "A worker in place of the server",
         each(5, SAMPLED, SAMPLED + ",via=worker"), workers=64,
         scenario={"kill": [{"rank": i, "at": (i + 1) / 9}
                            for i in range(8)]}),
-    12: Experiment(
+    "many": Experiment(
         "Many workers behind links of 1 Gbit/s",
         each(8, "bsp", "gossip", RING, "adpsgd"), workers=64,
         alpha=0.5, lr=0.2, scenario={"bandwidth": 1}),
-    13: Experiment(
+    "late": Experiment(
         "Mixing a part of the model late",
         each(3, COMPLETE, COMPLETE + ",late=0.5"), alpha=0.5,
         lr=0.3, scenario={"bandwidth": 0.1}),
@@ -127,28 +121,19 @@ def measure(e: Experiment, cell: Json) -> Figures:
     return figures
 
 
-def summarize(runs: list[Figures], column: str) -> str:
-    values = [run[column] for run in runs if column in run]
+def summarize(runs: Runs, seeds: list[Figures], column: str) -> str:
+    values = [figures[column] for figures in seeds if column in figures]
     if values:
-        return interval(values, len(runs), DIGITS[column])
+        return runs.interval(values, DIGITS[column])
     return "diverges" if column == "merged" else ""
 
 
-def rows(args: argparse.Namespace, number: int) -> Iterator[list[str]]:
-    e = EXPERIMENTS[number]
-    for letter, v in zip(LETTERS, e.variants):
-        folder = args.output / f"{number}{letter}"
-        runs = [measure(e, cell)
-                for cell in bench(args, folder, e, with_own_models(e, v))]
-        yield [v.label(), *(summarize(runs, column) for column in DIGITS)]
+def rows(e: Experiment, runs: Runs) -> Iterator[list[str]]:
+    for v in e.variants:
+        seeds = [measure(e, cell)
+                 for cell in runs.bench(e, with_own_models(e, v))]
+        yield [v.label(), *(summarize(runs, seeds, name) for name in DIGITS)]
 
 
-def main() -> None:
-    args = read_arguments("gossip", __doc__, EXPERIMENTS)
-    for number in args.numbers:
-        print_table(EXPERIMENTS[number].heading, ["policy", *DIGITS],
-                    rows(args, number), args.page)
-
-
-if __name__ == "__main__":
-    main()
+TABLES = [Table(name, e.heading, ["policy", *DIGITS], partial(rows, e))
+          for name, e in EXPERIMENTS.items()]
