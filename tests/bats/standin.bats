@@ -1,6 +1,5 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# bats file_tags=heavy
 # The GPU that tests/standin makes of the processor, and the Python package on it.
 # shellcheck disable=SC2154 # setup sets $python and $programs
 load ebsp
@@ -22,6 +21,7 @@ trained_on() { diff <(printf '%s\n' "$@") <(head -qn 1 model-*); }
 
 have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
 
+# bats test_tags=plain
 @test "the stand-in has the memory, waits, copies and errors of CUDA" {
     need_standin
     CUDA_VISIBLE_DEVICES=1,-1,0 STANDIN_MEMORY=0,1048576 STANDIN_FLOPS=1e6 \
@@ -29,7 +29,7 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
         "$python" "$programs/standin_device.py"
 }
 
-# bats test_tags=live
+# bats test_tags=heavy,live
 @test "balance: two devices and a processor equal the script alone" {
     need_standin
     passes 3 'standin_train.py --cpu 2' -p balance
@@ -37,14 +37,14 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
     have_equal_models
 }
 
-# bats test_tags=live
+# bats test_tags=heavy,live
 @test "float16 with a GradScaler equals the script alone, whatever the shares" {
     need_standin
     passes 2 'standin_train.py --half' -p "$restless"
     have_equal_models
 }
 
-# bats test_tags=live
+# bats test_tags=heavy,live
 @test "bsp: devices that can and cannot pin memory equal one process" {
     need_standin
     STANDIN_PIN=all,none passes 2 'standin_train.py --dealt' -p bsp
@@ -52,7 +52,7 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
     each_batch_once 3 5
 }
 
-# bats test_tags=live
+# bats test_tags=heavy,live
 @test "a killed worker is replaced on its device, and ends with the same model" {
     need_standin
     STANDIN_PIN=writable passes 2 'standin_train.py --kill' -p "$restless" \

@@ -46,6 +46,8 @@ class Memory(unittest.TestCase):
     def test_an_invalid_entry_ends_the_visible_devices(self):
         self.assertEqual(torch.cuda.device_count(), 1)
         self.assertEqual(torch.cuda.get_device_name(), "stand-in 1")
+        self.assertEqual(torch.cuda.get_device_properties().total_memory,
+                         MEMORY)
         with self.assertRaisesRegex(RuntimeError, "invalid device ordinal"):
             torch.cuda.set_device(1)
 

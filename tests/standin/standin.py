@@ -156,9 +156,11 @@ def _replace_functions() -> None:
         set_device=lambda device: _exchange_device(
             cuda._get_device_index(device)),
         _exchange_device=_exchange_device,
-        _maybe_exchange_device=_exchange_device,
-        get_device_name=lambda device=None: f"stand-in {_visible[0]}",
-        get_device_capability=lambda device=None: (8, 6),
+        # torch.compile tells these two apart by their identity.
+        _maybe_exchange_device=lambda index: _exchange_device(index),
+        _get_device_properties=lambda index: SimpleNamespace(
+            name=f"stand-in {_visible[index]}", major=8, minor=6,
+            total_memory=int(state.memory)),
         is_bf16_supported=lambda including_emulation=True: True,
         default_generators=tuple(torch.Generator() for _ in _visible),
         empty_cache=lambda: None,
