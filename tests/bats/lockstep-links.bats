@@ -172,3 +172,18 @@ most_bytes() {
         expect 0 run --dry-run -p local --set "$key=0.5" -- true
     done
 }
+
+@test "the bits of a policy follow error_feedback, as the job's codecs do" {
+    local feedback
+    for feedback in true false; do
+        # A single worker has the same share in every run.
+        set -- -q -n 1 --set "error_feedback=$feedback"
+        ebsp run "$@" -r "bits-$feedback" -p balance:bits=4 \
+            -- "$EBSP_BUILDDIR/tests/tools/shares" 20 >"$feedback"
+        ebsp run "$@" -r "codecs-$feedback" -p balance \
+            --set compress=int4 --set compress_back=int4 \
+            -- "$EBSP_BUILDDIR/tests/tools/shares" 20 >expected
+        diff expected "$feedback"
+    done
+    [ "$(cat true)" != "$(cat false)" ]
+}

@@ -4,19 +4,35 @@
 #include "core/job/job.h"
 #include "net/codec/copy.h"
 
-static const uint32_t widths[CODECS_BY_BITS] = {16, 8, 4};
+static const struct {
+    uint32_t bits;
+    enum codec_kind kind;
+} widths[CODECS_BY_BITS] = {{16, CODEC_BF16}, {8, CODEC_INT8}, {4, CODEC_INT4}};
+
+struct codec_spec
+codecs_get_spec(const struct job *j, enum codec_way way, uint32_t bits)
+{
+    struct codec_spec spec = {.feedback = j && j->compress.feedback};
+
+    if (j && bits == 0)
+        return way == CODEC_PUSH ? j->compress : j->compress_back;
+    for (size_t i = 0; i < CODECS_BY_BITS; i++)
+        if (bits == widths[i].bits)
+            spec.kind = widths[i].kind;
+    return spec;
+}
 
 /* n_plain 0: for the job's tensors. */
 static int
-make(const struct job *j, size_t n_plain, const struct codec_spec *spec,
+make(const struct job *j, size_t n_plain, struct codec_spec spec,
      struct codec **codec, struct err *err)
 {
-    if (n_plain == 0)
-        return job_codec_for(j, spec, codec, err);
-    if (spec->kind == CODEC_NONE)
+    if (spec.kind == CODEC_NONE)
         return 0;
+    if (n_plain == 0)
+        return job_codec_for(j, &spec, codec, err);
     *codec =
-        codec_new(spec, &(struct codec_part){.n = n_plain}, 1, n_plain, err);
+        codec_new(&spec, &(struct codec_part){.n = n_plain}, 1, n_plain, err);
     return *codec ? 0 : -1;
 }
 
@@ -25,18 +41,14 @@ codecs_init_plain(struct codecs *c, const struct job *j, size_t n,
                   struct err *err)
 {
     *c = (struct codecs){0};
-    for (size_t i = 0; i < CODECS_BY_BITS; i++) {
-        struct codec_spec spec = codec_spec_for_bits(widths[i]);
-
-        spec.feedback = j && j->compress.feedback;
-        if (make(j, n, &spec, &c->by_bits[i], err) != 0)
+    for (size_t i = 0; i < CODECS_BY_BITS; i++)
+        if (make(j, n, codecs_get_spec(j, CODEC_PUSH, widths[i].bits),
+                 &c->by_bits[i], err) != 0)
             return -1;
-    }
-    if (!j)
-        return 0;
-    if (make(j, n, &j->compress, &c->named[CODEC_PUSH], err) != 0)
-        return -1;
-    return make(j, n, &j->compress_back, &c->named[CODEC_PULL], err);
+    for (enum codec_way way = CODEC_PUSH; way < CODEC_WAYS; way++)
+        if (make(j, n, codecs_get_spec(j, way, 0), &c->named[way], err) != 0)
+            return -1;
+    return 0;
 }
 
 int
@@ -59,7 +71,7 @@ const struct codec *
 codecs_get(const struct codecs *c, enum codec_way way, uint32_t bits)
 {
     for (size_t i = 0; i < CODECS_BY_BITS; i++)
-        if (bits == widths[i])
+        if (bits == widths[i].bits)
             return c->by_bits[i];
     return bits == 0 ? c->named[way] : NULL;
 }

@@ -11,6 +11,12 @@ struct job;
 enum codec_way { CODEC_PUSH, CODEC_PULL, CODEC_WAYS };
 #define CODECS_BY_BITS 3 /* 16, 8 and 4 */
 
+/* Says how numbers travel with the `bits` of a release: 0 stands for the job's
+ * "compress" or "compress_back", and 32 for no compression.  The job's
+ * "error_feedback" holds for all of them.  The job may be NULL. */
+struct codec_spec codecs_get_spec(const struct job *j, enum codec_way way,
+                                  uint32_t bits);
+
 /* A struct of zeros compresses nothing. */
 struct codecs {
     struct codec *named[CODEC_WAYS];

@@ -22,7 +22,7 @@ range_codec_release(struct range_codec *c)
 int
 range_codec_choose(struct range_codec *c, uint32_t bits, struct err *err)
 {
-    struct codec_spec spec = bits ? codec_spec_for_bits(bits) : *c->own;
+    struct codec_spec spec = codecs_get_spec(c->job, c->way, bits);
 
     if (c->is_chosen && c->bits == bits)
         return 0;

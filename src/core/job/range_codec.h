@@ -5,16 +5,14 @@
 #ifndef EBSP_CORE_JOB_RANGE_CODEC_H
 #define EBSP_CORE_JOB_RANGE_CODEC_H
 
-#include "net/codec/codec.h"
+#include "core/job/codecs.h"
 
-struct job;
-
-/* Begins with `job` and `own`, and all else zero. */
+/* Begins with `job` and `way`, and all else zero. */
 struct range_codec {
     const struct job *job;
-    const struct codec_spec *own; /* the job's codec for this direction */
+    enum codec_way way;
     bool is_chosen;
-    uint32_t bits;                  /* as in RELEASE; 0: `own` */
+    uint32_t bits;                  /* as in RELEASE; 0: the job's codec */
     struct codec *codec;            /* NULL: the floats travel as they are */
     struct codec_memory *remainder; /* NULL: there is none */
     bool has_moves; /* the remainder is that of moves, and not of gradients */

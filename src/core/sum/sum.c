@@ -25,7 +25,7 @@ sum_init(struct sum *s, const struct job *job, struct range range, float *v,
 
     *s = (struct sum){.t = job_get_segments(job),
                       .range = range,
-                      .packed.codec = {.job = job, .own = &job->compress_back}};
+                      .packed.codec = {.job = job, .way = CODEC_PULL}};
     s->v = v;
     s->present = mem_alloc(s->t->n, 1);
     if (!s->present)

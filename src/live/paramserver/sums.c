@@ -164,7 +164,7 @@ static int
 open_role(struct param_server *s, const struct msg_serve *m, struct err *err)
 {
     (void)m;
-    s->pushed = (struct range_codec){.job = &s->job, .own = &s->job.compress};
+    s->pushed = (struct range_codec){.job = &s->job, .way = CODEC_PUSH};
     if (vec_need(&s->total, s->range.count, err) != 0)
         return -1;
     return sum_init(&s->sum, &s->job, s->range, s->total, err);

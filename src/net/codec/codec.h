@@ -60,9 +60,6 @@ struct codec_spec {
  * ERR_CONFIG. */
 int codec_spec_parse(struct codec_spec *s, const char *text, struct err *err);
 
-/* The codec with which a policy gets 4, 8, 16 or 32 bits for each number. */
-struct codec_spec codec_spec_for_bits(uint32_t bits);
-
 /* A range of the vector that contains numbers; gaps between parts are zero and
  * not sent.  Each part has its own scale, or its own k. */
 struct codec_part {

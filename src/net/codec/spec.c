@@ -55,14 +55,3 @@ codec_keep(const struct codec_spec *s, size_t n)
 
     return k < 1 ? 1 : k > (double)n ? n : (size_t)k;
 }
-
-struct codec_spec
-codec_spec_for_bits(uint32_t bits)
-{
-    enum codec_kind kind = bits <= 4    ? CODEC_INT4
-                           : bits <= 8  ? CODEC_INT8
-                           : bits <= 16 ? CODEC_BF16
-                                        : CODEC_NONE;
-
-    return (struct codec_spec){.kind = kind, .feedback = true};
-}

@@ -12,8 +12,7 @@ lockstep_open_sum(struct coordinator *co, struct err *err)
 
     if (l->shared.base)
         return 0;
-    l->pushed =
-        (struct range_codec){.job = co->c.job, .own = &co->c.job->compress};
+    l->pushed = (struct range_codec){.job = co->c.job, .way = CODEC_PUSH};
     if (shm_new_in(&l->shared,
                    inherited >= 0 ? fcntl(inherited, F_DUPFD_CLOEXEC, 0)
                                   : shm_reserve("ebsp-sum"),

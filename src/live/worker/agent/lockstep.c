@@ -551,9 +551,9 @@ on_accepted(struct agent *a, struct err *err)
         return err_nomem(err);
     a->lockstep->agent = a;
     a->lockstep->pushed =
-        (struct range_codec){.job = &a->job, .own = &a->job.compress};
+        (struct range_codec){.job = &a->job, .way = CODEC_PUSH};
     a->lockstep->pulled =
-        (struct range_codec){.job = &a->job, .own = &a->job.compress_back};
+        (struct range_codec){.job = &a->job, .way = CODEC_PULL};
     a->lockstep->coming =
         (struct range_in){.codec = &a->lockstep->pulled,
                           .range.count = worker_vector_floats(a->w),

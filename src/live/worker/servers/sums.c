@@ -41,7 +41,7 @@ open_route(struct worker *w, const struct sum_handlers *h, void *ctx)
     all->sums.ctx = ctx;
     all->sums.is_finite = true;
     all->sums.codec.job = w->model->order->job;
-    all->sums.codec.own = &w->model->order->job->compress_back;
+    all->sums.codec.way = CODEC_PULL;
     for (struct server_link *p = all->link; p < all->link + all->n; p++) {
         struct range r = {(size_t)p->server.first, (size_t)p->server.count};
 
