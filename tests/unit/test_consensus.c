@@ -197,7 +197,7 @@ test_adaptive_mix(void)
 
     open_nodes(2, "'optimizer': {'lr': 1, 'adaptive_mix': 0.5}, "
                   "'compress': 'topk:1'");
-    if (job_codec(&job, &codec, NULL) != 0)
+    if (job_codec_for(&job, &job.compress, &codec, NULL) != 0)
         abort();
     for (uint32_t i = 0; i < 2; i++) {
         node[i].codec = codec;

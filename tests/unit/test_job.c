@@ -87,7 +87,7 @@ pushes_are_compressed(void)
     size_t n;
 
     ok(parse_packed(&j, "sign", "", &e) == 0 && j.compress.feedback &&
-           job_codec(&j, &c, &e) == 0 && c,
+           job_codec_for(&j, &j.compress, &c, &e) == 0 && c,
        "a job with compression %s", e.text);
     n = graph_get_segments(j.graph)->n_floats;
     /* a scale and bits of weights (24), bias, norm scale and shift (3 each);
@@ -100,8 +100,8 @@ pushes_are_compressed(void)
        "a mini-batch has its key");
     codec_free(c);
     job_release(&j);
-    ok(parse_packed(&j, "none", "", &e) == 0 && job_codec(&j, &c, &e) == 0 &&
-           !c,
+    ok(parse_packed(&j, "none", "", &e) == 0 &&
+           job_codec_for(&j, &j.compress, &c, &e) == 0 && !c,
        "none is no compression");
     job_release(&j);
     ok(parse_packed(&j, "topk", ", \"error_feedback\": false", &e) == 0 &&

@@ -713,12 +713,6 @@ job_codec_for(const struct job *j, const struct codec_spec *spec,
     return *codec ? 0 : -1;
 }
 
-int
-job_codec(const struct job *j, struct codec **codec, struct err *err)
-{
-    return job_codec_for(j, &j->compress, codec, err);
-}
-
 uint64_t
 job_codec_key(const struct job *j, uint32_t epoch, uint32_t shard,
               uint64_t first)

@@ -188,12 +188,11 @@ struct range job_get_range(const struct job *j, uint32_t k);
 int job_check_ranges(const struct job *j, struct err *err);
 
 /* Creates a codec for the vectors of this job, with one part for each tensor
- * that is not frozen.  NULL: the spec asks for no compression. */
+ * that is not frozen.  NULL: the spec asks for no compression.  It is not for
+ * contributions that are whole models: numbers that are not sent would become
+ * zero. */
 int job_codec_for(const struct job *j, const struct codec_spec *spec,
                   struct codec **codec, struct err *err);
-/* Creates the codec for pushes.  Not for contributions that are whole models:
- * numbers that are not sent would become zero. */
-int job_codec(const struct job *j, struct codec **codec, struct err *err);
 /* The key for a push, from the first mini-batch of the order that it
  * answers. */
 uint64_t job_codec_key(const struct job *j, uint32_t epoch, uint32_t shard,

@@ -272,7 +272,7 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
     set_mode(co, policy_fit_get_mode(c->job, c->servers > 0));
     if (load(co, err) != 0)
         goto fail;
-    if (job_codec(c->job, &co->codec, err) != 0 || open_policy(co, err) != 0)
+    if (open_policy(co, err) != 0)
         goto fail;
     co->listener = listener_new(loop, c->host, 0, c->key,
                                 (struct io_security){.tls = c->tls_always},
@@ -409,7 +409,6 @@ coordinator_free(struct coordinator *co)
     CALL_OPTIONAL(co->engine->release, co);
     for (uint32_t m = 0; m < co->n_models; m++)
         trained_model_release(&co->model[m]);
-    codec_free(co->codec);
     mem_free(co->slot);
     mem_free(co->model);
     mem_free(co->models_dir);

@@ -182,7 +182,6 @@ struct coordinator {
     struct trained_model *model;
     uint32_t n_models;
     struct trained_model *selected; /* that the policy's host is busy with */
-    struct codec *codec; /* compression of contributions; NULL: none */
     uint32_t
         lead; /* the rank that speaks for the run: see coordinator_get_lead */
     uint32_t n_emulations; /* changes to the emulation settings */

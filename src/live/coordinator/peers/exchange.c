@@ -130,7 +130,7 @@ warn_of_job(struct coordinator *co, const struct exchange *x)
     if (co->peering.has_mixed || !(x->distance > 0))
         return;
     co->peering.has_mixed = true;
-    if (co->codec && !(x->flags & EBSP_MIX_PACKED))
+    if (co->c.job->compress.kind != CODEC_NONE && !(x->flags & EBSP_MIX_PACKED))
         log_warn(co->c.log, "run",
                  "\"compress\" has no effect: the policy mixes whole models "
                  "(gossip packs them with its option \"packed\")");

@@ -70,10 +70,7 @@ take_model(struct coordinator *co, const struct jcur *model, struct err *err)
     }
     ledger_release(&old);
     program_model_release(&before);
-    codec_free(co->codec);
-    return job_codec(co->c.job, &co->codec, err) == 0
-               ? trained_model_open_writer(co->model, err)
-               : -1;
+    return trained_model_open_writer(co->model, err);
 }
 
 static int
