@@ -30,11 +30,10 @@ job_keys() { "$EBSP_SRCDIR/tests/bats/job-keys" "$@"; }
 }
 
 @test "the error for a key in the wrong place names the right one" {
-    job_keys program "$EBSP" | sed -nE '/^(layer:|init:|group )/d
+    job_keys program "$EBSP" | sed -nE '/^(job |layer:|init:|group )/d
         /^outer:/{/scaled/!d}
-        /^job (origin|\$schema)$/d; s/^job //
         s/^normalize /augment.normalize./; s/:[^ ]*//; s/ /./; p' | LC_ALL=C sort -u |
-        diff - <(sed -n 's/^    "\(.*\)",$/\1/p' "$EBSP_SRCDIR/src/core/job/key_paths.c")
+        diff - <(sed -n 's/^    {"\(.*\)", KEY_INNER.*/\1/p' "$EBSP_SRCDIR/src/core/job/keys.c")
     blobs_job j.json '.lr = 1'
     expect 3 inspect j.json
     stderr_has 'unknown key, did you mean "optimizer.lr"?'

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "core/job/for_joiner.h"
 #include "core/job/job.h"
-#include "core/job/key_paths.h"
+#include "core/job/keys.h"
 #include "hosts/invite/roster.h"
 #include "hosts/join/neighbours.h"
 #include "hosts/join/task.h"
@@ -159,28 +159,21 @@ reaches_worker(const char *key)
     return reaches;
 }
 
-static void
-list_withheld(const char *const *keys, struct buf *to)
-{
-    for (; *keys; keys++)
-        if (!strchr(*keys, '.') && !reaches_worker(*keys))
-            buf_addf(to, " %s", *keys);
-}
-
 /* With a key withheld by mistake, joiners would compute something else. */
 static void
 test_withheld_keys(void)
 {
     struct buf keys = BUF_INIT(4096);
 
-    list_withheld(job_key_paths, &keys);
-    is_str(keys.data, " data_dir description hosts init_from threads",
+    for (const struct job_key *k = job_keys; k->path; k++)
+        if (!(k->flags & KEY_INNER) && !reaches_worker(k->path))
+            buf_addf(&keys, " %s", k->path);
+    is_str(keys.data,
+           " description command chdir env ddp data_dir init_from threads "
+           "hosts origin $schema",
            "only these keys of a job do not reach a joiner's worker");
-    buf_clear(&keys);
-    list_withheld(program_keys, &keys);
-    is_str(keys.data, " description command chdir env ddp threads hosts origin",
-           "and these of a program");
     ok(!reaches_worker("unheard_of"), "nor does an unknown key");
+    ok(!reaches_worker("emulate.lie"), "nor one that is named like a path");
     buf_release(&keys);
 }
 

@@ -5,7 +5,7 @@
 #include "base/hint.h"
 #include "base/str.h"
 #include "base/synonym.h"
-#include "core/job/key_paths.h"
+#include "core/job/keys.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -186,13 +186,12 @@ find_key(const char *word)
 {
     const char *found = NULL;
 
-    for (const char *const *p = job_key_paths; *p; p++) {
+    for (const char *const *p = job_keys_get_places(); *p; p++) {
         const char *dot = strrchr(*p, '.'), *name = dot ? dot + 1 : *p;
-        size_t n = strlen(*p);
         char parent[MAX_OPTION];
 
-        if (p[1] && !strncmp(p[1], *p, n) && p[1][n] == '.')
-            continue; /* an object, whose keys follow */
+        if (job_key_is_object(*p))
+            continue;
         if (dot && !strcmp(name, "type") &&
             str_printf(parent, sizeof parent, "%.*s", (int)(dot - *p), *p))
             name = parent;

@@ -4,80 +4,23 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "core/job/job.h"
+#include "core/job/keys.h"
 
 #include <string.h>
 
-/* The keys that a joiner's worker gets.  None of them names a program, a
- * variable, a file or a machine, with three exceptions: no worker loads the
- * plugin of "policy", a worker opens "data" only below the folder that its
- * joiner names, and it is always sent the teacher of "distill".
- * tests/unit/test_invite.c fails for a new key of jobs until it is listed here
- * or there. */
-static const char *const shared_keys[] = {"aggregate",
-                                          "assignment",
-                                          "augment",
-                                          "batch",
-                                          "best_by",
-                                          "checkpoint_every",
-                                          "checkpoint_keep",
-                                          "compress",
-                                          "compress_back",
-                                          "data",
-                                          "data_hashes",
-                                          "distill",
-                                          "early_stopping",
-                                          "emulate",
-                                          "epochs",
-                                          "error_feedback",
-                                          "eval_every",
-                                          "eval_workers",
-                                          "faults",
-                                          "freeze",
-                                          "global_batch",
-                                          "input",
-                                          "join_limit",
-                                          "layers",
-                                          "lockstep",
-                                          "loop",
-                                          "lr_scaling",
-                                          "max_batch",
-                                          "max_seconds",
-                                          "min_delta",
-                                          "models",
-                                          "name",
-                                          "optimizer",
-                                          "outer",
-                                          "pipeline",
-                                          "policy",
-                                          "progress",
-                                          "recalibrate",
-                                          "robust",
-                                          "schedule",
-                                          "seed",
-                                          "servers",
-                                          "shared",
-                                          "target_accuracy",
-                                          "tensors",
-                                          "ways",
-                                          "workers",
-                                          NULL};
-/* The other keys of "emulate" could name the files of traces. */
-static const char *const shared_emulate_keys[] = {"fixed", "lie", NULL};
-
+/* Removes the keys that lack KEY_JOINER from the object `parent` of a job, or
+ * with NULL from the job itself. */
 static void
-keep_only(json_t *object, const char *const *keys)
+remove_private(json_t *job, const char *parent)
 {
+    json_t *object = parent ? json_object_get(job, parent) : job;
     const char *key;
     json_t *value;
     void *next;
 
     json_object_foreach_safe(object, next, key, value)
     {
-        const char *const *k = keys;
-
-        while (*k && strcmp(*k, key) != 0)
-            k++;
-        if (!*k)
+        if (!job_key_has(parent, key, KEY_JOINER))
             (void)json_object_del(object, key);
     }
 }
@@ -85,8 +28,8 @@ keep_only(json_t *object, const char *const *keys)
 static int
 keep_shared(json_t *job, struct err *err)
 {
-    keep_only(job, shared_keys);
-    keep_only(json_object_get(job, "emulate"), shared_emulate_keys);
+    remove_private(job, NULL);
+    remove_private(job, "emulate");
     return distill_forget_folder(job, err);
 }
 

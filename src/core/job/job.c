@@ -10,7 +10,7 @@
 #include "base/str.h"
 #include "core/job/batch.h"
 #include "core/job/fit.h"
-#include "core/job/key_paths.h"
+#include "core/job/keys.h"
 #include "core/job/models/models.h"
 #include "core/job/plugin.h"
 #include "core/job/start.h"
@@ -21,58 +21,6 @@
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
-
-static const char *const job_keys[] = {
-    "name",
-    "description",
-    "input",
-    "layers",
-    "models",
-    "data",
-    "data_dir",
-    "init_from",
-    "freeze",
-    "distill",
-    "robust",
-    "shared",
-    "augment",
-    "assignment",
-    "batch",
-    "global_batch",
-    "epochs",
-    "optimizer",
-    "outer",
-    "schedule",
-    "lr_scaling",
-    "progress",
-    "compress",
-    "error_feedback",
-    "workers",
-    "threads",
-    "servers",
-    "policy",
-    "pipeline",
-    "seed",
-    "checkpoint_every",
-    "checkpoint_keep",
-    "eval_every",
-    "max_seconds",
-    "target_accuracy",
-    "early_stopping",
-    "min_delta",
-    "best_by",
-    "faults",
-    "aggregate",
-    "emulate",
-    "hosts",
-    "ways",
-    "compress_back",
-    "origin",
-    "eval_workers",
-    "recalibrate",
-    "$schema",
-    NULL,
-};
 
 /* root: the job. */
 static int
@@ -120,10 +68,10 @@ has_command(const struct job *j)
     return json_object_get(j->doc.root, "command") != NULL;
 }
 
-static const char *const *
-get_keys(const struct job *j)
+static enum job_key_flag
+get_kind(const struct job *j)
 {
-    return has_command(j) ? program_keys : j->models ? models_keys : job_keys;
+    return has_command(j) ? KEY_PROGRAM : j->models ? KEY_MODELS : KEY_NETWORK;
 }
 
 /* Comes before any other check, so that an unknown key is the first error. */
@@ -138,7 +86,7 @@ read_scalars(struct job *j, const struct jcur *root, struct err *err)
     j->policy = "bsp";
     j->eval_every = 1;
     j->data_dir = NULL;
-    if (jcur_object(root, get_keys(j), err) != 0 ||
+    if (jcur_object(root, job_keys_get_names(get_kind(j)), err) != 0 ||
         jcur_str_or(root, "name", &j->name, err) != 0 ||
         jcur_int_or(root, "epochs", 1, 1 << 24, &epochs, err) != 0 ||
         jcur_int_or(root, "workers", 1, JOB_MAX_WORKERS, &workers, err) != 0 ||
@@ -170,17 +118,7 @@ read_scalars(struct job *j, const struct jcur *root, struct err *err)
     j->progress = (enum lr_progress)progress;
     if (pipeline_read(&j->pipeline, root, err) != 0)
         return -1;
-    return get_keys(j) == job_keys ? batch_read(j, root, err) : 0;
-}
-
-static bool
-may_have(const struct job *j, const char *key)
-{
-    const char *const *k = get_keys(j);
-
-    while (*k && strcmp(*k, key) != 0)
-        k++;
-    return *k;
+    return get_kind(j) == KEY_NETWORK ? batch_read(j, root, err) : 0;
 }
 
 /* Adds a value that was not given, with the origin "default", so that the
@@ -193,7 +131,8 @@ set_default(struct job *j, const char *key, json_t *value, struct err *err)
     struct buf b = BUF_INIT(sizeof text);
     int r = 0;
 
-    if (!json_object_get(j->doc.root, key) && may_have(j, key)) {
+    if (!json_object_get(j->doc.root, key) &&
+        job_key_has(NULL, key, get_kind(j))) {
         if (s)
             buf_adds(&b, s);
         r = value ? 0 : err_nomem(err);
@@ -316,7 +255,7 @@ job_read(struct job *j, struct err *err)
     struct jcur aggregate = jcur_key(&root, "aggregate");
     struct jcur emulate = jcur_key(&root, "emulate");
 
-    j->doc.places = has_command(j) ? NULL : job_key_paths;
+    j->doc.places = has_command(j) ? NULL : job_keys_get_places();
     if (read_scalars(j, &root, err) != 0 ||
         stopping_read(&j->stopping, &root, err) != 0 ||
         read_servers(j, &root, err) != 0 ||
@@ -409,11 +348,12 @@ static int
 prepare_network(struct job *j, json_int_t workers, bool is_installed,
                 struct err *err)
 {
+    const char *const *keys = job_keys_get_names(KEY_NETWORK);
     struct jcur root = jcur_root(&j->doc);
 
-    j->doc.places = job_key_paths;
+    j->doc.places = job_keys_get_places();
     if (batch_adapt_global(&j->doc, workers, err) != 0 ||
-        jcur_object(&root, job_keys, err) != 0 || /* before data is read */
+        jcur_object(&root, keys, err) != 0 || /* before data is read */
         start_find(&j->doc, j->dir, err) != 0 ||
         distill_find(&j->doc, j->dir, err) != 0)
         return -1;

@@ -12,7 +12,7 @@ libebsp_a_SOURCES += \
 	src/core/job/fit.h \
 	src/core/job/for_joiner.c src/core/job/for_joiner.h \
 	src/core/job/job.c src/core/job/job.h \
-	src/core/job/key_paths.c src/core/job/key_paths.h \
+	src/core/job/keys.c src/core/job/keys.h \
 	src/core/job/liars/aggregate.c src/core/job/liars/aggregate.h \
 	src/core/job/liars/fit.c src/core/job/liars/fit.h \
 	src/core/job/liars/lie.c src/core/job/liars/lie.h \

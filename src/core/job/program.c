@@ -10,39 +10,6 @@
 #include <math.h>
 #include <string.h>
 
-const char *const program_keys[] = {"name",
-                                    "description",
-                                    "command",
-                                    "chdir",
-                                    "env",
-                                    "join_limit",
-                                    "lockstep",
-                                    "max_batch",
-                                    "ddp",
-                                    "tensors",
-                                    "loop",
-                                    "optimizer",
-                                    "outer",
-                                    "lr_scaling",
-                                    "compress",
-                                    "compress_back",
-                                    "error_feedback",
-                                    "workers",
-                                    "threads",
-                                    "servers",
-                                    "policy",
-                                    "seed",
-                                    "checkpoint_every",
-                                    "checkpoint_keep",
-                                    "max_seconds",
-                                    "target_accuracy",
-                                    "faults",
-                                    "aggregate",
-                                    "emulate",
-                                    "hosts",
-                                    "origin",
-                                    NULL};
-
 /* ---- the command --------------------------------------------------------- */
 
 bool

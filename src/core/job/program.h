@@ -69,9 +69,7 @@ int program_model_compare(const struct program_model *m,
 
 /* ---- program.c ----------------------------------------------------------- */
 
-/* The keys that such a job may have. */
-extern const char *const program_keys[];
-/* Reads those of them that other jobs lack or read differently. */
+/* Reads the keys that other jobs lack or read differently. */
 int program_read(struct job *j, const struct jcur *root, struct err *err);
 void program_release(struct program *p);
 /* Makes "tensors" and "loop" of an object those of the job.  Invalidates its

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/os/installed.h"
 #include "base/str.h"
+#include "core/job/keys.h"
 #include "core/job/policy_fit.h"
 
 #include <ctype.h>
@@ -15,11 +16,6 @@
 #include <string.h>
 
 #define NAME_CAP 100 /* bytes of a model's name */
-
-const char *const models_keys[] = {
-    "models",  "name",        "description", "workers", "threads",
-    "servers", "hosts",       "policy",      "faults",  "emulate",
-    "seed",    "max_seconds", "origin",      "$schema", NULL};
 
 /* A model whose file is read, but not yet understood. */
 struct source {
@@ -153,8 +149,8 @@ is_for_one(const char *path)
 static bool
 is_for_run(const char *path)
 {
-    for (const char *const *key = models_keys; *key; key++)
-        if (begins_with_key(path, *key))
+    for (const struct job_key *k = job_keys; k->path; k++)
+        if ((k->flags & KEY_MODELS) && begins_with_key(path, k->path))
             return !is_for_one(path);
     return false;
 }
@@ -229,7 +225,6 @@ inherit(json_t *to, const json_t *from, const char *key)
 static int
 fill_run(struct job *j, const struct source *s, struct err *err)
 {
-    static const char *const firsts[] = {"workers", "threads", "seed"};
     struct buf name = BUF_INIT(JSON_MAX_BYTES);
     json_t *run = j->doc.root;
     int r = 0;
@@ -238,8 +233,9 @@ fill_run(struct job *j, const struct source *s, struct err *err)
         buf_addf(&name, "%s%s", m ? "-" : "", s[m].name);
         r |= inherit(j->models->job[m].doc.root, run, "seed");
     }
-    for (size_t i = 0; i < ARRAY_LEN(firsts); i++)
-        r |= inherit(run, j->models->job[0].doc.root, firsts[i]);
+    for (const struct job_key *k = job_keys; k->path; k++)
+        if (k->flags & KEY_FROM_FIRST)
+            r |= inherit(run, j->models->job[0].doc.root, k->path);
     r = r == 0 ? buf_ok(&name, err) : err_nomem(err);
     if (r == 0 && !json_object_get(run, "name"))
         r = job_set_string(j, "name", name.data, "default", err);
@@ -253,20 +249,16 @@ fill_run(struct job *j, const struct source *s, struct err *err)
 static int
 share_settings(const struct job *j, json_t *model, struct err *err)
 {
-    static const char *const shared[] = {"workers", "threads", "policy",
-                                         "faults"};
-    static const char *const gone[] = {"servers", "hosts", "emulate",
-                                       "max_seconds"};
     json_t *emulate = json_object_get(j->doc.root, "emulate");
     json_t *fixed = json_object_get(emulate, "fixed");
     json_t *lie = json_object_get(emulate, "lie");
     int r = 0;
 
-    for (size_t i = 0; i < ARRAY_LEN(gone); i++)
-        (void)json_object_del(model, gone[i]);
-    for (size_t i = 0; i < ARRAY_LEN(shared); i++) {
-        (void)json_object_del(model, shared[i]);
-        r |= inherit(model, j->doc.root, shared[i]);
+    for (const struct job_key *k = job_keys; k->path; k++) {
+        if (k->flags & (KEY_RUN_ONLY | KEY_FROM_RUN))
+            (void)json_object_del(model, k->path);
+        if (k->flags & KEY_FROM_RUN)
+            r |= inherit(model, j->doc.root, k->path);
     }
     if (fixed || lie)
         r |= json_object_set_new(
@@ -364,7 +356,7 @@ open_models(struct job *j, bool is_saved, struct source *s, struct err *err)
     struct jcur root = jcur_root(&j->doc), list = jcur_key(&root, "models");
     size_t n = 0;
 
-    if (jcur_object(&root, models_keys, err) != 0 ||
+    if (jcur_object(&root, job_keys_get_names(KEY_MODELS), err) != 0 ||
         jcur_array(&list, 1, &n, err) != 0)
         return -1;
     if (n > MODELS_MAX)

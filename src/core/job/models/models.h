@@ -22,9 +22,6 @@ struct models {
     struct policy_host_tasks tasks;
 };
 
-/* The keys of such a job. */
-extern const char *const models_keys[];
-
 /* These treat every other job as its own only model. */
 static inline uint32_t
 job_count_models(const struct job *j)
