@@ -14,7 +14,7 @@ libebsp_a_SOURCES += \
 	src/core/job/job.c src/core/job/job.h \
 	src/core/job/keys.c src/core/job/keys.h \
 	src/core/job/liars/aggregate.c src/core/job/liars/aggregate.h \
-	src/core/job/liars/fit.c src/core/job/liars/fit.h \
+	src/core/job/liars/defence.c src/core/job/liars/defence.h \
 	src/core/job/liars/lie.c src/core/job/liars/lie.h \
 	src/core/job/losses/distill.c src/core/job/losses/distill.h \
 	src/core/job/losses/robust.c src/core/job/losses/robust.h \
@@ -34,6 +34,7 @@ libebsp_a_SOURCES += \
 	src/core/job/program_model.c \
 	src/core/job/range_codec.c \
 	src/core/job/range_codec.h \
+	src/core/job/refusals/refusals.c src/core/job/refusals/refusals.h \
 	src/core/job/share.c src/core/job/share.h \
 	src/core/job/shared/shared.c src/core/job/shared/shared.h \
 	src/core/job/start.c src/core/job/start.h \

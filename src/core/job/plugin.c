@@ -65,27 +65,12 @@ job_find_policy(struct job *j, struct err *err)
     return r;
 }
 
-static int
-check_max_batch(const struct job *j, struct err *err)
-{
-    if (j->program.is_lockstep ||
-        !(j->program.max_batch.text || j->program.host_max_batch.text))
-        return 0;
-    return err_set(err, ERR_CONFIG,
-                   "--max-batch and max_batch= limit a worker's share of a "
-                   "mini-batch, but policy \"%s\" deals whole ones: use -p "
-                   "balance",
-                   j->policy);
-}
-
 /* A program runs in lockstep if the policy can divide its mini-batches. */
 static int
 choose_way(struct job *j, struct policy_lib *lib, struct err *err)
 {
     if (!job_is_program(j) ||
-        (program_set_lockstep(j, lib->p.offers & EBSP_OFFERS_SHARES, err) ==
-             0 &&
-         check_max_batch(j, err) == 0))
+        program_set_lockstep(j, lib->p.offers & EBSP_OFFERS_SHARES, err) == 0)
         return 0;
     policy_lib_close(lib);
     return -1;

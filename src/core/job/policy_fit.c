@@ -3,133 +3,126 @@
 
 #include "base/err.h"
 #include "core/job/job.h"
-#include "core/job/liars/fit.h"
+#include "core/job/liars/defence.h"
+#include "core/job/refusals/refusals.h"
 #include "core/policy/exchange.h"
 #include "core/policy/host.h"
 
 #include <ebsp/policy.h>
 
+#include <string.h>
+
+#define EXACT_BITS 32
+
+/* ---- facts ---- */
+
+/* Every order is checked against these, so none of them parses a text. */
+static struct facts
+get_settings(const struct job *j)
+{
+    const struct optim_config *o = &j->optim;
+
+    return (struct facts){{
+        [HAS_ADAPTIVE_MIX] = o->adaptive_mix != 0,
+        [HAS_AGGREGATE] = j->aggregate.type != AGGREGATE_MEAN,
+        [HAS_CLIPPING] = o->clip_norm > 0 || o->clip_value > 0,
+        [HAS_COMMAND] = job_is_program(j),
+        [HAS_COMPRESS] = j->compress.kind != CODEC_NONE,
+        [HAS_COMPRESS_BACK] = j->compress_back.kind != CODEC_NONE,
+        [HAS_DEFENCE] = liars_get_defence(j) != NULL,
+        [HAS_FEEDBACK] = j->compress.feedback,
+        [HAS_FINITE_SHARDS] =
+            j->assign.kind != ASSIGN_DYNAMIC && !j->assign.repeat,
+        [HAS_LIES] = j->lies != NULL,
+        [HAS_MOMENTUM_OF] = o->movement > 0 || o->mix_momentum > 0,
+        [HAS_OUTER] = j->outer.lr > 0,
+        [HAS_PEER_KEY] = optim_config_find_peer_key(o) != NULL,
+        [HAS_PIPELINE] = j->pipeline.n_stages > 0,
+        [HAS_ROBUST_TENSORS] = robust_has_tensors(&j->robust),
+        [HAS_SERVERS] = j->servers > 0 || j->servers == JOB_PER_HOST,
+        [HAS_SHARDS] = j->assign.kind != ASSIGN_DYNAMIC,
+        [HAS_SHARED] = j->shared.n > 0,
+        [HAS_TRACKING] = o->tracking,
+        [HAS_VERIFY] = j->faults.verify > 0,
+        [LACKS_COMPRESS] = j->compress.kind == CODEC_NONE,
+    }};
+}
+
+static void
+add_release(struct facts *f, const struct policy_host_release *how)
+{
+    bool is_gradient = how->contribution == EBSP_PUSH_GRADIENT;
+
+    f->is[ORDERS_ANCHORS] = how->anchors;
+    f->is[ORDERS_BATCH_SIZE] = how->batch > 0;
+    f->is[ORDERS_FEW_BITS] = how->bits > 0 && how->bits < EXACT_BITS;
+    f->is[ORDERS_GRADIENT_SUM] = is_gradient && how->steps > 1;
+    f->is[ORDERS_LOCAL_WORK] = how->contribution == EBSP_PUSH_LOCAL;
+    f->is[ORDERS_MODEL] = how->contribution == EBSP_PUSH_MODEL;
+    f->is[ORDERS_NO_GRADIENT] = !is_gradient;
+    f->is[ORDERS_PARTS] = how->partial || how->end > 0;
+    f->is[ORDERS_PASS] = how->contribution == EBSP_PUSH_PASS;
+    f->is[ORDERS_RATE] = how->lr_factor != 1;
+    f->is[ORDERS_STEPS] = how->steps > 1;
+    f->is[ORDERS_STEPS_OR_RATE] =
+        !is_gradient || how->steps > 1 || how->lr_factor != 1;
+    f->is[ORDERS_SUBNET] = how->end > 0;
+}
+
+static int
+check_job(const struct job *j, unsigned ways, struct err *err)
+{
+    struct jcur root = jcur_root(&j->doc);
+    struct facts f = get_settings(j);
+
+    f.is[HAS_DISTILL] = jcur_has(&root, "distill");
+    f.is[HAS_ROBUST] = jcur_has(&root, "robust");
+    f.is[HAS_LABEL_LIES] = lie_has_kind(j->lies, LIE_LABELS);
+    return refusals_check(j, ways, &f, err);
+}
+
+/* ---- while a job is read ---- */
+
+int
+policy_fit_check_stages(const struct job *j, struct err *err)
+{
+    return check_job(j, RUN_STAGES, err);
+}
+
+int
+policy_fit_check_models(const struct job *j, struct err *err)
+{
+    return check_job(j, RUN_MODELS, err);
+}
+
+int
+policy_fit_check_own_faults(const struct job *model, struct err *err)
+{
+    const json_t *faults = json_object_get(model->doc.root, "faults");
+    const json_t *verify = json_object_get(faults, "verify");
+    const struct facts f = {{[HAS_VERIFY] = json_number_value(verify) > 0}};
+
+    return refusals_check(model, RUN_MODELS, &f, err);
+}
+
+int
+policy_fit_check_program(const struct job *j, bool divides, struct err *err)
+{
+    const struct program *p = &j->program;
+    bool is_resumed = p->model.t.n > 0;
+    const struct facts f = {{
+        [CHOSEN_POLICY_DEALS] = !divides && strcmp(j->policy, "bsp") != 0,
+        [CHOSEN_MAX_BATCH] = p->max_batch.text || p->host_max_batch.text,
+        [RESUMES_DEALT] = is_resumed && !p->is_lockstep,
+        [RESUMES_LOCKSTEP] = is_resumed && p->is_lockstep,
+    }};
+
+    if (p->is_ddp)
+        return refusals_check(j, RUN_DDP, &f, err);
+    return refusals_check(j, divides ? RUN_LOCKSTEP : RUN_DEALT, &f, err);
+}
+
 /* ---- engines and placements ---- */
-
-/* What an engine or a placement can do for a policy.  A run can do what both of
- * its own can. */
-struct abilities {
-    uint64_t can;     /* EBSP_CAN_* */
-    const char *name; /* in refusals, if `can` lacks something */
-    /* Says what the policy does with this release that cannot be carried out,
-     * or returns NULL.  Without the function every release can be. */
-    const char *(*refuse)(const struct policy_host_release *how);
-    const char *way_out; /* follows that text */
-    /* Says why a key of the job would have no effect, or returns NULL. */
-    const char *(*refuse_job)(const struct job *j);
-};
-
-static const char *
-program_refuses(const struct policy_host_release *how)
-{
-    if (how->batch)
-        return "chooses the size of mini-batches, but they are the program's";
-    if (how->partial || how->end > 0)
-        return "trains parts of the network, but that is inside the program";
-    if (how->contribution == EBSP_PUSH_MODEL)
-        return "asks for whole models, but a program pushes what has moved";
-    if (how->contribution == EBSP_PUSH_GRADIENT && how->steps > 1)
-        return "adds up gradients, but a program decides that itself";
-    return NULL;
-}
-
-static const char *
-lockstep_refuses(const struct policy_host_release *how)
-{
-    if (how->lr_factor != 1)
-        return "sets rates, but in lockstep they are the program's";
-    if (how->contribution == EBSP_PUSH_GRADIENT && how->steps > 1)
-        return "adds up gradients, but a program decides that itself";
-    return how->contribution == EBSP_PUSH_LOCAL
-               ? "leaves work with the workers, but in lockstep all is shared"
-               : NULL;
-}
-
-static const char *
-ddp_refuses(const struct policy_host_release *how)
-{
-    return how->contribution != EBSP_PUSH_GRADIENT || how->steps > 1 ||
-                   how->lr_factor != 1
-               ? "orders steps or rates, but with --ddp they are the program's"
-               : NULL;
-}
-
-static const char *
-lockstep_refuses_job(const struct job *j)
-{
-    if (j->optim.clip_norm > 0 || j->optim.clip_value > 0)
-        return "optimizer.clip_norm and clip_value have no effect in lockstep, "
-               "where the program's own optimizer steps: clip in the program";
-    return j->outer.lr > 0 ? "outer has no effect in lockstep, where programs "
-                             "keep their parameters: use -p local"
-                           : liars_refuse_lockstep(j);
-}
-
-static const char *
-ddp_refuses_job(const struct job *j)
-{
-    if (j->compress.kind != CODEC_NONE || j->compress_back.kind != CODEC_NONE)
-        return "compress and compress_back have no effect with --ddp, where "
-               "PyTorch carries the gradients: use a communication hook of DDP";
-    return j->outer.lr > 0 ? "outer has no effect with --ddp"
-                           : lockstep_refuses_job(j);
-}
-
-static const char *
-servers_refuse(const struct policy_host_release *how)
-{
-    return how->contribution == EBSP_PUSH_LOCAL
-               ? "leaves work with the workers, which parameter servers cannot "
-                 "do"
-               : NULL;
-}
-
-/* Some releases that these bits allow are refused all the same: see `refuse`.
- */
-#define CAN_STEP (EBSP_CAN_LOCAL_STEPS | EBSP_CAN_ELASTIC | EBSP_CAN_STAY)
-#define CAN_ALL                                                                \
-    (CAN_STEP | EBSP_CAN_MIX | EBSP_CAN_PEERS | EBSP_CAN_PARTS |               \
-     EBSP_CAN_RANKED | EBSP_CAN_BITS | EBSP_CAN_OVERLAP)
-
-static const struct abilities engines[] = {
-    [ENGINE_NETWORK] = {.can = CAN_ALL},
-    [ENGINE_PROGRAM] = {.can = CAN_STEP | EBSP_CAN_MIX | EBSP_CAN_PEERS |
-                               EBSP_CAN_PARTS | EBSP_CAN_BITS |
-                               EBSP_CAN_OVERLAP,
-                        .name = "a program",
-                        .refuse = program_refuses,
-                        .way_out = "; for unequal machines try -p balance"},
-    [ENGINE_LOCKSTEP] = {.can = CAN_STEP | EBSP_CAN_BITS | EBSP_CAN_OVERLAP,
-                         .name = "a program",
-                         .refuse = lockstep_refuses,
-                         .way_out = "",
-                         .refuse_job = lockstep_refuses_job},
-    [ENGINE_DDP] = {.can = CAN_STEP,
-                    .name = "--ddp",
-                    .refuse = ddp_refuses,
-                    .way_out = "",
-                    .refuse_job = ddp_refuses_job},
-    [ENGINE_MODELS] = {.can = CAN_ALL}, /* the policy's host limits it */
-};
-
-static const struct abilities placements[] = {
-    [PLACEMENT_CENTRAL] = {.can = CAN_ALL},
-    [PLACEMENT_SERVERS] = {.can = CAN_STEP | EBSP_CAN_BITS,
-                           .name = "parameter servers (--servers)",
-                           .refuse = servers_refuse,
-                           .way_out = ": use --servers 0"},
-    [PLACEMENT_PEERS] = {.can = CAN_ALL},
-    [PLACEMENT_PROGRAMS] = {.can = CAN_ALL},
-    [PLACEMENT_SUMS] = {.can = CAN_ALL},
-    [PLACEMENT_STAGES] = {.can = CAN_ALL}, /* but see policy/passes.c */
-    [PLACEMENT_DDP] = {.can = CAN_ALL},
-    [PLACEMENT_MODELS] = {.can = CAN_ALL},
-};
 
 struct run_mode
 policy_fit_get_mode(const struct job *j, bool has_servers)
@@ -148,123 +141,101 @@ policy_fit_get_mode(const struct job *j, bool has_servers)
         .placement = has_servers ? PLACEMENT_SERVERS : PLACEMENT_CENTRAL};
 }
 
+static unsigned
+get_ways(struct run_mode mode)
+{
+    return (mode.engine == ENGINE_PROGRAM ? RUN_DEALT : 0) |
+           (mode.engine == ENGINE_LOCKSTEP ? RUN_LOCKSTEP : 0) |
+           (mode.engine == ENGINE_DDP ? RUN_DDP : 0) |
+           (mode.placement == PLACEMENT_SERVERS ? RUN_SERVERS : 0);
+}
+
 uint64_t
 policy_fit_get_lacks(struct run_mode mode)
 {
-    return CAN_ALL &
-           ~(engines[mode.engine].can & placements[mode.placement].can);
+    return refusals_get_lacks(get_ways(mode));
 }
 
 const char *
 policy_fit_get_lacking(struct run_mode mode)
 {
-    const struct abilities *placement = &placements[mode.placement];
-
-    return placement->name ? placement->name : engines[mode.engine].name;
+    return refusals_get_lacking(get_ways(mode));
 }
 
 bool
 policy_fit_limits_releases(struct run_mode mode)
 {
-    return engines[mode.engine].refuse || placements[mode.placement].refuse;
-}
-
-static int
-check_release(const struct abilities *a, const struct job *j,
-              const struct policy_host_release *how, struct err *err)
-{
-    const char *why = a->refuse ? a->refuse(how) : NULL;
-
-    if (!why)
-        return 0;
-    return err_set(err, ERR_POLICY, "policy \"%s\" %s%s", j->policy, why,
-                   a->way_out);
+    return refusals_limit_releases(get_ways(mode));
 }
 
 int
 policy_fit_check_release(const struct job *j, struct run_mode mode,
                          const struct policy_host_release *how, struct err *err)
 {
-    if (check_release(&engines[mode.engine], j, how, err) != 0)
-        return -1;
-    return check_release(&placements[mode.placement], j, how, err);
-}
+    struct facts f = {0};
 
-/* ---- settings of the job ---- */
+    add_release(&f, how);
+    return refusals_check(j, get_ways(mode), &f, err);
+}
 
 int
 policy_fit_check_engine(const struct job *j, struct run_mode mode,
                         struct err *err)
 {
-    const struct abilities *engine = &engines[mode.engine];
-    const char *why = engine->refuse_job ? engine->refuse_job(j) : NULL;
+    return check_job(j, get_ways(mode), err);
+}
 
-    return why ? err_set(err, ERR_CONFIG, "%s", why) : 0;
+/* ---- kinds of policies, and their actions ---- */
+
+/* These are the checks that hold for every policy, after those of its kind. */
+static int
+check_policy(const struct job *j, unsigned ways, struct err *err)
+{
+    struct err why = ERR_INIT;
+
+    if (check_job(j, ways, err) != 0)
+        return -1;
+    if (ranked_check(j->lies, j->workers, &why) != 0)
+        return err_set(err, ERR_CONFIG, "emulate.lie: %s", why.text);
+    return check_job(j, ANY_JOB, err);
 }
 
 int
 policy_fit_check_central(const struct job *j, struct err *err)
 {
-    const char *key = optim_config_find_peer_key(&j->optim);
-
-    if (!key)
-        return liars_check_job(j, err);
-    return err_set(err, ERR_CONFIG,
-                   "optimizer.%s needs a policy whose workers exchange their "
-                   "models, such as gossip",
-                   key);
+    return check_policy(j, RUN_CENTRAL, err);
 }
 
 int
 policy_fit_check_peers(const struct job *j, struct err *err)
 {
-    if (j->compress.kind == CODEC_NONE &&
-        policy_fit_check_unpacked(j, err) != 0)
-        return -1;
-    if (j->shared.n > 0)
-        return err_set(err, ERR_CONFIG,
-                       "shared needs a server that trains, but the policy's "
-                       "workers exchange their models");
-    if (j->compress_back.kind == CODEC_NONE)
-        return liars_check_mix(j, err) == 0 ? liars_check_job(j, err) : -1;
-    return err_set(err, ERR_CONFIG,
-                   "compress_back needs a server that sends parameters, but "
-                   "the policy's workers exchange their models");
+    unsigned unpacked = j->compress.kind == CODEC_NONE ? RUN_UNPACKED : 0;
+
+    return check_policy(j, RUN_PEERS | RUN_MIXES | unpacked, err);
+}
+
+int
+policy_fit_check_unpacked(const struct job *j, struct err *err)
+{
+    return check_job(j, RUN_UNPACKED, err);
+}
+
+int
+policy_fit_check_mix(const struct job *j, struct err *err)
+{
+    struct facts f = get_settings(j);
+
+    return refusals_check(j, RUN_MIXES, &f, err);
 }
 
 int
 policy_fit_check_order(const struct job *j,
                        const struct policy_host_release *how, struct err *err)
 {
-    if (how->contribution == EBSP_PUSH_PASS)
-        return err_set(err, ERR_CONFIG, "a pass needs a job with \"pipeline\"");
-    if (j->compress_back.kind != CODEC_NONE && how->end > 0)
-        return err_set(err, ERR_CONFIG,
-                       "compress_back needs a copy of all parameters in each "
-                       "worker, but the policy sends subnets");
-    if (how->anchors && j->outer.lr > 0)
-        return err_set(
-            err, ERR_CONFIG,
-            "outer needs rounds that all workers begin with the same "
-            "model, but the policy averages subsets of them");
-    if (robust_has_tensors(&j->robust) && how->end > 0)
-        return err_set(err, ERR_CONFIG,
-                       "robust learns tensors of its own, which the policy's "
-                       "subnets lack: use the type kl");
-    if (!j->optim.tracking || how->steps <= 1)
-        return liars_check_order(j, how, err);
-    return err_set(err, ERR_CONFIG,
-                   "optimizer.tracking needs a mix after each step: steps=1");
-}
+    struct facts f = get_settings(j);
 
-int
-policy_fit_check_unpacked(const struct job *j, struct err *err)
-{
-    if (j->optim.adaptive_mix == 0)
-        return 0;
-    return err_set(err, ERR_CONFIG,
-                   "optimizer.adaptive_mix acts on mixes of compressed models: "
-                   "use gossip:packed=0.001, and set \"compress\"");
+    add_release(&f, how);
+    return refusals_check(j, ANY_ORDER, &f, err);
 }
 
 int
@@ -273,25 +244,12 @@ policy_fit_check_exchange(const struct job *j, const struct exchange *x,
                           struct err *err)
 {
     bool is_packed = x->flags & EBSP_MIX_PACKED;
+    struct facts f = get_settings(j);
 
-    if (is_packed && j->compress.kind == CODEC_NONE)
-        return err_set(err, ERR_CONFIG,
-                       "the policy packs models, but the job does not say how: "
-                       "set \"compress\", for example to topk:0.1");
-    if ((j->optim.movement > 0 || j->optim.mix_momentum > 0) && !m->keeps &&
-        !m->is_blank)
-        return err_set(err, ERR_CONFIG,
-                       "optimizer.momentum_of follows a worker's own model, "
-                       "which this policy replaces: use gossip or adpsgd");
-    if (j->optim.tracking && !x->keeps_mean && !x->is_snapshot)
-        return err_set(err, ERR_CONFIG,
-                       "optimizer.tracking needs mixes that keep the mean: "
-                       "gossip without loss and share");
-    if (j->optim.tracking &&
-        (is_packed || !exchange_is_whole(x) || (m->takes && is_computing)))
-        return err_set(
-            err, ERR_CONFIG,
-            "optimizer.tracking needs whole models that are mixed "
-            "between two steps: gossip without overlap, late and packed");
-    return 0;
+    f.is[EXCHANGE_IS_PACKED] = is_packed;
+    f.is[EXCHANGE_IS_INEXACT] =
+        is_packed || !exchange_is_whole(x) || (m->takes && is_computing);
+    f.is[EXCHANGE_MOVES_MEAN] = !x->keeps_mean && !x->is_snapshot;
+    f.is[EXCHANGE_REPLACES_MODEL] = !m->keeps && !m->is_blank;
+    return refusals_check(j, ANY_EXCHANGE, &f, err);
 }

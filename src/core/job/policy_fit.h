@@ -2,7 +2,8 @@
 /* Whether a policy goes together with a job and the way it is run.  A plugin
  * does not see the job, and tells what it does only by doing it.  So the checks
  * look at its actions: in a rehearsal before any process starts, and again
- * during the run, for an action that the rehearsal has not brought about. */
+ * during the run, for an action that the rehearsal has not brought about.
+ * job/refusals/ has the table of all that is refused. */
 #ifndef EBSP_CORE_JOB_POLICY_FIT_H
 #define EBSP_CORE_JOB_POLICY_FIT_H
 
@@ -45,6 +46,19 @@ struct run_mode {
     enum placement_kind placement;
 };
 
+/* ERR_CONFIG if the job has a key that does not go with its "pipeline". */
+int policy_fit_check_stages(const struct job *j, struct err *err);
+/* ERR_CONFIG if a job with "models", or one of these, has a key that does not
+ * go with several models. */
+int policy_fit_check_models(const struct job *j, struct err *err);
+/* The "faults" of a model give way to the run's before its job is read.  But a
+ * defence that they ask for must not go silently, so it is ERR_CONFIG. */
+int policy_fit_check_own_faults(const struct job *model, struct err *err);
+/* Fails if a program cannot run under a policy that `divides` mini-batches, or
+ * under one that deals them. */
+int policy_fit_check_program(const struct job *j, bool divides,
+                             struct err *err);
+
 /* The mode of a live run before its policy exists.  A decentralized policy then
  * changes the placement to PLACEMENT_PEERS. */
 struct run_mode policy_fit_get_mode(const struct job *j, bool has_servers);
@@ -72,6 +86,9 @@ int policy_fit_check_order(const struct job *j,
 int policy_fit_check_exchange(const struct job *j, const struct exchange *x,
                               const struct exchange_member *m,
                               bool is_computing, struct err *err);
+/* ERR_CONFIG if the job rules out a policy that mixes models, through the
+ * server or between workers. */
+int policy_fit_check_mix(const struct job *j, struct err *err);
 /* ERR_CONFIG if the job rules out a policy that never packs its mixes. */
 int policy_fit_check_unpacked(const struct job *j, struct err *err);
 

@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "core/job/job.h"
-#include "core/job/liars/fit.h"
+#include "core/job/liars/defence.h"
 #include "core/job/models/models.h"
 #include "core/job/policy_fit.h"
 #include "core/policy/exchange.h"
@@ -77,7 +77,7 @@ on_mix(void *ctx, struct mix *m, bool *waits, struct err *err)
 
     (void)m;
     *waits = false;
-    return liars_check_mix(r->job, &r->conflict) == 0
+    return policy_fit_check_mix(r->job, &r->conflict) == 0
                ? 0
                : fail_with_conflict(r, err);
 }

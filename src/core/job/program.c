@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/os/shell.h"
 #include "core/job/job.h"
+#include "core/job/policy_fit.h"
 
 #include <math.h>
 #include <string.h>
@@ -276,19 +277,10 @@ program_set_lockstep(struct job *j, bool is_offered, struct err *err)
 {
     struct program *p = &j->program;
 
-    if (p->is_ddp && !is_offered && strcmp(j->policy, "bsp") != 0)
-        return err_set(err, ERR_USAGE,
-                       "policy \"%s\": with --ddp all ranks step together, so "
-                       "only bsp and balance apply",
-                       j->policy);
+    if (policy_fit_check_program(j, is_offered, err) != 0)
+        return -1;
     if (p->is_lockstep == is_offered || p->is_ddp)
         return 0;
-    if (p->model.t.n > 0)
-        return err_set(err, ERR_CONFIG,
-                       "policy \"%s\" %s mini-batches, but the run has %s them "
-                       "so far; ebsp.load begins a new run with its model",
-                       j->policy, is_offered ? "divides" : "deals",
-                       is_offered ? "dealt" : "divided");
     p->is_lockstep = is_offered;
     return json_object_set_new(j->doc.root, "lockstep",
                                json_boolean(is_offered)) == 0

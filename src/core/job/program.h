@@ -78,8 +78,8 @@ int program_take_model(struct job *j, const struct jcur *object,
                        struct err *err);
 /* Appends the object that program_take_model takes, as JSON. */
 int program_dump_model(const struct job *j, struct buf *to, struct err *err);
-/* Chooses between lockstep and dealing by what the policy offers.  ERR_CONFIG
- * if a resumed run was of the other kind. */
+/* Chooses between lockstep and dealing by what the policy offers.  Fails as
+ * policy_fit_check_program does. */
 int program_set_lockstep(struct job *j, bool is_offered, struct err *err);
 /* Asks whether the program does what makes it join, for a message. */
 const char *program_ask_about_join(const struct program *p);

@@ -3,7 +3,6 @@
 
 #include "base/err.h"
 #include "base/mem.h"
-#include "core/job/liars/fit.h"
 #include "core/job/policy_fit.h"
 #include "core/ledger/init_from.h"
 #include "core/ledger/models.h"
@@ -556,7 +555,7 @@ ledger_mix_member(struct ledger *l, struct order *s, const struct mix *m,
                   const struct mix_member *x, const float *model,
                   struct err *err)
 {
-    if (liars_check_mix(l->job, err) != 0)
+    if (policy_fit_check_mix(l->job, err) != 0)
         return -1;
     if (m->steps > 0)
         model = l->shared.work.vector[x - m->member];

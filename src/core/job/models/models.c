@@ -267,66 +267,22 @@ share_settings(const struct job *j, json_t *model, struct err *err)
     return r == 0 ? 0 : err_nomem(err);
 }
 
-/* For these the coordinator or its workers hold more than the parameters. */
-static int
-refuse_keys(const struct job *model, struct err *err)
-{
-    static const char *const keys[] = {"distill", "pipeline", "shared"};
-    struct jcur root = jcur_root(&model->doc);
-
-    for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
-        struct jcur at = jcur_key(&root, keys[i]);
-
-        if (at.v && !json_is_null(at.v))
-            return jcur_fail(&at, err, "this needs a run with only one model");
-    }
-    return 0;
-}
-
-/* The "faults" of a model give way to the run's, but a defence that its job
- * asks for must not go silently. */
-static int
-refuse_verify(const json_t *job, struct err *err)
-{
-    const json_t *faults = json_object_get(job, "faults");
-
-    if (json_number_value(json_object_get(faults, "verify")) > 0)
-        return err_set(err, ERR_CONFIG,
-                       "faults.verify computes orders again on one network, "
-                       "but the job has \"models\": use aggregate");
-    return 0;
-}
-
-/* Any worker may be given any model, so each must have work for all of them
- * until its end. */
-static int
-check_model(const struct job *model, struct err *err)
-{
-    struct jcur root = jcur_root(&model->doc);
-    struct jcur at = jcur_key(&root, "assignment");
-
-    if (model->assign.kind != ASSIGN_DYNAMIC && !model->assign.repeat)
-        return jcur_fail(&at, err,
-                         "among several models a worker may never finish its "
-                         "own shard: set \"repeat\": true");
-    return policy_fit_check_central(model, err);
-}
-
 static int
 read_models(struct job *j, const struct job_override *o, size_t n,
             const struct source *s, struct err *err)
 {
     struct job_override *own = mem_alloc(n, sizeof *own);
-    int r = own ? refuse_verify(j->doc.root, err) : err_nomem(err);
+    int r = own ? 0 : err_nomem(err);
 
     for (uint32_t m = 0; r == 0 && m < j->models->n; m++) {
         struct job *model = &j->models->job[m];
 
-        if (refuse_verify(model->doc.root, err) != 0 ||
+        if (policy_fit_check_own_faults(model, err) != 0 ||
             share_settings(j, model->doc.root, err) != 0 ||
             job_complete(model, s[m].dir, s[m].is_installed, own,
                          select_overrides(o, n, s, m, own), err) != 0 ||
-            refuse_keys(model, err) != 0 || check_model(model, err) != 0)
+            policy_fit_check_models(model, err) != 0 ||
+            policy_fit_check_central(model, err) != 0)
             r = err_wrap(err, "model %s", s[m].name);
     }
     mem_free(own);
@@ -374,18 +330,6 @@ open_models(struct job *j, bool is_saved, struct source *s, struct err *err)
     return 0;
 }
 
-static int
-check_servers(const struct job *j, struct err *err)
-{
-    struct jcur root = jcur_root(&j->doc), at = jcur_key(&root, "servers");
-
-    if (j->servers == 0 || j->servers == JOB_AUTO)
-        return 0;
-    return jcur_fail(&at, err,
-                     "parameter servers hold one model, but the job has "
-                     "\"models\": use --servers 0");
-}
-
 int
 models_complete(struct job *j, const struct job_override *o, size_t n,
                 bool is_saved, struct err *err)
@@ -400,9 +344,9 @@ models_complete(struct job *j, const struct job_override *o, size_t n,
         r = open_models(j, is_saved, s, err);
     for (size_t i = 0; r == 0 && i < n; i++)
         r = check_override(j, &o[i], s, err);
-    if (r == 0 &&
-        (fill_run(j, s, err) != 0 || job_read(j, err) != 0 ||
-         check_servers(j, err) != 0 || read_models(j, o, n, s, err) != 0))
+    if (r == 0 && (fill_run(j, s, err) != 0 || job_read(j, err) != 0 ||
+                   policy_fit_check_models(j, err) != 0 ||
+                   read_models(j, o, n, s, err) != 0))
         r = -1;
     if (r == 0)
         describe_tasks(j->models);

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "core/job/job.h"
+#include "core/job/policy_fit.h"
 
 /* The forward pass has this share of the arithmetic of a step. */
 #define FORWARD_SHARE (1.0 / 3)
@@ -61,44 +62,6 @@ pipeline_peek_round(const json_t *job)
     if (!json_is_object(pipeline))
         return 0;
     return round ? json_integer_value(round) : PIPELINE_ROUND;
-}
-
-/* ---- what does not go with stages ---------------------------------------- */
-
-static int
-check_keys(const struct job *j, const struct jcur *root, struct err *err)
-{
-    const struct {
-        const char *key;
-        bool is_set;
-        const char *why;
-    } conflicts[] = {
-        {"assignment", j->assign.kind != ASSIGN_DYNAMIC,
-         "any worker may get any mini-batch"},
-        {"servers", j->servers > 0 || j->servers == JOB_PER_HOST,
-         "everything passes through the coordinator"},
-        {"compress", j->compress.kind != CODEC_NONE,
-         "\"pipeline.compress\" compresses the values at the cuts"},
-        {"compress_back", j->compress_back.kind != CODEC_NONE,
-         "\"pipeline.compress\" compresses the values at the cuts"},
-        {"outer", j->outer.lr > 0, "stages take no local steps"},
-        {"aggregate", j->aggregate.type != AGGREGATE_MEAN,
-         "no two workers compute the same; use faults.verify"},
-        {"distill", jcur_has(root, "distill"),
-         "a teacher needs the whole network"},
-        {"robust", jcur_has(root, "robust"),
-         "its weights need the whole network"},
-        {"shared", jcur_has(root, "shared"), "only workers compute passes"},
-    };
-
-    for (size_t i = 0; i < ARRAY_LEN(conflicts); i++) {
-        struct jcur at = jcur_key(root, conflicts[i].key);
-
-        if (conflicts[i].is_set)
-            return jcur_fail(&at, err, "does not go with \"pipeline\": %s",
-                             conflicts[i].why);
-    }
-    return 0;
 }
 
 /* ---- the stages ---------------------------------------------------------- */
@@ -178,7 +141,7 @@ pipeline_cut(struct job *j, const struct jcur *root, struct err *err)
     p->cost = mem_alloc(2 * (size_t)p->n_stages, sizeof *p->cost);
     if (!p->stage || !p->cost)
         return err_nomem(err);
-    if (check_keys(j, root, err) != 0 ||
+    if (policy_fit_check_stages(j, err) != 0 ||
         pipeline_find_cuts(p, j->graph, &stages, err) != 0)
         return -1;
     for (uint32_t s = 0; s < p->n_stages; s++)

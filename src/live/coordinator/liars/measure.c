@@ -4,7 +4,7 @@
  * has been judged and the policy has heard its norm. */
 #include "base/clock.h"
 #include "base/vec.h"
-#include "core/job/liars/fit.h"
+#include "core/job/liars/defence.h"
 #include "live/coordinator/coordinator_impl.h"
 
 #include <ebsp/policy.h>
