@@ -90,4 +90,5 @@ libebsp_a_SOURCES += \
 	src/nn/cpu/simd_table.h \
 	src/nn/cpu/tile.h \
 	src/nn/cpu/conv/wino_product.h \
+	src/nn/cpu/conv/wino_table.h \
 	src/nn/cpu/conv/wino_transform.h

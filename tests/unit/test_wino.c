@@ -89,10 +89,10 @@ run(const struct wino *w, const struct trial *t, const struct dnn_layout *from,
     bool padded;
 
     memset(y, 0xff, to->bytes);
-    wino_run(
-        w, x, t->filter,
-        &(struct wino_output){.y = y, .bias = w->is_exchanged ? NULL : t->bias},
-        scratch);
+    wino_run(w, x, t->filter,
+             &(struct pixel_output){.y = y,
+                                    .bias = w->is_exchanged ? NULL : t->bias},
+             scratch);
     to_plain(to, y, out);
     padded = is_padded(to, y);
     mem_free(x);

@@ -77,28 +77,32 @@ tile_sum(struct tile t, size_t wide, size_t rows)
 }
 
 /* Calls f(..., n) with n, from 1 to ROWS, as a constant. */
-#define TILE_SWITCH(n, f, ...)                                                 \
-    switch (n) {                                                               \
-        TILE_CASES(f, __VA_ARGS__)                                             \
-    default:                                                                   \
-        break;                                                                 \
+/* clang-format off */
+#define TILE_SWITCH(n, f, ...) \
+    switch (n) { \
+    case 1: f(__VA_ARGS__, 1); break; \
+    case 2: f(__VA_ARGS__, 2); break; \
+    case 3: f(__VA_ARGS__, 3); break; \
+    case 4: f(__VA_ARGS__, 4); break; \
+    case 5: f(__VA_ARGS__, 5); break; \
+    case 6: f(__VA_ARGS__, 6); break; \
+    TILE_MORE_CASES(f, __VA_ARGS__) \
+    default: break; \
     }
-#define TILE_CASE(n, f, ...)                                                   \
-case n:                                                                        \
-    f(__VA_ARGS__, n);                                                         \
-    break;
-#define TILE_PAIR(n, ...)                                                      \
-    TILE_CASE(n, __VA_ARGS__) TILE_CASE((n) + 1, __VA_ARGS__)
-#define TILE_SIX(n, ...)                                                       \
-    TILE_PAIR(n, __VA_ARGS__)                                                  \
-    TILE_PAIR((n) + 2, __VA_ARGS__) TILE_PAIR((n) + 4, __VA_ARGS__)
 #if ROWS == 14
-#    define TILE_CASES(...)                                                    \
-        TILE_SIX(1, __VA_ARGS__)                                               \
-        TILE_SIX(7, __VA_ARGS__) TILE_PAIR(13, __VA_ARGS__)
+#    define TILE_MORE_CASES(f, ...) \
+    case 7: f(__VA_ARGS__, 7); break; \
+    case 8: f(__VA_ARGS__, 8); break; \
+    case 9: f(__VA_ARGS__, 9); break; \
+    case 10: f(__VA_ARGS__, 10); break; \
+    case 11: f(__VA_ARGS__, 11); break; \
+    case 12: f(__VA_ARGS__, 12); break; \
+    case 13: f(__VA_ARGS__, 13); break; \
+    case 14: f(__VA_ARGS__, 14); break;
 #else
-#    define TILE_CASES(...) TILE_SIX(1, __VA_ARGS__)
+#    define TILE_MORE_CASES(f, ...)
 #endif
+/* clang-format on */
 
 /* Computes a tile of up to ROWS rows. */
 LANES_INLINE void

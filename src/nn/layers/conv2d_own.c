@@ -62,8 +62,7 @@ static void
 run_wino(const union prepared *c, const float *x, const float *filters,
          const struct pixel_output *out, float *scratch)
 {
-    wino_run(&c->wino, x, filters,
-             &(struct wino_output){out->y, out->bias, out->slope}, scratch);
+    wino_run(&c->wino, x, filters, out, scratch);
 }
 
 static void

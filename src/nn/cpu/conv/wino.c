@@ -133,7 +133,6 @@ wino_init_data(struct wino *d, const struct wino *w)
     d->in = w->out;
     d->out = w->in;
     rotated = *d;
-    rotated.is_flipped = true;
     rotated.pad[0] = w->taps - 1 - w->pad[0];
     rotated.pad[1] = w->taps - 1 - w->pad[1];
     divide(&rotated);
@@ -158,7 +157,7 @@ wino_grad_floats(const struct wino *w)
 
 void
 wino_run(const struct wino *w, const float *x, const float *filters,
-         const struct wino_output *out, float *scratch)
+         const struct pixel_output *out, float *scratch)
 {
     w->run_order->run(w, x, filters, out, scratch);
 }

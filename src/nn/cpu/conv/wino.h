@@ -15,6 +15,7 @@
 #define EBSP_NN_CPU_CONV_WINO_H
 
 #include "nn/cpu/dnn.h"
+#include "nn/cpu/simd.h"
 
 struct wino_kernels;
 struct wino_order;
@@ -39,14 +40,6 @@ struct wino {
     size_t n_tiles;  /* of all images */
     int threads;
     bool is_exchanged; /* by wino_init_data: the filters are (I, O, k, k) */
-    bool is_flipped;   /* the filters are rotated by 180 degrees */
-};
-
-/* y (N, O, H', W') gets the convolution plus bias (O), then negative elements
- * times *slope.  bias and slope may be NULL. */
-struct wino_output {
-    float *y;
-    const float *bias, *slope;
 };
 
 /* Does this processor have the instructions? */
@@ -69,9 +62,10 @@ size_t wino_run_floats(const struct wino *w);
 size_t wino_grad_floats(const struct wino *w);
 
 /* Convolves x (N, I, H, W) with the filters (O, I, k, k).  After wino_init_data
- * these are the filters of the forward pass, as they are. */
+ * these are the filters of the forward pass, as they are.  The output
+ * (N, O, H', W') has no mask, and is not added to. */
 void wino_run(const struct wino *w, const float *x, const float *filters,
-              const struct wino_output *out, float *scratch);
+              const struct pixel_output *out, float *scratch);
 /* Computes the gradients of the filters (O, I, k, k) and, if not NULL, of the
  * bias (O) from the input x and the gradient g of the output. */
 void wino_filter_grad(const struct wino *w, const float *x, const float *g,

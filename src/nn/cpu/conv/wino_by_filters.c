@@ -19,7 +19,7 @@ struct job {
     /* Only the convolution has filters and output, and only the gradient of the
      * filters has the other two. */
     const float *filters;
-    const struct wino_output *out;
+    const struct pixel_output *out;
     const float *g;
     float *to_filters;
 };
@@ -109,7 +109,7 @@ run_floats(const struct wino *w)
 
 static void
 run(const struct wino *w, const float *x, const float *filters,
-    const struct wino_output *out, float *scratch)
+    const struct pixel_output *out, float *scratch)
 {
     const size_t n = (w->n_tiles + FEW_TILES - 1) / FEW_TILES;
     struct job j = {w, x, .compute = compute_output, .filters = filters,

@@ -59,7 +59,7 @@ find_panel(const struct wino *w, float *filters, size_t panel)
 struct run_job {
     const struct wino *w;
     const float *x, *filters;
-    const struct wino_output *out;
+    const struct pixel_output *out;
     float *transformed; /* filters */
     float *blocks;      /* one for each thread */
 };
@@ -118,92 +118,66 @@ multiply_block(const struct run_job *j, struct tiles t, struct strips v,
         }
 }
 
-/* The scratch memory of a thread: a block's transformed input and output. */
+/* Transforms a block of tiles into v, multiplies it into m, and transforms that
+ * into the output. */
 static void
-find_block(const struct run_job *j, size_t thread, struct strips *v,
-           struct strips *m)
+run_block(const struct run_job *j, struct tiles t, struct strips v,
+          struct strips m)
 {
     const struct wino *w = j->w;
-    const size_t block = block_tiles(w);
 
-    *v = strips_of_input(w, j->blocks + thread * both_floats(w, block), block);
-    *m = strips_of_output(w, v->at + strips_floats(*v), block);
+    for (size_t p = 0; p < count_pairs(&w->in); p++) {
+        const struct spots to = strips_find(v, p * 2 * w->lanes);
+
+        if (wino_is_adjoint(w))
+            wino_from_grad(w, &w->in, j->x, p, t, to);
+        else
+            wino_from_input(w, j->x, p, t, to);
+    }
+    multiply_block(j, t, v, m);
+    for (size_t p = 0; p < count_pairs(&w->out); p++) {
+        const struct spots from = strips_find(m, p * 2 * w->lanes);
+
+        if (wino_is_adjoint(w))
+            wino_add_to_output(w, j->out->y, p, t, from);
+        else
+            wino_to_output(w, j->out, p, t, from);
+    }
 }
 
+/* In the adjoint order the tiles of an image overlap and are added up, so each
+ * thread takes whole images. */
 static void
 run_share(void *ctx, size_t thread, size_t threads)
 {
     const struct run_job *j = ctx;
     const struct wino *w = j->w;
+    const size_t block = block_tiles(w), image = w->tiles[0] * w->tiles[1];
+    const struct strips v =
+        strips_of_input(w, j->blocks + thread * both_floats(w, block), block);
+    const struct strips m = strips_of_output(w, v.at + strips_floats(v), block);
     struct tiles t;
-    struct strips v, m;
-    size_t left =
-        par_share(w->n_tiles, block_tiles(w), thread, threads, &t.first);
+    size_t left = par_share(w->n_tiles, wino_is_adjoint(w) ? image : block,
+                            thread, threads, &t.first);
 
-    find_block(j, thread, &v, &m);
+    if (wino_is_adjoint(w))
+        memset(j->out->y + t.first / image * w->out.floats, 0,
+               left / image * w->out.floats * sizeof(float));
     for (; left > 0; left -= t.n, t.first += t.n) {
-        t.n = min_size(block_tiles(w), left);
-        for (size_t p = 0; p < count_pairs(&w->in); p++)
-            wino_from_input(w, j->x, p, t, strips_find(v, p * 2 * w->lanes));
-        multiply_block(j, t, v, m);
-        for (size_t p = 0; p < count_pairs(&w->out); p++)
-            wino_to_output(w, j->out, p, t, strips_find(m, p * 2 * w->lanes));
+        t.n = min_size(block, left);
+        run_block(j, t, v, m);
     }
 }
 
-/* The tiles of an image overlap, so each thread takes whole images. */
 static void
-run_adjoint_share(void *ctx, size_t thread, size_t threads)
-{
-    const struct run_job *j = ctx;
-    const struct wino *w = j->w;
-    const size_t each = w->tiles[0] * w->tiles[1];
-    struct tiles t;
-    struct strips v, m;
-    size_t left = par_share(w->n_tiles, each, thread, threads, &t.first);
-
-    find_block(j, thread, &v, &m);
-    memset(j->out->y + t.first / each * w->out.floats, 0,
-           left / each * w->out.floats * sizeof(float));
-    for (; left > 0; left -= t.n, t.first += t.n) {
-        t.n = min_size(block_tiles(w), left);
-        for (size_t p = 0; p < count_pairs(&w->in); p++)
-            wino_from_grad(w, &w->in, j->x, p, t,
-                           strips_find(v, p * 2 * w->lanes));
-        multiply_block(j, t, v, m);
-        for (size_t p = 0; p < count_pairs(&w->out); p++)
-            wino_add_to_output(w, j->out->y, p, t,
-                               strips_find(m, p * 2 * w->lanes));
-    }
-}
-
-static struct run_job
-begin_run(const struct wino *w, const float *x, const float *filters,
-          const struct wino_output *out, float *scratch)
+run(const struct wino *w, const float *x, const float *filters,
+    const struct pixel_output *out, float *scratch)
 {
     struct run_job j = {w,   x,       filters,
                         out, scratch, scratch + filter_floats(w)};
 
     par_for(count_pairs(&w->out), 1, transform_filters, &j);
-    return j;
-}
-
-static void
-run(const struct wino *w, const float *x, const float *filters,
-    const struct wino_output *out, float *scratch)
-{
-    struct run_job j = begin_run(w, x, filters, out, scratch);
-
     par_each(run_share, &j);
-}
-
-static void
-run_adjoint(const struct wino *w, const float *x, const float *filters,
-            const struct wino_output *out, float *scratch)
-{
-    struct run_job j = begin_run(w, x, filters, out, scratch);
-
-    par_each(run_adjoint_share, &j);
 }
 
 /* ---- the gradient of the filters ---- */
@@ -378,4 +352,4 @@ filter_grad(const struct wino *w, const float *x, const float *g,
 
 const struct wino_order wino_by_tiles = {run_floats, grad_floats, run,
                                          filter_grad};
-const struct wino_order wino_adjoint = {run_floats, NULL, run_adjoint, NULL};
+const struct wino_order wino_adjoint = {run_floats, NULL, run, NULL};

@@ -17,7 +17,7 @@ struct wino_order {
     size_t (*run_floats)(const struct wino *w);
     size_t (*grad_floats)(const struct wino *w);
     void (*run)(const struct wino *w, const float *x, const float *filters,
-                const struct wino_output *out, float *scratch);
+                const struct pixel_output *out, float *scratch);
     void (*filter_grad)(const struct wino *w, const float *x, const float *g,
                         float *to_filters, float *scratch);
 };
@@ -27,5 +27,11 @@ extern const struct wino_order wino_by_tiles, wino_by_filters;
  * the forward pass, whose transforms it takes backwards.  Its bits are others.
  */
 extern const struct wino_order wino_adjoint;
+
+static inline bool
+wino_is_adjoint(const struct wino *w)
+{
+    return w->run_order == &wino_adjoint;
+}
 
 #endif

@@ -2,6 +2,7 @@
 #include "nn/cpu/conv/wino_tiles.h"
 
 #include "nn/cpu/cache.h"
+#include "nn/cpu/conv/wino_order.h"
 
 #include <string.h>
 
@@ -142,8 +143,8 @@ wino_from_grad(const struct wino *w, const struct wino_image *m,
 }
 
 void
-wino_to_output(const struct wino *w, const struct wino_output *out, size_t pair,
-               struct tiles t, struct spots from)
+wino_to_output(const struct wino *w, const struct pixel_output *out,
+               size_t pair, struct tiles t, struct spots from)
 {
     struct walk k = walk_from(w, &w->out, t.first, pair, NULL);
     float bias[2][WINO_MAX_LANES] = {{0}};
@@ -198,6 +199,8 @@ wino_from_filters(const struct wino *w, const float *filters, size_t panel,
     /* The distances of the filters of neighbouring inputs and outputs. */
     const size_t input = w->is_exchanged ? w->out.channels * area : area;
     const size_t output = w->is_exchanged ? area : w->in.channels * area;
+    /* As a convolution, the gradient of the input has rotated filters. */
+    const bool is_flipped = w->is_exchanged && !wino_is_adjoint(w);
 
     for (size_t i = 0; i < n; i++)
         for (size_t j = 0; j < pair_groups(&w->out, panel); j++) {
@@ -209,7 +212,7 @@ wino_from_filters(const struct wino *w, const float *filters, size_t panel,
                 prefetch(filters, at + FILTERS_AHEAD * input + k);
             w->kernels->from_filter(
                 filters + (outputs ? at : 0), output, outputs, w->taps,
-                w->is_flipped, to.at + i * to.row + j * w->lanes, to.stride);
+                is_flipped, to.at + i * to.row + j * w->lanes, to.stride);
         }
 }
 

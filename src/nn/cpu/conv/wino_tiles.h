@@ -106,7 +106,7 @@ void wino_from_input(const struct wino *w, const float *x, size_t pair,
 void wino_from_grad(const struct wino *w, const struct wino_image *m,
                     const float *grad, size_t pair, struct tiles t,
                     struct spots to);
-void wino_to_output(const struct wino *w, const struct wino_output *out,
+void wino_to_output(const struct wino *w, const struct pixel_output *out,
                     size_t pair, struct tiles t, struct spots from);
 /* Adds the overlapping tiles of wino_adjoint to a pair of its output. */
 void wino_add_to_output(const struct wino *w, float *y, size_t pair,
