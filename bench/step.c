@@ -162,9 +162,15 @@ choose_ways(struct graph *g, const struct tuning *how, size_t batch,
 
     if (how->ways)
         return graph_set_ways(g, how->ways, err);
-    return strcmp(how->tune, "off") != 0 && tune_is_useful(g, &o)
-               ? tune_graph(g, &o, &is_cut_short, err)
-               : 0;
+    if (!strcmp(how->tune, "off") || !tune_is_useful(g, &o))
+        return 0;
+    if (tune_graph(g, &o, &is_cut_short, err) != 0)
+        return -1;
+    if (is_cut_short)
+        fputs("step: warning: the tuning was cut short, so a faster way may "
+              "exist; use --tune full or --ways\n",
+              stderr);
+    return 0;
 }
 
 static int

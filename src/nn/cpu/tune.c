@@ -50,8 +50,8 @@ struct tuner {
     struct tune_times trial, images[N_IMAGES];
     int64_t limit_ns, start, day_start; /* start: of plan_clock_ns */
     int to_try;                         /* ways not yet tried */
-    bool has_run[N_WAYS]; /* a whole step, or no layer has that way */
-    int percent;          /* as last reported; -1: nothing is reported */
+    bool is_complete; /* the last way has run a whole step, or is unused */
+    int percent;      /* as last reported; -1: nothing is reported */
 };
 
 bool
@@ -200,6 +200,13 @@ goes_on(struct tuner *t, int s, int64_t start, int64_t share,
            (s < 2 && (!than || tune_times_wins_any(&t->trial, than, HOPELESS)));
 }
 
+/* Is this the last of the ways that are measured? */
+static bool
+is_last(const struct tuner *t, enum way way)
+{
+    return way == (t->options->exact ? WAY_DIRECT : WAY_OWN);
+}
+
 /* Runs a plan several times; t->trial gets the best time of each operation. */
 static int
 time_plan(struct tuner *t, struct plan *p, char *arena, enum way way,
@@ -222,7 +229,7 @@ time_plan(struct tuner *t, struct plan *p, char *arena, enum way way,
         n_ran = s == 0 ? p->n_ran : n_ran;
         tune_times_enter(&t->trial, p, best, n_ran);
     }
-    t->has_run[way] |= n_ran == p->n_ops;
+    t->is_complete |= is_last(t, way) && n_ran == p->n_ops;
     p->spent_ns = NULL;
     p->stop = NULL;
     mem_free(spent);
@@ -264,7 +271,7 @@ time_way(struct tuner *t, enum images images, enum way way, struct err *err)
         if (r == 0)
             tune_times_take(to, &t->trial, way);
     } else {
-        t->has_run[way] = true;
+        t->is_complete |= is_last(t, way);
     }
     t->to_try--;
     mem_free(arena);
@@ -356,7 +363,7 @@ tune_graph(struct graph *g, const struct tune_options *o, bool *is_cut_short,
     } else {
         mem_free(before.layer);
     }
-    *is_cut_short = r == 0 && !t.has_run[o->exact ? WAY_DIRECT : WAY_OWN];
+    *is_cut_short = r == 0 && !t.is_complete;
     tuner_release(&t);
     report(&t, *is_cut_short ? TUNE_CUT_SHORT : 100);
     par_set_threads(threads);
