@@ -112,8 +112,8 @@ void conn_end_send(struct send *s, int status);
 void conn_close_now(struct conn *c);
 void conn_shutdown(struct conn *c);
 
-/* conn_link.c.  Without a link this is uv_write; with one, cb is called when
- * all bytes are on the link. */
+/* conn_link.c.  Counts the bytes as `given`.  Without a link this is uv_write;
+ * with one, cb is called when all bytes are on the link. */
 int conn_write(struct conn *c, uv_write_t *req, const uv_buf_t *part,
                unsigned n, uv_write_cb cb);
 /* When `shaped` is set: returns space for bytes from the socket, takes such

@@ -249,6 +249,8 @@ conn_write(struct conn *c, uv_write_t *req, const uv_buf_t *part, unsigned n,
     struct shaped *s = c->shaped;
     struct parcel *p;
 
+    for (unsigned i = 0; i < n; i++)
+        c->given += part[i].len;
     if (!s)
         return uv_write(req, (uv_stream_t *)&c->tcp, part, n, cb);
     p = mem_alloc(1, sizeof *p);

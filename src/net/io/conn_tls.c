@@ -146,7 +146,6 @@ write_batch(struct conn *c, struct err *err)
     /* libuv only reads it. */
     out.base = (char *)(uintptr_t)tls_take(s->tls, &s->n_flight);
     out.len = s->n_flight;
-    c->given += s->n_flight;
     rc = conn_write(c, &s->flight, &out, 1, on_batch_written);
     if (rc < 0)
         return err_set(err, ERR_SYS, "send: %s", uv_strerror(rc));
