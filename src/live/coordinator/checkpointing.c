@@ -64,8 +64,9 @@ coordinator_get_sums(const struct coordinator *co, struct checkpoint_state *st)
 
         st->bytes_pushed +=
             w->sums.bytes_pushed + (w->conn ? conn_get_received(w->conn) : 0);
-        st->bytes_pulled +=
-            w->sums.bytes_pulled + (w->conn ? conn_get_sent(w->conn) : 0);
+        st->bytes_pulled += w->sums.bytes_pulled +
+                            (w->conn ? conn_get_sent(w->conn) : 0) -
+                            w->sums.bytes_probed;
     }
 }
 

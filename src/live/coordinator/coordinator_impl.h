@@ -144,6 +144,7 @@ struct worker_slot {
         int64_t present_since_ns; /* 0: not in the training */
         int64_t setup_ns;
         uint64_t bytes_pushed, bytes_pulled; /* over closed connections */
+        uint64_t bytes_probed; /* sent, but only to measure the link */
     } sums;
     bool owes_model; /* a MIX waits for it */
     struct {

@@ -116,8 +116,7 @@ link_meter_on_probe(struct worker_slot *w, const struct frame_head *h,
     (void)body;
     if (h->body_len > 0)
         return err_set(err, ERR_PROTO, "PROBE: an answer has no body");
-    /* All bytes of the connection are added to this count before it is read. */
-    w->sums.bytes_pulled -= m->bytes;
+    w->sums.bytes_probed += m->bytes;
     if (m->n_probes++ == 0 || ns < m->round_trip_ns)
         m->round_trip_ns = ns;
     if (m->n_probes <= EMPTY_PROBES)

@@ -214,9 +214,10 @@ worker_json(const struct worker_slot *w)
         "setup_seconds", seconds(w->sums.setup_ns), "present_seconds",
         seconds(present_ns(w->coordinator, w)), "bytes_pushed",
         (json_int_t)w->sums.bytes_pushed, "bytes_pulled",
-        (json_int_t)w->sums.bytes_pulled, "restarts", (int)w->restarts,
-        "rejoins", (int)w->rejoins, "bad_pushes", (int)w->trust.bad_pushes,
-        "suspicion", isnan(suspicion) ? NULL : json_real(suspicion));
+        (json_int_t)(w->sums.bytes_pulled - w->sums.bytes_probed), "restarts",
+        (int)w->restarts, "rejoins", (int)w->rejoins, "bad_pushes",
+        (int)w->trust.bad_pushes, "suspicion",
+        isnan(suspicion) ? NULL : json_real(suspicion));
 }
 
 /* The share of their own time in which the workers did nothing but transfer. */
