@@ -20,6 +20,13 @@ static const char *const free_keys[] = {
     "origin", "$schema", "data_dir",        "emulate", NULL,
 };
 
+/* These keys of a job are newer than some stored benchmarks.  The checksums
+ * of their results stay valid because such a key counts only where it does not
+ * have its default. */
+static const struct {
+    const char *key, *usual;
+} later_keys[] = {{"compress_back", "none"}};
+
 static json_t *
 job_settings(const struct job *j)
 {
@@ -27,9 +34,13 @@ job_settings(const struct job *j)
 
     for (int i = 0; v && free_keys[i]; i++)
         json_object_del(v, free_keys[i]);
-    /* Benchmarks from before this key have to go on with its default. */
-    if (j->compress_back.kind == CODEC_NONE)
-        json_object_del(v, "compress_back");
+    for (size_t i = 0; i < ARRAY_LEN(later_keys); i++) {
+        const char *is =
+            json_string_value(json_object_get(v, later_keys[i].key));
+
+        if (is && !strcmp(is, later_keys[i].usual))
+            json_object_del(v, later_keys[i].key);
+    }
     return v;
 }
 
