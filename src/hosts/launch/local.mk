@@ -16,6 +16,7 @@ libebsp_a_SOURCES += \
 	src/hosts/launch/route.c src/hosts/launch/route.h \
 	src/hosts/launch/send/block.c \
 	src/hosts/launch/send/bundle.c src/hosts/launch/send/bundle.h \
+	src/hosts/launch/send/glibc_names.h \
 	src/hosts/launch/send/git.c \
 	src/hosts/launch/send/install.c \
 	src/hosts/launch/send/list.c \

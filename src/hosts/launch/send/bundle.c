@@ -7,6 +7,7 @@
 #include "base/os/installed.h"
 #include "base/rng.h"
 #include "base/str.h"
+#include "hosts/launch/send/glibc_names.h"
 #include "net/wire/frame.h"
 #include "net/wire/join.h"
 
@@ -54,17 +55,11 @@ struct search {
     struct err *err;
 };
 
-/* These fit only the loader of their own system. */
 static bool
 is_of_glibc(const char *base)
 {
-    static const char *const names[] = {
-        "ld-*",        "ld64*",         "libc.so*",       "libm.so*",
-        "libmvec.so*", "libdl.so*",     "libpthread.so*", "librt.so*",
-        "libanl.so*",  "libresolv.so*", "libutil.so*",    "libnss_*"};
-
-    for (size_t i = 0; i < ARRAY_LEN(names); i++)
-        if (fnmatch(names[i], base, 0) == 0)
+    for (size_t i = 0; i < ARRAY_LEN(glibc_names); i++)
+        if (fnmatch(glibc_names[i], base, 0) == 0)
             return true;
     return false;
 }
