@@ -6,7 +6,7 @@
 #include "core/job/job.h"
 #include "core/sum/sum.h"
 #include "net/wire/msg_lockstep.h"
-#include "net/wire/pieces.h"
+#include "net/wire/piece_queue.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -16,33 +16,28 @@ struct packed_piece {
     size_t at, n_bytes;  /* in `bytes` */
 };
 
-/* Cuts the present tensors as io/ranges.h does: neighbours are joined, and what
- * is too long is divided from its start on.  Returns the number of pieces. */
-static size_t
-cut(const struct sum *s, struct packed_piece *piece)
+/* Cuts the sum into the pieces in which io/ranges.c will send it. */
+static int
+cut(struct sum *s, struct err *err)
 {
-    size_t n = 0;
+    struct packed_sum *p = &s->packed;
+    struct piece_queue queue = {0};
+    int r = 0;
 
-    for (size_t i = 0; i < s->t->n; i++) {
-        struct range x = range_clip_tensor(s->t, i, &s->range);
-        size_t at = x.first, end = at + x.count;
+    for (size_t i = 0; r == 0 && i < s->t->n; i++) {
+        struct range x = sum_get_offered(s, i);
 
-        while (s->present[i] && at < end) {
-            struct packed_piece *last = n > 0 ? &piece[n - 1] : NULL;
-            size_t count;
-
-            if (!last || last->first + last->count < at ||
-                last->count == PIECE_MAX) {
-                last = &piece[n++];
-                *last = (struct packed_piece){.first = at};
-            }
-            count = PIECE_MAX - last->count;
-            count = count < end - at ? count : end - at;
-            last->count += count;
-            at += count;
-        }
+        if (x.count > 0)
+            r = piece_queue_add(&queue, x.first, x.count, err);
     }
-    return n;
+    while (r == 0 && !piece_queue_is_empty(&queue)) {
+        struct piece x = piece_queue_take(&queue);
+
+        p->piece[p->n_pieces++] =
+            (struct packed_piece){.first = x.first, .count = x.count};
+    }
+    piece_queue_release(&queue);
+    return r;
 }
 
 static int
@@ -56,7 +51,8 @@ prepare(struct sum *s, struct err *err)
                              sizeof *p->piece);
     if (!p->piece)
         return err_nomem(err);
-    p->n_pieces = cut(s, p->piece);
+    if (cut(s, err) != 0)
+        return -1;
     for (struct packed_piece *x = p->piece; x < p->piece + p->n_pieces; x++) {
         x->at = n_bytes;
         n_bytes += codec_bound(p->codec.codec, x->first, x->count);

@@ -145,13 +145,20 @@ sum_check_finite(struct sum *s)
     return true;
 }
 
+struct range
+sum_get_offered(const struct sum *s, size_t tensor)
+{
+    return s->present[tensor] ? range_clip_tensor(s->t, tensor, &s->range)
+                              : (struct range){0};
+}
+
 void
 sum_offer(const struct sum *s, struct ranges *to)
 {
     for (size_t i = 0; i < s->t->n; i++) {
-        struct range x = range_clip_tensor(s->t, i, &s->range);
+        struct range x = sum_get_offered(s, i);
 
-        if (s->present[i] && x.count > 0)
+        if (x.count > 0)
             ranges_add(to, x.first, x.count);
     }
 }

@@ -52,6 +52,9 @@ void sum_add_up(struct sum *s, const struct sum_term *term, size_t n);
 /* Returns whether the numbers are finite.  If they are not, a program skips its
  * step, so what compression has left out of them is forgotten. */
 bool sum_check_finite(struct sum *s);
+/* Returns the floats that are sent for a tensor: those of it and of the gap
+ * behind it that lie in the range, or none if it is not present. */
+struct range sum_get_offered(const struct sum *s, size_t tensor);
 /* Adds the present tensors to the floats that wait to be sent. */
 void sum_offer(const struct sum *s, struct ranges *to);
 

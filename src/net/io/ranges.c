@@ -4,6 +4,7 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "net/io/conn.h"
+#include "net/wire/piece_queue.h"
 
 #define IN_FLIGHT 4
 
@@ -12,8 +13,7 @@ struct ranges {
     const float *v;
     const struct ranges_handlers *h;
     void *ctx;
-    struct piece *waiting; /* from `next` to `n` */
-    size_t next, n, cap;
+    struct piece_queue waiting;
     bool is_flushing;
     unsigned n_flying;
     struct flight {
@@ -49,43 +49,15 @@ ranges_close(struct ranges *r)
         return;
     for (size_t i = 0; i < IN_FLIGHT; i++)
         mem_free(r->flight[i].packed);
-    mem_free(r->waiting);
+    piece_queue_release(&r->waiting);
     mem_free(r);
-}
-
-/* Joins the range with the last one that waits if they adjoin. */
-static bool
-extend_last(struct ranges *r, size_t first, size_t count)
-{
-    struct piece *last = r->next < r->n ? &r->waiting[r->n - 1] : NULL;
-
-    if (!last ||
-        (last->first + last->count != first && first + count != last->first))
-        return false;
-    last->first = first < last->first ? first : last->first;
-    last->count += count;
-    return true;
 }
 
 void
 ranges_add(struct ranges *r, size_t first, size_t count)
 {
-    if (extend_last(r, first, count))
-        return;
-    if (r->next == r->n)
-        r->next = r->n = 0;
-    if (r->n == r->cap) {
-        size_t cap = 2 * r->cap + 16;
-        struct piece *more = mem_resize(r->waiting, r->cap, cap, sizeof *more);
-
-        if (!more) {
-            conn_close(r->conn, false);
-            return;
-        }
-        r->waiting = more;
-        r->cap = cap;
-    }
-    r->waiting[r->n++] = (struct piece){first, count};
+    if (piece_queue_add(&r->waiting, first, count, NULL) != 0)
+        conn_close(r->conn, false);
 }
 
 static void
@@ -105,16 +77,12 @@ on_sent(void *ctx, int status)
 static void
 send_next(struct ranges *r)
 {
-    struct piece *x = &r->waiting[r->next];
-    struct msg_range m = {.first = x->first,
-                          .count = x->count < PIECE_MAX ? x->count : PIECE_MAX};
+    struct piece x = piece_queue_take(&r->waiting);
+    struct msg_range m = {.first = x.first, .count = x.count};
     struct buf body = BUF_INIT(64);
     struct flight *f = r->flight;
     size_t n_packed;
 
-    x->first += m.count;
-    x->count -= m.count;
-    r->next += x->count == 0;
     while (f->ranges)
         f++;
     n_packed = r->h->pack ? r->h->pack(r->ctx, &m, f->packed) : 0;
@@ -135,10 +103,10 @@ send_next(struct ranges *r)
 void
 ranges_send(struct ranges *r)
 {
-    while (r->next < r->n && r->n_flying < IN_FLIGHT &&
+    while (!piece_queue_is_empty(&r->waiting) && r->n_flying < IN_FLIGHT &&
            !conn_is_closing(r->conn))
         send_next(r);
-    if (r->is_flushing && r->next == r->n) {
+    if (r->is_flushing && piece_queue_is_empty(&r->waiting)) {
         r->is_flushing = false;
         r->h->on_queued(r->ctx);
     }
