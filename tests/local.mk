@@ -145,7 +145,7 @@ UNIT_TESTS += tests/unit/test_wire tests/unit/test_pieces \
 	tests/unit/test_child tests/unit/test_conn tests/unit/test_handshake \
 	tests/unit/test_tls tests/unit/test_tls_attack tests/unit/test_tls_stream
 FUZZERS += tests/fuzz/fuzz_frame tests/fuzz/fuzz_msg tests/fuzz/fuzz_handshake
-EXTRA_DIST += tests/unit/bare.h tests/unit/pair.h
+EXTRA_DIST += tests/unit/bare.h tests/unit/pair.h tests/tools/frame_encode.h
 
 # codec
 UNIT_TESTS += tests/unit/test_codec tests/unit/test_codec_sparse

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "base/rng.h"
+#include "frame_encode.h"
 #include "rogue.h"
 
 #include <math.h>

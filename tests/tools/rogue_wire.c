@@ -2,6 +2,7 @@
 #include "rogue_wire.h"
 
 #include "base/clock.h"
+#include "frame_encode.h"
 #include "net/io/auth.h"
 
 #include <arpa/inet.h>

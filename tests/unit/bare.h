@@ -5,6 +5,7 @@
 #ifndef EBSP_BARE_H
 #define EBSP_BARE_H
 
+#include "../tools/frame_encode.h"
 #include "pair.h"
 
 struct bare {

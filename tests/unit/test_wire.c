@@ -2,6 +2,7 @@
 /* Frames and messages: layout, round trips, hostile bytes. */
 #include "tap.h"
 
+#include "../tools/frame_encode.h"
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"

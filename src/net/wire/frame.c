@@ -78,14 +78,6 @@ frame_encode_summed(uint8_t to[FRAME_HEAD_BYTES], uint16_t type,
     put_le(to + AT_HEAD_SUM, head_sum(to, body, body_len), 8);
 }
 
-void
-frame_encode(uint8_t to[FRAME_HEAD_BYTES], uint16_t type, const void *body,
-             uint32_t body_len, const void *bulk, uint64_t bulk_len)
-{
-    frame_encode_summed(to, type, body, body_len, bulk_len,
-                        wire_hash(bulk, bulk_len));
-}
-
 int
 frame_decode(struct frame_head *h, const uint8_t from[FRAME_HEAD_BYTES],
              uint32_t max_body, uint64_t max_bulk, struct err *err)

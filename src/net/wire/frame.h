@@ -39,9 +39,6 @@ struct frame_head {
     uint64_t head_sum;
 };
 
-/* For tests: fills `to` for a complete body and bulk. */
-void frame_encode(uint8_t to[FRAME_HEAD_BYTES], uint16_t type, const void *body,
-                  uint32_t body_len, const void *bulk, uint64_t bulk_len);
 /* Fills `to` for a complete body and a bulk whose sum is known: a bulk for many
  * peers is hashed once. */
 void frame_encode_summed(uint8_t to[FRAME_HEAD_BYTES], uint16_t type,
