@@ -15,6 +15,13 @@
 #include <math.h>
 #include <string.h>
 
+/* A program has the data itself, and reports what it has used of them. */
+static bool
+is_for_program(const struct ledger *l)
+{
+    return !l->data;
+}
+
 static int
 assign_batches(struct ledger *l, struct err *err)
 {
@@ -42,7 +49,7 @@ ledger_init(struct ledger *l, const struct job *job, const struct dataset *data,
     l->sender = copy_sender_new(0, job_get_segments(job)->n_floats, err);
     if (!l->sender || codecs_init(&l->codecs, job, err) != 0)
         return -1;
-    if (!job->graph)
+    if (is_for_program(l))
         return assign_batches(l, err);
     if (shards_init_for(&l->shards, &job->assign, job->workers, data, job->seed,
                         err) != 0)
@@ -132,7 +139,7 @@ list_order(const struct ledger *l, const struct order *s)
                            .samples = order_count_samples(s, s->n),
                            .lr_sum = s->lr * s->n};
 
-    if (job_is_program(l->job))
+    if (is_for_program(l))
         p.reported = (struct reported){s->samples, s->steps};
     return p;
 }
@@ -397,7 +404,7 @@ ledger_get_term(const struct ledger *l, const struct order *s, double weight)
 {
     uint32_t kind = order_get_kind(s);
 
-    if (job_is_program(l->job)) {
+    if (is_for_program(l)) {
         weight *= s->weight_per_sample;
         if (l->job->program.model.optimizer == PROGRAM_OWN)
             kind = EBSP_PUSH_DELTA; /* whatever was ordered */
@@ -421,7 +428,7 @@ add_push(struct ledger *l, struct order *s, const float *push, double weight,
     if (ledger_collect(l, s, err) != 0 ||
         batch_list_join(&l->added, &own, err) != 0)
         return -1;
-    if (job_is_program(l->job)) {
+    if (is_for_program(l)) {
         optim_mark_push(store_get_optim(l->store), s->absent);
         l->policy_weight += order_weight(s, weight);
         l->is_weighed |= s->weight_per_sample != 1;
@@ -606,7 +613,7 @@ ledger_rate(const struct ledger *l, uint64_t samples, double k)
 uint64_t
 ledger_get_samples(const struct ledger *l)
 {
-    return l->data ? assign_get_done(l->assign) : l->samples;
+    return is_for_program(l) ? l->samples : assign_get_done(l->assign);
 }
 
 uint64_t
@@ -616,16 +623,15 @@ ledger_get_total(const struct ledger *l)
 
     if (l->models)
         return ledger_models_count_total(l->models, l->n_models);
-    return job_is_program(l->job) ? m->samples * m->epochs
-                                  : assign_get_total(l->assign);
+    return is_for_program(l) ? m->samples * m->epochs
+                             : assign_get_total(l->assign);
 }
 
 uint64_t
 ledger_get_per_epoch(const struct ledger *l)
 {
-    return job_is_program(l->job)
-               ? l->job->program.model.samples
-               : assign_get_total(l->assign) / l->job->epochs;
+    return is_for_program(l) ? l->job->program.model.samples
+                             : assign_get_total(l->assign) / l->job->epochs;
 }
 
 bool
@@ -677,7 +683,7 @@ ledger_get_progress(const struct ledger *l, uint32_t worker)
     /* k is the number of pushes in an update whose rate is not scaled. */
     double k = j->global_batch ? (double)j->global_batch / j->batch : 1;
 
-    if (job_is_program(j))
+    if (is_for_program(l))
         return ledger_get_program_progress(j, l->samples +
                                                   l->carried_reported.samples);
     return (struct policy_host_progress){
