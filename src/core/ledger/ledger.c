@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "core/job/policy_fit.h"
 #include "core/ledger/init_from.h"
-#include "core/ledger/models.h"
 #include "core/ledger/stages.h"
 #include "core/policy/host.h"
 #include "net/wire/frame.h"
@@ -621,8 +620,6 @@ ledger_get_total(const struct ledger *l)
 {
     const struct program_model *m = &l->job->program.model;
 
-    if (l->models)
-        return ledger_models_count_total(l->models, l->n_models);
     return is_for_program(l) ? m->samples * m->epochs
                              : assign_get_total(l->assign);
 }
@@ -698,7 +695,5 @@ ledger_params_hash(const struct ledger *l)
 {
     size_t n = job_get_segments(l->job)->n_floats;
 
-    if (l->models)
-        return ledger_models_hash(l->models, l->n_models);
     return wire_hash(store_peek(l->store), n * sizeof(float));
 }

@@ -144,10 +144,6 @@ struct ledger {
     /* Done since the snapshot, so only in replicas. */
     struct batch_list unsaved;
     struct ledger_shared shared;
-    /* The ledger of a job with "models" counts the work of all of them, and has
-     * no parameters and no mini-batches.  Each model has a ledger, too. */
-    struct ledger *const *models;
-    uint32_t n_models;
 };
 
 /* Parameters are initialized from the job's seed.  Everything is borrowed.  A
