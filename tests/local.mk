@@ -3,7 +3,7 @@
 # all there is to know about it.
 TEST_EXTENSIONS = .bats .sh
 TESTS += $(UNIT_TESTS) $(NN_TESTS_AGAIN) $(FUZZERS) $(BATS_TESTS) \
-	tests/lint/layers.sh
+	tests/lint/layers.sh tests/pytest/run.sh
 check_PROGRAMS += $(UNIT_TESTS) $(FUZZERS)
 
 # A unit test is one source file named like its program.
@@ -249,7 +249,7 @@ PYTHON_TESTS = tests/bats/ddp.bats \
 BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/trainers.bats \
 	tests/bats/lockstep-faults.bats tests/bats/lockstep-links.bats
-EXTRA_DIST += tests/bats/python.bash tests/python
+EXTRA_DIST += tests/bats/python.bash tests/python tests/pytest
 
 # a stand-in for a GPU; its first test builds it into tests/standin/built
 BATS_TESTS += tests/bats/standin.bats
@@ -409,7 +409,7 @@ AM_TESTS_ENVIRONMENT = \
 
 # Parts of `make check`, from the shortest on.  Variants, which set EBSP_VARIANT,
 # leave out what the plain build has shown.
-UNIT_PART = `test -n '$(EBSP_VARIANT)' || echo $(NN_TESTS_AGAIN)` \
+UNIT_PART = `test -n '$(EBSP_VARIANT)' || echo $(NN_TESTS_AGAIN) tests/pytest/run.sh` \
 	$(filter-out $(TIMED_UNIT_TESTS),$(UNIT_TESTS)) $(FUZZERS)
 # These assert that something happens before a time limit, so each runs alone.
 TIMED_UNIT_TESTS = tests/unit/test_child tests/unit/test_conn \

@@ -1,0 +1,33 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the tests put in place of the client library and the other workers."""
+
+
+def divide(limits, samples):
+    """Like Client.cut: by the shares, and within the limits."""
+    counts = [0] * len(limits)
+    for _ in range(samples):
+        free = [i for i, (share, most) in enumerate(limits)
+                if share and counts[i] < (most or samples)]
+        if free:
+            counts[min(free, key=lambda i: counts[i] / limits[i][0])] += 1
+    return counts
+
+
+def draw_shares(rng, ranks):
+    """Rank, share and limit of each member. The first one has a share."""
+    return tuple((rank, rng.randint(rank == 0, 9), 0) for rank in range(ranks))
+
+
+class Group:
+    """Worker 0. `others` has what the other workers give to a gather."""
+
+    rank = 0
+
+    def __init__(self, *others):
+        self.others, self.warnings = others, []
+
+    def gather(self, what, value, flags=0):
+        return dict(enumerate([value, *self.others]))
+
+    def warn(self, text):
+        self.warnings.append(text)

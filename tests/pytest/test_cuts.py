@@ -1,0 +1,104 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Who computes which samples of a mini-batch."""
+from ebsp._lockstep.cuts import Cutter, make_key
+from fakes import divide, draw_shares
+
+EVEN = (0, 1, 0), (1, 1, 0)
+UNEVEN = (0, 3, 0), (1, 1, 0)
+
+
+def make_cutter(shares=EVEN, rank=0, least=1):
+    cutter = Cutter(rank, least, divide)
+    cutter.announce(0, shares)
+    return cutter
+
+
+def test_keys_follow_the_order_of_the_mini_batches():
+    assert make_key(0, 0) < make_key(0, 2**39) < make_key(1, 0)
+
+
+def test_workers_that_prefetch_differently_take_each_sample_once(trials):
+    for rng in trials:
+        n = rng.randint(1, 4)
+        shares, ahead = draw_shares(rng, n), rng.choices(range(4), k=n)
+        cutters = [make_cutter(shares, rank) for rank in range(n)]
+        batches = [rng.sample(range(99), rng.randint(1, 9)) for _ in range(9)]
+        cuts = [[] for _ in cutters]
+        for step in range(5):
+            for cutter, own, lead in zip(cutters, cuts, ahead):
+                own += [cutter.cut(key, batches[key])
+                        for key in range(len(own), step + lead + 1)]
+            first, shares = max(x.uncut for x in cutters), draw_shares(rng, n)
+            for cutter, own in zip(cutters, cuts):
+                cutter.announce(first, shares)
+                cutter.settle(own[step], range(n), first)
+            real = [own[step] for own in cuts if own[step].count]
+            assert [x for c in real for x in c.take(c.rows)] == batches[step]
+            assert abs(sum(cut.fraction for cut in real) - 1) < 1e-12
+
+
+def test_the_samples_of_lost_workers_are_trained_once_later(trials):
+    for rng in trials:
+        cutter, trained = make_cutter(draw_shares(rng, 3)), []
+        for key in range(20):
+            cut = cutter.cut(key, range(8 * key, 8 * key + 8))
+            assert len(cut.rows) <= 12
+            ranks = rng.sample(range(3), rng.randint(1, 3) if key < 5 else 3)
+            trained += [cut.rows[i] for r in ranks for i in cut.parts[r]]
+            cutter.settle(cut, ranks, key + 1)
+        assert sorted(trained) == list(range(160))
+        assert cutter.n_orphans == cutter.n_dropped == 0
+
+
+def test_lost_samples_without_numbers_are_counted():
+    cutter = make_cutter(UNEVEN)
+    cutter.settle(cutter.cut(0, 8), [0], 1)
+    assert (cutter.n_dropped, cutter.n_orphans) == (2, 0)
+
+
+def test_a_mini_batch_grows_only_within_the_limits():
+    cutter = make_cutter(((0, 1, 5), (1, 1, 4)))
+    cutter.settle(cutter.cut(0, range(8)), [0], 1)
+    assert cutter.cut(1, range(8, 16)).rows == [*range(8, 16), 4]
+
+
+def test_a_worker_without_a_share_gets_a_stand_in_without_weight():
+    cutter = make_cutter(((0, 1, 0), (1, 0, 0)), rank=1, least=2)
+    cut = cutter.cut(0, 8)
+    assert (cut.own, cut.count, cut.fraction) == (range(2), 0, 0)
+    assert cutter.is_idle()
+    cutter.announce(5, EVEN)
+    assert not cutter.is_idle()
+
+
+def test_steady_shares_change_with_the_epoch_or_the_members():
+    cutter = make_cutter()
+    cutter.is_steady = True
+    cutter.announce(1, UNEVEN)
+    assert cutter.cut(1, 8).count == 4
+    assert cutter.cut(make_key(1, 0), 8).count == 6
+    cutter.announce(make_key(1, 1), ((0, 1, 0),))
+    assert cutter.cut(make_key(1, 1), 8).count == 8
+
+
+def test_a_cut_beyond_the_reserved_ones_waits_for_its_shares():
+    cutter = make_cutter()
+    cutter.reserve(2, lambda: cutter.announce(0, UNEVEN))
+    assert [cutter.cut(key, 8).count for key in range(3)] == [4, 4, 6]
+
+
+def test_a_newcomer_repeats_the_open_cuts():
+    old, new = make_cutter(), Cutter(0, 1, divide)
+    old.settle(old.cut(0, range(8)), [0], 1)
+    old.announce(2, UNEVEN)
+    cuts = [old.cut(key, range(10, 18)) for key in (1, 2)]
+    new.load(old.save(), 1, has_members=True)
+    assert [new.cut(key, range(10, 18)) for key in (1, 2)] == cuts
+
+
+def test_abandoned_cuts_give_back_what_they_have_adopted():
+    cutter = make_cutter()
+    cutter.settle(cutter.cut(0, range(4)), [0], 1)
+    cutter.cut(1, range(4, 8))
+    cutter.abandon()
+    assert cutter.cut(make_key(1, 0), range(4)).rows == [0, 1, 2, 3, 2, 3]

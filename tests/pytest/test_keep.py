@@ -1,0 +1,51 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The objects of keep=, and the random generators."""
+import random
+from types import SimpleNamespace
+
+import numpy as np
+import pytest
+
+from ebsp import Error, _keep
+from ebsp._lockstep.generators import Generators
+
+
+def test_kept_objects_are_restored_in_place():
+    array, generator = np.zeros(2), np.random.RandomState(1)
+    own = SimpleNamespace(best=0, inner={"x": array}, log=[], draw=generator)
+    _keep.load([own], _keep.save([SimpleNamespace(
+        best=3, inner={"x": np.ones(2)}, log=[1, 2],
+        draw=np.random.RandomState(2))]))
+    assert (own.best, own.log, list(array)) == (3, [1, 2], [1, 1])
+    assert generator.rand() == np.random.RandomState(2).rand()
+
+
+def test_what_cannot_be_restored_is_refused():
+    with pytest.raises(Error, match="cannot change a float in place"):
+        _keep.save([1.0])
+    with pytest.raises(Error, match="names 1 objects, but the run has 2"):
+        _keep.load([{}], [{}, {}])
+
+
+def draw():
+    return random.random(), np.random.rand()
+
+
+def test_swapped_generators_advance_apart_from_those_of_the_script():
+    generators, apart, own = Generators(), [], []
+    generators.seed(5)
+    states = generators.save()
+    for _ in range(3):
+        with generators.swapped(states):
+            apart.append(draw())
+        own.append(draw())
+    assert apart == own and len(set(own)) == 3
+
+
+def test_workers_diverge_repeatably():
+    def diverge(rank):
+        Generators().seed(5)
+        Generators().diverge(rank)
+        return draw()
+
+    assert diverge(1) == diverge(1) != diverge(2)

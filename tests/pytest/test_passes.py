@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which mini-batch a backward pass computes, in lockstep."""
+from ebsp import _abi
+from ebsp._lockstep.cuts import Cut
+from ebsp._lockstep.passes import Passes
+
+
+def make_passes(clock=lambda: 1):
+    return Passes(clock)
+
+
+def make_cut(key, count=4):
+    return Cut(key, (), 8, {0: range(count), 1: range(count, 8)},
+               range(count), count)
+
+
+def test_a_loop_that_reads_ahead_computes_its_mini_batches_in_order(trials):
+    for rng in trials:
+        passes, lag, n = make_passes(), rng.randint(0, 4), rng.randint(5, 20)
+        computed = []
+        for key in range(n + lag):
+            if key < n:
+                passes.deliver(make_cut(key))
+            else:
+                passes.is_exhausted = True
+            if key >= lag:
+                computed.append(passes.begin_pass().key)
+        assert computed == list(range(n))
+        assert (passes.lag, passes.n_computed) == (lag, n)
+
+
+def test_further_passes_compute_the_same_mini_batch():
+    passes = make_passes()
+    assert passes.begin_pass() is None
+    passes.deliver(make_cut(7))
+    assert [passes.begin_pass().key for _ in range(3)] == [7, 7, 7]
+    assert len(passes.new) == 1
+
+
+def test_mini_batches_that_the_loop_leaves_out_count_with_the_next():
+    passes = make_passes()
+    passes.fix_lag(0)
+    for key in range(3):
+        passes.deliver(make_cut(key))
+    assert passes.begin_pass().key == 2
+    assert passes.describe_step()["samples"] == 12
+
+
+def test_a_trainer_computes_its_window_one_by_one():
+    passes = make_passes()
+    passes.fix_lag(0)
+    passes.takes_one_each = True
+    for key in range(4):
+        passes.deliver(make_cut(key))
+    passes.skip()
+    assert [passes.begin_pass().key for _ in range(3)] == [1, 2, 3]
+
+
+def test_the_first_two_steps_of_a_size_are_not_timed():
+    passes, flags = make_passes(), []
+    for key, count in enumerate([4, 4, 4, 5, 4]):
+        passes.deliver(make_cut(key, count))
+        passes.begin_pass()
+        flags.append(passes.describe_step()["flags"])
+        passes.end_exchange()
+    assert [x == _abi.COLLECT_UNTIMED for x in flags] == [1, 1, 0, 1, 0]
+
+
+def test_the_time_of_an_evaluation_is_reported_once():
+    passes, times = make_passes(iter([100, 130]).__next__), []
+    passes.go_away()
+    passes.go_away()
+    for key in range(2):
+        passes.deliver(make_cut(key))
+        passes.begin_pass()
+        times.append(passes.describe_step()["away_ns"])
+        passes.end_exchange()
+    assert times == [30, 0]
