@@ -3,65 +3,24 @@
 from __future__ import annotations
 
 import os
-from functools import lru_cache
 from typing import Any, Iterator, Mapping
 
 import numpy as np
 from numpy.typing import NDArray
 
 from . import _checkpoint, _process
-from ._client import Client, Entry
-from ._dealt import DealtRun, needs_balance
+from ._dealt import arrays as _dealt
+from ._dealt.run import needs_balance
+from ._dealt.sources import Plan
 from ._digest import derive_seed, digest
 from ._error import Error
 from ._lockstep import arrays as _lockstep
-from ._loop import Loop
 from ._proof import arrays as _proof
 from ._proof import finding
-from ._sources import DealtSource, OwnSource, Plan
-from ._worker import Worker
 
 Arrays = Mapping[str, NDArray[Any]]
 
 _DEFAULT_SEED = 1  # of a run: so a program sees the same order alone
-
-
-class _Replica:
-    """See _worker.Replica. The push itself holds the mark."""
-
-    def __init__(self, client: Client, model: Arrays,
-                 names: list[str]) -> None:
-        self._client = client
-        self._model = model
-        self._names = names
-        # Parameters arrive at a few addresses in turn.
-        self._views = lru_cache(maxsize=None)(self._split)
-
-    def read(self, address: int) -> None:
-        for name, view in self._views(address):
-            np.copyto(self._model[name], view)
-
-    def find_change(self, address: int) -> str | None:
-        return next((name for name, view in self._views(address)
-                     if not np.allclose(self._model[name], view, atol=1e-6)),
-                    None)
-
-    def write_values(self) -> None:
-        for name, view in self._views(self._client.memory.push):
-            np.copyto(view, self._model[name])
-
-    mark = write_values
-
-    def write_movement(self, factor: float) -> None:
-        for name, view in self._views(self._client.memory.push):
-            np.subtract(self._model[name], view, out=view)
-            if factor != 1:
-                view *= factor
-
-    def _split(self, address: int) -> list[tuple[str, NDArray[Any]]]:
-        flat = np.frombuffer(self._client.vector(address), np.float32)
-        return [(name, flat[part].reshape(shape)) for name, (part, shape)
-                in zip(self._names, self._client.layout)]
 
 
 class _Shuffled:
@@ -111,11 +70,9 @@ def join(model: Arrays, samples: Any, batch: int | None, epochs: int | None,
     if samples is None or keep or reduction != "mean":
         needs_balance("a join without samples, or with keep= or reduction=,")
     if not shuffled:
-        worker = _join(model, epochs)
-        return _enter(Loop(worker, OwnSource(worker.client, samples)))
-    worker = _join(model, epochs, batches=len(shuffled), samples=samples)
-    source = DealtSource(worker.client, shuffled.plan, lambda indices: indices)
-    return _enter(Loop(worker, source))
+        return _dealt.join(model, samples, None, epochs)
+    return _dealt.join(model, shuffled, shuffled.plan, epochs,
+                       batches=len(shuffled), samples=samples)
 
 
 def combine(gradients: Arrays) -> None:
@@ -124,18 +81,6 @@ def combine(gradients: Arrays) -> None:
         run.combine(gradients)
     elif not _process.is_alone():
         needs_balance("ebsp.combine after ebsp.join")
-
-
-def _enter(loop: Loop) -> Loop:
-    _process.enter(DealtRun(loop))
-    return loop
-
-
-def _join(model: Arrays, epochs: int | None, **start: int) -> Worker:
-    names = [name for name, array in model.items() if array.size]
-    client = _process.connect(
-        [Entry(name, model[name].shape) for name in names], epochs, **start)
-    return Worker(client, _Replica(client, model, names))
 
 
 def load(model: Arrays, run: str | os.PathLike[str]) -> None:

@@ -11,7 +11,7 @@ from typing import (Any, Iterable, Iterator, Mapping, MutableMapping,
 
 from ._checkpoint import KEPT
 from ._error import Error, warn
-from ._lockstep import tree
+from . import _tree
 
 
 class Place(NamedTuple):
@@ -82,12 +82,12 @@ def _load_inner(own: Any, stored: Any) -> Any:
             or hasattr(own, "get_state")):
         _load_one(own, stored)
         return own
-    return tree.fill_in(stored, own)
+    return _tree.fill_in(stored, own)
 
 
 def _load_one(x: Any, stored: Any) -> None:
     if hasattr(x, "state_dict"):
-        x.load_state_dict(tree.fill_in(stored, x.state_dict()))
+        x.load_state_dict(_tree.fill_in(stored, x.state_dict()))
     elif hasattr(x, "get_state"):
         x.set_state(stored)
     elif isinstance(x, MutableMapping):

@@ -6,10 +6,10 @@ import numpy as np
 import pytest
 
 from ebsp import Error
+from ebsp._dealt.sources import count_indices, count_samples
 from ebsp._lockstep.cuts import Cut
 from ebsp._lockstep.feeds import Samples, count_rows, take_rows
 from ebsp._lockstep.stored import Stored
-from ebsp._sources import count_indices, count_samples
 
 Pair = namedtuple("Pair", "x y")
 

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from ebsp import Error, _keep
-from ebsp._lockstep.generators import Generators
+from ebsp._generators import Generators
 
 
 def test_kept_objects_are_restored_in_place():

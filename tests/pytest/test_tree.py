@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from ebsp import Error
-from ebsp._lockstep import tree
+from ebsp import _tree as tree
 
 
 def write(value):

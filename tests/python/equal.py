@@ -11,6 +11,7 @@ from torch.utils.data import DataLoader, TensorDataset
 
 import ebsp.torch as ebsp
 from common import passed
+from ebsp.torch._dealt import replica
 from ebsp.torch._memory import Staged
 
 # 13 mini-batches and a short one: 3 workers do not fill the last round.
@@ -118,7 +119,7 @@ def flatten(model):
 def main():
     warnings.simplefilter("error", UserWarning)
     if options.staged:
-        ebsp._replica.memory_for = Unpinned if ebsp.rank() else Staged
+        replica.memory_for = Unpinned if ebsp.rank() else Staged
     torch.manual_seed(0)
     data = TensorDataset(torch.randn(SAMPLES, 6), torch.randn(SAMPLES, 6) + 1)
     model = Odd().to(options.device)

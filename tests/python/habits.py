@@ -10,9 +10,9 @@ from torch.utils.data import DataLoader
 
 import ebsp.torch as ebsp
 from common import passed, refused, warned
-from ebsp._watch import check_divisions
-from ebsp.torch import _strays, _watch
-from ebsp.torch._table import Table
+from ebsp._dealt.watch import check_divisions
+from ebsp.torch._dealt import strays, watch
+from ebsp.torch._dealt.table import Table
 
 model = torch.nn.Linear(1, 1)
 model.register_buffer("bank", torch.zeros(4, 2))
@@ -77,20 +77,20 @@ assert [str(w.message).split()[1] for w in caught.warnings] == ["len(data)",
                                                                 "size"]
 weight = torch.nn.Parameter(torch.arange(3.0))
 found = [weight.detach().clone(), weight.detach(), torch.ones(3), weight]
-assert list(map(id, _strays._find_copies([weight], found))) == [id(found[0])]
+assert list(map(id, strays._find_copies([weight], found))) == [id(found[0])]
 
 with warned("all of its list"):
-    _watch.check_loader([1, 2])
+    watch.check_loader([1, 2])
 with warned('SyncBatchNorm "0" works as a plain'):
-    _watch.check_model(torch.nn.Sequential(torch.nn.SyncBatchNorm(1)))
-_watch.check_schedulers(_watch.find_objects(), has_jumped=True)
+    watch.check_model(torch.nn.Sequential(torch.nn.SyncBatchNorm(1)))
+watch.check_schedulers(watch.find_objects(), has_jumped=True)
 per_epoch = lr_scheduler.StepLR(opt, 1)
-_watch.check_schedulers(_watch.find_objects(), has_jumped=False)
+watch.check_schedulers(watch.find_objects(), has_jumped=False)
 with warned(r"step it ebsp.epoch\(\) times"):
-    _watch.check_schedulers(_watch.find_objects(), has_jumped=True)
+    watch.check_schedulers(watch.find_objects(), has_jumped=True)
 plateau = lr_scheduler.ReduceLROnPlateau(opt)
 with warned("ReduceLROnPlateau begins again at its first rate"):
-    _watch.check_schedulers(_watch.find_objects(), has_jumped=False)
+    watch.check_schedulers(watch.find_objects(), has_jumped=False)
 table = Table(model, opt)
 before = table.digest_constants()
 model.register_buffer("permutation", torch.arange(3))

@@ -9,8 +9,9 @@ from torch import nn
 from torch.utils.data import BatchSampler, DataLoader, RandomSampler
 
 from common import refused, warned
-from ebsp.torch import _loader, _sampling
-from ebsp.torch._table import Table, digest_tensor
+from ebsp.torch._dealt.loader import make_source, sample
+from ebsp.torch._dealt.sampling import digest_samples
+from ebsp.torch._dealt.table import Table, digest_tensor
 
 
 class Wrapper(torch.Tensor):
@@ -75,7 +76,7 @@ def deal(loader, *numbers):
     dealt = ((0, number) for number in numbers)
     client = SimpleNamespace(batch=lambda epoch, digest: next(dealt, None),
                              memory=SimpleNamespace(seed=1))
-    source = _loader.make_source(loader, _loader.sample(loader), client)
+    source = make_source(loader, sample(loader), client)
     return [batch.tolist() for batch, _ in source.read(0)]
 
 
@@ -114,9 +115,9 @@ def keep_takes_each_tensor_once():
 
 def only_a_process_of_the_loader_reads_its_data():
     data = Opening()
-    found = _sampling.digest_samples(DataLoader(data, num_workers=2))
+    found = digest_samples(DataLoader(data, num_workers=2))
     assert data.pid is None
-    assert found == _sampling.digest_samples(DataLoader(data)) != 0
+    assert found == digest_samples(DataLoader(data)) != 0
 
 
 def long_epochs_are_not_listed():
@@ -125,8 +126,8 @@ def long_epochs_are_not_listed():
             range(99), replacement=True, num_samples=n))
 
     numbers, state = (0, 20, 900, 17, 30), torch.get_rng_state()
-    assert _loader.sample(drawn(10 ** 9)).batches == 10 ** 9 // 2
-    _loader.sample(drawn(10 ** 10)).make_plan(1, 0).indices(900)
+    assert sample(drawn(10 ** 9)).batches == 10 ** 9 // 2
+    sample(drawn(10 ** 10)).make_plan(1, 0).indices(900)
     assert torch.get_rng_state().equal(state)
     assert deal(drawn(10 ** 10), *numbers) == deal(drawn(2048), *numbers)
 

@@ -15,7 +15,7 @@ import torch
 from .. import _abi
 from .._client import Client, Entry
 from .._error import Error, is_out_of_memory
-from .._lockstep import tree
+from .. import _tree
 from .._lockstep.group import Group, Place, Result
 from .reading import Batch, Reading
 from .shares import LEAST, Divider
@@ -127,7 +127,7 @@ class Rank:
         marks = [batch.mark for batch in self._new if batch.mark]
         note = json.dumps([marks, self._offer()]).encode()
         result = self.group.call(_abi.COLLECT_STEP, "a backward pass",
-                                 [tree.Part.of(note)], **fields)
+                                 [_tree.Part.of(note)], **fields)
         if not result.counts:
             raise Error("this rank has lost its place in the run")
         self._follow(result)

@@ -14,7 +14,7 @@ from .._client import Client, Entry
 from .._digest import digest
 from .._error import Error
 from .feeds import NumberedFeed, StreamFeed
-from .generators import Generators
+from .._generators import Generators
 from .local import LocalRun
 
 Arrays = Mapping[str, NDArray[Any]]

@@ -9,9 +9,9 @@ from typing import Any, Callable, Iterable, Iterator, Mapping, Protocol
 
 from .._digest import digest
 from .._error import Error
-from . import tree
+from .. import _tree
 from .cuts import Cut, make_key
-from .generators import Generators
+from .._generators import Generators
 from .group import Group
 
 # Lists that stay after their mini-batch was taken, for a newcomer to a loop
@@ -235,7 +235,7 @@ class StreamFeed:
 
     def _compare(self) -> None:
         own = digest(ctypes.string_at(part.address, part.size)
-                     for part in tree.pack(self._next))
+                     for part in _tree.pack(self._next))
         if len(set(self._group.gather("the first mini-batch",
                                       own).values())) > 1:
             self._group.warn(

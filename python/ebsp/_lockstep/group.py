@@ -10,7 +10,7 @@ from typing import Any, Callable, NamedTuple, NoReturn, Sequence
 from .. import _abi
 from .._client import Client
 from .._error import Error
-from . import tree
+from .. import _tree
 from .cuts import Cutter, Shares
 
 
@@ -92,7 +92,7 @@ class Group:
         result, because the run counts that time itself."""
         return monotonic_ns() - self._waited_ns
 
-    def call(self, kind: int, what: str, note: Sequence[tree.Part] = (),
+    def call(self, kind: int, what: str, note: Sequence[_tree.Part] = (),
              **fields: Any) -> Result:
         """`fields` are those of struct ebsp_collective. The shares of a result
         to ENTER are left to the caller, who first takes the state."""
@@ -103,7 +103,7 @@ class Group:
         return self._receive(kind)
 
     def call_ahead(self, n_batches: int, take: Callable[[Result], None],
-                   kind: int, what: str, note: Sequence[tree.Part],
+                   kind: int, what: str, note: Sequence[_tree.Part],
                    **fields: Any) -> None:
         """Returns at once. `take` gets the result in `catch_up`: at the latest
         before the next call, and before more than `n_batches` further
@@ -118,7 +118,7 @@ class Group:
             (kind, take), self._pending = self._pending, None
             take(self._receive(kind))
 
-    def _send(self, kind: int, what: str, note: Sequence[tree.Part],
+    def _send(self, kind: int, what: str, note: Sequence[_tree.Part],
               n_batches: int, fields: dict[str, Any]) -> None:
         self.catch_up()
         steps, mark, iteration = self._locate()
@@ -147,10 +147,10 @@ class Group:
     def gather(self, what: str, value: Any, flags: int = 0) -> dict[int, Any]:
         """The values of all members by rank; only its own if it is none."""
         if self.is_active and self.size > 1:
-            result = self.call(_abi.COLLECT_PLAIN, what, tree.pack(value),
+            result = self.call(_abi.COLLECT_PLAIN, what, _tree.pack(value),
                                flags=flags)
             if result.counts:
-                return {rank: tree.unpack(note)
+                return {rank: _tree.unpack(note)
                         for rank, note in result.notes.items()}
         return {self.rank: value}
 
@@ -163,10 +163,10 @@ class Group:
             if self.size == 1:
                 return value
             result = self.call(_abi.COLLECT_PLAIN, what,
-                               tree.pack(value) if self.leads else (),
+                               _tree.pack(value) if self.leads else (),
                                flags=flags)
             if result.counts and result.notes[self.lead]:
-                return (tree.unpack(result.notes[self.lead]) if value is None
+                return (_tree.unpack(result.notes[self.lead]) if value is None
                         else value)
         return None
 

@@ -12,11 +12,11 @@ from .. import _abi
 from .._client import Client
 from .._digest import digest
 from .._error import Error
-from . import tree
+from .. import _tree
 from .cuts import make_key
 from .epochs import Epochs, Progress
 from .feeds import Feed
-from .generators import Generators
+from .._generators import Generators
 from .group import Group, Place, Result
 from .passes import Passes
 
@@ -92,11 +92,11 @@ class Membership:
         progress.steps = max(self.replica.steps)
         return progress
 
-    def write_note(self) -> list[tree.Part]:
+    def write_note(self) -> list[_tree.Part]:
         """What the lead tells with a gradient: its rates for the members, and
         the progress for workers that want to enter."""
         note = [self.replica.get_rates(), vars(self.describe_progress())]
-        return [tree.Part.of(json.dumps(note).encode())]
+        return [_tree.Part.of(json.dumps(note).encode())]
 
     def read_note(self, result: Result) -> None:
         if rates := self._get_lead_rates(result):
@@ -188,7 +188,7 @@ class Membership:
             self.replica.load(state, False)
 
     def _take_state(self, result: Result) -> None:
-        state = self.state = tree.unpack(result.state)
+        state = self.state = _tree.unpack(result.state)
         self._is_live = self.is_founder = False
         self.epochs.run = Progress(**state["progress"])
         if not result.notes and self.epochs.next > self.epochs.run.iteration:
@@ -205,7 +205,7 @@ class Membership:
         if self.feed:
             self.feed.load(state["feed"])
         self.replica.read_values(result.sum)
-        self.replica.load(tree.unpack(result.state)["replica"], False,
+        self.replica.load(_tree.unpack(result.state)["replica"], False,
                           is_early=True)
         size = 4 * self.group.client.memory.n_floats
         self._values = ctypes.create_string_buffer(size)
@@ -262,12 +262,12 @@ class Membership:
         """The lead gives its values and what `save` returns. If it is lost
         first, the run asks again, and its successor does."""
         while True:
-            note: list[tree.Part] = []
+            note: list[_tree.Part] = []
             present = None
             if self.group.leads:
                 with self._tolerating(kind == _abi.COLLECT_END):
                     self.replica.write_values()
-                    note = tree.pack(save()) if save else []
+                    note = _tree.pack(save()) if save else []
                     present = b"\1" * self.group.client.start.n_tensors
             result = self.group.call(kind, what, note, flags=flags,
                                      present=present, factor=1, weight=1)

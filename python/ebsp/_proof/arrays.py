@@ -7,7 +7,7 @@ from typing import Any, Iterator, Mapping
 from numpy.typing import NDArray
 
 from .. import _process
-from .._lockstep.generators import Generators
+from .._generators import Generators
 from .trials import Trials
 
 Arrays = Mapping[str, NDArray[Any]]

@@ -12,7 +12,7 @@ from typing import Any, Callable, ContextManager, Iterable, Iterator
 
 from .._lockstep.cuts import Cut
 from .._lockstep.feeds import count_rows, take_rows
-from .._lockstep.generators import Generators
+from .._generators import Generators
 from . import causes
 from .causes import Gradient, Pass
 from .finding import Finding, conclude, give_up

@@ -24,8 +24,8 @@ from .._process import (epoch, evaluates, mean, no_sync, over, position, rank,
 from .._proof import finding
 from . import _dealt, _lockstep, _proof, _seed
 from ._lockstep.tensors import as_real
-from ._schedule import Schedule
-from ._table import plain_name
+from ._dealt.schedule import Schedule
+from ._dealt.table import plain_name
 
 __all__ = ["Error", "Lost", "epoch", "evaluates", "join", "load",
            "mean", "no_sync", "over", "position", "rank", "share", "step",

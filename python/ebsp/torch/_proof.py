@@ -16,7 +16,7 @@ from torch.utils.data import DataLoader
 from .. import _process
 from .._lockstep.feeds import Samples
 from .._proof.trials import Trials
-from ._cloning import clone
+from ._loaders import clone
 from ._lockstep import _as_list
 from ._lockstep import accelerate as _accelerate
 from ._lockstep import loader as _loader

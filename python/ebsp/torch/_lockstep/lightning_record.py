@@ -9,7 +9,7 @@ from typing import Any
 
 import torch
 
-from ..._lockstep import tree
+from ... import _tree
 from ..._lockstep.group import Group
 
 
@@ -50,11 +50,11 @@ def describe(trainer: Any) -> dict[str, Any]:
         if isinstance(x, dict):
             return {key: without_model(value) for key, value in x.items()}
         is_known = isinstance(x, torch.Tensor) and x.data_ptr() in model
-        return tree.LEFT_OUT if is_known else x
+        return _tree.LEFT_OUT if is_known else x
 
     return {"checkpoint": {**without_model(_dump(trainer)),
-                           "optimizer_states": tree.LEFT_OUT,
-                           "lr_schedulers": tree.LEFT_OUT},
+                           "optimizer_states": _tree.LEFT_OUT,
+                           "lr_schedulers": _tree.LEFT_OUT},
             "metrics": dict(trainer._logger_connector._callback_metrics),
             "totals": {name: [x.value, getattr(x, "cumulated_batch_size", 0)]
                        for name, x in _find_totals(trainer).items()},
@@ -64,7 +64,7 @@ def describe(trainer: Any) -> dict[str, Any]:
 
 def restore(trainer: Any, record: dict[str, Any]) -> None:
     """Restores all but the totals; see add_totals."""
-    checkpoint = tree.fill_in(record["checkpoint"], _dump(trainer))
+    checkpoint = _tree.fill_in(record["checkpoint"], _dump(trainer))
     _take_folders(trainer, record["folders"])
     connector, loop = trainer._checkpoint_connector, trainer.fit_loop
     connector._loaded_checkpoint = checkpoint

@@ -14,8 +14,8 @@ from ..._digest import digest
 from ..._error import Error
 from ..._lockstep.feeds import Feed, NumberedFeed, Samples, StreamFeed
 from ..._lockstep.run import LockstepRun
-from ..._watch import DIVISION, DIVISION_BY_SAMPLES, find_use
-from .._cloning import clone, list_layers
+from ..._script import DIVISION, DIVISION_BY_SAMPLES, find_use
+from .._loaders import clone, list_layers
 
 # Lists that the lead draws together from one of PyTorch's own samplers. Other
 # samplers may follow the training, and are not read earlier than alone.

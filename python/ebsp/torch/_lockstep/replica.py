@@ -15,8 +15,8 @@ from torch.optim.lr_scheduler import ReduceLROnPlateau
 from ... import _keep
 from ..._digest import digest
 from ..._error import Error
-from ..._lockstep import tree
-from ..._lockstep.generators import Generators
+from ... import _tree
+from ..._generators import Generators
 from .. import _memory
 from .accelerate import unwrap
 from .tensors import Tensors, as_real, list_parameters
@@ -25,12 +25,12 @@ _SEARCH_SECONDS = 60  # after which schedulers are looked for again
 _INTEGERS = {1: torch.int8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
 
 
-def _save_tensor(x: Any) -> tuple[str, Sequence[int], tree.Part] | None:
+def _save_tensor(x: Any) -> tuple[str, Sequence[int], _tree.Part] | None:
     if not isinstance(x, Tensor):
         return None
     dense = x.detach().to_dense().cpu().contiguous()
     name = str(x.dtype).rpartition(".")[2] + " sparse" * x.is_sparse
-    return name, x.shape, tree.Part(
+    return name, x.shape, _tree.Part(
         dense.data_ptr(), dense.numel() * dense.element_size(), dense)
 
 
@@ -43,7 +43,7 @@ def _load_tensor(name: str, shape: Sequence[int], data: bytearray) -> Tensor:
     return dense.to_sparse(1) if layout else dense
 
 
-tree.ARRAY_KINDS["torch"] = tree.ArrayKind(_save_tensor, _load_tensor)
+_tree.ARRAY_KINDS["torch"] = _tree.ArrayKind(_save_tensor, _load_tensor)
 
 
 def _fingerprint(tensor: Tensor) -> int:
@@ -197,7 +197,7 @@ class Replica:
             for x in [x for x in helpers if type(x).__name__ == name][:1]:
                 helpers.remove(x)
                 if stored:
-                    x.load_state_dict(tree.fill_in(stored, x.state_dict()))
+                    x.load_state_dict(_tree.fill_in(stored, x.state_dict()))
         if may_keep_rates and not has_schedulers:
             self.set_rates(rates)
 
@@ -228,7 +228,7 @@ class Replica:
                         "parameters, but that of the run has "
                         f"{len(stored['param_groups'])}: add all of them "
                         "before ebsp.join")
-        opt.load_state_dict(tree.fill_in(stored, opt.state_dict()))
+        opt.load_state_dict(_tree.fill_in(stored, opt.state_dict()))
         for group, loaded in zip(groups, opt.param_groups):
             group.update(loaded)
         opt.param_groups = groups

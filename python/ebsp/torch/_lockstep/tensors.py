@@ -12,7 +12,7 @@ from torch.optim import Optimizer
 from ... import _abi
 from ..._client import Entry
 from ..._error import Error
-from .._table import plain_name
+from .._dealt.table import plain_name
 
 
 def as_real(tensor: Tensor) -> Tensor:

@@ -6,10 +6,10 @@ from collections import Counter
 from types import FrameType
 from typing import Any, Iterator, Mapping
 
-from . import _abi
-from ._digest import digest
-from ._error import warn
-from ._loop import Loop
+from .. import _abi
+from .._digest import digest
+from .._error import warn
+from .loop import Loop
 
 _PART = _abi.MAX_ADDENDS - 1  # the weight travels with each part
 # Inside an epoch a fast worker may well be the only one for a few steps.

@@ -6,10 +6,10 @@ import contextlib
 import sys
 from typing import ContextManager, NoReturn, TypeVar, cast
 
-from . import _abi
-from ._error import Error, Lost
-from ._loop import Loop
-from ._means import Means
+from .. import _abi
+from .._error import Error, Lost
+from .loop import Loop
+from .means import Means
 
 _T = TypeVar("_T")
 

@@ -9,14 +9,14 @@ from typing import Any, Callable, Iterator, Sized
 import torch
 from torch.utils.data import DataLoader, IterableDataset
 
-from .._client import Client
-from .._error import Error
-from .._loop import Loop
-from .._sources import DealtSource, OwnSource, Source
-from .._watch import (DIVISION_BY_SAMPLES, LENGTH, check_divisions,
-                      check_length)
-from ._cloning import clone
-from ._sampling import Sampling, digest_samples
+from ..._client import Client
+from ..._error import Error
+from ..._dealt.loop import Loop
+from ..._dealt.sources import DealtSource, OwnSource, Source
+from ..._dealt.watch import check_divisions, check_length
+from ..._script import DIVISION_BY_SAMPLES, LENGTH
+from .._loaders import clone
+from .sampling import Sampling, digest_samples
 
 _TRAINERS = ("lightning.pytorch.", "pytorch_lightning.", "transformers.")
 

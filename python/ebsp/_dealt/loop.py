@@ -6,11 +6,12 @@ import sys
 from time import monotonic_ns
 from typing import Any, Iterator
 
-from . import _abi
-from ._error import Error, fail_at_exit, warn
-from ._sources import Source
-from ._watch import LENGTH, check_length
-from ._worker import Worker
+from .. import _abi
+from .._error import Error, fail_at_exit, warn
+from .._script import LENGTH
+from .sources import Source
+from .watch import check_length
+from .worker import Worker
 
 # After the run, more empty epochs than this come from a loop without an end.
 _MAX_DRY_EPOCHS = 100_000

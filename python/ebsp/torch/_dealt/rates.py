@@ -9,9 +9,9 @@ from typing import Any, Iterator
 
 from torch.optim import Optimizer
 
-from .. import _abi
-from .._error import warn
-from .._worker import Worker
+from ... import _abi
+from ..._error import warn
+from ..._dealt.worker import Worker
 
 _CHANGES_OF_A_SCHEDULE = 3  # in one iteration
 _MAX_RATES = _abi.MAX_NOTICE // 8 - 1

@@ -9,9 +9,9 @@ from torch import Tensor, nn
 from torch.optim import Optimizer, lr_scheduler
 from torch.utils.data import DataLoader, IterableDataset
 
-from .._error import warn
-from .._worker import Worker
-from ._replica import Replica
+from ..._error import warn
+from ..._dealt.worker import Worker
+from .replica import Replica
 
 _COMPARED_STEPS = 2  # of each iteration: comparing all parameters takes time
 _SEARCHED_BATCHES = 8  # for padding

@@ -1,5 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Joins a run in which each worker is dealt whole mini-batches."""
+"""Joins a run in which each worker is dealt whole mini-batches; see
+ebsp._dealt.
+
+    table.py      which tensors travel
+    replica.py    copies them to and from the vectors of the run
+    optimizer.py  makes opt.step() the exchange
+    rates.py      the learning rates of the workers
+    schedule.py   a scheduler that follows the steps of all workers
+    sampling.py   the mini-batches of an epoch, alike in all workers
+    loader.py     loads those that are dealt
+    watch.py      habits that mean something else in a run
+    strays.py     tensors that change and do not travel
+"""
 from __future__ import annotations
 
 from typing import Any, Iterable, Iterator, Sequence
@@ -8,17 +20,18 @@ import torch
 from torch.nn import Module
 from torch.optim import Optimizer
 
-from .. import _process
-from .._dealt import DealtRun, needs_balance
-from .._digest import derive_seed
-from .._loop import Loop
-from .._process import rank, workers
-from .._worker import Worker
-from . import _loader, _optimizer, _schedule, _watch
-from ._rates import Rates
-from ._replica import Replica
-from ._strays import StrayWatch
-from ._table import Table
+from ... import _process
+from ..._dealt.run import DealtRun, needs_balance
+from ..._digest import derive_seed
+from ..._dealt.loop import Loop
+from ..._process import rank, workers
+from ..._dealt.worker import Worker
+from . import (loader as _loader, optimizer as _optimizer,
+               schedule as _schedule, watch as _watch)
+from .rates import Rates
+from .replica import Replica
+from .strays import StrayWatch
+from .table import Table
 
 
 def join(model: Module | Sequence[Module],

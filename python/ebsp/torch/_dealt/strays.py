@@ -8,9 +8,9 @@ from typing import Any
 import torch
 from torch import Tensor, nn
 
-from .._error import warn
-from .._worker import Worker
-from ._table import Table, digest_tensor
+from ..._error import warn
+from ..._dealt.worker import Worker
+from .table import Table, digest_tensor
 
 _PROBES = 256  # elements of a tensor that are compared
 

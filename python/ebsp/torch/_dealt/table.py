@@ -8,11 +8,11 @@ from typing import Iterable, NoReturn
 import torch
 from torch import Tensor, nn
 
-from .. import _abi
-from .._client import Entry
-from .._digest import digest
-from .._error import Error
-from .._keep import Place, find_tensors
+from ... import _abi
+from ..._client import Entry
+from ..._digest import digest
+from ..._error import Error
+from ..._keep import Place, find_tensors
 
 _MAX_DENSE = 2 ** 31  # elements of a sparse tensor that is hashed as dense
 

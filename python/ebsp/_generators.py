@@ -7,7 +7,7 @@ import random
 import sys
 from typing import Any, Iterator
 
-from .._digest import derive_seed
+from ._digest import derive_seed
 
 
 class Generators:

@@ -14,11 +14,11 @@ import torch
 from torch.utils.data import (BatchSampler, DataLoader, DistributedSampler,
                               RandomSampler, SequentialSampler)
 
-from .._digest import digest
-from .._error import Error
-from .._sources import Plan, count_indices
-from ._cloning import list_layers
-from ._table import digest_tensor
+from ..._digest import digest
+from ..._error import Error
+from ..._dealt.sources import Plan, count_indices
+from .._loaders import list_layers
+from .table import digest_tensor
 
 _PROBES = 16  # samples or mini-batches that workers compare
 # An epoch is listed if it has at most so many samples, or so many for each one

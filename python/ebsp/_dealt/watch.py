@@ -8,23 +8,15 @@ import re
 from types import FrameType
 from typing import Sized
 
-from ._error import warn
+from .._error import warn
+from .._script import find_use, is_library
 
 # An epoch that ends with so many mini-batches before the first step has not
 # just begun to accumulate.
 _MANY_BATCHES = 16
-# These ask for a length only to draw a bar, or to pass it on.
-_LIBRARIES = ("ebsp", "rich", "torch", "tqdm")
 
-LENGTH = re.compile(r"\blen\([\w.]+\)")
-DIVISION = re.compile(r"/=? *len\([\w.]+\)")
-DIVISION_BY_SAMPLES = re.compile(r"/=? *len\([\w.]+\.(dataset|sampler)\)")
 _DIVISOR = re.compile(r"/ *(len\((\w+)\)|(\w+))(?![\w.(\[])")
 _LINES_OF_A_LOOP = 40  # and of the report that follows it
-
-
-def _is_library(frame: FrameType) -> bool:
-    return frame.f_globals.get("__name__", "").partition(".")[0] in _LIBRARIES
 
 
 def _warn_of_length(place: str) -> None:
@@ -37,7 +29,7 @@ def _warn_of_length(place: str) -> None:
 def check_divisions(caller: FrameType, dataset: Sized) -> None:
     """For one of several workers whose script begins a loop. Its data set is
     the script's own object, so only the text shows a division by its size."""
-    while _is_library(caller) and caller.f_back:
+    while is_library(caller) and caller.f_back:
         caller = caller.f_back
     file, first = caller.f_code.co_filename, caller.f_lineno
     names = {**caller.f_globals, **caller.f_locals}
@@ -52,16 +44,6 @@ def check_divisions(caller: FrameType, dataset: Sized) -> None:
             if names.get(sized) is dataset or (type(size) is int
                                                and size == len(dataset)):
                 _warn_of_length(f"{file}:{number}: {text}")
-
-
-def find_use(caller: FrameType, use: re.Pattern[str]) -> str | None:
-    """Names the place at which a script takes the length of an epoch. list()
-    takes it, too, so the line of the call decides."""
-    file, number = caller.f_code.co_filename, caller.f_lineno
-    found = use.search(linecache.getline(file, number))
-    if not found or _is_library(caller):
-        return None
-    return f"{file}:{number}: {found[0].lstrip('/= ')}"
 
 
 def check_length(caller: FrameType, use: re.Pattern[str]) -> None:

@@ -10,12 +10,12 @@ from typing import Any, Callable, Iterable, NoReturn
 import torch
 from torch.optim import SGD, Adam, AdamW, Optimizer
 
-from .. import _abi
-from .._error import Error, warn
-from .._worker import Worker
-from ._rates import Rates
-from ._replica import Replica
-from ._watch import HabitWatch
+from ... import _abi
+from ..._error import Error, warn
+from ..._dealt.worker import Worker
+from .rates import Rates
+from .replica import Replica
+from .watch import HabitWatch
 
 _KINDS: dict[type, int] = {SGD: _abi.OPTIMIZER_SGD, Adam: _abi.OPTIMIZER_ADAM,
                            AdamW: _abi.OPTIMIZER_ADAMW}

@@ -13,7 +13,7 @@ import sys
 from collections import Counter, OrderedDict, defaultdict, deque
 from typing import Any, Callable, Mapping, NamedTuple, Sequence
 
-from .._error import Error
+from ._error import Error
 
 
 class Part(NamedTuple):

@@ -7,9 +7,9 @@ from ctypes import c_uint8
 import torch
 from torch import Tensor
 
-from .._client import Client
-from ._memory import memory_for
-from ._table import Table
+from ..._client import Client
+from .._memory import memory_for
+from .table import Table
 
 
 def keep_digits(own: Tensor, given: Tensor) -> Tensor:
@@ -22,7 +22,7 @@ def keep_digits(own: Tensor, given: Tensor) -> Tensor:
 
 
 class Replica:
-    """See _worker.Replica. The outgoing vector itself holds the mark."""
+    """See ebsp._dealt.worker.Replica. The outgoing vector itself holds the mark."""
 
     def __init__(self, client: Client, table: Table) -> None:
         self._client = client

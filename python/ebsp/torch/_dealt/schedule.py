@@ -6,9 +6,9 @@ from typing import Any, Protocol
 
 from torch.optim.lr_scheduler import ReduceLROnPlateau
 
-from .._error import Error
-from .._worker import Worker
-from ._rates import Rates
+from ..._error import Error
+from ..._dealt.worker import Worker
+from .rates import Rates
 
 
 class Schedule(Protocol):

@@ -7,10 +7,10 @@ import sys
 from time import monotonic_ns
 from typing import Callable, Protocol
 
-from . import _abi
-from ._client import Client
-from ._error import Error
-from ._watch import StepWatch
+from .. import _abi
+from .._client import Client
+from .._error import Error
+from .watch import StepWatch
 
 
 class Replica(Protocol):

@@ -6,8 +6,8 @@ from collections import deque
 from typing import (Any, Callable, Iterable, Iterator, Mapping, NamedTuple,
                     Protocol)
 
-from ._client import Client
-from ._digest import derive_seed
+from .._client import Client
+from .._digest import derive_seed
 
 _ANY_EPOCH = 2 ** 32 - 1
 
