@@ -9,7 +9,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_checkpoint.py \
 	python/ebsp/_client.py \
 	python/ebsp/_ddp/__init__.py \
-	python/ebsp/_ddp/patches.py \
+	python/ebsp/_ddp/hooks.py \
 	python/ebsp/_ddp/rank.py \
 	python/ebsp/_ddp/reading.py \
 	python/ebsp/_ddp/samplers.py \
@@ -27,11 +27,21 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_error.py \
 	python/ebsp/_generators.py \
 	python/ebsp/_keep.py \
+	python/ebsp/_libraries/__init__.py \
+	python/ebsp/_libraries/accelerate.py \
+	python/ebsp/_libraries/ddp.py \
+	python/ebsp/_libraries/lightning.py \
+	python/ebsp/_libraries/names.py \
+	python/ebsp/_libraries/python.py \
+	python/ebsp/_libraries/pytorch.py \
+	python/ebsp/_libraries/transformers.py \
 	python/ebsp/_lockstep/__init__.py \
 	python/ebsp/_lockstep/arrays.py \
 	python/ebsp/_lockstep/cuts.py \
+	python/ebsp/_lockstep/drift.py \
 	python/ebsp/_lockstep/ending.py \
 	python/ebsp/_lockstep/epochs.py \
+	python/ebsp/_lockstep/exchange.py \
 	python/ebsp/_lockstep/feeds.py \
 	python/ebsp/_lockstep/files.py \
 	python/ebsp/_lockstep/group.py \
@@ -39,11 +49,15 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/loop.py \
 	python/ebsp/_lockstep/means.py \
 	python/ebsp/_lockstep/membership.py \
+	python/ebsp/_lockstep/notes.py \
 	python/ebsp/_lockstep/passes.py \
+	python/ebsp/_lockstep/replica.py \
 	python/ebsp/_lockstep/rows.py \
 	python/ebsp/_lockstep/run.py \
+	python/ebsp/_lockstep/steps.py \
 	python/ebsp/_lockstep/stored.py \
 	python/ebsp/_lockstep/totals.py \
+	python/ebsp/_nested.py \
 	python/ebsp/_process.py \
 	python/ebsp/_proof/__init__.py \
 	python/ebsp/_proof/arrays.py \
@@ -51,6 +65,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_proof/finding.py \
 	python/ebsp/_proof/trials.py \
 	python/ebsp/_script.py \
+	python/ebsp/_stand_in.py \
 	python/ebsp/_tree.py \
 	python/ebsp/lightning.py \
 	python/ebsp/torch/__init__.py \
@@ -64,14 +79,13 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_dealt/strays.py \
 	python/ebsp/torch/_dealt/table.py \
 	python/ebsp/torch/_dealt/watch.py \
+	python/ebsp/torch/_generators.py \
 	python/ebsp/torch/_loaders.py \
 	python/ebsp/torch/_lockstep/__init__.py \
-	python/ebsp/torch/_lockstep/accelerate.py \
+	python/ebsp/torch/_lockstep/forward.py \
 	python/ebsp/torch/_lockstep/gradients.py \
 	python/ebsp/torch/_lockstep/hugging_face.py \
-	python/ebsp/torch/_lockstep/hugging_face_record.py \
 	python/ebsp/torch/_lockstep/lightning.py \
-	python/ebsp/torch/_lockstep/lightning_record.py \
 	python/ebsp/torch/_lockstep/loader.py \
 	python/ebsp/torch/_lockstep/optimizers.py \
 	python/ebsp/torch/_lockstep/replica.py \
@@ -81,6 +95,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_memory.py \
 	python/ebsp/torch/_proof.py \
 	python/ebsp/torch/_seed.py \
+	python/ebsp/torch/_table.py \
 	python/ebsp/transformers.py \
 	python/ebsp/py.typed
 

@@ -1,52 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The objects that a script names with `keep=`.
-
-In lockstep they are saved and restored whole. Where mini-batches are dealt,
-only their tensors are kept, which travel with the model.
+"""Saves and restores the objects that a script in lockstep names with `keep=`.
 """
 from __future__ import annotations
 
-from typing import (Any, Iterable, Iterator, Mapping, MutableMapping,
-                    NamedTuple, Sequence)
+from typing import Any, MutableMapping, Sequence
 
-from ._checkpoint import KEPT
-from ._error import Error, warn
 from . import _tree
-
-
-class Place(NamedTuple):
-    """Where a tensor is. The script may put a new one there."""
-
-    holder: Any
-    key: Any
-
-    def get(self) -> Any:
-        return self.holder[self.key]
+from ._error import Error
 
 
 def _is_tensor(x: Any) -> bool:
     return hasattr(x, "copy_")
-
-
-def find_tensors(objects: Iterable[object]) -> Iterator[tuple[str, Place]]:
-    return _find(KEPT, list(objects))
-
-
-def _find(prefix: str, holder: Any) -> Iterator[tuple[str, Place]]:
-    items = holder.items() if hasattr(holder, "items") else enumerate(holder)
-    for key, item in items:
-        name = f"{prefix}.{key}"
-        if _is_tensor(item):
-            yield name, Place(holder, key)
-        elif hasattr(item, "named_modules"):
-            for part in item._parameters, item._buffers, item._modules:
-                yield from _find(name, part)
-        elif isinstance(item, (Mapping, list, tuple)):
-            yield from _find(name, item)
-        elif item is not None:
-            warn(f"keep= does not keep its {type(item).__name__}: this policy "
-                 "keeps modules and tensors, also in lists and dictionaries, "
-                 "and ebsp run -p balance keeps more")
 
 
 def _save_one(x: Any) -> Any:

@@ -73,7 +73,7 @@ def test_a_worker_without_a_share_gets_a_stand_in_without_weight():
 
 def test_steady_shares_change_with_the_epoch_or_the_members():
     cutter = make_cutter()
-    cutter.is_steady = True
+    cutter.hold_steady()
     cutter.announce(1, UNEVEN)
     assert cutter.cut(1, 8).count == 4
     assert cutter.cut(make_key(1, 0), 8).count == 6

@@ -7,7 +7,7 @@ from ebsp._lockstep.epochs import Epochs, Progress
 
 def follow(**progress):
     epochs = Epochs()
-    epochs.run = Progress(**progress)
+    epochs.follow(Progress(**progress))
     return epochs
 
 
@@ -35,7 +35,7 @@ def test_the_epoch_of_the_sampler_says_where_the_loop_is(told, first):
 
 
 def test_samples_are_counted_only_from_the_start_of_a_run():
-    old, new = Progress(), Progress(drawn=0)
-    for run in old, new:
-        run.count_drawn(5)
-    assert (old.drawn, new.drawn) == (None, 5)
+    old, new = follow(), follow(drawn=0)
+    for epochs in old, new:
+        epochs.count_drawn(5)
+    assert (old.run.drawn, new.run.drawn) == (None, 5)

@@ -6,7 +6,7 @@ from ebsp._lockstep.passes import Passes
 
 
 def make_passes(clock=lambda: 1):
-    return Passes(clock)
+    return Passes(clock, has_optimizer=True)
 
 
 def make_cut(key, count=4):
@@ -22,7 +22,7 @@ def test_a_loop_that_reads_ahead_computes_its_mini_batches_in_order(trials):
             if key < n:
                 passes.deliver(make_cut(key))
             else:
-                passes.is_exhausted = True
+                passes.exhaust()
             if key >= lag:
                 computed.append(passes.begin_pass().key)
         assert computed == list(range(n))
@@ -49,7 +49,7 @@ def test_mini_batches_that_the_loop_leaves_out_count_with_the_next():
 def test_a_trainer_computes_its_window_one_by_one():
     passes = make_passes()
     passes.fix_lag(0)
-    passes.takes_one_each = True
+    passes.take_one_each()
     for key in range(4):
         passes.deliver(make_cut(key))
     passes.skip()

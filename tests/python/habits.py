@@ -12,7 +12,7 @@ import ebsp.torch as ebsp
 from common import passed, refused, warned
 from ebsp._dealt.watch import check_divisions
 from ebsp.torch._dealt import strays, watch
-from ebsp.torch._dealt.table import Table
+from ebsp.torch._dealt.table import DealtTable
 
 model = torch.nn.Linear(1, 1)
 model.register_buffer("bank", torch.zeros(4, 2))
@@ -91,7 +91,7 @@ with warned(r"step it ebsp.epoch\(\) times"):
 plateau = lr_scheduler.ReduceLROnPlateau(opt)
 with warned("ReduceLROnPlateau begins again at its first rate"):
     watch.check_schedulers(watch.find_objects(), has_jumped=False)
-table = Table(model, opt)
+table = DealtTable(model, opt)
 before = table.digest_constants()
 model.register_buffer("permutation", torch.arange(3))
 assert table.digest_constants() != before

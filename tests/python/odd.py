@@ -11,7 +11,7 @@ from torch.utils.data import BatchSampler, DataLoader, RandomSampler
 from common import refused, warned
 from ebsp.torch._dealt.loader import make_source, sample
 from ebsp.torch._dealt.sampling import digest_samples
-from ebsp.torch._dealt.table import Table, digest_tensor
+from ebsp.torch._dealt.table import DealtTable, digest_tensor
 
 
 class Wrapper(torch.Tensor):
@@ -94,19 +94,21 @@ def odd_modules_have_a_table():
     model = nn.Sequential(nn.Linear(1, 1), nn.BatchNorm1d(1))
     if hasattr(torch.jit, "script"):  # the newest PyTorch has dropped it
         scripted = torch.jit.script(model)
-        assert Table(scripted, None).entries == Table(model, None).entries
+        assert (DealtTable(scripted, None).entries
+                == DealtTable(model, None).entries)
     model[0].weight = nn.Parameter(Wrapper(torch.ones(1, 1)), False)
-    Table(model, None).digest_constants()
+    DealtTable(model, None).digest_constants()
     model.append(nn.LazyBatchNorm1d(affine=False))
     with refused('buffer "2.running_mean" has no shape yet'):
-        Table(model, None)
+        DealtTable(model, None)
 
 
 def keep_takes_each_tensor_once():
     model = nn.ModuleList([nn.Linear(1, 1), nn.Linear(1, 1, bias=False)])
     opt = torch.optim.SGD(model[0].parameters(), 1)
     with warned("does not keep its str"):
-        table = Table(model, opt, [model, {"a": [torch.ones(2)]}, "text"])
+        table = DealtTable(model, opt,
+                           [model, {"a": [torch.ones(2)]}, "text"])
     assert [entry.name for entry in table.entries] == [
         "0.weight", "0.bias", "ebsp.keep.0.1.weight", "ebsp.keep.1.a.0"]
     model[1].weight.detach().add_(1)

@@ -11,7 +11,7 @@ from torch import nn, optim
 from torch.utils.data import DataLoader, DistributedSampler
 
 import ebsp.torch as ebsp
-from ebsp.torch._dealt.table import Table
+from ebsp.torch._dealt.table import DealtTable
 from common import passed, refused
 
 RATE = 2 ** -10  # too small for one step to move a bfloat16 of 1
@@ -102,7 +102,7 @@ def join_refuses_what_it_cannot_do():
 
 
 def a_second_optimizer_is_noticed():
-    table = Table(model, opt)
+    table = DealtTable(model, opt)
     table.check_step()
     model.idle.detach().add_(1)
     with refused('"idle" changes outside of the optimizer'):

@@ -2,7 +2,7 @@
 """An unchanged script for torchrun under `ebsp run --ddp`.
 
     site/        starts this package in the script's interpreter
-    patches.py   where PyTorch and transformers call the rest
+    hooks.py     where PyTorch and transformers call the rest
     rank.py      weighs backward passes, and reports steps
     reading.py   the mini-batches of a loader, cut anew
     shares.py    divides the samples of a step, within the limits

@@ -12,10 +12,10 @@ from typing import Any
 
 import torch
 
-from .. import _abi
+from .. import _abi, _tree
 from .._client import Client, Entry
 from .._error import Error, is_out_of_memory
-from .. import _tree
+from .._libraries import ddp
 from .._lockstep.group import Group, Place, Result
 from .reading import Batch, Reading
 from .shares import LEAST, Divider
@@ -91,8 +91,7 @@ class Rank:
     def _begin_pass(self) -> None:
         """DDP waits for the other ranks in a callback that it queues later."""
         self._is_in_pass = True
-        engine: Any = torch.autograd.Variable._execution_engine
-        engine.queue_callback(self._end_pass)
+        ddp.call_after_pass(self._end_pass)
         live = [x for x in self._delivered if x.pending]
         self._delivered = []
         if self._reading in live[:-1] and not live[-1].n_computed:

@@ -63,8 +63,10 @@ def join(model: Arrays, whole: Any, plan: Callable[[int, int], Plan] | None,
     names = [name for name, array in model.items() if array.size]
     client = _process.connect(
         [Entry(name, model[name].shape) for name in names], epochs, **start)
-    loop = Loop(Worker(client, _Replica(client, model, names)),
-                DealtSource(client, plan, lambda indices: indices) if plan
-                else OwnSource(client, whole))
+    worker = Worker(client, _Replica(client, model, names))
+    if plan:
+        loop = Loop(worker, DealtSource(client, plan, lambda indices: indices))
+    else:
+        loop = Loop(worker, OwnSource(client, whole))
     _process.enter(DealtRun(loop))
     return loop

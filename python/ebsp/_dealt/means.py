@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections import Counter
 from types import FrameType
-from typing import Any, Iterator, Mapping
+from typing import Any, Iterator
 
-from .. import _abi
+from .. import _abi, _nested
 from .._digest import digest
 from .._error import warn
 from .loop import Loop
@@ -31,7 +31,7 @@ class Means:
         worker = self._loop.worker
         if worker.is_late and not worker.samples:  # it skips this epoch
             return x
-        numbers = list(_flatten(x))
+        numbers = _flatten(x)
         key = self._make_key(caller.f_lineno, len(numbers))
         weight = worker.samples - self._samples.get(key, 0)
         self._samples[key] = worker.samples
@@ -68,29 +68,28 @@ class Means:
                  "mean")
 
 
-def _flatten(x: Any) -> Iterator[float]:
-    if isinstance(x, Mapping):
-        x = [x[key] for key in sorted(x, key=str)]
-    if isinstance(x, (list, tuple)):
-        for item in x:
-            yield from _flatten(item)
-    elif hasattr(x, "tolist"):
-        yield from _flatten(x.tolist())
-    else:
-        yield float(x)
+def _flatten(x: Any) -> list[float]:
+    """The numbers in `x`, in the order in which _rebuild takes them."""
+    numbers: list[float] = []
+
+    def add(leaf: Any) -> None:
+        if hasattr(leaf, "tolist"):
+            _nested.convert(leaf.tolist(), add)
+        else:
+            numbers.append(float(leaf))
+
+    _nested.convert(x, add)
+    return numbers
 
 
 def _rebuild(like: Any, numbers: Iterator[float]) -> Any:
     """The reverse of _flatten. Arrays of integers become floats."""
-    if isinstance(like, Mapping):
-        found = {key: _rebuild(like[key], numbers)
-                 for key in sorted(like, key=str)}
-        return {key: found[key] for key in like}
-    if isinstance(like, (list, tuple)):
-        return type(like)(_rebuild(item, numbers) for item in like)
-    if not hasattr(like, "tolist"):
-        return next(numbers)
-    values, real = _rebuild(like.tolist(), numbers), like * 1.0
-    if hasattr(real, "new_tensor"):
-        return real.new_tensor(values)
-    return real.dtype.type(values)
+    def take(leaf: Any) -> Any:
+        if not hasattr(leaf, "tolist"):
+            return next(numbers)
+        values, real = _nested.convert(leaf.tolist(), take), leaf * 1.0
+        if hasattr(real, "new_tensor"):
+            return real.new_tensor(values)
+        return real.dtype.type(values)
+
+    return _nested.convert(like, take)

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections import deque
-from typing import (Any, Callable, Iterable, Iterator, Mapping, NamedTuple,
-                    Protocol)
+from typing import Any, Callable, Iterable, Iterator, NamedTuple, Protocol
 
+from .. import _nested
 from .._client import Client
 from .._digest import derive_seed
 
@@ -39,13 +39,8 @@ def count_indices(indices: Any) -> int:
 
 def count_samples(batch: Any) -> int:
     """The length of the first array in a mini-batch; 0 without one."""
-    if getattr(batch, "ndim", 0):
-        return len(batch)
-    if isinstance(batch, Mapping):
-        batch = list(batch.values())
-    if isinstance(batch, (list, tuple)):
-        return next(filter(None, map(count_samples, batch)), 0)
-    return 0
+    arrays = _nested.find(batch, lambda x: bool(getattr(x, "ndim", 0)))
+    return next(filter(None, map(len, arrays)), 0)
 
 
 class DealtSource:

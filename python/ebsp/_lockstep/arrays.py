@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import platform
 from functools import partial
-from typing import Any, Callable, Iterable, Iterator, Mapping
+from typing import Any, Callable, Iterable, Mapping
 
 import numpy as np
 from numpy.typing import NDArray
@@ -13,9 +13,11 @@ from .. import _keep, _process
 from .._client import Client, Entry
 from .._digest import digest
 from .._error import Error
-from .feeds import NumberedFeed, StreamFeed
 from .._generators import Generators
-from .local import LocalRun
+from .._stand_in import StandIn
+from .feeds import Feed, NumberedFeed, StreamFeed
+from .group import Group
+from .run import LockstepRun
 
 Arrays = Mapping[str, NDArray[Any]]
 
@@ -23,7 +25,7 @@ _LISTS_AT_ONCE = 64
 
 
 class _Replica:
-    """See membership.Replica."""
+    """See replica.Replica."""
 
     def __init__(self, client: Client, model: Arrays,
                  keep: Iterable[object]) -> None:
@@ -35,6 +37,9 @@ class _Replica:
         self.is_trained = False
         self.n_trained = len(self.names)
         self.base: dict[str, NDArray[Any]] = {}  # the model before a step
+
+    def count_step(self, optimizer: int) -> None:
+        self.steps[optimizer] += 1
 
     def name_parts(self, address: int) -> dict[str, NDArray[Any]]:
         flat = np.frombuffer(self._client.vector(address), np.float32)
@@ -93,19 +98,26 @@ class _Replica:
     def set_rates(self, rates: list[Any]) -> None:
         """The rates are the script's."""
 
+    def explain_other_rates(self) -> None:
+        """There are none."""
 
-class ArrayRun(LocalRun):
-    def __init__(self, client: Client, model: Arrays, keep: Iterable[object],
+    def expect_empty_epoch(self) -> None:
+        """Arrays do not mind."""
+
+
+class ArrayRun(LockstepRun):
+    def __init__(self, client: Client, model: Arrays, arrays: _Replica,
+                 make_feed: Callable[[Group], Feed] | None,
                  reduction: str) -> None:
-        self._model = model
-        self._arrays = _Replica(client, model, keep)
-        self._arrays.mark()
+        super().__init__(client, arrays, make_feed, reduction,
+                         has_optimizer=True)
+        self._model, self._arrays = model, arrays
         self._has_combined = False  # since the last step
-        super().__init__(client, self._arrays, reduction)
+        arrays.mark()
 
     def combine(self, gradients: Arrays) -> None:
         self._has_combined = True
-        for name, array in self._exchange(gradients).items():
+        for name, array in self._add_up(gradients).items():
             if name not in gradients:
                 self.group.fail(f'another worker has a gradient of "{name}", '
                                 "and this one has none: pass zeros")
@@ -120,46 +132,36 @@ class ArrayRun(LocalRun):
             for name, old in self._arrays.base.items():
                 moved[name] = self._model[name] - old
                 self._model[name][...] = old
-            for name, array in (self._exchange(moved) or moved).items():
+            for name, array in (self._add_up(moved) or moved).items():
                 self._model[name][...] += array
             self._arrays.mark()
         self._has_combined = False
-        self.count_step(0)
+        self.stepping.count_step(0)
 
-    def _exchange(self, arrays: Arrays) -> Arrays:
-        if not self.takes_part():
+    def _add_up(self, arrays: Arrays) -> Arrays:
+        steps = self.stepping
+        if not steps.takes_part():
             return {}
         push = self._arrays.name_parts(self.group.client.memory.push)
         for name, array in arrays.items():
             if name not in push or array.shape != push[name].shape:
                 raise Error(f'the model has no "{name}" of the shape '
                             f"{array.shape}")
-        scale = self.begin_pass()
-        self.end_pass()
-        if self.keeps_gradients():
-            factor = self.keep_gradients(scale)
+        scale = steps.begin_pass()
+        steps.end_pass()
+        if steps.keeps_gradients():
+            factor = steps.keep_gradients(scale)
             return {name: factor * x if factor else np.zeros_like(x)
                     for name, x in arrays.items()}
         for name, array in arrays.items():
             push[name][...] = array
-        result = self.exchange(bytes(name in arrays for name in push), scale)
+        result = steps.exchange(bytes(name in arrays for name in push), scale)
         total = self._arrays.name_parts(result.sum).items()
         return {name: x for (name, x), is_there in zip(total, result.present)
                 if is_there}
 
     def no_sync(self) -> Any:
         raise Error("add up the gradients, and call ebsp.combine once")
-
-
-class _Batches:
-    def __init__(self, run: LocalRun, whole: Any) -> None:
-        self._run, self._whole = run, whole
-
-    def __len__(self) -> int:
-        return len(self._whole)
-
-    def __iter__(self) -> Iterator[Any]:
-        return self._run.iterate(self._whole)
 
 
 def join(model: Arrays, whole: Any,
@@ -171,14 +173,17 @@ def join(model: Arrays, whole: Any,
     client = _process.connect(
         [Entry(name, x.shape) for name, x in model.items() if x.size], epochs,
         lockstep=1, least=1, **start)
-    run = ArrayRun(client, model, keep, reduction)
+    arrays = _Replica(client, model, keep)
+
+    def make_feed(group: Group) -> Feed:
+        if not sample:
+            return StreamFeed(group, arrays.generators, whole)
+        return NumberedFeed(
+            group, arrays.generators, partial(sample, client.memory.seed),
+            _LISTS_AT_ONCE, lambda lists: map(np.array, lists))
+
+    run = ArrayRun(client, model, arrays, None if whole is None else make_feed,
+                   reduction)
     _process.enter(run)
-    generators = run.replica.generators
-    if sample:
-        run.begin(NumberedFeed(
-            run.group, generators, partial(sample, client.memory.seed),
-            _LISTS_AT_ONCE, lambda lists: map(np.array, lists)))
-    else:
-        run.begin(None if whole is None
-                  else StreamFeed(run.group, generators, whole))
-    return None if whole is None else _Batches(run, whole)
+    run.begin()
+    return StandIn(whole, run.loop.iterate) if run.loop else None

@@ -57,7 +57,7 @@ class Cutter:
         self._open: deque[Cut] = deque()  # cut, and not settled
         self.uncut = 0
         self._reserved: tuple[int, Callable[[], None]] = 0, lambda: None
-        self.is_steady = False  # shares change only between epochs
+        self._is_steady = False
         self.n_dropped = 0
 
     @property
@@ -68,10 +68,15 @@ class Cutter:
         """These shares hold from the mini-batch `first` on."""
         if self._changes and shares == self._changes[-1][1]:
             return
-        if self.is_steady and self._has_same_ranks(shares):
+        if self._is_steady and self._has_same_ranks(shares):
             first = make_key((first >> _POSITION_BITS) + 1, 0)
         self._changes = [x for x in self._changes if x[0] < first]
         self._changes.append((first, shares))
+
+    def hold_steady(self) -> None:
+        """From now on shares change only between epochs, or with the members.
+        """
+        self._is_steady = True
 
     def reserve(self, n: int, wait: Callable[[], None]) -> None:
         """The next `n` mini-batches keep their shares. `wait` is called before
@@ -136,7 +141,7 @@ class Cutter:
     def save(self) -> dict[str, Any]:
         """The state before the open mini-batches were cut."""
         return {"changes": self._changes, "orphans": list(self._unadopted()),
-                "steady": self.is_steady, "dropped": self.n_dropped}
+                "steady": self._is_steady, "dropped": self.n_dropped}
 
     def load(self, state: dict[str, Any], uncut: int,
              has_members: bool) -> None:
@@ -146,7 +151,7 @@ class Cutter:
                               for first, row in state["orphans"])
         self._open.clear()
         self.uncut = uncut
-        self.is_steady, self.n_dropped = state["steady"], state["dropped"]
+        self._is_steady, self.n_dropped = state["steady"], state["dropped"]
 
     def _has_same_ranks(self, shares: Shares) -> bool:
         return bool(self._changes) and (

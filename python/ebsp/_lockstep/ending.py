@@ -8,56 +8,80 @@ from typing import NoReturn
 
 from .. import _abi
 from .._error import is_out_of_memory
+from .epochs import Epochs
+from .group import Group
+from .local import LocalSteps
 from .membership import Membership
+from .passes import Passes
+from .replica import Replica
 
 _SKIPPED = ("this worker has come late and has skipped the epochs that were "
             "done, which are empty")
 
 
-def finish(worker: Membership) -> None:
-    """The script has come to its end."""
-    epochs, cutter = worker.epochs, worker.group.cutter
-    if worker.group.is_over:
-        return
-    is_early = bool(worker.state and not worker.state["final"])
-    if is_early and epochs.n_skipped > 0:
-        if worker.group.leads:
-            worker.group.client.report(_abi.REPORT_HOPELESS)
-        _exit_early()
-    passes = worker.passes
-    if passes.is_exhausted and passes.pending and not (
-            passes.current or any(worker.replica.steps)):
-        worker.group.client.report(_abi.REPORT_HOPELESS)
-        _exit(1, "the script has made no backward pass: if it leaves out "
-              "short mini-batches, use drop_last=True, because len(x) is "
-              "this worker's share")
-    worker.end_steps()
-    if worker.group.is_over:
-        return
-    if worker.group.leads and epochs.run.drawn:
-        worker.group.client.tell({"drawn_samples": epochs.run.drawn})
-    if worker.group.leads and (n := cutter.n_dropped + cutter.n_orphans):
-        worker.group.client.tell({"dropped_samples": n})
-        worker.group.warn(f"{n} samples that lost workers had left behind "
-                          "were not trained on")
-    has_ended = worker.group.is_active and worker.end()
-    if not (has_ended or worker.group.is_over) and epochs.n_skipped > 0:
-        _exit_early()
+class Ending:
+    def __init__(self, group: Group, replica: Replica, epochs: Epochs,
+                 passes: Passes, membership: Membership,
+                 local: LocalSteps) -> None:
+        self._group, self._replica = group, replica
+        self._epochs, self._passes = epochs, passes
+        self._membership, self._local = membership, local
 
+    def finish(self) -> None:
+        """The script has come to its end."""
+        group = self._group
+        if group.is_over:
+            return
+        self._check_trained()
+        self._local.average(_abi.COLLECT_LAST)
+        if group.is_over:
+            return
+        if group.leads:
+            self._tell_samples()
+        if group.is_active and self._membership.state:
+            self._local.go_live()
+        has_ended = group.is_active and self._membership.end()
+        if not (has_ended or group.is_over) and self._epochs.n_skipped > 0:
+            _exit_early()
 
-def explain(worker: Membership, error: BaseException) -> None:
-    """The script has raised an exception."""
-    is_empty = isinstance(error, (StopIteration, ZeroDivisionError, NameError))
-    if is_out_of_memory(error):
-        cuts = [*worker.passes.pending, worker.passes.current]
-        worker.group.client.report(
-            _abi.REPORT_NO_MEMORY,
-            samples=max((len(cut.own) for cut in cuts if cut), default=0))
-    elif is_empty and worker.group.is_over:
-        _exit(0, "the run was stopped, so the loader is empty")
-    elif is_empty and worker.epochs.n_skipped > 0 and not worker.is_live:
-        print(f"ebsp: {_SKIPPED}; `for epoch in range(ebsp.epoch(), E)` "
-              "leaves them out", file=sys.stderr)
+    def explain(self, error: BaseException) -> None:
+        """The script has raised an exception."""
+        is_empty = isinstance(error,
+                              (StopIteration, ZeroDivisionError, NameError))
+        if is_out_of_memory(error):
+            cuts = [*self._passes.pending, self._passes.current]
+            self._group.client.report(
+                _abi.REPORT_NO_MEMORY,
+                samples=max((len(cut.own) for cut in cuts if cut), default=0))
+        elif is_empty and self._group.is_over:
+            _exit(0, "the run was stopped, so the loader is empty")
+        elif (is_empty and self._epochs.n_skipped > 0
+              and not self._membership.is_live):
+            print(f"ebsp: {_SKIPPED}; `for epoch in range(ebsp.epoch(), E)` "
+                  "leaves them out", file=sys.stderr)
+
+    def _check_trained(self) -> None:
+        group, passes = self._group, self._passes
+        state = self._membership.state
+        if state and not state["final"] and self._epochs.n_skipped > 0:
+            if group.leads:
+                group.client.report(_abi.REPORT_HOPELESS)
+            _exit_early()
+        if passes.is_exhausted and passes.pending and not (
+                passes.current or any(self._replica.steps)):
+            group.client.report(_abi.REPORT_HOPELESS)
+            _exit(1, "the script has made no backward pass: if it leaves out "
+                  "short mini-batches, use drop_last=True, because len(x) is "
+                  "this worker's share")
+
+    def _tell_samples(self) -> None:
+        group = self._group
+        if drawn := self._epochs.run.drawn:
+            group.client.tell({"drawn_samples": drawn})
+        if n := group.cutter.n_dropped + group.cutter.n_orphans:
+            group.client.tell({"dropped_samples": n})
+            group.warn(f"{n} samples that lost workers had left behind were "
+                       "not trained on")
 
 
 def _exit(status: int, text: str) -> NoReturn:

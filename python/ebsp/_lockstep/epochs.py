@@ -6,7 +6,9 @@ pass: then the script has only peeked at the data.
 """
 from __future__ import annotations
 
+import contextlib
 from dataclasses import dataclass
+from typing import Iterator
 
 
 @dataclass
@@ -18,10 +20,6 @@ class Progress:
     left_at: int = 0  # mini-batches of the last epoch, if it was left early
     drawn: int | None = None  # samples; None: an old checkpoint lacks them
     began_trained: bool = False  # the first script had loaded an optimizer
-
-    def count_drawn(self, samples: int) -> None:
-        if self.drawn is not None:
-            self.drawn += samples
 
     def is_peek(self, iteration: int) -> bool:
         return bool(self.peeks >> iteration & 1)
@@ -49,6 +47,66 @@ class Epochs:
         return self.run.count_epochs(self.current if self.is_inside
                                      else self.next)
 
+    def is_behind(self) -> bool:
+        return self.next < self.run.iteration
+
+    # ---- the run ----
+
+    def follow(self, run: Progress) -> None:
+        self.run = run
+
+    def describe(self, steps: int) -> Progress:
+        """The progress of the run, which has taken so many steps."""
+        self.run.steps = steps
+        return self.run
+
+    def count_drawn(self, samples: int) -> None:
+        if self.run.drawn is not None:
+            self.run.drawn += samples
+
+    def move_run(self, told: int) -> None:
+        """The run is in the iteration that this script has begun."""
+        self.run.iteration, self.run.told = self.current, told
+
+    def note_peek(self) -> None:
+        self.run.peeks |= 1 << self.current
+
+    def note_end(self, left_at: int) -> None:
+        self.run.left_at = left_at
+
+    def end_run(self) -> None:
+        self.run.iteration = self.next
+
+    # ---- this script ----
+
+    def begin(self) -> None:
+        self.next += 1
+
+    def skip(self) -> None:
+        """The iteration that has begun is empty."""
+        self.n_skipped += 1
+
+    def go_inside(self) -> None:
+        self.is_inside = True
+
+    def go_outside(self) -> None:
+        self.is_inside = False
+
+    @contextlib.contextmanager
+    def repeating(self) -> Iterator[None]:
+        """In this context the current iteration has not begun yet."""
+        self.next -= 1
+        yield
+        self.next += 1
+
+    def wait_for_next(self) -> None:
+        """The script does not enter the iteration that the run is in."""
+        self.not_before = self.run.iteration + 1
+
+    def rewind(self) -> None:
+        """The script can begin its loop again, at any iteration."""
+        self.next = self.not_before = 0
+
     def jump(self) -> None:
         """The script begins its loop where the run is."""
         self.next = max(self.next, self.run.iteration)
@@ -60,6 +118,3 @@ class Epochs:
             behind = max(self.run.told - told, 0)
             self.next = max(self.next, self.run.iteration - behind)
             self.is_aligned = True
-
-    def is_behind(self) -> bool:
-        return self.next < self.run.iteration

@@ -5,13 +5,13 @@ from __future__ import annotations
 import ctypes
 import itertools
 from collections import deque
-from typing import Any, Callable, Iterable, Iterator, Mapping, Protocol
+from typing import Any, Callable, Iterable, Iterator, Protocol
 
+from .. import _nested, _tree
 from .._digest import digest
 from .._error import Error
-from .. import _tree
-from .cuts import Cut, make_key
 from .._generators import Generators
+from .cuts import Cut, make_key
 from .group import Group
 
 # Lists that stay after their mini-batch was taken, for a newcomer to a loop
@@ -22,6 +22,9 @@ _NOTHING = object()
 
 class Feed(Protocol):
     """The mini-batches of one iteration after the other."""
+
+    def read_epoch(self) -> int:
+        """The epoch that the script has told its sampler; else 0."""
 
     def reset(self) -> None:
         """A new iteration is about to begin."""
@@ -50,16 +53,21 @@ class NumberedFeed:
 
     def __init__(self, group: Group, generators: Generators,
                  sample: Callable[[int], Iterable[Any]], at_once: int,
-                 load: Callable[[Iterable[Any]], Iterator[Any]]) -> None:
+                 load: Callable[[Iterable[Any]], Iterator[Any]],
+                 read_epoch: Callable[[], int] = lambda: 0) -> None:
         """`sample` gives the lists of an iteration, of which `at_once` may be
         drawn before they are needed. `load` turns lists into mini-batches in
         the same order, and may read ahead."""
         self._group, self._generators = group, generators
         self._sample, self._at_once, self._load = sample, at_once, load
+        self._read_epoch = read_epoch
         self._iteration = 0
         self._cuts: deque[Cut] = deque()  # given to `load`
         self._batches: Iterator[Any] = iter(())
         self.reset()
+
+    def read_epoch(self) -> int:
+        return self._read_epoch()
 
     def reset(self) -> None:
         self._lists: dict[int, list[Any]] = {}  # by position
@@ -188,6 +196,9 @@ class StreamFeed:
         self._seeds: dict[str, Any] | None = None  # at the start of the stream
         self._drawing: dict[str, Any] | None = None  # and now
 
+    def read_epoch(self) -> int:
+        return 0
+
     def reset(self) -> None:
         self._seeds = None
 
@@ -257,11 +268,7 @@ def _is_rows(x: Any) -> bool:
 
 
 def find_rows(batch: Any) -> Iterator[Any]:
-    if _is_rows(batch):
-        yield batch
-    elif isinstance(batch, (Mapping, list, tuple)):
-        for value in batch.values() if isinstance(batch, Mapping) else batch:
-            yield from find_rows(value)
+    return _nested.find(batch, _is_rows)
 
 
 def count_rows(batch: Any) -> int:
@@ -275,14 +282,5 @@ def count_rows(batch: Any) -> int:
 
 
 def take_rows(batch: Any, cut: Cut) -> Any:
-    if _is_rows(batch):
-        return cut.take(batch)
-    if isinstance(batch, Mapping):
-        kind: Any = type(batch)
-        return kind({key: take_rows(value, cut)
-                     for key, value in batch.items()})
-    if isinstance(batch, (list, tuple)):
-        values = [take_rows(value, cut) for value in batch]
-        return (type(batch)(*values) if hasattr(batch, "_fields")
-                else type(batch)(values))
-    return batch
+    return _nested.convert(batch, lambda x: cut.take(x) if _is_rows(x) else x,
+                           _is_rows, keeps_mappings=True)

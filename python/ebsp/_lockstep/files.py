@@ -12,6 +12,7 @@ import traceback
 from threading import get_ident
 from typing import Any, Callable
 
+from .._libraries import python
 from .group import Group
 
 # The events of sys.audit that two workers cannot have for one file, with the
@@ -44,12 +45,16 @@ class Files:
     def __init__(self, group: Group) -> None:
         self._group = group
         self._caller = os.getpid(), get_ident()
-        self._since_ns = time.time_ns()
-        self._has_led = group.leads
+        self._since_ns = 0
+        self._has_led = False
         self._touched: set[str] = set()  # by this worker
         self._written_ns: dict[str, int | None] = {}  # by `write_whole`
         self._is_writing = False
-        sys.addaudithook(self._on_event)
+
+    def watch(self) -> None:
+        """From now on a file that several workers write gets a warning."""
+        self._since_ns, self._has_led = time.time_ns(), self._group.leads
+        python.watch_events(self._on_event)
 
     def write_whole(self, name: str | os.PathLike[str], may_replace: bool,
                     write: Callable[[str], object]) -> None:

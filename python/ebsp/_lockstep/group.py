@@ -7,10 +7,9 @@ import math
 from time import monotonic_ns
 from typing import Any, Callable, NamedTuple, NoReturn, Sequence
 
-from .. import _abi
+from .. import _abi, _tree
 from .._client import Client
 from .._error import Error
-from .. import _tree
 from .cuts import Cutter, Shares
 
 
@@ -72,7 +71,7 @@ class Group:
         self.is_remote = False  # tensors go over a connection
         self.wants_state = False
         self.wants_state_later = False  # at the start of an iteration
-        self.was_astray = False  # that is why it is no member
+        self._was_astray = False
         self.steps = 1  # between two exchanges, as the policy wants
         self.overlap = 0  # of these, the steps during an exchange
         self.lead = -1
@@ -91,6 +90,12 @@ class Group:
         """In nanoseconds. It stands still while this worker waits for a
         result, because the run counts that time itself."""
         return monotonic_ns() - self._waited_ns
+
+    def take_astray(self) -> bool:
+        """Tells, once, that this worker has ceased to be a member because it
+        made its call at another place than the others."""
+        was_astray, self._was_astray = self._was_astray, False
+        return was_astray
 
     def call(self, kind: int, what: str, note: Sequence[_tree.Part] = (),
              **fields: Any) -> Result:
@@ -187,7 +192,7 @@ class Group:
                    for i in range(r.n_members)]
         self.is_over = bool(r.flags & _abi.RESULT_OVER)
         self.is_remote = bool(r.flags & _abi.RESULT_REMOTE)
-        self.was_astray = bool(r.flags & _abi.RESULT_ASTRAY)
+        self._was_astray = bool(r.flags & _abi.RESULT_ASTRAY)
         if r.flags & _abi.RESULT_OUT:
             self.is_member = False
         if members:

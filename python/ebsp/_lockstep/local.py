@@ -11,26 +11,30 @@ before single steps.
 from __future__ import annotations
 
 import math
-from typing import Any, Iterable, Iterator
 
-from .. import _abi
-from .._client import Client
-from .group import Result
+from .exchange import Exchange
+from .group import Group, Result
 from .means import Mean
-from .membership import Replica
-from .run import LockstepRun
+from .membership import Membership
+from .passes import Passes
+from .replica import Replica
 
 _LONG_STREAK = 8  # steps
 
 
-class LocalRun(LockstepRun):
-    """Is a LockstepRun for as long as the policy asks for single steps."""
+class LocalSteps:
+    """It has nothing to do while the policy asks for single steps. But rounds
+    begin between two steps, so the loop always comes to that place through
+    `between_steps` and `go_live` of this class."""
 
-    def __init__(self, client: Client, replica: Replica,
-                 reduction: str) -> None:
-        super().__init__(client, replica, reduction)
+    def __init__(self, group: Group, replica: Replica, passes: Passes,
+                 membership: Membership, exchange: Exchange,
+                 has_loader: bool) -> None:
+        self._group, self._replica, self._passes = group, replica, passes
+        self._membership, self._exchange = membership, exchange
+        self._has_loader = has_loader
         self._period = 1  # steps between two means
-        self._mean = Mean(client, replica)
+        self._mean = Mean(group.client, replica)
         self._base_steps = 0  # of the optimizers at the last push
         self._n_kept = 0  # gradients since then
         self._overlap = 0  # the mean is taken so many steps after that push
@@ -40,32 +44,27 @@ class LocalRun(LockstepRun):
         self._changes_after_step = False  # the script does, to its model
 
     @property
-    def is_local(self) -> bool:
-        return self._period > 1 and self.is_live
+    def is_on(self) -> bool:
+        return self._period > 1 and self._membership.is_live
 
     # ---- steps ----
 
-    def keeps_gradients(self) -> bool:
-        return self.is_local or super().keeps_gradients()
-
     def keep_gradients(self, scale: float) -> float:
-        if not self.is_local:
-            return super().keep_gradients(scale)
+        """See Steps.keep_gradients."""
         self._n_kept += 1
         self._has_moved = True
-        return self.passes.keep(scale)
+        return self._passes.keep(scale)
 
-    def count_step(self, optimizer: int) -> None:
+    def count_step(self) -> None:
         """The mean ends the step, so that the script evaluates and saves it.
         If the script changes its model after a step, the mean waits for the
         next mini-batch. But a loop that reads ahead takes that too late: after
         the forward pass, or not at all at the end of an epoch."""
-        super().count_step(optimizer)
-        if not self.is_local:
+        if not self.is_on:
             return
         self._has_moved = True
         self._note_change()
-        if len(set(self.replica.steps)) > 1:
+        if len(set(self._replica.steps)) > 1:
             return
         self._end_overlap_if_due()
         if self._has_ended_epoch():
@@ -76,22 +75,22 @@ class LocalRun(LockstepRun):
     def _take_due_mean(self) -> None:
         if self._may_overlap():
             self._begin_overlap()
-        elif self.passes.lag and not self.feed:  # The loop reads ahead.
-            self.average()
+        elif self._passes.lag and not self._has_loader:
+            self.average()  # because the loop reads ahead
         elif not self._changes_after_step:
             self.average()
-            self._fingerprint = self.replica.fingerprint()
+            self._fingerprint = self._replica.fingerprint()
 
     def _note_change(self) -> None:
         """What has changed since a mean inside a step goes into the next."""
         fingerprint, self._fingerprint = self._fingerprint, None
-        if (fingerprint is not None and self.is_local
-                and fingerprint != self.replica.fingerprint()):
+        if (fingerprint is not None and self.is_on
+                and fingerprint != self._replica.fingerprint()):
             self._has_moved = self._changes_after_step = True
 
     def note_save(self) -> None:
-        if self.is_local and self._has_moved and self.group.size > 1:
-            self.group.warn(
+        if self.is_on and self._has_moved and self._group.size > 1:
+            self._group.warn(
                 "the script saves between two means of the models, so the "
                 "file has the model of one worker: save after the loader has "
                 "ended, or take the mean from the run's checkpoint with "
@@ -99,90 +98,80 @@ class LocalRun(LockstepRun):
 
     def _count_steps(self) -> int:
         """Those since the last push."""
-        return (max(self.replica.steps) - self._base_steps
-                if self.has_optimizer else self._n_kept)
+        return (max(self._replica.steps) - self._base_steps
+                if self._passes.has_optimizer else self._n_kept)
 
     def _is_due(self) -> bool:
         return self._count_steps() >= self._period
 
     def _has_ended_epoch(self) -> bool:
-        return self.passes.is_exhausted and not self.passes.pending
+        return self._passes.is_exhausted and not self._passes.pending
 
     # ---- the mean ----
 
     def average(self, flags: int = 0) -> None:
         """Makes the models equal, unless they are."""
         self._end_overlap()
-        if not (self.is_local and self._has_moved):
+        if not (self.is_on and self._has_moved):
             return
-        result = self.collect(self._describe_mean(flags, goes_on=False))
+        result = self._exchange.sum_moves(self._write_moves(goes_on=False),
+                                          self._n_kept > 0, flags)
         if result.counts and any(result.present):
             self._mean.add_moves(result.sum, result.present)
             self._mean.take()
-        self.passes.end_step()
         self._begin_round()
 
-    def _describe_mean(self, flags: int, goes_on: bool) -> dict[str, Any]:
-        """Fills the push, and returns the call."""
-        group, new = self.group, self.passes.new
-        samples = sum(cut.count for cut in new) if new else 1
-        present = (self._mean.write_moves(goes_on) if group.size > 1
-                   else bytes(len(group.client.layout)))
-        return self.describe_call(
-            "the mean of the models", present, samples, samples,
-            self.describe_step(is_new=self._n_kept > 0),
-            flags | _abi.COLLECT_MOVES)
+    def _write_moves(self, goes_on: bool) -> bytes:
+        """The only member sends nothing but its times."""
+        return (self._mean.write_moves(goes_on) if self._group.size > 1
+                else bytes(len(self._group.client.layout)))
 
     def _begin_round(self) -> None:
-        self._base_steps = max(self.replica.steps)
+        self._base_steps = max(self._replica.steps)
         self._n_kept, self._has_moved = 0, False
         self._overlap, self._late = 0, b""
 
     def _keep_base(self) -> None:
         """The members' models are equal, and a round begins with them."""
         self._begin_round()
-        if self.is_local and self.group.size > 1:
+        if self.is_on and self._group.size > 1:
             self._mean.begin()
 
     # ---- steps during the exchange ----
 
     def _may_overlap(self) -> bool:
-        group = self.group
-        return (self.is_local and group.overlap > 0 and group.size > 1
+        group = self._group
+        return (self.is_on and group.overlap > 0 and group.size > 1
                 and not group.wants_state and not self._waits_at_each_step())
 
     def _waits_at_each_step(self) -> bool:
         """The next call would then wait for the exchange, so a late mean would
         cost accuracy and save no time. Only this round counts, because a
         newcomer has to come to the same answer."""
-        first, last, what = self.group.streak
-        if first > self._base_steps + 1 or last < max(self.replica.steps) - 1:
+        first, last, what = self._group.streak
+        steps = max(self._replica.steps)
+        if first > self._base_steps + 1 or last < steps - 1:
             return False
         if last - first >= _LONG_STREAK:
-            self.group.warn(
+            self._group.warn(
                 f"the workers wait for each other at every step, for {what}, "
                 "so the overlap has no effect and each step costs a round "
                 'trip: see "Slow links" in ebsp-python(7)')
         return True
 
     def _begin_overlap(self) -> None:
-        group, new = self.group, list(self.passes.new)
-        rates = self.replica.get_rates()
-
-        def take(result: Result) -> None:
-            if result.counts:
-                self.read_late_note(result, rates)
-                self.settle(new, result)
-                self._mean.add_moves(result.sum, result.present)
-                self._late = result.present
-
-        batches_in_step = math.ceil(len(new) / self._count_steps())
-        call = self._describe_mean(0, goes_on=True)
-        self.passes.end_step()
+        group = self._group
+        in_step = math.ceil(len(self._passes.new) / self._count_steps())
+        self._exchange.sum_moves_ahead(
+            self._write_moves(goes_on=True), self._n_kept > 0,
+            group.overlap * in_step, self._receive_late)
         self._begin_round()
         self._period, self._overlap = group.steps, group.overlap
         self._has_moved = True
-        group.call_ahead(group.overlap * batches_in_step, take, **call)
+
+    def _receive_late(self, result: Result) -> None:
+        self._mean.add_moves(result.sum, result.present)
+        self._late = result.present
 
     def _end_overlap_if_due(self) -> None:
         if self._count_steps() >= self._overlap:
@@ -191,19 +180,19 @@ class LocalRun(LockstepRun):
     def _end_overlap(self) -> None:
         if not self._overlap:
             return
-        self.group.catch_up()
-        if self.is_live and any(self._late):
+        self._group.catch_up()
+        if self._membership.is_live and any(self._late):
             self._mean.take_late(self._late)
         self._overlap, self._late = 0, b""
-        if self.group.steps > 1:  # single steps begin with equal models
-            self._period = self.group.steps
+        if self._group.steps > 1:  # single steps begin with equal models
+            self._period = self._group.steps
 
     # ---- the places where all members are ----
 
     def between_steps(self, begins_iteration: bool = False) -> None:
         self._note_change()
         self._end_overlap_if_due()
-        if self.is_local and self._has_moved:
+        if self.is_on and self._has_moved:
             if not self._is_due():
                 return
             if self._may_overlap():
@@ -211,34 +200,29 @@ class LocalRun(LockstepRun):
                 return
         self.average()
         self._follow_policy()
-        if self.is_live:
-            super().between_steps(begins_iteration)
+        if self._membership.is_live:
+            self._membership.between_steps(begins_iteration)
         self._keep_base()
 
     def _follow_policy(self) -> None:
         """Single steps need equal optimizers, so all take those of the lead.
         """
-        was_local, self._period = self.is_local, self.group.steps
+        was_local, self._period = self.is_on, self._group.steps
         if was_local and self._period == 1:
-            self.take_lead_state("the end of local steps")
+            self._membership.take_lead_state("the end of local steps")
 
-    def iterate(self, whole: Iterable[Any]) -> Iterator[Any]:
+    def begin_iteration(self) -> None:
         self._note_change()
         self.average()
-        return super().iterate(whole)
 
-    def _exhaust(self) -> None:
-        super()._exhaust()
+    def exhaust_loader(self) -> None:
         if self._has_ended_epoch():
             self._note_change()
             self.average()
 
-    def end_steps(self) -> None:
-        self.average(_abi.COLLECT_LAST)
-
     def go_live(self) -> None:
         """A newcomer begins the round that the members begin."""
-        if not self.is_live:
-            self._period = self.group.steps
-            super().go_live()
+        if not self._membership.is_live:
+            self._period = self._group.steps
+            self._membership.go_live()
             self._keep_base()

@@ -11,7 +11,7 @@ import ctypes
 from typing import Any
 
 from .._client import Client
-from .membership import Replica
+from .replica import Replica
 
 
 class Mean:

@@ -18,36 +18,75 @@ _MANY_SIZES = 32  # with more of them a new size is the rule
 
 
 class Passes:
-    def __init__(self, read_clock: Callable[[], int]) -> None:
+    def __init__(self, read_clock: Callable[[], int],
+                 has_optimizer: bool) -> None:
         self._read_clock = read_clock
+        self.has_optimizer = has_optimizer  # which tells of its steps
         self.pending: deque[Cut] = deque()  # taken by the loop, not computed
         self.current: Cut | None = None  # computed by the last pass
         self.new: list[Cut] = []  # computed since the last exchange
         self.n_computed = 0  # in this iteration
         # The mini-batches that the loop takes ahead; None: not known yet.
         self.lag: int | None = None
-        self.is_lag_fixed = False  # else each iteration finds it anew
+        self._is_lag_fixed = False  # else each iteration finds it anew
         self.takes_one_each = False  # each pass computes the oldest
         self.is_exhausted = False  # the loader has no more
+        self.n_begun = 0  # passes of this process
+        self.n_unstepped = 0  # passes since the last step
 
         # These describe the passes since the last exchange.
         self.n_passes = 0
         self.weight = 0.0
 
-        self.data_ns = 0
+        self._data_ns = 0
         self._away_ns = 0
         self._away_since_ns = 0
         self._sizes: Counter[int] = Counter()
         self._largest = 1
 
-    def begin_iteration(self, position: int) -> None:
+    def is_between_steps(self) -> bool:
+        return self.n_passes == 0 and (self.n_unstepped == 0
+                                       or not self.has_optimizer)
+
+    def count_taken(self) -> int:
+        """The mini-batches that the loop has taken in this iteration."""
+        return self.n_computed + len(self.pending)
+
+    # ---- the loop ----
+
+    def begin_iteration(self, position: int = 0) -> None:
         self.pending.clear()
         self.new.clear()
         self.n_computed = position
         self.is_exhausted = False
 
+    def move_to(self, position: int, lag: int | None) -> None:
+        """Forgets all passes, and goes to the place of the members."""
+        self.begin_iteration(position)
+        self.end_exchange()
+        self.lag, self.current = lag, None
+
+    def take_unstepped(self, n: int) -> None:
+        """A newcomer has taken the gradients of so many passes."""
+        self.n_unstepped = n
+
+    def exhaust(self) -> None:
+        self.is_exhausted = True
+
+    def take_one_each(self) -> None:
+        self.takes_one_each = True
+
+    def suggest_lag(self, lag: int) -> None:
+        """It holds unless the lag is known already."""
+        if self.lag is None:
+            self.lag = lag
+
+    def forget_lag(self) -> None:
+        if not self._is_lag_fixed:
+            self.lag = None
+
     def fix_lag(self, lag: int) -> None:
-        self.lag, self.is_lag_fixed = lag, True
+        self.lag, self._is_lag_fixed = lag, True
 
     def skip(self) -> None:
         """No pass will compute the oldest mini-batch."""
@@ -63,15 +102,21 @@ class Passes:
             self._away_ns += self._read_clock() - self._away_since_ns
         self._away_since_ns = 0
 
+    def count_loading(self, ns: int) -> None:
+        self._data_ns += ns
+
     def deliver(self, cut: Cut) -> None:
         self.pending.append(cut)
         self._largest = max(self._largest, cut.size)
         self.come_back()
 
+    # ---- passes, exchanges and steps ----
+
     def begin_pass(self) -> Cut | None:
         """The mini-batch that the pass computes; None before the first."""
-        if self.lag is None and self.pending:
-            self.lag = len(self.pending) - 1
+        self.n_begun += 1
+        if self.pending:
+            self.suggest_lag(len(self.pending) - 1)
         if self.takes_one_each or self.is_exhausted:
             n = min(len(self.pending), 1)
         else:
@@ -85,6 +130,18 @@ class Passes:
         self._away_since_ns = 0  # it has not evaluated after all
         return self.current
 
+    def end_pass(self, weight: float) -> None:
+        self.n_passes += 1
+        self.weight += weight
+        self.n_unstepped += 1
+
+    def discard(self) -> None:
+        """No exchange will stand for the passes so far."""
+        self.n_passes, self.weight = 0, 0.0
+
+    def count_step(self) -> None:
+        self.n_unstepped = 0
+
     def describe_step(self) -> dict[str, Any]:
         """The fields of a STEP for the new mini-batches."""
         counts = [cut.count for cut in self.new]
@@ -92,7 +149,7 @@ class Passes:
             self._sizes[count] >= _UNTIMED_STEPS for count in counts))
         self._sizes.update(counts)
         return {"batches": len(counts), "samples": sum(counts),
-                "total": self._largest, "data_ns": self.data_ns,
+                "total": self._largest, "data_ns": self._data_ns,
                 "away_ns": self._away_ns,
                 "flags": 0 if is_timed else _abi.COLLECT_UNTIMED}
 
@@ -103,15 +160,15 @@ class Passes:
     def keep(self, scale: float) -> float:
         """The passes end without an exchange. Returns `get_own_factor`."""
         factor = self.get_own_factor(scale)
-        self.n_passes, self.weight = 0, 0.0
+        self.discard()
         return factor
 
     def end_step(self) -> None:
         """The new mini-batches have been reported."""
         if self.new:
-            self.data_ns = self._away_ns = 0
+            self._data_ns = self._away_ns = 0
         self.new.clear()
 
     def end_exchange(self) -> None:
         self.end_step()
-        self.n_passes, self.weight = 0, 0.0
+        self.discard()

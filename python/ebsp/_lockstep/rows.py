@@ -6,95 +6,147 @@ import sys
 from typing import Any
 
 from .. import _abi
-from .._client import Client
 from .cuts import make_key
-from .loop import Loop
-from .membership import Replica
-from .totals import like
+from .group import Group
+from .local import LocalSteps
+from .membership import Membership
+from .passes import Passes
+from .replica import Replica
+from .totals import Totals, like
 
 # After the end of the run, a loop that goes on for longer has no end itself.
-MOST_LATE_BATCHES = 2
+_MOST_LATE_BATCHES = 2
 
 
-class Rows(Loop):
-    def __init__(self, client: Client, replica: Replica) -> None:
-        super().__init__(client, replica)
+class Rows:
+    """See steps.Batches."""
+
+    def __init__(self, group: Group, replica: Replica, passes: Passes,
+                 membership: Membership, local: LocalSteps,
+                 totals: Totals) -> None:
+        self._group, self._replica, self._passes = group, replica, passes
+        self._membership, self._local, self._totals = membership, local, totals
         self._redelivered: list[Any] = []  # what ebsp.share gives next
         self._generators: dict[str, Any] | None = None  # follow these
         self._shares_once = False  # for each pass
+        self._n_late = 0
+
+    def position(self) -> int:
+        return self._passes.count_taken()
+
+    # ---- ebsp.share ----
 
     def share(self, rows: Any) -> Any:
-        size = rows if isinstance(rows, int) else len(rows)
-        if self.feed:
-            return self._share_like_batch(rows)
-        if self.group.is_over:
-            self._go_on_late(MOST_LATE_BATCHES)
-        if not self._redelivered and self.is_live:
+        size, membership = _count(rows), self._membership
+        if self._group.is_over:
+            self._go_on_late()
+        if not self._redelivered and membership.is_live:
             if not isinstance(rows, int):
-                rows = self._take_from_lead(rows)
-        if not self._redelivered and self.is_live:
+                rows = _take_from_lead(self._group, rows)
+        if not self._redelivered and membership.is_live:
             part = self._cut_rows(rows)
-            if self._is_between_steps():
-                self.between_steps()
-                if self.is_live and self.wants_rest():
-                    self.enter()
-            if self.is_live or self.group.is_over:
+            if self._passes.is_between_steps():
+                self._local.between_steps()
+                membership.rest_if_idle()
+            if membership.is_live or self._group.is_over:
                 return part
         return self._redeliver(rows) if size else rows
 
     def _redeliver(self, own: Any) -> Any:
         """Gives what the members had been given when this worker entered."""
-        was_live = self._is_live or bool(self.passes.current)
+        membership = self._membership
+        was_live = membership.has_gone_live or bool(self._passes.current)
         if not self._redelivered:
-            self._note_astray()
-            if not self.group.is_member:
-                self.enter()
-            if self.group.is_over:
+            membership.note_astray()
+            if not self._group.is_member:
+                membership.enter()
+            if self._group.is_over:
                 return own
-            state = self.state
+            state = membership.state
             self._redelivered = list(state["pending"]) if state else []
             self._generators = state
-            self.go_live()
+            self._local.go_live()
             if not self._redelivered:
                 return self.share(own)
         while was_live and len(self._redelivered) > 1:
             self._cut_rows(self._redelivered.pop(0))
         part = self._cut_rows(like(own, self._redelivered.pop(0)))
         if not self._redelivered:
-            self.take_generators(self._generators)
+            membership.take_generators(self._generators)
             self._generators = None
         return part
 
-    def _take_from_lead(self, own: Any) -> Any:
-        rows = self.group.from_lead("ebsp.share()", lambda: own,
-                                    _abi.COLLECT_BY_USER)
-        return own if rows is None else like(own, rows)
-
     def _cut_rows(self, rows: Any) -> Any:
-        passes, cutter = self.passes, self.group.cutter
-        key = make_key(0, passes.n_computed + len(passes.pending))
+        passes, cutter = self._passes, self._group.cutter
+        key = make_key(0, passes.count_taken())
         numbers = _list_numbers(rows) if self._shares_once else None
         cut = cutter.cut(key, rows if isinstance(rows, int)
                          else numbers or len(rows))
         cut.source = rows
-        self._count(cut)
+        passes.deliver(cut)
+        self._totals.count(cut.count)
         if isinstance(rows, int):
             return len(cut.own)
         return (_from_numbers(rows, cut.take(cut.rows)) if cut.adopted
                 else cut.take(rows))
 
-    def _share_like_batch(self, rows: Any) -> Any:
-        """Beside a loader, rows are cut like the mini-batch in hand."""
-        passes = self.passes
-        ahead = len(passes.pending) - (passes.lag or 0)
-        batch = passes.pending[ahead - 1] if ahead > 0 else passes.current
-        if not (self.is_live and batch):
-            return rows
-        size = rows if isinstance(rows, int) else len(rows)
-        cut = (batch if size == batch.size and isinstance(rows, int)
-               else self.group.cutter.divide(batch.key, batch.shares, size))
-        return (len(cut.own) if isinstance(rows, int)
-                else cut.take(self._take_from_lead(rows)))
+    def _go_on_late(self) -> None:
+        self._n_late += 1
+        if self._n_late > _MOST_LATE_BATCHES:
+            raise SystemExit(0)
+
+    # ---- backward passes ----
+
+    def prepare_pass(self) -> None:
+        if self._redelivered:
+            return
+        if self._group.is_over:
+            self._go_on_late()
+        elif not (self._passes.pending or self._passes.current):
+            self._prepare_unshared_pass()
+
+    def _prepare_unshared_pass(self) -> None:
+        """The script draws its own samples, and does not call ebsp.share."""
+        if self._membership.is_live and self._passes.is_between_steps():
+            self._local.between_steps()
+        if not self._group.is_member:
+            self._membership.note_astray()
+            self._membership.enter()
+        self._local.go_live()
+        if self._group.size > 1 and any(self._replica.steps):
+            self._group.warn(
+                "the script has joined no loader and does not call "
+                "ebsp.share, so every worker computes a whole mini-batch of "
+                "its own and the gradient is their mean")
+
+    def begin_pass(self) -> float:
+        passes, n_pending = self._passes, len(self._passes.pending)
+        cut = passes.begin_pass()
+        if n_computed := n_pending - len(passes.pending):
+            self._shares_once = n_computed == 1
+        return cut.fraction if cut else 1.0
+
+
+def share_like_batch(group: Group, passes: Passes, rows: Any) -> Any:
+    """Beside a loader, rows are cut like the mini-batch in hand."""
+    ahead = len(passes.pending) - (passes.lag or 0)
+    batch = passes.pending[ahead - 1] if ahead > 0 else passes.current
+    if not batch:
+        return rows
+    size = _count(rows)
+    cut = (batch if size == batch.size and isinstance(rows, int)
+           else group.cutter.divide(batch.key, batch.shares, size))
+    return (len(cut.own) if isinstance(rows, int)
+            else cut.take(_take_from_lead(group, rows)))
+
+
+def _count(rows: Any) -> int:
+    return rows if isinstance(rows, int) else len(rows)
+
+
+def _take_from_lead(group: Group, own: Any) -> Any:
+    rows = group.from_lead("ebsp.share()", lambda: own, _abi.COLLECT_BY_USER)
+    return own if rows is None else like(own, rows)
 
 
 def _list_numbers(rows: Any) -> list[int] | None:

@@ -2,10 +2,11 @@
 """ebsp.sum and ebsp.mean: a script's numbers over all workers."""
 from __future__ import annotations
 
+import functools
 import operator
-from typing import Any, Mapping
+from typing import Any
 
-from .. import _abi
+from .. import _abi, _nested
 from .group import Group
 
 
@@ -50,14 +51,21 @@ class Totals:
         self._has_averaged = True
         return self._combine("ebsp.mean()", x, self._since_mean, is_mean=True)
 
+    def add_up(self, what: str, weight: float, value: float) -> float:
+        """The sum of weight times value over the workers. A value with the
+        weight 0 is that of a stand-in, and may be NaN."""
+        terms = self._group.gather(what, weight * value if weight else 0.0)
+        return float(sum(terms.values()))
+
     def _combine(self, what: str, x: Any, weight: int, is_mean: bool) -> Any:
         found = self._group.gather(what, [weight, x], _abi.COLLECT_BY_USER)
         terms = [(w, value) for w, value in found.values() if w]
         if len(found) == 1 or not terms:
             return x
         total = sum(w for w, _ in terms)
-        return _add_up(x, [value for _, value in terms],
-                       [w / total for w, _ in terms] if is_mean else None)
+        weights = [w / total for w, _ in terms] if is_mean else None
+        return _nested.merge(x, [value for _, value in terms],
+                             functools.partial(_add_up, weights))
 
 
 def like(own: Any, other: Any) -> Any:
@@ -66,15 +74,7 @@ def like(own: Any, other: Any) -> Any:
         other, "to") else other
 
 
-def _add_up(own: Any, values: list[Any], weights: list[float] | None) -> Any:
-    """Adds numbers or arrays, also inside lists and dictionaries."""
-    if isinstance(own, Mapping):
-        keys = dict.fromkeys(key for value in values for key in value)
-        return {key: _add_up(own.get(key), [x.get(key, 0) for x in values],
-                             weights) for key in keys}
-    if isinstance(own, (list, tuple)):
-        return type(own)(_add_up(x, list(column), weights)
-                         for x, *column in zip(own, *values))
+def _add_up(weights: list[float] | None, own: Any, values: list[Any]) -> Any:
     if weights:
         values = list(map(operator.mul, values, weights))
     return like(own, sum(values[1:], values[0]))

@@ -2,12 +2,13 @@
 """The proof for a model that is a dictionary of NumPy arrays."""
 from __future__ import annotations
 
-from typing import Any, Iterator, Mapping
+from typing import Any, Mapping
 
 from numpy.typing import NDArray
 
 from .. import _process
 from .._generators import Generators
+from .._stand_in import StandIn
 from .trials import Trials
 
 Arrays = Mapping[str, NDArray[Any]]
@@ -38,18 +39,7 @@ class ArrayTrials(Trials):
             self._model[name][...] = x
 
 
-class _Batches:
-    def __init__(self, trials: Trials, whole: Any) -> None:
-        self._trials, self._whole = trials, whole
-
-    def __len__(self) -> int:
-        return len(self._whole)
-
-    def __iter__(self) -> Iterator[Any]:
-        return self._trials.repeat(self._whole)
-
-
 def join(model: Arrays, whole: Any, reduction: str) -> Any:
     trials = ArrayTrials(model, reduction, whole is not None)
     _process.enter(trials)
-    return None if whole is None else _Batches(trials, whole)
+    return None if whole is None else StandIn(whole, trials.repeat)

@@ -10,9 +10,9 @@ import itertools
 from collections import defaultdict
 from typing import Any, Callable, ContextManager, Iterable, Iterator
 
+from .._generators import Generators
 from .._lockstep.cuts import Cut
 from .._lockstep.feeds import count_rows, take_rows
-from .._generators import Generators
 from . import causes
 from .causes import Gradient, Pass
 from .finding import Finding, conclude, give_up

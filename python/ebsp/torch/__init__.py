@@ -19,13 +19,13 @@ from torch.optim import Optimizer
 
 from .. import _checkpoint, _process
 from .._error import Error, Lost
+from .._libraries.pytorch import plain_name
 from .._process import (epoch, evaluates, mean, no_sync, over, position, rank,
                         share, step, steps, sum, tell, weigh, workers)
 from .._proof import finding
 from . import _dealt, _lockstep, _proof, _seed
-from ._lockstep.tensors import as_real
 from ._dealt.schedule import Schedule
-from ._dealt.table import plain_name
+from ._table import as_real
 
 __all__ = ["Error", "Lost", "epoch", "evaluates", "join", "load",
            "mean", "no_sync", "over", "position", "rank", "share", "step",

@@ -2,9 +2,14 @@
 """Takes the script's DataLoader apart, and makes others like it."""
 from __future__ import annotations
 
-from typing import Any, Iterator
+import sys
+from types import FrameType
+from typing import Any, Callable, Iterator
 
+import torch
 from torch.utils.data import DataLoader
+
+from .._libraries import pytorch
 
 
 def list_layers(sampler: Any) -> Iterator[Any]:
@@ -19,9 +24,52 @@ def clone(loader: Any, kind: type | None = None, **changes: object) -> Any:
     not the persistent processes. A wrapper that poses as a DataLoader, as that
     of accelerate does, gets a clone of the one inside."""
     new: Any = object.__new__(kind or type(loader))
-    vars(new).update(vars(loader), **changes, _iterator=None)
+    vars(new).update(vars(loader), **changes)
+    pytorch.forget_processes(new)
     if "dataset" not in vars(loader):
         for name, inner in vars(loader).items():
             if isinstance(inner, DataLoader):
                 vars(new)[name] = clone(inner, None, **changes)
     return new
+
+
+def stand_in(loader: Any, train: Callable[[FrameType], Iterator[Any]],
+             on_length: Callable[[FrameType, bool, bool], None] | None = None
+             ) -> Any:
+    """An object like `loader` that gives the mini-batches of `train` while the
+    script trains, and its own under torch.no_grad().
+
+    Both functions get the frame of the script. `on_length` is called where
+    that may take the length of an epoch. It is also told whether the length
+    counts samples, and whether the last iteration was one of `train`."""
+    has_trained = False
+
+    def note_length(is_of_samples: bool) -> None:
+        if on_length:
+            on_length(sys._getframe(2), is_of_samples, has_trained)
+
+    def watched(name: str) -> property:
+        def get(_: object) -> Any:
+            note_length(is_of_samples=True)
+            return getattr(loader, name)
+        return property(get)
+
+    class Joined:
+        def __iter__(self) -> Iterator[Any]:
+            nonlocal has_trained
+            has_trained = torch.is_grad_enabled()
+            return train(sys._getframe(1)) if has_trained else iter(loader)
+
+        def __len__(self) -> int:
+            note_length(is_of_samples=False)
+            return len(loader)
+
+        def __getattr__(self, name: str) -> Any:
+            return getattr(loader, name)
+
+    if not isinstance(loader, DataLoader):
+        return Joined()
+    kind = type(loader)
+    return clone(loader, type(kind.__name__, (kind,), {
+        "__iter__": Joined.__iter__, "__len__": Joined.__len__,
+        "dataset": watched("dataset"), "sampler": watched("sampler")}))

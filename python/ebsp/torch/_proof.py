@@ -3,33 +3,27 @@
 proof, so nothing that is replaced here is put back."""
 from __future__ import annotations
 
-import functools
-from types import MethodType
 from typing import Any, Iterator
 
 import torch
-import torch.nn.functional as functional
 from torch import Tensor
-from torch.nn import Module, ModuleList
+from torch.nn import Module
 from torch.utils.data import DataLoader
 
 from .. import _process
+from .._libraries import accelerate, pytorch
+from .._libraries.pytorch import uncompiled
 from .._lockstep.feeds import Samples
 from .._proof.trials import Trials
-from ._loaders import clone
-from ._lockstep import _as_list
-from ._lockstep import accelerate as _accelerate
+from ._generators import TorchGenerators
+from ._loaders import clone, stand_in
 from ._lockstep import loader as _loader
-from ._lockstep.gradients import uncompiled
-from ._lockstep.replica import TorchGenerators
-from ._lockstep.tensors import Tensors, as_real
+from ._lockstep.tensors import Tensors, as_list
+from ._table import as_real
 
 # Of the relative difference. GPUs may multiply with ten bits (TF32).
 _TOLERANCE, _GPU_TOLERANCE, _HALF_TOLERANCE = 1e-3, 5e-3, 3e-2
 _HALVES = torch.float16, torch.bfloat16
-_DRAWS = {torch: ("rand", "randn", "randint", "rand_like", "randn_like",
-                  "randint_like", "normal"),
-          Tensor: ("normal_", "uniform_")}
 
 
 class TorchTrials(Trials):
@@ -42,8 +36,7 @@ class TorchTrials(Trials):
         self._tolerance = (_TOLERANCE if tensors.device.type == "cpu"
                            else _GPU_TOLERANCE)
         self._is_in_pass = False
-        self._own_backward = torch.autograd.backward
-        torch.autograd.backward = uncompiled(self._backward)
+        pytorch.wrap_backward(self._backward)
         for module in tensors.whole.modules():
             if not next(module.children(), None):
                 module.register_forward_hook(uncompiled(self._after_layer))
@@ -72,6 +65,16 @@ class TorchTrials(Trials):
     def share(self, rows: Any) -> Any:
         return super().share(rows) if torch.is_grad_enabled() else rows
 
+    def hold_noise(self, noise: Tensor) -> None:
+        """A sample gets the same noise in a share as in the whole mini-batch.
+        """
+        if (rows := self.recall_noise(noise)) is not None:
+            noise.data.copy_(rows)
+
+    def note_batch_norm(self) -> None:
+        self.caveat = ("but this leaves out batch normalization, which in a "
+                       "run sees only a worker's share")
+
     def _before_forward(self, module: Module, inputs: Any) -> None:
         if torch.is_grad_enabled() and not self._is_in_pass:
             self.step()
@@ -81,9 +84,9 @@ class TorchTrials(Trials):
         if getattr(output, "dtype", None) in _HALVES:
             self._tolerance = _HALF_TOLERANCE
 
-    def _backward(self, *args: Any, **options: Any) -> None:
+    def _backward(self, own: Any, *args: Any, **options: Any) -> None:
         if self._is_in_pass:
-            self._own_backward(*args, **options)
+            own(*args, **options)
             return
         self._start = self._start or [x.detach().to("cpu", copy=True)
                                       for x in self._tensors.trained]
@@ -91,7 +94,7 @@ class TorchTrials(Trials):
             x.grad = None
         self._is_in_pass = True
         try:
-            self._own_backward(*args, **options)
+            own(*args, **options)
         finally:
             self._is_in_pass = False
         gradient = {self._tensors.name(x): _copy(x.grad)
@@ -105,84 +108,22 @@ def _copy(gradient: Tensor) -> Tensor:
     return as_real(dense).to("cpu", torch.float32, copy=True)
 
 
-def _stop_steps(opt: Any) -> None:
-    # GradScaler reads the signature, and schedulers look for their marks.
-    @functools.wraps(getattr(opt.step, "__func__", opt.step))
-    def step(_: object, closure: Any = None, **options: Any) -> Any:
-        return closure() if closure else None
-
-    opt.step = MethodType(step, opt)
-
-
-def _stop_dropout(whole: Module) -> None:
-    """Attention and stochastic depth have rates of their own."""
-    for name in dir(functional):
-        if "dropout" in name:
-            setattr(functional, name, lambda input, *args, **options: input)
-    for module in whole.modules():
-        kind = type(module).__name__
-        drops = "Drop" in kind or "Stochastic" in kind
-        for name, value in vars(module).items():
-            is_rate = "drop" in name or drops and name == "p"
-            if is_rate and type(value) is float:
-                setattr(module, name, 0.0)
-
-
-def _hold_noise(trials: Trials) -> None:
-    """A sample gets the same noise in a share as in the whole mini-batch."""
-    def hold(draw: Any) -> Any:
-        def held(*args: Any, **options: Any) -> Tensor:
-            noise: Tensor = draw(*args, **options)
-            if (rows := trials.recall_noise(noise)) is not None:
-                noise.data.copy_(rows)
-            return noise
-
-        return uncompiled(held)
-
-    for owner, names in _DRAWS.items():
-        for name in names:
-            setattr(owner, name, hold(getattr(owner, name)))
-
-
-def _stop_statistics(whole: Module, trials: Trials) -> None:
-    """Batch normalization takes its running statistics, and spectral
-    normalization keeps its vectors."""
-    own = functional.batch_norm
-
-    def batch_norm(input: Tensor, running_mean: Any, running_var: Any,
-                   weight: Any = None, bias: Any = None,
-                   training: bool = False, momentum: float = 0.1,
-                   eps: float = 1e-5) -> Any:
-        if training:
-            trials.caveat = ("but this leaves out batch normalization, which "
-                             "in a run sees only a worker's share")
-        if running_mean is None:
-            running_mean = torch.zeros(input.shape[1], device=input.device)
-            running_var = running_mean + 1
-        return own(input, running_mean, running_var, weight, bias, eps=eps)
-
-    functional.batch_norm = batch_norm
-    for module in whole.modules():
-        for x in module, *module._forward_pre_hooks.values():
-            if hasattr(x, "n_power_iterations"):
-                setattr(x, "n_power_iterations", 0)
-
-
 def join(model: Any, opt: Any, loader: Any, reduction: str) -> Any:
-    whole = model if isinstance(model, Module) else ModuleList(model)
-    optimizers = list(map(_accelerate.unwrap, _as_list(opt)))
-    given, loader = loader, _accelerate.unwrap(loader)
-    tensors = Tensors(whole, _as_list(model), optimizers)
+    pytorch.check()
+    optimizers = list(map(accelerate.unwrap, as_list(opt)))
+    given, loader = loader, accelerate.unwrap(loader)
+    tensors = Tensors(model, optimizers)
     _loader.describe(loader)  # refuses what a run refuses
-    trials: Any = TorchTrials(tensors, reduction, loader is not None)
+    trials = TorchTrials(tensors, reduction, loader is not None)
     _process.enter(trials)
     for optimizer in optimizers:
-        _stop_steps(optimizer)
-    _accelerate.adapt(trials, _as_list(opt), given)
-    _stop_dropout(whole)
-    _hold_noise(trials)
-    _stop_statistics(whole, trials)
-    setattr(torch, "save", lambda *args, **options: None)
+        pytorch.stop_steps(optimizer)
+    accelerate.adapt(trials, as_list(opt), given)
+    pytorch.stop_dropout(tensors.whole)
+    pytorch.watch_draws(trials.hold_noise)
+    pytorch.stop_statistics(tensors.whole, trials.note_batch_norm)
+    pytorch.wrap_save(lambda *args, **options: None)
     if loader is None:
         return None
-    return _accelerate.wrap_like(given, _loader.stand_in(loader, trials))
+    return accelerate.wrap_like(
+        given, stand_in(loader, lambda caller: trials.iterate(loader)))

@@ -23,7 +23,7 @@ def _patch() -> None:
     spec = importlib.machinery.ModuleSpec(_PACKAGE, None, is_package=True)
     spec.submodule_search_locations = [os.path.dirname(os.path.dirname(_HERE))]
     sys.modules[_PACKAGE] = importlib.util.module_from_spec(spec)
-    importlib.import_module(f"{_PACKAGE}._ddp.patches").install()
+    importlib.import_module(f"{_PACKAGE}._ddp.hooks").install()
 
 
 class _TorchFinder:

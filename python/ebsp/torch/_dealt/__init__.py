@@ -21,17 +21,20 @@ from torch.nn import Module
 from torch.optim import Optimizer
 
 from ... import _process
-from ..._dealt.run import DealtRun, needs_balance
-from ..._digest import derive_seed
 from ..._dealt.loop import Loop
-from ..._process import rank, workers
+from ..._dealt.run import DealtRun, needs_balance
 from ..._dealt.worker import Worker
-from . import (loader as _loader, optimizer as _optimizer,
-               schedule as _schedule, watch as _watch)
+from ..._digest import derive_seed
+from ..._libraries import pytorch
+from ..._process import rank, workers
+from . import loader as _loader
+from . import optimizer as _optimizer
+from . import schedule as _schedule
+from . import watch as _watch
 from .rates import Rates
 from .replica import Replica
 from .strays import StrayWatch
-from .table import Table
+from .table import DealtTable
 
 
 def join(model: Module | Sequence[Module],
@@ -46,10 +49,11 @@ def join(model: Module | Sequence[Module],
         needs_balance("a list of optimizers")
     if loader is None:
         needs_balance("ebsp.join without a loader")
+    pytorch.check()
     optimizer = _optimizer.describe(opt) if opt else {}
     # The run itself has the state of the optimizer and of the schedule.
-    table = Table(model, opt, [None if x is opt or x is schedule else x
-                               for x in keep])
+    table = DealtTable(model, opt, [None if x is opt or x is schedule else x
+                                    for x in keep])
     sampling = _loader.sample(loader)
     client = _process.connect(
         table.entries, epochs, constants=table.digest_constants(),
@@ -68,14 +72,14 @@ def join(model: Module | Sequence[Module],
         torch.manual_seed(derive_seed(torch.initial_seed(), rank()))
     loop = Loop(worker, _loader.make_source(loader, sampling, client))
     _process.enter(DealtRun(loop))
-    return _loader.stand_in(
+    return _loader.join(
         loader, loop, _Iterations(loop, table, opt, rates, watch).iterate)
 
 
 class _Iterations:
     """What happens around each iteration over the loader."""
 
-    def __init__(self, loop: Loop, table: Table, opt: Optimizer | None,
+    def __init__(self, loop: Loop, table: DealtTable, opt: Optimizer | None,
                  rates: Rates, watch: _watch.HabitWatch) -> None:
         self._loop = loop
         self._table = table
@@ -91,7 +95,7 @@ class _Iterations:
         self._rates.begin_iteration()
         self._watch.begin_iteration()
         if self._opt:
-            _schedule.allow_early_step(self._opt)
+            pytorch.allow_early_step(self._opt)
         for batch in self._loop:
             self._watch.look_at_batch(batch)
             yield batch

@@ -2,20 +2,19 @@
 """Has the program's DataLoader load the mini-batches that are dealt."""
 from __future__ import annotations
 
-import re
-import sys
+from types import FrameType
 from typing import Any, Callable, Iterator, Sized
 
 import torch
 from torch.utils.data import DataLoader, IterableDataset
 
 from ..._client import Client
-from ..._error import Error
 from ..._dealt.loop import Loop
 from ..._dealt.sources import DealtSource, OwnSource, Source
 from ..._dealt.watch import check_divisions, check_length
+from ..._error import Error
 from ..._script import DIVISION_BY_SAMPLES, LENGTH
-from .._loaders import clone
+from .._loaders import clone, stand_in
 from .sampling import Sampling, digest_samples
 
 _TRAINERS = ("lightning.pytorch.", "pytorch_lightning.", "transformers.")
@@ -63,47 +62,27 @@ def make_source(loader: Any, sampling: Sampling | None,
     return DealtSource(client, sampling.make_plan, fetch)
 
 
-def stand_in(loader: Any, loop: Loop,
-             iterate: Callable[[], Iterator[Any]]) -> object:
+def join(loader: Any, loop: Loop,
+         iterate: Callable[[], Iterator[Any]]) -> object:
     """An object like `loader` that calls `iterate` while training."""
     client = loop.worker.client
     is_shared = client.start.batches > 0 and client.memory.workers > 1
 
-    def train(caller: str) -> Iterator[Any]:
+    def read(caller: str) -> Iterator[Any]:
         _refuse_trainer(caller)  # Lightning would hide an error of __iter__
         yield from iterate()
 
-    def check_caller(use: re.Pattern[str]) -> None:
+    def train(caller: FrameType) -> Iterator[Any]:
+        if is_shared and isinstance(loader.dataset, Sized):
+            check_divisions(caller, loader.dataset)
+        return read(caller.f_globals.get("__name__", ""))
+
+    def on_length(caller: FrameType, is_of_samples: bool, _: bool) -> None:
         if is_shared and torch.is_grad_enabled():
-            check_length(sys._getframe(2), use)
+            check_length(caller,
+                         DIVISION_BY_SAMPLES if is_of_samples else LENGTH)
 
-    def watched(name: str) -> property:
-        def get(_: object) -> Any:
-            check_caller(DIVISION_BY_SAMPLES)
-            return getattr(loader, name)
-        return property(get)
-
-    class Joined:
-        def __iter__(self) -> Iterator[Any]:
-            if not torch.is_grad_enabled():
-                return iter(loader)
-            if is_shared and isinstance(loader.dataset, Sized):
-                check_divisions(sys._getframe(1), loader.dataset)
-            return train(sys._getframe(1).f_globals.get("__name__", ""))
-
-        def __len__(self) -> int:
-            check_caller(LENGTH)
-            return len(loader)
-
-        def __getattr__(self, name: str) -> Any:
-            return getattr(loader, name)
-
-    if not isinstance(loader, DataLoader):
-        return Joined()
-    kind = type(loader)
-    return clone(loader, type(kind.__name__, (kind,), {
-        "__iter__": Joined.__iter__, "__len__": Joined.__len__,
-        "dataset": watched("dataset"), "sampler": watched("sampler")}))
+    return stand_in(loader, train, on_length)
 
 
 class _Feed:

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import functools
-import sys
-from types import MethodType
 from typing import Any, Callable, Iterable, NoReturn
 
 import torch
 from torch.optim import SGD, Adam, AdamW, Optimizer
 
 from ... import _abi
-from ..._error import Error, warn
 from ..._dealt.worker import Worker
+from ..._error import Error, warn
+from ..._libraries import pytorch
 from .rates import Rates
 from .replica import Replica
 from .watch import HabitWatch
@@ -20,7 +19,6 @@ from .watch import HabitWatch
 _KINDS: dict[type, int] = {SGD: _abi.OPTIMIZER_SGD, Adam: _abi.OPTIMIZER_ADAM,
                            AdamW: _abi.OPTIMIZER_ADAMW}
 _LACKING = ("amsgrad", "dampening", "differentiable", "maximize")
-_EVERY = sys.modules[Optimizer.__module__]  # has the hooks of all optimizers
 
 
 def describe(opt: Optimizer) -> dict[str, int]:
@@ -61,9 +59,8 @@ def take_over(opt: Any, worker: Worker, replica: Replica, rates: Rates,
         stepper.step()
         return loss
 
-    _replace_step(opt, step)
-    # GradScaler then unscales the gradients, also for a fused optimizer.
-    opt._step_supports_amp_scaling = False
+    pytorch.replace_step(opt, step)
+    pytorch.ask_for_unscaled_gradients(opt)
 
 
 def share_rates(found: Iterable[Optimizer], trained: list[torch.Tensor],
@@ -84,20 +81,12 @@ def share_rates(found: Iterable[Optimizer], trained: list[torch.Tensor],
             with rates.applied():
                 return own_step(*args, **kwargs)
 
-        _replace_step(opt, step)
+        pytorch.replace_step(opt, step)
 
     # All workers must have them in the same order.
     rates.optimizers = sorted(filter(find_numbers, found), key=find_numbers)
     for opt in rates.optimizers:
         wrap(opt)
-
-
-def _replace_step(opt: Any, step: Callable[..., Any]) -> None:
-    compiler = getattr(torch, "compiler", None)
-    function = compiler.disable(step) if compiler else step
-    # Schedulers of PyTorch 1 and 2 warn about a step() without their marks.
-    vars(function).update(_with_counter=True, _wrapped_by_lr_sched=True)
-    opt.step = MethodType(function, opt)
 
 
 class _Stepper:
@@ -127,14 +116,12 @@ class _Stepper:
             order = self._worker.client.order
             if not order.flags & _abi.ORDER_KEEP:
                 self._watch.check_parameters(order.params)
-            self._call_hooks(_EVERY, "_global_optimizer_pre_hooks")
-            self._call_hooks(self._opt, "_optimizer_step_pre_hooks")
+            pytorch.call_pre_hooks(self._opt)
             self._write_settings()
             self._rates.tell()
             self._replica.write_gradients()
             self._worker.exchange()
-            self._call_hooks(self._opt, "_optimizer_step_post_hooks")
-            self._call_hooks(_EVERY, "_global_optimizer_post_hooks")
+            pytorch.call_post_hooks(self._opt)
 
     def _write_settings(self) -> None:
         for setting, group in zip(self._settings, self._opt.param_groups):
@@ -152,7 +139,3 @@ class _Stepper:
             self._opt.state.clear()
         with self._rates.applied(order.lr_factor):
             self._own_step()
-
-    def _call_hooks(self, holder: object, name: str) -> None:
-        for hook in getattr(holder, name, {}).values():
-            hook(self._opt, (self._opt,), {})

@@ -10,8 +10,8 @@ from typing import Any, Iterator
 from torch.optim import Optimizer
 
 from ... import _abi
-from ..._error import warn
 from ..._dealt.worker import Worker
+from ..._error import warn
 
 _CHANGES_OF_A_SCHEDULE = 3  # in one iteration
 _MAX_RATES = _abi.MAX_NOTICE // 8 - 1

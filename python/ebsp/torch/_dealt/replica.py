@@ -8,8 +8,9 @@ import torch
 from torch import Tensor
 
 from ..._client import Client
+from ..._libraries import pytorch
 from .._memory import memory_for
-from .table import Table
+from .table import DealtTable
 
 
 def keep_digits(own: Tensor, given: Tensor) -> Tensor:
@@ -22,19 +23,19 @@ def keep_digits(own: Tensor, given: Tensor) -> Tensor:
 
 
 class Replica:
-    """See ebsp._dealt.worker.Replica. The outgoing vector itself holds the mark."""
+    """See ebsp._dealt.worker.Replica. The outgoing vector holds the mark."""
 
-    def __init__(self, client: Client, table: Table) -> None:
+    def __init__(self, client: Client, table: DealtTable) -> None:
         self._client = client
         self._table = table
         self._steps_done = 0  # of the run, at the last push
-        self._memory = memory_for(client, table.trained[0].device)
+        self._memory = memory_for(client, table.device)
         self._trained = self._memory.outgoing[:len(table.trained)]
         self._levels = self._memory.outgoing[len(table.trained):]
         self._absent = client.done.absent = (c_uint8 * len(table.entries))()
         # PyTorch 2 copies a list at once; a fused kernel serves one type.
         types = {tensor.dtype for tensor in table.trained + table.levels()}
-        self._copy_list = (getattr(torch, "_foreach_copy_", None)
+        self._copy_list = (pytorch.find_list_copy()
                            if len(types) == 1 and torch.float64 not in types
                            else None)
 

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-import random
-import sys
 from functools import partial
 from numbers import Integral
-from typing import Any, Callable, Iterator, Mapping, Sized
+from typing import Any, Callable, Iterator, Sized
 
 import torch
 from torch.utils.data import (BatchSampler, DataLoader, DistributedSampler,
                               RandomSampler, SequentialSampler)
 
+from ... import _nested
+from ..._dealt.sources import Plan, count_indices
 from ..._digest import digest
 from ..._error import Error
-from ..._dealt.sources import Plan, count_indices
+from .._generators import TorchGenerators
 from .._loaders import list_layers
 from .table import digest_tensor
 
@@ -48,7 +48,7 @@ class Sampling:
     def _measure(self, limit: int) -> None:
         declared = _find_length(self._sampler)
         self.batches = self.samples = 0
-        with _Draws(self._sampler, seed=0, epoch=0) as batches:
+        with _Draws(self._sampler, seed=0, epoch=0).drawing() as batches:
             for batch in batches:
                 size = count_indices(batch)
                 self.batches += 1
@@ -73,7 +73,7 @@ class Sampling:
                         digest(_exact_parts(head)))
         if _is_standard(sampler):  # needs no Python object for each sample
             n, size = len(sampler.sampler), sampler.batch_size
-            with _seeded(seed):
+            with TorchGenerators().seeded(seed):
                 order = (torch.randperm(n, device="cpu")
                          if type(sampler.sampler) is RandomSampler
                          else torch.arange(n, device="cpu"))
@@ -81,7 +81,7 @@ class Sampling:
             plan = Plan(lambda i: order[i * size:(i + 1) * size].tolist(),
                         digest([size, digest_tensor(order)]))
         else:
-            with _Draws(sampler, seed, epoch) as drawn:
+            with _Draws(sampler, seed, epoch).drawing() as drawn:
                 batches = list(drawn)
             found = len(batches)
             plan = Plan(batches.__getitem__, digest(_exact_parts(batches)))
@@ -92,8 +92,8 @@ class Sampling:
 
 
 class _Draws:
-    """A context in which the mini-batches of an epoch are drawn, from
-    generators that the script does not see. It can be entered again."""
+    """The mini-batches of an epoch, drawn from generators that the script does
+    not see."""
 
     def __init__(self, sampler: Any, seed: int, epoch: int) -> None:
         generators = []
@@ -102,24 +102,18 @@ class _Draws:
                 layer.set_epoch(epoch)
             if isinstance(getattr(layer, "generator", None), torch.Generator):
                 generators.append(layer.generator)
-        self._generators = generators
-        with _seeded(seed, *generators):
+        self._generators = TorchGenerators(generators)
+        with self._generators.seeded(seed):
             # A sampler may fill the same list again.
             self._batches = (batch[:] if isinstance(batch, list) else batch
                              for batch in sampler)
-            self._restore = _save_generators(*generators)
+            self._states = self._generators.save()
 
-    def __enter__(self) -> Iterator[Any]:
-        self._swap()
-        return self._batches
-
-    def __exit__(self, *error: object) -> None:
-        self._swap()
-
-    def _swap(self) -> None:
-        restore = self._restore
-        self._restore = _save_generators(*self._generators)
-        restore()
+    @contextlib.contextmanager
+    def drawing(self) -> Iterator[Iterator[Any]]:
+        """It can be entered again, and goes on where it was left."""
+        with self._generators.swapped(self._states):
+            yield self._batches
 
 
 class _Stream:
@@ -134,7 +128,7 @@ class _Stream:
         if number < self._next:
             self._draws, self._next = self._begin(), 0
         skipped, self._next = number - self._next, number + 1
-        with self._draws as batches:
+        with self._draws.drawing() as batches:
             for batch in itertools.islice(batches, skipped, None):
                 return batch
         raise Error(f"the sampler ends before mini-batch {number}: give it a "
@@ -149,7 +143,7 @@ def digest_samples(loader: Any) -> int:
     try:
         n = len(loader.dataset)
         probes = sorted({k * n // _PROBES for k in range(_PROBES)})
-        with _seeded(0):
+        with TorchGenerators().seeded(0):
             if not loader.num_workers:
                 samples: Any = (_list_parts(loader.dataset[i]) for i in probes)
             else:
@@ -166,7 +160,7 @@ def digest_samples(loader: Any) -> int:
 def _begin(prepare: Callable[[int], None] | None, number: int) -> None:
     if prepare:
         prepare(number)
-    _seed(0)
+    TorchGenerators().seed_each(0)
 
 
 def _list_parts(sample: Any) -> list[object]:
@@ -190,48 +184,17 @@ def _is_standard(sampler: Any) -> bool:
         and inner.num_samples == len(inner.data_source))
 
 
-def _save_generators(*generators: torch.Generator) -> Callable[[], None]:
-    """Returns what restores these and the global generators."""
-    restore = contextlib.ExitStack()
-    for generator in (torch.default_generator, *generators):
-        restore.callback(generator.set_state, generator.get_state())
-    restore.callback(random.setstate, random.getstate())
-    if numpy := sys.modules.get("numpy"):
-        restore.callback(numpy.random.set_state, numpy.random.get_state())
-    return restore.close
-
-
-def _seed(seed: int, *generators: torch.Generator) -> None:
-    for generator in (torch.default_generator, *generators):
-        generator.manual_seed(seed)
-    random.seed(seed)
-    if numpy := sys.modules.get("numpy"):
-        numpy.random.seed(seed)
-
-
-@contextlib.contextmanager
-def _seeded(seed: int, *generators: torch.Generator) -> Iterator[None]:
-    """Seeds these and the global generators, and restores them afterwards."""
-    restore = _save_generators(*generators)
-    try:
-        _seed(seed, *generators)
-        yield
-    finally:
-        restore()
-
-
 def _exact_parts(value: Any) -> Iterator[object]:
     """Integers and strings; floats may differ from processor to processor."""
-    if isinstance(value, (int, str, bytes, Integral)):
-        yield value
-    elif isinstance(value, (list, tuple, range)):
-        yield len(value)
-        for item in value:
-            yield from _exact_parts(item)
-    elif isinstance(value, Mapping):
-        yield from _exact_parts(list(value.values()))
-    elif isinstance(value, torch.Tensor):
-        if not (value.is_floating_point() or value.is_complex()):
-            yield digest_tensor(value)
-    elif hasattr(value, "dtype") and value.dtype.kind in "iuSU":
-        yield value.tobytes()
+    for x in _nested.walk(value):
+        if isinstance(x, (int, str, bytes, Integral)):
+            yield x
+        elif isinstance(x, range):
+            yield from _exact_parts(list(x))
+        elif _nested.is_container(x):
+            yield len(x)
+        elif isinstance(x, torch.Tensor):
+            if not (x.is_floating_point() or x.is_complex()):
+                yield digest_tensor(x)
+        elif hasattr(x, "dtype") and x.dtype.kind in "iuSU":
+            yield x.tobytes()

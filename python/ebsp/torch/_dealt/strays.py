@@ -8,9 +8,10 @@ from typing import Any
 import torch
 from torch import Tensor, nn
 
-from ..._error import warn
 from ..._dealt.worker import Worker
-from .table import Table, digest_tensor
+from ..._error import warn
+from ..._libraries import pytorch
+from .table import DealtTable, digest_tensor
 
 _PROBES = 256  # elements of a tensor that are compared
 
@@ -34,7 +35,7 @@ def _find_copies(trained: list[Tensor], objects: list[Any]) -> list[Tensor]:
     probes = set(map(_probe, originals))
     return [x for x in objects
             if type(x) is Tensor and _is_plain(x) and x.shape in shapes
-            and x._base is None and _probe(x) in probes
+            and not pytorch.is_view(x) and _probe(x) in probes
             and x.data_ptr() not in memory]
 
 
@@ -42,7 +43,7 @@ class StrayWatch:
     """Looks at steps 1, 2, 4, 8 and so on, so that it costs next to nothing
     and still sees what begins late."""
 
-    def __init__(self, worker: Worker, table: Table,
+    def __init__(self, worker: Worker, table: DealtTable,
                  objects: list[Any]) -> None:
         self._table = table
         self._steps = 0

@@ -1,25 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Sorts the tensors of a module: trained, running statistic, or constant."""
+"""The tensors that travel where mini-batches are dealt. The coordinator steps
+the optimizer, so only its real parameters are trained."""
 from __future__ import annotations
 
 import ctypes
-from typing import Iterable, NoReturn
+from typing import Any, Iterable, Iterator, Mapping
 
 import torch
 from torch import Tensor, nn
 
-from ... import _abi
-from ..._client import Entry
+from ..._checkpoint import KEPT
 from ..._digest import digest
-from ..._error import Error
-from ..._keep import Place, find_tensors
+from ..._error import Error, warn
+from ..._libraries import pytorch
+from .._table import Place, Table, can_travel
 
 _MAX_DENSE = 2 ** 31  # elements of a sparse tensor that is hashed as dense
-
-
-def plain_name(name: str) -> str:
-    """A name without the wrappers of torch.compile."""
-    return ".".join(part for part in name.split(".") if part != "_orig_mod")
 
 
 def digest_tensor(tensor: Tensor) -> int:
@@ -44,144 +40,99 @@ def _copy_values(tensor: Tensor) -> Tensor:
     return plain
 
 
-def _is_lazy(tensor: Tensor) -> bool:
-    """isinstance() of PyTorch 1 takes any subclass for a lazy parameter."""
-    return issubclass(type(tensor), (nn.parameter.UninitializedParameter,
-                                     nn.parameter.UninitializedBuffer))
+def _find_kept(prefix: str, holder: Any) -> Iterator[Place]:
+    """The tensors in the objects of keep=."""
+    items = holder.items() if hasattr(holder, "items") else enumerate(holder)
+    for key, item in items:
+        name = f"{prefix}.{key}"
+        if isinstance(item, Tensor):
+            yield Place(pytorch.plain_name(name), holder, key)
+        elif hasattr(item, "named_modules"):
+            for members in pytorch.get_members(item):
+                yield from _find_kept(name, members)
+        elif isinstance(item, (Mapping, list, tuple)):
+            yield from _find_kept(name, item)
+        elif item is not None:
+            warn(f"keep= does not keep its {type(item).__name__}: this policy "
+                 "keeps modules and tensors, also in lists and dictionaries, "
+                 "and ebsp run -p balance keeps more")
 
 
-def _can_travel(tensor: Tensor) -> bool:
-    return (not _is_lazy(tensor)
-            and tensor.layout == torch.strided and tensor.numel() > 0
-            and not (tensor.is_complex() or tensor.is_quantized
-                     or tensor.is_meta))
+class DealtTable(Table):
+    """The last `n_kept` levels are tensors of `keep`."""
 
-
-class Table:
-    """`entries` describes the tensors of `trained`, then those of `levels`:
-    the model's buffers, and at the end `n_kept` tensors of `keep`."""
+    unfrozen_advice = "join later, or freeze it after joining"
+    added_advice = "join later"
 
     def __init__(self, model: nn.Module, opt: torch.optim.Optimizer | None,
                  keep: Iterable[object] = ()) -> None:
         if isinstance(model, nn.parallel.DistributedDataParallel):
             raise Error("ebsp takes the place of DistributedDataParallel: "
                         "join the module itself")
-        self._model = model
+        self._groups = _find_groups(model, opt)
         self._opt = opt
-        self.entries: list[Entry] = []
-        self.trained: list[Tensor] = []
-        self._frozen: list[Tensor] = []
         # Not frozen and not the optimizer's; with their count of changes.
         self._idle: dict[Tensor, int] = {}
-        self._places: list[Place] = []  # of the levels
-        self._groups = self._find_groups()
-        self._n_optimized = self._count_optimized()
-        kept = [(name, place) for name, place in find_tensors(keep)
-                if _can_travel(place.get())]
-        self._kept = {place.get() for _, place in kept}
-        self._add_parameters()
-        self._add_buffers()
+        kept = [place for place in _find_kept(KEPT, list(keep))
+                if can_travel(place.get())]
+        self._kept = {place.get() for place in kept}
+        super().__init__(model, [opt] if opt else [])
         self.n_kept = self._add_kept(kept)
-
-    def levels(self) -> list[Tensor]:
-        """Looks them up, because a module may assign new buffers."""
-        return [place.get() for place in self._places]
 
     def find_tables(self) -> list[Tensor]:
         """The buffers of integers that stay behind, but for counters."""
-        return [tensor for tensor in self._model.buffers()
+        return [tensor for tensor in self.whole.buffers()
                 if tensor.numel() > 1 and not tensor.is_floating_point()
                 and tensor not in self._kept]
 
     def digest_constants(self) -> int:
-        return digest(map(digest_tensor,
-                          [*self._frozen, *self._idle, *self.find_tables()]))
+        return digest(map(digest_tensor, [*self.frozen.values(), *self._idle,
+                                          *self.find_tables()]))
 
     def check_step(self) -> None:
-        """Fails if the program trains a parameter that does not travel."""
-        if self._count_optimized() != self._n_optimized:
-            self.check_model()
-        for tensor in self._frozen:
-            if tensor.requires_grad:
-                self._refuse(tensor, "was unfrozen after ebsp.join: join "
-                             "later, or freeze it after joining")
+        super().check_step()
         for tensor, version in self._idle.items():
-            if tensor._version != version:
+            if pytorch.get_version(tensor) != version:
                 self._refuse(tensor, "changes outside of the optimizer: with "
                              "two optimizers use ebsp.join(model, None, ...) "
                              "and ebsp.step(), or ebsp run -p balance; name "
                              "an average of weights in keep=")
 
-    def check_model(self) -> None:
-        """Fails if a parameter is new; too slow for every step."""
-        for tensor in self._find_groups():
-            if tensor not in self._groups:
-                self._refuse(tensor, "was added after ebsp.join: join later")
+    def _name_outsider(self, tensor: Tensor) -> str:
+        self._refuse(tensor, "is in the optimizer, but not in the model: join "
+                     "an nn.ModuleDict of all parts")
 
-    def _find_groups(self) -> dict[Tensor, int]:
-        groups: list[Iterable[Tensor]] = (
-            [group["params"] for group in self._opt.param_groups]
-            if self._opt else [self._model.parameters()])
-        return {tensor: i for i, group in enumerate(groups)
-                for tensor in group}
-
-    def _count_optimized(self) -> int:
-        groups = self._opt.param_groups if self._opt else []
-        return sum(len(group["params"]) for group in groups)
-
-    def _add_parameters(self) -> None:
-        known = set(self._model.parameters())
-        for tensor in self._groups:
-            if tensor not in known:
-                self._refuse(tensor, "is in the optimizer, but not in the "
-                             "model: join an nn.ModuleDict of all parts")
-        for name, tensor in self._model.named_parameters():
-            if _is_lazy(tensor):
-                self._refuse(tensor, "has no shape yet: call the model once "
-                             "before ebsp.join")
-            is_trained = tensor.requires_grad and tensor in self._groups
-            if tensor.numel() == 0 or (tensor in self._kept
-                                       and not is_trained):
-                continue
-            if not tensor.requires_grad:
-                self._frozen.append(tensor)
-            elif tensor not in self._groups:
-                self._idle[tensor] = tensor._version
-            elif tensor.is_complex() or tensor.layout != torch.strided:
+    def _add_parameter(self, name: str, tensor: Tensor) -> None:
+        if tensor.requires_grad and tensor in self._groups:
+            if tensor.is_complex() or tensor.layout != torch.strided:
                 self._refuse(tensor, "is not a dense tensor of real numbers")
-            else:
-                self.trained.append(tensor)
-                self.entries.append(Entry(plain_name(name), tensor.shape,
-                                          group=self._groups[tensor]))
+        elif tensor in self._kept:
+            return
+        elif tensor.requires_grad:
+            self._idle[tensor] = pytorch.get_version(tensor)
+            return
+        super()._add_parameter(name, tensor)
 
-    def _add_buffers(self) -> None:
-        modules = dict(self._model.named_modules())  # scripted ones, too
-        for name, tensor in self._model.named_buffers():
-            path, _, key = name.rpartition(".")
-            module = modules[path]
-            if _is_lazy(tensor):
-                raise Error(f'buffer "{plain_name(name)}" has no shape yet: '
-                            "call the model once before ebsp.join")
-            if (tensor.is_floating_point() and _can_travel(tensor)
-                    and key not in module._non_persistent_buffers_set):
-                self._add_level(name, Place(module._buffers, key))
+    def _find_group(self, tensor: Tensor) -> int:
+        return self._groups[tensor]
 
-    def _add_kept(self, kept: list[tuple[str, Place]]) -> int:
+    def _find_added(self) -> list[Tensor]:
+        return [x for x in _find_groups(self.whole, self._opt)
+                if x not in self._groups]
+
+    def _add_kept(self, kept: list[Place]) -> int:
         """Adds those that do not travel yet, and counts them."""
         known, before = {*self.trained, *self.levels()}, len(self.entries)
-        for name, place in kept:
+        for place in kept:
             if place.get() not in known:
                 known.add(place.get())
-                self._add_level(name, place)
+                self._add_level(place)
         return len(self.entries) - before
 
-    def _add_level(self, name: str, place: Place) -> None:
-        self._places.append(place)
-        self.entries.append(
-            Entry(plain_name(name), place.get().shape, _abi.TENSOR_LEVEL))
 
-    def _refuse(self, tensor: Tensor, reason: str) -> NoReturn:
-        for name, candidate in self._model.named_parameters():
-            if candidate is tensor:
-                raise Error(f'parameter "{plain_name(name)}" {reason}')
-        raise Error(f"a parameter of the shape {list(tensor.shape)} {reason}")
+def _find_groups(model: nn.Module,
+                 opt: torch.optim.Optimizer | None) -> dict[Tensor, int]:
+    groups: list[Iterable[Tensor]] = (
+        [group["params"] for group in opt.param_groups] if opt
+        else [model.parameters()])
+    return {tensor: i for i, group in enumerate(groups) for tensor in group}

@@ -2,31 +2,31 @@
 """Notices habits of a script that mean something else in a run."""
 from __future__ import annotations
 
-import gc
-from typing import Any, Iterable, Mapping, Sized
+from typing import Any, Iterable, Sized
 
 from torch import Tensor, nn
 from torch.optim import Optimizer, lr_scheduler
 from torch.utils.data import DataLoader, IterableDataset
 
-from ..._error import warn
+from ... import _nested
 from ..._dealt.worker import Worker
+from ..._error import warn
+from ..._libraries import python, pytorch
 from .replica import Replica
 
 _COMPARED_STEPS = 2  # of each iteration: comparing all parameters takes time
 _SEARCHED_BATCHES = 8  # for padding
 _IGNORED_LABEL = -100  # by the losses of PyTorch, unless they get another one
 
-_SCHEDULER = getattr(lr_scheduler, "LRScheduler", lr_scheduler._LRScheduler)
 _LOSSES = (nn.CrossEntropyLoss, nn.NLLLoss)
 
 
 def find_objects() -> list[Any]:
     """The tensors, optimizers, schedulers and losses of the process. The
     script does not pass all of them, so this searches all objects."""
-    kinds = (Tensor, Optimizer, _SCHEDULER,
+    kinds = (Tensor, Optimizer, pytorch.get_scheduler_class(),
              lr_scheduler.ReduceLROnPlateau, *_LOSSES)
-    return [x for x in gc.get_objects() if issubclass(type(x), kinds)]
+    return python.find_objects(lambda kind: issubclass(kind, kinds))
 
 
 def check_loader(loader: object) -> None:
@@ -63,15 +63,14 @@ def check_schedulers(objects: Iterable[Any], has_jumped: bool) -> None:
                  "ebsp.epoch() times before the loop")
 
 
+def _is_dense(x: Any) -> bool:
+    return type(x) is Tensor and not (x.is_sparse or x.is_nested)
+
+
 def _has_padding(batch: Any) -> bool:
-    if isinstance(batch, Mapping):
-        batch = list(batch.values())
-    if isinstance(batch, (list, tuple)):
-        return any(map(_has_padding, batch))
-    if type(batch) is not Tensor or batch.is_sparse or batch.is_nested:
-        return False
-    return bool(batch.isnan().any() if batch.is_floating_point()
-                else batch.long().eq(_IGNORED_LABEL).any())
+    return any(x.isnan().any() if x.is_floating_point()
+               else x.long().eq(_IGNORED_LABEL).any()
+               for x in _nested.find(batch, _is_dense))
 
 
 class HabitWatch:

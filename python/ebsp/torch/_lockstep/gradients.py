@@ -7,35 +7,33 @@ and afterwards `grad` is what it would be alone.
 """
 from __future__ import annotations
 
-import functools
 from collections import deque
-from typing import Any, Callable
+from typing import Any, Callable, Sequence
 
 import torch
 from torch import Tensor
 
 from ... import _abi
 from ..._error import Error
-from ..._lockstep.group import Result
-from ..._lockstep.run import LockstepRun
+from ..._libraries.pytorch import get_version, wrap_backward
+from ..._lockstep.group import Group, Result
+from ..._lockstep.steps import Steps
 from .._memory import Mapped
-from .tensors import Tensors, as_real
+from .._table import as_real
+from .tensors import Tensors
 
 _EARLY_FLOATS = 1 << 18  # that are sent together during a pass
 
 
-def uncompiled(function: Callable[..., Any]) -> Any:
-    """Keeps torch.compile out of a function."""
-    compiler = getattr(torch, "compiler", None)
-    return compiler.disable(function) if compiler else function
-
-
 class Gradients:
-    def __init__(self, run: LockstepRun, tensors: Tensors,
-                 memory: Mapped) -> None:
-        self._run, self.tensors, self._memory = run, tensors, memory
+    def __init__(self, group: Group, steps: Steps, tensors: Tensors,
+                 memory: Mapped,
+                 before_pass: Sequence[Callable[[], None]]) -> None:
+        self._group, self._steps = group, steps
+        self._tensors, self._memory = tensors, memory
+        self._before_pass = before_pass
         self._parameters = tensors.trained
-        self._early = _EarlySender(run, tensors, memory)
+        self._early = _EarlySender(group, tensors, memory)
         self._aside: dict[int, Tensor] = {}
         # The parameters with a new gradient, with its tensor and version.
         self._new: dict[int, tuple[Tensor, int]] = {}
@@ -43,41 +41,37 @@ class Gradients:
         self._is_in_pass = False
         self.n_exchanges = 0
 
-        # Tensor.backward and reentrant checkpoints both call this function.
-        self._own_backward = torch.autograd.backward
-
-        @functools.wraps(self._own_backward)
-        def backward(*args: Any, **options: Any) -> None:
-            self._backward(args, options)
-
-        torch.autograd.backward = uncompiled(backward)
+    def watch(self) -> None:
+        wrap_backward(self._backward)
 
     def find_unexchanged(self) -> set[Tensor]:
         return {self._parameters[i] for i in self._new
                 if self._parameters[i].grad is not None}
 
-    def _backward(self, args: Any, options: Any) -> None:
-        if self._is_in_pass or not self._run.takes_part():
-            self._own_backward(*args, **options)
+    def _backward(self, own: Any, *args: Any, **options: Any) -> None:
+        if self._is_in_pass or not self._steps.takes_part():
+            own(*args, **options)
             return
         try:
-            self.tensors.check()
+            self._tensors.check_step()
         except Error as error:
-            self._run.group.fail(str(error))
-        scale = self._run.begin_pass()
+            self._group.fail(str(error))
+        for listener in self._before_pass:
+            listener()
+        scale = self._steps.begin_pass()
         self._set_aside()
         earlier = self._prepare(scale)
-        keeps = self._run.keeps_gradients()
-        self._early.begin(self._run.is_syncing and scale > 0 and not keeps)
+        keeps = self._steps.keeps_gradients()
+        self._early.begin(self._steps.is_syncing and scale > 0 and not keeps)
         self._is_in_pass = True
         try:
-            self._own_backward(*args, **options)
+            own(*args, **options)
         finally:
             self._is_in_pass = False
             has_reached = self._note_new(earlier)
         if has_reached:
-            self._run.end_pass()
-            if self._run.is_syncing:
+            self._steps.end_pass()
+            if self._steps.is_syncing:
                 (self._keep if keeps else self._exchange)()
 
     def _set_aside(self) -> None:
@@ -90,14 +84,14 @@ class Gradients:
                 self._aside[i], parameter.grad = gradient, None
         if not self._new:
             self._scale = 0.0
-            self._run.passes.n_passes, self._run.passes.weight = 0, 0.0
+            self._steps.discard_passes()
 
     def _was_zeroed(self, i: int, gradient: Tensor | None) -> bool:
         """The script may discard what it has accumulated under no_sync."""
         if gradient is None:
             return True
         seen, version = self._new[i]
-        return (gradient is seen and gradient._version != version
+        return (gradient is seen and get_version(gradient) != version
                 and not gradient.is_sparse and not gradient.any())
 
     def _prepare(self, scale: float) -> dict[int, Tensor | None] | None:
@@ -123,14 +117,14 @@ class Gradients:
                 parameter.grad = earlier.get(i)
             gradient = parameter.grad
             if gradient is not None:
-                self._new[i] = gradient, gradient._version
+                self._new[i] = gradient, get_version(gradient)
             elif i in self._aside:
                 parameter.grad = self._aside.pop(i)
         return bool(self._new)
 
     def _keep(self) -> None:
         """In place of an exchange: the gradient is that of the own share."""
-        factor = self._run.keep_gradients(self._scale)
+        factor = self._steps.keep_gradients(self._scale)
         self.n_exchanges += 1
         with torch.no_grad():
             for gradient, _ in self._new.values():
@@ -141,21 +135,21 @@ class Gradients:
             self._put_back()
 
     def _exchange(self) -> None:
-        tensors, n = self.tensors, len(self._parameters)
+        tensors, n = self._tensors, len(self._parameters)
         present = bytearray(len(tensors.entries))
         sent, flags = self._early.end()
         values = {}
         if self._scale:
             values = {i: gradient for i, (gradient, _) in self._new.items()}
             values.update((i, level.get())
-                          for i, level in enumerate(tensors.levels, n)
+                          for i, level in enumerate(tensors.buffers, n)
                           if level.has_changed())
         for i in values:
             present[i] = True
         self._memory.write({i: x if x.is_sparse else as_real(x)
                             for i, x in values.items() if i not in sent})
         self._memory.finish()
-        result = self._run.exchange(bytes(present), self._scale, flags)
+        result = self._steps.exchange(bytes(present), self._scale, flags)
         self.n_exchanges += 1
         with torch.no_grad():
             if result.counts:
@@ -175,7 +169,7 @@ class Gradients:
             if gradient is not None and i not in self._new:
                 self._aside[i], gradient = gradient, None
             if (gradient.is_sparse if gradient is not None
-                    else parameter in self.tensors.sparse):
+                    else parameter in self._tensors.sparse):
                 parameter.grad = self._memory.read_sparse(result.sum, i,
                                                           parameter)
                 continue
@@ -187,7 +181,7 @@ class Gradients:
     def _take_levels(self, result: Result) -> None:
         views, n = self._memory.views(result.sum), len(self._parameters)
         targets = {}
-        for i, level in enumerate(self.tensors.levels, n):
+        for i, level in enumerate(self._tensors.buffers, n):
             if not result.present[i]:
                 continue
             own = level.get()
@@ -196,7 +190,7 @@ class Gradients:
                 continue
             if not torch.allclose(own.float().cpu(), views[i], equal_nan=True):
                 own.data.copy_(views[i])
-                self._run.group.warn(
+                self._group.warn(
                     f'the buffer "{level.name}" depends on a worker\'s own '
                     "samples, and all take its mean: that is right for a "
                     "running average, but not for a queue or a maximum")
@@ -220,9 +214,8 @@ class Gradients:
 class _EarlySender:
     """Sends gradients over a connection while the pass computes others."""
 
-    def __init__(self, run: LockstepRun, tensors: Tensors,
-                 memory: Mapped) -> None:
-        self._group, self._memory = run.group, memory
+    def __init__(self, group: Group, tensors: Tensors, memory: Mapped) -> None:
+        self._group, self._memory = group, memory
         self._parameters = tensors.trained
         self._hooks: dict[int, object] = {}
         self._is_on = False

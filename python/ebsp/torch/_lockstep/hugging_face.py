@@ -3,22 +3,25 @@
 from __future__ import annotations
 
 import contextlib
-import functools
 import os
 from collections import deque
 from typing import Any, Iterator, NoReturn
 
 from ... import _process
 from ..._error import Error
+from ..._libraries import pytorch, transformers
+from ..._lockstep.loop import Left, Loop
 from ..._proof import finding
 from .. import _proof
-from . import hugging_face_record, trainers
+from . import TorchRun, trainers
 
 
 class _Methods:
-    """A method that replaces one of the Trainer gets that one first."""
+    """The public methods replace those of the Trainer, and each gets that one
+    first; see transformers.replace_methods."""
 
-    _run: trainers.TrainerRun
+    _run: TorchRun
+    _loop: Loop
 
     def __init__(self, trainer: Any) -> None:
         self._trainer = trainer
@@ -33,24 +36,23 @@ class _Methods:
 
     # ---- the start ----
 
-    def _init_training_state(self, own: Any, *args: Any,
-                             **options: Any) -> tuple[int, int]:
+    def init_training_state(self, own: Any, *args: Any,
+                            **options: Any) -> tuple[int, int]:
         """The run may be in an earlier epoch than the Trainer's checkpoint, so
-        the Trainer's loop begins at 0, and _run_epoch skips what is done."""
+        the Trainer's loop begins at 0, and run_epoch skips what is done."""
         self._epoch, self._n_done = own(*args, **options)
-        self._trainer.callback_handler.on_epoch_begin = (
-            lambda args, state, control: control)
+        transformers.hold_back_epoch_begin(self._trainer)
         return 0, 0
 
-    def _prepare_for_training(self, own: Any, *args: Any,
-                              **options: Any) -> Any:
+    def prepare_for_training(self, own: Any, *args: Any,
+                             **options: Any) -> Any:
         trainer = self._trainer
         model, loader = own(*args, **options)
         if finding.is_asked():
             self._prove(model, loader)
-        self._run, loader = trainers.join(model, trainer.optimizer, loader,
-                                          self._record)
-        self._run.passes.takes_one_each = True
+        self._run, self._loop, loader = trainers.join(
+            model, trainer.optimizer, loader, self._record)
+        self._run.passes.take_one_each()
         self._follow_lead()
         return model, loader
 
@@ -60,8 +62,8 @@ class _Methods:
         trainer = self._trainer
         trainer.current_gradient_accumulation_steps = 1
         for inputs in _proof.join(model, trainer.optimizer, loader, "mean"):
-            n_tokens = trainer._get_num_items_in_batch([inputs],
-                                                       trainer.args.device)
+            n_tokens = transformers.count_tokens(trainer, inputs,
+                                                 trainer.args.device)
             if n_tokens is not None:
                 _process.weigh(n_tokens)
             type(trainer).training_step(trainer, model, inputs, n_tokens)
@@ -73,32 +75,27 @@ class _Methods:
         state = trainer.state
         takes_over = leads and not state.is_world_process_zero
         state.is_world_process_zero = state.is_local_process_zero = leads
-        if not (takes_over and self._has_begun):
-            return
-        for callback in trainer.callback_handler.callbacks:
-            if hugging_face_record.is_reporter(callback):
-                callback._initialized = False
-                callback.on_train_begin(trainer.args, state, trainer.control,
-                                        model=trainer.model)
+        if takes_over and self._has_begun:
+            transformers.open_reporters(trainer)
 
     # ---- epochs ----
 
     def _describe(self) -> Any:
         return self._has_begun and {
-            **hugging_face_record.describe(self._trainer),
+            **transformers.describe(self._trainer),
             "epoch": self._epoch, "done": self._n_done}
 
     def _restore(self) -> None:
         record = self._record.taken
-        hugging_face_record.restore(self._trainer, record)
+        transformers.restore(self._trainer, record)
         self._epoch, self._n_done = record["epoch"], record["done"]
         self._loads_generators = False
 
-    def _run_epoch(self, own: Any, *, epoch: int, **options: Any) -> None:
+    def run_epoch(self, own: Any, *, epoch: int, **options: Any) -> None:
         trainer, run = self._trainer, self._run
         self._has_begun = True
-        while self._epoch <= epoch or not run.is_live:
-            if run.arrive():
+        while self._epoch <= epoch or not run.membership.is_live:
+            if self._loop.arrive():
                 self._restore()
             trainer.control.should_training_stop |= run.over()
             if self._epoch > epoch or trainer.control.should_training_stop:
@@ -106,10 +103,11 @@ class _Methods:
             trainer.control = self._begin_epoch(trainer.args, trainer.state,
                                                 trainer.control)
             position = self._n_done
-            if run.state and not run.state["final"]:
+            state = run.membership.state
+            if state and not state["final"]:
                 self._restore()  # the lead had begun this epoch already
                 position += run.passes.n_computed
-            with contextlib.suppress(trainers.Left):
+            with contextlib.suppress(Left):
                 self._train_from(position, own, options)
                 self._epoch += 1
 
@@ -128,17 +126,17 @@ class _Methods:
         finally:
             args.ignore_data_skip = ignores
 
-    def _load_rng_state(self, own: Any, checkpoint: str) -> None:
+    def load_rng_state(self, own: Any, checkpoint: str) -> None:
         if checkpoint and self._loads_generators:
             own(checkpoint)
-            self._run.take_generators(None)
+            self._run.membership.take_generators(None)
         self._loads_generators = False
 
     def get_resumed_dataloader(self, own: Any, loader: Any, n: int) -> Any:
         """The mini-batches are skipped in get_batch_samples."""
         return loader
 
-    def _finalize_training(self, own: Any, *args: Any, **options: Any) -> Any:
+    def finalize_training(self, own: Any, *args: Any, **options: Any) -> Any:
         """Only the worker that leads now loads the best checkpoint."""
         self._record.freeze()
         self._follow_lead()
@@ -168,9 +166,9 @@ class _Methods:
         self._tokens.clear()
         if n_tokens is None:
             return window, None
-        count_tokens = trainer._get_num_items_in_batch
-        counts = [cut.count and int(count_tokens([x], device))
-                  for x, cut in zip(window, passes.pending)]
+        counts = [
+            cut.count and int(transformers.count_tokens(trainer, x, device))
+            for x, cut in zip(window, passes.pending)]
         found = self._run.group.gather("the count of tokens", counts)
         totals = list(map(sum, zip(*found.values())))
         self._tokens.extend(zip(counts, totals))
@@ -189,12 +187,13 @@ class _Methods:
             weight = count / total
             n_tokens = n_tokens * (weight or 1)
         loss = own(model, inputs, n_tokens)
-        return loss.new_tensor(run.add_up("the loss", weight, float(loss)))
+        return loss.new_tensor(
+            run.totals.add_up("the loss", weight, float(loss)))
 
     def floating_point_ops(self, own: Any, inputs: Any) -> float:
         return self._count("the count of operations", own(inputs))
 
-    def _track_num_input_tokens(self, own: Any, inputs: Any) -> None:
+    def track_num_input_tokens(self, own: Any, inputs: Any) -> None:
         if self._trainer.args.include_num_input_tokens_seen == "no":
             return
         state = self._trainer.state
@@ -206,17 +205,17 @@ class _Methods:
     def _count(self, what: str, n: float) -> float:
         cut = self._run.passes.current
         is_real = bool(cut and cut.count)
-        return self._run.add_up(what, is_real, n)
+        return self._run.totals.add_up(what, is_real, n)
 
     # ---- logs and files ----
 
-    def _maybe_log_save_evaluate(self, own: Any, *args: Any,
-                                 **options: Any) -> Any:
+    def maybe_log_save_evaluate(self, own: Any, *args: Any,
+                                **options: Any) -> Any:
         """After local steps only the mean is worth evaluating or saving."""
         control = self._trainer.control
         if (control.should_evaluate or control.should_save
                 or control.should_training_stop):
-            self._run.average()
+            self._run.local.average()
         return own(*args, **options)
 
     def log(self, own: Any, logs: dict[str, float], *args: Any,
@@ -228,7 +227,7 @@ class _Methods:
                 run.tell({"test_loss": logs["eval_loss"]})
         own(logs, *args, **options)
 
-    def _save_checkpoint(self, own: Any, *args: Any, **options: Any) -> None:
+    def save_checkpoint(self, own: Any, *args: Any, **options: Any) -> None:
         if _process.evaluates():
             own(*args, **options)
 
@@ -238,26 +237,12 @@ class _Methods:
     is_local_process_zero = is_world_process_zero
 
 
-_REPLACED = ("_init_training_state", "_prepare_for_training", "_run_epoch",
-             "_load_rng_state", "get_resumed_dataloader", "_finalize_training",
-             "get_batch_samples", "training_step", "floating_point_ops",
-             "_track_num_input_tokens", "log", "_save_checkpoint",
-             "_maybe_log_save_evaluate", "is_world_process_zero",
-             "is_local_process_zero")
-
-
 def join(trainer: Any) -> None:
     trainers.check_policy("ebsp.transformers.join")
-    for name in _REPLACED:
-        if not hasattr(trainer, name):
-            raise Error("expected a Trainer of a recent transformers 5, but "
-                        f'this {type(trainer).__name__} has no "{name}"')
+    pytorch.check()
+    transformers.check(trainer)
     if trainer.args.n_gpu > 1:
         raise Error(f"the Trainer would use {trainer.args.n_gpu} GPUs: start "
                     "one worker for each, and let it see only that one")
-    methods = _Methods(trainer)
-    for name in _REPLACED:
-        setattr(trainer, name, functools.partial(getattr(methods, name),
-                                                 getattr(trainer, name)))
-    # A checkpoint has a pickle of the arguments, so their class is changed.
-    type(trainer.args).should_save = property(lambda _: _process.evaluates())
+    transformers.replace_methods(trainer, _Methods(trainer))
+    transformers.replace_should_save(trainer, _process.evaluates)

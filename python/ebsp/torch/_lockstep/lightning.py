@@ -5,23 +5,23 @@ from __future__ import annotations
 import contextlib
 import fcntl
 import functools
-import math
 import os
 import sys
 from typing import Any, Iterator
 
 import torch
 from lightning.fabric.utilities.data import sized_len
-from lightning.pytorch.loggers.utilities import _log_hyperparams
 from lightning.pytorch.strategies import SingleDeviceStrategy
-from lightning.pytorch.utilities import rank_zero_only
 
 from ... import _process
 from ..._error import Error
+from ..._libraries import lightning
 from ..._lockstep.cuts import Cut
+from ..._lockstep.group import Group
+from ..._lockstep.loop import Left, Loop
 from ..._proof import finding
 from .. import _proof
-from . import lightning_record, trainers
+from . import TorchRun, trainers
 
 
 class Strategy(SingleDeviceStrategy):  # type: ignore[misc]
@@ -29,13 +29,14 @@ class Strategy(SingleDeviceStrategy):  # type: ignore[misc]
     `ebsp run -p balance`."""
 
     global_rank: int
+    _loop: Loop  # of the run
 
     def __init__(self) -> None:
         super().__init__()
         self.parallel_devices: list[torch.device] = []  # the Trainer sets them
-        self._run: trainers.TrainerRun | None = None
+        self._run: TorchRun | None = None
         self._record = trainers.Record(self._describe)
-        self._totals: dict[str, Any] = {}  # see lightning_record.add_totals
+        self._totals: dict[str, Any] = {}  # see lightning.add_totals
         self._loader: Any = None  # that trains
         self._joined: Any = None
         self._has_begun = self._has_ended = False
@@ -58,27 +59,25 @@ class Strategy(SingleDeviceStrategy):  # type: ignore[misc]
                                        and os.getenv("EBSP_RESTARTS") == "0")
 
     def _follow_lead(self) -> None:
-        """Loggers write only in the process whose rank is 0. One that takes
-        over begins a new version, or it would delete the old lead's logs."""
+        """The loggers of a worker that takes over begin a new version, or they
+        would delete the old lead's logs."""
         rank = 0 if self.is_global_zero else max(_process.rank(), 1)
         takes_over = rank == 0 and self.global_rank != 0
-        self.global_rank = rank_zero_only.rank = rank
+        self.global_rank = rank
+        lightning.set_rank(rank)
         if takes_over:
-            for logger in self._unnumbered:
-                logger._version = None
-            if self.lightning_module.trainer.enable_autolog_hparams:
-                _log_hyperparams(self.lightning_module.trainer)
+            lightning.begin_new_version(self.lightning_module.trainer,
+                                        self._unnumbered)
 
     # ---- the start ----
 
     def setup_environment(self) -> None:
         super().setup_environment()
         trainer = self.lightning_module.trainer
-        self._unnumbered += [x for x in trainer.loggers
-                             if getattr(x, "_version", 0) is None]
         if not _process.is_alone():
-            data = trainer._data_connector
-            data.prepare_data = functools.partial(_prepare_in_turn, data)
+            lightning.check(trainer)
+            self._unnumbered += lightning.find_unnumbered_loggers(trainer)
+            lightning.wrap_prepare_data(trainer, _prepare_in_turn)
 
     def process_dataloader(self, dataloader: Any) -> Any:
         """Lightning may ask before it has the optimizers, so the run is joined
@@ -110,7 +109,7 @@ class Strategy(SingleDeviceStrategy):  # type: ignore[misc]
         newcomer begins it again when it has entered."""
         self._join()
         run = self._run
-        if self._has_begun or not run or run.group.is_member and not run.state:
+        if self._has_begun or not run or _is_first_member(run):
             yield from self._joined
 
     def _join(self) -> None:
@@ -125,10 +124,10 @@ class Strategy(SingleDeviceStrategy):  # type: ignore[misc]
         if finding.is_asked():
             self._joined = _proof.join(*parts, "mean")
             return
-        self._run, self._joined = trainers.join(*parts, self._record)
-        if self._run.group.is_member and not self._run.state:
-            lightning_record.agree_on_folders(self.lightning_module.trainer,
-                                              self._run.group)
+        self._run, self._loop, self._joined = trainers.join(*parts,
+                                                            self._record)
+        if _is_first_member(self._run):
+            _agree_on_folders(self.lightning_module.trainer, self._run.group)
         # Without a length Lightning reads ahead, to know the last mini-batch.
         self._run.passes.fix_lag(int(sized_len(self._loader) is None))
 
@@ -138,57 +137,50 @@ class Strategy(SingleDeviceStrategy):  # type: ignore[misc]
         self._join()
         self._has_begun = True
         trainer = self.lightning_module.trainer
-        loop = trainer.fit_loop
         if self._run:
-            for owner, name, method in (
-                    (loop, "on_advance_start", self._begin_epoch),
-                    (loop, "advance", self._train_epoch),
-                    (loop.epoch_loop, "reset", self._find_position)):
-                setattr(owner, name, functools.partial(method, self._run,
-                                                       getattr(owner, name)))
-        else:  # the first epoch of the proof has no end and no validation
-            loop.max_batches = trainer.val_check_batch = math.inf
-            loop._data_fetcher.length = sys.maxsize
-            loop.epoch_loop.max_steps, trainer.limit_val_batches = -1, 0
+            lightning.wrap_epochs(
+                trainer, functools.partial(self._begin_epoch, self._run),
+                functools.partial(self._find_position, self._run),
+                functools.partial(self._train_epoch, self._run))
+        else:  # the proof
+            lightning.make_epoch_endless(trainer)
 
     # ---- epochs; these three replace methods of Lightning's loops ----
 
     def _describe(self) -> Any:
-        return self._has_begun and lightning_record.describe(
+        return self._has_begun and lightning.describe(
             self.lightning_module.trainer)
 
-    def _begin_epoch(self, run: trainers.TrainerRun, own: Any) -> None:
+    def _begin_epoch(self, run: TorchRun, own: Any) -> None:
         """A newcomer begins the run's epoch, with the hooks of its start."""
         trainer = self.lightning_module.trainer
-        if run.arrive() and self._record.taken:
-            lightning_record.restore(trainer, self._record.taken)
-            progress = trainer.fit_loop.epoch_progress
-            for count in progress.total, progress.current:
-                count.ready = count.started = count.processed
+        if self._loop.arrive() and self._record.taken:
+            lightning.restore(trainer, self._record.taken)
+            lightning.begin_epoch_again(trainer)
             self._follow_lead()
-        if run.over() or run.state and trainer.fit_loop.done:
+        if run.over() or run.membership.state and trainer.fit_loop.done:
             raise StopIteration
         own()
 
-    def _find_position(self, run: trainers.TrainerRun, own: Any) -> None:
+    def _find_position(self, run: TorchRun, own: Any) -> None:
         """Then it goes to the run's place in this epoch."""
         own()
         trainer, record = self.lightning_module.trainer, self._record.taken
-        self._totals = {}
-        if run.state and record and not run.state["final"]:
-            lightning_record.restore(trainer, record)
+        self._totals, state = {}, run.membership.state
+        if state and record and not state["final"]:
+            lightning.restore(trainer, record)
             self._totals = record["totals"]
-        if run.state and trainer.current_epoch == 0:  # else Lightning does it
-            iter(trainer.fit_loop._data_fetcher)
+        if state and trainer.current_epoch == 0:  # else Lightning does it
+            lightning.begin_loader(trainer)
 
-    def _train_epoch(self, run: trainers.TrainerRun, own: Any) -> None:
+    def _train_epoch(self, run: TorchRun, own: Any) -> None:
         loop = self.lightning_module.trainer.fit_loop
         while True:
-            with contextlib.suppress(trainers.Left):
+            with contextlib.suppress(Left):
                 own()
                 break
             loop.on_advance_start()
-        run.average()
+        run.local.average()
         if run.over():
             raise StopIteration
 
@@ -214,36 +206,48 @@ class Strategy(SingleDeviceStrategy):  # type: ignore[misc]
         module, passes = self.lightning_module, self._run.passes
         cut = passes.pending[-2 if passes.lag and not passes.is_exhausted
                              else -1]
-        module.log = functools.partial(_log, self._run, cut, module.log)
         try:
-            return super().training_step(*args, **options)
+            with lightning.wrapped_log(
+                    module, functools.partial(_log, self._run, cut)):
+                return super().training_step(*args, **options)
         finally:
-            del module.log
-            lightning_record.add_totals(module.trainer, self._totals)
+            lightning.add_totals(module.trainer, self._totals)
 
     def backward(self, *args: Any, **options: Any) -> Any:
         module = self.lightning_module
         accumulates = (module.automatic_optimization
-                       and module.trainer.fit_loop._should_accumulate())
+                       and lightning.accumulates(module.trainer))
         with _process.no_sync() if accumulates else contextlib.nullcontext():
             return super().backward(*args, **options)
 
     def on_validation_start(self) -> None:
         if self._run:
-            self._run.average()
+            self._run.local.average()
             self._run.passes.go_away()
 
 
-def _prepare_in_turn(connector: Any) -> None:
+def _is_first_member(run: TorchRun) -> bool:
+    """Whether this worker has entered without taking a state."""
+    return run.group.is_member and not run.membership.state
+
+
+def _agree_on_folders(trainer: Any, group: Group) -> None:
+    """The first members have each chosen the next version that was free."""
+    folders = group.from_lead("Trainer.fit",
+                              lambda: lightning.list_folders(trainer))
+    lightning.take_folders(trainer, folders or [])
+
+
+def _prepare_in_turn(prepare_data: Any) -> None:
     """Lightning promises prepare_data one process on each machine, because it
     downloads. Here each calls it, but one at a time."""
     with open(__file__, "rb") as lock:
         with contextlib.suppress(OSError):  # a file system may have no locks
             fcntl.flock(lock, fcntl.LOCK_EX)
-        type(connector).prepare_data(connector)
+        prepare_data()
 
 
-def _log(run: trainers.TrainerRun, cut: Cut, log: Any, name: str, value: Any,
+def _log(run: TorchRun, cut: Cut, log: Any, name: str, value: Any,
          *args: Any, **options: Any) -> None:
     """Logs a mean or a sum over the whole mini-batch instead of the share."""
     weight = {"mean": cut.fraction, torch.mean: cut.fraction,
@@ -251,6 +255,6 @@ def _log(run: trainers.TrainerRun, cut: Cut, log: Any, name: str, value: Any,
                   options.get("reduce_fx", "mean"))
     if weight is not None and isinstance(value, (int, float, torch.Tensor)):
         own = value.item() if isinstance(value, torch.Tensor) else value
-        value = run.add_up("self.log()", weight, own)
+        value = run.totals.add_up("self.log()", weight, own)
         options["batch_size"] = cut.size
     log(name, value, *args, **options)

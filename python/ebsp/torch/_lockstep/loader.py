@@ -2,8 +2,7 @@
 """Has the script's DataLoader load this worker's part of each mini-batch."""
 from __future__ import annotations
 
-import re
-import sys
+from types import FrameType
 from typing import Any, Callable, Iterable, Iterator
 
 import torch
@@ -12,10 +11,12 @@ from torch.utils.data import (BatchSampler, DataLoader, DistributedSampler,
 
 from ..._digest import digest
 from ..._error import Error
+from ..._generators import Generators
 from ..._lockstep.feeds import Feed, NumberedFeed, Samples, StreamFeed
-from ..._lockstep.run import LockstepRun
+from ..._lockstep.group import Group
+from ..._lockstep.loop import Loop
 from ..._script import DIVISION, DIVISION_BY_SAMPLES, find_use
-from .._loaders import clone, list_layers
+from .._loaders import clone, list_layers, stand_in
 
 # Lists that the lead draws together from one of PyTorch's own samplers. Other
 # samplers may follow the training, and are not read earlier than alone.
@@ -68,7 +69,7 @@ def find_generators(loader: Any) -> list[torch.Generator]:
                  if isinstance(x, torch.Generator)}.values())
 
 
-def find_epoch(loader: Any) -> int:
+def _read_epoch(loader: Any) -> int:
     """What the script has passed to its sampler's set_epoch; else 0."""
     for layer in _samplers(loader):
         if hasattr(layer, "set_epoch") and type(getattr(layer, "epoch",
@@ -77,8 +78,7 @@ def find_epoch(loader: Any) -> int:
     return 0
 
 
-def make_feed(loader: Any, run: LockstepRun) -> Feed:
-    group, generators = run.group, run.replica.generators
+def make_feed(loader: Any, generators: Generators, group: Group) -> Feed:
     if _has_numbers(loader):
         is_own = all(type(x).__module__.startswith("torch.")
                      for x in _samplers(loader))
@@ -90,7 +90,8 @@ def make_feed(loader: Any, run: LockstepRun) -> Feed:
 
         sampler: Iterable[Any] = loader.batch_sampler
         return NumberedFeed(group, generators, lambda _: sampler,
-                            _LISTS_AT_ONCE if is_own else 1, load)
+                            _LISTS_AT_ONCE if is_own else 1, load,
+                            lambda: _read_epoch(loader))
     if not isinstance(loader, DataLoader):
         return StreamFeed(group, generators, loader)
     if (isinstance(loader.batch_sampler, BatchSampler)
@@ -102,41 +103,15 @@ def make_feed(loader: Any, run: LockstepRun) -> Feed:
     return StreamFeed(group, generators, clone(loader))
 
 
-def stand_in(loader: Any, run: LockstepRun,
-             on_division: Callable[[str, bool], None] | None = None) -> Any:
-    """An object like `loader` that gives shares while the script trains, and
-    whole mini-batches under torch.no_grad(). `on_division` gets the places at
-    which the script divides by the length of an epoch, and whether that counts
-    samples."""
-    is_cut = False  # the last iteration
+def join(loader: Any, loop: Loop,
+         on_division: Callable[[str, bool], None]) -> Any:
+    """An object like `loader` that gives shares while the script trains.
+    `on_division` gets the places at which the script divides by the length of
+    an epoch, and whether that counts samples."""
+    def on_length(caller: FrameType, is_of_samples: bool,
+                  is_cut: bool) -> None:
+        use = DIVISION_BY_SAMPLES if is_of_samples else DIVISION
+        if is_cut and (place := find_use(caller, use)):
+            on_division(place, is_of_samples)
 
-    def check_caller(use: re.Pattern[str]) -> None:
-        place = is_cut and find_use(sys._getframe(2), use)
-        if place and on_division:
-            on_division(place, use is DIVISION_BY_SAMPLES)
-
-    def watched(name: str) -> property:
-        def get(_: object) -> Any:
-            check_caller(DIVISION_BY_SAMPLES)
-            return getattr(loader, name)
-        return property(get)
-
-    class Joined:
-        def __iter__(self) -> Iterator[Any]:
-            nonlocal is_cut
-            is_cut = torch.is_grad_enabled()
-            return run.iterate(loader) if is_cut else iter(loader)
-
-        def __len__(self) -> int:
-            check_caller(DIVISION)
-            return len(loader)
-
-        def __getattr__(self, name: str) -> Any:
-            return getattr(loader, name)
-
-    if not isinstance(loader, DataLoader):
-        return Joined()
-    kind = type(loader)
-    return clone(loader, type(kind.__name__, (kind,), {
-        "__iter__": Joined.__iter__, "__len__": Joined.__len__,
-        "dataset": watched("dataset"), "sampler": watched("sampler")}))
+    return stand_in(loader, lambda caller: loop.iterate(loader), on_length)

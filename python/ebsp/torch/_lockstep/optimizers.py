@@ -3,152 +3,151 @@
 made on gradients that were exchanged."""
 from __future__ import annotations
 
-import functools
-import gc
-from types import MethodType
-from typing import Any, Callable, Iterable, Sequence
+from typing import Any, Callable, Iterable
 
 import torch
 from torch import Tensor
 from torch.optim import LBFGS, Optimizer
 from torch.utils.hooks import unserializable_hook
 
-from ..._lockstep.local import LocalRun
-from ..._lockstep.run import LockstepRun
-from .accelerate import unwrap
-from .gradients import Gradients, uncompiled
+from ..._libraries import pytorch
+from ..._libraries.accelerate import unwrap
+from ..._libraries.python import find_objects
+from ..._lockstep.group import Group
+from ..._lockstep.passes import Passes
+from ..._lockstep.steps import Steps
+from .._table import list_parameters
+from .gradients import Gradients
+from .replica import Replica
+from .tensors import Tensors
 
 
-class _Watch:
-    def __init__(self, opt: Optimizer, index: int, run: LocalRun,
-                 gradients: Gradients, joined: Sequence[Optimizer]) -> None:
-        self._opt, self._index, self._joined = opt, index, joined
-        self._run, self._gradients = run, gradients
-        self._seen = 0  # exchanges at the last step
+class Optimizers:
+    def __init__(self, group: Group, passes: Passes, steps: Steps,
+                 replica: Replica, tensors: Tensors,
+                 gradients: Gradients) -> None:
+        self._group, self._passes, self._steps = group, passes, steps
+        self._replica, self._tensors = replica, tensors
+        self._gradients = gradients
 
-    def after_step(self) -> None:
-        if self._run.is_live or (self._run.group.is_active
-                                 and not self._run.state):
-            self._check()
-        if self._joined[self._index] is not self._opt:
-            self._run.group.warn(
+    def watch(self) -> None:
+        for index, opt in enumerate(self._replica.optimizers):
+            self._watch_steps(opt, index)
+        pytorch.wrap_scaled_steps(self._step_scaled)
+        if self._replica.optimizers:
+            pytorch.watch_new_optimizers(self._adopt)
+
+    def _adopt(self, opt: Optimizer) -> None:
+        """Joins an optimizer of the model that the script creates later."""
+        if all(map(self._tensors.has, list_parameters(opt))):
+            self._watch_steps(opt, self._replica.adopt(opt))
+
+    def _watch_steps(self, opt: Optimizer, index: int) -> None:
+        seen = 0  # exchanges at the last step
+
+        def after_step() -> None:
+            nonlocal seen
+            n_exchanges = self._gradients.n_exchanges
+            if self._steps.are_exchanged:
+                self._check(opt, has_exchanged=seen != n_exchanges)
+            seen = n_exchanges
+            self._count_step(opt, index)
+
+        pytorch.watch_steps(
+            opt, after_step,
+            self._agree_on_loss if isinstance(opt, LBFGS) else None)
+
+    def _count_step(self, opt: Optimizer, index: int) -> None:
+        if self._replica.optimizers[index] is not opt:
+            self._group.warn(
                 "an optimizer steps after the script has created another for "
                 "its parameters, so newcomers and checkpoints lack its state: "
                 "create both before ebsp.join, and pass a list")
-        self._seen = self._gradients.n_exchanges
-        self._run.count_step(self._index)
+        self._steps.count_step(index)
 
-    def agree_on_loss(self, closure: Callable[[], Any]) -> Callable[[], Any]:
+    def _step_scaled(self, optimizer: Any, step: Callable[[], Any]) -> Any:
+        """Between two means a gradient scaler may leave out a step in one
+        worker and not in the others. It counts all the same, so that they stay
+        together."""
+        replica, before = self._replica, list(self._replica.steps)
+        loss = step()
+        opt = unwrap(optimizer)
+        if (self._steps.are_local and opt in replica.optimizers
+                and before == replica.steps):
+            self._steps.count_step(replica.optimizers.index(opt))
+        return loss
+
+    def _agree_on_loss(self, closure: Callable[[], Any]) -> Callable[[], Any]:
         """L-BFGS decides by the loss how often it calls the closure. In local
         steps each worker decides for itself, by the loss of its gradient."""
         def agreed() -> Any:
             loss = float(closure())
-            cut = self._run.passes.current
+            cut = self._passes.current
             weight = cut.fraction if cut else 1.0
-            if self._run.is_local:
-                is_part = self._run.is_sum and weight
+            if self._steps.are_local:
+                is_part = self._steps.is_sum and weight
                 return torch.tensor(loss / weight if is_part else loss)
-            found = self._run.group.gather("the loss of L-BFGS",
-                                           [weight, loss]).values()
-            if self._run.is_sum:
+            found = self._group.gather("the loss of L-BFGS",
+                                       [weight, loss]).values()
+            if self._steps.is_sum:
                 return torch.tensor(sum(x for w, x in found if w))
             return torch.tensor(sum(w * x for w, x in found if w)
                                 / sum(w for w, _ in found))
 
         return agreed
 
-    def _check(self) -> None:
+    def _check(self, opt: Optimizer, has_exchanged: bool) -> None:
         unexchanged = self._gradients.find_unexchanged()
-        if not unexchanged and self._seen != self._gradients.n_exchanges:
+        if not unexchanged and has_exchanged:
             return
         if not unexchanged and not self._has_new_batch():
             return  # a second step on the same gradients
-        for tensor in self._list_stepped():
+        for tensor in _list_stepped(opt):
             if tensor in unexchanged:
                 self._fail(tensor, "make the last backward pass before a step "
                            "outside of ebsp.no_sync()")
-            if not unexchanged and self._run.group.size > 1:
+            if not unexchanged and self._group.size > 1:
                 self._fail(tensor, "only backward() exchanges gradients, and "
                            "torch.autograd.grad does not")
 
     def _has_new_batch(self) -> bool:
-        passes = self._run.passes
+        passes = self._passes
         return (len(passes.pending) > (passes.lag or 0)
                 or self._gradients.n_exchanges == 0)
 
-    def _list_stepped(self) -> list[Tensor]:
-        return [tensor for group in self._opt.param_groups
-                for tensor in group["params"] if tensor.grad is not None
-                and (tensor.grad.is_sparse or tensor.grad.any())]
-
     def _fail(self, tensor: Tensor, advice: str) -> None:
-        name = self._gradients.tensors.name(tensor)
-        self._run.group.fail(f'a step of "{name}" on a gradient that was not '
-                             f"exchanged: {advice}")
+        self._group.fail(f'a step of "{self._tensors.name(tensor)}" on a '
+                         f"gradient that was not exchanged: {advice}")
 
 
-def watch(opt: Any, index: int, run: LocalRun, gradients: Gradients,
-          joined: Sequence[Optimizer]) -> None:
-    watcher = _Watch(opt, index, run, gradients, joined)
-    after_step, own_step = uncompiled(watcher.after_step), opt.step
-
-    # GradScaler reads the signature, and schedulers look for their marks.
-    @functools.wraps(getattr(own_step, "__func__", own_step))
-    def step(_: Optimizer, *args: Any, **options: Any) -> Any:
-        if isinstance(opt, LBFGS):
-            closure = args[0] if args else options.pop("closure")
-            args = (watcher.agree_on_loss(closure),)
-        loss = own_step(*args, **options)
-        after_step()
-        return loss
-
-    opt.step = MethodType(step, opt)
+def _list_stepped(opt: Optimizer) -> list[Tensor]:
+    return [tensor for tensor in list_parameters(opt)
+            if tensor.grad is not None
+            and (tensor.grad.is_sparse or tensor.grad.any())]
 
 
-def watch_scalers(optimizers: Sequence[Optimizer], run: LocalRun) -> None:
-    """Between two means a gradient scaler may leave out a step in one worker
-    and not in the others. It counts all the same, so that they stay together.
-    """
-    scaler: Any = vars(torch.amp).get("GradScaler", torch.cuda.amp.GradScaler)
-    own_step = scaler.step
-
-    @functools.wraps(own_step)
-    def step(self: Any, optimizer: Any, *args: Any, **options: Any) -> Any:
-        before = list(run.replica.steps)
-        loss = own_step(self, optimizer, *args, **options)
-        opt = unwrap(optimizer)
-        if run.is_local and opt in optimizers and before == run.replica.steps:
-            run.count_step(optimizers.index(opt))
-        return loss
-
-    scaler.step = step
-
-
-def watch_new(on_new: Callable[[Optimizer], None]) -> None:
-    """Reports each optimizer that is created from now on."""
-    own_init = Optimizer.__init__
-
-    @functools.wraps(own_init)
-    def init(opt: Optimizer, *args: Any, **options: Any) -> None:
-        own_init(opt, *args, **options)
-        on_new(opt)
-
-    setattr(Optimizer, "__init__", init)
-
-
-def watch_others(run: LockstepRun, joined: Iterable[Tensor]) -> None:
+class StrangerWatch:
     """Warns if a backward pass reaches a parameter that only an optimizer has
     which was not joined. Each worker would train it on its own shares."""
-    def warn(gradient: Tensor) -> None:
-        run.group.warn(
-            f"a parameter of the shape {list(gradient.shape)} is trained by "
-            "an optimizer that ebsp.join was not given, so it differs from "
-            "worker to worker: pass a list of all optimizers")
 
-    known = set(joined)
-    for x in gc.get_objects():
-        if issubclass(type(x), Optimizer):
-            for group in vars(x).get("param_groups", ()):
+    def __init__(self, group: Group, joined: Iterable[Tensor]) -> None:
+        self._group, self._joined = group, joined
+        self._has_searched = False
+
+    def search_once(self) -> None:
+        if self._has_searched or self._group.size <= 1:
+            return
+        self._has_searched = True
+
+        def warn(gradient: Tensor) -> None:
+            self._group.warn(
+                f"a parameter of the shape {list(gradient.shape)} is trained "
+                "by an optimizer that ebsp.join was not given, so it differs "
+                "from worker to worker: pass a list of all optimizers")
+
+        known = set(self._joined)
+        for opt in find_objects(lambda kind: issubclass(kind, Optimizer)):
+            for group in vars(opt).get("param_groups", ()):
                 for tensor in group["params"]:
                     if tensor.requires_grad and tensor not in known:
                         tensor.register_hook(unserializable_hook(warn))

@@ -2,7 +2,7 @@
 """The state of a PyTorch script, for newcomers and checkpoints."""
 from __future__ import annotations
 
-import gc
+import warnings
 from time import monotonic
 from typing import Any, Sequence
 
@@ -12,17 +12,17 @@ from torch.nn import Module
 from torch.optim import Optimizer
 from torch.optim.lr_scheduler import ReduceLROnPlateau
 
-from ... import _keep
+from ... import _keep, _tree
 from ..._digest import digest
 from ..._error import Error
-from ... import _tree
 from ..._generators import Generators
+from ..._libraries import python
+from ..._libraries.accelerate import unwrap
 from .. import _memory
-from .accelerate import unwrap
-from .tensors import Tensors, as_real, list_parameters
+from .._table import as_real, fingerprint, list_parameters
+from .tensors import Tensors
 
 _SEARCH_SECONDS = 60  # after which schedulers are looked for again
-_INTEGERS = {1: torch.int8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
 
 
 def _save_tensor(x: Any) -> tuple[str, Sequence[int], _tree.Part] | None:
@@ -46,41 +46,13 @@ def _load_tensor(name: str, shape: Sequence[int], data: bytearray) -> Tensor:
 _tree.ARRAY_KINDS["torch"] = _tree.ArrayKind(_save_tensor, _load_tensor)
 
 
-def _fingerprint(tensor: Tensor) -> int:
-    """The sum of the bits of its numbers, which is exact on every device."""
-    numbers = as_real(tensor).reshape(-1)
-    bits = numbers.view(_INTEGERS[numbers.element_size()])
-    return int(bits.sum(dtype=torch.promote_types(bits.dtype, torch.int32)))
-
-
-class TorchGenerators(Generators):
-    def __init__(self, of_loader: Sequence[torch.Generator],
-                 device: torch.device) -> None:
-        self._generators = [torch.default_generator, *of_loader,
-                            *_memory.find_generators(device)]
-
-    def save(self) -> dict[str, Any]:
-        return {**super().save(), "torch": [
-            (x.device.type, x.get_state()) for x in self._generators]}
-
-    def load(self, states: dict[str, Any]) -> None:
-        super().load(states)
-        for x, (device, state) in zip(self._generators, states["torch"]):
-            if x.device.type == device and len(state) == len(x.get_state()):
-                x.set_state(state)
-
-    def seed(self, seed: int) -> None:
-        super().seed(seed)
-        torch.manual_seed(seed)
-
-    def diverge(self, *numbers: int) -> None:
-        """A script may have seeded only PyTorch, and then is repeatable."""
-        state = torch.default_generator.get_state()
-        self.seed(digest([_fingerprint(state), *numbers]) >> 32)
+def _has_state(kind: type) -> bool:
+    return not issubclass(kind, (Module, Optimizer)) and any(
+        "load_state_dict" in vars(base) for base in kind.__mro__)
 
 
 class Replica:
-    """See _lockstep.membership.Replica."""
+    """See ebsp._lockstep.replica.Replica."""
 
     def __init__(self, tensors: Tensors, memory: _memory.Mapped,
                  optimizers: list[Optimizer], generators: Generators,
@@ -98,7 +70,7 @@ class Replica:
                               for state in opt.state.values() if state)
         # Constants belong to the state once they differ from these.
         self._constants: dict[str, int | None] = {
-            name: _fingerprint(x) for name, x in tensors.constants().items()}
+            name: fingerprint(x) for name, x in tensors.constants().items()}
         self._helpers: list[Any] = []
         self._searched = -float("inf")
 
@@ -115,6 +87,13 @@ class Replica:
         self._later[index] = type(opt).__name__
         self._searched = -float("inf")
         return index
+
+    def count_step(self, optimizer: int) -> None:
+        self.steps[optimizer] += 1
+
+    def expect_empty_epoch(self) -> None:
+        """A scheduler may step in an empty epoch; its state is taken later."""
+        warnings.filterwarnings("ignore", r"Detected call of `lr_scheduler")
 
     # ---- values ----
 
@@ -136,7 +115,7 @@ class Replica:
 
     def fingerprint(self) -> int:
         return digest(
-            _fingerprint(x.float() if x.dtype == torch.float64 else x)
+            fingerprint(x.float() if x.dtype == torch.float64 else x)
             for x in self._tensors.trained)
 
     def find_difference(self, address: int, tolerance: float) -> str | None:
@@ -162,7 +141,7 @@ class Replica:
     def save(self, with_gradients: bool = False) -> Any:
         constants = self._tensors.constants()
         for name, tensor in constants.items():
-            if self._constants.get(name) != _fingerprint(tensor):
+            if self._constants.get(name) != fingerprint(tensor):
                 self._constants[name] = None
         return {
             "steps": self.steps,
@@ -258,12 +237,7 @@ class Replica:
         is known to an optimizer, so this searches all objects."""
         if monotonic() - self._searched < most_seconds:
             return self._helpers
-        objects = gc.get_objects()
-        kinds = {kind for kind in set(map(type, objects))
-                 if not issubclass(kind, (Module, Optimizer))
-                 and any("load_state_dict" in vars(base)
-                         for base in kind.__mro__)}
-        self._helpers = [x for x in objects if type(x) in kinds and (
+        self._helpers = [x for x in python.find_objects(_has_state) if (
             any(unwrap(vars(x).get("optimizer")) is opt
                 for opt in self.optimizers)
             or any(base.__name__ == "GradScaler" for base in type(x).__mro__))]
@@ -272,10 +246,14 @@ class Replica:
 
     # ---- rates ----
 
-    def follows_plateau(self) -> bool:
-        """Whether this worker steps a ReduceLROnPlateau itself."""
-        return any(isinstance(x, ReduceLROnPlateau) and vars(x)["last_epoch"]
-                   for x in self._find_helpers(_SEARCH_SECONDS))
+    def explain_other_rates(self) -> str | None:
+        """They are a fault if this worker steps a ReduceLROnPlateau itself."""
+        if not any(isinstance(x, ReduceLROnPlateau) and vars(x)["last_epoch"]
+                   for x in self._find_helpers(_SEARCH_SECONDS)):
+            return None
+        return ("ReduceLROnPlateau decides otherwise than in the lead, whose "
+                "rate all take: give it `ebsp.mean(loss)`, and not the loss "
+                "of this worker's shares")
 
     def get_rates(self) -> list[Any]:
         return [None if group.get("lr") is None else float(group["lr"])

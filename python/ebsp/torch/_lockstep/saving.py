@@ -2,27 +2,27 @@
 """Lets all workers call torch.save with the same path."""
 from __future__ import annotations
 
-import functools
 import os
 from typing import Any
 
-import torch
+from ..._libraries import pytorch
+from ..._lockstep.files import Files
+from ..._lockstep.local import LocalSteps
+from ..._lockstep.membership import Membership
 
-from ..._lockstep.local import LocalRun
 
+def guard_saves(files: Files, membership: Membership,
+                local: LocalSteps) -> None:
+    pid = os.getpid()
 
-def guard_saves(run: LocalRun) -> None:
-    own_save, pid = torch.save, os.getpid()
-
-    @functools.wraps(own_save)
-    def save(obj: Any, f: Any, *args: Any, **options: Any) -> None:
+    def save(own: Any, obj: Any, f: Any, *args: Any, **options: Any) -> None:
         def write(to: Any) -> None:
-            own_save(obj, to, *args, **options)
+            own(obj, to, *args, **options)
 
         if isinstance(f, (str, os.PathLike)) and os.getpid() == pid:
-            run.note_save()
-            run.files.write_whole(f, run.may_replace_files(), write)
+            local.note_save()
+            files.write_whole(f, membership.may_replace_files(), write)
         else:
             write(f)
 
-    torch.save = torch.serialization.save = save
+    pytorch.wrap_save(save)

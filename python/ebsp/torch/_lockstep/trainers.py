@@ -8,14 +8,10 @@ from __future__ import annotations
 
 from typing import Any, Callable
 
-from ... import _abi, _process
+from ... import _process
 from ..._error import Error
+from ..._lockstep.loop import Loop
 from . import TorchRun, start
-
-
-class Left(Exception):
-    """This worker has ceased to be a member, so its trainer's counts are out
-    of date. The loader raises it, and the loop over the epochs catches it."""
 
 
 class Record:
@@ -37,33 +33,6 @@ class Record:
         self.taken = state
 
 
-class TrainerRun(TorchRun):
-    def enter(self, flags: int = 0) -> None:
-        if flags & _abi.COLLECT_IN_EPOCH and not self.group.is_over:
-            raise Left
-        super().enter(flags)
-
-    def arrive(self) -> bool:
-        """Waits until this worker is a member or the run is over. Returns
-        whether it has got a state, which the trainer then has to go on from.
-        """
-        if not self.group.is_member:
-            self._end_iteration()
-            self._note_astray()
-            self.epochs.next = self.epochs.not_before = 0
-            self.enter()
-        if self.state:
-            self.epochs.jump()
-            self._has_asked_position = True
-        return bool(self.state)
-
-    def add_up(self, what: str, weight: float, value: float) -> float:
-        """The sum of weight times value over the workers. A value with the
-        weight 0 is that of a stand-in, and may be NaN."""
-        terms = self.group.gather(what, weight * value if weight else 0.0)
-        return float(sum(terms.values()))
-
-
 def check_policy(what: str) -> None:
     if not _process.is_lockstep():
         raise Error(f"{what} needs `ebsp run -p balance`; for other policies "
@@ -71,8 +40,9 @@ def check_policy(what: str) -> None:
 
 
 def join(model: Any, optimizers: Any, loader: Any,
-         record: Record) -> tuple[TrainerRun, Any]:
-    run, joined = start(model, optimizers, loader, None, [record], "mean",
-                        TrainerRun)
-    assert isinstance(run, TrainerRun)
-    return run, joined
+         record: Record) -> tuple[TorchRun, Loop, Any]:
+    """Returns the run, its loop, and the loader to loop over."""
+    run, joined = start(model, optimizers, loader, None, [record], "mean")
+    assert run.loop
+    run.loop.expect_trainer()
+    return run, run.loop, joined

@@ -1,19 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Makes DataLoader, DistributedDataParallel and transformers' Trainer call
+"""What DataLoader, DistributedDataParallel and transformers' Trainer call in
 this package. Only a process that wraps a model in DDP joins the run."""
 from __future__ import annotations
 
-import functools
-import sys
 import weakref
 from time import monotonic_ns
-from typing import Any, Callable, Mapping
+from typing import Any
 
 import torch
-from torch.nn.parallel import DistributedDataParallel, distributed
-from torch.utils.data import dataloader
 from torch.utils.hooks import unserializable_hook
 
+from .. import _nested
+from .._libraries import ddp, transformers
 from .rank import Rank
 from .reading import Divide, Reading
 
@@ -23,17 +21,6 @@ _reads_window = False  # a Trainer takes the mini-batches of a step
 # The parameters that have their hook, by their id.
 _hooked: weakref.WeakValueDictionary[int, torch.Tensor] = (
     weakref.WeakValueDictionary())
-
-
-def _wrap(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
-    """The wrapper gets the old method before its arguments."""
-    method = getattr(owner, name)
-
-    @functools.wraps(method)
-    def call(*args: Any, **kwargs: Any) -> Any:
-        return wrapper(method, *args, **kwargs)
-
-    setattr(owner, name, call)
 
 
 def _plan(loader: Any) -> Divide | None:
@@ -46,12 +33,12 @@ def _plan(loader: Any) -> Divide | None:
 
 def _begin_reading(method: Any, self: Any, loader: Any) -> None:
     method(self, loader)
-    self._index_sampler = reading = Reading(loader, self._index_sampler, _plan)
-    self._sampler_iter = reading.begin(self._sampler_iter)
+    reading = Reading(loader, ddp.get_sampler(self), _plan)
+    ddp.replace_sampler(self, reading, reading.begin)
 
 
 def _deliver(method: Any, self: Any) -> Any:
-    reading, began_ns = getattr(self, "_index_sampler", None), monotonic_ns()
+    reading, began_ns = ddp.get_sampler(self), monotonic_ns()
     if not isinstance(reading, Reading):
         return method(self)
     try:
@@ -84,7 +71,7 @@ def _note_tokens(method: Any, self: Any, *args: Any, **kwargs: Any) -> Any:
 def _note_forward(model: Any, inputs: Any) -> None:
     if not _rank:
         return
-    if model._join_config.enable:
+    if ddp.is_under_join(model):
         _rank.is_uneven = True
         _rank.divider.obstacle = "the script uses Join"
         _rank.divider.keep_equal(_rank.divider.obstacle)
@@ -101,17 +88,15 @@ def _can_count_steps() -> bool:
     return len(_models) == 1 or not (_rank and _rank.is_uneven)
 
 
-def _stand_by(method: Any, self: Any) -> None:
-    method(self)
-    if _rank and self.ddp.require_forward_param_sync:
+def _stand_by() -> None:
+    if _rank:
         _rank.is_uneven = True
         if _can_count_steps():
             _rank.stand_by()
 
 
 # torch.compile would trace it, and compile anew for each size.
-_note_forward_untraced = getattr(torch, "_disable_dynamo",
-                                 lambda function: function)(_note_forward)
+_note_forward_untraced = ddp.untraced(_note_forward)
 
 
 def _forward(method: Any, self: Any, *args: Any, **kwargs: Any) -> Any:
@@ -121,11 +106,8 @@ def _forward(method: Any, self: Any, *args: Any, **kwargs: Any) -> Any:
 
 def _find_lengths(x: Any) -> set[int]:
     """The first dimensions of the tensors in x."""
-    if isinstance(x, Mapping):
-        x = list(x.values())
-    if isinstance(x, (list, tuple)):
-        return {n for item in x for n in _find_lengths(item)}
-    return set(x.shape[:1]) if isinstance(x, torch.Tensor) else set()
+    tensors = _nested.find(x, lambda x: isinstance(x, torch.Tensor))
+    return {n for tensor in tensors for n in tensor.shape[:1]}
 
 
 def _weigh(gradient: torch.Tensor) -> torch.Tensor | None:
@@ -133,9 +115,7 @@ def _weigh(gradient: torch.Tensor) -> torch.Tensor | None:
 
 
 def _join() -> Rank:
-    trainer = getattr(sys.modules.get("transformers.trainer"), "Trainer", None)
-    if hasattr(trainer, "get_batch_samples"):
-        _wrap(trainer, "get_batch_samples", _note_tokens)
+    transformers.wrap_windows(_note_tokens)
     return Rank()
 
 
@@ -156,8 +136,7 @@ def _watch_model(method: Any, self: Any, *args: Any, **kwargs: Any) -> None:
 
 
 def install() -> None:
-    _wrap(dataloader._BaseDataLoaderIter, "__init__", _begin_reading)
-    _wrap(dataloader._BaseDataLoaderIter, "__next__", _deliver)
-    _wrap(DistributedDataParallel, "__init__", _watch_model)
-    _wrap(DistributedDataParallel, "forward", _forward)
-    _wrap(distributed._DDPJoinHook, "main_hook", _stand_by)
+    ddp.check()
+    ddp.wrap_iterators(_begin_reading, _deliver)
+    ddp.wrap_models(_watch_model, _forward)
+    ddp.watch_shadow_passes(_stand_by)

@@ -5,11 +5,24 @@ from __future__ import annotations
 
 import functools
 import sys
-from typing import Any, Iterator
+from typing import Any, Callable, Iterator
 
-from ..._error import Error
-from ..._lockstep.run import LockstepRun
-from ..._process import Run
+from .._error import Error
+from .._process import Run
+from . import names
+from .names import Names, optional, present
+
+
+def list_names() -> list[Names]:
+    return [
+        present(sys.modules["accelerate"],
+                "Accelerator.no_sync Accelerator.save_state "
+                "Accelerator.save_model PartialState.is_main_process "
+                "PartialState.is_local_main_process "
+                "PartialState.on_main_process "
+                "optimizer.AcceleratedOptimizer.__setstate__"),
+        # Without the first, a prepared loader is joined like any other.
+        optional("base_dataloader iteration")]
 
 
 def _is_prepared(x: Any) -> bool:
@@ -27,6 +40,7 @@ def adapt(run: Run, optimizers: list[Any], loader: Any) -> None:
     """Does nothing unless accelerate has prepared one of these."""
     if not any(map(_is_prepared, (*optimizers, loader))):
         return
+    names.check("accelerate", list_names())
     accelerate = sys.modules["accelerate"]
     accelerator, state = accelerate.Accelerator, accelerate.PartialState
     if state().num_processes > 1:
@@ -63,13 +77,12 @@ def wrap_like(loader: Any, inner: Any, **methods: Any) -> Any:
     return wrapper
 
 
-def rewrap(loader: Any, joined: Any, run: LockstepRun) -> Any:
-    """As wrap_like, for a loader of the run."""
+def rewrap(loader: Any, joined: Any, count_skipped: Callable[[], int]) -> Any:
+    """As wrap_like, for a loader of the run. Accelerate does not count empty
+    epochs, so it goes on at least with the one that `count_skipped` gives."""
     def iterate(self: Any) -> Iterator[Any]:
-        if run.epochs.n_skipped > 0:  # it does not count empty epochs
-            self.iteration = max(self.iteration, run.epochs.epoch())
+        if epoch := count_skipped():
+            self.iteration = max(self.iteration, epoch)
         yield from type(loader).__iter__(self)
 
-    if unwrap(loader) is not loader:
-        run.passes.fix_lag(1)
     return wrap_like(loader, joined, __iter__=iterate)

@@ -1,0 +1,17 @@
+# SPDX-License-Identifier: Apache-2.0
+"""All that ebsp replaces in other libraries, and all their private names that
+it uses. The rest of the package uses only their public interfaces.
+
+    pytorch.py       backward, save, optimizers, and the insides of modules
+    ddp.py           DistributedDataParallel and loaders, for `ebsp run --ddp`
+    transformers.py  the Hugging Face Trainer
+    lightning.py     Lightning's Trainer
+    accelerate.py    what an Accelerator has prepared
+    python.py        the audit hook, and the search of the heap
+    names.py         the tested versions, and the check of names
+
+The module of a library begins with `list_names`, the table of the names that
+it uses. They are checked when a script joins, because some are first needed
+hours later, when a worker is replaced. ebsp-python(7) tells users what is
+replaced.
+"""

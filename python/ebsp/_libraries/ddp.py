@@ -1,0 +1,81 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What `ebsp run --ddp` replaces in PyTorch, and the private names that it
+uses. Each wrapper gets the old method before its arguments."""
+from __future__ import annotations
+
+from typing import Any, Callable, Iterator
+
+import torch
+from torch.nn.parallel import DistributedDataParallel, distributed
+from torch.utils.data import dataloader
+
+from . import names
+from .names import Names, later, optional, present, wrap
+
+_Function = Callable[..., Any]
+
+
+def list_names() -> list[Names]:
+    return [
+        present(dataloader, "_BaseDataLoaderIter.__next__"),
+        later(dataloader, "_BaseDataLoaderIter._index_sampler "
+              "_BaseDataLoaderIter._sampler_iter"),
+        present(distributed, "_DDPJoinHook.main_hook"),
+        later(DistributedDataParallel, "_join_config "
+              "require_backward_grad_sync require_forward_param_sync"),
+        present(torch.autograd, "Variable._execution_engine.queue_callback"),
+        optional("_disable_dynamo")]
+
+
+def check() -> None:
+    names.check("torch", list_names())
+
+
+def wrap_iterators(init: _Function, take_next: _Function) -> None:
+    """Wraps the iterators of all loaders."""
+    wrap(dataloader._BaseDataLoaderIter, "__init__", init)
+    wrap(dataloader._BaseDataLoaderIter, "__next__", take_next)
+
+
+def get_sampler(iterator: Any) -> Any:
+    return getattr(iterator, "_index_sampler", None)
+
+
+def replace_sampler(iterator: Any, sampler: Any,
+                    resume: Callable[[Iterator[Any]], Iterator[Any]]) -> None:
+    """`resume` takes over the epoch that the old sampler has begun."""
+    iterator._index_sampler = sampler
+    iterator._sampler_iter = resume(iterator._sampler_iter)
+
+
+def wrap_models(init: _Function, forward: _Function) -> None:
+    wrap(DistributedDataParallel, "__init__", init)
+    wrap(DistributedDataParallel, "forward", forward)
+
+
+def is_under_join(model: Any) -> bool:
+    return bool(model._join_config.enable)
+
+
+def watch_shadow_passes(listener: Callable[[], None]) -> None:
+    """Under Join a rank without samples answers the calls of the others. The
+    listener is called after each of their backward passes that DDP reduces."""
+    def main_hook(own: _Function, hook: Any) -> None:
+        own(hook)
+        if hook.ddp.require_forward_param_sync:
+            listener()
+
+    wrap(distributed._DDPJoinHook, "main_hook", main_hook)
+
+
+def call_after_pass(callback: Callable[[], None]) -> None:
+    """Comes inside a backward pass."""
+    engine: Any = torch.autograd.Variable._execution_engine
+    engine.queue_callback(callback)
+
+
+def untraced(function: _Function) -> Any:
+    """Keeps torch.compile out of a function, and unlike compiler.disable does
+    not import the compiler into every process that imports PyTorch."""
+    disable = getattr(torch, "_disable_dynamo", None)
+    return disable(function) if disable else function

@@ -1,0 +1,197 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What ebsp replaces in Lightning's Trainer, and the private names that it
+uses."""
+from __future__ import annotations
+
+import contextlib
+import functools
+import math
+import os
+import sys
+from typing import Any, Callable, Iterator
+
+import lightning.pytorch
+import torch
+from lightning.pytorch.utilities import rank_zero_only
+
+from .. import _nested, _tree
+from . import names
+from .names import Names, later, optional, present, wrap
+
+_Function = Callable[..., Any]
+
+_RESULT = "trainer.connectors.logger_connector.result"
+
+
+def list_names(trainer: Any) -> list[Names]:
+    return [
+        present(trainer, "_data_connector.prepare_data "
+                "_checkpoint_connector._loaded_checkpoint "
+                "_checkpoint_connector.dump_checkpoint "
+                "_checkpoint_connector.restore_callbacks "
+                "_checkpoint_connector.restore_datamodule "
+                "_logger_connector._callback_metrics "
+                "_logger_connector.reset_results"),
+        present(trainer, "fit_loop.on_advance_start fit_loop.advance "
+                "fit_loop._data_fetcher fit_loop._should_accumulate "
+                "fit_loop.epoch_progress fit_loop.on_iteration_done "
+                "fit_loop.epoch_loop.reset fit_loop.epoch_loop._results"),
+        present(lightning.pytorch, "loggers.utilities._log_hyperparams"),
+        later(lightning.pytorch, " ".join(
+            f"{_RESULT}._ResultMetric.{name}" for name in (
+                "value", "meta", "is_tensor", "has_reset",
+                "cumulated_batch_size"))),
+        optional("_version")]  # of a logger
+
+
+def check(trainer: Any) -> None:
+    names.check("lightning", list_names(trainer))
+
+
+# ---- the loops ----
+
+def wrap_prepare_data(trainer: Any, wrapper: _Function) -> None:
+    connector = trainer._data_connector
+    vars(connector).pop("prepare_data", None)  # that of an earlier call
+    wrap(connector, "prepare_data", wrapper)
+
+
+def wrap_epochs(trainer: Any, begin: _Function, reset: _Function,
+                train: _Function) -> None:
+    """Wraps the start of an epoch, the reset of its counts, and its steps."""
+    wrap(trainer.fit_loop, "on_advance_start", begin)
+    wrap(trainer.fit_loop.epoch_loop, "reset", reset)
+    wrap(trainer.fit_loop, "advance", train)
+
+
+def make_epoch_endless(trainer: Any) -> None:
+    """The epoch then has no validation, either."""
+    loop = trainer.fit_loop
+    loop.max_batches = trainer.val_check_batch = math.inf
+    loop._data_fetcher.length = sys.maxsize
+    loop.epoch_loop.max_steps, trainer.limit_val_batches = -1, 0
+
+
+def begin_epoch_again(trainer: Any) -> None:
+    """The epoch that was under way counts as one that has not begun."""
+    progress = trainer.fit_loop.epoch_progress
+    for count in progress.total, progress.current:
+        count.ready = count.started = count.processed
+
+
+def begin_loader(trainer: Any) -> None:
+    iter(trainer.fit_loop._data_fetcher)
+
+
+def accumulates(trainer: Any) -> bool:
+    """Whether no step follows this backward pass."""
+    return bool(trainer.fit_loop._should_accumulate())
+
+
+# ---- loggers ----
+
+@contextlib.contextmanager
+def wrapped_log(module: Any, wrapper: _Function) -> Iterator[None]:
+    """In this context `module.log` is the wrapper, which gets the old one."""
+    module.log = functools.partial(wrapper, module.log)
+    try:
+        yield
+    finally:
+        del module.log
+
+
+def set_rank(rank: int) -> None:
+    """Loggers write only in the process whose rank is 0."""
+    rank_zero_only.rank = rank
+
+
+def find_unnumbered_loggers(trainer: Any) -> list[Any]:
+    """Those that will choose the number of their version themselves."""
+    return [x for x in trainer.loggers if getattr(x, "_version", 0) is None]
+
+
+def begin_new_version(trainer: Any, loggers: list[Any]) -> None:
+    for logger in loggers:
+        logger._version = None
+    if getattr(trainer, "enable_autolog_hparams", True):
+        lightning.pytorch.loggers.utilities._log_hyperparams(trainer)
+
+
+# ---- the record ----
+# The counts, metrics and callbacks travel as a checkpoint of Lightning,
+# without the model and the optimizers, which the run has already.
+
+def _find_totals(trainer: Any) -> dict[str, Any]:
+    """What self.log has gathered for the end of this epoch."""
+    results = trainer.fit_loop.epoch_loop._results
+    return {name: x for name, x in results.items()
+            if x.is_tensor and x.meta.on_epoch and not x.has_reset}
+
+
+def list_folders(trainer: Any) -> list[str]:
+    return [getattr(x, "dirpath", "") for x in trainer.checkpoint_callbacks]
+
+
+def take_folders(trainer: Any, folders: list[str]) -> None:
+    """A worker on the lead's file system would go on with its checkpoints."""
+    for callback, folder in zip(trainer.checkpoint_callbacks, folders):
+        if folder and os.path.isdir(os.path.dirname(folder)):
+            callback.dirpath = folder
+
+
+def _dump(trainer: Any) -> Any:
+    return trainer._checkpoint_connector.dump_checkpoint(weights_only=False)
+
+
+def describe(trainer: Any) -> dict[str, Any]:
+    model = {x.data_ptr()
+             for x in trainer.lightning_module.state_dict().values()
+             if isinstance(x, torch.Tensor)}
+
+    def leave_out(x: Any) -> Any:
+        is_known = isinstance(x, torch.Tensor) and x.data_ptr() in model
+        return _tree.LEFT_OUT if is_known else x
+
+    checkpoint = _nested.convert(_dump(trainer), leave_out,
+                                 lambda x: not isinstance(x, dict))
+    return {"checkpoint": {**checkpoint,
+                           "optimizer_states": _tree.LEFT_OUT,
+                           "lr_schedulers": _tree.LEFT_OUT},
+            "metrics": dict(trainer._logger_connector._callback_metrics),
+            "totals": {name: [x.value, getattr(x, "cumulated_batch_size", 0)]
+                       for name, x in _find_totals(trainer).items()},
+            "folders": list_folders(trainer),
+            "stops": trainer.should_stop}
+
+
+def restore(trainer: Any, record: dict[str, Any]) -> None:
+    """Restores all but the totals; see add_totals."""
+    checkpoint = _tree.fill_in(record["checkpoint"], _dump(trainer))
+    take_folders(trainer, record["folders"])
+    connector, loop = trainer._checkpoint_connector, trainer.fit_loop
+    connector._loaded_checkpoint = checkpoint
+    trainer.lightning_module.on_load_checkpoint(checkpoint)
+    connector.restore_datamodule()
+    connector.restore_callbacks()
+    connector._loaded_checkpoint = {}
+    loop.load_state_dict(checkpoint["loops"]["fit_loop"])
+    # Lightning would guess where in the loop its checkpoint was taken.
+    for x in loop, loop.epoch_loop, loop.epoch_loop.val_loop:
+        x.on_iteration_done()
+    trainer._logger_connector.reset_results()
+    trainer._logger_connector._callback_metrics.update(record["metrics"])
+    trainer.should_stop = record["stops"]
+
+
+def add_totals(trainer: Any, totals: dict[str, Any]) -> None:
+    """Moves what the lead had gathered into the totals of this worker, which
+    exist only after self.log has been called for them."""
+    for name, x in _find_totals(trainer).items() if totals else ():
+        if name not in totals:
+            continue
+        value, n_samples = totals.pop(name)
+        adds = x.meta.is_mean_reduction or x.meta.is_sum_reduction
+        combine = torch.add if adds else x.meta.reduce_fx
+        x.value = combine(x.value, value.to(x.value))
+        if x.meta.is_mean_reduction:
+            x.cumulated_batch_size = x.cumulated_batch_size + int(n_samples)

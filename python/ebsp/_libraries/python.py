@@ -1,0 +1,21 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What ebsp does to the interpreter as a whole."""
+from __future__ import annotations
+
+import gc
+import sys
+from typing import Any, Callable
+
+
+def find_objects(is_wanted: Callable[[type], bool]) -> list[Any]:
+    """Searches the heap for the objects whose class is wanted. A script does
+    not pass all of its schedulers, scalers and optimizers to ebsp.join."""
+    objects = gc.get_objects()
+    kinds = set(filter(is_wanted, set(map(type, objects))))
+    return [x for x in objects if type(x) in kinds]
+
+
+def watch_events(listener: Callable[[str, tuple[Any, ...]], None]) -> None:
+    """The listener gets each event of sys.audit until the process ends, such
+    as the opening of a file."""
+    sys.addaudithook(listener)

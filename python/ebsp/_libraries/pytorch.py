@@ -1,0 +1,298 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What ebsp replaces in PyTorch, and the private names that it uses."""
+from __future__ import annotations
+
+import functools
+import operator
+import sys
+from types import MethodType
+from typing import Any, Callable
+
+import torch
+import torch.nn.functional as functional
+from torch import Tensor, nn
+from torch.nn import Module
+from torch.optim import Optimizer, lr_scheduler
+
+from . import names
+from .names import Names, later, optional, present, wrap
+
+_Function = Callable[..., Any]
+
+_OPTIMIZERS = sys.modules[Optimizer.__module__]  # has the hooks of all of them
+_HAS_STEP_HOOKS = hasattr(Optimizer, "register_step_post_hook")  # from 2.0 on
+# In the first versions of PyTorch 2, torch.compile switches these hooks off.
+_KEEPS_STEP_HOOKS = tuple(map(int, torch.__version__.split(".")[:2])) >= (2, 5)
+_DRAWS = {torch: ("rand", "randn", "randint", "rand_like", "randn_like",
+                  "randint_like", "normal"),
+          Tensor: ("normal_", "uniform_")}
+
+
+def list_names() -> list[Names]:
+    table = [
+        present(torch, "autograd.backward save serialization.save "
+                "nn.modules.batchnorm._BatchNorm "
+                "nn.modules.batchnorm._NormBase"),
+        present(Tensor, "_version _base"),
+        present(Module(), "_parameters _buffers _modules _forward_pre_hooks "
+                "_non_persistent_buffers_set"),
+        present(_get_scaler(), "step"),
+        optional("_foreach_copy_ _orig_mod _iterator"),
+        # These tell schedulers and gradient scalers about an optimizer.
+        optional("_with_counter _wrapped_by_lr_sched _step_count _opt_called "
+                 "_step_supports_amp_scaling")]
+    if not hasattr(lr_scheduler, "LRScheduler"):  # before 2.0
+        table.append(present(lr_scheduler, "_LRScheduler"))
+    if _HAS_STEP_HOOKS:
+        table += [
+            present(_OPTIMIZERS, "_global_optimizer_pre_hooks "
+                    "_global_optimizer_post_hooks"),
+            later(Optimizer, "_optimizer_step_pre_hooks "
+                  "_optimizer_step_post_hooks")]
+    return table
+
+
+def check() -> None:
+    names.check("torch", list_names())
+
+
+def uncompiled(function: _Function) -> Any:
+    """Keeps torch.compile out of a function."""
+    compiler = getattr(torch, "compiler", None)
+    return compiler.disable(function) if compiler else function
+
+
+# ---- tensors, modules and loaders ----
+
+# Counts the changes of a tensor in place.
+get_version: Callable[[Tensor], int] = operator.attrgetter("_version")
+
+
+def is_view(tensor: Tensor) -> bool:
+    return tensor._base is not None
+
+
+def find_list_copy() -> _Function | None:
+    """The function of PyTorch 2 that copies a list of tensors at once."""
+    return getattr(torch, "_foreach_copy_", None)
+
+
+def plain_name(name: str) -> str:
+    """A name without the wrappers of torch.compile."""
+    return ".".join(part for part in name.split(".") if part != "_orig_mod")
+
+
+def get_buffers(module: Module) -> Any:
+    """The dictionary in which the module looks up its own buffers."""
+    return module._buffers
+
+
+def get_members(module: Module) -> tuple[Any, Any, Any]:
+    """The dictionaries of its own parameters, buffers and modules."""
+    return module._parameters, module._buffers, module._modules
+
+
+def is_persistent(module: Module, buffer: str) -> bool:
+    return buffer not in module._non_persistent_buffers_set
+
+
+def is_batch_norm(module: object) -> bool:
+    return isinstance(module, nn.modules.batchnorm._BatchNorm)
+
+
+def has_running_statistics(module: object) -> bool:
+    return isinstance(module, nn.modules.batchnorm._NormBase)
+
+
+def forget_processes(loader: Any) -> None:
+    """A copy of a loader must not use the persistent ones of the original."""
+    vars(loader)["_iterator"] = None
+
+
+# ---- backward passes and files ----
+
+def wrap_backward(wrapper: _Function) -> None:
+    """Tensor.backward and reentrant checkpoints both call this function. Hooks
+    on parameters could not tell the end of the one from that of the other."""
+    wrap(torch.autograd, "backward", wrapper)
+    torch.autograd.backward = uncompiled(torch.autograd.backward)
+
+
+def wrap_save(wrapper: _Function) -> None:
+    wrap(torch, "save", wrapper)
+    torch.serialization.save = torch.save
+
+
+# ---- optimizers ----
+
+def _wrap_step(opt: Any, wrapper: _Function) -> None:
+    own = opt.step
+
+    # GradScaler reads the signature, and schedulers look for their marks.
+    @functools.wraps(getattr(own, "__func__", own))
+    def step(_: Optimizer, *args: Any, **options: Any) -> Any:
+        return wrapper(own, *args, **options)
+
+    opt.step = MethodType(step, opt)
+
+
+def watch_steps(opt: Any, after_step: Callable[[], None],
+                wrap_closure: Callable[[Any], Any] | None) -> None:
+    """PyTorch's hook serves for its own optimizers. Others may lack it, or run
+    it twice because their step calls that of their parent."""
+    after_step = uncompiled(after_step)
+    if (_KEEPS_STEP_HOOKS and not wrap_closure
+            and type(opt).__module__.startswith("torch.optim")):
+        opt.register_step_post_hook(lambda *_: after_step())
+        return
+
+    def step(own: _Function, *args: Any, **options: Any) -> Any:
+        if wrap_closure:
+            args = (wrap_closure(args[0] if args else options.pop("closure")),)
+        loss = own(*args, **options)
+        after_step()
+        return loss
+
+    _wrap_step(opt, step)
+
+
+def watch_new_optimizers(on_new: Callable[[Optimizer], None]) -> None:
+    """Reports each optimizer that is created from now on."""
+    def init(own: _Function, opt: Optimizer, *args: Any,
+             **options: Any) -> None:
+        own(opt, *args, **options)
+        on_new(opt)
+
+    wrap(Optimizer, "__init__", init)
+
+
+def _get_scaler() -> Any:
+    return vars(torch.amp).get("GradScaler") or torch.cuda.amp.GradScaler
+
+
+def wrap_scaled_steps(wrapper: Callable[[Any, _Function], Any]) -> None:
+    """The wrapper gets the optimizer, and the call of GradScaler.step."""
+    def step(own: _Function, scaler: Any, optimizer: Any, *args: Any,
+             **options: Any) -> Any:
+        return wrapper(optimizer,
+                       lambda: own(scaler, optimizer, *args, **options))
+
+    wrap(_get_scaler(), "step", step)
+
+
+def replace_step(opt: Any, step: _Function) -> None:
+    function = uncompiled(step)
+    # Schedulers of PyTorch 1 and 2 warn about a step() without their marks.
+    vars(function).update(_with_counter=True, _wrapped_by_lr_sched=True)
+    opt.step = MethodType(function, opt)
+
+
+def ask_for_unscaled_gradients(opt: Any) -> None:
+    """GradScaler then unscales them, also for a fused optimizer."""
+    opt._step_supports_amp_scaling = False
+
+
+def call_pre_hooks(opt: Optimizer) -> None:
+    """For a step that takes the place of the optimizer's own."""
+    _call_hooks(opt, _OPTIMIZERS, "_global_optimizer_pre_hooks")
+    _call_hooks(opt, opt, "_optimizer_step_pre_hooks")
+
+
+def call_post_hooks(opt: Optimizer) -> None:
+    _call_hooks(opt, opt, "_optimizer_step_post_hooks")
+    _call_hooks(opt, _OPTIMIZERS, "_global_optimizer_post_hooks")
+
+
+def _call_hooks(opt: Optimizer, holder: object, name: str) -> None:
+    for hook in getattr(holder, name, {}).values():
+        hook(opt, (opt,), {})
+
+
+# ---- schedulers ----
+
+def get_scheduler_class() -> Any:
+    is_public = hasattr(lr_scheduler, "LRScheduler")
+    return getattr(lr_scheduler,
+                   "LRScheduler" if is_public else "_LRScheduler")
+
+
+def allow_early_step(opt: Any) -> None:
+    """A worker that comes late steps its scheduler before its optimizer, which
+    PyTorch 1 and 2 would warn about."""
+    opt._step_count = getattr(opt, "_step_count", 0) or 1
+    opt._opt_called = True
+
+
+def stop_schedule(schedule: Any) -> None:
+    """Its step() does nothing from now on."""
+    def reduce(self: Any, protocol: int) -> tuple[Any, ...]:
+        """A pickle or a copy is of the script's own class."""
+        return object.__new__, (kind,), *object.__reduce_ex__(self, 2)[2:]
+
+    # An attribute of the object would get into its state_dict().
+    kind = type(schedule)
+    schedule.__class__ = type(kind.__name__, (kind,),
+                              {"step": lambda *args, **kwargs: None,
+                               "__reduce_ex__": reduce})
+
+
+# ---- for the proof, with which the process ends ----
+
+def stop_steps(opt: Optimizer) -> None:
+    def step(own: _Function, closure: Any = None, **options: Any) -> Any:
+        return closure() if closure else None
+
+    _wrap_step(opt, step)
+
+
+def stop_dropout(whole: Module) -> None:
+    """Attention and stochastic depth have rates of their own."""
+    for name in dir(functional):
+        if "dropout" in name:
+            setattr(functional, name, lambda input, *args, **options: input)
+    for module in whole.modules():
+        kind = type(module).__name__
+        drops = "Drop" in kind or "Stochastic" in kind
+        for name, value in vars(module).items():
+            is_rate = "drop" in name or drops and name == "p"
+            if is_rate and type(value) is float:
+                setattr(module, name, 0.0)
+
+
+def watch_draws(on_noise: Callable[[Tensor], None]) -> None:
+    """`on_noise` gets each random tensor before the script does."""
+    def watch(draw: _Function) -> Any:
+        def watched(*args: Any, **options: Any) -> Tensor:
+            noise: Tensor = draw(*args, **options)
+            on_noise(noise)
+            return noise
+
+        return uncompiled(watched)
+
+    for owner, draws in _DRAWS.items():
+        for name in draws:
+            setattr(owner, name, watch(getattr(owner, name)))
+
+
+def stop_statistics(whole: Module, on_batch_norm: Callable[[], None]) -> None:
+    """Batch normalization takes its running statistics, and spectral
+    normalization keeps its vectors. `on_batch_norm` is called where the
+    statistics of the mini-batch were asked for."""
+    own = functional.batch_norm
+
+    def batch_norm(input: Tensor, running_mean: Any, running_var: Any,
+                   weight: Any = None, bias: Any = None,
+                   training: bool = False, momentum: float = 0.1,
+                   eps: float = 1e-5) -> Any:
+        if training:
+            on_batch_norm()
+        if running_mean is None:
+            running_mean = torch.zeros(input.shape[1], device=input.device)
+            running_var = running_mean + 1
+        return own(input, running_mean, running_var, weight, bias, eps=eps)
+
+    functional.batch_norm = batch_norm
+    for module in whole.modules():
+        for x in module, *module._forward_pre_hooks.values():
+            if hasattr(x, "n_power_iterations"):
+                setattr(x, "n_power_iterations", 0)

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What ebsp replaces in the Hugging Face Trainer, and the private names that
+it uses."""
+from __future__ import annotations
+
+import copy
+import sys
+from typing import Any, Callable
+
+from torch.nn import Module
+
+from .. import _keep
+from . import names
+from .names import Names, later, optional, present, wrap
+
+_REPLACED = ("_init_training_state", "_prepare_for_training", "_run_epoch",
+             "_load_rng_state", "get_resumed_dataloader", "_finalize_training",
+             "get_batch_samples", "training_step", "floating_point_ops",
+             "_track_num_input_tokens", "log", "_save_checkpoint",
+             "_maybe_log_save_evaluate", "is_world_process_zero",
+             "is_local_process_zero")
+# These attributes go into the record for newcomers.
+_OF_STATE = ("epoch", "global_step", "num_input_tokens_seen", "total_flos",
+             "log_history", "best_metric", "best_global_step")
+_OF_TRAINER = ("_total_loss_scalar", "_globalstep_last_logged",
+               "_initial_global_step", "current_flos")
+
+
+def list_names(trainer: Any) -> list[Names]:
+    return [
+        present(trainer, " ".join(_REPLACED)),
+        present(trainer, "_get_num_items_in_batch args.should_save "
+                "callback_handler.on_epoch_begin"),
+        present(trainer, " ".join(f"state.{name}" for name in _OF_STATE)),
+        later(trainer, " ".join(["_tr_loss", *_OF_TRAINER])),
+        optional("_initialized")]  # of the callbacks of trackers
+
+
+def check(trainer: Any) -> None:
+    names.check("transformers", list_names(trainer))
+
+
+# ---- methods ----
+
+def replace_methods(trainer: Any, methods: object) -> None:
+    """The Trainer calls the method of `methods` that has the same name without
+    an underscore, and gives it its own first."""
+    for name in _REPLACED:
+        wrap(trainer, name, getattr(methods, name.lstrip("_")))
+
+
+def replace_should_save(trainer: Any, saves: Callable[[], bool]) -> None:
+    """A checkpoint has a pickle of the arguments, so their class is changed.
+    """
+    type(trainer.args).should_save = property(lambda _: saves())
+
+
+def hold_back_epoch_begin(trainer: Any) -> None:
+    """The Trainer no longer tells its callbacks that an epoch begins."""
+    trainer.callback_handler.on_epoch_begin = (
+        lambda args, state, control: control)
+
+
+def wrap_windows(wrapper: Callable[..., Any]) -> None:
+    """Wraps the method with which every Trainer reads the mini-batches of a
+    step, if the script has imported one that has it."""
+    kind = getattr(sys.modules.get("transformers.trainer"), "Trainer", None)
+    if hasattr(kind, "get_batch_samples"):
+        wrap(kind, "get_batch_samples", wrapper)
+
+
+def count_tokens(trainer: Any, batch: Any, device: Any) -> Any:
+    """None if the loss does not divide by them."""
+    return trainer._get_num_items_in_batch([batch], device)
+
+
+def open_reporters(trainer: Any) -> None:
+    """Begins the progress bar and the trackers in a worker that takes over."""
+    for callback in filter(_is_reporter, trainer.callback_handler.callbacks):
+        callback._initialized = False
+        callback.on_train_begin(trainer.args, trainer.state, trainer.control,
+                                model=trainer.model)
+
+
+# ---- the record: counts, logs and callbacks, for newcomers ----
+
+def _is_reporter(callback: Any) -> bool:
+    """The progress bars and trackers of transformers, whose attributes belong
+    to their process."""
+    return (type(callback).__module__.startswith("transformers.")
+            and not hasattr(callback, "state"))
+
+
+def _find_callbacks(trainer: Any) -> dict[str, Any]:
+    found = [x for x in trainer.callback_handler.callbacks
+             if not _is_reporter(x)]
+    return {f"{i} {type(x).__name__}": x for i, x in enumerate(found)}
+
+
+def _describe_callback(callback: Any, model: Module) -> Any:
+    """A copy of the model is the callback's own. The model itself, and other
+    objects with a state of their own such as the optimizer, are not."""
+    def is_own(x: Any) -> bool:
+        return not hasattr(x, "state_dict") or (
+            isinstance(x, Module) and x not in model.modules())
+
+    return _keep.save([{name: x for name, x in vars(callback).items()
+                       if is_own(x)}])
+
+
+def describe(trainer: Any) -> dict[str, Any]:
+    state = trainer.state
+    return {"state": {x: copy.copy(getattr(state, x)) for x in _OF_STATE},
+            "trainer": {x: getattr(trainer, x) for x in _OF_TRAINER},
+            "loss": float(trainer._tr_loss),
+            "stops early": (trainer.control.should_training_stop
+                            and state.global_step < state.max_steps),
+            "callbacks": {name: _describe_callback(x, trainer.model)
+                          for name, x in _find_callbacks(trainer).items()}}
+
+
+def restore(trainer: Any, record: dict[str, Any]) -> None:
+    vars(trainer.state).update(record["state"])
+    vars(trainer).update(record["trainer"])
+    trainer._tr_loss.fill_(record["loss"])
+    trainer.control.should_training_stop = record["stops early"] or (
+        trainer.state.global_step >= trainer.state.max_steps)
+    for name, callback in _find_callbacks(trainer).items():
+        if name in record["callbacks"]:
+            _keep.load([vars(callback)], record["callbacks"][name])

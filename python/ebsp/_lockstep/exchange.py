@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The call that adds up the members' pushes, and reports their mini-batches.
+"""
+from __future__ import annotations
+
+import math
+from time import monotonic_ns
+from typing import Any, Callable
+
+from .. import _abi
+from .cuts import Cut
+from .epochs import Epochs
+from .group import Group, Result
+from .notes import Notes
+from .passes import Passes
+from .replica import Replica
+
+_SLOW_LINK = 0.25  # share of the time that exchanges without a step take
+
+
+class Exchange:
+    def __init__(self, group: Group, replica: Replica, epochs: Epochs,
+                 passes: Passes, has_loader: bool) -> None:
+        self._group, self._replica = group, replica
+        self._epochs, self._passes = epochs, passes
+        self._has_loader = has_loader
+        self._notes = Notes(group, replica, epochs)
+        self._losses: list[float] = []
+        self._idle_transfer_ns = self._last_transfer_ns = 0
+        self._began_ns = monotonic_ns()
+
+    def add_loss(self, loss: float) -> None:
+        """The next step reports the mean of these."""
+        self._losses.append(loss)
+
+    def sum_gradients(self, present: bytes, scale: float,
+                      flags: int = 0) -> Result:
+        """The push has the sum of the passes' gradients, each multiplied as
+        Steps.begin_pass has said, divided by `scale`."""
+        passes = self._passes
+        is_new = not (passes.has_optimizer
+                      and passes.n_unstepped > passes.n_passes)
+        result = self._collect(self._describe_call(
+            "a backward pass", present, scale * passes.n_passes, passes.weight,
+            is_new, flags))
+        if result.counts:
+            self._watch_link(result)
+        passes.end_exchange()
+        return result
+
+    def sum_moves(self, present: bytes, is_new: bool, flags: int) -> Result:
+        """The push has how far the model has moved in local steps."""
+        result = self._collect(self._describe_moves(present, is_new, flags))
+        self._passes.end_step()
+        return result
+
+    def sum_moves_ahead(self, present: bytes, is_new: bool, n_batches: int,
+                        take: Callable[[Result], None]) -> None:
+        """Returns at once; see Group.call_ahead. `take` gets the result if
+        that counts."""
+        cuts, rates = list(self._passes.new), self._replica.get_rates()
+
+        def settle(result: Result) -> None:
+            if result.counts:
+                self._notes.read_late(result, rates)
+                self._settle(cuts, result)
+                take(result)
+
+        call = self._describe_moves(present, is_new, 0)
+        self._passes.end_step()
+        self._group.call_ahead(n_batches, settle, **call)
+
+    def _collect(self, call: dict[str, Any]) -> Result:
+        result = self._group.call(**call)
+        if result.counts:
+            self._notes.read(result)
+            self._settle(self._passes.new, result)
+        return result
+
+    def _settle(self, cuts: list[Cut], result: Result) -> None:
+        """The result is the sum for these mini-batches."""
+        if cuts:
+            self._epochs.count_drawn(sum(cut.size for cut in cuts))
+            self._group.cutter.settle(cuts[-1], result.notes, result.first)
+
+    def _describe_moves(self, present: bytes, is_new: bool,
+                        flags: int) -> dict[str, Any]:
+        new = self._passes.new
+        samples = sum(cut.count for cut in new) if new else 1
+        return self._describe_call("the mean of the models", present, samples,
+                                   samples, is_new, flags | _abi.COLLECT_MOVES)
+
+    def _describe_call(self, what: str, present: bytes, factor: float,
+                       weight: float, is_new: bool,
+                       flags: int) -> dict[str, Any]:
+        """The arguments of Group.call."""
+        step = self._describe_step(is_new)
+        return {"kind": _abi.COLLECT_STEP if step else _abi.COLLECT_PLAIN,
+                "what": what, "present": present, "note": self._notes.write(),
+                "factor": factor, "weight": weight,
+                **step, "flags": step.get("flags", 0) | flags}
+
+    def _describe_step(self, is_new: bool) -> dict[str, Any]:
+        """Nothing if the exchange has no new mini-batch. `is_new` tells that
+        for a script that draws its samples without ebsp.share."""
+        passes = self._passes
+        if passes.new:
+            fields = passes.describe_step()
+        elif self._has_loader or passes.current or not is_new:
+            return {}
+        else:
+            fields = {"samples": 1, "total": self._group.size,
+                      "flags": _abi.COLLECT_UNTIMED}
+        if self._losses:
+            fields["loss"] = math.fsum(self._losses) / len(self._losses)
+            self._losses.clear()
+        return fields
+
+    def _watch_link(self, result: Result) -> None:
+        """Notices exchanges that only accumulate and take much of the time."""
+        passes = self._passes
+        if passes.new and passes.n_unstepped > passes.n_passes:
+            self._idle_transfer_ns += self._last_transfer_ns
+        self._last_transfer_ns = result.transfer_ns
+        elapsed_ns = monotonic_ns() - self._began_ns
+        is_slow = self._idle_transfer_ns > max(_SLOW_LINK * elapsed_ns, 1e9)
+        if is_slow and self._group.is_remote and passes.has_optimizer:
+            self._group.warn(
+                "gradients that only accumulate take much time on this link: "
+                "put their backward passes under `with ebsp.no_sync():`")

@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the lead tells with each push: its learning rates for the members, and
+the progress for workers that want to enter."""
+from __future__ import annotations
+
+import json
+from typing import Any
+
+from .. import _tree
+from .epochs import Epochs, Progress
+from .group import Group, Result
+from .replica import Replica
+
+
+def read_progress(note: memoryview) -> Progress:
+    return Progress(**json.loads(bytes(note))[1])
+
+
+class Notes:
+    def __init__(self, group: Group, replica: Replica, epochs: Epochs) -> None:
+        self._group, self._replica, self._epochs = group, replica, epochs
+
+    def write(self) -> list[_tree.Part]:
+        if not self._group.leads:
+            return []
+        progress = self._epochs.describe(max(self._replica.steps))
+        note = [self._replica.get_rates(), vars(progress)]
+        return [_tree.Part.of(json.dumps(note).encode())]
+
+    def read(self, result: Result) -> None:
+        if rates := self._get_lead_rates(result):
+            self._take_rates(rates)
+
+    def read_late(self, result: Result, then: list[Any]) -> None:
+        """The call was made at the rates `then`, and a schedule may have gone
+        on since. So the rates change by the factor that they differed by."""
+        rates = self._get_lead_rates(result)
+        if rates and rates != then:
+            self._take_rates(
+                [now * lead / own if own else lead for now, lead, own
+                 in zip(self._replica.get_rates(), rates, then)])
+
+    def _take_rates(self, rates: list[Any]) -> None:
+        replica = self._replica
+        own = replica.get_rates()
+        replica.set_rates(rates)
+        if (own != replica.get_rates() and self._epochs.n_skipped == 0
+                and (warning := replica.explain_other_rates())):
+            self._group.warn(warning)
+
+    def _get_lead_rates(self, result: Result) -> Any:
+        note = not self._group.leads and result.notes[self._group.lead]
+        return json.loads(bytes(note))[0] if note else None

@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a run in lockstep needs of the script's model, and how the lead gives
+that model to others."""
+from __future__ import annotations
+
+import contextlib
+from typing import Any, Callable, Iterator, Protocol
+
+from .. import _abi, _tree
+from .._generators import Generators
+from .group import Group, Result
+
+
+class Replica(Protocol):
+    """The script's model and optimizers. Their values are the tensors of the
+    vector, and their state is everything else."""
+
+    generators: Generators
+    machine: str  # differs where rounding may
+    steps: list[int]  # of each optimizer
+    is_trained: bool  # an optimizer had a state when it was joined
+    n_trained: int  # the first tensors of the vector; the others are levels
+
+    def count_step(self, optimizer: int) -> None: ...
+
+    def split(self, address: int) -> list[Any]:
+        """The tensors of a vector, as arrays over its memory."""
+
+    def write_values(self) -> None: ...
+    def read_values(self, address: int) -> None: ...
+    def fingerprint(self) -> int: ...
+
+    def find_difference(self, address: int, tolerance: float) -> str | None:
+        """Names a tensor that differs from the vector by more."""
+
+    def describe_constants(self) -> Any: ...
+
+    def compare_constants(self, descriptions: list[Any]) -> None:
+        """Constants that differ among the first members join the state."""
+
+    def save(self, with_gradients: bool = False) -> Any: ...
+
+    def load(self, state: Any, may_keep_rates: bool,
+             is_early: bool = False) -> None:
+        """With `may_keep_rates` the script may have set them meanwhile. With
+        `is_early` it may still lack objects, and gets the state again."""
+
+    def get_rates(self) -> list[Any]: ...
+    def set_rates(self, rates: list[Any]) -> None: ...
+
+    def explain_other_rates(self) -> str | None:
+        """A warning for a worker whose rates were not those of the lead."""
+
+    def expect_empty_epoch(self) -> None:
+        """The script is about to run an epoch without any step."""
+
+
+def give(group: Group, replica: Replica, kind: int, what: str,
+         save: Callable[[], Any] | None = None, flags: int = 0) -> Result:
+    """The lead gives its values and what `save` returns. If it is lost first,
+    the run asks again, and its successor does."""
+    while True:
+        note: list[_tree.Part] = []
+        present = None
+        if group.leads:
+            with _tolerating(group, kind == _abi.COLLECT_END):
+                replica.write_values()
+                note = _tree.pack(save()) if save else []
+                present = b"\1" * group.client.start.n_tensors
+        result = group.call(kind, what, note, flags=flags, present=present,
+                            factor=1, weight=1)
+        if (result.flags & _abi.RESULT_STATE or not result.counts
+                or not result.flags & _abi.RESULT_WANTS_STATE):
+            return result
+
+
+def give_values_to_all(group: Group, replica: Replica, what: str) -> Result:
+    return give(group, replica, _abi.COLLECT_STATE, what,
+                flags=_abi.COLLECT_TO_ALL)
+
+
+@contextlib.contextmanager
+def _tolerating(group: Group, is_end: bool) -> Iterator[None]:
+    """After its training a script may do with the model what it likes."""
+    try:
+        yield
+    except Exception as reason:
+        if not is_end:
+            raise
+        group.warn("the run ends without a new checkpoint, because the model "
+                   f"is no longer as joined: {reason}")

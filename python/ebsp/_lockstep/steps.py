@@ -1,0 +1,134 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Backward passes and steps, as the adapter of a framework reports them.
+
+For each pass it calls `takes_part`, `begin_pass` and `end_pass`. Outside of
+no_sync() it then calls `exchange` or `keep_gradients`. After each step of an
+optimizer it calls `count_step`.
+"""
+from __future__ import annotations
+
+import contextlib
+import math
+from typing import Any, Iterator, Protocol
+
+from .. import _abi
+from .._error import Error
+from .exchange import Exchange
+from .group import Group, Result
+from .local import LocalSteps
+from .membership import Membership
+from .passes import Passes
+from .replica import Replica
+
+_MANY_PASSES = 1000  # without a step
+
+
+class Batches(Protocol):
+    """How a script gets its mini-batches: from a loader, or without one."""
+
+    def share(self, rows: Any) -> Any: ...
+    def position(self) -> int: ...
+
+    def prepare_pass(self) -> None:
+        """Makes the calls that are still due before a backward pass."""
+
+    def begin_pass(self) -> float:
+        """Returns the fraction of its mini-batch that the pass computes."""
+
+
+class Steps:
+    def __init__(self, group: Group, replica: Replica, passes: Passes,
+                 membership: Membership, exchange: Exchange, local: LocalSteps,
+                 batches: Batches, is_sum: bool) -> None:
+        self._group, self._replica, self._passes = group, replica, passes
+        self._membership, self._exchange = membership, exchange
+        self._local, self._batches = local, batches
+        self.is_sum = is_sum  # the loss is no mean
+        self.is_syncing = True  # outside of no_sync()
+        self._weight: float | None = None  # of the next pass
+        self._fraction = 0.0  # of the pass under way
+
+    @property
+    def are_local(self) -> bool:
+        return self._local.is_on
+
+    @property
+    def are_exchanged(self) -> bool:
+        """False while a newcomer skips epochs, and after the run."""
+        return self._membership.is_live or (self._group.is_active
+                                            and not self._membership.state)
+
+    def weigh(self, n: float) -> None:
+        if not 0 <= n < math.inf:
+            raise Error(f"ebsp.weigh({n}): expected a number from 0")
+        self._weight = n
+
+    @contextlib.contextmanager
+    def no_sync(self) -> Iterator[None]:
+        was_syncing, self.is_syncing = self.is_syncing, False
+        try:
+            yield
+        finally:
+            self.is_syncing = was_syncing
+
+    def takes_part(self) -> bool:
+        """Whether the backward pass that begins now is exchanged."""
+        self._batches.prepare_pass()
+        return self._membership.is_live
+
+    def begin_pass(self) -> float:
+        """Returns what the gradient of the pass is multiplied by. With 0 it
+        does not count, whatever it is."""
+        self._fraction = self._batches.begin_pass()
+        weight, self._weight = self._weight, None
+        if self.is_sum:
+            return float(self._fraction > 0)
+        if weight is not None:
+            self._fraction = self._normalize(weight if self._fraction else 0)
+        return self._fraction
+
+    def _normalize(self, weight: float) -> float:
+        """The coordinator divides by the sum of the weights of an exchange.
+        Where that has several passes, each needs its own sum."""
+        if self.is_syncing and self._passes.n_passes == 0:
+            return weight
+        found = self._group.gather("ebsp.weigh()", weight,
+                                   _abi.COLLECT_BY_USER)
+        total = math.fsum(found.values())
+        return weight / total if total else 0.0
+
+    def end_pass(self) -> None:
+        """The pass has reached parameters."""
+        passes = self._passes
+        passes.end_pass(self._fraction)
+        if passes.n_unstepped == _MANY_PASSES and passes.has_optimizer:
+            self._group.warn(f"{_MANY_PASSES} backward passes without a step "
+                             "of a joined optimizer: pass all optimizers to "
+                             "ebsp.join, or checkpoints will not be taken")
+
+    def discard_passes(self) -> None:
+        """No gradient is left of the passes since the last exchange."""
+        self._passes.discard()
+
+    def exchange(self, present: bytes, scale: float, flags: int = 0) -> Result:
+        """See Exchange.sum_gradients."""
+        return self._exchange.sum_gradients(present, scale, flags)
+
+    def keeps_gradients(self) -> bool:
+        """Whether `keep_gradients` takes the place of `exchange`."""
+        return self._local.is_on or self._group.size == 1
+
+    def keep_gradients(self, scale: float) -> float:
+        """Returns what the sum of the passes' gradients is multiplied by. The
+        only member sends nothing but its times."""
+        if self._local.is_on:
+            return self._local.keep_gradients(scale)
+        factor = self._passes.get_own_factor(scale)
+        self.exchange(bytes(self._group.client.start.n_tensors), scale)
+        return factor
+
+    def count_step(self, optimizer: int) -> None:
+        if self._membership.is_live:
+            self._replica.count_step(optimizer)
+        self._passes.count_step()
+        self._local.count_step()

@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The random generators of a PyTorch script."""
+from __future__ import annotations
+
+import contextlib
+from typing import Any, Iterator, Sequence
+
+import torch
+
+from .._digest import digest
+from .._generators import Generators
+from . import _memory
+from ._table import fingerprint
+
+
+class TorchGenerators(Generators):
+    """Those of the process, of a loader, and of the model's device."""
+
+    def __init__(self, of_loader: Sequence[torch.Generator] = (),
+                 device: torch.device = torch.device("cpu")) -> None:
+        self._generators = [torch.default_generator, *of_loader,
+                            *_memory.find_generators(device)]
+
+    def save(self) -> dict[str, Any]:
+        return {**super().save(), "torch": [
+            (x.device.type, x.get_state()) for x in self._generators]}
+
+    def load(self, states: dict[str, Any]) -> None:
+        super().load(states)
+        for x, (device, state) in zip(self._generators, states["torch"]):
+            if x.device.type == device and len(state) == len(x.get_state()):
+                x.set_state(state)
+
+    def seed(self, seed: int) -> None:
+        super().seed(seed)
+        torch.manual_seed(seed)
+
+    def seed_each(self, seed: int) -> None:
+        """Unlike `seed` this takes in those of the loader, and leaves the
+        other devices alone."""
+        super().seed(seed)
+        for generator in self._generators:
+            generator.manual_seed(seed)
+
+    @contextlib.contextmanager
+    def seeded(self, seed: int) -> Iterator[None]:
+        """Draws from this seed, and then goes on as before."""
+        own = self.save()
+        try:
+            self.seed_each(seed)
+            yield
+        finally:
+            self.load(own)
+
+    def diverge(self, *numbers: int) -> None:
+        """A script may have seeded only PyTorch, and then is repeatable."""
+        state = torch.default_generator.get_state()
+        self.seed(digest([fingerprint(state), *numbers]) >> 32)

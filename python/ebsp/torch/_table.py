@@ -1,0 +1,178 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Sorts the tensors of a model: trained, running statistic, or constant."""
+from __future__ import annotations
+
+from typing import Any, NamedTuple, NoReturn, Sequence
+
+import torch
+from torch import Tensor, nn
+from torch.optim import Optimizer
+
+from .. import _abi
+from .._client import Entry
+from .._error import Error
+from .._libraries import pytorch
+from .._libraries.pytorch import plain_name
+
+_INTEGERS = {1: torch.int8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
+
+
+def as_real(tensor: Tensor) -> Tensor:
+    """The numbers of a tensor, which autograd does not watch."""
+    data = tensor.data
+    return torch.view_as_real(data) if data.is_complex() else data
+
+
+def list_parameters(opt: Optimizer) -> list[Tensor]:
+    return [x for group in opt.param_groups for x in group["params"]]
+
+
+def fingerprint(tensor: Tensor) -> int:
+    """The sum of the bits of its numbers, which is exact on every device."""
+    numbers = as_real(tensor).reshape(-1)
+    bits = numbers.view(_INTEGERS[numbers.element_size()])
+    return int(bits.sum(dtype=torch.promote_types(bits.dtype, torch.int32)))
+
+
+def _is_lazy(tensor: Tensor) -> bool:
+    """isinstance() of PyTorch 1 takes any subclass for a lazy parameter."""
+    return issubclass(type(tensor), (nn.parameter.UninitializedParameter,
+                                     nn.parameter.UninitializedBuffer))
+
+
+def can_travel(tensor: Tensor) -> bool:
+    return (not _is_lazy(tensor)
+            and tensor.layout == torch.strided and tensor.numel() > 0
+            and not (tensor.is_complex() or tensor.is_quantized
+                     or tensor.is_meta))
+
+
+class Place(NamedTuple):
+    """Where a tensor is. The script may put a new one there."""
+
+    name: str
+    holder: Any
+    key: Any
+    module: nn.Module | None = None  # whose buffer it is
+
+    def get(self) -> Tensor:
+        tensor: Tensor = self.holder[self.key]
+        return tensor
+
+
+class Table:
+    """`entries` describes the tensors of `trained`, and then those of
+    `places`. These are levels: they travel as values, not as gradients."""
+
+    # How a script mends a parameter that it has unfrozen or added too late.
+    unfrozen_advice: str
+    added_advice: str
+
+    def __init__(self, whole: nn.Module,
+                 optimizers: Sequence[Optimizer]) -> None:
+        """The list of optimizers may change later."""
+        self.whole, self._optimizers = whole, optimizers
+        self.entries: list[Entry] = []
+        self.trained: list[Tensor] = []
+        self.frozen: dict[str, Tensor] = {}
+        self.places: list[Place] = []
+        self._names = self._read_names()
+        self._n_optimized = self._count_optimized()
+        for tensor in self._list_optimized():
+            if tensor not in self._names:
+                self._names[tensor] = self._name_outsider(tensor)
+        for tensor, name in self._names.items():
+            if _is_lazy(tensor):
+                self._refuse(tensor, "has no shape yet: call the model once "
+                             "before ebsp.join")
+            if tensor.numel() > 0:
+                self._add_parameter(name, tensor)
+        self._add_buffers()
+        self.device = (self.trained[0].device if self.trained
+                       else torch.device("cpu"))
+
+    def name(self, parameter: Tensor) -> str:
+        return self._names[parameter]
+
+    def has(self, parameter: Tensor) -> bool:
+        return parameter in self._names
+
+    def levels(self) -> list[Tensor]:
+        """Looks them up, because a module may assign new buffers."""
+        return [place.get() for place in self.places]
+
+    def check_step(self) -> None:
+        """Fails if the script trains a parameter that does not travel."""
+        if self._count_optimized() != self._n_optimized:
+            self.check_model()
+            self._n_optimized = self._count_optimized()
+        for tensor in self.frozen.values():
+            if tensor.requires_grad:
+                self._refuse(tensor, "was unfrozen after ebsp.join: "
+                             f"{self.unfrozen_advice}")
+
+    def check_model(self) -> None:
+        """Fails if a parameter is new; too slow for every step."""
+        for tensor in self._find_added():
+            self._refuse(tensor,
+                         f"was added after ebsp.join: {self.added_advice}")
+
+    # ---- what a way to train may decide otherwise ----
+
+    def _name_outsider(self, tensor: Tensor) -> str:
+        """An optimizer has this parameter, and the model does not."""
+        return f"parameter.{len(self._names)}"
+
+    def _add_parameter(self, name: str, tensor: Tensor) -> None:
+        if not tensor.requires_grad:
+            self.frozen[name] = tensor
+        elif tensor.layout != torch.strided:
+            self._refuse(tensor, "is not a dense tensor")
+        else:
+            self.trained.append(tensor)
+            self.entries.append(Entry(name, as_real(tensor).shape,
+                                      group=self._find_group(tensor)))
+
+    def _find_group(self, tensor: Tensor) -> int:
+        """The group of the coordinator's optimizer that trains it."""
+        return 0
+
+    def _find_added(self) -> list[Tensor]:
+        return [x for x in self._list_optimized() if x not in self._names]
+
+    # ---- what all share ----
+
+    def _read_names(self) -> dict[Tensor, str]:
+        return {x: plain_name(name)
+                for name, x in self.whole.named_parameters()}
+
+    def _list_optimized(self) -> list[Tensor]:
+        return [x for opt in self._optimizers for x in list_parameters(opt)]
+
+    def _count_optimized(self) -> int:
+        return sum(len(group["params"]) for opt in self._optimizers
+                   for group in opt.param_groups)
+
+    def _add_buffers(self) -> None:
+        modules = dict(self.whole.named_modules())  # scripted ones, too
+        for name, tensor in self.whole.named_buffers():
+            path, _, key = name.rpartition(".")
+            module = modules[path]
+            if _is_lazy(tensor):
+                raise Error(f'buffer "{plain_name(name)}" has no shape yet: '
+                            "call the model once before ebsp.join")
+            if (tensor.is_floating_point() and can_travel(tensor)
+                    and pytorch.is_persistent(module, key)):
+                self._add_level(Place(plain_name(name),
+                                      pytorch.get_buffers(module), key,
+                                      module))
+
+    def _add_level(self, place: Place) -> None:
+        self.places.append(place)
+        self.entries.append(
+            Entry(place.name, place.get().shape, _abi.TENSOR_LEVEL))
+
+    def _refuse(self, tensor: Tensor, reason: str) -> NoReturn:
+        name = self._names.get(tensor) or self._read_names().get(tensor)
+        raise Error(f'parameter "{name}" {reason}' if name else
+                    f"a parameter of the shape {list(tensor.shape)} {reason}")

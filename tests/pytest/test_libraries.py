@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The check of the names that ebsp uses in other libraries."""
+import importlib
+import sys
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from ebsp import Error
+from ebsp._libraries import names
+
+
+def need(module):
+    return pytest.importorskip(module, reason=f"needs: {module}")
+
+
+class Trainer:
+    def train(self):
+        self._loss = 0
+
+    @property
+    def _device(self):
+        raise AssertionError("the check has evaluated a property")
+
+
+def test_the_error_has_all_missing_names_and_the_versions(monkeypatch):
+    monkeypatch.setitem(sys.modules, "transformers",
+                        SimpleNamespace(__version__="9.1"))
+    table = [names.present(Trainer(), "train _device _loop.reset"),
+             names.later(Trainer(), "_loss _tokens"), names.optional("_other")]
+    with pytest.raises(Error) as error:
+        names.check("transformers", table)
+    assert str(error.value) == (
+        "ebsp needs Trainer._loop.reset, Trainer._tokens, which transformers "
+        "9.1 does not have: ebsp is tested with transformers "
+        + names.TESTED["transformers"][1])
+
+
+def test_the_manual_has_the_tested_versions():
+    page = Path(__file__).parents[2] / "man" / "ebsp-python.7.pod"
+    for name, versions in names.TESTED.values():
+        assert f"=item {name} {versions}\n" in page.read_text()
+
+
+@pytest.mark.parametrize("lockstep", ["", "1"])
+def test_join_checks_pytorch_before_it_connects(monkeypatch, lockstep):
+    torch = need("torch")
+    join = importlib.import_module("ebsp.torch").join
+    model = torch.nn.Linear(1, 1)
+    monkeypatch.setenv("EBSP_WORKER", "1")
+    monkeypatch.setenv("EBSP_LOCKSTEP", lockstep)
+    monkeypatch.delattr(torch.nn.modules.batchnorm, "_NormBase")
+    with pytest.raises(Error, match=r"needs torch\.\S+\._NormBase, which "
+                       "PyTorch [12].* tested with PyTorch 1.13 and"):
+        join(model, None, [])
+
+
+def test_ddp_checks_pytorch_before_it_replaces_anything(monkeypatch):
+    ddp = need("torch").nn.parallel.distributed
+    forward = ddp.DistributedDataParallel.forward
+    monkeypatch.delattr(ddp, "_DDPJoinHook")
+    with pytest.raises(Error, match=r"needs \S+\._DDPJoinHook.main_hook, wh"):
+        importlib.import_module("ebsp._ddp.hooks").install()
+    assert ddp.DistributedDataParallel.forward is forward
+
+
+def test_join_names_what_is_no_trainer(monkeypatch):
+    need("torch")
+    join = importlib.import_module("ebsp.transformers").join
+    monkeypatch.setenv("EBSP_WORKER", "1")
+    monkeypatch.setenv("EBSP_LOCKSTEP", "1")
+    with pytest.raises(Error, match="Trainer._run_epoch, .*Trainer._tr_loss"):
+        join(Trainer())

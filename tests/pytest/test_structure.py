@@ -1,0 +1,133 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Rules for the shape of the package, read from its source."""
+import ast
+import re
+from pathlib import Path
+
+ROOT = Path(__file__).parents[2]
+PACKAGE = ROOT / "python" / "ebsp"
+MODULES = {str(path.relative_to(PACKAGE)): ast.parse(path.read_text())
+           for path in sorted(PACKAGE.rglob("*.py"))}
+
+LIBRARIES = {"accelerate", "lightning", "torch", "transformers"}
+# These have an underscore, but Python documents them.
+PUBLIC = {"_asdict", "_exit", "_fields", "_getframe", "_replace"}
+OF_THE_INTERPRETER = {"addaudithook", "get_objects"}
+
+
+def find(kinds, modules=MODULES):
+    return [(name, node) for name, module in modules.items()
+            for node in ast.walk(module) if isinstance(node, kinds)]
+
+
+def is_self(node):
+    return ast.unparse(node) in ("self", "super()")
+
+
+def list_private_names(module):
+    """Those of other objects: in attributes, imports, keywords and strings."""
+    own = {"_ebsp_of_run"} | {
+        ast.unparse(node).removeprefix("self.") for node in ast.walk(module)
+        if isinstance(getattr(node, "ctx", None), ast.Store)}
+    for node in ast.walk(module):
+        names = []
+        if isinstance(node, ast.Attribute) and not is_self(node.value):
+            names = [node.attr]
+        elif isinstance(node, ast.Import) or (
+                isinstance(node, ast.ImportFrom) and not node.level):
+            names = re.findall(r"\w+", ast.unparse(node))
+        elif isinstance(node, ast.keyword):
+            names = [node.arg or ""]
+        elif isinstance(node, ast.Constant) and node.value not in own:
+            names = [str(node.value)]
+        yield from (name for name in names
+                    if re.fullmatch(r"_[A-Za-z]\w*", name)
+                    and name not in PUBLIC)
+
+
+def list_patches(module):
+    """Assignments to what the module has imported from a library, calls of
+    setattr, and hooks into the interpreter."""
+    imported = set()
+    for node in ast.walk(module):
+        if isinstance(node, (ast.Import, ast.ImportFrom)):
+            if re.findall(r"[.\w]+", ast.unparse(node))[1].split(".")[0] in (
+                    LIBRARIES):
+                imported |= {(x.asname or x.name).split(".")[0]
+                             for x in node.names}
+    for node in ast.walk(module):
+        if isinstance(node, ast.Attribute) and (
+                node.attr in OF_THE_INTERPRETER
+                or isinstance(node.ctx, ast.Store) and (
+                    ast.unparse(node).split(".")[0] in imported
+                    or node.attr in ("step", "__class__"))):
+            yield ast.unparse(node)
+        elif isinstance(node, ast.Call) and re.match(
+                r"setattr\((?!dataloader, name)|wrap\(\w+, ",
+                ast.unparse(node)):
+            yield ast.unparse(node)
+
+
+def test_no_class_has_more_than_a_parent_and_a_grandparent():
+    parents = {}
+    for _, node in find(ast.ClassDef):
+        parents.setdefault(node.name, set()).update(
+            ast.unparse(base).rpartition(".")[2] for base in node.bases)
+
+    def count_levels(name):
+        return 1 + max(map(count_levels, parents.get(name, set()) - {name}),
+                       default=0)
+
+    assert count_levels("TorchRun") > 1
+    assert [name for name in parents if count_levels(name) > 3] == []
+
+
+def test_only_a_part_of_the_run_writes_its_attributes():
+    modules = {name: x for name, x in MODULES.items() if "_lockstep/" in name}
+    parts = {"run", "stepping", "cutter", *(Path(x).stem for x in modules)}
+    written = [(name, node.value)
+               for name, node in find(ast.Attribute, modules)
+               if isinstance(node.ctx, ast.Store)]
+    written += [(name, node.value.value)
+                for name, node in find(ast.Subscript, modules)
+                if isinstance(node.ctx, ast.Store)
+                and isinstance(node.value, ast.Attribute)]
+    owners = {(name, ast.unparse(owner)) for name, owner in written}
+    assert {(name, owner) for name, owner in owners
+            if owner.rpartition(".")[2].lstrip("_") in parts} == {
+        ("_lockstep/epochs.py", "self.run")}  # which is its own record
+
+
+def test_a_part_of_the_run_imports_only_those_below_it():
+    order = re.findall(r"(\w+)\.py",
+                       ast.get_docstring(MODULES["_lockstep/__init__.py"]))
+    assert sorted(order) == sorted(
+        path.stem for path in PACKAGE.glob("_lockstep/[a-z]*.py"))
+    for i, part in enumerate(order):
+        used = {node.module for node in MODULES[f"_lockstep/{part}.py"].body
+                if isinstance(node, ast.ImportFrom) and node.level == 1}
+        assert used <= set(order[i + 1:]), part
+
+
+def test_only_the_module_of_a_library_touches_its_insides():
+    assert [(name, found) for name, module in MODULES.items()
+            if not name.startswith("_libraries/")
+            for found in (*list_private_names(module), *list_patches(module))
+            ] == []
+
+
+def test_each_private_name_is_in_the_table_of_its_library():
+    for name, module in MODULES.items():
+        if name.startswith("_libraries/"):
+            table = " ".join(
+                ast.unparse(node) for node in module.body
+                if getattr(node, "name", "") == "list_names"
+                or isinstance(node, ast.Assign))
+            assert set(list_private_names(module)) <= set(
+                re.findall(r"\w+", table)), name
+
+
+def test_make_install_gets_every_module():
+    listed = re.findall(r"python/ebsp/(\S+\.py)\b",
+                        (ROOT / "python" / "local.mk").read_text())
+    assert sorted(listed) == sorted(MODULES)
