@@ -65,3 +65,12 @@ def test_only_steps_that_no_rank_has_issued_are_cut():
     offers = [{"first": 1, "batches": [[1], [2], [3], [4]]},
               {"first": 2, "batches": [[5], [6, 7]]}]
     assert list(read([])[0].match(offers)) == [(2, [2, 5])]
+
+
+def test_a_pass_before_the_first_mini_batch_of_an_epoch_computes_none():
+    reading = Reading(None, [[0, 1]], lambda loader: None)
+    batches = iter(reading)
+    assert reading.compute({2}) == []
+    next(batches)
+    reading.deliver()
+    assert [batch.rows for batch in reading.compute({2})] == [[0, 1]]

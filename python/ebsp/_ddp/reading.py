@@ -105,17 +105,19 @@ class Reading:
         """Takes the mini-batches that are new in this backward pass. A loop
         that reads several ahead computes one in each pass. The lengths of the
         model's inputs tell it from a loop that has skipped mini-batches."""
+        if not self.pending:
+            return []
         if self.lag is None:
             self.lag = len(self.pending) - 1
             self._is_lag_unsure = self.lag > 1 and lengths.isdisjoint(
                 len(batch.rows) for batch in self.pending)
-        if (self.pending and len(self.pending[-1].rows) in lengths
+        if (len(self.pending[-1].rows) in lengths
                 and len(self.pending[0].rows) not in lengths
                 and len(self.pending) > self.lag):
             self.lag = 0
         n = len(self.pending) - self.lag
         if self.lag > 1 or self.is_exhausted:
-            n = min(len(self.pending), 1)
+            n = 1
         self.n_computed += max(n, 0)
         return [self.pending.popleft() for _ in range(n)]
 
