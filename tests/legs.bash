@@ -87,7 +87,7 @@ tally() {
 leg() {
     local name=$1 folder=$2 log start=$SECONDS status=0 leg_failed=0
     shift 2
-    log=$logs/${name//[^a-z]/-}.log
+    log=$logs/${name//[^A-Za-z]/-}.log
     mkdir -p "$folder"
     results "$folder" | xargs -r -d '\n' rm -f
     printf '\n== %s\n' "$name"

@@ -447,11 +447,12 @@ BATS_IN_ORDER = $(LONG_TESTS) $(filter-out $(LONG_TESTS),$(BATS_TESTS))
 # End-to-end tests need neither the unit tests nor the fuzz targets to be built.
 TEST_TOOLS = $(filter tests/tools/% tests/torch/%,$(check_PROGRAMS))
 
-# Runs the end-to-end cases that $tags and EBSP_BATS_TAGS both select.
+# Runs the end-to-end cases that $tags and EBSP_BATS_TAGS both select, and the
+# tests in $also.
 CHECK_TAGGED = tags=$$tags$${EBSP_BATS_TAGS:+,$$EBSP_BATS_TAGS} && \
 	files=`cd $(srcdir) && tests/bats/tagged "$$tags" $(BATS_IN_ORDER)` && \
-	EBSP_BATS_TAGS=$$tags $(MAKE) check TEST_SUITE_LOG=$@.log TESTS="$$files" \
-		check_PROGRAMS='$(TEST_TOOLS)'
+	EBSP_BATS_TAGS=$$tags $(MAKE) check TEST_SUITE_LOG=$@.log \
+		TESTS="$$files $${also:-}" check_PROGRAMS='$(TEST_TOOLS)'
 check-together:
 	+tags='!alone,!slow' && $(CHECK_TAGGED)
 check-alone:
@@ -459,7 +460,8 @@ check-alone:
 check-slow:
 	+tags=slow && $(CHECK_TAGGED)
 check-debian-torch:
-	+export EBSP_TORCH_PYTHON=/usr/bin/python3 && tags=core && $(CHECK_TAGGED)
+	+export EBSP_TORCH_PYTHON=/usr/bin/python3 && tags=core && \
+	also=tests/pytest/run.sh && $(CHECK_TAGGED)
 check-system:
 	status=0; \
 	$(MAKE) check-together || status=$$?; \

@@ -67,8 +67,9 @@ class ByEpoch:
 class Unpinned(Staged):
     """As where CUDA refuses to pin shared memory."""
 
-    def _reach(self, shared, flags):
-        return False
+    def _find_route(self, address, flags):
+        shared, _ = super()._find_route(address, flags)
+        return shared, torch.empty_like(shared)
 
 
 def make_optimizer(model):
