@@ -445,7 +445,7 @@ LONG_TESTS += $(PYTHON_TESTS)
 BATS_IN_ORDER = $(LONG_TESTS) $(filter-out $(LONG_TESTS),$(BATS_TESTS))
 
 # End-to-end tests need neither the unit tests nor the fuzz targets to be built.
-TEST_TOOLS = $(filter tests/tools/% tests/torch/%,$(check_PROGRAMS))
+TEST_TOOLS = $(filter-out tests/unit/% tests/fuzz/% tests/abi/%,$(check_PROGRAMS))
 
 # Runs the end-to-end cases that $tags and EBSP_BATS_TAGS both select, and the
 # tests in $also.
