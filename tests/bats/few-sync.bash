@@ -19,7 +19,7 @@ survives() {
     rm -rf run
     printf '%s\n' 'worker:0 computing 3 kill' 'worker:1 computing 6 kill' >schedule
     expect 0 chaos j.json -r run --schedule schedule --pace 2 -p "$1"
-    stdout_has "exactly once"
+    stdout_has "ok      samples"
     json_true run/summary.json '.status == "done"'
     replays
 }
