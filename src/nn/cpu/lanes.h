@@ -29,12 +29,22 @@ typedef int32_t lane_mask __attribute__((vector_size(4 * LANES)));
 #    include <immintrin.h>
 #    define LANES_CODE __attribute__((target("avx2,fma")))
 #endif
-#define LANES_INLINE                                                           \
-    LANES_CODE static inline __attribute__((always_inline, unused))
+
+/* A sanitizer adds its checks to every copy that inlining and unrolling make,
+ * and these would take minutes to compile.  Builds with one have
+ * EBSP_NO_CLONES. */
+#if defined(EBSP_NO_CLONES)
+#    define LANES_INLINE LANES_CODE static inline __attribute__((unused))
+#else
+#    define LANES_INLINE                                                       \
+        LANES_CODE static inline __attribute__((always_inline, unused))
+#endif
 
 /* For loops with constant bounds: the arrays they index stay in registers only
  * when the loops are unrolled, which compilers do by themselves at -O3. */
-#if defined(__clang__)
+#if defined(EBSP_NO_CLONES)
+#    define LANES_UNROLL
+#elif defined(__clang__)
 #    define LANES_UNROLL _Pragma("unroll")
 #else
 #    define LANES_UNROLL _Pragma("GCC unroll 36")
