@@ -73,6 +73,19 @@ class Nested(torch.optim.SGD):
         return super().step(closure)
 
 
+def test_a_step_is_counted_after_the_hooks_of_the_script():
+    opt, other = (torch.optim.SGD(nn.Linear(1, 1).parameters(), 1)
+                  for _ in range(2))
+    calls, expected = [], ["ebsp"]
+    pytorch.watch_steps(opt, lambda: calls.append("ebsp"), None)
+    if hasattr(opt, "register_step_post_hook"):  # from 2.0 on
+        opt.register_step_post_hook(lambda *_: calls.append("script"))
+        expected.insert(0, "script")
+    for stepped in opt, other, opt:
+        stepped.step()
+    assert calls == 2 * expected
+
+
 @pytest.mark.parametrize("kind", [torch.optim.SGD, Nested])
 def test_each_step_is_counted_once(kind):
     opt, steps = kind(nn.Linear(1, 1).parameters(), 1), []

@@ -136,14 +136,32 @@ def _wrap_step(opt: Any, wrapper: _Function) -> None:
     opt.step = MethodType(step, opt)
 
 
+def _hook_steps(opt: Any, after_step: Callable[[], None]) -> None:
+    """A hook of the script may change the model, so ebsp's has to be the last.
+    The hooks of all optimizers run after an optimizer's own, in their order of
+    registration. So each step registers such a one anew."""
+    handles: list[Any] = []
+
+    def after(stepped: Optimizer, *_: Any) -> None:
+        if stepped is opt:
+            after_step()
+
+    def before(*_: Any) -> None:
+        if handles:
+            handles.pop().remove()
+        handles.append(_OPTIMIZERS.register_optimizer_step_post_hook(after))
+
+    opt.register_step_pre_hook(uncompiled(before))
+
+
 def watch_steps(opt: Any, after_step: Callable[[], None],
                 wrap_closure: Callable[[Any], Any] | None) -> None:
-    """PyTorch's hook serves for its own optimizers. Others may lack it, or run
-    it twice because their step calls that of their parent."""
+    """PyTorch's hooks serve for its own optimizers. Others may lack them, or
+    run them twice because their step calls that of their parent."""
     after_step = uncompiled(after_step)
     if (_KEEPS_STEP_HOOKS and not wrap_closure
             and type(opt).__module__.startswith("torch.optim")):
-        opt.register_step_post_hook(lambda *_: after_step())
+        _hook_steps(opt, after_step)
         return
 
     def step(own: _Function, *args: Any, **options: Any) -> Any:
