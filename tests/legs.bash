@@ -18,15 +18,21 @@ legs_into() {
         sed -nE "s/^(any${other:-}) +//p" "$(dirname "${BASH_SOURCE[0]}")/skips")
 }
 
+is_good_reason() {
+    local pattern
+    for pattern in "${good_reasons[@]}"; do
+        # shellcheck disable=SC2053 # it is a pattern
+        [[ $1 != *@("# SKIP "|" - "|"skipped: ")$pattern ]] || return 0
+    done
+    return 1
+}
+
 # unlisted_skips LOG: prints the skips that have no good reason.
 unlisted_skips() {
-    local result pattern
-    sed -n 's/^SKIP: //p' "$1" | while IFS= read -r result; do
-        for pattern in "${good_reasons[@]}"; do
-            # shellcheck disable=SC2053 # it is a pattern
-            [[ $result != *@("# SKIP "|" - ")$pattern ]] || continue 2
-        done
-        echo "skipped, but tests/skips lacks the reason: $result"
+    local line
+    sed -nE '/^[a-z]+: skipped: /p; s/^SKIP: //p' "$1" | while IFS= read -r line; do
+        is_good_reason "$line" ||
+            echo "skipped, but tests/skips lacks the reason: $line"
     done
 }
 
@@ -110,12 +116,15 @@ leg() {
 
 # legs_of COMMAND...: its last line is a count like that of legs_end, which is
 # added up instead of printed.  A command that fails without a failed result is
-# one failed check; exit status 77 means "skipped".
+# one failed check; exit status 77 means "skipped", for the reason in a line
+# "NAME: skipped: REASON".
 legs_of() {
     local count='^([0-9]+) passed, ([0-9]+) failed(, ([0-9]+) skipped)?$'
     local log=$logs/${1##*/}.log status=0
     "$@" | tee "$log" | sed -uE "/$count/d" || status=${PIPESTATUS[0]}
-    if [[ $(tail -n 1 "$log") =~ $count ]]; then
+    if ((status == 77)) && unlisted_skips "$log" | grep .; then
+        failed=$((failed + 1))
+    elif [[ $(tail -n 1 "$log") =~ $count ]]; then
         passed=$((passed + BASH_REMATCH[1]))
         failed=$((failed + BASH_REMATCH[2]))
         skipped=$((skipped + ${BASH_REMATCH[4]:-0}))

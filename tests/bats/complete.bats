@@ -21,7 +21,7 @@ a_run() {
 }
 
 # answer WORD...: behind "ebsp", the last one at the cursor.
-answer() { "$EBSP" complete words ebsp "$@"; }
+answer() { "$EBSP" complete words ebsp "$@" || fail_later "complete $*: status $?"; }
 # offers WORD...: only the words, in one line.
 offers() { answer "$@" | sed -n '5,$s/\t.*//p' | paste -sd ' '; }
 

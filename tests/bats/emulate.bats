@@ -60,7 +60,7 @@ EOF
     [ -z "$(cat <(factors first) <(factors run) | sort -u |
         cut -d ' ' -f 1,2 | uniq -d)" ]
     # what it takes is what it would on such a machine
-    jq -s -e 'all(.[] | select(.event == "push");
+    jq -s -e 'map(select(.event == "push")) | length > 0 and all(
         .data + .compute >= 0.0099 * (.factor // 1))' first/events.jsonl
 }
 

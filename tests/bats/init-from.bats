@@ -28,10 +28,10 @@ EOF
 # kept RUN PATTERN: the tensors of these names, and no others, are the same bits at
 # the end as at the start.
 kept() {
-    diff <(sums "$1/init.safetensors" | grep -E "$2") \
-        <(sums "$1"/checkpoint-*/model.safetensors | grep -E "$2")
-    [ -z "$(comm -12 <(sums "$1/init.safetensors" | grep -vE "$2") \
-        <(sums "$1"/checkpoint-*/model.safetensors | grep -vE "$2"))" ]
+    sums "$1/init.safetensors" | sort >sums-before
+    sums "$1"/checkpoint-*/model.safetensors | sort >sums-after
+    grep -E "$2" sums-before >sums-frozen
+    comm -12 sums-before sums-after | diff sums-frozen -
 }
 
 # base_of_blobs: `base` has learned three classes; j.json has five.
@@ -78,7 +78,8 @@ base_of_blobs() {
         rm -rf run
         expect 0 train j.json -r run -q -n 4 --pace 1 --slow 0:3 -p "$spec" \
             --init-from base --set freeze=fc1 --set optimizer.weight_decay=0.01
-        kept run '^fc1' || { echo "$spec" && return 1; }
+        echo "$spec"
+        kept run '^fc1'
     done
 }
 

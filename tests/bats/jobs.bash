@@ -49,8 +49,9 @@ replays() {
 # events_true EXPRESSION: holds for the array of all events of run/.
 events_true() { json_true <(jq -s . run/events.jsonl) "$1"; }
 
-# events_of KIND EXPRESSION: holds for the array of the events of this kind.
-events_of() { events_true "map(select(.event == \"$1\")) | $2"; }
+# events_of KIND EXPRESSION: there are events of this kind, and it holds for their
+# array.
+events_of() { events_true "map(select(.event == \"$1\")) | length > 0 and ($2)"; }
 
 # has_events N PATTERN: at least N events of run/ match, so far.
 has_events() {

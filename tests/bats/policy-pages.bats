@@ -60,7 +60,10 @@ page() {
 }
 
 # promise SPEC: "staleness at most 0, clock gap at most 1", of four workers
-promise() { "$EBSP" policy show "$1" | sed -n 's/^promises.*: //p'; }
+promise() {
+    { "$EBSP" policy show "$1" || fail_later "no policy $1"; } |
+        sed -n 's/^promises.*: //p'
+}
 
 @test "the promises that the pages derive are those that the host watches" {
     [ "$(promise bsp)" = "staleness at most 0, clock gap at most 1" ]

@@ -391,9 +391,13 @@ END
     [[ $output == *"trixie: fine"* ]]
     [ "${lines[-1]}" = "28 passed, 0 failed, 3 skipped" ]
     # one that cannot be tried
-    instead_of distro 'echo "0 passed, 0 failed, 1 skipped"; exit 77'
+    local end='echo "0 passed, 0 failed, 1 skipped"; exit 77'
+    instead_of distro "echo 'distro: skipped: no right to mount here (?)'; $end"
     run -0 tree/quickstart check-all
     [ "${lines[-1]}" = "19 passed, 0 failed, 3 skipped" ]
+    instead_of distro "echo 'distro: skipped: no mirror answers'; $end"
+    run -1 tree/quickstart check-all trixie
+    [ "${lines[-1]}" = "0 passed, 1 failed" ]
 }
 
 @test "check-all fails when the other system does, however that ends" {
