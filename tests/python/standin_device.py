@@ -42,6 +42,24 @@ def in_child(function):
         os._exit(1)
 
 
+class RandomNumbers(unittest.TestCase):
+    def test_they_come_from_the_generator_of_the_device(self):
+        def draw():
+            x = torch.rand(99, device="cuda")
+            return torch.nn.functional.dropout(x).cpu()
+
+        of_host, of_device = torch.get_rng_state(), torch.cuda.get_rng_state()
+        first = draw()
+        self.assertTrue(torch.get_rng_state().equal(of_host))
+        self.assertFalse(draw().equal(first))
+        torch.cuda.set_rng_state(of_device)
+        self.assertTrue(draw().equal(first))
+
+    def test_a_generator_of_the_host_is_refused(self):
+        with self.assertRaisesRegex(RuntimeError, "'cuda' device type for"):
+            torch.randn(2, device="cuda", generator=torch.Generator())
+
+
 class Memory(unittest.TestCase):
     def test_an_invalid_entry_ends_the_visible_devices(self):
         self.assertEqual(torch.cuda.device_count(), 1)

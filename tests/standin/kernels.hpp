@@ -3,6 +3,7 @@
  * device's bytes, and the stream gets the time that the device would take. */
 #pragma once
 
+#include "random.hpp"
 #include "stream.hpp"
 #include "tensors.hpp"
 
@@ -50,6 +51,9 @@ class Call
         stream.spend(count_operations(arguments) / state.flops);
         if (needs_values_on_host())
             stream.synchronize();
+        optional<DrawsOfDevice> draws;
+        if (op.hasTag(at::Tag::nondeterministic_seeded))
+            draws.emplace();
         op.redispatchBoxed(CPU_KEYS, &stack);
         adopt_shapes();
         for (auto &result : std::span(stack).last(op.schema().returns().size()))
@@ -68,6 +72,13 @@ class Call
         if (argument.isDevice()) {
             device = argument.toDevice();
             argument = c10::Device(c10::kCPU);
+        }
+        if (argument.isGenerator()) {
+            TORCH_CHECK(
+                argument.toGenerator().unsafeGetGeneratorImpl() ==
+                    device_generator,
+                "Expected a 'cuda' device type for generator but found 'cpu'");
+            argument = c10::IValue();
         }
         /* These are the indices of `tensor[...]`. */
         bool is_index = parameter.name() == "indices" && argument.isList();

@@ -12,8 +12,9 @@ using namespace standin;
 /* Takes over the type of device "cuda". `computing` names the operators that
  * run the kernel of the CPU, and ends with NULL. */
 extern "C" void
-standin_install(const char *const *computing)
+standin_install(const char *const *computing, c10::GeneratorImpl *generator)
 {
+    device_generator = generator;
     install_backend();
     /* The kernels stay registered for as long as this object lives. */
     auto &aten =

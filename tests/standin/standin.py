@@ -37,6 +37,7 @@ class State(ctypes.Structure):
 _library = ctypes.CDLL(str(Path(__file__).with_name("libstandin.so")))
 _library.standin_spend.restype = ctypes.c_double
 state = State.in_dll(_library, "standin_state")
+_generator: Any = torch.Generator()
 # CUDA ignores all entries from the first invalid one on.
 _visible = [int(entry) for entry in itertools.takewhile(
     str.isdigit, os.environ.get("CUDA_VISIBLE_DEVICES", "0").split(","))]
@@ -140,7 +141,8 @@ def _replace_kernels() -> None:
         and (name in _CONVOLUTIONS
              or core._dispatch_has_kernel_for_dispatch_key(name, "CUDA"))]
     _library.standin_install(
-        (ctypes.c_char_p * (len(computing) + 1))(*computing, None))
+        (ctypes.c_char_p * (len(computing) + 1))(*computing, None),
+        ctypes.c_void_p(_generator._cdata))
 
 
 def _replace_functions() -> None:
@@ -162,7 +164,7 @@ def _replace_functions() -> None:
             name=f"stand-in {_visible[index]}", major=8, minor=6,
             total_memory=int(state.memory)),
         is_bf16_supported=lambda including_emulation=True: True,
-        default_generators=tuple(torch.Generator() for _ in _visible),
+        default_generators=(_generator,) * len(_visible),
         empty_cache=lambda: None,
         cudart=lambda: SimpleNamespace(cudaHostRegister=_register,
                                        cudaHostUnregister=_unregister),
