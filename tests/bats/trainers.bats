@@ -87,7 +87,8 @@ survives() {
 }
 
 @test "accelerate takes a replacement, and is resumed" {
-    # Its loader reads ahead, so the replacement enters only in the third epoch.
+    # Its loader reads ahead, so the replacement enters, and the run stops, only
+    # between two epochs.
     survives accelerate 3
 }
 

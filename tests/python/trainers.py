@@ -115,7 +115,7 @@ def accelerate(folder):
         model, opt, make_loader(),
         torch.optim.lr_scheduler.StepLR(opt, 2, 0.8))
     loader = ebsp.torch.join(model, opt, loader)
-    for epoch in range(4):
+    for epoch in range(5):
         for x, y in loader:
             with accelerator.accumulate(model):
                 accelerator.backward(F.mse_loss(model(x), y))
