@@ -62,6 +62,7 @@ counts() {
     json_true run/summary.json '.workers_lost == 1 and .samples == 360'
 }
 
+# bats test_tags=slow
 @test "a worker is lost during an overlap, and comes back equal" {
     order die 1 4
     order await 0 15
@@ -71,6 +72,7 @@ counts() {
     counts 360 0
 }
 
+# bats test_tags=slow
 @test "a newcomer that steps at other times waits for the next epoch" {
     order die 1 1
     order await 0 1
@@ -109,6 +111,7 @@ counts() {
     equals_alone
 }
 
+# bats test_tags=slow
 @test "a resumed script has its later optimizer, its epochs and its files" {
     needs torch
     export SWITCH=1 LEAVE=4
@@ -157,6 +160,7 @@ counts() {
     equals_alone
 }
 
+# bats test_tags=slow
 @test "a worker that the policy does not want at the start never computes" {
     trains 0 -n 2 -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=0"
     jq -se 'map(select(.event == "push")) | length > 0 and all(.rank == 0)' run/events.jsonl
@@ -170,6 +174,7 @@ counts() {
     stderr_has "next time say --max-batch 1:"
 }
 
+# bats test_tags=slow
 @test "a model that drifts stops the run, and is named" {
     order drift 1 2
     trains 1 -n 2

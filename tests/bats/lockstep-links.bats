@@ -69,11 +69,13 @@ most_bytes() {
     done
 }
 
+# bats test_tags=slow
 @test "an overlap keeps the schedule, and passes on the rate of the lead" {
     needs torch
     passes 2 "local_habits.py scheduling" -p balance:steps=4,overlap=3
 }
 
+# bats test_tags=slow
 @test "a plateau that only the lead finds is named with an overlap, too" {
     needs torch
     passes 2 "local_habits.py disagreeing" -p balance:steps=4,overlap=2
@@ -98,6 +100,7 @@ most_bytes() {
     stderr_has "the file has the model of one worker"
 }
 
+# bats test_tags=slow
 @test "the workers stay equal when the policy changes steps and bits" {
     needs torch
     passes 2 "local_steps.py with_loader 0" -p "$restless:steps=2,wild=1" \

@@ -21,6 +21,7 @@ equals_alone() {
     equals_alone 2 optimizers --net all:delay=1
 }
 
+# bats test_tags=slow
 @test "a GAN with a gradient penalty, and a peek at the data" {
     equals_alone 4 gan
 }
@@ -38,11 +39,12 @@ equals_alone() {
     equals_alone 2 unloaded
 }
 
-# bats test_tags=core
+# bats test_tags=core,slow
 @test "generated data, and a script without an optimizer" {
     equals_alone 2 stream
 }
 
+# bats test_tags=slow
 @test "a sampler without end, and L-BFGS" {
     equals_alone 2 endless
 }

@@ -33,6 +33,7 @@ fits_line() {
     [ -s classifier.pt ]
 }
 
+# bats test_tags=slow
 @test "the transformer" {
     needs torch
     learns transformer.py test_loss '< 1.5' # guessing: 3.1
@@ -42,12 +43,14 @@ fits_line() {
     learns softmax.py test_accuracy '> 0.95'
 }
 
+# bats test_tags=slow
 @test "Lightning" {
     need_newest_python
     learns with_lightning.py test_accuracy '> 0.9'
     each_batch_once 3 63
 }
 
+# bats test_tags=slow
 @test "the Trainer of Hugging Face" {
     need_newest_python
     learns with_hf_trainer.py test_loss '< 1' # guessing: 3.5

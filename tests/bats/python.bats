@@ -18,6 +18,7 @@ needs_gpu() {
     each_batch_once 3 14
 }
 
+# bats test_tags=slow
 @test "Adam: two workers that copy as for a GPU equal one process" {
     needs torch
     passes 2 'equal.py Adam --loader prefetching --staged' -p bsp
@@ -30,6 +31,7 @@ needs_gpu() {
     grep -q '"first.weight"' run/job.json
 }
 
+# bats test_tags=slow
 @test "one worker with a schedule per step equals the program alone" {
     needs torch
     passes 1 'equal.py AdamW --schedule per-step' -p bsp
@@ -40,13 +42,13 @@ needs_gpu() {
     passes 1 'equal.py SGD --own --schedule per-step' -p bsp
 }
 
-# bats test_tags=core
+# bats test_tags=core,slow
 @test "habits that mean something else in a run get a warning" {
     needs torch
     passes 2 habits.py
 }
 
-# bats test_tags=core
+# bats test_tags=core,slow
 @test "odd tensors, endless samplers and wrapped loaders are taken or named" {
     needs torch
     "$python" "$programs/odd.py"
@@ -68,11 +70,13 @@ assert list(read("run", {"weight": [1, 1]})) == ["weight"]'
     passes 3 means.py -p asp --slow 0:3
 }
 
+# bats test_tags=slow
 @test "a joined schedule is pickled as a plain one" {
     needs torch
     passes 1 'intact.py schedule'
 }
 
+# bats test_tags=slow
 @test "a constant buffer of float64 keeps its digits" {
     needs torch
     passes 3 'intact.py buffer' -p bsp
@@ -93,6 +97,7 @@ assert list(read("run", {"weight": [1, 1]})) == ["weight"]'
     [ "$(sort -u masks | wc -l)" -eq 2 ]
 }
 
+# bats test_tags=slow
 @test "local steps of PyTorch use each sample once per epoch" {
     needs torch
     passes 2 'shuffled.py subset' -p elasticbsp:between=local --pace 10 \

@@ -21,10 +21,12 @@ equals_alone() {
     equals_alone hugging_face_resumed
 }
 
+# bats test_tags=slow
 @test "accelerate with accumulation and a schedule" {
     equals_alone accelerate
 }
 
+# bats test_tags=slow
 @test "Lightning with accumulation, clipping, a schedule and validation" {
     equals_alone lightning
 }

@@ -1,10 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the programs of tests/bats/python*.bats share."""
+import atexit
+import gc
+import sys
 import time
 import unittest
 from pathlib import Path
 
 import ebsp
+
+# Collecting PyTorch's modules at the end would take a fifth of a program's
+# time. No test needs Triton, which reports leaks if it is not collected.
+atexit.register(gc.freeze)
+sys.modules["triton"] = None
 
 
 def refused(pattern):
