@@ -140,7 +140,9 @@ in_group() {
 without_locks() {
     local library=$EBSP_BUILDDIR/tests/tools/nolocks.so
     [ -e "$library" ] || skip "needs: make tests/tools/nolocks.so"
-    LD_PRELOAD="$(sanitizer_runtime) $library" "$@"
+    # The programs of the system get it, too, and they do not free their memory.
+    ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0 \
+        LD_PRELOAD="$(sanitizer_runtime) $library" "$@"
 }
 
 @test "--push-data works on a file system without locks, and reports it" {

@@ -26,6 +26,10 @@ told() {
 
 @test "the page has the events and keys that the source writes" {
     find "$EBSP_SRCDIR/src" -name '*.c' -exec cat {} + | perl -0777 -ne '
+        # A function "..._begin_NAME_event" leaves its event open for the caller.
+        $opens{$1} = $2 while s/^(\w+_begin_\w+_event)\((.*?)^}//ms;
+        s/\b(\w+_begin_\w+_event)\(/$opens{$1}/g;
+        print "release $_\n" for map /\{"(\w+)"/g, /struct field \{.*?fields\[\] =(.*?);/s;
         # All entries "describe_..." of engines and placements add their keys.
         $helper{$1} .= $2 while /^\w*?(put_outcome|events_task|describe_\w+)\((.*?)^}/gms;
         while (/events_begin\([^;]*?,\s*"(\w+)"\)(.*?)events_end/gs) {
