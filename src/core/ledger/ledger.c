@@ -14,13 +14,6 @@
 #include <math.h>
 #include <string.h>
 
-/* A program has the data itself, and reports what it has used of them. */
-static bool
-is_for_program(const struct ledger *l)
-{
-    return !l->data;
-}
-
 static int
 assign_batches(struct ledger *l, struct err *err)
 {
@@ -48,7 +41,7 @@ ledger_init(struct ledger *l, const struct job *job, const struct dataset *data,
     l->sender = copy_sender_new(0, job_get_segments(job)->n_floats, err);
     if (!l->sender || codecs_init(&l->codecs, job, err) != 0)
         return -1;
-    if (is_for_program(l))
+    if (job_is_program(l->job))
         return assign_batches(l, err);
     if (shards_init_for(&l->shards, &job->assign, job->workers, data, job->seed,
                         err) != 0)
@@ -138,7 +131,7 @@ list_order(const struct ledger *l, const struct order *s)
                            .samples = order_count_samples(s, s->n),
                            .lr_sum = s->lr * s->n};
 
-    if (is_for_program(l))
+    if (job_is_program(l->job))
         p.reported = (struct reported){s->samples, s->steps};
     return p;
 }
@@ -403,7 +396,7 @@ ledger_get_term(const struct ledger *l, const struct order *s, double weight)
 {
     uint32_t kind = order_get_kind(s);
 
-    if (is_for_program(l)) {
+    if (job_is_program(l->job)) {
         weight *= s->weight_per_sample;
         if (l->job->program.model.optimizer == PROGRAM_OWN)
             kind = EBSP_PUSH_DELTA; /* whatever was ordered */
@@ -427,7 +420,7 @@ add_push(struct ledger *l, struct order *s, const float *push, double weight,
     if (ledger_collect(l, s, err) != 0 ||
         batch_list_join(&l->added, &own, err) != 0)
         return -1;
-    if (is_for_program(l)) {
+    if (job_is_program(l->job)) {
         optim_mark_push(store_get_optim(l->store), s->absent);
         l->policy_weight += order_weight(s, weight);
         l->is_weighed |= s->weight_per_sample != 1;
@@ -612,7 +605,7 @@ ledger_rate(const struct ledger *l, uint64_t samples, double k)
 uint64_t
 ledger_get_samples(const struct ledger *l)
 {
-    return is_for_program(l) ? l->samples : assign_get_done(l->assign);
+    return job_is_program(l->job) ? l->samples : assign_get_done(l->assign);
 }
 
 uint64_t
@@ -620,15 +613,16 @@ ledger_get_total(const struct ledger *l)
 {
     const struct program_model *m = &l->job->program.model;
 
-    return is_for_program(l) ? m->samples * m->epochs
-                             : assign_get_total(l->assign);
+    return job_is_program(l->job) ? m->samples * m->epochs
+                                  : assign_get_total(l->assign);
 }
 
 uint64_t
 ledger_get_per_epoch(const struct ledger *l)
 {
-    return is_for_program(l) ? l->job->program.model.samples
-                             : assign_get_total(l->assign) / l->job->epochs;
+    return job_is_program(l->job)
+               ? l->job->program.model.samples
+               : assign_get_total(l->assign) / l->job->epochs;
 }
 
 bool
@@ -680,7 +674,7 @@ ledger_get_progress(const struct ledger *l, uint32_t worker)
     /* k is the number of pushes in an update whose rate is not scaled. */
     double k = j->global_batch ? (double)j->global_batch / j->batch : 1;
 
-    if (is_for_program(l))
+    if (job_is_program(l->job))
         return ledger_get_program_progress(j, l->samples +
                                                   l->carried_reported.samples);
     return (struct policy_host_progress){
