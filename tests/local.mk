@@ -495,8 +495,10 @@ check-asan-heavy:
 	+EBSP_BATS_TAGS='heavy,!plain' $(ASAN_SYSTEM)
 check-tsan:
 	+$(VARIANT) tsan check-unit $(SANITIZED)=thread
+# Under valgrind no tuning of convolutions ends within its limit of time.
 check-valgrind:
-	$(MAKE) check TESTS='$(UNIT_TESTS)' TEST_SUITE_LOG=check-valgrind.log \
+	$(MAKE) check TESTS='$(filter-out %/test_tuning,$(UNIT_TESTS))' \
+		TEST_SUITE_LOG=check-valgrind.log \
 		LOG_FLAGS='valgrind -q --error-exitcode=99 --leak-check=full \
 		--errors-for-leak-kinds=definite \
 		--suppressions=$(SUPPRESSIONS)/valgrind' \

@@ -169,13 +169,13 @@ two_may_remove_the_same_folder(void)
         path = mem_printf("%s/%d%s", dir, i, i % 2 ? "" : "/in");
         (void)(i % 2 ? fs_write(path, "", 0, &e) : fs_mkdir(path, true, &e));
     }
+    mem_free(path);
     other = fork();
     if (other == 0)
         _exit(fs_remove(dir, NULL) == 0 && !fs_exists(dir) ? 0 : 1);
     ok(fs_remove(dir, &e) == 0 && !fs_exists(dir), "it is gone for one %s",
        e.text);
     ok(waitpid(other, &status, 0) == other && status == 0, "and the other");
-    mem_free(path);
 }
 
 static void
