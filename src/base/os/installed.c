@@ -33,8 +33,8 @@ static const struct part {
                             .intro = " (installed policies: "},
     [INSTALLED_HEADERS] = {"include", EBSP_INCLUDE_DIR, ".h",
                            .intro = " (installed headers: "},
-    [INSTALLED_PYTHON] = {"python", EBSP_JOB_DIR "/../python", ".py"},
-    [INSTALLED_LIBRARIES] = {".", EBSP_POLICY_DIR "/../..", ".so.1"},
+    [INSTALLED_PYTHON] = {"python", EBSP_JOB_DIR "/../python", .suffix = ".py"},
+    [INSTALLED_LIBRARIES] = {".", EBSP_POLICY_DIR "/../..", .suffix = ".so.1"},
 };
 
 /* ---- folders ------------------------------------------------------------- */

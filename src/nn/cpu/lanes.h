@@ -45,6 +45,8 @@ typedef int32_t lane_mask __attribute__((vector_size(4 * LANES)));
 #if defined(EBSP_NO_CLONES)
 #    define LANES_UNROLL
 #elif defined(__clang__)
+/* It warns about each loop that it leaves as it is. */
+#    pragma clang diagnostic ignored "-Wpass-failed"
 #    define LANES_UNROLL _Pragma("unroll")
 #else
 #    define LANES_UNROLL _Pragma("GCC unroll 36")
