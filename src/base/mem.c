@@ -10,7 +10,7 @@
 
 #define HUGE_PAGE ((size_t)2 << 20)
 
-static long fail_after = -1;
+static _Atomic long fail_after = -1; /* several threads may allocate */
 
 void
 mem_fail_after(long n)
