@@ -2,6 +2,7 @@
 /* Both ends of the control socket: the bytes as a request to a run, and as a
  * run's answer to "status". */
 #include "base/err.h"
+#include "base/text.h"
 #include "cmd/ctl/ctl.h"
 #include "live/coordinator/control/control.h"
 
@@ -31,6 +32,23 @@ check_request(const struct control_request *q)
     expect(*q->host != '-' && !strpbrk(q->host, " \t\r\n"));
 }
 
+/* The text is UTF-8 of any script, without a character that a terminal would
+ * obey.  The controls U+0080 to U+009F begin with the byte 0xc2; in other
+ * characters their second bytes mean nothing to a terminal. */
+static void
+check_harmless(const char *text, const char *end)
+{
+    while (text < end) {
+        const unsigned char *c = (const unsigned char *)text;
+        size_t size = text_character(text, end);
+
+        expect(size > 0);
+        expect(c[0] == '\n' || (c[0] >= ' ' && c[0] != 0x7f));
+        expect(c[0] != 0xc2 || c[1] > 0x9f);
+        text += size;
+    }
+}
+
 static void
 print_answer(const char *text, size_t n)
 {
@@ -46,9 +64,8 @@ print_answer(const char *text, size_t n)
         ctl_print_status(to, doc.root);
         fclose(to);
     }
-    /* Nothing that a terminal would obey. */
-    for (size_t i = 0; i < len; i++)
-        expect(printed[i] == '\n' || (printed[i] >= ' ' && printed[i] <= '~'));
+    if (printed)
+        check_harmless(printed, printed + len);
     free(printed);
     json_doc_release(&doc);
 }
