@@ -22,9 +22,12 @@ prepare() {
 }
 
 # run_torchrun [FEATURE...]: saves the parameters that it gives as "expected".
+# The PyTorch of Debian 13 lacks libuv, and torchrun ignores USE_LIBUV for the
+# stores that it serves itself.  So it uses a file, and rank 0 serves the ranks.
 run_torchrun() {
-    "$python" -m torch.distributed.run --nproc_per_node 2 --rdzv_backend c10d \
-        --rdzv_endpoint 127.0.0.1:0 --redirects 1 --tee 1 \
+    USE_LIBUV=0 TORCH_DISABLE_SHARE_RDZV_TCP_STORE=1 \
+        "$python" -m torch.distributed.run --nproc_per_node 2 --rdzv_backend c10d \
+        --rdzv_conf store_type=file --redirects 1 --tee 1 \
         "$programs/ddp.py" expected "$@"
 }
 
@@ -100,6 +103,15 @@ print(*map(os.getenv, """RANK WORLD_SIZE LOCAL_RANK MASTER_ADDR MASTER_PORT
     stdout_has 'the script was not run, because with --ddp'
     expect 2 run --ddp -p asp -- true
     stderr_has 'only bsp and balance apply'
+}
+
+@test "ranks get torchrun's defaults, and keep the user's choice for NCCL" {
+    local show='echo "$ROLE_NAME $TORCHELASTIC_USE_AGENT_STORE $TORCH_NCCL_ASYNC_ERROR_HANDLING."'
+    unset TORCH_NCCL_ASYNC_ERROR_HANDLING
+    TORCHELASTIC_USE_AGENT_STORE=True expect 3 run --ddp -n 1 -- sh -c "$show"
+    [[ $output$stderr == *'default False 1.'* ]]
+    TORCH_NCCL_ASYNC_ERROR_HANDLING=3 expect 3 run --ddp -n 1 -- sh -c "$show"
+    [[ $output$stderr == *'default False 3.'* ]]
 }
 
 # bats test_tags=slow

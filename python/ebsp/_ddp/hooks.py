@@ -137,6 +137,7 @@ def _watch_model(method: Any, self: Any, *args: Any, **kwargs: Any) -> None:
 
 def install() -> None:
     ddp.check()
+    ddp.do_without_libuv()
     ddp.wrap_iterators(_begin_reading, _deliver)
     ddp.wrap_models(_watch_model, _forward)
     ddp.watch_shadow_passes(_stand_by)

@@ -3,6 +3,8 @@
 uses. Each wrapper gets the old method before its arguments."""
 from __future__ import annotations
 
+import inspect
+import sys
 from typing import Any, Callable, Iterator
 
 import torch
@@ -24,11 +26,29 @@ def list_names() -> list[Names]:
         later(DistributedDataParallel, "_join_config "
               "require_backward_grad_sync require_forward_param_sync"),
         present(torch.autograd, "Variable._execution_engine.queue_callback"),
-        optional("_disable_dynamo")]
+        optional("_disable_dynamo _create_c10d_store")]
 
 
 def check() -> None:
     names.check("torch", list_names())
+
+
+def do_without_libuv() -> None:
+    """PyTorch asks for libuv to serve the store of a process group, even where
+    it was built without, as in Debian 13. Its older server then takes over."""
+    def create_store(own: _Function, *args: Any, **options: Any) -> Any:
+        try:
+            return own(*args, **options)
+        except RuntimeError as error:
+            if "without libuv" not in str(error):
+                raise
+        given = inspect.signature(own).bind(*args, **options).arguments
+        return own(**{**given, "use_libuv": False})
+
+    # In torch.distributed a function hides the module of the same name.
+    module = sys.modules.get("torch.distributed.rendezvous")
+    if hasattr(module, "_create_c10d_store"):
+        wrap(module, "_create_c10d_store", create_store)
 
 
 def wrap_iterators(init: _Function, take_next: _Function) -> None:

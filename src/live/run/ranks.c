@@ -53,7 +53,10 @@ add_variables(const struct ranks *r, struct ranks_hosts hosts,
         {"TORCHELASTIC_RESTART_COUNT", j->life},
         {"TORCHELASTIC_MAX_RESTARTS", r->job->faults.max_restarts},
     };
-    json_t *all = json_pack("{s:s}", "MASTER_ADDR", hosts.master);
+    /* Rank 0 serves the store of the process group, not torchrun's agent. */
+    json_t *all =
+        json_pack("{s:s, s:s, s:s}", "MASTER_ADDR", hosts.master, "ROLE_NAME",
+                  "default", "TORCHELASTIC_USE_AGENT_STORE", "False");
     int failed = 0;
 
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)

@@ -82,6 +82,16 @@ add_hook(struct err *err)
     return r;
 }
 
+/* As under torchrun, an error of NCCL ends the rank instead of blocking it,
+ * unless the environment says otherwise. */
+static int
+prepare_rank(struct err *err)
+{
+    if (set_count("TORCH_NCCL_ASYNC_ERROR_HANDLING", 1, false) != 0)
+        return err_nomem(err);
+    return add_hook(err);
+}
+
 static int
 enter(struct program *p, const struct join *j, struct err *err)
 {
@@ -118,6 +128,6 @@ agent_set_environment(struct job *job, const struct join *j, struct err *err)
         share_processors(job, j) != 0)
         return err_nomem(err);
     if (job->program.is_ddp) /* the script chooses its GPU by LOCAL_RANK */
-        return add_hook(err);
+        return prepare_rank(err);
     return choose_gpu(j->local_rank) == 0 ? 0 : err_nomem(err);
 }
