@@ -187,6 +187,17 @@ EOF
     [[ $output =~ "measuring: 0 %".*"measuring: "[1-9][0-9]" %"$'\r\e[K'[^m] ]]
 }
 
+# bats test_tags=slow
+@test "bench says so, too, in virtual time and live" {
+    local how
+    for how in --virtual --seed=1; do
+        XDG_CACHE_HOME=$PWD/cache$how expect 0 bench "$how" --seeds 1 -n 1 -o "out$how" \
+            "$EBSP_SRCDIR/bench/jobs/resnet20.json" --epochs 1 --set batch=64 \
+            --set data.train=64 --set data.test=16
+        stderr_has "ebsp bench: measuring which convolutions are fastest"
+    done
+}
+
 @test "inspect --time says so, too, when it measures for long" {
     XDG_CACHE_HOME=$PWD/cache expect 0 inspect --time \
         "$EBSP_SRCDIR/bench/jobs/resnet20.json" --set batch=64

@@ -10,6 +10,7 @@
 #include "cmd/cmd.h"
 #include "cmd/data_open.h"
 #include "cmd/options/numbers.h"
+#include "cmd/print_tuning.h"
 #include "core/rundir/rundir.h"
 #include "hosts/cluster/cluster.h"
 #include "study/experiment/pool.h"
@@ -255,7 +256,10 @@ make_experiment(struct experiment *s, const struct bench_options *o,
 static int
 bench(const struct bench_options *o, struct err *err)
 {
-    struct bench b = {.jobs = (unsigned)o->jobs, .folder = {.lock = -1}};
+    struct tuning_notice notice = {"ebsp bench", ""};
+    struct bench b = {.jobs = (unsigned)o->jobs,
+                      .tuning = {.effort = TUNING_QUICK},
+                      .folder = {.lock = -1}};
     char *out = NULL, name[RUNDIR_SAFE_CAP];
     int r = make_experiment(&b.experiment, o, err);
 
@@ -270,6 +274,8 @@ bench(const struct bench_options *o, struct err *err)
         r = out ? folder_open(&b.folder, out, &b.experiment, err)
                 : err_nomem(err);
     }
+    if (!o->quiet)
+        print_tuning_as(&b.tuning, &notice);
     if (r == 0)
         r = bench_report(&b, o, err);
     folder_close(&b.folder);

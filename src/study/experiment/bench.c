@@ -90,8 +90,6 @@ run_virtual(struct bench *b, json_t **bench, struct err *err)
     size_t next = 0;
     int r = pool ? 0 : -1;
 
-    if (r == 0 && is_missing(s))
-        r = pool_prepare(pool, err);
     while (r == 0) {
         struct err why = ERR_INIT;
         struct cell *c;
@@ -123,8 +121,12 @@ bench_run(struct bench *b, const struct bench_handlers *h, void *ctx,
     b->handlers = h;
     b->ctx = ctx;
     *bench = NULL;
-    r = b->experiment.is_virtual ? run_virtual(b, bench, err)
-                                 : run_live(b, bench, err);
+    r = is_missing(&b->experiment)
+            ? pool_prepare(&b->experiment, &b->tuning, err)
+            : 0;
+    if (r == 0)
+        r = b->experiment.is_virtual ? run_virtual(b, bench, err)
+                                     : run_live(b, bench, err);
     if (r == 0 && !b->stopped)
         r = publish(b, bench, err); /* the target may have changed */
     b->handlers = NULL;

@@ -20,8 +20,9 @@ struct bench {
     struct folder folder;
     uint64_t samples; /* of one run */
     unsigned jobs;    /* runs at the same time in virtual time, 1 to POOL_MAX */
-    bool stopped;     /* a signal interrupted the benchmark */
-    int signal;       /* the one that did, or 0 */
+    struct tuning tuning; /* of the convolutions, before the first cell */
+    bool stopped;         /* a signal interrupted the benchmark */
+    int signal;           /* the one that did, or 0 */
 
     const struct bench_handlers *handlers; /* set by bench_run */
     void *ctx;

@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "core/job/job.h"
+#include "core/job/tuning.h"
 #include "study/experiment/scenario.h"
 
 #include <stdbool.h>
@@ -154,9 +155,10 @@ double result_time_to(const json_t *result, double accuracy);
 
 /* ---- virtual.c ----------------------------------------------------------- */
 
-/* Measures the fastest ways of the network on this machine, once for all cells,
- * and caches them as ebsp train does (job/tuning.h). */
-int virtual_prepare(const struct experiment *s, struct err *err);
+/* Measures the fastest ways of the network on this machine, for all cells
+ * without a result, and caches them as ebsp train does (job/tuning.h). */
+int virtual_prepare(const struct experiment *s, const struct tuning *tuning,
+                    struct err *err);
 /* Trains a cell in virtual time.  *result is also set for a run that diverged;
  * -1 for any other error. */
 int virtual_run(const struct experiment *s, const struct cell *c,

@@ -131,12 +131,13 @@ run_child(const struct experiment *s, const struct cell *c, int fd)
 }
 
 int
-pool_prepare(const struct pool *p, struct err *err)
+pool_prepare(const struct experiment *s, const struct tuning *tuning,
+             struct err *err)
 {
     pid_t pid = fork_child(err);
 
     if (pid == 0)
-        _exit(virtual_prepare(p->experiment, NULL) == 0 ? 0 : ERR_FAIL);
+        _exit(virtual_prepare(s, tuning, NULL) == 0 ? 0 : ERR_FAIL);
     if (pid > 0)
         (void)reap(pid);
     return pid > 0 ? 0 : -1;

@@ -13,6 +13,7 @@ struct cell;
 struct err;
 struct pool;
 struct experiment;
+struct tuning;
 
 #define POOL_MAX 1024
 
@@ -21,7 +22,8 @@ struct pool *pool_new(const struct experiment *s, unsigned n, struct err *err);
 /* Runs virtual_prepare, also in its own process, as threads that it leaves
  * would not survive in the cells' processes.  When it fails, the cells report
  * why. */
-int pool_prepare(const struct pool *p, struct err *err);
+int pool_prepare(const struct experiment *s, const struct tuning *tuning,
+                 struct err *err);
 /* Kills running processes. */
 void pool_free(struct pool *p);
 bool pool_has_room(const struct pool *p);

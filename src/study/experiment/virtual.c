@@ -94,30 +94,37 @@ out:
 
 /* Loads a cell's job, with the fastest ways on this machine. */
 static int
-load(const struct experiment *s, const struct cell *c, struct job *job,
-     struct err *err)
+load(const struct experiment *s, const struct cell *c,
+     const struct tuning *tuning, struct job *job, struct err *err)
 {
-    static const struct tuning tuning = {.effort = TUNING_QUICK};
     enum tuning_source source;
 
     if (experiment_load_job(s, c, job, err) != 0)
         return -1;
-    if (tuning_choose(job, &tuning, &source, err) == 0)
+    if (tuning_choose(job, tuning, &source, err) == 0)
         return 0;
     job_release(job);
     return -1;
 }
 
+/* The ways depend on the mini-batch, and so on the number of workers. */
 int
-virtual_prepare(const struct experiment *s, struct err *err)
+virtual_prepare(const struct experiment *s, const struct tuning *tuning,
+                struct err *err)
 {
-    struct job job;
+    uint32_t tuned_workers = 0;
 
-    if (s->n_cells == 0)
-        return 0;
-    if (load(s, &s->cell[0], &job, err) != 0)
-        return -1;
-    job_release(&job);
+    for (const struct cell *c = s->cell; c < s->cell + s->n_cells; c++) {
+        uint32_t workers = experiment_get_workers(s, &s->scenario[c->scenario]);
+        struct job job;
+
+        if (c->result || workers == tuned_workers)
+            continue;
+        if (load(s, c, tuning, &job, err) != 0)
+            return -1;
+        job_release(&job);
+        tuned_workers = workers;
+    }
     return 0;
 }
 
@@ -125,12 +132,13 @@ int
 virtual_run(const struct experiment *s, const struct cell *c, json_t **result,
             struct err *err)
 {
+    static const struct tuning silent = {.effort = TUNING_QUICK};
     struct policy_lib lib;
     struct job job;
     int r;
 
     *result = NULL;
-    if (load(s, c, &job, err) != 0)
+    if (load(s, c, &silent, &job, err) != 0)
         return -1;
     r = policy_lib_open(&lib, job.policy, err);
     if (r == 0) {
