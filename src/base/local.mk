@@ -17,6 +17,7 @@ libebsp_a_SOURCES += \
 	src/base/mem.c src/base/mem.h \
 	src/base/number.c src/base/number.h \
 	src/base/proto.c src/base/proto.h \
+	src/base/rate.c src/base/rate.h \
 	src/base/rd.c src/base/rd.h \
 	src/base/rng.c src/base/rng.h \
 	src/base/str.c src/base/str.h \

@@ -15,6 +15,7 @@
 #include "live/run/progress.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
@@ -119,6 +120,15 @@ replay(const struct replay_config *c, struct replay_result *result,
 
 /* ---- result ---- */
 
+static void
+print_member(const char *key, double v)
+{
+    if (isfinite(v))
+        printf("\"%s\": %.9g", key, v);
+    else
+        printf("\"%s\": null", key);
+}
+
 /* The name of a model has nothing that JSON would escape. */
 static void
 print_scores(const struct replay_result *r, const struct job *j)
@@ -127,8 +137,9 @@ print_scores(const struct replay_result *r, const struct job *j)
         if (j->models)
             printf("%s{\"name\": \"%s\", ", m ? "}, " : "\"models\": [",
                    job_get_model(j, m)->name);
-        printf("\"test_accuracy\": %.9g, \"test_loss\": %.9g",
-               r->eval[m].accuracy, r->eval[m].loss);
+        print_member("test_accuracy", r->eval[m].accuracy);
+        fputs(", ", stdout);
+        print_member("test_loss", r->eval[m].loss);
     }
     if (j->models)
         fputs("}]", stdout);
@@ -197,8 +208,9 @@ print_text(const struct replay_result *r, const struct job *j)
     for (uint32_t m = 0; m < job_count_models(j); m++) {
         if (j->models)
             printf("%s: ", job_get_model(j, m)->name);
-        printf("test accuracy %.2f%%, test loss %.4f\n",
-               100 * r->eval[m].accuracy, r->eval[m].loss);
+        if (!isnan(r->eval[m].accuracy))
+            printf("test accuracy %.2f%%, ", 100 * r->eval[m].accuracy);
+        printf("test loss %.4f\n", r->eval[m].loss);
     }
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cmd/session_result.h"
 #include "base/buf.h"
+#include "base/rate.h"
 #include "base/str.h"
 #include "core/job/baseline.h"
 #include "core/job/evaluate.h"
@@ -99,17 +100,15 @@ print_scores(const struct train *t, const json_t *summary,
 
     if (json_is_object(best))
         print_best(t, best);
-    if (isfinite(accuracy))
+    if (isfinite(accuracy) || isfinite(loss))
         printf("test %s\n",
                evaluation_text(text, t->data, "test", accuracy, loss));
-    else if (isfinite(loss))
-        printf("test loss %.4f\n", loss);
     else if (json_is_object(best))
         printf("the test samples were not measured\n");
-    else if (isfinite(s->accuracy))
-        printf("the saved model was not evaluated; at epoch %.2f: test "
-               "accuracy %.2f%%\n",
-               s->eval_epoch, 100 * s->accuracy);
+    else if (isfinite(s->accuracy) || isfinite(s->loss))
+        printf("the saved model was not evaluated; at epoch %.2f: test %s\n",
+               s->eval_epoch,
+               evaluation_text(text, t->data, "test", s->accuracy, s->loss));
     else
         printf("not evaluated\n");
     if (isfinite(worst))
@@ -120,7 +119,7 @@ print_scores(const struct train *t, const json_t *summary,
 static void
 print_models(const struct train *t, const json_t *models)
 {
-    static const struct train_session unknown = {.accuracy = NAN};
+    static const struct train_session unknown = {.accuracy = NAN, .loss = NAN};
 
     for (size_t m = 0; m < json_array_size(models); m++) {
         const json_t *v = json_array_get(models, m);
@@ -172,7 +171,7 @@ print(const struct train *t, const char *run, const json_t *summary,
         "%.0f samples in %s (%s samples/s), %.0f updates, policy %s, "
         "waiting %.1f%%%s, max staleness %.0f\n",
         samples, str_duration(wall, train_get_number(summary, "wall_seconds")),
-        str_count(rate, train_get_number(summary, "samples_per_second")),
+        rate_text(rate, train_get_number(summary, "samples_per_second")),
         train_get_number(summary, "updates"), text(summary, "policy"),
         100 * train_get_number(summary, "waiting_share"),
         json_is_true(json_object_get(summary, "resumed")) ? " since the resume"

@@ -31,6 +31,16 @@ bench() {
         .[0].workers_lost == 1 and .[0].samples == 480'
 }
 
+@test "a rate below one sample per second keeps its digits" {
+    blobs_job j.json '.epochs = 1'
+    expect 0 bench j.json -p bsp --seeds 1 --virtual -o out --pace 1000000
+    stdout_has ' 0.040 '
+    expect 0 report --text out
+    stdout_has ' 0.040 '
+    expect 0 simulate j.json --speeds 1000000
+    stdout_has ' 0.040 '
+}
+
 @test "a decentralized cell has its bytes and own models, live and virtual" {
     blobs_job j.json '.epochs = 2 | .eval_workers = 2'
     for how in --virtual --quiet; do

@@ -181,6 +181,31 @@ members() {
     [[ $output$stderr != *learning* && $output$stderr != *guessing* ]]
 }
 
+@test "no command gives an accuracy to a number that is learned" {
+    members >t.csv
+    set -- --data t.csv --set 'data.label=age [years]' --epochs 3 \
+        --set 'data.columns.age [years]=number' --set eval_every=1
+    shows() { # PATTERN ARG...
+        expect 0 "${@:2}"
+        [[ $output$stderr =~ $1 && ! $output$stderr =~ (\ 0\.00%|nan) ]] ||
+            { echo "$output$stderr" && return 1; }
+    }
+    shows 'test error [0-9].*evaluated at epoch 2' train table -r run "$@"
+    json_true run/summary.json '.test_accuracy == null and .best_accuracy == null'
+    shows 'accuracy -, best -, test loss [0-9]' top --once run
+    shows ' - +- +[0-9]' report --text run
+    shows $'\ntest loss [0-9]' replay run
+    ebsp replay run --json | jq_true '.test_accuracy == null and .test_loss > 0'
+    ebsp eval run --json | jq_true '.test_accuracy == null and .test_loss > 0'
+    expect 0 simulate table "$@" --speeds 1
+    stdout_has 'test loss'
+    shows 'final loss.*bsp +1 +[0-9].*test loss [0-9]' \
+        bench run/job.json --virtual --seeds 1 -p bsp -o out
+    shows 'loss +samples/s' report --text out
+    expect 10 train table -r target "$@" --target-accuracy 0.5
+    stderr_has 'no accuracy was measured, only a loss'
+}
+
 @test "predict and eval count the words that were not learned" {
     members | sed 's/yes$/renews_the_subscription_yes/; s/no$/renews_the_subscription_no/' >t.csv
     expect 0 train table --data t.csv -r run -q

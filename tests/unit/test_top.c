@@ -223,6 +223,7 @@ windows(void)
         s.stats.worker[1].iterations += 2;
         s.stats.worker[1].part[RUN_WAIT] += 1;
         s.stats.samples += 20;
+        s.stats.updates += 2;
         (void)top_history_take(&h, &s.stats, s.now, &err);
     }
     past = top_history_get(&h, s.now);
@@ -230,6 +231,15 @@ windows(void)
     is_int(top_view_make(&v, &s, past, &err), 0, "a picture");
     ok(v.row[0].rate == 2 && v.row[0].share[RUN_WAIT] == 1, "of these");
     ok(strstr(v.progress, " 20 samples/s"), "samples, too: %s", v.progress);
+    top_view_release(&v);
+    for (int i = 9990; i <= 10000; i++) { /* as if steps took minutes */
+        s.now = i;
+        (void)top_history_take(&h, &s.stats, s.now, &err);
+    }
+    is_int(top_view_make(&v, &s, top_history_get(&h, s.now), &err), 0,
+           "a picture of a slow run");
+    ok(v.row[0].rate > 0 && strstr(v.progress, " 0.11 samples/s"),
+       "an empty window leaves the whole session: %s", v.progress);
     top_view_release(&v);
     s.now = 1;
     (void)top_history_take(&h, &s.stats, s.now, &err);
@@ -285,12 +295,12 @@ pages(void)
            "pull  stale  heard",
            "titles; the sorted one is a loud one");
     is_str(p.line[6].text,
-           "   1 node-a    cut             1     0.1   75%    0%   19%    0%   "
+           "   1 node-a    cut             1    0.12   75%    0%   19%    0%   "
            " 6%      0      -",
            "a row");
     is_str(
         p.line[7].text,
-        "  10 a\\x1b[2Jb held            1     0.1   50%    0%    0%   50%   "
+        "  10 a\\x1b[2Jb held            1    0.12   50%    0%    0%   50%   "
         " 0%      1   6.0s",
         "another one");
     top_page_release(&p);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/err.h"
+#include "base/rate.h"
 #include "base/str.h"
 #include "cmd/advise/advise.h"
 #include "cmd/print_json.h"
@@ -69,10 +70,11 @@ print_table(FILE *to, const struct advise *a)
         const struct candidate *c = &a->advice.candidate[i];
         bool first = true;
 
-        fprintf(to, "%c %-40s %10.1f %8.1f%% %10.2f %5" PRIu64 " %5.2fx  ",
-                i == a->advice.best ? '*' : ' ', c->spec, c->rate,
-                100 * c->r.waiting_share, c->r.mean_staleness,
-                c->r.max_staleness, c->time / get_best(a)->time);
+        fprintf(to, "%c %-40s %10.*f %8.1f%% %10.2f %5" PRIu64 " %5.2fx  ",
+                i == a->advice.best ? '*' : ' ', c->spec,
+                rate_decimals(c->rate, 1), c->rate, 100 * c->r.waiting_share,
+                c->r.mean_staleness, c->r.max_staleness,
+                c->time / get_best(a)->time);
         for (unsigned w = 0; w < N_ADVICE_WARNINGS; w++)
             if (c->warnings & 1u << w) {
                 fprintf(to, "%s%s", first ? "" : ", ",
@@ -125,10 +127,11 @@ advise_print(FILE *to, const struct advise *a)
     fprintf(to,
             "\nrecommended: --policy %s\n"
             "  it should reach an accuracy soonest (column time);\n"
-            "  predicted: %.1f samples/s, %.1f %% waiting, staleness %.2f (at "
+            "  predicted: %.*f samples/s, %.1f %% waiting, staleness %.2f (at "
             "most %" PRIu64 ")\n",
-            best->spec, best->rate, 100 * best->r.waiting_share,
-            best->r.mean_staleness, best->r.max_staleness);
+            best->spec, rate_decimals(best->rate, 1), best->rate,
+            100 * best->r.waiting_share, best->r.mean_staleness,
+            best->r.max_staleness);
     fprintf(to, "\nwith --policy auto:\n  %s\n", a->advice.plan_text);
     print_alternatives(to, a);
     for (size_t i = 0; i < a->advice.n; i++)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Prints bench.json as tables. */
+#include "base/rate.h"
 #include "base/str.h"
 #include "cmd/bench/bench.h"
 
@@ -57,18 +58,42 @@ get_policy_width(const json_t *bench)
     return (int)width;
 }
 
+/* Whether any group has a value of this metric. */
 static bool
-has_peers(const json_t *bench)
+has_metric(const json_t *bench, const char *metric)
 {
     size_t i;
     json_t *g;
 
     json_array_foreach(json_object_get(bench, "groups"), i, g)
     {
-        if (!isnan(get(g, "distance", "mean")))
+        if (!isnan(get(g, metric, "mean")))
             return true;
     }
     return false;
+}
+
+/* Data without classes have no accuracy. */
+static bool
+has_only_loss(const json_t *bench)
+{
+    return has_metric(bench, "final_loss") &&
+           !has_metric(bench, "final_accuracy");
+}
+
+static void
+print_scores(FILE *to, const json_t *g, bool is_loss)
+{
+    char final[48], best[48];
+
+    if (is_loss) {
+        put_mean(final, sizeof final, g, "final_loss", 1, 4);
+        fprintf(to, "%31s", final);
+        return;
+    }
+    put_mean(final, sizeof final, g, "final_accuracy", 100, 2);
+    put_mean(best, sizeof best, g, "best_accuracy", 100, 2);
+    fprintf(to, "%15s %15s", final, best);
 }
 
 static void
@@ -87,29 +112,30 @@ print_rows(FILE *to, const json_t *bench, const char *scenario,
            const char *convention)
 {
     bool target = json_is_number(json_object_get(bench, "target_accuracy"));
-    bool peers = has_peers(bench);
+    bool is_loss = has_only_loss(bench);
+    bool peers = has_metric(bench, "distance");
     int width = get_policy_width(bench);
     size_t i;
     json_t *g;
 
-    fprintf(to, "  %-*s %5s %s%15s %15s %15s %8s %14s %9s", width, "policy",
-            "runs", target ? "   seconds to target  " : "", "final %", "best %",
-            "samples/s", "waiting", "staleness", "bytes");
+    fprintf(to, "  %-*s %5s %s%31s %15s %8s %14s %9s", width, "policy", "runs",
+            target ? "   seconds to target  " : "",
+            is_loss ? "final loss" : "final %          best %", "samples/s",
+            "waiting", "staleness", "bytes");
     if (peers)
         fprintf(to, " %15s %9s", "own %", "distance");
     fputc('\n', to);
     json_array_foreach(json_object_get(bench, "groups"), i, g)
     {
-        char time[48], final[48], best[48], rate[48], wait[48], stale[48];
+        char time[48], rate[48], wait[48], stale[48];
         char bytes[32] = "-";
 
         if (strcmp(word(g, "scenario"), scenario) != 0 ||
             strcmp(word(g, "convention"), convention) != 0)
             continue;
         put_mean(time, sizeof time, g, "target_seconds", 1, 1);
-        put_mean(final, sizeof final, g, "final_accuracy", 100, 2);
-        put_mean(best, sizeof best, g, "best_accuracy", 100, 2);
-        put_mean(rate, sizeof rate, g, "samples_per_second", 1, 0);
+        put_mean(rate, sizeof rate, g, "samples_per_second", 1,
+                 rate_decimals(get(g, "samples_per_second", "mean"), 0));
         snprintf(wait, sizeof wait, "%.1f%%",
                  100 * get(g, "waiting_share", "mean"));
         snprintf(stale, sizeof stale, "%.1f (%.0f)",
@@ -122,7 +148,8 @@ print_rows(FILE *to, const json_t *bench, const char *scenario,
         if (target)
             fprintf(to, "%14s (%lld/%lld) ", time, count(g, "reached"),
                     count(g, "runs"));
-        fprintf(to, "%15s %15s %15s %8s %14s %9s", final, best, rate,
+        print_scores(to, g, is_loss);
+        fprintf(to, " %15s %8s %14s %9s", rate,
                 isnan(get(g, "waiting_share", "mean")) ? "-" : wait,
                 isnan(get(g, "mean_staleness", "mean")) ? "-" : stale, bytes);
         if (peers)
@@ -176,6 +203,7 @@ print_pairs(FILE *to, const json_t *bench, const char *scenario,
             const char *convention)
 {
     bool target = json_is_number(json_object_get(bench, "target_accuracy"));
+    bool is_loss = has_only_loss(bench);
     int width = get_policy_width(bench);
     size_t i;
     json_t *g;
@@ -202,7 +230,10 @@ print_pairs(FILE *to, const json_t *bench, const char *scenario,
         fprintf(to, "  %-*s", width, word(g, "policy"));
         if (target)
             fprintf(to, " to target %s;", speedup);
-        fprintf(to, " samples/s %s; final points %s\n", rate, accuracy);
+        fprintf(to, " samples/s %s", rate);
+        if (!is_loss)
+            fprintf(to, "; final points %s", accuracy);
+        fputc('\n', to);
     }
 }
 

@@ -7,6 +7,7 @@
 #include "cmd/print_json.h"
 #include "live/run/progress.h"
 
+#include <math.h>
 #include <stdio.h>
 
 struct reporter {
@@ -70,6 +71,8 @@ on_end(void *ctx, const struct cell *c)
     fprintf(stderr, "%zu/%zu %s: ", t->n_done, t->n_missing, what);
     if (why)
         fprintf(stderr, "%s: %s", status, str_show(shown, why));
+    else if (isnan(accuracy))
+        fprintf(stderr, "test loss %.4f", result_get(c->result, "final_loss"));
     else
         fprintf(stderr, "accuracy %.2f%%", 100 * accuracy);
     fprintf(stderr, ", took %s", str_duration(seconds, took));

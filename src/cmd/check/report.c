@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Prints the result as tables of 80 columns, then the findings. */
+#include "base/rate.h"
 #include "base/str.h"
 #include "cmd/check/options.h"
 
@@ -121,7 +122,7 @@ print_host(FILE *to, const struct check *c, const struct check_node *n)
             data_cell(c, n),
             isnan(n->facts.step_s)
                 ? UNKNOWN
-                : str_count(rate, c->job.batch / n->facts.step_s));
+                : rate_text(rate, c->job.batch / n->facts.step_s));
 }
 
 static void

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Prints the status of a run as tables. */
 #include "base/mem.h"
+#include "base/rate.h"
 #include "base/str.h"
 #include "cmd/ctl/ctl.h"
 #include "live/run/progress.h"
@@ -105,6 +106,7 @@ static void
 print_run(FILE *to, const json_t *v)
 {
     const json_t *models = json_object_get(v, "models");
+    double rate = number(v, "samples_per_second");
     char a[CELL], b[CELL], c[CELL], d[CELL];
 
     print_text(to, "run         ", v, "run");
@@ -120,8 +122,7 @@ print_run(FILE *to, const json_t *v)
             models ? "-" : decimal(a, v, "epoch", 2, 1, ""),
             progress_of(c, count(v, "epochs")), count(v, "samples"),
             progress_of(d, count(v, "samples_total")),
-            str_count(b, fmax(0, number(v, "samples_per_second"))),
-            count(v, "version"));
+            rate_text(b, rate > 0 ? rate : NAN), count(v, "version"));
     fprintf(to,
             "training    loss %s, waiting %s, staleness %llu at most, %s "
             "on average\n",

@@ -99,10 +99,11 @@ static json_t *
 result_json(const char *name, const struct dataset *d, const struct findings *f)
 {
     const struct evaluation *e = &f->sum;
-    json_t *v = json_pack("{s:s, s:I, s:o, s:f}", "model", name, "samples",
-                          (json_int_t)e->samples, "test_loss",
-                          isfinite(e->loss) ? json_real(e->loss) : json_null(),
-                          "test_accuracy", e->accuracy);
+    json_t *v = json_pack(
+        "{s:s, s:I, s:o, s:o}", "model", name, "samples",
+        (json_int_t)e->samples, "test_loss",
+        isfinite(e->loss) ? json_real(e->loss) : json_null(), "test_accuracy",
+        isnan(e->accuracy) ? json_null() : json_real(e->accuracy));
 
     if (v && d->type == DATA_TOKENS && isfinite(exp(e->loss)))
         (void)json_object_set_new(v, "perplexity", json_real(exp(e->loss)));

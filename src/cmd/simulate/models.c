@@ -9,6 +9,7 @@
 #include "study/sim/learners.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <stdio.h>
 
 struct training {
@@ -107,14 +108,18 @@ simulate_print_models(const json_t *models)
 {
     for (size_t m = 0; m < json_array_size(models); m++) {
         const json_t *v = json_array_get(models, m);
+        double accuracy = result_get(v, "test_accuracy");
         char name[STR_SHOWN];
 
-        printf("  %s: %s after %.2f seconds, accuracy %.2f%%\n",
+        printf("  %s: %s after %.2f seconds, ",
                str_show(name, json_string_value(json_object_get(v, "name"))),
                json_is_true(json_object_get(v, "reached_target"))
                    ? "target reached"
                    : "all epochs done",
-               json_number_value(json_object_get(v, "seconds")),
-               100 * json_number_value(json_object_get(v, "test_accuracy")));
+               json_number_value(json_object_get(v, "seconds")));
+        if (isnan(accuracy))
+            printf("test loss %.4f\n", result_get(v, "test_loss"));
+        else
+            printf("accuracy %.2f%%\n", 100 * accuracy);
     }
 }

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/rate.h"
 #include "cmd/data_open.h"
 #include "cmd/print_json.h"
 #include "cmd/simulate/models.h"
@@ -10,6 +11,7 @@
 #include "core/job/models/models.h"
 #include "core/policy/lib.h"
 #include "study/experiment/evaluations.h"
+#include "study/experiment/experiment.h"
 #include "study/sim/learner.h"
 #include "study/sim/sim.h"
 #include "study/sim/trace.h"
@@ -166,13 +168,16 @@ simulate_one(struct simulation *s, const char *spec, struct outcome *out,
 }
 
 static void
-print_accuracy(const struct outcome *o)
+print_score(const struct outcome *o)
 {
     const json_t *last =
         json_array_get(o->curve, json_array_size(o->curve) - 1);
     const json_t *own = json_object_get(last, "own_accuracy");
 
-    printf("  %7.2f%%", 100 * o->eval.accuracy);
+    if (isnan(o->eval.accuracy))
+        printf("  %9.4f", o->eval.loss);
+    else
+        printf("  %7.2f%%", 100 * o->eval.accuracy);
     if (json_is_number(own))
         printf(" (own %.2f%%)", 100 * json_number_value(own));
 }
@@ -181,14 +186,16 @@ static void
 print_table(const struct simulation *s)
 {
     bool train = s->o->train != NULL;
+    const char *score =
+        isnan(s->outcome->eval.accuracy) ? "  test loss" : "  accuracy";
 
     printf("%-36s %12s %9s %9s %9s %6s %5s %11s %11s%s\n", "policy",
            "samples/s", "seconds", "waiting", "staleness", "max", "gap",
-           "superstep", "iterations",
-           train && !s->job.models ? "  accuracy" : "");
+           "superstep", "iterations", train && !s->job.models ? score : "");
     for (size_t i = 0; i < s->o->n_policies || (i == 0 && train); i++) {
         const struct outcome *o = &s->outcome[i];
         const struct sim_result *r = &o->r;
+        double rate = r->seconds > 0 ? (double)r->samples / r->seconds : 0;
         char step[24] = "-", iterations[24] = "-";
 
         if (r->supersteps) {
@@ -196,13 +203,13 @@ print_table(const struct simulation *s)
             snprintf(iterations, sizeof iterations, "%.1f",
                      r->superstep_iterations);
         }
-        printf("%-36s %12.1f %9.2f %8.2f%% %9.2f %6" PRIu64 " %5" PRIu64
+        printf("%-36s %12.*f %9.2f %8.2f%% %9.2f %6" PRIu64 " %5" PRIu64
                " %11s %11s",
-               o->spec, r->seconds > 0 ? (double)r->samples / r->seconds : 0,
-               r->seconds, 100 * r->waiting_share, r->mean_staleness,
-               r->max_staleness, r->max_gap, step, iterations);
+               o->spec, rate_decimals(rate, 1), rate, r->seconds,
+               100 * r->waiting_share, r->mean_staleness, r->max_staleness,
+               r->max_gap, step, iterations);
         if (train && !o->models)
-            print_accuracy(o);
+            print_score(o);
         putchar('\n');
         simulate_print_models(o->models);
     }
@@ -248,7 +255,8 @@ outcome_json(const struct simulation *s, const struct outcome *o)
         json_object_set_new(v, "params_hash", json_string(hash));
         json_object_set(v, "models", o->models);
     } else if (v && s->o->train) {
-        json_object_set_new(v, "test_accuracy", json_real(o->eval.accuracy));
+        json_object_set_new(v, "test_accuracy",
+                            result_number(o->eval.accuracy));
         json_object_set_new(v, "test_loss", json_real(o->eval.loss));
         if (!isnan(o->eval.worst))
             json_object_set_new(v, "test_worst", json_real(o->eval.worst));

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/rate.h"
 #include "base/str.h"
 #include "cmd/top/top.h"
 
@@ -139,15 +140,16 @@ put_row(struct top_page *p, const struct top_row *r, int host_width)
 
     for (int k = 0; k < RUN_PARTS; k++)
         part[k] = top_decimal(share[k], r->share[k], 0, 100, "%");
-    (void)str_printf(text, sizeof text,
-                     "%4u %-*.*s %-8s %8llu %7s %5s %5s %5s %5s %5s %6s %6s",
-                     r->rank, host_width, host_width, r->host, r->state,
-                     (unsigned long long)r->iterations,
-                     top_decimal(rate, r->rate, r->rate < 1000 ? 1 : 0, 1, ""),
-                     part[RUN_COMPUTE], part[RUN_DATA], part[RUN_PUSH],
-                     part[RUN_WAIT], part[RUN_PULL],
-                     top_decimal(staleness, r->staleness, 0, 1, ""),
-                     top_decimal(heard, r->heard, 1, 1, "s"));
+    (void)str_printf(
+        text, sizeof text,
+        "%4u %-*.*s %-8s %8llu %7s %5s %5s %5s %5s %5s %6s %6s", r->rank,
+        host_width, host_width, r->host, r->state,
+        (unsigned long long)r->iterations,
+        top_decimal(rate, r->rate,
+                    rate_decimals(r->rate, r->rate < 1000 ? 1 : 0), 1, ""),
+        part[RUN_COMPUTE], part[RUN_DATA], part[RUN_PUSH], part[RUN_WAIT],
+        part[RUN_PULL], top_decimal(staleness, r->staleness, 0, 1, ""),
+        top_decimal(heard, r->heard, 1, 1, "s"));
     put(p, r->look, text);
 }
 

@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/os/shell.h"
+#include "base/rate.h"
 #include "base/str.h"
 #include "cmd/top/top.h"
 #include "core/rundir/rundir.h"
@@ -10,6 +11,8 @@
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
+
+#define LEAST_STEPS 2 /* that the window must hold on average */
 
 /* ---- history ------------------------------------------------------------- */
 
@@ -47,6 +50,14 @@ top_history_take(struct top_history *h, const struct run_stats *t, double now,
     p->samples = t->samples;
     h->n++;
     return 0;
+}
+
+/* Whether steps that come n times in so many seconds are too rare for the
+ * window, whose rate would jump between 0 and too much. */
+static bool
+are_rare(uint64_t n, double seconds)
+{
+    return (double)n * TOP_WINDOW_S < LEAST_STEPS * seconds;
 }
 
 const struct top_past *
@@ -141,6 +152,8 @@ get_rate(const struct top_source *s, const struct top_past *past)
     uint64_t before = past ? past->samples : t->samples_before;
     double until = isnan(t->ended) ? s->now : t->ended;
 
+    if (t->samples == t->samples_before) /* no update has told the rate */
+        return NAN;
     return until > since && t->samples >= before
                ? (double)(t->samples - before) / (until - since)
                : NAN;
@@ -185,9 +198,11 @@ describe_models(struct top_view *v, const struct run_stats *t)
 
 static void
 make_head(struct top_view *v, const struct top_source *s,
-          const struct top_past *past)
+          const struct top_past *window)
 {
     const struct run_stats *t = &s->stats;
+    const struct top_past *past =
+        are_rare(t->updates, s->now - t->started) ? NULL : window;
     double rate = get_rate(s, past), mean = NAN;
     char a[32], b[32], c[32], d[32], steps[80] = "";
 
@@ -198,8 +213,7 @@ make_head(struct top_view *v, const struct top_source *s,
                      "%llu updates%s",
                      top_decimal(a, run_stats_epoch(t), 2, 1, ""),
                      progress_of(c, t->epochs), (unsigned long long)t->samples,
-                     progress_of(d, t->total),
-                     isnan(rate) ? "-" : str_count(b, rate),
+                     progress_of(d, t->total), rate_text(b, rate),
                      !past && t->samples_before ? " since the resume" : "",
                      (unsigned long long)t->version,
                      s->behind ? " (events are still being read)" : "");
@@ -291,7 +305,9 @@ make_row(struct top_row *r, uint32_t rank, const struct top_source *s,
     static const struct top_past_worker none = {.iterations = 0};
     const struct run_stats_worker *w = &s->stats.worker[rank];
     const struct top_past_worker *then =
-        past && rank < past->n && past->worker[rank].iterations <= w->iterations
+        past && rank < past->n &&
+                past->worker[rank].iterations <= w->iterations &&
+                !are_rare(w->iterations, run_stats_present_s(w, s->now))
             ? &past->worker[rank]
             : &none;
     double until = isnan(s->stats.ended) ? s->now : s->stats.ended;

@@ -162,6 +162,8 @@ evaluator_run(struct evaluator *e, const float *params, const atomic_bool *stop,
         result->loss = loss / (double)split->n;
         result->accuracy = (double)correct / (double)(split->n * e->positions);
     }
+    if (e->d->n_classes == 0)
+        result->accuracy = NAN;
     return 0;
 }
 

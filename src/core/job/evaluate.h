@@ -12,7 +12,7 @@ struct err;
 
 struct evaluation {
     double loss;     /* mean over the samples */
-    double accuracy; /* 0..1; 0 when the data has no classes */
+    double accuracy; /* 0..1; NAN: the data have no classes */
     uint64_t samples;
     double worst; /* accuracy of the worst group; NAN: there are no groups */
 };

@@ -197,7 +197,7 @@ struct coordinator_status {
     double rate;          /* samples per second, over the last seconds */
     double loss;          /* running mean of training loss; NaN at first */
     const char *measured; /* by evaluations: "test" or "validation" samples */
-    double accuracy;      /* last evaluation; NaN before the first */
+    double accuracy;      /* last evaluation; NaN if there is none */
     double test_loss;
     double eval_epoch;    /* when its snapshot was taken */
     double own_accuracy;  /* mean of "eval_workers" in it, or NaN */
@@ -209,6 +209,9 @@ struct coordinator_status {
 };
 void coordinator_get_status(const struct coordinator *co,
                             struct coordinator_status *st);
+/* The accuracy of the last evaluation, or its loss where the data have no
+ * classes; NaN before the first. */
+double coordinator_get_score(const struct coordinator_status *st);
 
 struct coordinator_worker {
     uint32_t rank, life;

@@ -31,6 +31,7 @@
 #include "base/adaptive_timeout.h"
 #include "base/log.h"
 #include "base/os/shm.h"
+#include "base/rate.h"
 #include "core/job/policy_fit.h"
 #include "core/policy/host.h"
 #include "core/policy/lib.h"
@@ -164,8 +165,6 @@ struct worker_slot {
     uint64_t ranges; /* bits of the servers that have their part of the push */
 };
 
-#define RATE_SLOTS 32 /* ticks over which the rate is averaged */
-
 struct coordinator {
     struct coordinator_config c;
     struct run_mode mode; /* chooses the two tables */
@@ -227,13 +226,7 @@ struct coordinator {
     char *models_dir; /* has the folders of "models"; NULL: an ordinary run */
     struct err checkpoint_error; /* of the last failed one */
     char note[96];
-    struct {
-        struct {
-            int64_t ns;
-            uint64_t samples;
-        } past[RATE_SLOTS];
-        unsigned n; /* ticks so far */
-    } rate;
+    struct rate_meter rate; /* of samples, read at each tick */
     coordinator_news_fn *news;
     void *news_ctx;
     bool log_lost; /* the event stream failed, and a warning was logged */

@@ -288,10 +288,7 @@ send_heartbeats(struct coordinator *co, int64_t now)
 static void
 tick_training(struct coordinator *co, int64_t now)
 {
-    unsigned slot = co->rate.n++ % RATE_SLOTS;
-
-    co->rate.past[slot].ns = now;
-    co->rate.past[slot].samples = coordinator_count_samples(co);
+    rate_meter_take(&co->rate, now, coordinator_count_samples(co));
     if (co->c.job->max_seconds > 0 &&
         coordinator_get_earlier_seconds(co) +
                 seconds(now - co->state.start_ns) >=

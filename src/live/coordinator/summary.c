@@ -54,26 +54,16 @@ mean_rate(const struct coordinator_status *st)
     return st->seconds > 0 ? (double)st->samples_session / st->seconds : 0;
 }
 
-/* Samples per second over the last ticks; over the whole training at the
+/* Samples per second over the last updates; over the whole training at the
  * end. */
 static double
 recent_rate(const struct coordinator *co, const struct coordinator_status *st)
 {
-    unsigned n = co->rate.n < RATE_SLOTS ? co->rate.n : RATE_SLOTS;
-    unsigned last, first;
-    double span;
+    double rate = rate_meter_get(&co->rate, clock_now_ns());
 
-    if (n < 2 || co->state.phase != COORDINATOR_TRAINING)
-        return mean_rate(st);
-    last = (co->rate.n - 1) % RATE_SLOTS;
-    first = (co->rate.n - n) % RATE_SLOTS;
-    span = seconds(co->rate.past[last].ns - co->rate.past[first].ns);
-    if (co->rate.past[last].samples < co->rate.past[first].samples) /* undone */
-        return 0;
-    return span > 0 ? (double)(co->rate.past[last].samples -
-                               co->rate.past[first].samples) /
-                          span
-                    : 0;
+    return isnan(rate) || co->state.phase != COORDINATOR_TRAINING
+               ? mean_rate(st)
+               : rate;
 }
 
 /* Fills in all but what is about samples, updates and evaluations.  s: the
@@ -165,6 +155,12 @@ coordinator_get_status(const struct coordinator *co,
     else
         add_up_status(co, st);
     st->rate = recent_rate(co, st);
+}
+
+double
+coordinator_get_score(const struct coordinator_status *st)
+{
+    return isnan(st->accuracy) ? st->test_loss : st->accuracy;
 }
 
 uint64_t

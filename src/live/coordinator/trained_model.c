@@ -54,7 +54,9 @@ trained_model_load(struct trained_model *m, bool share, int reserved_fd,
     if (checkpoint_load(m->c.resume, job, m->ledger.store, m->ledger.assign,
                         &m->before, err) != 0)
         return err_wrap(err, "resume");
-    m->eval.best_accuracy = m->before.best_accuracy;
+    /* Older checkpoints have the accuracy 0 for data without classes. */
+    if (!m->c.data || m->c.data->n_classes > 0)
+        m->eval.best_accuracy = m->before.best_accuracy;
     m->ledger.samples = m->before.samples;
     m->ledger.steps = m->before.steps;
     m->samples_before = ledger_get_samples(&m->ledger);

@@ -25,6 +25,7 @@
 /* Sums at the last point: the next point has the difference. */
 struct past {
     double t;
+    double samples_t; /* of the last point at which the samples had changed */
     uint64_t samples, stale_count, stale_sum;
     double *wait; /* [n], per rank */
     uint32_t n;
@@ -181,6 +182,8 @@ remember(struct tensorboard *b, const struct run_stats *t)
     struct past *p = &b->past;
 
     p->t = t->t;
+    if (t->samples != p->samples)
+        p->samples_t = t->t;
     p->samples = t->samples;
     p->stale_count = t->stale_count;
     p->stale_sum = t->stale_sum;
@@ -210,8 +213,9 @@ put_training(struct tensorboard *b, const struct run_stats *t)
     add(&s, "train/loss", run_stats_loss(t));
     add(&s, "train/lr", t->lr);
     add(&s, "train/epoch", run_stats_epoch(t));
-    add(&s, "train/samples_per_second",
-        fmax(0, (double)t->samples - (double)p->samples) / span);
+    if (t->samples > p->samples) /* a slow run has points without an update */
+        add(&s, "train/samples_per_second",
+            (double)(t->samples - p->samples) / (t->t - p->samples_t));
     add(&s, "train/workers", run_stats_present(t));
     if (applied > 0)
         add(&s, "train/staleness",
@@ -276,6 +280,7 @@ tensorboard_follow(struct tensorboard *b, const struct run_stats *t,
 {
     if (event == EVENT_START) {
         tfevents_put_start(&b->waiting, b->start_s + t->t, t->samples);
+        b->past.samples_t = t->t;
         remember(b, t);
     } else if (event == EVENT_EVAL) {
         put_test(b, t);

@@ -126,11 +126,12 @@ run_models_show(const struct train *t, const struct coordinator *co,
         struct coordinator_status st;
 
         trained_model_get_status(coordinator_get_model(co, m), &st);
-        if (!isnan(st.accuracy) && st.eval_epoch != p->model_epoch[m]) {
+        if (!isnan(coordinator_get_score(&st)) &&
+            st.eval_epoch != p->model_epoch[m]) {
             p->model_epoch[m] = st.eval_epoch;
             progress_print_evaluation(p, name, t->models[m].data, &st);
         }
-        if (!isnan(st.accuracy) && t->models[m].data->n_classes > 0)
+        if (!isnan(st.accuracy))
             (void)str_printf(accuracy, sizeof accuracy, " %.1f%%",
                              100 * st.accuracy);
         (void)str_printf(p->models + len, sizeof p->models - len,

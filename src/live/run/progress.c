@@ -3,6 +3,7 @@
 
 #include "base/buf.h"
 #include "base/clock.h"
+#include "base/rate.h"
 #include "base/str.h"
 #include "core/job/evaluate.h"
 #include "live/coordinator/coordinator.h"
@@ -35,8 +36,7 @@ progress_of(char to[32], uint64_t total)
 void
 progress_init(struct progress *p, const struct dataset *data, FILE *to)
 {
-    *p =
-        (struct progress){.to = to, .data = data, .accuracy = NAN, .phase = -1};
+    *p = (struct progress){.to = to, .data = data, .score = NAN, .phase = -1};
     p->live = to && progress_is_live(to);
 }
 
@@ -86,6 +86,13 @@ add_eta(const struct coordinator_status *st, struct buf *b)
         buf_addf(b, "  ETA %s", str_duration(eta, left / st->rate));
 }
 
+/* A slow run may take minutes until its first update tells the rate. */
+static double
+get_rate(const struct coordinator_status *st)
+{
+    return st->samples_session > 0 ? st->rate : NAN;
+}
+
 static void
 describe(const struct progress *p, const struct coordinator_status *st,
          struct buf *b)
@@ -93,10 +100,10 @@ describe(const struct progress *p, const struct coordinator_status *st,
     char rate[32];
 
     add_epoch(p, st, b);
-    buf_addf(b, "  %s samples/s", str_count(rate, st->rate));
+    buf_addf(b, "  %s samples/s", rate_text(rate, get_rate(st)));
     if (!isnan(st->loss))
         buf_addf(b, "  loss %.4f", st->loss);
-    if (!isnan(st->accuracy) && (!p->data || p->data->n_classes))
+    if (!isnan(st->accuracy))
         buf_addf(b, "  accuracy %.2f%%", 100 * st->accuracy);
     buf_addf(b, "  staleness %.1f (max %llu)  waiting %.0f%%",
              st->mean_staleness, (unsigned long long)st->max_staleness,
@@ -118,10 +125,10 @@ describe_short(const struct progress *p, const struct coordinator_status *st,
     add_eta(st, b);
     if (!isnan(st->loss))
         buf_addf(b, "  loss %.4f", st->loss);
-    if (!isnan(st->accuracy) && (!p->data || p->data->n_classes))
+    if (!isnan(st->accuracy))
         buf_addf(b, "  accuracy %.2f%%", 100 * st->accuracy);
     buf_addf(b, "  %s/s  staleness %.1f  waiting %.0f%%",
-             str_count(rate, st->rate), st->mean_staleness,
+             rate_text(rate, get_rate(st)), st->mean_staleness,
              100 * st->waiting_share);
 }
 
@@ -210,6 +217,8 @@ progress_tick(struct progress *p, const struct coordinator_status *st)
 void
 progress_news(struct progress *p, const struct coordinator_status *st)
 {
+    double score = coordinator_get_score(st);
+
     if (!p->to)
         return;
     if (p->phase == COORDINATOR_STARTING && st->phase == COORDINATOR_TRAINING) {
@@ -220,9 +229,9 @@ progress_news(struct progress *p, const struct coordinator_status *st)
     }
     p->phase = (int)st->phase;
     /* An evaluation gets a permanent line; a program prints its own. */
-    if (p->data && !isnan(st->accuracy) && !(st->accuracy == p->accuracy))
+    if (p->data && !isnan(score) && score != p->score)
         progress_print_evaluation(p, NULL, p->data, st);
-    p->accuracy = st->accuracy;
+    p->score = score;
     if (st->phase == COORDINATOR_OVER)
         progress_clear(p);
 }

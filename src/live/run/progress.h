@@ -20,7 +20,7 @@ struct progress {
     bool live;                  /* a terminal */
     bool drawn;                 /* a line without newline is on the terminal */
     int64_t shown_ns;           /* when the last plain line was written */
-    double accuracy;            /* last accuracy printed */
+    double score;               /* of the last evaluation printed */
     int phase;
     /* With several models: their epochs and accuracies, which take the place
      * of the run's, and the epoch of each one's last printed evaluation. */

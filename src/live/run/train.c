@@ -507,6 +507,7 @@ report_result(const struct running *r, const struct buf *summary,
     const struct train_session s = {.samples = st->samples_session,
                                     .seconds = st->seconds,
                                     .accuracy = st->accuracy,
+                                    .loss = st->test_loss,
                                     .eval_epoch = st->eval_epoch};
 
     if (o->handlers->on_result)
@@ -547,6 +548,11 @@ train_check_target(const struct job *j, const struct trained_model *m,
     trained_model_get_status(m, &st);
     if (j->target_accuracy == 0 || st.best_accuracy >= j->target_accuracy)
         return 0;
+    if (isnan(st.best_accuracy))
+        return err_set(
+            err, ERR_TARGET,
+            "target accuracy %g was not reached: no accuracy was measured%s",
+            j->target_accuracy, isnan(st.test_loss) ? "" : ", only a loss");
     return err_set(err, ERR_TARGET,
                    "target accuracy %g was not reached, best was %.4f",
                    j->target_accuracy, st.best_accuracy);

@@ -86,7 +86,7 @@ int train_check_target(const struct job *j, const struct trained_model *m,
  * newest evaluation, possibly of an earlier model. */
 struct train_session {
     uint64_t samples;
-    double seconds, accuracy, eval_epoch;
+    double seconds, accuracy, loss, eval_epoch;
 };
 /* Appends the shell command that resumes a run.  After a regular end (summary)
  * the command extends the run. */

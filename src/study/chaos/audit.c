@@ -34,17 +34,31 @@ get_own_accuracy(const json_t *summary)
     return json_is_number(v) ? json_number_value(v) : NAN;
 }
 
-/* With several models it is their mean. */
-static double
-get_accuracy(const json_t *summary)
+static bool
+has_only_loss(const json_t *summary)
+{
+    return isnan(get_own_accuracy(summary)) &&
+           json_is_number(json_object_get(summary, "test_loss"));
+}
+
+/* With several models it is the mean of those that have classes. */
+static void
+read_accuracy(const json_t *summary, struct chaos_summary *to)
 {
     const json_t *models = json_object_get(summary, "models");
+    size_t n_models = models ? json_array_size(models) : 1, n = 0;
     double sum = 0;
 
-    for (size_t m = 0; m < json_array_size(models); m++)
-        sum += get_own_accuracy(json_array_get(models, m)) /
-               (double)json_array_size(models);
-    return models ? sum : get_own_accuracy(summary);
+    for (size_t m = 0; m < n_models; m++) {
+        const json_t *one = models ? json_array_get(models, m) : summary;
+
+        if (!has_only_loss(one)) {
+            sum += get_own_accuracy(one);
+            n++;
+        }
+    }
+    to->has_only_loss = n == 0;
+    to->accuracy = n > 0 ? sum / (double)n : NAN;
 }
 
 int
@@ -77,7 +91,7 @@ chaos_read_summary(const char *run, struct chaos_summary *to, struct err *err)
         stopped = json_string_value(json_object_get(doc.root, "stopped"));
         to->is_done = !strcmp(status, "done") && !stopped;
         (void)str_printf(to->status, sizeof to->status, "%s", status);
-        to->accuracy = get_accuracy(doc.root);
+        read_accuracy(doc.root, to);
     }
     json_doc_release(&doc);
     return r;
@@ -252,6 +266,11 @@ chaos_compare(struct chaos_result *r, const char *const *argv, const char *run,
     struct chaos_summary s;
     int started;
 
+    if (r->has_only_loss) {
+        chaos_judge(r, CHAOS_CHECK_ACCURACY, CHAOS_SKIPPED,
+                    "the run has a test loss, but no accuracy");
+        return 0;
+    }
     if (isnan(r->accuracy)) {
         chaos_judge(r, CHAOS_CHECK_ACCURACY, CHAOS_FAILED,
                     "the run has not reported its test accuracy");

@@ -56,6 +56,7 @@ struct chaos_result {
     int signum; /* signal sent to this process and to the run; or 0 */
     bool begun; /* the run directory has events */
     double seconds, accuracy; /* accuracy: NAN: unknown */
+    bool has_only_loss; /* it was evaluated, but its data have no classes */
     int64_t begin_ns;
     struct injected_fault *injected;
     size_t n_injected;

@@ -90,6 +90,7 @@ struct chaos_summary {
     bool is_done; /* all epochs are done */
     char status[32];
     double accuracy;
+    bool has_only_loss; /* as in struct chaos_result */
 };
 
 void chaos_judge(struct chaos_result *r, int which, enum chaos_verdict v,

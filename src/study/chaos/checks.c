@@ -40,6 +40,7 @@ check_end(struct chaos *c, struct chaos_summary *s)
                     s->status, c->processes.sessions,
                     c->processes.sessions == 1 ? "" : "s");
     c->r->accuracy = s->accuracy;
+    c->r->has_only_loss = s->has_only_loss;
     return c->r->check[CHAOS_CHECK_END].verdict == CHAOS_OK;
 }
 

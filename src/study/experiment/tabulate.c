@@ -12,7 +12,7 @@
 static const char *const metrics[] = {
     "target_seconds", "final_accuracy", "best_accuracy", "samples_per_second",
     "waiting_share",  "mean_staleness", "max_staleness", "bytes",
-    "own_accuracy",   "distance"};
+    "own_accuracy",   "distance",       "final_loss"};
 
 /* Returns a value of the last evaluation, or NaN if there is none or the run
  * has diverged. */

@@ -204,6 +204,25 @@ consensus_table(struct page *p, const struct matrix *m,
     fputs("</div>\n", p->f);
 }
 
+static void
+loss_table(struct page *p, const struct matrix *m,
+           const struct matrix_setting *s)
+{
+    static const char *const heads[] = {"policy", "final loss", NULL};
+
+    fputs("<div class=\"wide results\">", p->f);
+    html_table(p, heads);
+    for (size_t k = 0; k < matrix_count(m, "policies"); k++) {
+        const json_t *g = matrix_group(m, s, matrix_policy(m, k));
+
+        html_row(p);
+        html_name(p, matrix_policy(m, k));
+        interval(p, json_object_get(g, "final_loss"), html_fixed);
+    }
+    html_table_end(p);
+    fputs("</div>\n", p->f);
+}
+
 /* ---- curves -------------------------------------------------------------- */
 
 static double
@@ -494,8 +513,12 @@ figures_matrix(struct page *p, const struct matrix *m)
         table(p, m, &s);
         if (matrix_has_peers(m, &s))
             consensus_table(p, m, &s);
-        curves(p, m, &s, "seconds");
-        curves(p, m, &s, "samples");
+        if (matrix_has_only_loss(m, &s)) {
+            loss_table(p, m, &s);
+        } else {
+            curves(p, m, &s, "seconds");
+            curves(p, m, &s, "samples");
+        }
         dots(p, m, &s, "target_seconds", "Time to the target accuracy", NULL);
         dots(p, m, &s, "samples_per_second", "Throughput",
              "samples per second");

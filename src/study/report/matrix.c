@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/rate.h"
 #include "base/str.h"
 #include "study/report/atomic_file.h"
 #include "study/report/gnuplot.h"
@@ -115,16 +116,30 @@ matrix_group(const struct matrix *m, const struct matrix_setting *s,
     return NULL;
 }
 
-bool
-matrix_has_peers(const struct matrix *m, const struct matrix_setting *s)
+static bool
+has_metric(const struct matrix *m, const struct matrix_setting *s,
+           const char *metric)
 {
     for (size_t k = 0; k < matrix_count(m, "policies"); k++) {
         const json_t *g = matrix_group(m, s, matrix_policy(m, k));
 
-        if (isfinite(matrix_number_of(g, "distance", "mean")))
+        if (isfinite(matrix_number_of(g, metric, "mean")))
             return true;
     }
     return false;
+}
+
+bool
+matrix_has_peers(const struct matrix *m, const struct matrix_setting *s)
+{
+    return has_metric(m, s, "distance");
+}
+
+bool
+matrix_has_only_loss(const struct matrix *m, const struct matrix_setting *s)
+{
+    return has_metric(m, s, "final_loss") &&
+           !has_metric(m, s, "final_accuracy");
 }
 
 double
@@ -247,18 +262,21 @@ matrix_write_text(const struct matrix *m, FILE *f)
 
     for (size_t i = 0; matrix_get_setting(m, i, &s); i++) {
         bool has_peers = matrix_has_peers(m, &s);
+        bool is_loss = matrix_has_only_loss(m, &s);
 
         str_escape(text, sizeof text, s.scenario, strlen(s.scenario));
         fprintf(f, "%s%s", i ? "\n" : "", text);
         str_escape(text, sizeof text, s.convention, strlen(s.convention));
         fprintf(f, ", %s\n%-*s %10s %10s %10s %10s %10s", text, width, "policy",
-                "target, s", "speedup", "final", "samples/s", "waiting");
+                "target, s", "speedup", is_loss ? "loss" : "final", "samples/s",
+                "waiting");
         if (has_peers)
             fprintf(f, " %10s %10s", "own", "distance");
         fputc('\n', f);
         for (size_t k = 0; k < matrix_count(m, "policies"); k++) {
             const char *policy = matrix_policy(m, k);
             const json_t *g = matrix_group(m, &s, policy);
+            double rate = matrix_number_of(g, "samples_per_second", "mean");
 
             fprintf(f, "%s", str_cell(text, policy, width));
             text_number(f, matrix_number_of(g, "target_seconds", "mean"), 1, 2);
@@ -266,10 +284,12 @@ matrix_write_text(const struct matrix *m, FILE *f)
                         matrix_number_of(json_object_get(g, "against"),
                                          "speedup", "mean"),
                         1, 2);
-            text_number(f, matrix_number_of(g, "final_accuracy", "mean"), 100,
-                        2);
-            text_number(f, matrix_number_of(g, "samples_per_second", "mean"), 1,
-                        1);
+            if (is_loss)
+                text_number(f, matrix_number_of(g, "final_loss", "mean"), 1, 4);
+            else
+                text_number(f, matrix_number_of(g, "final_accuracy", "mean"),
+                            100, 2);
+            text_number(f, rate, 1, rate_decimals(rate, 1));
             text_number(f, matrix_number_of(g, "waiting_share", "mean"), 100,
                         1);
             if (has_peers)

@@ -2,6 +2,7 @@
 #include "study/report/report.h"
 
 #include "base/mem.h"
+#include "base/rate.h"
 #include "base/str.h"
 
 #include <math.h>
@@ -15,34 +16,34 @@ static const struct column {
     const char *name;
     size_t offset;
     double scale;
-    const char *format;
+    const char *unit;
+    int decimals;
+    bool is_rate; /* a small one gets more decimals */
 } columns[] = {
-    {"best acc.", offsetof(struct run_data_facts, best_accuracy), 100,
-     "%.2f%%"},
-    {"accuracy", offsetof(struct run_data_facts, accuracy), 100, "%.2f%%"},
-    {"loss", offsetof(struct run_data_facts, test_loss), 1, "%.4f"},
-    {"seconds", offsetof(struct run_data_facts, seconds), 1, "%.2f"},
-    {"samples/s", offsetof(struct run_data_facts, rate), 1, "%.1f"},
-    {"waiting", offsetof(struct run_data_facts, waiting_share), 100, "%.1f%%"},
-    {"staleness", offsetof(struct run_data_facts, mean_staleness), 1, "%.2f"},
-    {"max", offsetof(struct run_data_facts, max_staleness), 1, "%.0f"},
+#define AT(member) offsetof(struct run_data_facts, member)
+    {"best acc.", AT(best_accuracy), 100, "%", 2, false},
+    {"accuracy", AT(accuracy), 100, "%", 2, false},
+    {"loss", AT(test_loss), 1, "", 4, false},
+    {"seconds", AT(seconds), 1, "", 2, false},
+    {"samples/s", AT(rate), 1, "", 1, true},
+    {"waiting", AT(waiting_share), 100, "%", 1, false},
+    {"staleness", AT(mean_staleness), 1, "", 2, false},
+    {"max", AT(max_staleness), 1, "", 0, false},
+#undef AT
 };
 
-/* The format is one of the table above. */
 static void
 put(FILE *f, const struct column *c, const struct run_data *a)
 {
-    char text[64];
+    char text[64] = "-";
     double v;
 
     memcpy(&v, (const char *)&a->facts + c->offset, sizeof v);
-#pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Wformat-nonliteral"
     if (isfinite(v))
-        snprintf(text, sizeof text, c->format, v * c->scale);
-    else
-        snprintf(text, sizeof text, "-");
-#pragma GCC diagnostic pop
+        (void)str_printf(text, sizeof text, "%.*f%s",
+                         c->is_rate ? rate_decimals(v, c->decimals)
+                                    : c->decimals,
+                         v * c->scale, c->unit);
     fprintf(f, " %*s", COLUMN - 1, text);
 }
 

@@ -81,7 +81,8 @@ put_learning(json_t *v, const struct coordinator_status *st)
     PUT("measured", text(st->measured));
     PUT("test_accuracy", number(st->accuracy));
     PUT("test_loss", number(st->test_loss));
-    PUT("test_epoch", number(isnan(st->accuracy) ? NAN : st->eval_epoch));
+    PUT("test_epoch",
+        number(isnan(coordinator_get_score(st)) ? NAN : st->eval_epoch));
     PUT("best_accuracy", number(st->best_accuracy));
     return r;
 }
