@@ -28,7 +28,7 @@ extern "C" {
 #endif
 
 #define EBSP_CLIENT_ABI_MAJOR 1
-#define EBSP_CLIENT_ABI_MINOR 3
+#define EBSP_CLIENT_ABI_MINOR 4
 
 /* Results.  After a negative one ebsp_client_error has the reason. */
 enum {
@@ -281,6 +281,11 @@ enum {
 #define EBSP_COLLECT_MOVES 64u
 /* END follows, so the others need not have come as far as the caller. */
 #define EBSP_COLLECT_LAST 128u
+/* STEP, since 1.4: the mini-batches were not cut, but each was computed whole
+ * by one member.  `batches` counts those of all members, and `samples` may be
+ * 0.  The shares that follow are counts of mini-batches.  A member whose `most`
+ * is below `total` must get none, and for any other there is no limit. */
+#define EBSP_COLLECT_WHOLE 256u
 
 struct ebsp_bytes {
     const void *at;

@@ -30,7 +30,7 @@ extern "C" {
 
 #define EBSP_POLICY_MAGIC     UINT32_C(0x50534245) /* "EBSP", little endian */
 #define EBSP_POLICY_ABI_MAJOR 1
-#define EBSP_POLICY_ABI_MINOR 2
+#define EBSP_POLICY_ABI_MINOR 3
 
 /* True if the struct that p points to is large enough to hold the field. */
 #define EBSP_HAS(p, type, field)                                               \
@@ -134,6 +134,9 @@ struct ebsp_event {
 #define EBSP_SHARE_UNTIMED (UINT32_C(1) << 0)
 /* PUSH: the worker evaluates and saves, so it cannot rest. */
 #define EBSP_SHARE_LEADS (UINT32_C(1) << 1)
+/* PUSH, since ABI 1.3: the workers have computed whole mini-batches, `steps` of
+ * them together.  A share is then a count of mini-batches. */
+#define EBSP_SHARE_WHOLE (UINT32_C(1) << 2)
 
 /* ---- actions: what is to be done ---------------------------------------- */
 

@@ -70,11 +70,29 @@ get_busy(const struct chooser *c, const struct ebsp_event *e)
     return balance_get_busy(e);
 }
 
+static void
+measure_share(struct chooser *c, const struct ebsp_event *e)
+{
+    struct cost *computing = &c->measured[e->worker].computing;
+    struct work work = lockstep_get_work(&c->b, e);
+
+    if (work.is_new_kind) {
+        *computing = (struct cost){0};
+        c->batches = fmax(1, c->b.workers[e->worker].lockstep.window);
+    }
+    if (work.share == 0)
+        return;
+    cost_observe(computing, work.share, get_busy(c, e) / work.times);
+    if (e->flags & EBSP_SHARE_WHOLE)
+        c->batches = 1; /* its time is that of a whole window */
+    else if (!c->has_had_local_steps)
+        c->batches = (double)e->steps;
+}
+
 void
 measure_push(struct chooser *c, const struct ebsp_event *e)
 {
     struct measured *m = &c->measured[e->worker];
-    int64_t ns = get_busy(c, e);
     bool is_quiet =
         c->problem.is_quiet_alone && e->total > 0 && c->b.n_present == 1;
 
@@ -83,11 +101,11 @@ measure_push(struct chooser *c, const struct ebsp_event *e)
     if (e->bytes > 0 && e->transfer_ns > 0 && m->has_pushed && !is_quiet)
         measure_exchange(c, e);
     m->has_pushed = true;
-    if ((e->flags & EBSP_SHARE_UNTIMED) || e->samples < e->steps)
-        return;
-    cost_observe(&m->computing, e->samples / e->steps, ns / (int64_t)e->steps);
-    if (e->total > 0 && !c->has_had_local_steps)
-        c->batches = (double)e->steps;
+    if (e->total > 0)
+        measure_share(c, e);
+    else if (e->samples >= e->steps)
+        cost_observe(&m->computing, e->samples / e->steps,
+                     get_busy(c, e) / (int64_t)e->steps);
 }
 
 /* Returns the median, and of two middle values the smaller one. */
@@ -167,17 +185,19 @@ get_machine(const struct chooser *c, uint32_t i, struct cost_line line)
      * its first steps are slow. */
     bool is_untried =
         c->b.total > 0 && !cost_is_known(&c->measured[i].computing);
+    uint32_t most = c->b.total > 0 ? w->lockstep.most : c->b.most;
 
     if (c->measured[i].computing.n > 0)
         line = get_computing(c, &c->measured[i].computing);
-    return (struct plan_machine){
-        .worker = i,
-        .fixed_ns = line.fixed,
-        .each_ns = line.each > 0 ? line.each : 1,
-        .link = measure_get_link(c, i),
-        .most = c->b.total > 0 ? w->lockstep.most : c->b.most,
-        .must_stay = !c->b.leaves_out || w->lockstep.leads || is_untried,
-        .is_out = c->measured[i].is_out};
+    return (struct plan_machine){.worker = i,
+                                 .fixed_ns = line.fixed,
+                                 .each_ns = line.each > 0 ? line.each : 1,
+                                 .link = measure_get_link(c, i),
+                                 .most = c->b.window > 0 ? 0 : most,
+                                 .must_stay = !c->b.leaves_out ||
+                                              w->lockstep.leads || is_untried ||
+                                              lockstep_awaits_cut(&c->b),
+                                 .is_out = c->measured[i].is_out};
 }
 
 uint32_t
@@ -192,6 +212,8 @@ measure_fill_problem(struct chooser *c)
     p->is_lockstep = b->total > 0;
     p->samples =
         (double)(p->is_lockstep ? b->total : b->batch * b->n_most_present);
+    if (b->window > 0)
+        p->samples = b->window;
     if (!(usual.each > 0))
         p->samples = 0;
     for (uint32_t i = 0; i < b->n_workers; i++)

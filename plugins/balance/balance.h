@@ -36,6 +36,7 @@ struct worker {
         uint32_t proven;      /* the largest share that it has computed */
         uint32_t n_useless;   /* rounds in a row that it has only prolonged */
         double wasted_ns;     /* by which it has prolonged these */
+        uint32_t window;      /* as in struct balance, by its last push */
         int leads;
         int rests; /* it was told to */
     } lockstep;
@@ -61,9 +62,11 @@ struct balance {
     uint32_t n_workers;     /* numbers below this have been seen */
     uint32_t n_present, n_most_present;
     uint32_t n_running, n_pushed;
-    uint64_t n_samples; /* pushed in this round */
-    uint64_t batch;     /* the job's mini-batch; 0: not known */
-    uint64_t total;     /* of a shared mini-batch; 0: not in lockstep */
+    uint64_t n_samples;      /* pushed in this round */
+    uint64_t batch;          /* the job's mini-batch; 0: not known */
+    uint64_t total;          /* of a shared mini-batch; 0: not in lockstep */
+    uint32_t window;         /* whole mini-batches in a step; 0: they are cut */
+    uint64_t n_whole_rounds; /* that have had a window */
     int is_started;
 };
 
@@ -103,13 +106,12 @@ balance_get_busy(const struct ebsp_event *e)
     return ns > e->compute_ns ? ns : e->compute_ns;
 }
 
-/* The time of one step of a push that the shares have to make equal.  A smaller
- * share makes up for a slow link, unless an overlap does. */
+/* The time of a push that the shares have to make equal.  A smaller share makes
+ * up for a slow link, unless an overlap does. */
 static inline int64_t
-balance_get_step(const struct balance *b, const struct ebsp_event *e)
+balance_get_time(const struct balance *b, const struct ebsp_event *e)
 {
-    return (b->overlap > 0 ? balance_get_busy(e) : e->interval_ns) /
-           (int64_t)e->steps;
+    return b->overlap > 0 ? balance_get_busy(e) : e->interval_ns;
 }
 
 /* share.c: chooses the sizes of the next round, for the workers that wait. */
@@ -119,5 +121,19 @@ void share_choose(struct balance *b);
  * has had a `total`. */
 void lockstep_observe(struct balance *b, const struct ebsp_event *e);
 void lockstep_choose(struct balance *b);
+
+/* The work behind a push in lockstep: the worker has computed `share`, in
+ * samples or in whole mini-batches, so many times. */
+struct work {
+    uint64_t share; /* 0: the time of the push says nothing about later ones */
+    int64_t times;
+    int is_new_kind; /* earlier times were for the other kind of share */
+};
+/* Call it before the rounds take the event. */
+struct work lockstep_get_work(const struct balance *b,
+                              const struct ebsp_event *e);
+/* True while no worker may rest, because the program may soon try to cut the
+ * mini-batches that it now computes whole. */
+int lockstep_awaits_cut(const struct balance *b);
 
 #endif

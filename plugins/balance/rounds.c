@@ -67,6 +67,7 @@ apply_mean(struct balance *b)
         w->state = WAITING;
     }
     b->n_samples = b->n_pushed = 0;
+    b->n_whole_rounds += b->window > 0;
     return act_commit(b->host, 1.0);
 }
 
@@ -179,7 +180,7 @@ observe(struct balance *b, const struct ebsp_event *e)
 {
     struct worker *w = &b->workers[e->worker];
     uint64_t samples = e->samples / e->steps; /* of one step */
-    int64_t ns = balance_get_step(b, e);
+    int64_t ns = balance_get_time(b, e) / (int64_t)e->steps;
 
     w->is_recovering =
         b->tries_again && w->state == TRYING && is_much_faster(w, samples, ns);

@@ -113,6 +113,7 @@ run_rounds(struct rig *r, int n)
                             .parts = r->parts,
                             .n_workers = WORKERS,
                             .smallest = 1,
+                            .steps = 1,
                             .leaves_out = !r->keeps_all,
                             .gain = 0.05};
     while (n-- > 0) {
@@ -189,6 +190,92 @@ test_rest(void)
        "the lead never rests");
 }
 
+/* ---- whole mini-batches -------------------------------------------------- */
+
+/* Worker 0 leads. */
+struct windows {
+    uint32_t n, size;   /* workers, and samples in a mini-batch */
+    double ms[WORKERS]; /* for a mini-batch */
+    uint32_t most[WORKERS];
+    struct worker worker[WORKERS];
+    struct part parts[WORKERS];
+    struct balance b;
+};
+
+static void
+run_window(struct windows *r, uint32_t length)
+{
+    struct ebsp_member member[WORKERS] = {{0}};
+    uint64_t count[WORKERS];
+
+    if (!r->b.workers)
+        r->b = (struct balance){.workers = r->worker,
+                                .parts = r->parts,
+                                .n_workers = r->n,
+                                .n_present = r->n,
+                                .smallest = 1,
+                                .steps = 1,
+                                .leaves_out = 1,
+                                .gain = 0.05};
+    for (uint32_t i = 0; i < r->n; i++)
+        if (!r->worker[i].lockstep.rests && !r->most[i])
+            member[i].share = r->worker[i].order ? r->worker[i].order : 1;
+    (void)ebsp_cut(member, sizeof *member, r->n, 1, length, count);
+    for (uint32_t i = 0; i < r->n; i++) {
+        double passes = count[i] > 0 ? (double)count[i] : 1;
+        struct ebsp_event e = {
+            .worker = i,
+            .samples = count[i] * r->size,
+            .steps = length,
+            .interval_ns = (int64_t)(r->ms[i] * 1e6 * passes),
+            .total = r->size,
+            .most = r->most[i],
+            .flags = EBSP_SHARE_WHOLE | (i == 0 ? EBSP_SHARE_LEADS : 0)};
+
+        r->worker[i].state = WAITING;
+        lockstep_observe(&r->b, &e);
+    }
+    r->b.n_whole_rounds++;
+    lockstep_choose(&r->b);
+}
+
+static void
+run_windows(struct windows *r, uint32_t length, int n)
+{
+    while (n-- > 0)
+        run_window(r, length);
+}
+
+static void
+test_whole(void)
+{
+    struct windows two = {2, 4, .ms = {100, 250}};
+    struct windows spare = {3, 1, .ms = {100, 120, 100}};
+    struct windows cuttable = {3, 6, .ms = {100, 120, 100}};
+    struct windows small = {2, 4, .ms = {100, 100}, .most = {0, 3}};
+
+    run_window(&two, 14);
+    ok(two.worker[0].order == 10 && two.worker[1].order == 4,
+       "one timed window divides 14 whole mini-batches by speed");
+    run_windows(&two, 14, 3);
+    run_window(&two, 3);
+    ok(two.worker[0].order == 10 && two.worker[1].order == 4,
+       "a short last window leaves the shares as they are");
+    run_window(&two, 3);
+    ok(two.worker[0].order + two.worker[1].order <= 4,
+       "windows that stay short are divided anew");
+    run_windows(&spare, 2, 11);
+    ok(spare.worker[1].lockstep.rests && !spare.worker[2].lockstep.rests,
+       "of more workers than mini-batches the slowest rests");
+    run_windows(&cuttable, 2, 11);
+    ok(!cuttable.worker[1].lockstep.rests, "but not before a cut can be tried");
+    run_window(&cuttable, 2);
+    ok(cuttable.worker[1].lockstep.rests, "which takes 12 rounds");
+    run_windows(&small, 14, 2);
+    ok(small.worker[0].order == 14 && small.worker[1].lockstep.rests,
+       "a worker without room for a whole mini-batch rests");
+}
+
 int
 main(void)
 {
@@ -199,5 +286,6 @@ main(void)
     test_growth();
     test_limits();
     test_rest();
+    test_whole();
     return done();
 }

@@ -162,7 +162,8 @@ read_share(struct event *e, struct err *err)
     struct event_push *v = &e->push;
 
     v->share_flags = (jcur_has(&e->at, "untimed") ? EBSP_SHARE_UNTIMED : 0) |
-                     (jcur_has(&e->at, "leads") ? EBSP_SHARE_LEADS : 0);
+                     (jcur_has(&e->at, "leads") ? EBSP_SHARE_LEADS : 0) |
+                     (jcur_has(&e->at, "whole") ? EBSP_SHARE_WHOLE : 0);
     return get_u32(e, "total", 1, INT32_MAX, &v->total, err) != 0 ||
            get_u32(e, "least", 0, INT32_MAX, &v->least, err) != 0 ||
            get_u32(e, "most", 0, UINT32_MAX, &v->most, err) != 0;

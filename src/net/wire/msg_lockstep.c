@@ -88,6 +88,8 @@ msg_get_collect(struct msg_collect *m, const void *p, size_t n, struct err *err)
 
     m->kind = in_u32(&in, "kind", EBSP_COLLECT_ENTER, EBSP_COLLECT_END);
     m->flags = rd_u32(&in.r);
+    if (m->kind != EBSP_COLLECT_STEP)
+        (void)in_range(&in, "whole", !!(m->flags & EBSP_COLLECT_WHOLE), 0, 0);
     m->batches = in_u32(&in, "batches", 1, INT32_MAX);
     in_text(&in, "what", m->what, sizeof m->what);
     m->steps = in_u64(&in, "steps", 0, INT64_MAX);

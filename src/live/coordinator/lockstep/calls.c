@@ -44,7 +44,8 @@ agrees(const struct msg_collect *m, const struct msg_collect *lead)
     if ((m->flags | lead->flags) & EBSP_COLLECT_LAST)
         return !strcmp(m->what, lead->what);
     return is_same_kind(m, lead) && m->steps == lead->steps &&
-           m->mark == lead->mark;
+           m->mark == lead->mark &&
+           !((m->flags ^ lead->flags) & EBSP_COLLECT_WHOLE);
 }
 
 static void

@@ -73,6 +73,7 @@ struct slot_lockstep {
     int64_t waited_ns; /* in other calls since its last STEP */
     uint64_t share;    /* that the policy wants for it; 0: an equal one */
     bool rests;        /* the policy wants none for it */
+    double last_share; /* samples of its last mini-batch, or whole window */
     struct msg_way way;
     /* Its time on the link since its last STEP, as its last call has told. */
     int64_t link_ns;
@@ -109,6 +110,7 @@ struct run_lockstep {
     bool lacks_saver;  /* the lead was lost after the last step */
     uint64_t from;     /* the first mini-batch that no member has cut */
     uint64_t total;    /* the largest mini-batch so far */
+    bool is_whole;     /* the last STEP had EBSP_COLLECT_WHOLE */
     struct {
         uint64_t epoch;
         struct notes *note;

@@ -15,12 +15,19 @@
 
 /* ---- pushes -------------------------------------------------------------- */
 
+static bool
+is_whole(const struct worker_slot *w)
+{
+    return w->lockstep.call.flags & EBSP_COLLECT_WHOLE;
+}
+
 static uint32_t
 get_flags(const struct worker_slot *w)
 {
     return (w->lockstep.call.flags & EBSP_COLLECT_UNTIMED ? EBSP_SHARE_UNTIMED
                                                           : 0) |
-           (w->rank == w->coordinator->lead ? EBSP_SHARE_LEADS : 0);
+           (w->rank == w->coordinator->lead ? EBSP_SHARE_LEADS : 0) |
+           (is_whole(w) ? EBSP_SHARE_WHOLE : 0);
 }
 
 void
@@ -72,13 +79,15 @@ lockstep_describe_push(const struct worker_slot *w, struct events *e)
         events_int(e, "untimed", 1);
     if (push.share.flags & EBSP_SHARE_LEADS)
         events_int(e, "leads", 1);
+    if (push.share.flags & EBSP_SHARE_WHOLE)
+        events_int(e, "whole", 1);
 }
 
 double
 lockstep_get_last_share(const struct worker_slot *w)
 {
     return w->lockstep.is_member && w->push_msg.n_steps > 0
-               ? (double)w->push_msg.samples / w->push_msg.n_steps
+               ? w->lockstep.last_share
                : NAN;
 }
 
@@ -101,13 +110,27 @@ count_bytes(struct worker_slot *w)
     s->n_sent = n_sent;
 }
 
+/* Notes how much the worker has computed, and so how much its memory holds. */
+static void
+count_share(struct worker_slot *w)
+{
+    struct slot_lockstep *s = &w->lockstep;
+    const struct msg_collect *m = &s->call;
+    uint64_t at_once = m->samples / m->batches;
+
+    if (is_whole(w))
+        at_once = m->samples < m->total ? m->samples : m->total;
+    if (at_once > s->rank.proven)
+        s->rank.proven = (uint32_t)at_once;
+    s->last_share = (double)m->samples / (is_whole(w) ? 1 : m->batches);
+}
+
 void
 lockstep_push(struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
     struct slot_lockstep *s = &w->lockstep;
     struct msg_collect *m = &s->call;
-    uint64_t share = m->samples / m->batches;
 
     /* This STEP repeats one that was refused. */
     if (policy_host_get_state(co->host, w->rank) != POLICY_HOST_RUNNING)
@@ -130,8 +153,8 @@ lockstep_push(struct worker_slot *w)
     w->cuts = 0;
     s->waited_ns = 0;
     count_bytes(w);
-    if (share > s->rank.proven)
-        s->rank.proven = (uint32_t)share;
+    count_share(w);
+    co->lockstep.is_whole = is_whole(w);
     if (m->total > co->lockstep.total)
         co->lockstep.total = m->total;
     push_accept(w);
@@ -232,16 +255,32 @@ lockstep_get_way(const struct coordinator *co)
     return way;
 }
 
+/* What the shares add up to.  The policy alone knows how many whole
+ * mini-batches it divides. */
+static uint64_t
+count_shared(const struct coordinator *co)
+{
+    uint64_t n = 0;
+
+    if (!co->lockstep.is_whole)
+        return co->lockstep.total;
+    for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
+         w++)
+        n += w->lockstep.is_member ? w->lockstep.share : 0;
+    return n;
+}
+
 uint32_t
 lockstep_get_share(const struct worker_slot *w, uint32_t n_members)
 {
     const struct coordinator *co = w->coordinator;
-    uint64_t equal = co->lockstep.total / n_members;
+    uint64_t equal;
 
     if (w->lockstep.rests && w->rank != co->lead)
         return 0;
     if (w->lockstep.share > 0)
         return (uint32_t)w->lockstep.share;
+    equal = count_shared(co) / n_members;
     return equal > 0 ? (uint32_t)equal : 1;
 }
 
@@ -249,12 +288,23 @@ int
 lockstep_check_room(const struct coordinator *co, uint64_t total,
                     struct err *err)
 {
-    uint64_t room = 0;
+    uint64_t room = 0, largest = 0;
 
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
-         w++)
-        if (w->state >= SLOT_EXPECTED && w->state <= SLOT_CUT)
-            room += w->lockstep.rank.most ? w->lockstep.rank.most : total;
+         w++) {
+        uint64_t most = w->lockstep.rank.most ? w->lockstep.rank.most : total;
+
+        if (w->state < SLOT_EXPECTED || w->state > SLOT_CUT)
+            continue;
+        room += most;
+        largest = most > largest ? most : largest;
+    }
+    if (co->lockstep.is_whole && largest < total)
+        return err_set(err, ERR_CONFIG,
+                       "a mini-batch has %llu samples and is computed whole, "
+                       "but the largest limit of a worker (max_batch) is %llu: "
+                       "accumulate more and smaller mini-batches in the script",
+                       (unsigned long long)total, (unsigned long long)largest);
     if (room >= total)
         return 0;
     return err_set(
