@@ -26,6 +26,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_digest.py \
 	python/ebsp/_error.py \
 	python/ebsp/_generators.py \
+	python/ebsp/_grouped.py \
 	python/ebsp/_keep.py \
 	python/ebsp/_libraries/__init__.py \
 	python/ebsp/_libraries/accelerate.py \
@@ -43,6 +44,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/epochs.py \
 	python/ebsp/_lockstep/exchange.py \
 	python/ebsp/_lockstep/feeds.py \
+	python/ebsp/_lockstep/figures.py \
 	python/ebsp/_lockstep/files.py \
 	python/ebsp/_lockstep/group.py \
 	python/ebsp/_lockstep/local.py \
@@ -54,9 +56,13 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/replica.py \
 	python/ebsp/_lockstep/rows.py \
 	python/ebsp/_lockstep/run.py \
+	python/ebsp/_lockstep/singles.py \
 	python/ebsp/_lockstep/steps.py \
 	python/ebsp/_lockstep/stored.py \
 	python/ebsp/_lockstep/totals.py \
+	python/ebsp/_lockstep/way.py \
+	python/ebsp/_lockstep/window.py \
+	python/ebsp/_lockstep/windows.py \
 	python/ebsp/_nested.py \
 	python/ebsp/_process.py \
 	python/ebsp/_proof/__init__.py \
@@ -82,10 +88,13 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_generators.py \
 	python/ebsp/torch/_loaders.py \
 	python/ebsp/torch/_lockstep/__init__.py \
+	python/ebsp/torch/_lockstep/exact.py \
 	python/ebsp/torch/_lockstep/forward.py \
 	python/ebsp/torch/_lockstep/gradients.py \
 	python/ebsp/torch/_lockstep/hugging_face.py \
+	python/ebsp/torch/_lockstep/hugging_face_windows.py \
 	python/ebsp/torch/_lockstep/lightning.py \
+	python/ebsp/torch/_lockstep/lightning_windows.py \
 	python/ebsp/torch/_lockstep/loader.py \
 	python/ebsp/torch/_lockstep/optimizers.py \
 	python/ebsp/torch/_lockstep/replica.py \

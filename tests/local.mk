@@ -248,6 +248,7 @@ PYTHON_TESTS = tests/bats/ddp.bats \
 	tests/bats/python-models.bats
 BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/trainers.bats \
+	tests/bats/windows.bats \
 	tests/bats/lockstep-faults.bats tests/bats/lockstep-links.bats
 EXTRA_DIST += tests/bats/python.bash tests/python tests/pytest
 

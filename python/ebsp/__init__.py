@@ -18,7 +18,8 @@ from typing import (TYPE_CHECKING, Any, Iterable, Mapping, Protocol, Sized,
 from . import _process
 from ._error import Error, Lost
 from ._process import (epoch, evaluates, mean, no_sync, over, position, rank,
-                       share, step, steps, sum, tell, weigh, workers)
+                       share, step, steps, sum, tell, weigh, windows,
+                       workers)
 
 # The functions import NumPy late, because ebsp.torch works without it.
 if TYPE_CHECKING:
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Batches", "Error", "Lost", "combine", "epoch", "evaluates", "join",
            "load", "mean", "no_sync", "over", "position", "rank", "share",
-           "step", "steps", "sum", "tell", "weigh", "workers"]
+           "step", "steps", "sum", "tell", "weigh", "windows", "workers"]
 
 _Batch = TypeVar("_Batch")
 

@@ -98,15 +98,16 @@ class Client:
         array = (c_uint32 * len(tensors))(*tensors)
         self._check(self._lib.ebsp_send_early(self._run, array, len(array)))
 
-    def cut(self, limits: Sequence[tuple[int, int]],
-            samples: int) -> list[int]:
-        """Divides samples among members that have this share and limit."""
+    def cut(self, limits: Sequence[tuple[int, int]], samples: int,
+            least: int | None = None) -> list[int]:
+        """Divides samples among members that have this share and limit. Each
+        gets none, or at least `least`, by default the run's smallest share."""
         n = len(limits)
         members = (_abi.Member * n)(
             *(_abi.Member(share=share, most=most) for share, most in limits))
         counts = (c_uint64 * n)()
-        self._lib.ebsp_cut(members, sizeof(_abi.Member), n, self.start.least,
-                           samples, counts)
+        self._lib.ebsp_cut(members, sizeof(_abi.Member), n,
+                           least or self.start.least, samples, counts)
         return list(counts)
 
     def report(self, kind: int, text: str = "", samples: int = 0) -> None:

@@ -7,11 +7,13 @@ import contextlib
 import operator
 import os
 import sys
-from typing import ContextManager, Protocol, Sequence, SupportsFloat, TypeVar
+from typing import (Any, ContextManager, Iterable, Protocol, Sequence,
+                    SupportsFloat, TypeVar)
 
 from . import _abi
 from ._client import Client, Entry
 from ._error import Error
+from ._grouped import Grouped
 
 _T = TypeVar("_T")
 
@@ -32,6 +34,7 @@ class Run(Protocol):
     def mean(self, x: _T) -> _T: ...
     def share(self, rows: _T) -> _T: ...
     def no_sync(self) -> ContextManager[None]: ...
+    def windows(self, loader: Iterable[Any], size: int) -> Grouped: ...
 
     def leave(self, error: BaseException | None) -> None:
         """The process ends, with this exception or without one."""
@@ -47,6 +50,11 @@ def is_alone() -> bool:
 def is_lockstep() -> bool:
     """Whether the policy divides mini-batches, instead of dealing them."""
     return bool(os.environ.get("EBSP_LOCKSTEP"))
+
+
+def get_mini_batches() -> str:
+    """The option --mini-batches of the run: "auto", "whole" or "cut"."""
+    return os.environ.get("EBSP_MINI_BATCHES", "auto")
 
 
 def positive(name: str, value: int) -> int:
@@ -163,6 +171,23 @@ def no_sync() -> ContextManager[None]:
     """A context in which backward passes only accumulate their gradients."""
     run = _joined("no_sync")
     return run.no_sync() if run else contextlib.nullcontext()
+
+
+def windows(loader: Iterable[Any], size: int) -> Grouped:
+    """Groups the mini-batches of the joined loader, `size` for each step.
+
+        for window in ebsp.windows(loader, 14):
+            opt.zero_grad()
+            for x, y in window:
+                (loss(model(x), y) / len(window)).backward()
+            opt.step()
+
+    In lockstep each worker gets whole mini-batches of a window, the faster
+    ones more. The gradient is that of all when the inner loop has ended.
+    `len(window)` counts those of all workers.
+    """
+    size, run = positive("size", size), _joined("windows")
+    return run.windows(loader, size) if run else Grouped(loader, size)
 
 
 def _joined(call: str) -> Run | None:

@@ -6,10 +6,11 @@
 load ebsp
 load python
 
-# equals_alone CASE [WORKERS]: with other shares in every round.
+# equals_alone CASE [WORKERS [OPTION...]]: with other shares in every round.
 equals_alone() {
     need_newest_python
-    passes "${2:-2}" "trainers.py $1" -p "$EBSP_BUILDDIR/tests/tools/restless.so"
+    passes "${2:-2}" "trainers.py $1" "${@:3}" \
+        -p "$EBSP_BUILDDIR/tests/tools/restless.so"
 }
 
 @test "the Hugging Face Trainer with LoRA, accumulation and padding" {
@@ -29,6 +30,44 @@ equals_alone() {
 # bats test_tags=slow
 @test "Lightning with accumulation, clipping, a schedule and validation" {
     equals_alone lightning
+}
+
+# bats test_tags=slow
+@test "the trainers give the same with cut and with whole mini-batches" {
+    local way
+    for way in hugging_face:cut lightning:cut accelerate:whole; do
+        rm -rf shared-*
+        equals_alone "${way%:*}" 2 --mini-batches "${way#*:}"
+        jq_true -s --arg way "${way#*:}" 'map(select(.event == "push")) |
+            length > 0 and all((.whole == 1) == ($way == "whole"))' \
+            run/events.jsonl
+    done
+}
+
+# bats test_tags=slow
+@test "the Trainer tries cutting only if that leaves the gradient as it is" {
+    equals_alone hugging_face_coupled
+    [ "$(sort -u sizes)" = 8 ]
+    rm -rf shared-*
+    equals_alone "hugging_face_coupled plain"
+    [ "$(sort -u sizes)" != 8 ]
+}
+
+# bats test_tags=slow
+@test "a trainer's worker is lost in a window, and the model is the same" {
+    local way
+    need_newest_python
+    for way in hugging_face:auto hugging_face:cut lightning:auto \
+        accelerate:whole; do
+        rm -rf run shared-* passed-*
+        echo 1 >do-crash-1
+        expect 0 run -r run -n 2 --on-worker-loss drop \
+            -p "$EBSP_BUILDDIR/tests/tools/restless.so" \
+            --mini-batches "${way#*:}" -- \
+            "$python" "$programs/trainers.py" "${way%:*}"
+        json_true run/summary.json '.workers_lost == 1'
+        have_passed 1
+    done
 }
 
 # bats test_tags=slow

@@ -2,7 +2,7 @@
 """What the tests put in place of the client library and the other workers."""
 
 
-def divide(limits, samples):
+def divide(limits, samples, least=1):
     """Like Client.cut: by the shares, and within the limits."""
     counts = [0] * len(limits)
     for _ in range(samples):

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which mini-batch a backward pass computes, in lockstep."""
+from dataclasses import replace
+
 from ebsp import _abi
 from ebsp._lockstep.cuts import Cut
 from ebsp._lockstep.passes import Passes
@@ -46,14 +48,16 @@ def test_mini_batches_that_the_loop_leaves_out_count_with_the_next():
     assert passes.describe_step()["samples"] == 12
 
 
-def test_a_trainer_computes_its_window_one_by_one():
+def test_a_window_of_whole_mini_batches_reports_only_the_own_samples():
     passes = make_passes()
-    passes.fix_lag(0)
-    passes.take_one_each()
-    for key in range(4):
-        passes.deliver(make_cut(key))
-    passes.skip()
-    assert [passes.begin_pass().key for _ in range(3)] == [1, 2, 3]
+    cuts = [replace(make_cut(key, count), is_whole=True)
+            for key, count in enumerate([0, 8, 8, 0])]
+    passes.begin_window(cuts, 4)
+    passes.weigh_window(4, 2)
+    step = passes.describe_step()
+    assert (step["batches"], step["samples"], passes.n_computed) == (4, 16, 4)
+    assert step["flags"] & _abi.COLLECT_WHOLE
+    assert passes.get_own_factor(1) == 2
 
 
 def test_the_first_two_steps_of_a_size_are_not_timed():

@@ -34,6 +34,13 @@ def after_epoch():
         os.kill(os.getpid(), signal.SIGKILL)
 
 
+def in_pass():
+    """A worker that dies here leaves its part of a window behind."""
+    if os.environ["EBSP_WORKER"] and "EBSP_PROOF" not in os.environ and is_due(
+            "crash"):
+        os.kill(os.getpid(), signal.SIGKILL)
+
+
 def make_trainer(folder):
     """LoRA on texts of unequal lengths. The last mini-batch has one text."""
     import peft
@@ -59,6 +66,8 @@ def make_trainer(folder):
         vocab_size=30, hidden_size=16, intermediate_size=16,
         num_hidden_layers=1, num_attention_heads=2))
     model = peft.get_peft_model(model, peft.LoraConfig(task_type="CAUSAL_LM"))
+    model.get_input_embeddings().register_forward_hook(
+        lambda module, *_: in_pass() if module.training else None)
     texts = [{"input_ids": x, "labels": x.masked_fill(
         torch.arange(9) > torch.randint(1, 9, ()), -100)}
         for x in torch.randint(30, (57, 9))]
@@ -97,6 +106,35 @@ def hugging_face_resumed(folder):
     return list(trainer.model.parameters())
 
 
+def hugging_face_coupled(folder):
+    """The loss has class weights, or is plain. The window is so short that the
+    lead considers cutting, and the file "sizes" shows whether it has cut."""
+    import transformers
+
+    import ebsp.transformers
+
+    class Trainer(transformers.Trainer):
+        def compute_loss(self, model, inputs, **options):
+            if model.training and os.environ["EBSP_WORKER"]:
+                with open("sizes", "a") as file:
+                    print(len(inputs["x"]), file=file)
+            return F.cross_entropy(
+                model(inputs["x"]), inputs["y"], None if "plain" in sys.argv
+                else torch.tensor([1.0, 3.0, 9.0]))
+
+    model = torch.nn.Sequential(torch.nn.Linear(4, 8), torch.nn.Tanh(),
+                                torch.nn.Linear(8, 3))
+    trainer = Trainer(model, transformers.TrainingArguments(
+        folder, per_device_train_batch_size=8, gradient_accumulation_steps=2,
+        num_train_epochs=2, learning_rate=0.01, adam_epsilon=1e-3,
+        remove_unused_columns=False, use_cpu=True, disable_tqdm=True),
+        train_dataset=[{"x": x, "y": i % 3}
+                       for i, x in enumerate(torch.randn(256, 4))])
+    ebsp.transformers.join(trainer)
+    trainer.train()
+    return list(model.parameters())
+
+
 def make_loader():
     samples = data(65)
     # A successor of the lead would shuffle with its own generator.
@@ -118,6 +156,7 @@ def accelerate(folder):
     for epoch in range(5):
         for x, y in loader:
             with accelerator.accumulate(model):
+                in_pass()
                 accelerator.backward(F.mse_loss(model(x), y))
                 opt.step()
                 schedule.step()
@@ -161,6 +200,7 @@ def lightning(folder):
         def training_step(self, batch):
             loss = F.mse_loss(self.net(batch[0]), batch[1])
             self.log("loss", loss, on_epoch=True)
+            in_pass()
             return loss
 
         def validation_step(self, batch):

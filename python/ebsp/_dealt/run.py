@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import contextlib
 import sys
-from typing import ContextManager, NoReturn, TypeVar, cast
+from typing import Any, ContextManager, Iterable, NoReturn, TypeVar, cast
 
 from .. import _abi
 from .._error import Error, Lost
+from .._grouped import Grouped
 from .loop import Loop
 from .means import Means
 
@@ -70,6 +71,10 @@ class DealtRun:
     def no_sync(self) -> ContextManager[None]:
         """Only a step exchanges anything, so there is nothing to hold back."""
         return contextlib.nullcontext()
+
+    def windows(self, loader: Iterable[Any], size: int) -> Grouped:
+        """A worker steps after so many mini-batches of its own."""
+        return Grouped(loader, size)
 
     def leave(self, error: BaseException | None) -> None:
         # After an exception other workers repeat what this one has not pushed.

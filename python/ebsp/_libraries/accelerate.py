@@ -10,19 +10,22 @@ from typing import Any, Callable, Iterator
 from .._error import Error
 from .._process import Run
 from . import names
-from .names import Names, optional, present
+from .names import Names, optional, present, wrap
 
 
 def list_names() -> list[Names]:
     return [
         present(sys.modules["accelerate"],
                 "Accelerator.no_sync Accelerator.save_state "
+                "Accelerator._do_sync Accelerator.backward "
+                "state.GradientState._set_sync_gradients "
+                "utils.send_to_device "
                 "Accelerator.save_model PartialState.is_main_process "
                 "PartialState.is_local_main_process "
                 "PartialState.on_main_process "
                 "optimizer.AcceleratedOptimizer.__setstate__"),
         # Without the first, a prepared loader is joined like any other.
-        optional("base_dataloader iteration")]
+        optional("base_dataloader iteration _non_blocking")]
 
 
 def _is_prepared(x: Any) -> bool:
@@ -77,12 +80,97 @@ def wrap_like(loader: Any, inner: Any, **methods: Any) -> Any:
     return wrapper
 
 
-def rewrap(loader: Any, joined: Any, count_skipped: Callable[[], int]) -> Any:
-    """As wrap_like, for a loader of the run. Accelerate does not count empty
-    epochs, so it goes on at least with the one that `count_skipped` gives."""
+def rewrap(loader: Any, joined: Any, count_skipped: Callable[[], int],
+           read_windows: Callable[[int], Iterator[Any]] | None) -> Any:
+    """As wrap_like, for a loader of the run. With `read_windows` a loop under
+    Accelerator.accumulate gets only this worker's mini-batches, whole."""
+    if unwrap(loader) is loader:
+        return joined
+    accumulation = _Accumulation(read_windows) if read_windows else None
+
     def iterate(self: Any) -> Iterator[Any]:
-        if epoch := count_skipped():
-            self.iteration = max(self.iteration, epoch)
-        yield from type(loader).__iter__(self)
+        if accumulation and accumulation.applies(self):
+            yield from as_epoch(self, count_skipped, accumulation.read(self))
+        else:
+            _catch_up(self, count_skipped)
+            yield from type(loader).__iter__(self)
 
     return wrap_like(loader, joined, __iter__=iterate)
+
+
+def _catch_up(loader: Any, count_skipped: Callable[[], int]) -> None:
+    """Accelerate does not count empty epochs, so it goes on at least with the
+    one that `count_skipped` gives."""
+    if epoch := count_skipped():
+        loader.iteration = max(loader.iteration, epoch)
+
+
+# ---- windows: a prepared loader reads ahead, so its work is done here ----
+
+def place(loader: Any, batch: Any) -> Any:
+    """Moves a mini-batch to the device, if the loader would."""
+    if unwrap(loader) is loader or vars(loader).get("device") is None:
+        return batch
+    return sys.modules["accelerate"].utils.send_to_device(
+        batch, loader.device, vars(loader).get("_non_blocking", False))
+
+
+def as_epoch(loader: Any, count_skipped: Callable[[], int],
+             items: Iterator[Any]) -> Iterator[Any]:
+    """Yields the items while the loader counts an epoch, if it is prepared."""
+    if unwrap(loader) is loader:
+        yield from items
+        return
+    _catch_up(loader, count_skipped)
+    loader.begin()
+    loader.set_epoch(loader.iteration)
+    yield from items
+    loader.iteration += 1
+    loader.end()
+
+
+class _Accumulation:
+    """Accelerator.accumulate counts the passes to find the last one of a step.
+    Here the window tells it."""
+
+    def __init__(self, read_windows: Callable[[int], Iterator[Any]]) -> None:
+        self._read_windows = read_windows
+        self._window: Any = None
+        accelerator = sys.modules["accelerate"].Accelerator
+        wrap(accelerator, "_do_sync", self._find_last_pass)
+        wrap(accelerator, "backward", self._backward)
+
+    def applies(self, loader: Any) -> bool:
+        state = loader.gradient_state
+        if not sys.modules["torch"].is_grad_enabled():
+            return False
+        if not state.sync_with_dataloader:
+            raise Error("--mini-batches whole needs steps that end with their "
+                        "epoch: leave out sync_with_dataloader=False")
+        return bool(state.num_steps > 1)
+
+    def read(self, loader: Any) -> Iterator[Any]:
+        try:
+            for window in self._read_windows(loader.gradient_state.num_steps):
+                self._window = window
+                for batch in window:
+                    loader.end_of_dataloader = (window.ends_epoch
+                                                and not window.n_left)
+                    yield place(loader, batch)
+        finally:
+            self._window = None
+
+    def _find_last_pass(self, own: Any, accelerator: Any) -> None:
+        if self._window is None:
+            own(accelerator)
+        else:
+            accelerator.gradient_state._set_sync_gradients(
+                not self._window.n_left)
+
+    def _backward(self, own: Any, accelerator: Any, *args: Any,
+                  **options: Any) -> None:
+        """If a member was lost, the step waits for further passes."""
+        own(accelerator, *args, **options)
+        if self._window is not None and not self._window.n_left:
+            self._window.exchange()
+            self._find_last_pass(own, accelerator)

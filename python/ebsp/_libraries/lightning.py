@@ -36,6 +36,9 @@ def list_names(trainer: Any) -> list[Names]:
                 "fit_loop._data_fetcher fit_loop._should_accumulate "
                 "fit_loop.epoch_progress fit_loop.on_iteration_done "
                 "fit_loop.epoch_loop.reset fit_loop.epoch_loop._results"),
+        present(trainer, "fit_loop.epoch_loop.batch_progress "
+                "lightning_module._on_before_batch_transfer "
+                "lightning_module._current_fx_name"),
         present(lightning.pytorch, "loggers.utilities._log_hyperparams"),
         later(lightning.pytorch, " ".join(
             f"{_RESULT}._ResultMetric.{name}" for name in (
@@ -88,7 +91,38 @@ def accumulates(trainer: Any) -> bool:
     return bool(trainer.fit_loop._should_accumulate())
 
 
+def count_turns(trainer: Any) -> int:
+    """The mini-batches that this epoch has begun."""
+    return int(trainer.fit_loop.epoch_loop.batch_progress.current.ready)
+
+
+def transfer(trainer: Any, batch: Any) -> Any:
+    """Does with a mini-batch what the loop does before its hooks."""
+    batch = trainer.lightning_module._on_before_batch_transfer(
+        trainer.precision_plugin.convert_input(batch), dataloader_idx=0)
+    return trainer.strategy.batch_to_device(batch, dataloader_idx=0)
+
+
+def skip_next_transfer_hook(module: Any) -> None:
+    """The next mini-batch has been through on_before_batch_transfer."""
+    def skip(batch: Any, **_: Any) -> Any:
+        del module._on_before_batch_transfer
+        return batch
+
+    module._on_before_batch_transfer = skip
+
+
 # ---- loggers ----
+
+@contextlib.contextmanager
+def in_training_step(module: Any) -> Iterator[None]:
+    """In this context `module.log` does what it does in that hook."""
+    hook, module._current_fx_name = module._current_fx_name, "training_step"
+    try:
+        yield
+    finally:
+        module._current_fx_name = hook
+
 
 @contextlib.contextmanager
 def wrapped_log(module: Any, wrapper: _Function) -> Iterator[None]:

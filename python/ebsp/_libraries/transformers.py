@@ -29,7 +29,8 @@ _OF_TRAINER = ("_total_loss_scalar", "_globalstep_last_logged",
 def list_names(trainer: Any) -> list[Names]:
     return [
         present(trainer, " ".join(_REPLACED)),
-        present(trainer, "_get_num_items_in_batch args.should_save "
+        present(trainer, "_get_num_items_in_batch _prepare_inputs "
+                "compute_loss_context_manager args.should_save "
                 "callback_handler.on_epoch_begin"),
         present(trainer, " ".join(f"state.{name}" for name in _OF_STATE)),
         later(trainer, " ".join(["_tr_loss", *_OF_TRAINER])),
@@ -72,6 +73,41 @@ def wrap_windows(wrapper: Callable[..., Any]) -> None:
 def count_tokens(trainer: Any, batch: Any, device: Any) -> Any:
     """None if the loss does not divide by them."""
     return trainer._get_num_items_in_batch([batch], device)
+
+
+def keeps_state_between_passes(trainer: Any) -> bool:
+    """Such trainers prepare the inputs of several passes at once, as GRPO and
+    RLOO do, or read a window in a way of their own."""
+    plain = sys.modules["transformers.trainer"].Trainer
+    return hasattr(trainer.args, "steps_per_generation") or any(
+        getattr(type(trainer), name) is not getattr(plain, name)
+        for name in ("_prepare_inputs", "get_batch_samples"))
+
+
+def compute_loss(trainer: Any, model: Module, batch: Any,
+                 n_tokens: Any) -> Any:
+    with trainer.compute_loss_context_manager():
+        return trainer.compute_loss(model, trainer._prepare_inputs(batch),
+                                    num_items_in_batch=n_tokens)
+
+
+def count_work(trainer: Any, batch: Any) -> tuple[float, int]:
+    """The operations and input tokens that the Trainer counts for a pass."""
+    state, kind = trainer.state, type(trainer)
+    before = state.num_input_tokens_seen
+    kind._track_num_input_tokens(trainer, batch)
+    n_tokens, state.num_input_tokens_seen = (
+        state.num_input_tokens_seen - before, before)
+    return float(kind.floating_point_ops(trainer, batch)), n_tokens
+
+
+def add_work(trainer: Any, operations: float, n_tokens: int) -> None:
+    trainer.current_flos += operations
+    trainer.state.num_input_tokens_seen += n_tokens
+
+
+def add_loss(trainer: Any, loss: float) -> None:
+    trainer._tr_loss += loss
 
 
 def open_reporters(trainer: Any) -> None:

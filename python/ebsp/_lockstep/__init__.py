@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A script in lockstep: every worker runs every step on its share of the
-mini-batch, and steps its own optimizer. Nothing here knows PyTorch.
+samples, and steps its own optimizer. Nothing here knows PyTorch.
 
 A run is made of parts. Each uses only those below it in this list, and only a
 part itself writes its attributes.
@@ -9,8 +9,12 @@ part itself writes its attributes.
     run.py         builds the parts, and has the functions that a script calls
     ending.py      the end of the process
     steps.py       backward passes and steps, as a framework reports them
-    loop.py        the loop over a loader
-    rows.py        in its place: mini-batches that a script draws itself
+    windows.py     a loop that takes its mini-batches in accumulation windows
+    window.py      the passes and the exchange of one window
+    way.py         whether a trainer's mini-batches are cut, or assigned whole
+    loop.py        the iterations over a loader
+    singles.py     a loop that takes one mini-batch after the other
+    rows.py        mini-batches that a script draws itself, without a loader
     local.py       local steps between two means of the models
     means.py       the vectors from which those means are made
     exchange.py    the call that adds up the members' pushes
@@ -18,6 +22,7 @@ part itself writes its attributes.
     notes.py       what the lead tells with a push: rates and progress
     drift.py       finds and repairs models that differ
     replica.py     what the run needs of a model, and how the lead gives it
+    figures.py     what a trainer logs, on its way to all members
     totals.py      sums and means over the workers
     stored.py      mini-batches that the script computes again
     files.py       files that several workers write

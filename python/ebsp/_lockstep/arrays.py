@@ -128,6 +128,11 @@ class ArrayRun(LockstepRun):
         that is the same. The exchange may first compare the models or hand
         one to a newcomer, so the movement is taken back before it."""
         if not self._has_combined:
+            if self.passes.is_in_window and self.group.size > 1:
+                self.group.warn(
+                    "after a window, ebsp.step() adds up how far the workers "
+                    "have moved, so a weight decay counts once for each: "
+                    "call ebsp.combine(gradients) before the update")
             moved = {}
             for name, old in self._arrays.base.items():
                 moved[name] = self._model[name] - old
@@ -142,6 +147,9 @@ class ArrayRun(LockstepRun):
         steps = self.stepping
         if not steps.takes_part():
             return {}
+        if self.windowing and self.windowing.is_in_whole_pass:
+            self.group.fail("add up the gradients inside the loop over a "
+                            "window, and call ebsp.combine once after it")
         push = self._arrays.name_parts(self.group.client.memory.push)
         for name, array in arrays.items():
             if name not in push or array.shape != push[name].shape:
@@ -180,10 +188,14 @@ def join(model: Arrays, whole: Any,
             return StreamFeed(group, arrays.generators, whole)
         return NumberedFeed(
             group, arrays.generators, partial(sample, client.memory.seed),
-            _LISTS_AT_ONCE, lambda lists: map(np.array, lists))
+            _LISTS_AT_ONCE, lambda lists: map(np.array, lists), np.array)
 
     run = ArrayRun(client, model, arrays, None if whole is None else make_feed,
                    reduction)
     _process.enter(run)
     run.begin()
-    return StandIn(whole, run.loop.iterate) if run.loop else None
+    if not (run.loop and run.windowing):
+        return None
+    joined = StandIn(whole, run.loop.iterate)
+    run.offer_windows(joined, partial(run.windowing.read, whole=whole))
+    return joined

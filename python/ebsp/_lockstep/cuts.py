@@ -4,12 +4,17 @@
 Every worker cuts every mini-batch itself, some earlier than others, because
 loaders prefetch. They agree because each change names the first mini-batch
 that it applies to, and no worker has cut that one yet.
+
+The mini-batches of an accumulation window may be assigned whole. Such a one is
+a cut with a single part.
 """
 from __future__ import annotations
 
+import sys
 from collections import deque
-from dataclasses import dataclass, field
-from typing import Any, Callable, Collection, Sequence, Tuple
+from dataclasses import dataclass, field, replace
+from typing import (Any, Callable, Collection, NamedTuple, Protocol, Sequence,
+                    Tuple)
 
 # Rank, share and limit of each member.
 Shares = Tuple[Tuple[int, int, int], ...]
@@ -20,6 +25,34 @@ _POSITION_BITS = 40
 def make_key(iteration: int, position: int) -> int:
     """Numbers the mini-batches of a run in their order."""
     return iteration << _POSITION_BITS | position
+
+
+class Chooser(Protocol):
+    """Decides between cutting the mini-batches and assigning them whole."""
+
+    def begin_window(self, is_whole: bool, batch: int,
+                     is_full: bool) -> None: ...
+
+    def test(self, is_exact_when_cut: Callable[[], bool]) -> None: ...
+    def insist_on_cutting(self) -> None: ...
+
+    def tell(self) -> Any:
+        """What this member says in an exchange."""
+
+    def hear(self, told: list[Any], first: int) -> None:
+        """What all have said. No member has cut the mini-batch `first`."""
+
+
+class Plan(NamedTuple):
+    """How a loop takes the mini-batches of an iteration in windows."""
+
+    size: int  # of a window
+    end: int = sys.maxsize  # the loop takes no more mini-batches
+    is_whole: bool = True  # until `way` decides otherwise
+    may_cut: bool = True  # if no member can hold a whole one
+    way: Chooser | None = None
+    # With this, a window begins with the tokens of all its mini-batches known.
+    count_tokens: Callable[[Any], int | None] | None = None
 
 
 @dataclass
@@ -34,7 +67,13 @@ class Cut:
     count: int
     rows: list[Any] | None = None  # the numbers of the samples, if known
     adopted: list[tuple[int, Any]] = field(default_factory=list)
-    source: Any = None  # what ebsp.share was given
+    source: Any = None  # what ebsp.share was given, or a stream has yielded
+    is_whole: bool = False  # the other ranks make no pass for it
+    is_redone: bool = False  # its window computes what a lost member leaves
+
+    @property
+    def n_rows(self) -> int:
+        return self.size + len(self.adopted)
 
     @property
     def fraction(self) -> float:
@@ -44,13 +83,26 @@ class Cut:
         return rows[self.own.start:self.own.stop]
 
 
+def _leave_whole(key: int, shares: Shares, rows: Sequence[Any] | int) -> Cut:
+    """A whole mini-batch that no rank has yet."""
+    size, numbers = (rows, None) if isinstance(rows, int) else (len(rows),
+                                                                list(rows))
+    return Cut(key, shares, size, {}, range(0), 0, numbers, is_whole=True)
+
+
+def _list_able(shares: Shares, size: int) -> list[int]:
+    """The shares, with 0 for members that cannot hold so many samples."""
+    return [0 if 0 < most < size else share for _, share, most in shares]
+
+
 class Cutter:
     def __init__(self, rank: int, least: int,
-                 divide: Callable[[Sequence[tuple[int, int]], int],
+                 divide: Callable[[Sequence[tuple[int, int]], int, int],
                                   list[int]]) -> None:
         """`divide` is Client.cut."""
         self._rank, self._least, self._divide = rank, least, divide
         self._changes: list[tuple[int, Shares]] = []  # by their first key
+        self._ways: list[tuple[int, bool]] = []  # whole from this key on
         # Samples that were left behind, each with the first key that may
         # adopt it.
         self._orphans: deque[tuple[int, Any]] = deque()
@@ -64,6 +116,11 @@ class Cutter:
     def n_orphans(self) -> int:
         return len(self._orphans) + sum(len(c.adopted) for c in self._open)
 
+    @property
+    def latest(self) -> Shares:
+        """The members, with the shares that they will have."""
+        return self._changes[-1][1]
+
     def announce(self, first: int, shares: Shares) -> None:
         """These shares hold from the mini-batch `first` on."""
         if self._changes and shares == self._changes[-1][1]:
@@ -72,6 +129,11 @@ class Cutter:
             first = make_key((first >> _POSITION_BITS) + 1, 0)
         self._changes = [x for x in self._changes if x[0] < first]
         self._changes.append((first, shares))
+
+    def announce_way(self, first: int, is_whole: bool) -> None:
+        """Windows are whole or cut from the mini-batch `first` on."""
+        if not self._ways or self._ways[-1][1] != is_whole:
+            self._ways.append((first, is_whole))
 
     def hold_steady(self) -> None:
         """From now on shares change only between epochs, or with the members.
@@ -92,10 +154,7 @@ class Cutter:
 
     def cut(self, key: int, rows: Sequence[Any] | int) -> Cut:
         """Cuts numbers of samples, or a count if the samples have none."""
-        end, wait = self._reserved
-        if key >= end:
-            wait()
-        shares = [x for first, x in self._changes if first <= key][-1]
+        shares = self._find_shares(key)
         if isinstance(rows, int):
             cut = self.divide(key, shares, rows)
         else:
@@ -109,7 +168,7 @@ class Cutter:
 
     def divide(self, key: int, shares: Shares, size: int) -> Cut:
         """A cut that is not remembered."""
-        counts = self._divide([x[1:] for x in shares], size)
+        counts = self._divide([x[1:] for x in shares], size, self._least)
         parts, first = {}, 0
         for (rank, _, _), count in zip(shares, counts):
             parts[rank] = range(first, first + count)
@@ -118,20 +177,93 @@ class Cutter:
         return Cut(key, shares, size, parts,
                    own or range(min(self._least, size)), len(own))
 
+    # ---- windows ----
+
+    def can_hold(self, size: int) -> bool:
+        """Whether some member can compute a whole mini-batch of this size."""
+        return any(_list_able(self.latest, size))
+
+    def can_take(self, size: int, plan: Plan) -> bool:
+        return plan.may_cut or self.can_hold(size)
+
+    def cut_window(self, key: int, batches: Sequence[Sequence[Any] | int],
+                   plan: Plan) -> list[Cut]:
+        """As `cut`, for the mini-batches from `key` on. This worker has rows
+        in at least one of them, if only as a stand-in."""
+        shares = self._find_shares(key)
+        cuts = [_leave_whole(k, shares, x) for k, x in enumerate(batches, key)]
+        size = max(cut.size for cut in cuts)
+        ways = [x for first, x in self._ways if first <= key and plan.way]
+        if not [plan.is_whole, *ways][-1] or (
+                plan.may_cut and not any(_list_able(shares, size))):
+            return [self.cut(k, x) for k, x in enumerate(batches, key)]
+        cuts = self.assign(cuts + self._adopt_whole(key, cuts, size), shares)
+        if not any(cut.own for cut in cuts):
+            most = sum(x for rank, _, x in shares if rank == self._rank)
+            cuts[0].own = range(min(most or size, cuts[0].size))
+        self._open.extend(cuts)
+        self.uncut = key + len(batches)
+        return cuts
+
+    def assign(self, cuts: list[Cut], shares: Shares) -> list[Cut]:
+        """Copies of whole mini-batches, each with the member that computes it.
+        """
+        able = _list_able(shares, max(cut.n_rows for cut in cuts))
+        counts = self._divide([(share, 0) for share in able], len(cuts), 1)
+        ranks = [x[0] for x, n in zip(shares, counts) for _ in range(n)]
+        if not ranks:
+            return cuts
+        return [replace(cut, parts={rank: range(cut.n_rows)},
+                        own=range(cut.n_rows * (rank == self._rank)),
+                        count=cut.n_rows * (rank == self._rank))
+                for cut, rank in zip(cuts, ranks)]
+
+    def cut_again(self, cut: Cut, rows: range) -> list[Cut]:
+        """Divides rows of a mini-batch among the members, in as many passes as
+        their limits need."""
+        cuts = []
+        while rows:
+            new = self.divide(cut.key, self.latest, len(rows))
+            parts = {rank: rows[x.start:x.stop]
+                     for rank, x in new.parts.items()}
+            cuts.append(replace(
+                cut, shares=new.shares, parts=parts, count=new.count,
+                own=rows[new.own.start:new.own.stop], is_whole=False))
+            rows = rows[sum(map(len, parts.values())) or len(rows):]
+        return cuts
+
+    def _adopt_whole(self, key: int, cuts: list[Cut], size: int) -> list[Cut]:
+        """A window grows by at most half as many mini-batches as it has."""
+        orphans: list[tuple[int, Any]] = []
+        while (self._orphans and self._orphans[0][0] <= key
+               and len(orphans) < (len(cuts) + 1) // 2 * size):
+            orphans.append(self._orphans.popleft())
+        return [replace(cuts[-1], size=0, adopted=orphans[i:i + size],
+                        rows=[row for _, row in orphans[i:i + size]])
+                for i in range(0, len(orphans), size or 1)]
+
+    # ---- after the exchange ----
+
     def settle(self, last: Cut, ranks: Collection[int], first: int) -> None:
         """Only these ranks have contributed to the mini-batches up to `last`.
         The other samples go into those from `first` on."""
         while self._open and self._open[0].key <= last.key:
             cut = self._open.popleft()
+            if cut.is_redone:
+                continue
             missing = [part for rank, part in cut.parts.items()
                        if rank not in ranks]
             placed = sum(map(len, cut.parts.values()))
-            for part in *missing, range(placed, cut.size + len(cut.adopted)):
-                if cut.rows is None:
-                    self.n_dropped += len(part)
-                else:
-                    self._orphans.extend((first, cut.rows[i]) for i in part)
+            for part in *missing, range(placed, cut.n_rows):
+                self.leave_behind(cut, part, first)
         self._changes = self._relevant()
+
+    def leave_behind(self, cut: Cut, part: range, first: int) -> None:
+        """These rows go into the mini-batches from `first` on."""
+        if cut.rows is None:
+            self.n_dropped += len(part)
+        else:
+            self._orphans.extend((first, cut.rows[i]) for i in part)
 
     def abandon(self) -> None:
         """The mini-batches that are cut will not be computed."""
@@ -141,17 +273,27 @@ class Cutter:
     def save(self) -> dict[str, Any]:
         """The state before the open mini-batches were cut."""
         return {"changes": self._changes, "orphans": list(self._unadopted()),
-                "steady": self._is_steady, "dropped": self.n_dropped}
+                "steady": self._is_steady, "dropped": self.n_dropped,
+                "ways": self._ways}
 
     def load(self, state: dict[str, Any], uncut: int,
              has_members: bool) -> None:
         """Without members nothing is cut by the old shares."""
         self._changes = list(state["changes"]) if has_members else []
+        ways = state.get("ways", [])
+        self._ways = (list(ways) if has_members
+                      else [(0, is_whole) for _, is_whole in ways[-1:]])
         self._orphans = deque((first if has_members else 0, row)
                               for first, row in state["orphans"])
         self._open.clear()
         self.uncut = uncut
         self._is_steady, self.n_dropped = state["steady"], state["dropped"]
+
+    def _find_shares(self, key: int) -> Shares:
+        end, wait = self._reserved
+        if key >= end:
+            wait()
+        return [x for first, x in self._changes if first <= key][-1]
 
     def _has_same_ranks(self, shares: Shares) -> bool:
         return bool(self._changes) and (

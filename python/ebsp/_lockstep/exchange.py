@@ -3,19 +3,29 @@
 """
 from __future__ import annotations
 
+import contextlib
 import math
 from time import monotonic_ns
-from typing import Any, Callable
+from typing import Any, Callable, Iterator, Protocol
 
 from .. import _abi
 from .cuts import Cut
 from .epochs import Epochs
 from .group import Group, Result
-from .notes import Notes
+from .notes import Notes, read_figures
 from .passes import Passes
 from .replica import Replica
 
 _SLOW_LINK = 0.25  # share of the time that exchanges without a step take
+
+
+class Cargo(Protocol):
+    """Has figures of each member travel with an exchange of gradients."""
+
+    def write_figures(self) -> Any: ...
+
+    def read_figures(self, result: Result, told: dict[int, Any]) -> float:
+        """Gets those of each rank. Returns Result.factor."""
 
 
 class Exchange:
@@ -25,6 +35,7 @@ class Exchange:
         self._epochs, self._passes = epochs, passes
         self._has_loader = has_loader
         self._notes = Notes(group, replica, epochs)
+        self._cargo: Cargo | None = None
         self._losses: list[float] = []
         self._idle_transfer_ns = self._last_transfer_ns = 0
         self._began_ns = monotonic_ns()
@@ -33,6 +44,14 @@ class Exchange:
         """The next step reports the mean of these."""
         self._losses.append(loss)
 
+    @contextlib.contextmanager
+    def carrying(self, cargo: Cargo) -> Iterator[None]:
+        self._cargo = cargo
+        try:
+            yield
+        finally:
+            self._cargo = None
+
     def sum_gradients(self, present: bytes, scale: float,
                       flags: int = 0) -> Result:
         """The push has the sum of the passes' gradients, each multiplied as
@@ -40,10 +59,14 @@ class Exchange:
         passes = self._passes
         is_new = not (passes.has_optimizer
                       and passes.n_unstepped > passes.n_passes)
+        multiple, weight = passes.get_weights()
         result = self._collect(self._describe_call(
-            "a backward pass", present, scale * passes.n_passes, passes.weight,
-            is_new, flags))
-        if result.counts:
+            "a backward pass", present, scale * multiple, weight, is_new,
+            flags))
+        if result.counts and self._cargo:
+            result = result._replace(
+                factor=self._cargo.read_figures(result, read_figures(result)))
+        elif result.counts:
             self._watch_link(result)
         passes.end_exchange()
         return result
@@ -95,8 +118,10 @@ class Exchange:
                        flags: int) -> dict[str, Any]:
         """The arguments of Group.call."""
         step = self._describe_step(is_new)
+        note = self._notes.write(self._cargo.write_figures() if self._cargo
+                                 else None)
         return {"kind": _abi.COLLECT_STEP if step else _abi.COLLECT_PLAIN,
-                "what": what, "present": present, "note": self._notes.write(),
+                "what": what, "present": present, "note": note,
                 "factor": factor, "weight": weight,
                 **step, "flags": step.get("flags", 0) | flags}
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ctypes
+import functools
 import itertools
 from collections import deque
 from typing import Any, Callable, Iterable, Iterator, Protocol
@@ -11,17 +12,20 @@ from .. import _nested, _tree
 from .._digest import digest
 from .._error import Error
 from .._generators import Generators
-from .cuts import Cut, make_key
+from .cuts import Cut, Plan, make_key
 from .group import Group
 
 # Lists that stay after their mini-batch was taken, for a newcomer to a loop
 # that reads ahead.
 _KEPT_LISTS = 256
 _NOTHING = object()
+_SINGLES = Plan(1, is_whole=False)
 
 
 class Feed(Protocol):
     """The mini-batches of one iteration after the other."""
+
+    first_key: int  # of the mini-batch at which it was opened
 
     def read_epoch(self) -> int:
         """The epoch that the script has told its sampler; else 0."""
@@ -29,14 +33,22 @@ class Feed(Protocol):
     def reset(self) -> None:
         """A new iteration is about to begin."""
 
-    def open(self, iteration: int, position: int) -> None:
-        """Begins to read, at this mini-batch."""
+    def open(self, iteration: int, position: int,
+             plan: Plan | None = None) -> None:
+        """Begins to read, at this mini-batch. With a plan the loop calls
+        `take_window` in place of `take`."""
 
     def has_next(self) -> bool: ...
 
     def take(self) -> tuple[Any, Cut] | None:
         """This worker's part of the next mini-batch. None if it has ceased to
         be a member."""
+
+    def take_window(self) -> tuple[list[Cut], Iterator[Any]] | None:
+        """The cuts of the next window, and what loads this worker's rows."""
+
+    def defer(self, cut: Cut) -> Callable[[], Any]:
+        """A function that loads the own rows of a cut, out of their turn."""
 
     def close(self) -> None: ...
 
@@ -54,15 +66,20 @@ class NumberedFeed:
     def __init__(self, group: Group, generators: Generators,
                  sample: Callable[[int], Iterable[Any]], at_once: int,
                  load: Callable[[Iterable[Any]], Iterator[Any]],
+                 load_one: Callable[[list[Any]], Any],
                  read_epoch: Callable[[], int] = lambda: 0) -> None:
-        """`sample` gives the lists of an iteration, of which `at_once` may be
-        drawn before they are needed. `load` turns lists into mini-batches in
-        the same order, and may read ahead."""
+        """`sample` gives the lists of an iteration, of which those of
+        `at_once` steps may be drawn before they are needed. `load` turns lists
+        into mini-batches in the same order, and may read ahead. `load_one`
+        loads a single list meanwhile."""
         self._group, self._generators = group, generators
         self._sample, self._at_once, self._load = sample, at_once, load
-        self._read_epoch = read_epoch
-        self._iteration = 0
-        self._cuts: deque[Cut] = deque()  # given to `load`
+        self._load_one, self._read_epoch = load_one, read_epoch
+        self._iteration = self.first_key = 0
+        self._plan = _SINGLES
+        self._cuts: deque[list[Cut]] = deque()  # of windows that are not taken
+        self._unloaded: deque[Cut] = deque()  # not yet given to `load`
+        self._n_cut = 0
         self._batches: Iterator[Any] = iter(())
         self.reset()
 
@@ -81,9 +98,12 @@ class NumberedFeed:
         self._sampler: Iterator[Any] | None = None
         self._n_drawn = 0
 
-    def open(self, iteration: int, position: int) -> None:
-        self._iteration, self._position = iteration, position
-        self._cuts = deque()
+    def open(self, iteration: int, position: int,
+             plan: Plan | None = None) -> None:
+        self._iteration, self._plan = iteration, plan or _SINGLES
+        self._position = self._n_cut = position
+        self.first_key = make_key(iteration, position)
+        self._cuts, self._unloaded = deque(), deque()
         if self._n_known == 0:
             self._batches = self._load(self)
             return
@@ -95,21 +115,26 @@ class NumberedFeed:
         """This is the sampler of the loader."""
         if self._group.leads and self._n_known == 0:
             self._open_sampler()
-        return self._cut_lists(self._position)
+        return self._cut_lists()
 
     def has_next(self) -> bool:
         self._fill()
-        return self._position < self._n_known
+        return self._position < min(self._n_known, self._plan.end)
 
     def take(self) -> tuple[Any, Cut] | None:
         if not self.has_next():
             return None
         for batch in self._batches:
-            self._position += 1
-            cut = self._cuts.popleft()
-            self._lists.pop(self._position - _KEPT_LISTS, None)
-            return batch, cut
+            return batch, self._advance()[0]
         return None
+
+    def take_window(self) -> tuple[list[Cut], Iterator[Any]] | None:
+        if not (self.has_next() and (self._cuts or self._cut_window())):
+            return None
+        return self._advance(), self._batches
+
+    def defer(self, cut: Cut) -> Callable[[], Any]:
+        return functools.partial(self._load_one, cut.take(cut.rows))
 
     def close(self) -> None:
         self._batches = iter(())
@@ -126,19 +151,40 @@ class NumberedFeed:
         self._n_known, self._is_complete = state["known"], state["complete"]
         self._front = state["front"]
 
-    def _cut_lists(self, first: int) -> Iterator[list[Any]]:
-        for position in itertools.count(first):
-            self._fill()
-            if position >= self._n_known:
-                return
-            cut = self._group.cutter.cut(make_key(self._iteration, position),
-                                         self._lists[position])
-            self._cuts.append(cut)
+    def _advance(self) -> list[Cut]:
+        cuts = self._cuts.popleft()
+        kept = _KEPT_LISTS + 2 * self._plan.size
+        for _ in range(cuts[-1].key - cuts[0].key + 1):
+            self._position += 1
+            self._lists.pop(self._position - kept, None)
+        return cuts
+
+    def _cut_lists(self) -> Iterator[list[Any]]:
+        while self._unloaded or self._cut_window():
+            cut = self._unloaded.popleft()
             yield cut.take(cut.rows)
 
+    def _cut_window(self) -> bool:
+        """Returns whether the iteration has another one."""
+        first, plan = self._n_cut, self._plan
+        if first + plan.size > self._n_known:
+            self._fill()
+        end = min(first + plan.size, self._n_known, plan.end)
+        if end <= first:
+            return False
+        cuts = self._group.cutter.cut_window(
+            make_key(self._iteration, first),
+            [self._lists[position] for position in range(first, end)], plan)
+        self._n_cut = end
+        self._cuts.append(cuts)
+        self._unloaded.extend(x for x in cuts if x.own or not x.is_whole)
+        return True
+
     def _count_missing(self) -> int:
-        front = max(self._position, self._front)
-        return front + self._group.ahead + 1 - self._n_known
+        """A loader may get only one list of each window."""
+        front, plan = max(self._position, self._front), self._plan
+        return min(front + (self._group.ahead + 1) * plan.size,
+                   plan.end) - self._n_known
 
     def _fill(self) -> None:
         """Gets as many lists as any member's loader may ask for before the
@@ -172,7 +218,7 @@ class NumberedFeed:
             self._seeds.append(self._generators.save())
         elif sampler is None or self._n_drawn != self._n_known:
             sampler = self._repeat_sampler()
-        wanted = max(self._count_missing(), self._at_once)
+        wanted = max(self._count_missing(), self._at_once * self._plan.size)
         # A sampler may fill the same list again.
         lists = [rows.tolist() if hasattr(rows, "tolist") else list(rows)
                  for rows in itertools.islice(sampler, wanted)]
@@ -190,7 +236,8 @@ class StreamFeed:
                  collate: Callable[[Any], Any] = lambda part: part) -> None:
         self._group, self._generators = group, generators
         self._stream, self._collate = stream, collate
-        self._iteration = self._position = 0
+        self._iteration = self._position = self.first_key = 0
+        self._plan = _SINGLES
         self._batches: Iterator[Any] = iter(())
         self._next: Any = _NOTHING
         self._seeds: dict[str, Any] | None = None  # at the start of the stream
@@ -202,8 +249,11 @@ class StreamFeed:
     def reset(self) -> None:
         self._seeds = None
 
-    def open(self, iteration: int, position: int) -> None:
+    def open(self, iteration: int, position: int,
+             plan: Plan | None = None) -> None:
         self._iteration, self._position = iteration, position
+        self._plan = plan or _SINGLES
+        self.first_key = make_key(iteration, position)
         is_new = self._seeds is None
         if is_new:
             self._seeds = self._group.from_lead("the start of an epoch",
@@ -218,7 +268,8 @@ class StreamFeed:
             self._compare()
 
     def has_next(self) -> bool:
-        if self._next is _NOTHING and self._drawing:
+        if (self._next is _NOTHING and self._drawing
+                and self._position < self._plan.end):
             with self._generators.swapped(self._drawing):
                 self._next = next(self._batches, _NOTHING)
         return self._next is not _NOTHING
@@ -232,6 +283,29 @@ class StreamFeed:
                                      size)
         self._position += 1
         return self._collate(take_rows(batch, cut)), cut
+
+    def take_window(self) -> tuple[list[Cut], Iterator[Any]] | None:
+        key, batches = make_key(self._iteration, self._position), []
+        while len(batches) < self._plan.size and self.has_next():
+            batches.append(self._next)
+            self._next, self._position = _NOTHING, self._position + 1
+        if not batches:
+            return None
+        sizes = [max(len(next(find_rows(x), ())), 1) for x in batches]
+        cuts = self._group.cutter.cut_window(key, sizes, self._plan)
+        for cut, batch in zip(cuts, batches):
+            cut.source = batch
+        return cuts, (self._take_own(cut) for cut in cuts if cut.own)
+
+    def defer(self, cut: Cut) -> Callable[[], Any]:
+        return functools.partial(self._take_own, cut)
+
+    def _take_own(self, cut: Cut) -> Any:
+        """A whole mini-batch need not have one length."""
+        if len(cut.own) == cut.size:
+            return self._collate(cut.source)
+        count_rows(cut.source)  # which fails if it has not
+        return self._collate(take_rows(cut.source, cut))
 
     def close(self) -> None:
         if self._drawing and self._group.leads:

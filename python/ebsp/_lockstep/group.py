@@ -41,6 +41,7 @@ class Result(NamedTuple):
     sum: int  # the address of the vector
     present: bytes
     transfer_ns: int
+    factor: float = 1.0  # that the sum still has to be multiplied by
 
     @property
     def counts(self) -> bool:
@@ -76,6 +77,7 @@ class Group:
         self.overlap = 0  # of these, the steps during an exchange
         self.lead = -1
         self.size = 0
+        self.n_changes = 0  # results in which a member has entered
         self.ahead = 0  # the most mini-batches that a member prefetches
 
     @property
@@ -202,6 +204,8 @@ class Group:
                 r.flags & _abi.RESULT_WANTS_STATE_LATER)
             self.lead = next((m.rank for m in members
                               if m.flags & _abi.MEMBER_LEADS), -1)
+            self.n_changes += not all(m.flags & _abi.MEMBER_CALLED
+                                      for m in members)
             self.size, self.steps = len(members), max(r.steps, 1)
             self.overlap = min(r.overlap, self.steps - 1)
             self.ahead = max(m.ahead for m in members)

@@ -4,11 +4,10 @@ steps."""
 from __future__ import annotations
 
 import threading
-from typing import Any, Iterable, Iterator
+from typing import Any, Iterable, Iterator, Protocol
 
 from .. import _abi
 from .._error import Error
-from .cuts import Cut
 from .epochs import Epochs
 from .feeds import Feed
 from .group import Group
@@ -17,13 +16,12 @@ from .membership import Membership
 from .passes import Passes
 from .replica import Replica
 from .rows import share_like_batch
-from .stored import Stored
+from .singles import Singles
 from .totals import Totals
 
 # After the end of the run, a loop that goes on for longer has no end itself.
 _MOST_LATE_EPOCHS = 10_000
 _FEW_PASSES = 4  # an epoch of fewer may only accumulate
-_STORED_STEPS = 6  # more than a loop makes for its last mini-batch
 
 _OWN_CHECKPOINT = (
     "the script has loaded a checkpoint of its own, and ebsp would skip the "
@@ -36,6 +34,21 @@ class Left(Exception):
     of date. The loader raises it, and the loop over the epochs catches it."""
 
 
+class Reader(Protocol):
+    """Takes from the feed what one turn of the script's loop gets."""
+
+    def open(self, iteration: int, position: int) -> None: ...
+    def has_next(self) -> bool: ...
+
+    def take(self) -> tuple[Any] | None:
+        """None if this worker has ceased to be a member."""
+
+    def close(self) -> None: ...
+
+    def begin_pass(self) -> float:
+        """See steps.Batches."""
+
+
 class Loop:
     """See steps.Batches."""
 
@@ -44,8 +57,9 @@ class Loop:
                  local: LocalSteps, totals: Totals) -> None:
         self._group, self._replica = group, replica
         self._epochs, self._passes, self._feed = epochs, passes, feed
-        self._membership, self._local, self._totals = membership, local, totals
-        self._stored = Stored()
+        self._membership, self._local = membership, local
+        self._singles = Singles(group, passes, feed, totals)
+        self._reader: Reader = self._singles
         self._thread = threading.get_ident()
         self._turn: object = None  # the iteration that reads the feed
         # Mini-batches before which the members have made their calls already.
@@ -55,7 +69,6 @@ class Loop:
         self._has_asked_position = False
         self._has_trainer = False
         self._n_late = 0  # iterations since the run has ended
-        self._n_stored = 0  # steps since the loader has ended
 
     def position(self) -> int:
         self._has_asked_position = True
@@ -71,8 +84,10 @@ class Loop:
 
     # ---- iterations ----
 
-    def iterate(self, whole: Iterable[Any]) -> Iterator[Any]:
-        """Begins an iteration. `whole` has the uncut mini-batches."""
+    def iterate(self, whole: Iterable[Any], reader: Reader | None = None,
+                skip: int = 0) -> Iterator[Any]:
+        """Begins an iteration. `whole` has what the loop gets alone, and it
+        leaves out `skip` mini-batches."""
         epochs, passes = self._epochs, self._passes
         self._local.begin_iteration()
         self.end_iteration()
@@ -91,9 +106,10 @@ class Loop:
             passes.forget_lag()
             self._group.cutter.abandon()
         self._is_entered_late = passes.n_computed > 0
+        passes.skip(skip)
         self._n_earlier_passes = passes.n_begun
         self._n_taken_before = 1
-        self._stored = Stored()
+        self._reader = reader or self._singles
         self._go_live()
         # A newcomer may wait for this place, so it serves even if gradients of
         # the last epoch still wait for their step.
@@ -106,6 +122,7 @@ class Loop:
     def end_iteration(self) -> None:
         if not self._epochs.is_inside:
             return
+        self._reader.close()
         self._feed.close()
         self._turn = None
         self._epochs.go_outside()
@@ -142,9 +159,8 @@ class Loop:
             if self._turn is turn and not membership.is_live:
                 self._return()
             while self._turn is turn and membership.is_live:
-                self._feed.open(self._epochs.current, passes.n_computed)
+                self._reader.open(self._epochs.current, passes.n_computed)
                 while not self._has_enough() and (item := self._take()):
-                    self._stored.deliver(item[0])
                     yield item[0]
                     del item
                     if self._turn is not turn:
@@ -168,14 +184,14 @@ class Loop:
                 and not self._passes.lag
                 and n_taken == self._epochs.run.left_at)
 
-    def _take(self) -> tuple[Any, Cut] | None:
+    def _take(self) -> tuple[Any] | None:
         if threading.get_ident() != self._thread:
             raise Error("another thread reads the joined loader: join the "
                         "object that the loop itself reads")
         passes, membership = self._passes, self._membership
         clock = self._group.read_clock
         began_ns = clock()
-        if not (membership.is_live and self._feed.has_next()):
+        if not (membership.is_live and self._reader.has_next()):
             return None
         self._n_taken_before -= 1
         if self._n_taken_before < 0 and passes.is_between_steps():
@@ -183,19 +199,16 @@ class Loop:
             self._local.between_steps()
             membership.rest_if_idle(_abi.COLLECT_IF_FIRST)
             began_ns = clock()
-        item = self._feed.take() if membership.is_live else None
-        if item:
-            if passes.n_computed > 0:  # else the loader was starting
-                passes.count_loading(clock() - began_ns)
-            passes.deliver(item[1])
-            self._totals.count(item[1].count)
+        is_starting = passes.n_computed == 0
+        item = self._reader.take() if membership.is_live else None
+        if item and not is_starting:
+            passes.count_loading(clock() - began_ns)
         return item
 
     def _exhaust(self) -> None:
         passes = self._passes
         passes.exhaust()
-        if not (self._has_passed() or passes.takes_one_each
-                or len(passes.pending) < 3):
+        if not (self._has_passed() or len(passes.pending) < 3):
             self._group.warn(
                 "a loop over the joined loader had no backward pass, and each "
                 "worker saw only its share of the samples: to evaluate on "
@@ -215,28 +228,7 @@ class Loop:
         """The loader has made all calls."""
 
     def begin_pass(self) -> float:
-        passes, n_pending = self._passes, len(self._passes.pending)
-        is_first = passes.lag is None
-        cut = passes.begin_pass()
-        if is_first and passes.lag:
-            self._group.cutter.hold_steady()
-        self._watch_stored(n_pending)
-        return self._stored.weigh(
-            cut.fraction if cut else 1.0,
-            is_after_end=passes.is_exhausted and n_pending == 0)
-
-    def _watch_stored(self, n_pending: int) -> None:
-        """Notices steps on mini-batches that the loader has not just given."""
-        if n_pending > 0 or not self._passes.is_exhausted:
-            self._n_stored = 0
-        elif self._passes.n_unstepped == 0 and self._passes.n_computed > 1:
-            self._n_stored += 1
-        if self._n_stored == _STORED_STEPS and self._group.size > 1:
-            self._group.warn(
-                "the script goes on stepping after the joined loader has "
-                "ended, so shares no longer change and are right only in "
-                "their first order: loop over the loader again, in place of "
-                "itertools.cycle or a list of its mini-batches")
+        return self._reader.begin_pass()
 
     # ---- a worker that is not live ----
 
@@ -244,6 +236,7 @@ class Loop:
         """A trainer can begin its loop again. So a worker that is no member
         raises Left in place of waiting inside its loader; see `arrive`."""
         self._has_trainer = True
+        self._singles.expect_trainer()
 
     def arrive(self) -> bool:
         """Waits until this worker is a member or the run is over. Returns

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the lead tells with each push: its learning rates for the members, and
-the progress for workers that want to enter."""
+"""What travels with each push. The lead tells its learning rates to the
+members, and the progress to workers that want to enter. At the end of a window
+every member adds figures of its own."""
 from __future__ import annotations
 
 import json
@@ -16,16 +17,24 @@ def read_progress(note: memoryview) -> Progress:
     return Progress(**json.loads(bytes(note))[1])
 
 
+def read_figures(result: Result) -> dict[int, Any]:
+    return {rank: json.loads(bytes(note))[2]
+            for rank, note in result.notes.items()}
+
+
 class Notes:
     def __init__(self, group: Group, replica: Replica, epochs: Epochs) -> None:
         self._group, self._replica, self._epochs = group, replica, epochs
 
-    def write(self) -> list[_tree.Part]:
-        if not self._group.leads:
+    def write(self, figures: Any) -> list[_tree.Part]:
+        """Any member may be the lead by the time that its note is read."""
+        leads = self._group.leads
+        if not (leads or figures):
             return []
         progress = self._epochs.describe(max(self._replica.steps))
-        note = [self._replica.get_rates(), vars(progress)]
-        return [_tree.Part.of(json.dumps(note).encode())]
+        note = [self._replica.get_rates() if leads else None, vars(progress),
+                figures]
+        return [_tree.Part.of(json.dumps(note, default=float).encode())]
 
     def read(self, result: Result) -> None:
         if rates := self._get_lead_rates(result):

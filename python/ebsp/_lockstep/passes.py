@@ -3,7 +3,8 @@
 
 A pass usually computes the mini-batch that the loop has taken last. But some
 loops read ahead, some make several passes for one mini-batch, and some
-accumulate passes before they exchange.
+accumulate passes before they exchange. Nothing has to be guessed about a loop
+that takes windows.
 """
 from __future__ import annotations
 
@@ -29,7 +30,6 @@ class Passes:
         # The mini-batches that the loop takes ahead; None: not known yet.
         self.lag: int | None = None
         self._is_lag_fixed = False  # else each iteration finds it anew
-        self.takes_one_each = False  # each pass computes the oldest
         self.is_exhausted = False  # the loader has no more
         self.n_begun = 0  # passes of this process
         self.n_unstepped = 0  # passes since the last step
@@ -37,6 +37,10 @@ class Passes:
         # These describe the passes since the last exchange.
         self.n_passes = 0
         self.weight = 0.0
+        self._n_further_samples = 0  # that lost members had left
+
+        self._window: tuple[float, float] | None = None  # see get_weights
+        self.ends_window = False  # the exchange follows the pass under way
 
         self._data_ns = 0
         self._away_ns = 0
@@ -73,9 +77,6 @@ class Passes:
     def exhaust(self) -> None:
         self.is_exhausted = True
 
-    def take_one_each(self) -> None:
-        self.takes_one_each = True
-
     def suggest_lag(self, lag: int) -> None:
         """It holds unless the lag is known already."""
         if self.lag is None:
@@ -88,10 +89,9 @@ class Passes:
     def fix_lag(self, lag: int) -> None:
         self.lag, self._is_lag_fixed = lag, True
 
-    def skip(self) -> None:
-        """No pass will compute the oldest mini-batch."""
-        self.pending.popleft()
-        self.n_computed += 1
+    def skip(self, n: int) -> None:
+        """No pass will compute the next mini-batches."""
+        self.n_computed += n
 
     def go_away(self) -> None:
         """The time until the next mini-batch is not training."""
@@ -110,14 +110,48 @@ class Passes:
         self._largest = max(self._largest, cut.size)
         self.come_back()
 
+    # ---- windows ----
+
+    @property
+    def is_in_window(self) -> bool:
+        return self._window is not None
+
+    def begin_window(self, cuts: list[Cut], n_batches: int) -> None:
+        self.new += cuts
+        self.n_computed += n_batches
+        self._largest = max(self._largest, *(cut.size for cut in cuts))
+        self.come_back()
+
+    def weigh_window(self, multiple: float, weight: float) -> None:
+        """Sets `get_weights`, whatever passes this worker makes."""
+        self._window = multiple, weight
+
+    def begin_piece(self, cut: Cut, is_last: bool) -> None:
+        self.current, self.ends_window = cut, is_last
+
+    def add_samples(self, n: int) -> None:
+        """This worker computes so many in place of a lost one."""
+        self._n_further_samples += n
+
+    def end_window(self) -> None:
+        """A step is due also in a worker whose script has made no pass."""
+        self.n_unstepped = max(self.n_unstepped, 1)
+
+    def leave_window(self) -> None:
+        self._window, self.ends_window = None, False
+
     # ---- passes, exchanges and steps ----
+
+    def count_begun(self) -> None:
+        self.n_begun += 1
+        self._away_since_ns = 0  # it has not evaluated after all
 
     def begin_pass(self) -> Cut | None:
         """The mini-batch that the pass computes; None before the first."""
-        self.n_begun += 1
+        self.count_begun()
         if self.pending:
             self.suggest_lag(len(self.pending) - 1)
-        if self.takes_one_each or self.is_exhausted:
+        if self.is_exhausted:
             n = min(len(self.pending), 1)
         else:
             n = len(self.pending) - (self.lag or 0)
@@ -127,7 +161,6 @@ class Passes:
             self.current = self.pending.popleft()
             self.new.append(self.current)
             self.n_computed += 1
-        self._away_since_ns = 0  # it has not evaluated after all
         return self.current
 
     def end_pass(self, weight: float) -> None:
@@ -144,18 +177,27 @@ class Passes:
 
     def describe_step(self) -> dict[str, Any]:
         """The fields of a STEP for the new mini-batches."""
-        counts = [cut.count for cut in self.new]
-        is_timed = (len(self._sizes) > _MANY_SIZES or all(
+        is_whole = all(cut.is_whole for cut in self.new)
+        counts = [cut.count for cut in self.new if cut.count or not is_whole]
+        n_further, self._n_further_samples = self._n_further_samples, 0
+        is_timed = not n_further and (len(self._sizes) > _MANY_SIZES or all(
             self._sizes[count] >= _UNTIMED_STEPS for count in counts))
         self._sizes.update(counts)
-        return {"batches": len(counts), "samples": sum(counts),
+        return {"batches": len(self.new), "samples": sum(counts) + n_further,
                 "total": self._largest, "data_ns": self._data_ns,
                 "away_ns": self._away_ns,
-                "flags": 0 if is_timed else _abi.COLLECT_UNTIMED}
+                "flags": (0 if is_timed else _abi.COLLECT_UNTIMED)
+                | (_abi.COLLECT_WHOLE if is_whole else 0)}
+
+    def get_weights(self) -> tuple[float, float]:
+        """The mini-batches that an exchange stands for, and this worker's part
+        of them."""
+        return self._window or (self.n_passes, self.weight)
 
     def get_own_factor(self, scale: float) -> float:
         """What an exchange multiplies the push of an only member by."""
-        return self.weight and scale * self.n_passes / self.weight
+        multiple, weight = self.get_weights()
+        return weight and scale * multiple / weight
 
     def keep(self, scale: float) -> float:
         """The passes end without an exchange. Returns `get_own_factor`."""

@@ -131,7 +131,7 @@ def share_like_batch(group: Group, passes: Passes, rows: Any) -> Any:
     """Beside a loader, rows are cut like the mini-batch in hand."""
     ahead = len(passes.pending) - (passes.lag or 0)
     batch = passes.pending[ahead - 1] if ahead > 0 else passes.current
-    if not batch:
+    if not batch or batch.is_whole:
         return rows
     size = _count(rows)
     cut = (batch if size == batch.size and isinstance(rows, int)

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import contextlib
-from typing import Any, Callable, ContextManager
+import functools
+from typing import Any, Callable, ContextManager, Iterable, Iterator
 
 from .. import _abi
 from .._client import Client
-from .._error import Lost
+from .._error import Error, Lost
+from .._grouped import Grouped
 from .ending import Ending
 from .epochs import Epochs
 from .exchange import Exchange
 from .feeds import Feed
+from .figures import Figures
 from .files import Files
 from .group import Group, Place
 from .local import LocalSteps
@@ -22,6 +25,11 @@ from .replica import Replica
 from .rows import Rows
 from .steps import Batches, Steps
 from .totals import Totals
+from .window import Context
+from .windows import Windows
+
+
+ReadWindows = Callable[[int], "Iterator[Any] | None"]
 
 
 class LockstepRun:
@@ -38,6 +46,7 @@ class LockstepRun:
         self.epochs = epochs = Epochs()
         self.passes = passes = Passes(group.read_clock, has_optimizer)
         self.totals = totals = Totals(group)
+        self.figures = Figures(group)
         self.files = Files(group)
         feed = make_feed(group) if make_feed else None
         self.membership = membership = Membership(group, replica, epochs,
@@ -47,6 +56,11 @@ class LockstepRun:
                                         self._exchange, bool(feed))
         self.loop = (Loop(group, replica, epochs, passes, feed, membership,
                           local, totals) if feed else None)
+        self.windowing = Windows(
+            Context(group, passes, feed, self._exchange, totals, self.figures),
+            self.loop, local) if feed and self.loop else None
+        # The loader that the script has got, and what reads it in windows.
+        self._joined: tuple[Any, ReadWindows] | None = None
         self._batches: Batches = self.loop or Rows(group, replica, passes,
                                                    membership, local, totals)
         self.stepping = Steps(group, replica, passes, membership,
@@ -60,6 +74,11 @@ class LockstepRun:
         that the others do not wait while it gets ready."""
         self.membership.enter(_abi.COLLECT_IF_FIRST if self.loop else 0)
         self.files.watch()
+
+    def offer_windows(self, joined: Any, read: ReadWindows) -> None:
+        """`read` begins an iteration over windows of a size, or returns None
+        if that iteration does not train."""
+        self._joined = joined, read
 
     def note_division(self, place: str, is_by_samples: bool) -> None:
         """A mean of the shares' means is an estimate of the whole one."""
@@ -127,12 +146,25 @@ class LockstepRun:
     def no_sync(self) -> ContextManager[None]:
         return self.stepping.no_sync()
 
+    def windows(self, loader: Iterable[Any], size: int) -> Grouped:
+        if not self._joined or loader is not self._joined[0]:
+            raise Error("ebsp.windows needs the loader that ebsp.join has "
+                        "returned: put tqdm or enumerate around the windows")
+        return Grouped(loader, size, functools.partial(self._joined[1], size))
+
     def sum(self, x: Any) -> Any:
         is_in_loop = self.epochs.is_inside or not self.loop
-        return x if self.membership.state else self.totals.sum(x, is_in_loop)
+        return x if self._is_on_its_own() else self.totals.sum(x, is_in_loop)
 
     def mean(self, x: Any) -> Any:
-        return x if self.membership.state else self.totals.mean(x)
+        return x if self._is_on_its_own() else self.totals.mean(x)
+
+    def _is_on_its_own(self) -> bool:
+        """Whether the others are elsewhere, so that no call can be made."""
+        if self.windowing and self.windowing.is_in_whole_pass:
+            self.windowing.note_call()
+            return True
+        return bool(self.membership.state)
 
     def leave(self, error: BaseException | None) -> None:
         with contextlib.suppress(Lost):

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Backward passes and steps, as the adapter of a framework reports them.
 
-For each pass it calls `takes_part`, `begin_pass` and `end_pass`. Outside of
-no_sync() it then calls `exchange` or `keep_gradients`. After each step of an
-optimizer it calls `count_step`.
+For each pass it calls `takes_part`, `begin_pass` and `end_pass`. If
+`exchanges_after_pass`, or when a window ends, it then calls `exchange` or
+`keep_gradients`. After each step of an optimizer it calls `count_step`.
 """
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ class Steps:
         self._membership, self._exchange = membership, exchange
         self._local, self._batches = local, batches
         self.is_sum = is_sum  # the loss is no mean
-        self.is_syncing = True  # outside of no_sync()
+        self._is_syncing = True  # outside of no_sync()
         self._weight: float | None = None  # of the next pass
         self._fraction = 0.0  # of the pass under way
 
@@ -58,18 +58,32 @@ class Steps:
         return self._membership.is_live or (self._group.is_active
                                             and not self._membership.state)
 
+    @property
+    def exchanges_after_pass(self) -> bool:
+        return self._is_syncing and not self._passes.is_in_window
+
+    @property
+    def is_last_pass(self) -> bool:
+        """Whether the next exchange is expected before another pass."""
+        return self.exchanges_after_pass or self._passes.ends_window
+
     def weigh(self, n: float) -> None:
         if not 0 <= n < math.inf:
             raise Error(f"ebsp.weigh({n}): expected a number from 0")
         self._weight = n
 
+    def take_weight(self) -> float | None:
+        """What the script has passed to `weigh` since the last pass."""
+        weight, self._weight = self._weight, None
+        return weight
+
     @contextlib.contextmanager
     def no_sync(self) -> Iterator[None]:
-        was_syncing, self.is_syncing = self.is_syncing, False
+        was_syncing, self._is_syncing = self._is_syncing, False
         try:
             yield
         finally:
-            self.is_syncing = was_syncing
+            self._is_syncing = was_syncing
 
     def takes_part(self) -> bool:
         """Whether the backward pass that begins now is exchanged."""
@@ -80,17 +94,28 @@ class Steps:
         """Returns what the gradient of the pass is multiplied by. With 0 it
         does not count, whatever it is."""
         self._fraction = self._batches.begin_pass()
-        weight, self._weight = self._weight, None
+        weight = self.take_weight()
         if self.is_sum:
             return float(self._fraction > 0)
         if weight is not None:
-            self._fraction = self._normalize(weight if self._fraction else 0)
+            self._fraction = self._reweigh(weight if self._fraction else 0)
         return self._fraction
+
+    def _reweigh(self, weight: float) -> float:
+        """In a window the weight matters only beside those of other members
+        for the same mini-batch, of which the pass may redo only a part."""
+        cut = self._passes.current
+        if not (cut and self._passes.is_in_window):
+            return self._normalize(weight)
+        if cut.is_whole or self.are_local:
+            return self._fraction
+        part = sum(map(len, cut.parts.values())) / cut.n_rows
+        return part * self._normalize(weight)
 
     def _normalize(self, weight: float) -> float:
         """The coordinator divides by the sum of the weights of an exchange.
         Where that has several passes, each needs its own sum."""
-        if self.is_syncing and self._passes.n_passes == 0:
+        if self.exchanges_after_pass and self._passes.n_passes == 0:
             return weight
         found = self._group.gather("ebsp.weigh()", weight,
                                    _abi.COLLECT_BY_USER)

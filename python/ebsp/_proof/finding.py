@@ -18,6 +18,10 @@ class Finding(NamedTuple):
     difference: float | None = None
 
 
+WHOLE = Finding("ok", None, "each mini-batch goes whole to one worker, so "
+                "there is no cut that could change the gradient")
+
+
 def is_asked() -> bool:
     return bool(os.environ.get(_FILE))
 

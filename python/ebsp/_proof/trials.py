@@ -8,14 +8,14 @@ import contextlib
 import copy
 import itertools
 from collections import defaultdict
-from typing import Any, Callable, ContextManager, Iterable, Iterator
+from typing import Any, Callable, ContextManager, Iterable, Iterator, NoReturn
 
 from .._generators import Generators
 from .._lockstep.cuts import Cut
 from .._lockstep.feeds import count_rows, take_rows
 from . import causes
 from .causes import Gradient, Pass
-from .finding import Finding, conclude, give_up
+from .finding import WHOLE, Finding, conclude, give_up
 
 _WHOLE, _AGAIN, _FIRST, _SECOND = _KINDS = range(4)
 _BATCHES = 2  # that are compared
@@ -239,6 +239,9 @@ class Trials:
         return x if self._given < 0 else self._recall(x)
 
     mean = sum
+
+    def windows(self, loader: Iterable[Any], size: int) -> NoReturn:
+        conclude(WHOLE)
 
     def over(self) -> bool:
         return False

@@ -21,7 +21,8 @@ from .. import _checkpoint, _process
 from .._error import Error, Lost
 from .._libraries.pytorch import plain_name
 from .._process import (epoch, evaluates, mean, no_sync, over, position, rank,
-                        share, step, steps, sum, tell, weigh, workers)
+                        share, step, steps, sum, tell, weigh, windows,
+                        workers)
 from .._proof import finding
 from . import _dealt, _lockstep, _proof, _seed
 from ._dealt.schedule import Schedule
@@ -29,7 +30,7 @@ from ._table import as_real
 
 __all__ = ["Error", "Lost", "epoch", "evaluates", "join", "load",
            "mean", "no_sync", "over", "position", "rank", "share", "step",
-           "steps", "sum", "tell", "weigh", "workers"]
+           "steps", "sum", "tell", "weigh", "windows", "workers"]
 
 _Loader = TypeVar("_Loader", bound="Iterable[Any] | None")
 

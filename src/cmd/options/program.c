@@ -16,6 +16,7 @@ enum {
     OPT_DDP,
     OPT_ENV,
     OPT_MAX_BATCH,
+    OPT_MINI_BATCHES,
     OPT_JOIN_LIMIT,
     OPT_SEND
 };
@@ -33,6 +34,11 @@ static const struct argp_option options[] = {
     {"max-batch", OPT_MAX_BATCH, "RANK:N", 0,
      "under -p balance this worker (or all, or 2-5) gets at most N samples of "
      "a mini-batch; may be repeated (job: max_batch)",
+     GROUP_PROGRAM},
+    {"mini-batches", OPT_MINI_BATCHES, "WAY", 0,
+     "under -p balance the mini-batches that a trainer or accelerate "
+     "accumulates go to the workers whole or cut; default auto (job: "
+     "mini_batches)",
      GROUP_PROGRAM},
     {"send", OPT_SEND, "DIR", 0,
      "copy this folder to the hosts, without what git ignores, and run it "
@@ -65,6 +71,9 @@ parse(int key, char *arg, struct argp_state *state)
         return 0;
     case OPT_JOIN_LIMIT:
         o->join_limit = arg;
+        return 0;
+    case OPT_MINI_BATCHES:
+        o->mini_batches = arg;
         return 0;
     case OPT_MAX_BATCH:
         if (max_batch_add(&o->max_batch, arg, &err) != 0)
@@ -133,6 +142,9 @@ program_options_override(const struct program_options *o,
         return err_nomem(err);
     if (o->join_limit && overrides_seconds(overrides, "join_limit",
                                            "join-limit", o->join_limit) != 0)
+        return err_nomem(err);
+    if (o->mini_batches && overrides_flag(overrides, "mini_batches",
+                                          "mini-batches", o->mini_batches) != 0)
         return err_nomem(err);
     if (o->max_batch.text && overrides_flag(overrides, "max_batch", "max-batch",
                                             o->max_batch.text) != 0)

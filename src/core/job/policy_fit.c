@@ -113,6 +113,7 @@ policy_fit_check_program(const struct job *j, bool divides, struct err *err)
     const struct facts f = {{
         [CHOSEN_POLICY_DEALS] = !divides && strcmp(j->policy, "bsp") != 0,
         [CHOSEN_MAX_BATCH] = p->max_batch.text || p->host_max_batch.text,
+        [CHOSEN_MINI_BATCHES] = p->mini_batches != PROGRAM_AUTO,
         [RESUMES_DEALT] = is_resumed && !p->is_lockstep,
         [RESUMES_LOCKSTEP] = is_resumed && p->is_lockstep,
     }};

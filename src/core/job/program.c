@@ -180,6 +180,19 @@ read_max_batch(struct program *p, const struct jcur *root, struct err *err)
     return jcur_fail(&at, err, "%s", why.text);
 }
 
+const char *const program_mini_batches_names[] = {"auto", "whole", "cut", NULL};
+
+static int
+read_mini_batches(struct program *p, const struct jcur *root, struct err *err)
+{
+    int way = PROGRAM_AUTO;
+    int r = jcur_enum_or(root, "mini_batches", program_mini_batches_names, &way,
+                         err);
+
+    p->mini_batches = (enum program_mini_batches)way;
+    return r;
+}
+
 /* A process group takes no further rank.  The least `max_workers` means as many
  * as start. */
 static int
@@ -225,7 +238,8 @@ program_read(struct job *j, const struct jcur *root, struct err *err)
         jcur_str_or(root, "chdir", &p->dir, err) != 0 ||
         jcur_num_or(root, "join_limit", 0.1, 1e6, &p->join_limit, err) != 0 ||
         jcur_bool_or(root, "lockstep", &p->is_lockstep, err) != 0 ||
-        read_max_batch(p, root, err) != 0 || read_ddp(j, root, err) != 0 ||
+        read_max_batch(p, root, err) != 0 ||
+        read_mini_batches(p, root, err) != 0 || read_ddp(j, root, err) != 0 ||
         quote_command(p, err) != 0 || read_optimizer(j, root, err) != 0 ||
         (jcur_has(root, "tensors") &&
          program_model_read(&p->model, root, err) != 0))

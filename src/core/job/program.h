@@ -26,6 +26,14 @@ enum program_optimizer {
 };
 extern const char *const program_optimizer_names[];
 
+/* How the mini-batches of an accumulation go to the workers in lockstep. */
+enum program_mini_batches {
+    PROGRAM_AUTO, /* the program chooses */
+    PROGRAM_WHOLE,
+    PROGRAM_CUT
+};
+extern const char *const program_mini_batches_names[];
+
 /* What a program tells when it joins (struct ebsp_start). */
 struct program_model {
     struct segtab t;  /* t.n 0: none has joined yet */
@@ -50,6 +58,7 @@ struct program {
     bool is_lockstep;  /* every worker runs every step; else it is dealt some */
     struct max_batch max_batch;
     struct max_batch host_max_batch; /* for the workers of the start */
+    enum program_mini_batches mini_batches;
     bool is_ddp; /* in lockstep, with gradients that PyTorch carries */
     struct program_model model;
 };

@@ -8,14 +8,16 @@
     replica.py     the state for newcomers and checkpoints
     loader.py      cuts the mini-batches of a DataLoader
     saving.py      torch.save in all workers
-    trainers.py    is shared by hugging_face.py and lightning.py
+    exact.py       tests whether a cut leaves a trainer's gradient as it is
+    trainers.py    is shared by hugging_face.py and lightning.py, whose steps
+                   are in hugging_face_windows.py and lightning_windows.py
 
 What these replace in PyTorch and in the trainers is in ebsp._libraries.
 """
 from __future__ import annotations
 
 import functools
-from typing import Any, Iterable, Sequence
+from typing import Any, Iterable, Iterator, Sequence
 
 import torch
 from torch.nn import Module
@@ -24,7 +26,9 @@ from torch.optim import Optimizer
 from ... import _keep, _process
 from ..._client import Client
 from ..._libraries import accelerate, pytorch
+from ..._lockstep.cuts import Plan
 from ..._lockstep.run import LockstepRun
+from ..._lockstep.window import Window
 from .._generators import TorchGenerators
 from .._memory import Mapped
 from . import loader as _loader
@@ -41,8 +45,8 @@ class TorchRun(LockstepRun):
                  optimizers: list[Optimizer], loader: Any,
                  keep: Sequence[object], reduction: str) -> None:
         memory = Mapped(client, tensors.device)
-        generators = TorchGenerators(_loader.find_generators(loader),
-                                     tensors.device)
+        self.generators = generators = TorchGenerators(
+            _loader.find_generators(loader), tensors.device)
         replica = Replica(tensors, memory, optimizers, generators, keep)
         make_feed = functools.partial(_loader.make_feed, loader, generators)
         super().__init__(client, replica,
@@ -53,6 +57,8 @@ class TorchRun(LockstepRun):
         gradients = Gradients(self.group, self.stepping, tensors, memory,
                               [self._forward.end, strangers.search_once])
         gradients.watch()
+        if self.windowing:
+            self.windowing.combine_with(gradients.combine)
         Optimizers(self.group, self.passes, self.stepping, replica, tensors,
                    gradients).watch()
 
@@ -82,10 +88,32 @@ def start(model: Module | Sequence[Module],
     accelerate.adapt(run, as_list(opt), given)
     run.begin()
     guard_saves(run.files, run.membership, run.local)
-    if not run.loop:
-        return run, None
+    return run, _join_loader(run, given)
+
+
+def _join_loader(run: TorchRun, given: Any) -> Any:
+    """`given` may be a loader that accelerate has prepared."""
+    loader, windowing = accelerate.unwrap(given), run.windowing
+    if not (run.loop and windowing):
+        return None
     if given is not loader:  # accelerate reads one mini-batch ahead
         run.passes.fix_lag(1)
-    joined = _loader.join(loader, run.loop, run.note_division)
-    return run, accelerate.rewrap(
-        given, joined, lambda: run.epochs.n_skipped and run.epochs.epoch())
+
+    def count_skipped() -> int:
+        return run.epochs.n_skipped and run.epochs.epoch()
+
+    def read_windows(size: int) -> Iterator[Any] | None:
+        if not torch.is_grad_enabled():
+            return None
+        return accelerate.as_epoch(given, count_skipped, windowing.read(
+            size, loader, functools.partial(accelerate.place, given)))
+
+    def read_accumulated(size: int) -> Iterator[Window]:
+        return windowing.iterate(Plan(size))
+
+    is_whole = _process.get_mini_batches() == "whole"
+    joined = accelerate.rewrap(
+        given, _loader.join(loader, run.loop, run.note_division),
+        count_skipped, read_accumulated if is_whole else None)
+    run.offer_windows(joined, read_windows)
+    return joined

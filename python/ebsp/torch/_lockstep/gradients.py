@@ -62,7 +62,7 @@ class Gradients:
         self._set_aside()
         earlier = self._prepare(scale)
         keeps = self._steps.keeps_gradients()
-        self._early.begin(self._steps.is_syncing and scale > 0 and not keeps)
+        self._early.begin(self._steps.is_last_pass and scale > 0 and not keeps)
         self._is_in_pass = True
         try:
             own(*args, **options)
@@ -71,8 +71,13 @@ class Gradients:
             has_reached = self._note_new(earlier)
         if has_reached:
             self._steps.end_pass()
-            if self._steps.is_syncing:
+            if self._steps.exchanges_after_pass:
                 (self._keep if keeps else self._exchange)()
+
+    def combine(self) -> None:
+        """Exchanges at the end of a window, also without any pass."""
+        self._set_aside()
+        (self._keep if self._steps.keeps_gradients() else self._exchange)()
 
     def _set_aside(self) -> None:
         for i, parameter in enumerate(self._parameters):
@@ -177,6 +182,10 @@ class Gradients:
                 parameter.grad = gradient = torch.empty_like(parameter)
             targets[i] = as_real(gradient)
         self._memory.read(result.sum, targets)
+        if result.factor != 1:
+            for parameter, is_there in zip(self._parameters, result.present):
+                if is_there and parameter.grad is not None:
+                    parameter.grad.mul_(result.factor)
 
     def _take_levels(self, result: Result) -> None:
         views, n = self._memory.views(result.sum), len(self._parameters)

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections import deque
 from typing import Any, Iterator, NoReturn
 
 from ... import _process
 from ..._error import Error
 from ..._libraries import pytorch, transformers
 from ..._lockstep.loop import Left, Loop
+from ..._lockstep.window import Window
 from ..._proof import finding
 from .. import _proof
 from . import TorchRun, trainers
+from .hugging_face_windows import Turns
 
 
 class _Methods:
@@ -22,6 +23,7 @@ class _Methods:
 
     _run: TorchRun
     _loop: Loop
+    _turns: Turns
 
     def __init__(self, trainer: Any) -> None:
         self._trainer = trainer
@@ -31,8 +33,8 @@ class _Methods:
         self._has_begun = False
         self._loads_generators = True  # from the Trainer's checkpoint
         self._begin_epoch = trainer.callback_handler.on_epoch_begin
-        # This worker's tokens and those of all, for each mini-batch to come.
-        self._tokens: deque[tuple[int, int]] = deque()
+        self._n_batches = 0  # of an epoch
+        self._windows: Iterator[Window] | None = None  # of this epoch
 
     # ---- the start ----
 
@@ -52,7 +54,7 @@ class _Methods:
             self._prove(model, loader)
         self._run, self._loop, loader = trainers.join(
             model, trainer.optimizer, loader, self._record)
-        self._run.passes.take_one_each()
+        self._turns = Turns(trainer, self._run)
         self._follow_lead()
         return model, loader
 
@@ -117,6 +119,7 @@ class _Methods:
         """
         args = self._trainer.args
         ignores, args.ignore_data_skip = args.ignore_data_skip, False
+        self._n_batches = options["steps_in_epoch"]
         try:
             run_epoch(**{
                 **options, "epoch": self._epoch, "epochs_trained": self._epoch,
@@ -125,6 +128,8 @@ class _Methods:
                     options["resume_from_checkpoint"] or ""})
         finally:
             args.ignore_data_skip = ignores
+            self._windows = None
+            self._loop.end_iteration()
 
     def load_rng_state(self, own: Any, checkpoint: str) -> None:
         if checkpoint and self._loads_generators:
@@ -153,59 +158,28 @@ class _Methods:
 
     def get_batch_samples(self, own: Any, batches: Iterator[Any], n: int,
                           device: Any) -> Any:
-        """Reads a window of accumulation, and counts its tokens."""
-        trainer, passes = self._trainer, self._run.passes
-        while self._n_done > 0 and next(batches, None) is not None:
-            passes.skip()
-            self._n_done -= 1
-        window, n_tokens = own(batches, n, device)
+        """The Trainer's own loader would read ahead, and stays unread."""
+        if self._windows is None:
+            n_done, self._n_done = self._n_done, 0
+            self._windows = self._turns.iterate(self._n_batches, n_done)
+        window = next(self._windows, None)
         if self._run.over():
-            trainer.control.should_training_stop = True
+            self._trainer.control.should_training_stop = True
+        if window is None:
             return [], None
         self._follow_lead()
-        self._tokens.clear()
-        if n_tokens is None:
-            return window, None
-        counts = [
-            cut.count and int(transformers.count_tokens(trainer, x, device))
-            for x, cut in zip(window, passes.pending)]
-        found = self._run.group.gather("the count of tokens", counts)
-        totals = list(map(sum, zip(*found.values())))
-        self._tokens.extend(zip(counts, totals))
-        return window, n_tokens.new_tensor(sum(totals))
+        return self._turns.begin(
+            window, lambda x: own(iter(x), len(x), device)[0]), None
 
     def training_step(self, own: Any, model: Any, inputs: Any,
                       n_tokens: Any = None) -> Any:
-        """A pass has the weight of its tokens among those of its mini-batch,
-        and the window's count is scaled by the same. So the gradient is right
-        both for a loss that divides by the count and for a plain mean."""
-        run = self._run
-        weight = run.passes.pending[0].fraction
-        count, total = self._tokens.popleft() if self._tokens else (0, 0)
-        if total:
-            run.weigh(count)
-            weight = count / total
-            n_tokens = n_tokens * (weight or 1)
-        loss = own(model, inputs, n_tokens)
-        return loss.new_tensor(
-            run.totals.add_up("the loss", weight, float(loss)))
+        return self._turns.take_turn(own, model, inputs)
 
     def floating_point_ops(self, own: Any, inputs: Any) -> float:
-        return self._count("the count of operations", own(inputs))
+        """The turns count these, and the input tokens, for all workers."""
+        return 0
 
-    def track_num_input_tokens(self, own: Any, inputs: Any) -> None:
-        if self._trainer.args.include_num_input_tokens_seen == "no":
-            return
-        state = self._trainer.state
-        before = state.num_input_tokens_seen
-        own(inputs)
-        state.num_input_tokens_seen = before + int(self._count(
-            "the count of input tokens", state.num_input_tokens_seen - before))
-
-    def _count(self, what: str, n: float) -> float:
-        cut = self._run.passes.current
-        is_real = bool(cut and cut.count)
-        return self._run.totals.add_up(what, is_real, n)
+    track_num_input_tokens = floating_point_ops
 
     # ---- logs and files ----
 
@@ -213,8 +187,11 @@ class _Methods:
                                 **options: Any) -> Any:
         """After local steps only the mean is worth evaluating or saving."""
         control = self._trainer.control
-        if (control.should_evaluate or control.should_save
-                or control.should_training_stop):
+        needs_model = (control.should_evaluate or control.should_save
+                       or control.should_training_stop)
+        if needs_model or control.should_log:
+            self._turns.catch_up()
+        if needs_model:
             self._run.local.average()
         return own(*args, **options)
 

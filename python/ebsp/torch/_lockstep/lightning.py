@@ -22,6 +22,7 @@ from ..._lockstep.loop import Left, Loop
 from ..._proof import finding
 from .. import _proof
 from . import TorchRun, trainers
+from .lightning_windows import Turns
 
 
 class Strategy(SingleDeviceStrategy):  # type: ignore[misc]
@@ -35,6 +36,7 @@ class Strategy(SingleDeviceStrategy):  # type: ignore[misc]
         super().__init__()
         self.parallel_devices: list[torch.device] = []  # the Trainer sets them
         self._run: TorchRun | None = None
+        self._turns: Turns | None = None
         self._record = trainers.Record(self._describe)
         self._totals: dict[str, Any] = {}  # see lightning.add_totals
         self._loader: Any = None  # that trains
@@ -110,7 +112,8 @@ class Strategy(SingleDeviceStrategy):  # type: ignore[misc]
         self._join()
         run = self._run
         if self._has_begun or not run or _is_first_member(run):
-            yield from self._joined
+            yield from (self._turns and self._turns.iterate(
+                sized_len(self._loader))) or self._joined
 
     def _join(self) -> None:
         if self._joined is not None:
@@ -126,6 +129,8 @@ class Strategy(SingleDeviceStrategy):  # type: ignore[misc]
             return
         self._run, self._loop, self._joined = trainers.join(*parts,
                                                             self._record)
+        self._turns = Turns(self.lightning_module, self._run,
+                            super().training_step, super().backward)
         if _is_first_member(self._run):
             _agree_on_folders(self.lightning_module.trainer, self._run.group)
         # Without a length Lightning reads ahead, to know the last mini-batch.
@@ -199,11 +204,19 @@ class Strategy(SingleDeviceStrategy):  # type: ignore[misc]
 
     # ---- steps ----
 
+    def batch_to_device(self, batch: Any, *args: Any, **options: Any) -> Any:
+        if (self._turns and self._turns.is_idle
+                and self.lightning_module.trainer.training):
+            return batch
+        return super().batch_to_device(batch, *args, **options)
+
     def training_step(self, *args: Any, **options: Any) -> Any:
-        if not self._run:
+        if not (self._run and self._turns):
             return super().training_step(*args, **options)
         self._follow_lead()
         module, passes = self.lightning_module, self._run.passes
+        if window := self._turns.window:
+            return self._turns.training_step(window, *args)
         cut = passes.pending[-2 if passes.lag and not passes.is_exhausted
                              else -1]
         try:
@@ -215,6 +228,10 @@ class Strategy(SingleDeviceStrategy):  # type: ignore[misc]
 
     def backward(self, *args: Any, **options: Any) -> Any:
         module = self.lightning_module
+        if self._turns and (window := self._turns.window):
+            loss = self._turns.backward(window, *args)
+            lightning.add_totals(module.trainer, self._totals)
+            return loss
         accumulates = (module.automatic_optimization
                        and lightning.accumulates(module.trainer))
         with _process.no_sync() if accumulates else contextlib.nullcontext():

@@ -18,9 +18,10 @@ from ..._lockstep.loop import Loop
 from ..._script import DIVISION, DIVISION_BY_SAMPLES, find_use
 from .._loaders import clone, list_layers, stand_in
 
-# Lists that the lead draws together from one of PyTorch's own samplers. Other
+# Lists that the lead draws together from a sampler of these libraries. Other
 # samplers may follow the training, and are not read earlier than alone.
 _LISTS_AT_ONCE = 64
+_LIBRARIES = "torch.", "accelerate.", "transformers."
 
 
 def _has_numbers(loader: Any) -> bool:
@@ -80,7 +81,7 @@ def _read_epoch(loader: Any) -> int:
 
 def make_feed(loader: Any, generators: Generators, group: Group) -> Feed:
     if _has_numbers(loader):
-        is_own = all(type(x).__module__.startswith("torch.")
+        is_own = all(type(x).__module__.startswith(_LIBRARIES)
                      for x in _samplers(loader))
         fed = clone(loader, in_order=True)
 
@@ -88,9 +89,14 @@ def make_feed(loader: Any, generators: Generators, group: Group) -> Feed:
             vars(fed)["batch_sampler"] = lists
             return iter(fed)
 
+        def load_one(rows: list[Any]) -> Any:
+            return next(iter(clone(
+                loader, batch_sampler=[rows], persistent_workers=False,
+                num_workers=min(loader.num_workers, 1))))
+
         sampler: Iterable[Any] = loader.batch_sampler
         return NumberedFeed(group, generators, lambda _: sampler,
-                            _LISTS_AT_ONCE if is_own else 1, load,
+                            _LISTS_AT_ONCE if is_own else 1, load, load_one,
                             lambda: _read_epoch(loader))
     if not isinstance(loader, DataLoader):
         return StreamFeed(group, generators, loader)

@@ -21,6 +21,9 @@ from .gradients import Gradients
 from .replica import Replica
 from .tensors import Tensors
 
+_WINDOW_ADVICE = ("step after the loop over a window has come to its end, and "
+                  "not inside it")
+
 
 class Optimizers:
     def __init__(self, group: Group, passes: Passes, steps: Steps,
@@ -104,7 +107,8 @@ class Optimizers:
             return  # a second step on the same gradients
         for tensor in _list_stepped(opt):
             if tensor in unexchanged:
-                self._fail(tensor, "make the last backward pass before a step "
+                self._fail(tensor, _WINDOW_ADVICE if self._passes.is_in_window
+                           else "make the last backward pass before a step "
                            "outside of ebsp.no_sync()")
             if not unexchanged and self._group.size > 1:
                 self._fail(tensor, "only backward() exchanges gradients, and "

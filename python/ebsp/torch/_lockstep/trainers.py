@@ -6,12 +6,17 @@ epochs, but takes the lead's counts with the state and begins where they are.
 """
 from __future__ import annotations
 
-from typing import Any, Callable
+from typing import Any, Callable, Iterable, Iterator
+
+from torch.nn import Module
 
 from ... import _process
 from ..._error import Error
+from ..._lockstep.cuts import Plan
 from ..._lockstep.loop import Loop
-from . import TorchRun, start
+from ..._lockstep.way import Way
+from ..._lockstep.window import Window
+from . import TorchRun, exact, start
 
 
 class Record:
@@ -31,6 +36,37 @@ class Record:
 
     def load_state_dict(self, state: Any) -> None:
         self.taken = state
+
+
+class Planner:
+    """Has a trainer's mini-batches cut or assigned whole, as the option of the
+    run says, or else as way.py finds best."""
+
+    def __init__(self, run: TorchRun) -> None:
+        self._run = run
+        self._ways: dict[int, Way] = {}  # by the size of a window
+        self._way: Way | None = None
+
+    def iterate(self, size: int, end: int, skip: int = 0,
+                needs_cut: bool = False,
+                count_tokens: Callable[[Any], int | None] | None = None
+                ) -> Iterator[Window]:
+        """Begins an epoch; see Plan and Windows.iterate."""
+        run, option = self._run, _process.get_mini_batches()
+        is_whole = size > 1 and option != "cut" and not needs_cut
+        self._way = (self._ways.setdefault(size, Way(run.group, size))
+                     if is_whole and option == "auto" else None)
+        assert run.windowing
+        return run.windowing.iterate(
+            Plan(size, end, is_whole, way=self._way,
+                 count_tokens=count_tokens), skip)
+
+    def test_cut(self, model: Module, compute: exact.Compute, batch: Any,
+                 is_half: bool, owners: Iterable[object] = ()) -> None:
+        """Comes before each pass; see exact.is_exact_when_cut."""
+        if self._way:
+            self._way.test(lambda: exact.is_exact_when_cut(
+                model, compute, batch, is_half, self._run.generators, owners))
 
 
 def check_policy(what: str) -> None:

@@ -55,6 +55,9 @@ static const struct refusal refusals[] = {
     {RUN_DEALT, {CHOSEN_MAX_BATCH}, ERR_CONFIG, NULL,
      "--max-batch and max_batch= limit a worker's share of a mini-batch, but "
      "policy \"{policy}\" deals whole ones: use -p balance"},
+    {RUN_DEALT | RUN_DDP, {CHOSEN_MINI_BATCHES}, ERR_CONFIG, NULL,
+     "--mini-batches says how workers in lockstep share an accumulation: "
+     "use it with -p balance, and without --ddp"},
     {RUN_DEALT, {ORDERS_BATCH_SIZE}, ERR_POLICY, NULL,
      "policy \"{policy}\" chooses the size of mini-batches, but they are the "
      "program's; for unequal machines try -p balance"},

@@ -61,6 +61,7 @@ enum fact {
     /* The choice between dealing and lockstep. */
     CHOSEN_POLICY_DEALS, /* and is not bsp */
     CHOSEN_MAX_BATCH,
+    CHOSEN_MINI_BATCHES,
     RESUMES_DEALT,
     RESUMES_LOCKSTEP,
 

@@ -120,7 +120,10 @@ agent_set_environment(struct job *job, const struct join *j, struct err *err)
     if ((job->program.is_lockstep ? setenv(PACKET_LOCKSTEP, "1", true)
                                   : unsetenv(PACKET_LOCKSTEP)) != 0)
         return err_nomem(err);
-    if (set_count("EBSP_RANK", j->rank, true) != 0 ||
+    if (setenv("EBSP_MINI_BATCHES",
+               program_mini_batches_names[job->program.mini_batches],
+               true) != 0 ||
+        set_count("EBSP_RANK", j->rank, true) != 0 ||
         set_count("EBSP_WORKERS", job->workers, true) != 0 ||
         set_count("EBSP_RESTARTS", j->life, true) != 0 ||
         set_count("EBSP_SCRIPT_SEED", j->script_seed, true) != 0 ||

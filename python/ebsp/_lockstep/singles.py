@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A loop that takes one mini-batch after the other, each of which is cut."""
+from __future__ import annotations
+
+from time import monotonic
+from typing import Any
+
+from .cuts import Cut
+from .feeds import Feed
+from .group import Group
+from .passes import Passes
+from .stored import Stored
+from .totals import Totals
+
+_STORED_STEPS = 6  # more than a loop makes for its last mini-batch
+_TINY_SHARE = 2  # samples, which take a device as long as more would
+_LONG_SECONDS = 10  # a shorter run has not lost time worth a note
+
+
+class Singles:
+    """See loop.Reader."""
+
+    def __init__(self, group: Group, passes: Passes, feed: Feed,
+                 totals: Totals) -> None:
+        self._group, self._passes = group, passes
+        self._feed, self._totals = feed, totals
+        self._stored = Stored()
+        self._n_stored = 0  # steps since the loader has ended
+        self._began: float | None = None  # the first pass
+        self._n_accumulated = 0  # mini-batches since the last step
+        self._gives_advice = True
+
+    def expect_trainer(self) -> None:
+        """Its user cannot rewrite its loop."""
+        self._gives_advice = False
+
+    def open(self, iteration: int, position: int) -> None:
+        self._stored = Stored()
+        self._feed.open(iteration, position)
+
+    def has_next(self) -> bool:
+        return self._feed.has_next()
+
+    def take(self) -> tuple[Any] | None:
+        if not (item := self._feed.take()):
+            return None
+        batch, cut = item
+        self._passes.deliver(cut)
+        self._totals.count(cut.count)
+        self._stored.deliver(batch)
+        return (batch,)
+
+    def close(self) -> None:
+        """Passes on stored mini-batches may still follow."""
+
+    def begin_pass(self) -> float:
+        passes, n_pending = self._passes, len(self._passes.pending)
+        is_first = passes.lag is None
+        cut = passes.begin_pass()
+        if is_first and passes.lag:
+            self._group.cutter.hold_steady()
+        self._watch_stored(n_pending)
+        if cut and self._gives_advice:
+            self._watch_accumulation(cut, n_pending - len(passes.pending))
+        return self._stored.weigh(
+            cut.fraction if cut else 1.0,
+            is_after_end=passes.is_exhausted and n_pending == 0)
+
+    def _watch_stored(self, n_pending: int) -> None:
+        """Notices steps on mini-batches that the loader has not just given."""
+        if n_pending > 0 or not self._passes.is_exhausted:
+            self._n_stored = 0
+        elif self._passes.n_unstepped == 0 and self._passes.n_computed > 1:
+            self._n_stored += 1
+        if self._n_stored == _STORED_STEPS and self._group.size > 1:
+            self._group.warn(
+                "the script goes on stepping after the joined loader has "
+                "ended, so shares no longer change and are right only in "
+                "their first order: loop over the loader again, in place of "
+                "itertools.cycle or a list of its mini-batches")
+
+    def _watch_accumulation(self, cut: Cut, n_new: int) -> None:
+        """Notices a loop that would be faster with whole mini-batches: it
+        accumulates, and a share is tiny or a worker has to rest."""
+        self._began = self._began or monotonic()
+        if self._passes.n_unstepped == 0:
+            self._n_accumulated = 0
+        self._n_accumulated += n_new
+        if (self._n_accumulated < 2 or self._group.size < 2
+                or not self._passes.has_optimizer):
+            return
+        is_tiny = (min(map(len, cut.parts.values())) <= _TINY_SHARE
+                   and monotonic() - self._began > _LONG_SECONDS)
+        if is_tiny or not all(x[1] for x in self._group.cutter.latest):
+            self._group.warn(
+                "the script accumulates gradients, and each worker pays for a "
+                "pass on its share of every mini-batch: to give them whole "
+                "ones, write `for window in ebsp.windows(loader, N):` with "
+                "`for batch in window:` inside; a loop under "
+                "accelerator.accumulate needs only `--mini-batches whole`")

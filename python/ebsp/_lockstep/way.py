@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Whether a trainer's mini-batches are cut, or assigned whole.
+
+Whole ones are exact for any loss, and pay the fixed cost of a pass only once.
+But a short window cannot be divided finely. There the lead tests that a cut
+leaves the gradient as it is, times both ways, and keeps the faster one.
+"""
+from __future__ import annotations
+
+from statistics import median
+from time import monotonic_ns
+from typing import Any, Callable
+
+from .group import Group
+
+_LEAST_GAIN = 0.1  # that cutting can bring at best; below it is not tried
+_TESTED_BATCHES = 3
+_WHOLE_WINDOWS, _CUT_WINDOWS = 8, 16  # in which the shares settle
+_TIMED_WINDOWS = 3  # the last ones of each way
+_HOPELESS = 1.25  # times as slow as whole mini-batches: the trial ends early
+_MARGIN = 0.97  # cutting stays if it takes less of their time
+
+_CUT, _WHOLE, _NEEDS_CUT = "cut", "whole", "needs cut"
+
+
+class Way:
+    """See cuts.Chooser. The lead's wish travels with an exchange, so all
+    members change at the same window."""
+
+    def __init__(self, group: Group, size: int,
+                 clock: Callable[[], int] = monotonic_ns) -> None:
+        """`size` counts the mini-batches of a window."""
+        self._group, self._size, self._clock = group, size, clock
+        self._is_settled = self._needs_cut = False
+        self._is_worth_trying = False
+        self._n_tested = 0
+        self._times: dict[str, list[int]] = {_CUT: [], _WHOLE: []}
+        self._timed: tuple[str, int] | None = None  # a way, and its start
+
+    def begin_window(self, is_whole: bool, batch: int, is_full: bool) -> None:
+        """`batch` is the size of its mini-batches."""
+        group, now_ns = self._group, self._clock()
+        if self._timed and not self._is_settled:
+            self._times[self._timed[0]].append(now_ns - self._timed[1])
+        is_timed = is_full and group.leads and group.size > 1
+        self._timed = ((_WHOLE if is_whole else _CUT, now_ns) if is_timed
+                       else None)
+        # Each further worker may be idle for the time of one mini-batch.
+        n = max(group.size, group.client.memory.workers)
+        has_small = any(0 < most < batch for _, _, most in group.cutter.latest)
+        self._is_worth_trying = is_timed and is_whole and batch >= 2 * n and (
+            has_small or n - 1 > _LEAST_GAIN * self._size)
+
+    def test(self, is_exact_when_cut: Callable[[], bool]) -> None:
+        """A pass begins. The function tests its mini-batch, if that is needed.
+        """
+        if (self._is_worth_trying and not self._is_settled
+                and self._n_tested < _TESTED_BATCHES):
+            self._n_tested += 1
+            self._is_settled = not is_exact_when_cut()
+
+    def insist_on_cutting(self) -> None:
+        self._needs_cut = True
+
+    def tell(self) -> str | None:
+        if self._needs_cut:
+            return _NEEDS_CUT
+        whole, cut = self._times[_WHOLE], self._times[_CUT]
+        if (self._is_settled or self._n_tested < _TESTED_BATCHES
+                or len(whole) < _WHOLE_WINDOWS):
+            return None
+        whole_ns = median(whole[-_TIMED_WINDOWS:])
+        self._is_settled = len(cut) >= _CUT_WINDOWS or (
+            len(cut) >= _TIMED_WINDOWS and min(cut) > _HOPELESS * whole_ns)
+        has_lost = self._is_settled and (median(cut[-_TIMED_WINDOWS:])
+                                         > _MARGIN * whole_ns)
+        return _WHOLE if has_lost else _CUT
+
+    def hear(self, told: list[Any], first: int) -> None:
+        if _NEEDS_CUT in told:
+            self._needs_cut = True
+        if any(told):
+            self._group.cutter.announce_way(
+                first, is_whole=_WHOLE in told and not self._needs_cut)

@@ -1,0 +1,276 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An accumulation window: the mini-batches between two steps of the optimizer.
+
+No backward pass in a window exchanges its gradient. One exchange follows the
+last pass, and also carries what the members have logged about their passes.
+The members then compute what a lost one has left and exchange once more, so
+the loss of a worker does not change the model.
+"""
+from __future__ import annotations
+
+import math
+from collections import deque
+from typing import Any, Callable, Collection, Iterator, NamedTuple
+
+from .cuts import Cut, Plan
+from .exchange import Exchange
+from .feeds import Feed
+from .figures import Figures
+from .group import Group, Result
+from .passes import Passes
+from .totals import Totals
+
+
+class Context(NamedTuple):
+    """The parts of the run that a window uses."""
+
+    group: Group
+    passes: Passes
+    feed: Feed
+    exchange: Exchange
+    totals: Totals
+    figures: Figures
+
+
+class _Piece(NamedTuple):
+    """The rows of a mini-batch that one rank computes."""
+
+    batch: int  # counts from the start of the window
+    rank: int | None  # None: no member had room for them
+    rows: range
+
+
+class _Pass(NamedTuple):
+    """A piece of this worker, or a stand-in."""
+
+    batch: int
+    cut: Cut
+    load: Callable[[], Any]
+
+
+class Window:
+    """Its length counts the mini-batches of all workers, and an iteration
+    yields those of this one."""
+
+    def __init__(self, context: Context, plan: Plan, cuts: list[Cut],
+                 batches: Iterator[Any]) -> None:
+        """`batches` has the rows of each cut that has own ones."""
+        self._group, self._passes = context.group, context.passes
+        self._context, self._plan, self._cuts = context, plan, cuts
+        self.is_whole = cuts[0].is_whole
+        self.largest = max(cut.n_rows for cut in cuts)
+        self.ends_epoch = not context.feed.has_next()
+        # What the next exchange stands for, and the passes that it waits for.
+        self._pieces = [piece for i, cut in enumerate(cuts)
+                        for piece in _list_pieces(i, cut)]
+        self._own = deque(_Pass(i, cut, batches.__next__)
+                          for i, cut in enumerate(cuts) if cut.own)
+        self._combine: Callable[[], None] | None = None
+        self._ahead: Window | None = None
+        self._is_local = False
+        self.is_due = False  # the exchange
+        self.index = 0  # of the mini-batch of the pass under way
+        self.weight = 0.0  # of that pass; 1 for a whole mini-batch
+
+        self.tokens: dict[int, float] = {}  # of each mini-batch
+        self.own_tokens: list[tuple[int, int]] = []
+        self._tokens_told_at: int | None = None  # see Group.n_changes
+
+    def __len__(self) -> int:
+        return sum(cut.size > 0 for cut in self._cuts)
+
+    @property
+    def n_left(self) -> int:
+        """The passes that this worker makes before the next exchange."""
+        return len(self._own)
+
+    # ---- the start ----
+
+    def begin(self, combine: Callable[[], None] | None,
+              is_local: bool) -> None:
+        """`combine` exchanges the gradients. With None the script does, after
+        its passes. What a lost member has left then goes into later windows,
+        as it does in local steps."""
+        self._combine, self._is_local = combine, is_local
+        self.is_due = True
+        self._passes.begin_window(self._cuts, len(self))
+        if self._is_redone():
+            for cut in self._cuts:
+                cut.is_redone = True
+            self._replace_lost()
+        if self._plan.count_tokens:
+            self._agree_on_tokens()
+        self._announce_weights()
+
+    def read_ahead(self, window: Window) -> None:
+        """The exchange also carries the counts of tokens of the next window.
+        """
+        self._ahead = window
+
+    def _is_redone(self) -> bool:
+        return bool(self._combine) and not self._is_local
+
+    # ---- tokens ----
+
+    def count_own_tokens(self) -> list[tuple[int, int]]:
+        count = self._plan.count_tokens
+        assert count
+        batches = self.peek()
+        self.own_tokens = [(own.batch, n)
+                            for own, batch in zip(self._own, batches)
+                            if own.cut.count
+                            and (n := count(batch)) is not None]
+        return self.own_tokens
+
+    def take_tokens(self, told: dict[int, Any]) -> None:
+        self.tokens = {}
+        for batch, n in (x for counts in told.values() for x in counts):
+            self.tokens[batch] = self.tokens.get(batch, 0) + n
+        if not self._find_missing(told):
+            self._tokens_told_at = self._group.n_changes
+
+    def _agree_on_tokens(self) -> None:
+        """A newcomer has not heard what the last exchange has carried."""
+        group = self._group
+        if self._is_local:
+            self.tokens = {i: n / self._cuts[i].fraction
+                           for i, n in self.count_own_tokens()}
+            return
+        while self._tokens_told_at != group.n_changes and group.is_active:
+            self.take_tokens(group.gather("the count of tokens",
+                                           self.count_own_tokens()))
+            self._replace_lost()
+
+    # ---- passes ----
+
+    def __iter__(self) -> Iterator[Any]:
+        """Yields the passes that are left, and exchanges after them."""
+        while self.is_due:
+            while self._own:
+                yield self.take()
+            if self.is_due:
+                self.exchange()
+
+    def peek(self) -> list[Any]:
+        """Loads the rows of all passes that are left."""
+        batches = list(map(self._load, self._own))
+        self._own = deque(own._replace(load=[batch].pop)
+                          for own, batch in zip(self._own, batches))
+        return batches
+
+    def take(self) -> Any:
+        """The rows of this worker's next pass."""
+        own = self._own.popleft()
+        self.index = own.batch
+        self.weight = own.cut.count / max(own.cut.n_rows, 1)
+        self._passes.begin_piece(own.cut, is_last=not self._own)
+        self._context.totals.count(own.cut.count)
+        return self._load(own)
+
+    def reweigh(self, weight: float) -> None:
+        """The pass under way has another part in its mini-batch than its rows
+        have."""
+        self.weight = weight
+
+    def _load(self, own: _Pass) -> Any:
+        began_ns = self._group.read_clock()
+        batch = own.load()
+        if own.cut.key != self._context.feed.first_key:  # which starts it
+            self._passes.count_loading(self._group.read_clock() - began_ns)
+        return batch
+
+    # ---- the exchange ----
+
+    def exchange(self) -> None:
+        """Afterwards the gradient is whole, unless passes are left again. A
+        later call exchanges what the script has computed since."""
+        if not self._combine:
+            self.is_due = False
+            return
+        while True:
+            pieces = self._pieces
+            if self._ahead and not self._is_local:
+                self._ahead.count_own_tokens()
+            if self._group.is_active:
+                with self._context.exchange.carrying(self):
+                    self._combine()
+            self.is_due = self._pieces is not pieces
+            self._passes.end_window()
+            self._announce_weights()
+            if self._own or not self.is_due:
+                return
+
+    def write_figures(self) -> Any:
+        """See exchange.Cargo."""
+        return {"logged": self._context.figures.send(),
+                "tokens": self._ahead.own_tokens if self._ahead else [],
+                "way": self._plan.way and self._plan.way.tell()}
+
+    def read_figures(self, result: Result, told: dict[int, Any]) -> float:
+        """See exchange.Cargo."""
+        self._context.figures.receive(x["logged"] for x in told.values())
+        if self._plan.way:
+            self._plan.way.hear([x["way"] for x in told.values()],
+                                result.first)
+        if ahead := self._ahead:
+            ahead.take_tokens({rank: x["tokens"] for rank, x in told.items()})
+            self._ahead = None
+        missing = self._find_missing(told) if self.is_due else []
+        if not missing:
+            return 1.0
+        if not self._group.cutter.can_take(self.largest, self._plan):
+            for piece in missing:
+                self._group.cutter.leave_behind(self._cuts[piece.batch],
+                                                piece.rows, result.first)
+            return 1.0
+        present = self._weigh(told) / self._weigh(None)
+        self._pieces = self._assign(missing)
+        return present
+
+    def _weigh(self, ranks: Collection[int] | None) -> float:
+        """The mini-batches that the pieces of these ranks, or all, make up."""
+        return math.fsum(len(x.rows) / self._cuts[x.batch].n_rows
+                         for x in self._pieces
+                         if ranks is None or x.rank in ranks)
+
+    def _announce_weights(self) -> None:
+        """Mini-batches that the window has adopted do not make the gradient
+        larger."""
+        self._passes.weigh_window(
+            self._weigh(None) * len(self) / len(self._cuts),
+            self._weigh([self._group.rank]))
+
+    # ---- lost members ----
+
+    def _find_missing(self, ranks: Collection[int]) -> list[_Piece]:
+        return [x for x in self._pieces if x.rank not in ranks]
+
+    def _replace_lost(self) -> None:
+        """The window was cut before the members knew of a loss."""
+        cutter = self._group.cutter
+        missing = self._find_missing([rank for rank, _, _ in cutter.latest])
+        if missing and cutter.can_take(self.largest, self._plan):
+            self._pieces = [*(x for x in self._pieces if x not in missing),
+                            *self._assign(missing)]
+
+    def _assign(self, missing: list[_Piece]) -> list[_Piece]:
+        """Gives these pieces to the members, and adds the own passes."""
+        cutter, feed = self._group.cutter, self._context.feed
+        if self.is_whole and cutter.can_hold(self.largest):
+            found = list(zip(missing, cutter.assign(
+                [self._cuts[x.batch] for x in missing], cutter.latest)))
+        else:
+            found = [(x, cut) for x in missing
+                     for cut in cutter.cut_again(self._cuts[x.batch], x.rows)]
+        for piece, cut in found:
+            if cut.own:
+                self._own.append(_Pass(piece.batch, cut, feed.defer(cut)))
+                self._passes.add_samples(cut.count)
+        return [_Piece(piece.batch, rank, rows) for piece, cut in found
+                for rank, rows in cut.parts.items() if rows]
+
+
+def _list_pieces(batch: int, cut: Cut) -> list[_Piece]:
+    placed = sum(map(len, cut.parts.values()))
+    return [_Piece(batch, rank, rows) for rank, rows
+            in (*cut.parts.items(), (None, range(placed, cut.n_rows))) if rows]

@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The steps of a Hugging Face Trainer, as accumulation windows.
+
+The Trainer goes through as many turns as the window has mini-batches. This
+worker's passes take the first ones, and the last turn ends with the exchange.
+"""
+from __future__ import annotations
+
+import math
+from typing import Any, Callable, Iterator
+
+import torch
+from torch import Tensor
+
+from ..._libraries import transformers
+from ..._lockstep.window import Window
+from . import TorchRun, trainers
+
+_IDLE: dict[str, Any] = {}  # the inputs of a turn without a pass
+
+
+class Turns:
+    _window: Window
+
+    def __init__(self, trainer: Any, run: TorchRun) -> None:
+        self._trainer, self._run = trainer, run
+        self._planner = trainers.Planner(run)
+        self._n_left = 0  # turns of the window
+        self._is_local = False  # the last window had no exchange
+
+    def iterate(self, end: int, skip: int) -> Iterator[Window]:
+        """Begins an epoch of `end` mini-batches."""
+        trainer = self._trainer
+        return self._planner.iterate(
+            trainer.args.gradient_accumulation_steps, end, skip,
+            transformers.keeps_state_between_passes(trainer),
+            self._count_tokens)
+
+    def begin(self, window: Window,
+              collect: Callable[[list[Any]], list[Any]]) -> list[Any]:
+        """Returns the inputs of each turn. Those of the passes go through
+        `collect`."""
+        self._window, self._is_local = window, self._run.stepping.are_local
+        own = window.peek()[:len(window)]
+        inputs = collect(own) + [_IDLE] * (len(window) - len(own))
+        self._n_left = len(inputs)
+        return inputs
+
+    def take_turn(self, step: Any, model: Any, inputs: Any) -> Tensor:
+        """`step` is the Trainer's training_step. The last turn returns the
+        loss of the whole window."""
+        self._n_left -= 1
+        if inputs is not _IDLE:
+            self._window.take()
+            self._pass(step, model, inputs)
+        if self._n_left == 0:
+            for batch in self._window:
+                self._pass(step, model, batch)
+        return torch.full((), self._add_figures(),
+                          device=self._trainer.args.device)
+
+    def catch_up(self) -> None:
+        """After local steps the loss and the counts lack some windows."""
+        if self._is_local:
+            self._run.figures.share()
+            transformers.add_loss(self._trainer, self._add_figures())
+
+    def _count_tokens(self, batch: Any) -> int | None:
+        n = transformers.count_tokens(self._trainer, batch, "cpu")
+        return None if n is None else int(n)
+
+    def _pass(self, step: Any, model: Any, inputs: Any) -> None:
+        """A pass has the weight of its tokens among those of its mini-batch,
+        and the window's count is scaled by the same. So the gradient is right
+        both for a loss that divides by the count and for a plain mean."""
+        trainer, window = self._trainer, self._window
+        self._planner.test_cut(model, lambda rows: self._compute(model, rows),
+                               inputs, trainer.args.fp16 or trainer.args.bf16,
+                               [trainer])
+        n_tokens = None
+        if window.weight and window.tokens.get(window.index):
+            window.reweigh((self._count_tokens(inputs) or 0)
+                           / window.tokens[window.index])
+        if window.tokens:
+            n = math.fsum(window.tokens.values()) * len(window) / len(
+                window.tokens)
+            n_tokens = torch.full((), n * (window.weight or 1),
+                                  device=trainer.args.device)
+        work = transformers.count_work(trainer, inputs)
+        loss = step(model, inputs, n_tokens)
+        cut = self._run.passes.current
+        if cut and cut.count:  # a stand-in's loss may be NaN
+            self._run.figures.add(
+                [loss * window.weight if window.weight else 0, *work])
+
+    def _compute(self, model: Any, rows: Any) -> tuple[Tensor, float | None]:
+        n = transformers.count_tokens(self._trainer, rows,
+                                      self._trainer.args.device)
+        return (transformers.compute_loss(self._trainer, model, rows, n),
+                None if n is None else float(n))
+
+    def _add_figures(self) -> float:
+        """Counts the work of the passes that have become known, and returns
+        the sum of their losses."""
+        entries = self._run.figures.take()
+        for _, *work in entries:
+            transformers.add_work(self._trainer, *work)
+        return float(sum(loss for loss, _, _ in entries))

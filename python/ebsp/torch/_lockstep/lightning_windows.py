@@ -1,0 +1,177 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lightning's automatic optimization, as accumulation windows.
+
+Lightning goes through as many turns as the window has mini-batches, so its
+counts and hooks are those of the script alone. This worker's passes take the
+first turns. The others compute nothing, and show the hooks the last mini-batch
+and its output again. The last turn ends with the exchange.
+"""
+from __future__ import annotations
+
+import inspect
+from collections import Counter, defaultdict
+from typing import Any, Callable, Iterator, Mapping
+
+import torch
+from torch import Tensor
+from torch.optim import LBFGS
+
+from ... import _nested
+from ..._libraries import lightning
+from ..._lockstep.window import Window
+from . import TorchRun, trainers
+
+_Function = Callable[..., Any]
+
+# How the values of shares become that of their mini-batch, by `reduce_fx`.
+_REDUCTIONS: dict[str, Callable[[list[float], list[float]], float]] = {
+    "mean": lambda values, weights: sum(
+        x * w for x, w in zip(values, weights)) / sum(weights),
+    "sum": lambda values, _: sum(values),
+    "max": lambda values, _: max(values),
+    "min": lambda values, _: min(values)}
+
+
+class Turns:
+    def __init__(self, module: Any, run: TorchRun, step: _Function,
+                 backward: _Function) -> None:
+        """`step` and `backward` are the methods of a plain strategy."""
+        self._module, self._run = module, run
+        self._step, self._backward = step, backward
+        self._planner = trainers.Planner(run)
+        self.window: Window | None = None
+        self._turn = 0
+        self.is_idle = False  # this turn has no pass
+        self._args: tuple[Any, ...] = ()  # of the last call of training_step
+        self._output: Any = None  # of the last pass, detached
+
+    def iterate(self, n_batches: int | None) -> Iterator[Any] | None:
+        """Begins an epoch. None if its windows are not known in advance: the
+        loader has no length, or the script or L-BFGS decides about steps."""
+        trainer, run = self._module.trainer, self._run
+        size = trainer.accumulate_grad_batches
+        # After a checkpoint of its own, Lightning counts on from there.
+        offset = lightning.count_turns(trainer) - (
+            run.passes.n_computed if run.membership.state else 0)
+        self.window, self.is_idle = None, False
+        if (n_batches is None or offset % size
+                or not self._module.automatic_optimization
+                or "dataloader_iter" in inspect.signature(
+                    self._module.training_step).parameters
+                or isinstance(trainer.optimizers[0], LBFGS)):
+            return None
+        return self._read(self._planner.iterate(
+            size, trainer.num_training_batches - offset))
+
+    def _read(self, windows: Iterator[Window]) -> Iterator[Any]:
+        for window in windows:
+            self.window = window
+            for self._turn in range(len(window)):
+                self.is_idle = not window.n_left
+                if self.is_idle:
+                    lightning.skip_next_transfer_hook(self._module)
+                yield self._args[0] if self.is_idle else window.take()
+
+    # ---- passes ----
+
+    def training_step(self, window: Window, batch: Any, *number: int) -> Any:
+        """Lightning calls `backward` only for an output with a loss."""
+        self._args = batch, *number
+        output = self._output if self.is_idle else self._compute(window, batch)
+        if not self.is_idle and output is not None:
+            return output
+        if output is None and self._turn < len(window) - 1:
+            return None
+        loss = torch.zeros((), device=self._module.device)
+        loss = (loss if output is None else _get_loss(output)).detach()
+        extra = output if isinstance(output, Mapping) else {}
+        return {**extra, "loss": loss.requires_grad_()}
+
+    def backward(self, window: Window, loss: Tensor, *args: Any) -> Any:
+        """A loss that stands for None still starts a gradient scaler."""
+        if not self.is_idle or self._output is None:
+            loss = self._backward(loss, *args)
+        if self._turn == len(window) - 1:
+            with lightning.in_training_step(self._module):
+                self._end_window(window, args)
+        return loss
+
+    def _end_window(self, window: Window, args: tuple[Any, ...]) -> None:
+        trainer = self._module.trainer
+        if not window.is_due:  # the optimizer calls its closure again
+            window.exchange()
+        for batch in window:
+            self.is_idle = False
+            output = self._compute(window, lightning.transfer(trainer, batch))
+            if output is not None:
+                self._backward(_get_loss(output)
+                               / trainer.accumulate_grad_batches, *args)
+        step, every = trainer.global_step + 1, trainer.log_every_n_steps
+        if self._run.stepping.are_local and (
+                window.ends_epoch or step in (1, trainer.max_steps)
+                or every and step % every == 0):
+            self._run.figures.share()
+        self._log_figures()
+
+    def _compute(self, window: Window, batch: Any) -> Any:
+        """The script gets the number that the mini-batch has alone."""
+        number = [n - self._turn + min(window.index, len(window) - 1)
+                  for n in self._args[1:]]
+
+        def compute_loss(rows: Any) -> tuple[Tensor, float | None]:
+            with lightning.wrapped_log(self._module, lambda *_, **__: None):
+                return (_get_loss(self._step(rows, *number)),
+                        self._run.stepping.take_weight())
+
+        self._planner.test_cut(self._module, compute_loss, batch,
+                               "16" in str(self._module.trainer.precision))
+        n_calls: Counter[str] = Counter()
+
+        def log(own: _Function, name: str, value: Any, *args: Any,
+                **options: Any) -> None:
+            n_calls[name] += 1
+            self._note(window, own, [name, n_calls[name]], value, args,
+                       options)
+
+        with lightning.wrapped_log(self._module, log):
+            output = self._step(batch, *number)
+        self._output = _nested.convert(
+            output, lambda x: x.detach() if isinstance(x, Tensor) else x)
+        return output
+
+    # ---- self.log ----
+
+    def _note(self, window: Window, log: _Function, call: list[Any],
+              value: Any, args: tuple[Any, ...],
+              options: dict[str, Any]) -> None:
+        """Numbers are logged when those of all members are there. A Metric
+        stays this worker's."""
+        reduction = options.get("reduce_fx", "mean")
+        reduction = getattr(reduction, "__name__", reduction)
+        cut = self._run.passes.current
+        is_number = isinstance(value, (int, float)) or (
+            isinstance(value, Tensor) and value.numel() == 1)
+        if not (cut and is_number and reduction in _REDUCTIONS):
+            log(call[0], value, *args, **options)
+        elif cut.count:
+            size = cut.is_whole and options.get("batch_size") or cut.n_rows
+            self._run.figures.add([
+                [cut.key, cut.size == 0, *call],
+                value.detach() if isinstance(value, Tensor) else value,
+                cut.count, args,
+                {**options, "reduce_fx": reduction, "batch_size": int(size),
+                 "sync_dist_group": None}])
+
+    def _log_figures(self) -> None:
+        """In the order of the mini-batches, as the script logs them alone."""
+        calls = defaultdict(list)
+        for call, *entry in self._run.figures.take():
+            calls[tuple(call)].append(entry)
+        for call in sorted(calls, key=lambda call: call[:2]):
+            values, weights, args, options = map(list, zip(*calls[call]))
+            value = _REDUCTIONS[options[0]["reduce_fx"]](values, weights)
+            self._module.log(call[2], float(value), *args[0], **options[0])
+
+
+def _get_loss(output: Any) -> Any:
+    return output["loss"] if isinstance(output, Mapping) else output

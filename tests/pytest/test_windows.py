@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Who computes which mini-batches of a window, and whether they are cut."""
+from types import SimpleNamespace
+
+import pytest
+
+from ebsp._grouped import Grouped
+from ebsp._lockstep.cuts import Cutter, Plan
+from ebsp._lockstep.way import Way
+from fakes import divide, draw_shares
+
+
+def make_cutter(shares, rank=0):
+    cutter = Cutter(rank, 1, divide)
+    cutter.announce(0, shares)
+    return cutter
+
+
+def make_batches(n, size=2):
+    return [list(range(i * size, (i + 1) * size)) for i in range(n)]
+
+
+def list_own(cuts):
+    return [cut.take(cut.rows) for cut in cuts if cut.count]
+
+
+def test_alone_the_windows_are_lists():
+    windows = Grouped(range(5), 2)
+    assert len(windows) == 3
+    assert list(windows) == list(windows) == [[0, 1], [2, 3], [4]]
+
+
+def test_each_mini_batch_goes_whole_to_one_worker(trials):
+    for rng in trials:
+        n, size = rng.randint(1, 5), rng.randint(1, 14)
+        shares, batches = draw_shares(rng, n), make_batches(size)
+        cuts = [make_cutter(shares, rank).cut_window(0, batches, Plan(size))
+                for rank in range(n)]
+        assert [x for own in cuts for x in list_own(own)] == batches
+        assert all(any(cut.own for cut in own) for own in cuts)
+
+
+def test_a_mini_batch_is_cut_only_if_no_member_can_hold_it():
+    batches = make_batches(2, size=4)
+    small, mixed = ((0, 1, 2), (1, 1, 2)), ((0, 1, 2), (1, 1, 4))
+    assert list_own(make_cutter(small).cut_window(0, batches, Plan(2))) == [
+        [0, 1], [4, 5]]
+    assert list_own(make_cutter(mixed, 1).cut_window(0, batches,
+                                                     Plan(2))) == batches
+    stand_in, _ = make_cutter(mixed).cut_window(0, batches, Plan(2))
+    assert (stand_in.count, len(stand_in.own)) == (0, 2)
+
+
+def test_a_later_window_adopts_lost_mini_batches_whole():
+    cutter = make_cutter(((0, 1, 0), (1, 1, 0)))
+    cutter.settle(cutter.cut_window(0, make_batches(4), Plan(4))[-1], [0], 4)
+    cutter.announce(4, ((0, 1, 0),))
+    assert list_own(cutter.cut_window(4, [[8, 9]] * 4, Plan(4)))[4:] == [
+        [4, 5], [6, 7]]
+
+
+def test_rows_are_cut_again_within_the_limits():
+    cutter = make_cutter(((0, 1, 2),))
+    again = cutter.cut_again(cutter.cut(0, range(8)), range(3, 8))
+    assert list_own(again) == [[3, 4], [5, 6], [7]]
+
+
+def choose(size, batch, cut_time, is_exact=True, insists=False):
+    """Runs 40 windows, of which a whole one takes the time 100. Returns for
+    each whether it was whole."""
+    cutter, now, ways = make_cutter(((0, 1, 0), (1, 1, 0))), [0], []
+    group = SimpleNamespace(cutter=cutter, leads=True, size=2, client=(
+        SimpleNamespace(memory=SimpleNamespace(workers=2))))
+    way = Way(group, size, lambda: now[0])
+    for key in range(0, 40 * size, size):
+        cuts = cutter.cut_window(key, [batch] * size, Plan(size, way=way))
+        ways.append(cuts[0].is_whole)
+        way.begin_window(ways[-1], batch, True)
+        way.test(lambda: is_exact)
+        if insists:
+            way.insist_on_cutting()
+        now[0] += 100 if ways[-1] else cut_time
+        way.hear([way.tell(), None], cutter.uncut)
+    return ways
+
+
+@pytest.mark.parametrize("cut_time, n_cut, stays_cut", [
+    (80, 31, True), (99, 17, False), (250, 4, False)])
+def test_the_faster_way_stays(cut_time, n_cut, stays_cut):
+    ways = choose(2, 8, cut_time)
+    assert (ways.count(False), not ways[-1]) == (n_cut, stays_cut)
+
+
+def test_cutting_is_not_tried_if_it_is_wrong_or_cannot_gain():
+    assert all(choose(2, 8, 50, is_exact=False))
+    assert all(choose(14, 8, 50))
+    assert all(choose(2, 3, 50))
+
+
+def test_a_collective_call_in_a_pass_ends_the_whole_mini_batches():
+    assert choose(14, 8, 250, insists=True) == [True] + [False] * 39
