@@ -2,8 +2,8 @@
 """A loop over ebsp.windows, alone and then in lockstep, in PyTorch.
 
 Cutting would change its model: it has BatchNorm, and a loss that couples the
-samples. Its arguments name variations. A file "do-WHAT-RANK" orders a fault, as
-in lockstep_faults.py.
+samples. Its arguments name variations. A file "do-WHAT-RANK" orders a fault,
+as in lockstep_faults.py.
 """
 import os
 import signal

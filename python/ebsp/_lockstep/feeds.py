@@ -285,7 +285,8 @@ class StreamFeed:
         return self._collate(take_rows(batch, cut)), cut
 
     def take_window(self) -> tuple[list[Cut], Iterator[Any]] | None:
-        key, batches = make_key(self._iteration, self._position), []
+        key = make_key(self._iteration, self._position)
+        batches: list[Any] = []
         while len(batches) < self._plan.size and self.has_next():
             batches.append(self._next)
             self._next, self._position = _NOTHING, self._position + 1

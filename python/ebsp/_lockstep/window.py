@@ -117,9 +117,9 @@ class Window:
         assert count
         batches = self.peek()
         self.own_tokens = [(own.batch, n)
-                            for own, batch in zip(self._own, batches)
-                            if own.cut.count
-                            and (n := count(batch)) is not None]
+                           for own, batch in zip(self._own, batches)
+                           if own.cut.count
+                           and (n := count(batch)) is not None]
         return self.own_tokens
 
     def take_tokens(self, told: dict[int, Any]) -> None:
@@ -138,7 +138,7 @@ class Window:
             return
         while self._tokens_told_at != group.n_changes and group.is_active:
             self.take_tokens(group.gather("the count of tokens",
-                                           self.count_own_tokens()))
+                                          self.count_own_tokens()))
             self._replace_lost()
 
     # ---- passes ----

@@ -93,9 +93,9 @@ def start(model: Module | Sequence[Module],
 
 def _join_loader(run: TorchRun, given: Any) -> Any:
     """`given` may be a loader that accelerate has prepared."""
-    loader, windowing = accelerate.unwrap(given), run.windowing
-    if not (run.loop and windowing):
+    if not (run.loop and run.windowing):
         return None
+    loader, windowing = accelerate.unwrap(given), run.windowing
     if given is not loader:  # accelerate reads one mini-batch ahead
         run.passes.fix_lag(1)
 

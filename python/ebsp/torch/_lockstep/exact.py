@@ -35,7 +35,7 @@ def is_exact_when_cut(model: Module, compute: Compute, batch: Any,
     modules and of `owners`."""
     if any(pytorch.is_batch_norm(x) and x.training for x in model.modules()):
         return False
-    trained = [x for x in model.parameters() if x.requires_grad]
+    trained: list[Tensor] = [x for x in model.parameters() if x.requires_grad]
     is_half |= any(x.element_size() < 4 for x in trained)
     with generators.swapped(generators.save()), _preserving(
             [*model.modules(), *owners]):

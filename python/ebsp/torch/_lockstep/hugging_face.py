@@ -169,7 +169,7 @@ class _Methods:
             return [], None
         self._follow_lead()
         return self._turns.begin(
-            window, lambda x: own(iter(x), len(x), device)[0]), None
+            window, lambda x: list(own(iter(x), len(x), device)[0])), None
 
     def training_step(self, own: Any, model: Any, inputs: Any,
                       n_tokens: Any = None) -> Any:

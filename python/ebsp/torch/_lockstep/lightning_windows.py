@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import inspect
 from collections import Counter, defaultdict
-from typing import Any, Callable, Iterator, Mapping
+from typing import Any, Callable, Iterator, Mapping, Sequence
 
 import torch
 from torch import Tensor
@@ -22,9 +22,10 @@ from ..._lockstep.window import Window
 from . import TorchRun, trainers
 
 _Function = Callable[..., Any]
+_Numbers = Sequence[float]
 
 # How the values of shares become that of their mini-batch, by `reduce_fx`.
-_REDUCTIONS: dict[str, Callable[[list[float], list[float]], float]] = {
+_REDUCTIONS: dict[str, Callable[[_Numbers, _Numbers], float]] = {
     "mean": lambda values, weights: sum(
         x * w for x, w in zip(values, weights)) / sum(weights),
     "sum": lambda values, _: sum(values),
@@ -168,7 +169,7 @@ class Turns:
         for call, *entry in self._run.figures.take():
             calls[tuple(call)].append(entry)
         for call in sorted(calls, key=lambda call: call[:2]):
-            values, weights, args, options = map(list, zip(*calls[call]))
+            values, weights, args, options = zip(*calls[call])
             value = _REDUCTIONS[options[0]["reduce_fx"]](values, weights)
             self._module.log(call[2], float(value), *args[0], **options[0])
 
