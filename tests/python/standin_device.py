@@ -168,6 +168,110 @@ class Copies(unittest.TestCase):
             self.assertEqual(back.tolist(), [values.tolist()] * 2)
 
 
+class Streams(unittest.TestCase):
+    def setUp(self):
+        self.x = torch.ones(4, device="cuda")
+        self.main, self.side = torch.cuda.current_stream(), torch.cuda.Stream()
+        self.addCleanup(torch.cuda.synchronize)
+
+    def on_side(self, function):
+        with torch.cuda.stream(self.side):
+            return function()
+
+    def download(self, tensor):
+        """On the side stream, behind the work so far."""
+        host = pinned(len(tensor))
+        self.side.wait_stream(self.main)
+        self.on_side(lambda: host.copy_(tensor, non_blocking=True))
+        return host
+
+    def assert_aborts(self, function):
+        self.assertEqual(in_child(function), -signal.SIGABRT)
+
+    def test_each_direction_has_an_engine_beside_that_of_the_kernels(self):
+        def behind_a_day():
+            signal.alarm(100)
+            streams = [torch.cuda.Stream() for _ in range(3)]
+            there = [torch.ones(2 ** 15, device="cuda") for _ in streams]
+            here, seconds = [pinned(2 ** 15) for _ in streams], 2 ** 17 / 1e9
+            end = standin.spend(86400)
+            begun = record()
+            standin.spend(86400)
+            for i, stream in enumerate(streams):
+                with torch.cuda.stream(stream):
+                    stream.wait_event(begun)
+                    to, source = (here, there) if i < 2 else (there, here)
+                    to[i].copy_(source[i], non_blocking=True)
+                    self.assertAlmostEqual(standin.spend(0) - end,
+                                           seconds * (2 if i == 1 else 1), 6)
+            self.assertAlmostEqual(self.on_side(lambda: standin.spend(1)),
+                                   end + 86401, 6)
+
+        self.assertEqual(in_child(behind_a_day), 0)
+
+    def test_a_wait_for_one_stream_lands_no_copy_of_another(self):
+        host = self.download(self.x)
+        self.x.cpu()
+        self.assertEqual(host.sum(), 0)
+        self.main.wait_stream(self.side)
+        self.assertEqual(host.sum(), 0)
+        self.main.synchronize()
+        self.assertEqual(host.sum(), 4)
+
+    def test_a_missing_wait_aborts_although_the_work_is_long_done(self):
+        def read_what_the_side_writes():
+            self.side.wait_stream(self.main)
+            self.on_side(lambda: self.x.copy_(pinned(4), non_blocking=True))
+            self.x.neg()
+
+        def write_what_the_side_reads():
+            self.side.wait_stream(self.main)
+            self.on_side(self.x.neg)
+            torch._foreach_zero_([self.x])
+
+        self.assert_aborts(lambda: self.on_side(self.x.cpu))
+        self.assert_aborts(read_what_the_side_writes)
+        self.assert_aborts(write_what_the_side_reads)
+        self.assert_aborts(lambda: self.download(self.x).cuda(0, True))
+
+    def test_an_event_orders_only_the_work_before_it(self):
+        event = record()
+        self.x[2:].zero_()
+        self.side.wait_event(event)
+        self.assertEqual(self.on_side(self.x[:2].tolist), [1, 1])
+        self.assert_aborts(lambda: self.on_side(self.x.tolist))
+        self.main.synchronize()
+        self.assertEqual(self.on_side(self.x.tolist), [1, 1, 0, 0])
+
+    def test_a_download_whose_source_is_overwritten_brings_nan(self):
+        host, spoiled = self.download(self.x), state.spoiled
+        self.x.zero_()
+        torch.cuda.synchronize()
+        self.assertTrue(host.isnan().all())
+        self.assertEqual(state.spoiled, spoiled + 1)
+
+    def test_memory_that_another_stream_uses_needs_record_stream(self):
+        for is_recorded in False, True:
+            x = torch.ones(4, device="cuda")
+            host, used = self.download(x), state.used
+            if is_recorded:
+                x.record_stream(self.side)
+            del x
+            self.assertEqual(state.used, used if is_recorded else used - 512)
+            torch.empty(4, device="cuda")
+            torch.cuda.synchronize()
+            self.assertEqual(host.tolist() == [1] * 4, is_recorded)
+
+    def test_the_backward_pass_runs_in_the_stream_of_the_forward_pass(self):
+        x, seen = self.x.requires_grad_(), []
+        self.side.wait_stream(self.main)
+        y = self.on_side(x.sum)
+        y.register_hook(lambda _: seen.append(torch.cuda.current_stream()))
+        self.main.wait_stream(self.side)
+        y.backward()
+        self.assertEqual((seen, x.grad.tolist()), ([self.side], [1] * 4))
+
+
 class Registration(unittest.TestCase):
     SIZE = 4 * mmap.PAGESIZE
 

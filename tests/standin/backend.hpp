@@ -15,7 +15,7 @@ namespace standin
 using c10::Device;
 using c10::DeviceIndex;
 
-/* Every stream is the default one, and an event is a `Mark`. */
+/* The id of a stream is its index in `streams`, and an event is a `Mark`. */
 struct Guard : c10::impl::DeviceGuardImplInterface {
     c10::DeviceType type() const override
     {
@@ -48,56 +48,79 @@ struct Guard : c10::impl::DeviceGuardImplInterface {
     }
     void synchronizeDevice(DeviceIndex) const override
     {
-        stream.synchronize();
+        synchronize_device();
     }
 
     c10::Stream getStream(Device device) const override
     {
-        return c10::Stream(c10::Stream::DEFAULT, device);
+        return make_stream(device, current_stream_id);
     }
     c10::Stream getDefaultStream(Device device) const override
     {
-        return getStream(device);
+        return make_stream(device, 0);
     }
     c10::Stream getStreamFromGlobalPool(Device device, bool) const override
     {
-        return getStream(device);
+        return make_stream(device, take_pooled_stream());
     }
-    c10::Stream exchangeStream(c10::Stream same) const override
+    c10::Stream getNewStream(Device device, int) const override
     {
-        return same;
+        return getStreamFromGlobalPool(device, false);
     }
-    bool queryStream(const c10::Stream &) const override
+    c10::Stream exchangeStream(c10::Stream stream) const override
     {
-        return stream.query(stream.mark());
+        return make_stream(stream.device(),
+                           std::exchange(current_stream_id, stream.id()));
     }
-    void synchronizeStream(const c10::Stream &) const override
+    bool queryStream(const c10::Stream &stream) const override
     {
-        stream.synchronize();
+        return streams[stream.id()].mark().query();
+    }
+    void synchronizeStream(const c10::Stream &stream) const override
+    {
+        streams[stream.id()].mark().wait();
+    }
+    void waitStream(const c10::Stream &waiter,
+                    const c10::Stream &source) const override
+    {
+        streams[waiter.id()].wait_for(streams[source.id()].mark());
+    }
+    void recordDataPtrOnStream(const c10::DataPtr &data,
+                               const c10::Stream &stream) const override
+    {
+        DeviceAllocator::record_stream(data, stream.id());
     }
 
-    void record(void **event, const c10::Stream &, DeviceIndex,
+    void record(void **event, const c10::Stream &stream, DeviceIndex,
                 c10::EventFlag) const override
     {
         delete static_cast<Mark *>(*event);
-        *event = new Mark(stream.mark());
+        *event = new Mark(streams[stream.id()].mark());
     }
     void destroyEvent(void *event, DeviceIndex) const noexcept override
     {
         delete static_cast<Mark *>(event);
     }
-    /* A stream is in order with its own events. */
-    void block(void *, const c10::Stream &) const override
+    void block(void *event, const c10::Stream &stream) const override
     {
+        if (event)
+            streams[stream.id()].wait_for(*static_cast<Mark *>(event));
     }
     bool queryEvent(void *event) const override
     {
-        return !event || stream.query(*static_cast<Mark *>(event));
+        return !event || static_cast<Mark *>(event)->query();
     }
     void synchronizeEvent(void *event) const override
     {
         if (event)
-            stream.wait(*static_cast<Mark *>(event));
+            Mark(*static_cast<Mark *>(event)).wait();
+    }
+
+  private:
+    c10::Stream make_stream(Device device, size_t id) const
+    {
+        return c10::Stream(c10::Stream::UNSAFE,
+                           device.has_index() ? device : getDevice(), id);
     }
 };
 

@@ -11,9 +11,15 @@ namespace standin
 /* The driver stages a pageable upload of up to this size without waiting. */
 constexpr size_t MAX_STAGED_BYTES = 64 << 10;
 
-/* Counts a copy over the bus and queues its time. Returns when it will end. */
-inline double
-occupy_bus(Bytes host, double &n_copies, double &n_bytes)
+inline Bytes
+bytes_of(const Tensor &tensor)
+{
+    return {static_cast<char *>(tensor.data_ptr()), tensor.nbytes()};
+}
+
+/* Counts a copy over the bus, and queues it in the current stream. */
+inline Work
+occupy_bus(Engine &engine, Bytes host, double &n_copies, double &n_bytes)
 {
     Lock lock(mutex);
     count_stale(host);
@@ -21,32 +27,44 @@ occupy_bus(Bytes host, double &n_copies, double &n_bytes)
     n_bytes += host.size();
     if (!is_pinned(host))
         state.pageable += host.size();
-    return stream.spend(host.size() / state.bus);
+    return current_stream().queue(engine, host.size() / state.bus);
 }
 
 inline void
-download(Bytes host, const char *device, bool non_blocking)
+download(Bytes host, const Tensor &from, bool non_blocking)
 {
-    occupy_bus(host, state.copies_down, state.bytes_down);
-    if (non_blocking && is_pinned(host))
-        return stream.download(host, device);
-    stream.synchronize();
-    std::memcpy(host.data(), device, host.size());
+    {
+        Lock lock(mutex);
+        Work work = occupy_bus(download_engine, host, state.copies_down,
+                               state.bytes_down);
+        use(work, from, false);
+        if (non_blocking && is_pinned(host))
+            return transfers.download(work, current_stream().get_past(), host,
+                                      reveal(from.data_ptr()));
+    }
+    current_stream().mark().wait();
+    std::memcpy(host.data(), reveal(from.data_ptr()), host.size());
 }
 
 inline void
-upload(char *device, Bytes host, bool non_blocking)
+upload(const Tensor &to, Bytes host, bool non_blocking)
 {
-    double end = occupy_bus(host, state.copies_up, state.bytes_up);
-    if (non_blocking && is_pinned(host))
-        return stream.upload(device, host);
+    {
+        Lock lock(mutex);
+        Work work =
+            occupy_bus(upload_engine, host, state.copies_up, state.bytes_up);
+        use(work, to, true);
+        if (non_blocking && is_pinned(host))
+            return transfers.upload(work, current_stream().get_past(),
+                                    reveal(to.data_ptr()), host);
+    }
     if (!non_blocking)
-        stream.synchronize();
+        current_stream().mark().wait();
     /* CUDA may wait for the stream here, but does not promise it. So the host
      * loses the time, and no earlier copy lands. */
     else if (host.size() > MAX_STAGED_BYTES)
-        sleep_until(end);
-    std::memcpy(device, host.data(), host.size());
+        sleep_until(current_stream().mark().time);
+    std::memcpy(reveal(to.data_ptr()), host.data(), host.size());
 }
 
 /* Tells whether both tensors are one block of bytes with the same meaning. */
@@ -78,20 +96,20 @@ copy_converting(const Tensor &to, const Tensor &from, bool non_blocking)
 inline Tensor &
 copy_(Tensor &to, const Tensor &from, bool non_blocking)
 {
-    auto bytes_of = [](const Tensor &tensor) {
-        return Bytes(static_cast<char *>(tensor.data_ptr()), tensor.nbytes());
-    };
     if (to.numel() == 0)
         return to;
     if (to.is_cuda() && from.is_cuda()) {
         launch();
+        Work work = current_stream().queue(kernel_engine, 0);
+        use(work, from, false);
+        use(work, to, true);
         on_host(to).copy_(on_host(from));
     } else if (!have_same_layout(to, from)) {
         copy_converting(to, from, non_blocking);
     } else if (from.is_cuda()) {
-        download(bytes_of(to), reveal(from.data_ptr()), non_blocking);
+        download(bytes_of(to), from, non_blocking);
     } else {
-        upload(reveal(to.data_ptr()), bytes_of(from), non_blocking);
+        upload(to, bytes_of(from), non_blocking);
     }
     return to;
 }

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The device's memory: it has a limit, and the host cannot read it. */
+/* The device's memory: it has a limit, the host cannot read it, and a block
+ * belongs to a stream as in PyTorch's caching allocator. */
 #pragma once
 
-#include "state.hpp"
+#include "races.hpp"
 
 #include <c10/core/Allocator.h>
 
@@ -25,6 +26,15 @@ reveal(const void *address)
     return reinterpret_cast<char *>(uintptr_t(address) & ~DEVICE_BIT);
 }
 
+/* Is the context of a DataPtr of the device. */
+struct Block {
+    char *bytes;
+    size_t size;
+    size_t stream; /* that was current when it was allocated */
+    std::vector<size_t> recorded = {}; /* the streams of record_stream */
+    Uses uses = {};
+};
+
 class DeviceAllocator : public c10::Allocator
 {
   public:
@@ -34,16 +44,19 @@ class DeviceAllocator : public c10::Allocator
     {
         size_t size = (n_bytes + GRAIN - 1) / GRAIN * GRAIN;
         Lock lock(mutex);
-        char *block = state.used + size <= state.memory ? take(size) : nullptr;
-        TORCH_CHECK_WITH(OutOfMemoryError, block,
+        reuse_freed();
+        collect_held(false);
+        if (state.used + size > state.memory)
+            collect_held(true);
+        char *bytes = state.used + size <= state.memory ? take(size) : nullptr;
+        TORCH_CHECK_WITH(OutOfMemoryError, bytes,
                          "CUDA out of memory. Tried to allocate ", size,
                          " bytes");
         state.used += size;
         state.peak = std::max(state.peak, state.used);
-        *reinterpret_cast<size_t *>(block) = size;
-        std::memset(block + HEADER, 0xff, size);
-        auto address = uintptr_t(block + HEADER) | DEVICE_BIT;
-        return {reinterpret_cast<void *>(address), block, release,
+        std::memset(bytes, 0xff, size);
+        return {reinterpret_cast<void *>(uintptr_t(bytes) | DEVICE_BIT),
+                new Block{bytes, size, current_stream_id}, release,
                 c10::Device(c10::kCUDA, current_device)};
     }
 
@@ -52,37 +65,92 @@ class DeviceAllocator : public c10::Allocator
         std::memcpy(reveal(to), reveal(from), n_bytes);
     }
 
+    /* Returns nullptr for memory that it has not allocated. */
+    static Block *find_block(const c10::DataPtr &data)
+    {
+        return data.cast_context<Block>(release);
+    }
+
+    /* Is Tensor.record_stream. */
+    static void record_stream(const c10::DataPtr &data, size_t stream)
+    {
+        Lock lock(mutex);
+        if (Block *block = find_block(data); block && block->stream != stream)
+            block->recorded.push_back(stream);
+    }
+
   private:
     static constexpr size_t GRAIN = 512; /* PyTorch rounds sizes up to it */
-    static constexpr size_t HEADER = 64; /* holds the size, and aligns */
+    static constexpr size_t ALIGNMENT = 64;
     static constexpr size_t LARGE = 1 << 23;
 
-    /* Returns a block with room for the header, or nullptr. Large blocks lie
-     * far from the host's, so that the host reuses the addresses that it has
-     * freed as it would beside a real device. */
+    /* A freed block that stays in use until its recorded streams get here. */
+    struct Held {
+        Mark mark;
+        size_t size;
+    };
+
+    /* Returns the bytes of a block, or nullptr. Large blocks lie far from the
+     * host's, so that the host reuses the addresses that it has freed as it
+     * would beside a real device. */
     char *take(size_t size)
     {
         if (size < LARGE)
             return static_cast<char *>(
-                std::aligned_alloc(HEADER, HEADER + size));
+                std::aligned_alloc(ALIGNMENT, std::max(size, GRAIN)));
         far_address += uintptr_t(1) << 32;
-        void *block =
-            mmap(reinterpret_cast<void *>(far_address), HEADER + size,
+        void *bytes =
+            mmap(reinterpret_cast<void *>(far_address), size,
                  PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-        return block == MAP_FAILED ? nullptr : static_cast<char *>(block);
+        return bytes == MAP_FAILED ? nullptr : static_cast<char *>(bytes);
     }
 
-    static void release(void *block)
+    static void release(void *context)
     {
-        size_t size = *static_cast<size_t *>(block);
+        std::unique_ptr<Block> block(static_cast<Block *>(context));
         Lock lock(mutex);
-        state.used -= size;
-        if (size < LARGE)
-            std::free(block);
+        Mark recorded;
+        for (size_t stream : block->recorded)
+            recorded.add(streams[stream].mark());
+        if (block->recorded.empty())
+            state.used -= block->size;
         else
-            munmap(block, HEADER + size);
+            held.push_back({recorded, block->size});
+        if (block->size < LARGE)
+            std::free(block->bytes);
+        else
+            munmap(block->bytes, block->size);
+        if (block->uses.keep_behind(streams[block->stream].get_past()) &&
+            block->uses.keep_behind(recorded.past))
+            freed.push_back(std::move(*block));
     }
 
+    /* The next allocation of a stream may get any block that it has freed. */
+    static void reuse_freed()
+    {
+        std::erase_if(freed, [](const Block &block) {
+            if (block.stream == current_stream_id)
+                block.uses.reuse(current_stream().get_past());
+            return block.stream == current_stream_id;
+        });
+    }
+
+    /* The program learns nothing from what the allocator sees or waits for. */
+    static void collect_held(bool waits)
+    {
+        std::erase_if(held, [&](const Held &block) {
+            if (waits)
+                sleep_until(block.mark.time);
+            else if (now() < block.mark.time)
+                return false;
+            state.used -= block.size;
+            return true;
+        });
+    }
+
+    static inline auto &held = *new std::vector<Held>;
+    /* Another stream may still use these, and the allocator does not know. */
+    static inline auto &freed = *new std::vector<Block>;
     uintptr_t far_address = uintptr_t(1) << 44;
 };
 

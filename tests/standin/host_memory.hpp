@@ -116,7 +116,7 @@ struct PinnedAllocator : at::HostAllocator {
     static void release(void *block)
     {
         Lock lock(mutex);
-        stream.forget(allocated.extract(block).mapped());
+        transfers.forget(allocated.extract(block).mapped());
         std::free(block);
     }
 

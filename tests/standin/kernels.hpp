@@ -9,6 +9,7 @@
 
 #include <ATen/core/dispatch/Dispatcher.h>
 
+#include <unordered_map>
 #include <vector>
 
 namespace standin
@@ -48,9 +49,12 @@ class Call
         std::span arguments = std::span(stack).last(parameters.size());
         for (size_t i = 0; i < parameters.size(); i++)
             lower(arguments[i], parameters[i]);
-        stream.spend(count_operations(arguments) / state.flops);
+        work = current_stream().queue(
+            kernel_engine, count_operations(arguments) / state.flops);
+        for (const Alias &alias : aliases)
+            use(work, alias.device, alias.is_written);
         if (needs_values_on_host())
-            stream.synchronize();
+            current_stream().mark().wait();
         optional<DrawsOfDevice> draws;
         if (op.hasTag(at::Tag::nondeterministic_seeded))
             draws.emplace();
@@ -63,6 +67,7 @@ class Call
   private:
     struct Alias {
         Tensor device, host; /* have the same bytes */
+        bool is_written;
     };
 
     /* Makes an argument one for the CPU. Throws if it is on the wrong device.
@@ -95,17 +100,18 @@ class Call
                         name, " has one on ", tensor.device());
             has_mask |= is_index && tensor.is_cuda() &&
                         tensor.scalar_type() == c10::kBool;
-            return tensor.is_cuda() ? alias_of(tensor) : tensor;
+            return tensor.is_cuda() ? alias_of(tensor, is_written) : tensor;
         });
     }
 
-    Tensor alias_of(const Tensor &tensor)
+    Tensor alias_of(const Tensor &tensor, bool is_written)
     {
-        for (const Alias &alias : aliases)
-            if (alias.device.is_same(tensor))
-                return alias.host;
-        aliases.push_back({tensor, on_host(tensor)});
-        return aliases.back().host;
+        auto [found, is_new] =
+            numbers.try_emplace(tensor.unsafeGetTensorImpl(), aliases.size());
+        if (is_new)
+            aliases.push_back({tensor, on_host(tensor), false});
+        aliases[found->second].is_written |= is_written;
+        return aliases[found->second].host;
     }
 
     /* Only products of matrices take time. */
@@ -132,13 +138,14 @@ class Call
     /* Follows the kernel where it has resized an argument, such as `out`. */
     void adopt_shapes() const
     {
-        for (const auto &[tensor, host] : aliases) {
+        for (const auto &[tensor, host, is_written] : aliases) {
             if (tensor.sizes() == host.sizes() &&
                 tensor.strides() == host.strides())
                 continue;
             Tensor values = host.clone();
             set_shape(tensor, host.sizes(), host.strides());
             on_host(tensor).copy_(values);
+            use(work, tensor, true);
         }
     }
 
@@ -153,6 +160,7 @@ class Call
         if (result.numel() > 0)
             std::memcpy(reveal(tensor.data_ptr()), result.data_ptr(),
                         tensor.storage().nbytes());
+        use(work, tensor, true);
         return tensor;
     }
 
@@ -161,7 +169,9 @@ class Call
     c10::Stack &stack;
     optional<c10::Device> device; /* of the arguments, and so of the results */
     std::vector<Alias> aliases;   /* for the arguments on the device */
-    bool has_mask = false;        /* an index is a mask on the device */
+    std::unordered_map<const void *, size_t> numbers; /* of these, by tensor */
+    Work work;
+    bool has_mask = false; /* an index is a mask on the device */
 };
 
 inline void

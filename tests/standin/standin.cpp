@@ -27,6 +27,7 @@ standin_install(const char *const *computing, c10::GeneratorImpl *generator)
     aten.impl("empty_strided", TORCH_FN(standin::empty_strided));
     aten.impl("resize_", TORCH_FN(standin::resize_));
     aten.impl("set_.source_Storage_storage_offset", TORCH_FN(standin::set_));
+    aten.impl("record_stream", TORCH_FN(standin::record_stream));
     aten.impl("copy_", TORCH_FN(standin::copy_));
 }
 
@@ -42,28 +43,29 @@ standin_set_device(int index)
     current_device = index;
 }
 
+extern "C" int
+standin_get_stream()
+{
+    return current_stream_id;
+}
+
+extern "C" void
+standin_set_stream(int id)
+{
+    current_stream_id = id;
+}
+
 extern "C" double
 standin_spend(double seconds)
 {
-    return stream.spend(seconds);
+    current_stream().queue(kernel_engine, seconds);
+    return current_stream().mark().time;
 }
 
 extern "C" void
-standin_record(Mark *event)
+standin_synchronize()
 {
-    *event = stream.mark();
-}
-
-extern "C" int
-standin_query(const Mark *event)
-{
-    return stream.query(*event);
-}
-
-extern "C" void
-standin_wait(const Mark *event)
-{
-    stream.wait(*event);
+    synchronize_device();
 }
 
 extern "C" int

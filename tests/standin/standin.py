@@ -18,10 +18,12 @@ import torch
 # Values of cudaError_t, and flags of cudaHostRegister.
 _INVALID_VALUE, _NOT_SUPPORTED = 1, 801
 _READ_ONLY, _ALL_FLAGS = 0x08, 0x0f
+_CUDA = 1  # in c10::DeviceType
 # The library has its own kernels for these operators, or they touch no values.
 _NOT_COMPUTING = {
     "empty", "empty_strided", "resize_", "set_", "copy_", "view", "as_strided",
-    "_reshape_alias", "unfold", "view_as_real", "view_as_complex", "is_set_to"}
+    "_reshape_alias", "unfold", "view_as_real", "view_as_complex", "is_set_to",
+    "record_stream"}
 # These have no kernel for CUDA, but would choose one of cuDNN.
 _CONVOLUTIONS = {"aten::convolution", "aten::convolution_backward"}
 
@@ -31,11 +33,12 @@ class State(ctypes.Structure):
     _fields_ = [(name, ctypes.c_double) for name in (
         "memory", "flops", "bus", "n_devices", "has_error", "used", "peak",
         "kernels", "waits", "copies_up", "bytes_up", "copies_down",
-        "bytes_down", "pageable", "stale")]
+        "bytes_down", "pageable", "stale", "spoiled")]
 
 
 _library = ctypes.CDLL(str(Path(__file__).with_name("libstandin.so")))
 _library.standin_spend.restype = ctypes.c_double
+_library.standin_synchronize.restype = None
 state = State.in_dll(_library, "standin_state")
 _generator: Any = torch.Generator()
 # CUDA ignores all entries from the first invalid one on.
@@ -44,7 +47,8 @@ _visible = [int(entry) for entry in itertools.takewhile(
 
 
 def spend(seconds: float) -> float:
-    """Queues work of this length. Returns when it ends, by time.monotonic."""
+    """Queues a kernel of this length in the current stream. Returns when it
+    ends, by time.monotonic."""
     return float(_library.standin_spend(ctypes.c_double(seconds)))
 
 
@@ -54,36 +58,29 @@ def _get_setting(name: str, default: str) -> str:
     return entries[_visible[0] % len(entries)]
 
 
-class _Event(ctypes.Structure):
-    """Is torch.cuda.Event, and to the library a `Mark` of stream.hpp."""
-    _fields_ = [("_time", ctypes.c_double), ("_n_copies", ctypes.c_uint64)]
+class _Event(torch.Event):
+    """Is torch.cuda.Event. PyTorch's general classes call backend.hpp."""
 
-    def __init__(self, *flags: bool, **named_flags: bool) -> None:
-        super().__init__()
-
-    def record(self, stream: _Stream | None = None) -> None:
-        _library.standin_record(ctypes.byref(self))
-
-    def query(self) -> bool:
-        return bool(_library.standin_query(ctypes.byref(self)))
-
-    def synchronize(self) -> None:
-        _library.standin_wait(ctypes.byref(self))
+    def __new__(cls, *flags: bool, **named_flags: bool) -> _Event:
+        return super().__new__(cls, "cuda")
 
 
-class _Stream:
-    """Is the default stream, which is the only one."""
+class _Stream(torch.Stream):
+    """Is torch.cuda.Stream. A priority changes nothing."""
 
-    def record_event(self) -> _Event:
-        event = _Event()
-        event.record(self)
-        return event
+    def __new__(cls, device: Any = None, priority: int = 0) -> _Stream:
+        return super().__new__(cls, torch.device("cuda", _find_index(device)))
 
-    def query(self) -> bool:
-        return self.record_event().query()
 
-    def synchronize(self) -> None:
-        self.record_event().synchronize()
+def _find_index(device: Any) -> int:
+    cuda: Any = torch.cuda
+    return int(cuda._get_device_index(device, optional=True))
+
+
+def _find_stream(number: int, device: Any) -> _Stream:
+    return torch.Stream.__new__(_Stream, stream_id=number,
+                                device_index=_find_index(device),
+                                device_type=_CUDA)
 
 
 def _is_mapped(begin: int, end: int, permission: str) -> bool:
@@ -147,7 +144,6 @@ def _replace_kernels() -> None:
 
 def _replace_functions() -> None:
     cuda: Any = torch.cuda
-    stream = _Stream()
     vars(cuda).update(
         _initialized=True,
         _lazy_init=lambda: None,
@@ -169,9 +165,14 @@ def _replace_functions() -> None:
         cudart=lambda: SimpleNamespace(cudaHostRegister=_register,
                                        cudaHostUnregister=_unregister),
         Event=_Event,
-        current_stream=lambda device=None: stream,
+        Stream=_Stream,
+        default_stream=lambda device=None: _find_stream(0, device),
+        current_stream=lambda device=None: _find_stream(
+            _library.standin_get_stream(), device),
+        set_stream=lambda stream: _library.standin_set_stream(
+            stream.stream_id),
         is_current_stream_capturing=lambda: False,
-        synchronize=lambda device=None: stream.synchronize())
+        synchronize=lambda device=None: _library.standin_synchronize())
     # This module has imported the originals by name.
     for name in "_lazy_init", "current_device", "device_count":
         setattr(cuda.random, name, getattr(cuda, name))

@@ -28,6 +28,7 @@ struct State {
     double bytes_down;  /* in these copies */
     double pageable;    /* bytes copied from or to memory that is not pinned */
     double stale;       /* copies in memory that was freed while registered */
+    double spoiled;     /* downloads whose source was overwritten meanwhile */
 };
 
 extern "C" {

@@ -1,33 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The device's queue of work. Kernels give their values at once, so all that
- * waits in it is their time, and the copies that the host must not rely on yet.
- */
+/* Streams, events, and the engines that do the work of all streams. Kernels
+ * give their values at once, so all that a stream keeps of its work is the time
+ * and the order. */
 #pragma once
 
 #include "state.hpp"
+#include "transfers.hpp"
 
-#include <algorithm>
 #include <chrono>
-#include <cstdio>
-#include <cstring>
-#include <deque>
-#include <span>
-#include <string>
 #include <thread>
 
 namespace standin
 {
-using Bytes = std::span<char>;
-
-/* Returns the bytes that are in both ranges. */
-inline Bytes
-intersect(Bytes a, Bytes b)
-{
-    char *begin = std::max(a.data(), b.data());
-    char *end = std::min(a.data() + a.size(), b.data() + b.size());
-    return begin < end ? Bytes(begin, end) : Bytes();
-}
-
 /* Returns seconds on the clock of Python's time.monotonic. */
 inline double
 now()
@@ -42,119 +26,127 @@ sleep_until(double time)
     std::this_thread::sleep_for(std::chrono::duration<double>(time - now()));
 }
 
-/* A place in a stream, as an event records it. `_Event` in standin.py has the
- * same members. */
-struct Mark {
-    double time;       /* when the work before it ends */
-    uint64_t n_copies; /* asynchronous copies before it */
+/* It does one thing at a time, in the order in which it was given them. */
+struct Engine {
+    double busy_until = 0;
 };
 
-/* An asynchronous copy lands as late as CUDA allows: when the host has seen,
- * by a wait or a query, that the stream has passed it. */
-class Stream
-{
-  public:
-    /* Queues work of this length, and returns when it will end. */
-    double spend(double seconds)
+/* A device has one engine for kernels, and one for each direction of the bus.
+ */
+inline Engine kernel_engine, upload_engine, download_engine;
+
+/* A place in a stream, as an event records it. */
+struct Mark {
+    double time = 0; /* when the work before it ends */
+    Past past;       /* that work, with all that it has waited for */
+
+    void add(const Mark &other)
     {
-        Lock lock(mutex);
-        return busy_until = std::max(busy_until, now()) + seconds;
+        time = std::max(time, other.time);
+        past.add(other.past);
     }
 
-    /* Returns the place behind all work so far. */
-    Mark mark()
+    /* Tells, without waiting, whether the work is done. */
+    bool query() const
     {
-        Lock lock(mutex);
-        return {spend(0), n_queued};
-    }
-
-    /* Tells, without waiting, whether the work before `mark` is done. */
-    bool query(Mark mark)
-    {
-        if (now() < mark.time)
+        if (now() < time)
             return false;
-        land(mark);
+        Lock lock(mutex);
+        seen_by_host.add(past);
+        transfers.land();
         return true;
     }
 
-    /* Waits for the work before `mark`, and for nothing behind it. */
-    void wait(Mark mark)
+    /* Waits for the work, and for no other. */
+    void wait() const
     {
-        sleep_until(mark.time);
+        while (!query())
+            sleep_until(time);
         Lock lock(mutex);
         state.waits++;
-        land(mark);
     }
-
-    void synchronize()
-    {
-        wait(mark());
-    }
-
-    /* Takes the device's bytes now; pinned `host` gets them when they land. */
-    void download(Bytes host, const char *device)
-    {
-        Lock lock(mutex);
-        copies.push_back({n_queued++, host, {device, host.size()}, true});
-    }
-
-    /* Gives the device what pinned `host` will hold after the downloads so far.
-     * If it holds something else when the copy lands, the process aborts. */
-    void upload(char *device, Bytes host)
-    {
-        Lock lock(mutex);
-        std::memcpy(device, host.data(), host.size());
-        for (const Copy &earlier : copies) {
-            if (!earlier.is_download)
-                continue;
-            Bytes both = intersect(earlier.host, host);
-            if (!both.empty())
-                earlier.bytes.copy(device + (both.data() - host.data()),
-                                   both.size(),
-                                   both.data() - earlier.host.data());
-        }
-        copies.push_back({n_queued++, host, {device, host.size()}, false});
-    }
-
-    /* Drops the copies from and to memory that nobody can look at any more. */
-    void forget(Bytes host)
-    {
-        Lock lock(mutex);
-        std::erase_if(copies, [&](const Copy &copy) {
-            return !intersect(copy.host, host).empty();
-        });
-    }
-
-  private:
-    struct Copy {
-        uint64_t number; /* counts the copies of this stream */
-        Bytes host;
-        std::string bytes; /* what crosses the bus */
-        bool is_download;
-    };
-
-    void land(Mark mark)
-    {
-        Lock lock(mutex);
-        while (!copies.empty() && copies.front().number < mark.n_copies) {
-            const auto &[number, host, bytes, is_download] = copies.front();
-            if (is_download) {
-                bytes.copy(host.data(), host.size());
-            } else if (std::memcmp(host.data(), bytes.data(), host.size())) {
-                std::fputs("stand-in: host memory changed while the device "
-                           "read it\n",
-                           stderr);
-                std::abort();
-            }
-            copies.pop_front();
-        }
-    }
-
-    double busy_until = 0;
-    uint64_t n_queued = 0;
-    std::deque<Copy> copies; /* that have not landed, oldest first */
 };
 
-/* The default stream, which is the only one. */
-inline Stream &stream = *new Stream;
+/* No stream waits for another by itself. That holds for the default stream,
+ * too, because PyTorch makes the others with cudaStreamNonBlocking. */
+class Stream
+{
+  public:
+    /* Queues work. What takes no time needs no engine. */
+    Work queue(Engine &engine, double seconds)
+    {
+        Lock lock(mutex);
+        end.time = std::max(end.time, now());
+        if (seconds > NO_TIME)
+            engine.busy_until = end.time =
+                std::max(end.time, engine.busy_until) + seconds;
+        Work work = {get_id(), ++n_queued};
+        end.past.add(seen_by_host);
+        end.past.add(work);
+        return work;
+    }
+
+    /* Returns the place behind all work so far. */
+    Mark mark() const
+    {
+        Lock lock(mutex);
+        return end;
+    }
+
+    /* Later work waits for what is before the mark; the host does not. */
+    void wait_for(const Mark &mark)
+    {
+        Lock lock(mutex);
+        end.add(mark);
+    }
+
+    /* Returns what ends before the next work. The caller holds the lock. */
+    const Past &get_past()
+    {
+        end.past.add(seen_by_host);
+        return end.past;
+    }
+
+    size_t get_id() const;
+
+  private:
+    static constexpr double NO_TIME = 1e-9;
+
+    Mark end;
+    uint64_t n_queued = 0;
+};
+
+/* The default stream, and then the pool that PyTorch hands out in turn. */
+constexpr size_t N_POOLED = 32;
+inline std::span<Stream> streams(new Stream[1 + N_POOLED], 1 + N_POOLED);
+inline thread_local size_t current_stream_id;
+
+inline size_t
+Stream::get_id() const
+{
+    return this - streams.data();
+}
+
+inline Stream &
+current_stream()
+{
+    return streams[current_stream_id];
+}
+
+inline size_t
+take_pooled_stream()
+{
+    static size_t n_taken;
+    Lock lock(mutex);
+    return 1 + n_taken++ % N_POOLED;
+}
+
+inline void
+synchronize_device()
+{
+    Mark all;
+    for (const Stream &stream : streams)
+        all.add(stream.mark());
+    all.wait();
+}
 } // namespace standin

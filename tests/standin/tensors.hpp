@@ -35,6 +35,26 @@ on_host(const Tensor &tensor)
     return alias;
 }
 
+/* Notes that work reads or writes a tensor of the device: all bytes from its
+ * first to its last. */
+inline void
+use(Work work, const Tensor &tensor, bool is_write)
+{
+    Block *block = DeviceAllocator::find_block(tensor.storage().data_ptr());
+    if (!block || tensor.numel() == 0)
+        return;
+    size_t extent = at::detail::computeStorageNbytes(
+        tensor.sizes(), tensor.strides(), tensor.itemsize());
+    Lock lock(mutex);
+    block->uses.add(work, {reveal(tensor.const_data_ptr()), extent}, is_write);
+}
+
+inline void
+record_stream(Tensor &tensor, c10::Stream stream)
+{
+    DeviceAllocator::record_stream(tensor.storage().data_ptr(), stream.id());
+}
+
 /* Gives a tensor another shape, and its storage the room for that. */
 inline void
 set_shape(const Tensor &tensor, IntArrayRef sizes, IntArrayRef strides)
