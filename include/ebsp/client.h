@@ -266,7 +266,7 @@ enum {
 
 /* STEP: its time says nothing about later ones. */
 #define EBSP_COLLECT_UNTIMED 1u
-/* Tensors have changed since ebsp_send_early. */
+/* Tensors have changed since ebsp_send_early or ebsp_sum_early. */
 #define EBSP_COLLECT_RESEND 2u
 /* STATE: the other members get the state, and no checkpoint does. */
 #define EBSP_COLLECT_TO_ALL 4u
@@ -279,6 +279,10 @@ enum {
 /* STEP, PLAIN: the push is no gradient, but how far the model has moved in
  * local steps (see `steps` of a result). */
 #define EBSP_COLLECT_MOVES 64u
+/* STEP, PLAIN, since 1.4: this is the call that ebsp_sum_early has announced.
+ * Its push may be added up with the parts that others announce, also if the
+ * caller has announced none. */
+#define EBSP_COLLECT_EARLY 1024u
 /* END follows, so the others need not have come as far as the caller. */
 #define EBSP_COLLECT_LAST 128u
 /* STEP, since 1.4: the mini-batches were not cut, but each was computed whole
@@ -378,6 +382,33 @@ int32_t ebsp_result(struct ebsp_run *run, struct ebsp_result *result,
 /* These tensors of the push are final, and may leave before the next call. */
 int32_t ebsp_send_early(struct ebsp_run *run, const uint32_t *tensor,
                         uint64_t n);
+
+/* The first `count` floats of a tensor. */
+struct ebsp_part {
+    uint32_t tensor, reserved;
+    uint64_t count;
+};
+
+struct ebsp_parts {
+    uint32_t struct_size, part_stride;
+    const struct ebsp_part *part;
+    uint64_t n_parts;
+    double factor, weight; /* ebsp_sum_early: those of the next call */
+    const float *sum;      /* ebsp_early_result: the vector that has them */
+};
+
+/* Since 1.4.  These parts of the push are final.  They leave at once, and the
+ * run adds up what is final in all members.  The sum of the last result is no
+ * longer valid.  The next call still decides what the sum is. */
+int32_t ebsp_sum_early(struct ebsp_run *run, const struct ebsp_parts *parts);
+/* Since 1.4.  Waits for more parts of the sum, before ebsp_collect or after it.
+ * EBSP_END: no more will come, and ebsp_result does not have to wait.  The list
+ * is valid until the next of these two functions, and the floats for as long as
+ * those of the result.  They are a part of the result only if that has their
+ * tensor, and the same `sum`. */
+int32_t ebsp_early_result(struct ebsp_run *run, struct ebsp_parts *parts,
+                          int64_t timeout_ms);
+
 /* Divides samples by the shares of n members, into count[n].  Each count is 0,
  * or at least `least` unless there are fewer samples.  Returns the samples for
  * which no member has room. */

@@ -90,19 +90,25 @@ client_send(const struct ebsp_run *run, const struct packet_head *head,
                : client_fail_send();
 }
 
+bool
+client_poll(int fd, int64_t timeout_ms)
+{
+    struct pollfd p = {.fd = fd, .events = POLLIN};
+    bool has_limit = timeout_ms >= 0 && timeout_ms <= INT_MAX;
+
+    return poll(&p, 1, has_limit ? (int)timeout_ms : -1) > 0;
+}
+
 int32_t
 client_receive(int fd, uint32_t type, int64_t timeout_ms, char *to, size_t *n,
                int *fds)
 {
-    struct pollfd p = {.fd = fd, .events = POLLIN};
     struct packet_arrays text;
     struct packet_head head;
     ptrdiff_t got;
 
     if (timeout_ms != 0)
-        (void)poll(&p, 1,
-                   timeout_ms < 0 || timeout_ms > INT_MAX ? -1
-                                                          : (int)timeout_ms);
+        (void)client_poll(fd, timeout_ms);
     got = packet_receive(fd, to, fds);
     if (got < 0)
         return client_lose();

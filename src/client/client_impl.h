@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files of the client library share: client.c (errors, waiting),
  * open.c (joining), exchange.c (pushes, orders, numbers), batch.c (data),
- * total.c (sums over workers), lockstep.c (collective calls), cut.c (shares).
+ * total.c (sums over workers), lockstep.c (collective calls), early.c (sums
+ * ahead of a call), cut.c (shares).
  *
  * The library lives in the user's process and needs only libc. */
 #ifndef EBSP_CLIENT_CLIENT_IMPL_H
@@ -50,6 +51,8 @@ struct ebsp_run {
     size_t n_notes;
     int64_t called_ns; /* of ebsp_collect; 0: ebsp_result has followed */
     int64_t ahead_ns;  /* between these two */
+    struct ebsp_part part[PACKET_MAX_PARTS]; /* of the last packet PARTS */
+    bool has_asked; /* ASK_PARTS is still to be answered */
 
     /* The rest belongs to ebsp_batch. */
     struct packet_batch queue[PACKET_MAX_HAND]; /* ring of dealt mini-batches */
@@ -74,12 +77,21 @@ void client_fill(void *to, const void *from, size_t size);
 int32_t client_fail_send(void);
 int32_t client_send(const struct ebsp_run *run, const struct packet_head *head,
                     const void *arrays, size_t n_bytes);
+/* Waits until a packet or the end of the socket can be read, and returns
+ * whether it can. */
+bool client_poll(int fd, int64_t timeout_ms);
 /* Waits for a packet of this type; *n gets its length.  REFUSE is a failure,
  * another type EBSP_AGAIN.  fds: as for packet_receive. */
 int32_t client_receive(int fd, uint32_t type, int64_t timeout_ms, char *to,
                        size_t *n, int *fds);
 int64_t client_now_ns(void);
-/* lockstep.c: unmaps the notes of the last result. */
+
+/* lockstep.c */
+/* EBSP_OK if this process may use the run, and has joined it for lockstep. */
+int32_t client_check_lockstep(const struct ebsp_run *run);
+/* The program stops to work beside its call, if it has made one. */
+void client_begin_waiting(struct ebsp_run *run);
+/* Unmaps the notes of the last result. */
 void client_forget_notes(struct ebsp_run *run);
 
 #endif

@@ -10,6 +10,7 @@ libebsp_so_1_SOURCES = \
 	src/client/client.c src/client/client_impl.h \
 	src/client/cut.c \
 	src/client/exchange.c \
+	src/client/early.c \
 	src/client/lockstep.c \
 	src/client/open.c \
 	src/client/packet.c \

@@ -19,8 +19,8 @@ ebsp_is_lockstep(void)
     return value && *value;
 }
 
-static int32_t
-check_lockstep(const struct ebsp_run *run)
+int32_t
+client_check_lockstep(const struct ebsp_run *run)
 {
     if (client_check(run))
         return EBSP_FAILED;
@@ -99,7 +99,7 @@ ebsp_collect(struct ebsp_run *run, const struct ebsp_collective *call)
     struct packet_collect p;
     int32_t r;
 
-    if (check_lockstep(run) ||
+    if (client_check_lockstep(run) ||
         client_check_size(c, "ebsp_collective",
                           SIZE_UP_TO(ebsp_collective, n_parts)))
         return EBSP_FAILED;
@@ -138,7 +138,7 @@ ebsp_send_early(struct ebsp_run *run, const uint32_t *tensor, uint64_t n)
 {
     const struct packet_head head = {PACKET_EARLY, sizeof head};
 
-    if (check_lockstep(run))
+    if (client_check_lockstep(run))
         return EBSP_FAILED;
     if (n > run->start.n_tensors)
         return client_fail("more tensors than the program has");
@@ -161,6 +161,14 @@ ebsp_report(struct ebsp_run *run, uint32_t kind, const char *text,
 }
 
 /* ---- the result ---------------------------------------------------------- */
+
+void
+client_begin_waiting(struct ebsp_run *run)
+{
+    if (run->called_ns > 0)
+        run->ahead_ns = client_now_ns() - run->called_ns;
+    run->called_ns = 0;
+}
 
 void
 client_forget_notes(struct ebsp_run *run)
@@ -219,6 +227,8 @@ read_result(struct ebsp_run *run, size_t n, int fd, struct ebsp_result *r)
     bool is_long = p.n_notes > PACKET_MAX_INLINE;
 
     if (p.n_members > PACKET_MAX_MEMBERS || p.region >= PACKET_FD_DEALS ||
+        p.offset >
+            run->region[p.region].n_bytes - run->n_floats * sizeof(float) ||
         in.n < fixed + (is_long ? 0 : p.n_notes) ||
         (is_long && !map_notes(run, fd, p.n_notes)))
         return false;
@@ -228,7 +238,7 @@ read_result(struct ebsp_run *run, size_t n, int fd, struct ebsp_result *r)
         .n_members = p.n_members,
         .member = run->member,
         .from = p.from,
-        .sum = (const void *)run->region[p.region].base,
+        .sum = (const void *)(run->region[p.region].base + p.offset),
         .present = (const uint8_t *)in.bytes + members,
         .state = {is_long ? run->notes : in.bytes + fixed, p.n_notes},
         .transfer_ns = p.transfer_ns,
@@ -246,15 +256,14 @@ ebsp_result(struct ebsp_run *run, struct ebsp_result *result,
     size_t n = 0;
     int32_t r;
 
-    if (check_lockstep(run) ||
+    if (client_check_lockstep(run) ||
         client_check_size(result, "ebsp_result",
                           SIZE_UP_TO(ebsp_result, transfer_ns)))
         return EBSP_FAILED;
     if (!run->awaits_order)
         return client_fail("no result comes before ebsp_collect");
-    if (run->called_ns > 0)
-        run->ahead_ns = client_now_ns() - run->called_ns;
-    run->called_ns = 0;
+    client_begin_waiting(run);
+    run->has_asked = false;
     r = client_receive(run->fd, PACKET_RESULT, timeout_ms, run->packet, &n,
                        fds);
     run->awaits_order = r == EBSP_AGAIN;

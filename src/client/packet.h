@@ -17,7 +17,10 @@
  *
  * In lockstep MEMORY is followed by:
  *
- *   EARLY, COLLECT       ---------->
+ *   EARLY, PARTS         ---------->
+ *   ASK_PARTS            ---------->  also after COLLECT
+ *                        <----------  PARTS, unless RESULT comes first
+ *   COLLECT              ---------->
  *                        <----------  RESULT, or REFUSE  and so on
  *   TELL, REPORT         ---------->
  *
@@ -44,6 +47,7 @@
 #define PACKET_MAX_NUMBERS 256
 #define PACKET_MAX_NOTICE  8000
 #define PACKET_MAX_ADDENDS 1024
+#define PACKET_MAX_PARTS   4096
 #define PACKET_MAX_HAND    8192 /* mini-batches dealt and not yet pushed */
 #define PACKET_ALIGN       16   /* floats: each tensor begins at a multiple */
 
@@ -62,7 +66,9 @@ enum packet_type {
     PACKET_EARLY, /* a head, then the numbers of tensors as uint32_t[] */
     PACKET_REPORT,
     PACKET_TOTAL,
-    PACKET_LAST = PACKET_TOTAL
+    PACKET_PARTS,
+    PACKET_ASK_PARTS, /* only a head */
+    PACKET_LAST = PACKET_ASK_PARTS
 };
 
 struct packet_head {
@@ -193,6 +199,19 @@ struct packet_result {
     int64_t transfer_ns;
     uint32_t steps, reserved2;   /* since 1.2 */
     uint32_t overlap, reserved3; /* since 1.3 */
+    uint64_t offset;             /* since 1.4: bytes into the region */
+};
+
+struct packet_part {
+    uint32_t tensor, reserved;
+    uint64_t count;
+};
+
+/* As in struct ebsp_parts.  Then struct packet_part[]. */
+struct packet_parts {
+    struct packet_head head;
+    uint32_t region, reserved; /* PACKET_FD_* of the sum */
+    double factor, weight;
 };
 
 struct packet_report {

@@ -100,6 +100,25 @@ try_range(const uint8_t *data, size_t size, struct buf *b, struct err *err)
     return 0;
 }
 
+static int
+try_early(const uint8_t *data, size_t size, struct buf *b, struct err *err)
+{
+    const size_t n_tensors = 1000;
+    struct msg_early m;
+
+    if (msg_get_early(&m, n_tensors, data, size, err) != 0)
+        return -1;
+    msg_put_early(b, &m);
+    for (uint32_t i = 0; i < m.n_parts; i++) {
+        struct msg_part x = msg_get_part(&m.parts);
+
+        if (x.tensor >= n_tensors)
+            abort();
+        msg_put_part(b, &x);
+    }
+    return 0;
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -200,6 +219,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     case MSG_RANGE:
         rc = try_range(data, size, &b, &err);
+        break;
+    case MSG_EARLY:
+        rc = try_early(data, size, &b, &err);
         break;
     case MSG_REPORT:
         TRY(report);

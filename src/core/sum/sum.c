@@ -11,10 +11,14 @@
 #include "core/store/store.h"
 #include "net/io/ranges.h"
 
+/* Fewer floats are added up sooner than the threads wake. */
+#define MIN_THREADED ((size_t)1 << 18)
+
 struct pass {
     const struct sum *s;
     const struct sum_term *term, *end;
-    unsigned n_parts;
+    const size_t *upto; /* NULL: all of the tensors that are present */
+    size_t length;      /* floats of a thread's part */
 };
 
 int
@@ -30,6 +34,8 @@ sum_init(struct sum *s, const struct job *job, struct range range, float *v,
     s->present = mem_alloc(s->t->n, 1);
     if (!s->present)
         return err_nomem(err);
+    if (prefixes_init(&s->done, s->t, err) != 0)
+        return -1;
     if (n_threads > 1 && !(s->pool = thread_pool_new(n_threads, err)))
         return -1;
     return 0;
@@ -42,6 +48,7 @@ sum_release(struct sum *s)
     mem_free(s->packed.piece);
     mem_free(s->packed.bytes);
     thread_pool_free(s->pool);
+    prefixes_release(&s->done);
     mem_free(s->present);
 }
 
@@ -99,31 +106,71 @@ add_floats(const struct pass *p, size_t tensor, size_t first, size_t end)
     }
 }
 
+/* Returns how many floats of the tensor the pass adds up.  They begin at *at of
+ * the sum's range. */
+static size_t
+find_floats(const struct pass *p, size_t tensor, size_t *at)
+{
+    const struct sum *s = p->s;
+    const struct segment *seg = &s->t->seg[tensor];
+    size_t upto = p->upto ? p->upto[tensor] : s->present[tensor] * seg->count;
+    size_t first = seg->offset + s->done.count[tensor];
+    size_t end = seg->offset + upto;
+
+    if (first < s->range.first)
+        first = s->range.first;
+    if (end > s->range.first + s->range.count)
+        end = s->range.first + s->range.count;
+    *at = first - s->range.first;
+    return end > first ? end - first : 0;
+}
+
+/* The parts divide the floats of the pass, wherever these lie. */
 static void
 add_part(void *ctx, unsigned part)
 {
     const struct pass *p = ctx;
-    const struct range *r = &p->s->range;
-    size_t length = (r->count / p->n_parts / VEC_BLOCK + 1) * VEC_BLOCK;
-    size_t end =
-        (part + 1) * length < r->count ? (part + 1) * length : r->count;
+    size_t skip = part * p->length, left = p->length;
 
-    for (size_t i = 0; i < p->s->t->n; i++) {
-        size_t at;
-        size_t n = segment_clip(&p->s->t->seg[i], r->first + part * length,
-                                r->first + end, &at);
+    for (size_t i = 0; i < p->s->t->n && left > 0; i++) {
+        size_t at, n = find_floats(p, i, &at);
+        size_t skipped = skip < n ? skip : n;
+        size_t taken = n - skipped < left ? n - skipped : left;
 
-        if (n > 0)
-            add_floats(p, i, at - r->first, at - r->first + n);
+        if (taken > 0)
+            add_floats(p, i, at + skipped, at + skipped + taken);
+        skip -= skipped;
+        left -= taken;
     }
+}
+
+static void
+run_pass(struct pass *p)
+{
+    struct thread_pool *pool;
+    size_t at, total = 0;
+    unsigned n_parts;
+
+    for (size_t i = 0; i < p->s->t->n; i++)
+        total += find_floats(p, i, &at);
+    pool = total < MIN_THREADED ? NULL : p->s->pool;
+    n_parts = thread_pool_get_size(pool);
+    p->length = (total / n_parts / VEC_BLOCK + 1) * VEC_BLOCK;
+    thread_pool_run(pool, n_parts, add_part, p);
 }
 
 void
 sum_add_up(struct sum *s, const struct sum_term *term, size_t n)
 {
-    struct pass p = {s, term, term + n, thread_pool_get_size(s->pool)};
+    run_pass(&(struct pass){.s = s, .term = term, .end = term + n});
+}
 
-    thread_pool_run(s->pool, p.n_parts, add_part, &p);
+void
+sum_add_early(struct sum *s, const struct sum_term *term, size_t n,
+              const size_t *upto)
+{
+    run_pass(
+        &(struct pass){.s = s, .term = term, .end = term + n, .upto = upto});
 }
 
 bool
@@ -148,8 +195,14 @@ sum_check_finite(struct sum *s)
 struct range
 sum_get_offered(const struct sum *s, size_t tensor)
 {
-    return s->present[tensor] ? range_clip_tensor(s->t, tensor, &s->range)
-                              : (struct range){0};
+    size_t first = s->t->seg[tensor].offset + s->done.count[tensor];
+    struct range x = range_clip_tensor(s->t, tensor, &s->range);
+
+    if (!s->present[tensor] || prefixes_is_whole(&s->done, tensor) ||
+        first >= x.first + x.count)
+        return (struct range){0};
+    return first > x.first ? (struct range){first, x.first + x.count - first}
+                           : x;
 }
 
 void

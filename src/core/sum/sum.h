@@ -6,7 +6,7 @@
 #define EBSP_CORE_SUM_SUM_H
 
 #include "core/job/range_codec.h"
-#include "nn/range.h"
+#include "core/sum/prefixes.h"
 
 struct msg_range;
 struct ranges;
@@ -32,8 +32,9 @@ struct packed_sum {
 struct sum {
     const struct segtab *t;
     struct range range;
-    float *v;         /* the floats of the range; borrowed */
-    uint8_t *present; /* [tensors], also outside of the range */
+    float *v;             /* the floats of the range; borrowed */
+    uint8_t *present;     /* [tensors], also outside of the range */
+    struct prefixes done; /* by sum_add_early; the caller keeps this count */
     struct thread_pool *pool;
     struct packed_sum packed;
 };
@@ -47,13 +48,18 @@ void sum_release(struct sum *s);
 /* Sets `present` to the tensors that any of the terms has, and returns whether
  * there are some.  All weights are above 0. */
 bool sum_find_present(struct sum *s, const struct sum_term *term, size_t n);
-/* Adds up these tensors, in the order of the terms. */
+/* Adds up what is not done of these tensors, in the order of the terms. */
 void sum_add_up(struct sum *s, const struct sum_term *term, size_t n);
+/* Adds up what is not done of the first upto[i] floats of each tensor i, to the
+ * bits that sum_add_up would give. */
+void sum_add_early(struct sum *s, const struct sum_term *term, size_t n,
+                   const size_t *upto);
 /* Returns whether the numbers are finite.  If they are not, a program skips its
  * step, so what compression has left out of them is forgotten. */
 bool sum_check_finite(struct sum *s);
 /* Returns the floats that are sent for a tensor: those of it and of the gap
- * behind it that lie in the range, or none if it is not present. */
+ * behind it that lie in the range and are not done, or none if it is not
+ * present. */
 struct range sum_get_offered(const struct sum *s, size_t tensor);
 /* Adds the present tensors to the floats that wait to be sent. */
 void sum_offer(const struct sum *s, struct ranges *to);

@@ -43,6 +43,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/control/read.c \
 	src/live/coordinator/control/status.c \
 	src/live/coordinator/lockstep/calls.c \
+	src/live/coordinator/lockstep/early.c \
 	src/live/coordinator/lockstep/engine.c \
 	src/live/coordinator/lockstep/frames.c \
 	src/live/coordinator/lockstep/lockstep.h \

@@ -23,7 +23,10 @@ make_room(struct client *c, struct err *err)
         return -1;
     if (!c->present && !(c->present = mem_alloc(s->sum.t->n, 1)))
         return err_nomem(err);
-    c->in = (struct range_in){&s->pushed, s->range, c->push, c->in.packed};
+    c->in = (struct range_in){.codec = &s->pushed,
+                              .range = s->range,
+                              .v = c->push,
+                              .packed = c->in.packed};
     return 0;
 }
 

@@ -14,6 +14,7 @@ libebsp_a_SOURCES += \
 	src/live/worker/worker.c src/live/worker/worker.h \
 	src/live/worker/worker_impl.h \
 	src/live/worker/agent/agent.c src/live/worker/agent/agent.h \
+	src/live/worker/agent/early_sums.c src/live/worker/agent/early_sums.h \
 	src/live/worker/agent/env.c \
 	src/live/worker/agent/call_times.c src/live/worker/agent/call_times.h \
 	src/live/worker/agent/lockstep.c \

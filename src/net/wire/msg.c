@@ -67,6 +67,7 @@ static const char *const names[] = {
     [MSG_OUTPUT] = "OUTPUT",
     [MSG_ENDED] = "ENDED",
     [MSG_VALUES] = "VALUES",
+    [MSG_EARLY] = "EARLY",
 };
 
 const char *

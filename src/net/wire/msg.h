@@ -79,7 +79,8 @@ enum msg_type {
     MSG_OUTPUT,
     MSG_ENDED,
     MSG_VALUES, /* in this file */
-    MSG_LAST = MSG_VALUES
+    MSG_EARLY,  /* msg_lockstep.h */
+    MSG_LAST = MSG_EARLY
 };
 const char *msg_name(uint16_t type); /* "ORDER"; "?" when unknown */
 

@@ -2,6 +2,7 @@
 #include "net/wire/msg_lockstep.h"
 
 #include "base/buf.h"
+#include "base/os/shm.h"
 #include "net/wire/fields.h"
 
 #include <ebsp/client.h>
@@ -9,6 +10,12 @@
 #include <float.h>
 
 #define MEMBER_BYTES 28
+
+uint64_t
+msg_get_second_vector(uint64_t n_floats)
+{
+    return shm_stride(n_floats * sizeof(float)) / sizeof(float);
+}
 
 /* ---- encoding ------------------------------------------------------------ */
 
@@ -69,6 +76,21 @@ msg_put_range(struct buf *b, const struct msg_range *m)
     buf_u8(b, m->is_packed);
     buf_u32(b, m->bits);
     buf_u64(b, m->key);
+}
+
+void
+msg_put_early(struct buf *b, const struct msg_early *m)
+{
+    buf_f64(b, m->factor);
+    buf_f64(b, m->weight);
+    buf_u32(b, m->n_parts);
+}
+
+void
+msg_put_part(struct buf *b, const struct msg_part *m)
+{
+    buf_u32(b, m->tensor);
+    buf_u64(b, m->count);
 }
 
 void
@@ -166,6 +188,32 @@ msg_get_range(struct msg_range *m, uint64_t n_floats, const void *p, size_t n,
     m->bits = in_u32(&in, "bits", 0, 32);
     m->key = rd_u64(&in.r);
     return in_end(&in);
+}
+
+int
+msg_get_early(struct msg_early *m, size_t n_tensors, const void *p, size_t n,
+              struct err *err)
+{
+    struct in in = in_init(MSG_EARLY, p, n, err);
+
+    m->factor = in_number(&in, "factor", 0, FLT_MAX);
+    m->weight = in_number(&in, "weight", 0, FLT_MAX);
+    m->n_parts = in_u32(&in, "parts", 0, WIRE_MAX_TENSORS);
+    m->parts = in.r;
+    for (uint32_t i = 0; i < m->n_parts && !in.bad; i++)
+        (void)in_range(&in, "tensor", msg_get_part(&in.r).tensor, 0,
+                       n_tensors - 1);
+    return in_end(&in);
+}
+
+struct msg_part
+msg_get_part(struct rd *parts)
+{
+    struct msg_part m;
+
+    m.tensor = rd_u32(parts);
+    m.count = rd_u64(parts);
+    return m;
 }
 
 int

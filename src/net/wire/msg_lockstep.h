@@ -3,7 +3,9 @@
  * joins as in msg_program.h, up to READY, and gets no ORDER.
  *
  *   coordinator                      agent
+ *              <------------------  EARLY               during a backward pass
  *              <------------------  RANGE (+ numbers)   unless memory is shared
+ *   EARLY or RANGE (+ numbers) -->                      what is added up so far
  *              <------------------  COLLECT (+ its note)
  *   RANGE (+ numbers) ----------->                      when all have called
  *   RESULT (+ all notes) -------->                      and so on
@@ -42,6 +44,7 @@ enum {
     MSG_RESULT_NOT_FINITE = 1u << 17, /* told only if pushes are compressed */
     MSG_RESULT_REFUSED = 1u << 18,    /* the notes are the reason, as text */
     MSG_RESULT_SERVED = 1u << 19,     /* parameter servers send the sum */
+    MSG_RESULT_SECOND = 1u << 20,     /* the sum is in the second vector */
     MSG_RESULT_FOR_PROGRAM = 0xffff
 };
 
@@ -75,6 +78,19 @@ struct msg_range {
     uint64_t key;
 };
 
+/* The first floats of a tensor. */
+struct msg_part {
+    uint32_t tensor;
+    uint64_t count;
+};
+
+/* Parts in shared memory that are final: of a push, or of the sum. */
+struct msg_early {
+    double factor, weight; /* of the call that the push is for */
+    uint32_t n_parts;
+    struct rd parts;
+};
+
 struct msg_report {
     uint32_t kind; /* EBSP_REPORT_* */
     uint64_t samples;
@@ -87,6 +103,10 @@ msg_pad_note(uint64_t n_bytes)
     return n_bytes + -n_bytes % 4;
 }
 
+/* A sum that takes the place of early ones lies in a second vector.  Returns
+ * the float at which that begins, in shared memory and in RANGE frames. */
+uint64_t msg_get_second_vector(uint64_t n_floats);
+
 bool msg_has_tensors(const struct msg_collect *m);
 
 void msg_put_collect(struct buf *b, const struct msg_collect *m);
@@ -94,6 +114,9 @@ void msg_put_collect(struct buf *b, const struct msg_collect *m);
 void msg_put_result(struct buf *b, const struct msg_result *m);
 void msg_put_member(struct buf *b, const struct msg_member *m);
 void msg_put_range(struct buf *b, const struct msg_range *m);
+/* The caller appends the parts. */
+void msg_put_early(struct buf *b, const struct msg_early *m);
+void msg_put_part(struct buf *b, const struct msg_part *m);
 void msg_put_report(struct buf *b, const struct msg_report *m);
 
 /* ERR_PROTO. */
@@ -106,6 +129,11 @@ struct msg_member msg_get_member(struct rd *members);
 /* The range must lie in a vector of n_floats. */
 int msg_get_range(struct msg_range *m, uint64_t n_floats, const void *p,
                   size_t n, struct err *err);
+/* Each part must be of one of n_tensors. */
+int msg_get_early(struct msg_early *m, size_t n_tensors, const void *p,
+                  size_t n, struct err *err);
+/* Reads the next of the parts of an EARLY. */
+struct msg_part msg_get_part(struct rd *parts);
 int msg_get_report(struct msg_report *m, const void *p, size_t n,
                    struct err *err);
 

@@ -259,6 +259,7 @@ complete(struct coordinator *co)
         complete_state(co);
     else
         complete_sum(co);
+    lockstep_end_early(co);
 }
 
 /* Admitting a worker settles the coordinator, which calls this again; so does
@@ -277,6 +278,7 @@ lockstep_advance(struct coordinator *co)
         if (settle_differences(co))
             complete(co);
     } while (l->has_changed && co->state.phase == COORDINATOR_TRAINING);
+    lockstep_sum_early(co);
     EACH_SLOT (w, co)
         if (w->lockstep.has_called) /* it is not the one that is stuck */
             w->ordered_ns = co->clock.now_ns;

@@ -46,6 +46,7 @@ lockstep_release(struct coordinator *co)
     for (uint32_t i = 0; co->slot && i < co->n_slots; i++) {
         lockstep_clear_slot(&co->slot[i]);
         range_in_release(&co->slot[i].lockstep.coming);
+        prefixes_release(&co->slot[i].lockstep.early.final);
         mem_free(co->slot[i].lockstep.present);
     }
     notes_unref(l->last_step.note);

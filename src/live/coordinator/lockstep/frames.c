@@ -21,6 +21,9 @@ lockstep_on_model(struct worker_slot *w, const struct frame_head *h,
         coordinator_fail(co, err);
         return -1;
     }
+    if (!w->lockstep.early.final.count &&
+        prefixes_init(&w->lockstep.early.final, co->lockstep.sum.t, err) != 0)
+        return -1;
     if (!w->lockstep.present)
         w->lockstep.present = mem_alloc(co->model->t->n, 1);
     return w->lockstep.present ? program_send_accept(w, err) : err_nomem(err);
@@ -41,7 +44,10 @@ place_range(struct worker_slot *w, const struct frame_head *h, const void *body,
     struct run_lockstep *l = &w->coordinator->lockstep;
     struct range_in *in = &w->lockstep.coming;
 
-    *in = (struct range_in){&l->pushed, l->sum.range, w->push, in->packed};
+    *in = (struct range_in){.codec = &l->pushed,
+                            .range = l->sum.range,
+                            .v = w->push,
+                            .packed = in->packed};
     return range_in_place(in, h, body, bulk, err);
 }
 
@@ -49,7 +55,10 @@ static int
 on_range(struct worker_slot *w, const struct frame_head *h, const void *body,
          struct err *err)
 {
-    return range_in_add(&w->lockstep.coming, h, body, err);
+    if (range_in_add(&w->lockstep.coming, h, body, err) != 0)
+        return -1;
+    lockstep_note_range(w, w->lockstep.coming.last);
+    return 0;
 }
 
 int

@@ -25,6 +25,7 @@
  *   members.c    workers that enter, rest or are lost; the lead
  *   shares.c     steps as pushes for the policy; shares and their limits
  *   sum.c        the weighted sum of the pushes
+ *   early.c      the parts of that sum that are made ahead of the calls
  *   results.c    sends results
  *   state.c      the lead's state, into and out of checkpoints */
 #ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_LOCKSTEP_H
@@ -59,6 +60,15 @@ struct result {
     struct notes *notes;
 };
 
+/* What a member has announced of its next call. */
+struct slot_early {
+    bool is_announced;
+    double factor, weight;
+    struct prefixes final; /* of its push */
+    bool is_counted;       /* the early sums are made with these two numbers */
+    bool is_shared;        /* it reads them in shared memory */
+};
+
 /* The state of the program that has a rank. */
 struct slot_lockstep {
     bool is_member;
@@ -83,6 +93,7 @@ struct slot_lockstep {
     uint64_t n_pushed;           /* bytes of that STEP */
     uint64_t n_moved;            /* and of the STEP before, with its result */
 
+    struct slot_early early;
     struct range_in coming; /* receives pushes */
     struct ranges *ranges;  /* sends sums; NULL: none so far */
     struct buf result; /* the body of RESULT, while it waits for `ranges` */
@@ -99,8 +110,9 @@ struct slot_lockstep {
 };
 
 struct run_lockstep {
-    struct shm shared; /* the floats of `sum`; base NULL: no model is known */
+    struct shm shared; /* two vectors for `sum`; base NULL: no model is known */
     struct sum sum;
+    uint32_t n_counted; /* members in the early sums; 0: there are none */
     struct range_codec pushed;      /* decodes pushes */
     bool has_told_moves;            /* the run has said that steps are local */
     bool is_advancing, has_changed; /* see lockstep_advance */
@@ -239,7 +251,25 @@ bool lockstep_find_present(struct coordinator *co);
 /* placement_ops.sum for a sum that the coordinator computes and compresses. */
 void lockstep_sum(struct coordinator *co, struct result *r);
 
+/* early.c */
+extern const struct slot_frame lockstep_early_frames[];
+/* These floats of the worker's push have come over its connection. */
+void lockstep_note_range(struct worker_slot *w, struct range arrived);
+/* Adds up and returns what has become final in the pushes of all members. */
+void lockstep_sum_early(struct coordinator *co);
+/* All members have called.  Points the sum to the vector that it goes into, and
+ * leaves as done only what still stands. */
+void lockstep_choose_vector(struct coordinator *co);
+/* These forget the early sums, and what a worker has announced. */
+void lockstep_end_early(struct coordinator *co);
+void lockstep_forget_early(struct worker_slot *w);
+
 /* results.c */
+/* Does the worker read sums in shared memory? */
+bool lockstep_shares_sum(const struct worker_slot *w);
+/* Makes the `ranges` of the worker, or closes its connection and returns false.
+ */
+bool lockstep_open_ranges(struct worker_slot *w);
 /* Returns n bytes of zeros with one reference, or NULL. */
 struct notes *notes_new(size_t n);
 struct notes *notes_ref(struct notes *x); /* NULL is fine for both */

@@ -112,6 +112,7 @@ const struct placement_ops programs_placement = {
 
     .prepare = slot_prepare,
     .on_ready = lockstep_on_ready,
+    .frames = lockstep_early_frames,
 
     .is_bypassed = true,
     .sum = lockstep_sum,

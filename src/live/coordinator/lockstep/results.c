@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sends results.  There is one sum for all workers: the next one is computed
- * only when every member has made its next call, and so has read this one. */
+ * only when every member has made or announced its next call, and so has read
+ * this one. */
 #include "base/clock.h"
 #include "base/mem.h"
 #include "live/coordinator/coordinator_impl.h"
@@ -104,13 +105,29 @@ put_members(const struct coordinator *co, const struct result *r, uint32_t n,
     }
 }
 
+bool
+lockstep_shares_sum(const struct worker_slot *w)
+{
+    return w->shared.base && !w->has_link;
+}
+
+/* Returns the float of the shared memory at which the sum begins. */
+static size_t
+locate_sum(const struct run_lockstep *l)
+{
+    return (size_t)((char *)l->sum.v - l->shared.base) / sizeof(float);
+}
+
 static void
-put_body(struct worker_slot *w, const struct result *r, bool is_shared)
+put_body(struct worker_slot *w, const struct result *r)
 {
     const struct coordinator *co = w->coordinator;
     struct buf *b = &w->lockstep.result;
     struct msg_result m = {
-        .flags = r->flags | (is_shared ? MSG_RESULT_SHARED : 0),
+        .flags =
+            r->flags | (lockstep_shares_sum(w) ? MSG_RESULT_SHARED : 0) |
+            (r->has_sum && locate_sum(&co->lockstep) > 0 ? MSG_RESULT_SECOND
+                                                         : 0),
         .from = co->lockstep.from,
         .held_ns = clock_now_ns() - w->lockstep.called_ns,
         .n_notes = r->notes ? r->notes->n : 0,
@@ -162,37 +179,54 @@ pack(void *ctx, struct msg_range *m, void *to)
                : 0;
 }
 
-static void
-send_sum(struct worker_slot *w)
+bool
+lockstep_open_ranges(struct worker_slot *w)
 {
     static const struct ranges_handlers handlers = {pack, send_frame};
-    const struct coordinator *co = w->coordinator;
     struct slot_lockstep *s = &w->lockstep;
 
     if (!s->ranges)
-        s->ranges = ranges_new(w->conn, co->lockstep.sum.v, &handlers, w);
-    if (!s->ranges) {
+        s->ranges =
+            ranges_new(w->conn, (void *)w->coordinator->lockstep.shared.base,
+                       &handlers, w);
+    if (!s->ranges)
         conn_close(w->conn, false);
-        return;
+    return s->ranges != NULL;
+}
+
+static void
+offer_sum(struct worker_slot *w)
+{
+    const struct run_lockstep *l = &w->coordinator->lockstep;
+
+    for (size_t i = 0; i < l->sum.t->n; i++) {
+        struct range x = sum_get_offered(&l->sum, i);
+
+        if (x.count > 0)
+            ranges_add(w->lockstep.ranges, locate_sum(l) + x.first, x.count);
     }
-    sum_offer(&co->lockstep.sum, s->ranges);
-    ranges_flush(s->ranges);
 }
 
 void
 lockstep_send(struct worker_slot *w, const struct result *r)
 {
     struct coordinator *co = w->coordinator;
-    bool is_shared = w->shared.base && !w->has_link;
 
     if (r->has_members && w->rank == co->lead)
         co->lockstep.is_lead_told = true;
-    put_body(w, r, is_shared);
+    put_body(w, r);
     notes_unref(w->lockstep.result_notes);
     w->lockstep.result_notes = notes_ref(r->notes);
     w->lockstep.gets_packed = r->is_packed;
-    if (r->has_sum && !is_shared && !(r->flags & MSG_RESULT_SERVED))
-        send_sum(w);
+    if (r->has_sum && !lockstep_shares_sum(w) &&
+        !(r->flags & MSG_RESULT_SERVED)) {
+        if (!lockstep_open_ranges(w))
+            return;
+        offer_sum(w);
+    }
+    /* Any result follows the early sums that wait to be sent. */
+    if (w->lockstep.ranges)
+        ranges_flush(w->lockstep.ranges);
     else
         send_frame(w);
 }
@@ -212,6 +246,7 @@ lockstep_end_call(struct worker_slot *w)
     else
         s->notes_ns = 0;
     s->has_called = false;
+    lockstep_forget_early(w);
     notes_unref(s->note);
     s->note = NULL;
 }
@@ -245,8 +280,10 @@ lockstep_clear_slot(struct worker_slot *w)
     notes_unref(s->note);
     notes_unref(s->result_notes);
     buf_release(&s->result);
+    lockstep_forget_early(w);
     *s = (struct slot_lockstep){.is_member = s->is_member,
                                 .present = s->present,
+                                .early = s->early,
                                 .coming = s->coming,
                                 .rank = s->rank};
 }

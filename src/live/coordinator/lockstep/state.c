@@ -127,6 +127,8 @@ lockstep_recover(struct coordinator *co, struct notes **state, struct err *err)
     uint64_t samples = co->model->ledger.samples;
 
     *state = NULL;
+    lockstep_end_early(co);
+    lockstep_choose_vector(co);
     co->model->ledger.samples = 0;
     if (path &&
         (load_values(co, path, err) != 0 || load_state(path, state, err) != 0))

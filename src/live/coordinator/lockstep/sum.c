@@ -9,6 +9,7 @@ lockstep_open_sum(struct coordinator *co, struct err *err)
 {
     struct run_lockstep *l = &co->lockstep;
     int inherited = co->program.reserved_fd;
+    size_t n_floats = co->model->t->n_floats;
 
     if (l->shared.base)
         return 0;
@@ -16,11 +17,10 @@ lockstep_open_sum(struct coordinator *co, struct err *err)
     if (shm_new_in(&l->shared,
                    inherited >= 0 ? fcntl(inherited, F_DUPFD_CLOEXEC, 0)
                                   : shm_reserve("ebsp-sum"),
-                   co->model->t->n_floats * sizeof(float), SHM_PEERS_READ,
-                   err) != 0)
+                   (msg_get_second_vector(n_floats) + n_floats) * sizeof(float),
+                   SHM_PEERS_READ, err) != 0)
         return -1;
-    return sum_init(&l->sum, co->c.job,
-                    (struct range){0, co->model->t->n_floats},
+    return sum_init(&l->sum, co->c.job, (struct range){0, n_floats},
                     (void *)l->shared.base, err);
 }
 
@@ -58,6 +58,7 @@ lockstep_add_up(struct coordinator *co)
 
     if (!lockstep_find_present(co))
         return false;
+    lockstep_choose_vector(co);
     sum_add_up(&co->lockstep.sum, term, list_terms(co, term));
     return true;
 }
@@ -70,7 +71,9 @@ lockstep_sum(struct coordinator *co, struct result *r)
     struct err err = ERR_INIT;
 
     r->has_sum = lockstep_add_up(co);
-    if (!r->has_sum)
+    /* If the policy has asked for fewer bits since the early sums began, that
+     * holds from the next call on. */
+    if (!r->has_sum || l->n_counted > 0)
         return;
     if (sum_pack(&l->sum, lockstep_get_way(co).bits, flags & EBSP_COLLECT_MOVES,
                  &err) != 0)

@@ -308,6 +308,7 @@ static const struct worker_frame frames[] = {
     {MSG_ACCEPT, on_accept, NULL},
     {MSG_INITIAL, on_initial, NULL},
     {MSG_RANGE, agent_on_range, agent_place_range},
+    {MSG_EARLY, agent_on_early, NULL},
     {MSG_RESULT, agent_on_result, agent_place_notes},
     {0},
 };

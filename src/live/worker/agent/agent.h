@@ -12,7 +12,8 @@
  *               between a push and the next order).  Where a policy leaves
  *               work with the worker or mixes models, the agent holds the
  *               worker's model, and the program steps a copy of it
- *   lockstep.c  it runs in lockstep: from a collective call to its result */
+ *   lockstep.c  it runs in lockstep: from a collective call to its result
+ *               (early_sums.c: the parts of a sum that come before it) */
 #ifndef EBSP_LIVE_WORKER_AGENT_AGENT_H
 #define EBSP_LIVE_WORKER_AGENT_AGENT_H
 
@@ -168,6 +169,8 @@ void agent_ahead_merge(struct agent *a, struct packet_push *p);
 int agent_place_range(struct worker *w, const struct frame_head *h,
                       const void *body, void **bulk, struct err *err);
 int agent_on_range(struct worker *w, const struct frame_head *h,
+                   const void *body, struct err *err);
+int agent_on_early(struct worker *w, const struct frame_head *h,
                    const void *body, struct err *err);
 int agent_place_notes(struct worker *w, const struct frame_head *h,
                       const void *body, void **bulk, struct err *err);

@@ -82,12 +82,15 @@ int64_t
 call_times_take_result(struct call_times *t, int64_t held_ns,
                        struct work_times *total)
 {
-    int64_t idle_ns = t->first_ns - t->sent_ns;
-    int64_t wait_ns = held_ns < idle_ns ? held_ns : idle_ns;
+    int64_t all_ns = clock_now_ns() - t->sent_ns;
+    int64_t wait_ns = clamp_ns(held_ns, all_ns);
+    /* Early sums may begin to arrive while the call is still held. */
+    int64_t push_ns =
+        clamp_ns(t->first_ns - t->sent_ns - wait_ns, all_ns - wait_ns);
 
-    t->last = (struct work_times){.push_ns = idle_ns - wait_ns,
+    t->last = (struct work_times){.push_ns = push_ns,
                                   .wait_ns = wait_ns,
-                                  .pull_ns = clock_now_ns() - t->first_ns};
+                                  .pull_ns = all_ns - wait_ns - push_ns};
     work_times_add(&t->calls, &t->last);
     work_times_add(total, &t->last);
     return t->last.push_ns + t->last.pull_ns;

@@ -10,6 +10,7 @@
 #include "core/sum/range_in.h"
 #include "live/worker/agent/agent.h"
 #include "live/worker/agent/call_times.h"
+#include "live/worker/agent/early_sums.h"
 #include "live/worker/worker_impl.h"
 #include "net/io/ranges.h"
 
@@ -29,7 +30,9 @@ struct lockstep {
     bool is_sent;   /* and the coordinator will get the call */
     struct msg_collect call;
     uint8_t present[PACKET_MAX_TENSORS];
-    uint8_t is_early[PACKET_MAX_TENSORS]; /* sent before the call */
+    struct prefixes sent; /* of the push, before the call */
+    bool is_announced;    /* EARLY has told of the call */
+    struct early_sums early;
     struct note out, in;
     struct ranges *ranges; /* of this connection; NULL: none so far */
     struct range_codec pushed, pulled;
@@ -79,11 +82,12 @@ send_result(struct lockstep *l, struct packet_result *p,
 static void
 end_call(struct lockstep *l)
 {
-    l->has_call = l->is_sent = l->has_sum = false;
+    l->has_call = l->is_sent = l->has_sum = l->is_announced = false;
     buf_clear(&l->held);
     call_times_end(&l->times, l->call.kind == EBSP_COLLECT_ENTER);
     l->agent->w->push_sent_ns = l->times.answered_ns;
-    memset(l->is_early, 0, get_tensors(l)->n);
+    prefixes_clear(&l->sent);
+    early_sums_clear(&l->early);
     shm_release(&l->in.shm);
 }
 
@@ -118,6 +122,9 @@ pass_result(struct lockstep *l, struct msg_result *m, struct err *err)
                               .overlap = m->way.overlap};
     struct buf *arrays = &l->agent->arrays;
 
+    if (m->flags & MSG_RESULT_SECOND)
+        p.offset =
+            msg_get_second_vector(get_tensors(l)->n_floats) * sizeof(float);
     buf_clear(arrays);
     for (uint32_t i = 0; i < m->n_members; i++) {
         struct msg_member x = msg_get_member(&m->members);
@@ -150,23 +157,53 @@ begin_answer(struct worker *w)
     return l;
 }
 
+/* Returns the state if parts of a sum may come now, else NULL. */
+static struct lockstep *
+begin_sum(struct worker *w)
+{
+    struct lockstep *l = ((struct agent *)w->model->engine_state)->lockstep;
+
+    return l && l->is_announced && !l->is_sent ? l : begin_answer(w);
+}
+
 int
 agent_place_range(struct worker *w, const struct frame_head *h,
                   const void *body, void **bulk, struct err *err)
 {
-    struct lockstep *l = begin_answer(w);
+    struct lockstep *l = begin_sum(w);
+    size_t n = worker_vector_floats(w);
+    struct msg_range m;
 
-    return l ? range_in_place(&l->coming, h, body, bulk, err)
-             : worker_refuse(h, err);
+    if (!l)
+        return worker_refuse(h, err);
+    if (msg_get_range(&m, UINT64_MAX, body, h->body_len, err) != 0)
+        return -1;
+    /* A codec knows only the first vector. */
+    l->coming.range.count = m.is_packed ? n : msg_get_second_vector(n) + n;
+    return range_in_place(&l->coming, h, body, bulk, err);
 }
 
 int
 agent_on_range(struct worker *w, const struct frame_head *h, const void *body,
                struct err *err)
 {
-    struct agent *a = w->model->engine_state;
+    struct lockstep *l = ((struct agent *)w->model->engine_state)->lockstep;
 
-    return range_in_add(&a->lockstep->coming, h, body, err);
+    if (range_in_add(&l->coming, h, body, err) != 0)
+        return -1;
+    early_sums_add_pulled(&l->early, l->coming.last.first,
+                          l->coming.last.count);
+    return 0;
+}
+
+int
+agent_on_early(struct worker *w, const struct frame_head *h, const void *body,
+               struct err *err)
+{
+    struct lockstep *l = begin_sum(w);
+
+    return l ? early_sums_add_shared(&l->early, body, h->body_len, err)
+             : worker_refuse(h, err);
 }
 
 int
@@ -347,24 +384,26 @@ open_ranges(struct lockstep *l)
     return l->ranges != NULL;
 }
 
+/* Queues what is not sent yet of the first floats of a tensor.  Parameter
+ * servers take only whole tensors. */
 static void
-add_tensor(struct lockstep *l, size_t i)
+add_part(struct lockstep *l, const struct sum_route *route, size_t tensor,
+         uint64_t count)
 {
-    const struct segtab *t = get_tensors(l);
+    struct range x = prefixes_raise(&l->sent, tensor, count);
 
-    ranges_add(l->ranges, t->seg[i].offset, segtab_get_span(t, i));
+    if (x.count > 0 && !route)
+        ranges_add(l->ranges, x.first, x.count);
+    else if (x.count > 0 && prefixes_is_whole(&l->sent, tensor))
+        route->add(l->agent->w, tensor);
 }
 
-/* The call itself follows when the servers have the tensors. */
 static void
-push_to_servers(struct lockstep *l, bool resends)
+add_rest(struct lockstep *l, const struct sum_route *route)
 {
-    struct worker *w = l->agent->w;
-
     for (size_t i = 0; i < l->call.n_tensors; i++)
-        if (l->present[i] && (resends || !l->is_early[i]))
-            w->placement->sums->add(w, i);
-    w->placement->sums->flush(w, l->present);
+        if (l->present[i])
+            add_part(l, route, i, UINT64_MAX);
 }
 
 /* Sends the call, or answers it if the program is out of the run.  ENTER waits
@@ -372,10 +411,11 @@ push_to_servers(struct lockstep *l, bool resends)
 static void
 send_call(struct lockstep *l)
 {
-    const struct worker *w = l->agent->w;
+    struct worker *w = l->agent->w;
     const struct sum_route *route = w->placement->sums;
-    bool resends = l->call.flags & EBSP_COLLECT_RESEND;
 
+    if (l->call.flags & EBSP_COLLECT_RESEND)
+        prefixes_clear(&l->sent);
     if (l->call.kind == EBSP_COLLECT_ENTER && !w->ready)
         return;
     l->is_in_run |= l->call.kind == EBSP_COLLECT_ENTER;
@@ -385,11 +425,12 @@ send_call(struct lockstep *l)
         send_collect(l);
     } else if (route && l->call.kind <= EBSP_COLLECT_PLAIN &&
                msg_has_tensors(&l->call)) {
-        push_to_servers(l, resends);
+        add_rest(l, route);
+        route->flush(w, l->present); /* the call follows when they have all */
     } else if (open_ranges(l)) {
-        for (size_t i = 0; i < l->call.n_tensors; i++)
-            if (l->present[i] && (resends || route || !l->is_early[i]))
-                add_tensor(l, i);
+        if (route) /* what was sent has gone to the servers */
+            prefixes_clear(&l->sent);
+        add_rest(l, NULL);
         ranges_flush(l->ranges);
     }
 }
@@ -479,33 +520,77 @@ on_collect(struct lockstep *l, size_t n, struct err *err)
     return 0;
 }
 
+/* ---- ahead of a call ----------------------------------------------------- */
+
+/* A codec compresses the whole push at once. */
+static bool
+may_send_early(struct lockstep *l)
+{
+    return l->is_in_run && !get_codec(l) &&
+           (!is_remote(l) || l->agent->w->placement->sums || open_ranges(l));
+}
+
+static void
+send_queued(struct lockstep *l)
+{
+    struct worker *w = l->agent->w;
+
+    if (w->placement->sums)
+        w->placement->sums->send(w);
+    else
+        ranges_send(l->ranges);
+}
+
 static void
 on_early(struct lockstep *l, size_t n)
 {
     struct packet_head head;
     struct packet_arrays in =
         packet_read(&head, sizeof head, l->agent->packet, n);
-    struct worker *w = l->agent->w;
-    const struct sum_route *route = w->placement->sums;
     uint32_t i;
 
-    if (!l->is_in_run || !is_remote(l) || get_codec(l) ||
-        (!route && !open_ranges(l)))
+    if (!is_remote(l) || !may_send_early(l))
         return;
     for (size_t at = 0; at + sizeof i <= in.n; at += sizeof i) {
         memcpy(&i, in.bytes + at, sizeof i);
-        if (i >= get_tensors(l)->n || l->is_early[i])
-            continue;
-        l->is_early[i] = true;
-        if (route)
-            route->add(w, i);
-        else
-            add_tensor(l, i);
+        if (i < get_tensors(l)->n)
+            add_part(l, l->agent->w->placement->sums, i, UINT64_MAX);
     }
-    if (route)
-        route->send(w);
-    else
-        ranges_send(l->ranges);
+    send_queued(l);
+}
+
+/* The coordinator is told of parts in shared memory.  Of the others it learns
+ * when they arrive. */
+static void
+on_parts(struct lockstep *l, size_t n)
+{
+    const struct sum_route *route = l->agent->w->placement->sums;
+    struct buf body = BUF_INIT(FRAME_MAX_BODY);
+    struct packet_parts p;
+    struct packet_arrays in = packet_read(&p, sizeof p, l->agent->packet, n);
+    uint32_t n_parts = (uint32_t)(in.n / sizeof(struct packet_part));
+    struct packet_part x;
+
+    if (!may_send_early(l))
+        return;
+    msg_put_early(&body,
+                  &(struct msg_early){.factor = p.factor,
+                                      .weight = p.weight,
+                                      .n_parts = is_remote(l) ? 0 : n_parts});
+    for (uint32_t i = 0; i < n_parts; i++) {
+        memcpy(&x, in.bytes + i * sizeof x, sizeof x);
+        if (!is_remote(l))
+            msg_put_part(&body, &(struct msg_part){x.tensor, x.count});
+        else if (x.tensor < get_tensors(l)->n)
+            add_part(l, route, x.tensor, x.count);
+    }
+    if (!route) { /* servers add up only when they have all */
+        l->is_announced = true;
+        agent_send(l->agent, MSG_EARLY, &body);
+    }
+    buf_release(&body);
+    if (is_remote(l))
+        send_queued(l);
 }
 
 /* ---- the table ----------------------------------------------------------- */
@@ -517,6 +602,10 @@ on_packet(struct agent *a, uint32_t type, size_t n, struct err *err)
         return on_collect(a->lockstep, n, err);
     if (type == PACKET_EARLY && !a->lockstep->has_call)
         on_early(a->lockstep, n);
+    else if (type == PACKET_PARTS && !a->lockstep->has_call)
+        on_parts(a->lockstep, n);
+    else if (type == PACKET_ASK_PARTS)
+        early_sums_ask(&a->lockstep->early);
     else
         return agent_fail_unexpected(type, err);
     return 0;
@@ -550,14 +639,15 @@ on_accepted(struct agent *a, struct err *err)
     if (!a->lockstep)
         return err_nomem(err);
     a->lockstep->agent = a;
+    if (prefixes_init(&a->lockstep->sent, a->order.tensors, err) != 0 ||
+        early_sums_init(&a->lockstep->early, a->order.tensors, a->fd, err) != 0)
+        return -1;
     a->lockstep->pushed =
         (struct range_codec){.job = &a->job, .way = CODEC_PUSH};
     a->lockstep->pulled =
         (struct range_codec){.job = &a->job, .way = CODEC_PULL};
-    a->lockstep->coming =
-        (struct range_in){.codec = &a->lockstep->pulled,
-                          .range.count = worker_vector_floats(a->w),
-                          .v = a->w->model->pulled};
+    a->lockstep->coming = (struct range_in){.codec = &a->lockstep->pulled,
+                                            .v = a->w->model->pulled};
     a->lockstep->held.max = FRAME_MAX_BODY;
     a->stage = AGENT_WAITING;
     on_waiting(a);
@@ -573,7 +663,7 @@ on_lost(struct agent *a)
         return;
     ranges_close(l->ranges);
     l->ranges = NULL;
-    l->is_in_run = l->is_sent = l->has_sum = false;
+    l->is_in_run = l->is_sent = l->has_sum = l->is_announced = false;
     buf_clear(&l->held);
     l->times.first_ns = 0;
     shm_release(&l->in.shm);
@@ -592,6 +682,8 @@ release(struct agent *a)
     range_codec_release(&l->pushed);
     range_codec_release(&l->pulled);
     range_in_release(&l->coming);
+    prefixes_release(&l->sent);
+    early_sums_release(&l->early);
     buf_release(&l->held);
     shm_release(&l->in.shm);
     shm_release(&l->out.shm);

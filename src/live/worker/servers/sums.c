@@ -45,8 +45,10 @@ open_route(struct worker *w, const struct sum_handlers *h, void *ctx)
     for (struct server_link *p = all->link; p < all->link + all->n; p++) {
         struct range r = {(size_t)p->server.first, (size_t)p->server.count};
 
-        p->in = (struct range_in){&all->sums.codec, r,
-                                  w->model->pulled + r.first, p->in.packed};
+        p->in = (struct range_in){.codec = &all->sums.codec,
+                                  .range = r,
+                                  .v = w->model->pulled + r.first,
+                                  .packed = p->in.packed};
         p->out = ranges_new(p->conn, w->model->state.push, &handlers, p);
         if (!p->out)
             conn_close(p->conn, false);

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Counts how many floats of each tensor, from its beginning, have come to some
+ * stage of an exchange: they are written, sent or added up. */
+#ifndef EBSP_CORE_SUM_PREFIXES_H
+#define EBSP_CORE_SUM_PREFIXES_H
+
+#include "nn/range.h"
+
+struct prefixes {
+    const struct segtab *t; /* borrowed */
+    size_t *count;          /* [tensors] */
+    bool has_any;           /* some count is above 0 */
+};
+
+int prefixes_init(struct prefixes *p, const struct segtab *t, struct err *err);
+/* Both accept a struct of zeros. */
+void prefixes_release(struct prefixes *p);
+void prefixes_clear(struct prefixes *p);
+
+/* Raises the prefix of a tensor to `count` floats, or to all of it if it has
+ * fewer.  Returns the floats of the vector that are new, and with the last ones
+ * of the tensor the gap behind it. */
+struct range prefixes_raise(struct prefixes *p, size_t tensor, uint64_t count);
+/* Raises each prefix that these floats of the vector continue. */
+void prefixes_cover(struct prefixes *p, size_t first, size_t count);
+
+static inline bool
+prefixes_is_whole(const struct prefixes *p, size_t tensor)
+{
+    return p->count[tensor] == p->t->seg[tensor].count;
+}
+
+#endif
