@@ -88,6 +88,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_generators.py \
 	python/ebsp/torch/_loaders.py \
 	python/ebsp/torch/_lockstep/__init__.py \
+	python/ebsp/torch/_lockstep/buckets.py \
 	python/ebsp/torch/_lockstep/exact.py \
 	python/ebsp/torch/_lockstep/forward.py \
 	python/ebsp/torch/_lockstep/gradients.py \
@@ -96,9 +97,11 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/lightning.py \
 	python/ebsp/torch/_lockstep/lightning_windows.py \
 	python/ebsp/torch/_lockstep/loader.py \
+	python/ebsp/torch/_lockstep/mapped.py \
 	python/ebsp/torch/_lockstep/optimizers.py \
 	python/ebsp/torch/_lockstep/replica.py \
 	python/ebsp/torch/_lockstep/saving.py \
+	python/ebsp/torch/_lockstep/streams.py \
 	python/ebsp/torch/_lockstep/tensors.py \
 	python/ebsp/torch/_lockstep/trainers.py \
 	python/ebsp/torch/_memory.py \

@@ -20,6 +20,7 @@ MAX_NOTICE = 8000
  COLLECT_IN_EPOCH, COLLECT_IF_FIRST, COLLECT_MOVES,
  COLLECT_LAST) = 1, 2, 4, 8, 16, 32, 64, 128
 COLLECT_WHOLE = 256
+COLLECT_EARLY = 1024
 MEMBER_LEADS, MEMBER_CALLED = 1, 2
 (RESULT_OUT, RESULT_ASTRAY, RESULT_BEHIND, RESULT_STATE, RESULT_WANTS_STATE,
  RESULT_OVER, RESULT_REMOTE,
@@ -127,6 +128,17 @@ class Result(Structure):
                 ("reserved2", c_uint32)]
 
 
+class Part(Structure):
+    _fields_ = [("tensor", c_uint32), ("reserved", c_uint32),
+                ("count", c_uint64)]
+
+
+class Parts(Structure):
+    _fields_ = [("struct_size", c_uint32), ("part_stride", c_uint32),
+                ("part", c_void_p), ("n_parts", c_uint64),
+                ("factor", c_double), ("weight", c_double), ("sum", c_void_p)]
+
+
 def load_library() -> CDLL:
     """Loads $EBSP_LIBRARY, else the package's library, else the system's."""
     own = os.path.join(os.path.dirname(__file__), SONAME)
@@ -147,11 +159,13 @@ def load_library() -> CDLL:
     if hasattr(lib, "ebsp_collect"):  # ABI 1.1
         lib.ebsp_collect.argtypes = [run, POINTER(Collective)]
         lib.ebsp_result.argtypes = [run, POINTER(Result), c_int64]
-        lib.ebsp_send_early.argtypes = [run, POINTER(c_uint32), c_uint64]
         lib.ebsp_report.argtypes = [run, c_uint32, c_char_p, c_uint64]
         lib.ebsp_cut.argtypes = [POINTER(Member), c_uint32, c_uint32, c_uint32,
                                  c_uint64, POINTER(c_uint64)]
         lib.ebsp_cut.restype = c_uint64
     if hasattr(lib, "ebsp_add_up"):  # ABI 1.2
         lib.ebsp_add_up.argtypes = [run, POINTER(Total), c_int64]
+    if hasattr(lib, "ebsp_sum_early"):  # ABI 1.4
+        lib.ebsp_sum_early.argtypes = [run, POINTER(Parts)]
+        lib.ebsp_early_result.argtypes = [run, POINTER(Parts), c_int64]
     return lib

@@ -2,16 +2,18 @@
 """The calls of the client library, with exceptions in place of results."""
 from __future__ import annotations
 
-from ctypes import (c_double, c_float, c_int64, c_uint32, c_uint64, c_void_p,
+from ctypes import (addressof, c_double, c_float, c_int64, c_uint64, c_void_p,
                     sizeof)
 from math import prod
-from typing import Mapping, NamedTuple, Sequence
+from typing import Iterable, Mapping, NamedTuple, Sequence, Tuple
 
 from . import _abi
 from ._error import Error, Lost
 
 # Python handles a signal only between two calls of the library.
-_TIMEOUT_MS = 200
+TIMEOUT_MS = 200
+
+Part = Tuple[int, int]  # a tensor, and how many of its first floats
 
 
 class Entry(NamedTuple):
@@ -45,6 +47,8 @@ class Client:
         self.done = _abi.Done(sizeof(_abi.Done), sizeof(_abi.Setting))
         self.order = _abi.Order(sizeof(_abi.Order))
         self._check(self._lib.ebsp_open(self._run, self.start, self.memory))
+        self._shared = {self.memory.push}
+        self.can_sum_early = hasattr(self._lib, "ebsp_sum_early")
         # The part of a vector that each tensor takes, and its shape.
         self.layout = [(slice(at, at + prod(entry.shape)), entry.shape)
                        for at, entry in zip(self.memory.offset[:n], entries)]
@@ -93,10 +97,35 @@ class Client:
 
     def wait_for_result(self, result: _abi.Result) -> None:
         self._call_until_answered("ebsp_result", result)
+        self._shared.add(result.sum)
 
-    def send_early(self, tensors: Sequence[int]) -> None:
-        array = (c_uint32 * len(tensors))(*tensors)
-        self._check(self._lib.ebsp_send_early(self._run, array, len(array)))
+    def is_shared(self, address: int) -> bool:
+        """Tells the vectors of the run, which are never freed, from others."""
+        return address in self._shared
+
+    def sum_early(self, parts: Iterable[Part], factor: float,
+                  weight: float) -> None:
+        if not self.can_sum_early:
+            return
+        listed = [_abi.Part(tensor, 0, count) for tensor, count in parts]
+        array = (_abi.Part * len(listed))(*listed)
+        self._check(self._lib.ebsp_sum_early(self._run, _abi.Parts(
+            sizeof(_abi.Parts), sizeof(_abi.Part), addressof(array),
+            len(array), factor, weight)))
+
+    def take_early_sums(self,
+                        timeout_ms: int) -> tuple[int, list[Part]] | None:
+        """Returns the address of a vector and the parts that are new in it, or
+        None if no more will come before the result."""
+        got = _abi.Parts(sizeof(_abi.Parts))
+        if not self.can_sum_early or _abi.END == self._check(
+                self._lib.ebsp_early_result(self._run, got, timeout_ms)):
+            return None
+        if got.sum:
+            self._shared.add(got.sum)
+        parts = (_abi.Part.from_address(got.part + i * got.part_stride)
+                 for i in range(got.n_parts))
+        return got.sum or 0, [(x.tensor, x.count) for x in parts]
 
     def cut(self, limits: Sequence[tuple[int, int]], samples: int,
             least: int | None = None) -> list[int]:
@@ -118,7 +147,7 @@ class Client:
         function = getattr(self._lib, name)
         result = _abi.AGAIN
         while result == _abi.AGAIN:
-            result = function(self._run, answer, _TIMEOUT_MS)
+            result = function(self._run, answer, TIMEOUT_MS)
         return self._check(result)
 
     def _check(self, result: int) -> int:

@@ -62,3 +62,25 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
     json_true run/summary.json '.workers_lost == 1 and .samples == 240'
     expect 0 chaos --check run
 }
+
+# bats test_tags=heavy,live
+@test "sums during the backward pass equal the script alone, in little memory" {
+    need_standin
+    STANDIN_PIN=all,writable passes 3 'standin_buckets.py --cpu 2' -p balance
+    grep -q 'stand-in 1 cannot pin read-only shared memory' run/log
+}
+
+# bats test_tags=slow,live
+@test "sums during the backward pass, with a connection beside shared memory" {
+    need_standin
+    passes 3 'standin_buckets.py --cpu 2' -p balance --net 1:delay=1
+}
+
+# bats test_tags=slow,live
+@test "a sum is made again if a member is lost after a part of it was made" {
+    need_standin
+    expect 0 run -r run -n 3 -p balance --on-worker-loss drop \
+        --net 1:delay=1 -- "$python" "$programs/standin_buckets.py" --cpu 2 --kill
+    have_passed 2
+    grep -q 'the early sums are made again' run/log
+}

@@ -58,17 +58,20 @@ def _get_setting(name: str, default: str) -> str:
     return entries[_visible[0] % len(entries)]
 
 
-class _Event(torch.Event):
+_torch: Any = torch  # whose types are checked against version 1.13
+
+
+class _Event(_torch.Event):  # type: ignore[misc]
     """Is torch.cuda.Event. PyTorch's general classes call backend.hpp."""
 
-    def __new__(cls, *flags: bool, **named_flags: bool) -> _Event:
+    def __new__(cls, *flags: bool, **named_flags: bool) -> Any:
         return super().__new__(cls, "cuda")
 
 
-class _Stream(torch.Stream):
+class _Stream(_torch.Stream):  # type: ignore[misc]
     """Is torch.cuda.Stream. A priority changes nothing."""
 
-    def __new__(cls, device: Any = None, priority: int = 0) -> _Stream:
+    def __new__(cls, device: Any = None, priority: int = 0) -> Any:
         return super().__new__(cls, torch.device("cuda", _find_index(device)))
 
 
@@ -77,10 +80,10 @@ def _find_index(device: Any) -> int:
     return int(cuda._get_device_index(device, optional=True))
 
 
-def _find_stream(number: int, device: Any) -> _Stream:
-    return torch.Stream.__new__(_Stream, stream_id=number,
-                                device_index=_find_index(device),
-                                device_type=_CUDA)
+def _find_stream(number: int, device: Any) -> Any:
+    return _torch.Stream.__new__(_Stream, stream_id=number,
+                                 device_index=_find_index(device),
+                                 device_type=_CUDA)
 
 
 def _is_mapped(begin: int, end: int, permission: str) -> bool:

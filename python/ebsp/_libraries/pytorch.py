@@ -19,10 +19,13 @@ from .names import Names, later, optional, present, wrap
 
 _Function = Callable[..., Any]
 
+_VERSION = tuple(map(int, torch.__version__.split(".")[:2]))
 _OPTIMIZERS = sys.modules[Optimizer.__module__]  # has the hooks of all of them
 _HAS_STEP_HOOKS = hasattr(Optimizer, "register_step_post_hook")  # from 2.0 on
 # In the first versions of PyTorch 2, torch.compile switches these hooks off.
-_KEEPS_STEP_HOOKS = tuple(map(int, torch.__version__.split(".")[:2])) >= (2, 5)
+_KEEPS_STEP_HOOKS = _VERSION >= (2, 5)
+_HAS_WIDE_NORMS = _VERSION >= (2, 4)
+_NARROW = torch.float16, torch.bfloat16, torch.float32
 _DRAWS = {torch: ("rand", "randn", "randint", "rand_like", "randn_like",
                   "randint_like", "normal"),
           Tensor: ("normal_", "uniform_")}
@@ -37,7 +40,9 @@ def list_names() -> list[Names]:
         present(Module(), "_parameters _buffers _modules _forward_pre_hooks "
                 "_non_persistent_buffers_set"),
         present(_get_scaler(), "step"),
-        optional("_foreach_copy_ _orig_mod _iterator"),
+        present(torch, "_foreach_norm"),
+        optional("_foreach_copy_ _orig_mod _iterator "
+                 "_C _storage_Use_Count _cdata"),
         # These tell schedulers and gradient scalers about an optimizer.
         optional("_with_counter _wrapped_by_lr_sched _step_count _opt_called "
                  "_step_supports_amp_scaling")]
@@ -75,6 +80,38 @@ def is_view(tensor: Tensor) -> bool:
 def find_list_copy() -> _Function | None:
     """The function of PyTorch 2 that copies a list of tensors at once."""
     return getattr(torch, "_foreach_copy_", None)
+
+
+def copy_all(targets: list[Tensor], sources: list[Tensor]) -> None:
+    if copy_list := targets and find_list_copy():
+        copy_list(targets, sources)
+    else:
+        for target, source in zip(targets, sources):
+            target.copy_(source)
+
+
+def measure_all(tensors: list[Tensor]) -> Tensor:
+    """Returns the sum of the magnitudes in each of some dense tensors, on the
+    device of the first. It takes a few kernels, and does not wait for them."""
+    measure: Any = torch._foreach_norm
+    # A sum of 16 bits would hide small changes.
+    wide = {"dtype": torch.float32} if _HAS_WIDE_NORMS and all(
+        x.dtype in _NARROW for x in tensors) else {}
+    with torch.no_grad():
+        norms = measure(tensors, 1, **wide)
+        device = norms[0].device
+        return torch.stack([x if x.device == device else x.to(device)
+                            for x in norms])
+
+
+def owns_memory(tensor: Tensor) -> bool:
+    """Tells whether it is certain that no other tensor has its storage."""
+    count = getattr(torch._C, "_storage_Use_Count", None)
+    if not count:
+        return False
+    newer: Any = tensor
+    storage = newer.untyped_storage()  # which counts as a user, too
+    return bool(count(storage._cdata) == 2)
 
 
 def plain_name(name: str) -> str:

@@ -2,13 +2,14 @@
 """The collective calls of the members, and what their results say."""
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import math
 from time import monotonic_ns
-from typing import Any, Callable, NamedTuple, NoReturn, Sequence
+from typing import Any, Callable, Iterator, NamedTuple, NoReturn, Sequence
 
 from .. import _abi, _tree
-from .._client import Client
+from .._client import TIMEOUT_MS, Client
 from .._error import Error
 from .cuts import Cutter, Shares
 
@@ -63,6 +64,7 @@ class Group:
         self._locate = locate
         self._result = _abi.Result(ctypes.sizeof(_abi.Result))
         self._pending: tuple[int, Callable[[Result], None]] | None = None
+        self._take_early: Callable[[int], bool] | None = None
         self._warned: set[str] = set()
         self._waited_ns = 0  # for results
         self.streak = Streak(0, 0, "")
@@ -107,7 +109,8 @@ class Group:
         self.streak = Streak(first if 0 <= steps - last <= 1 else steps, steps,
                              what)
         self._send(kind, what, note, 0, fields)
-        return self._receive(kind)
+        is_early = fields.get("flags", 0) & _abi.COLLECT_EARLY
+        return self._receive(kind, self._take_early if is_early else None)
 
     def call_ahead(self, n_batches: int, take: Callable[[Result], None],
                    kind: int, what: str, note: Sequence[_tree.Part],
@@ -118,6 +121,17 @@ class Group:
         self._send(kind, what, note, n_batches, fields)
         self._pending = kind, take
         self.cutter.reserve(n_batches, self.catch_up)
+
+    @contextlib.contextmanager
+    def taking_early(self,
+                     take: Callable[[int], bool] | None) -> Iterator[None]:
+        """A call with COLLECT_EARLY then repeats `take`, with a limit in
+        milliseconds, until that returns False because the result is there."""
+        self._take_early = take
+        try:
+            yield
+        finally:
+            self._take_early = None
 
     def catch_up(self) -> None:
         """Waits for the result of `call_ahead`, if one is still to come."""
@@ -137,8 +151,11 @@ class Group:
             note=parts, n_parts=len(note),
             **{"epoch": iteration, "loss": math.nan, **fields}))
 
-    def _receive(self, kind: int) -> Result:
+    def _receive(self, kind: int,
+                 take_early: Callable[[int], bool] | None = None) -> Result:
         began_ns = monotonic_ns()
+        while take_early and take_early(TIMEOUT_MS):
+            pass
         try:
             self.client.wait_for_result(self._result)
         except Error as error:  # the others have made another call

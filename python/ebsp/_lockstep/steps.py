@@ -122,6 +122,15 @@ class Steps:
         total = math.fsum(found.values())
         return weight / total if total else 0.0
 
+    def foresee_weights(self, scale: float) -> tuple[float, float]:
+        """Returns the factor and the weight of an exchange that follows the
+        pass under way. A wrong guess costs only time."""
+        passes = self._passes
+        multiple, weight = passes.get_weights()
+        if passes.is_in_window:
+            return scale * multiple, weight
+        return scale * (multiple + 1), weight + self._fraction
+
     def end_pass(self) -> None:
         """The pass has reached parameters."""
         passes = self._passes

@@ -4,6 +4,9 @@
     tensors.py     which tensors of the model travel
     forward.py     finds how far a loop without a loader reads ahead
     gradients.py   the exchange at the end of a backward pass
+    buckets.py     begins that exchange during the pass
+    mapped.py      copies tensors to the push and from a sum
+    streams.py     does that for CUDA
     optimizers.py  watches the steps of the script's own optimizers
     replica.py     the state for newcomers and checkpoints
     loader.py      cuts the mini-batches of a DataLoader
@@ -30,13 +33,13 @@ from ..._lockstep.cuts import Plan
 from ..._lockstep.run import LockstepRun
 from ..._lockstep.window import Window
 from .._generators import TorchGenerators
-from .._memory import Mapped
 from . import loader as _loader
 from .forward import ForwardWatch
 from .gradients import Gradients
 from .optimizers import Optimizers, StrangerWatch
 from .replica import Replica
 from .saving import guard_saves
+from .streams import map_memory
 from .tensors import Tensors, as_list
 
 
@@ -44,7 +47,8 @@ class TorchRun(LockstepRun):
     def __init__(self, client: Client, tensors: Tensors,
                  optimizers: list[Optimizer], loader: Any,
                  keep: Sequence[object], reduction: str) -> None:
-        memory = Mapped(client, tensors.device)
+        memory = map_memory(client, tensors.device,
+                            lambda text: self.group.warn(text))
         self.generators = generators = TorchGenerators(
             _loader.find_generators(loader), tensors.device)
         replica = Replica(tensors, memory, optimizers, generators, keep)

@@ -7,22 +7,20 @@ and afterwards `grad` is what it would be alone.
 """
 from __future__ import annotations
 
-from collections import deque
+from itertools import compress
 from typing import Any, Callable, Sequence
 
 import torch
 from torch import Tensor
 
-from ... import _abi
 from ..._error import Error
-from ..._libraries.pytorch import get_version, wrap_backward
+from ..._libraries.pytorch import get_version, measure_all, wrap_backward
 from ..._lockstep.group import Group, Result
 from ..._lockstep.steps import Steps
-from .._memory import Mapped
 from .._table import as_real
+from .buckets import Buckets
+from .mapped import Mapped
 from .tensors import Tensors
-
-_EARLY_FLOATS = 1 << 18  # that are sent together during a pass
 
 
 class Gradients:
@@ -33,10 +31,12 @@ class Gradients:
         self._tensors, self._memory = tensors, memory
         self._before_pass = before_pass
         self._parameters = tensors.trained
-        self._early = _EarlySender(group, tensors, memory)
+        self._buckets = Buckets(group, tensors, memory)
         self._aside: dict[int, Tensor] = {}
         # The parameters with a new gradient, with its tensor and version.
         self._new: dict[int, tuple[Tensor, int]] = {}
+        # Older gradients that were not set aside, in the same form.
+        self._in_place: dict[int, tuple[Tensor, int]] = {}
         self._scale = 0.0  # that the new gradients are to be multiplied by
         self._is_in_pass = False
         self.n_exchanges = 0
@@ -59,15 +59,21 @@ class Gradients:
         for listener in self._before_pass:
             listener()
         scale = self._steps.begin_pass()
-        self._set_aside()
-        earlier = self._prepare(scale)
         keeps = self._steps.keeps_gradients()
-        self._early.begin(self._steps.is_last_pass and scale > 0 and not keeps)
+        self._buckets.forget_pass()
+        self._set_aside(scale, keeps)
+        earlier = self._prepare(scale)
+        if self._steps.is_last_pass and not keeps and scale > 0:
+            self._buckets.begin_pass(self._steps.foresee_weights(scale),
+                                     self._aside)
         self._is_in_pass = True
+        exchanges_now = False
         try:
             own(*args, **options)
+            exchanges_now = self._steps.exchanges_after_pass and not keeps
         finally:
             self._is_in_pass = False
+            self._buckets.end_pass(exchanges_now)
             has_reached = self._note_new(earlier)
         if has_reached:
             self._steps.end_pass()
@@ -75,21 +81,40 @@ class Gradients:
                 (self._keep if keeps else self._exchange)()
 
     def combine(self) -> None:
-        """Exchanges at the end of a window, also without any pass."""
-        self._set_aside()
-        (self._keep if self._steps.keeps_gradients() else self._exchange)()
+        """Exchanges at the end of a window, also without any pass. All older
+        gradients are set aside, so that Result.factor spares them."""
+        keeps = self._steps.keeps_gradients()
+        self._set_aside(0, keeps)
+        (self._keep if keeps else self._exchange)()
 
-    def _set_aside(self) -> None:
-        for i, parameter in enumerate(self._parameters):
-            gradient = parameter.grad
-            if i in self._new and self._was_zeroed(i, gradient):
+    def _set_aside(self, scale: float, keeps: bool) -> None:
+        """A pass adds to a gradient in place where that gives the same, so
+        that the device needs no room for a second one."""
+        for i in list(self._new):
+            if self._was_zeroed(i, self._parameters[i].grad):
                 del self._new[i]
                 self._aside.pop(i, None)
-            if gradient is not None and i not in self._new:
-                self._aside[i], parameter.grad = gradient, None
+        older = {i: x for i, x in self._list_gradients() if i not in self._new}
         if not self._new:
             self._scale = 0.0
             self._steps.discard_passes()
+        dense = {i: x for i, x in older.items() if scale and not x.is_sparse
+                 and self._parameters[i] not in self._tensors.sparse}
+        if dense and not (keeps and self._is_kept_as_it_is(scale)):
+            norms = measure_all(list(dense.values())).tolist()
+            dense = {i: x for (i, x), n in zip(dense.items(), norms) if n == 0}
+        self._in_place = {i: (x, get_version(x)) for i, x in dense.items()}
+        for i in older.keys() - dense.keys():
+            self._aside[i], self._parameters[i].grad = older[i], None
+
+    def _list_gradients(self) -> list[tuple[int, Tensor]]:
+        return [(i, x) for i, parameter in enumerate(self._parameters)
+                if (x := parameter.grad) is not None]
+
+    def _is_kept_as_it_is(self, scale: float) -> bool:
+        factor, weight = self._steps.foresee_weights(scale)
+        return (self._steps.exchanges_after_pass and not self._steps.is_sum
+                and factor == weight)
 
     def _was_zeroed(self, i: int, gradient: Tensor | None) -> bool:
         """The script may discard what it has accumulated under no_sync."""
@@ -116,16 +141,18 @@ class Gradients:
 
     def _note_new(self, earlier: dict[int, Tensor | None] | None) -> bool:
         """Returns whether any parameter has a new gradient."""
-        self._new.clear()
-        for i, parameter in enumerate(self._parameters):
-            if earlier is not None:
+        if earlier is not None:
+            for i, parameter in enumerate(self._parameters):
                 parameter.grad = earlier.get(i)
-            gradient = parameter.grad
-            if gradient is not None:
-                self._new[i] = gradient, get_version(gradient)
-            elif i in self._aside:
-                parameter.grad = self._aside.pop(i)
-        return bool(self._new)
+        self._new = {i: (x, get_version(x)) for i, x in self._list_gradients()}
+        for i in self._aside.keys() - self._new.keys():
+            self._parameters[i].grad = self._aside.pop(i)
+        for i, (older, version) in self._in_place.items():
+            if (self._parameters[i].grad is older
+                    and get_version(older) == version):
+                del self._new[i]
+        self._in_place = {}
+        return bool(self._new or self._buckets.moved)
 
     def _keep(self) -> None:
         """In place of an exchange: the gradient is that of the own share."""
@@ -140,54 +167,65 @@ class Gradients:
             self._put_back()
 
     def _exchange(self) -> None:
-        tensors, n = self._tensors, len(self._parameters)
-        present = bytearray(len(tensors.entries))
-        sent, flags = self._early.end()
-        values = {}
+        buckets, n = self._buckets, len(self._parameters)
+        present = bytearray(len(self._tensors.entries))
+        dense = {i: x for i, (x, _) in self._new.items() if not x.is_sparse}
+        levels = {}
         if self._scale:
-            values = {i: gradient for i, (gradient, _) in self._new.items()}
-            values.update((i, level.get())
-                          for i, level in enumerate(tensors.buffers, n)
-                          if level.has_changed())
-        for i in values:
-            present[i] = True
-        self._memory.write({i: x if x.is_sparse else as_real(x)
-                            for i, x in values.items() if i not in sent})
-        self._memory.finish()
-        result = self._steps.exchange(bytes(present), self._scale, flags)
+            levels = {i: as_real(level.get())
+                      for i, level in enumerate(self._tensors.buffers, n)
+                      if level.has_changed()}
+            for i in self._new.keys() - dense.keys():
+                self._memory.write_sparse(i, self._new[i][0])
+            for i in (*self._new, *buckets.moved, *levels):
+                present[i] = True
+        flags = buckets.send(dense if self._scale else {}, levels, dense)
+        with self._group.taking_early(
+                buckets.take if buckets.expects_sums() else None):
+            result = self._steps.exchange(bytes(present), self._scale, flags)
         self.n_exchanges += 1
         with torch.no_grad():
-            if result.counts:
-                self._take_gradients(result)
-                self._take_levels(result)
+            self._take_result(result, dense)
+            self._memory.finish()
+            if result.factor != 1:
+                for i, gradient in self._list_gradients():
+                    gradient.mul_(result.factor if result.present[i] else 1)
             self._put_back()
-        self._memory.finish()
 
-    def _take_gradients(self, result: Result) -> None:
-        targets = {}
-        for i, parameter in enumerate(self._parameters):
-            gradient = parameter.grad
-            if not result.present[i]:
-                if i in self._new:
-                    parameter.grad = None
-                continue
-            if gradient is not None and i not in self._new:
-                self._aside[i], gradient = gradient, None
-            if (gradient.is_sparse if gradient is not None
-                    else parameter in self._tensors.sparse):
-                parameter.grad = self._memory.read_sparse(result.sum, i,
-                                                          parameter)
-                continue
-            if gradient is None:
-                parameter.grad = gradient = torch.empty_like(parameter)
-            targets[i] = as_real(gradient)
-        self._memory.read(result.sum, targets)
-        if result.factor != 1:
-            for parameter, is_there in zip(self._parameters, result.present):
-                if is_there and parameter.grad is not None:
-                    parameter.grad.mul_(result.factor)
+    def _take_result(self, result: Result, dense: dict[int, Tensor]) -> None:
+        """`dense` has the own new gradients, which the sums overwrite."""
+        if not result.counts:
+            self._buckets.end(result, {})
+            return
+        targets = dict(dense)
+        summed = set(compress(range(len(self._parameters)), result.present))
+        for i in self._new.keys() - summed:
+            self._parameters[i].grad = None
+            targets.pop(i, None)
+        for i in summed - dense.keys():
+            if (target := self._take_other(i, result)) is not None:
+                targets[i] = target
+        targets.update(self._take_levels(result))
+        self._buckets.end(result, targets)
 
-    def _take_levels(self, result: Result) -> None:
+    def _take_other(self, i: int, result: Result) -> Tensor | None:
+        """The parameter has no dense new gradient on the device. Returns a
+        tensor for its sum, or takes the sum itself."""
+        parameter = self._parameters[i]
+        gradient = parameter.grad
+        if gradient is not None and i not in self._new:
+            if not gradient.is_sparse:
+                self._memory.add(result.sum, i, as_real(gradient))
+                return None
+            self._aside[i], gradient = gradient, None
+        if gradient is not None or parameter in self._tensors.sparse:
+            parameter.grad = self._memory.read_sparse(result.sum, i, parameter)
+            return None
+        parameter.grad = torch.empty_like(parameter)
+        return parameter.grad
+
+    def _take_levels(self, result: Result) -> dict[int, Tensor]:
+        """Returns the levels that are still to be read."""
         views, n = self._memory.views(result.sum), len(self._parameters)
         targets = {}
         for i, level in enumerate(self._tensors.buffers, n):
@@ -204,7 +242,7 @@ class Gradients:
                     "samples, and all take its mean: that is right for a "
                     "running average, but not for a queue or a maximum")
             level.remember()
-        self._memory.read(result.sum, targets)
+        return targets
 
     def _put_back(self) -> None:
         for i, before in self._aside.items():
@@ -218,64 +256,3 @@ class Gradients:
                 parameter.grad = before.add_(new)
         self._aside.clear()
         self._new.clear()
-
-
-class _EarlySender:
-    """Sends gradients over a connection while the pass computes others."""
-
-    def __init__(self, group: Group, tensors: Tensors, memory: Mapped) -> None:
-        self._group, self._memory = group, memory
-        self._parameters = tensors.trained
-        self._hooks: dict[int, object] = {}
-        self._is_on = False
-        self._has_repeats = False  # a pass adds to a gradient more than once
-        self._ready: dict[int, Tensor] = {}
-        self._n_floats = 0  # of these
-        self._written: set[int] = set()
-        self._copying: deque[tuple[list[int], Callable[[], bool]]] = deque()
-
-    def begin(self, is_wanted: bool) -> None:
-        self._ready.clear()
-        self._is_on = (is_wanted and self._group.is_remote
-                       and not self._has_repeats)
-        if self._is_on and len(self._hooks) < len(self._parameters):
-            for i, parameter in enumerate(self._parameters):
-                if i not in self._hooks and parameter.requires_grad:
-                    self._hooks[i] = self._hook(i, parameter)
-
-    def end(self) -> tuple[set[int], int]:
-        """The tensors that are in the push already; flags for the call."""
-        written, self._written = self._written, set()
-        is_stale = bool(written) and not self._is_on
-        self._ready.clear()
-        self._copying.clear()
-        self._is_on, self._n_floats = False, 0
-        return (set(), _abi.COLLECT_RESEND) if is_stale else (written, 0)
-
-    def _hook(self, i: int, parameter: Any) -> object:
-        def on_gradient(*_: object) -> None:
-            if self._is_on:
-                self._add(i)
-
-        if hasattr(parameter, "register_post_accumulate_grad_hook"):
-            return parameter.register_post_accumulate_grad_hook(on_gradient)
-        with torch.enable_grad():
-            node = parameter.expand_as(parameter).grad_fn.next_functions[0][0]
-        node.register_hook(on_gradient)
-        return node  # which lives only while something refers to it
-
-    def _add(self, i: int) -> None:
-        gradient = self._parameters[i].grad
-        if i in self._written:
-            self._is_on, self._has_repeats = False, True
-        if not self._is_on or gradient is None or gradient.is_sparse:
-            return
-        self._ready[i] = as_real(gradient)
-        self._n_floats += gradient.numel()
-        if self._n_floats >= _EARLY_FLOATS:
-            self._memory.write(self._ready)
-            self._copying.append((list(self._ready), self._memory.mark()))
-            self._written.update(self._ready)
-            self._ready, self._n_floats = {}, 0
-        while self._copying and self._copying[0][1]():
-            self._group.client.send_early(self._copying.popleft()[0])

@@ -20,6 +20,7 @@ from ..._libraries import python
 from ..._libraries.accelerate import unwrap
 from .. import _memory
 from .._table import as_real, fingerprint, list_parameters
+from .mapped import Mapped
 from .tensors import Tensors
 
 _SEARCH_SECONDS = 60  # after which schedulers are looked for again
@@ -54,7 +55,7 @@ def _has_state(kind: type) -> bool:
 class Replica:
     """See ebsp._lockstep.replica.Replica."""
 
-    def __init__(self, tensors: Tensors, memory: _memory.Mapped,
+    def __init__(self, tensors: Tensors, memory: Mapped,
                  optimizers: list[Optimizer], generators: Generators,
                  keep: Sequence[object]) -> None:
         self._tensors, self._memory = tensors, memory
@@ -101,15 +102,19 @@ class Replica:
         return self._memory.views(address)
 
     def write_values(self) -> None:
-        self._memory.write(dict(enumerate(self._tensors.values())))
+        values = self._tensors.values()
+        self._memory.check_shapes(values)
+        self._memory.write(dict(enumerate(values)))
         self._memory.finish()
 
     def read_values(self, address: int) -> None:
         values = dict(enumerate(self._tensors.values()))
+        self._memory.check_shapes(list(values.values()))
         for i, view in enumerate(self._memory.views(address)):
             if values[i].dtype == torch.float64 and (
                     values[i].float().cpu().equal(view)):
                 del values[i]  # it has more digits than the vector
+        self._memory.follow_work()
         self._memory.read(address, values)
         self._memory.finish()
 

@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Copies chosen tensors to the push and from a sum. The device holds no second
+vector, so that a small GPU has its memory for its share."""
+from __future__ import annotations
+
+from functools import lru_cache
+from typing import Mapping, Protocol, Sequence
+
+import torch
+from torch import Tensor
+
+from ..._client import Client
+from ..._libraries.pytorch import copy_all
+from .._memory import split, vector_at
+
+# Marks the rows that a sparse gradient lacks, which an optimizer treats
+# otherwise than rows of zeros. A sum is -0 only if all its terms are.
+_ABSENT = -0.0
+_ADDED_FLOATS = 1 << 20  # that are on the device at a time
+
+
+class Mark(Protocol):
+    """A place in the work of the device, like an event of CUDA."""
+
+    def query(self) -> bool: ...
+    def synchronize(self) -> None: ...
+
+    def wait(self) -> None:
+        """The device's next work waits for it, and the host does not."""
+
+
+class _Passed:
+    def query(self) -> bool:
+        return True
+
+    def synchronize(self) -> None:
+        pass
+
+    def wait(self) -> None:
+        pass
+
+
+class Mapped:
+    """Its copies are done when they return, but those of a subclass only after
+    `finish` or a mark. The tensors are real, and do not require gradients."""
+
+    is_asynchronous = False
+
+    def __init__(self, client: Client) -> None:
+        self._client = client
+        self._push = client.memory.push
+        self.views = lru_cache(maxsize=None)(
+            lambda address: split(client, vector_at(client, address)))
+
+    def write(self, tensors: Mapping[int, Tensor]) -> None:
+        """Copies dense tensors, behind the device's work so far."""
+        views = self.views(self._push)
+        copy_all([views[i] for i in tensors], list(tensors.values()))
+
+    def write_rows(self, i: int, tensor: Tensor, rows: slice) -> None:
+        self.views(self._push)[i][rows].copy_(tensor[rows])
+
+    def write_sparse(self, i: int, tensor: Tensor) -> None:
+        view = self.views(self._push)[i]
+        sparse = tensor.detach().to(view).coalesce()
+        view.fill_(_ABSENT)
+        view[tuple(sparse.indices())] = sparse.values() + 0.0
+
+    def follow_work(self) -> None:
+        """Later reads wait for the device's work so far. Without this call the
+        caller must know that the device is done with their tensors."""
+
+    def read(self, address: int, tensors: Mapping[int, Tensor]) -> None:
+        views = self.views(address)
+        copy_all(list(tensors.values()), [views[i] for i in tensors])
+
+    def read_rows(self, address: int, i: int, tensor: Tensor,
+                  rows: slice) -> None:
+        tensor[rows].copy_(self.views(address)[i][rows])
+
+    def read_sparse(self, address: int, i: int, like: Tensor) -> Tensor:
+        """A tensor with the rows that the push of any worker has had."""
+        view = self.views(address)[i]
+        is_there = (view != 0) | ~view.signbit()
+        rows = is_there.view(len(view), -1).any(1).nonzero().t()
+        sparse = torch.sparse_coo_tensor(rows, view[rows[0]], view.shape)
+        return sparse.to(like)
+
+    def add(self, address: int, i: int, tensor: Tensor) -> None:
+        """Adds a tensor of the vector to `tensor`, a few rows at a time."""
+        view = self.views(address)[i]
+        if view.dim() == 0:
+            view, tensor = view[None], tensor[None]
+        n_rows = max(_ADDED_FLOATS * len(view) // view.numel(), 1)
+        for first in range(0, len(view), n_rows):
+            rows = slice(first, first + n_rows)
+            tensor[rows].add_(view[rows].to(tensor.dtype).to(tensor.device))
+
+    def mark_work(self) -> Mark:
+        """Returns the place behind the device's computing so far."""
+        return _Passed()
+
+    def mark_writes(self) -> Mark:
+        """The push has the writes so far once the host has seen it passed."""
+        return _Passed()
+
+    def finish(self) -> None:
+        """Waits for the copies, and for all other work of the device."""
+
+    def check_shapes(self, tensors: Sequence[Tensor]) -> None:
+        """A copy would broadcast a tensor whose shape a script has changed."""
+        for view, tensor in zip(self.views(self._push), tensors):
+            if view.shape != tensor.shape:
+                raise ValueError(f"a tensor of the shape {list(view.shape)} "
+                                 f"has become {list(tensor.shape)}")
