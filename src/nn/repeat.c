@@ -71,8 +71,10 @@ static int
 resolve_inputs(const struct scope *s, json_t *layer)
 {
     json_t *input = json_object_get(layer, "input");
-    int r = input ? json_object_set(layer, "input", resolve(s, input)) : 0;
+    int r = 0;
 
+    if (input && !json_is_array(input))
+        return json_object_set(layer, "input", resolve(s, input));
     for (size_t i = 0; r == 0 && i < json_array_size(input); i++)
         r = json_array_set(input, i, resolve(s, json_array_get(input, i)));
     return r;
