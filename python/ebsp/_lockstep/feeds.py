@@ -134,7 +134,12 @@ class NumberedFeed:
         return self._advance(), self._batches
 
     def defer(self, cut: Cut) -> Callable[[], Any]:
-        return functools.partial(self._load_one, cut.take(cut.rows))
+        def load() -> Any:
+            """A loader draws a seed, which the script alone does not."""
+            with self._generators.swapped(self._generators.save()):
+                return self._load_one(cut.take(cut.rows))
+
+        return load
 
     def close(self) -> None:
         self._batches = iter(())
