@@ -187,11 +187,11 @@ END
     grep -qE '^127.0.0.1 +127.0.0.3 .* ms' <<<"$output"
     grep -qE '^127.0.0.3 +(ok|warning) .* same ' <<<"$output"
 
-    impostor "echo 'ebsp-worker 7 9.3.0'; cat >'$PWD/told'"
+    impostor "echo 'ebsp-worker 99 9.3.0'; cat >'$PWD/told'"
     hosts=127.0.0.2 ssh_check --remote-path "$PWD/impostor"
     [ "$status" -eq 6 ]
     finding 127.0.0.2 start \
-        '127.0.0.2 runs ebsp 9.3.0 (protocol 7), this is'
+        '127.0.0.2 runs ebsp 9.3.0 (protocol 99), this is'
     [ ! -s told ]
     hosts=nobody-at-all@127.0.0.2 ssh_check
     [ "$status" -eq 6 ]

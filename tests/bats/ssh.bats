@@ -192,14 +192,14 @@ shell_works() {
 @test "another protocol version is refused by name, before it gets any data" {
     cat >other <<'END'
 #!/bin/sh
-echo "ebsp-worker 7 9.3.0"
+echo "ebsp-worker 99 9.3.0"
 cat >"$BATS_TEST_TMPDIR/told"
 END
     chmod +x other
     start_hosts
     hosts=127.0.0.2 ssh_train --remote-path "$PWD/other"
     [ "$status" -eq 6 ]
-    stderr_has '127.0.0.2 runs ebsp 9.3.0 (protocol 7), this is'
+    stderr_has '127.0.0.2 runs ebsp 9.3.0 (protocol 99), this is'
     [ ! -s told ]
     within 20 no_processes
 }

@@ -63,7 +63,7 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
     expect 0 chaos --check run
 }
 
-# bats test_tags=heavy,live
+# bats test_tags=slow,live
 @test "sums during the backward pass equal the script alone, in little memory" {
     need_standin
     STANDIN_PIN=all,writable passes 3 'standin_buckets.py --cpu 2' -p balance

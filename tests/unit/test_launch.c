@@ -268,11 +268,11 @@ test_refused(void)
     char want[256];
 
     snprintf(want, sizeof want,
-             "0.0 6 b runs ebsp 9.3.0 (protocol 7), this is %s (protocol %d): "
+             "0.0 6 b runs ebsp 9.3.0 (protocol 99), this is %s (protocol %d): "
              "install the same version there, or name it by --remote-path; "
              "--send-ebsp copies this one there",
              join_version(), WIRE_VERSION);
-    is_str(fate("echo ebsp-worker 7 9.3.0; read a; echo told"), want,
+    is_str(fate("echo ebsp-worker 99 9.3.0; read a; echo told"), want,
            "another protocol");
     ok(has(fate("yes"), "0.0 6 b: ", "no greeting of ebsp among them"),
        "noise without end");

@@ -297,7 +297,7 @@ class Buckets:
         memory.finish()
         self._gates.clear()
         self._free = set(targets)
-        return _abi.COLLECT_EARLY
+        return _abi.COLLECT_EARLY if self._client.can_sum_early else 0
 
     def _await_buckets(self) -> None:
         """Reads the sums that arrive meanwhile. It never waits for one,

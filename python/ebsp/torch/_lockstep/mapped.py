@@ -54,10 +54,12 @@ class Mapped:
 
     def write(self, tensors: Mapping[int, Tensor]) -> None:
         """Copies dense tensors, behind the device's work so far."""
+        self._check(tensors)
         views = self.views(self._push)
         copy_all([views[i] for i in tensors], list(tensors.values()))
 
     def write_rows(self, i: int, tensor: Tensor, rows: slice) -> None:
+        self._check({i: tensor})
         self.views(self._push)[i][rows].copy_(tensor[rows])
 
     def write_sparse(self, i: int, tensor: Tensor) -> None:
@@ -108,8 +110,12 @@ class Mapped:
         """Waits for the copies, and for all other work of the device."""
 
     def check_shapes(self, tensors: Sequence[Tensor]) -> None:
+        self._check(dict(enumerate(tensors)))
+
+    def _check(self, tensors: Mapping[int, Tensor]) -> None:
         """A copy would broadcast a tensor whose shape a script has changed."""
-        for view, tensor in zip(self.views(self._push), tensors):
-            if view.shape != tensor.shape:
+        views = self.views(self._push)
+        for i, tensor in tensors.items():
+            if (view := views[i]).shape != tensor.shape:
                 raise ValueError(f"a tensor of the shape {list(view.shape)} "
                                  f"has become {list(tensor.shape)}")

@@ -116,6 +116,7 @@ class Streamed(Mapped):
     # ---- to the push ----
 
     def write(self, tensors: Mapping[int, Tensor]) -> None:
+        self._check(tensors)
         runs, others = self._find_runs(tensors)
         super().write(others)
         self._down.wait_stream(_cuda.current_stream(self._device))
@@ -131,6 +132,7 @@ class Streamed(Mapped):
     def write_rows(self, i: int, tensor: Tensor, rows: slice) -> None:
         if tensor.device != self._device:
             return super().write_rows(i, tensor, rows)
+        self._check({i: tensor})
         self._down.wait_stream(_cuda.current_stream(self._device))
         with _cuda.stream(self._down):
             self._download(self._locate(i, tensor, rows), tensor[rows])

@@ -47,9 +47,9 @@ is_counted_rightly(const struct worker_slot *w)
 static bool
 do_sums_stand(const struct coordinator *co)
 {
-    EACH_MEMBER(w, co)
-    if (!is_counted_rightly(w))
-        return false;
+    EACH_MEMBER (w, co)
+        if (!is_counted_rightly(w))
+            return false;
     return lockstep_count_members(co) == co->lockstep.n_counted;
 }
 
@@ -82,8 +82,7 @@ may_begin(struct coordinator *co)
     struct range_codec *back = &co->lockstep.sum.packed.codec;
     bool is_ahead = false; /* of some call */
 
-    EACH_MEMBER(w, co)
-    {
+    EACH_MEMBER (w, co) {
         const struct slot_lockstep *s = &w->lockstep;
 
         if (s->has_called ? !has_called_for_early_sums(s)
@@ -99,8 +98,7 @@ may_begin(struct coordinator *co)
 static void
 count_members(struct coordinator *co)
 {
-    EACH_MEMBER(w, co)
-    {
+    EACH_MEMBER (w, co) {
         struct slot_lockstep *s = &w->lockstep;
 
         if (s->has_called) {
@@ -125,8 +123,7 @@ count_final(const struct coordinator *co, size_t tensor)
     size_t n = seg->count;
     bool is_present = false;
 
-    EACH_MEMBER(w, co)
-    {
+    EACH_MEMBER (w, co) {
         const struct slot_lockstep *s = &w->lockstep;
 
         if (s->early.weight == 0)
@@ -147,8 +144,7 @@ add_up(struct coordinator *co, const size_t *upto)
     size_t n = 0;
 
     memset(all, true, co->lockstep.sum.t->n);
-    EACH_MEMBER(w, co)
-    {
+    EACH_MEMBER (w, co) {
         const struct slot_lockstep *s = &w->lockstep;
 
         if (s->early.weight > 0)
@@ -164,9 +160,9 @@ add_up(struct coordinator *co, const size_t *upto)
 static void
 send_floats(struct coordinator *co, struct range x)
 {
-    EACH_MEMBER(w, co)
-    if (!w->lockstep.early.is_shared && lockstep_open_ranges(w))
-        ranges_add(w->lockstep.ranges, x.first, x.count);
+    EACH_MEMBER (w, co)
+        if (!w->lockstep.early.is_shared && lockstep_open_ranges(w))
+            ranges_add(w->lockstep.ranges, x.first, x.count);
 }
 
 /* Notes the new parts as done.  A member that shares memory is told of them,
@@ -186,8 +182,7 @@ return_parts(struct coordinator *co, const size_t *upto, uint32_t n_parts)
         msg_put_part(&body, &(struct msg_part){i, upto[i]});
         send_floats(co, x);
     }
-    EACH_MEMBER(w, co)
-    {
+    EACH_MEMBER (w, co) {
         if (w->lockstep.early.is_shared)
             conn_send_or_close(w->conn, MSG_EARLY, &body);
         else if (w->lockstep.ranges)
