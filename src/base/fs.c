@@ -267,6 +267,16 @@ fs_exists(const char *path)
 }
 
 bool
+fs_has(const char *dir, const char *name)
+{
+    char *path = fs_join(dir, name);
+    bool has = path && fs_exists(path);
+
+    mem_free(path);
+    return has;
+}
+
+bool
 fs_is_dir(const char *path)
 {
     struct stat st;

@@ -43,6 +43,8 @@ int fs_sync_dir(const char *path, struct err *err);
  * Absent is fine. */
 int fs_remove(const char *path, struct err *err);
 bool fs_exists(const char *path);
+/* Does the folder have a file or folder of this name? */
+bool fs_has(const char *dir, const char *name);
 bool fs_is_dir(const char *path);
 int fs_size(const char *path, uint64_t *n_bytes, struct err *err);
 /* Bytes that an ordinary user can still write to this file system. */

@@ -6,6 +6,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "cmd/cmd.h"
+#include "core/rundir/outputs.h"
 #include "core/rundir/rundir.h"
 #include "study/report/atomic_file.h"
 #include "study/report/csv.h"
@@ -123,14 +124,11 @@ write_stdout(const struct subject *s, struct err *err)
 }
 
 static int
-write_page(const struct options *o, const struct subject *s, struct err *err)
+write_page(const char *path, const struct subject *s, struct err *err)
 {
     struct err why = ERR_INIT;
-    char *path = o->output  ? mem_strdup(o->output)
-                 : o->n > 1 ? mem_strdup("report.html")
-                            : fs_join(o->path[0], "report.html");
     struct atomic_file d;
-    int r = path ? atomic_file_open(&d, path, err) : err_nomem(err);
+    int r = atomic_file_open(&d, path, err);
 
     if (r == 0) {
         render(s, d.f, &why);
@@ -142,15 +140,47 @@ write_page(const struct options *o, const struct subject *s, struct err *err)
     }
     if (r == 0)
         printf("%s\n", path);
-    mem_free(path);
     return r;
 }
 
 static int
-write_csv(const struct options *o, const struct subject *s, struct err *err)
+write_csv(const char *dir, const struct subject *s, struct outputs *outputs,
+          struct err *err)
 {
-    return s->n_runs ? csv_write(o->csv, s->run, s->n_runs, err)
-                     : matrix_write_csv(&s->matrix, o->csv, err);
+    static const char *const curves[] = {MATRIX_CSV, NULL};
+
+    if (s->n_runs)
+        return csv_check_outputs(dir, outputs, err) == 0
+                   ? csv_write(dir, s->run, s->n_runs, err)
+                   : -1;
+    return outputs_check_in(outputs, dir, curves, err) == 0
+               ? matrix_write_csv(&s->matrix, dir, err)
+               : -1;
+}
+
+static int
+write_all(const struct options *o, const struct subject *s, struct err *err)
+{
+    const bool is_file = !o->text && !(o->output && !strcmp(o->output, "-"));
+    char *page = o->output  ? mem_strdup(o->output)
+                 : o->n > 1 ? mem_strdup("report.html")
+                            : fs_join(o->path[0], "report.html");
+    struct outputs outputs = OUTPUTS_INIT;
+    int r = page ? 0 : err_nomem(err);
+
+    for (size_t i = 0; i < o->n; i++)
+        outputs_add_input(&outputs, o->path[i]);
+    if (r == 0 && is_file)
+        r = outputs_check(&outputs, page, err);
+    if (r == 0 && o->csv)
+        r = write_csv(o->csv, s, &outputs, err);
+    if (r == 0 && o->text)
+        write_text(s, stdout);
+    else if (r == 0)
+        r = is_file ? write_page(page, s, err) : write_stdout(s, err);
+    outputs_release(&outputs);
+    mem_free(page);
+    return r;
 }
 
 static int
@@ -220,13 +250,8 @@ run(int argc, char **argv, struct err *err)
     if (cmd_parse(&argp, argc, argv, &o, err) != 0)
         return -1;
     r = read_subject(&o, &s, err);
-    if (r == 0 && o.csv)
-        r = write_csv(&o, &s, err);
-    if (r == 0 && o.text)
-        write_text(&s, stdout);
-    else if (r == 0)
-        r = o.output && !strcmp(o.output, "-") ? write_stdout(&s, err)
-                                               : write_page(&o, &s, err);
+    if (r == 0)
+        r = write_all(&o, &s, err);
     while (s.n_runs > 0)
         run_data_release(&s.run[--s.n_runs]);
     mem_free(s.run);

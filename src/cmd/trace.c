@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "cmd/cmd.h"
+#include "core/rundir/outputs.h"
 #include "core/rundir/rundir.h"
 #include "study/report/atomic_file.h"
 #include "study/report/chrome.h"
@@ -60,7 +61,8 @@ write_file(const char *run, const char *path, struct err *err)
     uint64_t n = 0;
     char count[32];
 
-    if (atomic_file_open(&d, path, err) != 0)
+    if (outputs_check_one(path, run, err) != 0 ||
+        atomic_file_open(&d, path, err) != 0)
         return -1;
     if (chrome_write(run, d.f, &n, err) != 0) {
         atomic_file_drop(&d);

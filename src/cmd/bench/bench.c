@@ -11,6 +11,7 @@
 #include "cmd/data_open.h"
 #include "cmd/options/numbers.h"
 #include "cmd/print_tuning.h"
+#include "core/rundir/outputs.h"
 #include "core/rundir/rundir.h"
 #include "hosts/cluster/cluster.h"
 #include "study/experiment/pool.h"
@@ -253,6 +254,24 @@ make_experiment(struct experiment *s, const struct bench_options *o,
                : -1;
 }
 
+/* A benchmark may replace its own results, but not its job or a scenario. */
+static int
+open_folder(struct bench *b, const struct bench_options *o, const char *path,
+            struct err *err)
+{
+    static const char *const results[] = {"bench.json", "bench.csv", NULL};
+    struct outputs outputs = OUTPUTS_INIT;
+    int r;
+
+    outputs_add_input(&outputs, b->experiment.job.doc.name);
+    for (size_t i = 0; i < o->n_scenarios; i++)
+        outputs_add_input(&outputs, o->scenario[i]);
+    outputs.is_benchmark = true;
+    r = outputs_check_in(&outputs, path, results, err);
+    outputs_release(&outputs);
+    return r == 0 ? folder_open(&b->folder, path, &b->experiment, err) : -1;
+}
+
 static int
 bench(const struct bench_options *o, struct err *err)
 {
@@ -271,8 +290,7 @@ bench(const struct bench_options *o, struct err *err)
     if (r == 0) {
         rundir_safe_name(b.experiment.job.name, name, sizeof name);
         out = o->out ? mem_strdup(o->out) : mem_printf("bench-%s", name);
-        r = out ? folder_open(&b.folder, out, &b.experiment, err)
-                : err_nomem(err);
+        r = out ? open_folder(&b, o, out, err) : err_nomem(err);
     }
     if (!o->quiet)
         print_tuning_as(&b.tuning, &notice);

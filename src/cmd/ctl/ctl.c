@@ -13,6 +13,7 @@
 #include "cmd/cmd.h"
 #include "cmd/options/numbers.h"
 #include "core/job/emulation.h"
+#include "core/rundir/outputs.h"
 #include "core/rundir/run_address.h"
 #include "core/rundir/rundir.h"
 #include "hosts/invite/invitation.h"
@@ -479,7 +480,9 @@ check(struct ctl *c, const struct verb *v, struct err *err)
         return err_set(err, ERR_USAGE,
                        "--expires and --uses are for invite only");
     if (is_for_file(c, v))
-        return invitation_check_target(c->arg, err);
+        return outputs_check_one(c->arg, NULL, err) == 0
+                   ? invitation_check_target(c->arg, err)
+                   : -1;
     if (v->make == make_slow || v->make == make_pace || v->make == make_net)
         return check_emulation(c, v, err);
     if (v->make == make_remove &&

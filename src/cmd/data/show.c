@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "cmd/data/data.h"
 #include "cmd/print_json.h"
+#include "core/rundir/outputs.h"
 #include "data/sets/contact_sheet.h"
 
 #include <math.h>
@@ -313,6 +314,26 @@ print_document(const struct shown *s, struct err *err)
 
 /* ---- all ----------------------------------------------------------------- */
 
+static int
+write_sheet(const struct shown *s, struct err *err)
+{
+    struct outputs outputs = OUTPUTS_INIT;
+    const json_t *path;
+    size_t i;
+    int r;
+
+    outputs_add_input(&outputs, s->data.set->source);
+    json_array_foreach(s->data.paths, i, path)
+    {
+        outputs_add_input(&outputs, json_string_value(path));
+    }
+    r = outputs_check(&outputs, s->sheet, err);
+    outputs_release(&outputs);
+    return r == 0 ? contact_sheet_write(s->data.set, s->n_classes,
+                                        s->n_of_class, s->sheet, err)
+                  : -1;
+}
+
 int
 cmd_data_show(const struct data_args *args, struct err *err)
 {
@@ -324,8 +345,7 @@ cmd_data_show(const struct data_args *args, struct err *err)
     if (r == 0)
         r = count(&s, err);
     if (r == 0 && args->sheet)
-        r = contact_sheet_write(s.data.set, s.n_classes, s.n_of_class,
-                                args->sheet, err);
+        r = write_sheet(&s, err);
     if (r == 0 && s.data.set->type == DATA_TOKENS)
         r = shown_print_tokens(s.data.set, args->json, err);
     else if (r == 0 && args->json)

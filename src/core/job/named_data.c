@@ -12,6 +12,7 @@
 #include "data/sets/archive.h"
 #include "data/sets/catalogue.h"
 #include "data/sets/formats/npy_samples.h"
+#include "data/sets/kind.h"
 #include "data/sets/rules.h"
 #include "data/sets/sets.h"
 #include "data/table/foreign.h"
@@ -27,11 +28,36 @@ struct settings {
     size_t n;
 };
 
+/* Any string of the data may be a path. */
+static int
+add_paths(struct named_data *d, const struct json_doc *doc,
+          const struct data_request *r, struct err *err)
+{
+    const char *key;
+    json_t *v;
+    int x;
+
+    d->paths = json_array();
+    x = json_array_append_new(d->paths, json_text(doc->name));
+    json_object_foreach(json_object_get(doc->root, "data"), key, v)
+    {
+        char *path = json_is_string(v) && strcmp(key, "type") != 0
+                         ? data_find(r, json_string_value(v), NULL)
+                         : NULL;
+
+        if (path)
+            x |= json_array_append_new(d->paths, json_text(path));
+        mem_free(path);
+    }
+    return x == 0 ? 0 : err_nomem(err);
+}
+
 /* Arrays are opened with their plain numbers, which the user knows. */
 static struct dataset *
-open_plain(struct json_doc *doc, const char *data_dir, const char *job_dir,
-           uint64_t seed, struct err *err)
+open_plain(struct named_data *d, struct json_doc *doc, const char *data_dir,
+           const char *job_dir, uint64_t seed, struct err *err)
 {
+    const struct data_request r = {.data_dir = data_dir, .job_dir = job_dir};
     json_t *data = json_object_get(doc->root, "data");
     const char *type = json_string_value(json_object_get(data, "type"));
     struct jcur root = jcur_root(doc), at = jcur_key(&root, "data");
@@ -41,7 +67,9 @@ open_plain(struct json_doc *doc, const char *data_dir, const char *job_dir,
         err_nomem(err);
         return NULL;
     }
-    return dataset_open(&at, data_dir, job_dir, seed, err);
+    return add_paths(d, doc, &r, err) == 0
+               ? dataset_open(&at, data_dir, job_dir, seed, err)
+               : NULL;
 }
 
 /* ---- jobs ---------------------------------------------------------------- */
@@ -56,7 +84,7 @@ open_job(struct named_data *d, const char *path, const struct settings *set,
     if (job_load_named(&j, path, set->v, set->n, err) != 0)
         return -1;
     if (job_set_data_dir(&j, NULL, err) == 0)
-        d->set = open_plain(&j.doc, j.data_dir, j.dir, j.seed, err);
+        d->set = open_plain(d, &j.doc, j.data_dir, j.dir, j.seed, err);
     /* The samples take the shape of the network's input: 784 numbers may be an
      * image. */
     input = graph_get_input(j.graph);
@@ -132,7 +160,7 @@ open_data_as(struct named_data *d, const char *type, const char *key,
     if (r == 0)
         r = data_rules_set_newest(json_object_get(doc.root, "data"), err);
     if (r == 0) {
-        d->set = open_plain(&doc, NULL, "", 1, err);
+        d->set = open_plain(d, &doc, NULL, "", 1, err);
         r = d->set ? 0 : -1;
     }
     json_doc_release(&doc);
@@ -325,5 +353,6 @@ void
 named_data_release(struct named_data *d)
 {
     dataset_free(d->set);
-    d->set = NULL;
+    json_decref(d->paths);
+    *d = (struct named_data){.set = NULL};
 }

@@ -15,6 +15,7 @@ struct named_data {
     /* The numbers of training and test samples.  For a single .npy file, `set`
      * holds only the first of them. */
     size_t n[2];
+    json_t *paths; /* an array: the job, and the files and folders it names */
 };
 
 /* The n overrides change keys of the job, such as data.label. */

@@ -6,5 +6,6 @@ libebsp_a_SOURCES += \
 	src/core/rundir/events_read.c src/core/rundir/events_read.h \
 	src/core/rundir/follow.c src/core/rundir/follow.h \
 	src/core/rundir/mix_effect.c src/core/rundir/mix_effect.h \
+	src/core/rundir/outputs.c src/core/rundir/outputs.h \
 	src/core/rundir/run_address.c src/core/rundir/run_address.h \
 	src/core/rundir/rundir.c src/core/rundir/rundir.h

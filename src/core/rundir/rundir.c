@@ -11,6 +11,7 @@
 #include "base/str.h"
 #include "base/text.h"
 #include "core/job/models/models.h"
+#include "core/rundir/outputs.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -31,7 +32,8 @@ rundir_named(const char *wanted, struct err *err)
     char **names;
     size_t n;
 
-    if (fs_mkdir(wanted, true, err) != 0 ||
+    if (outputs_check_one(wanted, NULL, err) != 0 ||
+        fs_mkdir(wanted, true, err) != 0 ||
         fs_list(wanted, &names, &n, err) != 0) {
         err_wrap(err, "run directory");
         return NULL;
@@ -148,16 +150,6 @@ rundir_model(const char *run, const char *name)
     return mem_printf("%s/" MODELS_FOLDER "/%s", run, name);
 }
 
-static bool
-has_events(const char *dir)
-{
-    char *path = fs_join(dir, "events.jsonl");
-    bool has = path && fs_exists(path);
-
-    mem_free(path);
-    return has;
-}
-
 char *
 rundir_find_owner(const char *dir, char name[RUNDIR_SAFE_CAP])
 {
@@ -170,7 +162,7 @@ rundir_find_owner(const char *dir, char name[RUNDIR_SAFE_CAP])
         str_printf(name, RUNDIR_SAFE_CAP, "%s", last + 1))
         run = mem_printf("%.*s", len, full);
     free(full);
-    if (run && has_events(run) && !has_events(dir))
+    if (run && fs_has(run, "events.jsonl") && !fs_has(dir, "events.jsonl"))
         return run;
     *name = '\0';
     mem_free(run);

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/os/shell.h"
 #include "base/str.h"
+#include "core/rundir/outputs.h"
 #include "live/run/preflight.h"
 #include "live/run/train.h"
 #include "net/io/auth.h"
@@ -125,6 +126,9 @@ write_invitation(struct train *t, const char *run, struct err *err)
     struct invitation v;
     int x = 0;
 
+    /* This check comes so late because the file may lie in the new run. */
+    if (outputs_check_one(path, NULL, err) != 0)
+        return err_wrap(err, "--invite");
     if (find_own(r, path, &v))
         obstacle = roster_get_obstacle(roster_find_invitation(r, v.number),
                                        clock_real_ns() / NS_PER_S);

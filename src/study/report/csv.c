@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "core/rundir/outputs.h"
 #include "study/report/atomic_file.h"
 #include "study/report/run_timeline.h"
 
@@ -308,6 +309,16 @@ open_all(struct csv *c, const char *dir, struct err *err)
         fprintf(c->draft[t].f, "run,%s\n", tables[t].columns);
     }
     return 0;
+}
+
+int
+csv_check_outputs(const char *dir, struct outputs *outputs, struct err *err)
+{
+    const char *names[N_TABLES + 1] = {NULL};
+
+    for (int t = 0; t < N_TABLES; t++)
+        names[t] = tables[t].file;
+    return outputs_check_in(outputs, dir, names, err);
 }
 
 int

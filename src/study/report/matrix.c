@@ -332,7 +332,7 @@ put_cell(FILE *f, const json_t *cell)
 int
 matrix_write_csv(const struct matrix *m, const char *dir, struct err *err)
 {
-    char *path = fs_join(dir, "curves.csv");
+    char *path = fs_join(dir, MATRIX_CSV);
     const json_t *cell;
     struct atomic_file d;
     size_t i;

@@ -25,7 +25,9 @@ void matrix_release(struct matrix *m);
 /* Like report_write. */
 void matrix_write(const struct matrix *m, FILE *f, struct err *why);
 void matrix_write_text(const struct matrix *m, FILE *f);
-/* Writes curves.csv, with the evaluations of all cells, to `dir`; the
+
+#define MATRIX_CSV "curves.csv"
+/* Writes that file, with the evaluations of all cells, to `dir`; the
  * benchmark's own bench.csv has the rest. */
 int matrix_write_csv(const struct matrix *m, const char *dir, struct err *err);
 

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The one check of every path that a user names for an output.  An output must
+ * not replace what its command reads or another of its outputs, and must not
+ * take a name that a run, a checkpoint or a benchmark has for a file of its
+ * own.  Links, "." and ".." make no difference. */
+#ifndef EBSP_CORE_RUNDIR_OUTPUTS_H
+#define EBSP_CORE_RUNDIR_OUTPUTS_H
+
+#include "base/buf.h"
+
+struct err;
+
+/* The files of one command. */
+struct outputs {
+    struct buf inputs, checked; /* paths, each of which ends with a zero byte */
+    bool is_benchmark;          /* so it may write the files of a benchmark */
+};
+#define OUTPUTS_INIT                                                           \
+    {                                                                          \
+        .inputs = BUF_INIT(SIZE_MAX), .checked = BUF_INIT(SIZE_MAX)            \
+    }
+void outputs_release(struct outputs *o);
+
+/* The command reads this file, or the files in and below this folder.  A path
+ * that does not exist is ignored. */
+void outputs_add_input(struct outputs *o, const char *path);
+
+/* The command is about to write this file, whose folder need not exist yet.
+ * ERR_USAGE says what would be lost. */
+int outputs_check(struct outputs *o, const char *path, struct err *err);
+/* Checks files in one folder; the last name is NULL. */
+int outputs_check_in(struct outputs *o, const char *dir,
+                     const char *const *names, struct err *err);
+/* Checks the only output of a command, which has one input or NULL. */
+int outputs_check_one(const char *path, const char *input, struct err *err);
+
+#endif
