@@ -59,6 +59,8 @@ tests_torch_dump_step_SOURCES = tests/torch/dump_step.c tests/torch/refdata.h
 tests_torch_dump_step_LDADD = $(LIBEBSP)
 BATS_TESTS += tests/bats/torch.bats
 BATS_TESTS += tests/bats/language.bats
+BATS_TESTS += tests/bats/gpt.bats
+BATS_TESTS += tests/bats/outputs.bats
 UNIT_TESTS += tests/unit/test_sampler
 EXTRA_DIST += tests/torch/gpt.py tests/torch/pretrained.py
 check_PROGRAMS += tests/torch/dump_scores
@@ -83,6 +85,7 @@ BATS_TESTS += tests/bats/data-show.bats
 UNIT_TESTS += tests/unit/test_tokenizer
 FUZZERS += tests/fuzz/fuzz_tokenizer
 BATS_TESTS += tests/bats/pretrained.bats
+EXTRA_DIST += tests/torch/gpt2_folders.py
 EXTRA_DIST += tests/torch/tokens.py tests/torch/tokens.json \
 	tests/torch/resnet_agrees.py
 check_PROGRAMS += tests/tools/tokenize

@@ -57,16 +57,33 @@ cmd_open_data(const struct job *j, struct dataset **data,
                : -1;
 }
 
+/* `model` is "OWNER/NAME". */
+static char *
+fetch_folder(const char *model, struct err *err)
+{
+    const struct fetch_options o = fetch_defaults(say);
+    char *folder = start_hub_folder(model, err);
+
+    if (!folder || hub_fetch(model, folder, &o, err) == 0)
+        return folder;
+    err_wrap(err, "hf:%s", model);
+    mem_free(folder);
+    return NULL;
+}
+
+char *
+cmd_fetch_folder(const char *name, struct err *err)
+{
+    return fetch_folder(strchr(name, ':') + 1, err);
+}
+
 int
 cmd_fetch_model(const char *job, const struct overrides *set, struct err *err)
 {
-    const struct fetch_options o = fetch_defaults(say);
     char *model = start_find_hub_model(job, set->v, set->n);
-    char *folder = model ? start_hub_folder(model, err) : NULL;
+    char *folder = model ? fetch_folder(model, err) : NULL;
     int r = model && !folder ? -1 : 0;
 
-    if (folder && hub_fetch(model, folder, &o, err) != 0)
-        r = err_wrap(err, "hf:%s", model);
     mem_free(model);
     mem_free(folder);
     return r;

@@ -19,6 +19,8 @@ int cmd_open_data(const struct job *j, struct dataset **data,
  * from, if it has one. */
 int cmd_fetch_model(const char *job, const struct overrides *set,
                     struct err *err);
+/* Fetches the model "hf:OWNER/NAME", and returns its folder (mem_free). */
+char *cmd_fetch_folder(const char *name, struct err *err);
 /* cmd_fetch_model, then job_load_named. */
 int cmd_load_job(struct job *j, const char *name, const struct overrides *set,
                  struct err *err);

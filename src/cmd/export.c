@@ -4,12 +4,10 @@
 #include "apply/export/onnx.h"
 #include "apply/export/pytorch.h"
 #include "base/err.h"
-#include "base/log.h"
-#include "base/mem.h"
 #include "cmd/cmd.h"
-#include "core/checkpoint/model.h"
+#include "cmd/open_model.h"
+#include "core/rundir/outputs.h"
 #include "data/sets/formats/npz.h"
-#include "nn/tensors.h"
 
 enum { OPT_NPZ = 0x100, OPT_ONNX, OPT_PYTORCH, OPT_HF };
 
@@ -68,26 +66,43 @@ static const struct argp argp = {
            "\vSee ebsp-export(1).",
 };
 
+/* All outputs are checked before the first is written. */
+static int
+check_outputs(const struct options *o, const struct model *m, struct err *err)
+{
+    struct outputs all = OUTPUTS_INIT;
+    bool is_refused;
+
+    outputs_add_input(&all, m->file);
+    is_refused = (o->npz && outputs_check(&all, o->npz, err) != 0) ||
+                 (o->onnx && outputs_check(&all, o->onnx, err) != 0) ||
+                 (o->pytorch && outputs_check_in(&all, o->pytorch,
+                                                 pytorch_files, err) != 0) ||
+                 (o->hf && outputs_check_in(&all, o->hf, hf_files, err) != 0);
+    outputs_release(&all);
+    return is_refused ? -1 : 0;
+}
+
 static int
 write_all(const struct options *o, const struct model *m, struct err *err)
 {
     const struct segtab tensors = graph_get_layer_segments(m->job.graph);
+    const struct pytorch_model module = {m->is_foreign ? NULL : m->file,
+                                         &m->job, m->params, m->encoding};
     struct model_signature signature;
-    char *encoding;
     int r = 0;
 
     if (model_signature_read(&signature, m->file, &m->job, err) != 0)
         return -1;
-    encoding = tensors_load_meta(m->file, "ebsp_data", NULL);
     if (o->npz)
         r = npz_write(o->npz, &tensors, m->params, err);
     if (r == 0 && o->onnx)
-        r = onnx_write(o->onnx, &m->job, m->params, &signature, encoding, err);
+        r = onnx_write(o->onnx, &m->job, m->params, &signature, m->encoding,
+                       err);
     if (r == 0 && o->pytorch)
-        r = pytorch_write(o->pytorch, m->file, &m->job, &signature, err);
+        r = pytorch_write(o->pytorch, &module, &signature, err);
     if (r == 0 && o->hf)
-        r = hf_write(o->hf, m->job.graph, m->params, encoding, err);
-    mem_free(encoding);
+        r = hf_write(o->hf, m->job.graph, m->params, m->encoding, err);
     model_signature_release(&signature);
     return r;
 }
@@ -96,14 +111,17 @@ static int
 run(int argc, char **argv, struct err *err)
 {
     struct options o = {.model = NULL};
-    struct log log = {.console = stderr, .console_level = LOG_WARN};
+    unsigned needs = MODEL_ALL_POSITIONS;
     struct model m;
     int r;
 
-    if (cmd_parse(&argp, argc, argv, &o, err) != 0 ||
-        model_open_trained(&m, o.model, &log, err) != 0)
+    if (cmd_parse(&argp, argc, argv, &o, err) != 0)
         return -1;
-    r = write_all(&o, &m, err);
+    if (o.hf || o.pytorch)
+        needs |= MODEL_TOKENIZER;
+    if (cmd_open_model(&m, o.model, needs, err) != 0)
+        return -1;
+    r = check_outputs(&o, &m, err) == 0 ? write_all(&o, &m, err) : -1;
     model_release(&m);
     return r;
 }

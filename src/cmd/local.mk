@@ -4,8 +4,10 @@ libebsp_a_SOURCES += \
 	src/cmd/print_tuning.c src/cmd/print_tuning.h \
 	src/cmd/data_open.c src/cmd/data_open.h \
 	src/cmd/export.c \
+	src/cmd/generate.c \
 	src/cmd/help.c \
 	src/cmd/join.c \
+	src/cmd/open_model.c src/cmd/open_model.h \
 	src/cmd/predict.c \
 	src/cmd/print_json.c src/cmd/print_json.h \
 	src/cmd/print_layers.c src/cmd/print_layers.h \
@@ -45,8 +47,6 @@ libebsp_a_SOURCES += \
 	src/cmd/data/text.c \
 	src/cmd/data/verify.c \
 	src/cmd/data/where.c \
-	src/cmd/generate/generate.c \
-	src/cmd/generate/model.c src/cmd/generate/model.h \
 	src/cmd/eval/classes.c src/cmd/eval/classes.h \
 	src/cmd/eval/eval.c \
 	src/cmd/inspect/inspect.c src/cmd/inspect/inspect.h \

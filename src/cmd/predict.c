@@ -2,11 +2,12 @@
 /* ebsp predict: what a trained network says about photos, rows and arrays. */
 #include "apply/predict/print.h"
 #include "base/err.h"
-#include "base/log.h"
 #include "base/os/machine.h"
 #include "cmd/cmd.h"
+#include "cmd/open_model.h"
 #include "cmd/options/numbers.h"
-#include "core/checkpoint/model.h"
+
+#include <stdio.h>
 
 enum { OPT_CSV = 0x100, OPT_JSON, OPT_THREADS, OPT_TOP };
 
@@ -125,12 +126,11 @@ static int
 run(int argc, char **argv, struct err *err)
 {
     struct options o = {.threads = machine_count_cpus(), .top = 1};
-    struct log log = {.console = stderr, .console_level = LOG_WARN};
     struct model m;
     int r;
 
     if (cmd_parse(&argp, argc, argv, &o, err) != 0 ||
-        model_open_trained(&m, o.model, &log, err) != 0)
+        cmd_open_model(&m, o.model, 0, err) != 0)
         return -1;
     r = answer_all(&o, &m, err);
     model_release(&m);

@@ -152,9 +152,10 @@ graph_init_params(const struct graph *g, uint64_t seed, float *params)
     memset(params, 0, g->segments.n_floats * sizeof *params);
     for (size_t i = 0; i < g->segments.n; i++) {
         const struct segment *s = &g->segments.seg[i];
+        const size_t like = g->init[i].kind == INIT_EMBEDDING ? 0 : i;
         struct rng rng;
 
-        rng_init_key(&rng, seed, RNG_INIT, i, 0);
-        init_fill(&g->init[i], &rng, params + s->offset, s->count);
+        rng_init_key(&rng, seed, RNG_INIT, like, 0);
+        init_fill(&g->init[like], &rng, params + s->offset, s->count);
     }
 }

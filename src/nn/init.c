@@ -7,8 +7,9 @@
 
 #include <math.h>
 
-static const char *const kind_names[] = {
-    "he", "glorot", "lecun", "normal", "uniform", "constant", NULL};
+static const char *const kind_names[] = {"he",        "glorot",  "lecun",
+                                         "normal",    "uniform", "constant",
+                                         "embedding", NULL};
 
 /* Keys of each kind; smallest value and default of its argument. */
 static const struct {
@@ -21,6 +22,7 @@ static const struct {
     [INIT_NORMAL] = {{"type", "std"}, 0.0, 0.01},
     [INIT_UNIFORM] = {{"type", "bound"}, 0.0, 0.0},
     [INIT_CONSTANT] = {{"type", "value"}, -1e30, 0.0},
+    [INIT_EMBEDDING] = {{"type"}, 0.0, 0.0},
 };
 
 int
@@ -87,6 +89,7 @@ init_fill(const struct init *i, struct rng *rng, float *to, size_t n)
     case INIT_UNIFORM:
         fill_uniform(rng, i->arg > 0.0 ? i->arg : 1.0 / sqrt(i->fan_in), to, n);
         break;
+    case INIT_EMBEDDING:
     case INIT_CONSTANT:
         for (size_t k = 0; k < n; k++)
             to[k] = (float)i->arg;

@@ -22,7 +22,8 @@ enum init_kind {
     INIT_LECUN,
     INIT_NORMAL,
     INIT_UNIFORM,
-    INIT_CONSTANT
+    INIT_CONSTANT,
+    INIT_EMBEDDING /* graph_init_params gives it the values of that table */
 };
 
 struct init {

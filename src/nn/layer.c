@@ -100,6 +100,12 @@ layer_add_segment(const struct layer_reader *r, struct layer *l,
         return jcur_fail(r->at, err,
                          "more than %zu parameters up to this layer",
                          GRAPH_MAX_FLOATS);
+    if (init->kind == INIT_EMBEDDING &&
+        (r->graph->n_tokens == 0 || l->index == 0 ||
+         memcmp(s->dim, t->seg[0].dim, sizeof s->dim) != 0))
+        return jcur_fail(r->at, err,
+                         "the initial values \"embedding\" are for a tensor "
+                         "with the shape of an embedding before it");
     if (layer_rename_segment(r, s, l->name, suffix, err) != 0)
         return -1;
     s->kind = kind;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A safetensors file of any program, tensor by tensor.  The file is untrusted:
- * its names may have any characters. */
+/* A safetensors file of any program, or the shards of one, tensor by tensor.
+ * The files are untrusted: their names may have any characters. */
 #ifndef EBSP_NN_TENSORS_LIST_H
 #define EBSP_NN_TENSORS_LIST_H
 
@@ -14,11 +14,19 @@ struct stored_tensor {
     const char *type; /* "F32", "BF16", ... */
     int n_dims;       /* -1: more than SEGMENT_DIMS */
     int64_t dim[SEGMENT_DIMS];
-    uint64_t at, n_bytes; /* in the data */
+    size_t shard;         /* the file that has it */
+    uint64_t at, n_bytes; /* in the data of that file */
 };
+
+/* The ending of the index of shards, as Hugging Face's libraries write it:
+ * {"weight_map": {"TENSOR": "FILE", ...}}, with files beside the index. */
+#define TENSORS_INDEX ".index.json"
 
 struct tensors_list *tensors_list_open(const char *path, struct err *err);
 void tensors_list_close(struct tensors_list *l);
+/* The file that has the tensor, for messages. */
+const char *tensors_list_get_path(const struct tensors_list *l,
+                                  const struct stored_tensor *t);
 const struct stored_tensor *tensors_list_get(const struct tensors_list *l,
                                              size_t *n);
 /* Reads n bytes of a tensor, beginning with byte `first`. */

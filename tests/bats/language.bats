@@ -78,8 +78,8 @@ tokens_of() {
     stderr_has 'empty: no text'
     expect 3 train lm.json -r run --set 'input=[190]'
     stderr_has '190 tokens for testing, but a context of 190 needs 191'
-    expect 3 train lm.json -r run --set layers.e.tokens=99
-    stderr_has 'the embedding has 99 tokens, the tokenizer of the text 12'
+    expect 3 train lm.json -r run --set layers.e.tokens=9
+    stderr_has 'the embedding has 9 tokens, the tokenizer of the text 12'
     expect 3 train lm.json -r run --set 'data={"type": "blobs"}'
     stderr_has 'an embedding needs data of the type "text"'
 }

@@ -22,14 +22,15 @@ try_text(const struct tokenizer *t, const char *text, size_t n)
 {
     struct buf whole = BUF_INIT(SIZE_MAX), pieces = BUF_INIT(SIZE_MAX);
     struct buf again = BUF_INIT(SIZE_MAX);
+    struct token_stream stream = {0};
     struct token_rest rest = {0};
     size_t at = 0, used;
-    int r = tokenizer_encode(t, text, n, true, &used, &whole, NULL);
+    int r = tokenizer_encode(t, &stream, text, n, true, &used, &whole, NULL);
 
     expect(r != 0 || used == n);
     for (size_t end = 1; r == 0 && end <= n; end++, at += used)
-        r = tokenizer_encode(t, text + at, end - at, end == n, &used, &pieces,
-                             NULL);
+        r = tokenizer_encode(t, &stream, text + at, end - at, end == n, &used,
+                             &pieces, NULL);
     if (r == 0 && n > 0) {
         expect(at == n && pieces.len == whole.len &&
                !memcmp(pieces.data, whole.data, whole.len));

@@ -33,7 +33,7 @@ core/rundir      base sets policy/host.h job
 core/store       base wire nn job/liars/aggregate.h
 core/checkpoint  base nn policy job rundir store wire/frame.h
 core/sum         base wire io nn codec job store
-core/ledger      base wire nn codec sets policy job checkpoint store ebsp
+core/ledger      base wire nn codec sets text policy job checkpoint store ebsp
 core/step        base wire nn codec sets job
 hosts/invite     base wire io/auth.h
 hosts/launch     base wire io invite/invitation.h
@@ -66,7 +66,7 @@ curl/.*                          src/data/fetch/libcurl[.]h
 png[.]h                          src/data/image/png[.]c
 webp/.*                          src/data/image/webp[.]c
 (xxhash|xxh_x86dispatch)[.]h     src/net/wire/
-uni(norm|str)[.]h                src/base/compose[.]c
+uni(case|norm|str)[.]h           src/(base/compose|data/text/normalizer)[.]c
 pcre2[.]h                        src/data/text/pattern[.]c
 dlfcn[.]h                        src/(core/policy/|data/fetch/libcurl[.]c)
 microhttpd[.]h                   src/live/metrics/http[.]c

@@ -13,13 +13,14 @@ static void
 convert(const struct tokenizer *t, size_t step, struct err *err)
 {
     struct buf text = BUF_INIT(SIZE_MAX), tokens = BUF_INIT(SIZE_MAX);
+    struct token_stream stream = {0};
     size_t used;
 
     while (!feof(stdin) && !ferror(stdin) && buf_grow(&text, step)) {
         text.len -= step - fread(text.data + text.len - step, 1, step, stdin);
         buf_clear(&tokens);
-        if (tokenizer_encode(t, text.data, text.len, feof(stdin), &used,
-                             &tokens, err) != 0)
+        if (tokenizer_encode(t, &stream, text.data, text.len, feof(stdin),
+                             &used, &tokens, err) != 0)
             break;
         if (tokens.len > 0)
             fwrite(tokens.data, 1, tokens.len, stdout);

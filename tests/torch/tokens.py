@@ -11,7 +11,7 @@ import subprocess
 import sys
 import tempfile
 
-from tokenizers import Tokenizer, models, pre_tokenizers, trainers
+from tokenizers import Tokenizer, decoders, models, pre_tokenizers, trainers
 
 TEXTS = [
     "It's what they'd said, and I'LL say: we've 1234567 of 3.14!\n\nNo.",
@@ -26,8 +26,8 @@ LLAMA_WORDS = (
     r" ?[^\s\p{L}\p{N}]+[\r\n]*|\s*[\r\n]+|\s+(?!\S)|\s+")
 
 
-def byte_level(splits):
-    return {"type": "ByteLevel", "add_prefix_space": False,
+def byte_level(splits, prefix=False):
+    return {"type": "ByteLevel", "add_prefix_space": prefix,
             "trim_offsets": True, "use_regex": splits}
 
 
@@ -39,6 +39,18 @@ def variants(file):
     def digits(each):
         return {"type": "Digits", "individual_digits": each}
 
+    def normalizer(*types):
+        return {"type": "Sequence",
+                "normalizers": [{"type": name} for name in types]}
+
+    def template(before):
+        parts = [{"SpecialToken": {"id": "s", "type_id": 0}},
+                 {"Sequence": {"id": "A", "type_id": 0}}]
+        return {"type": "TemplateProcessing", "single": parts, "pair": parts,
+                "special_tokens": {
+                    "s": {"id": "s", "ids": [before], "tokens": ["s"]}}}
+
+    special = [token for token in file["added_tokens"] if token["special"]]
     split = {"type": "Split", "pattern": {"Regex": LLAMA_WORDS},
              "behavior": "Isolated", "invert": False}
     return {
@@ -51,6 +63,21 @@ def variants(file):
             "pre_tokenizer": sequence(split, byte_level(False)),
             "model": {"ignore_merges": True,
                       "merges": file["model"]["merges"][:20]}},
+        "a space before": {"pre_tokenizer": byte_level(True, True)},
+        "a space before each digit": {
+            "pre_tokenizer": sequence(digits(True), byte_level(True, True))},
+        "composed": {"normalizer": normalizer("NFC"),
+                     "pre_tokenizer": byte_level(True, True)},
+        "decomposed, in lower case": {
+            "normalizer": normalizer("NFKD", "Lowercase"),
+            "added_tokens": special},
+        "tokens that take spaces": {"added_tokens": [
+            {**token, "lstrip": i % 2 == 0, "rstrip": i % 3 != 1}
+            for i, token in enumerate(file["added_tokens"])]},
+        "a token before": {"post_processor": template(7)},
+        "tokens around": {"post_processor": {
+            "type": "RobertaProcessing", "cls": ["a", 7], "sep": ["b", 8],
+            "trim_offsets": True, "add_prefix_space": False}},
     }
 
 
@@ -73,8 +100,13 @@ def reference():
     cases = []
     for name, change in variants(file).items():
         theirs = Tokenizer.from_str(changed(file, change))
-        cases.append({"name": name, "change": change, "tokens": [
-            " ".join(map(str, theirs.encode(text).ids)) for text in TEXTS]})
+        theirs.decoder = decoders.ByteLevel()
+        ids = [theirs.encode(text).ids for text in TEXTS]
+        cases.append({
+            "name": name, "change": change,
+            "tokens": [" ".join(map(str, x)) for x in ids],
+            "kept": [theirs.decode(x, False) == text
+                     for x, text in zip(ids, TEXTS)]})
     rows = ",\n".join(json.dumps(case) for case in cases)
     print(f'{{"file": {json.dumps(file)},\n"texts": {json.dumps(TEXTS)},\n'
           f'"cases": [\n{rows}]}}')

@@ -71,7 +71,7 @@ take(float v[64])
 
     for (int i = 0; i < 64; i++)
         v[i] = -9;
-    if (init_from_read(&job, v, &notes, &e) != 0)
+    if (init_from_read(&job, NULL, v, &notes, &e) != 0)
         snprintf(said, sizeof said, "error: %s", e.text);
     else
         snprintf(said, sizeof said, "%s",

@@ -19,12 +19,13 @@ encoded(const struct tokenizer *t, const char *text, size_t step)
     static char shown[4096];
     struct buf tokens = BUF_INIT(1 << 20), list = BUF_INIT(sizeof shown);
     struct err err = ERR_INIT;
+    struct token_stream stream = {0};
     size_t n = strlen(text), at = 0, end = 0, used;
 
     do {
         end = n - end > step ? end + step : n;
-        tokenizer_encode(t, text + at, end - at, end == n, &used, &tokens,
-                         &err);
+        tokenizer_encode(t, &stream, text + at, end - at, end == n, &used,
+                         &tokens, &err);
         at += used;
     } while (end < n && !err.code);
     buf_adds(&list, "");
@@ -71,7 +72,8 @@ restored(const char *stored, struct err *err)
 
 /* What holds for every kind. */
 static void
-test_round_trip(const struct tokenizer *t, const char *text, const char *name)
+test_round_trip(const struct tokenizer *t, const char *text, const char *name,
+                bool keeps_text)
 {
     char *whole = mem_strdup(encoded(t, text, SIZE_MAX));
     struct buf dump = BUF_INIT(1 << 20);
@@ -79,8 +81,9 @@ test_round_trip(const struct tokenizer *t, const char *text, const char *name)
     struct tokenizer *again;
     bool same = true;
 
-    ok(!strcmp(decoded(t, whole, ""), text), "%s: decoding gives the text",
-       name);
+    if (keeps_text)
+        ok(!strcmp(decoded(t, whole, ""), text), "%s: decoding gives the text",
+           name);
     for (size_t step = 1; step < strlen(text); step++)
         same &= !strcmp(encoded(t, text, step), whole);
     ok(same, "%s: pieces of any size give the same tokens", name);
@@ -112,7 +115,7 @@ test_bytes(void)
     is_str(decoded(t, "240 159 97 128 224 128 195 195 169 999 226 130", ""),
            BAD "a" BAD BAD BAD BAD "é" BAD,
            "bytes that are not UTF-8 are replaced as in Python");
-    test_round_trip(t, mixed, "bytes");
+    test_round_trip(t, mixed, "bytes", true);
     tokenizer_free(t);
 }
 
@@ -131,10 +134,14 @@ test_characters(void)
        "an unknown character is named");
     ok(tokenizer_learn(t, "a", 2, NULL) != 0, "a zero byte is refused");
     tokenizer_learn(t, mixed, strlen(mixed), NULL);
-    test_round_trip(t, mixed, "characters");
+    test_round_trip(t, mixed, "characters", true);
     tokenizer_free(t);
     ok(!restored("{\"type\": \"words\"}", &err) && strstr(err.text, "words"),
        "an unknown type is named");
+    err_clear(&err);
+    ok(!restored("{\"type\": \"bpe\", \"model\": {\"vocab\": []}}", &err) &&
+           strstr(err.text, "Unigram"),
+       "a model without a type is known by its keys");
 }
 
 /* ---- BPE: tests/torch/tokens.json has the results of `tokenizers` ---- */
@@ -164,6 +171,7 @@ test_bpe_case(const json_t *reference, const json_t *c)
     struct tokenizer *t =
         open_changed(reference, json_object_get(c, "change"), &err);
     const json_t *text;
+    char number[16];
     uint32_t end;
     size_t i;
 
@@ -175,10 +183,13 @@ test_bpe_case(const json_t *reference, const json_t *c)
             encoded(t, json_string_value(text), SIZE_MAX),
             json_string_value(json_array_get(json_object_get(c, "tokens"), i)),
             "the tokens are those of Hugging Face");
-        test_round_trip(t, json_string_value(text), name);
+        test_round_trip(
+            t, json_string_value(text), name,
+            json_is_true(json_array_get(json_object_get(c, "kept"), i)));
     }
     ok(tokenizer_find_end(t, &end) &&
-           end == strtoul(encoded(t, "<|endoftext|>", 99), NULL, 10),
+           snprintf(number, sizeof number, "%u", end) > 0 &&
+           !strcmp(decoded(t, number, ""), "<|endoftext|>"),
        "%s: the token between documents", name);
     tokenizer_free(t);
 }
@@ -197,11 +208,12 @@ test_bpe_refusals(const json_t *reference)
         {"{'model': {'byte_fallback': true}}", "model.byte_fallback: this"},
         {"{'model': {'vocab': {'a': 0}}}", "two tokens have the number 0"},
         {"{'model': {'merges': ['a qq']}}", "merges[0]: a part or the result"},
-        {"{'normalizer': {'type': 'NFC'}}", "normalizer: \"NFC\" is not"},
+        {"{'normalizer': {'type': 'Strip'}}", "normalizer: \"Strip\" is not"},
+        {"{'normalizer': {'type': 'NFD'}}", "that the normalizer changes"},
         {"{'pre_tokenizer': {'type': 'Metaspace'}}", "\"Metaspace\" is not"},
-        {"{'pre_tokenizer': {'add_prefix_space': true}}", "add_prefix_space: "},
-        {"{'post_processor': {'type': 'BertProcessing'}}", "\"BertProcessing"},
-        {"{'added_tokens': [{'content': '<a>', 'lstrip': true}]}", "lstrip: "},
+        {"{'post_processor': {'type': 'BertProcessing'}}", "expected a token"},
+        {"{'added_tokens': [{'content': '<a>', 'single_word': true}]}",
+         "single_word: "},
         {"{'added_tokens': [{'content': '<a>', 'id': 9999}]}", "[0].id: "},
         {SPLIT("a|(?<=b)c"), "not supported from \"(?<=b)c\" on"},
         {SPLIT("^a"), "not supported from \"^a\" on"},
@@ -238,11 +250,12 @@ test_bpe_memory(const json_t *reference)
     for (long n = 0; r != 0; n++) {
         struct buf tokens = BUF_INIT(1 << 20);
         struct err err = ERR_INIT;
+        struct token_stream stream = {0};
         size_t used;
 
         mem_fail_after(n);
-        r = tokenizer_encode(t, mixed, strlen(mixed), true, &used, &tokens,
-                             &err);
+        r = tokenizer_encode(t, &stream, mixed, strlen(mixed), true, &used,
+                             &tokens, &err);
         mem_fail_after(-1);
         is_clear &= r == 0 || err.code == ERR_NOMEM;
         buf_release(&tokens);

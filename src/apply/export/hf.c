@@ -6,11 +6,20 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "data/text/tokenizer.h"
+#include "core/job/pretrained/gpt2.h"
+#include "data/text/folder.h"
 #include "nn/outline.h"
 #include "nn/tensors.h"
 
 #include <string.h>
+
+enum { CONFIG, GENERATION, WEIGHTS, TOKENIZER, TOKENIZER_CONFIG };
+const char *const hf_files[] = {[CONFIG] = "config.json",
+                                [GENERATION] = "generation_config.json",
+                                [WEIGHTS] = "model.safetensors",
+                                [TOKENIZER] = "tokenizer.json",
+                                [TOKENIZER_CONFIG] = "tokenizer_config.json",
+                                NULL};
 
 /* Walks along the layers, and copies their tensors as GPT-2 has them. */
 struct gpt {
@@ -47,13 +56,19 @@ get_input(const struct gpt *w, size_t i)
     return value;
 }
 
+static void
+skip_dropout(struct gpt *w)
+{
+    while (is_dropout(w, w->next))
+        w->next++;
+}
+
 static bool
 comes(struct gpt *w, const char *op)
 {
     const char *next;
 
-    while (is_dropout(w, w->next))
-        w->next++;
+    skip_dropout(w);
     next = graph_outline(w->graph, w->next).op;
     return !strcmp(next ? next : "loss", op);
 }
@@ -182,14 +197,18 @@ take_sum(struct gpt *w, size_t shortcut)
 static int
 take_activation(struct gpt *w)
 {
-    bool is_relu = comes(w, "Relu");
+    struct layer_info layer;
+    struct outline next;
+    const char *name;
 
-    if (take(w, is_relu ? "Relu" : "Gelu", "gelu or relu") != 0)
+    skip_dropout(w);
+    graph_get_layer(w->graph, w->next, &layer);
+    next = graph_outline(w->graph, w->next);
+    name = gpt2_name_activation(layer.type, next.n_attributes > 0 &&
+                                                next.attribute[0].integer[0]);
+    if (take(w, name ? next.op : "Gelu", "gelu, relu, tanh or sigmoid") != 0)
         return -1;
-    return configure(w, "activation_function",
-                     json_string(is_relu                        ? "relu"
-                                 : w->o.attribute[0].integer[0] ? "gelu_new"
-                                                                : "gelu"));
+    return configure(w, "activation_function", json_string(name));
 }
 
 /* The attention and the MLP of a block whose first layernorm is taken. */
@@ -262,10 +281,10 @@ take_all(struct gpt *w)
 
 /* Takes the value; NULL: there was no memory for it. */
 static int
-write_json(const char *dir, const char *name, json_t *v, struct err *err)
+write_json(const char *dir, size_t file, json_t *v, struct err *err)
 {
     struct buf text = BUF_INIT(SIZE_MAX);
-    char *path = fs_join(dir, name);
+    char *path = fs_join(dir, hf_files[file]);
     int r = path && v ? json_dump(v, 1, &text, err) : err_nomem(err);
 
     if (r == 0)
@@ -276,62 +295,35 @@ write_json(const char *dir, const char *name, json_t *v, struct err *err)
     return r;
 }
 
-static struct tokenizer *
-restore_tokenizer(const char *encoding, struct err *err)
-{
-    struct tokenizer *t;
-    struct json_doc doc;
-    struct jcur root, stored;
-
-    if (json_doc_parse(&doc, "ebsp_data", encoding, strlen(encoding), err) != 0)
-        return NULL;
-    root = jcur_root(&doc);
-    stored = jcur_key(&root, "tokenizer");
-    t = tokenizer_restore(&stored, err);
-    json_doc_release(&doc);
-    return t;
-}
-
+/* The generation_config.json of an earlier model in the folder would take
+ * precedence over config.json, so there always is one. */
 static int
-write_tokenizer(struct gpt *w, const char *dir, const struct tokenizer *t)
+write_settings(struct gpt *w, const char *dir, const struct tokenizer *t)
 {
-    struct buf text = BUF_INIT(SIZE_MAX);
-    struct token_rest rest = {0};
-    uint32_t end;
-    bool has_end = tokenizer_find_end(t, &end);
-    json_t *config;
-
-    if (has_end)
-        tokenizer_decode(t, end, &rest, &text);
-    config =
-        json_pack("{s:s, s:b, s:s*, s:s*}", "tokenizer_class",
-                  "PreTrainedTokenizerFast", "clean_up_tokenization_spaces",
-                  false, "bos_token", text.data, "eos_token", text.data);
-    buf_release(&text);
-    if (write_json(dir, "tokenizer_config.json", config, w->err) != 0 ||
-        configure(w, "bos_token_id",
-                  has_end ? json_integer(end) : json_null()) != 0 ||
-        configure(w, "eos_token_id",
-                  has_end ? json_integer(end) : json_null()) != 0)
+    if (json_object_update_new(w->config, tokenizer_describe_ids(t)) != 0)
+        return err_nomem(w->err);
+    if (write_json(dir, TOKENIZER, tokenizer_describe(t), w->err) != 0 ||
+        write_json(dir, TOKENIZER_CONFIG, tokenizer_describe_config(t),
+                   w->err) != 0 ||
+        write_json(dir, GENERATION, tokenizer_describe_ids(t), w->err) != 0)
         return -1;
-    return write_json(dir, "tokenizer.json", tokenizer_describe(t), w->err);
+    return write_json(dir, CONFIG, json_incref(w->config), w->err);
 }
 
 static int
 write_files(struct gpt *w, const char *dir, const char *encoding)
 {
     static const struct tensors_meta format = {"format", "pt"};
-    struct tokenizer *t = restore_tokenizer(encoding, w->err);
-    char *path = fs_join(dir, "model.safetensors");
+    struct tokenizer *t = tokenizer_of_encoding(encoding, "the model", w->err);
+    char *path = fs_join(dir, hf_files[WEIGHTS]);
     int r = -1;
 
     if (!path)
         err_nomem(w->err);
     else if (t && fs_mkdir(dir, true, w->err) == 0 &&
-             write_tokenizer(w, dir, t) == 0 &&
              tensors_save(path, &w->tensors, (const void *)w->numbers.data,
                           &format, 1, w->err) == 0)
-        r = write_json(dir, "config.json", json_incref(w->config), w->err);
+        r = write_settings(w, dir, t);
     tokenizer_free(t);
     mem_free(path);
     return r;
@@ -353,7 +345,7 @@ hf_write(const char *dir, const struct graph *g, const float *params,
                          "attn_pdrop", 0.0, "resid_pdrop", 0.0);
     r = w.tensors.seg && w.config ? take_all(&w) : err_nomem(err);
     if (r == 0)
-        r = write_files(&w, dir, encoding ? encoding : "{}");
+        r = write_files(&w, dir, encoding);
     json_decref(w.config);
     mem_free(w.tensors.seg);
     buf_release(&w.numbers);

@@ -6,6 +6,9 @@
 struct err;
 struct graph;
 
+/* The names of the files that hf_write writes; the last is NULL. */
+extern const char *const hf_files[];
+
 /* Writes config.json, model.safetensors and the tokenizer of `encoding`, which
  * is "ebsp_data" of the model file.  The layers may have any names.  ERR_CONFIG
  * names the first one that GPT-2 does not have in that place. */

@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "core/job/share.h"
 #include "data/sets/augment.h"
 #include "data/sets/photo.h"
 #include "nn/outline.h"
@@ -16,6 +17,10 @@
 
 #define MAX_TEXT  ((size_t)64 << 20)
 #define MAX_MODEL ((size_t)1 << 40)
+
+enum { WEIGHTS, MODULE };
+const char *const pytorch_files[] = {
+    [WEIGHTS] = "model.safetensors", [MODULE] = "model.py", NULL};
 
 /* ---- attributes ---------------------------------------------------------- */
 
@@ -436,56 +441,62 @@ write_to(const char *dir, const char *name, const struct buf *what,
     return r;
 }
 
-/* Writes the model again, without the tensors that no layer reads. */
+/* Writes a model file without the tensors that no layer reads, and so without
+ * the key of the job that they belong to. */
 static int
-write_layers(const char *dir, const char *file, const struct graph *g,
-             struct err *err)
+write_layers(const char *dir, const struct pytorch_model *m, struct err *err)
 {
-    const struct segtab *all = graph_get_segments(g);
-    const struct segtab layers = graph_get_layer_segments(g);
-    char *path = fs_join(dir, "model.safetensors");
-    char *encoding = tensors_load_meta(file, "ebsp_data", NULL);
-    const struct tensors_meta meta[] = {{"format", "pt"},
-                                        {"ebsp_data", encoding}};
-    float *params = mem_alloc(all->n_floats, sizeof *params);
-    int r =
-        path && params ? tensors_load(file, all, params, err) : err_nomem(err);
+    const struct segtab layers = graph_get_layer_segments(m->job->graph);
+    char *path = fs_join(dir, pytorch_files[WEIGHTS]);
+    struct buf text = BUF_INIT(MAX_TEXT);
+    struct job plain = *m->job;
+    int r;
 
-    if (r == 0)
-        r = tensors_save(path, &layers, params, meta, encoding ? 2 : 1, err);
-    mem_free(params);
-    mem_free(encoding);
+    plain.doc.root = json_copy(plain.doc.root);
+    (void)json_object_del(plain.doc.root, "robust");
+    r = path && plain.doc.root ? job_dump_shared(&plain, &text, err)
+                               : err_nomem(err);
+    if (r == 0) {
+        const struct tensors_meta meta[] = {{"format", "pt"},
+                                            {"ebsp_job", text.data},
+                                            {"ebsp_data", m->encoding}};
+
+        r = tensors_save(path, &layers, m->params, meta, m->encoding ? 3 : 2,
+                         err);
+    }
+    json_decref(plain.doc.root);
+    buf_release(&text);
     mem_free(path);
     return r;
 }
 
 static int
-write_model(const char *dir, const char *file, const struct graph *g,
-            struct err *err)
+write_model(const char *dir, const struct pytorch_model *m, struct err *err)
 {
+    const struct graph *g = m->job->graph;
     struct buf model = BUF_INIT(MAX_MODEL);
     int r;
 
-    if (graph_get_layer_segments(g).n < graph_get_segments(g)->n)
-        return write_layers(dir, file, g, err);
-    r = fs_read(file, &model, err);
+    if (!m->file || graph_get_layer_segments(g).n < graph_get_segments(g)->n)
+        return write_layers(dir, m, err);
+    r = fs_read(m->file, &model, err);
     if (r == 0)
-        r = write_to(dir, "model.safetensors", &model, err);
+        r = write_to(dir, pytorch_files[WEIGHTS], &model, err);
     buf_release(&model);
     return r;
 }
 
 int
-pytorch_write(const char *dir, const char *file, const struct job *job,
+pytorch_write(const char *dir, const struct pytorch_model *model,
               const struct model_signature *m, struct err *err)
 {
     struct buf module = BUF_INIT(MAX_TEXT);
-    int r = (m->takes_tokens ? put_language_model : put_module)(&module, job, m,
-                                                                err);
+    int r = (m->takes_tokens ? put_language_model
+                             : put_module)(&module, model->job, m, err);
 
-    if (r == 0 && (fs_mkdir(dir, true, err) != 0 ||
-                   write_model(dir, file, job->graph, err) != 0 ||
-                   write_to(dir, "model.py", &module, err) != 0))
+    if (r == 0 &&
+        (fs_mkdir(dir, true, err) != 0 || write_model(dir, model, err) != 0 ||
+         write_to(dir, pytorch_files[MODULE], &module, err) != 0))
         r = -1;
     buf_release(&module);
     return r;

@@ -7,9 +7,19 @@
 
 struct err;
 
-/* Writes model.py and a copy of the model file to a folder, which it creates if
+struct pytorch_model {
+    const char *file; /* the model file of ebsp, or NULL */
+    const struct job *job;
+    const float *params;
+    const char *encoding; /* the metadata "ebsp_data", or NULL */
+};
+
+/* The names of the files that pytorch_write writes; the last is NULL. */
+extern const char *const pytorch_files[];
+
+/* Writes model.py and a model file of ebsp to a folder, which it creates if
  * necessary. */
-int pytorch_write(const char *dir, const char *file, const struct job *job,
+int pytorch_write(const char *dir, const struct pytorch_model *model,
                   const struct model_signature *m, struct err *err);
 
 #endif

@@ -40,13 +40,14 @@ static int
 encode_prompt(const struct generation *g, struct buf *to, struct err *err)
 {
     const char *text = *g->prompt ? g->prompt : "\n";
-    uint32_t end;
+    struct token_stream stream = {0};
+    uint32_t begin;
     size_t used;
 
-    if (!*g->prompt && tokenizer_find_end(g->tokenizer, &end))
-        buf_add(to, &end, sizeof end);
-    else if (tokenizer_encode(g->tokenizer, text, strlen(text), true, &used, to,
-                              err) != 0)
+    if (!*g->prompt && tokenizer_find_begin(g->tokenizer, &begin))
+        buf_add(to, &begin, sizeof begin);
+    else if (tokenizer_encode(g->tokenizer, &stream, text, strlen(text), true,
+                              &used, to, err) != 0)
         return err_wrap(err, "the prompt");
     return buf_ok(to, err);
 }
@@ -99,13 +100,12 @@ static int
 write_tokens(struct writer *w, struct err *err)
 {
     const struct generation *g = w->g;
-    uint32_t token = 0, end;
-    const bool has_end = tokenizer_find_end(g->tokenizer, &end);
+    uint32_t token = 0;
 
     for (uint64_t i = 0; i < g->n_tokens; i++) {
         if (draw(w, &token, err) != 0)
             return -1;
-        if (has_end && token == end)
+        if (tokenizer_is_end(g->tokenizer, token))
             break;
         tokenizer_decode(g->tokenizer, token, &w->rest, &w->text);
         if (hand_over(w, err) != 0)
@@ -119,16 +119,17 @@ write_tokens(struct writer *w, struct err *err)
 int
 generate(const struct generation *g, struct err *err)
 {
-    const int64_t n_tokens = graph_get_tokens(g->graph);
+    const int64_t n_rows = graph_get_outputs(g->graph);
+    const uint32_t count = tokenizer_get_count(g->tokenizer);
+    /* The spare rows of a padded embedding are never drawn. */
+    const int64_t n_tokens = n_rows < count ? n_rows : count;
     struct writer w = {.g = g,
                        .context = graph_get_positions(g->graph),
                        .text = BUF_INIT(MAX_BYTES)};
     int r = -1;
 
-    if (n_tokens != tokenizer_get_count(g->tokenizer))
-        return err_set(err, ERR_CONFIG,
-                       "the embedding has %lld tokens, the tokenizer %u",
-                       (long long)n_tokens, tokenizer_get_count(g->tokenizer));
+    if (n_tokens == 0)
+        return err_set(err, ERR_CONFIG, "the tokenizer has no tokens");
     w.net =
         net_new(g->graph, &(struct net_options){.threads = g->threads}, err);
     w.window = mem_alloc(w.context, sizeof *w.window);

@@ -2,21 +2,20 @@
 /* ebsp eval: computes loss and accuracy of a trained model on its test data. */
 #include "base/err.h"
 #include "base/json.h"
-#include "base/log.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "cmd/cmd.h"
 #include "cmd/data_open.h"
 #include "cmd/eval/classes.h"
+#include "cmd/open_model.h"
 #include "cmd/options/numbers.h"
 #include "cmd/print_json.h"
-#include "core/checkpoint/model.h"
 #include "core/job/evaluate.h"
 #include "core/job/share.h"
-#include "nn/tensors.h"
 
 #include <math.h>
 #include <stdbool.h>
+#include <stdio.h>
 #include <string.h>
 
 enum {
@@ -174,7 +173,8 @@ open_other(struct model *m, const json_t *learned, struct dataset **d,
             return -1;
     }
     if (shape_count(&(*d)->shape) != shape_count(input) ||
-        (*d)->n_classes + (*d)->n_targets != graph_get_outputs(m->job.graph))
+        ((*d)->type != DATA_TOKENS &&
+         (*d)->n_classes + (*d)->n_targets != graph_get_outputs(m->job.graph)))
         return err_set(err, ERR_CONFIG,
                        "%s: its data do not fit its input or output", m->file);
     (*d)->shape = *input;
@@ -252,8 +252,7 @@ static int
 open_data(const struct options *o, struct model *m, struct dataset **d,
           struct augment_config *augment, struct err *err)
 {
-    char *text = tensors_load_meta(m->file, "ebsp_data", NULL);
-    json_t *learned = text ? json_loads(text, 0, NULL) : NULL;
+    json_t *learned = m->encoding ? json_loads(m->encoding, 0, NULL) : NULL;
     int r;
 
     if (((o->all || o->data) && has_type(learned, "images") &&
@@ -271,7 +270,6 @@ open_data(const struct options *o, struct model *m, struct dataset **d,
             err, ERR_USAGE,
             "--all: expected a model of photos, of a table or of a text");
     json_decref(learned);
-    mem_free(text);
     return r;
 }
 
@@ -310,12 +308,11 @@ static int
 run(int argc, char **argv, struct err *err)
 {
     struct options o = {.threads = 1};
-    struct log log = {.console = stderr, .console_level = LOG_WARN};
     struct model m;
     int r;
 
     if (cmd_parse(&argp, argc, argv, &o, err) != 0 ||
-        model_open_trained(&m, o.path, &log, err) != 0)
+        cmd_open_model(&m, o.path, MODEL_TOKENIZER, err) != 0)
         return -1;
     r = evaluate(&o, &m, err);
     model_release(&m);

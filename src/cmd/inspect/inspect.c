@@ -8,6 +8,7 @@
 #include "base/os/installed.h"
 #include "base/str.h"
 #include "cmd/cmd.h"
+#include "cmd/open_model.h"
 #include "cmd/options/overrides.h"
 #include "cmd/print_layers.h"
 
@@ -122,6 +123,9 @@ open_model(struct model *m, const char *path, const struct overrides *o,
 {
     struct log log = {.console = stderr, .console_level = LOG_WARN};
 
+    if (cmd_is_pretrained(path))
+        return o->n == 0 ? cmd_open_model(m, path, 0, err)
+                         : model_refuse_override(path, o->v, err);
     if (model_open(m, path, o->v, o->n, &log, err) == 0)
         return 0;
     if (err->code == ERR_SYS && !fs_exists(path) && errno == ENOENT) {

@@ -35,21 +35,12 @@ open_file(struct model *m, struct err *err)
     mem_free(text);
     if (r != 0 || job_find_data(&m->job, m->file, err) != 0)
         return -1;
+    m->encoding = tensors_load_meta(m->file, "ebsp_data", NULL);
     t = job_get_segments(&m->job);
     m->params = mem_alloc_aligned(t->n_floats * sizeof(float));
     if (!m->params)
         return err_nomem(err);
     return tensors_load(m->file, t, m->params, err);
-}
-
-static bool
-has_file(const char *dir, const char *name)
-{
-    char *path = fs_join(dir, name);
-    bool has = path && fs_exists(path);
-
-    mem_free(path);
-    return has;
 }
 
 /* Sets *is for a job file and for the name of an installed job.  A run or
@@ -61,8 +52,8 @@ is_job(const char *path, bool *is, struct err *err)
 
     *is =
         fs_exists(path) && !fs_is_dir(path) && !ends_with(path, ".safetensors");
-    if (*is || strchr(path, '/') || has_file(path, "job.json") ||
-        has_file(path, "model.safetensors"))
+    if (*is || strchr(path, '/') || fs_has(path, "job.json") ||
+        fs_has(path, "model.safetensors"))
         return 0;
     if (installed_find(INSTALLED_JOBS, path, &installed, err) != 0)
         return -1;
@@ -99,6 +90,15 @@ open_job(struct model *m, const char *path, const struct job_override *o,
 }
 
 int
+model_refuse_override(const char *path, const struct job_override *o,
+                      struct err *err)
+{
+    return err_set(err, ERR_USAGE,
+                   "%s: %s changes a job file, not what has been trained", path,
+                   o->origin);
+}
+
+int
 model_open(struct model *m, const char *path, const struct job_override *o,
            size_t n, struct log *log, struct err *err)
 {
@@ -110,9 +110,7 @@ model_open(struct model *m, const char *path, const struct job_override *o,
     if (job)
         return open_job(m, path, o, n, err);
     if (n > 0 && fs_exists(path))
-        return err_set(err, ERR_USAGE,
-                       "%s: %s changes a job file, not what has been trained",
-                       path, o[0].origin);
+        return model_refuse_override(path, o, err);
     return open_trained(m, path, log, err);
 }
 
@@ -151,6 +149,7 @@ model_release(struct model *m)
     job_release(&m->job);
     mem_free(m->file);
     mem_free(m->params);
+    mem_free(m->encoding);
     memset(m, 0, sizeof *m);
 }
 

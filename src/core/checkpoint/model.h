@@ -13,8 +13,10 @@ struct log;
 
 struct model {
     struct job job;
-    char *file;    /* the safetensors file, NULL for a job */
-    float *params; /* NULL for a job */
+    char *file;      /* the safetensors file, NULL for a job */
+    bool is_foreign; /* `file` is a folder of the Hugging Face hub instead */
+    float *params;   /* NULL for a job */
+    char *encoding;  /* of its data, as JSON (dataset.h); or NULL */
 };
 
 /* The n overrides change the job.  They are ERR_USAGE unless `path` is a job,
@@ -22,6 +24,9 @@ struct model {
  * about damaged checkpoints. */
 int model_open(struct model *m, const char *path, const struct job_override *o,
                size_t n, struct log *log, struct err *err);
+/* Returns -1 with that error. */
+int model_refuse_override(const char *path, const struct job_override *o,
+                          struct err *err);
 /* Opens a built-in network with its parameters; a mere job is ERR_CONFIG. */
 int model_open_trained(struct model *m, const char *path, struct log *log,
                        struct err *err);

@@ -66,34 +66,23 @@ checkpoint_find(const char *run, struct log *log, char **path, struct err *err)
     return r;
 }
 
-static bool
-has_models(const char *path)
-{
-    char *models = fs_join(path, MODELS_FOLDER);
-    char *events = fs_join(path, "events.jsonl");
-    bool has = models && events && fs_exists(models) && fs_exists(events);
-
-    mem_free(models);
-    mem_free(events);
-    return has;
-}
-
-/* Returns `path` if it is a checkpoint, and else the checkpoint to use from
- * that run. NULL: an error. */
+/* Returns `path` if it is a checkpoint or an export for PyTorch, which has no
+ * checksums, and else the checkpoint to use from that run.  A run stays one
+ * even if a model has been put into it.  NULL: an error. */
 static char *
 find_folder(const char *path, struct log *log, struct err *err)
 {
-    char *file = fs_join(path, CHECKPOINT_MODEL), *found = NULL;
-    bool is_checkpoint = file && fs_exists(file);
+    const bool is_run = fs_has(path, "events.jsonl");
+    const bool is_export =
+        fs_has(path, "model.py") && !fs_has(path, CHECKPOINT_STATE);
+    char *found = NULL;
 
-    mem_free(file);
-    if (!file) {
-        err_nomem(err);
-    } else if (is_checkpoint) {
-        if (checkpoint_check(path, err) == 0 && !(found = mem_strdup(path)))
+    if (!is_run && fs_has(path, CHECKPOINT_MODEL)) {
+        if ((is_export || checkpoint_check(path, err) == 0) &&
+            !(found = mem_strdup(path)))
             err_nomem(err);
     } else if (checkpoint_find(path, log, &found, err) == 0 && !found) {
-        if (has_models(path))
+        if (is_run && fs_has(path, MODELS_FOLDER))
             err_set(err, ERR_CONFIG,
                     "%s: this run has several models; expected one of them, "
                     "%s/" MODELS_FOLDER "/NAME",

@@ -12,6 +12,7 @@
 #include "data/sets/archive.h"
 #include "data/sets/kind.h"
 #include "data/sets/rules.h"
+#include "data/sets/windows.h"
 #include "data/table/foreign.h"
 
 #include <errno.h>
@@ -181,6 +182,23 @@ find_classes(const json_t *layer)
     return is_word(json_object_get(layer, "units"), "classes") ? "units" : NULL;
 }
 
+/* The embedding of a language model may have more rows than there are tokens.
+ * If their number is known, the last layer has as many. */
+static int
+fit_to_embedding(const json_t *layers, struct err *err)
+{
+    json_t *rows = json_object_get(json_array_get(layers, 0), "tokens"), *layer;
+    size_t i;
+
+    json_array_foreach(layers, i, layer)
+    {
+        if (json_is_integer(rows) && find_classes(layer) &&
+            json_object_set(layer, find_classes(layer), rows) != 0)
+            return err_nomem(err);
+    }
+    return 0;
+}
+
 static bool
 needs_data(const json_t *job)
 {
@@ -247,6 +265,8 @@ fit_to_data(struct json_doc *doc, const char *job_dir, bool is_installed,
     char *dir;
     int r = 0;
 
+    if (fit_to_embedding(json_object_get(doc->root, "layers"), err) != 0)
+        return -1;
     if (!json_is_object(doc->root) || !needs_data(doc->root))
         return 0;
     if (jcur_int_or(&root, "seed", 0, INT64_MAX, &seed, err) != 0)
@@ -325,7 +345,13 @@ check_fit(const struct job *j, const struct dataset *d, struct err *err)
         (in->n_dims == 3 && d->shape.n_dims == 3 &&
          memcmp(in->dim, d->shape.dim, sizeof in->dim) != 0))
         return refuse_input(j, d, err);
-    if (d->n_classes > 0 && d->n_classes != outputs)
+    if (d->type == DATA_TOKENS && graph_get_tokens(j->graph) != outputs)
+        return jcur_fail(&layers, err,
+                         "the last layer has %lld outputs, the embedding %lld "
+                         "tokens",
+                         (long long)outputs,
+                         (long long)graph_get_tokens(j->graph));
+    if (d->type != DATA_TOKENS && d->n_classes > 0 && d->n_classes != outputs)
         return jcur_fail(&layers, err,
                          "the last layer has %lld outputs, the data %lld "
                          "classes",
@@ -371,7 +397,8 @@ fit_tokens(const struct job *j, struct dataset *d, struct err *err)
         return jcur_fail(&layers, err,
                          "a text needs a network that begins with an "
                          "embedding, such as gpt-small");
-    if (tokens != d->n_classes)
+    /* Many a model has no row for a token that was added for padding. */
+    if (tokens < d->n_classes && !windows_are_below(d, tokens))
         return jcur_fail(
             &layers, err,
             "the embedding has %lld tokens, the tokenizer of the text %lld",

@@ -10,9 +10,10 @@
  * get the newest rules, and the type "npy" if --data names arrays. */
 int fit_new_data(struct json_doc *doc, const char *job_dir, struct err *err);
 
-/* Before the groups of a new job with a text are unrolled: it takes the
- * tokenizer of its "init_from", and the sizes of a GPT-2 if its layers have the
- * names of one.  What an option has set stays. */
+/* Before the groups of a new job with a text are unrolled, which this may do.
+ * The job takes the tokenizer of its "init_from" and the sizes of the
+ * embedding's tables.  If both have the names of GPT-2's layers, it takes all
+ * sizes and functions.  What an option has set stays. */
 int fit_to_pretrained(struct json_doc *doc, const char *job_dir,
                       struct err *err);
 

@@ -369,6 +369,7 @@ complete_one(struct job *j, bool is_installed, const struct job_override *o,
                                                 : JOB_DEFAULT_WORKERS;
 
     if (override(j, o, n, is_saved, err) != 0 ||
+        (!is_saved && pipeline_untie(&j->doc, err) != 0) ||
         (!is_saved && fit_new_data(&j->doc, j->dir, err) != 0) ||
         (!has_command(j) && prepare_network(j, given, is_installed, err) != 0))
         return -1;

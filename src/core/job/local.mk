@@ -28,7 +28,10 @@ libebsp_a_SOURCES += \
 	src/core/job/plugin.c src/core/job/plugin.h \
 	src/core/job/policy_fit.c src/core/job/policy_fit.h \
 	src/core/job/policy_rehearsal.c \
-	src/core/job/pretrained.c \
+	src/core/job/pretrained/fit.c \
+	src/core/job/pretrained/gpt2.c src/core/job/pretrained/gpt2.h \
+	src/core/job/pretrained/pretrained.c src/core/job/pretrained/pretrained.h \
+	src/core/job/pretrained/timm.c src/core/job/pretrained/timm.h \
 	src/core/job/program.c src/core/job/program.h \
 	src/core/job/program_env.c src/core/job/program_env.h \
 	src/core/job/program_model.c \

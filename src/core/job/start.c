@@ -28,9 +28,8 @@ set(struct json_doc *doc, const char *path, struct err *err)
 
 #define HUB_PREFIX "hf:"
 
-/* A file or folder of this name takes precedence. */
-static bool
-is_of_hub(const char *named)
+bool
+start_is_of_hub(const char *named)
 {
     return !strncmp(named, HUB_PREFIX, strlen(HUB_PREFIX)) && !fs_exists(named);
 }
@@ -82,7 +81,7 @@ start_find_hub_model(const char *job, const struct job_override *o, size_t n)
     for (size_t i = 0; i < n; i++)
         if (!strcmp(o[i].path, "init_from"))
             named = o[i].value;
-    if (named && is_of_hub(named))
+    if (named && start_is_of_hub(named))
         model = mem_strdup(named + strlen(HUB_PREFIX));
     json_doc_release(&doc);
     mem_free(path);
@@ -105,7 +104,7 @@ start_resolve(const struct json_doc *doc, const char *job_dir, char **path,
     if (!named || strstr(named, "://")) /* refused when it is read */
         return 0;
     *path =
-        is_of_hub(named)
+        start_is_of_hub(named)
             ? start_hub_folder(named + strlen(HUB_PREFIX), err)
             : fs_join(json_doc_origin(doc, "init_from") ? "" : job_dir, named);
     full = *path ? realpath(*path, NULL) : NULL;

@@ -3,6 +3,7 @@
 #ifndef EBSP_CORE_JOB_START_H
 #define EBSP_CORE_JOB_START_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 struct err;
@@ -27,6 +28,8 @@ int start_resolve(const struct json_doc *doc, const char *job_dir, char **path,
  * has with these overrides, or NULL. */
 char *start_find_hub_model(const char *job, const struct job_override *o,
                            size_t n);
+/* Is it such a name?  A file or folder of this name takes precedence. */
+bool start_is_of_hub(const char *named);
 /* The folder (mem_free), which may not exist.  ERR_CONFIG: a malformed name. */
 char *start_hub_folder(const char *model, struct err *err);
 

@@ -6,19 +6,20 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "base/vec.h"
 #include "core/checkpoint/checkpoint.h"
 #include "core/job/job.h"
+#include "core/job/pretrained/timm.h"
 #include "core/ledger/init_input.h"
 #include "core/ledger/init_match.h"
-#include "data/sets/numtype.h"
+#include "core/ledger/init_numbers.h"
+#include "core/ledger/init_tables.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#define MAX_SHOWN 4      /* names in a message */
-#define MAX_NOTES 65536  /* bytes */
-#define CHUNK     65536u /* numbers converted at a time */
+#define MAX_SHOWN 4     /* names in a message */
+#define MAX_NOTES 65536 /* bytes */
+#define MAX_LIST  160   /* bytes of a list in an error, which has two */
 
 /* ---- the file ------------------------------------------------------------ */
 
@@ -34,32 +35,6 @@ is_pickled(const char *path)
         fclose(f);
     return n == sizeof begin && (memcmp(begin, "PK\3\4", 4) == 0 ||
                                  (begin[0] == 0x80 && begin[1] <= 5));
-}
-
-/* A folder in the layout of the Hugging Face hub has a config.json, which
- * neither a run nor a checkpoint has. */
-static char *
-find_in_folder(const char *dir, struct log *log, struct err *err)
-{
-    char *config = fs_join(dir, "config.json"), *file;
-    bool is_of_hub = config && fs_exists(config);
-
-    mem_free(config);
-    if (!is_of_hub)
-        return checkpoint_find_model(dir, log, err);
-    file = fs_join(dir, "model.safetensors");
-    if (!file) {
-        err_nomem(err);
-        return NULL;
-    }
-    if (fs_exists(file))
-        return file;
-    err_set(err, ERR_CONFIG,
-            "%s has no model.safetensors; weights in other formats or in "
-            "several files are not read",
-            dir);
-    mem_free(file);
-    return NULL;
 }
 
 /* The safetensors file that the job means, freed with mem_free. */
@@ -84,92 +59,13 @@ find_file(const struct job *job, struct log *log, struct err *err)
                   "safetensors.torch.save_file(torch.load(\"%s\", "
                   "map_location=\"cpu\"), \"model.safetensors\")",
                   shown, shown);
+    else if (pretrained_is_folder(path))
+        file = pretrained_find_weights(path, err);
     else if (fs_is_dir(path))
-        file = find_in_folder(path, log, err);
+        file = checkpoint_find_model(path, log, err);
     else if (!(file = mem_strdup(path)))
         err_nomem(err);
     return file;
-}
-
-/* ---- numbers ------------------------------------------------------------- */
-
-static const struct {
-    const char *name;
-    struct numtype type;
-} types[] = {
-    {"F32", {'f', 4, false}},
-    {"F64", {'f', 8, false}},
-    {"F16", {'f', 2, false}},
-    {"BF16", {'f', 2, false}},
-};
-
-/* Converts bfloat16 numbers, each of which is the upper half of a float32.
- * Returns n, or 0 if one is not finite. */
-static size_t
-convert_bfloat16(const unsigned char *from, size_t n, float *to)
-{
-    for (size_t i = 0; i < n; i++) {
-        uint32_t bits = (uint32_t)(from[2 * i] | from[2 * i + 1] << 8) << 16;
-
-        memcpy(&to[i], &bits, sizeof bits);
-    }
-    return vec_all_finite(to, n) ? n : 0;
-}
-
-static int
-convert(const struct tensors_list *l, const struct stored_tensor *x,
-        const struct numtype *type, size_t count, float *to, struct err *err)
-{
-    unsigned char *part = mem_alloc(CHUNK, type->n_bytes);
-    size_t n = 0, good = 0;
-    int r = part ? 0 : err_nomem(err);
-
-    for (size_t i = 0; r == 0 && good == n && i < count; i += n) {
-        n = count - i < CHUNK ? count - i : CHUNK;
-        r = tensors_list_read(l, x, i * type->n_bytes, part, n * type->n_bytes,
-                              err);
-        if (r == 0)
-            good = *x->type == 'B' ? convert_bfloat16(part, n, to + i)
-                                   : numtype_to_float(type, part, n, to + i);
-    }
-    mem_free(part);
-    return r == 0 && good < n ? 1 : r;
-}
-
-/* Reads a tensor into `to`. If `to` is NULL, it only checks type and size. */
-static int
-read_tensor(const struct tensors_list *l, const struct stored_tensor *x,
-            const struct segment *s, const char *file, float *to,
-            struct err *err)
-{
-    size_t k = 0;
-    int r = 0;
-
-    while (k < ARRAY_LEN(types) && strcmp(types[k].name, x->type) != 0)
-        k++;
-    if (k == ARRAY_LEN(types))
-        return err_set(err, ERR_CONFIG,
-                       "%s: tensor of \"%s\": expected dtype F32, F64, F16 or "
-                       "BF16",
-                       file, s->name);
-    if (x->n_bytes != s->count * types[k].type.n_bytes)
-        return err_set(err, ERR_CONFIG,
-                       "%s: tensor of \"%s\": %llu bytes, expected %llu", file,
-                       s->name, (unsigned long long)x->n_bytes,
-                       (unsigned long long)s->count * types[k].type.n_bytes);
-    if (!to)
-        return 0;
-    if (k > 0)
-        r = convert(l, x, &types[k].type, s->count, to, err);
-    else if (tensors_list_read(l, x, 0, to, x->n_bytes, err) != 0)
-        r = -1;
-    else if (!vec_all_finite(to, s->count))
-        r = 1;
-    return r <= 0 ? r
-                  : err_set(err, ERR_CONFIG,
-                            "%s: tensor of \"%s\" has NaN or numbers that are "
-                            "too large",
-                            file, s->name);
 }
 
 /* ---- layers -------------------------------------------------------------- */
@@ -178,6 +74,8 @@ struct start {
     const struct job *job;
     const struct segtab *t;
     const char *file;
+    struct pretrained model;
+    struct init_tables tables;
     struct tensors_list *list;
     const struct stored_tensor *x; /* all tensors of the file */
     size_t n;
@@ -204,6 +102,13 @@ put_name(struct buf *to, const struct stored_tensor *x)
     buf_adds(to, str_escape(shown, sizeof shown, x->name, strlen(x->name)));
 }
 
+static bool
+fits(const struct start *b, size_t i)
+{
+    return init_match_shape(&b->t->seg[i], b->of[i]) ||
+           init_tables_moves(&b->tables, &b->t->seg[i], b->of[i]);
+}
+
 /* Takes a layer as a whole or not at all, because a bias is worthless with
  * other weights. The file may lack any tensor but the layer's first; such a
  * tensor keeps its initial value. */
@@ -212,9 +117,7 @@ take_layer(struct start *b, size_t first, size_t end, size_t len)
 {
     size_t bad = first;
 
-    while (bad < end &&
-           (b->of[bad] ? init_match_shape(&b->t->seg[bad], b->of[bad])
-                       : bad > first))
+    while (bad < end && (b->of[bad] ? fits(b, bad) : bad > first))
         bad++;
     if (bad == end) {
         b->n_taken++;
@@ -271,31 +174,52 @@ find_left(struct start *b, const struct stored_tensor *const *named)
     }
 }
 
+/* Appends a tensor to a list in an error, if there is room for it. */
+static void
+put_example(struct buf *list, size_t *n_shown, const struct stored_tensor *x)
+{
+    const size_t before = list->len;
+
+    if (*n_shown == MAX_SHOWN || is_bookkeeping(x->name))
+        return;
+    buf_adds(list, before ? ", " : "");
+    put_name(list, x);
+    buf_adds(list, " ");
+    put_shape(list, x->n_dims, x->dim);
+    ++*n_shown;
+    if (before > 0 && list->len > MAX_LIST) {
+        list->data[list->len = before] = '\0';
+        *n_shown = MAX_SHOWN;
+    }
+}
+
 static int
 refuse_all(const struct start *b, struct err *err)
 {
     struct jcur root = jcur_root(&b->job->doc),
                 at = jcur_key(&root, "init_from");
-    struct buf text = BUF_INIT(MAX_NOTES);
+    struct buf theirs = BUF_INIT(MAX_NOTES), ours = BUF_INIT(MAX_NOTES);
+    const char *other = timm_find_model(b->job->name);
 
-    for (size_t i = 0; i < b->n && i < MAX_SHOWN; i++) {
-        buf_adds(&text, i ? ", " : "");
-        put_name(&text, &b->x[i]);
-        buf_adds(&text, " ");
-        put_shape(&text, b->x[i].n_dims, b->x[i].dim);
+    for (size_t i = 0, n = 0; i < b->n; i++)
+        put_example(&theirs, &n, &b->x[i]);
+    for (size_t i = 0, n = 0; i < b->t->n; i++) {
+        const struct segment *s = &b->t->seg[i];
+        struct stored_tensor x = {.name = s->name, .n_dims = s->n_dims};
+
+        memcpy(x.dim, s->dim, sizeof x.dim);
+        put_example(&ours, &n, &x);
     }
-    buf_adds(&text,
-             b->n ? "; this network has " : "nothing; this network has ");
-    for (size_t i = 0; i < b->t->n && i < MAX_SHOWN; i++) {
-        buf_addf(&text, "%s%s ", i ? ", " : "", b->t->seg[i].name);
-        put_shape(&text, b->t->seg[i].n_dims, b->t->seg[i].dim);
-    }
-    if (buf_ok(&text, err) == 0)
+    if (buf_ok(&theirs, err) == 0 && buf_ok(&ours, err) == 0)
         jcur_fail(&at, err,
-                  "no tensor fits by name and shape: %s has %s; call the "
-                  "layers of the job as the file does",
-                  b->file, text.data);
-    buf_release(&text);
+                  "no tensor fits by name and shape: the model has %s; this "
+                  "network has %s; call the layers of the job as the model "
+                  "does%s%s",
+                  theirs.len ? theirs.data : "nothing",
+                  ours.len ? ours.data : "nothing", other ? ", or take " : "",
+                  other ? other : "");
+    buf_release(&theirs);
+    buf_release(&ours);
     return -1;
 }
 
@@ -319,8 +243,10 @@ match(struct start *b, struct err *err)
     int r = named ? init_match(b->t, b->x, b->n, b->of, err) : err_nomem(err);
     size_t end, len;
 
-    if (r == 0)
+    if (r == 0) {
+        init_tables_match(&b->tables, b->x, b->n, b->of);
         memcpy(named, b->of, b->t->n * sizeof *named);
+    }
     for (size_t i = 0; r == 0 && i < b->t->n; i = end) {
         end = init_match_layer(b->t, i, &len);
         take_layer(b, i, end, len);
@@ -356,14 +282,43 @@ put_notes(const struct start *b, struct buf *to)
 }
 
 static int
-take(struct start *b, float *params, struct err *err)
+take_tensor(const struct start *b, const struct segment *s,
+            const struct stored_tensor *x, float *params, struct err *err)
 {
-    int r = match(b, err);
+    const bool moves = init_tables_moves(&b->tables, s, x);
+    float *to = params ? params + s->offset : NULL, *all = NULL;
+    size_t count = 1;
+    int r;
 
+    for (int i = 0; i < x->n_dims; i++)
+        count *= (size_t)x->dim[i];
+    if (moves && to && !(all = mem_alloc(count, sizeof *all)))
+        return err_nomem(err);
+    r = init_numbers_read(b->list, x, s->name, count, moves ? all : to, err);
+    if (r == 0 && all)
+        init_tables_move(&b->tables, s, x, all, to);
+    mem_free(all);
+    return r;
+}
+
+static int
+take(struct start *b, const json_t *encoding, float *params, struct err *err)
+{
+    int r;
+
+    b->list = tensors_list_open(b->file, err);
+    b->of = mem_alloc(b->t->n, sizeof *b->of);
+    if (!b->list || !b->of)
+        return err_nomem(err); /* unless the file has an error */
+    b->x = tensors_list_get(b->list, &b->n);
+    if (pretrained_open(&b->model, b->job->init_from, err) != 0 ||
+        init_tables_open(&b->tables, b->job->graph, encoding, &b->model, err) !=
+            0)
+        return -1;
+    r = match(b, err);
     for (size_t i = 0; r == 0 && i < b->t->n; i++)
         if (b->of[i])
-            r = read_tensor(b->list, b->of[i], &b->t->seg[i], b->file,
-                            params ? params + b->t->seg[i].offset : NULL, err);
+            r = take_tensor(b, &b->t->seg[i], b->of[i], params, err);
     return r;
 }
 
@@ -383,15 +338,15 @@ note_random(const struct job *job, struct buf *to)
 }
 
 int
-init_from_read(const struct job *job, float *params, struct init_notes *notes,
-               struct err *err)
+init_from_read(const struct job *job, const json_t *encoding, float *params,
+               struct init_notes *notes, struct err *err)
 {
     struct start b = {.job = job,
                       .t = job_get_segments(job),
                       .anew = BUF_INIT(MAX_NOTES),
                       .left = BUF_INIT(MAX_NOTES)};
     char *file;
-    int r = -1;
+    int r;
 
     if (!job->init_from && notes)
         note_random(job, &notes->text);
@@ -401,18 +356,15 @@ init_from_read(const struct job *job, float *params, struct init_notes *notes,
     if (!file)
         return -1;
     b.file = file;
-    b.list = tensors_list_open(file, err);
-    b.of = mem_alloc(b.t->n, sizeof *b.of);
-    if (!b.of)
-        err_nomem(err);
-    if (b.list && b.of) {
-        b.x = tensors_list_get(b.list, &b.n);
-        r = take(&b, params, err);
-    }
+    r = take(&b, encoding, params, err);
     if (r == 0 && notes) {
         put_notes(&b, &notes->text);
-        init_input_compare(job, notes->encoding, file, &notes->text);
+        init_tables_put_notes(&b.tables, b.of, file, &notes->text);
+        init_input_compare(job, encoding, file, &notes->text);
+        init_input_compare_timm(job, &b.model, &notes->text);
     }
+    init_tables_release(&b.tables);
+    pretrained_release(&b.model);
     tensors_list_close(b.list);
     buf_release(&b.anew);
     buf_release(&b.left);

@@ -5,8 +5,10 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "core/job/job.h"
+#include "core/job/pretrained/timm.h"
 #include "nn/tensors.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 /* ---- photos -------------------------------------------------------------- */
@@ -30,19 +32,37 @@ is_same_normalize(const struct augment_config *a,
     return true;
 }
 
+/* `augment` is the value that `then` was read from. */
 static void
-compare_normalize(const struct job *job, const struct job *then,
-                  const char *file, struct buf *to)
+compare_normalize(const struct job *job, const struct augment_config *then,
+                  const json_t *augment, const char *file, struct buf *to)
 {
-    const json_t *augment = json_object_get(then->doc.root, "augment");
     const json_t *normalize = json_object_get(augment, "normalize");
+    char *text;
 
-    if (is_same_normalize(&job->augment, &then->augment))
+    if (is_same_normalize(&job->augment, then))
         return;
-    buf_addf(to, "another augment.normalize than %s has: ", file);
-    if (!normalize || json_dump(normalize, 0, to, NULL) != 0)
-        buf_adds(to, "none");
-    buf_adds(to, "\n");
+    text = json_dumps(normalize, JSON_COMPACT | JSON_REAL_PRECISION(9));
+    buf_addf(to, "another augment.normalize than %s has: %s\n", file,
+             text ? text : "none");
+    free(text);
+}
+
+void
+init_input_compare_timm(const struct job *job, const struct pretrained *model,
+                        struct buf *to)
+{
+    struct json_doc doc = model->config; /* for its name and its text */
+    struct augment_config then;
+    struct jcur augment;
+
+    doc.root = json_pack("{s:o}", "normalize", timm_read_normalize(model));
+    augment = jcur_root(&doc);
+    if (doc.root &&
+        augment_config_parse(&then, &augment, graph_get_input(job->graph),
+                             NULL) == 0)
+        compare_normalize(job, &then, doc.root, doc.name, to);
+    json_decref(doc.root);
 }
 
 /* ---- tables -------------------------------------------------------------- */
@@ -123,7 +143,8 @@ init_input_compare(const struct job *job, const json_t *encoding,
     struct job then;
 
     if (text && job_parse(&then, file, ".", text, strlen(text), NULL) == 0) {
-        compare_normalize(job, &then, file, to);
+        compare_normalize(job, &then.augment,
+                          json_object_get(then.doc.root, "augment"), file, to);
         job_release(&then);
     }
     if (data && json_doc_parse(&doc, file, data, strlen(data), NULL) == 0) {

@@ -58,7 +58,8 @@ ledger_init(struct ledger *l, const struct job *job, const struct dataset *data,
 int
 ledger_init_from(struct ledger *l, struct err *err)
 {
-    return init_from_read(l->job, store_edit(l->store), NULL, err);
+    return init_from_read(l->job, l->data ? l->data->encoding : NULL,
+                          store_edit(l->store), NULL, err);
 }
 
 void

@@ -59,7 +59,8 @@ order_narrow(struct order *s, struct ledger *l,
     s->narrow.n = graph_get_segments(l->subnet.graph)->n_floats;
     if (how->ranked != UNITS_SHUFFLED &&
         !(choice.ranking =
-              ranking_get(&l->ranking, j, store_peek(l->store), how, err)))
+              ranking_get(&l->ranking, j, l->data ? l->data->encoding : NULL,
+                          store_peek(l->store), how, err)))
         return -1;
     return subnet_place(&l->subnet, j->graph, &choice, s->narrow.place, err);
 }

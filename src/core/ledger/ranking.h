@@ -4,6 +4,7 @@
 #ifndef EBSP_CORE_LEDGER_RANKING_H
 #define EBSP_CORE_LEDGER_RANKING_H
 
+#include "base/json.h"
 #include "core/policy/host.h"
 
 struct job;
@@ -17,9 +18,9 @@ struct ranking {
 };
 
 /* Returns the units for this release, valid until the next call; NULL after a
- * failure.  params: the current ones. */
+ * failure.  encoding: that of the job's data.  params: the current ones. */
 const uint32_t *ranking_get(struct ranking *r, const struct job *j,
-                            const float *params,
+                            const json_t *encoding, const float *params,
                             const struct policy_host_release *how,
                             struct err *err);
 void ranking_release(struct ranking *r);

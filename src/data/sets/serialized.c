@@ -196,7 +196,7 @@ take_head(struct dataset *d, struct head *h, const uint8_t *raw, uint64_t size,
 static int
 check_labels(const struct dataset *d, struct err *err)
 {
-    if (d->type == DATA_TOKENS && !windows_are_tokens(d))
+    if (d->type == DATA_TOKENS && !windows_are_below(d, d->n_classes))
         return err_set(err, ERR_CONFIG,
                        "a token beyond those of the tokenizer");
     if (!are_below(d->train.group, d->train.n, d->n_groups) ||

@@ -44,12 +44,12 @@ find_largest(const void *x, size_t n, size_t bytes)
 }
 
 bool
-windows_are_tokens(const struct dataset *d)
+windows_are_below(const struct dataset *d, int64_t n)
 {
     const size_t bytes = windows_token_bytes(d);
 
-    return find_largest(d->train.x, d->n_tokens[0], bytes) < d->n_classes &&
-           find_largest(d->test.x, d->n_tokens[1], bytes) < d->n_classes;
+    return find_largest(d->train.x, d->n_tokens[0], bytes) < n &&
+           find_largest(d->test.x, d->n_tokens[1], bytes) < n;
 }
 
 void

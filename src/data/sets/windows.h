@@ -13,8 +13,8 @@ size_t windows_token_bytes(const struct dataset *d);
 /* Token i of a split. */
 uint32_t windows_get_token(const struct dataset *d, const struct data_split *s,
                            size_t i);
-/* Are all stored tokens below n_classes? */
-bool windows_are_tokens(const struct dataset *d);
+/* Are all stored tokens below n? */
+bool windows_are_below(const struct dataset *d, int64_t n);
 /* Stores n tokens at `to`, from its token `at` on. */
 void windows_put_tokens(const struct dataset *d, void *to, size_t at,
                         const uint32_t *token, size_t n);

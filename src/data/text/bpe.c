@@ -16,17 +16,19 @@
 
 /* A word that this call has encoded before: most words are. */
 struct seen {
-    const char *text;
-    size_t n;
+    size_t word, n;     /* its place among the words, and its length */
     size_t at, n_bytes; /* of its tokens in the output */
 };
 
 struct encoder {
     const struct bpe *bpe;
+    struct token_stream *stream;
     struct pattern_search *search;
     struct seen *seen; /* by hash; a newer word replaces an older one */
     size_t mask;       /* the number of these - 1 */
-    struct buf key;    /* scratch */
+    struct buf words;  /* the bytes of all that have been among these */
+    struct buf key, normal, prefixed; /* scratch */
+    int missing;                      /* the byte that has no token, or -1 */
     struct buf *to;
     struct err *err;
 };
@@ -36,18 +38,19 @@ init(struct tokenizer *t, const struct jcur *stored, struct err *err)
 {
     static const char *const ends[] = {"<|endoftext|>", "<|end_of_text|>",
                                        "</s>"};
+    const struct jcur post = jcur_key(stored, "post_processor");
     struct bpe *b = t->state;
 
     if (bpe_read(b, stored, err) != 0)
         return -1;
     t->count = b->count;
-    for (size_t i = 0; !t->has_end && i < ARRAY_LEN(ends); i++) {
+    for (size_t i = 0; t->usual_end == TOKEN_NONE && i < ARRAY_LEN(ends); i++) {
         const json_t *token = json_object_get(b->added, ends[i]);
 
-        t->has_end = token != NULL;
-        t->end = (uint32_t)json_integer_value(token);
+        if (token)
+            t->usual_end = (uint32_t)json_integer_value(token);
     }
-    return 0;
+    return post_processor_read(t, &post, err);
 }
 
 static void
@@ -64,42 +67,68 @@ store(const struct tokenizer *t, json_t *to)
     return json_object_update_missing(to, b->file);
 }
 
-/* Appends the token that e->key has in a table, if it has one. */
-static bool
-add_known(struct encoder *e, const json_t *table)
+/* ---- words ---- */
+
+/* Returns the token that e->key has in a table, or TOKEN_NONE. */
+static uint32_t
+find_key(const struct encoder *e, const json_t *table)
 {
     const json_t *v = e->key.bad ? NULL : json_object_get(table, e->key.data);
-    uint32_t token = (uint32_t)json_integer_value(v);
 
-    if (v)
-        buf_add(e->to, &token, sizeof token);
-    return v != NULL;
+    return v ? (uint32_t)json_integer_value(v) : TOKEN_NONE;
+}
+
+static int
+add_token(struct encoder *e, uint32_t token)
+{
+    buf_add(e->to, &token, sizeof token);
+    return buf_ok(&e->key, e->err);
+}
+
+/* Writes the tokens of *n bytes, and their number. */
+static int
+look_up_bytes(struct encoder *e, const char *text, size_t *n, uint32_t *token)
+{
+    const struct bpe *b = e->bpe;
+    bool follows_unknown = false;
+    size_t count = 0;
+
+    for (size_t i = 0; i < *n; i++) {
+        const uint32_t own = b->of_byte[(uint8_t)text[i]];
+
+        if (own == TOKEN_NONE && b->unknown == TOKEN_NONE) {
+            e->missing = (uint8_t)text[i];
+            return err_set(e->err, ERR_CONFIG,
+                           "the tokenizer has no token for the byte 0x%02x",
+                           (uint8_t)text[i]);
+        }
+        if (own != TOKEN_NONE || !follows_unknown || !b->fuses_unknown)
+            token[count++] = own == TOKEN_NONE ? b->unknown : own;
+        follows_unknown = own == TOKEN_NONE;
+    }
+    *n = count;
+    return 0;
 }
 
 static int
 merge_word(struct encoder *e, const char *text, size_t n)
 {
     size_t start = e->to->len;
-    uint32_t *token;
+    uint32_t *token, whole;
 
     if (e->bpe->ignores_merges) {
         buf_clear(&e->key);
         for (size_t i = 0; i < n; i++)
             text_put(&e->key, bpe_spell_byte((uint8_t)text[i]));
-        if (add_known(e, e->bpe->vocab) || e->key.bad)
-            return buf_ok(&e->key, e->err);
+        whole = find_key(e, e->bpe->vocab);
+        if (whole != TOKEN_NONE || e->key.bad)
+            return add_token(e, whole);
     }
     token = buf_grow(e->to, n * sizeof *token);
     if (!token)
         return buf_ok(e->to, e->err);
-    for (size_t i = 0; i < n; i++) {
-        token[i] = e->bpe->of_byte[(uint8_t)text[i]];
-        if (token[i] == BPE_NO_TOKEN)
-            return err_set(e->err, ERR_CONFIG,
-                           "the tokenizer has no token for the byte 0x%02x",
-                           (uint8_t)text[i]);
-    }
-    if (merges_apply(&e->bpe->merges, token, &n, e->err) != 0)
+    if (look_up_bytes(e, text, &n, token) != 0 ||
+        merges_apply(&e->bpe->merges, token, &n, e->err) != 0)
         return -1;
     e->to->len = start + n * sizeof *token;
     e->to->data[e->to->len] = '\0';
@@ -116,7 +145,8 @@ add_word(struct encoder *e, const char *text, size_t n)
     for (size_t i = 0; i < n; i++)
         hash = (hash ^ (uint8_t)text[i]) * 0x01000193;
     s = &e->seen[hash & e->mask];
-    if (s->n == n && !memcmp(s->text, text, n)) {
+    if (s->n == n && e->words.data &&
+        !memcmp(e->words.data + s->word, text, n)) {
         char *copy = buf_grow(e->to, s->n_bytes);
 
         if (copy)
@@ -125,74 +155,222 @@ add_word(struct encoder *e, const char *text, size_t n)
     }
     if (merge_word(e, text, n) != 0)
         return -1;
-    *s = (struct seen){text, n, start, e->to->len - start};
-    return 0;
+    *s = (struct seen){e->words.len, n, start, e->to->len - start};
+    buf_add(&e->words, text, n);
+    return buf_ok(&e->words, e->err);
 }
 
-static int
-add_added(struct encoder *e, const char *text, size_t n)
+/* ---- stages ---- */
+
+/* The bytes that a stage gets.  Unless `is_last`, they are only the
+ * beginning of a part. */
+struct part {
+    const char *text;
+    size_t n;
+    bool is_last;
+};
+
+static int pass(struct encoder *e, size_t stage, struct part p, size_t *used);
+
+/* Unicode's White_Space. */
+static bool
+is_space(uint32_t c)
 {
-    buf_clear(&e->key);
-    buf_add(&e->key, text, n);
-    add_known(e, e->bpe->added);
-    return buf_ok(&e->key, e->err);
+    return (c >= '\t' && c <= '\r') || c == ' ' || c == 0x85 || c == 0xa0 ||
+           c == 0x1680 || (c >= 0x2000 && c <= 0x200a) || c == 0x2028 ||
+           c == 0x2029 || c == 0x202f || c == 0x205f || c == 0x3000;
 }
 
-/* Sends text through the stages from `first` on.  Unless `is_last`, the text is
- * only the beginning of a part, and *used tells how much of it was certain. */
-static int
-cut(struct encoder *e, size_t first, const char *text, size_t n, bool is_last,
-    size_t *used)
+/* Returns the place before the spaces that end at `at`. */
+static size_t
+skip_spaces_back(const char *text, size_t at)
 {
-    const struct bpe_stage *stage = &e->bpe->stage[first];
-    size_t part;
+    while (at > 0) {
+        size_t start = at - 1;
+        const char *p;
 
-    *used = 0;
-    if (first == e->bpe->n_stages) {
-        *used = is_last ? n : 0;
-        return *used > 0 ? add_word(e, text, n) : 0;
+        while (start > 0 && ((uint8_t)text[start] & 0xc0) == 0x80)
+            start--;
+        p = text + start;
+        if (!is_space(utf8_next(&p)))
+            break;
+        at = start;
     }
-    while (*used < n) {
-        const char *rest = text + *used;
+    return at;
+}
+
+static size_t
+skip_spaces(const char *text, size_t at, size_t n)
+{
+    for (const char *p = text + at; at < n && is_space(utf8_next(&p));)
+        at = (size_t)(p - text);
+    return at;
+}
+
+/* Returns the added token of a match, and widens the match by the spaces that
+ * the token takes.  Spaces that a later token may take are held back. */
+static uint32_t
+find_added(struct encoder *e, struct part p, struct pattern_match *m)
+{
+    uint32_t token;
+
+    if (m->end == m->start) {
+        if (e->bpe->strips_before && !p.is_last)
+            m->start = m->end = skip_spaces_back(p.text, m->start);
+        return TOKEN_NONE;
+    }
+    buf_clear(&e->key);
+    buf_add(&e->key, p.text + m->start, m->end - m->start);
+    token = find_key(e, e->bpe->added);
+    if (token != TOKEN_NONE && e->bpe->token[token].strips[0])
+        m->start = skip_spaces_back(p.text, m->start);
+    if (token != TOKEN_NONE && e->bpe->token[token].strips[1]) {
+        m->end = skip_spaces(p.text, m->end, p.n);
+        if (m->end == p.n && !p.is_last) /* more spaces may follow */
+            m->end = m->start;
+    }
+    return token;
+}
+
+static int
+cut(struct encoder *e, size_t i, struct part p, size_t *used)
+{
+    const struct bpe_stage *stage = &e->bpe->stage[i];
+    size_t taken;
+
+    while (*used < p.n) {
+        const struct part rest = {p.text + *used, p.n - *used, p.is_last};
+        uint32_t token = TOKEN_NONE;
         struct pattern_match m;
 
-        if (pattern_find(stage->pattern, e->search, rest, n - *used, is_last,
-                         &m, e->err) != 0 ||
-            cut(e, first + 1, rest, m.start, is_last || m.end > m.start,
-                &part) != 0)
+        if (pattern_find(stage->pattern, e->search, rest.text, rest.n,
+                         p.is_last, &m, e->err) != 0)
+            return -1;
+        if (stage->kind == BPE_ADDED)
+            token = find_added(e, rest, &m);
+        if (pass(
+                e, i + 1,
+                (struct part){rest.text, m.start, p.is_last || m.end > m.start},
+                &taken) != 0)
             return -1;
         if (m.end == m.start) {
-            *used += part;
+            *used += taken;
             break;
         }
-        if ((stage->finds_added ? add_added(e, rest + m.start, m.end - m.start)
-                                : cut(e, first + 1, rest + m.start,
-                                      m.end - m.start, true, &part)) != 0)
+        if ((stage->kind == BPE_ADDED
+                 ? add_token(e, token)
+                 : pass(e, i + 1,
+                        (struct part){rest.text + m.start, m.end - m.start,
+                                      true},
+                        &taken)) != 0)
             return -1;
         *used += m.end;
     }
     return 0;
 }
 
+/* The later stages may stop at a place that the original text does not have,
+ * such as between a letter and its accent.  Then the next piece begins earlier,
+ * and the stream tells how much of it to skip. */
 static int
-encode(const struct tokenizer *t, const char *text, size_t n, bool is_last,
-       size_t *used, struct buf *to, struct err *err)
+normalize(struct encoder *e, size_t i, struct part p, size_t *used)
 {
-    struct encoder e = {
-        .bpe = t->state, .key = BUF_INIT(SIZE_MAX), .to = to, .err = err};
+    const struct normalizer *z = &e->bpe->normalizer;
+    const size_t n = p.is_last ? p.n : normalizer_count_settled(p.text, p.n);
+    size_t done = e->stream->n_done, taken = 0;
+
+    *used = normalizer_apply(z, p.text, n, SIZE_MAX, &e->normal);
+    if (buf_ok(&e->normal, e->err) != 0 ||
+        (done < e->normal.len &&
+         pass(e, i + 1,
+              (struct part){e->normal.data + done, e->normal.len - done,
+                            p.is_last},
+              &taken) != 0))
+        return -1;
+    done += taken;
+    if (p.is_last)
+        return pass(e, i + 1, (struct part){.is_last = true}, &taken);
+    *used = normalizer_apply(z, p.text, n, done, &e->normal);
+    e->stream->n_done = done - e->normal.len;
+    return buf_ok(&e->normal, e->err);
+}
+
+static int
+add_prefix(struct encoder *e, size_t i, struct part p, size_t *used)
+{
+    const bool had_space = e->stream->has_space;
+    const bool adds = !had_space && *p.text != ' ';
+
+    if (adds) {
+        buf_clear(&e->prefixed);
+        buf_adds(&e->prefixed, " ");
+        buf_add(&e->prefixed, p.text, p.n);
+        p = (struct part){e->prefixed.data, p.n + 1, p.is_last};
+    }
+    if (buf_ok(&e->prefixed, e->err) != 0 || pass(e, i + 1, p, used) != 0)
+        return -1;
+    e->stream->has_space = !p.is_last && (had_space || *used > 0);
+    *used -= adds && *used > 0;
+    return 0;
+}
+
+/* Sends a part through a stage and the later ones.  *used tells how much of it
+ * was certain. */
+static int
+pass(struct encoder *e, size_t stage, struct part p, size_t *used)
+{
+    static int (*const take[])(struct encoder *, size_t, struct part,
+                               size_t *) = {[BPE_SPLIT] = cut,
+                                            [BPE_ADDED] = cut,
+                                            [BPE_NORMALIZE] = normalize,
+                                            [BPE_PREFIX] = add_prefix};
+
+    *used = 0;
+    if (p.n == 0 && p.is_last) /* the part of an earlier piece may end here */
+        *e->stream = (struct token_stream){.has_begun = true};
+    if (p.n == 0)
+        return 0;
+    if (stage < e->bpe->n_stages)
+        return take[e->bpe->stage[stage].kind](e, stage, p, used);
+    *used = p.is_last ? p.n : 0;
+    return p.is_last ? add_word(e, p.text, p.n) : 0;
+}
+
+static int
+encode(const struct tokenizer *t, struct token_stream *stream, const char *text,
+       size_t n, bool is_last, size_t *used, struct buf *to, struct err *err)
+{
+    struct encoder e = {.bpe = t->state,
+                        .stream = stream,
+                        .words = BUF_INIT(SIZE_MAX),
+                        .key = BUF_INIT(SIZE_MAX),
+                        .normal = BUF_INIT(SIZE_MAX),
+                        .prefixed = BUF_INIT(SIZE_MAX),
+                        .missing = -1,
+                        .to = to,
+                        .err = err};
+    const char *culprit;
     int r;
 
     while (e.mask + 1 < MAX_SEEN && e.mask < n / 16)
         e.mask = 2 * e.mask + 1;
     e.seen = mem_alloc(e.mask + 1, sizeof *e.seen);
     e.search = pattern_search_new();
-    r = e.seen && e.search ? cut(&e, 0, text, n, is_last, used)
+    r = e.seen && e.search ? pass(&e, 0, (struct part){text, n, is_last}, used)
                            : err_nomem(err);
+    culprit = e.missing >= 0 ? memchr(text, e.missing, n) : NULL;
+    if (culprit)
+        *used = (size_t)(culprit - text);
     pattern_search_free(e.search);
     mem_free(e.seen);
+    buf_release(&e.words);
     buf_release(&e.key);
+    buf_release(&e.normal);
+    buf_release(&e.prefixed);
     return r;
 }
+
+/* ---- the rest ---- */
 
 /* A token with a character that spells no byte stands for its own text. */
 static void
@@ -214,10 +392,8 @@ static json_t *
 describe(const struct tokenizer *t)
 {
     const struct bpe *b = t->state;
-    json_t *file = json_copy(b->file);
 
-    (void)json_object_del(file, "type"); /* of the stored form */
-    return file;
+    return json_copy(b->file);
 }
 
 const struct tokenizer_kind tokenizer_bpe = {

@@ -1,21 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The byte-level BPE of a tokenizer.json; private to text/.
  *
- * A text passes through stages.  Each cuts it before and behind the matches of
- * its pattern and hands the parts to the next stage.  What leaves the last one
- * is a word, whose bytes are merged into tokens. */
+ * A text passes through stages.  Each changes it, or cuts it before and behind
+ * the matches of its pattern, and hands the parts to the next stage.  What
+ * leaves the last one is a word, whose bytes are merged into tokens. */
 #ifndef EBSP_DATA_TEXT_BPE_H
 #define EBSP_DATA_TEXT_BPE_H
 
 #include "base/json.h"
 #include "data/text/merge.h"
+#include "data/text/normalizer.h"
+#include "data/text/tokenizer.h"
 
 #define BPE_MAX_STAGES 16
-#define BPE_NO_TOKEN   UINT32_MAX
 
 struct bpe_stage {
-    struct pattern *pattern;
-    bool finds_added; /* a match is an added token, which is not cut further */
+    enum {
+        BPE_SPLIT,     /* a match is a part of its own */
+        BPE_ADDED,     /* a match is an added token, which is not cut further */
+        BPE_NORMALIZE, /* applies the normalizer */
+        BPE_PREFIX     /* puts a space before a part that begins with none */
+    } kind;
+    struct pattern *pattern; /* of the first two kinds */
 };
 
 struct bpe {
@@ -25,9 +31,14 @@ struct bpe {
     struct bpe_token {
         const char *text; /* in `file` */
         bool is_added;    /* else `text` is a spelling */
+        bool strips[2];   /* it takes the spaces before it; those behind it */
     } * token;
     uint32_t count;
-    uint32_t of_byte[256]; /* or BPE_NO_TOKEN */
+    uint32_t of_byte[256]; /* or TOKEN_NONE */
+    uint32_t unknown;   /* stands for a byte without a token; or TOKEN_NONE */
+    bool fuses_unknown; /* one stands for several such bytes in a row */
+    bool strips_before; /* some token does */
+    struct normalizer normalizer;
     struct merges merges;
     bool ignores_merges; /* for a word that is a token as a whole */
     struct bpe_stage stage[BPE_MAX_STAGES];

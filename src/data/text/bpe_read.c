@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "data/text/bpe.h"
+#include "data/text/keys.h"
 #include "data/text/pattern.h"
 
 #include <string.h>
@@ -15,28 +16,6 @@
 #define GPT2_WORDS                                                             \
     "'s|'t|'re|'ve|'m|'ll|'d| ?\\p{L}+| ?\\p{N}+| ?[^\\s\\p{L}\\p{N}]+|"       \
     "\\s+(?!\\S)|\\s+"
-
-static const char *
-get_text(const struct jcur *c, const char *key)
-{
-    const char *text = json_string_value(json_object_get(c->v, key));
-
-    return text ? text : "";
-}
-
-static bool
-is_type(const struct jcur *c, const char *type)
-{
-    return !strcmp(get_text(c, "type"), type);
-}
-
-static int
-refuse_type(const struct jcur *c, const char *expected, struct err *err)
-{
-    return jcur_fail(c, err, "\"%.40s\" is not supported, only %s",
-                     *get_text(c, "type") ? get_text(c, "type") : "none",
-                     expected);
-}
 
 /* The keys (the last is NULL) must be absent, null, false, 0 or "". */
 static int
@@ -59,7 +38,7 @@ find_token(const struct bpe *b, const char *spelling)
 {
     const json_t *token = spelling ? json_object_get(b->vocab, spelling) : NULL;
 
-    return token ? (uint32_t)json_integer_value(token) : BPE_NO_TOKEN;
+    return token ? (uint32_t)json_integer_value(token) : TOKEN_NONE;
 }
 
 /* Leaves room for n_added further tokens. */
@@ -127,10 +106,24 @@ read_merge(struct bpe *b, const struct jcur *at, struct buf *text,
     both = find_token(b, text->data);
     if (buf_ok(text, err) != 0)
         return -1;
-    if (first == BPE_NO_TOKEN || second == BPE_NO_TOKEN || both == BPE_NO_TOKEN)
+    if (first == TOKEN_NONE || second == TOKEN_NONE || both == TOKEN_NONE)
         return jcur_fail(at, err, "a part or the result is not in \"vocab\"");
     merges_add(&b->merges, first, second, both);
     return 0;
+}
+
+/* Older files do not name the type of their model. */
+static const char *
+find_type(const struct jcur *model)
+{
+    if (jcur_has(model, "type"))
+        return keys_get_text(model, "type");
+    if (jcur_has(model, "merges"))
+        return "BPE";
+    if (json_is_array(jcur_key(model, "vocab").v))
+        return "Unigram";
+    return jcur_has(model, "continuing_subword_prefix") ? "WordPiece"
+                                                        : "WordLevel";
 }
 
 static int
@@ -148,14 +141,18 @@ read_model(struct bpe *b, const struct jcur *file, struct err *err)
     if (!json_is_object(model.v))
         return jcur_fail(&model, err,
                          "expected an object, as in a tokenizer.json");
-    if (jcur_has(&model, "type") ? !is_type(&model, "BPE") : !merges.v)
-        return refuse_type(&model, "BPE", err);
+    if (strcmp(find_type(&model), "BPE") != 0)
+        return jcur_fail(&model, err, "\"%.40s\" is not supported, only BPE",
+                         find_type(&model));
     if (need_off(&model, off, err) != 0 ||
         jcur_bool_or(&model, "ignore_merges", &b->ignores_merges, err) != 0 ||
         read_vocab(b, &model, n_added, err) != 0 ||
         jcur_array(&merges, 0, &n, err) != 0 ||
         merges_init(&b->merges, n, err) != 0)
         return -1;
+    b->unknown =
+        find_token(b, json_string_value(jcur_key(&model, "unk_token").v));
+    b->fuses_unknown = json_is_true(jcur_key(&model, "fuse_unk").v);
     for (size_t i = 0; r == 0 && i < n; i++) {
         struct jcur at = jcur_at(&merges, i);
 
@@ -167,12 +164,12 @@ read_model(struct bpe *b, const struct jcur *file, struct err *err)
 
 /* ---- stages ---- */
 
-/* Takes the pattern; if it is NULL, `why` has the reason. */
+/* Takes the pattern.  `why` has an error if that could not be made. */
 static int
 add_stage(struct bpe *b, struct bpe_stage stage, const struct err *why,
           const struct jcur *at, struct err *err)
 {
-    if (!stage.pattern)
+    if (why && why->code != ERR_OK)
         return why->code == ERR_NOMEM ? err_nomem(err)
                                       : jcur_fail(at, err, "%s", why->text);
     if (b->n_stages == BPE_MAX_STAGES) {
@@ -189,27 +186,52 @@ add_split(struct bpe *b, const char *regex, const struct jcur *at,
 {
     struct err why = ERR_INIT;
 
-    return add_stage(b, (struct bpe_stage){pattern_new(regex, &why), false},
+    return add_stage(b, (struct bpe_stage){BPE_SPLIT, pattern_new(regex, &why)},
                      &why, at, err);
+}
+
+/* `tokenizers` would look for the normalized text of the token. */
+static int
+check_normal(const struct bpe *b, const struct jcur *at, const char *text,
+             struct err *err)
+{
+    struct buf normal = BUF_INIT(SIZE_MAX);
+    const size_t n = strlen(text);
+    int r;
+
+    normalizer_apply(&b->normalizer, text, n, SIZE_MAX, &normal);
+    r = buf_ok(&normal, err);
+    if (r == 0 && (normal.len != n || memcmp(normal.data, text, n) != 0))
+        r = jcur_fail(at, err,
+                      "a token that the normalizer changes is not supported");
+    buf_release(&normal);
+    return r;
 }
 
 /* `tokenizers` numbers added tokens itself, whatever their "id" says. */
 static int
 read_added_token(struct bpe *b, const struct jcur *at, struct err *err)
 {
-    static const char *const off[] = {"single_word", "lstrip", "rstrip", NULL};
-    const char *text = get_text(at, "content");
+    static const char *const off[] = {"single_word", NULL};
+    const char *text = keys_get_text(at, "content");
     uint32_t token = find_token(b, text);
     int64_t id;
 
     if (!*text || json_object_get(b->added, text))
         return jcur_fail(at, err, "expected a \"content\" of its own");
-    if (token == BPE_NO_TOKEN)
+    if (token == TOKEN_NONE)
         token = b->count++;
     if (need_off(at, off, err) != 0 ||
-        jcur_int(at, "id", token, token, &id, err) != 0)
+        jcur_int(at, "id", token, token, &id, err) != 0 ||
+        (json_is_true(jcur_key(at, "normalized").v) &&
+         check_normal(b, at, text, err) != 0))
         return -1;
-    b->token[token] = (struct bpe_token){text, true};
+    b->token[token] =
+        (struct bpe_token){text,
+                           true,
+                           {json_is_true(jcur_key(at, "lstrip").v),
+                            json_is_true(jcur_key(at, "rstrip").v)}};
+    b->strips_before |= b->token[token].strips[0];
     return json_object_set_new(b->added, text, json_integer(token)) == 0
                ? 0
                : err_nomem(err);
@@ -222,7 +244,7 @@ add_added(struct bpe *b, const struct jcur *list, bool normalized,
           struct err *err)
 {
     const char **text = mem_alloc(json_array_size(list->v), sizeof *text);
-    struct bpe_stage stage = {.finds_added = true};
+    struct bpe_stage stage = {.kind = BPE_ADDED};
     struct err why = ERR_INIT;
     size_t n = 0;
 
@@ -232,7 +254,7 @@ add_added(struct bpe *b, const struct jcur *list, bool normalized,
         struct jcur at = jcur_at(list, i);
 
         if (json_is_true(jcur_key(&at, "normalized").v) == normalized)
-            text[n++] = get_text(&at, "content");
+            text[n++] = keys_get_text(&at, "content");
     }
     if (n > 0)
         stage.pattern = pattern_new_literals(text, n, &why);
@@ -254,8 +276,12 @@ read_added(struct bpe *b, const struct jcur *file, struct err *err)
         if (read_added_token(b, &at, err) != 0)
             return -1;
     }
-    return add_added(b, &list, false, err) == 0 ? add_added(b, &list, true, err)
-                                                : -1;
+    if (add_added(b, &list, false, err) != 0 ||
+        (b->normalizer.n_steps > 0 &&
+         add_stage(b, (struct bpe_stage){.kind = BPE_NORMALIZE}, NULL, file,
+                   err) != 0))
+        return -1;
+    return add_added(b, &list, true, err);
 }
 
 static int
@@ -266,15 +292,15 @@ read_split(struct bpe *b, const struct jcur *at, struct err *err)
     struct jcur behavior = jcur_key(at, "behavior");
     const char *regex;
 
-    if (is_type(at, "Digits"))
+    if (keys_is_type(at, "Digits"))
         return add_split(b,
                          json_is_true(jcur_key(at, "individual_digits").v)
                              ? "\\p{N}"
                              : "\\p{N}+",
                          at, err);
-    if (!is_type(at, "Split"))
-        return refuse_type(at, "Split and Digits before ByteLevel", err);
-    if (strcmp(get_text(at, "behavior"), "Isolated") != 0)
+    if (!keys_is_type(at, "Split"))
+        return keys_refuse_type(at, "Split and Digits before ByteLevel", err);
+    if (strcmp(keys_get_text(at, "behavior"), "Isolated") != 0)
         return jcur_fail(&behavior, err, "only \"Isolated\" is supported");
     if (need_off(at, off, err) != 0 ||
         jcur_str(&pattern, "Regex", &regex, err) != 0)
@@ -285,72 +311,51 @@ read_split(struct bpe *b, const struct jcur *at, struct err *err)
 static int
 read_byte_level(struct bpe *b, const struct jcur *at, struct err *err)
 {
-    static const char *const off[] = {"add_prefix_space", NULL};
-    bool splits = true;
+    bool adds_space = false, splits = true;
 
-    if (!is_type(at, "ByteLevel"))
-        return refuse_type(at, "ByteLevel as the last step", err);
-    if (need_off(at, off, err) != 0 ||
-        jcur_bool_or(at, "use_regex", &splits, err) != 0)
+    if (!keys_is_type(at, "ByteLevel"))
+        return keys_refuse_type(at, "ByteLevel as the last step", err);
+    if (jcur_bool_or(at, "add_prefix_space", &adds_space, err) != 0 ||
+        jcur_bool_or(at, "use_regex", &splits, err) != 0 ||
+        (adds_space && add_stage(b, (struct bpe_stage){.kind = BPE_PREFIX},
+                                 NULL, at, err) != 0))
         return -1;
     return splits ? add_split(b, GPT2_WORDS, at, err) : 0;
 }
 
+/* Sequences may be nested.  `is_last`: no step follows this one. */
 static int
-read_pre_tokenizer(struct bpe *b, const struct jcur *file, struct err *err)
+read_pre_tokenizer(struct bpe *b, const struct jcur *c, bool is_last,
+                   struct err *err)
 {
-    struct jcur all = jcur_key(file, "pre_tokenizer");
-    struct jcur list = jcur_key(&all, "pretokenizers");
+    struct jcur list = jcur_key(c, "pretokenizers");
     size_t n;
 
-    if (!is_type(&all, "Sequence"))
-        return read_byte_level(b, &all, err);
-    if (jcur_array(&list, 1, &n, err) != 0)
+    if (!keys_is_type(c, "Sequence"))
+        return (is_last ? read_byte_level : read_split)(b, c, err);
+    if (jcur_array(&list, is_last, &n, err) != 0)
         return -1;
     for (size_t i = 0; i < n; i++) {
         struct jcur at = jcur_at(&list, i);
 
-        if ((i + 1 < n ? read_split : read_byte_level)(b, &at, err) != 0)
+        if (read_pre_tokenizer(b, &at, is_last && i + 1 == n, err) != 0)
             return -1;
     }
     return 0;
-}
-
-/* Accepts the post-processors that leave the tokens as they are. */
-static int
-check_post_processor(const struct jcur *c, struct err *err)
-{
-    struct jcur list = jcur_key(c, "processors");
-    const json_t *single = json_object_get(c->v, "single");
-
-    for (size_t i = 0; i < json_array_size(list.v); i++) {
-        struct jcur at = jcur_at(&list, i);
-
-        if (check_post_processor(&at, err) != 0)
-            return -1;
-    }
-    if (!json_is_object(c->v) || is_type(c, "Sequence") ||
-        is_type(c, "ByteLevel") ||
-        (json_array_size(single) == 1 &&
-         json_object_get(json_array_get(single, 0), "Sequence")))
-        return 0;
-    return refuse_type(c, "one that adds no tokens to a text", err);
 }
 
 int
 bpe_read(struct bpe *b, const struct jcur *file, struct err *err)
 {
     struct jcur normalizer = jcur_key(file, "normalizer");
-    struct jcur post = jcur_key(file, "post_processor");
+    struct jcur pre = jcur_key(file, "pre_tokenizer");
 
     b->file = json_incref(file->v);
-    if (read_model(b, file, err) != 0)
+    if (read_model(b, file, err) != 0 ||
+        normalizer_read(&b->normalizer, &normalizer, err) != 0 ||
+        read_added(b, file, err) != 0)
         return -1;
-    if (json_is_object(normalizer.v))
-        return refuse_type(&normalizer, "null", err);
-    if (check_post_processor(&post, err) != 0 || read_added(b, file, err) != 0)
-        return -1;
-    return read_pre_tokenizer(b, file, err);
+    return read_pre_tokenizer(b, &pre, true, err);
 }
 
 void

@@ -14,12 +14,13 @@ init(struct tokenizer *t, const struct jcur *stored, struct err *err)
 }
 
 static int
-encode(const struct tokenizer *t, const char *text, size_t n, bool is_last,
-       size_t *used, struct buf *to, struct err *err)
+encode(const struct tokenizer *t, struct token_stream *stream, const char *text,
+       size_t n, bool is_last, size_t *used, struct buf *to, struct err *err)
 {
     uint32_t *token = buf_grow(to, n * sizeof *token);
 
     (void)t;
+    (void)stream;
     (void)is_last;
     if (!token)
         return buf_ok(to, err);

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "base/text.h"
+#include "data/text/keys.h"
 #include "data/text/kind.h"
 #include "data/text/utf8.h"
 
@@ -44,6 +45,55 @@ learn(struct tokenizer *t, const char *text, size_t n, struct err *err)
     return 0;
 }
 
+bool
+tokenizer_has_characters(const struct jcur *file)
+{
+    const struct jcur model = jcur_key(file, "model");
+    const struct jcur decoder = jcur_key(file, "decoder");
+
+    return keys_is_type(&model, "BPE") && keys_is_type(&decoder, "Fuse") &&
+           json_array_size(jcur_key(&model, "merges").v) == 0 &&
+           json_array_size(jcur_key(file, "added_tokens").v) == 0 &&
+           !json_is_object(jcur_key(file, "normalizer").v) &&
+           !json_is_object(jcur_key(file, "pre_tokenizer").v);
+}
+
+static int
+read_file(struct tokenizer *t, const struct jcur *file, struct err *err)
+{
+    const struct jcur model = jcur_key(file, "model");
+    const struct jcur vocab = jcur_key(&model, "vocab");
+    const struct jcur post = jcur_key(file, "post_processor");
+    const struct alphabet *a = t->state;
+    struct buf all = BUF_INIT(JSON_MAX_BYTES);
+    const char *key;
+    json_t *token;
+    int r;
+
+    buf_adds(&all, "");
+    json_object_foreach(vocab.v, key, token)
+    {
+        buf_adds(&all, key);
+    }
+    r = buf_ok(&all, err) == 0 ? learn(t, all.data, all.len, err) : -1;
+    buf_release(&all);
+    if (r != 0 || post_processor_read(t, &post, err) != 0)
+        return -1;
+    if (t->before.n + t->behind.n > 0)
+        return jcur_fail(&post, err, "it must add no tokens to characters");
+    json_object_foreach(vocab.v, key, token)
+    {
+        const char *p = key;
+
+        if (!*p || a->token[utf8_next(&p)] - 1 != json_integer_value(token) ||
+            *p)
+            return jcur_fail(&vocab, err,
+                             "expected single characters, numbered in the "
+                             "order of Unicode");
+    }
+    return 0;
+}
+
 static int
 init(struct tokenizer *t, const struct jcur *stored, struct err *err)
 {
@@ -52,6 +102,8 @@ init(struct tokenizer *t, const struct jcur *stored, struct err *err)
     t->learns = !stored;
     if (!stored)
         return 0;
+    if (tokenizer_has_characters(stored))
+        return read_file(t, stored, err);
     if (jcur_str(stored, "characters", &all, err) != 0)
         return -1;
     return learn(t, all, strlen(all), err);
@@ -82,17 +134,19 @@ store(const struct tokenizer *t, json_t *to)
 }
 
 static int
-encode(const struct tokenizer *t, const char *text, size_t n, bool is_last,
-       size_t *used, struct buf *to, struct err *err)
+encode(const struct tokenizer *t, struct token_stream *stream, const char *text,
+       size_t n, bool is_last, size_t *used, struct buf *to, struct err *err)
 {
     const struct alphabet *a = t->state;
     char shown[32];
 
+    (void)stream;
     (void)is_last;
     for (const char *p = text; p < text + n;) {
         const char *start = p;
         uint32_t c = utf8_next(&p), token = a->token[c] - 1;
 
+        *used = (size_t)(start - text);
         if (!a->token[c])
             return err_set(
                 err, ERR_CONFIG,

@@ -5,14 +5,37 @@
 
 #include "data/text/tokenizer.h"
 
+#define TOKEN_LIST_CAP 16
+
+struct token_list {
+    uint32_t token[TOKEN_LIST_CAP];
+    size_t n;
+};
+
 struct tokenizer {
     const struct tokenizer_kind *kind;
     void *state; /* state_bytes of the kind, zero at first */
     uint32_t count;
     bool learns;
-    bool has_end;
-    uint32_t end;
+    struct token_list before, behind; /* these are put around each text */
+    /* What a model has named as the beginning and the ends of a document. */
+    struct token_list begins, ends;
+    uint32_t usual_end; /* known by its text, or TOKEN_NONE */
 };
+
+/* Appends the token of `t` at the cursor, or all those of an array there. */
+int token_list_add(struct token_list *l, const struct tokenizer *t,
+                   const struct jcur *at, struct err *err);
+int token_list_read(struct token_list *l, const struct tokenizer *t,
+                    const struct jcur *array, struct err *err);
+/* Returns an array; NULL: out of memory. */
+json_t *token_list_store(const struct token_list *l);
+
+/* Reads a tokenizer.json, which may be released afterwards. */
+struct tokenizer *tokenizer_read(const struct json_doc *file, struct err *err);
+/* Fills t->before and t->behind; `c` is at the key "post_processor". */
+int post_processor_read(struct tokenizer *t, const struct jcur *c,
+                        struct err *err);
 
 /* A function is NULL where a kind has nothing to do. */
 struct tokenizer_kind {
@@ -29,8 +52,9 @@ struct tokenizer_kind {
     /* Both get valid UTF-8, in whole characters. */
     int (*learn)(struct tokenizer *t, const char *text, size_t n,
                  struct err *err);
-    int (*encode)(const struct tokenizer *t, const char *text, size_t n,
-                  bool is_last, size_t *used, struct buf *to, struct err *err);
+    int (*encode)(const struct tokenizer *t, struct token_stream *stream,
+                  const char *text, size_t n, bool is_last, size_t *used,
+                  struct buf *to, struct err *err);
     /* Appends the bytes of a token below t->count. */
     void (*spell)(const struct tokenizer *t, uint32_t token, struct buf *to);
 };
@@ -40,6 +64,9 @@ struct tokenizer_kind {
 json_t *tokenizer_describe_model(
     const struct tokenizer *t,
     uint32_t (*character)(const struct tokenizer *t, uint32_t token));
+
+/* Is this tokenizer.json one that "characters" describes? */
+bool tokenizer_has_characters(const struct jcur *file);
 
 extern const struct tokenizer_kind tokenizer_bpe, tokenizer_bytes,
     tokenizer_characters;

@@ -11,6 +11,9 @@
 #include <string.h>
 
 #define REPLACEMENT 0xfffd
+/* Keys of the stored form. */
+#define BEGINS "begin_tokens"
+#define ENDS   "end_tokens"
 
 static const struct tokenizer_kind *const kinds[] = {
     &tokenizer_characters, &tokenizer_bytes, &tokenizer_bpe};
@@ -24,6 +27,50 @@ find_kind(const char *name)
     return NULL;
 }
 
+/* ---- lists of tokens ---- */
+
+int
+token_list_add(struct token_list *l, const struct tokenizer *t,
+               const struct jcur *at, struct err *err)
+{
+    const json_int_t token = json_integer_value(at->v);
+
+    if (!json_is_integer(at->v) || token < 0 || token >= t->count)
+        return jcur_fail(at, err, "expected a token below %u", t->count);
+    if (l->n == TOKEN_LIST_CAP)
+        return jcur_fail(at, err, "more than %d tokens", TOKEN_LIST_CAP);
+    l->token[l->n++] = (uint32_t)token;
+    return 0;
+}
+
+int
+token_list_read(struct token_list *l, const struct tokenizer *t,
+                const struct jcur *array, struct err *err)
+{
+    for (size_t i = 0; i < json_array_size(array->v); i++) {
+        const struct jcur at = jcur_at(array, i);
+
+        if (token_list_add(l, t, &at, err) != 0)
+            return -1;
+    }
+    return 0;
+}
+
+json_t *
+token_list_store(const struct token_list *l)
+{
+    json_t *array = json_array();
+
+    for (size_t i = 0; i < l->n; i++)
+        if (json_array_append_new(array, json_integer(l->token[i])) != 0) {
+            json_decref(array);
+            return NULL;
+        }
+    return array;
+}
+
+/* ---- opening and storing ---- */
+
 static struct tokenizer *
 tokenizer_new(const struct tokenizer_kind *kind, const struct jcur *stored,
               struct err *err)
@@ -36,6 +83,7 @@ tokenizer_new(const struct tokenizer_kind *kind, const struct jcur *stored,
         return NULL;
     }
     t->kind = kind;
+    t->usual_end = TOKEN_NONE;
     if (kind->init(t, stored, err) == 0)
         return t;
     tokenizer_free(t);
@@ -49,18 +97,26 @@ tokenizer_is_file(const char *name)
 }
 
 struct tokenizer *
+tokenizer_read(const struct json_doc *file, struct err *err)
+{
+    const struct jcur root = jcur_root(file);
+
+    return tokenizer_new(tokenizer_has_characters(&root) ? &tokenizer_characters
+                                                         : &tokenizer_bpe,
+                         &root, err);
+}
+
+struct tokenizer *
 tokenizer_open(const char *name, struct err *err)
 {
     struct tokenizer *t;
     struct json_doc file;
-    struct jcur root;
 
     if (!tokenizer_is_file(name))
         return tokenizer_new(find_kind(name), NULL, err);
     if (json_doc_load(&file, name, err) != 0)
         return NULL;
-    root = jcur_root(&file);
-    t = tokenizer_new(&tokenizer_bpe, &root, err);
+    t = tokenizer_read(&file, err);
     json_doc_release(&file);
     return t;
 }
@@ -76,12 +132,20 @@ tokenizer_free(struct tokenizer *t)
     mem_free(t);
 }
 
+static int
+store_list(json_t *to, const char *key, const struct token_list *l)
+{
+    return l->n > 0 ? json_object_set_new(to, key, token_list_store(l)) : 0;
+}
+
 json_t *
 tokenizer_store(const struct tokenizer *t)
 {
     json_t *stored = json_pack("{s:s}", "type", t->kind->name);
 
-    if (stored && (!t->kind->store || t->kind->store(t, stored) == 0))
+    if (stored && (!t->kind->store || t->kind->store(t, stored) == 0) &&
+        store_list(stored, BEGINS, &t->begins) == 0 &&
+        store_list(stored, ENDS, &t->ends) == 0)
         return stored;
     json_decref(stored);
     return NULL;
@@ -90,20 +154,53 @@ tokenizer_store(const struct tokenizer *t)
 struct tokenizer *
 tokenizer_restore(const struct jcur *stored, struct err *err)
 {
+    const struct jcur begins = jcur_key(stored, BEGINS);
+    const struct jcur ends = jcur_key(stored, ENDS);
+    struct tokenizer *t;
     const char *type;
 
     if (jcur_str(stored, "type", &type, err) != 0)
         return NULL;
-    if (find_kind(type))
-        return tokenizer_new(find_kind(type), stored, err);
-    jcur_fail(stored, err, "unknown type of tokenizer \"%s\"", type);
+    if (!find_kind(type)) {
+        jcur_fail(stored, err, "unknown type of tokenizer \"%s\"", type);
+        return NULL;
+    }
+    t = tokenizer_new(find_kind(type), stored, err);
+    if (t && token_list_read(&t->begins, t, &begins, err) == 0 &&
+        token_list_read(&t->ends, t, &ends, err) == 0)
+        return t;
+    tokenizer_free(t);
     return NULL;
+}
+
+struct tokenizer *
+tokenizer_of_encoding(const char *encoding, const char *name, struct err *err)
+{
+    struct tokenizer *t = NULL;
+    struct json_doc doc;
+
+    if (!encoding) {
+        err_set(err, ERR_CONFIG, "%s has no tokenizer", name);
+    } else if (json_doc_parse(&doc, name, encoding, strlen(encoding), err) ==
+               0) {
+        const struct jcur root = jcur_root(&doc);
+        const struct jcur stored = jcur_key(&root, "tokenizer");
+
+        t = tokenizer_restore(&stored, err);
+        json_doc_release(&doc);
+    }
+    return t;
 }
 
 json_t *
 tokenizer_describe(const struct tokenizer *t)
 {
-    return t->kind->describe(t);
+    static const char *const of_stored_form[] = {"type", BEGINS, ENDS};
+    json_t *file = t->kind->describe(t);
+
+    for (size_t i = 0; i < ARRAY_LEN(of_stored_form); i++)
+        (void)json_object_del(file, of_stored_form[i]);
+    return file;
 }
 
 json_t *
@@ -127,6 +224,8 @@ tokenizer_describe_model(const struct tokenizer *t,
                      "merges");
 }
 
+/* ---- tokens ---- */
+
 uint32_t
 tokenizer_get_count(const struct tokenizer *t)
 {
@@ -136,9 +235,83 @@ tokenizer_get_count(const struct tokenizer *t)
 bool
 tokenizer_find_end(const struct tokenizer *t, uint32_t *token)
 {
-    *token = t->end;
-    return t->has_end;
+    *token = t->ends.n > 0 ? t->ends.token[0] : t->usual_end;
+    return *token != TOKEN_NONE;
 }
+
+bool
+tokenizer_is_end(const struct tokenizer *t, uint32_t token)
+{
+    for (size_t i = 0; i < t->ends.n; i++)
+        if (token == t->ends.token[i])
+            return true;
+    return t->ends.n == 0 && token == t->usual_end;
+}
+
+bool
+tokenizer_find_begin(const struct tokenizer *t, uint32_t *token)
+{
+    *token = t->begins.token[0];
+    return t->begins.n > 0 || tokenizer_find_end(t, token);
+}
+
+bool
+tokenizer_find_separator(const struct tokenizer *t, uint32_t *token)
+{
+    return tokenizer_find_end(t, token) &&
+           !(t->behind.n > 0 &&
+             tokenizer_is_end(t, t->behind.token[t->behind.n - 1]));
+}
+
+/* Writes the bytes of a token to `key`, as a string that JSON can hold. */
+static void
+make_key(const struct tokenizer *t, uint32_t token, struct buf *key)
+{
+    struct buf bytes = BUF_INIT(SIZE_MAX);
+
+    t->kind->spell(t, token, &bytes);
+    buf_clear(key);
+    buf_adds(key, "");
+    for (size_t i = 0; i < bytes.len; i++)
+        text_put(key, 0x100U + (uint8_t)bytes.data[i]);
+    key->bad |= bytes.bad;
+    buf_release(&bytes);
+}
+
+/* An added token may have the bytes of an ordinary one, so a token keeps its
+ * own number if that fits. */
+int
+tokenizer_match(const struct tokenizer *t, const struct tokenizer *other,
+                uint32_t *same, struct err *err)
+{
+    struct buf key = BUF_INIT(SIZE_MAX), own = BUF_INIT(SIZE_MAX);
+    json_t *known = json_object();
+    bool is_ok = known;
+
+    for (uint32_t i = 0; is_ok && i < other->count; i++) {
+        make_key(other, i, &key);
+        is_ok = !key.bad &&
+                json_object_set_new(known, key.data, json_integer(i)) == 0;
+    }
+    for (uint32_t i = 0; is_ok && i < t->count; i++) {
+        const json_t *found;
+
+        make_key(t, i, &key);
+        if (i < other->count)
+            make_key(other, i, &own);
+        is_ok = !key.bad && !own.bad;
+        found = is_ok ? json_object_get(known, key.data) : NULL;
+        same[i] = found ? (uint32_t)json_integer_value(found) : TOKEN_NONE;
+        if (found && i < other->count && !strcmp(key.data, own.data))
+            same[i] = i;
+    }
+    json_decref(known);
+    buf_release(&key);
+    buf_release(&own);
+    return is_ok ? 0 : err_nomem(err);
+}
+
+/* ---- encoding ---- */
 
 /* Shortens *n to whole characters, unless the text ends here. */
 static int
@@ -171,16 +344,37 @@ tokenizer_learn(struct tokenizer *t, const char *text, size_t n,
     return t->kind->learn(t, text, n, err);
 }
 
+static void
+put_list(const struct token_list *l, struct buf *to)
+{
+    if (l->n > 0)
+        buf_add(to, l->token, l->n * sizeof *l->token);
+}
+
 int
-tokenizer_encode(const struct tokenizer *t, const char *text, size_t n,
-                 bool is_last, size_t *used, struct buf *to, struct err *err)
+tokenizer_encode(const struct tokenizer *t, struct token_stream *stream,
+                 const char *text, size_t n, bool is_last, size_t *used,
+                 struct buf *to, struct err *err)
 {
     *used = 0;
-    if (take_characters(text, &n, is_last, err) != 0 ||
-        (n > 0 && t->kind->encode(t, text, n, is_last, used, to, err) != 0))
+    if (take_characters(text, &n, is_last, err) != 0) {
+        *used = utf8_count_valid(text, n);
         return -1;
+    }
+    if (n > 0 && !stream->has_begun)
+        put_list(&t->before, to);
+    stream->has_begun |= n > 0;
+    if (n > 0 &&
+        t->kind->encode(t, stream, text, n, is_last, used, to, err) != 0)
+        return -1;
+    if (is_last && stream->has_begun)
+        put_list(&t->behind, to);
+    if (is_last)
+        *stream = (struct token_stream){0};
     return buf_ok(to, err);
 }
+
+/* ---- decoding ---- */
 
 /* One U+FFFD replaces the longest start of a character, or else a single byte,
  * as Unicode recommends (section 3.9, "maximal subparts"). */

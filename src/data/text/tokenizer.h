@@ -9,8 +9,9 @@
 struct tokenizer;
 
 /* `name` is "characters", "bytes", or the path of a tokenizer.json.  The file
- * must describe a byte-level BPE; a feature that would not give exactly the
- * tokens of Hugging Face's `tokenizers` is ERR_CONFIG. */
+ * must describe a byte-level BPE, or characters as tokenizer_describe does; a
+ * feature that would not give exactly the tokens of Hugging Face's `tokenizers`
+ * is ERR_CONFIG. */
 struct tokenizer *tokenizer_open(const char *name, struct err *err);
 /* Is this name a path? */
 bool tokenizer_is_file(const char *name);
@@ -28,24 +29,48 @@ int tokenizer_learn(struct tokenizer *t, const char *text, size_t n,
 json_t *tokenizer_store(const struct tokenizer *t);
 /* The document is untrusted, and may be released afterwards. */
 struct tokenizer *tokenizer_restore(const struct jcur *stored, struct err *err);
+/* Restores it from the metadata "ebsp_data" of a model file, which may be NULL.
+ * `name` is that of the file in messages. */
+struct tokenizer *tokenizer_of_encoding(const char *encoding, const char *name,
+                                        struct err *err);
 
 /* A tokenizer.json that gives the same tokens; NULL: out of memory. */
 json_t *tokenizer_describe(const struct tokenizer *t);
 
 /* All tokens are below this number. */
 uint32_t tokenizer_get_count(const struct tokenizer *t);
-/* The token that stands between documents, if the tokenizer has one. */
+/* The token that ends a document, if the tokenizer has one.  Where a model has
+ * several, this is the first, and tokenizer_is_end knows all. */
 bool tokenizer_find_end(const struct tokenizer *t, uint32_t *token);
+bool tokenizer_is_end(const struct tokenizer *t, uint32_t token);
+/* The token that a document follows: mostly the end of the one before. */
+bool tokenizer_find_begin(const struct tokenizer *t, uint32_t *token);
+/* The token to put between two documents: the end, unless tokenizer_encode has
+ * put that there. */
+bool tokenizer_find_separator(const struct tokenizer *t, uint32_t *token);
 
+#define TOKEN_NONE UINT32_MAX
+/* For each token i of `t`, same[i] becomes the token of `other` that has the
+ * same bytes, or TOKEN_NONE. */
+int tokenizer_match(const struct tokenizer *t, const struct tokenizer *other,
+                    uint32_t *same, struct err *err);
+
+/* What the earlier pieces of a text mean for the next.  It is all zeros before
+ * the first piece, and again after the last. */
+struct token_stream {
+    bool has_begun;
+    bool has_space; /* the space that goes before a text has been added */
+    size_t n_done;  /* bytes of the normalized piece that have their tokens */
+};
 /* Appends the tokens of n bytes to `to`, each as a uint32_t.  A text may be cut
  * into pieces anywhere, and gives the same tokens as in one piece.  *used tells
  * how many bytes were taken: all if `is_last`.  The tokens of the others depend
  * on what follows, so the next piece must begin with them; they are about one
- * word.  ERR_CONFIG: the text is not UTF-8, or has a character without a token.
- */
-int tokenizer_encode(const struct tokenizer *t, const char *text, size_t n,
-                     bool is_last, size_t *used, struct buf *to,
-                     struct err *err);
+ * word.  ERR_CONFIG: the text is not UTF-8, or has a character without a token;
+ * then *used is the number of bytes before that. */
+int tokenizer_encode(const struct tokenizer *t, struct token_stream *stream,
+                     const char *text, size_t n, bool is_last, size_t *used,
+                     struct buf *to, struct err *err);
 
 /* The first bytes of a character that the next token may complete.  It is all
  * zeros at the start of a text. */

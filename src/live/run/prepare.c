@@ -115,15 +115,28 @@ warn_of_long_rounds(const struct train *t)
     }
 }
 
+static void
+tell_of_untied_head(const struct train *t)
+{
+    const char *origin = json_doc_origin_below(&t->job.doc, "layers");
+
+    if (origin && !strcmp(origin, PIPELINE_UNTIED))
+        preflight_note(t,
+                       "%s: note: stages cannot share a tensor, so the output "
+                       "layer gets its own copy of the embedding",
+                       t->options->command);
+}
+
 /* Checks the model of "init_from", and notes the parts that are not used. */
 static int
 check_start(const struct train *t, struct log *log, struct err *err)
 {
-    struct init_notes notes = {.log = log,
-                               .encoding = t->data ? t->data->encoding : NULL,
-                               .text = BUF_INIT(1 << 20)};
+    struct init_notes notes = {.log = log, .text = BUF_INIT(1 << 20)};
+    const json_t *encoding = t->data ? t->data->encoding : NULL;
     char shown[4096];
-    int r = t->options->resume ? 0 : init_from_read(&t->job, NULL, &notes, err);
+    int r = t->options->resume
+                ? 0
+                : init_from_read(&t->job, encoding, NULL, &notes, err);
     const char *line = notes.text.data;
 
     while (r == 0 && !t->options->quiet && line && *line) {
@@ -167,6 +180,7 @@ warn_of_data(const struct train *t)
     if (!t->options->quiet && !t->options->resume) {
         warn_of_fewer_updates(t);
         warn_of_long_rounds(t);
+        tell_of_untied_head(t);
     }
 }
 

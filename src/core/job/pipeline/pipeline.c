@@ -3,8 +3,11 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "core/job/job.h"
 #include "core/job/policy_fit.h"
+
+#include <string.h>
 
 /* The forward pass has this share of the arithmetic of a step. */
 #define FORWARD_SHARE (1.0 / 3)
@@ -64,6 +67,42 @@ pipeline_peek_round(const json_t *job)
     return round ? json_integer_value(round) : PIPELINE_ROUND;
 }
 
+static int
+untie(struct json_doc *job, json_t *layer, size_t i, struct err *err)
+{
+    json_t *keys = json_pack("{s:s, s:b, s:s}", "units", "classes", "bias",
+                             false, "init", "embedding");
+    char path[48];
+
+    if (json_object_update_new(layer, keys) != 0)
+        return err_nomem(err);
+    str_printf(path, sizeof path, "layers[%zu].type", i);
+    return json_doc_set(job, path, "dense", PIPELINE_UNTIED, err);
+}
+
+int
+pipeline_untie(struct json_doc *job, struct err *err)
+{
+    const json_t *stages =
+        json_object_get(json_object_get(job->root, "pipeline"), "stages");
+    json_t *layers = json_object_get(job->root, "layers"), *layer;
+    size_t i;
+
+    if (json_integer_value(stages) < 2 && json_array_size(stages) == 0)
+        return 0;
+    json_array_foreach(layers, i, layer)
+    {
+        const char *type = json_string_value(json_object_get(layer, "type"));
+
+        /* The layer keeps the name that it has by its former type. */
+        if (type && !strcmp(type, "unembedding") &&
+            (graph_name_layers(layers, err) != 0 ||
+             untie(job, layer, i, err) != 0))
+            return -1;
+    }
+    return 0;
+}
+
 /* ---- the stages ---------------------------------------------------------- */
 
 static size_t
@@ -108,7 +147,8 @@ measure(struct job *j, uint32_t s, const struct jcur *at, struct err *err)
         if (l.borrowed && l.borrowed->offset < x->range.offset)
             return jcur_fail(at, err,
                              "two stages would share the tensor \"%s\": "
-                             "replace the layer \"%s\" by a dense one",
+                             "begin a new run with --init-from, in which the "
+                             "layer \"%s\" gets a copy of it",
                              l.borrowed->name, l.name);
     }
     graph_get_layer(j->graph, x->first, &l);

@@ -64,6 +64,12 @@ size_t pipeline_get_max_bulk(const struct pipeline *p);
 int pipeline_decode(const struct pipeline *p, const void *bytes, size_t n,
                     float *to, struct err *err);
 
+/* The origin of the type of a layer that pipeline_untie has changed. */
+#define PIPELINE_UNTIED "the stages"
+/* Two stages cannot share a tensor.  So in a new job with several, this turns
+ * an unembedding into a dense layer that begins as a copy of the embedding. */
+int pipeline_untie(struct json_doc *job, struct err *err);
+
 /* cuts.c: sets `first` of all p->n_stages stages as "stages" of the job says.
  */
 int pipeline_find_cuts(struct pipeline *p, const struct graph *g,

@@ -60,7 +60,13 @@ open_tokenizer(const struct data_request *r, struct err *err)
         return NULL;
     if (!tokenizer_is_file(name))
         return tokenizer_open(name, err);
-    path = find(r, "tokenizer", name, err);
+    path = data_find(r, name, err);
+    if (!path)
+        jcur_fail(&stored, err,
+                  "no \"%s\" beside the job or the data; a job takes the "
+                  "tokenizer of the model that --init-from names, such as "
+                  "hf:distilbert/distilgpt2",
+                  name);
     t = path ? tokenizer_open(path, err) : NULL;
     mem_free(path);
     return t;
@@ -75,7 +81,8 @@ struct text {
 
     /* The state of the second reading. */
     struct data_progress progress;
-    uint64_t n_read;   /* bytes */
+    uint64_t n_read; /* bytes */
+    struct token_stream stream;
     struct buf tokens; /* of one piece, as uint32_t */
     void *to;          /* has room for `room` tokens, and n_tokens are there */
     size_t room, n_tokens;
@@ -164,8 +171,8 @@ tokenize_piece(void *ctx, const char *text, size_t n, bool is_last,
     struct text *t = ctx;
 
     buf_clear(&t->tokens);
-    if (tokenizer_encode(t->tokenizer, text, n, is_last, used, &t->tokens,
-                         err) != 0)
+    if (tokenizer_encode(t->tokenizer, &t->stream, text, n, is_last, used,
+                         &t->tokens, err) != 0)
         return -1;
     t->n_read += *used;
     data_progress_show(&t->progress, (size_t)(t->n_read / MEGA));
@@ -177,7 +184,7 @@ static int
 tokenize(struct text *t, struct err *err)
 {
     uint32_t end;
-    const bool has_end = tokenizer_find_end(t->tokenizer, &end);
+    const bool has_end = tokenizer_find_separator(t->tokenizer, &end);
     int r = 0;
 
     t->progress =

@@ -132,6 +132,17 @@ decode_piece(struct reader *r, bool *is_last, struct err *err)
                : err_wrap(err, "%s:%zu: one word", input_name(r->in), r->line);
 }
 
+/* The line of a byte of r->text. */
+static size_t
+find_line(const struct reader *r, size_t at)
+{
+    size_t line = r->line;
+
+    for (; at < r->text.len; at++)
+        line -= r->text.data[at] == '\n';
+    return line;
+}
+
 int
 text_file_read(const char *path, text_take *take, void *ctx, struct err *err)
 {
@@ -149,7 +160,7 @@ text_file_read(const char *path, text_take *take, void *ctx, struct err *err)
         status = decode_piece(&r, &is_last, err);
         if (status == 0 &&
             take(ctx, r.text.data, r.text.len, is_last, &used, err) != 0)
-            status = err_wrap(err, "%s", path);
+            status = err_wrap(err, "%s:%zu", path, find_line(&r, used));
         drop_first(&r.text, used);
     }
     if (status == 0)

@@ -5,7 +5,7 @@
 #include "base/err.h"
 #include "base/os/machine.h"
 #include "cmd/cmd.h"
-#include "cmd/generate/model.h"
+#include "cmd/open_model.h"
 #include "cmd/options/numbers.h"
 #include "data/text/tokenizer.h"
 
@@ -117,6 +117,16 @@ print_text(void *ctx, const char *text, size_t n, struct err *err)
     return fflush(stdout) == 0 ? 0 : err_errno(err, "standard output");
 }
 
+static struct tokenizer *
+open_tokenizer(const struct model *m, struct err *err)
+{
+    if (graph_get_tokens(m->job.graph) > 0)
+        return tokenizer_of_encoding(m->encoding, m->file, err);
+    err_set(err, ERR_CONFIG, "%s is no language model; see \"ebsp predict\"",
+            m->file);
+    return NULL;
+}
+
 static int
 run(int argc, char **argv, struct err *err)
 {
@@ -127,9 +137,11 @@ run(int argc, char **argv, struct err *err)
     struct model m;
     int r = -1;
 
-    if (cmd_parse(&argp, argc, argv, &o, err) != 0)
+    if (cmd_parse(&argp, argc, argv, &o, err) != 0 ||
+        cmd_open_model(&m, o.model, MODEL_TOKENIZER | MODEL_ALL_POSITIONS,
+                       err) != 0)
         return -1;
-    tokenizer = generate_open(&m, o.model, err);
+    tokenizer = open_tokenizer(&m, err);
     if (tokenizer) {
         struct output out = {o.prompt, isatty(STDOUT_FILENO)};
         const struct generation g = {.graph = m.job.graph,

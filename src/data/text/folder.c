@@ -1,0 +1,386 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "data/text/folder.h"
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/fs.h"
+#include "base/mem.h"
+#include "base/str.h"
+#include "base/text.h"
+#include "data/text/keys.h"
+#include "data/text/kind.h"
+
+enum { GENERATION, MODEL, TOKENIZER, SPECIALS, ADDED, N_SETTINGS };
+
+static const char *const settings_names[N_SETTINGS] = {
+    [GENERATION] = "generation_config.json",
+    [MODEL] = "config.json",
+    [TOKENIZER] = "tokenizer_config.json",
+    [SPECIALS] = "special_tokens_map.json",
+    [ADDED] = "added_tokens.json",
+};
+
+struct folder {
+    const char *dir;
+    struct json_doc settings[N_SETTINGS]; /* an absent file has no root */
+    struct json_doc file; /* the tokenizer.json, as these complete it */
+    json_t *added;        /* text -> token, for the added tokens of `file` */
+    json_int_t count;     /* of its tokens */
+};
+
+static int
+load(const char *dir, const char *name, struct json_doc *doc, struct err *err)
+{
+    char *path = fs_join(dir, name);
+    int r = path ? json_doc_load(doc, path, err) : err_nomem(err);
+
+    mem_free(path);
+    return r;
+}
+
+/* The "model_max_length" of a tokenizer is often 10^30, written as an integer.
+ * No number of this file is needed, so all are read as real ones. */
+static int
+load_tokenizer_config(const char *dir, const char *name, struct json_doc *doc,
+                      struct err *err)
+{
+    struct buf text = BUF_INIT(JSON_MAX_BYTES);
+    char *path = fs_join(dir, name);
+    int r = path ? text_read(path, &text, err) : err_nomem(err);
+    json_error_t why;
+
+    if (r == 0 && !(doc->root = json_loadb(text.len ? text.data : "", text.len,
+                                           JSON_DECODE_INT_AS_REAL, &why)))
+        r = err_set(err, ERR_CONFIG, "%s:%d:%d: %s", path, why.line, why.column,
+                    why.text);
+    buf_release(&text);
+    mem_free(path);
+    return r;
+}
+
+static json_t *
+get_setting(const struct folder *f, const char *key)
+{
+    json_t *v = json_object_get(f->settings[TOKENIZER].root, key);
+
+    return v ? v : json_object_get(f->settings[SPECIALS].root, key);
+}
+
+/* ---- the older form: vocab.json and merges.txt ---- */
+
+static int
+read_merges(const char *dir, json_t *to, struct err *err)
+{
+    struct buf text = BUF_INIT(JSON_MAX_BYTES);
+    char *path = fs_join(dir, "merges.txt");
+    int r = path ? text_read(path, &text, err) : err_nomem(err);
+
+    if (r == 0)
+        r = text_check_utf8(text.data, text.len, path, err);
+    for (size_t at = 0, n; r == 0 && at < text.len; at += n + 1) {
+        const char *line = text.data + at;
+
+        n = strcspn(line, "\r\n");
+        if (n > 0 && strncmp(line, "#version", strlen("#version")) != 0 &&
+            json_array_append_new(to, json_stringn(line, n)) != 0)
+            r = err_nomem(err);
+    }
+    buf_release(&text);
+    mem_free(path);
+    return r;
+}
+
+/* Makes the tokenizer.json that GPT2Tokenizer makes of these files. */
+static int
+load_older_form(struct folder *f, struct err *err)
+{
+    json_t *settings, *defaults, *root;
+    int r;
+
+    if (load(f->dir, "vocab.json", &f->file, err) != 0)
+        return -1;
+    root = json_pack("{s:s, s:[], s:{s:s, s:b, s:b, s:b}, s:{s:s, s:O, s:[]}}",
+                     "version", "1.0", "added_tokens", "pre_tokenizer", "type",
+                     "ByteLevel", "add_prefix_space", false, "trim_offsets",
+                     true, "use_regex", true, "model", "type", "BPE", "vocab",
+                     f->file.root, "merges");
+    json_decref(f->file.root);
+    f->file.root = root;
+    if (!f->settings[SPECIALS].root)
+        f->settings[SPECIALS].root = json_object();
+    settings = f->settings[SPECIALS].root;
+    defaults = json_pack("{s:s, s:s}", "tokenizer_class", "GPT2Tokenizer",
+                         "eos_token", "<|endoftext|>");
+    r = json_object_update_missing(settings, defaults) |
+        json_object_set(root, "decoder",
+                        json_object_get(root, "pre_tokenizer"));
+    json_decref(defaults);
+    if (r != 0)
+        return err_nomem(err);
+    if (json_is_true(get_setting(f, "add_bos_token")))
+        return err_set(err, ERR_CONFIG,
+                       "%s: add_bos_token needs a tokenizer.json", f->dir);
+    return read_merges(
+        f->dir, json_object_get(json_object_get(root, "model"), "merges"), err);
+}
+
+/* ---- what the settings change in the file ---- */
+
+/* A token is given as its text, or as an object with options. */
+static const char *
+get_content(const json_t *token)
+{
+    return json_string_value(
+        json_is_object(token) ? json_object_get(token, "content") : token);
+}
+
+static json_t *
+get_vocab(const struct folder *f)
+{
+    return json_object_get(json_object_get(f->file.root, "model"), "vocab");
+}
+
+/* Makes it an added token, unless it is one.  -1: out of memory. */
+static int
+add_token(struct folder *f, json_t *token, bool is_special)
+{
+    const char *text = get_content(token);
+    const json_t *known = text ? json_object_get(get_vocab(f), text) : NULL;
+    json_t *entry;
+
+    if (!text || !*text || json_object_get(f->added, text))
+        return 0;
+    entry = json_pack("{s:I, s:s, s:b, s:b, s:b, s:b, s:b}", "id",
+                      known ? json_integer_value(known) : f->count++, "content",
+                      text, "single_word", false, "lstrip", false, "rstrip",
+                      false, "normalized", !is_special, "special", is_special);
+    if (json_is_object(token))
+        (void)json_object_update_existing(entry, token);
+    return json_object_set(f->added, text, json_object_get(entry, "id")) |
+           json_array_append_new(json_object_get(f->file.root, "added_tokens"),
+                                 entry);
+}
+
+/* Adds the tokens that have numbers, in the order of these. */
+static int
+add_numbered(struct folder *f)
+{
+    json_t *numbered = json_object(), *token;
+    const char *key;
+    char number[32];
+    int r = numbered ? 0 : -1;
+
+    json_object_foreach(f->settings[ADDED].root, key, token)
+    {
+        str_printf(number, sizeof number, "%lld", json_integer_value(token));
+        r |= json_object_set_new(numbered, number, json_string(key));
+    }
+    (void)json_object_update(numbered, get_setting(f, "added_tokens_decoder"));
+    json_object_foreach(numbered, key, token)
+    {
+        if (get_content(token) &&
+            json_object_get(get_vocab(f), get_content(token)))
+            r |= add_token(f, token, false);
+    }
+    for (json_int_t next = f->count; r == 0 && next == f->count; next++) {
+        str_printf(number, sizeof number, "%lld", next);
+        r = add_token(f, json_object_get(numbered, number), false);
+    }
+    json_decref(numbered);
+    return r;
+}
+
+static int
+add_named(struct folder *f)
+{
+    static const char *const keys[] = {
+        "bos_token",           "eos_token",
+        "unk_token",           "sep_token",
+        "pad_token",           "cls_token",
+        "mask_token",          "additional_special_tokens",
+        "extra_special_tokens"};
+    int r = 0;
+
+    for (size_t k = 0; k < ARRAY_LEN(keys); k++) {
+        json_t *v = get_setting(f, keys[k]);
+
+        r |= add_token(f, v, true);
+        for (size_t i = 0; i < json_array_size(v); i++)
+            r |= add_token(f, json_array_get(v, i), true);
+    }
+    return r;
+}
+
+static int
+add_tokens(struct folder *f)
+{
+    const json_t *list = json_object_get(f->file.root, "added_tokens");
+    int r = (f->added = json_object()) ? 0 : -1;
+
+    f->count = (json_int_t)json_object_size(get_vocab(f));
+    for (size_t i = 0; r == 0 && i < json_array_size(list); i++) {
+        const json_t *token = json_array_get(list, i);
+        json_t *id = json_object_get(token, "id");
+
+        if (!get_content(token) || !id)
+            continue; /* the reader of the file refuses it */
+        f->count += !json_object_get(get_vocab(f), get_content(token));
+        r = json_object_set(f->added, get_content(token), id);
+    }
+    if (r != 0 || !json_is_array(list))
+        return r;
+    return add_numbered(f) == 0 ? add_named(f) : -1;
+}
+
+/* GPT2Tokenizer follows its settings here, whatever the file says. */
+static int
+set_prefix_space(struct folder *f)
+{
+    const char *class = json_string_value(get_setting(f, "tokenizer_class"));
+    json_t *cutter = json_object_get(f->file.root, "pre_tokenizer");
+
+    if (!class || !strstr(class, "GPT2Tokenizer") ||
+        !json_object_get(cutter, "add_prefix_space"))
+        return 0;
+    return json_object_set_new(
+        cutter, "add_prefix_space",
+        json_boolean(json_is_true(get_setting(f, "add_prefix_space"))));
+}
+
+/* ---- the beginning and the end of a document ---- */
+
+/* Numbers that are no tokens are passed over: GPT-2's own 50256 is the default
+ * of `transformers`, and so stands in the settings of many a smaller model. */
+static void
+collect(const struct tokenizer *t, json_t *v, struct token_list *to)
+{
+    const json_int_t token = json_integer_value(v);
+
+    for (size_t i = 0; i < json_array_size(v); i++)
+        collect(t, json_array_get(v, i), to);
+    if (json_is_integer(v) && token >= 0 && token < t->count &&
+        to->n < TOKEN_LIST_CAP)
+        to->token[to->n++] = (uint32_t)token;
+}
+
+static struct token_list
+find_tokens(const struct folder *f, const struct tokenizer *t,
+            const char *number_key, const char *text_key)
+{
+    const char *text = get_content(get_setting(f, text_key));
+    struct token_list found = {.n = 0};
+
+    for (int i = GENERATION; found.n == 0 && i <= MODEL; i++)
+        collect(t, json_object_get(f->settings[i].root, number_key), &found);
+    if (found.n == 0 && text)
+        collect(t, json_object_get(f->added, text), &found);
+    return found;
+}
+
+/* The tokenizer gets only what differs from its defaults, so that it equals the
+ * one that the tokenizer.json alone gives. */
+static void
+mark_documents(const struct folder *f, struct tokenizer *t)
+{
+    const struct token_list ends =
+        find_tokens(f, t, "eos_token_id", "eos_token");
+    const struct token_list begins =
+        find_tokens(f, t, "bos_token_id", "bos_token");
+    uint32_t token;
+
+    if (ends.n > 1 || !tokenizer_find_end(t, &token) || token != ends.token[0])
+        t->ends = ends;
+    if (!tokenizer_find_begin(t, &token) || token != begins.token[0])
+        t->begins = begins;
+}
+
+/* ---- reading ---- */
+
+bool
+tokenizer_is_in_folder(const char *dir)
+{
+    return fs_has(dir, "tokenizer.json") ||
+           (fs_has(dir, "vocab.json") && fs_has(dir, "merges.txt"));
+}
+
+static int
+load_all(struct folder *f, struct err *err)
+{
+    for (int i = 0; i < N_SETTINGS; i++)
+        if (fs_has(f->dir, settings_names[i]) &&
+            (i == TOKENIZER ? load_tokenizer_config : load)(
+                f->dir, settings_names[i], &f->settings[i], err) != 0)
+            return -1;
+    if ((fs_has(f->dir, "tokenizer.json")
+             ? load(f->dir, "tokenizer.json", &f->file, err)
+             : load_older_form(f, err)) != 0)
+        return -1;
+    return add_tokens(f) == 0 && set_prefix_space(f) == 0 ? 0 : err_nomem(err);
+}
+
+struct tokenizer *
+tokenizer_open_folder(const char *dir, struct err *err)
+{
+    struct folder f = {.dir = dir};
+    struct tokenizer *t =
+        load_all(&f, err) == 0 ? tokenizer_read(&f.file, err) : NULL;
+
+    if (t)
+        mark_documents(&f, t);
+    for (int i = 0; i < N_SETTINGS; i++)
+        json_doc_release(&f.settings[i]);
+    json_doc_release(&f.file);
+    json_decref(f.added);
+    return t;
+}
+
+/* ---- writing ---- */
+
+/* Returns the text of an added token, or NULL.  Any other token must not be
+ * named in the settings, because that would make it an added one. */
+static const char *
+find_added(const json_t *file, uint32_t token)
+{
+    const json_t *list = json_object_get(file, "added_tokens");
+
+    for (size_t i = 0; i < json_array_size(list); i++)
+        if (json_integer_value(
+                json_object_get(json_array_get(list, i), "id")) == token)
+            return get_content(json_array_get(list, i));
+    return NULL;
+}
+
+json_t *
+tokenizer_describe_config(const struct tokenizer *t)
+{
+    json_t *file = tokenizer_describe(t), *config;
+    const json_t *cutter = json_object_get(file, "pre_tokenizer");
+    uint32_t begin, end;
+
+    if (!file)
+        return NULL;
+    config = json_pack(
+        "{s:s, s:b, s:O*, s:s*, s:s*}", "tokenizer_class",
+        "PreTrainedTokenizerFast", "clean_up_tokenization_spaces", false,
+        "add_prefix_space", json_object_get(cutter, "add_prefix_space"),
+        "bos_token",
+        tokenizer_find_begin(t, &begin) ? find_added(file, begin) : NULL,
+        "eos_token",
+        tokenizer_find_end(t, &end) ? find_added(file, end) : NULL);
+    json_decref(file);
+    return config;
+}
+
+json_t *
+tokenizer_describe_ids(const struct tokenizer *t)
+{
+    uint32_t begin, end;
+
+    return json_pack("{s:o, s:o}", "bos_token_id",
+                     tokenizer_find_begin(t, &begin) ? json_integer(begin)
+                                                     : json_null(),
+                     "eos_token_id",
+                     t->ends.n > 1                 ? token_list_store(&t->ends)
+                     : tokenizer_find_end(t, &end) ? json_integer(end)
+                                                   : json_null());
+}

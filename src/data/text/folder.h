@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The tokenizer in a folder of Hugging Face's `transformers`.  It is spread
+ * over several files, and the model's own settings name the tokens that begin
+ * and end a document. */
+#ifndef EBSP_DATA_TEXT_FOLDER_H
+#define EBSP_DATA_TEXT_FOLDER_H
+
+#include "data/text/tokenizer.h"
+
+/* Does the folder have a tokenizer.json, or vocab.json and merges.txt? */
+bool tokenizer_is_in_folder(const char *dir);
+struct tokenizer *tokenizer_open_folder(const char *dir, struct err *err);
+
+/* What the folder of an export needs besides tokenizer_describe: its
+ * tokenizer_config.json, and the keys "bos_token_id" and "eos_token_id" of
+ * config.json and generation_config.json.  NULL: out of memory. */
+json_t *tokenizer_describe_config(const struct tokenizer *t);
+json_t *tokenizer_describe_ids(const struct tokenizer *t);
+
+#endif

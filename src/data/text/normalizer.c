@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "data/text/normalizer.h"
+
+#include "base/buf.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "data/text/keys.h"
+#include "data/text/utf8.h"
+
+#include <stdlib.h>
+#include <unicase.h>
+#include <uninorm.h>
+
+#define DOTTED_I  0x130 /* the only capital that becomes two characters */
+#define DOT_ABOVE 0x307
+
+static const struct step {
+    const char *type;
+    uninorm_t form; /* NULL: lower case */
+} steps[] = {
+    {"NFC", UNINORM_NFC},   {"NFD", UNINORM_NFD}, {"NFKC", UNINORM_NFKC},
+    {"NFKD", UNINORM_NFKD}, {"Lowercase", NULL},
+};
+
+int
+normalizer_read(struct normalizer *z, const struct jcur *at, struct err *err)
+{
+    const struct jcur list = jcur_key(at, "normalizers");
+    uint8_t k = 0;
+
+    for (size_t i = 0; i < json_array_size(list.v); i++) {
+        const struct jcur inner = jcur_at(&list, i);
+
+        if (normalizer_read(z, &inner, err) != 0)
+            return -1;
+    }
+    if (!json_is_object(at->v) || keys_is_type(at, "Sequence"))
+        return 0;
+    while (k < ARRAY_LEN(steps) && !keys_is_type(at, steps[k].type))
+        k++;
+    if (k == ARRAY_LEN(steps))
+        return keys_refuse_type(at, "NFC, NFD, NFKC, NFKD and Lowercase", err);
+    if (z->n_steps == NORMALIZER_MAX_STEPS)
+        return jcur_fail(at, err, "the text is normalized too many times");
+    z->step[z->n_steps++] = k;
+    return 0;
+}
+
+static bool
+is_ascii(char c)
+{
+    return (uint8_t)c < 0x80;
+}
+
+size_t
+normalizer_count_settled(const char *text, size_t n)
+{
+    while (n > 0 && !is_ascii(text[--n]))
+        continue;
+    return n;
+}
+
+/* Each of these two changes the bytes of `to` from `start` on. */
+static void
+change_form(uninorm_t form, struct buf *to, size_t start)
+{
+    size_t n = 0;
+    uint8_t *changed = u8_normalize(form, (const uint8_t *)to->data + start,
+                                    to->len - start, NULL, &n);
+
+    to->len = start;
+    to->bad |= !changed;
+    buf_add(to, changed, n);
+    free(changed);
+}
+
+static void
+lower_case(struct buf *to, size_t start)
+{
+    const size_t end = to->len;
+
+    for (size_t i = start; i < end;) {
+        const char *p = to->data + i;
+        const uint32_t c = utf8_next(&p);
+
+        i = (size_t)(p - to->data);
+        text_put(to, uc_tolower(c));
+        if (c == DOTTED_I)
+            text_put(to, DOT_ABOVE);
+    }
+    memmove(to->data + start, to->data + end, to->len - end);
+    to->len -= end - start;
+}
+
+size_t
+normalizer_apply(const struct normalizer *z, const char *text, size_t n,
+                 size_t limit, struct buf *to)
+{
+    size_t at = 0;
+
+    buf_clear(to);
+    for (size_t end = 1; at < n && !to->bad; at = end++) {
+        const size_t start = to->len;
+
+        while (end < n && !is_ascii(text[end]))
+            end++;
+        buf_add(to, text + at, end - at);
+        for (size_t i = 0; i < z->n_steps && !to->bad; i++)
+            if (!steps[z->step[i]].form)
+                lower_case(to, start);
+            else if (end - at > 1)
+                change_form(steps[z->step[i]].form, to, start);
+        if (to->len > limit) {
+            to->len = start;
+            break;
+        }
+    }
+    return at;
+}

@@ -1,0 +1,143 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# A language model keeps its meaning: through --init-from, exports and stages.
+# shellcheck disable=SC2154 # stderr and python are set by helpers
+load ebsp
+load python
+
+setup() {
+    ebsp_setup
+    export XDG_CACHE_HOME=$PWD/cache
+    printf 'a café by the sea. %.0s' {1..60} >text.txt
+    jq .file "$EBSP_SRCDIR/tests/torch/tokens.json" >bpe.json
+    quick=(-q -n 1 --epochs 1 --set data.windows=12)
+    # Nothing is learned, so the run has the parameters that it began with.
+    still=("${quick[@]}" --set optimizer.lr=1e-30)
+}
+
+# tiny [FILTER]: writes tiny.json, a gpt-small of 2 blocks and 16 units.
+tiny() {
+    jq '.input = [12] | .layers[1].repeat = 2 | del(.schedule, .["$schema"]) |
+        (.. | objects | select(has("units")).units) |= . / 8 |
+        (.. | objects | select(has("std")).std) = 0.3 |
+        .layers[0].init = {type: "normal", std: 0.3} |
+        .data.path = "text.txt" | '"${1:-.}" "$EBSP_SRCDIR/models/gpt-small.json" >tiny.json
+}
+
+loss_of() { ebsp eval "$1" --data "${2:-text.txt}" --all --json | jq_true .test_loss; }
+said_by() { ebsp generate "$1" "${2-a caf}" --tokens 6 --seed 3; }
+is_near() { jq -n "($1 - $2 | fabs) < 1e-5" | jq_true . >/dev/null; }
+
+# pick WORD...: sets $picked.  A subshell would not move $RANDOM on.
+pick() { picked=${*:RANDOM % $# + 1:1}; }
+
+# Sets $change, a random change of tiny.json.
+draw_model() {
+    local block='.layers[1].layers'
+    pick 1 2 3 && change=".layers[1].repeat = $picked"
+    pick 1 2 4 && change+=" | ${block}[2].heads = $picked"
+    pick 8 24 && change+=" | ${block}[6].units = $picked"
+    pick 'gelu"' 'gelu", approximate: "tanh"' 'relu"' 'tanh"'
+    change+=" | ${block}[7] = {name: \"mlp.act\", type: \"$picked}"
+    pick 1e-5 0.01 && change+=" | (${block}[0, 5], .layers[2]).epsilon = $picked"
+    pick true false && change+=" | ${block}[1, 6].bias = $picked"
+    pick true false && change+=" | ${block}[3].transposed = $picked"
+    pick characters bytes bpe.json && change+=" | .data.tokenizer = \"$picked\""
+    pick '"classes"' 448 && change+=" | .layers[0].tokens = $picked"
+    pick '"unembedding"' '"dense", units: "classes", bias: false, name: "out"'
+    change+=" | .layers[3] = {type: $picked}"
+}
+
+@test "ebsp reads what it exports, and exports it again unchanged" {
+    local seed=${EBSP_TEST_SEED:-1} change picked want model
+    RANDOM=$seed
+    for _ in {1..6}; do
+        draw_model
+        echo "EBSP_TEST_SEED=$seed: $change"
+        rm -rf run tuned again hf module hf2 hf3
+        tiny "$change"
+        expect 0 train tiny.json -r run "${quick[@]}"
+        expect 0 export run --hf hf --pytorch module
+        expect 0 train gpt2 --data text.txt --init-from run -r tuned "${still[@]}"
+        expect 0 train gpt-small --data text.txt --init-from hf -r again "${still[@]}"
+        want=$(loss_of run)
+        for model in hf module tuned again; do
+            is_near "$(loss_of $model)" "$want"
+            [ "$(said_by $model)" = "$(said_by run)" ]
+        done
+        expect 0 export hf --hf hf2
+        diff -r hf hf2
+        expect 0 export tuned --hf hf3
+        diff -r hf hf3
+    done
+}
+
+@test "the ends of a document follow a model, and spare rows are never drawn" {
+    local first
+    tiny '.data.tokenizer = "bpe.json" | .layers[0].tokens = 9000'
+    expect 0 train tiny.json -r run "${quick[@]}"
+    expect 0 export run --hf hf
+    for first in 1 2 3 4; do # each token that is drawn has a text
+        [ "$(ebsp generate hf a --tokens 1 --temperature 99 -s $first)" != a ]
+    done
+    jq -n '{bos_token_id: 5, eos_token_id: [range(65; 81)]}' >hf/generation_config.json
+    # transformers writes this number for a tokenizer without a limit.
+    echo '{"model_max_length": 1000000000000000019884624838656}' >hf/tokenizer_config.json
+    expect 0 train gpt2 --data text.txt --init-from hf -r tuned "${quick[@]}"
+    expect 0 export tuned --hf out
+    json_true out/config.json '.bos_token_id == 5 and .eos_token_id == [range(65; 81)]'
+    expect 0 generate tuned a --tokens 9999 --temperature 99
+    [ "${#output}" -lt 999 ]
+}
+
+@test "rows of the embedding move with their tokens and stay with their positions" {
+    local want
+    tiny '.layers[3] = {type: "dense", name: "out", units: "classes", transposed: true}'
+    expect 0 train tiny.json -r run "${quick[@]}"
+    want=$(ebsp generate run 'a c' --tokens 8 --temperature 0)
+    # Greedy text is the same as long as the new character is never the best.
+    { cat text.txt && echo '!'; } >more.txt
+    expect 3 train gpt-small --data more.txt --init-from run -r moved
+    stderr_has 'more.txt:1: the character "!"'
+    expect 0 train tiny.json --data more.txt --init-from run -r moved "${still[@]:1}" \
+        --set data.tokenizer=characters --set 'input=[16]' --set layers.out.init=constant \
+        --set 'layers.out.bias_init={"type": "constant", "value": -99}'
+    stderr_has '12 keep their rows of wte.weight, 2 get new ones'
+    stderr_has 'has 12 positions: the other 4 get new rows of wpe.weight'
+    [ "$(ebsp generate moved 'a c' --tokens 8 --temperature 0)" = "$want" ]
+    expect 0 train tiny.json --init-from run -r short "${still[@]:1}" --set 'input=[11]'
+    [[ $stderr != *note:* ]]
+    json_true short/job.json '.layers[0].positions == 12'
+    expect 0 train gpt2 --data text.txt --init-from run --dry-run --set layers.h.repeat=3
+    stderr_has 'initialized anew'
+}
+
+@test "stages get an output layer that begins as a copy of the embedding" {
+    local stages=(-p swarm --set pipeline.stages=2 "${still[@]:1}" -n 2)
+    tiny
+    expect 0 train tiny.json -r whole "${still[@]}"
+    expect 0 train tiny.json -r cut "${stages[@]}"
+    stderr_has 'the output layer gets its own copy of the embedding'
+    is_near "$(loss_of cut)" "$(loss_of whole)"
+    expect 0 train tiny.json -r run "${quick[@]}" --seed 2
+    expect 0 train gpt2 --data text.txt --init-from run -r tuned "${stages[@]}"
+    is_near "$(loss_of tuned)" "$(loss_of run)"
+    expect 3 train --resume run -p swarm --set pipeline.stages=2 -n 2
+    stderr_has 'begin a new run with --init-from'
+}
+
+@test "what a model lacks is named" {
+    expect 3 train gpt2 --data text.txt
+    stderr_has '--init-from'
+    tiny '.data.tokenizer = "few.json"'
+    jq '.model.vocab |= with_entries(.key |= sub("^Ą$"; "unused"))' bpe.json >few.json
+    printf '\n\n\4' >>text.txt
+    expect 3 train tiny.json
+    stderr_has 'text.txt:3: the tokenizer has no token for the byte 0x04'
+}
+
+# bats test_tags=slow
+@test "ebsp computes what transformers does with each kind of GPT-2 folder" {
+    need_newest_python
+    "$python" "$EBSP_SRCDIR/tests/torch/gpt2_folders.py" "$EBSP"
+}

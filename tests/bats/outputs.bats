@@ -1,0 +1,80 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# No command overwrites what it reads, or a run.
+load ebsp
+load jobs
+
+setup() {
+    ebsp_setup
+    export XDG_CACHE_HOME=$PWD/cache
+    blobs_job j.json '.epochs = 1'
+    expect 0 train j.json -r run -q -n 1
+    checkpoint=$(echo run/checkpoint-*)
+}
+
+# BATS keeps the messages of a command in a file here.
+fingerprint() {
+    find . -type f ! -path './cache/*' ! -name 'separate-stderr*' -exec cksum {} + | sort
+}
+
+# refused ARG...: the command ends with a usage error, and has changed no file.
+refused() {
+    local before
+    before=$(fingerprint)
+    expect 2 "$@"
+    stderr_has 'would'
+    [ "$(fingerprint)" = "$before" ]
+}
+
+@test "an export leaves its model, runs and checkpoints as they are" {
+    local dir file
+    mkdir one
+    cp "$checkpoint/model.safetensors" one
+    cp -r "$checkpoint" copy
+    ln -s run link
+    for dir in one ./one/ new/../one run link "$PWD/link/." "$checkpoint" copy \
+        run/checkpoint-000000000999; do
+        refused export one/model.safetensors --hf "$dir"
+        refused export one/model.safetensors --onnx fine.onnx --pytorch "$dir"
+    done
+    ln -s run/best.safetensors dangling
+    ln -s one/model.safetensors other
+    for file in other dangling link/job.json copy/state.json; do
+        refused export one/model.safetensors --npz "$file"
+        refused export one/model.safetensors --onnx "$file"
+    done
+    refused export run --npz same --onnx ./same
+    refused export run --hf net --pytorch net/
+    for _ in 1 2; do
+        expect 0 export run --onnx run/net.onnx --pytorch run/net --npz one/a.npz
+    done
+}
+
+@test "reports, traces, pictures, benchmarks and new runs do so, too" {
+    mkdir csv bench
+    ln -s ../run/events.jsonl csv/pushes.csv
+    refused report run --csv csv --text
+    refused report run -o run/summary.json
+    refused trace run -o csv/pushes.csv
+    refused trace run -o "$checkpoint/../events.jsonl"
+    refused ctl run invite run/best.safetensors
+    refused train j.json -r run/checkpoint-000000000999
+    cp j.json bench/bench.json
+    refused bench bench/bench.json --virtual -o bench
+    "$EBSP_BUILDDIR/tests/tools/photos" drawn 9
+    refused data show drawn -o "$(find drawn -type f | head -1)"
+    refused data show j.json -o j.json
+    for _ in 1 2; do
+        expect 0 trace run
+        expect 0 report run --csv run --text
+        expect 0 data show drawn -o sheet.png
+    done
+}
+
+@test "a run is not taken for a model that lies in it" {
+    local want
+    want=$(ebsp eval run)
+    cp "$checkpoint/model.safetensors" run
+    echo '{}' >run/config.json
+    [ "$(ebsp eval run)" = "$want" ]
+}

@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Holds ebsp against transformers, on tiny GPT-2 folders of every kind.
+
+usage: gpt2_folders.py EBSP
+
+Each folder must give the greedy text of transformers.  So must the folder that
+ebsp exports from it, when transformers reads that.
+"""
+import json
+import os
+import random
+import subprocess
+import sys
+
+import tokenizers as tk
+import torch
+import transformers as tf
+
+WORDS = "the a red small boat bird hill café sings waits near under".split()
+PROMPT = "The cafe\u0301 <mask> red"
+END = "<|endoftext|>"
+
+
+def make_tokenizer(end, prefix=False, **parts):
+    text = " ".join(random.Random(1).choices(WORDS, k=999))
+    t = tk.Tokenizer(tk.models.BPE())
+    t.pre_tokenizer = tk.pre_tokenizers.ByteLevel(add_prefix_space=prefix)
+    t.decoder = tk.decoders.ByteLevel()
+    t.train_from_iterator([text], tk.trainers.BpeTrainer(
+        vocab_size=290, special_tokens=[end, "<s>"], show_progress=False,
+        initial_alphabet=tk.pre_tokenizers.ByteLevel.alphabet()))
+    for name, part in parts.items():
+        setattr(t, name, part)
+    return t
+
+
+def make(name, end=END, pad=0, shard="1GB", dtype=torch.float32, tokens=None,
+         **config):
+    t = make_tokenizer(end, **tokens or {})
+    if name == "older":
+        os.mkdir(name)
+        t.model.save(name)
+    else:
+        t.add_special_tokens([tk.AddedToken("<mask>", lstrip=True)])
+        tf.PreTrainedTokenizerFast(
+            tokenizer_object=t, eos_token=end).save_pretrained(name)
+    torch.manual_seed(1)
+    model = tf.GPT2LMHeadModel(tf.GPT2Config(
+        vocab_size=t.get_vocab_size() + pad, n_positions=48, n_embd=32,
+        n_layer=2, n_head=2, bos_token_id=0, eos_token_id=0,
+        initializer_range=0.3, **config))
+    with torch.no_grad():
+        table = model.transformer.wte.weight
+        table[t.get_vocab_size():] = 0
+        if name == "eos":  # its best token is always the end
+            model.transformer.ln_f.weight.zero_()
+            model.transformer.ln_f.bias.copy_(table[0].mul_(5))
+    model.config.tie_word_embeddings |= name == "tied-in-name"
+    if name == "base":
+        model = model.transformer
+    model.to(dtype).save_pretrained(name, max_shard_size=shard)
+
+
+KINDS = {
+    "plain": {},
+    "base": {},
+    "older": {},
+    "padded": {"pad": 20},
+    "eos": {"end": "<eos>"},
+    "sharded": {"shard": "40KB", "tie_word_embeddings": False},
+    "half": {"dtype": torch.bfloat16},
+    "erf": {"activation_function": "gelu", "n_inner": 40},
+    "relu": {"activation_function": "relu", "layer_norm_epsilon": 0.1},
+    "cross": {"add_cross_attention": True},
+    "tied-in-name": {"tie_word_embeddings": False},
+    "prefix": {"tokens": {"prefix": True, "normalizer": tk.normalizers.NFC()}},
+    "roberta": {"tokens": {
+        "normalizer": tk.normalizers.Sequence([]),
+        "post_processor": tk.processors.RobertaProcessing(
+            (END, 0), ("<s>", 1))}},
+}
+
+
+def continue_text(folder):
+    tokenizer = tf.AutoTokenizer.from_pretrained(folder)
+    model = tf.AutoModelForCausalLM.from_pretrained(folder).float()
+    start = torch.tensor([tokenizer.encode(PROMPT)])
+    new = model.generate(start, attention_mask=torch.ones_like(start),
+                         max_new_tokens=12, do_sample=False)[0, len(start[0]):]
+    return PROMPT + tokenizer.decode([t for t in new.tolist() if t != 0])
+
+
+def main(ebsp):
+    tf.logging.set_verbosity_error()
+    tf.logging.disable_progress_bar()
+    for name, options in KINDS.items():
+        make(name, **options)
+        theirs = continue_text(name)
+        ours = subprocess.check_output(
+            [ebsp, "generate", name, PROMPT, "--tokens=12", "--top-k=1"])
+        subprocess.check_call([ebsp, "export", name, "--hf", "exported"])
+        assert ours.decode()[:-1] == theirs, (name, ours.decode(), theirs)
+        assert continue_text("exported") == theirs, name
+        print(name, json.dumps(theirs))
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
