@@ -8,12 +8,15 @@
 #include "core/job/job.h"
 #include "core/job/models/models.h"
 #include "core/job/start.h"
-#include "data/fetch/hub.h"
+#include "core/ledger/init_from.h"
+#include "data/fetch/hub/hub.h"
 #include "data/sets/catalogue.h"
+#include "data/sets/dataset.h"
 
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static void
@@ -57,36 +60,100 @@ cmd_open_data(const struct job *j, struct dataset **data,
                : -1;
 }
 
-/* `model` is "OWNER/NAME". */
-static char *
-fetch_folder(const char *model, struct err *err)
-{
-    const struct fetch_options o = fetch_defaults(say);
-    char *folder = start_hub_folder(model, err);
+/* ---- models of the hub ---- */
 
-    if (!folder || hub_fetch(model, folder, &o, err) == 0)
-        return folder;
-    err_wrap(err, "hf:%s", model);
-    mem_free(folder);
-    return NULL;
+/* A job, to try a model with before its weights are fetched. */
+struct trial {
+    const char *job;
+    const struct overrides *set;
+    bool needs_data;
+    char *origin; /* "hf:OWNER/NAME", for messages */
+};
+
+/* Loads the job as if it started from this folder. */
+static int
+load_trial(struct job *j, const struct trial *t, const char *folder,
+           struct err *err)
+{
+    const size_t n = t->set->n;
+    struct job_override *o = mem_alloc(n + 1, sizeof *o);
+    char key[] = "init_from", *value = mem_strdup(folder);
+    int r = -1;
+
+    if (o && value) {
+        for (size_t i = 0; i < n; i++)
+            o[i] = t->set->v[i];
+        o[n] = (struct job_override){key, value, t->origin};
+        r = job_load_any(j, t->job, o, n + 1, err);
+    } else {
+        err_nomem(err);
+    }
+    mem_free(value);
+    mem_free(o);
+    return r;
 }
 
-char *
-cmd_fetch_folder(const char *name, struct err *err)
+static int
+try_data(struct job *j, struct err *err)
 {
-    return fetch_folder(strchr(name, ':') + 1, err);
+    struct augment_config augment;
+    struct dataset *data = NULL;
+    int r = job_set_data_dir(j, NULL, err) == 0
+                ? cmd_open_data(j, &data, &augment, err)
+                : -1;
+
+    dataset_free(data);
+    return r;
+}
+
+static int
+try_model(void *trial, const char *folder, bool has_tensors, struct err *err)
+{
+    const struct trial *t = trial;
+    struct job j;
+    int r = 0;
+
+    if (load_trial(&j, t, folder, err) != 0)
+        return -1;
+    if (j.graph && !j.models && has_tensors)
+        r = init_from_read(&j, NULL, NULL, err);
+    else if (j.graph && !j.models && t->needs_data)
+        r = try_data(&j, err);
+    job_release(&j);
+    return r;
+}
+
+/* With t->job NULL the model is not tried. */
+static int
+fetch_model(const char *job, struct trial t, struct err *err)
+{
+    const struct fetch_options o = fetch_defaults(say);
+    char *model = start_find_hub_model(job, t.set->v, t.set->n);
+    char *folder = model ? start_hub_folder(model, err) : NULL;
+    struct hub_check check = {try_model, &t};
+    struct stat st;
+    int r = model && !folder ? -1 : 0;
+
+    /* A pipe can be read only once. */
+    if (!t.job ||
+        (stat(job, &st) == 0 && !S_ISREG(st.st_mode) && !S_ISDIR(st.st_mode)))
+        check.fits = NULL;
+    if (folder && !(t.origin = mem_printf("hf:%s", model)))
+        r = err_nomem(err);
+    else if (folder && hub_fetch(model, folder, &o, check, err) != 0)
+        r = strncmp(err->text, t.origin, strlen(t.origin))
+                ? err_wrap(err, "%s", t.origin)
+                : -1;
+    mem_free(t.origin);
+    mem_free(model);
+    mem_free(folder);
+    return r;
 }
 
 int
 cmd_fetch_model(const char *job, const struct overrides *set, struct err *err)
 {
-    char *model = start_find_hub_model(job, set->v, set->n);
-    char *folder = model ? fetch_folder(model, err) : NULL;
-    int r = model && !folder ? -1 : 0;
-
-    mem_free(model);
-    mem_free(folder);
-    return r;
+    return fetch_model(job, (struct trial){.job = job, .set = set}, err);
 }
 
 int
@@ -103,9 +170,13 @@ int
 cmd_load_models(struct job *j, const char *const *names, size_t n,
                 const struct overrides *set, struct err *err)
 {
+    /* One of several jobs may not load alone with the overrides for all. */
+    const struct trial t = {
+        .job = n == 1 ? names[0] : NULL, .set = set, .needs_data = true};
+
     memset(j, 0, sizeof *j);
     for (size_t i = 0; i < n; i++)
-        if (cmd_fetch_model(names[i], set, err) != 0)
+        if (fetch_model(names[i], t, err) != 0)
             return -1;
     return models_load(j, names, n, set->v, set->n, err);
 }

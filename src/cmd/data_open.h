@@ -16,7 +16,8 @@ struct overrides;
 int cmd_open_data(const struct job *j, struct dataset **data,
                   struct augment_config *augment, struct err *err);
 /* Fetches the model of the Hugging Face hub that the job of this name starts
- * from, if it has one. */
+ * from, if it has one.  A model that does not fit the job is refused before its
+ * weights are fetched. */
 int cmd_fetch_model(const char *job, const struct overrides *set,
                     struct err *err);
 /* Fetches the model "hf:OWNER/NAME", and returns its folder (mem_free). */
@@ -25,8 +26,9 @@ char *cmd_fetch_folder(const char *name, struct err *err);
 int cmd_load_job(struct job *j, const char *name, const struct overrides *set,
                  struct err *err);
 
-/* Like cmd_load_job, for a command that takes several models: one job with
- * "models", or several names. */
+/* Like cmd_load_job, for a command that trains, and takes several models: one
+ * job with "models", or several names.  Absent data are reported before weights
+ * are fetched. */
 int cmd_load_models(struct job *j, const char *const *names, size_t n,
                     const struct overrides *set, struct err *err);
 

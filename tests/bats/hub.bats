@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # --init-from hf:OWNER/NAME, from a hub on this machine.
 # shellcheck disable=SC2154 # url is set by serve
+# shellcheck disable=SC2030,SC2031 # each case has its own variables
 load ebsp
 load jobs
 load ../tools/fileserver
@@ -10,13 +11,17 @@ setup() {
     ebsp_setup
     requires command -v python3
     export XDG_CACHE_HOME=$PWD/cache no_proxy='*'
-    unset https_proxy all_proxy HTTPS_PROXY ALL_PROXY NO_PROXY HF_TOKEN
+    unset https_proxy all_proxy HTTPS_PROXY ALL_PROXY NO_PROXY
+    unset "${!HF_@}" "${!HUGGING@}" TRANSFORMERS_OFFLINE
     cached=$XDG_CACHE_HOME/ebsp/hub/them/blobs
-    files=them/blobs/resolve/main
+    commit=0123456789abcdef0123456789abcdef01234567
+    files=them/blobs/resolve/$commit
+    api=api/models/them/blobs
     blobs_job j.json
     expect 0 train j.json -r base -q -n 1
-    mkdir -p "$files" api/models/them/blobs/tree
-    cp "$(json base/summary.json .checkpoint)/model.safetensors" $files
+    mkdir -p "$files" "$api"/{tree,revision}
+    echo "{\"sha\": \"$commit\"}" >"$api/revision/main"
+    cp "$(json base/summary.json .checkpoint)/model.safetensors" "$files"
     echo '{}' >"$files"/config.json
     list_files
     certify
@@ -33,10 +38,37 @@ list_files() {
             --arg git "$(printf 'blob %d\0' "$size" | cat - "$file" | sha1sum)" \
             --arg sum "$(sha256sum <"$file")" '{$path, $size, oid: $git[:40]} +
             if $path | test("json") then {} else {lfs: {oid: $sum[:64]}} end'
-    done | jq -s . >api/models/them/blobs/tree/main
+    done | jq -s . >"$api/tree/$commit"
 }
 
 start() { expect "$1" train j.json --init-from "${2:-hf:them/blobs}" --dry-run; }
+
+# Makes the weights too large to arrive at once, by a tensor that no job uses.
+enlarge() {
+    python3 - "$files/model.safetensors" <<'END'
+import json, struct, sys
+old = open(sys.argv[1], "rb").read()
+end = 8 + struct.unpack("<Q", old[:8])[0]
+head, n = json.loads(old[8:end]), len(old) - end
+head["spare"] = {"dtype": "F32", "shape": [62500], "data_offsets": [n, n + 250000]}
+text = json.dumps(head).encode()
+open(sys.argv[1], "wb").write(struct.pack("<Q", len(text)) + text + old[end:] + b"\1" * 250000)
+END
+    list_files
+}
+
+# Puts the model into the cache of huggingface_hub.
+fill_their_cache() {
+    local name sum repo=cache/huggingface/hub/models--them--blobs
+    mkdir -p "$repo"/{refs,blobs,"snapshots/$commit"}
+    printf %s "$commit" >"$repo/refs/main"
+    while read -r name sum; do
+        cp "$files/$name" "$repo/blobs/$sum"
+        ln -s "../../blobs/$sum" "$repo/snapshots/$commit/$name"
+    done < <(jq -r '.[] | "\(.path) \(.lfs.oid // .oid)"' "$api/tree/$commit")
+}
+
+count() { grep -c "$1" requestsown || true; }
 
 @test "a model is fetched once, and again when it is damaged" {
     echo '{}' >"$files"/tokenizer.json
@@ -89,11 +121,139 @@ start() { expect "$1" train j.json --init-from "${2:-hf:them/blobs}" --dry-run; 
 
 @test "wrong names are errors" {
     local name
-    for name in blobs them/ them/blobs/x ../blobs them/.. 'them/a b'; do
+    for name in them/ them/blobs/x ../blobs them/.. 'them/a b' them/blobs@ them/blobs@a/../b; do
         start 3 "hf:$name"
-        stderr_has "expected hf:OWNER/NAME, got \"hf:$name\""
+        stderr_has "expected hf:OWNER/NAME or hf:OWNER/NAME@REVISION, got \"hf:$name\""
     done
     start 5 hf:them/other
     stderr_has 'hf:them/other: '
     stderr_has 404
+}
+
+# bats test_tags=slow
+@test "a login is used, and an expired one does not bar public models" {
+    HF_ENDPOINT=$url/gated start 5
+    stderr_has 'the model is gated: accept its terms'
+    mkdir cache/huggingface
+    echo secret >cache/huggingface/token
+    HF_HUB_DISABLE_IMPLICIT_TOKEN=yes HF_ENDPOINT=$url/gated start 5
+    HF_TOKEN=other HF_ENDPOINT=$url/gated start 5
+    HF_ENDPOINT=$url/gated start 0
+    rm -r "$cached"
+    HF_ENDPOINT=$url/public start 0
+    rm -r "$cached"
+    mv cache/huggingface home
+    HF_HOME=$PWD/home HF_ENDPOINT=$url/gated start 0
+    rm -r "$cached"
+    HF_TOKEN_PATH=$PWD/home/token HF_ENDPOINT=$url/gated start 0
+}
+
+@test "a rate limit and dropped connections are waited out" {
+    export EBSP_TEST_SECOND=1
+    enlarge
+    HF_ENDPOINT=$url/closed start 5
+    stderr_has 'try again in 1h'
+    HF_ENDPOINT=$url/limited start 0
+    stderr_has 'trying again in 201 s'
+    rm -r "$cached"
+    HF_ENDPOINT=$url/drop start 0
+    cmp "$files/model.safetensors" "$cached/model.safetensors"
+}
+
+# bats test_tags=slow
+@test "the list of files may have pages, and only the hub's get the token" {
+    local list=$api/tree/$commit
+    jq '.[1:]' "$list" >second
+    jq '.[:1]' "$list" >first
+    mv first "$list"
+    export HF_TOKEN=secret HF_ENDPOINT=$url/private
+    echo "https://localhost:$port/private/second" >"$list.next"
+    start 5
+    stderr_has 'second: the server answered "401'
+    echo "$url/private/second" >"$list.next"
+    start 0
+}
+
+# bats test_tags=slow
+@test "revisions, models without an owner, and mirrors without commits" {
+    mkdir -p "$api/revision/refs/pr"
+    cp "$api/revision/main" "$api/revision/refs/pr/1"
+    start 0 hf:them/blobs@refs/pr/1
+    [ "$(count /revision/refs%2Fpr%2F1)" = 1 ]
+    [ ! -e "$cached" ]
+    ln -s them/blobs blobs
+    ln -s them/blobs api/models/blobs
+    start 0 hf:blobs
+    mv "$files" them/blobs/resolve/main
+    mv "$api/tree/$commit" "$api/tree/main"
+    rm -r "$api/revision"
+    start 0
+}
+
+@test "the cache of huggingface_hub saves the download, also offline" {
+    HF_HUB_OFFLINE=1 start 3
+    stderr_has 'HF_HUB_OFFLINE is set'
+    fill_their_cache
+    HF_HUB_OFFLINE=1 start 0
+    HF_HUB_OFFLINE=1 start 0 "hf:them/blobs@$commit"
+    [ "$(count /)" = 0 ]
+    rm -r "$cached"
+    start 0
+    rm -r "$cached"
+    HF_ENDPOINT=$url/closed start 0
+    stderr_has 'taking the model from the cache of huggingface_hub'
+    [ "$(count /resolve/)" = 0 ]
+    rm -r "$cached"
+    printf x | dd of="$(echo cache/huggingface/hub/*/snapshots/*/config.json)" conv=notrunc
+    HF_HUB_OFFLINE=1 start 3
+    stderr_has 'is damaged'
+    start 0
+    [ "$(count /resolve/)" = 1 ]
+}
+
+@test "a model or data that do not fit are refused before the weights come" {
+    enlarge
+    echo '{"model_type": "llama"}' >"$files/config.json"
+    list_files
+    expect 3 train gpt2 --init-from hf:them/blobs --set data.tokenizer=bytes
+    stderr_has 'got "llama"'
+    expect 3 train j.json --init-from hf:them/blobs --set 'data={"type": "csv", "path": "absent"}'
+    stderr_has 'no "absent"'
+    [ "$(count safetensors)" = 0 ]
+    # This server would never send more than the header.
+    blobs_job k.json '.layers |= map(if .type == "dense" then .name = "x\(.units)" else . end) | .layers[0].units += 1'
+    HF_ENDPOINT=$url/stall expect 3 train k.json --init-from hf:them/blobs
+    stderr_has 'no tensor fits by name and shape: model.safetensors has'
+    [ -z "$(find cache/ebsp/hub -type f)" ]
+}
+
+# bats test_tags=slow
+@test "weights in several files are fetched by their index" {
+    local index=$files/model.safetensors.index.json
+    cp "$files/model.safetensors" "$files/other.safetensors"
+    mv "$files/model.safetensors" "$files/model-1.safetensors"
+    echo '{"weight_map": {"a": "../model-1.safetensors"}}' >"$index"
+    list_files
+    start 3
+    stderr_has 'it has no file of weights "../model-1.safetensors"'
+    printf '\2\0\0\0\0\0\0\0{}' >"$files/model-2.safetensors"
+    echo '{"weight_map": {"a": "model-1.safetensors", "b": "model-2.safetensors"}}' >"$index"
+    list_files
+    # A job from a pipe is read only after the download.
+    expect 3 train <(echo no job) --init-from hf:them/blobs
+    [ "$(cd "$cached" && echo *)" = \
+        "config.json model-1.safetensors model-2.safetensors model.safetensors.index.json" ]
+}
+
+# bats test_tags=slow
+@test "the certificates of another distribution are found" {
+    requires unshare --mount true
+    unset SSL_CERT_FILE SSL_CERT_DIR
+    start 5
+    stderr_has certificate
+    # shellcheck disable=SC2016 # the inner shell expands it
+    unshare --mount sh -ec 'mount -t tmpfs none /etc/ssl
+        [ ! -d /etc/pki ] || mount -t tmpfs none /etc/pki
+        cp trusted /etc/ssl/ca-bundle.pem
+        "$0" train j.json --init-from hf:them/blobs --dry-run' "$EBSP"
 }

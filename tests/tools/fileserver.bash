@@ -17,9 +17,9 @@ serve() {
 # certify: makes a certificate for this server, which ebsp trusts.
 certify() {
     requires command -v openssl
-    openssl req -x509 -newkey rsa:2048 -nodes -keyout key -out trusted -days 2 \
-        -subj /CN=127.0.0.1 -addext subjectAltName=IP:127.0.0.1,DNS:localhost \
-        2>/dev/null
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
+        -keyout key -out trusted -days 2 -subj /CN=127.0.0.1 \
+        -addext subjectAltName=IP:127.0.0.1,DNS:localhost 2>/dev/null
     cat key trusted >own
     export SSL_CERT_FILE=$PWD/trusted
 }

@@ -23,7 +23,13 @@ served:
     /to/PORT/  redirected to http://127.0.0.1:PORT/ok/
     /private/  as it should be with the bearer token "secret", else "401"
     /away/     redirected to /private/ under another name of this server
+    /limited/  "429" with a "RateLimit" of 200 seconds, for the very first request
+    /gated/    as /private/, and with the hub's "X-Error-Code"
+    /public/   "401" with any bearer token
+    /drop/     as /cut/, and each second connection closes before its answer
 
+If FILE.next exists, FILE is a page of a list, and FILE.next has the address of the
+next one.
 """
 import http.server
 import pathlib
@@ -76,6 +82,17 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if how == "private" and self.headers["Authorization"] != "Bearer secret":
             self.send_error(401)
             return
+        if how == "gated" and self.headers["Authorization"] != "Bearer secret":
+            self.refuse(401, "X-Error-Code", "GatedRepo")
+            return
+        if how == "public" and self.headers["Authorization"]:
+            self.send_error(401)
+            return
+        if how == "limited" and self.log.count(how) == 0:
+            self.refuse(429, "RateLimit", '"api";r=0;t=200')
+            return
+        if how == "drop" and times % 2 == 1:
+            return
         if how == "page":
             self.send_body(b"<!DOCTYPE html><p>Log in first", "text/html")
             return
@@ -83,15 +100,19 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.send_error(500)
             return
         if how == "closed" or how == "busy" and times == 0:
-            self.send_response(503 if how == "busy" else 429)
-            self.send_header("Retry-After", "1" if how == "busy" else "3600")
-            self.end_headers()
+            self.refuse(503 if how == "busy" else 429, "Retry-After",
+                        "1" if how == "busy" else "3600")
             return
         path = pathlib.Path(urllib.parse.unquote(name, errors="surrogateescape"))
         if not path.is_file():
             self.send_error(404)
             return
-        self.send_file(path.read_bytes(), how, times, wanted)
+        self.send_file(path, how, times, wanted)
+
+    def refuse(self, status: int, field: str, value: str) -> None:
+        self.send_response(status)
+        self.send_header(field, value)
+        self.end_headers()
 
     def send_body(self, body: bytes, kind: str) -> None:
         self.send_response(200)
@@ -100,8 +121,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body)
 
-    def send_file(self, body: bytes, how: str, times: int,
+    def send_file(self, path: pathlib.Path, how: str, times: int,
                   wanted: str) -> None:
+        body = path.read_bytes()
         version = f'"{times if how == "new" else 1}"'
         begin = 0
         if (how != "old" and wanted
@@ -116,13 +138,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
                              f"bytes {begin}-{len(body) - 1}/{len(body)}")
         if how != "old":
             self.send_header("ETag", version)
+        if (link := pathlib.Path(f"{path}.next")).exists():
+            self.send_header("Link", f'<{link.read_text().strip()}>; rel="next"')
         if how == "typed":
             self.send_header("Content-Type", "text/html")
         if how != "more":
             self.send_header("Content-Length", str(len(body) - begin))
         self.end_headers()
         end = len(body)
-        if how in ("cut", "stall", "new") or how == "old" and times == 0:
+        if how in ("cut", "drop", "stall", "new") or how == "old" and times == 0:
             end = min(end, begin + PIECE)
         self.wfile.write(body[begin:end])
         if how == "more":

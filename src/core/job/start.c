@@ -46,23 +46,57 @@ measure_name(const char *p)
     return n;
 }
 
+/* The length of the name of a branch, tag or commit at p, or 0. */
+static size_t
+measure_revision(const char *p)
+{
+    size_t n = measure_name(p);
+
+    while (n > 0 && strchr("/+", p[n]) && p[n] && measure_name(p + n + 1) > 0)
+        n += 1 + measure_name(p + n + 1);
+    return n;
+}
+
+static bool
+is_hub_name(const char *p)
+{
+    size_t n = measure_name(p);
+
+    if (n > 0 && p[n] == '/')
+        n = measure_name(p += n + 1);
+    if (n > 0 && p[n] == '@')
+        n = measure_revision(p += n + 1);
+    return n > 0 && !p[n];
+}
+
+/* The oldest models have no owner.  Their folders lie in "-", which cannot be
+ * the name of one. */
 char *
 start_hub_folder(const char *model, struct err *err)
 {
-    size_t owner = measure_name(model);
-    size_t name = model[owner] == '/' ? measure_name(model + owner + 1) : 0;
+    const size_t n_id = strcspn(model, "@");
     char *hub, *folder, shown[STR_SHOWN];
 
-    if (owner == 0 || name == 0 || model[owner + 1 + name]) {
-        err_set(err, ERR_CONFIG, "expected hf:OWNER/NAME, got \"hf:%s\"",
-                str_show(shown, model));
+    if (!is_hub_name(model)) {
+        err_set(
+            err, ERR_CONFIG,
+            "expected hf:OWNER/NAME or hf:OWNER/NAME@REVISION, got \"hf:%s\"",
+            str_show(shown, model));
         return NULL;
     }
     hub = cache_folder("hub", err);
-    folder = hub ? fs_join(hub, model) : NULL;
+    folder = hub ? mem_printf("%s/%s%s", hub,
+                              memchr(model, '/', n_id) ? "" : "-/", model)
+                 : NULL;
     if (hub && !folder)
         err_nomem(err);
     mem_free(hub);
+    if (!folder)
+        return NULL;
+    /* The revision refs/pr/1 is one folder. */
+    for (char *p = folder + strlen(folder) - strlen(model + n_id);
+         (p = strchr(p, '/'));)
+        *p = '~';
     return folder;
 }
 

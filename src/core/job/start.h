@@ -22,10 +22,10 @@ int start_find(struct json_doc *doc, const char *job_dir, struct err *err);
 /* The path (mem_free) that start_find would set; NULL if it would set none. */
 int start_resolve(const struct json_doc *doc, const char *job_dir, char **path,
                   struct err *err);
-/* "hf:OWNER/NAME" is a model of the Hugging Face hub, and means its folder in
- * the cache.  A command fetches it before it loads the job, whose tokenizer may
- * be there.  This returns the "OWNER/NAME" (mem_free) that the job of this name
- * has with these overrides, or NULL. */
+/* "hf:[OWNER/]NAME[@REVISION]" is a model of the Hugging Face hub, and means
+ * its folder in the cache.  A command fetches it before it loads the job, whose
+ * tokenizer may be there.  This returns the part behind "hf:" (mem_free) that
+ * the job of this name has with these overrides, or NULL. */
 char *start_find_hub_model(const char *job, const struct job_override *o,
                            size_t n);
 /* Is it such a name?  A file or folder of this name takes precedence. */

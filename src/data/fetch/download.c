@@ -17,18 +17,18 @@
 #define MAX_CUTS 100 /* of one address */
 #define MAX_BUSY 5   /* pauses in a row for a server that is busy */
 
-static int
-check_sum(const struct download *d, struct err *err)
+int
+download_check(const struct download *d, const char *path, struct err *err)
 {
     char sum[SHA256_CHARS];
     uint64_t n;
 
-    if (d->n_bytes && fs_size(d->part, &n, err) != 0)
+    if (d->n_bytes && fs_size(path, &n, err) != 0)
         return -1;
     if (d->n_bytes && n != d->n_bytes)
         return err_set(err, ERR_SYS, "the file has %llu bytes, expected %llu",
                        (unsigned long long)n, (unsigned long long)d->n_bytes);
-    if (d->git_id && git_id_of_file(d->part, sum, err) != 0)
+    if (d->git_id && git_id_of_file(path, sum, err) != 0)
         return -1;
     if (d->git_id && !sha256_equal(sum, d->git_id))
         return err_set(err, ERR_SYS,
@@ -36,7 +36,7 @@ check_sum(const struct download *d, struct err *err)
                        sum, d->git_id);
     if (!d->sha256)
         return 0;
-    if (sha256_file(d->part, sum, err) != 0)
+    if (sha256_file(path, sum, err) != 0)
         return -1;
     if (sha256_equal(sum, d->sha256))
         return 0;
@@ -54,25 +54,31 @@ has_bytes(const char *path)
 }
 
 /* Waits as long as a busy server has asked, or else 1, 2, 4 ... seconds.
- * Returns false if that is too long. `why` has the answer of the server. */
+ * Returns false if that is too long. `why` has the answer of the server, and
+ * gets the time that it has asked for. */
 static bool
 wait_for_server(const struct download *d, unsigned asked_s, unsigned n_before,
-                const struct err *why)
+                struct err *why)
 {
     unsigned wait_s = asked_s ? asked_s : 1u << n_before;
     char text[sizeof why->text + 400];
+    char time[32];
 
-    if (n_before >= MAX_BUSY || wait_s > d->timeout_s)
+    if (n_before >= MAX_BUSY || wait_s > d->max_wait_s) {
+        if (asked_s)
+            err_wrap(why, "try again in %s", str_duration(time, asked_s));
         return false;
+    }
     (void)str_printf(text, sizeof text, "%.300s: %s; trying again in %u s",
                      d->name, why->text, wait_s);
     d->warn(text);
-    clock_sleep_until(clock_now_ns() + (int64_t)wait_s * 1000000000);
+    clock_sleep_until(clock_now_ns() + clock_limit(wait_s * NS_PER_S));
     return true;
 }
 
 /* Continues after each cut as long as bytes come. A busy server is waited for
- * only at the last address. */
+ * only at the last address, and so is one that cannot be reached after a cut.
+ */
 static int
 get_part(const struct download *d, const char *url,
          struct data_progress *progress, struct err *err)
@@ -84,26 +90,33 @@ get_part(const struct download *d, const char *url,
                                  .max_bytes = d->max_bytes,
                                  .timeout_s = d->timeout_s,
                                  .sum_is_known = d->sha256 != NULL,
+                                 .is_enough = d->is_enough,
                                  .progress = progress};
     bool is_last = url == d->url[d->n_urls - 1];
     enum http_result r = HTTP_CUT;
-    struct http_answer answer = {0};
+    struct http_answer answer = {.is_page = false};
     unsigned n_busy = 0;
+    bool was_cut = false;
 
     for (int i = 0; i < MAX_CUTS; i++) {
         err_clear(err);
         r = http_get(&get, &answer, err);
         if (r == HTTP_CUT) {
             n_busy = 0;
+            was_cut = true;
             continue;
         }
-        if (r != HTTP_BUSY || !is_last)
+        if (!is_last || !(r == HTTP_BUSY || (r == HTTP_UNREACHED && was_cut)))
             break;
         data_progress_end(progress);
-        if (!wait_for_server(d, answer.wait_s, n_busy++, err))
+        if (!wait_for_server(d, http_head_get_wait(&answer.head), n_busy++,
+                             err))
             break;
     }
-    if (r == HTTP_WHOLE && answer.is_page && check_sum(d, NULL) != 0) {
+    if (d->head)
+        *d->head = answer.head;
+    if (r == HTTP_WHOLE && answer.is_page &&
+        download_check(d, d->part, NULL) != 0) {
         http_forget(d->part);
         return err_set(err, ERR_SYS, HTTP_PAGE_TEXT);
     }
@@ -124,12 +137,12 @@ get_from(const struct download *d, const char *url,
     if (!d->sha256 && strncasecmp(url, "https:", 6) != 0)
         return err_set(err, ERR_USAGE,
                        "an address without https needs --sha256");
-    if (is_continued && d->n_bytes && check_sum(d, NULL) == 0)
+    if (is_continued && d->n_bytes && download_check(d, d->part, NULL) == 0)
         return 0; /* was whole when the last call ended */
     for (;;) {
         if (get_part(d, url, progress, err) != 0)
             return -1;
-        if (check_sum(d, err) == 0)
+        if (download_check(d, d->part, err) == 0)
             return 0;
         http_forget(d->part);
         if (!is_continued)

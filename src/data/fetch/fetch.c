@@ -32,6 +32,8 @@
 struct place {
     const struct data_set *set;
     const struct fetch_options *o;
+    fetch_fill *fill; /* takes the place of the files of the set; or NULL */
+    void *ctx;
     char *path;        /* the folder of the set */
     char *part, *done; /* .NAME.part and "set" in it */
     int lock;
@@ -157,10 +159,9 @@ get_file(const struct place *p, const struct set_file *f, const char *path,
                          .part = part,
                          .n_bytes = f->n_bytes,
                          .sha256 = f->sha256,
-                         .git_id = f->git_id,
-                         .token = p->o->token,
                          .max_bytes = p->o->max_bytes,
                          .timeout_s = p->o->timeout_s,
+                         .max_wait_s = p->o->timeout_s,
                          .warn = p->o->say};
     int r = 0;
 
@@ -203,6 +204,8 @@ get_files(const struct place *p, struct err *err)
 {
     int r = fs_mkdir(p->done, true, err);
 
+    if (r == 0 && p->fill)
+        return p->fill(p->ctx, p->part, p->done, err);
     for (size_t i = 0; r == 0 && i < SET_MAX_FILES && p->set->file[i].name;
          i++) {
         char *path = fs_join(p->done, p->set->file[i].name);
@@ -316,16 +319,15 @@ fetch_defaults(void (*say)(const char *text))
                                   .say = say};
 }
 
-int
-fetch_set_into(const struct data_set *set, const char *parent,
-               const struct fetch_options *o, struct err *err)
+static int
+fetch_into(struct place p, const char *parent, struct err *err)
 {
-    struct place p = {.set = set, .o = o, .lock = -1};
     struct err why = ERR_INIT;
     int r = -1;
 
-    p.path = fs_join(parent, set->name);
-    p.part = mem_printf("%s/.%s.part", parent, set->name);
+    p.lock = -1;
+    p.path = fs_join(parent, p.set->name);
+    p.part = mem_printf("%s/.%s.part", parent, p.set->name);
     if (p.path && p.part)
         r = fetch_to(&p, &why);
     else
@@ -343,11 +345,22 @@ fetch_set_into(const struct data_set *set, const char *parent,
 }
 
 int
+fetch_folder(const char *parent, const char *name, fetch_fill *fill, void *ctx,
+             const struct fetch_options *o, struct err *err)
+{
+    const struct data_set set = {.name = name};
+
+    return fetch_into(
+        (struct place){.set = &set, .o = o, .fill = fill, .ctx = ctx}, parent,
+        err);
+}
+
+int
 fetch_set(const struct data_set *set, const struct fetch_options *o,
           struct err *err)
 {
     char *all = sets_folder(err);
-    int r = all ? fetch_set_into(set, all, o, err) : -1;
+    int r = all ? fetch_into((struct place){.set = set, .o = o}, all, err) : -1;
 
     mem_free(all);
     return r;

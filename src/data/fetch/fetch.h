@@ -12,7 +12,6 @@ struct fetch_options {
      * they are used. */
     const char *mirror;
     const char *sha256; /* of the file of fetch_url; NULL: unknown */
-    const char *token;  /* to log in with; NULL: none */
     uint64_t max_bytes; /* of a file whose size is unknown, and unpacked */
     unsigned timeout_s; /* without a byte */
     void (*say)(const char *text); /* what else the user should know */
@@ -27,9 +26,14 @@ struct fetch_options fetch_defaults(void (*say)(const char *text));
  * for each other; one that is killed leaves what it has for the next. */
 int fetch_set(const struct data_set *set, const struct fetch_options *o,
               struct err *err);
-/* Like fetch_set, but the folder of the set lies in `parent`. */
-int fetch_set_into(const struct data_set *set, const char *parent,
-                   const struct fetch_options *o, struct err *err);
+/* Puts all files into the folder `done`, which may have some from an earlier
+ * call. Unfinished files may lie in the folder `part`. */
+typedef int fetch_fill(void *ctx, const char *part, const char *done,
+                       struct err *err);
+/* Like fetch_set, for the folder `name` in `parent`, whose files `fill` gets.
+ */
+int fetch_folder(const char *parent, const char *name, fetch_fill *fill,
+                 void *ctx, const struct fetch_options *o, struct err *err);
 /* Like fetch_set, for the file at any url, which must contain "://". An archive
  * is unpacked. *name (mem_free) gets the name of the set, which is derived from
  * the file's. */

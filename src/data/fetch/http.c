@@ -18,7 +18,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -32,6 +31,7 @@
 struct transfer {
     const struct http_get *get;
     struct http_answer *answer;
+    struct http_head *head; /* that of the answer */
     const struct libcurl *lib;
     CURL *curl;
     int fd;
@@ -40,10 +40,8 @@ struct transfer {
     int64_t heard_ns;   /* when the last bytes came */
     bool has_begun;     /* the first bytes of the answer are there */
     bool is_other_part; /* the server sent other bytes than those asked for */
+    bool has_enough;    /* by get->is_enough */
     bool is_useless;    /* nothing of it is kept */
-    uint64_t range;     /* first byte of the answer, by Content-Range */
-    char status[80];    /* "404 Not Found" */
-    char version[256];  /* ETag or Last-Modified; "": none */
     struct err why;     /* of a callback */
 };
 
@@ -92,7 +90,7 @@ static int
 write_version(struct transfer *t)
 {
     char *path = from_path(t->get->part);
-    char *text = mem_printf("%s\n%s", t->get->url, t->version);
+    char *text = mem_printf("%s\n%s", t->get->url, t->head->version);
     int r = path && text ? fs_write(path, text, strlen(text), &t->why)
                          : err_nomem(&t->why);
 
@@ -103,46 +101,13 @@ write_version(struct transfer *t)
 
 /* ---- the answer ---------------------------------------------------------- */
 
-/* The value of a header line without the spaces around it. */
-static void
-copy_value(char *to, size_t cap, const char *line)
-{
-    const char *value = strchr(line, ':') + 1;
-    size_t n;
-
-    value += strspn(value, " \t");
-    n = strcspn(value, "\r\n");
-    (void)str_printf(to, cap, "%.*s", (int)n, value);
-}
-
 static size_t
 take_header(char *bytes, size_t size, size_t n, void *ctx)
 {
-    static const char range[] = "content-range: bytes ",
-                      retry[] = "retry-after:";
     struct transfer *t = ctx;
-    char line[512];
 
     (void)size; /* always 1 */
-    (void)str_printf(line, sizeof line, "%.*s", (int)n, bytes);
-    if (begins(line, "HTTP/")) { /* the first line, also after a redirect */
-        const char *status = strchr(line, ' ');
-
-        t->version[0] = '\0';
-        t->range = 0;
-        t->answer->wait_s = 0;
-        str_escape(t->status, sizeof t->status, status ? status + 1 : "",
-                   status ? strcspn(status + 1, "\r\n") : 0);
-    } else if (begins(line, range)) {
-        t->range = strtoull(line + sizeof range - 1, NULL, 10);
-    } else if (begins(line, retry)) { /* a date counts as 0 */
-        unsigned long seconds = strtoul(line + sizeof retry - 1, NULL, 10);
-
-        t->answer->wait_s = seconds < UINT_MAX ? (unsigned)seconds : UINT_MAX;
-    } else if ((begins(line, "etag:") && !strstr(line, " W/\"")) || /* strong */
-               (begins(line, "last-modified:") && !t->version[0])) {
-        copy_value(t->version, sizeof t->version, line);
-    }
+    http_head_add(t->head, bytes, n);
     return n;
 }
 
@@ -187,7 +152,7 @@ begin(struct transfer *t, const char *bytes, size_t n)
     (void)t->lib->easy_getinfo(t->curl, CURLINFO_RESPONSE_CODE, &code);
     (void)t->lib->easy_getinfo(t->curl, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T,
                                &length);
-    if (code == 206 && t->range != t->at) {
+    if (code == 206 && t->head->range != t->at) {
         t->is_other_part = true;
         return -1;
     }
@@ -222,7 +187,8 @@ take_bytes(char *bytes, size_t size, size_t n, void *ctx)
     t->at += n;
     t->heard_ns = clock_now_ns();
     data_progress_show_bytes(t->get->progress, t->at, t->begun);
-    return n;
+    t->has_enough = t->get->is_enough && t->get->is_enough(t->fd, t->at);
+    return t->has_enough ? n + 1 : n;
 }
 
 /* libcurl calls it once a second or more often.  Its own limit is one on the
@@ -258,14 +224,43 @@ set_protocols(const struct transfer *t, bool plain)
 #endif
 }
 
-/* As programs that use OpenSSL itself do.  libcurl has one place built in. */
+/* libcurl has one place of certificates built in: that of the distribution on
+ * which it was built.  A wheel or a bundle takes it to others.  Returns the
+ * file of this system if the built-in one is absent, else NULL. */
+static const char *
+find_certificates(const struct transfer *t)
+{
+    static const char *const files[] = {
+        "/etc/ssl/certs/ca-certificates.crt", /* Debian, Arch, Gentoo, NixOS */
+        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* Red Hat */
+        "/etc/pki/tls/certs/ca-bundle.crt", /* older Red Hat, Amazon Linux */
+        "/etc/ssl/ca-bundle.pem",           /* SUSE */
+        "/etc/ssl/cert.pem"};               /* Alpine */
+    const char *built_in = NULL;
+
+#if LIBCURL_VERSION_NUM >= 0x075400
+    (void)t->lib->easy_getinfo(t->curl, CURLINFO_CAINFO, &built_in);
+#else
+    (void)t;
+#endif
+    if (built_in && fs_exists(built_in))
+        return NULL;
+    for (size_t i = 0; i < ARRAY_LEN(files); i++)
+        if (fs_exists(files[i]))
+            return files[i];
+    return NULL;
+}
+
+/* Reads the variables as programs that use OpenSSL itself do. */
 static CURLcode
 set_certificates(const struct transfer *t)
 {
     const char *file = getenv("SSL_CERT_FILE"), *dir = getenv("SSL_CERT_DIR");
     CURLcode r = CURLE_OK;
 
-    if (file && *file)
+    if (!file || !*file)
+        file = find_certificates(t);
+    if (file)
         r = t->lib->easy_setopt(t->curl, CURLOPT_CAINFO, file);
     if (!r && dir && *dir)
         r = t->lib->easy_setopt(t->curl, CURLOPT_CAPATH, dir);
@@ -335,6 +330,23 @@ is_busy(long code)
            (code >= 502 && code <= 504);
 }
 
+/* The server has taken the connection, and closed it. */
+static bool
+is_dropped(CURLcode r)
+{
+    return r == CURLE_GOT_NOTHING || r == CURLE_RECV_ERROR ||
+           r == CURLE_SEND_ERROR || r == CURLE_PARTIAL_FILE ||
+           r == CURLE_HTTP2 || r == CURLE_HTTP2_STREAM;
+}
+
+static bool
+is_unreached(CURLcode r)
+{
+    return r == CURLE_COULDNT_RESOLVE_HOST ||
+           r == CURLE_COULDNT_RESOLVE_PROXY || r == CURLE_COULDNT_CONNECT ||
+           r == CURLE_SSL_CONNECT_ERROR || r == CURLE_OPERATION_TIMEDOUT;
+}
+
 static enum http_result
 judge(struct transfer *t, CURLcode r, const char *message, struct err *err)
 {
@@ -350,7 +362,7 @@ judge(struct transfer *t, CURLcode r, const char *message, struct err *err)
     }
     (void)t->lib->easy_getinfo(t->curl, CURLINFO_RESPONSE_CODE, &code);
     if (r == CURLE_HTTP_RETURNED_ERROR)
-        err_set(err, ERR_SYS, "the server answered \"%s\"", t->status);
+        err_set(err, ERR_SYS, "the server answered \"%s\"", t->head->status);
     else if (r == CURLE_UNSUPPORTED_PROTOCOL && code / 100 == 3)
         err_set(err, ERR_SYS,
                 "the server redirects to an address without https");
@@ -359,8 +371,11 @@ judge(struct transfer *t, CURLcode r, const char *message, struct err *err)
     else
         err_set(err, ERR_SYS, "%s",
                 *message ? message : t->lib->easy_strerror(r));
-    if (r == CURLE_HTTP_RETURNED_ERROR && is_busy(code))
+    if ((r == CURLE_HTTP_RETURNED_ERROR && is_busy(code)) ||
+        (!t->has_begun && is_dropped(r)))
         return HTTP_BUSY;
+    if (!t->has_begun && is_unreached(r))
+        return HTTP_UNREACHED;
     return t->has_begun && t->at > t->had ? HTTP_CUT : HTTP_FAILED;
 }
 
@@ -383,7 +398,7 @@ request(struct transfer *t, bool *again, struct err *err)
     *again = t->begun > 0 && (code == 416 || t->is_other_part);
     if ((*again || t->is_useless) && ftruncate(t->fd, 0) != 0)
         *again = false;
-    if (r != CURLE_OK && !*again)
+    if (r != CURLE_OK && !*again && !t->has_enough)
         result = judge(t, r, message, err);
     t->lib->slist_free_all(headers);
     return result;
@@ -408,11 +423,13 @@ http_get(const struct http_get *get, struct http_answer *answer,
     do {
         struct transfer t = {.get = get,
                              .answer = answer,
+                             .head = &answer->head,
                              .fd = fd,
                              .lib = &lib,
                              .curl = lib.easy_init()};
         off_t size = lseek(fd, 0, SEEK_END);
 
+        *answer = (struct http_answer){.is_page = false};
         t.had = t.begun = t.at = size > 0 ? (uint64_t)size : 0;
         t.heard_ns = clock_now_ns();
         if (!t.curl) {

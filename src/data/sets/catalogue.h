@@ -14,7 +14,6 @@ struct set_file {
     uint64_t n_bytes;   /* 0: unknown */
     const char *sha256; /* in hexadecimal digits; NULL: unknown */
     const char *url; /* NULL: an address of the set, and the name behind it */
-    const char *git_id; /* for a file whose SHA-256 is unknown, or NULL */
 };
 
 /* Where a member of an archive goes: false if it is left out. */

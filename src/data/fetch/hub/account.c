@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The user's settings for the hub, as constants.py and utils/_auth.py of
+ * huggingface_hub read them. */
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/fs.h"
+#include "base/mem.h"
+#include "data/fetch/hub/hub_impl.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#define ENDPOINT  "https://huggingface.co"
+#define MAX_TOKEN ((size_t)1 << 16) /* bytes */
+
+/* The first of two variables that has a value, or NULL.  `older` may be NULL.
+ */
+static const char *
+get_variable(const char *name, const char *older)
+{
+    const char *value = getenv(name);
+
+    if ((!value || !*value) && older)
+        value = getenv(older);
+    return value && *value ? value : NULL;
+}
+
+static bool
+is_true(const char *value)
+{
+    static const char *const words[] = {"1", "on", "yes", "true"};
+
+    for (size_t i = 0; value && i < ARRAY_LEN(words); i++)
+        if (!strcasecmp(value, words[i]))
+            return true;
+    return false;
+}
+
+/* Returns the path that was named, or else `name` in HF_HOME.  NULL: out of
+ * memory. */
+static char *
+find_path(const char *named, const char *name)
+{
+    const char *home = get_variable("HF_HOME", NULL);
+    const char *cache = get_variable("XDG_CACHE_HOME", NULL);
+    char *path = named  ? mem_strdup(named)
+                 : home ? mem_printf("%s/%s", home, name)
+                        : mem_printf("%s/huggingface/%s",
+                                     cache ? cache : "~/.cache", name);
+    char *full = path ? fs_home(path) : NULL;
+
+    mem_free(path);
+    return full;
+}
+
+/* White space around a token is left out.  `from` is for messages. */
+static int
+set_token(struct hub_account *a, const char *text, const char *from,
+          struct err *err)
+{
+    size_t n = 0;
+
+    text += strspn(text, " \t\r\n");
+    while (isgraph((unsigned char)text[n]))
+        n++;
+    if (text[n + strspn(text + n, " \t\r\n")])
+        return err_set(err, ERR_CONFIG, "%s has a space or a line break in it",
+                       from);
+    a->token = n > 0 ? mem_printf("%.*s", (int)n, text) : NULL;
+    return a->token || n == 0 ? 0 : err_nomem(err);
+}
+
+static int
+read_login(struct hub_account *a, struct err *err)
+{
+    char *path = find_path(get_variable("HF_TOKEN_PATH", NULL), "token");
+    struct buf text = BUF_INIT(MAX_TOKEN);
+    int r = path ? 0 : err_nomem(err);
+
+    if (path && fs_exists(path))
+        r = fs_read_regular(path, &text, err);
+    if (r == 0 && text.len > 0)
+        r = set_token(a, text.data, path, err);
+    a->is_login = a->token;
+    buf_release(&text);
+    mem_free(path);
+    return r;
+}
+
+int
+hub_account_read(struct hub_account *a, struct err *err)
+{
+    const char *endpoint = get_variable("HF_ENDPOINT", NULL);
+    const char *token = get_variable("HF_TOKEN", "HUGGING_FACE_HUB_TOKEN");
+    size_t n;
+
+    *a = (struct hub_account){.is_offline = is_true(get_variable(
+                                  "HF_HUB_OFFLINE", "TRANSFORMERS_OFFLINE"))};
+    a->cache =
+        find_path(get_variable("HF_HUB_CACHE", "HUGGINGFACE_HUB_CACHE"), "hub");
+    if (!a->cache)
+        return err_nomem(err);
+    if (a->is_offline)
+        return 0;
+    if (!endpoint)
+        endpoint = ENDPOINT;
+    /* The sums come from there, and the token goes there. */
+    if (strncasecmp(endpoint, "https://", 8) != 0)
+        return err_set(err, ERR_CONFIG,
+                       "HF_ENDPOINT: expected an address with https://");
+    for (n = strlen(endpoint); endpoint[n - 1] == '/';)
+        n--;
+    a->endpoint = mem_printf("%.*s", (int)n, endpoint);
+    if (!a->endpoint)
+        return err_nomem(err);
+    if (token)
+        return set_token(a, token, "HF_TOKEN", err);
+    return is_true(getenv("HF_HUB_DISABLE_IMPLICIT_TOKEN"))
+               ? 0
+               : read_login(a, err);
+}
+
+void
+hub_account_release(struct hub_account *a)
+{
+    mem_free(a->endpoint);
+    mem_free(a->token);
+    mem_free(a->cache);
+    *a = (struct hub_account){.endpoint = NULL};
+}
