@@ -80,6 +80,8 @@ FUZZERS += tests/fuzz/fuzz_idx tests/fuzz/fuzz_cifar tests/fuzz/fuzz_raw \
 EXTRA_DIST += tests/fuzz/fuzz_data.h
 BATS_TESTS += tests/bats/table.bats tests/bats/early-stopping.bats
 BATS_TESTS += tests/bats/data-show.bats
+BATS_TESTS += tests/bats/texts.bats
+FUZZERS += tests/fuzz/fuzz_documents tests/fuzz/fuzz_http_head
 
 # tokenizers
 UNIT_TESTS += tests/unit/test_tokenizer

@@ -116,7 +116,7 @@ try_model(void *trial, const char *folder, bool has_tensors, struct err *err)
     if (load_trial(&j, t, folder, err) != 0)
         return -1;
     if (j.graph && !j.models && has_tensors)
-        r = init_from_read(&j, NULL, NULL, err);
+        r = init_from_read(&j, NULL, NULL, NULL, err);
     else if (j.graph && !j.models && t->needs_data)
         r = try_data(&j, err);
     job_release(&j);

@@ -223,7 +223,7 @@ count() { grep -c "$1" requestsown || true; }
     # This server would never send more than the header.
     blobs_job k.json '.layers |= map(if .type == "dense" then .name = "x\(.units)" else . end) | .layers[0].units += 1'
     HF_ENDPOINT=$url/stall expect 3 train k.json --init-from hf:them/blobs
-    stderr_has 'no tensor fits by name and shape: model.safetensors has'
+    stderr_has 'no tensor fits by name and shape: the model has'
     [ -z "$(find cache/ebsp/hub -type f)" ]
 }
 

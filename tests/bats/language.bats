@@ -28,7 +28,7 @@ END
 }
 
 tokens_of() {
-    "$EBSP" data show lm.json --json "$@" | jq -c 'del(.data)'
+    "$EBSP" data show lm.json --json "$@" | jq -c 'del(.data, .note)'
 }
 
 @test "a model learns a text, and its file alone continues it" {

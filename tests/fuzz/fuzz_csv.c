@@ -12,7 +12,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     snprintf(json, sizeof json,
              "{\"type\": \"csv\", \"path\": \"%s\", \"rules\": %d}", path,
-             size % 4 ? 3 : 1);
+             size % 4 ? 4 : 1);
     fuzz_open(json);
     close(fd);
     return 0;

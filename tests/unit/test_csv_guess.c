@@ -28,6 +28,8 @@ CELLS(shuffled, "%d", i * 49 % ROWS)
 CELLS(scattered, "%d", i * 7919 % 100003)
 CELLS(few, "%d", 10001 + i * 7 % 6)
 CELLS(padded, "%05d", 2134 + i * 7 % 6 * 3000)
+CELLS(diagnosis, "%03d.%d", 8 + i * 7 % 6 * 90, 45 + i % 2)
+CELLS(padded_amount, "%06.2f", i * 7919 % 10007 / 100.0)
 CELLS(flag, "%s", i % 3 ? "" : "1")
 CELLS(zero_flag, "%s", i % 3 ? "" : "0")
 CELLS(constant, "%d.5", i * 0)
@@ -125,6 +127,9 @@ columns(void)
         {"store_id", few, "words", "identifiers that repeat", "number"},
         {"zip", few, "words", "--set data.columns.zip=number", "number"},
         {"a", padded, "words", "codes", "number"},
+        {"a", diagnosis, "words", "data.columns.a=number", "number"},
+        {"icd code", weight, "words", "codes", "number"},
+        {"a", padded_amount, "number", "count as quantities", "number"},
         {"a", flag, "number", "an empty cell counts as 0", "number"},
         {"a", constant, "number", "the same in all rows", "number"},
         {"a", grade, "words", NULL, "too many different texts"},
@@ -160,6 +165,9 @@ columns(void)
     has(describe(", \"missing\": -999"),
         "--set 'data.missing=[\"-999\",\"<0.5\"]'",
         "the advice keeps the words that were named");
+    put_column("a", diagnosis);
+    is_str(describe(", \"rules\": 3"), "number, 2 classes",
+           "008.45 by the third rules");
     put_column("a", dotted_month);
     is_str(describe(", \"rules\": 2"), "number, 2 classes",
            "03.2024 by the second rules");

@@ -12,6 +12,8 @@
 #include "data/sets/archive.h"
 #include "data/sets/catalogue.h"
 #include "data/sets/formats/npy_samples.h"
+#include "data/sets/formats/text_guess.h"
+#include "data/sets/formats/text_records.h"
 #include "data/sets/kind.h"
 #include "data/sets/rules.h"
 #include "data/sets/sets.h"
@@ -129,11 +131,36 @@ find_type(const char *path, bool is_dir)
         if (found)
             return signs[i].type;
     }
-    if (is_dir && !strcmp(name, "tiny-shakespeare"))
-        return "text";
     return is_dir ? "images"
            : strstr(name, "-labels-idx") || strstr(name, "-images-idx") ? "idx"
                                                                         : "csv";
+}
+
+/* Returns "text" in the place of a table or of photos, if the overrides or the
+ * contents show that the data are one. */
+static const char *
+choose_type(const char *path, bool is_dir, const struct settings *set)
+{
+    static const char *const of_text[] = {"data.tokenizer", "data.windows",
+                                          "data.field", "data.json"};
+    static const char *const of_both[] = {"data.encoding", "data.rules",
+                                          "data.limit_train", "data.limit_test",
+                                          "data.validation"};
+    const char *type = find_type(path, is_dir), *encoding = NULL;
+    size_t n_of_both = 0;
+
+    if (strcmp(type, is_dir ? "images" : "csv") != 0)
+        return type;
+    for (size_t i = 0; i < set->n; i++) {
+        for (size_t k = 0; k < ARRAY_LEN(of_text); k++)
+            if (!strcmp(set->v[i].path, of_text[k]))
+                return "text";
+        for (size_t k = 0; k < ARRAY_LEN(of_both); k++)
+            n_of_both += !strcmp(set->v[i].path, of_both[k]);
+        if (!strcmp(set->v[i].path, "data.encoding"))
+            encoding = set->v[i].value;
+    }
+    return n_of_both == set->n && text_guess(path, encoding) ? "text" : type;
 }
 
 /* Opens the data of the job {"data": {"type": type, key: path}}. */
@@ -227,7 +254,8 @@ open_array(struct named_data *d, const char *path, struct err *err)
 
 /* Opens a file that begins as a JSON object does.  With "shape" and "train" it
  * describes raw arrays.  Without any key that a job needs it has the data
- * itself, and the reader of tables says what to do with such a file. */
+ * itself, as JSON Lines do: a text, or else the reader of tables says what to
+ * do with it. */
 static int
 open_object(struct named_data *d, const char *path, const struct settings *set,
             struct err *err)
@@ -243,7 +271,9 @@ open_object(struct named_data *d, const char *path, const struct settings *set,
                  !json_object_get(doc.root, "layers") &&
                  !json_object_get(doc.root, "command") &&
                  !json_object_get(json_object_get(doc.root, "data"), "type"))
-            type = "csv";
+            type = choose_type(path, false, set);
+    } else if (text_is_named_json(path, true)) {
+        type = choose_type(path, false, set);
     }
     json_doc_release(&doc);
     return type ? open_data(d, type, path, set, err)
@@ -272,7 +302,7 @@ open_file(struct named_data *d, const char *path, const struct settings *set,
     if (n > 0 && head[strspn(head, " \t\r\n")] == '{' &&
         !(f && f->kind == FOREIGN_LINES))
         return open_object(d, path, set, err);
-    return open_data(d, find_type(path, false), path, set, err);
+    return open_data(d, choose_type(path, false, set), path, set, err);
 }
 
 /* Returns the existing path for a name, or NULL.  One file of a data set that
@@ -311,7 +341,7 @@ open_by_name(struct named_data *d, const char *name, const struct settings *set,
     r = job ? open_job(d, name, set, err)
             : err_set(err, ERR_CONFIG,
                       "no \"%.100s\": expected a job, a table, an array, a "
-                      "folder of photos or the name of a data set",
+                      "text, a folder of photos or the name of a data set",
                       name);
     mem_free(job);
     return r;
@@ -334,7 +364,7 @@ named_data_open(struct named_data *d, const char *name,
     else if (run && fs_exists(run))
         r = open_job(d, run, &set, err);
     else if (run)
-        r = open_data(d, find_type(path, true), path, &set, err);
+        r = open_data(d, choose_type(path, true, &set), path, &set, err);
     else
         r = open_file(d, path, &set, err);
     mem_free(run);

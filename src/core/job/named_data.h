@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Opens whatever a user names as data: a job, a table, an array, a folder of
- * photos or of a known data set, or the name of a data set that was fetched. It
- * detects the format, and opens the data as a job with only this data would. */
+/* Opens whatever a user names as data: a job, a table, an array, a text, a
+ * folder of photos or of a known data set, or the name of a data set that was
+ * fetched. It detects the format, and opens the data as a job with only this
+ * data would. */
 #ifndef EBSP_CORE_JOB_NAMED_DATA_H
 #define EBSP_CORE_JOB_NAMED_DATA_H
 

@@ -52,4 +52,6 @@ libebsp_a_SOURCES += \
 	src/data/sets/formats/sniff.c src/data/sets/formats/sniff.h \
 	src/data/sets/formats/text.c \
 	src/data/sets/formats/text_files.c src/data/sets/formats/text_files.h \
+	src/data/sets/formats/text_guess.c src/data/sets/formats/text_guess.h \
+	src/data/sets/formats/text_records.c src/data/sets/formats/text_records.h \
 	src/data/sets/windows.c src/data/sets/windows.h

@@ -268,6 +268,7 @@ row_code_dialect(const struct row_code *c)
 {
     return (struct dialect){.has_old_rules = c->has_old_rules,
                             .missing = c->missing.n ? &c->missing_alike : NULL,
+                            .encoding = *c->charset ? c->charset : NULL,
                             .usual = c->usual,
                             .usual_separator = c->separator,
                             .names = c->has_names ? &c->names : NULL};
@@ -423,7 +424,10 @@ row_code_write(const struct row_code *c)
         "{s:s, s:s, s:I, s:b, s:o, s:o}", "type", "csv", "decimal", decimal,
         "width", (json_int_t)c->n_table, "header", c->has_names, "label",
         write_column(&c->label, c->is_target), "columns", columns);
-    bool good = v && write_rules(c, v);
+    bool good =
+        v && write_rules(c, v) &&
+        (!*c->charset ||
+         json_object_set_new(v, "charset", json_string(c->charset)) == 0);
 
     if (good && c->missing.n > 0)
         good = json_object_set_new(v, "missing", write_words(&c->missing)) == 0;
@@ -520,6 +524,8 @@ row_code_read(struct row_code *c, const json_t *encoding, struct err *err)
         json_string_value(json_object_get(encoding, "decimal"));
     const char *separator =
         json_string_value(json_object_get(encoding, "separator"));
+    const char *charset =
+        json_string_value(json_object_get(encoding, "charset"));
     const json_t *classes = json_object_get(encoding, "classes");
     json_int_t width = json_integer_value(json_object_get(encoding, "width"));
 
@@ -533,6 +539,8 @@ row_code_read(struct row_code *c, const json_t *encoding, struct err *err)
     c->is_target = !classes;
     c->has_old_rules = !json_object_get(encoding, "rules");
     c->separator = separator ? *separator : '\0';
+    (void)str_printf(c->charset, sizeof c->charset, "%s",
+                     charset ? charset : "");
     c->has_thousands = json_is_true(json_object_get(encoding, "thousands"));
     if (read_column(&c->label, json_object_get(encoding, "label"), c->n_table,
                     err) != 0 ||

@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "data/sets/rules.h"
 #include "data/table/alike.h"
+#include "data/table/charset.h"
 #include "data/table/dialect.h"
 #include "data/table/value.h"
 #include "data/table/words.h"
@@ -66,6 +67,7 @@ struct row_code {
     size_t n_numbers;   /* of a sample */
     bool has_old_rules; /* see struct dialect */
     char separator;     /* of that table, if the user has named it */
+    char charset[CHARSET_NAME_CHARS]; /* its encoding, likewise; else "" */
     bool has_thousands; /* that table had marks between thousands */
     /* A number such as 1,234 with this mark is refused; by the old rules it is
      * read, with a warning.  '\0': there is no doubt. */

@@ -21,7 +21,7 @@ data_rules_read(const struct jcur *data, enum data_rules *rules,
 int
 data_rules_set_newest(json_t *data, struct err *err)
 {
-    static const char *const types[] = {"csv", "images", "npy", "raw"};
+    static const char *const types[] = {"csv", "images", "npy", "raw", "text"};
     const char *type = json_string_value(json_object_get(data, "type"));
 
     if (!type || json_object_get(data, "rules"))

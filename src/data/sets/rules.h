@@ -11,7 +11,8 @@ enum data_rules {
     DATA_RULES_FIRST = 1, /* of data that were stored without the key */
     DATA_RULES_SECOND,
     DATA_RULES_THIRD,
-    DATA_RULES_NEWEST = DATA_RULES_THIRD
+    DATA_RULES_FOURTH,
+    DATA_RULES_NEWEST = DATA_RULES_FOURTH
 };
 
 /* Reads the key from the "data" of a job or from an encoding. */

@@ -2,18 +2,28 @@
 #include "data/table/charset.h"
 
 #include "base/buf.h"
+#include "base/json.h"
+#include "base/mem.h"
 #include "base/text.h"
 
+#include <ctype.h>
+#include <errno.h>
 #include <stdint.h>
 #include <string.h>
+#include <strings.h>
 
-#define SAMPLE 4096 /* bytes that show whether text is UTF-16 */
+#define SAMPLE   4096 /* bytes that show whether text is UTF-16 */
+#define MIN_HIGH 16   /* bytes above 127 that can show another alphabet */
 
 static const char is_binary[] = "a zero byte: this is no text";
 static const char is_utf32[] = "UTF-32: save the file as UTF-8";
 static const char is_broken[] = "a byte that is not UTF-8, among characters "
                                 "that are: save the file as UTF-8";
 static const char is_broken_16[] = "broken UTF-16: save the file as UTF-8";
+static const char is_not_named[] =
+    "bytes that are no character of the encoding that data.encoding names";
+static const char is_unknown[] =
+    "this system cannot convert the encoding that data.encoding names";
 
 /* What Windows-1252 has from 0x80 to 0x9f; the others are those of Unicode. */
 static const uint16_t windows[32] = {
@@ -61,13 +71,25 @@ begin(struct charset *c, const char *p, size_t n, size_t *used)
     return NULL;
 }
 
+/* Cuts the text at the first zero byte behind `from`, and reports that. */
+static const char *
+cut_at_zero(struct buf *text, size_t from)
+{
+    const char *zero = text->len > from
+                           ? memchr(text->data + from, '\0', text->len - from)
+                           : NULL;
+
+    if (zero)
+        text->len = (size_t)(zero - text->data);
+    return zero ? is_binary : NULL;
+}
+
 static const char *
 decode_utf16(const struct charset *c, const char *p, size_t n, bool is_last,
              size_t *used, struct buf *to)
 {
     bool big = c->is == CHARSET_UTF16_BE;
     size_t whole = n & ~(size_t)1, before = to->len;
-    const char *zero;
 
     /* the first half of a pair waits for the second */
     if (!is_last && whole >= 2 && (p[whole - (big ? 2 : 1)] & 0xfc) == 0xd8)
@@ -75,11 +97,7 @@ decode_utf16(const struct charset *c, const char *p, size_t n, bool is_last,
     *used += is_last ? n : whole;
     if (!text_put_utf16(to, p, is_last ? n : whole, big))
         return is_broken_16;
-    zero = to->len > before ? memchr(to->data + before, '\0', to->len - before)
-                            : NULL;
-    if (zero)
-        to->len = (size_t)(zero - to->data);
-    return zero ? is_binary : NULL;
+    return cut_at_zero(to, before);
 }
 
 static void
@@ -140,6 +158,114 @@ decode_utf8(struct charset *c, const char *p, size_t n, bool is_last,
     return i < n ? is_broken : NULL;
 }
 
+/* ---- an encoding that the user names ---- */
+
+/* Python and editors write "latin-1" and "euc_kr", which iconv knows without
+ * the punctuation.  A slash would give iconv options that drop characters. */
+static bool
+open_converter(struct charset *c, const char *name)
+{
+    char plain[CHARSET_NAME_CHARS] = "";
+    const char *const spellings[] = {name, plain};
+    size_t n = 0;
+
+    if (strlen(name) >= sizeof plain || strchr(name, '/'))
+        return false;
+    for (const char *p = name; *p; p++)
+        if (isalnum((unsigned char)*p))
+            plain[n++] = *p;
+    for (size_t i = 0; n > 0 && i < ARRAY_LEN(spellings); i++) {
+        c->converter = iconv_open("UTF-8", spellings[i]);
+        c->has_converter = (intptr_t)c->converter != -1;
+        if (c->has_converter)
+            break;
+    }
+    return c->has_converter;
+}
+
+void
+charset_release(struct charset *c)
+{
+    if (c->has_converter)
+        (void)iconv_close(c->converter);
+    c->has_converter = false;
+}
+
+int
+charset_read_key(const struct jcur *data, const char **name, struct err *err)
+{
+    const struct jcur at = jcur_key(data, "encoding");
+    struct charset c = {.name = NULL};
+
+    if (!at.v)
+        return 0;
+    if (jcur_str(data, "encoding", name, err) != 0)
+        return -1;
+    if (!open_converter(&c, *name))
+        return jcur_fail(&at, err,
+                         "expected an encoding that \"iconv -l\" lists, such "
+                         "as GBK, CP932 or CP1251");
+    charset_release(&c);
+    return 0;
+}
+
+/* Converts *n bytes at *p, and moves both on.  With NULL it appends what the
+ * converter holds back.  Returns 0, or the errno of iconv. */
+static int
+convert(const struct charset *c, char **p, size_t *n, struct buf *to)
+{
+    int why;
+
+    do {
+        char block[4096], *end = block;
+        size_t room = sizeof block;
+
+        why = iconv(c->converter, p, n, &end, &room) == (size_t)-1 ? errno : 0;
+        buf_add(to, block, (size_t)(end - block));
+    } while (why == E2BIG);
+    return why;
+}
+
+static const char *
+decode_named(struct charset *c, const char *p, size_t n, bool is_last,
+             size_t *used, struct buf *to)
+{
+    const size_t before = to->len;
+    size_t n_left = n;
+    char *rest;
+    int why;
+
+    if (!c->has_converter && !open_converter(c, c->name))
+        return is_unknown;
+    memcpy(&rest, &p, sizeof rest); /* iconv only reads it, but lacks const */
+    why = convert(c, &rest, &n_left, to);
+    if (why == 0 && is_last)
+        why = convert(c, NULL, NULL, to);
+    *used += n - n_left;
+    if (cut_at_zero(to, before))
+        return is_binary;
+    return why == 0 || (why == EINVAL && !is_last) ? NULL : is_not_named;
+}
+
+/* A folder may have files in UTF-8 beside those in the named encoding, and most
+ * encodings would accept their bytes.  The first piece that is not ASCII
+ * decides. */
+static void
+choose_named_or_utf8(struct charset *c, const char *p, size_t n, bool is_last)
+{
+    size_t i = count_ascii(p, n), n_wide = 0, len;
+
+    for (; i < n && (len = text_character(p + i, p + n)) > 0; n_wide++) {
+        i += len;
+        i += count_ascii(p + i, n - i);
+    }
+    c->has_wide = n_wide > 0 || i < n;
+    if (n_wide > 0 && (i == n || (!is_last && n - i < 4)))
+        c->is = CHARSET_UTF8;
+}
+
+/* ---- all ---- */
+
 const char *
 charset_decode(struct charset *c, const char *p, size_t n, bool is_last,
                size_t *used, struct buf *to)
@@ -147,12 +273,22 @@ charset_decode(struct charset *c, const char *p, size_t n, bool is_last,
     const char *why = NULL, *zero;
 
     *used = 0;
-    if (c->is == CHARSET_UNKNOWN)
+    if (c->is == CHARSET_UNKNOWN) {
         why = begin(c, p, n, used);
+        if (c->name && *used == 0) { /* a mark counts more than the name */
+            c->is = CHARSET_NAMED;
+            c->name = why == is_utf32 ? "UTF-32" : c->name;
+            why = NULL;
+        }
+    }
     if (why)
         return why;
     p += *used;
     n -= *used;
+    if (c->is == CHARSET_NAMED && !c->has_wide)
+        choose_named_or_utf8(c, p, n, is_last);
+    if (c->is == CHARSET_NAMED)
+        return decode_named(c, p, n, is_last, used, to);
     if (c->is == CHARSET_UTF16_LE || c->is == CHARSET_UTF16_BE)
         return decode_utf16(c, p, n, is_last, used, to);
     zero = memchr(p, '\0', n);
@@ -165,4 +301,50 @@ charset_decode(struct charset *c, const char *p, size_t n, bool is_last,
     decode_windows(p, n, to);
     *used += n;
     return NULL;
+}
+
+bool
+charset_is_binary(const struct charset *c, const char *head, size_t n)
+{
+    struct charset first = {.name = NULL};
+    size_t used = 0, n_controls = 0;
+
+    n = n < SAMPLE ? n : SAMPLE;
+    if (begin(&first, head, n, &used) || first.is != CHARSET_UTF8 ||
+        (c->name && (strstr(c->name, "16") || strstr(c->name, "32")) &&
+         !strncasecmp(c->name, "utf", 3)))
+        return false; /* wide characters have any bytes */
+    for (size_t i = 0; i < n; i++)
+        n_controls += (unsigned char)head[i] < ' ' &&
+                      !strchr("\b\t\n\v\f\r\x1a\x1b", head[i]);
+    return memchr(head, '\0', n) || n_controls > 1 + n / 16;
+}
+
+/* Icelandic, which has the most, has accents on a sixth of its letters.  In
+ * Shift-JIS and Big5 up to half of the bytes look like letters of ASCII.  The
+ * code pages of DOS have letters where Windows-1252 has nothing. */
+static bool
+has_other_alphabet(const char *p, size_t n)
+{
+    size_t n_high = 0, n_letters = 0, n_unassigned = 0;
+
+    for (size_t i = 0; i < n; i++) {
+        const unsigned char c = (unsigned char)p[i];
+
+        n_unassigned += c >= 0x80 && c < 0xa0 && windows[c - 0x80] == c;
+        n_high += c >= 0x80;
+        n_letters += c < 0x80 && isalpha(c);
+    }
+    return 16 * n_unassigned > n_high ||
+           (n_high >= MIN_HIGH && 2 * n_high > n_letters);
+}
+
+bool
+charset_is_misread(const struct charset *c, const char *p, size_t n)
+{
+    if (c->is == CHARSET_WINDOWS)
+        return has_other_alphabet(p, n);
+    /* ISO-2022 has only bytes of ASCII, and changes its alphabet by these. */
+    return c->is == CHARSET_UTF8 && !c->has_wide &&
+           (memmem(p, n, "\x1b$B", 3) || memmem(p, n, "\x1b$)", 3));
 }

@@ -1,32 +1,58 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Text in the encodings that spreadsheets save, made UTF-8 piece by piece:
- * UTF-8 and UTF-16, each with a byte-order mark or without, and Windows-1252,
- * which is taken for what cannot be UTF-8. */
+ * UTF-8 and UTF-16, each with a byte-order mark or without.  What is neither
+ * has the encoding that the user names, or else is taken for Windows-1252. */
 #ifndef EBSP_DATA_TABLE_CHARSET_H
 #define EBSP_DATA_TABLE_CHARSET_H
 
+#include <iconv.h>
 #include <stdbool.h>
 #include <stddef.h>
 
 struct buf;
+struct err;
+struct jcur;
+
+#define CHARSET_NAME_CHARS 40
+#define CHARSET_ADVICE     "--set data.encoding=NAME"
+#define CHARSET_NOTE                                                           \
+    "no UTF-8: read as Windows-1252 (" CHARSET_ADVICE " names another)"
 
 enum charset_kind {
     CHARSET_UNKNOWN, /* nothing was read */
     CHARSET_UTF8,
     CHARSET_UTF16_LE,
     CHARSET_UTF16_BE,
-    CHARSET_WINDOWS
+    CHARSET_WINDOWS,
+    CHARSET_NAMED
 };
 
+/* It begins as zeros, but for `name`. */
 struct charset {
+    const char *name; /* of an encoding that iconv knows, or NULL; borrowed */
     enum charset_kind is;
-    bool has_wide; /* a character of UTF-8 that is not ASCII was there */
+    bool has_wide; /* a character that is not ASCII was there */
+    bool has_converter;
+    iconv_t converter; /* from the named encoding */
 };
+
+void charset_release(struct charset *c);
+
+/* Reads the key "encoding" of a job's data; *name stays if it is absent. */
+int charset_read_key(const struct jcur *data, const char **name,
+                     struct err *err);
 
 /* Appends n bytes as UTF-8 to `to`.  *used: how many were taken; the others, an
  * incomplete character, come first in the next piece.  NULL, or what is wrong
  * with the byte behind those that were appended. */
 const char *charset_decode(struct charset *c, const char *p, size_t n,
                            bool is_last, size_t *used, struct buf *to);
+
+/* True if a file that begins with these bytes is no text in any encoding that
+ * `c` would read. */
+bool charset_is_binary(const struct charset *c, const char *head, size_t n);
+/* True if n bytes, which `c` has just decoded by a guess, seem to be in another
+ * encoding: they look like no language that is written in Windows-1252. */
+bool charset_is_misread(const struct charset *c, const char *p, size_t n);
 
 #endif

@@ -21,6 +21,7 @@ struct dialect {
      * models go on reading what they have learned from. */
     bool has_old_rules;
     const struct alike *missing; /* cells that count as empty, or NULL */
+    const char *encoding; /* that the user has named (charset.h), or NULL */
 
     /* These describe the table that a model has learned from, if any. */
     char usual;           /* its decimal mark, used where no number tells */

@@ -21,6 +21,7 @@ feed_init(struct feed *f, const char *name, struct sheet_source source)
 void
 feed_release(struct feed *f)
 {
+    charset_release(&f->charset);
     buf_release(&f->text);
     mem_free(f->piece);
     f->piece = NULL;

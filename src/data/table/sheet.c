@@ -260,6 +260,7 @@ sheet_open(const char *name, struct sheet_source source,
         return NULL;
     }
     feed_init(&s->feed, name, source);
+    s->feed.charset.name = d ? d->encoding : NULL;
     s->line = 1;
     if (begin(s, d, err) != 0) {
         sheet_close(s);

@@ -31,6 +31,16 @@ add_word(struct words *to, const struct table_cell *c, struct err *err)
     return words_add(to, c->s, c->n, err) < 0 ? -1 : 0;
 }
 
+/* Whole numbers may be codes, and so may 008.45. */
+static uint32_t
+count_compared(const struct column_cells *c)
+{
+    return !c->has_fractions ||
+                   (c->has_leading_zeros && c->rules >= DATA_RULES_FOURTH)
+               ? COMPARED_WHOLE
+               : COMPARED_FRACTIONS;
+}
+
 static int
 add_number(struct column_cells *to, const struct table_cell *c, double v,
            uint32_t row, struct err *err)
@@ -53,8 +63,7 @@ add_number(struct column_cells *to, const struct table_cell *c, double v,
         c->n > 1 && c->s[0] == '0' && isdigit((unsigned char)c->s[1]);
     if (to->is_label && add_word(&to->words, c, err) != 0)
         return -1;
-    if (to->n_compared >=
-        (to->has_fractions ? COMPARED_FRACTIONS : COMPARED_WHOLE))
+    if (to->n_compared >= count_compared(to))
         return 0;
     to->n_compared++;
     return add_word(&to->numbers, c, err);
@@ -204,7 +213,7 @@ names_code(const char *name)
     return ends_with_word(name, words) && !strcasestr(name, "lines");
 }
 
-/* ---- whole numbers ------------------------------------------------------- */
+/* ---- codes and identifiers ----------------------------------------------- */
 
 static struct column_guess
 ignore(const char *why)
@@ -233,6 +242,46 @@ are_equally_long(const struct column_cells *c)
     return c->least > 0 && floor(log10(c->least)) == floor(log10(c->greatest));
 }
 
+/* True if n different values are few enough to be words. */
+static bool
+are_few(const struct column_cells *c, size_t n)
+{
+    return !are_many(c, n) && n <= MAX_WORDS / 2;
+}
+
+/* For numbers that look like codes, of which n are different. */
+static struct column_guess
+guess_codes(const struct column_cells *c, size_t n)
+{
+    if (!are_few(c, n))
+        return doubt(VALUE_NUMBER,
+                     "seems to hold codes, but so many that they count as "
+                     "quantities; to leave them out",
+                     "ignore");
+    if (n > 2)
+        return doubt(SET_WORDS,
+                     "seems to hold codes, which count as words; if they are "
+                     "quantities",
+                     "number");
+    return (struct column_guess){.set = VALUE_NUMBER};
+}
+
+/* Diagnoses and the classes of libraries have codes such as 008.45. */
+static struct column_guess
+guess_fractions(const struct column_cells *c, const char *name)
+{
+    size_t n = count_numbers(c);
+
+    if (c->least < 0 || !(c->has_leading_zeros || names_code(name)))
+        return (struct column_guess){.set = VALUE_NUMBER};
+    if (c->is_label && (!are_few(c, n) || n <= 2))
+        return doubt(VALUE_NUMBER,
+                     "seems to hold codes, but is predicted as a quantity; if "
+                     "they are classes",
+                     "words");
+    return guess_codes(c, n);
+}
+
 static struct column_guess
 guess_whole(const struct column_cells *c, const char *name)
 {
@@ -241,13 +290,12 @@ guess_whole(const struct column_cells *c, const char *name)
     bool is_unique = !repeats && n >= MIN_DISTINCT;
     bool is_code = c->has_leading_zeros || names_code(name);
     bool may_be_index = ends_with_word(name, index_words);
-    bool are_few = !are_many(c, n) && n <= MAX_WORDS / 2;
 
     if (c->is_label)
         return (struct column_guess){
             .set = c->has_leading_zeros && 3 * n <= c->n ? SET_WORDS
                                                          : VALUE_NUMBER};
-    if ((names_id(name) && (!are_few || (!repeats && n >= MIN_ROWS))) ||
+    if ((names_id(name) && (!are_few(c, n) || (!repeats && n >= MIN_ROWS))) ||
         (is_unique && (is_code || names_index(name))) ||
         (is_unique && may_be_index && (are_dense(c) || are_equally_long(c))))
         return ignore("identifies the rows");
@@ -265,17 +313,8 @@ guess_whole(const struct column_cells *c, const char *name)
                      "seems to hold identifiers that repeat, which count as "
                      "words; if new rows will have others",
                      "ignore");
-    if (is_code && are_few && n > 2)
-        return doubt(SET_WORDS,
-                     "seems to hold codes, which count as words; if they are "
-                     "quantities",
-                     "number");
-    if (is_code && !are_few)
-        return doubt(VALUE_NUMBER,
-                     "seems to hold codes, but so many that they count as "
-                     "quantities; to leave them out",
-                     "ignore");
-    return (struct column_guess){.set = VALUE_NUMBER};
+    return is_code ? guess_codes(c, n)
+                   : (struct column_guess){.set = VALUE_NUMBER};
 }
 
 /* ---- any column ---------------------------------------------------------- */
@@ -350,6 +389,8 @@ column_guess(const struct column_cells *c, const char *name)
                                       : "too many different texts");
     if (set == VALUE_NUMBER && !c->has_fractions && c->rules > DATA_RULES_FIRST)
         return guess_whole(c, name);
+    if (set == VALUE_NUMBER && c->rules >= DATA_RULES_FOURTH)
+        return guess_fractions(c, name);
     return (struct column_guess){.set = set};
 }
 

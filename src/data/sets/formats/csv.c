@@ -89,9 +89,9 @@ static int
 parse(struct csv_keys *k, const struct jcur *data, struct err *err)
 {
     static const char *const known[] = {
-        DATA_KEYS,   "path",  "label",     "columns", "test",
-        "test_path", "seed",  "separator", "decimal", "header",
-        "missing",   "rules", "groups",    NULL};
+        DATA_KEYS,   "path",  "label",     "columns",  "test",
+        "test_path", "seed",  "separator", "decimal",  "header",
+        "missing",   "rules", "groups",    "encoding", NULL};
     static const char *const decimals[] = {".", ",", NULL};
     bool header = false;
     int decimal = -1;
@@ -109,6 +109,7 @@ parse(struct csv_keys *k, const struct jcur *data, struct err *err)
         jcur_enum_or(data, "decimal", decimals, &decimal, err) != 0 ||
         jcur_bool_or(data, "header", &header, err) != 0 ||
         parse_missing(data, NULL, err) != 0 ||
+        charset_read_key(data, &k->dialect.encoding, err) != 0 ||
         data_rules_read(data, &rules, err) != 0)
         return -1;
     k->dialect.has_old_rules = rules == DATA_RULES_FIRST;
@@ -171,15 +172,18 @@ describe(const struct sheet *s, json_t *to, struct err *err)
                                            [CHARSET_UTF16_BE] = "UTF-16",
                                            [CHARSET_WINDOWS] = "Windows-1252"};
     const struct dialect *d = sheet_get_dialect(s);
+    const enum charset_kind charset = sheet_get_charset(s);
     const char separator[] = {d->separator, '\0'};
     const char *name = *separator == '\t'               ? "tab"
                        : *separator == SEPARATOR_BLANKS ? "space"
                                                         : separator;
 
     return json_object_set_new(to, "separator", json_string(name)) == 0 &&
-                   json_object_set_new(
-                       to, "charset",
-                       json_string(charsets[sheet_get_charset(s)])) == 0 &&
+                   json_object_set_new(to, "charset",
+                                       json_string(charset == CHARSET_NAMED
+                                                       ? d->encoding
+                                                       : charsets[charset])) ==
+                       0 &&
                    json_object_set_new(to, "first_line",
                                        json_integer(d->n_lines + 1)) == 0
                ? 0
@@ -201,6 +205,9 @@ look(struct csv *c, struct dataset *d, const struct jcur *data,
         return err_nomem(err);
     code->has_old_rules = c->keys.dialect.has_old_rules;
     code->separator = c->keys.dialect.separator;
+    if (c->keys.dialect.encoding)
+        (void)str_printf(code->charset, sizeof code->charset, "%s",
+                         c->keys.dialect.encoding);
     if (parse_missing(data, &code->missing, err) != 0 ||
         alike_init(&code->missing_alike, &code->missing, err) != 0)
         return -1;
@@ -218,7 +225,7 @@ look(struct csv *c, struct dataset *d, const struct jcur *data,
     if (result == 0)
         result = describe(r.sheet, d->found, err);
     if (sheet_get_charset(r.sheet) == CHARSET_WINDOWS)
-        buf_adds(note, "; it is no UTF-8: read as Windows-1252");
+        buf_adds(note, "; it is " CHARSET_NOTE);
     csv_stop_reading(&r);
     return result;
 }

@@ -27,9 +27,8 @@ is_one_of(const char *name, const char *const *words)
     return false;
 }
 
-/* True for files that operating systems leave in folders. */
-static bool
-is_hidden(const char *name)
+bool
+photo_walk_is_hidden(const char *name)
 {
     static const char *const left[] = {"Thumbs.db", "desktop.ini", "__MACOSX",
                                        "@eaDir", NULL};
@@ -56,10 +55,8 @@ is_companion(const char *name)
     return has_ending(name, endings);
 }
 
-/* Decides by the name, or else by the first bytes. So a list of labels is not a
- * photo, but a broken photo is one. */
-static bool
-is_photo(const char *path, const char *name, enum data_rules rules)
+bool
+photo_walk_is_photo(const char *path, const char *name, enum data_rules rules)
 {
     static const char *const endings[] = {
         "jpg", "jpeg", "jpe",  "jfif", "png",  "webp", "gif", "bmp",
@@ -145,7 +142,7 @@ look_at(struct photo_walk *r, const char *folder, const char *name,
     if (stat(path, &st) == 0 && S_ISDIR(st.st_mode))
         result = photo_walk(r, path, around, err);
     else if ((S_ISREG(st.st_mode) || st.st_mode == 0) &&
-             is_photo(path, name, r->rules))
+             photo_walk_is_photo(path, name, r->rules))
         return add_file(r, path, &st, err);
     else if (S_ISREG(st.st_mode) && !is_companion(name) && r->n_passed++ == 0)
         str_show(r->passed, path + r->root);
@@ -172,7 +169,7 @@ photo_walk(struct photo_walk *r, const char *path,
     if (fs_list(path, &names, &n, err) != 0)
         return -1;
     for (size_t i = 0; i < n && result == 0; i++)
-        if (!is_hidden(names[i]))
+        if (!photo_walk_is_hidden(names[i]))
             result = look_at(r, path, names[i], &around, err);
     fs_names_free(names, n);
     return result;
@@ -204,7 +201,7 @@ subfolders_list(struct subfolders *f, const char *path, const char *below,
 
         if (!at)
             result = err_nomem(err);
-        if (at && !is_hidden(name) && fs_is_dir(at))
+        if (at && !photo_walk_is_hidden(name) && fs_is_dir(at))
             f->name[f->n++] = name;
         else
             mem_free(name);
@@ -228,8 +225,8 @@ photo_walk_note_loose(const struct photo_walk *r, const char *path,
 
         if (!at)
             result = err_nomem(err);
-        else if (!is_hidden(names[i]) && !fs_is_dir(at) &&
-                 is_photo(at, names[i], r->rules) && n_loose++ == 0)
+        else if (!photo_walk_is_hidden(names[i]) && !fs_is_dir(at) &&
+                 photo_walk_is_photo(at, names[i], r->rules) && n_loose++ == 0)
             str_show(first, at + r->root);
         mem_free(at);
     }

@@ -38,6 +38,13 @@ struct subfolders {
     size_t n;
 };
 
+/* True for files that operating systems leave in folders. */
+bool photo_walk_is_hidden(const char *name);
+/* Decides by the name, or else by the first bytes. So a list of labels is not a
+ * photo, but a broken photo is one. */
+bool photo_walk_is_photo(const char *path, const char *name,
+                         enum data_rules rules);
+
 /* Adds the photos in and below a folder to r->f. `up` may be NULL. */
 int photo_walk(struct photo_walk *r, const char *path,
                const struct photo_around *up, struct err *err);

@@ -79,7 +79,7 @@ sniff_numpy(const char *path, bool is_npz, struct err *err)
     else if (kind == FOREIGN_NPZ && !is_npz)
         r = err_set(err, ERR_CONFIG, "%s: %s: name them by \"path\"", path,
                     f->what);
-    else if (kind == FOREIGN_OTHER && (f || is_npz) && n > 0)
+    else if (!foreign_is_arrays(f) && (f || is_npz) && n > 0)
         r = err_set(err, ERR_CONFIG, "%s: %s, expected arrays of NumPy (%s)",
                     path, f ? f->what : "no archive", is_npz ? ".npz" : ".npy");
     mem_free(head);

@@ -5,28 +5,55 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "data/sets/formats/text_files.h"
 #include "data/sets/prepared.h"
 #include "data/sets/progress.h"
+#include "data/sets/rules.h"
 #include "data/sets/windows.h"
+#include "data/table/charset.h"
 #include "data/text/tokenizer.h"
 
 #include <string.h>
 
-#define MAKER "text 1"
-#define MEGA  1000000
+#define MAKER     "text 2"
+#define MEGA      1000000
+#define MAX_NOTED 3 /* stray files that the note names */
+
+static int
+read_options(struct text_options *o, const struct jcur *data, struct err *err)
+{
+    const char *field = "text";
+    enum data_rules rules;
+    bool reads_json;
+
+    *o = (struct text_options){.encoding = NULL};
+    if (data_rules_read(data, &rules, err) != 0)
+        return -1;
+    o->has_old_rules = rules < DATA_RULES_FOURTH;
+    reads_json = !o->has_old_rules || jcur_has(data, "field");
+    if (charset_read_key(data, &o->encoding, err) != 0 ||
+        jcur_str_or(data, "field", &field, err) != 0 ||
+        jcur_bool_or(data, "json", &reads_json, err) != 0)
+        return -1;
+    o->field = reads_json ? field : NULL;
+    return 0;
+}
 
 static int
 text_check(const struct jcur *data, struct err *err)
 {
-    static const char *const known[] = {DATA_KEYS, "path", "tokenizer",
-                                        "windows", NULL};
+    static const char *const known[] = {DATA_KEYS, "path",     "tokenizer",
+                                        "windows", "encoding", "field",
+                                        "json",    "rules",    NULL};
+    struct text_options options;
     const char *text;
     int64_t windows;
 
     if (jcur_object(data, known, err) != 0 ||
         jcur_str(data, "path", &text, err) != 0 ||
-        jcur_int_or(data, "windows", 1, DATA_MAX_SAMPLES, &windows, err) != 0)
+        jcur_int_or(data, "windows", 1, DATA_MAX_SAMPLES, &windows, err) != 0 ||
+        read_options(&options, data, err) != 0)
         return -1;
     if (json_is_object(json_object_get(data->v, "tokenizer")))
         return 0;
@@ -75,13 +102,16 @@ open_tokenizer(const struct data_request *r, struct err *err)
 struct text {
     struct dataset *d;
     struct text_files files;
+    struct text_options options;
     struct tokenizer *tokenizer;
     struct prepared *kept;
-    uint64_t n_bytes; /* of UTF-8 in all files */
+    uint64_t n_bytes; /* of UTF-8 in all documents */
+    uint64_t n_documents;
 
     /* The state of the second reading. */
     struct data_progress progress;
     uint64_t n_read; /* bytes */
+    bool has_ended;  /* the last piece has ended a document */
     struct token_stream stream;
     struct buf tokens; /* of one piece, as uint32_t */
     void *to;          /* has room for `room` tokens, and n_tokens are there */
@@ -90,11 +120,16 @@ struct text {
 
 /* ---- the key in the cache ---- */
 
-/* The tokens depend on the files and the tokenizer, and on no other key. */
+/* The tokens depend on the files, on how they are read and on the tokenizer,
+ * and on no other key. */
 static int
 begin_key(struct text *t, bool is_other, struct err *err)
 {
-    const struct jcur stored = {.v = tokenizer_store(t->tokenizer)};
+    const struct text_options *o = &t->options;
+    const struct jcur stored = {
+        .v = json_pack("{s:o, s:s?, s:s?, s:b}", "tokenizer",
+                       tokenizer_store(t->tokenizer), "encoding", o->encoding,
+                       "field", o->field, "old", o->has_old_rules)};
 
     t->kept = stored.v ? prepared_new(MAKER, &stored, err) : NULL;
     if (!stored.v)
@@ -107,7 +142,8 @@ begin_key(struct text *t, bool is_other, struct err *err)
         const struct stat *st = &t->files.file[i].st;
 
         prepared_add(t->kept, &st->st_ino, sizeof st->st_ino);
-        prepared_add_file(t->kept, "", (uint64_t)st->st_size, &st->st_mtim);
+        prepared_add_file(t->kept, t->files.file[i].name, (uint64_t)st->st_size,
+                          &st->st_mtim);
     }
     return 0;
 }
@@ -120,24 +156,80 @@ survey_piece(void *ctx, const char *text, size_t n, bool is_last, size_t *used,
 {
     struct text *t = ctx;
 
-    (void)is_last;
     *used = n;
+    t->n_documents += is_last;
     t->n_bytes += n;
     return tokenizer_learns(t->tokenizer)
                ? tokenizer_learn(t->tokenizer, text, n, err)
                : 0;
 }
 
+static void
+note_strays(const struct text_files *files, struct buf *note)
+{
+    size_t n = 0, n_noted = 0;
+
+    for (size_t i = 0; i < files->n; i++)
+        n += files->file[i].stray != NULL;
+    if (n > 0)
+        buf_addf(note, "passed over %zu of %zu files: ", n, files->n);
+    for (size_t i = 0; i < files->n && n_noted < MAX_NOTED; i++)
+        if (files->file[i].stray)
+            buf_addf(note, "%s%.60s (%s)", n_noted++ ? ", " : "",
+                     files->file[i].name, files->file[i].stray);
+    if (n > n_noted)
+        buf_adds(note, " and more");
+}
+
+static void
+note_windows(const struct text_files *files, struct buf *note)
+{
+    const char *first = NULL;
+    size_t n = 0;
+
+    for (size_t i = 0; i < files->n; i++)
+        if (files->file[i].is_windows && n++ == 0)
+            first = files->file[i].name;
+    if (!first)
+        return;
+    buf_addf(note, "%s%.60s", note->len ? "; " : "", *first ? first : "it");
+    if (n > 1)
+        buf_addf(note, " and %zu more", n - 1);
+    buf_addf(note, " %s " CHARSET_NOTE, n > 1 ? "are" : "is");
+}
+
+static int
+write_note(struct text *t, struct err *err)
+{
+    struct buf note = BUF_INIT(JSON_MAX_BYTES);
+    int r;
+
+    note_strays(&t->files, &note);
+    note_windows(&t->files, &note);
+    r = buf_ok(&note, err);
+    if (note.len > 0)
+        str_escape(t->d->note, sizeof t->d->note, note.data, note.len);
+    buf_release(&note);
+    return r;
+}
+
 static int
 survey(struct text *t, struct err *err)
 {
     struct dataset *d = t->d;
+    uint32_t end;
 
+    /* Without a token between them, two records would run into one word. */
+    t->options.ends_lines = !tokenizer_find_end(t->tokenizer, &end);
     for (size_t i = 0; i < t->files.n; i++)
-        if (text_file_read(t->files.file[i].path, survey_piece, t, err) != 0)
+        if (text_file_read(&t->files.file[i], &t->options, survey_piece, t,
+                           err) != 0)
             return -1;
+    if (write_note(t, err) != 0)
+        return -1;
     if (t->n_bytes == 0)
-        return err_set(err, ERR_CONFIG, "%s: no text", d->source);
+        return err_set(err, ERR_CONFIG, "%s: no text%s%s", d->source,
+                       *d->note ? "; " : "", d->note);
     d->type = DATA_TOKENS;
     d->shape = (struct shape){1, {1}};
     d->n_classes = tokenizer_get_count(t->tokenizer);
@@ -169,7 +261,12 @@ tokenize_piece(void *ctx, const char *text, size_t n, bool is_last,
                size_t *used, struct err *err)
 {
     struct text *t = ctx;
+    uint32_t end;
 
+    if (t->has_ended && tokenizer_find_separator(t->tokenizer, &end) &&
+        put(t, &end, 1, err) != 0)
+        return -1;
+    t->has_ended = is_last;
     buf_clear(&t->tokens);
     if (tokenizer_encode(t->tokenizer, &t->stream, text, n, is_last, used,
                          &t->tokens, err) != 0)
@@ -183,18 +280,13 @@ tokenize_piece(void *ctx, const char *text, size_t n, bool is_last,
 static int
 tokenize(struct text *t, struct err *err)
 {
-    uint32_t end;
-    const bool has_end = tokenizer_find_separator(t->tokenizer, &end);
     int r = 0;
 
     t->progress =
         data_progress_begin("MB of text", (size_t)(t->n_bytes / MEGA));
-    for (size_t i = 0; r == 0 && i < t->files.n; i++) {
-        if (i > 0 && has_end)
-            r = put(t, &end, 1, err);
-        if (r == 0)
-            r = text_file_read(t->files.file[i].path, tokenize_piece, t, err);
-    }
+    for (size_t i = 0; r == 0 && i < t->files.n; i++)
+        r = text_file_read(&t->files.file[i], &t->options, tokenize_piece, t,
+                           err);
     data_progress_end(&t->progress);
     return r;
 }
@@ -207,7 +299,7 @@ last_tenth(size_t n)
 }
 
 /* The number of tokens is known only at the end.  So there is room for one for
- * each byte, and for two more for each file: its end, and a space that a
+ * each byte, and for two more for each document: its end, and a space that a
  * tokenizer may put before it.  Behind the first GiB, which the cache allocates
  * at once, pages that stay empty take no memory. */
 static int
@@ -217,7 +309,7 @@ fill(struct text *t, struct err *err)
     struct data_room to[2];
     size_t n_train;
 
-    t->room = data_min(t->n_bytes + 2 * t->files.n, DATA_MAX_SAMPLES);
+    t->room = data_min(t->n_bytes + 2 * t->n_documents, DATA_MAX_SAMPLES);
     if (prepared_alloc(t->kept, d, d->is_other ? 0 : t->room,
                        d->is_other ? t->room : last_tenth(t->room), to,
                        err) != 0)
@@ -242,6 +334,7 @@ read_text(struct text *t, const struct data_request *r, struct err *err)
     const char *name;
 
     if (jcur_str(r->data, "path", &name, err) != 0 ||
+        read_options(&t->options, r->data, err) != 0 ||
         !(d->source = find(r, "path", name, err)) ||
         !(t->tokenizer = open_tokenizer(r, err)) ||
         text_files_list(&t->files, d->source, err) != 0 ||

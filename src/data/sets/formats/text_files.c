@@ -6,24 +6,35 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "data/sets/archive.h"
+#include "data/sets/formats/photo_walk.h"
+#include "data/sets/formats/text_records.h"
 #include "data/table/charset.h"
+#include "data/table/foreign.h"
 
 #include <errno.h>
 #include <string.h>
 
-#define MAX_DEPTH                                                              \
-    16 /* of folders; a link may lead into one that encloses it                \
-        */
-#define PIECE ((size_t)1 << 20) /* bytes */
-/* A tokenizer leaves about one word for the next piece. */
+/* A link may lead into a folder that encloses it. */
+#define MAX_DEPTH 16
+#define PIECE     ((size_t)1 << 20) /* bytes */
+/* A tokenizer leaves about one word for the next piece, and JSON one record. */
 #define MAX_LEFT ((size_t)64 << 20)
 
 /* ---- names ---- */
 
+/* Where the listing is. */
+struct walk {
+    size_t n_root; /* bytes of the path before the names of files */
+    int depth;
+    const char *stray; /* what everything in this folder is, or NULL */
+};
+
 static int
 add_file(struct text_files *f, const char *path, const struct stat *st,
-         struct err *err)
+         struct walk at, struct err *err)
 {
+    char *copy;
+
     if (f->n == f->room) {
         struct text_file *more =
             mem_resize(f->file, f->n, 2 * f->n + 8, sizeof *more);
@@ -33,39 +44,53 @@ add_file(struct text_files *f, const char *path, const struct stat *st,
         f->file = more;
         f->room = 2 * f->n + 8;
     }
-    f->file[f->n] = (struct text_file){mem_strdup(path), *st};
-    return f->file[f->n++].path ? 0 : err_nomem(err);
+    copy = mem_strdup(path);
+    if (!copy)
+        return err_nomem(err);
+    f->file[f->n++] =
+        (struct text_file){.path = copy,
+                           .name = copy + at.n_root + (at.depth > 0),
+                           .st = *st,
+                           .stray = at.stray};
+    return 0;
 }
 
 static int
-add_all(struct text_files *f, const char *path, int depth, struct err *err)
+add_all(struct text_files *f, const char *path, struct walk at, struct err *err)
 {
-    struct stat st;
+    struct stat st = {0};
     char **names = NULL;
     size_t n = 0;
     int r;
 
-    if (stat(path, &st) != 0)
+    if (stat(path, &st) != 0 && (errno != ENOENT || at.depth == 0))
         return err_set(err, ERR_CONFIG, "%s: %s", path, strerror(errno));
     if (S_ISREG(st.st_mode))
-        return add_file(f, path, &st, err);
-    if (!S_ISDIR(st.st_mode))
+        return add_file(f, path, &st, at, err);
+    if (!S_ISDIR(st.st_mode) && at.depth == 0)
         return err_set(
             err, ERR_CONFIG,
             "%s: expected a file or a folder: a text is read more than once",
             path);
-    if (depth == MAX_DEPTH)
+    if (!S_ISDIR(st.st_mode)) {
+        at.stray = st.st_mode ? "no regular file" : "a broken link";
+        return add_file(f, path, &st, at, err);
+    }
+    if (at.depth == MAX_DEPTH)
         return err_set(err, ERR_CONFIG,
                        "%s: more than %d folders within each other", path,
                        MAX_DEPTH);
     r = fs_list(path, &names, &n, err);
     for (size_t i = 0; r == 0 && i < n; i++) {
+        struct walk below = {at.n_root, at.depth + 1, at.stray};
         char *inner;
 
         if (names[i][0] == '.')
             continue;
+        if (photo_walk_is_hidden(names[i]))
+            below.stray = "a file of the operating system";
         inner = mem_printf("%s/%s", path, names[i]);
-        r = inner ? add_all(f, inner, depth + 1, err) : err_nomem(err);
+        r = inner ? add_all(f, inner, below, err) : err_nomem(err);
         mem_free(inner);
     }
     fs_names_free(names, n);
@@ -75,7 +100,7 @@ add_all(struct text_files *f, const char *path, int depth, struct err *err)
 int
 text_files_list(struct text_files *f, const char *path, struct err *err)
 {
-    return add_all(f, path, 0, err);
+    return add_all(f, path, (struct walk){.n_root = strlen(path)}, err);
 }
 
 void
@@ -90,10 +115,15 @@ text_files_release(struct text_files *f)
 /* ---- contents ---- */
 
 struct reader {
+    struct text_file *file;
+    const struct text_options *options;
     struct input *in;
     struct charset charset;
     struct buf raw, text; /* what is not yet decoded, and not yet taken */
     size_t line;          /* of the end of `text`, from 1 */
+    bool is_all;          /* nothing follows `raw` in the file */
+    bool has_records;     /* then the text goes through `records` */
+    struct text_records records;
 };
 
 static void
@@ -104,32 +134,88 @@ drop_first(struct buf *b, size_t n)
     b->len -= n;
 }
 
-/* Appends the next piece to r->text. */
 static int
-decode_piece(struct reader *r, bool *is_last, struct err *err)
+read_piece(struct reader *r, struct err *err)
 {
-    const size_t before = r->text.len;
     char *to = buf_grow(&r->raw, PIECE);
-    const char *why;
-    size_t got, used;
+    size_t got;
 
     if (!to)
         return err_nomem(err);
     if (input_read_some(r->in, to, PIECE, &got, err) != 0)
         return -1;
     r->raw.len -= PIECE - got;
-    *is_last = got < PIECE;
-    why = charset_decode(&r->charset, r->raw.data, r->raw.len, *is_last, &used,
-                         &r->text);
+    r->is_all = got < PIECE;
+    return 0;
+}
+
+/* Appends what was read to r->text. */
+static int
+decode_piece(struct reader *r, struct err *err)
+{
+    const size_t before = r->text.len;
+    size_t used;
+    const char *why = charset_decode(&r->charset, r->raw.data, r->raw.len,
+                                     r->is_all, &used, &r->text);
+
     for (size_t i = before; i < r->text.len; i++)
         r->line += r->text.data[i] == '\n';
     if (why)
-        return err_set(err, ERR_CONFIG, "%s:%zu: %s", input_name(r->in),
-                       r->line, why);
+        return err_set(err, ERR_CONFIG, "%s:%zu: %s", r->file->path, r->line,
+                       why);
+    if (!r->options->has_old_rules &&
+        charset_is_misread(&r->charset, r->raw.data, used))
+        return err_set(
+            err, ERR_CONFIG,
+            "%s: it is no UTF-8, and does not look like Windows-1252: "
+            "name its encoding by " CHARSET_ADVICE
+            ", such as GBK, CP932 (Shift-JIS) or CP1251",
+            r->file->path);
     drop_first(&r->raw, used);
     return buf_ok(&r->text, err) == 0
                ? 0
-               : err_wrap(err, "%s:%zu: one word", input_name(r->in), r->line);
+               : err_wrap(err, "%s:%zu: one %s", r->file->path, r->line,
+                          r->has_records ? "record" : "word");
+}
+
+/* Looks at the first piece.  A file that is no text is a stray one in a folder,
+ * and an error if the user has named it. */
+static int
+check_is_text(struct reader *r, struct err *err)
+{
+    struct text_file *f = r->file;
+    const struct foreign *is = foreign_find(
+        r->raw.data, r->raw.len < FOREIGN_HEAD ? r->raw.len : FOREIGN_HEAD);
+
+    if (foreign_is_text(is)) {
+        if (*f->name && charset_is_binary(&r->charset, r->raw.data, r->raw.len))
+            f->stray = "a binary file";
+    } else if (*f->name) {
+        f->stray = is->what;
+    } else {
+        return err_set(err, ERR_CONFIG, "%s: %s, no text: %s", f->path,
+                       is->what,
+                       is->kind == FOREIGN_WRAPPED
+                           ? is->todo
+                           : "save its text as a plain file or as JSON Lines");
+    }
+    return 0;
+}
+
+/* Looks at the first piece when it is decoded.  A folder may have files of JSON
+ * that only describe it, but JSON Lines are always meant as data. */
+static void
+look_for_records(struct reader *r)
+{
+    const char *path = r->file->path;
+    const struct foreign *is = foreign_find(r->text.data, r->text.len);
+    const bool is_lines =
+        (is && is->kind == FOREIGN_LINES) || text_is_named_json(path, true);
+
+    r->has_records =
+        r->options->field && (text_has_records(r->text.data, r->text.len) ||
+                              text_is_named_json(path, false));
+    r->records.may_be_stray = *r->file->name && !is_lines;
 }
 
 /* The line of a byte of r->text. */
@@ -143,29 +229,71 @@ find_line(const struct reader *r, size_t at)
     return line;
 }
 
-int
-text_file_read(const char *path, text_take *take, void *ctx, struct err *err)
+static int
+pass_on(struct reader *r, struct err *err)
 {
-    struct reader r = {.in = input_open(path, INPUT_GZIP, err),
-                       .raw = BUF_INIT(2 * PIECE),
-                       .text = BUF_INIT(MAX_LEFT),
-                       .line = 1};
-    bool is_last = false;
-    int status = r.in ? 0 : -1;
+    struct text_records *to = &r->records;
+    size_t used = 0;
+    int status = 0;
 
-    buf_adds(&r.text, ""); /* an empty file has a text, too */
-    while (status == 0 && !is_last) {
-        size_t used = 0;
+    if (r->has_records)
+        status = text_records_take(to, r->text.data, r->text.len, r->is_all,
+                                   &used, err);
+    else if (to->take(to->ctx, r->text.data, r->text.len, r->is_all, &used,
+                      err) != 0)
+        status = err_wrap(err, "%s:%zu", r->file->path, find_line(r, used));
+    drop_first(&r->text, used);
+    if (to->is_stray)
+        r->file->stray = "JSON without the field of the text";
+    return status;
+}
 
-        status = decode_piece(&r, &is_last, err);
-        if (status == 0 &&
-            take(ctx, r.text.data, r.text.len, is_last, &used, err) != 0)
-            status = err_wrap(err, "%s:%zu", path, find_line(&r, used));
-        drop_first(&r.text, used);
+static int
+read_all(struct reader *r, struct err *err)
+{
+    struct text_file *f = r->file;
+
+    for (bool is_first = true; !r->is_all && !f->stray; is_first = false) {
+        if (read_piece(r, err) != 0 ||
+            (is_first && !r->options->has_old_rules &&
+             check_is_text(r, err) != 0))
+            return -1;
+        if (f->stray)
+            break;
+        if (decode_piece(r, err) != 0)
+            return -1;
+        if (is_first)
+            look_for_records(r);
+        if (pass_on(r, err) != 0)
+            return -1;
     }
-    if (status == 0)
-        status = input_verify(r.in, err);
+    f->is_windows = !f->stray && r->charset.is == CHARSET_WINDOWS;
+    return f->stray ? 0 : input_verify(r->in, err);
+}
+
+int
+text_file_read(struct text_file *f, const struct text_options *o,
+               text_take *take, void *ctx, struct err *err)
+{
+    struct reader r = {
+        .file = f,
+        .options = o,
+        .charset = {.name = o->encoding},
+        .raw = BUF_INIT(2 * PIECE),
+        .text = BUF_INIT(MAX_LEFT),
+        .line = 1,
+        .records = {.name = f->path, .options = o, .take = take, .ctx = ctx}};
+    int status;
+
+    if (o->has_old_rules && S_ISREG(f->st.st_mode))
+        f->stray = NULL;
+    if (f->stray)
+        return 0;
+    r.in = input_open(f->path, INPUT_GZIP, err);
+    buf_adds(&r.text, ""); /* an empty file has a text, too */
+    status = r.in && buf_ok(&r.text, err) == 0 ? read_all(&r, err) : -1;
     input_close(r.in);
+    charset_release(&r.charset);
     buf_release(&r.raw);
     buf_release(&r.text);
     return status;

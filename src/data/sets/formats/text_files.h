@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The files of a text, and their contents as pieces of UTF-8. */
+/* The files of a text, and their documents as pieces of UTF-8. */
 #ifndef EBSP_DATA_SETS_FORMATS_TEXT_FILES_H
 #define EBSP_DATA_SETS_FORMATS_TEXT_FILES_H
 
@@ -9,11 +9,18 @@
 
 struct err;
 
+struct text_file {
+    char *path;
+    const char *name; /* the end of `path` below the folder; "" without one */
+    struct stat st;
+    /* What a file in a folder is if it is no text, such as "a PDF document";
+     * else NULL.  Most of these are recognized only when they are read. */
+    const char *stray;
+    bool is_windows; /* it was taken for Windows-1252 when it was read */
+};
+
 struct text_files {
-    struct text_file {
-        char *path;
-        struct stat st;
-    } * file;
+    struct text_file *file;
     size_t n, room;
 };
 
@@ -23,13 +30,24 @@ int text_files_list(struct text_files *f, const char *path, struct err *err);
 void text_files_release(struct text_files *f);
 
 /* Takes n bytes of whole characters, and sets *used.  The bytes that it does
- * not use begin the next piece.  After the last piece none may be left. */
+ * not use begin the next piece.  After the last piece of a document none may be
+ * left. */
 typedef int text_take(void *ctx, const char *text, size_t n, bool is_last,
                       size_t *used, struct err *err);
 
-/* Reads a file in one of the encodings of table/charset.h, which gzip may have
- * compressed.  Errors name the file. */
-int text_file_read(const char *path, text_take *take, void *ctx,
-                   struct err *err);
+struct text_options {
+    const char *encoding; /* see table/charset.h; or NULL */
+    /* The field that has the text in files of JSON (text_records.h); NULL: they
+     * are texts like any other. */
+    const char *field;
+    bool ends_lines; /* the text of each such record ends with a line break */
+    /* Every file is a text, whatever it looks like, as for earlier versions. */
+    bool has_old_rules;
+};
+
+/* Reads a file, which gzip may have compressed.  It is one document, or has one
+ * for each record of JSON, or is a stray file.  Errors name the file. */
+int text_file_read(struct text_file *f, const struct text_options *o,
+                   text_take *take, void *ctx, struct err *err);
 
 #endif

@@ -1,0 +1,162 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# The files of a text: encodings, JSON, archives and stray files.
+# shellcheck disable=SC2154 # stderr is set by expect
+load ebsp
+
+setup() {
+    ebsp_setup
+    export XDG_CACHE_HOME=$PWD/cache
+    printf 'The boat sails at noon.\nThe bird waits, and "sings" {a}.\n%.0s' {1..20} >plain.txt
+}
+
+# tokens DATA [OPTION...]: what ebsp makes of it, without its name and the note.
+tokens() { "$EBSP" data show --json "$@" | jq -c 'del(.data, .note)' | grep '"type":"text"'; }
+
+# same DATA [OPTION...]: it gives the tokens of plain.txt.
+same() {
+    local want got
+    want=$(tokens plain.txt)
+    got=$(tokens "$@")
+    [ "$got" = "$want" ]
+}
+
+refused() {
+    expect 3 train gpt-small --dry-run --data "$1" "${@:3}"
+    stderr_has "$2"
+}
+
+@test "another encoding is refused until a key names it" {
+    local name line
+    while read -r name line; do
+        printf "$line\\n%.0s" {1..20} >plain.txt
+        iconv -f UTF-8 -t "$name" plain.txt >other.txt
+        refused other.txt 'name its encoding by --set data.encoding=NAME'
+        same other.txt --set "data.encoding=$name"
+        same plain.txt --set "data.encoding=$name"
+    done <<'END'
+GBK 今天天气很好，我们去公园。
+shift_jis コンピュータ・テスト
+ISO-2022-JP 今日は晴れです。
+cp1251 Лодка плывёт в полдень.
+CP850 Grüße für die Tür
+END
+    refused other.txt 'other.txt:1: bytes that are no character' --set data.encoding=UTF-8
+    refused other.txt 'expected an encoding that' --set data.encoding=GBK//IGNORE
+}
+
+@test "a character may lie across two pieces of a file" {
+    { printf a; yes 今天天气很好 | tr -d '\n' | head -c 1800000; } >plain.txt || true
+    iconv -f UTF-8 -t GBK plain.txt >other.txt
+    same other.txt --set data.encoding=GBK
+    same plain.txt --set data.encoding=GBK
+}
+
+@test "Windows-1252 is read with a note, also from the cache" {
+    printf 'Það var dimmt í húsinu á þessu kvöldi.\n%.0s' {1..20} | iconv -f UTF-8 -t CP1252 >old.txt
+    for _ in 1 2; do
+        expect 0 data show old.txt
+        stdout_has 'it is no UTF-8: read as Windows-1252'
+    done
+    expect 0 data show old.txt --set data.encoding=latin-1
+    [[ $output != *note* ]]
+}
+
+@test "a table and its model keep the encoding that a key names" {
+    { echo 大小,种类; printf '1,猫\n9,狗\n%.0s' {1..20}; } >utf8.csv
+    iconv -f UTF-8 -t GBK utf8.csv >gbk.csv
+    expect 0 train table --data gbk.csv --set data.encoding=GBK -r run -q -n 1 --epochs 1
+    expect 0 predict run gbk.csv
+    [[ $output == *猫* || $output == *狗* ]]
+    expect 0 predict run utf8.csv
+}
+
+@test "JSON has a document in a field of each record" {
+    jq -Rc '{id: 1e30, meta: {text: "}"}, text: .}' plain.txt >docs.jsonl
+    printf '\n{"text": null}\r\n{"text": ""}' >>docs.jsonl
+    jq -s . docs.jsonl >list.json
+    jq -c '{content: .text}' docs.jsonl | gzip >other
+    mkdir folder
+    cp docs.jsonl folder
+    echo '{"version": 1}' >folder/info.json
+    echo '[1, 2]' >folder/sizes.json
+    same docs.jsonl
+    same list.json
+    same other --set data.field=content
+    same folder
+    tokens docs.jsonl --set data.json=false | jq_true '.samples[0].text == "{"'
+    tokens docs.jsonl --set data.rules=3 | jq_true '.samples[0].text == "{"'
+    expect 0 train gpt-small --dry-run --data docs.jsonl --set data.windows=64
+    expect 3 train table --data docs.jsonl
+    stderr_has 'JSON lines, no table of text: save it as CSV'
+    cp other folder
+    refused folder 'other:1: no field "text", but "content"; --set data.field=NAME'
+}
+
+@test "the token for the end stands between two records" {
+    jq .file "$EBSP_SRCDIR/tests/torch/tokens.json" >tokenizer.json
+    mkdir files
+    echo 'one boat' | tee files/{a,b,c,d} >/dev/null
+    printf '{"text": "one boat\\n"}\n%.0s' {1..4} >docs.jsonl
+    tokens files --set data.tokenizer=tokenizer.json >want
+    tokens docs.jsonl --set data.tokenizer=tokenizer.json | cmp - want
+    grep -q endoftext want
+}
+
+@test "records may lie across two pieces of a file" {
+    seq -f 'line number %g of the text' 40000 >plain.txt
+    sed 's/.*/{"text": "&"}/' plain.txt >docs.jsonl
+    same docs.jsonl
+    echo '{"text": 1}' >>docs.jsonl
+    refused docs.jsonl 'docs.jsonl:40001: expected a string in the field "text"'
+}
+
+@test "chats and damaged JSON are refused with their line" {
+    echo '{"messages": [{"role": "user", "content": "hi"}]}' >chat
+    refused chat 'chat:1: a chat'
+    printf '{"text": "a"}\n{"text": "b\n{"text": "c"}\n' >broken
+    refused broken 'broken:2: damaged JSON'
+    printf '[{"text": "a"},\n' >short
+    refused short 'its list has no end'
+    printf '{"text": "a"}\nwords\n' >mixed
+    refused mixed 'mixed:2: expected an object of JSON'
+    printf '// remark\n{"text": "a"}\n' >remark.jsonl
+    refused remark.jsonl 'remark.jsonl:1: expected an object of JSON'
+}
+
+@test "what is no text is refused by name, and passed over in a folder" {
+    mkdir -p folder/__MACOSX
+    cp plain.txt folder
+    printf '%%PDF-1.4\nwords\n' >folder/a.pdf
+    printf 'PK\3\4\0\0a.txt' >folder/b.zip
+    printf '\3757zXZ\0' >folder/c.xz
+    printf 'BZh91AY&SY' >folder/d.bz2
+    tar -czf folder/e.tgz plain.txt
+    refused folder/a.pdf 'a PDF document, no text'
+    refused folder/b.zip 'a zip archive, no text: unpack it'
+    refused folder/c.xz 'compressed by xz, no text: expand it'
+    refused folder/d.bz2 'compressed by bzip2'
+    refused folder/e.tgz 'a tar archive'
+    printf '\1\0\2' >folder/f
+    echo words | tee folder/desktop.ini >folder/__MACOSX/g
+    ln -s nowhere folder/h
+    same folder
+    expect 0 data show folder
+    stdout_has 'passed over 9 of 10 files: '
+    stdout_has 'a.pdf (a PDF document)'
+    rm folder/plain.txt
+    refused folder 'no text; passed over 9 of 9 files'
+}
+
+@test "ebsp data show tells a text from a table" {
+    expect 0 data show plain.txt
+    stdout_has 'the first tokens'
+    seq 40 | awk '{ print $1 % 7, $1 % 5, $1 % 2 }' >numbers.txt
+    printf 'red,round,yes\nblue,flat,no\n%.0s' {1..20} >words.txt
+    for name in numbers.txt words.txt; do
+        expect 0 data show "$name"
+        stdout_has '(csv)'
+        expect 0 data show "$name" --set data.type=text
+        stdout_has '(text)'
+    done
+}
