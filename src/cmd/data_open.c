@@ -94,14 +94,18 @@ load_trial(struct job *j, const struct trial *t, const char *folder,
 }
 
 static int
-try_data(struct job *j, struct err *err)
+try_job(struct job *j, bool needs_data, bool has_tensors, struct err *err)
 {
     struct augment_config augment;
     struct dataset *data = NULL;
-    int r = job_set_data_dir(j, NULL, err) == 0
+    int r = 0;
+
+    if (needs_data)
+        r = job_set_data_dir(j, NULL, err) == 0
                 ? cmd_open_data(j, &data, &augment, err)
                 : -1;
-
+    if (r == 0 && has_tensors)
+        r = init_from_read(j, data ? data->encoding : NULL, NULL, NULL, err);
     dataset_free(data);
     return r;
 }
@@ -115,35 +119,45 @@ try_model(void *trial, const char *folder, bool has_tensors, struct err *err)
 
     if (load_trial(&j, t, folder, err) != 0)
         return -1;
-    if (j.graph && !j.models && has_tensors)
-        r = init_from_read(&j, NULL, NULL, NULL, err);
-    else if (j.graph && !j.models && t->needs_data)
-        r = try_data(&j, err);
+    if (j.graph && !j.models)
+        r = try_job(&j, t->needs_data, has_tensors, err);
     job_release(&j);
     return r;
+}
+
+char *
+cmd_fetch_folder(const char *name, struct hub_check check, struct err *err)
+{
+    const struct fetch_options o = fetch_defaults(say);
+    const char *model = strchr(name, ':') + 1;
+    char *folder = start_hub_folder(model, err);
+
+    if (!folder || hub_fetch(model, folder, &o, check, err) == 0)
+        return folder;
+    if (strncmp(err->text, name, strlen(name)) != 0)
+        err_wrap(err, "%s", name);
+    mem_free(folder);
+    return NULL;
 }
 
 /* With t->job NULL the model is not tried. */
 static int
 fetch_model(const char *job, struct trial t, struct err *err)
 {
-    const struct fetch_options o = fetch_defaults(say);
-    char *model = start_find_hub_model(job, t.set->v, t.set->n);
-    char *folder = model ? start_hub_folder(model, err) : NULL;
+    char *model = start_find_hub_model(job, t.set->v, t.set->n), *folder;
     struct hub_check check = {try_model, &t};
     struct stat st;
-    int r = model && !folder ? -1 : 0;
+    int r;
 
+    if (!model)
+        return 0;
     /* A pipe can be read only once. */
     if (!t.job ||
         (stat(job, &st) == 0 && !S_ISREG(st.st_mode) && !S_ISDIR(st.st_mode)))
         check.fits = NULL;
-    if (folder && !(t.origin = mem_printf("hf:%s", model)))
-        r = err_nomem(err);
-    else if (folder && hub_fetch(model, folder, &o, check, err) != 0)
-        r = strncmp(err->text, t.origin, strlen(t.origin))
-                ? err_wrap(err, "%s", t.origin)
-                : -1;
+    t.origin = mem_printf("hf:%s", model);
+    folder = t.origin ? cmd_fetch_folder(t.origin, check, err) : NULL;
+    r = folder ? 0 : err_nomem(err); /* unless there is another error */
     mem_free(t.origin);
     mem_free(model);
     mem_free(folder);

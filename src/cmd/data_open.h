@@ -9,6 +9,7 @@
 struct augment_config;
 struct dataset;
 struct err;
+struct hub_check;
 struct job;
 struct overrides;
 
@@ -20,8 +21,10 @@ int cmd_open_data(const struct job *j, struct dataset **data,
  * weights are fetched. */
 int cmd_fetch_model(const char *job, const struct overrides *set,
                     struct err *err);
-/* Fetches the model "hf:OWNER/NAME", and returns its folder (mem_free). */
-char *cmd_fetch_folder(const char *name, struct err *err);
+/* Fetches the model "hf:OWNER/NAME" unless `check` refuses it, and returns its
+ * folder (mem_free). */
+char *cmd_fetch_folder(const char *name, struct hub_check check,
+                       struct err *err);
 /* cmd_fetch_model, then job_load_named. */
 int cmd_load_job(struct job *j, const char *name, const struct overrides *set,
                  struct err *err);

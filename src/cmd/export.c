@@ -4,6 +4,7 @@
 #include "apply/export/onnx.h"
 #include "apply/export/pytorch.h"
 #include "base/err.h"
+#include "base/fs.h"
 #include "cmd/cmd.h"
 #include "cmd/open_model.h"
 #include "core/rundir/outputs.h"
@@ -66,6 +67,20 @@ static const struct argp argp = {
            "\vSee ebsp-export(1).",
 };
 
+/* The folders of --pytorch and --hf both have a model.safetensors, so one would
+ * spoil the other.  `mark` is a file that only the other kind has. */
+static int
+check_kind(const char *dir, const char *mark, const char *option,
+           struct err *err)
+{
+    return dir && fs_has(dir, mark)
+               ? err_set(err, ERR_USAGE,
+                         "%s has a %s, so it holds a model in another format: "
+                         "name another folder for %s",
+                         dir, mark, option)
+               : 0;
+}
+
 /* All outputs are checked before the first is written. */
 static int
 check_outputs(const struct options *o, const struct model *m, struct err *err)
@@ -78,7 +93,9 @@ check_outputs(const struct options *o, const struct model *m, struct err *err)
                  (o->onnx && outputs_check(&all, o->onnx, err) != 0) ||
                  (o->pytorch && outputs_check_in(&all, o->pytorch,
                                                  pytorch_files, err) != 0) ||
-                 (o->hf && outputs_check_in(&all, o->hf, hf_files, err) != 0);
+                 (o->hf && outputs_check_in(&all, o->hf, hf_files, err) != 0) ||
+                 check_kind(o->pytorch, "config.json", "--pytorch", err) != 0 ||
+                 check_kind(o->hf, "model.py", "--hf", err) != 0;
     outputs_release(&all);
     return is_refused ? -1 : 0;
 }

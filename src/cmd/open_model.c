@@ -12,6 +12,7 @@
 #include "core/job/pretrained/timm.h"
 #include "core/job/start.h"
 #include "core/ledger/init_from.h"
+#include "data/fetch/hub/hub.h"
 #include "data/text/folder.h"
 
 #include <math.h>
@@ -149,12 +150,37 @@ load_params(struct model *m, const char *name, struct err *err)
     return 0;
 }
 
+/* What a command has asked for. */
+struct request {
+    const char *name;
+    unsigned needs;
+};
+
+/* Opens a model of the hub as far as that is possible without its weights. */
+static int
+try_folder(void *request, const char *folder, bool has_tensors, struct err *err)
+{
+    const struct request *q = request;
+    struct model m = {.file = mem_strdup(folder), .is_foreign = true};
+    int r = m.file ? load_job(&m, q->needs, err) : err_nomem(err);
+
+    if (r == 0)
+        r = has_tensors ? init_from_read(&m.job, NULL, NULL, NULL, err)
+                        : load_encoding(&m, q->name, q->needs, err);
+    model_release(&m);
+    return r;
+}
+
 static int
 open_pretrained(struct model *m, const char *name, unsigned needs,
                 struct err *err)
 {
-    *m = (struct model){.file = fs_exists(name) ? mem_strdup(name)
-                                                : cmd_fetch_folder(name, err),
+    struct request request = {name, needs};
+    const struct hub_check check = {try_folder, &request};
+
+    *m = (struct model){.file = fs_exists(name)
+                                    ? mem_strdup(name)
+                                    : cmd_fetch_folder(name, check, err),
                         .is_foreign = true};
     if (m->file && load_job(m, needs, err) == 0 &&
         load_encoding(m, name, needs, err) == 0 &&

@@ -126,6 +126,23 @@ draw_model() {
     stderr_has 'begin a new run with --init-from'
 }
 
+@test "an export leaves no mixture of two models, and a lost tokenizer is noted" {
+    tiny
+    expect 0 train tiny.json -r run "${quick[@]}"
+    expect 0 export run --hf hf --pytorch module
+    expect 2 export run --pytorch hf
+    stderr_has 'hf has a config.json'
+    expect 2 export run --hf module
+    stderr_has 'module has a model.py'
+    touch hf/{special_tokens_map,added_tokens}.json
+    expect 0 export run --hf hf
+    [ ! -e hf/special_tokens_map.json ]
+    [ ! -e hf/added_tokens.json ]
+    rm hf/tokenizer.json
+    expect 0 train tiny.json --init-from hf -r tuned "${still[@]:1}"
+    stderr_has 'has no tokenizer that can be read'
+}
+
 @test "what a model lacks is named" {
     expect 3 train gpt2 --data text.txt
     stderr_has '--init-from'

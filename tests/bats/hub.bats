@@ -71,11 +71,11 @@ fill_their_cache() {
 count() { grep -c "$1" requestsown || true; }
 
 @test "a model is fetched once, and again when it is damaged" {
-    echo '{}' >"$files"/tokenizer.json
+    echo '{}' | tee "$files"/tokenizer.json >"$files"/vocab.json
     echo code >"$files"/pytorch_model.bin
     list_files
     expect 0 train j.json --init-from hf:them/blobs -r run -q -n 1
-    [ "$(cd "$cached" && echo *)" = "config.json model.safetensors tokenizer.json" ]
+    [ "$(cd "$cached" && echo *)" = "config.json model.safetensors tokenizer.json vocab.json" ]
     [ "$(ls -A "$cached/..")" = blobs ]
     expect 0 train j.json --init-from base -r direct -q -n 1
     [ "$(json run/summary.json .params_hash)" = "$(json direct/summary.json .params_hash)" ]
@@ -148,6 +148,27 @@ count() { grep -c "$1" requestsown || true; }
     HF_TOKEN_PATH=$PWD/home/token HF_ENDPOINT=$url/gated start 0
 }
 
+@test "a damaged login and a web page in place of the commit bar no model" {
+    mkdir -p cache/huggingface/token
+    mv "$files" them/blobs/resolve/main
+    mv "$api/tree/$commit" "$api/tree/main"
+    echo '<!DOCTYPE html>' >"$api/revision/main"
+    start 0
+    stderr_has 'going on without a login'
+}
+
+@test "whole shards stay when the request for another one fails" {
+    mv "$files/model.safetensors" "$files/model-1.safetensors"
+    printf '\2\0\0\0\0\0\0\0{}' >"$files/model-2.safetensors"
+    echo '{"weight_map": {"a": "model-1.safetensors", "b": "model-2.safetensors"}}' \
+        >"$files/model.safetensors.index.json"
+    list_files
+    rm "$files/model-2.safetensors"
+    start 5
+    start 5
+    [ "$(count model-1.safetensors)" = 1 ]
+}
+
 @test "a rate limit and dropped connections are waited out" {
     export EBSP_TEST_SECOND=1
     enlarge
@@ -216,6 +237,10 @@ count() { grep -c "$1" requestsown || true; }
     echo '{"model_type": "llama"}' >"$files/config.json"
     list_files
     expect 3 train gpt2 --init-from hf:them/blobs --set data.tokenizer=bytes
+    stderr_has 'got "llama"'
+    expect 3 generate hf:them/blobs a
+    stderr_has 'got "llama"'
+    expect 3 export hf:them/blobs --npz out.npz
     stderr_has 'got "llama"'
     expect 3 train j.json --init-from hf:them/blobs --set 'data={"type": "csv", "path": "absent"}'
     stderr_has 'no "absent"'

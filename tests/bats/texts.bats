@@ -45,6 +45,25 @@ END
     refused other.txt 'expected an encoding that' --set data.encoding=GBK//IGNORE
 }
 
+@test "a named encoding keeps backslashes, and yields only to clear signs" {
+    iconv -f UTF-8 -t UTF-16LE plain.txt >other.txt
+    same other.txt --set data.encoding=GBK
+    echo 'C:\テスト' >>plain.txt
+    iconv -f UTF-8 -t CP932 plain.txt >other.txt
+    same other.txt --set data.encoding=shift_jis
+    # The two bytes of this character are valid UTF-8, too.
+    { echo 女 && printf 'a boat\n%.0s' {1..40}; } >plain.txt
+    iconv -f UTF-8 -t GBK plain.txt >other.txt
+    same other.txt --set data.encoding=GBK
+}
+
+@test "a normalizer may give more tokens than a text has bytes" {
+    jq '.file | .normalizer = {type: "NFKD"} | .added_tokens = []' \
+        "$EBSP_SRCDIR/tests/torch/tokens.json" >tokenizer.json
+    printf 'ﷺ%.0s' {1..40} >long.txt
+    tokens long.txt --set data.tokenizer=tokenizer.json
+}
+
 @test "a character may lie across two pieces of a file" {
     { printf a; yes 今天天气很好 | tr -d '\n' | head -c 1800000; } >plain.txt || true
     iconv -f UTF-8 -t GBK plain.txt >other.txt
@@ -116,6 +135,10 @@ END
     refused chat 'chat:1: a chat'
     printf '{"text": "a"}\n{"text": "b\n{"text": "c"}\n' >broken
     refused broken 'broken:2: damaged JSON'
+    echo '{"role": "cook", "story": "a b c d"}' >staff
+    refused staff 'no field "text"'
+    echo '{"text": "a", "score": NaN}' >scores
+    refused scores 'JSON has no NaN'
     printf '[{"text": "a"},\n' >short
     refused short 'its list has no end'
     printf '{"text": "a"}\nwords\n' >mixed

@@ -23,13 +23,13 @@ served:
     /to/PORT/  redirected to http://127.0.0.1:PORT/ok/
     /private/  as it should be with the bearer token "secret", else "401"
     /away/     redirected to /private/ under another name of this server
-    /limited/  "429" with a "RateLimit" of 200 seconds, for the very first request
+    /limited/  "429" with a "RateLimit" of 200 seconds, for the first request
     /gated/    as /private/, and with the hub's "X-Error-Code"
     /public/   "401" with any bearer token
     /drop/     as /cut/, and each second connection closes before its answer
 
-If FILE.next exists, FILE is a page of a list, and FILE.next has the address of the
-next one.
+If FILE.next exists, FILE is a page of a list, and FILE.next has the address
+of the next one.
 """
 import http.server
 import pathlib
@@ -139,14 +139,16 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if how != "old":
             self.send_header("ETag", version)
         if (link := pathlib.Path(f"{path}.next")).exists():
-            self.send_header("Link", f'<{link.read_text().strip()}>; rel="next"')
+            address = link.read_text().strip()
+            self.send_header("Link", f'<{address}>; rel="next"')
         if how == "typed":
             self.send_header("Content-Type", "text/html")
         if how != "more":
             self.send_header("Content-Length", str(len(body) - begin))
         self.end_headers()
         end = len(body)
-        if how in ("cut", "drop", "stall", "new") or how == "old" and times == 0:
+        if (how in ("cut", "drop", "stall", "new")
+                or how == "old" and times == 0):
             end = min(end, begin + PIECE)
         self.wfile.write(body[begin:end])
         if how == "more":

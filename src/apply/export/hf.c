@@ -295,6 +295,23 @@ write_json(const char *dir, size_t file, json_t *v, struct err *err)
     return r;
 }
 
+/* These files of an earlier model in the folder would change the tokenizer. */
+static int
+remove_stale(const char *dir, struct err *err)
+{
+    static const char *const names[] = {"special_tokens_map.json",
+                                        "added_tokens.json"};
+    int r = 0;
+
+    for (size_t i = 0; r == 0 && i < ARRAY_LEN(names); i++) {
+        char *path = fs_join(dir, names[i]);
+
+        r = path ? fs_remove(path, err) : err_nomem(err);
+        mem_free(path);
+    }
+    return r;
+}
+
 /* The generation_config.json of an earlier model in the folder would take
  * precedence over config.json, so there always is one. */
 static int
@@ -302,7 +319,8 @@ write_settings(struct gpt *w, const char *dir, const struct tokenizer *t)
 {
     if (json_object_update_new(w->config, tokenizer_describe_ids(t)) != 0)
         return err_nomem(w->err);
-    if (write_json(dir, TOKENIZER, tokenizer_describe(t), w->err) != 0 ||
+    if (remove_stale(dir, w->err) != 0 ||
+        write_json(dir, TOKENIZER, tokenizer_describe(t), w->err) != 0 ||
         write_json(dir, TOKENIZER_CONFIG, tokenizer_describe_config(t),
                    w->err) != 0 ||
         write_json(dir, GENERATION, tokenizer_describe_ids(t), w->err) != 0)

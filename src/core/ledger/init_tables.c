@@ -96,9 +96,8 @@ init_tables_open(struct init_tables *t, const struct graph *g,
         return 0;
     find_tables(t, g);
     t->may_copy = is_tied(model);
-    return stored && pretrained_has_tokenizer(model)
-               ? read_rows(t, stored, model, err)
-               : 0;
+    t->is_unreadable = stored && !pretrained_has_tokenizer(model);
+    return stored && !t->is_unreadable ? read_rows(t, stored, model, err) : 0;
 }
 
 void
@@ -219,7 +218,7 @@ note_tokens(const struct init_tables *t, const struct stored_tensor *x,
 
     if (t->is_unreadable)
         buf_addf(to,
-                 "the tokenizer of %s cannot be read, so tokens get the rows "
+                 "%s has no tokenizer that can be read, so tokens get the rows "
                  "of their numbers\n",
                  file);
     for (size_t i = 0; i < t->n_tokens; i++)

@@ -25,7 +25,7 @@ struct init_tables {
      * the two tokenizers is unknown, and rows keep their numbers. */
     uint32_t *row;
     size_t n_tokens;    /* of the job's tokenizer, where `row` is known */
-    bool is_unreadable; /* the model's tokenizer is */
+    bool is_unreadable; /* the model has no tokenizer that can be read */
 };
 
 /* `encoding` is that of the job's data, or NULL.  Release t after an error,

@@ -161,12 +161,14 @@ decode_utf8(struct charset *c, const char *p, size_t n, bool is_last,
 /* ---- an encoding that the user names ---- */
 
 /* Python and editors write "latin-1" and "euc_kr", which iconv knows without
- * the punctuation.  A slash would give iconv options that drop characters. */
+ * the punctuation.  A slash would give iconv options that drop characters.
+ * Shift-JIS is read as CP932, because glibc's own turns a backslash into a yen
+ * sign. */
 static bool
 open_converter(struct charset *c, const char *name)
 {
     char plain[CHARSET_NAME_CHARS] = "";
-    const char *const spellings[] = {name, plain};
+    const char *spellings[] = {name, plain};
     size_t n = 0;
 
     if (strlen(name) >= sizeof plain || strchr(name, '/'))
@@ -174,6 +176,8 @@ open_converter(struct charset *c, const char *name)
     for (const char *p = name; *p; p++)
         if (isalnum((unsigned char)*p))
             plain[n++] = *p;
+    if (!strcasecmp(plain, "shiftjis") || !strcasecmp(plain, "sjis"))
+        spellings[0] = "CP932";
     for (size_t i = 0; n > 0 && i < ARRAY_LEN(spellings); i++) {
         c->converter = iconv_open("UTF-8", spellings[i]);
         c->has_converter = (intptr_t)c->converter != -1;
@@ -249,18 +253,19 @@ decode_named(struct charset *c, const char *p, size_t n, bool is_last,
 
 /* A folder may have files in UTF-8 beside those in the named encoding, and most
  * encodings would accept their bytes.  The first piece that is not ASCII
- * decides. */
+ * decides.  A single character of two bytes is often valid UTF-8 by chance. */
 static void
 choose_named_or_utf8(struct charset *c, const char *p, size_t n, bool is_last)
 {
-    size_t i = count_ascii(p, n), n_wide = 0, len;
+    size_t i = count_ascii(p, n), n_wide_bytes = 0, len;
 
-    for (; i < n && (len = text_character(p + i, p + n)) > 0; n_wide++) {
+    while (i < n && (len = text_character(p + i, p + n)) > 0) {
+        n_wide_bytes += len;
         i += len;
         i += count_ascii(p + i, n - i);
     }
-    c->has_wide = n_wide > 0 || i < n;
-    if (n_wide > 0 && (i == n || (!is_last && n - i < 4)))
+    c->has_wide = n_wide_bytes > 0 || i < n;
+    if (n_wide_bytes > 2 && (i == n || (!is_last && n - i < 4)))
         c->is = CHARSET_UTF8;
 }
 
@@ -275,7 +280,8 @@ charset_decode(struct charset *c, const char *p, size_t n, bool is_last,
     *used = 0;
     if (c->is == CHARSET_UNKNOWN) {
         why = begin(c, p, n, used);
-        if (c->name && *used == 0) { /* a mark counts more than the name */
+        /* A mark, or the zeros of UTF-16, count more than the name. */
+        if (c->name && *used == 0 && c->is == CHARSET_UTF8) {
             c->is = CHARSET_NAMED;
             c->name = why == is_utf32 ? "UTF-32" : c->name;
             why = NULL;

@@ -372,6 +372,20 @@ encode(const struct tokenizer *t, struct token_stream *stream, const char *text,
 
 /* ---- the rest ---- */
 
+/* A word has at most a token for each byte.  A space may be put before each
+ * part, and a part may be a single byte. */
+static uint64_t
+get_growth(const struct tokenizer *t)
+{
+    const struct bpe *b = t->state;
+    uint64_t growth = normalizer_get_growth(&b->normalizer);
+
+    for (size_t i = 0; i < b->n_stages; i++)
+        if (b->stage[i].kind == BPE_PREFIX)
+            growth *= 2;
+    return growth;
+}
+
 /* A token with a character that spells no byte stands for its own text. */
 static void
 spell(const struct tokenizer *t, uint32_t token, struct buf *to)
@@ -404,5 +418,6 @@ const struct tokenizer_kind tokenizer_bpe = {
     .store = store,
     .describe = describe,
     .encode = encode,
+    .get_growth = get_growth,
     .spell = spell,
 };

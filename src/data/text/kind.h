@@ -55,6 +55,8 @@ struct tokenizer_kind {
     int (*encode)(const struct tokenizer *t, struct token_stream *stream,
                   const char *text, size_t n, bool is_last, size_t *used,
                   struct buf *to, struct err *err);
+    /* The most tokens for each byte of a text; without this function, 1. */
+    uint64_t (*get_growth)(const struct tokenizer *t);
     /* Appends the bytes of a token below t->count. */
     void (*spell)(const struct tokenizer *t, uint32_t token, struct buf *to);
 };

@@ -16,10 +16,12 @@
 
 static const struct step {
     const char *type;
-    uninorm_t form; /* NULL: lower case */
+    uninorm_t form;  /* NULL: lower case */
+    unsigned growth; /* the largest factor in UTF-8, rounded up (UAX #15) */
 } steps[] = {
-    {"NFC", UNINORM_NFC},   {"NFD", UNINORM_NFD}, {"NFKC", UNINORM_NFKC},
-    {"NFKD", UNINORM_NFKD}, {"Lowercase", NULL},
+    {"NFC", UNINORM_NFC, 3},    {"NFD", UNINORM_NFD, 3},
+    {"NFKC", UNINORM_NFKC, 11}, {"NFKD", UNINORM_NFKD, 11},
+    {"Lowercase", NULL, 2},
 };
 
 int
@@ -44,6 +46,18 @@ normalizer_read(struct normalizer *z, const struct jcur *at, struct err *err)
         return jcur_fail(at, err, "the text is normalized too many times");
     z->step[z->n_steps++] = k;
     return 0;
+}
+
+/* The factors do not multiply, because a character is decomposed only once. */
+unsigned
+normalizer_get_growth(const struct normalizer *z)
+{
+    unsigned growth = 1;
+
+    for (size_t i = 0; i < z->n_steps; i++)
+        if (steps[z->step[i]].growth > growth)
+            growth = steps[z->step[i]].growth;
+    return growth;
 }
 
 static bool

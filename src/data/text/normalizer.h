@@ -19,6 +19,9 @@ struct normalizer {
 int normalizer_read(struct normalizer *z, const struct jcur *at,
                     struct err *err);
 
+/* The largest factor by which a text can get more bytes. */
+unsigned normalizer_get_growth(const struct normalizer *z);
+
 /* How many of these n bytes are normalized alike whatever follows them? */
 size_t normalizer_count_settled(const char *text, size_t n);
 /* Replaces the contents of `to` by the normalized text, which is valid UTF-8.

@@ -374,6 +374,19 @@ tokenizer_encode(const struct tokenizer *t, struct token_stream *stream,
     return buf_ok(to, err);
 }
 
+uint64_t
+tokenizer_bound(const struct tokenizer *t, uint64_t n_bytes,
+                uint64_t n_documents)
+{
+    const uint64_t per_byte = t->kind->get_growth ? t->kind->get_growth(t) : 1;
+    const uint64_t per_document = t->before.n + t->behind.n + 1;
+
+    if (n_bytes > UINT64_MAX / 2 / per_byte ||
+        n_documents > UINT64_MAX / 2 / per_document)
+        return UINT64_MAX;
+    return n_bytes * per_byte + n_documents * per_document;
+}
+
 /* ---- decoding ---- */
 
 /* One U+FFFD replaces the longest start of a character, or else a single byte,

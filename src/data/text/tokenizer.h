@@ -72,6 +72,11 @@ int tokenizer_encode(const struct tokenizer *t, struct token_stream *stream,
                      const char *text, size_t n, bool is_last, size_t *used,
                      struct buf *to, struct err *err);
 
+/* The most tokens that documents with n_bytes in all can give, with a separator
+ * for each; UINT64_MAX if that is more. */
+uint64_t tokenizer_bound(const struct tokenizer *t, uint64_t n_bytes,
+                         uint64_t n_documents);
+
 /* The first bytes of a character that the next token may complete.  It is all
  * zeros at the start of a text. */
 struct token_rest {

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "data/text/folder.h"
 #include "nn/graph.h"
+#include "nn/layer.h"
 #include "nn/tensors.h"
 #include "nn/tensors_list.h"
 
@@ -15,7 +16,7 @@
 
 /* ---- a folder of the hub ---- */
 
-/* Earlier versions could export a model into its run, which stays a run. */
+/* A run is no such folder, even if it has a config.json. */
 bool
 pretrained_is_folder(const char *path)
 {
@@ -110,6 +111,10 @@ pretrained_open(struct pretrained *p, const char *path, struct err *err)
 {
     *p = (struct pretrained){.folder = NULL};
     load_metadata(p, path, !pretrained_is_folder(path));
+    /* No run has such a job, and naming its layers takes quadratic time. */
+    if (json_array_size(json_object_get(p->job.root, "layers")) >
+        GRAPH_MAX_LAYERS)
+        json_doc_release(&p->job);
     if (graph_name_layers(json_object_get(p->job.root, "layers"), err) != 0)
         return -1;
     return open_folder(p, path, err);

@@ -72,25 +72,33 @@ set_token(struct hub_account *a, const char *text, const char *from,
     return a->token || n == 0 ? 0 : err_nomem(err);
 }
 
+/* Public models need no login, so one that cannot be read is no error. */
 static int
-read_login(struct hub_account *a, struct err *err)
+read_login(struct hub_account *a, void (*say)(const char *text),
+           struct err *err)
 {
     char *path = find_path(get_variable("HF_TOKEN_PATH", NULL), "token");
     struct buf text = BUF_INIT(MAX_TOKEN);
-    int r = path ? 0 : err_nomem(err);
+    struct err why = ERR_INIT;
+    int r = path ? 0 : err_nomem(&why);
 
     if (path && fs_exists(path))
-        r = fs_read_regular(path, &text, err);
+        r = fs_read_regular(path, &text, &why);
     if (r == 0 && text.len > 0)
-        r = set_token(a, text.data, path, err);
+        r = set_token(a, text.data, path, &why);
+    if (r != 0 && why.code != ERR_NOMEM) {
+        err_wrap(&why, "going on without a login");
+        say(why.text);
+    }
     a->is_login = a->token;
     buf_release(&text);
     mem_free(path);
-    return r;
+    return why.code == ERR_NOMEM ? err_nomem(err) : 0;
 }
 
 int
-hub_account_read(struct hub_account *a, struct err *err)
+hub_account_read(struct hub_account *a, void (*say)(const char *text),
+                 struct err *err)
 {
     const char *endpoint = get_variable("HF_ENDPOINT", NULL);
     const char *token = get_variable("HF_TOKEN", "HUGGING_FACE_HUB_TOKEN");
@@ -119,7 +127,7 @@ hub_account_read(struct hub_account *a, struct err *err)
         return set_token(a, token, "HF_TOKEN", err);
     return is_true(getenv("HF_HUB_DISABLE_IMPLICIT_TOKEN"))
                ? 0
-               : read_login(a, err);
+               : read_login(a, say, err);
 }
 
 void

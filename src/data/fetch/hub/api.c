@@ -140,8 +140,17 @@ get_text(const json_t *object, const char *key)
     return json_string_value(json_object_get(object, key));
 }
 
-/* Some mirrors have only lists and files.  If the model is absent, the request
- * for its list will say so. */
+/* True for the statuses of a failed request that the server may not know.  With
+ * 200 it has sent something else than JSON, such as its home page. */
+static bool
+is_unsupported(int code)
+{
+    return code == 200 || code == 400 || code == 403 || code == 404 ||
+           code == 405 || code == 501;
+}
+
+/* Some mirrors have only lists and files.  If the model is absent or barred,
+ * the request for its list will say so. */
 static int
 ask_for_commit(struct hub *h, struct err *err)
 {
@@ -155,7 +164,7 @@ ask_for_commit(struct hub *h, struct err *err)
                          get_text(info.root, "sha"));
     json_doc_release(&info);
     mem_free(url);
-    return r == 0 || h->head.code == 404
+    return r == 0 || is_unsupported(h->head.code)
                ? 0
                : err_set(err, why.code, "%s", why.text);
 }

@@ -19,7 +19,14 @@
 #define INDEX   WEIGHTS ".index.json" /* of weights in several files */
 
 /* The small files that are fetched where a model has them. */
-static const char *const descriptions[] = {"config.json", "tokenizer.json"};
+static const char *const descriptions[] = {"config.json",
+                                           "generation_config.json",
+                                           "tokenizer.json",
+                                           "tokenizer_config.json",
+                                           "special_tokens_map.json",
+                                           "added_tokens.json",
+                                           "vocab.json",
+                                           "merges.txt"};
 
 /* ---- the list of files ---- */
 
@@ -308,8 +315,9 @@ ask_caller(const struct hub *h, bool has_tensors, struct err *err)
     return err_set(err, why.code, "%s", why.text);
 }
 
-/* Sets the values in `weights` to true for the files that are whole afterwards.
- */
+/* Sets the values in `weights` to true for the files that are whole, and
+ * removes the files that are not.  Those that a failure has left unexamined get
+ * null, and stay. */
 static int
 try_tensors(struct hub *h, json_t *weights, struct err *err)
 {
@@ -321,15 +329,19 @@ try_tensors(struct hub *h, json_t *weights, struct err *err)
     {
         bool is_whole = false;
 
-        if (r == 0)
-            r = get_header(h, name, &is_whole, err);
-        (void)json_object_set_new(weights, name, json_boolean(is_whole));
+        if (r != 0) {
+            (void)json_object_set_new(weights, name, json_null());
+            continue;
+        }
+        r = get_header(h, name, &is_whole, err);
+        (void)json_object_set_new(weights, name,
+                                  json_boolean(r == 0 && is_whole));
     }
     if (r == 0)
         r = ask_caller(h, true, err);
     json_object_foreach(weights, name, is_done)
     {
-        if (r != 0 || json_is_false(is_done))
+        if (json_is_false(is_done))
             remove_file(h, name);
     }
     return r;
@@ -352,8 +364,9 @@ get_weights(struct hub *h, json_t *weights, struct err *err)
 static int
 get_model(struct hub *h, json_t *weights, struct err *err)
 {
-    if (hub_account_read(&h->account, err) != 0 || list_files(h, err) != 0 ||
-        remove_others(h, err) != 0 || get_descriptions(h, weights, err) != 0)
+    if (hub_account_read(&h->account, h->options->say, err) != 0 ||
+        list_files(h, err) != 0 || remove_others(h, err) != 0 ||
+        get_descriptions(h, weights, err) != 0)
         return -1;
     if (h->check.fits &&
         (ask_caller(h, false, err) != 0 || try_tensors(h, weights, err) != 0))

@@ -42,8 +42,10 @@ int hub_add_file(struct hub *h, const char *name, json_int_t size,
 
 /* ---- account.c ---- */
 
-/* Reads the environment and the login.  Release `a` after a failure, too. */
-int hub_account_read(struct hub_account *a, struct err *err);
+/* Reads the environment and the login.  A login that cannot be read is only
+ * reported to `say`.  Release `a` after a failure, too. */
+int hub_account_read(struct hub_account *a, void (*say)(const char *text),
+                     struct err *err);
 void hub_account_release(struct hub_account *a);
 
 /* ---- api.c ---- */

@@ -298,10 +298,9 @@ last_tenth(size_t n)
     return n - n * 9 / 10;
 }
 
-/* The number of tokens is known only at the end.  So there is room for one for
- * each byte, and for two more for each document: its end, and a space that a
- * tokenizer may put before it.  Behind the first GiB, which the cache allocates
- * at once, pages that stay empty take no memory. */
+/* The number of tokens is known only at the end.  So there is room for as
+ * many as the tokenizer can give.  Behind the first GiB, which the cache
+ * allocates at once, pages that stay empty take no memory. */
 static int
 fill(struct text *t, struct err *err)
 {
@@ -309,7 +308,9 @@ fill(struct text *t, struct err *err)
     struct data_room to[2];
     size_t n_train;
 
-    t->room = data_min(t->n_bytes + 2 * t->n_documents, DATA_MAX_SAMPLES);
+    t->room =
+        data_min(tokenizer_bound(t->tokenizer, t->n_bytes, t->n_documents),
+                 DATA_MAX_SAMPLES);
     if (prepared_alloc(t->kept, d, d->is_other ? 0 : t->room,
                        d->is_other ? t->room : last_tenth(t->room), to,
                        err) != 0)

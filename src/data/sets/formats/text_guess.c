@@ -17,7 +17,9 @@
 #define MAX_FILES  255                /* that are looked at */
 #define MIN_SPACES 3                  /* of a sentence */
 
-/* Photos may each have a file of labels beside them. */
+/* Photos may each have a file of labels beside them.  An even stride could meet
+ * only those, so a large prime scatters the sample (Knuth's multiplicative
+ * hash). */
 static bool
 has_few_photos(const char *folder)
 {
@@ -25,8 +27,8 @@ has_few_photos(const char *folder)
     size_t n_photos = 0, n_others = 0;
 
     if (text_files_list(&f, folder, NULL) == 0)
-        for (size_t i = 0; i < f.n; i += 1 + f.n / MAX_FILES) {
-            const struct text_file *one = &f.file[i];
+        for (size_t i = 0; i < f.n && i < MAX_FILES; i++) {
+            const struct text_file *one = &f.file[i * 2654435761U % f.n];
 
             if (one->stray)
                 continue;
@@ -36,7 +38,7 @@ has_few_photos(const char *folder)
                 n_others++;
         }
     text_files_release(&f);
-    return n_others > 2 * n_photos;
+    return n_others > 4 * n_photos;
 }
 
 static bool

@@ -76,7 +76,8 @@ is_chat(const json_t *record)
     for (size_t i = 0; i < ARRAY_LEN(turns); i++)
         if (json_is_array(json_object_get(record, turns[i])))
             return true;
-    return json_object_get(record, "role");
+    return json_object_get(record, "role") &&
+           json_object_get(record, "content");
 }
 
 static int
@@ -147,11 +148,20 @@ take_field(struct text_records *r, json_t *record, struct err *err)
                  : refuse_without_field(r, record, err);
 }
 
+/* Python's json.dumps writes these words, although JSON does not have them. */
+static const char *
+advise(const json_error_t *why)
+{
+    return strstr(why->text, "'NaN'") || strstr(why->text, "'Infinity'")
+               ? "; JSON has no NaN or Infinity: write null instead"
+               : "";
+}
+
 static int
 take_record(struct text_records *r, const char *text, size_t n, struct err *err)
 {
     json_error_t why;
-    /* Other fields may have any number and any string. */
+    /* Other fields may have integers beyond 64 bits, and \u0000. */
     json_t *record =
         json_loadb(text, n, JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL, &why);
     size_t line = r->n_lines + 1;
@@ -163,8 +173,8 @@ take_record(struct text_records *r, const char *text, size_t n, struct err *err)
     } else if (json_error_code(&why) == json_error_out_of_memory) {
         status = err_nomem(err);
     } else if (!turns_out_stray(r)) {
-        status = err_set(err, ERR_CONFIG, "damaged JSON in this record: %s",
-                         str_show(shown, why.text));
+        status = err_set(err, ERR_CONFIG, "damaged JSON in this record: %s%s",
+                         str_show(shown, why.text), advise(&why));
     }
     json_decref(record);
     r->n_records++;
