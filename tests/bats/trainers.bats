@@ -38,6 +38,7 @@ equals_alone() {
     for way in hugging_face:cut lightning:cut accelerate:whole; do
         rm -rf shared-*
         equals_alone "${way%:*}" 2 --mini-batches "${way#*:}"
+        # shellcheck disable=SC2016 # a variable of jq
         jq_true -s --arg way "${way#*:}" 'map(select(.event == "push")) |
             length > 0 and all((.whole == 1) == ($way == "whole"))' \
             run/events.jsonl

@@ -5,8 +5,7 @@
  *   dump_scores MODEL TOKEN... */
 #include "base/err.h"
 #include "base/str.h"
-#include "cmd/generate/model.h"
-#include "data/text/tokenizer.h"
+#include "cmd/open_model.h"
 #include "nn/net.h"
 
 #include <stdio.h>
@@ -38,17 +37,15 @@ int
 main(int argc, char **argv)
 {
     struct err err = ERR_INIT;
-    struct tokenizer *tokenizer;
-    struct model m;
+    struct model m = {.file = NULL};
 
     if (argc < 3) {
         fputs("usage: dump_scores MODEL TOKEN...\n", stderr);
         return ERR_USAGE;
     }
-    tokenizer = generate_open(&m, argv[1], &err);
-    if (!tokenizer || dump(&m, argv + 2, &err) != 0)
+    if (cmd_open_model(&m, argv[1], MODEL_ALL_POSITIONS, &err) != 0 ||
+        dump(&m, argv + 2, &err) != 0)
         fprintf(stderr, "dump_scores: %s\n", err.text);
-    tokenizer_free(tokenizer);
     model_release(&m);
     return (int)err.code;
 }

@@ -153,7 +153,7 @@ static int
 run(int argc, char **argv, struct err *err)
 {
     struct options o = {.path = NULL};
-    struct model m;
+    struct model m = {.file = NULL};
     int r = cmd_parse(&argp, argc, argv, &o, err);
 
     if (r == 0)

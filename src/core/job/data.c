@@ -119,7 +119,7 @@ look_at_named(const struct json_doc *doc, const char *job_dir)
         f = foreign_find(head, n);
     input_close(in);
     mem_free(path);
-    return foreign_is_arrays(f) ? f->kind : FOREIGN_OTHER;
+    return f && foreign_is_arrays(f) ? f->kind : FOREIGN_OTHER;
 }
 
 /* Changes the type of the data to arrays.  A key of the former type stays only
