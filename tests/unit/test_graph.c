@@ -316,7 +316,7 @@ errors_of_layers(void)
     layer_refused("[6]",
                   "{\"type\": \"dense\", \"units\": 1, \"init\": \"xavier\"}",
                   "j:3:39: layers[0].init: expected one of he, glorot, lecun, "
-                  "normal, uniform, constant, got \"xavier\"");
+                  "normal, uniform, constant, embedding, got \"xavier\"");
     layer_refused("[6]",
                   "{\"type\": \"dense\", \"units\": 1, \"init\": {\"std\": 1}}",
                   "j:3:39: layers[0].init.type: expected a string, got "

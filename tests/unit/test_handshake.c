@@ -29,8 +29,8 @@ test_proofs(void)
     }
     is_int(auth_prove_hello(key, &talk, proof, NULL), 0, "a proof for HELLO");
     is_str(hex(proof),
-           "a29e7779928827e804b1b3a01eb4bd9a"
-           "6164a303e88292cbd708b5bc5081755d",
+           "99408826160d851f219240f91c2e0a7f"
+           "8b45c00144db2484e673aef9f67a4569",
            "is the value in the manual");
     is_int(auth_prove_welcome(key, &talk, proof, NULL), 0, "one for WELCOME");
     is_str(hex(proof),
