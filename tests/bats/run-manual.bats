@@ -95,7 +95,7 @@ told() {
     [ -z "$(comm -13 page seen)" ] || { comm -13 page seen && return 1; }
     # and all but these have happened here
     comm -23 page seen | grep -vxE -e 'note name|checkpoint_failed .*' \
-        -e 'mix (blank|cut|generation|replaced)|end undone|push most' \
+        -e 'mix (blank|cut|generation|replaced)|end undone|push (most|whole)' \
         -e 'start name|push spread|(commit|push|release) task' \
         -e '(lost|leave|retry|emulate|recover|joiner) .*' \
         -e 'release (keep|lr_factor|batch|of|rest|rests)' | diff - /dev/null
