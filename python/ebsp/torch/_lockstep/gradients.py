@@ -8,6 +8,7 @@ and afterwards `grad` is what it would be alone.
 from __future__ import annotations
 
 from itertools import compress
+from operator import attrgetter
 from typing import Any, Callable, Sequence
 
 import torch
@@ -24,6 +25,8 @@ from .queue import Queue
 from .scalers import Scalers
 from .tensors import Tensors
 
+_get_grad = attrgetter("grad")
+
 
 class Gradients:
     def __init__(self, group: Group, steps: Steps, tensors: Tensors,
@@ -36,9 +39,9 @@ class Gradients:
         self._buckets = Buckets(group, tensors, memory)
         self._queue = Queue(tensors.device)
         self._aside: dict[int, Tensor] = {}
-        # The parameters with a new gradient, with its tensor and version.
-        self._new: dict[int, tuple[Tensor, int]] = {}
-        # Older gradients that were not set aside, in the same form.
+        self._new: dict[int, Tensor] = {}  # gradients that are not exchanged
+        self._versions: dict[int, int] = {}  # of these, after their pass
+        # Older gradients that were not set aside, each with its version.
         self._in_place: dict[int, tuple[Tensor, int]] = {}
         self._scale = 0.0  # that the new gradients are to be multiplied by
         self._is_in_pass = False
@@ -78,6 +81,8 @@ class Gradients:
             self._is_in_pass = False
             self._buckets.end_pass(exchanges_now)
             has_reached = self._note_new(earlier)
+            self._versions = {} if exchanges_now else {
+                i: get_version(x) for i, x in self._new.items()}
         if has_reached:
             self._steps.end_pass()
             if self._steps.exchanges_after_pass:
@@ -97,7 +102,8 @@ class Gradients:
             if self._was_zeroed(i, self._parameters[i].grad):
                 del self._new[i]
                 self._aside.pop(i, None)
-        older = {i: x for i, x in self._list_gradients() if i not in self._new}
+        older = {i: x for i, x in self._find_gradients().items()
+                 if i not in self._new}
         if not self._new:
             self._scale = 0.0
             self._steps.discard_passes()
@@ -110,9 +116,9 @@ class Gradients:
         for i in older.keys() - dense.keys():
             self._aside[i], self._parameters[i].grad = older[i], None
 
-    def _list_gradients(self) -> list[tuple[int, Tensor]]:
-        return [(i, x) for i, parameter in enumerate(self._parameters)
-                if (x := parameter.grad) is not None]
+    def _find_gradients(self) -> dict[int, Tensor]:
+        return {i: x for i, x in enumerate(map(_get_grad, self._parameters))
+                if x is not None}
 
     def _is_kept_as_it_is(self, scale: float) -> bool:
         factor, weight = self._steps.foresee_weights(scale)
@@ -123,8 +129,8 @@ class Gradients:
         """The script may discard what it has accumulated under no_sync."""
         if gradient is None:
             return True
-        seen, version = self._new[i]
-        return (gradient is seen and get_version(gradient) != version
+        return (gradient is self._new[i]
+                and get_version(gradient) != self._versions.get(i)
                 and not gradient.is_sparse and not gradient.any())
 
     def _prepare(self, scale: float) -> dict[int, Tensor | None] | None:
@@ -137,7 +143,7 @@ class Gradients:
                 self._parameters[i].grad = None
         elif scale != self._scale:
             with torch.no_grad():
-                for gradient, _ in self._new.values():
+                for gradient in self._new.values():
                     gradient.mul_(self._scale / scale)
         self._scale = scale or self._scale
         return earlier if scale == 0 and self._scale else None
@@ -147,7 +153,7 @@ class Gradients:
         if earlier is not None:
             for i, parameter in enumerate(self._parameters):
                 parameter.grad = earlier.get(i)
-        self._new = {i: (x, get_version(x)) for i, x in self._list_gradients()}
+        self._new = self._find_gradients()
         for i in self._aside.keys() - self._new.keys():
             self._parameters[i].grad = self._aside.pop(i)
         for i, (older, version) in self._in_place.items():
@@ -163,7 +169,7 @@ class Gradients:
         factor = self._steps.keep_gradients(self._scale)
         self.n_exchanges += 1
         with torch.no_grad():
-            for gradient, _ in self._new.values():
+            for gradient in self._new.values():
                 if factor == 0:  # a stand-in, which may be NaN
                     gradient.zero_()
                 elif factor != 1:
@@ -173,14 +179,14 @@ class Gradients:
     def _exchange(self) -> None:
         buckets, n = self._buckets, len(self._parameters)
         present = bytearray(len(self._tensors.entries))
-        dense = {i: x for i, (x, _) in self._new.items() if not x.is_sparse}
+        dense = {i: x for i, x in self._new.items() if not x.is_sparse}
         levels = {}
         if self._scale:
             levels = {i: as_real(level.get())
                       for i, level in enumerate(self._tensors.buffers, n)
                       if level.has_changed()}
             for i in self._new.keys() - dense.keys():
-                self._memory.write_sparse(i, self._new[i][0])
+                self._memory.write_sparse(i, self._new[i])
             for i in (*self._new, *buckets.moved, *levels):
                 present[i] = True
         flags = buckets.send(dense if self._scale else {}, levels, dense)
@@ -196,7 +202,7 @@ class Gradients:
             if result.counts:
                 self._scalers.rescale(self._group, result.present)
             if result.factor != 1:
-                for i, gradient in self._list_gradients():
+                for i, gradient in self._find_gradients().items():
                     gradient.mul_(result.factor if result.present[i] else 1)
             self._put_back()
         self._scalers.check_gradients()

@@ -49,6 +49,7 @@ class Mapped:
     def __init__(self, client: Client) -> None:
         self._client = client
         self._push = client.memory.push
+        self._shapes = [tuple(shape) for _, shape in client.layout]
         self.views = lru_cache(maxsize=None)(
             lambda address: split(client, vector_at(client, address)))
 
@@ -114,8 +115,8 @@ class Mapped:
 
     def _check(self, tensors: Mapping[int, Tensor]) -> None:
         """A copy would broadcast a tensor whose shape a script has changed."""
-        views = self.views(self._push)
         for i, tensor in tensors.items():
-            if (view := views[i]).shape != tensor.shape:
-                raise ValueError(f"a tensor of the shape {list(view.shape)} "
-                                 f"has become {list(tensor.shape)}")
+            if tensor.shape != self._shapes[i]:
+                raise ValueError(
+                    f"a tensor of the shape {list(self._shapes[i])} has "
+                    f"become {list(tensor.shape)}")

@@ -140,19 +140,23 @@ class StrangerWatch:
         self._has_searched = False
 
     def search_once(self) -> None:
-        if self._has_searched or self._group.size <= 1:
+        """The search takes as long as a step, and all run the same script. So
+        only the lead searches, which is seldom the one that the others await.
+        """
+        group = self._group
+        if self._has_searched or group.size <= 1 or not group.leads:
             return
         self._has_searched = True
 
         def warn(gradient: Tensor) -> None:
-            self._group.warn(
+            group.warn(
                 f"a parameter of the shape {list(gradient.shape)} is trained "
                 "by an optimizer that ebsp.join was not given, so it differs "
                 "from worker to worker: pass a list of all optimizers")
 
         known = set(self._joined)
         for opt in find_objects(lambda kind: issubclass(kind, Optimizer)):
-            for group in vars(opt).get("param_groups", ()):
-                for tensor in group["params"]:
+            for param_group in vars(opt).get("param_groups", ()):
+                for tensor in param_group["params"]:
                     if tensor.requires_grad and tensor not in known:
                         tensor.register_hook(unserializable_hook(warn))
