@@ -28,6 +28,7 @@ try_text(const struct tokenizer *t, const char *text, size_t n)
     int r = tokenizer_encode(t, &stream, text, n, true, &used, &whole, NULL);
 
     expect(r != 0 || used == n);
+    expect(whole.len / sizeof(uint32_t) <= tokenizer_bound(t, n, 1));
     for (size_t end = 1; r == 0 && end <= n; end++, at += used)
         r = tokenizer_encode(t, &stream, text + at, end - at, end == n, &used,
                              &pieces, NULL);
@@ -39,6 +40,8 @@ try_text(const struct tokenizer *t, const char *text, size_t n)
     }
     for (uint32_t token = 0; token <= tokenizer_get_count(t); token++)
         tokenizer_decode(t, token, &rest, &again);
+    tokenizer_decode_end(&rest, &again);
+    expect(again.bad || utf8_count_valid(again.data, again.len) == again.len);
     buf_release(&whole);
     buf_release(&pieces);
     buf_release(&again);

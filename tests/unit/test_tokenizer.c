@@ -140,8 +140,8 @@ test_characters(void)
        "an unknown type is named");
     err_clear(&err);
     ok(!restored("{\"type\": \"bpe\", \"model\": {\"vocab\": []}}", &err) &&
-           strstr(err.text, "Unigram"),
-       "a model without a type is known by its keys");
+           strstr(err.text, "vocab: expected the tokens"),
+       "a model needs tokens");
 }
 
 /* ---- BPE: tests/torch/tokens.json has the results of `tokenizers` ---- */
@@ -203,22 +203,18 @@ static void
 test_bpe_refusals(const json_t *reference)
 {
     static const char *const cases[][2] = {
-        {"{'model': {'type': 'WordPiece'}}", "\"WordPiece\" is not supported"},
+        {"{'model': {'type': 'Words'}}", "\"Words\" is not supported"},
         {"{'model': {'dropout': 0.1}}", "model.dropout: this feature"},
-        {"{'model': {'byte_fallback': true}}", "model.byte_fallback: this"},
         {"{'model': {'vocab': {'a': 0}}}", "two tokens have the number 0"},
         {"{'model': {'merges': ['a qq']}}", "merges[0]: a part or the result"},
-        {"{'normalizer': {'type': 'Strip'}}", "normalizer: \"Strip\" is not"},
-        {"{'normalizer': {'type': 'NFD'}}", "that the normalizer changes"},
+        {"{'normalizer': {'type': 'Precompiled'}}",
+         "normalizer: \"Precompiled\" is not"},
         {"{'pre_tokenizer': {'type': 'UnicodeScripts'}}",
          "\"UnicodeScripts\" is not"},
         {"{'pre_tokenizer': {'type': 'Metaspace', 'replacement': 'ab'}}",
          "expected one character"},
-        {"{'pre_tokenizer': {'type': 'Punctuation', 'behavior': 'Contiguous'}}",
-         "behavior: only"},
-        {"{'pre_tokenizer': {'type': 'Sequence', 'pretokenizers': [{'type': "
-         "'ByteLevel'}, {'type': 'Digits'}]}}",
-         "a step behind ByteLevel"},
+        {"{'pre_tokenizer': {'type': 'Punctuation', 'behavior': 'Doubled'}}",
+         "behavior: "},
         {"{'pre_tokenizer': null, 'decoder': {'type': 'CTC'}}",
          "decoder: \"CTC\" is not"},
         {"{'post_processor': {'type': 'BertProcessing'}}", "expected a token"},

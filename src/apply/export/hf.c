@@ -4,6 +4,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/fs.h"
+#include "base/json/python.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "core/job/pretrained/gpt2.h"
@@ -323,13 +324,14 @@ take_all(struct gpt *w)
 
 /* ---- files ---- */
 
-/* Takes the value; NULL: there was no memory for it. */
+/* Takes the value; NULL: there was no memory for it.  With more digits than it
+ * wrote, `tokenizers` would read other scores of a Unigram. */
 static int
 write_json(const char *dir, size_t file, json_t *v, struct err *err)
 {
     struct buf text = BUF_INIT(SIZE_MAX);
     char *path = fs_join(dir, hf_files[file]);
-    int r = path && v ? json_dump(v, 1, &text, err) : err_nomem(err);
+    int r = path && v ? json_python_dump(v, 1, &text, err) : err_nomem(err);
 
     if (r == 0)
         r = fs_write(path, text.data, text.len, err);

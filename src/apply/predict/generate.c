@@ -73,6 +73,7 @@ check_rows(struct writer *w, struct err *err)
         return 0;
     tokenizer_decode(w->g->tokenizer, (uint32_t)w->window[i], &w->rest,
                      &w->text);
+    tokenizer_decode_end(&w->rest, &w->text);
     return err_set(err, ERR_CONFIG,
                    "the prompt has the token \"%s\" (%d), but the embedding of "
                    "the model has only %lld rows",
@@ -93,7 +94,9 @@ read_prompt(struct writer *w, struct err *err)
         w->n = bytes / sizeof *w->window;
         r = check_rows(w, err);
     }
-    w->rest.has_begun = *w->g->prompt != '\0';
+    if (r == 0 && *w->g->prompt)
+        r = tokenizer_skip_prompt(w->g->tokenizer, (const void *)tokens.data,
+                                  tokens.len / sizeof(uint32_t), &w->rest, err);
     buf_release(&tokens);
     return r;
 }
@@ -167,6 +170,7 @@ generate(const struct generation *g, struct err *err)
                  0 &&
              read_prompt(&w, err) == 0)
         r = write_tokens(&w, err);
+    tokenizer_decode_end(&w.rest, &w.text);
     buf_release(&w.text);
     sampler_release(&w.sampler);
     mem_free(w.window);

@@ -4,9 +4,11 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "base/text.h"
 
 #include <ctype.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define ESCAPE     ((size_t)6) /* bytes of one like \ud83d */
@@ -102,4 +104,52 @@ json_python_load(struct json_doc *d, const char *path, struct err *err)
     buf_release(&text);
     buf_release(&mended);
     return r;
+}
+
+void
+json_python_real(char to[JSON_PYTHON_REAL], double v)
+{
+    int digits = 15;
+
+    do
+        str_printf(to, JSON_PYTHON_REAL, "%.*g", digits++, v);
+    while (digits <= 17 && strtod(to, NULL) != v);
+    if (!strpbrk(to, ".e"))
+        str_printf(to + strlen(to), sizeof ".0", ".0");
+}
+
+/* Copies the number that begins with the digit at p, and returns its length. */
+static size_t
+shorten_number(const char *p, struct buf *to)
+{
+    const size_t len = strspn(p, "0123456789.eE+-");
+    char real[JSON_PYTHON_REAL];
+
+    if (strspn(p, "0123456789") == len) {
+        buf_add(to, p, len);
+    } else {
+        json_python_real(real, strtod(p, NULL));
+        buf_adds(to, real);
+    }
+    return len;
+}
+
+int
+json_python_dump(const json_t *v, int indent, struct buf *to, struct err *err)
+{
+    struct buf text = BUF_INIT(SIZE_MAX);
+    const int r = json_dump(v, indent, &text, err);
+    bool is_in_string = false;
+
+    for (size_t i = 0, len; r == 0 && i < text.len; i += len) {
+        if (!is_in_string && isdigit((unsigned char)text.data[i])) {
+            len = shorten_number(text.data + i, to);
+        } else {
+            is_in_string ^= text.data[i] == '"';
+            len = text.data[i] == '\\' ? 2 : 1;
+            buf_add(to, text.data + i, len);
+        }
+    }
+    buf_release(&text);
+    return r == 0 ? buf_ok(to, err) : -1;
 }

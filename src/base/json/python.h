@@ -13,4 +13,12 @@ void json_python_mend(const char *text, size_t n, struct buf *to);
 /* As json_doc_load, for a file that may need this. */
 int json_python_load(struct json_doc *d, const char *path, struct err *err);
 
+/* Writes a finite number with the fewest digits that identify it, as Python
+ * does, and with a point or an exponent. */
+#define JSON_PYTHON_REAL 32
+void json_python_real(char to[JSON_PYTHON_REAL], double v);
+/* As json_dump, but writes real numbers like that. */
+int json_python_dump(const json_t *v, int indent, struct buf *to,
+                     struct err *err);
+
 #endif

@@ -16,7 +16,7 @@ static json_t *
 list_tokens(const struct dataset *d, const struct tokenizer *t)
 {
     struct buf text = BUF_INIT(JSON_MAX_BYTES);
-    struct token_rest rest = {.n = 0};
+    struct token_rest rest = {0};
     json_t *all = json_array();
 
     for (size_t i = 0; i < TOKENS && i < d->n_tokens[0]; i++) {
@@ -28,6 +28,7 @@ list_tokens(const struct dataset *d, const struct tokenizer *t)
             all, json_pack("{s:I, s:o}", "token", (json_int_t)token, "text",
                            json_text(text.len ? text.data : "")));
     }
+    tokenizer_decode_end(&rest, &text);
     buf_release(&text);
     return all;
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Each byte of UTF-8 is a token. */
 #include "base/buf.h"
-#include "data/text/bpe.h"
 #include "data/text/kind.h"
+#include "data/text/spelling.h"
 
 static int
 init(struct tokenizer *t, const struct jcur *stored, struct err *err)
@@ -41,7 +41,7 @@ static uint32_t
 get_character(const struct tokenizer *t, uint32_t token)
 {
     (void)t;
-    return bpe_spell_byte((uint8_t)token);
+    return spelling_of_byte((uint8_t)token);
 }
 
 static json_t *

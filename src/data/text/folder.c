@@ -8,8 +8,9 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "base/text.h"
-#include "data/text/keys.h"
+#include "data/text/chat_template.h"
 #include "data/text/kind.h"
+#include "data/text/pipeline/vocabulary.h"
 
 #include <string.h>
 
@@ -35,6 +36,7 @@ struct folder {
     const char *dir;
     struct json_doc settings[N_SETTINGS]; /* an absent file has no root */
     struct json_doc file; /* the tokenizer.json, as these complete it */
+    json_t *vocab;        /* text -> token, for the tokens of its model */
     json_t *added;        /* text -> token, for the added tokens of `file` */
     json_int_t count;     /* of its tokens */
 };
@@ -148,18 +150,12 @@ get_content(const json_t *token)
         json_is_object(token) ? json_object_get(token, "content") : token);
 }
 
-static json_t *
-get_vocab(const struct folder *f)
-{
-    return json_object_get(json_object_get(f->file.root, "model"), "vocab");
-}
-
 /* Makes it an added token, unless it is one.  -1: out of memory. */
 static int
 add_token(struct folder *f, json_t *token, bool is_special)
 {
     const char *text = get_content(token);
-    const json_t *known = text ? json_object_get(get_vocab(f), text) : NULL;
+    const json_t *known = text ? json_object_get(f->vocab, text) : NULL;
     json_t *entry;
 
     if (!text || !*text || json_object_get(f->added, text))
@@ -192,8 +188,7 @@ add_numbered(struct folder *f)
     (void)json_object_update(numbered, get_setting(f, "added_tokens_decoder"));
     json_object_foreach(numbered, key, token)
     {
-        if (get_content(token) &&
-            json_object_get(get_vocab(f), get_content(token)))
+        if (get_content(token) && json_object_get(f->vocab, get_content(token)))
             r |= add_token(f, token, false);
     }
     for (json_int_t next = f->count; r == 0 && next == f->count; next++) {
@@ -229,16 +224,21 @@ static int
 add_tokens(struct folder *f)
 {
     const json_t *list = json_object_get(f->file.root, "added_tokens");
+    json_t *vocab =
+        json_object_get(json_object_get(f->file.root, "model"), "vocab");
     int r = (f->added = json_object()) ? 0 : -1;
 
-    f->count = (json_int_t)json_object_size(get_vocab(f));
+    f->vocab = vocabulary_number(vocab);
+    f->count = (json_int_t)vocabulary_count(vocab);
     for (size_t i = 0; r == 0 && i < json_array_size(list); i++) {
         const json_t *token = json_array_get(list, i);
         json_t *id = json_object_get(token, "id");
 
         if (!get_content(token) || !id)
             continue; /* the reader of the file refuses it */
-        f->count += !json_object_get(get_vocab(f), get_content(token));
+        if (!json_object_get(f->vocab, get_content(token)) ||
+            json_integer_value(id) == f->count)
+            f->count++;
         r = json_object_set(f->added, get_content(token), id);
     }
     if (r != 0 || !json_is_array(list))
@@ -428,7 +428,9 @@ load_all(struct folder *f, struct err *err)
             load(f->dir, settings_names[i], &f->settings[i], err) != 0)
             return -1;
     if ((is_older ? load_older_form(f, err)
-                  : load(f->dir, "tokenizer.json", &f->file, err)) != 0)
+                  : load(f->dir, "tokenizer.json", &f->file, err)) != 0 ||
+        chat_template_keep(f->dir, get_setting(f, TOKENIZER_CHAT), f->file.root,
+                           err) != 0)
         return -1;
     return add_tokens(f) == 0 && keep_roles(f) == 0 &&
                    set_prefix_space(f) == 0 &&
@@ -449,6 +451,7 @@ tokenizer_open_folder(const char *dir, struct err *err)
     for (int i = 0; i < N_SETTINGS; i++)
         json_doc_release(&f.settings[i]);
     json_doc_release(&f.file);
+    json_decref(f.vocab);
     json_decref(f.added);
     return t;
 }
@@ -475,8 +478,9 @@ tokenizer_open_with_settings(const char *path, struct err *err)
 
 /* ---- writing ---- */
 
+/* Adds what only `transformers` has a use for. */
 static int
-add_roles(const struct tokenizer *t, json_t *config)
+add_kept(const struct tokenizer *t, json_t *config)
 {
     json_t *stored = tokenizer_store(t);
     const json_t *named = json_object_get(stored, TOKENIZER_ROLES);
@@ -486,6 +490,9 @@ add_roles(const struct tokenizer *t, json_t *config)
         if (json_is_string(json_object_get(named, roles[i])))
             r = json_object_set(config, roles[i],
                                 json_object_get(named, roles[i]));
+    if (r == 0 && json_object_get(stored, TOKENIZER_CHAT))
+        r = json_object_set(config, TOKENIZER_CHAT,
+                            json_object_get(stored, TOKENIZER_CHAT));
     json_decref(stored);
     return r;
 }
@@ -508,7 +515,7 @@ tokenizer_describe_config(const struct tokenizer *t)
         "eos_token",
         tokenizer_find_end(t, &end) ? find_added(file, end) : NULL);
     json_decref(file);
-    if (add_roles(t, config) == 0)
+    if (add_kept(t, config) == 0)
         return config;
     json_decref(config);
     return NULL;

@@ -9,6 +9,8 @@
 /* A key of the stored form, for the tokens that only `transformers` has a use
  * for: {"pad_token": "[PAD]"}. */
 #define TOKENIZER_ROLES "roles"
+/* Another such key, for the "chat_template" of a tokenizer_config.json. */
+#define TOKENIZER_CHAT "chat_template"
 
 struct token_list {
     uint32_t token[TOKEN_LIST_CAP];
@@ -17,7 +19,8 @@ struct token_list {
 
 struct tokenizer {
     const struct tokenizer_kind *kind;
-    void *state; /* state_bytes of the kind, zero at first */
+    const char *type; /* of the stored form */
+    void *state;      /* state_bytes of the kind, zero at first */
     uint32_t count;
     bool learns;
     struct token_list before, behind; /* these are put around each text */
@@ -25,12 +28,6 @@ struct tokenizer {
     struct token_list begins, ends;
     uint32_t usual_end; /* known by its text, or TOKEN_NONE */
     bool has_named_end; /* the settings beside its file name an end */
-    /* What decoding does about spaces. */
-    enum {
-        SPACE_AS_SPELLED,
-        SPACE_BETWEEN,  /* it puts one between any two tokens */
-        SPACE_NOT_FIRST /* it leaves out one that begins the text */
-    } spacing;
 };
 
 /* Appends the token of `t` at the cursor, or all those of an array there. */
@@ -54,7 +51,7 @@ int post_processor_read(struct tokenizer *t, const struct jcur *c,
 
 /* A function is NULL where a kind has nothing to do. */
 struct tokenizer_kind {
-    const char *name; /* "type" of the stored object */
+    const char *name; /* NULL: the tokenizer comes from a file */
     size_t state_bytes;
     /* Reads the other keys of a stored object, or those of a file.  `stored`
      * is NULL where a user has given only the name of the kind. */
@@ -74,6 +71,9 @@ struct tokenizer_kind {
     uint64_t (*get_growth)(const struct tokenizer *t);
     /* Appends the bytes of a token below t->count. */
     void (*spell)(const struct tokenizer *t, uint32_t token, struct buf *to);
+    /* Appends its text; without this function, these bytes are its text. */
+    void (*decode)(const struct tokenizer *t, uint32_t token,
+                   struct token_rest *rest, struct buf *to);
 };
 
 /* The "model" of a tokenizer.json without merges, in which each token is the
@@ -85,7 +85,7 @@ json_t *tokenizer_describe_model(
 /* Is this tokenizer.json one that "characters" describes? */
 bool tokenizer_has_characters(const struct jcur *file);
 
-extern const struct tokenizer_kind tokenizer_bpe, tokenizer_bytes,
-    tokenizer_characters;
+extern const struct tokenizer_kind tokenizer_bytes, tokenizer_characters,
+    tokenizer_pipeline;
 
 #endif

@@ -7,17 +7,17 @@
 #include "base/str.h"
 #include "base/text.h"
 #include "data/text/kind.h"
-#include "data/text/utf8.h"
+#include "data/text/pipeline/decoder.h"
+#include "data/text/pipeline/stage.h"
 
 #include <string.h>
 
-#define REPLACEMENT 0xfffd
 /* Keys of the stored form. */
 #define BEGINS "begin_tokens"
 #define ENDS   "end_tokens"
 
-static const struct tokenizer_kind *const kinds[] = {
-    &tokenizer_characters, &tokenizer_bytes, &tokenizer_bpe};
+static const struct tokenizer_kind *const kinds[] = {&tokenizer_characters,
+                                                     &tokenizer_bytes};
 
 static const struct tokenizer_kind *
 find_kind(const char *name)
@@ -84,6 +84,7 @@ tokenizer_new(const struct tokenizer_kind *kind, const struct jcur *stored,
         return NULL;
     }
     t->kind = kind;
+    t->type = kind->name;
     t->usual_end = TOKEN_NONE;
     if (kind->init(t, stored, err) == 0)
         return t;
@@ -94,7 +95,7 @@ tokenizer_new(const struct tokenizer_kind *kind, const struct jcur *stored,
 bool
 tokenizer_is_file(const char *name)
 {
-    return !find_kind(name) || find_kind(name) == &tokenizer_bpe;
+    return !find_kind(name);
 }
 
 struct tokenizer *
@@ -103,7 +104,7 @@ tokenizer_read(const struct json_doc *file, struct err *err)
     const struct jcur root = jcur_root(file);
 
     return tokenizer_new(tokenizer_has_characters(&root) ? &tokenizer_characters
-                                                         : &tokenizer_bpe,
+                                                         : &tokenizer_pipeline,
                          &root, err);
 }
 
@@ -142,7 +143,7 @@ store_list(json_t *to, const char *key, const struct token_list *l)
 json_t *
 tokenizer_store(const struct tokenizer *t)
 {
-    json_t *stored = json_pack("{s:s}", "type", t->kind->name);
+    json_t *stored = json_pack("{s:s}", "type", t->type);
 
     if (stored && (!t->kind->store || t->kind->store(t, stored) == 0) &&
         store_list(stored, BEGINS, &t->begins) == 0 &&
@@ -157,16 +158,20 @@ tokenizer_restore(const struct jcur *stored, struct err *err)
 {
     const struct jcur begins = jcur_key(stored, BEGINS);
     const struct jcur ends = jcur_key(stored, ENDS);
+    const struct tokenizer_kind *kind;
     struct tokenizer *t;
     const char *type;
 
     if (jcur_str(stored, "type", &type, err) != 0)
         return NULL;
-    if (!find_kind(type)) {
+    kind = find_kind(type);
+    if (!kind && jcur_has(stored, "model"))
+        kind = &tokenizer_pipeline;
+    if (!kind) {
         jcur_fail(stored, err, "unknown type of tokenizer \"%s\"", type);
         return NULL;
     }
-    t = tokenizer_new(find_kind(type), stored, err);
+    t = tokenizer_new(kind, stored, err);
     if (t && token_list_read(&t->begins, t, &begins, err) == 0 &&
         token_list_read(&t->ends, t, &ends, err) == 0)
         return t;
@@ -196,8 +201,8 @@ tokenizer_of_encoding(const char *encoding, const char *name, struct err *err)
 json_t *
 tokenizer_describe(const struct tokenizer *t)
 {
-    static const char *const of_stored_form[] = {"type", BEGINS, ENDS,
-                                                 TOKENIZER_ROLES};
+    static const char *const of_stored_form[] = {
+        "type", BEGINS, ENDS, TOKENIZER_ROLES, TOKENIZER_CHAT};
     json_t *file = t->kind->describe(t);
 
     for (size_t i = 0; i < ARRAY_LEN(of_stored_form); i++)
@@ -374,6 +379,7 @@ is_part_of(json_t *stored, const json_t *other)
     json_object_foreach(stored, key, v)
     {
         if (strcmp(key, TOKENIZER_ROLES) != 0 &&
+            strcmp(key, TOKENIZER_CHAT) != 0 &&
             !json_equal(v, json_object_get(other, key)))
             return false;
     }
@@ -445,10 +451,17 @@ put_list(const struct token_list *l, struct buf *to)
         buf_add(to, l->token, l->n * sizeof *l->token);
 }
 
-int
-tokenizer_encode(const struct tokenizer *t, struct token_stream *stream,
-                 const char *text, size_t n, bool is_last, size_t *used,
-                 struct buf *to, struct err *err)
+void
+token_stream_release(struct token_stream *stream)
+{
+    passage_free(stream->passage);
+    *stream = (struct token_stream){.lost = stream->lost};
+}
+
+static int
+encode_piece(const struct tokenizer *t, struct token_stream *stream,
+             const char *text, size_t n, bool is_last, size_t *used,
+             struct buf *to, struct err *err)
 {
     *used = 0;
     if (take_characters(text, &n, is_last, err) != 0) {
@@ -458,14 +471,24 @@ tokenizer_encode(const struct tokenizer *t, struct token_stream *stream,
     if (n > 0 && !stream->has_begun)
         put_list(&t->before, to);
     stream->has_begun |= n > 0;
-    if (n > 0 &&
+    if (stream->has_begun &&
         t->kind->encode(t, stream, text, n, is_last, used, to, err) != 0)
         return -1;
     if (is_last && stream->has_begun)
         put_list(&t->behind, to);
-    if (is_last)
-        *stream = (struct token_stream){.lost = stream->lost};
     return buf_ok(to, err);
+}
+
+int
+tokenizer_encode(const struct tokenizer *t, struct token_stream *stream,
+                 const char *text, size_t n, bool is_last, size_t *used,
+                 struct buf *to, struct err *err)
+{
+    const int r = encode_piece(t, stream, text, n, is_last, used, to, err);
+
+    if (r != 0 || is_last)
+        token_stream_release(stream);
+    return r;
 }
 
 uint64_t
@@ -483,24 +506,18 @@ tokenizer_bound(const struct tokenizer *t, uint64_t n_bytes,
 
 /* ---- decoding ---- */
 
-/* One U+FFFD replaces the longest start of a character, or else a single byte,
- * as Unicode recommends (section 3.9, "maximal subparts"). */
+/* Appends the bytes without those of a prompt, and releases them. */
 static void
-decode_byte(char byte, struct token_rest *rest, struct buf *to)
+hand_over(struct buf *bytes, struct token_rest *rest, struct buf *to)
 {
-    size_t n = rest->n + 1;
+    size_t at = 0;
 
-    rest->byte[n - 1] = byte;
-    rest->n = 0;
-    if (utf8_is_incomplete(rest->byte, n)) {
-        rest->n = n;
-    } else if (utf8_count_valid(rest->byte, n) == n) {
-        buf_add(to, rest->byte, n);
-    } else {
-        text_put(to, REPLACEMENT);
-        if (n > 1)
-            decode_byte(byte, rest, to);
-    }
+    for (; rest->n_known > 0 && at < bytes->len; rest->n_known--)
+        at += utf8_get_length(bytes->data[at]);
+    if (at < bytes->len)
+        utf8_mend(&rest->bytes, bytes->data + at, bytes->len - at, to);
+    to->bad |= bytes->bad;
+    buf_release(bytes);
 }
 
 void
@@ -511,22 +528,47 @@ tokenizer_decode(const struct tokenizer *t, uint32_t token,
 
     if (token >= t->count)
         return;
-    if (t->spacing == SPACE_BETWEEN && rest->has_begun)
-        buf_adds(&bytes, " ");
-    t->kind->spell(t, token, &bytes);
-    for (size_t i = 0; i < bytes.len; i++)
-        if (t->spacing != SPACE_NOT_FIRST || rest->has_begun || i > 0 ||
-            bytes.data[i] != ' ')
-            decode_byte(bytes.data[i], rest, to);
-    rest->has_begun = true;
-    to->bad |= bytes.bad;
-    buf_release(&bytes);
+    if (t->kind->decode)
+        t->kind->decode(t, token, rest, &bytes);
+    else
+        t->kind->spell(t, token, &bytes);
+    hand_over(&bytes, rest, to);
 }
 
 void
 tokenizer_decode_end(struct token_rest *rest, struct buf *to)
 {
-    if (rest->n > 0)
-        text_put(to, REPLACEMENT);
-    rest->n = 0;
+    struct buf bytes = BUF_INIT(to->max);
+
+    if (rest->decoding)
+        decoding_end(rest->decoding, &bytes);
+    hand_over(&bytes, rest, to);
+    utf8_mend_end(&rest->bytes, to);
+    *rest = (struct token_rest){0};
+}
+
+/* A decoder may hold back the end of the prompt.  A second decoding that is
+ * ended there tells how much that is. */
+int
+tokenizer_skip_prompt(const struct tokenizer *t, const uint32_t *token,
+                      size_t n, struct token_rest *rest, struct err *err)
+{
+    struct buf text = BUF_INIT(SIZE_MAX);
+    struct token_rest alone = {0};
+    size_t n_given;
+    int r;
+
+    buf_adds(&text, "");
+    for (size_t i = 0; i < n; i++) {
+        tokenizer_decode(t, token[i], rest, &text);
+        tokenizer_decode(t, token[i], &alone, &text);
+    }
+    n_given = text.len;
+    tokenizer_decode_end(&alone, &text);
+    r = buf_ok(&text, err);
+    if (r == 0)
+        rest->n_known =
+            utf8_count_characters(text.data + n_given, text.len - n_given);
+    buf_release(&text);
+    return r;
 }

@@ -5,13 +5,13 @@
 #define EBSP_DATA_TEXT_TOKENIZER_H
 
 #include "base/json.h"
+#include "data/text/utf8.h"
 
 struct tokenizer;
 
-/* `name` is "characters", "bytes", or the path of a tokenizer.json.  The file
- * must describe a BPE, or characters as tokenizer_describe does; a
- * feature that would not give exactly the tokens of Hugging Face's `tokenizers`
- * is ERR_CONFIG. */
+/* `name` is "characters", "bytes", or the path of a tokenizer.json.  A feature
+ * of the file that would not give exactly the tokens of Hugging Face's
+ * `tokenizers` is ERR_CONFIG. */
 struct tokenizer *tokenizer_open(const char *name, struct err *err);
 /* Is this name a path? */
 bool tokenizer_is_file(const char *name);
@@ -76,21 +76,16 @@ void token_losses_describe(const struct token_losses *lost, struct buf *to);
 struct token_stream {
     struct token_losses lost;
     bool has_begun;
-    bool is_behind_first; /* a word, a token or a space has been taken */
-    bool has_space;       /* the space that goes before a text has been added */
-    size_t n_done; /* bytes of the normalized piece that have their tokens */
-    /* For the search for added tokens, before and behind the normalizer: */
-    struct token_search {
-        bool follows_word; /* a character of a word is before the piece */
-        size_t n_passed;   /* bytes of the piece in which no token begins */
-    } search[2];
+    struct passage *passage; /* has the text that awaits its tokens; or NULL */
 };
+/* Is needed only for a text that is given up before its last piece. */
+void token_stream_release(struct token_stream *stream);
 /* Appends the tokens of n bytes to `to`, each as a uint32_t.  A text may be cut
  * into pieces anywhere, and gives the same tokens as in one piece.  *used tells
- * how many bytes were taken: all if `is_last`.  The tokens of the others depend
- * on what follows, so the next piece must begin with them; they are about one
- * word.  ERR_CONFIG: the text is not UTF-8, or has a character that
- * "characters" lacks; then *used is the number of bytes before that. */
+ * how many bytes were taken: all if `is_last`.  The others are the
+ * start of a character, and the next piece must begin with them.  ERR_CONFIG:
+ * the text is not UTF-8, or has something that the tokenizer lacks; then *used
+ * is the number of bytes before that, or n if the place is not known. */
 int tokenizer_encode(const struct tokenizer *t, struct token_stream *stream,
                      const char *text, size_t n, bool is_last, size_t *used,
                      struct buf *to, struct err *err);
@@ -100,18 +95,22 @@ int tokenizer_encode(const struct tokenizer *t, struct token_stream *stream,
 uint64_t tokenizer_bound(const struct tokenizer *t, uint64_t n_bytes,
                          uint64_t n_documents);
 
-/* The first bytes of a character that the next token may complete.  It is all
- * zeros at the start of a text. */
+/* What the earlier tokens of a text mean for the next.  It is all zeros at the
+ * start of a text, and again after tokenizer_decode_end. */
 struct token_rest {
-    char byte[4];
-    size_t n;
-    bool has_begun; /* there was a token before */
+    struct utf8_rest bytes;
+    struct decoding *decoding; /* or NULL */
+    size_t n_known; /* characters of a prompt that are still to come */
 };
 /* Appends the characters that the token completes.  What cannot become UTF-8 is
  * replaced by U+FFFD, and a token that does not exist has no text. */
 void tokenizer_decode(const struct tokenizer *t, uint32_t token,
                       struct token_rest *rest, struct buf *to);
-/* Ends the text: an incomplete character becomes U+FFFD. */
+/* Appends what is left of the text, and frees the memory of `rest`. */
 void tokenizer_decode_end(struct token_rest *rest, struct buf *to);
+/* Begins a text with n tokens whose own text is not wanted.  The spaces before
+ * the next token depend on them. */
+int tokenizer_skip_prompt(const struct tokenizer *t, const uint32_t *token,
+                          size_t n, struct token_rest *rest, struct err *err);
 
 #endif

@@ -26,6 +26,7 @@ static const char *const descriptions[] = {"config.json",
                                            "tokenizer_config.json",
                                            "special_tokens_map.json",
                                            "added_tokens.json",
+                                           "chat_template.jinja",
                                            "vocab.json",
                                            "merges.txt"};
 

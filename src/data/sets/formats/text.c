@@ -446,6 +446,7 @@ text_open(struct dataset *d, const struct data_request *r, struct err *err)
     struct text t = {.d = d, .tokens = BUF_INIT(SIZE_MAX / 2)};
     int status = read_text(&t, r, err);
 
+    token_stream_release(&t.stream);
     buf_release(&t.tokens);
     prepared_free(t.kept);
     tokenizer_free(t.tokenizer);

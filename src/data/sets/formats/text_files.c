@@ -18,7 +18,7 @@
 /* A link may lead into a folder that encloses it. */
 #define MAX_DEPTH 16
 #define PIECE     ((size_t)1 << 20) /* bytes */
-/* A tokenizer leaves about one word for the next piece, and JSON one record. */
+/* JSON leaves up to one record for the next piece. */
 #define MAX_LEFT ((size_t)64 << 20)
 
 /* ---- names ---- */
@@ -275,7 +275,9 @@ pass_on(struct reader *r, struct err *err)
                                    &used, err);
     else if (to->take(to->ctx, r->text.data, r->text.len, r->is_all, &used,
                       err) != 0)
-        status = err_wrap(err, "%s:%zu", r->file->path, find_line(r, used));
+        status = used < r->text.len ? err_wrap(err, "%s:%zu", r->file->path,
+                                               find_line(r, used))
+                                    : err_wrap(err, "%s", r->file->path);
     drop_first(&r->text, used);
     if (to->is_stray)
         r->file->stray = TEXT_WITHOUT_FIELD;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "data/text/pattern.h"
+#include "data/text/pipeline/pattern.h"
 
 #include "base/buf.h"
 #include "base/err.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The regular expressions that cut a text into words; the only user of PCRE2.
  */
-#ifndef EBSP_DATA_TEXT_PATTERN_H
-#define EBSP_DATA_TEXT_PATTERN_H
+#ifndef EBSP_DATA_TEXT_PIPELINE_PATTERN_H
+#define EBSP_DATA_TEXT_PIPELINE_PATTERN_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "data/text/merge.h"
+#include "data/text/pipeline/merge.h"
 
 #include "base/err.h"
 #include "base/mem.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Byte-pair encoding of one word (Sennrich et al. 2016): the neighbours whose
  * merge has the lowest rank become one token, until no merge applies. */
-#ifndef EBSP_DATA_TEXT_MERGE_H
-#define EBSP_DATA_TEXT_MERGE_H
+#ifndef EBSP_DATA_TEXT_PIPELINE_MERGE_H
+#define EBSP_DATA_TEXT_PIPELINE_MERGE_H
 
 #include <stddef.h>
 #include <stdint.h>
