@@ -89,7 +89,7 @@ FUZZERS += tests/fuzz/fuzz_tokenizer tests/fuzz/fuzz_pretrained \
 	tests/fuzz/fuzz_container tests/fuzz/fuzz_hub_list
 EXTRA_DIST += tests/fuzz/fuzz_tensors.h
 BATS_TESTS += tests/bats/pretrained.bats
-EXTRA_DIST += tests/torch/gpt2_folders.py
+EXTRA_DIST += tests/torch/gpt2_folders.py tests/torch/trained_tokenizers.py
 EXTRA_DIST += tests/torch/tokens.py tests/torch/tokens.json \
 	tests/torch/resnet_agrees.py
 check_PROGRAMS += tests/tools/tokenize

@@ -159,3 +159,43 @@ np.savez("a.npz", x=x, y=y, g=g, short=g[1:], test_x=x, test_y=(y + g) % 3, test
     expect 3 train "$@" -q -p subnet
     stderr_has "which the policy's subnets lack"
 }
+
+@test "a step of RP-DRO is that of the paper's formula in NumPy" {
+    requires python3 -c 'import numpy'
+    python3 -c 'import numpy
+x = numpy.random.default_rng(1).normal(size=(12, 8)).astype("f4")
+y = numpy.arange(12) % 3
+numpy.savez("d.npz", x_train=x, y_train=y, x_test=x, y_test=y)'
+    blobs_job r.json '.layers |= .[2:] | .batch = 12 | .workers = 1 | .epochs = 1 |
+        .data = {type: "npy", path: "d.npz", standardize: false} |
+        .optimizer = {type: "sgd", lr: 0.5, momentum: 0} |
+        .robust = {type: "adversary", temperature: 0.3, rate: 2}'
+    expect 0 train r.json -q -r one
+    expect 0 train r.json -q -r two --epochs 2
+    python3 - {one,two}/checkpoint-*/model.safetensors <<'EOF'
+import json, sys
+import numpy as np
+
+def load(path):  # the weights with the bias as a further column: model, adversary
+    raw = open(path, "rb").read()
+    n = int.from_bytes(raw[:8], "little")
+    head = json.loads(raw[8:8 + n])
+    get = lambda k: np.frombuffer(raw[8 + n:][slice(*head[k]["data_offsets"])], "f4").reshape(3, -1)
+    return np.array([np.hstack([get(p + "fc2.weight"), get(p + "fc2.bias")]) for p in ("", "robust.")], float)
+
+d = np.load("d.npz")
+x, label = np.c_[d["x_train"], np.ones(12)], (np.arange(12), d["y_train"])
+
+def game(w):  # the model descends this, and the adversary ascends it
+    z, r = x @ w[0].T, np.exp((x @ w[1].T)[label])
+    loss, r = np.log(np.exp(z).sum(1)) - z[label], r / r.mean()
+    return np.mean(r * loss) - 0.3 * np.mean(r * np.log(r))
+
+before, after = load(sys.argv[1]), load(sys.argv[-1])
+steps = 1e-6 * np.eye(before.size).reshape(-1, *before.shape)
+slope = np.reshape([(game(before + h) - game(before - h)) / 2e-6 for h in steps], before.shape)
+want = 0.5 * slope * [[[-1]], [[2]]]
+assert abs(want).max(axis=(1, 2)).min() > 0.01, want
+np.testing.assert_allclose(after - before, want, atol=1e-5)  # float32
+EOF
+}

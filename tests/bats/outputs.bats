@@ -145,3 +145,17 @@ refused() {
     echo '{}' >run/config.json
     [ "$(ebsp eval run)" = "$want" ]
 }
+
+@test "an export does not replace the model that a job's file names as init_from" {
+    local small=(-q -n 1 --epochs 1 --set data.windows=12 --set 'input=[12]')
+    printf 'a boat by the sea. %.0s' {1..60} >words
+    expect 0 train gpt-small --data words -r first "${small[@]}" --set layers.h.repeat=1
+    mkdir jobs
+    expect 0 export first --hf jobs/start
+    jq 'del(.origin) | .init_from = "start"' first/job.json >jobs/tune.json
+    expect 0 train jobs/tune.json -r tuned "${small[@]}"
+    refused export tuned --hf jobs/start
+    expect 0 train --resume tuned -q --epochs 2
+    refused export tuned --hf jobs/start
+    expect 0 export tuned --hf other
+}

@@ -45,6 +45,12 @@ print(hub.hf_hub_download(*sys.argv[1:]))' "$@") || skip "cannot download $1"
         "$python" "$EBSP_SRCDIR/tests/tools/gpt_agrees.py" hf net "$prompt"
 }
 
+@test "the tokenizers that tokenizers trains give its tokens and its text" {
+    need_newest_python
+    "$python" "$EBSP_SRCDIR/tests/torch/trained_tokenizers.py" \
+        "$EBSP_BUILDDIR/tests/tools/tokenize"
+}
+
 @test "the tokens of GPT-2 are those of tokenizers" {
     need_newest_python
     hub_file distilbert/distilgpt2 tokenizer.json

@@ -316,3 +316,25 @@ END
         stdout_has '(text)'
     done
 }
+
+@test "JSON Lines need no file ending, however long their first record is" {
+    perl -e 'print qq({"text": "), "a red boat " x 140000, qq("}\n{"text": "sails"}\n)' | tee long >long.jsonl
+    want=$(tokens long.jsonl)
+    [ "$(tokens long)" = "$want" ]
+}
+
+@test "ebsp eval tells that the data of a run have changed" {
+    expect 0 train gpt-small --data plain.txt -r run -q -n 1 --epochs 1 --set data.windows=12 \
+        --set 'input=[12]' --set layers.h.repeat=1
+    expect 0 eval run
+    [[ $stderr != *changed* ]]
+    sed -i 's/boat/bird/' plain.txt
+    expect 0 eval run
+    stderr_has "plain.txt: the data have changed since the run"
+}
+
+@test "a word that a tokenizer cannot write is named" {
+    echo '{"model": {"type": "WordLevel", "vocab": {"The": 0}, "unk_token": "?"},
+        "pre_tokenizer": {"type": "Whitespace"}}' >words.json
+    refused plain.txt 'plain.txt: the tokenizer has no token for "boat"' --set data.tokenizer=words.json
+}

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Holds ebsp against transformers, on tiny GPT-2 folders of every kind.
 
-usage: gpt2_folders.py EBSP
+usage: gpt2_folders.py EBSP [KIND...]
 
 Each folder must give the greedy text of transformers.  The folder that ebsp
 exports from it must give transformers the same tokens and scores.
@@ -19,6 +19,8 @@ import transformers as tf
 WORDS = "the a red small boat bird hill café sings waits near under".split()
 PROMPT = "The cafe\u0301 <mask> red"
 END = "<|endoftext|>"
+CHATS = {"plain": "{{ messages[0].content }}\n",
+         "eos": {"default": "{{ messages }}", "tool_use": "{{ tools }}"}}
 
 
 def make_tokenizer(end, prefix=False, all_bytes=True, unknown=None, **parts):
@@ -35,9 +37,19 @@ def make_tokenizer(end, prefix=False, all_bytes=True, unknown=None, **parts):
     return t
 
 
+def train_stock(kind):
+    t = kind()
+    is_unigram = kind is tk.SentencePieceUnigramTokenizer
+    t.train_from_iterator(
+        random.Random(1).choices(WORDS, k=999), vocab_size=290,
+        show_progress=False, special_tokens=[END, "<unk>", "[UNK]"],
+        **{"unk_token": "<unk>"} if is_unigram else {})
+    return tk.Tokenizer.from_str(t.to_str())
+
+
 def make(name, end=END, pad=0, shard="1GB", dtype=torch.float32, tokens=None,
-         older=None, word=None, **config):
-    t = make_tokenizer(end, **tokens or {})
+         older=None, word=None, stock=None, **config):
+    t = train_stock(stock) if stock else make_tokenizer(end, **tokens or {})
     if older is not None:  # the settings beside vocab.json and merges.txt
         os.mkdir(name)
         t.model.save(name)
@@ -49,7 +61,8 @@ def make(name, end=END, pad=0, shard="1GB", dtype=torch.float32, tokens=None,
                      if word else [])
         t.add_special_tokens([tk.AddedToken("<mask>", lstrip=True)])
         tf.PreTrainedTokenizerFast(
-            tokenizer_object=t, eos_token=end).save_pretrained(name)
+            tokenizer_object=t, eos_token=end,
+            chat_template=CHATS.get(name)).save_pretrained(name)
     torch.manual_seed(1)
     model = tf.GPT2LMHeadModel(tf.GPT2Config(
         vocab_size=t.get_vocab_size() + pad, n_positions=48, n_embd=32,
@@ -87,6 +100,9 @@ KINDS = {
         "gelu_fast", "gelu_pytorch_tanh", "quick_gelu", "silu", "swish",
         "mish", "leaky_relu", "tanh", "sigmoid", "relu2", "relu6", "linear",
         "gelu_10", "hardswish")},
+    **{kind.__name__: {"stock": kind} for kind in (
+        tk.CharBPETokenizer, tk.SentencePieceBPETokenizer,
+        tk.SentencePieceUnigramTokenizer, tk.BertWordPieceTokenizer)},
     "padded": {"pad": 20},
     "eos": {"end": "<eos>"},
     "sharded": {"shard": "40KB", "tie_word_embeddings": False},
@@ -117,17 +133,24 @@ def continue_text(folder):
     start = torch.tensor([tokenizer.encode(PROMPT)])
     new = model.generate(start, attention_mask=torch.ones_like(start),
                          max_new_tokens=12, do_sample=False)[0, len(start[0]):]
-    # Spaces depend on whether a token is the first, so one goes before them.
-    text = tokenizer.decode([0] + [t for t in new.tolist() if t != 0])
-    text = PROMPT + text[len(tokenizer.decode([0])):]
+    # Spaces depend on the tokens before.
+    known = start[0].tolist()
+    text = tokenizer.decode(known + [t for t in new.tolist() if t != 0])
+    text = PROMPT + text[len(tokenizer.decode(known)):]
     return text, model(start).logits
 
 
-def main(ebsp):
+def describe(folder):
+    tokenizer = tf.AutoTokenizer.from_pretrained(folder)
+    model = json.loads(tokenizer.backend_tokenizer.to_str())["model"]
+    return model["vocab"], tokenizer.chat_template
+
+
+def main(ebsp, *names):
     tf.logging.set_verbosity_error()
     tf.logging.disable_progress_bar()
-    for name, options in KINDS.items():
-        make(name, **options)
+    for name in names or KINDS:
+        make(name, **KINDS[name])
         theirs, scores = continue_text(name)
         ours = subprocess.check_output(
             [ebsp, "generate", name, PROMPT, "--tokens=12", "--top-k=1"])
@@ -135,6 +158,7 @@ def main(ebsp):
         assert ours.decode()[:-1] == theirs, (name, ours.decode(), theirs)
         again, scores_again = continue_text("exported")
         assert again == theirs, name
+        assert describe("exported") == describe(name), name
         assert torch.allclose(scores_again, scores, atol=1e-4), name
         print(name, json.dumps(theirs))
 

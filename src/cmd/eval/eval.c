@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ebsp eval: computes loss and accuracy of a trained model on its test data. */
 #include "base/err.h"
+#include "base/fs.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/str.h"
@@ -11,9 +12,12 @@
 #include "cmd/options/numbers.h"
 #include "cmd/options/overrides.h"
 #include "cmd/print_json.h"
+#include "core/checkpoint/checkpoint.h"
+#include "core/checkpoint/manifest.h"
 #include "core/job/evaluate.h"
 #include "core/job/share.h"
 
+#include <inttypes.h>
 #include <math.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -283,6 +287,47 @@ open_data(const struct options *o, struct model *m, struct dataset **d,
     return r;
 }
 
+/* The manifest of the model's checkpoint, or else of the newest one of the run
+ * that the user has named.  NULL: there is none. */
+static char *
+find_manifest(const struct options *o, const struct model *m)
+{
+    const char *slash = strrchr(m->file, '/');
+    char *folder = NULL,
+         *path = mem_printf("%.*s%s", slash ? (int)(slash + 1 - m->file) : 0,
+                            m->file, MANIFEST_NAME);
+
+    if (path && fs_exists(path))
+        return path;
+    mem_free(path);
+    if (fs_is_dir(o->path))
+        (void)checkpoint_find(o->path, NULL, &folder, NULL);
+    path = folder ? fs_join(folder, MANIFEST_NAME) : NULL;
+    mem_free(folder);
+    return path;
+}
+
+static void
+warn_if_changed(const struct options *o, const struct model *m,
+                const struct dataset *d)
+{
+    char *path = find_manifest(o, m), now[17], shown[STR_SHOWN];
+    struct json_doc manifest = {.root = NULL};
+    const char *then;
+
+    if (path)
+        (void)json_doc_load(&manifest, path, NULL);
+    then = json_get_text(manifest.root, "data_hash");
+    str_printf(now, sizeof now, "%016" PRIx64, d->hash);
+    if (*then && strcmp(then, now) != 0)
+        fprintf(stderr,
+                "ebsp eval: warning: %s: the data have changed since the run, "
+                "so the test samples may include some that it has learned\n",
+                str_show(shown, d->source ? d->source : d->kind));
+    json_doc_release(&manifest);
+    mem_free(path);
+}
+
 static int
 evaluate(const struct options *o, struct model *m, struct err *err)
 {
@@ -304,6 +349,8 @@ evaluate(const struct options *o, struct model *m, struct err *err)
         /* The run has already warned of its own data. */
         if (o->all || o->data || o->data_dir || o->set.n > 0 || m->is_foreign)
             cmd_warn_of_data("eval", d);
+        if (!o->all && !o->data && o->set.n == 0 && !m->is_foreign)
+            warn_if_changed(o, m, d);
         e = evaluator_new(m->job.graph, d, &augment, (int)o->threads, err);
         r = e ? 0 : -1;
     }

@@ -287,7 +287,8 @@ open_object(struct named_data *d, const char *path, const struct settings *set,
                  !json_object_get(doc.root, "command") &&
                  !json_object_get(json_object_get(doc.root, "data"), "type"))
             type = choose_type(path, false, set);
-    } else if (text_is_named_json(path, true) || strcasestr(path, ".txt")) {
+    } else if (text_is_named_json(path, true) || strcasestr(path, ".txt") ||
+               text_guess_lines(path)) {
         type = choose_type(path, false, set);
     }
     json_doc_release(&doc);

@@ -225,12 +225,29 @@ start_find(struct json_doc *doc, const char *job_dir, struct err *err)
     return r;
 }
 
+/* The job will name only the copy.  Its "origin" keeps the place of a model
+ * that the job's file has named, so that no export replaces that model. */
+static int
+keep_origin(struct job *j, struct err *err)
+{
+    char *origin;
+    int r;
+
+    if (json_doc_origin(&j->doc, "init_from"))
+        return 0;
+    origin = mem_printf("init_from=%s", j->init_from);
+    r = origin ? json_doc_set(&j->doc, "init_from", START_COPY, origin, err)
+               : err_nomem(err);
+    mem_free(origin);
+    return r;
+}
+
 int
 start_set_copy(struct job *j, const char *path, struct err *err)
 {
     if (!j->init_from)
         return 0;
-    if (set(&j->doc, START_COPY, err) != 0)
+    if (keep_origin(j, err) != 0 || set(&j->doc, START_COPY, err) != 0)
         return -1;
     mem_free(j->start_copy);
     j->init_from = j->start_copy = mem_strdup(path);

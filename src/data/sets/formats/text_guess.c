@@ -150,3 +150,23 @@ text_guess(const char *path, const char *encoding)
     mem_free(head);
     return is;
 }
+
+bool
+text_guess_lines(const char *path)
+{
+    struct input *in = input_open(path, INPUT_GZIP, NULL);
+    char *piece = mem_alloc(HEAD, 1), last = 0, next = 0;
+    bool is_in_first = true;
+    size_t n = HEAD;
+
+    while (in && piece && !next && n > 0 &&
+           input_read_some(in, piece, HEAD, &n, NULL) == 0)
+        for (size_t i = 0; i < n && !next; i++) {
+            is_in_first &= piece[i] != '\n';
+            if (!isspace((unsigned char)piece[i]))
+                *(is_in_first ? &last : &next) = piece[i];
+        }
+    input_close(in);
+    mem_free(piece);
+    return last == '}' && next == '{';
+}

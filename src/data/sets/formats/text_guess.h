@@ -8,5 +8,9 @@
 /* True if the file or folder looks like a text; false if it cannot be read.
  * `encoding` is that of table/charset.h, or NULL. */
 bool text_guess(const char *path, const char *encoding);
+/* True if the first line of the file ends with "}" and the next begins with
+ * "{", as in JSON Lines and in no single JSON document.  The line may be long.
+ */
+bool text_guess_lines(const char *path);
 
 #endif

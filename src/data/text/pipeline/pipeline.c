@@ -132,22 +132,23 @@ encode(const struct tokenizer *t, struct token_stream *stream, const char *text,
        size_t n, bool is_last, size_t *used, struct buf *to, struct err *err)
 {
     const struct pipeline *p = t->state;
-    struct words words = {
+    struct word_sink words = {
         .model = &p->model, .spells = p->spells_words, .lost = &stream->lost};
     int r;
 
     *used = n;
-    if (!stream->passage && !(stream->passage = passage_new(
-                                  p->stages.stage, p->stages.n, &words_stage)))
+    if (!stream->passage &&
+        !(stream->passage =
+              passage_new(p->stages.stage, p->stages.n, &word_sink_stage)))
         return err_nomem(err);
     stream->passage->sink = &words;
     stream->passage->to = to;
     stream->passage->err = err;
-    r = words_init(&words, n, err) == 0
+    r = word_sink_init(&words, n, err) == 0
             ? passage_take(stream->passage, (struct piece){text, n, is_last})
             : -1;
     stream->passage->sink = NULL;
-    words_release(&words);
+    word_sink_release(&words);
     return r;
 }
 

@@ -16,7 +16,7 @@ struct seen_word {
 };
 
 int
-words_init(struct words *w, size_t n, struct err *err)
+word_sink_init(struct word_sink *w, size_t n, struct err *err)
 {
     w->texts = w->key = (struct buf)BUF_INIT(SIZE_MAX);
     while (w->mask + 1 < MAX_SEEN && w->mask < n / 16)
@@ -26,7 +26,7 @@ words_init(struct words *w, size_t n, struct err *err)
 }
 
 void
-words_release(struct words *w)
+word_sink_release(struct word_sink *w)
 {
     mem_free(w->seen);
     buf_release(&w->texts);
@@ -35,7 +35,7 @@ words_release(struct words *w)
 
 /* `p` is the word as the text has it. */
 static void
-count_lost(const struct words *w, const struct word *word, struct piece p)
+count_lost(const struct word_sink *w, const struct word *word, struct piece p)
 {
     const char *at = p.text;
 
@@ -51,7 +51,7 @@ count_lost(const struct words *w, const struct word *word, struct piece p)
 static int
 encode(struct flow *f, struct piece p)
 {
-    struct words *w = f->passage->sink;
+    struct word_sink *w = f->passage->sink;
     struct word word = {.text = p.text, .n = p.n, .key = &w->key};
     struct err *err = f->passage->err;
 
@@ -72,7 +72,7 @@ encode(struct flow *f, struct piece p)
 static int
 take(struct flow *f, struct piece p, size_t *used)
 {
-    struct words *w = f->passage->sink;
+    struct word_sink *w = f->passage->sink;
     struct buf *to = f->passage->to;
     const uint64_t n_lost = w->lost->n;
     const size_t start = to->len;
@@ -101,4 +101,4 @@ take(struct flow *f, struct piece p, size_t *used)
     return buf_ok(&w->texts, f->passage->err);
 }
 
-const struct stage words_stage = {.take = take};
+const struct stage word_sink_stage = {.take = take};

@@ -8,7 +8,7 @@
 #include "data/text/pipeline/stage.h"
 
 /* The sink of a passage, for one piece of the text. */
-struct words {
+struct word_sink {
     const struct token_model *model;
     bool spells; /* the model gets a word as text/spelling.h spells it */
     struct token_losses *lost;
@@ -21,9 +21,9 @@ struct words {
 
 /* Prepares for a piece of n bytes; the caller has set the first three members.
  * `w` must be released after an error, too. */
-int words_init(struct words *w, size_t n, struct err *err);
-void words_release(struct words *w);
+int word_sink_init(struct word_sink *w, size_t n, struct err *err);
+void word_sink_release(struct word_sink *w);
 
-extern const struct stage words_stage;
+extern const struct stage word_sink_stage;
 
 #endif
