@@ -76,7 +76,8 @@ def stock(text):
         is_unigram = kind is tk.SentencePieceUnigramTokenizer
         t.train_from_iterator(
             text.splitlines(True), vocab_size=len(set(text)) + 700,
-            show_progress=False, **{"unk_token": "<unk>"} if is_unigram else {})
+            show_progress=False,
+            **{"unk_token": "<unk>"} if is_unigram else {})
         yield kind.__name__, tk.Tokenizer.from_str(t.to_str())
 
 
@@ -113,8 +114,9 @@ def changed(text):
               for behavior in BEHAVIORS for invert in (False, True)]
     steps += [{"pre_tokenizer": x} for x in (
         p.CharDelimiterSplit("e"), p.FixedLength(3),
-        p.Sequence([p.ByteLevel(), p.Digits()]),
         p.Sequence([p.Metaspace(), p.Punctuation("contiguous")]))]
+    steps += [{"pre_tokenizer": p.Sequence([p.ByteLevel(), p.Digits()]),
+               "decoder": d.ByteLevel()}]
     steps += [{"decoder": x} for x in (
         d.ByteLevel(), d.BPEDecoder("e"), d.Metaspace("e"),
         d.Sequence([d.Fuse(), d.Replace(tk.Regex("e +"), "-")]))]

@@ -2,6 +2,7 @@
 /* Tokenizers: their numbers, texts in pieces, decoding, and the stored form. */
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/fs.h"
 #include "base/mem.h"
 #include "data/text/tokenizer.h"
 #include "tap.h"
@@ -292,11 +293,78 @@ test_bpe(void)
     mem_free(path);
 }
 
+/* ---- other models: each seed of the fuzzer has a tokenizer and a text ---- */
+
+/* With any number of tokens as the prompt, the others give the end of the text.
+ */
+static bool
+continues(const struct tokenizer *t, const char *tokens, const char *text)
+{
+    struct buf end = BUF_INIT(4096);
+    uint32_t token[32];
+    size_t n = 0, n_left = strlen(text);
+    bool is_right = true;
+
+    for (char *next; *tokens; tokens = next)
+        token[n++] = (uint32_t)strtoul(tokens, &next, 10);
+    for (size_t known = 1; known <= n; known++) {
+        struct token_rest rest = {0};
+
+        buf_clear(&end);
+        buf_adds(&end, "");
+        tokenizer_skip_prompt(t, token, known, &rest, NULL);
+        for (size_t i = known; i < n; i++)
+            tokenizer_decode(t, token[i], &rest, &end);
+        tokenizer_decode_end(&rest, &end);
+        is_right &= end.len <= n_left &&
+                    !strcmp(end.data, text + strlen(text) - end.len);
+        n_left = end.len;
+    }
+    buf_release(&end);
+    return is_right && n_left == 0;
+}
+
+static void
+test_models(void)
+{
+    /* The tokens and their text are those of `tokenizers`. */
+    static const char *const cases[][3] = {
+        {"wordpiece", "2 3 5 0 6 0 4", "cafe 中? sea?."},
+        {"unigram", "1 2 4 1 3 1 0", "abc ab ?"},
+        {"wordlevel", "1 0 3", "a- ? b"},
+        {"suffix", "0 3 1", "aab a"},
+        {"fallback", "0 1 0 1 2 3", "a aé"},
+    };
+    const char *top = getenv("EBSP_SRCDIR");
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        char *path = mem_printf("%s/tests/fuzz/corpus/tokenizer/%s",
+                                top ? top : ".", cases[i][0]);
+        struct buf seed = BUF_INIT(4096);
+        struct err err = ERR_INIT;
+        struct tokenizer *t =
+            fs_read(path, &seed, &err) == 0 ? restored(seed.data, &err) : NULL;
+
+        if (ok(t, "%s %s", cases[i][0], err.text)) {
+            const char *text = seed.data + strlen(seed.data) + 1;
+
+            is_str(encoded(t, text, SIZE_MAX), cases[i][1], "its tokens");
+            is_str(decoded(t, cases[i][1], ""), cases[i][2], "their text");
+            ok(continues(t, cases[i][1], cases[i][2]), "a prompt is left out");
+            test_round_trip(t, text, cases[i][0], false);
+        }
+        tokenizer_free(t);
+        buf_release(&seed);
+        mem_free(path);
+    }
+}
+
 int
 main(void)
 {
     test_bytes();
     test_characters();
     test_bpe();
+    test_models();
     return done();
 }

@@ -13,7 +13,6 @@
 #include "cmd/options/overrides.h"
 #include "cmd/print_json.h"
 #include "core/checkpoint/checkpoint.h"
-#include "core/checkpoint/manifest.h"
 #include "core/job/evaluate.h"
 #include "core/job/share.h"
 
@@ -22,6 +21,8 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
+
+#define STATE "state.json" /* of a checkpoint; it has the hash of the data */
 
 enum {
     OPT_ALL = 0x100,
@@ -287,22 +288,22 @@ open_data(const struct options *o, struct model *m, struct dataset **d,
     return r;
 }
 
-/* The manifest of the model's checkpoint, or else of the newest one of the run
- * that the user has named.  NULL: there is none. */
+/* The state file of the model's checkpoint, or else of the newest one of the
+ * run that the user has named.  NULL: there is none. */
 static char *
-find_manifest(const struct options *o, const struct model *m)
+find_state(const struct options *o, const struct model *m)
 {
     const char *slash = strrchr(m->file, '/');
     char *folder = NULL,
          *path = mem_printf("%.*s%s", slash ? (int)(slash + 1 - m->file) : 0,
-                            m->file, MANIFEST_NAME);
+                            m->file, STATE);
 
     if (path && fs_exists(path))
         return path;
     mem_free(path);
     if (fs_is_dir(o->path))
         (void)checkpoint_find(o->path, NULL, &folder, NULL);
-    path = folder ? fs_join(folder, MANIFEST_NAME) : NULL;
+    path = folder ? fs_join(folder, STATE) : NULL;
     mem_free(folder);
     return path;
 }
@@ -311,20 +312,20 @@ static void
 warn_if_changed(const struct options *o, const struct model *m,
                 const struct dataset *d)
 {
-    char *path = find_manifest(o, m), now[17], shown[STR_SHOWN];
-    struct json_doc manifest = {.root = NULL};
+    char *path = find_state(o, m), now[17], shown[STR_SHOWN];
+    struct json_doc state = {.root = NULL};
     const char *then;
 
     if (path)
-        (void)json_doc_load(&manifest, path, NULL);
-    then = json_get_text(manifest.root, "data_hash");
+        (void)json_doc_load(&state, path, NULL);
+    then = json_get_text(state.root, "data_hash");
     str_printf(now, sizeof now, "%016" PRIx64, d->hash);
     if (*then && strcmp(then, now) != 0)
         fprintf(stderr,
                 "ebsp eval: warning: %s: the data have changed since the run, "
                 "so the test samples may include some that it has learned\n",
                 str_show(shown, d->source ? d->source : d->kind));
-    json_doc_release(&manifest);
+    json_doc_release(&state);
     mem_free(path);
 }
 

@@ -225,20 +225,32 @@ start_find(struct json_doc *doc, const char *job_dir, struct err *err)
     return r;
 }
 
-/* The job will name only the copy.  Its "origin" keeps the place of a model
- * that the job's file has named, so that no export replaces that model. */
+/* The job will name only the copy.  Its "origin" keeps the place of the model,
+ * so that no export replaces that.  A resumed run has this place in its earlier
+ * job.json, beside the copy. */
 static int
-keep_origin(struct job *j, struct err *err)
+keep_origin(struct job *j, const char *copy, struct err *err)
 {
-    char *origin;
+    const char *slash = strrchr(copy, '/'), *known;
+    struct json_doc earlier = {.root = NULL};
+    char *path, *origin;
     int r;
 
     if (json_doc_origin(&j->doc, "init_from"))
         return 0;
-    origin = mem_printf("init_from=%s", j->init_from);
-    r = origin ? json_doc_set(&j->doc, "init_from", START_COPY, origin, err)
-               : err_nomem(err);
+    path =
+        mem_printf("%.*sjob.json", slash ? (int)(slash + 1 - copy) : 0, copy);
+    if (path && fs_exists(path))
+        (void)json_doc_load(&earlier, path, NULL);
+    known = json_get_text(json_object_get(earlier.root, "origin"), "init_from");
+    origin =
+        *known ? mem_strdup(known) : mem_printf("init_from=%s", j->init_from);
+    r = path && origin
+            ? json_doc_set(&j->doc, "init_from", START_COPY, origin, err)
+            : err_nomem(err);
+    json_doc_release(&earlier);
     mem_free(origin);
+    mem_free(path);
     return r;
 }
 
@@ -247,7 +259,7 @@ start_set_copy(struct job *j, const char *path, struct err *err)
 {
     if (!j->init_from)
         return 0;
-    if (keep_origin(j, err) != 0 || set(&j->doc, START_COPY, err) != 0)
+    if (keep_origin(j, path, err) != 0 || set(&j->doc, START_COPY, err) != 0)
         return -1;
     mem_free(j->start_copy);
     j->init_from = j->start_copy = mem_strdup(path);

@@ -23,7 +23,7 @@ struct pipeline {
     json_t *added;           /* text -> token */
     struct added_set set[2]; /* before and behind the normalizer */
     struct stages stages;
-    bool is_byte_level; /* some stage spells bytes */
+    bool is_byte_level; /* a splitter spells bytes */
     /* That would be the last stage.  It is left to words.c, which skips it for
      * the words that it has seen. */
     bool spells_words;
@@ -45,10 +45,12 @@ read_stages(struct pipeline *p, const struct jcur *file, struct err *err)
         return -1;
     first = all->n;
     if (normalizers_read(all, &normalizer, err) != 0 ||
-        added_add_stage(&p->set[1], all, first, v, &list, true, err) != 0 ||
-        splitters_read(all, &splitter, err) != 0)
+        added_add_stage(&p->set[1], all, first, v, &list, true, err) != 0)
         return -1;
-    for (size_t i = 0; i < all->n; i++) {
+    first = all->n;
+    if (splitters_read(all, &splitter, err) != 0)
+        return -1;
+    for (size_t i = first; i < all->n; i++) {
         p->spells_words = all->stage[i].take == rewrite_bytes;
         p->is_byte_level |= p->spells_words;
     }
