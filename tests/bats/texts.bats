@@ -325,7 +325,7 @@ END
 
 @test "ebsp eval tells that the data of a run have changed" {
     expect 0 train gpt-small --data plain.txt -r run -q -n 1 --epochs 1 --set data.windows=12 \
-        --set 'input=[12]' --set layers.h.repeat=1
+        --set 'input=[12]' --set layers.h.repeat=1 --set data.validation=0.2
     expect 0 eval run
     [[ $stderr != *changed* ]]
     sed -i 's/boat/bird/' plain.txt

@@ -319,7 +319,7 @@ warn_if_changed(const struct options *o, const struct model *m,
     if (path)
         (void)json_doc_load(&state, path, NULL);
     then = json_get_text(state.root, "data_hash");
-    str_printf(now, sizeof now, "%016" PRIx64, d->hash);
+    str_printf(now, sizeof now, "%016" PRIx64, dataset_get_split_hash(d));
     if (*then && strcmp(then, now) != 0)
         fprintf(stderr,
                 "ebsp eval: warning: %s: the data have changed since the run, "
