@@ -31,11 +31,12 @@ def warn(text: str) -> None:
     warnings.warn_explicit(text, UserWarning, "ebsp", 0)
 
 
-def fail_at_exit(text: str) -> NoReturn:
-    """For a function of atexit, whose exception would leave the status 0."""
+def exit_now(status: int, line: str) -> NoReturn:
+    """Ends the process with a last line. No script can catch this, and it sets
+    the status even in a function of atexit, where an exception does not."""
     sys.stdout.flush()
-    print(f"ebsp.Error: {text}", file=sys.stderr, flush=True)
-    os._exit(1)
+    print(line, file=sys.stderr, flush=True)
+    os._exit(status)
 
 
 def is_out_of_memory(error: BaseException) -> bool:

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads the script: its files, and the lines that use an epoch's length."""
+"""Reads the script: which code is its own, its files, and the lines that use
+an epoch's length."""
 from __future__ import annotations
 
 import linecache
@@ -20,8 +21,22 @@ DIVISION = re.compile(r"/=? *len\([\w.]+\)")
 DIVISION_BY_SAMPLES = re.compile(r"/=? *len\([\w.]+\.(dataset|sampler)\)")
 
 
+def get_module(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__"))
+
+
 def is_library(frame: FrameType) -> bool:
-    return frame.f_globals.get("__name__", "").partition(".")[0] in _LIBRARIES
+    """Whether the code only works for its caller. That of a trainer does not,
+    because it has the loop."""
+    return get_module(frame).partition(".")[0] in _LIBRARIES
+
+
+def is_users(frame: FrameType) -> bool:
+    """Whether the user can edit the code: it is neither of these libraries nor
+    installed with Python."""
+    file = frame.f_code.co_filename
+    return not (is_library(frame) or "-packages" in file
+                or file.startswith(("<", os.path.dirname(os.__file__))))
 
 
 def find_use(caller: FrameType, use: re.Pattern[str]) -> str | None:

@@ -16,6 +16,7 @@ from typing import Callable, Iterable, Tuple
 from . import _abi
 from ._client import Client
 from ._error import Error
+from ._script import get_module, is_users
 
 _LOOK_SECONDS = 1.5
 _LOADER = "torch.utils.data"
@@ -31,33 +32,21 @@ def watch(client: Client, is_away: Callable[[], bool]) -> None:
     atexit.register(_report_error, client, os.getpid())
 
 
-def _get_module(frame: FrameType) -> str:
-    return str(frame.f_globals.get("__name__"))
-
-
-def _is_own(frame: FrameType) -> bool:
-    """Whether the code is the user's, and not installed with Python."""
-    file = frame.f_code.co_filename
-    return not (_get_module(frame).partition(".")[0] == "ebsp"
-                or "-packages" in file
-                or file.startswith(("<", os.path.dirname(os.__file__))))
-
-
 def name_place(stack: Iterable[Place]) -> str:
     """The innermost line of the user's code. The stack begins inside."""
     places = list(stack)
-    frame, line = next((x for x in places if _is_own(x[0])), places[0])
+    frame, line = next((x for x in places if is_users(x[0])), places[0])
     return f"{os.path.basename(frame.f_code.co_filename)}:{line}"
 
 
 def describe(frame: FrameType, is_away: bool) -> str | None:
     """None if the script waits for the run."""
-    if _get_module(frame) == Client.__module__:
+    if get_module(frame) == Client.__module__:
         return None
     stack = list(traceback.walk_stack(frame))
     if is_away:
         doing = "is outside of its training loop"
-    elif any(_get_module(x).startswith(_LOADER) for x, _ in stack):
+    elif any(get_module(x).startswith(_LOADER) for x, _ in stack):
         doing = "waits for its DataLoader"
     else:
         doing = "is in a training step"

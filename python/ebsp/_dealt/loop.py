@@ -7,7 +7,7 @@ from time import monotonic_ns
 from typing import Any, Iterator
 
 from .. import _abi
-from .._error import Error, fail_at_exit, warn
+from .._error import Error, exit_now, warn
 from .._script import LENGTH
 from .sources import Source
 from .watch import check_length
@@ -104,7 +104,8 @@ class Loop:
         if untrained > 0 and (not self._has_yielded
                               or abs(untrained - self._skipped) <= 1):
             self.worker.client.report(_abi.REPORT_HOPELESS)
-            fail_at_exit(f"{untrained} epochs are not trained: {text}")
+            exit_now(1, f"ebsp.Error: {untrained} epochs are not trained: "
+                     f"{text}")
         if untrained > 0 or not self._has_yielded:
             warn(text)
 

@@ -2,12 +2,11 @@
 """What a worker does when its process ends."""
 from __future__ import annotations
 
-import os
 import sys
 from typing import NoReturn
 
 from .. import _abi
-from .._error import is_out_of_memory
+from .._error import exit_now, is_out_of_memory
 from .epochs import Epochs
 from .group import Group
 from .local import LocalSteps
@@ -97,10 +96,7 @@ class Ending:
 
 
 def _exit(status: int, text: str) -> NoReturn:
-    """The process is ending already, and only this can change its status."""
-    sys.stdout.flush()
-    print(f"ebsp: {text}", file=sys.stderr, flush=True)
-    os._exit(status)
+    exit_now(status, f"ebsp: {text}")
 
 
 def _exit_early() -> NoReturn:

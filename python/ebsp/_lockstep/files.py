@@ -24,6 +24,14 @@ _CACHES = ("/.cache/", "/.triton/", "/torchinductor_",
            "/__pycache__/")  # made to be shared
 
 
+def _find_watched_path(name: str | bytes | int) -> str | None:
+    """None for a descriptor, and for a file in a cache."""
+    if isinstance(name, int):
+        return None
+    path = os.path.realpath(os.fsdecode(name))
+    return None if any(part in path for part in _CACHES) else path
+
+
 def _find_change_ns(path: str) -> int | None:
     """When a regular file was written last."""
     with contextlib.suppress(OSError):
@@ -117,17 +125,15 @@ class Files:
             return
         if self._group.leads and not self._has_led:  # it takes over the files
             self._has_led, self._since_ns = True, time.time_ns()
-        name = args[_CHANGES[event]]
-        if isinstance(name, int):  # a descriptor
-            return
-        path = os.path.realpath(os.fsdecode(name))
-        if any(part in path for part in _CACHES):
-            return
-        if is_own:
+        path = _find_watched_path(args[_CHANGES[event]])
+        if path and is_own:
             self._touched.add(path)
-            return
+        elif path:
+            self._check_write(path, is_moved=event == "os.rename")
+
+    def _check_write(self, path: str, is_moved: bool) -> None:
         self._note_write()
-        if self._is_shared(path, is_moved=event == "os.rename"):
+        if self._is_shared(path, is_moved):
             place = name_place(traceback.walk_stack(sys._getframe()))
             self._group.warn(
                 f"{place}: several workers write the same file, which "

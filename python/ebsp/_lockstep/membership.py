@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import ctypes
 import dataclasses
-import os
-import sys
 from typing import Any, Callable, NoReturn
 
 from .. import _abi, _tree
 from .._digest import digest
-from .._error import Error
+from .._error import Error, exit_now
 from .cuts import make_key
 from .drift import Drift
 from .epochs import Epochs, Progress
@@ -141,10 +139,8 @@ class Membership:
     def _start_again(self) -> NoReturn:
         """A script cannot go back, so another process takes its place."""
         self._group.client.report(_abi.REPORT_TOO_FAR)
-        sys.stdout.flush()
-        print("ebsp: the run goes back to before the place of this script, "
-              "which therefore starts again", file=sys.stderr, flush=True)
-        os._exit(1)
+        exit_now(1, "ebsp: the run goes back to before the place of this "
+                 "script, which therefore starts again")
 
     def _begin_run(self, result: Result) -> None:
         """The first members take the lead's model, as it may be unseeded."""
