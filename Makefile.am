@@ -56,6 +56,7 @@ EXTRA_DIST += bench/README.md bench/layers.md bench/jobs bench/results \
 	bench/ddp.py bench/growth.py bench/language.py bench/layers.py \
 	bench/memory.py bench/own.py bench/own_data.py bench/start.py bench/step.py \
 	bench/race.py bench/race_heat.py bench/race_hosts.bash bench/race_job.py \
+	bench/race_faults.bash bench/race_faults.py \
 	bench/race_links.py bench/race_scenes.py \
 	bench/cables.bash bench/switch.bash bench/gossip.sh bench/overlap.sh \
 	bench/servers.sh bench/slow-link.sh bench/tunnel.sh bench/wire.sh \
@@ -66,7 +67,7 @@ EXTRA_DIST += bench/README.md bench/layers.md bench/jobs bench/results \
 	bench/pytorch/race_trainer.py bench/pytorch/race_windows.py \
 	bench/pytorch/race_ddp.py bench/pytorch/race_plain.py \
 	bench/pytorch/race_text.py bench/pytorch/race_text_ddp.py \
-	bench/pytorch/race_text_torchft.py \
+	bench/pytorch/race_text_torchft.py bench/pytorch/race_torchft.py \
 	bench/pytorch/race_text_plain.py \
 	bench/pytorch/race_work.py bench/pytorch/turns.py
 EXTRA_DIST += $(srcdir)/docs/*.md docs/figures
