@@ -13,7 +13,8 @@
  * An empty block ends a file early: it has changed or cannot be read.
  *
  * All that the host says is hostile.  It can make only plain files below one
- * folder here, and only as many bytes as the fetcher allows. */
+ * folder here, and only as many bytes as the fetcher allows.  If it sends too
+ * slowly, the fetcher gives up. */
 #ifndef EBSP_HOSTS_LAUNCH_SEND_FETCH_H
 #define EBSP_HOSTS_LAUNCH_SEND_FETCH_H
 
@@ -62,10 +63,10 @@ struct fetch_task {
     const char *there; /* the folder on the host */
     uint64_t age_ms;   /* files that have not changed for so long stay there */
     uint64_t max_bytes;
-    /* Each may be NULL.  They are called before the first file, and before each
-     * wait for the host. */
+    /* Each may be NULL.  They are called before the first file, and after each
+     * block from the host. */
     void (*on_begin)(const struct fetch_task *t, uint64_t n_bytes);
-    void (*on_wait)(void);
+    void (*on_block)(size_t n_bytes);
 };
 
 struct fetch_result {

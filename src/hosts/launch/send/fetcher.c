@@ -19,8 +19,10 @@
 
 /* A file has this name until it is whole.  No host can offer it. */
 #define PART            SEND_RECORD "-part"
-#define SILENCE_S       clock_limit(120)
 #define ANNOUNCED_BYTES 10000000 /* more take a while */
+/* The host has this long for each PACE_BYTES, and for the rest and its exit. */
+#define PACE_S     clock_limit(120)
+#define PACE_BYTES 4000000
 
 struct fetcher {
     const struct fetch_task *task;
@@ -35,11 +37,13 @@ struct fetcher {
 static int
 read_block(struct fetcher *f, size_t max, struct err *err)
 {
-    if (f->task->on_wait)
-        f->task->on_wait();
     buf_release(&f->block);
     f->block = (struct buf)BUF_INIT(max);
-    return send_read_block(f->from, &f->block, err);
+    if (send_read_block(f->from, &f->block, err) != 0)
+        return -1;
+    if (f->task->on_block)
+        f->task->on_block(f->block.len);
+    return 0;
 }
 
 static struct timespec
@@ -230,9 +234,9 @@ announce(const struct fetch_task *t, uint64_t n_bytes)
 }
 
 static void
-on_silence(int signum)
+on_alarm(int signum)
 {
-    static const char text[] = "the host has stopped sending\n";
+    static const char text[] = "the host sends too slowly, or not at all\n";
 
     (void)signum;
     (void)!write(STDERR_FILENO, text, sizeof text - 1);
@@ -242,8 +246,21 @@ on_silence(int signum)
 static void
 set_alarm(void)
 {
-    (void)signal(SIGALRM, on_silence);
-    alarm((unsigned)SILENCE_S + 1);
+    (void)signal(SIGALRM, on_alarm);
+    alarm((unsigned)PACE_S + 1);
+}
+
+/* A trickle of small blocks does not put the alarm off. */
+static void
+keep_pace(size_t n_bytes)
+{
+    static size_t since_alarm; /* the alarm belongs to the process, too */
+
+    since_alarm += n_bytes;
+    if (since_alarm < PACE_BYTES)
+        return;
+    since_alarm = 0;
+    set_alarm();
 }
 
 static void
@@ -268,13 +285,14 @@ fetch_run_fetcher(const char *here, const char *there, uint64_t age_ms,
                   const char *const *ssh, int *status, struct err *err)
 {
     const struct fetch_task t = {here,     there,    age_ms, FETCH_MAX_BYTES,
-                                 announce, set_alarm};
+                                 announce, keep_pace};
     struct fetch_result result = {0};
     struct piped giver;
     int r = 0;
 
     if (piped_start(&giver, ssh, false, err) != 0)
         return -1;
+    set_alarm();
     if (piped_pass_lines(&giver, JOIN_GREETING))
         r = fetch_take(&t, giver.from, giver.to, &result, err);
     tell(&t, &result);
