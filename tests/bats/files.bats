@@ -66,6 +66,23 @@ send() {
     [[ $stderr$output != *@(saved on|shared-folder)* ]]
 }
 
+@test "a host that sends its files in a trickle is given up" {
+    project 'head -c 100000 /dev/zero >model'
+    # Behind the offer it sends blocks of one byte, ten in a second.
+    rm home/bin/ebsp
+    cat >home/bin/ebsp <<END
+#!/bin/sh
+[ "\$2" = --give ] || exec '$EBSP' "\$@"
+'$EBSP' "\$@" | perl -e '\$| = 1; print scalar <STDIN>;
+    read STDIN, \$n, 4; read STDIN, \$offer, unpack "V", \$n; print \$n, \$offer;
+    select undef, undef, undef, 0.1 while print pack "VC", 1, 0'
+END
+    chmod +x home/bin/ebsp
+    EBSP_TEST_SECOND=30 send 0
+    stderr_has 'saved on 127.0.0.1 is there, in ~/copy; it was not fetched'
+    stderr_has 'the host sends too slowly'
+}
+
 @test "--send replaces nothing that was made or changed on the host" {
     project 'echo trained | tee model >made'
     echo trial >project/model
@@ -144,6 +161,19 @@ send() {
     expect 0 ctl run stop
     ends_with 0
     tail -n 1 log | grep 'joiner1@.* was the lead at the end'
+    joiner_ends a 0
+}
+
+@test "a replacement takes the lead back from a joiner" {
+    local script=("$python" "$programs/resting.py" --steps 1000000)
+    invite run -n 2 --hosts local -p balance:leave_out=0 --pace 20 -- "${script[@]}"
+    joiner a invitation -- "${script[@]}"
+    works joiner1
+    kill -KILL "$(agent_of 0)"
+    wait_for log 'worker 0 .* takes over the lead from worker 1' 30
+    expect 0 ctl run stop
+    ends_with 0
+    run -1 grep 'was the lead at the end' log
     joiner_ends a 0
 }
 

@@ -193,8 +193,8 @@ struct coordinator {
     uint32_t n_models;
     struct trained_model *selected; /* that the policy's host is busy with */
     uint32_t lead; /* the rank that evaluates where programs compute; else 0 */
-    bool has_handed_over;  /* a lead has made way for a faster worker */
-    bool is_first_behind;  /* a new process of rank 0 would not lead */
+    /* Whether the output of rank 0 is shown while another rank leads. */
+    enum { FIRST_SHOWN, FIRST_SHOWN_UNTIL_REPLACED, FIRST_HIDDEN } first_output;
     uint32_t n_emulations; /* changes to the emulation settings */
     struct policy_host *host;
     struct step_thread *step_thread; /* NULL until it gets a task */

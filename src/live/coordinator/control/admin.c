@@ -130,9 +130,12 @@ bool
 coordinator_shows_output(const struct coordinator *co, uint32_t rank)
 {
     const struct worker_slot *first = &co->slot[0];
-    bool is_late = co->is_first_behind && first->has_process && first->life > 0;
+    bool is_replaced = first->has_process && first->life > 0;
 
-    return rank == co->lead || (rank == 0 && !co->has_handed_over && !is_late);
+    if (rank != 0 || rank == co->lead)
+        return rank == co->lead;
+    return co->first_output == FIRST_SHOWN ||
+           (co->first_output == FIRST_SHOWN_UNTIL_REPLACED && !is_replaced);
 }
 
 uint32_t

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Which member leads.  That is the oldest of the run's own workers, until the
  * policy wants it to rest.  Then it gives its state to a successor, if its
- * program allows that and the successor's files will reach the user. */
+ * program allows that and the successor's files will reach the user.  A joiner
+ * that leads does so as soon as a worker of the run's own is there. */
 #include "live/coordinator/coordinator_impl.h"
 
 #include <string.h>
@@ -36,7 +37,8 @@ set_lead(const struct worker_slot *w)
     struct coordinator *co = w->coordinator;
 
     co->lead = w->rank;
-    co->is_first_behind = w->rank != 0;
+    if (co->first_output != FIRST_HIDDEN)
+        co->first_output = w->rank ? FIRST_SHOWN_UNTIL_REPLACED : FIRST_SHOWN;
     co->lockstep.is_lead_told = co->lockstep.may_hand_over = false;
 }
 
@@ -87,12 +89,13 @@ writes_as_well(const struct worker_slot *w, const struct worker_slot *lead)
            !strcmp(w->host, lead->host);
 }
 
-/* A newcomer takes over only from a lead that has come late itself. */
+/* A newcomer takes over only from a lead that has come late itself, or from a
+ * joiner: what that remembers is of little use while its files stay there. */
 static bool
-knows_as_much(const struct worker_slot *w, const struct worker_slot *lead)
+knows_enough(const struct worker_slot *w, const struct worker_slot *lead)
 {
     return !w->lockstep.is_newcomer ||
-           (lead->lockstep.is_newcomer && has_model(w));
+           ((lead->lockstep.is_newcomer || lead->seat) && has_model(w));
 }
 
 bool
@@ -102,7 +105,7 @@ lockstep_may_take_lead(const struct worker_slot *w)
     const struct worker_slot *lead = &co->slot[co->lead];
 
     return co->lockstep.may_hand_over && w != lead && w->lockstep.is_member &&
-           knows_as_much(w, lead) && writes_as_well(w, lead);
+           knows_enough(w, lead) && writes_as_well(w, lead);
 }
 
 /* The largest share marks the worker that is least likely to rest later. */
@@ -133,7 +136,7 @@ lockstep_hand_over(struct coordinator *co)
     old->lockstep.entry = successor->lockstep.entry;
     successor->lockstep.entry = entry;
     set_lead(successor);
-    co->has_handed_over = true;
+    co->first_output = FIRST_HIDDEN;
     log_warn(co->c.log, "run",
              "worker %u (%s) takes over the lead from worker %u: from now on "
              "it evaluates and saves, and its output is shown",
