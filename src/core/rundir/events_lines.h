@@ -10,7 +10,7 @@
 
 struct events_lines {
     int64_t offset; /* of the next line */
-    /* The rest is private. */
+    /* The rest is private, but `packed` may be read. */
     const char *path; /* NULL: closed */
     int fd;
     bool is_pipe;

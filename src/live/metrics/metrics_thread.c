@@ -30,6 +30,7 @@ struct metrics_thread {
     struct events_reader in;
     bool is_watched;
     int64_t save_at; /* offset in the stream */
+    int64_t saved;   /* the offset that the saved sums have reached */
     struct tensorboard *board;
     struct err failed; /* failure of the thread; read after its end */
 
@@ -48,17 +49,31 @@ save_if_due(struct metrics_thread *v)
     if (offset < v->save_at)
         return;
     (void)run_stats_save(&v->stats, offset, v->run, NULL);
+    v->saved = offset;
     v->save_at = offset + SAVE_BYTES;
+}
+
+/* Sums that end inside events.pack make a reader seek there, which reads the
+ * head of every block.  So new ones are due as soon as the run has packed. */
+static void
+notice_packing(struct metrics_thread *v)
+{
+    int64_t packed = v->in.lines.packed.text;
+
+    if (packed > 0 && v->saved <= packed && packed < v->save_at)
+        v->save_at = packed + 1;
 }
 
 /* 1: there may be more; 0: none at the moment. */
 static int
 read_events(struct metrics_thread *v)
 {
+    int64_t size = events_lines_measure(&v->in.lines);
     struct event e;
     int r = 1;
 
-    if (!v->is_watched && events_lines_measure(&v->in.lines) < v->save_at)
+    notice_packing(v);
+    if (!v->is_watched && size < v->save_at)
         return 0;
     for (int i = 0; i < BATCH && r == 1; i++) {
         r = events_reader_next(&v->in, &e, &v->failed);
