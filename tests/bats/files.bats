@@ -67,20 +67,18 @@ send() {
 }
 
 @test "a host that sends its files in a trickle is given up" {
-    project 'head -c 100000 /dev/zero >model'
-    # Behind the offer it sends blocks of one byte, ten in a second.
-    rm home/bin/ebsp
-    cat >home/bin/ebsp <<END
-#!/bin/sh
-[ "\$2" = --give ] || exec '$EBSP' "\$@"
-'$EBSP' "\$@" | perl -e '\$| = 1; print scalar <STDIN>;
-    read STDIN, \$n, 4; read STDIN, \$offer, unpack "V", \$n; print \$n, \$offer;
-    select undef, undef, undef, 0.1 while print pack "VC", 1, 0'
-END
-    chmod +x home/bin/ebsp
-    EBSP_TEST_SECOND=30 send 0
-    stderr_has 'saved on 127.0.0.1 is there, in ~/copy; it was not fetched'
-    stderr_has 'the host sends too slowly'
+    mkdir there
+    head -c 100000 /dev/zero >there/model
+    # Behind greeting and offer it sends blocks of one byte, ten in a second.
+    local trickle='$| = 1; print scalar <STDIN> for 1, 2;
+        read STDIN, $n, 4; read STDIN, $offer, unpack "V", $n; print $n, $offer;
+        select undef, undef, undef, 0.1 while print pack "VC", 1, 0'
+    EBSP_TEST_SECOND=50 run timeout 60 "$EBSP" worker --fetch here "$PWD/there" \
+        1000000 sh -c '"$0" worker --give | perl -e "$1"' "$EBSP" "$trickle"
+    [ "$status" -ne 0 ]
+    [[ $output == *'the host sends too slowly'* ]]
+    [ -d here ]
+    [ ! -e here/model ]
 }
 
 @test "--send replaces nothing that was made or changed on the host" {
