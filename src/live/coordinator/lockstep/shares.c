@@ -128,6 +128,25 @@ count_share(struct worker_slot *w)
     s->last_share = (double)m->samples / (is_whole(w) ? 1 : m->batches);
 }
 
+/* Ranks that start again together reach the policy one after the other, and it
+ * may begin a round with the first alone.  The push of that rank ends the
+ * round, so the others' pushes of the same step belong to none. */
+static bool
+has_missed_round(const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+
+    if (!co->lockstep.keeps_members)
+        return false;
+    for (const struct worker_slot *v = co->slot; v < co->slot + co->n_slots;
+         v++)
+        if (v != w && v->lockstep.is_member && v->lockstep.has_called &&
+            v->lockstep.call.kind == EBSP_COLLECT_STEP &&
+            policy_host_get_state(co->host, v->rank) == POLICY_HOST_RUNNING)
+            return true;
+    return false;
+}
+
 void
 lockstep_push(struct worker_slot *w)
 {
@@ -137,6 +156,8 @@ lockstep_push(struct worker_slot *w)
 
     /* This STEP repeats one that was refused. */
     if (policy_host_get_state(co->host, w->rank) != POLICY_HOST_RUNNING)
+        return;
+    if (has_missed_round(w))
         return;
     co->clock.now_ns = co->clock.last_event_ns = clock_now_ns();
     work_times_clamp(&m->times, co->clock.now_ns - co->clock.made_ns);
