@@ -267,7 +267,7 @@ BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/lockstep-faults.bats tests/bats/lockstep-links.bats \
 	tests/bats/lost-work.bats \
 	tests/bats/lockstep-rest.bats
-EXTRA_DIST += tests/bats/python.bash tests/python tests/pytest
+EXTRA_DIST += tests/bats/python.bash tests/python tests/pytest tests/torch/tools
 
 # a stand-in for a GPU; its first test builds it into tests/standin/built
 BATS_TESTS += tests/bats/standin.bats

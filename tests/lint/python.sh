@@ -14,7 +14,7 @@ sys.exit(not all(map(importlib.util.find_spec, sys.argv[1:])))' "$@" 2>/dev/null
 rule="flake8 finds nothing"
 if has_modules flake8; then
     verdict "$rule" "$("$python" -m flake8 python examples tests/python \
-        tests/pytest tests/pytest tests/standin setup.py packaging/start.py \
+        tests/pytest tests/torch/tools tests/standin setup.py packaging/start.py \
         bench/{choice.py,language.py,layers.py,own.py,pytorch,race*.py} \
         bench/{pages.py,script.py,tables} \
         experiments experiments/{reproduce,run} 2>&1 ||

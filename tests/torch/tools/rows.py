@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The rows of the table in TESTED TOOLS of ebsp-python(7); table.py runs them.
+
+A row has a small script in this folder, which runs alone and under ebsp:
+
+* It makes up its data, downloads nothing, and seeds all that it draws. Its
+  working folder is an empty one. Random numbers in a pass, such as those of
+  dropout, differ between workers, so it has none.
+* It takes a few steps of plain SGD on mini-batches of 8 samples, which are cut
+  into shares of 6 and 2. Under --ddp it asks for 4 samples in each rank.
+* It calls `tiny.result("movement", after - before)` with its parameters, and
+  `tiny.result(NAME, numbers)` for each figure that the tool logs. For a
+  Trainer of transformers `tiny.train(trainer)` does both.
+* It has no more lines for ebsp than a user needs; the import is not counted.
+"""
+from typing import NamedTuple
+
+
+class Row(NamedTuple):
+    name: str  # for the command line of table.py
+    title: str  # for the manual, behind the tool and its version
+    package: str  # the tool, by its name in the package index
+    script: str  # with its arguments
+    lines: int = 0  # that a user has to change
+    # Options of `ebsp run`. With --ddp, torchrun runs the reference.
+    options: str = ""
+    # What stands before the script in both runs. Its first word is a program
+    # of the environment.
+    launcher: str = "python"
+    # If the result may differ, a message of the run has to match this pattern.
+    says: str = ""
+    # Requirements that replace packages of the environment for this row.
+    pins: str = ""
+
+
+ROWS = [
+    # transformers
+    Row("class_weights", "Trainer, class weights", "transformers",
+        "class_weights.py"),
+
+    Row("transformers_4", "Trainer", "transformers", "trainer.py",
+        pins="transformers<5 huggingface_hub<1 tokenizers<0.23"),
+
+    # TRL
+    Row("sft", "SFT", "trl", "sft.py"),
+
+    Row("dpo", "DPO", "trl", "dpo.py"),
+
+    Row("grpo", "GRPO", "trl", "grpo.py"),
+
+    # sentence-transformers
+    Row("in_batch_negatives", "in-batch negatives", "sentence-transformers",
+        "in_batch_negatives.py"),
+
+    # accelerate
+    Row("accelerate_trigger", "set_trigger", "accelerate",
+        "accelerate_trigger.py"),
+
+    # Lightning
+    Row("lightning_empty_share", "a share without a loss", "lightning",
+        "lightning_empty_share.py"),
+
+    Row("pytorch_lightning", "Trainer", "pytorch_lightning",
+        "pytorch_lightning_name.py"),
+
+    Row("fabric", "Fabric", "lightning", "fabric.py"),
+
+    # --ddp
+    Row("ddp_classifier", "BERT classifier", "transformers",
+        "ddp_classifier.py", options="--ddp"),
+
+    Row("ddp_dpo", "DPO", "trl", "ddp_preferences.py", options="--ddp"),
+
+    # loops of one's own
+]
