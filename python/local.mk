@@ -102,6 +102,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/buckets.py \
 	python/ebsp/torch/_lockstep/changes.py \
 	python/ebsp/torch/_lockstep/constants.py \
+	python/ebsp/torch/_lockstep/derived.py \
 	python/ebsp/torch/_lockstep/exact.py \
 	python/ebsp/torch/_lockstep/forward.py \
 	python/ebsp/torch/_lockstep/gradients.py \
@@ -119,6 +120,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/saving.py \
 	python/ebsp/torch/_lockstep/scalers.py \
 	python/ebsp/torch/_lockstep/settings.py \
+	python/ebsp/torch/_lockstep/source.py \
 	python/ebsp/torch/_lockstep/streams.py \
 	python/ebsp/torch/_lockstep/tensors.py \
 	python/ebsp/torch/_lockstep/trainers.py \

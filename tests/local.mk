@@ -264,6 +264,7 @@ PYTHON_TESTS = tests/bats/ddp.bats \
 BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/trainers.bats \
 	tests/bats/windows.bats \
+	tests/bats/loaders.bats tests/bats/tools.bats \
 	tests/bats/lockstep-faults.bats tests/bats/lockstep-links.bats \
 	tests/bats/lost-work.bats \
 	tests/bats/lockstep-rest.bats

@@ -72,3 +72,15 @@ def test_join_names_what_is_no_trainer(monkeypatch):
     monkeypatch.setenv("EBSP_LOCKSTEP", "1")
     with pytest.raises(Error, match="Trainer._run_epoch, .*Trainer._tr_loss"):
         join(Trainer())
+
+
+@pytest.mark.parametrize("members", [
+    {}, {"param_groups": [], "state_dict": lambda self: {"hypers": []}}])
+def test_join_refuses_an_optimizer_that_it_cannot_drive(monkeypatch, members):
+    """The first is like that of Keras, the second like that of fastai."""
+    model = need("torch").nn.Linear(1, 1)
+    join = importlib.import_module("ebsp.torch").join
+    monkeypatch.setenv("EBSP_WORKER", "1")
+    monkeypatch.setenv("EBSP_LOCKSTEP", "1")
+    with pytest.raises(Error, match=r"cannot drive Adam .* None .*ebsp.step"):
+        join(model, type("Adam", (), members)(), [])

@@ -35,6 +35,7 @@ def list_names() -> list[Names]:
     table = [
         present(torch, "autograd.backward save serialization.save "
                 "_foreach_mul_ utils.data._utils.pin_memory.pin_memory "
+                "utils.data.dataloader._BaseDataLoaderIter "
                 "nn.modules.batchnorm._BatchNorm "
                 "nn.modules.batchnorm._NormBase"),
         present(Tensor, "_version _base"),
@@ -156,6 +157,17 @@ def pin_batch(batch: Any) -> Any:
 def forget_processes(loader: Any) -> None:
     """A copy of a loader must not use the persistent ones of the original."""
     vars(loader)["_iterator"] = None
+
+
+def list_iterators(loader: Any) -> list[str]:
+    """The attributes in which a subclass keeps an iterator of PyTorch."""
+    kind = torch.utils.data.dataloader._BaseDataLoaderIter
+    return [name for name, value in vars(loader).items()
+            if isinstance(value, kind) and name != "_iterator"]
+
+
+def wrap_iteration(wrapper: _Function) -> None:
+    wrap(torch.utils.data.DataLoader, "__iter__", wrapper)
 
 
 # ---- backward passes and files ----

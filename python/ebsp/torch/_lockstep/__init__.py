@@ -13,6 +13,8 @@
     replica.py     the state for newcomers and checkpoints
     constants.py   the part of that state which every worker loads itself
     loader.py      cuts the mini-batches of a DataLoader
+    source.py      draws and loads them, also through a subclass
+    derived.py     the script's other loaders
     saving.py      torch.save in all workers
     exact.py       tests whether a cut leaves a trainer's gradient as it is
     trainers.py    is shared by hugging_face.py and lightning.py, whose steps
@@ -39,6 +41,7 @@ from ..._lockstep.run import LockstepRun
 from ..._lockstep.window import Window
 from .._generators import TorchGenerators
 from . import loader as _loader
+from .derived import OtherLoaders
 from .forward import ForwardWatch
 from .gradients import Gradients
 from .optimizers import Optimizers, StrangerWatch
@@ -57,22 +60,27 @@ class TorchRun(LockstepRun):
         self.generators = generators = TorchGenerators(
             _loader.find_generators(loader), tensors.device)
         replica = Replica(tensors, memory, optimizers, generators, keep)
-        make_feed = functools.partial(_loader.make_feed, loader, generators)
+        self.sources = _loader.make_sources(loader)
+        make_feed = functools.partial(_loader.make_feed, loader, self.sources,
+                                      generators)
         super().__init__(client, replica,
                          None if loader is None else make_feed, reduction,
                          has_optimizer=bool(optimizers))
         self._forward = ForwardWatch(tensors.models, self.passes)
+        others = OtherLoaders(self, loader, self.sources)
+        others.watch()
         strangers = StrangerWatch(self.group, tensors.trained)
         gradients = Gradients(self.group, self.stepping, tensors, memory,
                               replica.scalers,
                               [self._forward.end, strangers.search_once,
+                               others.check_pass,
                                replica.note_pass, replica.scalers.begin_pass])
         replica.scalers.watch()
         gradients.watch()
         if self.windowing:
             self.windowing.combine_with(gradients.combine)
         Optimizers(self.group, self.passes, self.stepping, replica, tensors,
-                   gradients).watch()
+                   gradients, others.explain_pass).watch()
 
     def share(self, rows: Any) -> Any:
         """An evaluation gets all rows."""
@@ -116,18 +124,24 @@ def _join_loader(run: TorchRun, given: Any) -> Any:
     def count_skipped() -> int:
         return run.epochs.n_skipped and run.epochs.epoch()
 
+    def choose_joined() -> None:
+        if run.sources:
+            run.sources.choose()
+
     def read_windows(size: int) -> Iterator[Any] | None:
         if not torch.is_grad_enabled():
             return None
+        choose_joined()
         return accelerate.as_epoch(given, count_skipped, windowing.read(
             size, loader, functools.partial(accelerate.place, given)))
 
     def read_accumulated(size: int) -> Iterator[Window]:
+        choose_joined()
         return windowing.iterate(Plan(size))
 
     is_whole = _process.get_mini_batches() == "whole"
     joined = accelerate.rewrap(
-        given, _loader.join(loader, run.loop, run.note_division),
+        given, _loader.join(loader, run.sources, run.loop, run.note_division),
         count_skipped, read_accumulated if is_whole else None)
     run.offer_windows(joined, read_windows)
     return joined

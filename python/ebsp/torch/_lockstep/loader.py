@@ -2,15 +2,13 @@
 """Has the script's DataLoader load this worker's part of each mini-batch."""
 from __future__ import annotations
 
-from functools import partial
 from types import FrameType
-from typing import Any, Callable, Iterable, Iterator
+from typing import Any, Callable, Iterator
 
 import torch
 from torch.utils.data import (BatchSampler, DataLoader, DistributedSampler,
                               IterableDataset, default_collate)
 
-from ... import _abi
 from ..._digest import digest
 from ..._error import Error
 from ..._generators import Generators
@@ -19,8 +17,9 @@ from ..._lockstep.feeds import Feed, NumberedFeed, Samples, StreamFeed
 from ..._lockstep.group import Group
 from ..._lockstep.loop import Loop
 from ..._script import DIVISION, DIVISION_BY_SAMPLES, find_use
-from .._loaders import clone, list_layers, stand_in
+from .._loaders import list_layers, stand_in
 from .._sketch import sketch_samples
+from .source import Sources, clone_shielded
 
 # Lists that the lead draws together from a sampler of these libraries. Other
 # samplers may follow the training, and are not read earlier than alone.
@@ -91,51 +90,35 @@ def _pinning(collate: Callable[[Any], Any]) -> Callable[[Any], Any]:
     return lambda samples: pytorch.pin_batch(collate(samples))
 
 
-def _start_process(own: Callable[[int], None] | None, number: int) -> None:
-    _abi.shield_helper()
-    if own:
-        own(number)
+def make_sources(loader: Any) -> Sources | None:
+    return Sources(loader) if _has_numbers(loader) else None
 
 
-def _clone_shielded(loader: Any, **changes: object) -> Any:
-    """Its processes outlive a shutdown until the last checkpoint is taken."""
-    return clone(loader, None, **changes, worker_init_fn=partial(
-        _start_process, loader.worker_init_fn))
-
-
-def make_feed(loader: Any, generators: Generators, group: Group) -> Feed:
-    if _has_numbers(loader):
+def make_feed(loader: Any, sources: Sources | None, generators: Generators,
+              group: Group) -> Feed:
+    if sources:
         is_own = all(type(x).__module__.startswith(_LIBRARIES)
                      for x in _samplers(loader))
-        fed = _clone_shielded(loader, in_order=True)
-
-        def load(lists: Iterable[Any]) -> Iterator[Any]:
-            vars(fed)["batch_sampler"] = lists
-            return iter(fed)
-
-        def load_one(rows: list[Any]) -> Any:
-            return next(iter(clone(
-                loader, batch_sampler=[rows], persistent_workers=False,
-                num_workers=min(loader.num_workers, 1))))
-
-        sampler: Iterable[Any] = loader.batch_sampler
-        return NumberedFeed(group, generators, lambda _: sampler,
-                            _LISTS_AT_ONCE if is_own else 1, load, load_one,
-                            lambda: _read_epoch(loader))
+        return NumberedFeed(
+            group, generators, lambda _: sources.current.sample(),
+            _LISTS_AT_ONCE if is_own else 1,
+            lambda lists: sources.current.load(lists),
+            lambda rows: sources.current.load_one(rows),
+            lambda: _read_epoch(loader))
     if not isinstance(loader, DataLoader):
         return StreamFeed(group, generators, loader)
     if (isinstance(loader.batch_sampler, BatchSampler)
             and loader.collate_fn is not default_collate):
         # Only the script's own function knows where the samples end up.
         return StreamFeed(group, generators,
-                          _clone_shielded(loader, collate_fn=Samples,
-                                          pin_memory=False),
+                          clone_shielded(loader, collate_fn=Samples,
+                                         pin_memory=False),
                           _pinning(loader.collate_fn) if loader.pin_memory
                           else loader.collate_fn)
-    return StreamFeed(group, generators, _clone_shielded(loader))
+    return StreamFeed(group, generators, clone_shielded(loader))
 
 
-def join(loader: Any, loop: Loop,
+def join(loader: Any, sources: Sources | None, loop: Loop,
          on_division: Callable[[str, bool], None]) -> Any:
     """An object like `loader` that gives shares while the script trains.
     `on_division` gets the places at which the script divides by the length of
@@ -146,4 +129,9 @@ def join(loader: Any, loop: Loop,
         if is_cut and (place := find_use(caller, use)):
             on_division(place, is_of_samples)
 
-    return stand_in(loader, lambda caller: loop.iterate(loader), on_length)
+    def train(caller: FrameType) -> Iterator[Any]:
+        if sources:
+            sources.choose().begin()
+        return loop.iterate(loader)
+
+    return stand_in(loader, train, on_length)

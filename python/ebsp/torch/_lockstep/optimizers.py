@@ -28,10 +28,11 @@ _WINDOW_ADVICE = ("step after the loop over a window has come to its end, and "
 class Optimizers:
     def __init__(self, group: Group, passes: Passes, steps: Steps,
                  replica: Replica, tensors: Tensors,
-                 gradients: Gradients) -> None:
+                 gradients: Gradients,
+                 explain_pass: Callable[[], str | None]) -> None:
         self._group, self._passes, self._steps = group, passes, steps
         self._replica, self._tensors = replica, tensors
-        self._gradients = gradients
+        self._gradients, self._explain_pass = gradients, explain_pass
 
     def watch(self) -> None:
         for index, opt in enumerate(self._replica.optimizers):
@@ -112,7 +113,8 @@ class Optimizers:
                            else "make the last backward pass before a step "
                            "outside of ebsp.no_sync()")
             if not unexchanged and self._group.size > 1:
-                self._fail(tensor, "only backward() exchanges gradients, and "
+                self._fail(tensor, self._explain_pass()
+                           or "only backward() exchanges gradients, and "
                            "torch.autograd.grad does not")
 
     def _has_new_batch(self) -> bool:

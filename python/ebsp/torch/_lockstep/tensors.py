@@ -49,6 +49,8 @@ class Tensors(Table):
                  optimizers: Sequence[Optimizer]) -> None:
         whole = model if isinstance(model, nn.Module) else nn.ModuleList(model)
         _check_modules(whole)
+        for opt in optimizers:
+            _check_optimizer(opt)
         super().__init__(whole, optimizers)
         self.models = as_list(model)
         self.buffers = list(map(Buffer, self.places))
@@ -91,6 +93,20 @@ class Tensors(Table):
                 for name, tensor in {**self.frozen, **buffers}.items()
                 if name not in levels and tensor.layout == torch.strided
                 and not (tensor.is_quantized or tensor.is_meta)}
+
+
+def _check_optimizer(opt: Any) -> None:
+    """A wrapper passes if it has the groups and the state of PyTorch's."""
+    if isinstance(opt, Optimizer) or (
+            hasattr(opt, "param_groups") and hasattr(opt, "state_dict")
+            and "param_groups" in opt.state_dict()):
+        return
+    library = type(opt).__module__.partition(".")[0]
+    raise Error(
+        f"ebsp cannot drive {type(opt).__name__} of {library}, which is no "
+        "torch.optim.Optimizer: join with None in its place, name its state "
+        "in keep=, and call ebsp.step() after each of its steps; see OTHER "
+        "OPTIMIZERS AND FRAMEWORKS in ebsp-python(7)")
 
 
 def _check_modules(whole: nn.Module) -> None:

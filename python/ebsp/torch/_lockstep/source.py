@@ -1,0 +1,141 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The two halves of a DataLoader with numbered samples: its sampler draws
+lists of numbers, and the rest loads them. ebsp cuts the lists in between."""
+from __future__ import annotations
+
+import itertools
+from functools import partial
+from typing import Any, Callable, Iterable, Iterator, Sized
+
+import torch
+from torch.utils.data import DataLoader
+
+from ... import _abi
+from ..._digest import digest
+from ..._error import Error
+from ..._libraries import pytorch
+from .._loaders import clone
+from .._table import fingerprint
+
+
+def _start_process(own: Callable[[int], None] | None, number: int) -> None:
+    _abi.shield_helper()
+    if own:
+        own(number)
+
+
+def clone_shielded(loader: Any, **changes: object) -> Any:
+    """Its processes outlive a shutdown until the last checkpoint is taken."""
+    return clone(loader, None, **changes, worker_init_fn=partial(
+        _start_process, loader.worker_init_fn))
+
+
+class Lists:
+    """Takes the place of a batch sampler. It has that sampler's length and
+    attributes, which a subclass of DataLoader may read."""
+
+    def __init__(self, sampler: Any, lists: Iterable[Any]) -> None:
+        self._sampler, self._lists = sampler, lists
+        self.is_read = False
+
+    def __iter__(self) -> Iterator[Any]:
+        self.is_read = True
+        return iter(self._lists)
+
+    def __len__(self) -> int:
+        return len(self._sampler)
+
+    def __getattr__(self, name: str) -> Any:
+        if not vars(self):  # a copy that is not filled yet
+            raise AttributeError(name)
+        return getattr(self._sampler, name)
+
+
+class Source:
+    """Some subclasses, such as those of ultralytics and timm, keep one
+    iterator over an endless sampler, and end an epoch after `len(self)`
+    mini-batches. Their iterator is begun anew in each epoch here, because it
+    would load ahead by shares that the run has not decided on."""
+
+    def __init__(self, loader: Any) -> None:
+        self._loader = loader
+        self._fed = clone_shielded(loader, in_order=True)
+        self._is_plain = type(loader).__iter__ is DataLoader.__iter__
+        self._endless: Iterator[Any] | None = None
+        self._is_unread = False  # the iteration that has begun last
+        self._n_restarts = 0
+
+    def begin(self) -> None:
+        """The script calls iter(). Alone that draws seeds at once, and here
+        only with the first mini-batch. So the seeds of an iteration that was
+        never read are drawn now, or all later epochs had another order."""
+        loader = self._loader
+        if (self._is_unread and self._is_plain
+                and not loader.persistent_workers):
+            torch.empty((), dtype=torch.int64).random_(
+                generator=loader.generator)
+            if loader.num_workers:  # which ask for their first lists
+                next(iter(loader.batch_sampler), None)
+        self._is_unread = True
+
+    def sample(self) -> Iterable[Any]:
+        """The lists of an epoch."""
+        sampler: Iterable[Any] = self._loader.batch_sampler
+        if (isinstance(sampler, Sized) or self._is_plain
+                or type(self._loader).__len__ is DataLoader.__len__):
+            return sampler
+        length, repeated = len(self._loader), getattr(sampler, "sampler", None)
+        if isinstance(repeated, Sized) and len(repeated) == length and (
+                not hasattr(sampler, "batch_size")):
+            sampler = self._loader.batch_sampler.sampler
+            return sampler
+        if self._endless is None or not pytorch.list_iterators(self._fed):
+            self._endless = iter(sampler)
+        return itertools.islice(self._endless, length)
+
+    def load(self, lists: Iterable[Any]) -> Iterator[Any]:
+        self._is_unread = False
+        return self._read(self._fed, lists)
+
+    def load_one(self, rows: list[Any]) -> Any:
+        single = clone(self._loader, persistent_workers=False,
+                       num_workers=min(self._loader.num_workers, 1))
+        return next(self._read(single, [rows]))
+
+    def _read(self, fed: Any, lists: Iterable[Any]) -> Iterator[Any]:
+        given = Lists(self._loader.batch_sampler, lists)
+        vars(fed)["batch_sampler"] = given
+        for name in pytorch.list_iterators(fed):
+            vars(fed)[name] = self._restart(fed)
+        batches: Iterator[Any] = iter(fed)
+        return batches if self._is_plain else self._check(batches, given)
+
+    def _restart(self, fed: Any) -> Iterator[Any]:
+        """The script alone draws no seed for new processes here."""
+        self._n_restarts += 1
+        seed = digest([fingerprint(torch.get_rng_state()), self._n_restarts])
+        return iter(clone(fed, DataLoader, persistent_workers=False,
+                          generator=torch.Generator().manual_seed(seed >> 1)))
+
+    def _check(self, batches: Iterator[Any], given: Lists) -> Iterator[Any]:
+        for batch in batches:
+            if not given.is_read:
+                raise Error(
+                    f"{type(self._loader).__name__} does not ask its "
+                    "batch_sampler for the samples, so ebsp cannot give it a "
+                    "share: join it inside an iterable that is no DataLoader, "
+                    "whose mini-batches are cut along their first axis")
+            yield batch
+
+
+class Sources:
+    """The source of the joined loader, or for one iteration that of a loader
+    which the script has derived from it."""
+
+    def __init__(self, loader: Any) -> None:
+        self._joined = self.current = Source(loader)
+
+    def choose(self, derived: Any = None) -> Source:
+        """An iteration begins, by default over the joined loader."""
+        self.current = self._joined if derived is None else Source(derived)
+        return self.current

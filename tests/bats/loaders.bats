@@ -1,0 +1,44 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=heavy
+# Subclasses of DataLoader, and the script's other loaders, in lockstep.
+# shellcheck disable=SC2154 # variables of the loaded files
+load ebsp
+load python
+
+# runs CASE: with other shares in every round.
+runs() {
+    needs torch
+    passes 2 "loaders.py $1" -p "$EBSP_BUILDDIR/tests/tools/restless.so"
+}
+
+# bats test_tags=core,slow
+@test "a loader that keeps its processes through all epochs" {
+    runs endless
+}
+
+# bats test_tags=slow
+@test "a loader that has begun its only iteration before it is joined" {
+    runs early
+}
+
+@test "loaders that are made from the joined one, and an unread iteration" {
+    runs derived
+    run ! grep "not joined" run/log
+}
+
+# bats test_tags=slow
+@test "a loader that never asks its sampler is named" {
+    needs torch
+    passes 1 "loaders.py deaf" -p balance
+}
+
+# bats test_tags=slow
+@test "a backward pass on a loader that is not joined is named" {
+    local said="makes a backward pass on a loader that is not joined"
+    runs unjoined_later
+    stderr_has "$said"
+    run ! ebsp run -r stopped -n 2 -p balance --max-restarts 0 -- \
+        "$python" "$programs/loaders.py" unjoined
+    [[ $output == *"the loop at loaders.py:"*"$said"* ]]
+}
