@@ -12,6 +12,8 @@ dist_example_DATA = \
 	examples/softmax.py \
 	examples/transformer.py \
 	examples/with_hf_trainer.py \
+	examples/with_jax.py \
+	examples/with_keras.py \
 	examples/with_lightning.py
 
 # A batch script; tests/bats/slurm.bats runs it.

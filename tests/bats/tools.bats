@@ -1,0 +1,12 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=slow,plain
+# Each row of TESTED TOOLS in ebsp-python(7) gives the model and the logged
+# figures of its script alone, or the run says why not.
+load ebsp
+load python
+
+@test "every row of the table of tools" {
+    need_newest_python
+    /usr/bin/python3 "$EBSP_SRCDIR/tests/torch/tools/table.py" --ebsp "$EBSP"
+}

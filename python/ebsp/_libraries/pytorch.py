@@ -159,6 +159,11 @@ def forget_processes(loader: Any) -> None:
     vars(loader)["_iterator"] = None
 
 
+def has_processes(loader: Any) -> bool:
+    """Whether persistent ones have been started."""
+    return vars(loader).get("_iterator") is not None
+
+
 def list_iterators(loader: Any) -> list[str]:
     """The attributes in which a subclass keeps an iterator of PyTorch."""
     kind = torch.utils.data.dataloader._BaseDataLoaderIter

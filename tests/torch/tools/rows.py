@@ -24,8 +24,8 @@ class Row(NamedTuple):
     lines: int = 0  # that a user has to change
     # Options of `ebsp run`. With --ddp, torchrun runs the reference.
     options: str = ""
-    # What stands before the script in both runs. Its first word is a program
-    # of the environment.
+    # What stands before the script in both runs: `python`, or a command of
+    # the environment such as `accelerate launch`.
     launcher: str = "python"
     # If the result may differ, a message of the run has to match this pattern.
     says: str = ""
@@ -38,10 +38,24 @@ ROWS = [
     Row("class_weights", "Trainer, class weights", "transformers",
         "class_weights.py"),
 
+    Row("glue", "BERT classifier, AdamW", "transformers", "trainers.py glue",
+        lines=1),
+    Row("seq2seq", "Seq2SeqTrainer, generation", "transformers",
+        "trainers.py seq2seq", lines=1),
+    Row("best_model", "Trainer, best model", "transformers",
+        "trainers.py best_model", lines=1),
+
     Row("transformers_4", "Trainer", "transformers", "trainer.py",
         pins="transformers<5 huggingface_hub<1 tokenizers<0.23"),
 
     # TRL
+    Row("sft_packing", "SFT, packing", "trl", "sft_variants.py packing",
+        lines=1),
+    Row("sft_lora", "SFT, completions, LoRA", "trl", "sft_variants.py lora",
+        lines=1),
+    Row("sft_mixtral", "SFT, Mixtral", "trl", "sft_variants.py mixtral",
+        lines=1, says="differs"),
+
     Row("sft", "SFT", "trl", "sft.py"),
 
     Row("dpo", "DPO", "trl", "dpo.py"),
@@ -49,10 +63,17 @@ ROWS = [
     Row("grpo", "GRPO", "trl", "grpo.py"),
 
     # sentence-transformers
+    Row("cosine", "cosine loss, evaluator", "sentence-transformers",
+        "cosine.py", lines=1),
+
     Row("in_batch_negatives", "in-batch negatives", "sentence-transformers",
         "in_batch_negatives.py"),
 
     # accelerate
+    Row("clm", "language model, own loop", "accelerate", "clm.py", lines=1),
+    Row("skip_first_batches", "skip_first_batches", "accelerate", "clm.py 2",
+        lines=1),
+
     Row("accelerate_trigger", "set_trigger", "accelerate",
         "accelerate_trigger.py"),
 
@@ -66,10 +87,27 @@ ROWS = [
     Row("fabric", "Fabric", "lightning", "fabric.py"),
 
     # --ddp
+    Row("ddp_lightning", "Trainer", "lightning", "ddp_lightning.py",
+        options="--ddp"),
+
     Row("ddp_classifier", "BERT classifier", "transformers",
         "ddp_classifier.py", options="--ddp"),
 
     Row("ddp_dpo", "DPO", "trl", "ddp_preferences.py", options="--ddp"),
 
-    # loops of one's own
+    # loops of one's own, and other frameworks
+    Row("fcos", "FCOS", "torchvision", "detection.py FCOS", lines=1,
+        says="differs"),
+    Row("retinanet", "RetinaNet", "torchvision", "detection.py RetinaNet",
+        lines=1, says="differs"),
+    Row("pyg", "a loss over nodes", "torch_geometric", "graphs.py", lines=2),
+    Row("diffusers", "UNet, EMA, given noise", "diffusers", "diffusion.py",
+        lines=1),
+    Row("ultralytics", "InfiniteDataLoader", "ultralytics", "yolo_loader.py",
+        lines=1),
+    Row("keras", "fit, shuffled", "keras", "example.py with_keras.py",
+        lines=5),
+    Row("fastai", "Learner", "fastai", "learner.py", lines=4),
+    Row("jax", "optax", "jax", "example.py with_jax.py", lines=8),
+    Row("jupyter", "jupyter execute", "nbclient", "notebook.py", lines=1),
 ]

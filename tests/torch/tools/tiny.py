@@ -91,3 +91,22 @@ def train(trainer):
     for name in sorted({name for log in logs for name in log}):
         if not name.endswith(_TIMES):
             result(name, [log[name] for log in logs if name in log])
+
+
+def fit(join, model, loader, compute_loss, epochs=1):
+    """A plain loop, which gives the movement as its result."""
+    before, opt = values(model), torch.optim.SGD(model.parameters(), 0.01)
+    loader = join(model, opt, loader)
+    for epoch in range(epochs):
+        for batch in loader:
+            opt.zero_grad()
+            compute_loss(batch).backward()
+            opt.step()
+    result("movement", values(model) - before)
+
+
+def allow_torchscript():
+    """Some tools still decorate functions with torch.jit.script, which the
+    newest PyTorch has dropped."""
+    for name in "script", "script_if_tracing", "_script_if_tracing":
+        vars(torch.jit).setdefault(name, lambda function: function)

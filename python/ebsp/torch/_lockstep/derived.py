@@ -37,7 +37,8 @@ def _list_samplers(loader: Any) -> list[Any]:
 
 def _locate_script() -> str:
     frame = sys._getframe()
-    while frame.f_back and is_library(frame):
+    while frame.f_back and (is_library(frame) or frame.f_globals.get(
+            "__package__") == "accelerate"):
         frame = frame.f_back
     return f"{os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"
 

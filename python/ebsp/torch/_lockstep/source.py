@@ -30,6 +30,15 @@ def clone_shielded(loader: Any, **changes: object) -> Any:
         _start_process, loader.worker_init_fn))
 
 
+def _draw_seed(loader: Any) -> torch.Generator:
+    """Draws what an iterator of the loader draws for its processes. Returns a
+    generator from which one can draw the same."""
+    generator, copy = loader.generator, torch.Generator()
+    copy.set_state((generator or torch.default_generator).get_state())
+    torch.empty((), dtype=torch.int64).random_(generator=generator)
+    return copy
+
+
 class Lists:
     """Takes the place of a batch sampler. It has that sampler's length and
     attributes, which a subclass of DataLoader may read."""
@@ -72,8 +81,7 @@ class Source:
         loader = self._loader
         if (self._is_unread and self._is_plain
                 and not loader.persistent_workers):
-            torch.empty((), dtype=torch.int64).random_(
-                generator=loader.generator)
+            _draw_seed(loader)
             if loader.num_workers:  # which ask for their first lists
                 next(iter(loader.batch_sampler), None)
         self._is_unread = True
@@ -84,11 +92,11 @@ class Source:
         if (isinstance(sampler, Sized) or self._is_plain
                 or type(self._loader).__len__ is DataLoader.__len__):
             return sampler
-        length, repeated = len(self._loader), getattr(sampler, "sampler", None)
-        if isinstance(repeated, Sized) and len(repeated) == length and (
-                not hasattr(sampler, "batch_size")):
-            sampler = self._loader.batch_sampler.sampler
-            return sampler
+        length = len(self._loader)
+        repeated: Iterable[Any] = getattr(sampler, "sampler", sampler)
+        if (isinstance(repeated, Sized) and len(repeated) == length
+                and not hasattr(sampler, "batch_size")):
+            return repeated
         if self._endless is None or not pytorch.list_iterators(self._fed):
             self._endless = iter(sampler)
         return itertools.islice(self._endless, length)
@@ -104,10 +112,14 @@ class Source:
 
     def _read(self, fed: Any, lists: Iterable[Any]) -> Iterator[Any]:
         given = Lists(self._loader.batch_sampler, lists)
-        vars(fed)["batch_sampler"] = given
+        vars(fed).update(batch_sampler=given, generator=self._loader.generator)
         for name in pytorch.list_iterators(fed):
             vars(fed)[name] = self._restart(fed)
         batches: Iterator[Any] = iter(fed)
+        # A subclass may begin only with its first mini-batch, for which ebsp
+        # has drawn the order already. Alone the seed comes before that.
+        if not (given.is_read or pytorch.has_processes(fed)):
+            vars(fed)["generator"] = _draw_seed(self._loader)
         return batches if self._is_plain else self._check(batches, given)
 
     def _restart(self, fed: Any) -> Iterator[Any]:

@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The judgement of tests/torch/tools/table.py, and its table in the manual."""
+import importlib
+import json
+import math
+from pathlib import Path
+
+import pytest
+
+ALONE = {"movement": [3.0, 4.0], "loss": [2.0]}
+WARNING = "ebsp: warning: worker 0: the result differs, because of X"
+
+
+@pytest.fixture
+def table(monkeypatch):
+    monkeypatch.syspath_prepend(Path(__file__).parents[1] / "torch" / "tools")
+    return importlib.import_module("table")
+
+
+@pytest.mark.parametrize("status, changes, says, holds", [
+    (0, {"movement": [3, 4.004]}, "", True),
+    (0, {"movement": [3, 4.006]}, "", False),
+    (0, {"movement": [3, math.nan]}, "", False),
+    (0, {"movement": None}, "", False),
+    (0, {"loss": [2.01]}, "", False),
+    (1, {}, "", False),
+    (0, {"movement": [0, 0]}, "because of X", True),
+    (0, {"movement": [0, 0]}, "because of Y", False)])
+def test_a_row_is_equal_or_the_run_says_why(table, status, changes, says,
+                                            holds):
+    result = table.compare(table.ROWS[0]._replace(says=says), ALONE, status,
+                           {**ALONE, **changes}, [WARNING])
+    assert result["holds"] == holds
+    assert result["said"] == ["the result differs, because of X"]
+
+
+def test_the_manual_has_the_stored_results(table):
+    page = table.MANUAL.read_text()
+    results = json.loads(table.RESULTS.read_text())
+    assert table.enter_table(page, results) == page
+    assert table.enter_table(page, {}) != page

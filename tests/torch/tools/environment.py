@@ -1,0 +1,76 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The Python in which the rows run: that of tests/newest-python, with the
+packages below in a second environment. EBSP_TOOLS_PYTHON names another."""
+import functools
+import os
+import socket
+import subprocess
+import sys
+from pathlib import Path
+
+PACKAGES = ("trl datasets sentence-transformers keras jax optax diffusers "
+            "torch_geometric ultralytics fastai nbclient ipykernel").split()
+ROOT = Path(__file__).resolve().parents[3]
+CACHE = Path(os.getenv("XDG_CACHE_HOME") or Path.home() / ".cache") / "ebsp"
+SITE = "import sysconfig; print(sysconfig.get_path('purelib'))"
+# Runs a command of a package, which may be in either environment.
+ENTRY = ("import sys; from importlib.metadata import entry_points; "
+         "del sys.argv[0]; sys.exit(entry_points(group='console_scripts')"
+         "[sys.argv[0]].load()())")
+
+
+def ask(*command, **options):
+    return subprocess.check_output(command, text=True, **options).strip()
+
+
+def install(python, folder, *arguments):
+    """Does nothing if the same installation has been completed there."""
+    mark, wanted = folder / "complete", " ".join(arguments)
+    if not (mark.exists() and mark.read_text() == wanted):
+        subprocess.run([python, "-m", "pip", "install", "--quiet",
+                        *arguments], stdout=sys.stderr, check=True)
+        mark.write_text(wanted)
+
+
+@functools.cache
+def find_python():
+    if python := os.getenv("EBSP_TOOLS_PYTHON"):
+        return python
+    newest, folder = ask(ROOT / "tests" / "newest-python"), CACHE / "tools"
+    python = str(folder / "bin" / "python")
+    ask(newest, "-m", "venv", "--without-pip", folder)
+    Path(ask(python, "-c", SITE), "newest.pth").write_text(
+        ask(newest, "-c", SITE) + "\n")
+    install(python, folder, *PACKAGES)
+    return python
+
+
+def prepare(pins):
+    """Returns the Python and the variables for a row."""
+    python, paths = find_python(), [ROOT / "python", os.getenv("PYTHONPATH")]
+    if pins:
+        folder = CACHE / "pins" / "".join(filter(str.isalnum, "".join(pins)))
+        install(python, folder, "--no-deps", "--upgrade", f"--target={folder}",
+                *pins)
+        paths.insert(1, folder)
+    return python, {
+        **os.environ, "PYTHONPATH": ":".join(str(x) for x in paths if x),
+        "PATH": f"{Path(python).parent}:{os.environ['PATH']}",
+        "HF_HUB_OFFLINE": "1", "HF_HUB_DISABLE_TELEMETRY": "1",
+        "YOLO_OFFLINE": "true", "YOLO_CONFIG_DIR": ".", "OMP_NUM_THREADS": "1",
+        "CUDA_VISIBLE_DEVICES": ""}
+
+
+def find_command(program, python):
+    return [python] if program == "python" else [python, "-c", ENTRY, program]
+
+
+def find_version(package, python, variables):
+    return ask(python, "-c", "from importlib.metadata import version; "
+               f"print(version({package!r}))", env=variables)
+
+
+def find_port():
+    with socket.socket() as free:
+        free.bind(("127.0.0.1", 0))
+        return free.getsockname()[1]

@@ -1,0 +1,156 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the rows of rows.py alone and under ebsp, and compares them.
+
+The exit status is 1 if a row differs by more than 0.001 and the run has not
+said why. Without names all rows are run.
+"""
+import argparse
+import json
+import math
+import os
+import re
+import shlex
+import subprocess
+import sys
+import tempfile
+import textwrap
+from pathlib import Path
+
+import environment
+from rows import ROWS
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[2]
+RESULTS, MANUAL = HERE / "results.json", ROOT / "man" / "ebsp-python.7.pod"
+TOLERANCE = 1e-3
+MARKS = r"(?s)(=for comment table.py writes from here\n\n).*?(=for comment to)"
+# These only say that the machine is slow.
+OF_THE_MACHINE = re.compile("not joined yet")
+
+
+def execute(command, variables):
+    """Returns the status, the results by their names, and the output."""
+    with tempfile.TemporaryDirectory() as folder:
+        done = subprocess.run(
+            ["timeout", "900", *command], cwd=folder, env=variables, text=True,
+            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT)
+    lines = done.stdout.splitlines()
+    found = (x.split()[1:] for x in lines if x.startswith("result "))
+    return (done.returncode,
+            {name: list(map(float, numbers)) for name, *numbers in found},
+            [x for x in lines if not x.startswith("result ")])
+
+
+def measure_difference(expected, got):
+    """As a share of what is expected. What is missing differs without end."""
+    if got is None or len(got) != len(expected):
+        return math.inf
+    if list(map(repr, got)) == list(map(repr, expected)):  # also with NaN
+        return 0
+    share = math.dist(expected, got) / (math.hypot(*expected) or 1)
+    return math.inf if math.isnan(share) else share
+
+
+def compare(row, alone, status, found, lines):
+    """The entry of results.json, without the version."""
+    differences = {name: measure_difference(numbers, found.get(name))
+                   for name, numbers in alone.items()}
+    model = differences.pop("movement", math.inf)
+    said = [re.sub(r"^ebsp[ \w]*: (warning: )?(worker \d+[^:]*: )?", "", x)
+            for x in lines if re.match(r"ebsp[ \w]*: ", x)
+            and not OF_THE_MACHINE.search(x)]
+    said = list(dict.fromkeys(x.replace(f"{HERE}/", "") for x in said))
+    unequal = sorted(x for x in differences if differences[x] > TOLERANCE)
+    is_equal = status == 0 and model <= TOLERANCE and not unequal
+    return {"status": status,
+            "model": float(f"{model:.1g}") if model < math.inf else None,
+            "logged": len(differences), "unequal": unequal, "said": said,
+            "holds": is_equal or bool(row.says) and any(
+                re.search(row.says, x) for x in said)}
+
+
+def measure(row, ebsp):
+    python, variables = environment.prepare(row.pins.split())
+    script, *arguments = shlex.split(row.script)
+    program, *words = shlex.split(row.launcher)
+    command = [*environment.find_command(program, python), *words,
+               str(HERE / script), *arguments]
+    options = shlex.split(row.options)
+    torchrun = [python, "-m", "torch.distributed.run", "--nproc-per-node=2",
+                "--master-addr=127.0.0.1",
+                f"--master-port={environment.find_port()}", "--no-python"]
+    status, alone, lines = execute(
+        [*torchrun * ("--ddp" in options), *command], variables)
+    if status or not any(alone.get("movement", ())):
+        print(*lines[-20:], f"{row.name}: does not train alone", sep="\n")
+        return None
+    status, found, lines = execute(
+        [ebsp, "run", "-n", "2", "-p", "balance:leave_out=0", "--max-batch",
+         "1:2", "--max-restarts", "0", *options, "--", *command],
+        {**variables, "EBSP_LIBRARY": str(Path(ebsp).parent / "libebsp.so.1")})
+    result = compare(row, alone, status, found, lines)
+    if not result["holds"]:
+        print(*lines[-20:], sep="\n")
+    return {"version": environment.find_version(row.package, python,
+                                                variables), **result}
+
+
+def format_row(row, result):
+    tool = f"{row.package} {'.'.join(result['version'].split('.')[:2])}"
+    title = row.title + ", --ddp" * ("--ddp" in row.options)
+    model = ("stops" if result["status"] or result["model"] is None
+             else f"{result['model']:g}")
+    logs = ("-" if result["status"] or not result["logged"]
+            else "differ" if result["unequal"] else "agree")
+    notes = [f"logs that differ: {', '.join(result['unequal'])}"] * (
+        logs == "differ") + [f'"{x}"' for x in result["said"]]
+    return "\n".join([
+        f" {tool:25} {title:30} {row.lines:5}  {model:6} {logs}",
+        *(textwrap.fill(x, 76, initial_indent=" " * 5,
+                        subsequent_indent=" " * 5) for x in notes)]) + "\n"
+
+
+def enter_table(page, results):
+    """The text of the manual with the table of these results."""
+    table = f" {'tool':25} {'training':30} lines  model  logs\n" + "".join(
+        format_row(row, results[row.name]) for row in ROWS
+        if row.name in results)
+    return re.sub(MARKS, lambda found: f"{found[1]}{table}\n{found[2]}", page)
+
+
+def write(new):
+    results = {**json.loads(RESULTS.read_text()), **new}
+    results = {x.name: results[x.name] for x in ROWS if x.name in results}
+    RESULTS.write_text(json.dumps(results, indent=1) + "\n")
+    MANUAL.write_text(enter_table(MANUAL.read_text(), results))
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("names", nargs="*", metavar="ROW")
+    parser.add_argument("--ebsp", help="the program in a build folder; "
+                        "without it no row is run", type=os.path.abspath)
+    parser.add_argument("--write", action="store_true",
+                        help="update results.json and the manual")
+    options, rows = parser.parse_args(), {row.name: row for row in ROWS}
+    if unknown := set(options.names) - set(rows):
+        parser.error(f"no row {min(unknown)}; there are {', '.join(rows)}")
+    if not (options.ebsp or options.write and not options.names):
+        parser.error("running a row needs --ebsp")
+    if options.write:
+        write({})
+    failed = []
+    for name in (options.names or rows) if options.ebsp else ():
+        if result := measure(rows[name], options.ebsp):
+            print(format_row(rows[name], result), end="", flush=True)
+            if options.write:
+                write({name: result})
+        if not (result and result["holds"]):
+            failed.append(name)
+    sys.exit(f"these rows fail: {' '.join(failed)}" if failed else 0)
+
+
+if __name__ == "__main__":
+    main()
