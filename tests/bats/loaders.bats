@@ -22,6 +22,11 @@ runs() {
     runs early
 }
 
+# bats test_tags=slow
+@test "a subclass that begins with its first mini-batch, and is persistent" {
+    runs persistent
+}
+
 @test "loaders that are made from the joined one, and an unread iteration" {
     runs derived
     run ! grep "not joined" run/log

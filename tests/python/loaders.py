@@ -41,6 +41,12 @@ class Endless(DataLoader):
             yield x, -y
 
 
+class Negated(DataLoader):
+    def __iter__(self):
+        for x, y in super().__iter__():
+            yield x, -y
+
+
 class Rest:
     def __init__(self, batch_sampler):
         self.batch_sampler = batch_sampler
@@ -73,6 +79,11 @@ def endless(ebsp):
 def early(ebsp):
     """An epoch is shorter than a pass over the data."""
     return train(ebsp, Endless(data(), 16, True, length=3, is_early=True))
+
+
+def persistent(ebsp):
+    return train(ebsp, Negated(data(), 16, True, num_workers=1,
+                               persistent_workers=True))
 
 
 def derived(ebsp):

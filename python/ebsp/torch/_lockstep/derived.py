@@ -57,8 +57,7 @@ class OtherLoaders:
 
     def check_pass(self) -> None:
         """A backward pass of a live member begins."""
-        if (self._is_reading_unjoined() and self._run.group.size > 1
-                and self._run.passes.n_begun > 0):
+        if self._is_reading_unjoined() and self._run.group.size > 1:
             self._run.group.warn(
                 "every worker computes a whole mini-batch of its own: "
                 f"{self.explain_pass()}")
@@ -80,15 +79,17 @@ class OtherLoaders:
                 and not self._run.epochs.is_inside)
 
     def _iterate(self, own: Any, loader: Any) -> Any:
+        """A loader that is begun inside the joined loop stays whole."""
         loop = self._run.loop
         assert loop
         if (not torch.is_grad_enabled() or loop.has_trainer
+                or self._run.epochs.is_inside
                 or isinstance(loader.batch_sampler, Lists)):
             return own(loader)
         if self._sources and self._is_derived(loader):
             return self._cut(own, loader, self._sources)
         iterator = own(loader)
-        if not (self._run.epochs.is_inside or loader.persistent_workers):
+        if not loader.persistent_workers:  # whose iterator outlives its loop
             self._unjoined = weakref.ref(iterator), _locate_script()
         return iterator
 

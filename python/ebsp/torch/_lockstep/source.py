@@ -115,12 +115,15 @@ class Source:
         vars(fed).update(batch_sampler=given, generator=self._loader.generator)
         for name in pytorch.list_iterators(fed):
             vars(fed)[name] = self._restart(fed)
-        batches: Iterator[Any] = iter(fed)
+        # Persistent processes keep the sampler that they have begun with.
+        if self._is_plain or pytorch.has_processes(fed):
+            return iter(fed)
+        batches = iter(fed)
         # A subclass may begin only with its first mini-batch, for which ebsp
         # has drawn the order already. Alone the seed comes before that.
-        if not (given.is_read or pytorch.has_processes(fed)):
+        if not given.is_read:
             vars(fed)["generator"] = _draw_seed(self._loader)
-        return batches if self._is_plain else self._check(batches, given)
+        return self._check(batches, given)
 
     def _restart(self, fed: Any) -> Iterator[Any]:
         """The script alone draws no seed for new processes here."""
