@@ -29,7 +29,7 @@ runs() {
 
 @test "loaders that are made from the joined one, and an unread iteration" {
     runs derived
-    run ! grep "not joined" run/log
+    run ! grep "makes a backward pass" run/log
 }
 
 # bats test_tags=slow
