@@ -25,7 +25,8 @@ _OF_PROCESSES = "num_workers", "prefetch_factor", "timeout"
 
 def _list_samplers(loader: Any) -> list[Any]:
     """All that its batch sampler consists of."""
-    found, new = [], [getattr(loader, "batch_sampler", None)]
+    found: list[Any] = []
+    new = [getattr(loader, "batch_sampler", None)]
     while new:
         sampler = new.pop()
         if sampler is not None and not any(sampler is x for x in found):

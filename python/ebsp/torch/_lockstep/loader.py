@@ -99,12 +99,9 @@ def make_feed(loader: Any, sources: Sources | None, generators: Generators,
     if sources:
         is_own = all(type(x).__module__.startswith(_LIBRARIES)
                      for x in _samplers(loader))
-        return NumberedFeed(
-            group, generators, lambda _: sources.current.sample(),
-            _LISTS_AT_ONCE if is_own else 1,
-            lambda lists: sources.current.load(lists),
-            lambda rows: sources.current.load_one(rows),
-            lambda: _read_epoch(loader))
+        return NumberedFeed(group, generators, sources.sample,
+                            _LISTS_AT_ONCE if is_own else 1, sources.load,
+                            sources.load_one, lambda: _read_epoch(loader))
     if not isinstance(loader, DataLoader):
         return StreamFeed(group, generators, loader)
     if (isinstance(loader.batch_sampler, BatchSampler)

@@ -148,9 +148,18 @@ class Sources:
     which the script has derived from it."""
 
     def __init__(self, loader: Any) -> None:
-        self._joined = self.current = Source(loader)
+        self._joined = self._current = Source(loader)
 
     def choose(self, derived: Any = None) -> Source:
         """An iteration begins, by default over the joined loader."""
-        self.current = self._joined if derived is None else Source(derived)
-        return self.current
+        self._current = self._joined if derived is None else Source(derived)
+        return self._current
+
+    def sample(self, iteration: int) -> Iterable[Any]:
+        return self._current.sample()
+
+    def load(self, lists: Iterable[Any]) -> Iterator[Any]:
+        return self._current.load(lists)
+
+    def load_one(self, rows: list[Any]) -> Any:
+        return self._current.load_one(rows)
