@@ -39,6 +39,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/__init__.py \
 	python/ebsp/_lockstep/arrays.py \
 	python/ebsp/_lockstep/claims.py \
+	python/ebsp/_lockstep/collectives.py \
 	python/ebsp/_lockstep/cuts.py \
 	python/ebsp/_lockstep/drift.py \
 	python/ebsp/_lockstep/ending.py \

@@ -28,6 +28,9 @@ class Part(NamedTuple):
         address = ctypes.cast(ctypes.c_char_p(data), ctypes.c_void_p).value
         return Part(address or 0, len(data), data)
 
+    def read(self) -> bytes:
+        return ctypes.string_at(self.address, self.size)
+
 
 class ArrayKind(NamedTuple):
     """How the arrays of a library are stored."""

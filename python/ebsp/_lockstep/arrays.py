@@ -111,6 +111,9 @@ class _Replica:
     def is_evaluating(self) -> bool:
         return False
 
+    def wants_gradients(self) -> bool:
+        return True
+
     def explain_other_rates(self) -> None:
         """There are none."""
 

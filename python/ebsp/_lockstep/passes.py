@@ -58,6 +58,14 @@ class Passes:
         """The mini-batches that the loop has taken in this iteration."""
         return self.n_computed + len(self.pending)
 
+    def find_in_hand(self) -> Cut | None:
+        """The mini-batch that the loop works on, before or after its pass."""
+        ahead = len(self.pending) - (self.lag or 0)
+        if ahead > 0:
+            return self.pending[ahead - 1]
+        return (self.pending[0] if self.pending and self.is_exhausted
+                else self.current)
+
     # ---- the loop ----
 
     def begin_iteration(self, position: int = 0) -> None:

@@ -62,6 +62,9 @@ class Replica(Protocol):
     def is_evaluating(self) -> bool:
         """Whether the model has left the mode that it is trained in."""
 
+    def wants_gradients(self) -> bool:
+        """Whether what the script computes now can have a backward pass."""
+
     def explain_other_rates(self) -> str | None:
         """A warning for a worker whose rates were not those of the lead."""
 

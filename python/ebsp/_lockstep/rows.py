@@ -129,8 +129,7 @@ class Rows:
 
 def share_like_batch(group: Group, passes: Passes, rows: Any) -> Any:
     """Beside a loader, rows are cut like the mini-batch in hand."""
-    ahead = len(passes.pending) - (passes.lag or 0)
-    batch = passes.pending[ahead - 1] if ahead > 0 else passes.current
+    batch = passes.find_in_hand()
     if not batch or batch.is_whole:
         return rows
     size = _count(rows)

@@ -10,6 +10,7 @@ from .. import _abi, _whereabouts
 from .._client import Client
 from .._error import Error, Lost
 from .._grouped import Grouped
+from .collectives import Collectives
 from .ending import Ending
 from .epochs import Epochs
 from .evaluation import Evaluation
@@ -68,6 +69,8 @@ class LockstepRun:
         self._joined: tuple[Any, ReadWindows] | None = None
         self._batches: Batches = self.loop or Rows(group, replica, passes,
                                                    membership, local, totals)
+        self.collectives = Collectives(group, replica, epochs, passes,
+                                       membership, local, bool(feed))
         self.stepping = Steps(group, replica, passes, membership,
                               self._exchange, local, self._batches,
                               is_sum=reduction == "sum")

@@ -135,6 +135,9 @@ class Replica:
     def is_evaluating(self) -> bool:
         return self._was_training and not self._tensors.is_training()
 
+    def wants_gradients(self) -> bool:
+        return torch.is_grad_enabled()
+
     # ---- values ----
 
     def split(self, address: int) -> list[Any]:
