@@ -66,6 +66,7 @@ class Group:
         self._pending: tuple[int, Callable[[Result], None]] | None = None
         self._take_early: Callable[[int], bool] | None = None
         self._warned: set[str] = set()
+        self._causes: set[str] = set()  # that `differ` has reported
         self._waited_ns = 0  # for results
         self.streak = Streak(0, 0, "")
 
@@ -222,6 +223,16 @@ class Group:
         if text not in self._warned:
             self._warned.add(text)
             self.client.report(_abi.REPORT_WARNING, text)
+
+    def differ(self, cause: str, advice: str = "") -> None:
+        """The run does not train what the script trains alone. It warns now,
+        and its summary names the cause. `cause` is a short clause that can
+        follow "because", and `advice` a line or an option that helps."""
+        if cause not in self._causes:
+            self._causes.add(cause)
+            self.client.report(_abi.REPORT_DIFFERENT, cause)
+            self.warn("the result differs from the script alone, because "
+                      f"{cause}{': ' if advice else ''}{advice}")
 
     def fail(self, text: str) -> NoReturn:
         """Raises an error that ends the run, because it would recur."""
