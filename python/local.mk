@@ -30,11 +30,14 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_keep.py \
 	python/ebsp/_libraries/__init__.py \
 	python/ebsp/_libraries/accelerate.py \
+	python/ebsp/_libraries/collectives.py \
 	python/ebsp/_libraries/ddp.py \
 	python/ebsp/_libraries/lightning.py \
 	python/ebsp/_libraries/names.py \
 	python/ebsp/_libraries/python.py \
 	python/ebsp/_libraries/pytorch.py \
+	python/ebsp/_libraries/sentence_transformers.py \
+	python/ebsp/_libraries/trl.py \
 	python/ebsp/_libraries/transformers.py \
 	python/ebsp/_lockstep/__init__.py \
 	python/ebsp/_lockstep/arrays.py \
@@ -100,7 +103,10 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_generators.py \
 	python/ebsp/torch/_loaders.py \
 	python/ebsp/torch/_lockstep/__init__.py \
+	python/ebsp/torch/_lockstep/batch_norm.py \
 	python/ebsp/torch/_lockstep/buckets.py \
+	python/ebsp/torch/_lockstep/gathers.py \
+	python/ebsp/torch/_lockstep/per_share.py \
 	python/ebsp/torch/_lockstep/changes.py \
 	python/ebsp/torch/_lockstep/constants.py \
 	python/ebsp/torch/_lockstep/derived.py \

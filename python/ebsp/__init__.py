@@ -17,17 +17,18 @@ from typing import (TYPE_CHECKING, Any, Iterable, Mapping, Protocol, Sized,
 
 from . import _process
 from ._error import Error, Lost
-from ._process import (epoch, evaluates, mean, no_sync, over, position, rank,
-                       share, step, steps, sum, tell, weigh, windows,
-                       workers)
+from ._process import (epoch, evaluates, gather, mean, no_sync, over,
+                       position, rank, share, step, steps, sum, tell, weigh,
+                       windows, workers)
 
 # The functions import NumPy late, because ebsp.torch works without it.
 if TYPE_CHECKING:
     from ._arrays import Arrays
 
-__all__ = ["Batches", "Error", "Lost", "combine", "epoch", "evaluates", "join",
-           "load", "mean", "no_sync", "over", "position", "rank", "share",
-           "step", "steps", "sum", "tell", "weigh", "windows", "workers"]
+__all__ = ["Batches", "Error", "Lost", "combine", "epoch", "evaluates",
+           "gather", "join", "load", "mean", "no_sync", "over", "position",
+           "rank", "share", "step", "steps", "sum", "tell", "weigh", "windows",
+           "workers"]
 
 _Batch = TypeVar("_Batch")
 
@@ -38,27 +39,28 @@ class Batches(Sized, Iterable[Any], Protocol):
 
 @overload
 def join(model: Arrays, samples: int, batch: int, epochs: int | None = None,
-         *, keep: Iterable[object] = ..., reduction: str = ...) -> Batches:
+         *, keep: Iterable[object] = ..., reduction: str = ...,
+         unit: int = ...) -> Batches:
     ...
 
 
 @overload
 def join(model: Arrays, samples: Iterable[_Batch], *,
          epochs: int | None = None, keep: Iterable[object] = ...,
-         reduction: str = ...) -> Iterable[_Batch]:
+         reduction: str = ..., unit: int = ...) -> Iterable[_Batch]:
     ...
 
 
 @overload
 def join(model: Arrays, *, keep: Iterable[object] = ...,
-         reduction: str = ...) -> None:
+         reduction: str = ..., unit: int = ...) -> None:
     ...
 
 
 def join(model: Arrays, samples: int | Iterable[Any] | None = None,
          batch: int | None = None, epochs: int | None = None, *,
-         keep: Iterable[object] = (),
-         reduction: str = "mean") -> Iterable[Any] | None:
+         keep: Iterable[object] = (), reduction: str = "mean",
+         unit: int = 1) -> Iterable[Any] | None:
     """Joins the run, gives the arrays its values, and returns the mini-batches
     to loop over.
 
@@ -74,8 +76,9 @@ def join(model: Arrays, samples: int | Iterable[Any] | None = None,
                     "mini-batches without it")
     _process.check_reduction(reduction)
     from . import _arrays
-    batches: Iterable[Any] | None = _arrays.join(model, samples, batch, epochs,
-                                                 list(keep), reduction)
+    batches: Iterable[Any] | None = _arrays.join(
+        model, samples, batch, epochs, list(keep), reduction,
+        _process.positive("unit", unit))
     return batches
 
 

@@ -69,7 +69,7 @@ def _sketch_samples(model: Arrays, samples: int) -> tuple[float, ...]:
 
 
 def join(model: Arrays, samples: Any, batch: int | None, epochs: int | None,
-         keep: list[object], reduction: str) -> Any:
+         keep: list[object], reduction: str, unit: int) -> Any:
     shuffled = None if batch is None else _Shuffled(samples, batch)
     if _process.is_alone():
         return shuffled or samples
@@ -78,13 +78,15 @@ def join(model: Arrays, samples: Any, batch: int | None, epochs: int | None,
                 and array.flags.writeable):
             raise Error(f'"{name}": expected a writable NumPy array of floats')
     if finding.is_asked():
+        if unit > 1:
+            finding.give_up("the script keeps groups of samples whole")
         return _proof.join(model, shuffled or samples, reduction)
     if _process.is_lockstep():
         start = {"samples": samples, "batch": min(batch, samples),
                  "sketch": _sketch_samples(model, samples)} if batch else {}
         return _lockstep.join(model, shuffled or samples,
                               shuffled.sample if shuffled else None, epochs,
-                              keep, reduction, **start)
+                              keep, reduction, unit, **start)
     if samples is None or keep or reduction != "mean":
         needs_balance("a join without samples, or with keep= or reduction=,")
     if not shuffled:

@@ -11,12 +11,12 @@ from __future__ import annotations
 from typing import Any
 
 from . import _process
-from .torch import (Error, Lost, epoch, evaluates, load, mean, no_sync, over,
-                    position, rank, share, step, steps, sum, tell, weigh,
+from .torch import (Error, Lost, epoch, evaluates, gather, load, mean, no_sync,
+                    over, position, rank, share, step, steps, sum, tell, weigh,
                     workers)
 from .torch._lockstep import hugging_face
 
-__all__ = ["Error", "Lost", "epoch", "evaluates", "join", "load",
+__all__ = ["Error", "Lost", "epoch", "evaluates", "gather", "join", "load",
            "mean", "no_sync", "over", "position", "rank", "share", "step",
            "steps", "sum", "tell", "weigh", "workers"]
 

@@ -66,6 +66,10 @@ class DealtRun:
     def mean(self, x: _T) -> _T:
         return cast(_T, self._means.mean(x, caller=sys._getframe(2)))
 
+    def gather(self, x: _T) -> _T:
+        """A dealt mini-batch is whole."""
+        return x
+
     def share(self, rows: _T) -> _T:
         needs_balance("ebsp.share")
 

@@ -7,6 +7,9 @@ it uses. The rest of the package uses only their public interfaces.
     transformers.py  the Hugging Face Trainer
     lightning.py     Lightning's Trainer
     accelerate.py    what an Accelerator has prepared
+    collectives.py   the gathers and reductions of these two, and of Fabric
+    trl.py           the groups and figures of TRL's trainers
+    sentence_transformers.py  the losses that compare samples with each other
     python.py        the audit hook, and the search of the heap
     names.py         the tested versions, and the check of names
 

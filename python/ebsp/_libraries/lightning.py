@@ -105,6 +105,12 @@ def count_turns(trainer: Any) -> int:
     return int(trainer.fit_loop.epoch_loop.batch_progress.current.ready)
 
 
+def is_in_mini_batch(trainer: Any) -> bool:
+    """True from on_train_batch_start to on_train_batch_end."""
+    count = trainer.fit_loop.epoch_loop.batch_progress.current
+    return bool(trainer.training and count.ready > count.completed)
+
+
 def transfer(trainer: Any, batch: Any) -> Any:
     """Does with a mini-batch what the loop does before its hooks."""
     batch = trainer.lightning_module._on_before_batch_transfer(

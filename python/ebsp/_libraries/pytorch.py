@@ -184,6 +184,27 @@ def wrap_backward(wrapper: _Function) -> None:
     torch.autograd.backward = uncompiled(torch.autograd.backward)
 
 
+def watch_clipping(before: Callable[[], None]) -> None:
+    before = uncompiled(before)
+
+    def clip(own: _Function, *args: Any, **options: Any) -> Any:
+        before()
+        return own(*args, **options)
+
+    for name in "clip_grad_norm_", "clip_grad_value_":
+        wrap(nn.utils, name, clip)
+
+
+def replace_sync_batch_norm(normalize: _Function) -> None:
+    """Where `normalize` returns None, the module is a BatchNorm."""
+    def forward(module: Any, x: Tensor) -> Any:
+        y = normalize(module, x)
+        plain = nn.modules.batchnorm._BatchNorm.forward
+        return plain(module, x) if y is None else y
+
+    setattr(nn.SyncBatchNorm, "forward", uncompiled(forward))
+
+
 def wrap_save(wrapper: _Function) -> None:
     wrap(torch, "save", wrapper)
     torch.serialization.save = torch.save

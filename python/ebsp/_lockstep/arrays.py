@@ -15,6 +15,7 @@ from .._digest import digest
 from .._error import Error
 from .._generators import Generators
 from .._stand_in import StandIn
+from .cuts import Grain
 from .feeds import Feed, NumberedFeed, StreamFeed
 from .group import Group
 from .run import LockstepRun
@@ -192,12 +193,12 @@ class ArrayRun(LockstepRun):
 def join(model: Arrays, whole: Any,
          sample: Callable[[int, int], Iterable[Any]] | None,
          epochs: int | None, keep: Iterable[object], reduction: str,
-         **start: Any) -> Any:
+         unit: int, **start: Any) -> Any:
     """`whole` has the mini-batches of the script alone, or is None. If they
     are numbers, `sample` gives them for a seed and an epoch."""
     client = _process.connect(
         [Entry(name, x.shape) for name, x in model.items() if x.size], epochs,
-        lockstep=1, least=1, **start)
+        lockstep=1, least=unit, **start)
     arrays = _Replica(client, model, keep)
 
     def make_feed(group: Group) -> Feed:
@@ -209,6 +210,7 @@ def join(model: Arrays, whole: Any,
 
     run = ArrayRun(client, model, arrays, None if whole is None else make_feed,
                    reduction)
+    run.group.cutter.keep_together(Grain(unit))
     _process.enter(run)
     run.begin()
     if not (run.loop and run.windowing):

@@ -9,11 +9,13 @@ from __future__ import annotations
 
 import contextlib
 import math
-from typing import Any, Callable, Iterator, NamedTuple
+import sys
+from typing import Any, Callable, Iterator, Mapping, NamedTuple
 
-from .. import _abi, _tree
+from .. import _abi, _nested, _tree
 from .cuts import Cut
 from .epochs import Epochs
+from .feeds import is_rows
 from .group import Group
 from .local import LocalSteps
 from .membership import Membership
@@ -31,6 +33,23 @@ class Share(NamedTuple):
     value: Any
 
 
+def join_rows(own: Any, values: list[Any]) -> Any:
+    """Joins arrays, and lists of numbers or texts, also inside containers."""
+    if len(values) == 1:
+        return values[0]
+    if _nested.is_container(own) and not is_rows(own):
+        if isinstance(own, Mapping):
+            return {key: join_rows(x, [value[key] for value in values])
+                    for key, x in own.items()}
+        return type(own)(join_rows(x, column)
+                         for x, *column in zip(own, *values))
+    if isinstance(own, (list, tuple)):
+        return type(own)(x for value in values for x in value)
+    if is_rows(own):
+        return sys.modules["numpy"].concatenate(values)
+    return values
+
+
 class Collectives:
     def __init__(self, group: Group, replica: Replica, epochs: Epochs,
                  passes: Passes, membership: Membership, local: LocalSteps,
@@ -40,7 +59,9 @@ class Collectives:
         self._membership, self._local = membership, local
         self._has_loader = has_loader
         self._conditions: list[Callable[[], bool]] = []
-        self._n_alone = self._n_holding = 0  # contexts that are open
+        self._extensions: list[Callable[[], bool]] = []
+        self._n_alone = 0  # contexts that are open
+        self._gathered_at: list[int] = []  # the steps, before a pass
         self.n_calls = 0  # also of those that have returned their argument
 
     # ---- where the script is ----
@@ -66,20 +87,32 @@ class Collectives:
         """A loop that reads ahead computes after its loader has ended."""
         passes = self._passes
         return (self._epochs.is_inside or not self._has_loader
-                or self._n_holding > 0
-                or passes.is_exhausted and bool(passes.pending))
+                or passes.is_exhausted and bool(passes.pending)
+                or any(holds() for holds in self._extensions))
+
+    def _has_computed(self, cut: Cut) -> bool:
+        return cut is self._passes.current and not self._passes.is_in_window
 
     def _is_evaluating(self, cut: Cut) -> bool:
         """A script may also go on training in the mode of its evaluation."""
-        replica, passes = self._replica, self._passes
-        has_computed = cut is passes.current and not passes.is_in_window
-        return replica.is_evaluating() and (
-            has_computed or not replica.wants_gradients())
+        return self._replica.is_evaluating() and (
+            self._has_computed(cut) or not self._replica.wants_gradients())
+
+    def get_gathered_fraction(self) -> float:
+        """This worker's part of the mini-batch, if the loss of this step may
+        have used a call; else 0."""
+        cut = self._gathered_at == self._replica.steps and self.find_cut()
+        return cut.fraction if cut else 0.0
 
     def require(self, condition: Callable[[], bool]) -> None:
         """From now on calls span the members only while this holds. A trainer
         knows better than its loader when it works on a mini-batch."""
         self._conditions.append(condition)
+
+    def extend(self, condition: Callable[[], bool]) -> None:
+        """While this holds, a loop that reads ahead is still at the last
+        mini-batch of a loader that has ended."""
+        self._extensions.append(condition)
 
     @contextlib.contextmanager
     def alone(self) -> Iterator[None]:
@@ -90,25 +123,21 @@ class Collectives:
         finally:
             self._n_alone -= 1
 
-    @contextlib.contextmanager
-    def holding(self) -> Iterator[None]:
-        """Encloses a loop that reads ahead, and so outlasts its loader."""
-        self._n_holding += 1
-        try:
-            yield
-        finally:
-            self._n_holding -= 1
-
     # ---- calls ----
+
+    def count_call(self) -> None:
+        self.n_calls += 1
 
     def gather(self, what: str, value: Any) -> list[Share]:
         """The values of the members that have samples, in the order of these.
         If there is none but this worker's, the list has only that. `what`
         names the call in messages, in at most 47 bytes."""
-        self.n_calls += 1
+        self.count_call()
         own = [Share(self._group.rank, 1, value)]
         if not (cut := self.find_cut()):
             return own
+        if not self._has_computed(cut):
+            self._gathered_at = list(self._replica.steps)
         found = self.exchange(what, value if cut.count else None)
         return [Share(rank, len(rows), found[rank])
                 for rank, rows in cut.parts.items()

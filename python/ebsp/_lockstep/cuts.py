@@ -27,6 +27,10 @@ def make_key(iteration: int, position: int) -> int:
     return iteration << _POSITION_BITS | position
 
 
+def round_up(n: int, unit: int) -> int:
+    return -(-n // unit) * unit
+
+
 class Chooser(Protocol):
     """Decides between cutting the mini-batches and assigning them whole."""
 
@@ -41,6 +45,13 @@ class Chooser(Protocol):
 
     def hear(self, told: list[Any], first: int) -> None:
         """What all have said. No member has cut the mini-batch `first`."""
+
+
+class Grain(NamedTuple):
+    """What a cut has to keep together."""
+
+    unit: int = 1  # samples that follow each other, and form a group
+    period: int = 1  # mini-batches that follow each other, with equal shares
 
 
 class Plan(NamedTuple):
@@ -110,6 +121,7 @@ class Cutter:
         self.uncut = 0
         self._reserved: tuple[int, Callable[[], None]] = 0, lambda: None
         self._is_steady = False
+        self._grain = Grain()
         self._roomy: set[int] = set()  # ranks that compute in main memory
         self._has_computed = False  # a part of the last settled mini-batch
         self.n_dropped = 0
@@ -129,6 +141,8 @@ class Cutter:
             return
         if self._is_steady and self._has_same_ranks(shares):
             first = make_key((first >> _POSITION_BITS) + 1, 0)
+        elif self._has_same_ranks(shares):
+            first += -(first % (1 << _POSITION_BITS)) % self._grain.period
         self._changes = [x for x in self._changes if x[0] < first]
         self._changes.append((first, shares))
 
@@ -141,6 +155,9 @@ class Cutter:
         """From now on shares change only between epochs, or with the members.
         """
         self._is_steady = True
+
+    def keep_together(self, grain: Grain) -> None:
+        self._grain = grain
 
     def allow_larger(self) -> None:
         """Alone, this worker can compute more than the script's mini-batch."""
@@ -177,14 +194,25 @@ class Cutter:
 
     def divide(self, key: int, shares: Shares, size: int) -> Cut:
         """A cut that is not remembered."""
-        counts = self._divide([x[1:] for x in shares], size, self._least)
         parts, first = {}, 0
-        for (rank, _, _), count in zip(shares, counts):
+        for (rank, _, _), count in zip(shares, self._count(shares, size)):
             parts[rank] = range(first, first + count)
             first += count
         own = parts.get(self._rank, range(0))
         return Cut(key, shares, size, parts,
                    own or range(min(self._least, size)), len(own))
+
+    def _count(self, shares: Shares, size: int) -> list[int]:
+        """The samples of each member. Only the last group may be short."""
+        unit = self._grain.unit
+        limits = [(share, most // unit) for share, (_, _, most)
+                  in zip(_list_able(shares, unit), shares)]
+        counts = []
+        for n in self._divide(limits, -(-size // unit),
+                              -(-self._least // unit)):
+            counts.append(min(n * unit, size))
+            size -= counts[-1]
+        return counts
 
     # ---- windows ----
 
@@ -270,10 +298,11 @@ class Cutter:
 
     def leave_behind(self, cut: Cut, part: range, first: int) -> None:
         """These rows go into the mini-batches from `first` on."""
-        if cut.rows is None:
-            self.n_dropped += len(part)
-        else:
-            self._orphans.extend((first, cut.rows[i]) for i in part)
+        n_kept = 0
+        if cut.rows is not None:  # a short group would shift those behind it
+            n_kept = len(part) - len(part) % self._grain.unit
+            self._orphans.extend((first, cut.rows[i]) for i in part[:n_kept])
+        self.n_dropped += len(part) - n_kept
 
     def abandon(self) -> None:
         """The mini-batches that are cut will not be computed."""
@@ -332,13 +361,14 @@ class Cutter:
         is_roomy = len(shares) == 1 and shares[0][0] in self._roomy
 
         def has_room(total: int) -> bool:
-            counts = self._divide([x[1:] for x in shares], total, self._least)
+            counts = self._count(shares, total)
             return sum(counts) == total and all(
                 count <= (most or (total if is_roomy else size))
                 for count, (_, _, most) in zip(counts, shares))
 
-        while (self._orphans and self._orphans[0][0] <= key
-               and len(adopted) < (size + 1) // 2
-               and has_room(size + len(adopted) + 1)):
-            adopted.append(self._orphans.popleft())
+        unit = self._grain.unit
+        while (len(self._orphans) >= unit and self._orphans[0][0] <= key
+               and len(adopted) < (size + 1) // 2 and size % unit == 0
+               and has_room(size + len(adopted) + unit)):
+            adopted += [self._orphans.popleft() for _ in range(unit)]
         return adopted

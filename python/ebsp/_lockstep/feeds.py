@@ -367,7 +367,7 @@ class Samples(list):  # type: ignore[type-arg]
     """The samples of a mini-batch before they are collated."""
 
 
-def _is_rows(x: Any) -> bool:
+def is_rows(x: Any) -> bool:
     """An array, or a list such as one of texts, with a row for each sample."""
     if isinstance(x, (list, tuple)):
         return isinstance(x, Samples) or all(
@@ -376,7 +376,7 @@ def _is_rows(x: Any) -> bool:
 
 
 def find_rows(batch: Any) -> Iterator[Any]:
-    return _nested.find(batch, _is_rows)
+    return _nested.find(batch, is_rows)
 
 
 def count_rows(batch: Any) -> int:
@@ -390,5 +390,5 @@ def count_rows(batch: Any) -> int:
 
 
 def take_rows(batch: Any, cut: Cut) -> Any:
-    return _nested.convert(batch, lambda x: cut.take(x) if _is_rows(x) else x,
-                           _is_rows, keeps_mappings=True)
+    return _nested.convert(batch, lambda x: cut.take(x) if is_rows(x) else x,
+                           is_rows, keeps_mappings=True)

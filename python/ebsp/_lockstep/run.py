@@ -10,7 +10,7 @@ from .. import _abi, _whereabouts
 from .._client import Client
 from .._error import Error, Lost
 from .._grouped import Grouped
-from .collectives import Collectives
+from .collectives import Collectives, join_rows
 from .ending import Ending
 from .epochs import Epochs
 from .evaluation import Evaluation
@@ -177,6 +177,22 @@ class LockstepRun:
     def mean(self, x: Any) -> Any:
         self.evaluation.call_in_all("calls ebsp.mean")
         return x if self._is_on_its_own() else self.totals.mean(x)
+
+    def gather(self, x: Any) -> Any:
+        """For arrays and lists; the adapter of a framework has its own."""
+        shares = self.collectives.gather("ebsp.gather()", x)
+        return join_rows(x, [share.value for share in shares])
+
+    def is_any(self, take_flag: Callable[[], bool]) -> bool:
+        """Whether any member has set a flag. In a whole mini-batch the flag
+        stays until the others are there, at the end of the window."""
+        if self.windowing and self.windowing.is_in_whole_pass:
+            return False
+        self.evaluation.call_in_all("checks a trigger")
+        if not self.membership.is_live:
+            return take_flag()
+        return any(self.group.gather("check_trigger()", take_flag(),
+                                     _abi.COLLECT_BY_USER).values())
 
     def _is_on_its_own(self) -> bool:
         """Whether the others are elsewhere, so that no call can be made."""

@@ -48,6 +48,8 @@ class Steps:
         self._is_syncing = True  # outside of no_sync()
         self._weight: float | None = None  # of the next pass
         self._fraction = 0.0  # of the pass under way
+        self._counts_once = False  # the next pass, although its loss is a sum
+        self._is_owed = False  # a gradient for the last mini-batch
 
     @property
     def are_local(self) -> bool:
@@ -73,6 +75,19 @@ class Steps:
             raise Error(f"ebsp.weigh({n}): expected a number from 0")
         self._weight = n
 
+    def count_once(self) -> None:
+        """The loss of the next pass is a sum over the whole mini-batch."""
+        self._counts_once = True
+
+    def lacks_pass(self) -> bool:
+        """Whether no gradient has come of the mini-batch in hand, while the
+        others may wait with theirs. A window ends with an exchange anyway."""
+        passes = self._passes
+        is_new = passes.find_in_hand() is not passes.current
+        return (self._membership.is_live and self._group.size > 1
+                and self.exchanges_after_pass and (self._is_owed or is_new)
+                and (passes.n_unstepped == 0 or passes.n_passes > 0))
+
     def take_weight(self) -> float | None:
         """What the script has passed to `weigh` since the last pass."""
         weight, self._weight = self._weight, None
@@ -94,9 +109,12 @@ class Steps:
     def begin_pass(self) -> float:
         """Returns what the gradient of the pass is multiplied by. With 0 it
         does not count, whatever it is."""
+        n_pending = len(self._passes.pending)
         self._fraction = self._batches.begin_pass()
+        self._is_owed |= len(self._passes.pending) < n_pending
         weight = self.take_weight()
-        if self.is_sum:
+        counts_once, self._counts_once = self._counts_once, False
+        if self.is_sum and not counts_once:
             return float(self._fraction > 0)
         if weight is not None:
             self._fraction = self._reweigh(weight if self._fraction else 0)
@@ -133,8 +151,8 @@ class Steps:
         return scale * (multiple + 1), weight + self._fraction
 
     def end_pass(self) -> None:
-        """The pass has reached parameters."""
-        passes = self._passes
+        """The pass has reached parameters, or the share abstains."""
+        passes, self._is_owed = self._passes, False
         passes.end_pass(self._fraction)
         if passes.n_unstepped == _MANY_PASSES and passes.has_optimizer:
             self._group.warn(f"{_MANY_PASSES} backward passes without a step "

@@ -240,6 +240,10 @@ class Trials:
 
     mean = sum
 
+    def gather(self, x: Any) -> NoReturn:
+        give_up("the script gathers rows, for which it needs the other "
+                "workers")
+
     def windows(self, loader: Iterable[Any], size: int) -> NoReturn:
         conclude(WHOLE)
 

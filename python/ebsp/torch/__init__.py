@@ -20,15 +20,16 @@ from torch.optim import Optimizer
 from .. import _checkpoint, _process
 from .._error import Error, Lost
 from .._libraries.pytorch import plain_name
-from .._process import (epoch, evaluates, mean, no_sync, over, position, rank,
-                        share, step, steps, sum, tell, weigh, windows,
-                        workers)
+from .._lockstep.cuts import Grain
+from .._process import (epoch, evaluates, gather, mean, no_sync, over,
+                        position, rank, share, step, steps, sum, tell, weigh,
+                        windows, workers)
 from .._proof import finding
 from . import _dealt, _lockstep, _proof, _seed
 from ._dealt.schedule import Schedule
 from ._table import as_real
 
-__all__ = ["Error", "Lost", "epoch", "evaluates", "join", "load",
+__all__ = ["Error", "Lost", "epoch", "evaluates", "gather", "join", "load",
            "mean", "no_sync", "over", "position", "rank", "share", "step",
            "steps", "sum", "tell", "weigh", "windows", "workers"]
 
@@ -41,13 +42,14 @@ def join(model: Module | Sequence[Module],
          opt: Optimizer | Sequence[Optimizer] | None,
          loader: _Loader = cast(Any, None), epochs: int | None = None,
          schedule: Schedule | None = None, *, keep: Iterable[object] = (),
-         reduction: str = "mean") -> _Loader:
+         reduction: str = "mean", unit: int = 1) -> _Loader:
     """Joins the run, gives the model its values, and returns the loader to
     loop over. Outside of `ebsp run` it returns `loader` and changes nothing.
 
     Under `-p balance` the script means what it means alone. It may have lists
     of models and optimizers, and no loader. `keep` names further objects that
     newcomers and checkpoints get, and `reduction` is "sum" for a summed loss.
+    A share is a multiple of `unit` samples, so that such groups stay whole.
 
     Under other policies `opt` is SGD, Adam or AdamW. With None the program
     updates the model itself and calls `step()` after that. `schedule` is a
@@ -55,13 +57,16 @@ def join(model: Module | Sequence[Module],
     all workers.
     """
     _process.check_reduction(reduction)
+    grain = Grain(_process.positive("unit", unit))
     if _process.is_alone():
         return loader
     if finding.is_asked():
+        if unit > 1:
+            finding.give_up("the script keeps groups of samples whole")
         return cast(_Loader, _proof.join(model, opt, loader, reduction))
     if _process.is_lockstep():
         return cast(_Loader, _lockstep.start(model, opt, loader, epochs, keep,
-                                             reduction)[1])
+                                             reduction, grain)[1])
     return cast(_Loader, _dealt.join(model, opt, loader, epochs, schedule,
                                      keep=keep, reduction=reduction))
 

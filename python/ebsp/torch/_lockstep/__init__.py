@@ -5,6 +5,9 @@
     forward.py     finds how far a loop without a loader reads ahead
     queue.py       how far a worker without exchanges runs ahead of its GPU
     gradients.py   the exchange at the end of a backward pass
+    gathers.py     gathers rows over the shares, with their gradients
+    per_share.py   the means, ranks and counts that code for many GPUs uses
+    batch_norm.py  SyncBatchNorm
     buckets.py     begins that exchange during the pass
     mapped.py      copies tensors to the push and from a sum
     streams.py     does that for CUDA
@@ -27,22 +30,25 @@ What these replace in PyTorch and in the trainers is in ebsp._libraries.
 from __future__ import annotations
 
 import functools
+import sys
 from typing import Any, Iterable, Iterator, Sequence
 
 import torch
 from torch.nn import Module
 from torch.optim import Optimizer
 
-from ... import _keep, _process
+from ... import _keep, _nested, _process
 from ..._client import Client
-from ..._libraries import accelerate, pytorch
-from ..._lockstep.cuts import Plan
+from ..._libraries import accelerate, collectives, pytorch
+from ..._lockstep.cuts import Grain, Plan, round_up
 from ..._lockstep.run import LockstepRun
 from ..._lockstep.window import Window
 from .._generators import TorchGenerators
+from . import batch_norm
 from . import loader as _loader
 from .derived import OtherLoaders
 from .forward import ForwardWatch
+from .gathers import Gathers
 from .gradients import Gradients
 from .optimizers import Optimizers, StrangerWatch
 from .replica import Replica
@@ -79,8 +85,20 @@ class TorchRun(LockstepRun):
         gradients.watch()
         if self.windowing:
             self.windowing.combine_with(gradients.combine)
+        self.gathers = Gathers(self.group, self.collectives, self.stepping,
+                               gradients)
         Optimizers(self.group, self.passes, self.stepping, replica, tensors,
-                   gradients, others.explain_pass).watch()
+                   gradients, self.gathers.abstain,
+                   others.explain_pass).watch()
+        pytorch.replace_sync_batch_norm(
+            functools.partial(batch_norm.normalize, self.gathers))
+        collectives.replace_in_lightning(self.gathers)
+
+    @pytorch.uncompiled
+    def gather(self, x: Any) -> Any:
+        if any(map(torch.is_tensor, _nested.walk(x))):
+            return self.gathers.gather(x, "ebsp.gather()")
+        return super().gather(x)
 
     def share(self, rows: Any) -> Any:
         """An evaluation gets all rows."""
@@ -93,8 +111,8 @@ class TorchRun(LockstepRun):
 
 def start(model: Module | Sequence[Module],
           opt: Optimizer | Sequence[Optimizer] | None, loader: Any,
-          epochs: int | None, keep: Iterable[object], reduction: str
-          ) -> tuple[TorchRun, Any]:
+          epochs: int | None, keep: Iterable[object], reduction: str,
+          grain: Grain = Grain()) -> tuple[TorchRun, Any]:
     """Joins the run. Returns it, and the loader to loop over."""
     pytorch.check()
     optimizers, kept = list(map(accelerate.unwrap, as_list(opt))), list(keep)
@@ -102,15 +120,20 @@ def start(model: Module | Sequence[Module],
     _keep.save(kept)  # fails early for what cannot be kept
     tensors = Tensors(model, optimizers)
     client = _process.connect(tensors.entries, epochs, lockstep=1,
-                              least=tensors.least, **_loader.describe(loader))
+                              least=round_up(tensors.least, grain.unit),
+                              **_loader.describe(loader))
     run = TorchRun(client, tensors, optimizers, loader, kept, reduction)
+    run.group.cutter.keep_together(grain)
     _process.enter(run)
     accelerate.adapt(run, as_list(opt), given)
     run.begin()
     if warning := tensors.explain_offloading():
         run.group.warn(warning)
     guard_saves(run.files, run.membership, run.local)
-    return run, _join_loader(run, given)
+    joined = _join_loader(run, given)
+    if "accelerate" in sys.modules:
+        collectives.replace_in_accelerate(run.gathers, joined, run.is_any)
+    return run, joined
 
 
 def _join_loader(run: TorchRun, given: Any) -> Any:

@@ -44,7 +44,8 @@ class Gradients:
         # Older gradients that were not set aside, each with its version.
         self._in_place: dict[int, tuple[Tensor, int]] = {}
         self._scale = 0.0  # that the new gradients are to be multiplied by
-        self._is_in_pass = False
+        self._is_in_pass = self._abstains = False
+        self._pass_scale = 0.0  # of the pass under way
         self.n_exchanges = 0
 
     def watch(self) -> None:
@@ -53,6 +54,20 @@ class Gradients:
     def find_unexchanged(self) -> set[Tensor]:
         return {self._parameters[i] for i in self._new
                 if self._parameters[i].grad is not None}
+
+    def get_pass_factor(self) -> float | None:
+        """What the run multiplies the gradient of the pass under way by. None
+        in torch.autograd.grad."""
+        return (self._pass_scale / self._scalers.get_divisor()
+                if self._is_in_pass else None)
+
+    def abstain(self) -> None:
+        """Makes a pass that adds nothing, and has the weight of its share."""
+        self._abstains = True
+        try:
+            self._backward(lambda: None)
+        finally:
+            self._abstains = False
 
     def _backward(self, own: Any, *args: Any, **options: Any) -> None:
         if self._is_in_pass or not self._steps.takes_part():
@@ -64,7 +79,7 @@ class Gradients:
             self._group.fail(str(error))
         for listener in self._before_pass:
             listener()
-        scale = self._steps.begin_pass()
+        scale = self._pass_scale = self._steps.begin_pass()
         keeps = self._steps.keeps_gradients()
         self._buckets.forget_pass()
         self._set_aside(scale, keeps)
@@ -83,7 +98,7 @@ class Gradients:
             has_reached = self._note_new(earlier)
             self._versions = {} if exchanges_now else {
                 i: get_version(x) for i, x in self._new.items()}
-        if has_reached:
+        if has_reached or self._abstains:
             self._steps.end_pass()
             if self._steps.exchanges_after_pass:
                 (self._keep if keeps else self._exchange)()

@@ -8,7 +8,7 @@ from typing import Any, Iterator, NoReturn
 
 from ... import _process
 from ..._error import Error
-from ..._libraries import pytorch, transformers
+from ..._libraries import pytorch, sentence_transformers, transformers, trl
 from ..._lockstep.loop import Left, Loop
 from ..._lockstep.window import Window
 from ..._proof import finding
@@ -53,7 +53,9 @@ class _Methods:
         if finding.is_asked():
             self._prove(model, loader)
         self._run, self._loop, loader = trainers.join(
-            model, trainer.optimizer, loader, self._record)
+            model, trainer.optimizer, loader, self._record,
+            trl.find_grain(trainer))
+        sentence_transformers.gather_in_losses(trainer, self._run.gathers)
         self._turns = Turns(trainer, self._run)
         hugging_face_evaluation.leave_to_one(trainer, self._run.evaluation)
         self._follow_lead()
@@ -90,11 +92,13 @@ class _Methods:
     def _describe(self) -> Any:
         return self._has_begun and {
             **transformers.describe(self._trainer),
+            "figures": trl.describe(self._trainer),
             "epoch": self._epoch, "done": self._n_done}
 
     def _restore(self) -> None:
         record = self._record.taken
         transformers.restore(self._trainer, record)
+        trl.restore(self._trainer, record.get("figures", {}))
         self._epoch, self._n_done = record["epoch"], record["done"]
         self._loads_generators = False
 

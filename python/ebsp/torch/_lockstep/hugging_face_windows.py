@@ -12,7 +12,7 @@ from typing import Any, Callable, Iterator
 import torch
 from torch import Tensor
 
-from ..._libraries import transformers
+from ..._libraries import transformers, trl
 from ..._lockstep.window import Window
 from . import TorchRun, trainers
 
@@ -27,6 +27,8 @@ class Turns:
         self._planner = trainers.Planner(run)
         self._n_left = 0  # turns of the window
         self._is_local = False  # the last window had no exchange
+        self._is_in_step = False  # of the Trainer, on a mini-batch
+        run.collectives.require(lambda: self._is_in_step)
 
     def iterate(self, end: int, skip: int) -> Iterator[Window]:
         """Begins an epoch of `end` mini-batches."""
@@ -87,11 +89,24 @@ class Turns:
             n_tokens = torch.full((), n * (window.weight or 1),
                                   device=trainer.args.device)
         work = transformers.count_work(trainer, inputs)
-        loss = step(model, inputs, n_tokens)
+        loss, figures = self._step(step, model, inputs, n_tokens)
         cut = self._run.passes.current
         if cut and cut.count:  # a stand-in's loss may be NaN
             self._run.figures.add(
-                [loss * window.weight if window.weight else 0, *work])
+                [loss * window.weight if window.weight else 0, figures,
+                 *work])
+
+    def _step(self, step: Any, *args: Any) -> tuple[Tensor, dict[str, Any]]:
+        """Returns the loss, and the figures of TRL unless it has gathered
+        them from all members."""
+        self._is_in_step = True
+        try:
+            if self._run.collectives.spans:
+                return step(*args), {}
+            with trl.taking_figures(self._trainer) as figures:
+                return step(*args), figures
+        finally:
+            self._is_in_step = False
 
     def _compute(self, model: Any, rows: Any) -> tuple[Tensor, float | None]:
         n = transformers.count_tokens(self._trainer, rows,
@@ -103,6 +118,7 @@ class Turns:
         """Counts the work of the passes that have become known, and returns
         the sum of their losses."""
         entries = self._run.figures.take()
-        for _, *work in entries:
+        for _, figures, *work in entries:
+            trl.add_figures(self._trainer, figures)
             transformers.add_work(self._trainer, *work)
-        return float(sum(loss for loss, _, _ in entries))
+        return float(sum(loss for loss, *_ in entries))

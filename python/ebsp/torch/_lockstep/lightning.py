@@ -135,6 +135,8 @@ class Strategy(SingleDeviceStrategy):  # type: ignore[misc]
                                                             self._record)
         self._turns = Turns(self.lightning_module, self._run,
                             super().training_step, super().backward)
+        self._run.collectives.require(functools.partial(
+            lightning.is_in_mini_batch, self.lightning_module.trainer))
         if _is_first_member(self._run):
             _agree_on_folders(self.lightning_module.trainer, self._run.group)
         # Without a length Lightning reads ahead, to know the last mini-batch.

@@ -28,11 +28,12 @@ _WINDOW_ADVICE = ("step after the loop over a window has come to its end, and "
 class Optimizers:
     def __init__(self, group: Group, passes: Passes, steps: Steps,
                  replica: Replica, tensors: Tensors,
-                 gradients: Gradients,
+                 gradients: Gradients, abstain: Callable[[], None],
                  explain_pass: Callable[[], str | None]) -> None:
         self._group, self._passes, self._steps = group, passes, steps
         self._replica, self._tensors = replica, tensors
-        self._gradients, self._explain_pass = gradients, explain_pass
+        self._gradients = gradients
+        self._abstain, self._explain_pass = abstain, explain_pass
 
     def watch(self) -> None:
         for index, opt in enumerate(self._replica.optimizers):
@@ -40,6 +41,15 @@ class Optimizers:
         pytorch.wrap_scaled_steps(self._step_scaled)
         if self._replica.optimizers:
             pytorch.watch_new_optimizers(self._adopt)
+            pytorch.watch_clipping(self._abstain_if_due)
+
+    def _abstain_if_due(self) -> None:
+        """The script is about to use the gradient, and has made no pass. What
+        it has put into `grad` by itself is left to `_check`."""
+        if self._steps.lacks_pass() and (
+                self._passes.n_passes > 0
+                or not any(map(_list_stepped, self._replica.optimizers))):
+            self._abstain()
 
     def _adopt(self, opt: Optimizer) -> None:
         """Joins an optimizer of the model that the script creates later."""
@@ -49,6 +59,10 @@ class Optimizers:
     def _watch_steps(self, opt: Optimizer, index: int) -> None:
         seen = 0  # exchanges at the last step
         scalers = self._replica.scalers
+
+        def before_update() -> None:
+            self._abstain_if_due()
+            scalers.begin_step(opt)
 
         def after_step() -> None:
             nonlocal seen
@@ -60,7 +74,7 @@ class Optimizers:
             self._count_step(opt, index)
 
         pytorch.watch_steps(
-            opt, lambda: scalers.begin_step(opt), after_step,
+            opt, before_update, after_step,
             self._agree_on_loss if isinstance(opt, LBFGS) else None)
 
     def _count_step(self, opt: Optimizer, index: int) -> None:

@@ -110,11 +110,7 @@ def _check_optimizer(opt: Any) -> None:
 
 
 def _check_modules(whole: nn.Module) -> None:
-    for name, module in whole.named_modules():
+    for module in whole.modules():
         if isinstance(module, nn.parallel.DistributedDataParallel):
             raise Error("a script with DistributedDataParallel needs no "
                         "ebsp.join: start it with `ebsp run --ddp`")
-        if isinstance(module, nn.SyncBatchNorm):
-            raise Error(f'"{plain_name(name)}" is a SyncBatchNorm, but each '
-                        "worker normalizes its own share: use BatchNorm, or "
-                        "start the script with `ebsp run --ddp`")

@@ -12,7 +12,7 @@ from torch.nn import Module
 
 from ... import _process
 from ..._error import Error
-from ..._lockstep.cuts import Plan
+from ..._lockstep.cuts import Grain, Plan
 from ..._lockstep.loop import Loop
 from ..._lockstep.way import Way
 from ..._lockstep.window import Window
@@ -81,10 +81,11 @@ def check_policy(what: str) -> None:
                     "see TRAINERS in ebsp-python(7)")
 
 
-def join(model: Any, optimizers: Any, loader: Any,
-         record: Record) -> tuple[TorchRun, Loop, Any]:
+def join(model: Any, optimizers: Any, loader: Any, record: Record,
+         grain: Grain = Grain()) -> tuple[TorchRun, Loop, Any]:
     """Returns the run, its loop, and the loader to loop over."""
-    run, joined = start(model, optimizers, loader, None, [record], "mean")
+    run, joined = start(model, optimizers, loader, None, [record], "mean",
+                        grain)
     assert run.loop
     run.loop.expect_trainer()
     return run, run.loop, joined

@@ -1,0 +1,169 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Replaces the collectives of accelerate, Fabric and Lightning. To these each
+worker is the only process, so their own would return the share."""
+from __future__ import annotations
+
+import sys
+from typing import Any, Callable
+
+import torch
+
+from ..torch._lockstep.gathers import Gathers, check_operation
+from ..torch._lockstep.per_share import Rank, Workers
+from .names import wrap
+from .pytorch import uncompiled
+
+_Function = Callable[..., Any]
+
+# What these call inside themselves is about their processes, not about rows.
+_LIBRARIES = {"accelerate", "ebsp", "lightning", "lightning_fabric",
+              "pytorch_lightning", "transformers"}
+
+
+def _is_library(module: str) -> bool:
+    return module.partition(".")[0] in _LIBRARIES
+
+
+def _is_called_by_library() -> bool:
+    frame: Any = sys._getframe()
+    while frame.f_globals.get("__package__") == __package__:  # a wrapper
+        frame = frame.f_back
+    return _is_library(frame.f_globals.get("__name__", ""))
+
+
+def _replace_number(kind: Any, name: str, make: Callable[[int], int]) -> None:
+    own = getattr(kind, name).fget
+
+    def get(self: Any) -> Any:
+        return own(self) if _is_called_by_library() else make(own(self))
+
+    setattr(kind, name, property(get))
+
+
+def _replace_rank(gathers: Gathers, kind: Any, name: str) -> None:
+    _replace_number(kind, name, lambda rank: Rank(rank, gathers.starts)
+                    if gathers.collectives.spans else rank)
+
+
+def _replace_workers(gathers: Gathers, kind: Any, name: str) -> None:
+    def make(n: int) -> int:
+        fraction = gathers.collectives.get_gathered_fraction()
+        return Workers(n, 1 / fraction) if fraction else n
+
+    _replace_number(kind, name, make)
+
+
+def _replace_call(gathers: Gathers, owner: Any, name: str,
+                  function: _Function) -> None:
+    """The library's own function stays for all but a cut mini-batch."""
+    def call(own: _Function, *args: Any, **options: Any) -> Any:
+        if gathers.collectives.spans:
+            return function(*args[isinstance(owner, type):], **options)
+        gathers.collectives.count_call()
+        return own(*args, **options)
+
+    wrap(owner, name, uncompiled(call))
+
+
+# ---- accelerate ----
+
+def replace_in_accelerate(gathers: Gathers, loader: Any,
+                          is_any: Callable[[Callable[[], bool]], bool]
+                          ) -> None:
+    """`loader` is the joined one. `is_any` is LockstepRun.is_any."""
+    accelerate = sys.modules["accelerate"]
+    kind = accelerate.Accelerator
+
+    def gather(tensor: Any) -> Any:
+        return gathers.gather(tensor, "accelerator.gather()")
+
+    def gather_object(object: Any) -> Any:
+        return gathers.gather_objects(object, "gather_object()")
+
+    def gather_for_metrics(input_data: Any,
+                           use_gather_object: bool = False) -> Any:
+        is_objects = use_gather_object or isinstance(input_data, list) and (
+            not any(map(torch.is_tensor, input_data)))
+        return (gather_object if is_objects else gather)(input_data)
+
+    def reduce(tensor: Any, reduction: str = "sum", scale: float = 1) -> Any:
+        what = "accelerator.reduce()"
+        return tensor if reduction == "none" else gathers.reduce(
+            tensor, check_operation(reduction, what), what)
+
+    def pad_across_processes(tensor: Any, dim: int = 0, pad_index: int = 0,
+                             pad_first: bool = False) -> Any:
+        return gathers.pad(tensor, dim, pad_index, pad_first)
+
+    def check_trigger(own: _Function, accelerator: Any) -> bool:
+        with gathers.collectives.alone():
+            return is_any(lambda: bool(own(accelerator)))
+
+    for x in gather, gather_for_metrics, reduce, pad_across_processes:
+        _replace_call(gathers, kind, x.__name__, x)
+    _replace_everywhere(gathers, accelerate.utils, {
+        "gather": gather, "gather_object": gather_object,
+        "pad_across_processes": pad_across_processes,
+        "reduce": lambda tensor, reduction="mean", scale=1: reduce(
+            tensor, reduction)})
+    wrap(kind, "check_trigger", check_trigger)
+    _replace_rank(gathers, kind, "process_index")
+    _replace_workers(gathers, kind, "num_processes")
+    state = accelerate.state.GradientState()
+    gathers.collectives.extend(lambda: state.active_dataloader is loader
+                               and state.end_of_dataloader)
+
+
+def _replace_everywhere(gathers: Gathers, home: Any,
+                        functions: dict[str, _Function]) -> None:
+    """Other modules have imported these functions by name already."""
+    users = [vars(module) for name, module in list(sys.modules.items())
+             if hasattr(module, "__dict__") and not _is_library(name)]
+    for name, function in functions.items():
+        own = getattr(home, name)
+        _replace_call(gathers, home, name, function)
+        for names in users:
+            if names.get(name) is own:
+                names[name] = getattr(home, name)
+
+
+# ---- Fabric and Lightning ----
+
+def replace_in_lightning(gathers: Gathers) -> None:
+    """Does so in each of their packages that the script has imported."""
+    for name in "lightning.fabric", "lightning_fabric":
+        if fabric := sys.modules.get(name):
+            _replace_in_strategy(gathers, fabric, "all_reduce")
+            _replace_rank(gathers, fabric.Fabric, "global_rank")
+            _replace_workers(gathers, fabric.Fabric, "world_size")
+    for name in "lightning.pytorch", "pytorch_lightning":
+        if package := sys.modules.get(name):
+            _replace_in_strategy(gathers, package, "reduce")
+            _replace_rank(gathers, package.LightningModule, "global_rank")
+            _replace_rank(gathers, package.Trainer, "global_rank")
+            _replace_workers(gathers, package.Trainer, "world_size")
+
+
+def _replace_in_strategy(gathers: Gathers, package: Any, reduce: str) -> None:
+    def all_gather(tensor: Any, *args: Any, **options: Any) -> Any:
+        return gathers.gather(tensor, "all_gather()")
+
+    def all_reduce(tensor: Any, group: Any = None,
+                   reduce_op: Any = "mean") -> Any:
+        what = f"{reduce}()"
+        return gathers.reduce(tensor, check_operation(reduce_op, what), what)
+
+    def decide(own: _Function, strategy: Any, decision: bool,
+               all: bool = True) -> bool:
+        """Lightning's own callbacks decide by figures that all workers have.
+        """
+        if _is_called_by_library():
+            return decision
+        found = {x.value for x in gathers.collectives.gather(
+            "reduce_boolean_decision()", bool(decision))}
+        return False not in found if all else True in found
+
+    kind = package.strategies.SingleDeviceStrategy
+    _replace_call(gathers, kind, "all_gather", all_gather)
+    _replace_call(gathers, kind, reduce, all_reduce)
+    wrap(kind, "reduce_boolean_decision", decide)

@@ -1,0 +1,261 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Gathers and reduces tensors over the shares of a mini-batch.
+
+The run multiplies each member's gradient by the weight of its share. A
+member's rows enter the losses of all members. So in the backward pass they get
+the weighted sum of what all have found for them, divided by their own weight.
+"""
+from __future__ import annotations
+
+import math
+from typing import Any, Callable
+
+import torch
+from torch import Tensor
+from torch.autograd.function import once_differentiable
+
+from ... import _nested, _tree
+from ..._error import Error
+from ..._libraries import pytorch
+from ..._lockstep.collectives import Collectives, Share
+from ..._lockstep.group import Group
+from ..._lockstep.steps import Steps
+from .gradients import Gradients
+from .per_share import PerShare
+
+_ROUNDING = 1e-3  # between two workers that compute the same loss
+
+
+class _Rows(torch.autograd.Function):
+    @staticmethod
+    def forward(context: Any, *args: Any, **options: Any) -> Any:
+        own, whole, context.find_own = args
+        return whole.view_as(whole)
+
+    @staticmethod
+    @once_differentiable
+    def backward(context: Any, gradient: Tensor) -> Any:
+        return context.find_own(gradient), None, None
+
+
+class Gathers:
+    def __init__(self, group: Group, collectives: Collectives, steps: Steps,
+                 gradients: Gradients) -> None:
+        self._group, self.collectives = group, collectives
+        self._steps, self._gradients = steps, gradients
+        self._key = -1  # of the mini-batch that the next two are about
+        self._tracked: list[Tensor] = []  # results that await a backward pass
+        self.starts: dict[int, int] = {}  # of the own rows, by their number
+        self._is_watching = False
+
+    # ---- what scripts and libraries call ----
+
+    def gather(self, x: Any, what: str, is_common: bool = False) -> Any:
+        """The rows of all shares, for each tensor in `x`. `is_common` promises
+        that all members compute the same loss on them, so that the backward
+        pass needs no call."""
+        own = list(_nested.find(x, torch.is_tensor))
+        shares = self.collectives.gather(what, [t.detach() for t in own])
+        if self._is_alone(shares):
+            return x
+        wholes = {id(t): self._join(t, [s._replace(value=s.value[i])
+                                        for s in shares], what, is_common)
+                  for i, t in enumerate(own)}
+        return _nested.convert(x, lambda t: wholes.get(id(t), t),
+                               keeps_mappings=True)
+
+    def gather_objects(self, items: Any, what: str) -> Any:
+        """Joins the members' lists. An item that is neither a number, a text
+        nor an array arrives as None."""
+        shares = self.collectives.gather(what, list(items))
+        if self._is_alone(shares):
+            return items
+        return _nested.convert([x for s in shares for x in s.value],
+                               lambda x: None if x is _tree.LEFT_OUT else x)
+
+    def reduce(self, x: Any, operation: str, what: str) -> Any:
+        """The "sum", "max" or "min" over the shares, or the "mean" by their
+        samples."""
+        def reduce_one(own: Any) -> Any:
+            if not torch.is_tensor(own):
+                return own
+            shares = self.collectives.gather(what, own.detach()[None])
+            if self._is_alone(shares):
+                return own
+            rows = self._concatenate(own[None], shares, what)
+            if operation == "mean":
+                return PerShare.of(rows, [s.samples for s in shares]).average()
+            return getattr(rows, operation if operation == "sum"
+                           else f"a{operation}")(0)
+
+        return _nested.convert(x, reduce_one, keeps_mappings=True)
+
+    def pad(self, x: Any, dim: int, value: float, is_first: bool) -> Any:
+        """Gives the tensors the largest size that a share has in `dim`. Their
+        numbers of rows may stay unequal, because `gather` does not mind."""
+        def pad_one(own: Any) -> Any:
+            if not (torch.is_tensor(own) and -own.dim() < dim < own.dim()
+                    and dim):
+                return own
+            shape = list(own.shape)
+            sizes = self.collectives.gather("padding", shape[dim])
+            shape[dim] = max(0, *(s.value - shape[dim] for s in sizes))
+            parts = [own, own.new_full(shape, value)]
+            return torch.cat(parts[::-1] if is_first else parts, dim)
+
+        return _nested.convert(x, pad_one, keeps_mappings=True)
+
+    def _is_alone(self, shares: list[Share]) -> bool:
+        return [s.rank for s in shares] == [self._group.rank] and (
+            not self.collectives.spans)
+
+    # ---- the forward pass ----
+
+    def _join(self, own: Tensor, shares: list[Share], what: str,
+              is_common: bool) -> Tensor:
+        if own.dim() == 0:
+            own = own[None]
+            shares = [s._replace(value=s.value[None]) for s in shares]
+        if _is_whole_in_each(shares):
+            return own
+        rows = self._concatenate(own, shares, what, is_common)
+        if is_common or not _is_one_for_each(shares):
+            return rows
+        return PerShare.of(rows, [s.samples for s in shares
+                                  for _ in range(len(s.value))])
+
+    def _concatenate(self, own: Tensor, shares: list[Share], what: str,
+                     is_common: bool = False) -> Tensor:
+        shapes = [list(s.value.shape) for s in shares]
+        if any(shape[1:] != shapes[0][1:] for shape in shapes):
+            self._group.fail(f"{what} has got the shapes {shapes}, which may "
+                             "differ only in their first number: pad them to "
+                             "a fixed length")
+        whole = torch.cat([s.value.to(own) for s in shares])
+        ranks = [s.rank for s in shares]
+        place = None  # a stand-in has no rows in the result
+        if self._group.rank in ranks:
+            start = sum(x[0] for x in shapes[:ranks.index(self._group.rank)])
+            place = slice(start, start + len(own))
+        self._note_place(len(own), place.start if place else 0)
+        if not (own.requires_grad and torch.is_grad_enabled()):
+            return whole
+        self._check_complete(shares)
+        samples = {s.rank: s.samples for s in shares}
+        fraction = samples.get(self._group.rank, 0) / sum(samples.values())
+        if is_common:
+            return self._track(own, whole, place, lambda gradient, rows:
+                               gradient[rows] / fraction)
+        name = f"the gradient of gather {len(self._tracked) + 1}"
+        self._tracked.append(self._track(
+            own, whole, place, lambda gradient, rows: self._add_up(
+                name, gradient, rows, fraction)))
+        self._watch_passes()
+        return self._tracked[-1]
+
+    def _note_place(self, n_rows: int, start: int) -> None:
+        cut = self.collectives.find_cut()
+        if cut and cut.key != self._key:
+            self._key, self._tracked = cut.key, []
+            self.starts.clear()
+        self.starts[n_rows] = start
+
+    def _check_complete(self, shares: list[Share]) -> None:
+        cut = self.collectives.find_cut()
+        if cut and sum(s.samples for s in shares) < cut.n_rows:
+            self._note_gap()
+
+    def _note_gap(self) -> None:
+        self._group.differ(
+            "a worker was lost in a mini-batch whose rows are gathered",
+            "its samples are trained later, apart from the others")
+
+    # ---- the backward pass ----
+
+    def _track(self, own: Tensor, whole: Tensor, place: slice | None,
+               find: Callable[[Tensor, slice], Tensor]) -> Tensor:
+        shape = own.shape
+
+        def find_own(gradient: Tensor) -> Tensor:
+            found = find(gradient, place or slice(0))
+            return found if place else gradient.new_zeros(shape)
+
+        rows: Tensor = _Rows.apply(own, whole, find_own)
+        return rows
+
+    def _add_up(self, what: str, gradient: Tensor, rows: slice,
+                fraction: float) -> Tensor:
+        factor = self._gradients.get_pass_factor()
+        weight = fraction if factor is None else factor
+        n_members = self._group.size
+        found = self.collectives.exchange(
+            what, [weight, gradient if weight else None])
+        if len(found) < n_members:
+            self._note_gap()
+        total = torch.zeros_like(gradient[rows], dtype=torch.promote_types(
+            gradient.dtype, torch.float32))
+        if fraction and not weight:
+            self._group.differ(
+                "a share whose rows are gathered has the weight 0",
+                "compute the loss on the gathered rows, without ebsp.weigh")
+        for other, theirs in found.values():
+            if weight and other:
+                total += theirs[rows].to(total) * (other / weight)
+        return total.to(gradient.dtype)
+
+    def _watch_passes(self) -> None:
+        if not self._is_watching:
+            self._is_watching = True
+            pytorch.wrap_backward(self._backward)
+
+    def _backward(self, own: Any, tensors: Any, *args: Any,
+                  **options: Any) -> None:
+        has_gathered, self._tracked = bool(self._tracked), []
+        if has_gathered and self._steps.is_sum and self._is_common(tensors):
+            self._steps.count_once()
+        own(tensors, *args, **options)
+
+    def _is_common(self, losses: Any) -> bool:
+        """A sum over gathered rows is the loss of the whole mini-batch in
+        every member, and must not be added up over them."""
+        own = sum(float(x.detach().sum())
+                  for x in _nested.find(losses, torch.is_tensor))
+        found = self.collectives.gather("a loss on gathered rows", own)
+        return all(math.isclose(s.value, found[0].value, rel_tol=_ROUNDING)
+                   for s in found)
+
+    def abstain(self) -> None:
+        """The share has no loss. But its rows may be a part of the losses of
+        others, which wait for it in their backward pass."""
+        cut = self.collectives.find_cut()
+        if self._tracked and cut and cut.key == self._key:
+            torch.autograd.backward(self._tracked, [torch.zeros_like(x)
+                                                    for x in self._tracked])
+        else:
+            self._gradients.abstain()
+
+
+def _is_one_for_each(shares: list[Share]) -> bool:
+    """Whether each share has one value, such as its loss, perhaps repeated."""
+    return all(len(s.value) == len(shares[0].value) > 0
+               and (len(s.value) == 1 or bool((s.value == s.value[0]).all()))
+               for s in shares) and len({s.samples for s in shares}) > 1
+
+
+def _is_whole_in_each(shares: list[Share]) -> bool:
+    """Unequal shares do not give equal rows. These come from other data, such
+    as those of an evaluation, and all members have the whole of them."""
+    first = shares[0].value.cpu()
+    return (len({s.samples for s in shares}) > 1
+            and all(first.equal(s.value.cpu()) for s in shares[1:])
+            and not _is_one_for_each(shares))
+
+
+def check_operation(operation: object, what: str) -> str:
+    """The name that `Gathers.reduce` has for a library's operation."""
+    name = str(operation or "sum").lower().rpartition(".")[2]
+    name = {"avg": "mean"}.get(name, name)
+    if name not in ("mean", "sum", "max", "min"):
+        raise Error(f'{what} cannot compute "{operation}" over the workers: '
+                    "use mean, sum, max or min")
+    return name
