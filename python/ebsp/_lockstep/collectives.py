@@ -74,8 +74,16 @@ class Collectives:
     def find_cut(self) -> Cut | None:
         """The mini-batch that calls span now. In local steps they span none,
         because the members' models differ and their link is slow."""
-        if (self._n_alone or self._group.size < 2 or self._local.is_on
-                or not self._membership.is_live):
+        return self._find_in_hand() if self._group.size > 1 else None
+
+    def lacks_rows(self, shares: list[Share]) -> bool:
+        """Whether these are only a part of a mini-batch that was cut."""
+        cut = self._find_in_hand()
+        return bool(cut and cut.n_rows > sum(len(cut.parts.get(x.rank, ()))
+                                             for x in shares))
+
+    def _find_in_hand(self) -> Cut | None:
+        if self._n_alone or self._local.is_on or not self._membership.is_live:
             return None
         cut = self._passes.find_in_hand()
         if (not cut or cut.is_whole or not self._is_in_loop()
@@ -167,7 +175,8 @@ class Collectives:
                      for rank in result.notes}
             for rank, x in result.notes.items():
                 found[rank] += x[1:]
-            first, goes_on = end, any(x[0] for x in result.notes.values())
+            first = end
+            goes_on = any(bytes(x[:1]) == b"\1" for x in result.notes.values())
         if goes_on:
             return {group.rank: value}
         return {rank: value if rank == group.rank

@@ -56,6 +56,9 @@ class Gathers:
         pass needs no call."""
         own = list(_nested.find(x, torch.is_tensor))
         shares = self.collectives.gather(what, [t.detach() for t in own])
+        if (any(t.requires_grad for t in own)
+                and self.collectives.lacks_rows(shares)):
+            self._note_gap()
         if self._is_alone(shares):
             return x
         wholes = {id(t): self._join(t, [s._replace(value=s.value[i])
@@ -140,7 +143,6 @@ class Gathers:
         self._note_place(len(own), place.start if place else 0)
         if not (own.requires_grad and torch.is_grad_enabled()):
             return whole
-        self._check_complete(shares)
         samples = {s.rank: s.samples for s in shares}
         fraction = samples.get(self._group.rank, 0) / sum(samples.values())
         if is_common:
@@ -159,11 +161,6 @@ class Gathers:
             self._key, self._tracked = cut.key, []
             self.starts.clear()
         self.starts[n_rows] = start
-
-    def _check_complete(self, shares: list[Share]) -> None:
-        cut = self.collectives.find_cut()
-        if cut and sum(s.samples for s in shares) < cut.n_rows:
-            self._note_gap()
 
     def _note_gap(self) -> None:
         self._group.differ(

@@ -1,0 +1,38 @@
+# SPDX-License-Identifier: Apache-2.0
+"""grpo.py [RLOO]: groups of two completions. They are greedy, because workers
+draw other random numbers, so the reward depends on the place in the group."""
+import sys
+
+import datasets
+import tiny
+import trl
+
+import ebsp.transformers as ebsp
+
+
+def reward(prompts, **_):
+    return [float(len(x) * (i % 2)) for i, x in enumerate(prompts)]
+
+
+kind = sys.argv[1] if sys.argv[1:] else "GRPO"
+trainer = getattr(trl, f"{kind}Trainer")(
+    tiny.llama(), reward, getattr(trl, f"{kind}Config")(**tiny.arguments(
+        max_completion_length=4, num_generations=2, top_k=1, beta=0)),
+    processing_class=tiny.tokenizer(),
+    train_dataset=datasets.Dataset.from_list(
+        [{"prompt": tiny.text()} for _ in range(16)]))
+
+
+def vary(own):
+    """Equal completions with opposite advantages would have no gradient."""
+    def generate(*args, **options):
+        output = own(*args, **options)
+        output[1::2, -1] = 2
+        return output
+
+    return generate
+
+
+trainer.model.generate = vary(trainer.model.generate)
+ebsp.join(trainer)
+tiny.train(trainer)
