@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Who computes which samples of a mini-batch."""
-from ebsp._lockstep.cuts import Cutter, make_key
+from ebsp._lockstep.cuts import Cutter, Grain, make_key
 from fakes import divide, draw_shares
 
 EVEN = (0, 1, 0), (1, 1, 0)
@@ -132,3 +132,21 @@ def test_abandoned_cuts_give_back_what_they_have_adopted():
     cutter.cut(1, range(4, 8))
     cutter.abandon()
     assert cutter.cut(make_key(1, 0), range(4)).rows == [0, 1, 2, 3, 2, 3]
+
+
+def test_groups_stay_whole_also_when_they_are_adopted():
+    cutter = Cutter(0, 3, divide)
+    cutter.keep_together(Grain(unit=3))
+    cutter.announce(0, ((0, 5, 0), (1, 2, 4), (2, 9, 2)))
+    cut = cutter.cut(0, range(12))
+    assert list(map(len, cut.parts.values())) == [9, 3, 0]
+    cutter.settle(cut, [0, 2], 1)
+    assert cutter.cut(1, range(12, 24)).rows[12:] == [9, 10, 11]
+
+
+def test_shares_change_only_between_two_periods():
+    cutter = Cutter(0, 1, divide)
+    cutter.keep_together(Grain(period=4))
+    cutter.announce(0, ((0, 1, 0), (1, 1, 0)))
+    cutter.announce(1, ((0, 3, 0), (1, 1, 0)))
+    assert [cutter.cut(key, 8).count for key in range(5)] == [4, 4, 4, 4, 6]

@@ -41,7 +41,7 @@ def _replace_number(kind: Any, name: str, make: Callable[[int], int]) -> None:
 
 
 def _replace_rank(gathers: Gathers, kind: Any, name: str) -> None:
-    _replace_number(kind, name, lambda rank: Rank(rank, gathers.starts)
+    _replace_number(kind, name, lambda rank: Rank(rank, gathers.find_starts())
                     if gathers.collectives.spans else rank)
 
 

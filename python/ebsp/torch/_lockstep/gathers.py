@@ -45,7 +45,7 @@ class Gathers:
         self._steps, self._gradients = steps, gradients
         self._key = -1  # of the mini-batch that the next two are about
         self._tracked: list[Tensor] = []  # results that await a backward pass
-        self.starts: dict[int, int] = {}  # of the own rows, by their number
+        self._starts: dict[int, int] = {}  # of the own rows, by their number
         self._is_watching = False
 
     # ---- what scripts and libraries call ----
@@ -108,6 +108,15 @@ class Gathers:
 
         return _nested.convert(x, pad_one, keeps_mappings=True)
 
+    def find_starts(self) -> dict[int, int]:
+        """Where the own rows begin in the whole mini-batch, by their number.
+        """
+        cut = self.collectives.find_cut()
+        if not cut:
+            return {}
+        return {len(cut.own): cut.own.start,
+                **(self._starts if cut.key == self._key else {})}
+
     def _is_alone(self, shares: list[Share]) -> bool:
         return [s.rank for s in shares] == [self._group.rank] and (
             not self.collectives.spans)
@@ -158,9 +167,8 @@ class Gathers:
     def _note_place(self, n_rows: int, start: int) -> None:
         cut = self.collectives.find_cut()
         if cut and cut.key != self._key:
-            self._key, self._tracked = cut.key, []
-            self.starts.clear()
-        self.starts[n_rows] = start
+            self._key, self._tracked, self._starts = cut.key, [], {}
+        self._starts[n_rows] = start
 
     def _note_gap(self) -> None:
         self._group.differ(

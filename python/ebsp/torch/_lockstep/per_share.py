@@ -66,7 +66,7 @@ class Rank(int):
     def __new__(cls, value: int, starts: Mapping[int, int] | None = None,
                 added: int = 0) -> Rank:
         rank = super().__new__(cls, value)
-        rank.starts, rank.added = {} if starts is None else starts, added
+        rank.starts, rank.added = starts or {}, added
         return rank
 
     def __add__(self, n: Any) -> Any:
