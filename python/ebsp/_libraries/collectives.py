@@ -99,7 +99,9 @@ def replace_in_accelerate(gathers: Gathers, loader: Any,
         with gathers.collectives.alone():
             return is_any(lambda: bool(own(accelerator)))
 
-    for x in gather, gather_for_metrics, reduce, pad_across_processes:
+    methods: list[_Function] = [gather, gather_for_metrics, reduce,
+                                pad_across_processes]
+    for x in methods:
         _replace_call(gathers, kind, x.__name__, x)
     _replace_everywhere(gathers, accelerate.utils, {
         "gather": gather, "gather_object": gather_object,

@@ -192,7 +192,7 @@ def watch_clipping(before: Callable[[], None]) -> None:
         return own(*args, **options)
 
     for name in "clip_grad_norm_", "clip_grad_value_":
-        wrap(nn.utils, name, clip)
+        wrap(sys.modules["torch.nn.utils"], name, clip)
 
 
 def replace_sync_batch_norm(normalize: _Function) -> None:

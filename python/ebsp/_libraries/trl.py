@@ -54,7 +54,8 @@ def restore(trainer: Any, figures: dict[str, Any]) -> None:
 def taking_figures(trainer: Any) -> Iterator[dict[str, Any]]:
     """What the trainer notes in this context goes into the dictionary instead,
     for `add_figures`."""
-    before, taken = describe(trainer), {}  # type: ignore[var-annotated]
+    before = describe(trainer)
+    taken: dict[str, Any] = {}
     if before:
         restore(trainer, {"lists": {}, "tokens": before["tokens"] and 0})
     try:

@@ -33,9 +33,10 @@ def normalize(gathers: Gathers, module: Any, x: Tensor) -> Tensor | None:
     factor = torch.rsqrt(variance + module.eps)
     if module.weight is not None:
         factor = factor * module.weight
-    y = (wide - mean.view(shape)) * factor.view(shape)
-    return (y if module.bias is None
-            else y + module.bias.view(shape)).to(x.dtype)
+    y: Tensor = (wide - mean.view(shape)) * factor.view(shape)
+    if module.bias is not None:
+        y = y + module.bias.view(shape)
+    return y.to(x.dtype)
 
 
 def _track(module: Any, mean: Tensor, variance: Tensor) -> None:

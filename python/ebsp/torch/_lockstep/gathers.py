@@ -26,14 +26,14 @@ from .per_share import PerShare
 _ROUNDING = 1e-3  # between two workers that compute the same loss
 
 
-class _Rows(torch.autograd.Function):
+class _Rows(torch.autograd.Function):  # type: ignore[misc]
     @staticmethod
     def forward(context: Any, *args: Any, **options: Any) -> Any:
         own, whole, context.find_own = args
         return whole.view_as(whole)
 
     @staticmethod
-    @once_differentiable
+    @once_differentiable  # type: ignore[misc]
     def backward(context: Any, gradient: Tensor) -> Any:
         return context.find_own(gradient), None, None
 
@@ -80,7 +80,7 @@ class Gathers:
         """The "sum", "max" or "min" over the shares, or the "mean" by their
         samples."""
         def reduce_one(own: Any) -> Any:
-            if not torch.is_tensor(own):
+            if not isinstance(own, Tensor):
                 return own
             shares = self.collectives.gather(what, own.detach()[None])
             if self._is_alone(shares):
@@ -97,8 +97,7 @@ class Gathers:
         """Gives the tensors the largest size that a share has in `dim`. Their
         numbers of rows may stay unequal, because `gather` does not mind."""
         def pad_one(own: Any) -> Any:
-            if not (torch.is_tensor(own) and -own.dim() < dim < own.dim()
-                    and dim):
+            if not (isinstance(own, Tensor) and 0 < abs(dim) < own.dim()):
                 return own
             shape = list(own.shape)
             sizes = self.collectives.gather("padding", shape[dim])
@@ -124,7 +123,7 @@ class Gathers:
     # ---- the forward pass ----
 
     def _join(self, own: Tensor, shares: list[Share], what: str,
-              is_common: bool) -> Tensor:
+              is_common: bool) -> Any:
         if own.dim() == 0:
             own = own[None]
             shares = [s._replace(value=s.value[None]) for s in shares]

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from typing import Any, Mapping, Sequence
 
-import torch
 from torch import Tensor
 
 from ... import _nested
@@ -27,7 +26,7 @@ class PerShare(Tensor):
 
     @staticmethod
     def of(rows: Tensor, samples: Sequence[int]) -> Any:
-        new: Any = rows.as_subclass(PerShare)  # type: ignore[arg-type]
+        new: Any = rows.as_subclass(PerShare)
         new.rows, new.samples = rows, samples
         return new
 
@@ -107,7 +106,11 @@ class Workers(int):
     def __torch_function__(cls, function: Any, types: Any, args: Any = (),
                            options: Any = None) -> Any:
         scales = "mul" in function.__name__ or "div" in function.__name__
-        args, options = _nested.convert(
-            (args, options or {}), lambda x: x if not isinstance(x, cls)
-            else x.ratio if scales and torch.is_tensor(args[0]) else int(x))
+
+        def convert(x: Any) -> Any:
+            if not isinstance(x, cls):
+                return x
+            return x.ratio if scales else int(x)
+
+        args, options = _nested.convert((args, options or {}), convert)
         return function(*args, **options)
