@@ -8,7 +8,7 @@ from typing import Any, Callable
 
 import torch
 
-from ..torch._lockstep.gathers import Gathers, check_operation
+from ..torch._lockstep.gathers import Gathers
 from ..torch._lockstep.per_share import Rank, Workers
 from .names import wrap
 from .pytorch import uncompiled
@@ -87,9 +87,8 @@ def replace_in_accelerate(gathers: Gathers, loader: Any,
         return (gather_object if is_objects else gather)(input_data)
 
     def reduce(tensor: Any, reduction: str = "sum", scale: float = 1) -> Any:
-        what = "accelerator.reduce()"
         return tensor if reduction == "none" else gathers.reduce(
-            tensor, check_operation(reduction, what), what)
+            tensor, reduction, "accelerator.reduce()")
 
     def pad_across_processes(tensor: Any, dim: int = 0, pad_index: int = 0,
                              pad_first: bool = False) -> Any:
@@ -132,28 +131,32 @@ def _replace_everywhere(gathers: Gathers, home: Any,
 # ---- Fabric and Lightning ----
 
 def replace_in_lightning(gathers: Gathers) -> None:
-    """Does so in each of their packages that the script has imported."""
+    """Does so in each of their packages that the script has imported. The
+    `reduce` of Lightning is a method of ebsp's strategy, because `self.log`
+    fails if that changes between two calls."""
+    def all_reduce(tensor: Any, group: Any = None,
+                   reduce_op: Any = "mean") -> Any:
+        return gathers.reduce(tensor, reduce_op, "all_reduce()")
+
     for name in "lightning.fabric", "lightning_fabric":
         if fabric := sys.modules.get(name):
-            _replace_in_strategy(gathers, fabric, "all_reduce")
+            kind = fabric.strategies.SingleDeviceStrategy
+            _replace_in_strategy(gathers, kind)
+            _replace_call(gathers, kind, "all_reduce", all_reduce)
             _replace_rank(gathers, fabric.Fabric, "global_rank")
             _replace_workers(gathers, fabric.Fabric, "world_size")
     for name in "lightning.pytorch", "pytorch_lightning":
         if package := sys.modules.get(name):
-            _replace_in_strategy(gathers, package, "reduce")
+            _replace_in_strategy(gathers,
+                                 package.strategies.SingleDeviceStrategy)
             _replace_rank(gathers, package.LightningModule, "global_rank")
             _replace_rank(gathers, package.Trainer, "global_rank")
             _replace_workers(gathers, package.Trainer, "world_size")
 
 
-def _replace_in_strategy(gathers: Gathers, package: Any, reduce: str) -> None:
+def _replace_in_strategy(gathers: Gathers, kind: Any) -> None:
     def all_gather(tensor: Any, *args: Any, **options: Any) -> Any:
         return gathers.gather(tensor, "all_gather()")
-
-    def all_reduce(tensor: Any, group: Any = None,
-                   reduce_op: Any = "mean") -> Any:
-        what = f"{reduce}()"
-        return gathers.reduce(tensor, check_operation(reduce_op, what), what)
 
     def decide(own: _Function, strategy: Any, decision: bool,
                all: bool = True) -> bool:
@@ -165,7 +168,5 @@ def _replace_in_strategy(gathers: Gathers, package: Any, reduce: str) -> None:
             "reduce_boolean_decision()", bool(decision))}
         return False not in found if all else True in found
 
-    kind = package.strategies.SingleDeviceStrategy
     _replace_call(gathers, kind, "all_gather", all_gather)
-    _replace_call(gathers, kind, reduce, all_reduce)
     wrap(kind, "reduce_boolean_decision", decide)

@@ -76,7 +76,7 @@ class Gathers:
         return _nested.convert([x for s in shares for x in s.value],
                                lambda x: None if x is _tree.LEFT_OUT else x)
 
-    def reduce(self, x: Any, operation: str, what: str) -> Any:
+    def reduce(self, x: Any, operation: object, what: str) -> Any:
         """The "sum", "max" or "min" over the shares, or the "mean" by their
         samples."""
         def reduce_one(own: Any) -> Any:
@@ -86,10 +86,10 @@ class Gathers:
             if self._is_alone(shares):
                 return own
             rows = self._concatenate(own[None], shares, what)
-            if operation == "mean":
+            name = _name_operation(operation, what)
+            if name == "mean":
                 return PerShare.of(rows, [s.samples for s in shares]).average()
-            return getattr(rows, operation if operation == "sum"
-                           else f"a{operation}")(0)
+            return getattr(rows, name if name == "sum" else f"a{name}")(0)
 
         return _nested.convert(x, reduce_one, keeps_mappings=True)
 
@@ -255,8 +255,8 @@ def _is_whole_in_each(shares: list[Share]) -> bool:
             and not _is_one_for_each(shares))
 
 
-def check_operation(operation: object, what: str) -> str:
-    """The name that `Gathers.reduce` has for a library's operation."""
+def _name_operation(operation: object, what: str) -> str:
+    """A library gives a word, or a ReduceOp of PyTorch."""
     name = str(operation or "sum").lower().rpartition(".")[2]
     name = {"avg": "mean"}.get(name, name)
     if name not in ("mean", "sum", "max", "min"):

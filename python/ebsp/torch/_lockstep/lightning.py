@@ -244,6 +244,12 @@ class Strategy(SingleDeviceStrategy):  # type: ignore[misc]
         with _process.no_sync() if accumulates else contextlib.nullcontext():
             return super().backward(*args, **options)
 
+    def reduce(self, tensor: Any, group: Any = None,
+               reduce_op: Any = "mean") -> Any:
+        if not self._run:
+            return tensor
+        return self._run.gathers.reduce(tensor, reduce_op, "reduce()")
+
     def on_validation_start(self) -> None:
         if self._run:
             self._run.local.average()
