@@ -9,11 +9,14 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_checkpoint.py \
 	python/ebsp/_client.py \
 	python/ebsp/_ddp/__init__.py \
+	python/ebsp/_ddp/divisors.py \
+	python/ebsp/_ddp/gathers.py \
 	python/ebsp/_ddp/hooks.py \
 	python/ebsp/_ddp/rank.py \
 	python/ebsp/_ddp/reading.py \
 	python/ebsp/_ddp/samplers.py \
 	python/ebsp/_ddp/shares.py \
+	python/ebsp/_ddp/store.py \
 	python/ebsp/_ddp/site/sitecustomize.py \
 	python/ebsp/_dealt/__init__.py \
 	python/ebsp/_dealt/arrays.py \
@@ -23,6 +26,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_dealt/sources.py \
 	python/ebsp/_dealt/watch.py \
 	python/ebsp/_dealt/worker.py \
+	python/ebsp/_cross_entropy.py \
 	python/ebsp/_digest.py \
 	python/ebsp/_error.py \
 	python/ebsp/_generators.py \
@@ -33,6 +37,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_libraries/collectives.py \
 	python/ebsp/_libraries/ddp.py \
 	python/ebsp/_libraries/lightning.py \
+	python/ebsp/_libraries/losses.py \
 	python/ebsp/_libraries/names.py \
 	python/ebsp/_libraries/python.py \
 	python/ebsp/_libraries/pytorch.py \
@@ -110,6 +115,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/changes.py \
 	python/ebsp/torch/_lockstep/constants.py \
 	python/ebsp/torch/_lockstep/derived.py \
+	python/ebsp/torch/_lockstep/divisors.py \
 	python/ebsp/torch/_lockstep/exact.py \
 	python/ebsp/torch/_lockstep/forward.py \
 	python/ebsp/torch/_lockstep/gradients.py \

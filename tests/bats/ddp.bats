@@ -49,6 +49,22 @@ is_as_expected() {
 }
 
 # bats test_tags=slow
+@test "a launcher and its child open groups, and class weights are torchrun's" {
+    prepare
+    run_torchrun classes
+    expect 0 run --ddp -n 2 -p "$restless" -- \
+        "${script[@]}" got same=expected classes launches
+    is_as_expected unequal
+}
+
+# bats test_tags=slow
+@test "a script that gathers its rows keeps equal shares" {
+    prepare
+    expect 0 run --ddp -n 2 -p "$restless" -- "${script[@]}" got gathers
+    stderr_has 'all ranks keep equal shares: the script gathers rows'
+}
+
+# bats test_tags=slow
 @test "a rank without memory gets a limit, which holds from the first step" {
     prepare
     run_torchrun subclass
@@ -109,10 +125,10 @@ print(*map(os.getenv, """RANK WORLD_SIZE LOCAL_RANK MASTER_ADDR MASTER_PORT
 @test "ranks get torchrun's defaults, and keep the user's choice for NCCL" {
     local show='echo "$ROLE_NAME $TORCHELASTIC_USE_AGENT_STORE $TORCH_NCCL_ASYNC_ERROR_HANDLING."'
     unset TORCH_NCCL_ASYNC_ERROR_HANDLING
-    TORCHELASTIC_USE_AGENT_STORE=True expect 3 run --ddp -n 1 -- sh -c "$show"
-    [[ $output$stderr == *'default False 1.'* ]]
+    TORCHELASTIC_USE_AGENT_STORE=False expect 3 run --ddp -n 1 -- sh -c "$show"
+    [[ $output$stderr == *'default True 1.'* ]]
     TORCH_NCCL_ASYNC_ERROR_HANDLING=3 expect 3 run --ddp -n 1 -- sh -c "$show"
-    [[ $output$stderr == *'default False 3.'* ]]
+    [[ $output$stderr == *'default True 3.'* ]]
 }
 
 # bats test_tags=slow

@@ -6,6 +6,7 @@ those of FILE. With "memory=N" rank 1 has no memory for more than N samples."""
 import contextlib
 import os
 import signal
+import subprocess
 import sys
 
 import torch
@@ -15,6 +16,9 @@ from torch.utils.data import DataLoader, DistributedSampler, TensorDataset
 out, *words = sys.argv[1:]
 features = dict(word.partition("=")[::2] for word in words)
 dist.init_process_group("gloo")
+if "launches" in features:
+    words.remove("launches")
+    sys.exit(subprocess.call([sys.executable, __file__, out, *words]))
 rank = dist.get_rank()
 torch.manual_seed(0)
 x = torch.randn(613, 8)
@@ -65,7 +69,14 @@ def train():
             outputs = model(inputs)
             if rank == 1 and len(inputs) > int(features.get("memory", 99)):
                 raise MemoryError
-            torch.nn.functional.mse_loss(outputs, targets).backward()
+            loss = torch.nn.functional.mse_loss(outputs, targets)
+            if "classes" in features:
+                labels = targets.argmax(1).masked_fill(inputs[:, 2] > 1, -100)
+                loss += torch.nn.functional.cross_entropy(
+                    outputs, labels, torch.tensor([1.0, 9.0]))
+            if "gathers" in features:
+                dist.all_gather([targets.clone(), targets.clone()], targets)
+            loss.backward()
         if i % 2:
             optimizer.step()
             optimizer.zero_grad()

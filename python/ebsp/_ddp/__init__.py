@@ -3,7 +3,10 @@
 
     site/        starts this package in the script's interpreter
     hooks.py     where PyTorch and transformers call the rest
+    store.py     serves the store of the process groups
+    gathers.py   gathers of rows, when the shares are unequal
     rank.py      weighs backward passes, and reports steps
+    divisors.py  cross entropies with class weights or ignored labels
     reading.py   the mini-batches of a loader, cut anew
     shares.py    divides the samples of a step, within the limits
     samplers.py  the samplers that can be cut

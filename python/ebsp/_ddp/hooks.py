@@ -3,6 +3,7 @@
 this package. Only a process that wraps a model in DDP joins the run."""
 from __future__ import annotations
 
+import functools
 import weakref
 from time import monotonic_ns
 from typing import Any
@@ -11,12 +12,16 @@ import torch
 from torch.utils.hooks import unserializable_hook
 
 from .. import _nested
-from .._libraries import ddp, transformers
+from .._cross_entropy import Labels
+from .._libraries import ddp, losses, transformers
+from . import store
+from .gathers import Gathers
 from .rank import Rank
 from .reading import Divide, Reading
 
 _rank: Rank | None = None
 _models: weakref.WeakSet[Any] = weakref.WeakSet()  # that DDP has wrapped
+_trainers: weakref.WeakSet[Any] = weakref.WeakSet()  # whose passes are wrapped
 _reads_window = False  # a Trainer takes the mini-batches of a step
 # The parameters that have their hook, by their id.
 _hooked: weakref.WeakValueDictionary[int, torch.Tensor] = (
@@ -53,19 +58,40 @@ def _deliver(method: Any, self: Any) -> Any:
     return data
 
 
-def _note_tokens(method: Any, self: Any, *args: Any, **kwargs: Any) -> Any:
-    """A Trainer that divides by the tokens of all ranks weighs by itself."""
+def _read_window(method: Any, self: Any, *args: Any, **kwargs: Any) -> Any:
     global _reads_window
+    if _rank and self not in _trainers:
+        _trainers.add(self)
+        transformers.wrap_passes(self, functools.partial(_train, self))
+        if transformers.generates_groups(self):
+            _rank.divider.obstacle = ("the Trainer finds the rows of a rank "
+                                      "by their equal number")
     _reads_window = True
     try:
-        batches, n_tokens = method(self, *args, **kwargs)
+        return method(self, *args, **kwargs)
     finally:
         _reads_window = False
-    if _rank:
-        _rank.is_weighed = n_tokens is not None and bool(
-            getattr(self.args, "average_tokens_across_devices", False)
-            and (self.model_accepts_loss_kwargs or self.compute_loss_func))
-    return batches, n_tokens
+
+
+def _train(trainer: Any, method: Any, model: Any, inputs: Any,
+           n_tokens: Any = None) -> Any:
+    """The gradient will be multiplied by the weight of the share, and so is
+    the count of all ranks' tokens. That is right both for a loss that divides
+    by the count and for a plain mean. The Trainer logs the mean of the ranks'
+    losses, so these are weighed like the gradients."""
+    batch = _rank.find_in_hand() if _rank else None
+    if not batch or batch.weight == 1:
+        return method(model, inputs, n_tokens)
+    if n_tokens is not None and transformers.counts_all_ranks(trainer):
+        n_tokens = n_tokens * batch.weight
+    return method(model, inputs, n_tokens) * batch.weight
+
+
+def _observe(compute: Any, scores: torch.Tensor, labels: Labels) -> Any:
+    if (_rank and _rank.has_cut and scores.requires_grad
+            and torch.is_grad_enabled()):
+        return _rank.divisors.observe(compute, scores, labels)
+    return compute(scores)
 
 
 def _note_forward(model: Any, inputs: Any) -> None:
@@ -115,8 +141,13 @@ def _weigh(gradient: torch.Tensor) -> torch.Tensor | None:
 
 
 def _join() -> Rank:
-    transformers.wrap_windows(_note_tokens)
-    return Rank()
+    rank = Rank()
+    gathers = Gathers(rank)
+    transformers.wrap_windows(_read_window)
+    losses.watch_means(_observe)
+    ddp.watch_gathers(gathers.watch)
+    ddp.wrap_gather_of_accelerate(gathers.pad)
+    return rank
 
 
 def _watch_model(method: Any, self: Any, *args: Any, **kwargs: Any) -> None:
@@ -137,7 +168,9 @@ def _watch_model(method: Any, self: Any, *args: Any, **kwargs: Any) -> None:
 
 def install() -> None:
     ddp.check()
+    store.serve()
     ddp.do_without_libuv()
+    ddp.wrap_stores(store.connect)
     ddp.wrap_iterators(_begin_reading, _deliver)
     ddp.wrap_models(_watch_model, _forward)
     ddp.watch_shadow_passes(_stand_by)

@@ -17,6 +17,7 @@ from .._client import Client, Entry
 from .._error import Error, is_out_of_memory
 from .._libraries import ddp
 from .._lockstep.group import Group, Place, Result
+from .divisors import Divisors
 from .reading import Batch, Reading
 from .shares import LEAST, Divider
 
@@ -39,7 +40,9 @@ class Rank:
         self.divider = Divider(self.group,
                                self.group.call(_abi.COLLECT_ENTER, "").shares)
         self.is_uneven = False  # with Join a rank may run out of samples
-        self.is_weighed = False  # the script divides by the tokens of all
+        self.divisors = Divisors(self.group, self._begin_pass)
+        self.has_cut = False  # the loop has got an unequal share
+        self._last: Batch | None = None  # that a pass has computed
         self._is_syncing = False  # DDP reduces the gradients of the next pass
         self._is_in_pass = False
         self._weight = 1.0
@@ -71,15 +74,25 @@ class Rank:
         elif not self._new:  # it evaluates, or begins an epoch
             self._away_ns = monotonic_ns() - self._stepped_ns
         reading.deliver()
+        self.has_cut |= bool(reading.pending) and reading.pending[-1].is_cut
         if reading in self._delivered:
             self._delivered.remove(reading)
         self._delivered = [*self._delivered[-1:], reading]
 
+    def find_in_hand(self) -> Batch | None:
+        """The mini-batch that the script trains on, or has just trained on."""
+        reading = self._delivered[-1] if self._delivered else self._reading
+        if not reading or reading is not self._reading and not (
+                torch.is_grad_enabled()):
+            return None
+        if reading.pending:
+            return reading.pending[0]
+        return None if reading.is_exhausted else self._last
+
     def weigh(self, gradient: torch.Tensor) -> torch.Tensor | None:
         """The hook of each parameter. It runs before DDP sees the gradient."""
-        if not self._is_in_pass:
-            self._begin_pass()
-        if self._weight == 1 or self.is_weighed or gradient is None:
+        self._begin_pass()
+        if self._weight == 1 or gradient is None:
             return None
         return gradient * self._weight
 
@@ -97,6 +110,8 @@ class Rank:
 
     def _begin_pass(self) -> None:
         """DDP waits for the other ranks in a callback that it queues later."""
+        if self._is_in_pass:
+            return
         self._is_in_pass = True
         ddp.call_after_pass(self._end_pass)
         live = [x for x in self._delivered if x.pending]
@@ -107,17 +122,20 @@ class Rank:
             self._reading = live[-1]
         new = self._reading.compute(self._lengths) if self._reading else []
         if new:
-            self._weight = new[-1].weight
+            self._last, self._weight = new[-1], new[-1].weight
+        self.divisors.settle(self._last)
         if len(new) > 1 or sum(not x.is_exhausted for x in live) > 1:
             self._is_regular = False
         self._new += new
 
     def _end_pass(self) -> None:
         self._is_in_pass = False
+        self.divisors.end_pass()
         if self._is_syncing and (self._new or self.is_uneven
                                  or not self._reading):
             self._is_syncing = False
             _wait_for_device()
+            self.divisors.check_missed()
             self._step(self._describe())
             ddp.call_after_pass(self._end_reduction)
 

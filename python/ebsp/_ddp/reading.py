@@ -20,6 +20,7 @@ class Batch(NamedTuple):
     rows: Any
     size: int  # that each rank has under torchrun
     mark: int = 0  # equal in ranks that have made the same cut
+    is_cut: bool = False  # the ranks have unequal shares
 
     @property
     def weight(self) -> float:

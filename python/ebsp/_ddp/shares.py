@@ -43,7 +43,8 @@ class Divider:
             self._group.warn(_ASSUMPTION)
         first = sum(counts[:rank])
         return Batch(rows[first:first + counts[rank]], size,
-                     zlib.crc32(repr((rows, counts)).encode()))
+                     zlib.crc32(repr((rows, counts)).encode()),
+                     max(counts) > size)
 
     def plan(self, loader: Any, is_training: bool) -> Divide | None:
         """How a loader that begins cuts the mini-batches that it loads before

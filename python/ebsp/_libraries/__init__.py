@@ -3,6 +3,7 @@
 it uses. The rest of the package uses only their public interfaces.
 
     pytorch.py       backward, save, optimizers, and the insides of modules
+    losses.py        the functions below cross_entropy and nll_loss
     ddp.py           DistributedDataParallel and loaders, for `ebsp run --ddp`
     transformers.py  the Hugging Face Trainer
     lightning.py     Lightning's Trainer

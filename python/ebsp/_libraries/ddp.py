@@ -26,7 +26,7 @@ def list_names() -> list[Names]:
         later(DistributedDataParallel, "_join_config "
               "require_backward_grad_sync require_forward_param_sync"),
         present(torch.autograd, "Variable._execution_engine.queue_callback"),
-        optional("_disable_dynamo _create_c10d_store")]
+        optional("_disable_dynamo _create_c10d_store _gpu_gather")]
 
 
 def check() -> None:
@@ -49,6 +49,43 @@ def do_without_libuv() -> None:
     module = sys.modules.get("torch.distributed.rendezvous")
     if hasattr(module, "_create_c10d_store"):
         wrap(module, "_create_c10d_store", create_store)
+
+
+def wrap_stores(wrapper: _Function) -> None:
+    module = sys.modules.get("torch.distributed.rendezvous")
+    if hasattr(module, "_create_c10d_store"):
+        wrap(module, "_create_c10d_store", wrapper)
+
+
+def watch_gathers(listener: Callable[[Any, Any], None]) -> None:
+    """The listener gets the own tensor and the group of each gather."""
+    listener = untraced(listener)
+    is_compiling = getattr(getattr(torch, "compiler", None), "is_compiling",
+                           bool)
+
+    def gather(own: _Function, *args: Any, **options: Any) -> Any:
+        if not is_compiling():
+            tensor = args[1] if len(args) > 1 else options.get(
+                "tensor", options.get("input_tensor"))
+            listener(tensor,
+                     args[2] if len(args) > 2 else options.get("group"))
+        return own(*args, **options)
+
+    for name in "all_gather", "all_gather_into_tensor", "all_gather_single":
+        if hasattr(torch.distributed, name):
+            wrap(torch.distributed, name, gather)
+
+
+def wrap_gather_of_accelerate(wrapper: _Function) -> None:
+    """The wrapper gets one tensor at a time."""
+    module: Any = sys.modules.get("accelerate.utils.operations")
+
+    def gather(own: _Function, data: Any) -> Any:
+        return module.recursively_apply(lambda x: wrapper(own, x), data,
+                                        error_on_other_type=True)
+
+    if hasattr(module, "_gpu_gather"):
+        wrap(module, "_gpu_gather", gather)
 
 
 def wrap_iterators(init: _Function, take_next: _Function) -> None:

@@ -73,6 +73,24 @@ def wrap_windows(wrapper: Callable[..., Any]) -> None:
         wrap(kind, "get_batch_samples", wrapper)
 
 
+def wrap_passes(trainer: Any, wrapper: Callable[..., Any]) -> None:
+    wrap(trainer, "training_step", wrapper)
+
+
+def wrapped_backward(trainer: Any, wrapper: Callable[..., Any]) -> Any:
+    return names.wrapped(trainer.accelerator, "backward", wrapper)
+
+
+def counts_all_ranks(trainer: Any) -> bool:
+    """Whether the count of tokens that a pass gets is that of all ranks."""
+    return bool(getattr(trainer.args, "average_tokens_across_devices", False))
+
+
+def generates_groups(trainer: Any) -> bool:
+    """As those of GRPO and RLOO do."""
+    return hasattr(trainer.args, "steps_per_generation")
+
+
 def count_tokens(trainer: Any, batch: Any, device: Any) -> Any:
     """None if the loss does not divide by them."""
     return trainer._get_num_items_in_batch([batch], device)
@@ -82,7 +100,7 @@ def keeps_state_between_passes(trainer: Any) -> bool:
     """Such trainers prepare the inputs of several passes at once, as GRPO and
     RLOO do, or read a window in a way of their own."""
     plain = sys.modules["transformers.trainer"].Trainer
-    return hasattr(trainer.args, "steps_per_generation") or any(
+    return generates_groups(trainer) or any(
         getattr(type(trainer), name) is not getattr(plain, name)
         for name in ("_prepare_inputs", "get_batch_samples"))
 

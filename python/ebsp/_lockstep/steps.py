@@ -47,6 +47,7 @@ class Steps:
         self.is_sum = is_sum  # the loss is no mean
         self._is_syncing = True  # outside of no_sync()
         self._weight: float | None = None  # of the next pass
+        self.has_weighed = False  # the script has called `weigh`
         self._fraction = 0.0  # of the pass under way
         self._counts_once = False  # the next pass, although its loss is a sum
         self._is_owed = False  # a gradient for the last mini-batch
@@ -73,7 +74,7 @@ class Steps:
     def weigh(self, n: float) -> None:
         if not 0 <= n < math.inf:
             raise Error(f"ebsp.weigh({n}): expected a number from 0")
-        self._weight = n
+        self._weight, self.has_weighed = n, True
 
     def count_once(self) -> None:
         """The loss of the next pass is a sum over the whole mini-batch."""

@@ -53,12 +53,23 @@ add_variables(const struct ranks *r, struct ranks_hosts hosts,
         {"TORCHELASTIC_RESTART_COUNT", j->life},
         {"TORCHELASTIC_MAX_RESTARTS", r->job->faults.max_restarts},
     };
-    /* Rank 0 serves the store of the process group, not torchrun's agent. */
-    json_t *all =
-        json_pack("{s:s, s:s, s:s}", "MASTER_ADDR", hosts.master, "ROLE_NAME",
-                  "default", "TORCHELASTIC_USE_AGENT_STORE", "False");
+    /* The hook serves the store (python/ebsp/_ddp/store.py).  An empty name of
+     * the error file is what torchrun gives when it keeps no logs. */
+    const struct {
+        const char *name, *value;
+    } texts[] = {
+        {"MASTER_ADDR", hosts.master},
+        {"ROLE_NAME", "default"},
+        {"TORCHELASTIC_USE_AGENT_STORE", "True"},
+        {"TORCHELASTIC_ERROR_FILE", ""},
+        {"TORCHELASTIC_SIGNALS_TO_HANDLE", "SIGTERM,SIGINT,SIGHUP,SIGQUIT"},
+    };
+    json_t *all = json_object();
     int failed = 0;
 
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+        failed |= json_object_set_new(all, texts[i].name,
+                                      json_string(texts[i].value));
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
         failed |= json_object_set_new(all, numbers[i].name,
                                       json_sprintf("%u", numbers[i].value));

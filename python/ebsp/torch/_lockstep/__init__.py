@@ -8,6 +8,7 @@
     gathers.py     gathers rows over the shares, with their gradients
     per_share.py   the means, ranks and counts that code for many GPUs uses
     batch_norm.py  SyncBatchNorm
+    divisors.py    cross entropies with class weights or ignored labels
     buckets.py     begins that exchange during the pass
     mapped.py      copies tensors to the push and from a sum
     streams.py     does that for CUDA
@@ -47,6 +48,7 @@ from .._generators import TorchGenerators
 from . import batch_norm
 from . import loader as _loader
 from .derived import OtherLoaders
+from .divisors import Divisors
 from .forward import ForwardWatch
 from .gathers import Gathers
 from .gradients import Gradients
@@ -76,12 +78,14 @@ class TorchRun(LockstepRun):
         others = OtherLoaders(self, loader, self.sources)
         others.watch()
         strangers = StrangerWatch(self.group, tensors.trained)
+        self.divisors = Divisors(self.group, self.collectives, self.stepping)
         gradients = Gradients(self.group, self.stepping, tensors, memory,
-                              replica.scalers,
+                              replica.scalers, self.divisors,
                               [self._forward.end, strangers.search_once,
                                others.check_pass,
                                replica.note_pass, replica.scalers.begin_pass])
         replica.scalers.watch()
+        self.divisors.watch()
         gradients.watch()
         if self.windowing:
             self.windowing.combine_with(gradients.combine)

@@ -20,6 +20,7 @@ from ..._lockstep.group import Group, Result
 from ..._lockstep.steps import Steps
 from .._table import as_real
 from .buckets import Buckets
+from .divisors import Divisors
 from .mapped import Mapped
 from .queue import Queue
 from .scalers import Scalers
@@ -30,11 +31,12 @@ _get_grad = attrgetter("grad")
 
 class Gradients:
     def __init__(self, group: Group, steps: Steps, tensors: Tensors,
-                 memory: Mapped, scalers: Scalers,
+                 memory: Mapped, scalers: Scalers, divisors: Divisors,
                  before_pass: Sequence[Callable[[], None]]) -> None:
         self._group, self._steps = group, steps
         self._tensors, self._memory = tensors, memory
         self._scalers, self._before_pass = scalers, before_pass
+        self._divisors = divisors
         self._parameters = tensors.trained
         self._buckets = Buckets(group, tensors, memory)
         self._queue = Queue(tensors.device)
@@ -80,6 +82,7 @@ class Gradients:
         for listener in self._before_pass:
             listener()
         scale = self._pass_scale = self._steps.begin_pass()
+        self._divisors.begin_pass(scale, args[0] if args else None)
         keeps = self._steps.keeps_gradients()
         self._buckets.forget_pass()
         self._set_aside(scale, keeps)
@@ -102,6 +105,7 @@ class Gradients:
             self._steps.end_pass()
             if self._steps.exchanges_after_pass:
                 (self._keep if keeps else self._exchange)()
+        self._divisors.end_pass()
 
     def combine(self) -> None:
         """Exchanges at the end of a window, also without any pass. All older
@@ -221,6 +225,7 @@ class Gradients:
                     gradient.mul_(result.factor if result.present[i] else 1)
             self._put_back()
         self._scalers.check_gradients()
+        self._divisors.check_missed()
 
     def _take_result(self, result: Result, dense: dict[int, Tensor]) -> None:
         """`dense` has the own new gradients, which the sums overwrite."""

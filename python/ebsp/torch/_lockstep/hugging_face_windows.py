@@ -89,7 +89,8 @@ class Turns:
             n_tokens = torch.full((), n * (window.weight or 1),
                                   device=trainer.args.device)
         work = transformers.count_work(trainer, inputs)
-        loss, figures = self._step(step, model, inputs, n_tokens)
+        with transformers.wrapped_backward(trainer, self._backward):
+            loss, figures = self._step(step, model, inputs, n_tokens)
         cut = self._run.passes.current
         if cut and cut.count:  # a stand-in's loss may be NaN
             self._run.figures.add(
@@ -107,6 +108,11 @@ class Turns:
                 return step(*args), figures
         finally:
             self._is_in_step = False
+
+    def _backward(self, own: Any, loss: Tensor, **options: Any) -> Any:
+        """The Trainer logs this tensor, of which autograd gets a multiple."""
+        self._run.divisors.settle(self._window.weight, [loss])
+        return own(loss, **options)
 
     def _compute(self, model: Any, rows: Any) -> tuple[Tensor, float | None]:
         n = transformers.count_tokens(self._trainer, rows,

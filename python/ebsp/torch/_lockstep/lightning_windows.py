@@ -131,15 +131,18 @@ class Turns:
         self._planner.test_cut(self._module, compute_loss, batch,
                                "16" in str(self._module.trainer.precision))
         n_calls: Counter[str] = Counter()
+        logged = []
 
         def log(own: _Function, name: str, value: Any, *args: Any,
                 **options: Any) -> None:
             n_calls[name] += 1
+            logged.append(value)
             self._note(window, own, [name, n_calls[name]], value, args,
                        options)
 
         with lightning.wrapped_log(self._module, log):
             output = self._step(batch, *number)
+        self._run.divisors.settle(window.weight, [_get_loss(output), *logged])
         self._output = _nested.convert(
             output, lambda x: x.detach() if isinstance(x, Tensor) else x)
         return output

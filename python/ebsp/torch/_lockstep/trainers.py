@@ -71,8 +71,10 @@ class Planner:
                  is_half: bool, owners: Iterable[object] = ()) -> None:
         """Comes before each pass; see exact.is_exact_when_cut."""
         if self._way:
-            self._way.test(lambda: exact.is_exact_when_cut(
-                model, compute, batch, is_half, self._run.generators, owners))
+            with self._run.collectives.alone():
+                self._way.test(lambda: exact.is_exact_when_cut(
+                    model, compute, batch, is_half, self._run.generators,
+                    owners))
 
 
 def check_policy(what: str) -> None:

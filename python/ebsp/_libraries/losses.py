@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Wraps the two functions below PyTorch's cross_entropy and nll_loss. A script
+may have imported those by name, and their modules call them, too."""
+from __future__ import annotations
+
+import sys
+from typing import Any, Callable
+
+import torch
+from torch import Tensor
+
+from .._cross_entropy import Labels
+from . import names
+from .names import Names, optional, present, wrap
+
+# Gets what computes the loss from scores, the scores, and the labels.
+Observer = Callable[[Callable[[Tensor], Tensor], Tensor, Labels], Tensor]
+
+_MEAN = 1  # the number of that reduction
+_is_compiling = getattr(getattr(torch, "compiler", None), "is_compiling", bool)
+
+
+def list_names() -> list[Names]:
+    return [present(torch, "_C._nn.cross_entropy_loss _C._nn.nll_loss_nd"),
+            optional("_register_builtin _functorch")]
+
+
+def _is_plain(x: Any) -> bool:
+    """Not a tensor that is being traced, or transformed as by vmap."""
+    is_wrapped = getattr(getattr(torch._C, "_functorch", None),
+                         "is_functorch_wrapped_tensor", None)
+    return type(x) is Tensor and not (is_wrapped and is_wrapped(x))
+
+
+def watch_means(observe: Observer) -> None:
+    """The observer computes each mean over labels that are classes."""
+    def compute(own: Any, *args: Any, **options: Any) -> Any:
+        if (_is_compiling() or len(args) < 5 or args[3] != _MEAN
+                or not (_is_plain(args[0]) and _is_plain(args[1]))
+                or args[1].is_floating_point()):
+            return own(*args, **options)
+        scores, target, weight, _, ignored = args[:5]
+        return observe(lambda x: own(x, *args[1:], **options), scores,
+                       Labels(target, weight, ignored))
+
+    names.check("torch", list_names())
+    script = sys.modules.get("torch.jit._builtins")
+    for name in "cross_entropy_loss", "nll_loss_nd":
+        wrap(torch._C._nn, name, compute)
+        if register := getattr(script, "_register_builtin", None):
+            register(getattr(torch._C._nn, name), f"aten::{name}")
+
+
+def zero_if_empty(mean: Tensor, labels: Labels) -> Tensor:
+    """The mean of a share whose labels are all ignored would be NaN."""
+    return torch.where(labels.weigh().any(), mean, torch.zeros_like(mean))

@@ -1,0 +1,141 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Gives a cross entropy the divisor of the whole mini-batch.
+
+A share counts by its samples, but a mean with class weights or ignored labels
+should count by its divisor. Before the backward pass the members compare their
+divisors, and a hook on each such loss makes up the difference. The loss also
+takes the value of the whole mini-batch, for the script's logs.
+"""
+from __future__ import annotations
+
+import functools
+import math
+from collections import deque
+from typing import Any, Iterable, NamedTuple
+
+import torch
+from torch import Tensor
+
+from ... import _cross_entropy
+from ..._cross_entropy import Labels, Need
+from ..._libraries import losses
+from ..._libraries.pytorch import get_version
+from ..._lockstep.collectives import Collectives
+from ..._lockstep.group import Group
+from ..._lockstep.steps import Steps
+
+_ROUNDING = 1e-6  # between the devices of two workers
+
+
+class _Loss(NamedTuple):
+    site: str
+    labels: Labels
+    value: Tensor
+    copy: Tensor  # that the script has got
+
+
+class Divisors:
+    def __init__(self, group: Group, collectives: Collectives,
+                 steps: Steps) -> None:
+        self._group, self._collectives, self._steps = group, collectives, steps
+        self._need = Need(group, "give it an ignore_index other than -100, or "
+                          "call ebsp.weigh(n) with its divisor")
+        self._losses: deque[_Loss] = deque(maxlen=_cross_entropy.MOST_LOSSES)
+        self._is_settled = False  # for the next backward pass
+
+    def watch(self) -> None:
+        losses.watch_means(self._observe)
+
+    def _is_wanted(self) -> bool:
+        """A script that sums or weighs looks after its divisors itself."""
+        return (not (self._steps.is_sum or self._steps.has_weighed)
+                and self._collectives.spans)
+
+    def _observe(self, compute: Any, scores: Tensor, labels: Labels) -> Tensor:
+        """The script may change the copy in place, as in `loss += other`."""
+        value: Tensor = compute(scores)
+        if value.is_inference() or not (self._is_wanted()
+                                        and self._need.wants(labels)):
+            return value
+        value = losses.zero_if_empty(value, labels)
+        loss = _Loss(_cross_entropy.find_site(), labels, value, value.clone())
+        self._losses.append(loss)
+        return loss.copy
+
+    def begin_pass(self, weight: float, roots: Any) -> None:
+        if not self._is_settled:
+            self.settle(weight, [roots] if isinstance(roots, Tensor)
+                        else roots or [])
+
+    def end_pass(self) -> None:
+        """A checkpoint may have computed losses again."""
+        self._is_settled = False
+        self._losses.clear()
+
+    def check_missed(self) -> None:
+        self._need.check_missed()
+
+    def settle(self, weight: float, results: Iterable[Any]) -> None:
+        """All members call this between the forward and the backward pass, in
+        which this one has the given weight. Those `results` that are computed
+        from the losses take the values of the whole mini-batch."""
+        own, self._is_settled = list(self._losses), True
+        self._losses.clear()
+        if not (self._is_wanted() and self._need.is_due()):
+            return
+        cut = self._collectives.find_cut()
+        assert cut
+        described: list[Any] = [
+            [x.site, x.labels.is_special(), float(x.labels.weigh().sum()),
+             float(x.value.detach())] for x in own]
+        is_needed = self._need.is_known or any(x[1] for x in described)
+        told = self._group.gather("the divisors of the loss", [
+            is_needed, weight, cut.count, described]).values()
+        self._need.hear(x[0] for x in told)
+        total = math.fsum(x[1] for x in told)
+        found = _cross_entropy.match([(x[2], x[3]) for x in told if x[1]])
+        changes, merged = [], []
+        for loss, (_, _, divisor, value), key in zip(
+                own, described, _cross_entropy.number(x.site for x in own)):
+            if weight and (whole := _merge(found.get(key, []))):
+                changes.append((loss.value, whole[1] - value))
+                merged.append(
+                    (loss, whole[1], divisor / whole[0] * total / weight))
+        _shift(results, changes)
+        for loss, value, factor in merged:
+            if get_version(loss.copy) == 0:
+                loss.copy.data.fill_(value)
+            if loss.value.requires_grad:
+                loss.value.register_hook(functools.partial(torch.mul, factor))
+
+
+def _are_equal(parts: list[Any]) -> bool:
+    return all(parts) and all(
+        math.isclose(a, b, rel_tol=_ROUNDING)
+        for x in parts for a, b in zip(x[1:], parts[0][1:]))
+
+
+def _merge(parts: list[Any]) -> tuple[float, float] | None:
+    """The divisor and the value of the whole mini-batch, unless the loss is a
+    plain mean. A loss on gathered rows is the same in all members, and is
+    whole already."""
+    present = [x for x in parts if x]
+    divisor = math.fsum(n for _, n, _ in present)
+    if (not divisor or not any(is_special for is_special, _, _ in present)
+            or _are_equal(parts)):
+        return None
+    return divisor, math.fsum(n * x for _, n, x in present) / divisor
+
+
+def _shift(results: Iterable[Any],
+           changes: list[tuple[Tensor, float]]) -> None:
+    """Changes each result as the changes of its losses would."""
+    inputs = [(x, change) for x, change in changes if x.requires_grad]
+    scalars = {id(x): x for x in results if isinstance(x, Tensor)
+               and x.requires_grad and x.numel() == 1}
+    for result in scalars.values() if inputs else ():
+        slopes = torch.autograd.grad(result, [x for x, _ in inputs],
+                                     retain_graph=True, allow_unused=True)
+        for slope, (_, change) in zip(slopes, inputs):
+            if slope is not None:
+                result.data.add_(slope.to(result.device) * change)

@@ -1,0 +1,22 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=heavy,live
+# Cross entropies with class weights or ignored labels, in lockstep.
+# shellcheck disable=SC2154 # variables of the loaded files
+load ebsp
+load python
+
+train() {
+    needs torch
+    expect 0 run -n 2 -p balance:leave_out=0 --max-batch 1:2 --max-restarts 0 \
+        -- "$python" "$programs/divisors.py" "$@"
+}
+
+@test "each cross entropy gets the divisor of the whole mini-batch" {
+    train
+}
+
+# bats test_tags=slow
+@test "ebsp adds nothing where the script weighs its passes" {
+    train weighs
+}

@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Cross entropies whose divisors are not their samples: divisors.py [FEATURE]
+
+Each worker also trains a copy alone, and fails unless the two agree."""
+import copy
+import sys
+
+import torch
+from torch.nn.functional import cross_entropy, nll_loss
+
+import ebsp.torch as ebsp
+
+torch.manual_seed(0)
+x, y = torch.randn(96, 4), torch.randint(3, (96,))
+padded = y.masked_fill(torch.arange(96) % 8 > 2, -100)  # all of the last share
+batches = torch.arange(96).view(-1, 8)
+weights = torch.tensor([1.0, 9.0, 3.0])
+model = torch.nn.Linear(4, 3)
+alone = copy.deepcopy(model)
+
+
+def compute(net, rows):
+    scores = net(x[rows])
+    if "weighs" in sys.argv:
+        if net is model:
+            ebsp.weigh(weights[y[rows]].sum())
+        return cross_entropy(scores, y[rows], weights)
+    if net is model and ebsp.rank() == 0:
+        nll_loss(scores, y[rows], weights)  # which is only logged
+    loss = cross_entropy(scores, y[rows], weights)
+    loss += nll_loss(scores.log_softmax(1), padded[rows]) / 2
+    loss += cross_entropy(scores, padded[rows], label_smoothing=0.1)
+    each = sum(cross_entropy(scores[i:i + 1], y[row:row + 1], weights)
+               for i, row in enumerate(rows))
+    return loss + each / len(rows) + cross_entropy(scores, y[rows])
+
+
+def train(net, opt, loader):
+    for rows in loader:
+        opt.zero_grad()
+        loss = compute(net, rows)
+        loss.backward()
+        opt.step()
+        yield ebsp.mean(loss.item()) if net is model else loss.item()
+
+
+expected = list(train(alone, torch.optim.SGD(alone.parameters(), 0.1), batches))
+optimizer = torch.optim.SGD(model.parameters(), 0.1)
+logged = list(train(model, optimizer, ebsp.join(
+    model, optimizer, torch.utils.data.DataLoader(range(96), 8))))
+torch.testing.assert_close(model.weight, alone.weight)
+if "weighs" not in sys.argv:
+    torch.testing.assert_close(torch.tensor(logged), torch.tensor(expected))
