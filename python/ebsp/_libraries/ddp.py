@@ -59,7 +59,6 @@ def wrap_stores(wrapper: _Function) -> None:
 
 def watch_gathers(listener: Callable[[Any, Any], None]) -> None:
     """The listener gets the own tensor and the group of each gather."""
-    listener = untraced(listener)
     is_compiling = getattr(getattr(torch, "compiler", None), "is_compiling",
                            bool)
 
