@@ -117,6 +117,8 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/derived.py \
 	python/ebsp/torch/_lockstep/divisors.py \
 	python/ebsp/torch/_lockstep/exact.py \
+	python/ebsp/torch/_lockstep/graph.py \
+	python/ebsp/torch/_lockstep/verdict.py \
 	python/ebsp/torch/_lockstep/forward.py \
 	python/ebsp/torch/_lockstep/gradients.py \
 	python/ebsp/torch/_lockstep/hugging_face.py \

@@ -139,7 +139,8 @@ UNIT_TESTS += tests/unit/test_image tests/unit/test_compose \
 FUZZERS += tests/fuzz/fuzz_image
 BATS_TESTS += tests/bats/photos.bats tests/bats/arrays.bats
 BATS_TESTS += tests/bats/gain.bats tests/bats/gpu-workers.bats
-BATS_TESTS += tests/bats/max-batch.bats tests/bats/proof.bats
+BATS_TESTS += tests/bats/max-batch.bats \
+	tests/bats/verdict.bats tests/bats/proof.bats
 check_PROGRAMS += tests/tools/photos
 tests_tools_photos_SOURCES = tests/tools/photos.c tests/unit/pictures.h
 tests_tools_photos_LDADD = $(LIBEBSP)
@@ -187,7 +188,8 @@ UNIT_TESTS += tests/unit/test_policies tests/unit/test_policy_host \
 	tests/abi/test_layout
 tests_abi_test_layout_SOURCES = tests/abi/test_layout.c \
 	tests/abi/layout_1_0.c tests/abi/layout_1_1.c tests/abi/layout_1_2.c \
-	tests/abi/layout_1_3.c tests/abi/layout_1_4.c tests/abi/layout_now.c
+	tests/abi/layout_1_3.c tests/abi/layout_1_4.c tests/abi/layout_1_5.c \
+	tests/abi/layout_now.c
 FUZZERS += tests/fuzz/fuzz_policy_spec tests/fuzz/fuzz_policy_events
 BATS_TESTS += tests/bats/policy.bats tests/bats/policy-wild.bats \
 	tests/abi/abi.bats
@@ -202,7 +204,8 @@ EXTRA_DIST += tests/abi/client_layout.inc tests/abi/client-1.0.h \
 	tests/abi/client-1.1.h tests/abi/packet-1.1.h \
 	tests/abi/client_added_1_2.inc tests/abi/client-1.2.h tests/abi/packet-1.2.h \
 	tests/abi/client_added_1_3.inc tests/abi/client-1.3.h tests/abi/packet-1.3.h \
-	tests/abi/client_added_1_4.inc tests/abi/client-1.4.h tests/abi/packet-1.4.h
+	tests/abi/client_added_1_4.inc tests/abi/client-1.4.h tests/abi/packet-1.4.h \
+	tests/abi/client_added_1_5.inc tests/abi/client-1.5.h
 UNIT_TESTS += tests/unit/test_elasticbsp
 EXTRA_DIST += tests/unit/plugins.h tests/unit/script.h
 

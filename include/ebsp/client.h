@@ -28,7 +28,7 @@ extern "C" {
 #endif
 
 #define EBSP_CLIENT_ABI_MAJOR 1
-#define EBSP_CLIENT_ABI_MINOR 5
+#define EBSP_CLIENT_ABI_MINOR 6
 
 /* Results.  After a negative one ebsp_client_error has the reason. */
 enum {
@@ -460,7 +460,15 @@ enum {
     EBSP_REPORT_ERROR = 6,
     /* Since 1.5.  It is about to exit, because the run has gone back to before
      * its place.  It is started again, and that counts as no failure. */
-    EBSP_REPORT_TOO_FAR = 7
+    EBSP_REPORT_TOO_FAR = 7,
+    /* Since 1.6, in lockstep.  These say whether the run trains what the
+     * program trains alone, and the worst one goes into the summary.  The text
+     * is a clause that can follow "because". */
+    EBSP_REPORT_DIFFERENT = 8,
+    EBSP_REPORT_UNCHECKED = 9,
+    EBSP_REPORT_SAME = 10, /* a text names an exception, such as "dropout" */
+    /* Since 1.6.  So many `samples` of the whole run were never trained on. */
+    EBSP_REPORT_UNTRAINED = 11
 };
 
 /* Since 1.2 a program that is dealt mini-batches may call it, too. */

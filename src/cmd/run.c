@@ -13,6 +13,7 @@
 #include "live/run/prepare.h"
 
 #include <stdio.h>
+#include <string.h>
 
 struct options {
     struct session_options session;
@@ -131,6 +132,29 @@ load_job(struct options *o, struct job *j, struct err *err)
     return r;
 }
 
+static bool
+names_policy(const struct overrides *set)
+{
+    for (size_t i = 0; i < set->n; i++)
+        if (strcmp(set->v[i].path, "policy") == 0)
+            return true;
+    return false;
+}
+
+/* The default policy does not train what the script trains alone.  Under --ddp
+ * it trains what torchrun does. */
+static void
+tell_of_default(const struct session_options *o, const struct job *j)
+{
+    if (j->workers > 1 && !j->program.is_ddp && !o->run.resume &&
+        !o->run.quiet && !names_policy(&o->overrides))
+        fprintf(stderr,
+                "ebsp run: note: the default policy bsp multiplies the "
+                "mini-batch by %u, the number of workers; -p balance does "
+                "not\n",
+                j->workers);
+}
+
 static int
 run_program(struct options *o, struct train *t, struct err *err)
 {
@@ -148,6 +172,7 @@ run_program(struct options *o, struct train *t, struct err *err)
         return 0;
     }
     session_announce(&o->session, t);
+    tell_of_default(&o->session, &t->job);
     return prepare_servers(t, err) == 0 ? train_run(t, err) : -1;
 }
 

@@ -7,6 +7,7 @@
 #include "core/job/baseline.h"
 #include "core/job/evaluate.h"
 #include "core/rundir/gain.h"
+#include "core/rundir/verdict.h"
 #include "live/coordinator/coordinator.h"
 #include "study/sim/whatif.h"
 
@@ -59,6 +60,15 @@ print_gain(const struct json_doc *summary)
     if (!at.v || gain_read(&g, &at, NULL) != 0)
         return;
     text = gain_describe(&g);
+    for (unsigned i = 0; i < text.n; i++)
+        printf("%s\n", text.line[i]);
+}
+
+static void
+print_verdict(const json_t *summary)
+{
+    struct verdict_text text = verdict_describe(summary);
+
     for (unsigned i = 0; i < text.n; i++)
         printf("%s\n", text.line[i]);
 }
@@ -199,6 +209,7 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
                lost == 1 ? " was" : "s were", str_show(shown, run));
     print_gain(doc);
     print_bsp_cost(t, run, s);
+    print_verdict(summary);
     if (t->data)
         print_scores(t, summary, s);
     else if (t->models)

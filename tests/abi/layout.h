@@ -31,5 +31,6 @@ extern const struct layout client_added_1_1[], client_added_1_1_now[];
 extern const struct layout client_added_1_2[], client_added_1_2_now[];
 extern const struct layout client_added_1_3[], client_added_1_3_now[];
 extern const struct layout client_added_1_4[], client_added_1_4_now[];
+extern const struct layout client_added_1_5[], client_added_1_5_now[];
 
 #endif

@@ -31,3 +31,6 @@
 
 #define CLIENT_ADDED_1_4 client_added_1_4_now
 #include "client_added_1_4.inc"
+
+#define CLIENT_ADDED_1_5 client_added_1_5_now
+#include "client_added_1_5.inc"

@@ -29,5 +29,6 @@ main(void)
     compare("1.2", client_added_1_2, client_added_1_2_now);
     compare("1.3", client_added_1_3, client_added_1_3_now);
     compare("1.4", client_added_1_4, client_added_1_4_now);
+    compare("1.5", client_added_1_5, client_added_1_5_now);
     return done();
 }

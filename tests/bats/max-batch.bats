@@ -49,6 +49,32 @@ EOF
     [ "$(sort -n sizes-1 | tail -n 1)" -eq 3 ]
 }
 
+# Worker 0 fails once, and returns when the run has said that it waits.
+write_failing_program() {
+    cat >train.py <<'EOF'
+import os, time, numpy, ebsp
+is_first = os.environ["EBSP_RESTARTS"] == "0"
+while not (is_first or "waits for another" in open("run/log").read()):
+    time.sleep(0.05)
+for i, rows in enumerate(ebsp.join({"w": numpy.zeros(3)}, 640, batch=8)):
+    if i == 3 and is_first and ebsp.rank() == 0:
+        os._exit(1)
+    ebsp.step()
+EOF
+}
+
+# bats test_tags=live
+@test "members that cannot hold a mini-batch wait for a worker, or fail" {
+    write_failing_program
+    expect 0 run -r run -n 2 -p balance --max-batch 1:2 -- "$python" train.py
+    stderr_has 'cannot hold a mini-batch of 8 samples'
+    json_true run/summary.json '.samples == 640 and
+        .verdict.untrained_samples == 0 and .verdict.result == "different"'
+    expect 3 run -r lost -n 2 -p balance --max-batch 1:2 \
+        --on-worker-loss drop -- "$python" train.py
+    stderr_has 'add up to 2'
+}
+
 @test "limits that cannot hold are refused by name" {
     write_program
     expect 3 run -n 2 -p balance --max-batch all:7 -- "$python" train.py

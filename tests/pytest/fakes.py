@@ -41,3 +41,6 @@ class Group:
 
     def warn(self, text):
         self.warnings.append(text)
+
+    def judge(self, kind, reason=""):
+        """No summary is kept."""

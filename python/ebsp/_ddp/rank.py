@@ -198,6 +198,7 @@ class Rank:
                                 "rank, so a step has had other samples than "
                                 "under torchrun")
             divider.keep_equal(divider.obstacle)
+            self.group.judge(_abi.REPORT_DIFFERENT, divider.obstacle)
             return
         obstacle = next((x for x in offers if isinstance(x, str)), None)
         if not obstacle and not all(offers):

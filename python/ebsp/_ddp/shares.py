@@ -6,6 +6,7 @@ import functools
 import zlib
 from typing import Any, NoReturn
 
+from .. import _abi
 from .._lockstep.cuts import Shares
 from .._lockstep.group import Group
 from . import samplers
@@ -26,6 +27,7 @@ class Divider:
         self.obstacle: str | None = None  # why no loader may be cut
         self.trained: Any = None  # the loader that is known to train
         self._has_cut_early = False
+        group.judge(_abi.REPORT_SAME)  # as under torchrun, until it cuts
 
     @property
     def _has_limits(self) -> bool:
@@ -41,6 +43,8 @@ class Divider:
             counts[counts.index(min(counts))] += 1
         if max(counts) > size:
             self._group.warn(_ASSUMPTION)
+            self._group.judge(_abi.REPORT_UNCHECKED, "--ddp has cut unequal "
+                              "shares, and does not examine the loss")
         first = sum(counts[:rank])
         return Batch(rows[first:first + counts[rank]], size,
                      zlib.crc32(repr((rows, counts)).encode()),

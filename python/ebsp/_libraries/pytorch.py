@@ -43,7 +43,7 @@ def list_names() -> list[Names]:
                 "_non_persistent_buffers_set"),
         present(_get_scaler(), "scale step"),
         present(torch, "_foreach_norm"),
-        optional("_foreach_copy_ _orig_mod _iterator "
+        optional("_foreach_copy_ _orig_mod _iterator _saved_reduction "
                  "_C _storage_Use_Count _cdata"),
         # These tell schedulers and gradient scalers about an optimizer.
         optional("_with_counter _wrapped_by_lr_sched _step_count _opt_called "
@@ -203,6 +203,11 @@ def replace_sync_batch_norm(normalize: _Function) -> None:
         return plain(module, x) if y is None else y
 
     setattr(nn.SyncBatchNorm, "forward", uncompiled(forward))
+
+
+def get_reduction(node: Any) -> str | None:
+    """How the loss function that has made this node of a graph reduces."""
+    return {1: "mean", 2: "sum"}.get(getattr(node, "_saved_reduction", 0))
 
 
 def wrap_save(wrapper: _Function) -> None:

@@ -9,7 +9,7 @@ from typing import Any, Callable, Iterable, Mapping
 import numpy as np
 from numpy.typing import NDArray
 
-from .. import _keep, _process
+from .. import _abi, _keep, _process
 from .._client import Client, Entry
 from .._digest import digest
 from .._error import Error
@@ -174,6 +174,7 @@ class ArrayRun(LockstepRun):
                             f"{array.shape}")
         scale = steps.begin_pass()
         steps.end_pass()
+        self._judge()
         if steps.keeps_gradients():
             factor = steps.keep_gradients(scale)
             return {name: factor * x if factor else np.zeros_like(x)
@@ -185,6 +186,14 @@ class ArrayRun(LockstepRun):
         total = self._arrays.name_parts(result.sum).items()
         return {name: x for (name, x), is_there in zip(total, result.present)
                 if is_there}
+
+    def _judge(self) -> None:
+        if self.is_whole():
+            self.group.judge(_abi.REPORT_SAME)
+        else:
+            self.group.judge(
+                _abi.REPORT_UNCHECKED, "a run cannot examine a loss of NumPy "
+                "(`ebsp check -p balance` can)")
 
     def no_sync(self) -> Any:
         raise Error("add up the gradients, and call ebsp.combine once")

@@ -91,6 +91,8 @@ class Ending:
             group.client.tell({"drawn_samples": drawn})
         if n := group.cutter.n_dropped + group.cutter.n_orphans:
             group.client.tell({"dropped_samples": n})
+            group.client.report(_abi.REPORT_UNTRAINED, samples=n)
+            group.judge(_abi.REPORT_DIFFERENT, "samples were left out")
             group.warn(f"{n} samples that lost workers had left behind were "
                        "not trained on")
 

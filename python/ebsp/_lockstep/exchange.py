@@ -105,6 +105,9 @@ class Exchange:
         if cuts:
             self._epochs.count_drawn(sum(cut.size for cut in cuts))
             self._group.cutter.settle(cuts[-1], result.notes, result.first)
+        if any(cut.adopted for cut in cuts):
+            self._group.judge(_abi.REPORT_DIFFERENT, "the samples of a lost "
+                              "worker went into later mini-batches")
 
     def _describe_moves(self, present: bytes, is_new: bool,
                         flags: int) -> dict[str, Any]:

@@ -357,9 +357,9 @@ class StreamFeed:
                      for part in _tree.pack(self._next))
         if len(set(self._group.gather("the first mini-batch",
                                       own).values())) > 1:
-            self._group.warn(
+            self._group.differ(
                 "the workers read different streams, and each trains on a "
-                "part of its own, so samples are lost or repeated: seed the "
+                "part of its own, so samples are lost or repeated", "seed the "
                 "stream alike in all of them, and do not divide it by rank")
 
 

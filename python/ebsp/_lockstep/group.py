@@ -66,7 +66,7 @@ class Group:
         self._pending: tuple[int, Callable[[Result], None]] | None = None
         self._take_early: Callable[[int], bool] | None = None
         self._warned: set[str] = set()
-        self._causes: set[str] = set()  # that `differ` has reported
+        self._findings: set[tuple[int, str]] = set()  # that were reported
         self._waited_ns = 0  # for results
         self.streak = Streak(0, 0, "")
 
@@ -228,11 +228,16 @@ class Group:
         """The run does not train what the script trains alone. It warns now,
         and its summary names the cause. `cause` is a short clause that can
         follow "because", and `advice` a line or an option that helps."""
-        if cause not in self._causes:
-            self._causes.add(cause)
-            self.client.report(_abi.REPORT_DIFFERENT, cause)
-            self.warn("the result differs from the script alone, because "
-                      f"{cause}{': ' if advice else ''}{advice}")
+        self.judge(_abi.REPORT_DIFFERENT, cause)
+        self.warn("the result differs from the script alone, because "
+                  f"{cause}{': ' if advice else ''}{advice}")
+
+    def judge(self, kind: int, reason: str = "") -> None:
+        """Adds a finding to the verdict in the summary, without a warning.
+        `kind` is REPORT_SAME, REPORT_UNCHECKED or REPORT_DIFFERENT."""
+        if (kind, reason) not in self._findings:
+            self._findings.add((kind, reason))
+            self.client.report(kind, reason)
 
     def fail(self, text: str) -> NoReturn:
         """Raises an error that ends the run, because it would recur."""

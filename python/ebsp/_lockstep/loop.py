@@ -4,6 +4,7 @@ steps."""
 from __future__ import annotations
 
 import threading
+import time
 from typing import Any, Iterable, Iterator, Protocol
 
 from .. import _abi
@@ -22,6 +23,7 @@ from .totals import Totals
 # After the end of the run, a loop that goes on for longer has no end itself.
 _MOST_LATE_EPOCHS = 10_000
 _FEW_PASSES = 4  # an epoch of fewer may only accumulate
+_POLL_SECONDS = 0.2
 
 _OWN_CHECKPOINT = (
     "the script has loaded a checkpoint of its own, and ebsp would skip the "
@@ -204,11 +206,35 @@ class Loop:
             self._local.between_steps()
             membership.rest_if_idle(_abi.COLLECT_IF_FIRST)
             began_ns = clock()
+        if self._n_taken_before <= 0 and self._lacks_room():
+            self._await_room()
+            began_ns = clock()
         is_starting = passes.n_computed == 0
         item = self._reader.take() if membership.is_live else None
         if item and not is_starting:
             passes.count_loading(clock() - began_ns)
         return item
+
+    def _lacks_room(self) -> bool:
+        """Whether the members' limits add up to less than a mini-batch. A
+        window makes further passes for the rest instead."""
+        if not (self._reader is self._singles and self._membership.is_live):
+            return False
+        limits = [most for _, _, most in self._group.cutter.latest]
+        return (all(limits) and sum(limits) < self._group.client.start.batch
+                and self._passes.is_between_steps())
+
+    def _await_room(self) -> None:
+        """The coordinator ends the run if no worker with room is expected."""
+        group, size = self._group, self._group.client.start.batch
+        while self._lacks_room():
+            group.warn("the workers that are left cannot hold a mini-batch of "
+                       f"{size} samples: the run waits for another one")
+            time.sleep(_POLL_SECONDS)
+            self._local.average()
+            group.call(_abi.COLLECT_PLAIN, "a worker with room", total=size)
+            if self._membership.is_live:
+                self._local.between_steps()
 
     def _exhaust(self) -> None:
         passes = self._passes

@@ -114,7 +114,7 @@ class Rows:
             self._membership.enter()
         self._local.go_live()
         if self._group.size > 1 and any(self._replica.steps):
-            self._group.warn(
+            self._group.differ(
                 "the script has joined no loader and does not call "
                 "ebsp.share, so every worker computes a whole mini-batch of "
                 "its own and the gradient is their mean")

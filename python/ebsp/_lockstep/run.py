@@ -97,6 +97,12 @@ class LockstepRun:
                 and (is_by_samples or self.stepping.is_sum)):
             self.totals.note_division(place)
 
+    def is_whole(self) -> bool:
+        """Whether the pass under way has all rows of its mini-batch."""
+        cut = self.passes.current
+        return cut.is_whole or cut.count == cut.n_rows if cut else (
+            self.group.size == 1)
+
     def _locate(self) -> Place:
         iteration, steps = self.epochs.run.iteration, self._replica.steps
         mark = hash((iteration, self.passes.n_computed, *steps))

@@ -25,12 +25,15 @@ _ADVICE = {
     "token_mean": (
         "the loss is a mean over something else than samples, such as tokens",
         "call ebsp.weigh(n) before each backward pass, with the number of "
-        "things that its loss is the mean of"),
+        "things that its loss is the mean of; if a library computes the loss, "
+        "accumulate whole mini-batches in a trainer or with ebsp.windows"),
     "coupled_samples": (
         "the loss couples the samples of a mini-batch, as a contrastive loss "
         "or a statistic of the mini-batch does",
-        "use a policy that deals whole mini-batches, such as -p bsp or -p "
-        "elasticbsp"),
+        "give the workers whole mini-batches, several for each step: set "
+        "gradient_accumulation_steps of the Trainer or "
+        "accumulate_grad_batches of Lightning, or loop over "
+        "ebsp.windows(loader, N); a loop of your own can also use -p bsp"),
     "carried_state": (
         "the script carries state from one mini-batch to the next",
         "if it belongs to the samples, as a hidden state does, reset it for "

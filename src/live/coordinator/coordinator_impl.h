@@ -39,6 +39,7 @@
 #include "core/policy/host.h"
 #include "core/policy/lib.h"
 #include "core/rundir/events.h"
+#include "core/rundir/verdict.h"
 #include "live/coordinator/coordinator.h"
 #include "live/coordinator/engine.h"
 #include "live/coordinator/joiners/joiners.h"
@@ -249,7 +250,8 @@ struct coordinator {
     /* Only the folder of an engine or a placement uses its member here. */
     struct run_program program;
     struct run_lockstep lockstep;
-    struct gain gain; /* the engine's latest estimate */
+    struct gain gain;       /* the engine's latest estimate */
+    struct verdict verdict; /* what the engine has found so far */
     struct param_servers *servers;
     struct run_peering peering;
     struct run_stages *stages;

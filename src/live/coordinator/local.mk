@@ -54,6 +54,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/lockstep/engine.c \
 	src/live/coordinator/lockstep/frames.c \
 	src/live/coordinator/lockstep/gain.c \
+	src/live/coordinator/lockstep/verdict.c \
 	src/live/coordinator/lockstep/lead.c \
 	src/live/coordinator/lockstep/lockstep.h \
 	src/live/coordinator/lockstep/members.c \

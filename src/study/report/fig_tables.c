@@ -3,6 +3,7 @@
 #include "study/report/figures.h"
 
 #include "base/mem.h"
+#include "core/rundir/verdict.h"
 
 #include <math.h>
 #include <string.h>
@@ -169,18 +170,21 @@ note(struct page *p, const char *label, const char *text)
     fputs("</p>\n", p->f);
 }
 
-/* Writes why runs ended early, and what they gained. */
+/* Writes why runs ended early, what they gained, and their verdicts. */
 static void
 outcomes(struct page *p, const struct run_data *a, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         const char *label = n > 1 ? a[i].label : NULL;
         struct gain_text gain = gain_describe(&a[i].gain);
+        struct verdict_text verdict = verdict_describe(a[i].summary.root);
 
         if (a[i].facts.why)
             note(p, label, a[i].facts.why);
         for (unsigned k = 0; k < gain.n; k++)
             note(p, label, gain.line[k]);
+        for (unsigned k = 0; k < verdict.n; k++)
+            note(p, label, verdict.line[k]);
     }
 }
 

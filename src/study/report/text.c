@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/rate.h"
 #include "base/str.h"
+#include "core/rundir/verdict.h"
 
 #include <math.h>
 #include <string.h>
@@ -113,6 +114,15 @@ gain(const struct run_data *a, FILE *f)
 }
 
 static void
+verdict(const struct run_data *a, FILE *f)
+{
+    struct verdict_text t = verdict_describe(a->summary.root);
+
+    for (unsigned i = 0; i < t.n; i++)
+        fprintf(f, "%s\n", t.line[i]);
+}
+
+static void
 hidden(const struct run_data *a, FILE *f)
 {
     double hidden_s, all_s = run_data_transfer(a, &hidden_s);
@@ -170,6 +180,7 @@ workers(const struct run_data *a, FILE *f)
         fputc('\n', f);
     }
     gain(a, f);
+    verdict(a, f);
     traffic(&a->facts, f);
     hidden(a, f);
     consensus(&a->peers, f);

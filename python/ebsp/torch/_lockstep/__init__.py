@@ -20,6 +20,8 @@
     source.py      draws and loads them, also through a subclass
     derived.py     the script's other loaders
     saving.py      torch.save in all workers
+    verdict.py     says whether the run trains what the script trains alone
+    graph.py       finds in a backward pass what a cut changes
     exact.py       tests whether a cut leaves a trainer's gradient as it is
     trainers.py    is shared by hugging_face.py and lightning.py, whose steps
                    are in hugging_face_windows.py and lightning_windows.py
@@ -57,6 +59,7 @@ from .replica import Replica
 from .saving import guard_saves
 from .streams import map_memory
 from .tensors import Tensors, as_list
+from .verdict import Verdict
 
 
 class TorchRun(LockstepRun):
@@ -79,11 +82,13 @@ class TorchRun(LockstepRun):
         others.watch()
         strangers = StrangerWatch(self.group, tensors.trained)
         self.divisors = Divisors(self.group, self.collectives, self.stepping)
+        self.verdict = Verdict(self, tensors.whole, self.divisors)
         gradients = Gradients(self.group, self.stepping, tensors, memory,
                               replica.scalers, self.divisors,
                               [self._forward.end, strangers.search_once,
                                others.check_pass,
-                               replica.note_pass, replica.scalers.begin_pass])
+                               replica.note_pass, replica.scalers.begin_pass],
+                              self.verdict.examine)
         replica.scalers.watch()
         self.divisors.watch()
         gradients.watch()

@@ -42,6 +42,7 @@ class Divisors:
                           "call ebsp.weigh(n) with its divisor")
         self._losses: deque[_Loss] = deque(maxlen=_cross_entropy.MOST_LOSSES)
         self._is_settled = False  # for the next backward pass
+        self.has_corrected = False  # a loss of some pass
 
     def watch(self) -> None:
         losses.watch_means(self._observe)
@@ -88,6 +89,7 @@ class Divisors:
         described: list[Any] = [
             [x.site, x.labels.is_special(), float(x.labels.weigh().sum()),
              float(x.value.detach())] for x in own]
+        self.has_corrected |= any(x[1] for x in described)
         is_needed = self._need.is_known or any(x[1] for x in described)
         told = self._group.gather("the divisors of the loss", [
             is_needed, weight, cut.count, described]).values()

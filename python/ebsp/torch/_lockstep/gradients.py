@@ -14,6 +14,7 @@ from typing import Any, Callable, Sequence
 import torch
 from torch import Tensor
 
+from ..._abi import REPORT_UNCHECKED
 from ..._error import Error
 from ..._libraries.pytorch import get_version, measure_all, wrap_backward
 from ..._lockstep.group import Group, Result
@@ -32,11 +33,13 @@ _get_grad = attrgetter("grad")
 class Gradients:
     def __init__(self, group: Group, steps: Steps, tensors: Tensors,
                  memory: Mapped, scalers: Scalers, divisors: Divisors,
-                 before_pass: Sequence[Callable[[], None]]) -> None:
+                 before_pass: Sequence[Callable[[], None]],
+                 examine: Callable[[Any], None]) -> None:
+        """`examine` gets the losses of each backward pass before it runs."""
         self._group, self._steps = group, steps
         self._tensors, self._memory = tensors, memory
         self._scalers, self._before_pass = scalers, before_pass
-        self._divisors = divisors
+        self._divisors, self._examine = divisors, examine
         self._parameters = tensors.trained
         self._buckets = Buckets(group, tensors, memory)
         self._queue = Queue(tensors.device)
@@ -83,6 +86,7 @@ class Gradients:
             listener()
         scale = self._pass_scale = self._steps.begin_pass()
         self._divisors.begin_pass(scale, args[0] if args else None)
+        self._examine(args[0] if args else options.get("tensors"))
         keeps = self._steps.keeps_gradients()
         self._buckets.forget_pass()
         self._set_aside(scale, keeps)
@@ -273,6 +277,8 @@ class Gradients:
                 continue
             if not torch.allclose(own.float().cpu(), views[i], equal_nan=True):
                 own.data.copy_(views[i])
+                self._group.judge(REPORT_UNCHECKED, "a buffer depends on the "
+                                  "samples of a share")
                 self._group.warn(
                     f'the buffer "{level.name}" depends on a worker\'s own '
                     "samples, and all take its mean: that is right for a "

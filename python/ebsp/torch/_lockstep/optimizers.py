@@ -165,10 +165,10 @@ class StrangerWatch:
         self._has_searched = True
 
         def warn(gradient: Tensor) -> None:
-            group.warn(
+            group.differ(
                 f"a parameter of the shape {list(gradient.shape)} is trained "
                 "by an optimizer that ebsp.join was not given, so it differs "
-                "from worker to worker: pass a list of all optimizers")
+                "from worker to worker", "pass a list of all optimizers")
 
         known = set(self._joined)
         for opt in find_objects(lambda kind: issubclass(kind, Optimizer)):

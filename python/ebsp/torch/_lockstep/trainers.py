@@ -52,6 +52,7 @@ class Planner:
         self._run = run
         self._ways: dict[int, Way] = {}  # by the size of a window
         self._way: Way | None = None
+        self._needs_cut = False
 
     def iterate(self, size: int, end: int, skip: int = 0,
                 needs_cut: bool = False,
@@ -59,7 +60,7 @@ class Planner:
                 ) -> Iterator[Window]:
         """Begins an epoch; see Plan and Windows.iterate."""
         run, option = self._run, _process.get_mini_batches()
-        is_whole = begins_whole(size, needs_cut)
+        is_whole, self._needs_cut = begins_whole(size, needs_cut), needs_cut
         self._way = (self._ways.setdefault(size, Way(run.group, size))
                      if is_whole and option == "auto" else None)
         assert run.windowing
@@ -69,12 +70,25 @@ class Planner:
 
     def test_cut(self, model: Module, compute: exact.Compute, batch: Any,
                  is_half: bool, owners: Iterable[object] = ()) -> None:
-        """Comes before each pass; see exact.is_exact_when_cut."""
+        """Comes before each pass; see exact.measure_cut."""
+        run = self._run
+
+        def measure() -> float | None:
+            with run.collectives.alone():
+                return exact.measure_cut(model, compute, batch, is_half,
+                                         run.generators, owners)
+
+        def is_exact() -> bool:
+            found = None if exact.find_batch_norm(model) else measure()
+            return found is not None and found <= 1
+
         if self._way:
-            with self._run.collectives.alone():
-                self._way.test(lambda: exact.is_exact_when_cut(
-                    model, compute, batch, is_half, self._run.generators,
-                    owners))
+            self._way.test(is_exact)
+        run.verdict.leave_to_trainer()
+        if self._needs_cut:  # so a further pass would disturb it
+            run.verdict.give_up("the trainer keeps state between its passes")
+        else:
+            run.verdict.prove(measure)
 
 
 def check_policy(what: str) -> None:

@@ -67,7 +67,7 @@ on_start(struct coordinator *co)
 
 const struct engine_ops ddp_engine = {
     LOCKSTEP_COMMON_OPS,  .open = open_engine,
-    .on_start = on_start, .on_ending = lockstep_log_gain,
+    .on_start = on_start, .on_ending = lockstep_conclude,
     .frames = frames,     .on_replace = restart_others,
 };
 

@@ -131,6 +131,7 @@ lockstep_on_report(struct worker_slot *w, const struct frame_head *h,
         return -1;
     if (m.kind == EBSP_REPORT_NO_MEMORY)
         lockstep_limit_share(w, m.samples);
+    lockstep_judge_report(w->coordinator, &m);
     w->is_too_far |= m.kind == EBSP_REPORT_TOO_FAR && w->lockstep.is_member;
     return program_on_report(w, h, body, err);
 }

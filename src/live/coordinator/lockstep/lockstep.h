@@ -26,6 +26,7 @@
  *   returns.c    members that come back with their state, when no other has it
  *   lead.c       which member leads, and how it hands over
  *   shares.c     steps as pushes for the policy; shares and their limits
+ *   verdict.c    whether the run trains what its script trains alone
  *   gain.c       what the run gains over its fastest worker alone
  *   sum.c        the weighted sum of the pushes
  *   early.c      the parts of that sum that are made ahead of the calls
@@ -314,6 +315,14 @@ void lockstep_describe_push(const struct worker_slot *w, struct events *e);
 double lockstep_get_last_share(const struct worker_slot *w);
 void lockstep_amend_push(const struct worker_slot *w,
                          struct policy_host_push *push);
+
+/* verdict.c */
+/* Takes a report if it is about the verdict. */
+void lockstep_judge_report(struct coordinator *co, const struct msg_report *m);
+/* Notes local steps and compression in a STEP that all members have made. */
+void lockstep_judge_step(struct coordinator *co);
+/* Completes the verdict and the gain at the end of the training. */
+void lockstep_conclude(struct coordinator *co);
 
 /* gain.c */
 /* Counts the times of a call that all members have made. */

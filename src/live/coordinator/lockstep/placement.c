@@ -28,7 +28,7 @@ lockstep_on_ending(struct coordinator *co)
 {
     char unsaved[WIRE_TEXT_CAP];
 
-    lockstep_log_gain(co);
+    lockstep_conclude(co);
     if (!co->model->has_params && trained_model_count_unsaved(co->model) > 0)
         log_warn(
             co->c.log, "checkpoint",

@@ -278,6 +278,7 @@ lockstep_check_step(struct coordinator *co)
     struct err err = ERR_INIT;
 
     tell_of_moves(co);
+    lockstep_judge_step(co);
     tell_if_indivisible(co);
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++) {

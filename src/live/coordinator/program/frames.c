@@ -140,6 +140,22 @@ program_may_be_ready(const struct worker_slot *w)
     return slot_is_preparing(w) && program_is_accepted(w);
 }
 
+static void
+judge_dealing(const struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+
+    if (co->c.job->program.is_lockstep)
+        return;
+    if (w->rank > 0)
+        verdict_add(&co->verdict, VERDICT_DIFFERENT,
+                    "each worker computes whole mini-batches of its own "
+                    "(-p balance divides them instead)");
+    else
+        verdict_add(&co->verdict, VERDICT_UNCHECKED,
+                    "only a run in lockstep is checked, as under -p balance");
+}
+
 int
 program_on_ready(struct worker_slot *w, const struct frame_head *h,
                  const void *body, struct err *err)
@@ -149,6 +165,7 @@ program_on_ready(struct worker_slot *w, const struct frame_head *h,
     if (slot_read_ready(w, h, body, &m, err) != 0)
         return -1;
     program_get_queue(w)->takes_part = true;
+    judge_dealing(w);
     slot_take_ready(w, &m);
     return 0;
 }

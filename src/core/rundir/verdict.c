@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "core/rundir/verdict.h"
+
+#include "base/str.h"
+
+#include <string.h>
+
+static const struct {
+    const char *key, *words, *before_first, *before_next;
+} kinds[] = {
+    [VERDICT_SAME] = {"same", "as the script alone", ", apart from ", " and "},
+    [VERDICT_UNCHECKED] = {"not_checked", "not checked", ", because ",
+                           ", and because "},
+    [VERDICT_DIFFERENT] = {"different", "different from the script alone",
+                           ", because ", ", and because "},
+};
+
+/* Anything but printable ASCII could steer a terminal, or be invalid JSON. */
+static void
+copy_printable(char to[VERDICT_CAP_REASON], const char *from)
+{
+    size_t n = 0;
+
+    for (; from[n] && n < VERDICT_CAP_REASON - 1; n++)
+        to[n] = (char)(from[n] >= ' ' && from[n] <= '~' ? from[n] : '?');
+    to[n] = '\0';
+}
+
+void
+verdict_add(struct verdict *v, enum verdict_kind kind, const char *reason)
+{
+    if (kind > v->kind) {
+        v->kind = kind;
+        v->n_reasons = 0;
+    }
+    if (kind < v->kind || !*reason || v->n_reasons == VERDICT_REASONS)
+        return;
+    copy_printable(v->reason[v->n_reasons], reason);
+    for (unsigned i = 0; i < v->n_reasons; i++)
+        if (strcmp(v->reason[i], v->reason[v->n_reasons]) == 0)
+            return;
+    v->n_reasons++;
+}
+
+json_t *
+verdict_to_json(const struct verdict *v)
+{
+    json_t *reasons = json_array();
+
+    for (unsigned i = 0; i < v->n_reasons; i++)
+        if (json_array_append_new(reasons, json_string(v->reason[i])) != 0) {
+            json_decref(reasons);
+            return NULL;
+        }
+    return json_pack("{s:s, s:o, s:I}", "result", kinds[v->kind].key, "reasons",
+                     reasons, "untrained_samples", (json_int_t)v->untrained);
+}
+
+static struct verdict
+read_verdict(const json_t *object)
+{
+    const char *result = json_string_value(json_object_get(object, "result"));
+    const json_t *reasons = json_object_get(object, "reasons");
+    json_int_t untrained =
+        json_integer_value(json_object_get(object, "untrained_samples"));
+    struct verdict v = {.untrained = untrained > 0 ? (uint64_t)untrained : 0};
+
+    for (int k = VERDICT_SAME; result && k <= VERDICT_DIFFERENT; k++)
+        if (strcmp(result, kinds[k].key) == 0)
+            v.kind = (enum verdict_kind)k;
+    for (size_t i = 0; i < json_array_size(reasons); i++)
+        if (json_is_string(json_array_get(reasons, i)))
+            verdict_add(&v, v.kind,
+                        json_string_value(json_array_get(reasons, i)));
+    return v;
+}
+
+struct verdict_text
+verdict_describe(const json_t *summary)
+{
+    struct verdict v = read_verdict(json_object_get(summary, "verdict"));
+    struct verdict_text t = {0};
+    char *line = t.line[0];
+
+    if (v.kind == VERDICT_NONE)
+        return t;
+    (void)str_printf(t.line[t.n++], VERDICT_CAP_LINE, "result: %s",
+                     kinds[v.kind].words);
+    for (unsigned i = 0; i < v.n_reasons; i++) {
+        size_t n = strlen(line);
+
+        (void)str_printf(line + n, VERDICT_CAP_LINE - n, "%s%s",
+                         i == 0 ? kinds[v.kind].before_first
+                                : kinds[v.kind].before_next,
+                         v.reason[i]);
+    }
+    if (v.untrained > 0)
+        (void)str_printf(t.line[t.n++], VERDICT_CAP_LINE,
+                         "%llu sample%s never trained on",
+                         (unsigned long long)v.untrained,
+                         v.untrained == 1 ? " was" : "s were");
+    return t;
+}

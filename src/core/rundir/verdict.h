@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Whether a run has trained what its script trains alone, as summary.json has
+ * it (ebsp-run(5)), and in words.  The coordinator collects what it and the
+ * programs find; all others only show it. */
+#ifndef EBSP_CORE_RUNDIR_VERDICT_H
+#define EBSP_CORE_RUNDIR_VERDICT_H
+
+#include "base/json.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* The worst finding decides.  They are ordered from the best. */
+enum verdict_kind {
+    VERDICT_NONE, /* nothing is known, as with a built-in network */
+    VERDICT_SAME,
+    VERDICT_UNCHECKED,
+    VERDICT_DIFFERENT
+};
+
+#define VERDICT_REASONS    4 /* further ones are left out */
+#define VERDICT_CAP_REASON 200
+
+struct verdict {
+    enum verdict_kind kind;
+    /* Clauses that can follow "because".  With VERDICT_SAME they name what is
+     * left out, and can follow "apart from". */
+    char reason[VERDICT_REASONS][VERDICT_CAP_REASON];
+    unsigned n_reasons;
+    uint64_t untrained; /* samples that the script has drawn in vain */
+};
+
+/* Takes a finding, unless a worse one is known.  The reason may be empty, and
+ * may come from a peer. */
+void verdict_add(struct verdict *v, enum verdict_kind kind, const char *reason);
+
+/* Returns a new object.  The kind must not be VERDICT_NONE. */
+json_t *verdict_to_json(const struct verdict *v);
+
+#define VERDICT_CAP_LINE (VERDICT_REASONS * (VERDICT_CAP_REASON + 16) + 64)
+struct verdict_text {
+    char line[2][VERDICT_CAP_LINE];
+    unsigned n;
+};
+/* "result: as the script alone", and the samples that were never trained.  A
+ * summary that is NULL or has no verdict gives no line. */
+struct verdict_text verdict_describe(const json_t *summary);
+
+#endif

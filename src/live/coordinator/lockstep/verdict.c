@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Whether a run in lockstep trains what its script trains alone.  The programs
+ * examine their losses, and the coordinator knows how the gradients travel. */
+#include "live/coordinator/coordinator_impl.h"
+
+void
+lockstep_judge_report(struct coordinator *co, const struct msg_report *m)
+{
+    struct verdict *v = &co->verdict;
+
+    if (m->kind == EBSP_REPORT_SAME)
+        verdict_add(v, VERDICT_SAME, m->text);
+    else if (m->kind == EBSP_REPORT_UNCHECKED)
+        verdict_add(v, VERDICT_UNCHECKED, m->text);
+    else if (m->kind == EBSP_REPORT_DIFFERENT)
+        verdict_add(v, VERDICT_DIFFERENT, m->text);
+    else if (m->kind == EBSP_REPORT_UNTRAINED && m->samples <= INT64_MAX)
+        v->untrained = m->samples;
+}
+
+static bool
+is_compressed(const struct coordinator *co)
+{
+    uint32_t bits = lockstep_get_way(co).bits;
+
+    return codecs_get_spec(co->c.job, CODEC_PUSH, bits).kind != CODEC_NONE ||
+           codecs_get_spec(co->c.job, CODEC_PULL, bits).kind != CODEC_NONE;
+}
+
+void
+lockstep_judge_step(struct coordinator *co)
+{
+    const struct msg_collect *lead = &co->slot[co->lead].lockstep.call;
+
+    if (lockstep_count_members(co) < 2 || co->c.job->program.is_ddp)
+        return;
+    if (lead->flags & EBSP_COLLECT_MOVES)
+        verdict_add(&co->verdict, VERDICT_DIFFERENT,
+                    "the workers take local steps between two means of their "
+                    "models");
+    if (is_compressed(co))
+        verdict_add(&co->verdict, VERDICT_DIFFERENT,
+                    "what the workers exchange is compressed");
+}
+
+/* A checkpoint does not keep the findings. */
+void
+lockstep_conclude(struct coordinator *co)
+{
+    if (co->c.resume)
+        verdict_add(&co->verdict, VERDICT_UNCHECKED,
+                    "the run was resumed, and knows only its steps since then");
+    if (co->verdict.kind == VERDICT_NONE)
+        verdict_add(&co->verdict, VERDICT_UNCHECKED,
+                    "no program has examined its loss");
+    lockstep_log_gain(co);
+}

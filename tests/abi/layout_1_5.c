@@ -1,0 +1,7 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "client-1.5.h"
+
+#include "layout.h"
+
+#define CLIENT_ADDED_1_5 client_added_1_5
+#include "client_added_1_5.inc"

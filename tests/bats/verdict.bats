@@ -1,0 +1,76 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# A run says whether it has trained what its script trains alone.
+# shellcheck disable=SC2154 # variables of the loaded files
+load ebsp
+load python
+
+# judges RESULT WORDS OPTION... -- SCRIPT...: in its last lines and its summary.
+judges() {
+    rm -rf run
+    expect 0 run -r run -n 2 "${@:3}"
+    stdout_has "$2"
+    json_true run/summary.json ".verdict.result == \"$1\""
+}
+
+write_program() {
+    cat >train.py <<'EOF'
+import sys, numpy, ebsp
+model = {"w": numpy.zeros(3)}
+batches = ebsp.join(model, 64, batch=8)
+for rows in ebsp.windows(batches, 2) if sys.argv[1:] else batches:
+    model["w"] += sum(1 for _ in rows)
+    ebsp.step()
+EOF
+}
+
+@test "what was not examined is not checked, and whole mini-batches need no check" {
+    write_program
+    judges not_checked 'result: not checked, because a run cannot examine' \
+        -p balance -- "$python" train.py
+    expect 0 report --text run
+    stdout_has 'result: not checked'
+    judges same 'result: as the script alone' \
+        -p balance -- "$python" train.py windows
+}
+
+@test "local steps and compression are named" {
+    write_program
+    judges different 'because the workers take local steps' \
+        -p balance:steps=2 -- "$python" train.py
+    judges different 'because what the workers exchange is compressed' \
+        -p balance:bits=8 -- "$python" train.py
+}
+
+@test "only a run without -p says that bsp multiplies the mini-batch" {
+    write_program
+    judges different 'whole mini-batches of its own' -- "$python" train.py
+    stderr_has 'bsp multiplies the mini-batch by 2'
+    judges different 'whole mini-batches of its own' -p bsp -- "$python" train.py
+    [[ $stderr != *multiplies* ]]
+}
+
+# examines ADVICE ARG...: a plain mean passes, and a contrastive loss does not.
+examines() {
+    local script=(-p balance -- "$python" "$programs/verdict.py")
+    judges same 'alone, apart from the random numbers of dropout' \
+        "${script[@]}" plain "${@:2}"
+    [[ $stderr != *differs* ]]
+    judges different 'result: different from the script alone, because the loss' \
+        "${script[@]}" contrastive "${@:2}"
+    stderr_has "$1"
+}
+
+# bats test_tags=slow
+@test "the first passes of a loop of one's own are watched" {
+    needs torch
+    examines 'ebsp.windows(loader, N)'
+    judges same 'as the script alone' -p balance -- \
+        "$python" "$programs/verdict.py" weights
+}
+
+# bats test_tags=slow
+@test "the Trainer proves its cut without accumulation" {
+    need_newest_python
+    examines gradient_accumulation_steps trainer
+}

@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A loop or a Trainer whose loss the arguments choose."""
+import sys
+
+import torch
+from torch import nn
+from torch.nn import functional as F
+
+import ebsp.torch as ebsp
+
+habit = sys.argv[1]
+torch.manual_seed(0)
+data = [{"x": torch.randn(4), "y": i % 3} for i in range(32)]
+model = nn.Sequential(nn.Linear(4, 5), nn.Dropout(), nn.LayerNorm(5),
+                      nn.Linear(5, 3))
+
+
+def compute(batch):
+    scores = model(batch["x"])
+    if habit == "contrastive":
+        return F.cross_entropy(scores @ scores.T, torch.arange(len(scores)))
+    weights = torch.tensor([1.0, 2, 3]) if habit == "weights" else None
+    return F.cross_entropy(scores, batch["y"], weights)
+
+
+if "trainer" in sys.argv:
+    import transformers
+
+    import ebsp.transformers
+
+    class Trainer(transformers.Trainer):
+        def compute_loss(self, model, inputs, **options):
+            return compute(inputs)
+
+    trainer = Trainer(model, transformers.TrainingArguments(
+        "output", use_cpu=True, max_steps=4, save_strategy="no",
+        remove_unused_columns=False, report_to="none"), train_dataset=data)
+    ebsp.transformers.join(trainer)
+    trainer.train()
+else:
+    opt = torch.optim.SGD(model.parameters(), 0.1)
+    for batch in ebsp.join(model, opt, torch.utils.data.DataLoader(data, 8)):
+        opt.zero_grad()
+        compute(batch).backward()
+        opt.step()
