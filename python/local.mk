@@ -6,6 +6,13 @@ nobase_dist_hook_DATA = \
 	python/ebsp/__init__.py \
 	python/ebsp/_abi.py \
 	python/ebsp/_arrays.py \
+	python/ebsp/_auto/__init__.py \
+	python/ebsp/_auto/accelerate.py \
+	python/ebsp/_auto/claim.py \
+	python/ebsp/_auto/fabric.py \
+	python/ebsp/_auto/hugging_face.py \
+	python/ebsp/_auto/lightning.py \
+	python/ebsp/_auto/loops.py \
 	python/ebsp/_checkpoint.py \
 	python/ebsp/_client.py \
 	python/ebsp/_ddp/__init__.py \
@@ -17,7 +24,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_ddp/samplers.py \
 	python/ebsp/_ddp/shares.py \
 	python/ebsp/_ddp/store.py \
-	python/ebsp/_ddp/site/sitecustomize.py \
 	python/ebsp/_dealt/__init__.py \
 	python/ebsp/_dealt/arrays.py \
 	python/ebsp/_dealt/loop.py \
@@ -36,6 +42,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_libraries/accelerate.py \
 	python/ebsp/_libraries/collectives.py \
 	python/ebsp/_libraries/ddp.py \
+	python/ebsp/_libraries/fabric.py \
 	python/ebsp/_libraries/lightning.py \
 	python/ebsp/_libraries/losses.py \
 	python/ebsp/_libraries/names.py \
@@ -44,6 +51,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_libraries/sentence_transformers.py \
 	python/ebsp/_libraries/trl.py \
 	python/ebsp/_libraries/transformers.py \
+	python/ebsp/_libraries/transformers4.py \
 	python/ebsp/_lockstep/__init__.py \
 	python/ebsp/_lockstep/arrays.py \
 	python/ebsp/_lockstep/claims.py \
@@ -82,6 +90,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_proof/finding.py \
 	python/ebsp/_proof/trials.py \
 	python/ebsp/_script.py \
+	python/ebsp/_site/sitecustomize.py \
 	python/ebsp/_sketch.py \
 	python/ebsp/_stand_in.py \
 	python/ebsp/_tree.py \

@@ -96,6 +96,7 @@ def enter(run: Run) -> None:
     """From now on the functions of this module refer to `run`."""
     global _run
     _run = run
+    os.environ.pop("EBSP_HOOK", None)  # so that no child joins by itself
     atexit.register(_leave, run, os.getpid())
 
 

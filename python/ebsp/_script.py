@@ -14,7 +14,7 @@ from typing import Iterator
 from ._digest import digest
 
 # These ask for a length only to draw a bar, or to pass it on.
-_LIBRARIES = ("ebsp", "rich", "torch", "tqdm")
+_LIBRARIES = ("ebsp", "_ebsp_of_run", "rich", "torch", "tqdm")
 
 LENGTH = re.compile(r"\blen\([\w.]+\)")
 DIVISION = re.compile(r"/=? *len\([\w.]+\)")

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """An unchanged script for torchrun under `ebsp run --ddp`.
 
-    site/        starts this package in the script's interpreter
     hooks.py     where PyTorch and transformers call the rest
     store.py     serves the store of the process groups
     gathers.py   gathers of rows, when the shares are unequal

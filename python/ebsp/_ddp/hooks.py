@@ -166,7 +166,8 @@ def _watch_model(method: Any, self: Any, *args: Any, **kwargs: Any) -> None:
             parameter.register_hook(unserializable_hook(_weigh))
 
 
-def install() -> None:
+def install(module: object = None) -> None:
+    """_site/sitecustomize.py calls this when PyTorch has been imported."""
     ddp.check()
     store.serve()
     ddp.do_without_libuv()

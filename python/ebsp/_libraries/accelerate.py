@@ -62,6 +62,40 @@ def adapt(run: Run, optimizers: list[Any], loader: Any) -> None:
     accelerator.save_model = _in_lead(run, accelerator.save_model)
 
 
+def watch_preparations(package: Any, on_model: Callable[[Any], None],
+                       on_optimizer: Callable[[Any], None],
+                       on_loader: Callable[[Any], None]) -> None:
+    """The functions get what any Accelerator has prepared."""
+    kind = package.Accelerator
+    names.watch(kind, "prepare_model", lambda _, x: on_model(x))
+    names.watch(kind, "prepare_optimizer", lambda _, x: on_optimizer(x))
+    names.watch(kind, "prepare_data_loader", lambda _, x: on_loader(x))
+
+
+def watch_loops(package: Any, replace: Callable[[Any, bool], Any],
+                before_pass: Callable[[], None]) -> None:
+    """`replace` gives the loader to read in place of a prepared one. It is
+    told whether the script resumes a training with it."""
+    def iterate(own: Any, loader: Any) -> Any:
+        other = replace(loader, False)
+        return own(loader) if other is loader else iter(other)
+
+    def skip(own: Any, self: Any, dataloader: Any, *args: Any,
+             **options: Any) -> Any:
+        return own(self, replace(dataloader, True), *args, **options)
+
+    loaders = package.data_loader
+    for kind in loaders.DataLoaderShard, loaders.DataLoaderDispatcher:
+        wrap(kind, "__iter__", iterate)
+    wrap(package.Accelerator, "skip_first_batches", skip)
+    names.precede(package.Accelerator, "backward", lambda _: before_pass())
+
+
+def share_attributes(loader: Any, joined: Any) -> None:
+    """The script keeps its own loader, and may set the epoch there."""
+    loader.__dict__ = vars(joined)
+
+
 def _in_lead(run: Run, function: Any) -> Any:
     """A function that does nothing in the other workers."""
     @functools.wraps(function)

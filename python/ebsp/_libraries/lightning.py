@@ -5,14 +5,13 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import importlib
 import math
 import os
 import sys
 from typing import Any, Callable, Iterator
 
-import lightning.pytorch
 import torch
-from lightning.pytorch.utilities import rank_zero_only
 
 from .. import _nested, _tree
 from . import names
@@ -20,12 +19,14 @@ from .names import Names, later, optional, present, wrap, wrapped
 
 _Function = Callable[..., Any]
 
+_PACKAGES = "lightning.pytorch", "pytorch_lightning"  # with the same code
 _RESULT = "trainer.connectors.logger_connector.result"
 # Attributes of a module that mean nothing in another process.
 OF_THE_PROCESS = ("_metric_attributes",)
 
 
 def list_names(trainer: Any) -> list[Names]:
+    package = find_package(trainer)
     return [
         present(trainer, "_data_connector.prepare_data "
                 "_checkpoint_connector._loaded_checkpoint "
@@ -48,8 +49,8 @@ def list_names(trainer: Any) -> list[Names]:
                 "_results _has_run _logged_outputs "
                 "_seen_batches_per_dataloader"),
         optional("_metric_attributes _val_check_time_interval"),
-        present(lightning.pytorch, "loggers.utilities._log_hyperparams"),
-        later(lightning.pytorch, " ".join(
+        present(package, "loggers.utilities._log_hyperparams"),
+        later(package, " ".join(
             f"{_RESULT}._ResultMetric.{name}" for name in (
                 "value", "meta", "is_tensor", "has_reset",
                 "cumulated_batch_size"))),
@@ -57,7 +58,37 @@ def list_names(trainer: Any) -> list[Names]:
 
 
 def check(trainer: Any) -> None:
-    names.check("lightning", list_names(trainer))
+    names.check("lightning", list_names(trainer), find_package(trainer))
+
+
+# ---- the two packages ----
+
+def _list_imported() -> list[Any]:
+    return [sys.modules[name] for name in _PACKAGES if name in sys.modules]
+
+
+def find_package(trainer: Any) -> Any:
+    return next(x for x in _list_imported() if isinstance(trainer, x.Trainer))
+
+
+def guess_package(script: dict[str, Any]) -> Any:
+    """The package that is imported. If both are, the global names of the
+    script decide."""
+    used = {str(x.__name__ if isinstance(x, type(sys)) else x.__module__)
+            .partition(".")[0] for x in script.values()
+            if isinstance(x, (type, type(sys)))}
+    imported = _list_imported() or [importlib.import_module(_PACKAGES[0])]
+    return max(imported, key=lambda x: x.__name__.partition(".")[0] in used)
+
+
+def watch_trainings(package: Any, before: Callable[[Any], None]) -> None:
+    """`before` gets each Trainer whose `fit` is called."""
+    names.precede(package.Trainer, "fit", before)
+
+
+def change_class(strategy: Any, kind: type) -> None:
+    """The strategy keeps the plugins that the Trainer has given it."""
+    strategy.__class__ = kind
 
 
 # ---- the loops ----
@@ -151,7 +182,8 @@ def wrapped_log(module: Any, wrapper: _Function) -> Iterator[None]:
 
 def set_rank(rank: int) -> None:
     """Loggers write only in the process whose rank is 0."""
-    rank_zero_only.rank = rank
+    for package in _list_imported():
+        package.utilities.rank_zero_only.rank = rank
 
 
 def find_unnumbered_loggers(trainer: Any) -> list[Any]:
@@ -163,7 +195,7 @@ def begin_new_version(trainer: Any, loggers: list[Any]) -> None:
     for logger in loggers:
         logger._version = None
     if getattr(trainer, "enable_autolog_hparams", True):
-        lightning.pytorch.loggers.utilities._log_hyperparams(trainer)
+        find_package(trainer).loggers.utilities._log_hyperparams(trainer)
 
 
 # ---- the record ----

@@ -13,7 +13,7 @@ from .._error import Error
 
 # The name of each library and its tested versions, by its module.
 TESTED = {"torch": ("PyTorch", "1.13 and 2.16"),
-          "transformers": ("transformers", "5.27"),
+          "transformers": ("transformers", "4.57 and 5.27"),
           "lightning": ("Lightning", "2.6"),
           "accelerate": ("accelerate", "1.16")}
 
@@ -71,13 +71,16 @@ def optional(paths: str) -> Names:
     return Names(None, paths, lambda owner, path: True)
 
 
-def check(library: str, table: Iterable[Names]) -> None:
-    """Fails with all names of the table that the library lacks."""
+def check(library: str, table: Iterable[Names],
+          package: ModuleType | None = None) -> None:
+    """Fails with all names of the table that the library lacks. `package` is
+    for a library that has several names."""
     missing = [f"{_describe(row.owner)}.{path}" for row in table
                for path in row.paths.split() if not row.find(row.owner, path)]
     if missing:
         name, tested = TESTED[library]
-        version = getattr(sys.modules.get(library), "__version__", "(unknown)")
+        top = package.__name__.partition(".")[0] if package else library
+        version = getattr(sys.modules.get(top), "__version__", "(unknown)")
         raise Error(f"ebsp needs {', '.join(missing)}, which {name} {version} "
                     f"does not have: ebsp is tested with {name} {tested}")
 
@@ -97,6 +100,25 @@ def wrap(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
         return wrapper(own, *args, **options)
 
     setattr(owner, name, call)
+
+
+def precede(kind: type, name: str, before: Callable[[Any], None]) -> None:
+    """`before` gets the object whenever this method of a class is called."""
+    def call(own: Any, self: Any, /, *args: Any, **options: Any) -> Any:
+        before(self)
+        return own(self, *args, **options)
+
+    wrap(kind, name, call)
+
+
+def watch(kind: type, name: str, after: Callable[[Any, Any], None]) -> None:
+    """`after` gets the object and the result of each call of this method."""
+    def call(own: Any, self: Any, /, *args: Any, **options: Any) -> Any:
+        result = own(self, *args, **options)
+        after(self, result)
+        return result
+
+    wrap(kind, name, call)
 
 
 @contextlib.contextmanager

@@ -46,6 +46,11 @@ def check(trainer: Any) -> None:
 
 # ---- methods ----
 
+def watch_trainings(module: Any, before: Callable[[Any], None]) -> None:
+    """`before` gets each Trainer that begins to train."""
+    names.precede(module.Trainer, "train", before)
+
+
 def replace_methods(trainer: Any, methods: object) -> None:
     """The Trainer calls the method of `methods` that has the same name without
     an underscore, and gives it its own first."""

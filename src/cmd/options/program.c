@@ -17,6 +17,7 @@ enum {
     OPT_ENV,
     OPT_MAX_BATCH,
     OPT_MINI_BATCHES,
+    OPT_NO_AUTO_JOIN,
     OPT_JOIN_LIMIT,
     OPT_SEND
 };
@@ -40,6 +41,10 @@ static const struct argp_option options[] = {
      "accumulates go to the workers whole or cut; default auto (job: "
      "mini_batches)",
      GROUP_PROGRAM},
+    {"no-auto-join", OPT_NO_AUTO_JOIN, NULL, 0,
+     "under -p balance a trainer joins only if its script has the line for "
+     "that (job: auto_join)",
+     GROUP_PROGRAM},
     {"send", OPT_SEND, "DIR", 0,
      "copy this folder to the hosts, without what git ignores, and run it "
      "there",
@@ -62,6 +67,9 @@ parse(int key, char *arg, struct argp_state *state)
         return 0;
     case OPT_DDP:
         o->is_ddp = true;
+        return 0;
+    case OPT_NO_AUTO_JOIN:
+        o->no_auto_join = true;
         return 0;
     case OPT_ENV:
         if (!o->env)
@@ -139,6 +147,9 @@ program_options_override(const struct program_options *o,
         (o->env && override_env(o->env, overrides, err) != 0))
         return -1;
     if (o->is_ddp && overrides_add(overrides, "ddp", "true", "--ddp") != 0)
+        return err_nomem(err);
+    if (o->no_auto_join &&
+        overrides_add(overrides, "auto_join", "false", "--no-auto-join") != 0)
         return err_nomem(err);
     if (o->join_limit && overrides_seconds(overrides, "join_limit",
                                            "join-limit", o->join_limit) != 0)

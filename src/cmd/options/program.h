@@ -10,7 +10,7 @@
 struct program_options {
     char **argv; /* ended by NULL; NULL: no command was given */
     const char *dir, *join_limit, *mini_batches, *send;
-    bool is_ddp;
+    bool is_ddp, no_auto_join;
     json_t *env; /* list of the words of --env, or NULL */
     struct max_batch max_batch;
 };

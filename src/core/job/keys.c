@@ -14,6 +14,7 @@ const struct job_key job_keys[] = {
     {"chdir", KEY_PROGRAM},
     {"env", KEY_PROGRAM},
     {"join_limit", KEY_PROGRAM | KEY_JOINER},
+    {"auto_join", KEY_PROGRAM | KEY_JOINER},
     {"lockstep", KEY_PROGRAM | KEY_JOINER},
     {"max_batch", KEY_PROGRAM | KEY_JOINER},
     {"mini_batches", KEY_PROGRAM | KEY_JOINER},

@@ -98,8 +98,16 @@ program_refuse(const struct job *j, struct err *err)
 const char *
 program_ask_about_join(const struct program *p)
 {
-    return p->is_ddp ? "does it use DistributedDataParallel?"
-                     : "does it call `ebsp.join`?";
+    if (p->is_ddp)
+        return "does it use DistributedDataParallel?";
+    if (!p->is_lockstep)
+        return "does it call `ebsp.join`? A trainer joins by itself only under "
+               "-p balance.";
+    if (!p->joins_trainers)
+        return "does it call `ebsp.join`?";
+    return "does it call `ebsp.join`? Without that it must train with the "
+           "Hugging Face Trainer, Lightning, Fabric or accelerate, keep "
+           "PYTHONPATH, and not import ebsp.";
 }
 
 /* ---- reading ------------------------------------------------------------- */
@@ -233,11 +241,13 @@ program_read(struct job *j, const struct jcur *root, struct err *err)
 
     p->dir = ".";
     p->join_limit = 600;
+    p->joins_trainers = true;
     if (read_words(root, "command", 1, &p->argv, err) != 0 ||
         read_words(root, "env", 0, &p->env, err) != 0 ||
         jcur_str_or(root, "chdir", &p->dir, err) != 0 ||
         jcur_num_or(root, "join_limit", 0.1, 1e6, &p->join_limit, err) != 0 ||
         jcur_bool_or(root, "lockstep", &p->is_lockstep, err) != 0 ||
+        jcur_bool_or(root, "auto_join", &p->joins_trainers, err) != 0 ||
         read_max_batch(p, root, err) != 0 ||
         read_mini_batches(p, root, err) != 0 || read_ddp(j, root, err) != 0 ||
         quote_command(p, err) != 0 || read_optimizer(j, root, err) != 0 ||

@@ -61,7 +61,8 @@ struct program {
     struct max_batch max_batch;
     struct max_batch host_max_batch; /* for the workers of the start */
     enum program_mini_batches mini_batches;
-    bool is_ddp; /* in lockstep, with gradients that PyTorch carries */
+    bool joins_trainers; /* in lockstep, also without a line in the script */
+    bool is_ddp;         /* in lockstep, with gradients that PyTorch carries */
     struct program_model model;
 };
 

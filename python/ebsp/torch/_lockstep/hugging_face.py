@@ -8,7 +8,8 @@ from typing import Any, Iterator, NoReturn
 
 from ... import _process
 from ..._error import Error
-from ..._libraries import pytorch, sentence_transformers, transformers, trl
+from ..._libraries import (pytorch, sentence_transformers, transformers,
+                           transformers4, trl)
 from ..._lockstep.loop import Left, Loop
 from ..._lockstep.window import Window
 from ..._proof import finding
@@ -226,6 +227,8 @@ class _Methods:
 def join(trainer: Any) -> None:
     trainers.check_policy("ebsp.transformers.join")
     pytorch.check()
+    if transformers4.is_needed(trainer):
+        transformers4.adapt(trainer)
     transformers.check(trainer)
     if trainer.args.n_gpu > 1:
         raise Error(f"the Trainer would use {trainer.args.n_gpu} GPUs: start "

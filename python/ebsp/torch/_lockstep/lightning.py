@@ -7,11 +7,9 @@ import fcntl
 import functools
 import os
 import sys
-from typing import Any, Iterator
+from typing import TYPE_CHECKING, Any, Iterator
 
 import torch
-from lightning.fabric.utilities.data import sized_len
-from lightning.pytorch.strategies import SingleDeviceStrategy
 
 from ... import _process
 from ..._error import Error
@@ -24,17 +22,58 @@ from .. import _proof
 from . import TorchRun, lightning_evaluation, trainers
 from .lightning_windows import Turns, has_windows
 
+# The base of a strategy is known only when one is made, because each of
+# Lightning's two packages accepts only its own.
+if TYPE_CHECKING:
+    _Base = Any
+else:
+    _Base = object
 
-class Strategy(SingleDeviceStrategy):  # type: ignore[misc]
+
+def sized_len(loader: Any) -> int | None:
+    try:
+        return len(loader)
+    except (TypeError, NotImplementedError):
+        return None
+
+
+@functools.lru_cache(maxsize=None)
+def _derive(kind: type, base: type) -> Any:
+    return type(kind.__name__, (kind, base), {})
+
+
+class Strategy(_Base):  # type: ignore[misc]
     """Trains on the first of the Trainer's devices: alone, or as a worker of
     `ebsp run -p balance`."""
 
     global_rank: int
     _loop: Loop  # of the run
 
+    def __new__(cls, *args: Any, **options: Any) -> Any:
+        if hasattr(cls, "setup"):  # it has its base, as in a copy
+            return object.__new__(cls)
+        package = lightning.guess_package(sys._getframe(1).f_globals)
+        return object.__new__(
+            _derive(cls, package.strategies.SingleDeviceStrategy))
+
     def __init__(self) -> None:
         super().__init__()
-        self.parallel_devices: list[torch.device] = []  # the Trainer sets them
+        self.prepare_lockstep([])  # the Trainer sets the devices
+
+    @classmethod
+    def take_over(cls, trainer: Any) -> None:
+        """Turns the strategy that a Trainer has into one of this class."""
+        strategy, package = trainer.strategy, lightning.find_package(trainer)
+        if not isinstance(strategy, package.strategies.SingleDeviceStrategy):
+            raise Error(f"the Trainer has a {type(strategy).__name__}, but a "
+                        'worker has one device: give it strategy="auto" and '
+                        "devices=1, or use `ebsp run --ddp`")
+        device = strategy.root_device
+        lightning.change_class(strategy, _derive(cls, type(strategy)))
+        cls.prepare_lockstep(strategy, [device])
+
+    def prepare_lockstep(self, devices: list[torch.device]) -> None:
+        self.parallel_devices = devices
         self._run: TorchRun | None = None
         self._turns: Turns | None = None
         self._record = trainers.Record(self._describe)

@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #define THREADS "OMP_NUM_THREADS"
-#define HOOK    "ebsp/_ddp/site"
+#define HOOK    "ebsp/_site"
 
 static int
 set_count(const char *name, size_t value, bool replace)
@@ -55,25 +55,28 @@ choose_gpu(const struct join *j)
 }
 
 /* Python runs the hook's sitecustomize.py before the script.  Where no library
- * comes with this program, the hook loads the system's. */
+ * comes with this program, the hook loads the system's.  A script that imports
+ * ebsp keeps the library of its own package, and needs no hook. */
 static int
-add_hook(struct err *err)
+add_hook(bool is_ddp, struct err *err)
 {
+    const char *variable = is_ddp ? "EBSP_LIBRARY" : "EBSP_HOOK_LIBRARY";
     const char *old = getenv("PYTHONPATH");
     char *folder = NULL, *library = NULL, *path = NULL;
     int r = installed_find_folder(INSTALLED_PYTHON, HOOK "/sitecustomize",
                                   &folder, err);
 
-    if (r == 0 && !folder)
+    if (r == 0 && !folder && is_ddp)
         r = err_set(err, ERR_CONFIG,
                     "--ddp: " HOOK " is not installed with ebsp on this host");
     if (r == 0)
         r = installed_find(INSTALLED_LIBRARIES, "libebsp", &library, err);
-    if (r == 0) {
+    if (r == 0 && folder) {
         path = old && *old ? mem_printf("%s/" HOOK ":%s", folder, old)
                            : fs_join(folder, HOOK);
         if (!path || setenv("PYTHONPATH", path, true) != 0 ||
-            (library && setenv("EBSP_LIBRARY", library, false) != 0))
+            setenv("EBSP_HOOK", is_ddp ? "ddp" : "auto", true) != 0 ||
+            (library && setenv(variable, library, false) != 0))
             r = err_nomem(err);
     }
     mem_free(folder);
@@ -89,7 +92,7 @@ prepare_rank(struct err *err)
 {
     if (set_count("TORCH_NCCL_ASYNC_ERROR_HANDLING", 1, false) != 0)
         return err_nomem(err);
-    return add_hook(err);
+    return add_hook(true, err);
 }
 
 static int
@@ -137,5 +140,8 @@ agent_set_environment(struct job *job, const struct join *j, struct err *err)
         return err_nomem(err);
     if (job->program.is_ddp) /* the script chooses its GPU by LOCAL_RANK */
         return prepare_rank(err);
+    if (job->program.is_lockstep && job->program.joins_trainers &&
+        add_hook(false, err) != 0)
+        return -1;
     return choose_gpu(j) == 0 ? 0 : err_nomem(err);
 }

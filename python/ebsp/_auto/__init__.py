@@ -1,0 +1,14 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Joins a trainer whose script has no line for ebsp.
+
+_site/sitecustomize.py calls `install` in one of the first four modules when
+the script has imported that library. Launchers import these libraries, too, so
+`install` only watches for a training, and the rest is imported then.
+
+    hugging_face.py  the Trainer and its subclasses
+    lightning.py     Lightning's Trainer
+    fabric.py        a loop on what Fabric has set up
+    accelerate.py    a loop on what an Accelerator has prepared
+    loops.py         finds the loader that trains in such a loop
+    claim.py         whether this process may join
+"""

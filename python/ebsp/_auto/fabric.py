@@ -1,0 +1,27 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Joins a loop on what Fabric has set up."""
+from __future__ import annotations
+
+from typing import Any
+
+from .._libraries import fabric
+from . import claim
+from .loops import Parts
+
+
+def install(package: Any) -> None:
+    if not claim.is_open():
+        return
+    parts = Parts()
+
+    def replace(loader: Any) -> Any:
+        if not (parts.has_loader(loader) and parts.trains(loader)):
+            return loader
+        fabric.check(package)
+        run, joined = parts.join(loader)
+        fabric.adapt(package, run)
+        return joined
+
+    fabric.watch_setups(package, parts.add_model, parts.add_optimizer,
+                        parts.add_loader)
+    fabric.watch_loops(package, replace, parts.refuse_pass)

@@ -1,0 +1,19 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Joins a Hugging Face Trainer when its `train` is called."""
+from __future__ import annotations
+
+from typing import Any
+
+from .._libraries import transformers
+from . import claim
+
+
+def _join(trainer: Any) -> None:
+    if claim.take():
+        from ..torch._lockstep import hugging_face
+        hugging_face.join(trainer)
+
+
+def install(module: Any) -> None:
+    if claim.is_open():
+        transformers.watch_trainings(module, _join)

@@ -1,0 +1,19 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Gives Lightning's Trainer the strategy of ebsp when its `fit` is called."""
+from __future__ import annotations
+
+from typing import Any
+
+from .._libraries import lightning
+from . import claim
+
+
+def _join(trainer: Any) -> None:
+    if claim.take():
+        from ..torch._lockstep.lightning import Strategy
+        Strategy.take_over(trainer)
+
+
+def install(package: Any) -> None:
+    if claim.is_open():
+        lightning.watch_trainings(package, _join)

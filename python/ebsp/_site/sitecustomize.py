@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Patches a library as soon as the script has imported it.
+
+`ebsp run` puts this folder first in PYTHONPATH, and EBSP_HOOK says for what.
+The package around it is loaded under another name, because the user may have
+installed another release of ebsp, or none. Every Python process of the command
+runs this file, so it loads nothing more until a library is imported.
+"""
+from __future__ import annotations
+
+import importlib
+import os
+import sys
+from importlib.machinery import ModuleSpec, PathFinder
+
+TYPE_CHECKING = False  # importing typing would take milliseconds
+if TYPE_CHECKING:
+    from types import ModuleType
+    from typing import Any
+
+_HERE = os.path.dirname(os.path.abspath(__file__))
+_PACKAGE = "_ebsp_of_run"
+# For each value of EBSP_HOOK: the modules to wait for, and the module of the
+# package whose `install` then gets them.
+_HOOKS = {
+    "ddp": {"torch": "_ddp.hooks"},
+    "auto": {"transformers.trainer": "_auto.hugging_face",
+             "lightning.pytorch": "_auto.lightning",
+             "pytorch_lightning": "_auto.lightning",
+             "lightning.fabric": "_auto.fabric",
+             "lightning_fabric": "_auto.fabric",
+             "accelerate": "_auto.accelerate"}}
+
+
+class _Finder:
+    def __init__(self, awaited: dict[str, str]) -> None:
+        self._awaited = awaited
+
+    def find_spec(self, name: str, path: Any = None,
+                  target: Any = None) -> ModuleSpec | None:
+        if name == _PACKAGE:  # a loader's process may unpickle parts of it
+            package = ModuleSpec(name, None, is_package=True)
+            package.submodule_search_locations = [os.path.dirname(_HERE)]
+            return package
+        if name not in self._awaited:
+            return None
+        later = sys.meta_path[sys.meta_path.index(self) + 1:]
+        specs = (finder.find_spec(name, path, target)
+                 for finder in later if hasattr(finder, "find_spec"))
+        spec = next(filter(None, specs), None)
+        if spec and spec.loader:
+            self._patch_after(spec.loader)
+        return spec
+
+    def _patch_after(self, loader: Any) -> None:
+        """One loader may serve many modules, as that of a zip file does."""
+        execute = loader.exec_module
+
+        def execute_and_patch(module: ModuleType) -> None:
+            execute(module)
+            part = self._awaited.pop(module.__name__, None)
+            if part:
+                importlib.import_module(f"{_PACKAGE}.{part}").install(module)
+
+        loader.exec_module = execute_and_patch
+
+
+def _run_hidden_module() -> None:
+    """Runs the sitecustomize that Python would have found without this one."""
+    folders = list(map(os.path.abspath, sys.path))
+    spec = PathFinder.find_spec("sitecustomize",
+                                sys.path[folders.index(_HERE) + 1:])
+    if spec and spec.loader:
+        from importlib.util import module_from_spec
+        module = sys.modules["sitecustomize"] = module_from_spec(spec)
+        spec.loader.exec_module(module)
+
+
+sys.meta_path.insert(0, _Finder(_HOOKS.get(os.getenv("EBSP_HOOK", ""), {})))
+_run_hidden_module()
