@@ -12,6 +12,9 @@ _NO_MEMORY = re.compile(
     r"out.?of.?(device.|host.)?memory|can't allocate memory"
     r"|alloc(ation)?.?failed|status_memory_error", re.IGNORECASE)
 
+# "ebsp", or the name under which _site/sitecustomize.py has loaded it.
+PACKAGE = __name__.partition(".")[0]
+
 
 class Error(RuntimeError):
     """ebsp cannot do what the program asks for."""

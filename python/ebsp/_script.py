@@ -12,9 +12,10 @@ from types import FrameType, ModuleType
 from typing import Iterator
 
 from ._digest import digest
+from ._error import PACKAGE
 
 # These ask for a length only to draw a bar, or to pass it on.
-_LIBRARIES = ("ebsp", "_ebsp_of_run", "rich", "torch", "tqdm")
+_LIBRARIES = ("ebsp", PACKAGE, "rich", "torch", "tqdm")
 
 LENGTH = re.compile(r"\blen\([\w.]+\)")
 DIVISION = re.compile(r"/=? *len\([\w.]+\)")

@@ -8,6 +8,7 @@ from typing import Any, Callable
 
 import torch
 
+from .._error import PACKAGE
 from ..torch._lockstep.gathers import Gathers
 from ..torch._lockstep.per_share import Rank, Workers
 from .names import wrap
@@ -16,7 +17,7 @@ from .pytorch import uncompiled
 _Function = Callable[..., Any]
 
 # What these call inside themselves is about their processes, not about rows.
-_LIBRARIES = {"accelerate", "ebsp", "lightning", "lightning_fabric",
+_LIBRARIES = {PACKAGE, "accelerate", "lightning", "lightning_fabric",
               "pytorch_lightning", "transformers"}
 
 

@@ -21,8 +21,9 @@ from ..._libraries.pytorch import get_version
 _Path = Tuple[Any, ...]
 
 # The objects of these packages keep no results of the script.
-_PACKAGES = {"accelerate", "datasets", "ebsp", "lightning", "logging", "peft",
-             "threading", "tokenizers", "torch", "transformers"}
+_PACKAGES = {"accelerate", "datasets", "lightning", "lightning_fabric",
+             "logging", "peft", "pytorch_lightning", "threading", "tokenizers",
+             "torch", "transformers", __name__.partition(".")[0]}
 _MOST_ITEMS = 1000  # of a container whose items are looked at
 _MOST_NUMBERS = 1 << 20  # of an array that is hashed
 _MOST_DEPTH = 40

@@ -20,7 +20,8 @@ def _validate(trainer: Any, evaluation: Evaluation, own: Any) -> Any:
     if not validation.begin():
         return []
     scripted = [x for x in (*trainer.callbacks, trainer.datamodule)
-                if x and not type(x).__module__.startswith("lightning.")]
+                if x and not type(x).__module__.startswith(
+                    ("lightning.", "pytorch_lightning."))]
     objects = [trainer.lightning_module, *validation.list_records(), *scripted]
 
     def evaluate() -> Any:
