@@ -43,6 +43,7 @@ def adapt(trainer: Any) -> None:
     kind.get_resumed_dataloader = kind._finalize_training = lambda *_: None
     kind._track_num_input_tokens = _count_input_tokens
     kind._run_epoch = _train_epoch
+    trainer._tr_loss = trainer._initial_global_step = None
     wrap(trainer, "_inner_training_loop",
          lambda own, *args, **options: _train(trainer, own, args, options))
 

@@ -39,7 +39,10 @@ def sized_len(loader: Any) -> int | None:
 
 @functools.lru_cache(maxsize=None)
 def _derive(kind: type, base: type) -> Any:
-    return type(kind.__name__, (kind, base), {})
+    """An object of `base` can become one of the result only if the first
+    parent has its layout."""
+    return type(kind.__name__, (type(base.__name__, (base,), {}), kind, base),
+                {})
 
 
 class Strategy(_Base):  # type: ignore[misc]
