@@ -52,8 +52,8 @@ def find_site() -> str:
 def match(told: list[tuple[int, list[Any]]]) -> dict[tuple[str, int], Any]:
     """Takes the samples and the losses of each share; a loss is a list that
     begins with its site. Returns, by site and number, the same loss in each
-    share, or None where a share has left it out. A line that runs once for each
-    sample, or unequally often, computes no loss of the whole mini-batch."""
+    share, or None where a share has left it out. A line that runs once for
+    each sample, or unequally often, computes no loss of the mini-batch."""
     sites: dict[str, list[list[Any]]] = defaultdict(lambda: [[] for _ in told])
     for i, (_, losses) in enumerate(told):
         for site, *rest in losses:

@@ -44,7 +44,8 @@ def train(net, opt, loader):
         yield ebsp.mean(loss.item()) if net is model else loss.item()
 
 
-expected = list(train(alone, torch.optim.SGD(alone.parameters(), 0.1), batches))
+optimizer = torch.optim.SGD(alone.parameters(), 0.1)
+expected = list(train(alone, optimizer, batches))
 optimizer = torch.optim.SGD(model.parameters(), 0.1)
 logged = list(train(model, optimizer, ebsp.join(
     model, optimizer, torch.utils.data.DataLoader(range(96), 8))))

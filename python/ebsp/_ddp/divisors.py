@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Gives each sample of a cross entropy the divisor that it has under torchrun.
 
-That is the divisor of the whole mini-batch that a rank has drawn, whose samples
-may now be in several shares. So the ranks tell each other what each sample adds
-to it, and a hook scales the gradient of the scores sample by sample.
+That is the divisor of the whole mini-batch that a rank has drawn, whose
+samples may now be in several shares. So the ranks tell each other what each
+sample adds to it, and a hook scales the gradient of each one's scores.
 """
 from __future__ import annotations
 

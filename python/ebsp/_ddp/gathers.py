@@ -2,8 +2,8 @@
 """Gathers of a row for each sample, for which PyTorch needs equal shares.
 
 The gather of accelerate returns one tensor, so its rows can be padded on the
-way. A script that calls torch.distributed itself may go on to find its own rows
-by its rank, so its mini-batches are not cut.
+way. A script that calls torch.distributed itself may go on to find its own
+rows by its rank, so its mini-batches are not cut.
 """
 from __future__ import annotations
 
