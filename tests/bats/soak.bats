@@ -1,0 +1,52 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live,plain
+# A script trains on a desktop, an ssh host and a joiner while faults of all
+# kinds strike: tests/python/soak.py.  EBSP_TEST_SEED=n chooses other faults.
+# shellcheck disable=SC2154 # the variables of the files that are loaded
+load ebsp
+load python
+load ../tools/netns
+load ../tools/sshd
+
+# Every fault starts programs, and Debian's PyTorch starts fastest.
+export EBSP_TORCH_PYTHON=${EBSP_TORCH_PYTHON:-/usr/bin/python3}
+
+teardown() { sshd_teardown; }
+
+# make_disk: a small file system that only the process $disk has mounted.
+make_disk() {
+    requires unshare -m true
+    mkdir disk
+    bg disk.log setpriv --pdeathsig KILL unshare -m sh -c \
+        'mount -t tmpfs -o size=8m none disk; echo "status $?"; exec sleep infinity'
+    disk=$!
+    wait_for disk.log status
+    grep -q 'status 0' disk.log || skip "no tmpfs can be mounted here"
+}
+
+# soak OPTION...
+soak() {
+    needs torch
+    requires command -v git
+    need_netns
+    need_sshd
+    make_netns 2
+    start_sshd --netns "$(netns_pid 0)" "$(netns_address 0)"
+    make_disk
+    EBSP_TEST_SECOND=300 "$python" -u "$programs/soak.py" \
+        --seed "${EBSP_TEST_SEED:-1}" --python "$python" --disk "$disk" \
+        --desktop "$(netns_pid c)" --listen "$netns_listen" \
+        --host "$(netns_pid 0)" --address "$(netns_address 0)" \
+        --sshd "${sshd_pids[0]}" --ssh "$sshd_client" \
+        --laptop "$(netns_pid 1)" "$@" 3>&- 4>&-
+}
+
+@test "a run on three machines outlives a kill, an outage and a crash" {
+    soak --kinds kill outage crash
+}
+
+# bats test_tags=slow
+@test "a run on three machines outlives faults of all kinds" {
+    soak
+}

@@ -1,0 +1,164 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The faults of soak.py. Each lasts until the run has noticed it, and then
+does what a user would do: it puts the cable back, or resumes the run."""
+import errno
+import json
+from pathlib import Path
+from signal import SIGCONT, SIGHUP, SIGKILL, SIGSTOP, SIGTERM
+
+from soak_world import PATIENCE, send, until_written, wait_until
+
+
+def until_cut(world, machines):
+    return until_written(world.log, *(f"cut rank={x.rank} " for x in machines))
+
+
+def until_lost(world, machines):
+    return until_written(world.events, *(f'"event":"lost","rank":{x.rank},'
+                                         for x in machines))
+
+
+# ---- kills ----
+
+def kill_programs(world, machines):
+    with until_lost(world, machines):
+        send(SIGKILL, [x.program for x in machines])
+
+
+def kill_workers(world, machines):
+    with until_lost(world, machines):
+        send(SIGKILL, [x.agent for x in machines])
+
+
+def kill_joiner(world, machines, signum=SIGKILL):
+    world.joiner.send_signal(signum)
+    world.joiner.wait(PATIENCE)
+    wait_until(lambda: not world.laptop.list_processes(), "the joiner's end")
+    world.start_joiner()
+
+
+def end_joiner(world, machines):
+    kill_joiner(world, machines, SIGTERM)
+
+
+# ---- stops ----
+
+def stop(pids, until):
+    with until:
+        send(SIGSTOP, pids)
+    send(SIGCONT, pids)
+
+
+def stop_program(world, machines):
+    stop([machines[0].program],
+         until_written("desktop.log", f"remove-worker {machines[0].rank}"))
+
+
+def stop_workers_briefly(world, machines):
+    stop([x.agent for x in machines], until_cut(world, machines))
+
+
+def stop_workers(world, machines):
+    stop([x.agent for x in machines], until_lost(world, machines))
+
+
+def suspend(world, machines):
+    stop(machines[0].list_processes(),
+         until_written("laptop.log", "no sign of life")
+         if world.desktop in machines else until_lost(world, machines))
+
+
+# ---- outages ----
+
+def pull_cables(machines, until, meanwhile=lambda: None):
+    with until:
+        for machine in machines:
+            machine.set_cable("down")
+        meanwhile()
+    for machine in machines:
+        machine.set_cable("up")
+
+
+def unplug_briefly(world, machines):
+    pull_cables(machines, until_cut(world, machines))
+
+
+def unplug(world, machines):
+    pull_cables(machines, until_lost(world, machines))
+
+
+def unplug_and_kill(world, machines):
+    """The state is left only in the workers that cannot be reached."""
+    away = [world.host, world.laptop]
+    pull_cables(away, until_cut(world, away),
+                lambda: kill_programs(world, [world.desktop]))
+
+
+# ---- the coordinator ----
+
+def kill_coordinator(world, machines):
+    with until_written(world.events, '"event":"run"'):
+        send(SIGKILL, [world.coordinator])
+        if not world.is_supervised:
+            world.run.wait(PATIENCE)
+            world.resume()
+
+
+def shut_down(world, machines, signum=SIGTERM):
+    """A signal to all processes of these machines loses no work."""
+    done = json.loads(world.ask("ctl", "disk/run", "status", "--json"))
+    send(signum, [pid for x in machines for pid in x.list_processes()])
+    assert world.run.wait(PATIENCE) == -signum
+    assert world.count_saved() >= done["samples"], "no last checkpoint"
+    if world.laptop in machines:
+        world.joiner.wait(PATIENCE)
+        world.start_joiner()
+    with until_written(world.events, '"event":"run"'):
+        world.resume()
+
+
+def hang_up(world, machines):
+    shut_down(world, machines, SIGHUP)
+
+
+# ---- files ----
+
+def fill_disk(world, machines):
+    ballast = world.disk / "ballast"
+    with until_written("desktop.log", "No space left.*training continues"):
+        with open(ballast, "wb", buffering=0) as file:
+            try:
+                while True:
+                    file.write(bytes(1 << 16))
+            except OSError as error:
+                assert error.errno == errno.ENOSPC
+    saved = world.count_saved()
+    ballast.unlink()
+    wait_until(lambda: world.count_saved() > saved, "a new checkpoint")
+
+
+def edit_script(world, machines):
+    script = Path("desktop/train.py")
+    text = script.read_text()
+    with until_written("desktop.log", "has changed since the run began"):
+        script.write_text(text + "# edited\n")
+        kill_programs(world, machines)
+    script.write_text(text)
+
+
+ONE = ["desktop", "host", "laptop"]
+ALL = "desktop host laptop"
+LINKS = ["host", "laptop", "host laptop"]
+
+# The faults of each kind, with the sets of machines that they may strike.
+KINDS = {
+    "kill": {kill_programs: [*ONE, ALL], kill_workers: [*ONE, "desktop host"],
+             kill_joiner: ["laptop"], end_joiner: ["laptop"]},
+    "stop": {stop_program: ONE, stop_workers_briefly: [*ONE, ALL],
+             stop_workers: [*ONE, ALL], suspend: ONE},
+    "outage": {unplug_briefly: LINKS, unplug: LINKS, unplug_and_kill: [ALL]},
+    "signal": {shut_down: ["desktop", ALL], hang_up: ["desktop"]},
+    "crash": {kill_coordinator: ["desktop"]},
+    "disk": {fill_disk: ["desktop"]},
+    "edit": {edit_script: ["desktop"]},
+}
