@@ -93,6 +93,16 @@ all_applied() {
 }
 
 # bats test_tags=slow
+@test "PyTorch: what others compute for a lost worker counts without a later step" {
+    needs torch
+    echo 11 >do-die-1
+    expect 0 run -r run -n 2 -p "$restless" --on-worker-loss drop -- \
+        "$python" "$programs/windows.py"
+    json_true run/summary.json '.workers_lost == 1 and .samples == 150'
+    all_applied 150
+}
+
+# bats test_tags=slow
 @test "PyTorch: each worker loads only its own mini-batches" {
     needs torch
     passes 2 "windows.py own" -p "$restless"

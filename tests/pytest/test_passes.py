@@ -60,6 +60,30 @@ def test_a_window_of_whole_mini_batches_reports_only_the_own_samples():
     assert passes.get_own_factor(1) == 2
 
 
+def test_the_samples_of_a_lost_member_are_reported_with_their_exchange():
+    passes, cuts = make_passes(), [make_cut(0), make_cut(1)]
+    passes.begin_window(cuts, 2)
+    assert passes.describe_step()["samples"] == 8
+    passes.add_samples(3)
+    passes.reopen_window(cuts)
+    passes.end_exchange()
+    assert passes.has_unreported()
+    step = passes.describe_step()
+    assert (step["samples"], step["flags"]) == (3, _abi.COLLECT_UNTIMED)
+    passes.end_exchange()
+    assert not passes.has_unreported()
+
+
+def test_a_worker_that_enters_again_reports_no_earlier_samples():
+    passes = make_passes()
+    passes.add_samples(3)
+    passes.reopen_window([make_cut(0)])
+    passes.move_to(5, None)
+    assert not passes.has_unreported()
+    passes.begin_window([make_cut(5)], 1)
+    assert passes.describe_step()["samples"] == 4
+
+
 def test_the_first_two_steps_of_a_size_are_not_timed():
     passes, flags = make_passes(), []
     for key, count in enumerate([4, 4, 4, 5, 4]):

@@ -129,10 +129,10 @@ class Exchange:
                 **step, "flags": step.get("flags", 0) | flags}
 
     def _describe_step(self, is_new: bool) -> dict[str, Any]:
-        """Nothing if the exchange has no new mini-batch. `is_new` tells that
+        """Nothing if the exchange has no new samples. `is_new` tells that
         for a script that draws its samples without ebsp.share."""
         passes = self._passes
-        if passes.new:
+        if passes.has_unreported():
             fields = passes.describe_step()
         elif self._has_loader or passes.current or not is_new:
             return {}

@@ -39,6 +39,7 @@ class Passes:
         self.n_passes = 0
         self.weight = 0.0
         self._n_further_samples = 0  # that lost members had left
+        self._reopened: list[Cut] = []  # see reopen_window
 
         self._window: tuple[float, float] | None = None  # see get_weights
         self.ends_window = False  # the exchange follows the pass under way
@@ -79,6 +80,7 @@ class Passes:
         self.begin_iteration(position)
         self.end_exchange()
         self.lag, self.current = lag, None
+        self._n_further_samples, self._reopened = 0, []
 
     def take_unstepped(self, n: int) -> None:
         """A newcomer has taken the gradients of so many passes."""
@@ -147,6 +149,12 @@ class Passes:
         """This worker computes so many in place of a lost one."""
         self._n_further_samples += n
 
+    def reopen_window(self, cuts: list[Cut]) -> None:
+        """Another exchange follows, for what lost members have left of these
+        mini-batches. It reports its samples itself, because a checkpoint or
+        the end of the run may come before the next window."""
+        self._reopened = cuts
+
     def end_window(self) -> None:
         """A step is due also in a worker whose script has made no pass."""
         self.n_unstepped = max(self.n_unstepped, 1)
@@ -208,15 +216,20 @@ class Passes:
     def count_step(self) -> None:
         self.n_unstepped = 0
 
+    def has_unreported(self) -> bool:
+        return bool(self.new or self._reopened)
+
     def describe_step(self) -> dict[str, Any]:
-        """The fields of a STEP for the new mini-batches."""
-        is_whole = all(cut.is_whole for cut in self.new)
+        """The fields of a STEP for the samples that are not reported yet."""
+        cuts, self._reopened = self.new or self._reopened, []
+        is_whole = all(cut.is_whole for cut in cuts)
         counts = [cut.count for cut in self.new if cut.count or not is_whole]
         n_further, self._n_further_samples = self._n_further_samples, 0
-        is_timed = not n_further and (len(self._sizes) > _MANY_SIZES or all(
-            self._sizes[count] >= _UNTIMED_STEPS for count in counts))
+        is_timed = self.new and not n_further and (
+            len(self._sizes) > _MANY_SIZES
+            or all(self._sizes[count] >= _UNTIMED_STEPS for count in counts))
         self._sizes.update(counts)
-        return {"batches": len(self.new), "samples": sum(counts) + n_further,
+        return {"batches": len(cuts), "samples": sum(counts) + n_further,
                 "total": self._largest, "data_ns": self._data_ns,
                 "away_ns": self._away_ns,
                 "exchange_ns": self._count_exchange(),

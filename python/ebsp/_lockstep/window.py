@@ -225,6 +225,7 @@ class Window:
             return 1.0
         present = self._weigh(told) / self._weigh(None)
         self._pieces = self._assign(missing)
+        self._passes.reopen_window(self._cuts)
         return present
 
     def _weigh(self, ranks: Collection[int] | None) -> float:
