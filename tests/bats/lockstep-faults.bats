@@ -53,6 +53,13 @@ counts() {
     stdout_has "has drawn 361 samples, but 360 were applied and 0 dropped"
 }
 
+@test "a loss that is a sum counts no sample more for a lost worker" {
+    expect 0 run -r run -n 3 -p balance:leave_out=0 --on-worker-loss drop -- \
+        "$python" "$programs/lost_sum.py"
+    have_passed 1
+    json_true run/summary.json '.workers_lost == 2'
+}
+
 @test "with local steps, a lost worker's samples since the last mean return" {
     order die 1 6
     order await 0 11

@@ -76,7 +76,7 @@ def check_model(world, way, saver):
     ebsp.torch.load(final, "run")
     torch.testing.assert_close(saved, final.state_dict(), rtol=0, atol=0)
     assert saved["tally"].round().eq(epochs).all(), saved["tally"]
-    # Of mini-batches that are cut, a lost worker's samples go into later steps.
+    # Where mini-batches are cut, a lost worker's samples go into later steps.
     if way == "windows":
         os.mkdir("alone")
         os.chdir("alone")

@@ -184,7 +184,8 @@ class ArrayRun(LockstepRun):
                 push[name][...] = array
         result = steps.exchange(bytes(name in arrays for name in push), scale)
         total = self._arrays.name_parts(result.sum).items()
-        return {name: x for (name, x), is_there in zip(total, result.present)
+        return {name: x if result.factor == 1 else result.factor * x
+                for (name, x), is_there in zip(total, result.present)
                 if is_there}
 
     def _judge(self) -> None:

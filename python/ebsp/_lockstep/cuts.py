@@ -90,6 +90,13 @@ class Cut:
     def fraction(self) -> float:
         return self.count and self.count / sum(map(len, self.parts.values()))
 
+    def measure_left(self, ranks: Collection[int]) -> float:
+        """The fraction that goes into later mini-batches if only these ranks
+        compute their parts."""
+        left = sum(len(x) for rank, x in self.parts.items()
+                   if rank not in ranks and self.rows is not None)
+        return left and left / sum(map(len, self.parts.values()))
+
     def take(self, rows: Any) -> Any:
         return rows[self.own.start:self.own.stop]
 

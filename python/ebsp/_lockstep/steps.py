@@ -9,10 +9,11 @@ from __future__ import annotations
 
 import contextlib
 import math
-from typing import Any, Iterator, Protocol
+from typing import Any, Collection, Iterator, Protocol
 
 from .. import _abi
 from .._error import Error
+from .cuts import Cut
 from .exchange import Exchange
 from .group import Group, Result
 from .local import LocalSteps
@@ -166,7 +167,21 @@ class Steps:
 
     def exchange(self, present: bytes, scale: float, flags: int = 0) -> Result:
         """See Exchange.sum_gradients."""
-        return self._exchange.sum_gradients(present, scale, flags)
+        cuts = list(self._passes.new)
+        result = self._exchange.sum_gradients(present, scale, flags)
+        if not result.counts:
+            return result
+        return result._replace(
+            factor=result.factor * self._find_sum_factor(cuts, result.notes))
+
+    def _find_sum_factor(self, cuts: list[Cut],
+                         ranks: Collection[int]) -> float:
+        """An exchange scales what these ranks have computed up to the whole
+        mini-batch. This factor undoes that for a loss that is a sum, where the
+        samples of lost members count in a later step."""
+        if not (self.is_sum and cuts) or self._passes.is_in_window:
+            return 1.0
+        return 1 - sum(cut.measure_left(ranks) for cut in cuts) / len(cuts)
 
     def keeps_gradients(self) -> bool:
         """Whether `keep_gradients` takes the place of `exchange`."""
@@ -177,7 +192,8 @@ class Steps:
         only member sends nothing but its times."""
         if self._local.is_on:
             return self._local.keep_gradients(scale)
-        factor = self._passes.get_own_factor(scale)
+        factor = self._passes.get_own_factor(scale) * self._find_sum_factor(
+            self._passes.new, [self._group.rank])
         self.exchange(bytes(self._group.client.start.n_tensors), scale)
         return factor
 
