@@ -138,6 +138,25 @@ silence() {
     paste expected returned | awk '($1 - $2) ^ 2 > 1e-11 { exit 1 }'
 }
 
+have_pushed() {
+    ebsp ctl run status --json | jq_true '[.workers[0, 2].state] == ["held", "held"]'
+}
+
+# bats test_tags=slow
+@test "two members that are cut off together leave no sample counted twice" {
+    starts 'hang=15 hanger=1' -n 3 -p balance:leave_out=0 --on-worker-loss drop \
+        --set faults.min_silence=3 --set faults.max_silence=3 --set faults.rejoin=0
+    are_held 1
+    within 30 have_pushed
+    # The silence of both counts from the moment at which the coordinator wakes.
+    kill -STOP "$(agent_of 1)" "$(agent_of 2)" "$pid"
+    sleep 1.5
+    kill -CONT "$pid"
+    ends_with 0
+    expect 0 chaos --check run
+    stdout_has "800 were drawn, 800 applied and 0 dropped"
+}
+
 # bats test_tags=slow
 @test "an outage of all hosts loses nothing, and does not move the lead" {
     make_ssh

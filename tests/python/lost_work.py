@@ -5,6 +5,7 @@ Options are NAME=VALUE:
 nap    the seconds that a step takes
 hold   the step at which all workers wait for the file "go"
 hang   the step from which the first process of the last rank waits for it
+hanger the rank that hangs in place of the last one
 fail   the step at which the first process of each rank fails
 away   with any value, the lead waits for "go" in its evaluation
 bad    the sample that cannot be read
@@ -44,7 +45,7 @@ def misbehave(rows):
     if step == OPTIONS.get("hold"):
         hold()
     if (step >= OPTIONS.get("hang", 1e9) and is_first
-            and ebsp.rank() == ebsp.workers() - 1):
+            and ebsp.rank() == OPTIONS.get("hanger", ebsp.workers() - 1)):
         hold()
     if step == OPTIONS.get("fail") and is_first:
         raise OSError("a passing fault")

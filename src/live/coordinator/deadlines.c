@@ -270,6 +270,19 @@ check_worker(struct coordinator *co, struct worker_slot *w, int64_t now)
     }
 }
 
+/* In lockstep the loss of a worker may complete a step for the policy.  That
+ * step is summed before the next worker is lost, or the samples of that one
+ * would count without being in the sum. */
+static void
+check_and_settle(struct coordinator *co, struct worker_slot *w, int64_t now)
+{
+    bool was_ready = w->state == SLOT_READY;
+
+    check_worker(co, w, now);
+    if (was_ready && w->state != SLOT_READY)
+        coordinator_settle(co);
+}
+
 /* ---- all ----------------------------------------------------------------- */
 
 /* Sends heartbeats, so that workers notice when the coordinator is gone. */
@@ -344,7 +357,7 @@ coordinator_on_tick(uv_timer_t *t)
     outage_check(co, now);
     for (uint32_t i = 0; i < co->n_slots && co->state.phase != COORDINATOR_OVER;
          i++)
-        check_worker(co, &co->slot[i], now);
+        check_and_settle(co, &co->slot[i], now);
     if (co->state.phase == COORDINATOR_TRAINING)
         stalls_check(co, now);
     coordinator_settle(co);
