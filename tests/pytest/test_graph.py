@@ -44,6 +44,7 @@ WRONG = {
     "selection": (Sign.DIVISOR, lambda h: h[MASK].square().mean()),
     "sum": (Sign.SUM, lambda h: F.cross_entropy(h, LABELS, reduction="sum")),
     "factor": (Sign.FACTOR, lambda h: h.square().sum() * 0.1),
+    "whole size": (Sign.FACTOR, lambda h: h.square().sum() / (3 * N)),
     "loop": (Sign.FACTOR,
              lambda h: torch.stack([x[:5].mean() for x in h]).mean()),
     "centered": (Sign.STATISTIC,
@@ -59,7 +60,7 @@ def find_signs(compute):
     torch.manual_seed(0)
     layer, signs = nn.Linear(N, N), set()
     loss = compute(layer(torch.randn(N, N)), layer.weight)
-    Watch([loss], N, signs.add)
+    Watch([loss], N, 3 * N, signs.add)
     loss.backward()
     return signs
 

@@ -63,6 +63,7 @@ class Collectives:
         self._n_alone = 0  # contexts that are open
         self._gathered_at: list[int] = []  # the steps, before a pass
         self.n_calls = 0  # also of those that have returned their argument
+        self.n_uses = 0  # see count_use
 
     # ---- where the script is ----
 
@@ -110,6 +111,8 @@ class Collectives:
         """This worker's part of the mini-batch, if the loss of this step may
         have used a call; else 0."""
         cut = self._gathered_at == self._replica.steps and self.find_cut()
+        if cut:
+            self.count_use()
         return cut.fraction if cut else 0.0
 
     def require(self, condition: Callable[[], bool]) -> None:
@@ -135,6 +138,11 @@ class Collectives:
 
     def count_call(self) -> None:
         self.n_calls += 1
+
+    def count_use(self) -> None:
+        """The loss allows for the other shares: it has their rows with a
+        gradient, or a factor for their number. A call for a log does not."""
+        self.n_uses += 1
 
     def gather(self, what: str, value: Any) -> list[Share]:
         """The values of the members that have samples, in the order of these.

@@ -179,6 +179,7 @@ class Gathers:
     def _track(self, own: Tensor, whole: Tensor, place: slice | None,
                find: Callable[[Tensor, slice], Tensor]) -> Tensor:
         shape = own.shape
+        self.collectives.count_use()
 
         def find_own(gradient: Tensor) -> Tensor:
             found = find(gradient, place or slice(0))

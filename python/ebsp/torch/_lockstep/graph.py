@@ -92,8 +92,9 @@ class Watch:
     """Watches one backward pass, which has yet to run."""
 
     def __init__(self, losses: Iterable[Tensor], n_samples: int,
-                 report: Callable[[Sign], None]) -> None:
-        self._n, self._report = n_samples, report
+                 n_whole: int, report: Callable[[Sign], None]) -> None:
+        """The share has `n_samples`, and its mini-batch `n_whole`."""
+        self._n, self._n_whole, self._report = n_samples, n_whole, report
         roots = [x.grad_fn for x in losses]
         order = _sort(roots)
         self._activations = _find_activations(order)
@@ -169,6 +170,8 @@ class Watch:
             self._report(Sign.SUM)
         elif not _is_whole_number(divisor / self._n):
             self._report(Sign.DIVISOR)
+        elif abs(divisor - self._n_whole) < _CLOSE:
+            self._report(Sign.FACTOR)  # wrong, unless the script accumulates
 
     def _is_plain_mean(self, node: Node, terms: Tensor) -> bool:
         """A cross entropy gives each label that counts its class's weight."""

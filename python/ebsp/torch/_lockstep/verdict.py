@@ -31,7 +31,9 @@ _ACCUMULATE = ("give the workers whole mini-batches, several for each step: "
                "of workers, without `--mini-batches cut`")
 _LINES = {
     Sign.DIVISOR: "call `ebsp.weigh(n)` before backward(), with the number "
-                  "that the loss divides by",
+                  "that the loss divides by; if it divides by the count of "
+                  "all workers, multiply it by `accelerator.num_processes` "
+                  "or `world_size`, read inside the loop",
     Sign.SUM: 'write `ebsp.join(..., reduction="sum")`'}
 
 
@@ -44,7 +46,7 @@ class Verdict:
         self._is_proved = False  # a trainer calls `prove` for each pass
         self._has_begun = self._has_cut = False
         self._n_examined = 0
-        self._n_calls = 0  # of collectives, up to the last backward pass
+        self._n_uses = 0  # of collectives, up to the last backward pass
 
     def _is_due(self) -> bool:
         """Whether to examine the pass under way."""
@@ -73,13 +75,14 @@ class Verdict:
             self._examine_layers()
         if self._has_failed:
             self._explain_failure()
-        n_calls, self._n_calls = self._n_calls, self._run.collectives.n_calls
+        n_uses, self._n_uses = self._n_uses, self._run.collectives.n_uses
         cut = self._run.passes.current
         if not self._is_proved and cut and self._is_due():
             self._n_examined += 1
-            gathers = n_calls < self._n_calls
+            gathers = n_uses < self._n_uses
             Watch([x for x in as_list(losses) if isinstance(x, Tensor)],
-                  cut.count, lambda sign: self._take(sign, gathers))
+                  cut.count, cut.n_rows,
+                  lambda sign: self._take(sign, gathers))
             self._group.judge(_abi.REPORT_SAME)
         elif self._run.is_whole() and not self._has_cut:
             self._group.judge(_abi.REPORT_SAME)
@@ -105,10 +108,10 @@ class Verdict:
                                self._advise())
 
     def _take(self, sign: Sign, gathers: bool) -> None:
-        """A loss that calls a collective may be right for the whole."""
+        """A loss that uses a collective may be right for the whole."""
         steps = self._run.stepping
         if sign in (Sign.DIVISOR, Sign.SUM, Sign.FACTOR) and (
-                steps.has_weighed or steps.is_sum or gathers):
+                steps.has_weighed or steps.is_sum):
             return
         if sign is Sign.DIVISOR and self._divisors.has_corrected:
             return
