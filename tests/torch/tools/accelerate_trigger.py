@@ -5,8 +5,6 @@ import accelerate
 import tiny
 import torch
 
-import ebsp.torch as ebsp
-
 torch.manual_seed(0)
 accelerator = accelerate.Accelerator(cpu=True)
 model = torch.nn.Linear(1, 1)
@@ -14,7 +12,6 @@ model, opt, loader = accelerator.prepare(
     model, torch.optim.SGD(model.parameters(), 1e-4),
     torch.utils.data.DataLoader(torch.arange(24.0)[:, None], 8))
 before, figures = tiny.values(model), []
-loader = ebsp.join(model, opt, loader)
 for epoch in range(3):
     for x in loader:
         first = accelerator.process_index * len(x)

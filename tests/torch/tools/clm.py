@@ -6,7 +6,6 @@ import sys
 import accelerate
 import torch
 
-import ebsp.torch as ebsp
 import tiny
 
 accelerator = accelerate.Accelerator(cpu=True, gradient_accumulation_steps=2)
@@ -16,7 +15,6 @@ model, opt, loader = accelerator.prepare(
     model, torch.optim.SGD(model.parameters(), 0.1),
     torch.utils.data.DataLoader(blocks, 8, shuffle=True))
 before = tiny.values(model)
-loader = ebsp.join(model, opt, loader)
 first = (accelerator.skip_first_batches(loader, int(sys.argv[1]))
          if sys.argv[1:] else loader)
 for epoch in first, loader:

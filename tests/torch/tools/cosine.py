@@ -7,7 +7,6 @@ import torch
 from sentence_transformers.sentence_transformer import (evaluation, losses,
                                                         modules)
 
-import ebsp.transformers as ebsp
 import tiny
 
 torch.manual_seed(0)
@@ -22,5 +21,4 @@ trainer = library.SentenceTransformerTrainer(
     model, library.SentenceTransformerTrainingArguments(**settings),
     datasets.Dataset.from_dict(pairs), loss=losses.CosineSimilarityLoss(model),
     evaluator=evaluation.EmbeddingSimilarityEvaluator(*pairs.values()))
-ebsp.join(trainer)
 tiny.train(trainer)

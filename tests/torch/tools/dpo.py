@@ -4,13 +4,10 @@ import datasets
 import tiny
 import trl
 
-import ebsp.transformers as ebsp
-
 trainer = trl.DPOTrainer(
     tiny.llama(), tiny.llama(), trl.DPOConfig(**tiny.arguments()),
     processing_class=tiny.tokenizer(),
     train_dataset=datasets.Dataset.from_list(
         [{"prompt": tiny.text(), "chosen": " " + tiny.text(),
           "rejected": " " + tiny.text()} for _ in range(32)]))
-ebsp.join(trainer)
 tiny.train(trainer)

@@ -7,8 +7,6 @@ import datasets
 import tiny
 import trl
 
-import ebsp.transformers as ebsp
-
 
 def reward(prompts, **_):
     return [float(len(x) * (i % 2)) for i, x in enumerate(prompts)]
@@ -34,5 +32,4 @@ def vary(own):
 
 
 trainer.model.generate = vary(trainer.model.generate)
-ebsp.join(trainer)
 tiny.train(trainer)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """in_batch_negatives.py [LOSS]: a loss of sentence-transformers that takes the
 other samples of a mini-batch as negatives."""
+import os
 import sys
 
 import datasets
@@ -9,10 +10,8 @@ import tiny
 import torch
 from sentence_transformers.sentence_transformer import losses, modules
 
-import ebsp.transformers as ebsp
-
 torch.manual_seed(0)
-tiny.bert("BertModel").save_pretrained(folder := f"bert-{ebsp.rank()}")
+tiny.bert("BertModel").save_pretrained(folder := f"bert-{os.getpid()}")
 tiny.tokenizer().save_pretrained(folder)
 encoder = modules.Transformer(folder)
 model = st.SentenceTransformer(
@@ -24,5 +23,4 @@ trainer = st.SentenceTransformerTrainer(
     loss=getattr(losses, kind)(model),
     train_dataset=datasets.Dataset.from_list(
         [{"a": tiny.text(), "b": tiny.text()} for _ in range(32)]))
-ebsp.join(trainer)
 tiny.train(trainer)

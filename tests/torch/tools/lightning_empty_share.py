@@ -4,8 +4,6 @@ import lightning
 import tiny
 import torch
 
-import ebsp.lightning
-
 
 class Net(lightning.LightningModule):
     def __init__(self):
@@ -30,8 +28,7 @@ torch.manual_seed(0)
 model, figures = Net(), []
 before = tiny.values(model)
 rows = [(torch.randn(4), i % 8 == 0 or i % 16 == 7) for i in range(32)]
-trainer = lightning.Trainer(strategy=ebsp.lightning.Strategy(), max_epochs=2,
-                            accelerator="cpu", barebones=True)
+trainer = lightning.Trainer(max_epochs=2, accelerator="cpu", barebones=True)
 trainer.fit(model, torch.utils.data.DataLoader(rows, 8))
 tiny.result("figures", figures)
 tiny.result("movement", tiny.values(model) - before)

@@ -37,62 +37,47 @@ ROWS = [
     # transformers
     Row("class_weights", "Trainer, class weights", "transformers",
         "class_weights.py"),
-
-    Row("glue", "BERT classifier, AdamW", "transformers", "trainers.py glue",
-        lines=1),
+    Row("glue", "BERT classifier, AdamW", "transformers", "trainers.py glue"),
     Row("seq2seq", "Seq2SeqTrainer, generation", "transformers",
-        "trainers.py seq2seq", lines=1),
+        "trainers.py seq2seq"),
     Row("best_model", "Trainer, best model", "transformers",
-        "trainers.py best_model", lines=1),
-
+        "trainers.py best_model"),
     Row("transformers_4", "Trainer", "transformers", "trainer.py",
         pins="transformers<5 huggingface_hub<1 tokenizers<0.23"),
 
     # TRL
-    Row("sft_packing", "SFT, packing", "trl", "sft_variants.py packing",
-        lines=1),
-    Row("sft_lora", "SFT, completions, LoRA", "trl", "sft_variants.py lora",
-        lines=1),
+    Row("sft_packing", "SFT, packing", "trl", "sft_variants.py packing"),
+    Row("sft_lora", "SFT, completions, LoRA", "trl", "sft_variants.py lora"),
     Row("sft_mixtral", "SFT, Mixtral", "trl", "sft_variants.py mixtral",
-        lines=1, says="differs"),
-
+        says="differs"),
     Row("sft", "SFT", "trl", "sft.py"),
-
     Row("dpo", "DPO", "trl", "dpo.py"),
-
     Row("grpo", "GRPO", "trl", "grpo.py"),
 
     # sentence-transformers
     Row("cosine", "cosine loss, evaluator", "sentence-transformers",
-        "cosine.py", lines=1),
-
+        "cosine.py"),
     Row("in_batch_negatives", "in-batch negatives", "sentence-transformers",
         "in_batch_negatives.py"),
 
     # accelerate
-    Row("clm", "language model, own loop", "accelerate", "clm.py", lines=1),
-    Row("skip_first_batches", "skip_first_batches", "accelerate", "clm.py 2",
-        lines=1),
-
+    Row("clm", "language model, own loop", "accelerate", "clm.py"),
+    Row("skip_first_batches", "skip_first_batches", "accelerate", "clm.py 2"),
     Row("accelerate_trigger", "set_trigger", "accelerate",
         "accelerate_trigger.py"),
 
     # Lightning
     Row("lightning_empty_share", "a share without a loss", "lightning",
         "lightning_empty_share.py"),
-
     Row("pytorch_lightning", "Trainer", "pytorch_lightning",
         "pytorch_lightning_name.py"),
-
     Row("fabric", "Fabric", "lightning", "fabric.py"),
 
     # --ddp
     Row("ddp_lightning", "Trainer", "lightning", "ddp_lightning.py",
         options="--ddp"),
-
     Row("ddp_classifier", "BERT classifier", "transformers",
         "ddp_classifier.py", options="--ddp"),
-
     Row("ddp_dpo", "DPO", "trl", "ddp_preferences.py", options="--ddp"),
 
     # loops of one's own, and other frameworks

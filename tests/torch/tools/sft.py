@@ -6,8 +6,6 @@ import datasets
 import tiny
 import trl
 
-import ebsp.transformers as ebsp
-
 n = int(sys.argv[1]) if sys.argv[1:] else 1
 trainer = trl.SFTTrainer(
     tiny.llama(),
@@ -15,5 +13,4 @@ trainer = trl.SFTTrainer(
     processing_class=tiny.tokenizer(),
     train_dataset=datasets.Dataset.from_list(
         [{"text": tiny.text()} for _ in range(32 * n)]))
-ebsp.join(trainer)
 tiny.train(trainer)

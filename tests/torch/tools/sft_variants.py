@@ -6,7 +6,6 @@ import datasets
 import peft
 import trl
 
-import ebsp.transformers as ebsp
 import tiny
 
 
@@ -40,5 +39,4 @@ def mixtral():
 
 
 trainer = globals()[sys.argv[1]]()
-ebsp.join(trainer)
 tiny.train(trainer)

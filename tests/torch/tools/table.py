@@ -24,6 +24,7 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 RESULTS, MANUAL = HERE / "results.json", ROOT / "man" / "ebsp-python.7.pod"
 TOLERANCE = 1e-3
+NOISE = 1e-4  # a smaller figure, such as the loss of GRPO, stands for 0
 MARKS = r"(?s)(=for comment table.py writes from here\n\n).*?(=for comment to)"
 # These only say that the machine is slow.
 OF_THE_MACHINE = re.compile("not joined yet")
@@ -49,7 +50,7 @@ def measure_difference(expected, got):
         return math.inf
     if list(map(repr, got)) == list(map(repr, expected)):  # also with NaN
         return 0
-    share = math.dist(expected, got) / (math.hypot(*expected) or 1)
+    share = math.dist(expected, got) / max(math.hypot(*expected), NOISE)
     return math.inf if math.isnan(share) else share
 
 

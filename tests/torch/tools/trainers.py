@@ -4,7 +4,6 @@ import sys
 
 import transformers
 
-import ebsp.transformers as ebsp
 import tiny
 
 tokenizer = tiny.tokenizer()
@@ -44,5 +43,4 @@ def seq2seq():
 
 
 trainer = globals()[sys.argv[1]]()
-ebsp.join(trainer)
 tiny.train(trainer)
