@@ -54,9 +54,9 @@ class Divisors:
             return scaled.view_as(gradient)
 
         self._losses.append(loss)
-        scores = scores.view_as(scores)  # other losses may use them, too
-        scores.register_hook(scale)
-        return losses.zero_if_empty(compute(scores), labels)
+        own: Any = scores.view_as(scores)  # other losses may use them, too
+        own.register_hook(scale)
+        return losses.zero_if_empty(compute(own), labels)
 
     def settle(self, batch: Batch | None) -> None:
         """A backward pass begins."""

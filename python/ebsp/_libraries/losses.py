@@ -34,7 +34,8 @@ def _is_plain(x: Any) -> bool:
 
 def watch_means(observe: Observer) -> None:
     """The observer computes each mean over labels that are classes."""
-    def compute(own: Any, *args: Any, **options: Any) -> Any:
+    def compute(own: Callable[..., Tensor], *args: Any,
+                **options: Any) -> Any:
         if (_is_compiling() or len(args) < 5 or args[3] != _MEAN
                 or not (_is_plain(args[0]) and _is_plain(args[1]))
                 or args[1].is_floating_point()):

@@ -67,7 +67,7 @@ class _Finder:
 
 def _run_hidden_module() -> None:
     """Runs the sitecustomize that Python would have found without this one."""
-    folders = list(map(os.path.abspath, sys.path))
+    folders = [os.path.abspath(x) for x in sys.path]
     spec = PathFinder.find_spec("sitecustomize",
                                 sys.path[folders.index(_HERE) + 1:])
     if spec and spec.loader:

@@ -107,8 +107,9 @@ class Divisors:
         for loss, value, factor in merged:
             if get_version(loss.copy) == 0:
                 loss.copy.data.fill_(value)
-            if loss.value.requires_grad:
-                loss.value.register_hook(functools.partial(torch.mul, factor))
+            tracked: Any = loss.value
+            if tracked.requires_grad:
+                tracked.register_hook(functools.partial(torch.mul, factor))
 
 
 def _are_equal(parts: list[Any]) -> bool:

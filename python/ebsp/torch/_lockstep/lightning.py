@@ -37,12 +37,16 @@ def sized_len(loader: Any) -> int | None:
         return None
 
 
-@functools.lru_cache(maxsize=None)
+_derived: dict[tuple[type, type], type] = {}
+
+
 def _derive(kind: type, base: type) -> Any:
     """An object of `base` can become one of the result only if the first
     parent has its layout."""
-    return type(kind.__name__, (type(base.__name__, (base,), {}), kind, base),
-                {})
+    if (kind, base) not in _derived:
+        parents = type(base.__name__, (base,), {}), kind, base
+        _derived[kind, base] = type(kind.__name__, parents, {})
+    return _derived[kind, base]
 
 
 class Strategy(_Base):  # type: ignore[misc]
