@@ -102,9 +102,13 @@ class TorchRun(LockstepRun):
         pytorch.replace_sync_batch_norm(
             functools.partial(batch_norm.normalize, self.gathers))
         collectives.replace_in_lightning(self.gathers)
+        # A decorator would import the compiler together with this package.
+        self._gather = pytorch.uncompiled(self._gather_any)
 
-    @pytorch.uncompiled
     def gather(self, x: Any) -> Any:
+        return self._gather(x)
+
+    def _gather_any(self, x: Any) -> Any:
         if any(map(torch.is_tensor, _nested.walk(x))):
             return self.gathers.gather(x, "ebsp.gather()")
         return super().gather(x)
