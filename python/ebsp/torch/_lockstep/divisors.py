@@ -91,7 +91,7 @@ class Divisors:
              float(x.value.detach())] for x in own]
         self.has_corrected |= any(x[1] for x in described)
         is_needed = self._need.is_known or any(x[1] for x in described)
-        told = self._group.gather("the divisors of the loss", [
+        told = self._group.gather("a backward pass (its divisors)", [
             is_needed, weight, cut.count, described]).values()
         self._need.hear(x[0] for x in told)
         total = math.fsum(x[1] for x in told)
