@@ -195,6 +195,9 @@ test_bpe_case(const json_t *reference, const json_t *c)
     tokenizer_free(t);
 }
 
+#define PRECOMPILED(rules)                                                     \
+    "{'normalizer': {'type': 'Precompiled', 'precompiled_charsmap': '" rules   \
+    "'}}"
 #define SPLIT(regex)                                                           \
     "{'pre_tokenizer': {'type': 'Sequence', 'pretokenizers': [{'type': "       \
     "'Split', 'behavior': 'Isolated', 'pattern': {'Regex': '" regex "'}}, "    \
@@ -208,8 +211,10 @@ test_bpe_refusals(const json_t *reference)
         {"{'model': {'dropout': 0.1}}", "model.dropout: this feature"},
         {"{'model': {'vocab': {'a': 0}}}", "two tokens have the number 0"},
         {"{'model': {'merges': ['a qq']}}", "merges[0]: a part or the result"},
-        {"{'normalizer': {'type': 'Precompiled'}}",
-         "normalizer: \"Precompiled\" is not"},
+        {"{'normalizer': {'type': 'Other'}}", "normalizer: \"Other\" is not"},
+        {PRECOMPILED("BAAA?AAAAAAA"), "is damaged"},
+        {PRECOMPILED("CAAAAAAAAAA="), "is damaged"}, /* the trie is cut */
+        {PRECOMPILED("BAAAAAAAAAD/"), "is damaged"}, /* no UTF-8 */
         {"{'pre_tokenizer': {'type': 'UnicodeScripts'}}",
          "\"UnicodeScripts\" is not"},
         {"{'pre_tokenizer': {'type': 'Metaspace', 'replacement': 'ab'}}",
@@ -334,6 +339,7 @@ test_models(void)
         {"wordlevel", "1 0 3", "a- ? b"},
         {"suffix", "0 3 1", "aab a"},
         {"fallback", "0 1 0 1 2 3", "a aé"},
+        {"precompiled", "1 1 3 2 4 5 1 3 5 0 0 0", "a a   b é e a   e ? ? ?"},
     };
     const char *top = getenv("EBSP_SRCDIR");
 

@@ -16,6 +16,7 @@ libebsp_a_SOURCES += \
 	src/data/text/pipeline/normalizers.c \
 	src/data/text/pipeline/pattern.c src/data/text/pipeline/pattern.h \
 	src/data/text/pipeline/pipeline.c \
+	src/data/text/pipeline/precompiled.c \
 	src/data/text/pipeline/reader.c src/data/text/pipeline/reader.h \
 	src/data/text/pipeline/rewrite.c \
 	src/data/text/pipeline/split.c \

@@ -257,6 +257,7 @@ static const struct step_reader normalizers[] = {
     {"NFKC", read_form},
     {"NFKD", read_form},
     {"Nmt", read_nmt},
+    {"Precompiled", precompiled_read},
     {"Prepend", read_prepend},
     {"Replace", read_replace},
     {"Strip", read_strip},

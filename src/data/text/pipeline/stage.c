@@ -18,6 +18,7 @@ stages_add(struct stages *all, struct stage s, const struct jcur *at,
         return 0;
     }
     pattern_free(s.pattern);
+    mem_free(s.table);
     return jcur_fail(at, err, "%s",
                      all->n == STAGES_MAX
                          ? "the tokenizer has too many steps"
@@ -33,8 +34,10 @@ stages_grow(struct stages *all, size_t factor)
 void
 stages_release(struct stages *all)
 {
-    for (size_t i = 0; i < all->n; i++)
+    for (size_t i = 0; i < all->n; i++) {
         pattern_free(all->stage[i].pattern);
+        mem_free(all->stage[i].table);
+    }
 }
 
 struct passage *

@@ -31,6 +31,7 @@ struct stage {
     int (*take)(struct flow *f, struct piece p, size_t *used);
     /* The settings; each stage uses those that it needs. */
     struct pattern *pattern; /* owned */
+    void *table;             /* owned */
     const char *text;        /* in the tokenizer.json */
     const void *data;
     void (*change)(uint32_t c, const struct stage *s, struct buf *to);
@@ -52,7 +53,7 @@ struct stages {
         .growth = 1, .width = 1, .unicode_growth = 1                           \
     }
 
-/* Appends a stage, and takes its pattern.  `at` is the place for errors. */
+/* Appends a stage, and takes what it owns.  `at` is the place for errors. */
 int stages_add(struct stages *all, struct stage s, const struct jcur *at,
                struct err *err);
 /* Tells that the next stage can make a text longer by this factor. */

@@ -32,6 +32,11 @@ int rewrite_bytes(struct flow *f, struct piece p, size_t *used);
 int rewrite_add_bytes(struct stages *all, const struct jcur *at,
                       struct err *err);
 
+/* ---- precompiled.c ---- */
+
+/* Appends the stage of the normalizer "Precompiled" to a struct stages. */
+int precompiled_read(void *all, const struct jcur *at, struct err *err);
+
 /* ---- split.c: the stage that cuts the text ---- */
 
 /* Cuts before and behind the matches of stage->pattern. */
