@@ -5,6 +5,7 @@
 #include "base/fs.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "base/vec.h"
 #include "cmd/load_job.h"
 #include "cmd/options/overrides.h"
@@ -122,6 +123,13 @@ load_job(struct model *m, const char *name, unsigned needs, struct err *err)
     return x;
 }
 
+static json_t *
+get_tokenizer(const struct model *m)
+{
+    return json_object_get(json_object_get(m->job.doc.root, "data"),
+                           "tokenizer");
+}
+
 static int
 load_encoding(struct model *m, const char *name, unsigned needs,
               struct err *err)
@@ -139,9 +147,8 @@ load_encoding(struct model *m, const char *name, unsigned needs,
                              "its tokenizer",
                              name)
                    : 0;
-    encoding = json_pack(
-        "{s:s, s:O}", "type", "text", "tokenizer",
-        json_object_get(json_object_get(m->job.doc.root, "data"), "tokenizer"));
+    encoding =
+        json_pack("{s:s, s:O}", "type", "text", "tokenizer", get_tokenizer(m));
     r = encoding ? json_dump(encoding, 0, &text, err) : err_nomem(err);
     m->encoding = buf_take(&text, NULL);
     json_decref(encoding);
@@ -190,6 +197,19 @@ try_folder(void *request, const char *folder, bool has_tensors, struct err *err)
     return r;
 }
 
+static void
+warn_of_tokenizer(const struct model *m, const char *name)
+{
+    struct buf note = BUF_INIT(JSON_MAX_BYTES);
+    char shown[STR_SHOWN];
+
+    tokenizer_describe_difference(get_tokenizer(m), &note);
+    if (note.len > 0)
+        fprintf(stderr, "ebsp: warning: %s: %s\n", name,
+                str_show(shown, note.data));
+    buf_release(&note);
+}
+
 static int
 open_pretrained(struct model *m, const char *name, unsigned needs,
                 struct err *err)
@@ -203,8 +223,12 @@ open_pretrained(struct model *m, const char *name, unsigned needs,
                         .is_foreign = true};
     if (m->file && load_job(m, name, needs, err) == 0 &&
         load_encoding(m, name, needs, err) == 0 &&
-        load_params(m, name, err) == 0)
+        load_params(m, name, err) == 0) {
+        /* Other commands tell of it when they open their text. */
+        if (needs & MODEL_LANGUAGE)
+            warn_of_tokenizer(m, name);
         return 0;
+    }
     model_release(m);
     return err_nomem(err); /* unless there is another error */
 }

@@ -215,6 +215,36 @@ draw_model() {
     stderr_has 'a network of timm for photos'
 }
 
+@test "a warning tells where transformers would replace a part of the tokenizer" {
+    local warning='of tokenizer.json, which transformers 5 ignores'
+    change() { jq "$2" "hf/$1.json" >changed && mv changed "hf/$1.json"; }
+    tiny '.data.tokenizer = "bpe.json"'
+    expect 0 train tiny.json -r run "${quick[@]}"
+    expect 0 export run --hf hf
+    change tokenizer '.normalizer = null | .pre_tokenizer = {type: "ByteLevel", add_prefix_space: true}'
+    change tokenizer_config 'del(.tokenizer_class, .add_prefix_space)'
+    expect 0 export hf --hf plain
+    [[ $stderr != *"$warning"* ]]
+    jq_true '.pre_tokenizer.add_prefix_space == false' <plain/tokenizer.json
+    expect 0 train tiny.json --init-from hf --dry-run
+    change tokenizer '.normalizer = {type: "Lowercase"}'
+    expect 0 train tiny.json --init-from hf -r tuned -n 1 --epochs 1 --set data.windows=12
+    stderr_has "\"normalizer\" $warning"
+    expect 0 export tuned --hf out
+    expect 0 generate out a --tokens 1
+    [[ $stderr != *"$warning"* ]]
+    change tokenizer '.pre_tokenizer = {type: "Whitespace"}'
+    change tokenizer_config '.tokenizer_class = "GPT2TokenizerFast"'
+    expect 0 generate hf a --tokens 1
+    stderr_has "\"pre_tokenizer\" $warning"
+    change tokenizer '.model.ignore_merges = true'
+    expect 0 export hf --hf out
+    stderr_has "\"model\" $warning"
+    change tokenizer_config '.tokenizer_class = "PreTrainedTokenizerFast"'
+    expect 0 generate hf a --tokens 1
+    [[ $stderr != *"$warning"* ]]
+}
+
 @test "a tokenizer that a job names has its settings, or the end of the model" {
     local name
     mkdir own

@@ -9,6 +9,7 @@
 #include "base/str.h"
 #include "base/text.h"
 #include "data/text/chat_template.h"
+#include "data/text/gpt2_class.h"
 #include "data/text/kind.h"
 #include "data/text/pipeline/vocabulary.h"
 
@@ -264,15 +265,32 @@ keep_roles(struct folder *f)
     return r;
 }
 
-/* GPT2Tokenizer follows its settings here, whatever the file says. */
-static int
-set_prefix_space(struct folder *f)
+/* Does `transformers` load this folder with the class GPT2Tokenizer? */
+static bool
+has_gpt2_class(const struct folder *f)
 {
+    const json_t *model = f->settings[MODEL].root;
     const char *class = json_string_value(get_setting(f, "tokenizer_class"));
-    json_t *cutter = json_object_get(f->file.root, "pre_tokenizer");
 
-    if (!class || !strstr(class, "GPT2Tokenizer") ||
-        !json_object_get(cutter, "add_prefix_space"))
+    if (!class)
+        class = json_get_text(model, "tokenizer_class");
+    return *class ? strstr(class, "GPT2Tokenizer") != NULL
+                  : !strcmp(json_get_text(model, "model_type"), "gpt2");
+}
+
+/* In every version, that class takes the space before a text from its settings,
+ * whatever the file says.  In all else the file counts, because the model was
+ * trained with it. */
+static int
+follow_gpt2_class(struct folder *f)
+{
+    json_t *cutter = json_object_get(f->file.root, "pre_tokenizer");
+    const char *part = gpt2_class_find_replaced(f->file.root);
+
+    if (part && json_object_set_new(f->file.root, TOKENIZER_REPLACED,
+                                    json_string(part)) != 0)
+        return -1;
+    if (!json_object_get(cutter, "add_prefix_space"))
         return 0;
     return json_object_set_new(
         cutter, "add_prefix_space",
@@ -433,7 +451,7 @@ load_all(struct folder *f, struct err *err)
                            err) != 0)
         return -1;
     return add_tokens(f) == 0 && keep_roles(f) == 0 &&
-                   set_prefix_space(f) == 0 &&
+                   (!has_gpt2_class(f) || follow_gpt2_class(f) == 0) &&
                    (!is_older || set_template(f) == 0)
                ? 0
                : err_nomem(err);
@@ -474,6 +492,19 @@ tokenizer_open_with_settings(const char *path, struct err *err)
     t = dir ? tokenizer_open_folder(dir, err) : NULL;
     mem_free(dir);
     return t;
+}
+
+void
+tokenizer_describe_difference(const json_t *stored, struct buf *to)
+{
+    const char *part = json_get_text(stored, TOKENIZER_REPLACED);
+
+    if (*part)
+        buf_addf(to,
+                 "ebsp follows the \"%.20s\" of tokenizer.json, which "
+                 "transformers 5 ignores unless tokenizer_config.json has "
+                 "\"tokenizer_class\": \"PreTrainedTokenizerFast\"",
+                 part);
 }
 
 /* ---- writing ---- */

@@ -15,6 +15,10 @@ struct tokenizer *tokenizer_open_folder(const char *dir, struct err *err);
 struct tokenizer *tokenizer_open_with_settings(const char *path,
                                                struct err *err);
 
+/* Appends a note for the user if `transformers` may give other tokens than this
+ * stored tokenizer, for the folder that it came from. */
+void tokenizer_describe_difference(const json_t *stored, struct buf *to);
+
 /* What the folder of an export needs besides tokenizer_describe: its
  * tokenizer_config.json, and the keys "bos_token_id" and "eos_token_id" of
  * config.json and generation_config.json.  NULL: out of memory. */

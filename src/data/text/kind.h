@@ -11,6 +11,9 @@
 #define TOKENIZER_ROLES "roles"
 /* Another such key, for the "chat_template" of a tokenizer_config.json. */
 #define TOKENIZER_CHAT "chat_template"
+/* Another, for the part of the file that `transformers` 5 would replace in the
+ * folder that the tokenizer came from (text/gpt2_class.h). */
+#define TOKENIZER_REPLACED "replaced_part"
 
 struct token_list {
     uint32_t token[TOKEN_LIST_CAP];

@@ -4,6 +4,7 @@ libebsp_a_SOURCES += \
 	src/data/text/characters.c \
 	src/data/text/chat_template.c src/data/text/chat_template.h \
 	src/data/text/folder.c src/data/text/folder.h \
+	src/data/text/gpt2_class.c src/data/text/gpt2_class.h \
 	src/data/text/keys.h \
 	src/data/text/kind.h \
 	src/data/text/pipeline/added.c src/data/text/pipeline/added.h \

@@ -202,7 +202,8 @@ json_t *
 tokenizer_describe(const struct tokenizer *t)
 {
     static const char *const of_stored_form[] = {
-        "type", BEGINS, ENDS, TOKENIZER_ROLES, TOKENIZER_CHAT};
+        "type",          BEGINS,         ENDS,
+        TOKENIZER_ROLES, TOKENIZER_CHAT, TOKENIZER_REPLACED};
     json_t *file = t->kind->describe(t);
 
     for (size_t i = 0; i < ARRAY_LEN(of_stored_form); i++)
@@ -380,6 +381,7 @@ is_part_of(json_t *stored, const json_t *other)
     {
         if (strcmp(key, TOKENIZER_ROLES) != 0 &&
             strcmp(key, TOKENIZER_CHAT) != 0 &&
+            strcmp(key, TOKENIZER_REPLACED) != 0 &&
             !json_equal(v, json_object_get(other, key)))
             return false;
     }

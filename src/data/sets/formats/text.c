@@ -133,6 +133,7 @@ struct text {
     struct text_files files;
     struct text_options options;
     struct tokenizer *tokenizer;
+    const json_t *stored; /* the same, as the job has it; or NULL */
     struct prepared *kept;
     uint64_t n_bytes; /* of UTF-8 in all documents */
     uint64_t n_documents;
@@ -201,7 +202,9 @@ note_strays(const struct text_files *files, struct buf *note)
     for (size_t i = 0; i < files->n; i++)
         n += files->file[i].stray != NULL;
     if (n > 0)
-        buf_addf(note, "passed over %zu of %zu files: ", n, files->n);
+        buf_addf(note,
+                 "%spassed over %zu of %zu files: ", note->len ? "; " : "", n,
+                 files->n);
     for (size_t i = 0; i < files->n && n_noted < MAX_NOTED; i++)
         if (files->file[i].stray)
             buf_addf(note, "%s%.60s (%s)", n_noted++ ? ", " : "",
@@ -247,6 +250,7 @@ write_note(struct text *t, struct err *err)
     struct buf note = BUF_INIT(JSON_MAX_BYTES);
     int r;
 
+    tokenizer_describe_difference(t->stored, &note);
     note_strays(&t->files, &note);
     note_windows(&t->files, &note);
     note_mended(&t->files, &note);
@@ -443,7 +447,9 @@ read_text(struct text *t, const struct data_request *r, struct err *err)
 static int
 text_open(struct dataset *d, const struct data_request *r, struct err *err)
 {
-    struct text t = {.d = d, .tokens = BUF_INIT(SIZE_MAX / 2)};
+    struct text t = {.d = d,
+                     .stored = jcur_key(r->data, "tokenizer").v,
+                     .tokens = BUF_INIT(SIZE_MAX / 2)};
     int status = read_text(&t, r, err);
 
     token_stream_release(&t.stream);
