@@ -33,6 +33,8 @@ const struct layer_type *const layer_types[] = {
     &layer_relu2,
     &layer_relu6,
     &layer_hardswish,
+    &layer_laplace,
+    &layer_sqrtsoftplus,
     &layer_dropout,
     &layer_flatten,
     &layer_add,

@@ -48,6 +48,8 @@ all_layers() {
    {"type": "relu2"},
    {"type": "gelu10"},
    {"type": "relu6"},
+   {"type": "sqrtsoftplus"},
+   {"type": "laplace"},
    {"type": "sigmoid"},
    {"type": "dense", "units": 10, "name": "logits"},
    {"type": "softmax_cross_entropy"}],

@@ -99,7 +99,7 @@ KINDS = {
     **{name: {"activation_function": name} for name in (
         "gelu_fast", "gelu_pytorch_tanh", "quick_gelu", "silu", "swish",
         "mish", "leaky_relu", "tanh", "sigmoid", "relu2", "relu6", "linear",
-        "gelu_10", "hardswish")},
+        "gelu_10", "hardswish", "laplace", "sqrtsoftplus")},
     **{kind.__name__: {"stock": kind} for kind in (
         tk.CharBPETokenizer, tk.SentencePieceBPETokenizer,
         tk.SentencePieceUnigramTokenizer, tk.BertWordPieceTokenizer)},

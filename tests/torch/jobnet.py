@@ -163,6 +163,9 @@ def make_layer(layer, shape):
         "relu2": lambda: Lambda(lambda x: x.relu().square()),
         "relu6": nn.ReLU6,
         "hardswish": nn.Hardswish,
+        "laplace": lambda: Lambda(
+            torch.distributions.Normal(0.707107, 0.282095).cdf),
+        "sqrtsoftplus": lambda: Lambda(lambda x: nn.Softplus()(x).sqrt()),
         "tanh": nn.Tanh,
         "sigmoid": nn.Sigmoid,
         "flatten": nn.Flatten,

@@ -242,6 +242,17 @@ activate(const struct ref_layer *l, double x, double *d)
         *d = y + (fabs(x) < 3 ? x / 6 : 0);
         return x * y;
     }
+    if (!strcmp(l->type, "laplace")) {
+        const double width = 0.282095 * sqrt(2), z = (x - 0.707107) / width;
+
+        *d = exp(-z * z) / (width * sqrt(pi));
+        return 0.5 * (1 + erf(z));
+    }
+    if (!strcmp(l->type, "sqrtsoftplus")) {
+        y = sqrt(log1p(exp(x)));
+        *d = 1 / (2 * y * (1 + exp(-x)));
+        return y;
+    }
     if (!strcmp(l->type, "gelu10") && x > 10) {
         *d = 0;
         return 10;

@@ -395,7 +395,8 @@ run(const struct ref_layer *l, bool back)
     } else if (is(l, "relu") || is(l, "leaky_relu") || is(l, "gelu") ||
                is(l, "silu") || is(l, "mish") || is(l, "tanh") ||
                is(l, "sigmoid") || is(l, "gelu10") || is(l, "relu2") ||
-               is(l, "relu6") || is(l, "hardswish")) {
+               is(l, "relu6") || is(l, "hardswish") || is(l, "laplace") ||
+               is(l, "sqrtsoftplus")) {
         ref_activation(l, back);
     } else {
         printf("Bail out! the reference has no \"%s\"\n", l->type);

@@ -177,6 +177,8 @@ PLAIN(gelu10)
 PLAIN(relu2)
 PLAIN(relu6)
 PLAIN(hardswish)
+PLAIN(laplace)
+PLAIN(sqrtsoftplus)
 PLAIN(flatten)
 PLAIN(global_avgpool)
 
@@ -245,6 +247,8 @@ static const struct {
     {"relu2", add_relu2, true, true},
     {"relu6", add_relu6, true, true},
     {"hardswish", add_hardswish, true, true},
+    {"laplace", add_laplace, true, true},
+    {"sqrtsoftplus", add_sqrtsoftplus, true, true},
     {"dropout", add_dropout, true, true},
     {"flatten", add_flatten, true, true},
     {"add", add_add, true, true},
@@ -450,6 +454,13 @@ real_shapes_agree(uint64_t seed)
         "\"short\"]},"
         "{\"type\": \"conv2d\", \"filters\": 32, \"kernel\": 2},"
         "{\"type\": \"dense\", \"units\": 10},"
+        "{\"type\": \"softmax_cross_entropy\"}]}",
+        /* padded blocks of channels, and activations that are not 0 at 0 */
+        "{\"input\": [16, 6, 6], \"ways\": \"blocked ddd ddd\", \"layers\": ["
+        "{\"type\": \"conv2d\", \"filters\": 19, \"kernel\": 3},"
+        "{\"type\": \"sqrtsoftplus\"}, {\"type\": \"lrn\", \"alpha\": 1},"
+        "{\"type\": \"conv2d\", \"filters\": 21, \"kernel\": 3},"
+        "{\"type\": \"laplace\"}, {\"type\": \"dense\", \"units\": 10},"
         "{\"type\": \"softmax_cross_entropy\"}]}",
     };
 

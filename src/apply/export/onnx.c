@@ -423,6 +423,30 @@ put_hardswish(struct onnx *w, const struct outline *o, const char **in)
     put_node(w, "Mul", IN(in[0], x.text), o->name, NULL);
 }
 
+static void
+put_laplace(struct onnx *w, const struct outline *o, const char **in)
+{
+    struct name mean = inner_name(o, "mean"), width = inner_name(o, "width");
+    struct name half = inner_name(o, "half"), x;
+
+    put_scalar(w, mean.text, 0.707107);
+    put_scalar(w, width.text, 0.282095 * M_SQRT2);
+    put_scalar(w, half.text, 0.5);
+    x = put_step(w, o, "centered", "Sub", IN(in[0], mean.text), NULL);
+    x = put_step(w, o, "scaled", "Div", IN(x.text, width.text), NULL);
+    x = put_step(w, o, "curve", "Erf", IN(x.text), NULL);
+    x = put_step(w, o, "halved", "Mul", IN(x.text, half.text), NULL);
+    put_node(w, "Add", IN(x.text, half.text), o->name, NULL);
+}
+
+static void
+put_sqrtsoftplus(struct onnx *w, const struct outline *o, const char **in)
+{
+    struct name x = put_step(w, o, "soft", "Softplus", IN(in[0]), NULL);
+
+    put_node(w, "Sqrt", IN(x.text), o->name, NULL);
+}
+
 /* ---- layers -------------------------------------------------------------- */
 
 /* `in` has the inputs of the layer, then its tensors. */
@@ -441,6 +465,8 @@ static const struct {
     {"Relu2", put_relu2},
     {"Relu6", put_relu6},
     {"HardSwish", put_hardswish},
+    {"Laplace", put_laplace},
+    {"SqrtSoftplus", put_sqrtsoftplus},
 };
 
 static const char input_name[] = "input:numbers";

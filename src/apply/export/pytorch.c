@@ -241,6 +241,18 @@ put_relu2(const struct line *l)
     buf_addf(l->to, "torch.relu(%s).square()", l->x);
 }
 
+static void
+put_laplace(const struct line *l)
+{
+    buf_addf(l->to, "torch.special.ndtr((%s - 0.707107) / 0.282095)", l->x);
+}
+
+static void
+put_sqrtsoftplus(const struct line *l)
+{
+    buf_addf(l->to, "F.softplus(%s).sqrt()", l->x);
+}
+
 static const struct {
     const char *op;
     void (*put)(const struct line *l);
@@ -269,6 +281,8 @@ static const struct {
     {"Relu2", put_relu2, NULL},
     {"Relu6", NULL, "F.relu6("},
     {"HardSwish", NULL, "F.hardswish("},
+    {"Laplace", put_laplace, NULL},
+    {"SqrtSoftplus", put_sqrtsoftplus, NULL},
     {"Tanh", NULL, "torch.tanh("},
     {"Sigmoid", NULL, "torch.sigmoid("},
     {"Flatten", NULL, "torch.flatten(start_dim=1, input="},

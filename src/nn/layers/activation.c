@@ -89,7 +89,9 @@ find_formula(const struct plan *p, const struct layer *l)
     } formulas[] = {{&layer_gelu10, &formula_gelu10},
                     {&layer_relu2, &formula_relu2},
                     {&layer_relu6, &formula_relu6},
-                    {&layer_hardswish, &formula_hardswish}};
+                    {&layer_hardswish, &formula_hardswish},
+                    {&layer_laplace, &formula_laplace},
+                    {&layer_sqrtsoftplus, &formula_sqrtsoftplus}};
     const struct gelu_options *o = l->opt;
 
     if (l->type == &layer_gelu && o->approximate)
@@ -153,25 +155,47 @@ append_formula(struct plan *p, const struct layer *l, const struct tensor *x,
     return 0;
 }
 
+/* The padding of a layout must stay zero, and our kernels run over it.  So a
+ * formula that is not 0 at 0 gets its input in a layout without padding. */
+static int
+choose_input(struct plan *p, const struct layer *l, struct tensor *x,
+             struct err *err)
+{
+    const struct formula formula = find_formula(p, l);
+    const struct tensor *in = &plan_in(p, l, 0)->data;
+    const struct dnn_layout *layout = in->layout;
+    float at_zero = 0;
+
+    if (formula.value)
+        formula.value(&at_zero, &at_zero, 1);
+    if (at_zero != 0 && layout->padded[1] > layout->dim[1] &&
+        dnn_relayout(p->dnn, &layout, in->layout, DNN_NHWC, err) != 0)
+        return -1;
+    return plan_as(p, l, in, layout, x, err);
+}
+
 /* ---- all ---- */
 
 static int
 forward_activation(struct plan *p, const struct layer *l, struct err *err)
 {
     struct layer_state *s = plan_state(p, l);
-    const struct tensor *x = &plan_in(p, l, 0)->data;
     struct value *out = plan_out(p, l);
-    const struct plan_arg args[] = {{DNN_SRC, x}, {DNN_DST, &out->data}};
-    const struct dnn_operation o = make_operation(l, x->layout);
+    struct tensor x;
+    const struct plan_arg args[] = {{DNN_SRC, &x}, {DNN_DST, &out->data}};
+    struct dnn_operation o;
 
+    if (choose_input(p, l, &x, err) != 0)
+        return -1;
     /* Compute in place only if the input is not needed again. */
     if ((p->training && !from_output(l)
-             ? plan_new_tensor(p, x->layout, &out->data, err)
-             : plan_out_like(p, l, x, &out->data, err)) != 0)
+             ? plan_new_tensor(p, x.layout, &out->data, err)
+             : plan_out_like(p, l, &x, &out->data, err)) != 0)
         return -1;
     out->kept = p->training && from_output(l);
     if (find_formula(p, l).value)
-        return append_formula(p, l, x, NULL, &out->data, err);
+        return append_formula(p, l, &x, NULL, &out->data, err);
+    o = make_operation(l, x.layout);
     if (plan_desc(p, &o, p->forward, NULL, &s->desc, err) != 0)
         return -1;
     return plan_primitive(p, l, "forward", s->desc, args, ARRAY_LEN(args), err);
@@ -285,3 +309,5 @@ PLAIN(gelu10, "gelu", "Gelu10");
 PLAIN(relu2, "relu", "Relu2");
 PLAIN(relu6, "relu", "Relu6");
 PLAIN(hardswish, "hardswish", "HardSwish");
+PLAIN(laplace, "laplace", "Laplace");
+PLAIN(sqrtsoftplus, "sqrtsoftplus", "SqrtSoftplus");

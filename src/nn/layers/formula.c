@@ -33,6 +33,12 @@ normal_below(float x)
 }
 
 static float
+normal_density(float x)
+{
+    return expf(-x * x / 2) * (float)(M_2_SQRTPI * M_SQRT1_2 / 2);
+}
+
+static float
 gelu10(float x)
 {
     return clip(x * normal_below(x), -10, 10);
@@ -41,10 +47,7 @@ gelu10(float x)
 static float
 gelu10_slope(float x)
 {
-    const float density =
-        expf(-x * x / 2) * (float)(M_2_SQRTPI * M_SQRT1_2 / 2);
-
-    return x > 10 ? 0 : normal_below(x) + x * density;
+    return x > 10 ? 0 : normal_below(x) + x * normal_density(x);
 }
 
 static float
@@ -83,7 +86,40 @@ hardswish_slope(float x)
     return x <= -3 ? 0 : x < 3 ? x / 3 + 0.5f : 1;
 }
 
+/* Ma et al., "Mega: Moving Average Equipped Gated Attention" (2023), with the
+ * digits that `transformers` has. */
+#define LAPLACE_MEAN      0.707107f
+#define LAPLACE_DEVIATION 0.282095f
+
+static float
+laplace(float x)
+{
+    return normal_below((x - LAPLACE_MEAN) / LAPLACE_DEVIATION);
+}
+
+static float
+laplace_slope(float x)
+{
+    return normal_density((x - LAPLACE_MEAN) / LAPLACE_DEVIATION) /
+           LAPLACE_DEVIATION;
+}
+
+static float
+sqrtsoftplus(float x)
+{
+    return sqrtf(fmaxf(x, 0) + log1pf(expf(-fabsf(x))));
+}
+
+/* Far below 0 the quotient would be 0 / 0. */
+static float
+sqrtsoftplus_slope(float x)
+{
+    return x < -20 ? expf(x / 2) / 2 : 0.5f / (1 + expf(-x)) / sqrtsoftplus(x);
+}
+
 FORMULA(gelu10);
 FORMULA(relu2);
 FORMULA(relu6);
 FORMULA(hardswish);
+FORMULA(laplace);
+FORMULA(sqrtsoftplus);

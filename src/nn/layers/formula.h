@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The activations that ebsp computes without oneDNN.  Each is 0 at 0, so the
- * padding of a layout stays zero. */
+/* The activations that ebsp computes without oneDNN. */
 #ifndef EBSP_NN_LAYERS_FORMULA_H
 #define EBSP_NN_LAYERS_FORMULA_H
 
@@ -14,6 +13,6 @@ struct formula {
 };
 
 extern const struct formula formula_gelu10, formula_relu2, formula_relu6,
-    formula_hardswish;
+    formula_hardswish, formula_laplace, formula_sqrtsoftplus;
 
 #endif

@@ -27,6 +27,8 @@ extern const struct layer_type layer_gelu10;         /* activation.c */
 extern const struct layer_type layer_relu2;          /* activation.c */
 extern const struct layer_type layer_relu6;          /* activation.c */
 extern const struct layer_type layer_hardswish;      /* activation.c */
+extern const struct layer_type layer_laplace;        /* activation.c */
+extern const struct layer_type layer_sqrtsoftplus;   /* activation.c */
 extern const struct layer_type layer_tanh;           /* activation.c */
 extern const struct layer_type layer_sigmoid;        /* activation.c */
 extern const struct layer_type layer_dropout;        /* dropout.c */

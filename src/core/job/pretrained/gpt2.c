@@ -34,6 +34,8 @@ static const struct activation {
     {"relu2", "relu2", 0},
     {"relu6", "relu6", 0},
     {"hardswish", "hardswish", 0},
+    {"laplace", "laplace", 0},
+    {"sqrtsoftplus", "sqrtsoftplus", 0},
     {"leaky_relu", "leaky_relu", 0.01},
     {"linear", "leaky_relu", 1},
     {"tanh", "tanh", 0},
