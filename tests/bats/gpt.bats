@@ -215,6 +215,13 @@ draw_model() {
     stderr_has 'a network of timm for photos'
 }
 
+@test "a huge perplexity is shown with an exponent" {
+    tiny '.layers[0].init.std = 10'
+    expect 0 train tiny.json -r run "${still[@]}"
+    expect 0 eval run
+    [[ $output =~ perplexity\ [0-9.]+e\+[0-9]+, ]]
+}
+
 @test "a warning tells where transformers would replace a part of the tokenizer" {
     local warning='of tokenizer.json, which transformers 5 ignores'
     change() { jq "$2" "hf/$1.json" >changed && mv changed "hf/$1.json"; }

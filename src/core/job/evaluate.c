@@ -187,21 +187,31 @@ evaluation_error_text(char to[32], const struct dataset *d, double loss)
     return to;
 }
 
+static const char *
+perplexity_text(char to[32], double loss)
+{
+    snprintf(to, 32,
+             loss < 7    ? "%.2f"
+             : loss < 20 ? "%.0f"
+                         : "%.3g",
+             exp(loss));
+    return to;
+}
+
 const char *
 evaluation_text(char to[96], const struct dataset *d, const char *of,
                 double accuracy, double loss)
 {
-    char error[32];
+    char number[32];
 
     if (d->type == DATA_TOKENS)
-        snprintf(to, 96, "accuracy %.2f%%, %s loss %.4f, perplexity %.*f",
-                 100 * accuracy, of, loss, loss < 7 ? 2 : 0,
-                 fmin(exp(loss), 1e15));
+        snprintf(to, 96, "accuracy %.2f%%, %s loss %.4f, perplexity %s",
+                 100 * accuracy, of, loss, perplexity_text(number, loss));
     else if (d->n_classes)
         snprintf(to, 96, "accuracy %.2f%%, %s loss %.4f", 100 * accuracy, of,
                  loss);
     else
         snprintf(to, 96, "error %s, %s loss %.4f",
-                 evaluation_error_text(error, d, loss), of, loss);
+                 evaluation_error_text(number, d, loss), of, loss);
     return to;
 }
