@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "apply/export/onnx.h"
 
+#include "apply/export/onnx_impl.h"
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
@@ -20,12 +21,7 @@
 
 #define IR_VERSION 7                       /* the one of opset 13 */
 #define MAX_BYTES  (((size_t)1 << 31) - 1) /* of a message */
-#define MAX_NAME   160
 #define MAX_IN     16
-
-struct name {
-    char text[MAX_NAME];
-};
 
 struct onnx {
     const struct graph *graph;
@@ -58,10 +54,9 @@ put_attribute(struct onnx *w, const struct outline_attribute *a)
     proto_message(&w->node, NODE_ATTRIBUTE, to);
 }
 
-/* Inputs end with NULL.  `with` has the attributes; NULL: none. */
-static void
-put_node(struct onnx *w, const char *op, const char *const *in, const char *out,
-         const struct outline *with)
+void
+onnx_put_node(struct onnx *w, const char *op, const char *const *in,
+              const char *out, const struct outline *with)
 {
     for (; *in; in++)
         proto_text(&w->node, NODE_INPUT, *in);
@@ -72,8 +67,6 @@ put_node(struct onnx *w, const char *op, const char *const *in, const char *out,
         put_attribute(w, &with->attribute[i]);
     proto_message(&w->to, GRAPH_NODE, &w->node);
 }
-
-#define IN(...) ((const char *const[]){__VA_ARGS__, NULL})
 
 /* ---- constants ----------------------------------------------------------- */
 
@@ -89,8 +82,8 @@ put_tensor(struct onnx *w, const char *name, enum element type, int n_dims,
     proto_message(&w->to, GRAPH_INITIALIZER, &w->inner);
 }
 
-static void
-put_scalar(struct onnx *w, const char *name, double v)
+void
+onnx_put_scalar(struct onnx *w, const char *name, double v)
 {
     float f = (float)v;
 
@@ -117,44 +110,13 @@ put_channels(struct onnx *w, const char *name, const struct shape *shape,
 
 /* ---- layers that ONNX has no operator for, in this version --------------- */
 
-/* Names a value within a layer: "gn1:scaled". */
-static struct name
-inner_name(const struct outline *o, const char *what)
+struct name
+onnx_inner_name(const struct outline *o, const char *what)
 {
     struct name n;
 
     (void)str_printf(n.text, sizeof n.text, "%s:%s", o->name, what);
     return n;
-}
-
-/* x / 2 * (1 + erf(x / sqrt 2)), or by tanh as in PyTorch. */
-static void
-put_gelu(struct onnx *w, const struct outline *o, const char *x, const char *y)
-{
-    bool by_tanh = o->n_attributes > 0 && o->attribute[0].integer[0];
-    struct name half = inner_name(o, "half"), one = inner_name(o, "one");
-    struct name scale = inner_name(o, "scale"), in = inner_name(o, "in");
-    struct name curve = inner_name(o, "curve"), sum = inner_name(o, "sum");
-    struct name part = inner_name(o, "part"), cube = inner_name(o, "cube");
-    struct name factor = inner_name(o, "factor");
-    struct name square = inner_name(o, "square"), bent = inner_name(o, "bent");
-
-    put_scalar(w, half.text, 0.5);
-    put_scalar(w, one.text, 1.0);
-    put_scalar(w, scale.text, by_tanh ? sqrt(2 / M_PI) : sqrt(0.5));
-    if (by_tanh) {
-        put_scalar(w, factor.text, 0.044715);
-        put_node(w, "Mul", IN(x, x), square.text, NULL);
-        put_node(w, "Mul", IN(square.text, factor.text), cube.text, NULL);
-        put_node(w, "Mul", IN(cube.text, x), part.text, NULL);
-        put_node(w, "Add", IN(x, part.text), bent.text, NULL);
-    }
-    put_node(w, "Mul", IN(by_tanh ? bent.text : x, scale.text), in.text, NULL);
-    put_node(w, by_tanh ? "Tanh" : "Erf", IN(in.text), curve.text, NULL);
-    put_node(w, "Add", IN(curve.text, one.text), sum.text, NULL);
-    part = inner_name(o, "halved");
-    put_node(w, "Mul", IN(x, half.text), part.text, NULL);
-    put_node(w, "Mul", IN(part.text, sum.text), y, NULL);
 }
 
 /* Each group is normalized as if it were a channel. */
@@ -168,13 +130,17 @@ put_groupnorm(struct onnx *w, const struct outline *o, const char *x,
     const struct segment *s = w->segments->seg + o->segment;
     struct outline epsilon = {.attribute = {o->attribute[0]},
                               .n_attributes = 1};
-    struct name shape = inner_name(o, "groups"), flat = inner_name(o, "flat");
-    struct name ones = inner_name(o, "ones"), zeros = inner_name(o, "zeros");
-    struct name normal = inner_name(o, "normal"), old = inner_name(o, "shape");
-    struct name whole = inner_name(o, "whole"),
-                scaled = inner_name(o, "scaled");
-    struct name gain = inner_name(o, "gain"), shift = inner_name(o, "shift");
-    struct name column = inner_name(o, "column");
+    struct name shape = onnx_inner_name(o, "groups"),
+                flat = onnx_inner_name(o, "flat");
+    struct name ones = onnx_inner_name(o, "ones"),
+                zeros = onnx_inner_name(o, "zeros");
+    struct name normal = onnx_inner_name(o, "normal"),
+                old = onnx_inner_name(o, "shape");
+    struct name whole = onnx_inner_name(o, "whole"),
+                scaled = onnx_inner_name(o, "scaled");
+    struct name gain = onnx_inner_name(o, "gain"),
+                shift = onnx_inner_name(o, "shift");
+    struct name column = onnx_inner_name(o, "column");
     const int64_t n_sample_dims = o->out.n_dims;
     float *v = mem_alloc((size_t)groups, sizeof *v);
 
@@ -197,14 +163,14 @@ put_groupnorm(struct onnx *w, const struct outline *o, const char *x,
                (int64_t[]){-1, 1, 1}, (size_t)n_sample_dims * sizeof(int64_t));
     put_segment(w, &s[0]);
     put_segment(w, &s[1]);
-    put_node(w, "Reshape", IN(s[0].name, column.text), gain.text, NULL);
-    put_node(w, "Reshape", IN(s[1].name, column.text), shift.text, NULL);
-    put_node(w, "Reshape", IN(x, shape.text), flat.text, NULL);
-    put_node(w, "InstanceNormalization", IN(flat.text, ones.text, zeros.text),
-             normal.text, &epsilon);
-    put_node(w, "Reshape", IN(normal.text, old.text), whole.text, NULL);
-    put_node(w, "Mul", IN(whole.text, gain.text), scaled.text, NULL);
-    put_node(w, "Add", IN(scaled.text, shift.text), o->name, NULL);
+    onnx_put_node(w, "Reshape", IN(s[0].name, column.text), gain.text, NULL);
+    onnx_put_node(w, "Reshape", IN(s[1].name, column.text), shift.text, NULL);
+    onnx_put_node(w, "Reshape", IN(x, shape.text), flat.text, NULL);
+    onnx_put_node(w, "InstanceNormalization",
+                  IN(flat.text, ones.text, zeros.text), normal.text, &epsilon);
+    onnx_put_node(w, "Reshape", IN(normal.text, old.text), whole.text, NULL);
+    onnx_put_node(w, "Mul", IN(whole.text, gain.text), scaled.text, NULL);
+    onnx_put_node(w, "Add", IN(scaled.text, shift.text), o->name, NULL);
     return 0;
 }
 
@@ -215,26 +181,25 @@ put_lrn(struct onnx *w, const struct outline *o, const char *x)
 {
     float alpha = (float)o->attribute[1].real,
           beta = (float)o->attribute[2].real;
-    struct name factor = inner_name(o, "factor");
+    struct name factor = onnx_inner_name(o, "factor");
 
     if (alpha > 0 && beta > 0) {
-        put_node(w, o->op, IN(x), o->name, o);
+        onnx_put_node(w, o->op, IN(x), o->name, o);
         return;
     }
-    put_scalar(w, factor.text, pow(o->attribute[3].real, -(double)beta));
-    put_node(w, "Mul", IN(x, factor.text), o->name, NULL);
+    onnx_put_scalar(w, factor.text, pow(o->attribute[3].real, -(double)beta));
+    onnx_put_node(w, "Mul", IN(x, factor.text), o->name, NULL);
 }
 
 /* ---- sequences ----------------------------------------------------------- */
 
-/* Adds a node within a layer, and returns the name of its output. */
-static struct name
-put_step(struct onnx *w, const struct outline *o, const char *what,
-         const char *op, const char *const *in, const struct outline *with)
+struct name
+onnx_put_step(struct onnx *w, const struct outline *o, const char *what,
+              const char *op, const char *const *in, const struct outline *with)
 {
-    struct name out = inner_name(o, what);
+    struct name out = onnx_inner_name(o, what);
 
-    put_node(w, op, in, out.text, with);
+    onnx_put_node(w, op, in, out.text, with);
     return out;
 }
 
@@ -243,7 +208,7 @@ static struct name
 put_integers(struct onnx *w, const struct outline *o, const char *what,
              int64_t n, const int64_t *v)
 {
-    struct name name = inner_name(o, what);
+    struct name name = onnx_inner_name(o, what);
 
     put_tensor(w, name.text, ELEMENT_INT64, n > 0, &n, v,
                (size_t)(n > 0 ? n : 1) * sizeof *v);
@@ -257,20 +222,20 @@ put_embedding(struct onnx *w, const struct outline *o, const char **in)
     struct name zero = put_integers(w, o, "zero", 0, (int64_t[]){0});
     struct name one = put_integers(w, o, "one", 0, (int64_t[]){1});
     struct name tall = put_integers(w, o, "tall", 2, (int64_t[]){-1, 1});
-    struct name shape = put_step(w, o, "shape", "Shape", IN(in[0]), NULL);
+    struct name shape = onnx_put_step(w, o, "shape", "Shape", IN(in[0]), NULL);
     struct name n =
-        put_step(w, o, "length", "Gather", IN(shape.text, one.text), NULL);
-    struct name at =
-        put_step(w, o, "at", "Range", IN(zero.text, n.text, one.text), NULL);
+        onnx_put_step(w, o, "length", "Gather", IN(shape.text, one.text), NULL);
+    struct name at = onnx_put_step(w, o, "at", "Range",
+                                   IN(zero.text, n.text, one.text), NULL);
     struct name query =
-        put_step(w, o, "query", "Reshape", IN(at.text, tall.text), NULL);
+        onnx_put_step(w, o, "query", "Reshape", IN(at.text, tall.text), NULL);
     struct name tokens =
-        put_step(w, o, "tokens", "Gather", IN(in[1], in[0]), NULL);
+        onnx_put_step(w, o, "tokens", "Gather", IN(in[1], in[0]), NULL);
     struct name places =
-        put_step(w, o, "places", "Gather", IN(in[2], at.text), NULL);
+        onnx_put_step(w, o, "places", "Gather", IN(in[2], at.text), NULL);
 
-    put_node(w, "Less", IN(query.text, at.text), "input:future", NULL);
-    put_node(w, "Add", IN(tokens.text, places.text), o->name, NULL);
+    onnx_put_node(w, "Less", IN(query.text, at.text), "input:future", NULL);
+    onnx_put_node(w, "Add", IN(tokens.text, places.text), o->name, NULL);
 }
 
 /* in: the input, the weights, and the bias or NULL. */
@@ -278,15 +243,15 @@ static void
 put_linear(struct onnx *w, const struct outline *o, const char **in)
 {
     bool is_transposed = o->n_attributes > 0 && o->attribute[0].integer[0];
-    struct name turned = inner_name(o, "weights"),
-                product = inner_name(o, "product");
+    struct name turned = onnx_inner_name(o, "weights"),
+                product = onnx_inner_name(o, "product");
 
     if (!is_transposed)
-        put_node(w, "Transpose", IN(in[1]), turned.text, NULL);
-    put_node(w, "MatMul", IN(in[0], is_transposed ? in[1] : turned.text),
-             in[2] ? product.text : o->name, NULL);
+        onnx_put_node(w, "Transpose", IN(in[1]), turned.text, NULL);
+    onnx_put_node(w, "MatMul", IN(in[0], is_transposed ? in[1] : turned.text),
+                  in[2] ? product.text : o->name, NULL);
     if (in[2])
-        put_node(w, "Add", IN(product.text, in[2]), o->name, NULL);
+        onnx_put_node(w, "Add", IN(product.text, in[2]), o->name, NULL);
 }
 
 static void
@@ -301,18 +266,19 @@ put_layernorm(struct onnx *w, const struct outline *o, const char **in)
 {
     const struct outline last = {.attribute = {{"axes", 1, {-1}, 0}},
                                  .n_attributes = 1};
-    struct name epsilon = inner_name(o, "epsilon"), centred, x;
+    struct name epsilon = onnx_inner_name(o, "epsilon"), centred, x;
 
-    put_scalar(w, epsilon.text, o->attribute[0].real);
-    x = put_step(w, o, "mean", "ReduceMean", IN(in[0]), &last);
-    centred = put_step(w, o, "centred", "Sub", IN(in[0], x.text), NULL);
-    x = put_step(w, o, "square", "Mul", IN(centred.text, centred.text), NULL);
-    x = put_step(w, o, "variance", "ReduceMean", IN(x.text), &last);
-    x = put_step(w, o, "safe", "Add", IN(x.text, epsilon.text), NULL);
-    x = put_step(w, o, "deviation", "Sqrt", IN(x.text), NULL);
-    x = put_step(w, o, "normal", "Div", IN(centred.text, x.text), NULL);
-    x = put_step(w, o, "scaled", "Mul", IN(x.text, in[1]), NULL);
-    put_node(w, "Add", IN(x.text, in[2]), o->name, NULL);
+    onnx_put_scalar(w, epsilon.text, o->attribute[0].real);
+    x = onnx_put_step(w, o, "mean", "ReduceMean", IN(in[0]), &last);
+    centred = onnx_put_step(w, o, "centred", "Sub", IN(in[0], x.text), NULL);
+    x = onnx_put_step(w, o, "square", "Mul", IN(centred.text, centred.text),
+                      NULL);
+    x = onnx_put_step(w, o, "variance", "ReduceMean", IN(x.text), &last);
+    x = onnx_put_step(w, o, "safe", "Add", IN(x.text, epsilon.text), NULL);
+    x = onnx_put_step(w, o, "deviation", "Sqrt", IN(x.text), NULL);
+    x = onnx_put_step(w, o, "normal", "Div", IN(centred.text, x.text), NULL);
+    x = onnx_put_step(w, o, "scaled", "Mul", IN(x.text, in[1]), NULL);
+    onnx_put_node(w, "Add", IN(x.text, in[2]), o->name, NULL);
 }
 
 /* Queries, keys and values become (samples, heads, positions, width). */
@@ -331,120 +297,33 @@ put_attention(struct onnx *w, const struct outline *o, const char **in)
     struct name joined = put_integers(w, o, "joined", 3, (int64_t[]){0, 0, -1});
     struct name axis = put_integers(w, o, "axis", 1, (int64_t[]){1});
     struct name start = put_integers(w, o, "start", 1, (int64_t[]){0});
-    struct name scale = inner_name(o, "scale"), never = inner_name(o, "never");
+    struct name scale = onnx_inner_name(o, "scale"),
+                never = onnx_inner_name(o, "never");
     struct name part[3], x;
 
-    put_scalar(w, scale.text, o->attribute[1].real);
-    put_scalar(w, never.text, -INFINITY);
-    x = put_step(w, o, "parts", "Reshape", IN(in[0], split.text), NULL);
-    x = put_step(w, o, "heads", "Transpose", IN(x.text), &by_head);
+    onnx_put_scalar(w, scale.text, o->attribute[1].real);
+    onnx_put_scalar(w, never.text, -INFINITY);
+    x = onnx_put_step(w, o, "parts", "Reshape", IN(in[0], split.text), NULL);
+    x = onnx_put_step(w, o, "heads", "Transpose", IN(x.text), &by_head);
     for (int i = 0; i < 3; i++) {
         struct name end =
             put_integers(w, o, parts[i][1], 1, (int64_t[]){(i + 1) * heads});
 
-        part[i] = put_step(w, o, parts[i][0], "Slice",
-                           IN(x.text, start.text, end.text, axis.text), NULL);
+        part[i] =
+            onnx_put_step(w, o, parts[i][0], "Slice",
+                          IN(x.text, start.text, end.text, axis.text), NULL);
         start = end;
     }
-    x = put_step(w, o, "keys", "Transpose", IN(part[1].text), &turn);
-    x = put_step(w, o, "products", "MatMul", IN(part[0].text, x.text), NULL);
-    x = put_step(w, o, "scores", "Mul", IN(x.text, scale.text), NULL);
-    x = put_step(w, o, "causal", "Where",
-                 IN("input:future", never.text, x.text), NULL);
-    x = put_step(w, o, "weights", "Softmax", IN(x.text), NULL);
-    x = put_step(w, o, "mixed", "MatMul", IN(x.text, part[2].text), NULL);
-    x = put_step(w, o, "positions", "Transpose", IN(x.text), &by_head);
-    put_node(w, "Reshape", IN(x.text, joined.text), o->name, NULL);
-}
-
-/* ---- activations that this version of ONNX lacks ------------------------- */
-
-static void
-put_swish(struct onnx *w, const struct outline *o, const char **in)
-{
-    struct name alpha = inner_name(o, "alpha"), x;
-
-    put_scalar(w, alpha.text, o->attribute[0].real);
-    x = put_step(w, o, "scaled", "Mul", IN(in[0], alpha.text), NULL);
-    x = put_step(w, o, "gate", "Sigmoid", IN(x.text), NULL);
-    put_node(w, "Mul", IN(in[0], x.text), o->name, NULL);
-}
-
-static void
-put_mish(struct onnx *w, const struct outline *o, const char **in)
-{
-    struct name x = put_step(w, o, "soft", "Softplus", IN(in[0]), NULL);
-
-    x = put_step(w, o, "gate", "Tanh", IN(x.text), NULL);
-    put_node(w, "Mul", IN(in[0], x.text), o->name, NULL);
-}
-
-static void
-put_at_most(struct onnx *w, const struct outline *o, const char *x, double most)
-{
-    struct name limit = inner_name(o, "limit");
-
-    put_scalar(w, limit.text, most);
-    put_node(w, "Min", IN(x, limit.text), o->name, NULL);
-}
-
-static void
-put_gelu10(struct onnx *w, const struct outline *o, const char **in)
-{
-    struct name x = inner_name(o, "gelu");
-
-    put_gelu(w, o, in[0], x.text);
-    put_at_most(w, o, x.text, 10);
-}
-
-static void
-put_relu2(struct onnx *w, const struct outline *o, const char **in)
-{
-    struct name x = put_step(w, o, "relu", "Relu", IN(in[0]), NULL);
-
-    put_node(w, "Mul", IN(x.text, x.text), o->name, NULL);
-}
-
-static void
-put_relu6(struct onnx *w, const struct outline *o, const char **in)
-{
-    struct name x = put_step(w, o, "relu", "Relu", IN(in[0]), NULL);
-
-    put_at_most(w, o, x.text, 6);
-}
-
-static void
-put_hardswish(struct onnx *w, const struct outline *o, const char **in)
-{
-    const struct outline sixth = {.attribute = {{"alpha", 0, {0}, 1.0 / 6}},
-                                  .n_attributes = 1};
-    struct name x = put_step(w, o, "gate", "HardSigmoid", IN(in[0]), &sixth);
-
-    put_node(w, "Mul", IN(in[0], x.text), o->name, NULL);
-}
-
-static void
-put_laplace(struct onnx *w, const struct outline *o, const char **in)
-{
-    struct name mean = inner_name(o, "mean"), width = inner_name(o, "width");
-    struct name half = inner_name(o, "half"), x;
-
-    put_scalar(w, mean.text, 0.707107);
-    put_scalar(w, width.text, 0.282095 * M_SQRT2);
-    put_scalar(w, half.text, 0.5);
-    x = put_step(w, o, "centered", "Sub", IN(in[0], mean.text), NULL);
-    x = put_step(w, o, "scaled", "Div", IN(x.text, width.text), NULL);
-    x = put_step(w, o, "curve", "Erf", IN(x.text), NULL);
-    x = put_step(w, o, "halved", "Mul", IN(x.text, half.text), NULL);
-    put_node(w, "Add", IN(x.text, half.text), o->name, NULL);
-}
-
-static void
-put_sqrtsoftplus(struct onnx *w, const struct outline *o, const char **in)
-{
-    struct name x = put_step(w, o, "soft", "Softplus", IN(in[0]), NULL);
-
-    put_node(w, "Sqrt", IN(x.text), o->name, NULL);
+    x = onnx_put_step(w, o, "keys", "Transpose", IN(part[1].text), &turn);
+    x = onnx_put_step(w, o, "products", "MatMul", IN(part[0].text, x.text),
+                      NULL);
+    x = onnx_put_step(w, o, "scores", "Mul", IN(x.text, scale.text), NULL);
+    x = onnx_put_step(w, o, "causal", "Where",
+                      IN("input:future", never.text, x.text), NULL);
+    x = onnx_put_step(w, o, "weights", "Softmax", IN(x.text), NULL);
+    x = onnx_put_step(w, o, "mixed", "MatMul", IN(x.text, part[2].text), NULL);
+    x = onnx_put_step(w, o, "positions", "Transpose", IN(x.text), &by_head);
+    onnx_put_node(w, "Reshape", IN(x.text, joined.text), o->name, NULL);
 }
 
 /* ---- layers -------------------------------------------------------------- */
@@ -454,19 +333,9 @@ static const struct {
     const char *op;
     void (*put)(struct onnx *w, const struct outline *o, const char **in);
 } composed_ops[] = {
-    {"Embedding", put_embedding},
-    {"Linear", put_linear},
-    {"Unembedding", put_unembedding},
-    {"LayerNormalization", put_layernorm},
+    {"Embedding", put_embedding},     {"Linear", put_linear},
+    {"Unembedding", put_unembedding}, {"LayerNormalization", put_layernorm},
     {"Attention", put_attention},
-    {"Swish", put_swish},
-    {"Mish", put_mish},
-    {"Gelu10", put_gelu10},
-    {"Relu2", put_relu2},
-    {"Relu6", put_relu6},
-    {"HardSwish", put_hardswish},
-    {"Laplace", put_laplace},
-    {"SqrtSoftplus", put_sqrtsoftplus},
 };
 
 static const char input_name[] = "input:numbers";
@@ -516,14 +385,14 @@ value_dims(const struct onnx *w, size_t value)
 static void
 put_dense(struct onnx *w, struct outline *o, const char **in)
 {
-    struct name flat = inner_name(o, "in");
+    struct name flat = onnx_inner_name(o, "in");
 
     outline_integer(o, "transB", 1);
     if (value_dims(w, o->in[0]) > 1) {
-        put_node(w, "Flatten", IN(in[0]), flat.text, NULL);
+        onnx_put_node(w, "Flatten", IN(in[0]), flat.text, NULL);
         in[0] = flat.text;
     }
-    put_node(w, "Gemm", in, o->name, o);
+    onnx_put_node(w, "Gemm", in, o->name, o);
 }
 
 static int
@@ -549,18 +418,18 @@ put_layer(struct onnx *w, struct outline *o, struct err *err)
             composed_ops[i].put(w, o, in);
             return 0;
         }
-    if (!strcmp(o->op, "Gelu")) {
-        put_gelu(w, o, in[0], o->name);
-    } else if (!strcmp(o->op, "LRN")) {
+    if (onnx_put_activation(w, o, in))
+        return 0;
+    if (!strcmp(o->op, "LRN")) {
         put_lrn(w, o, in[0]);
     } else if (!strcmp(o->op, "Gemm")) {
         put_dense(w, o, in);
     } else if (!strcmp(o->op, "GlobalAveragePool")) {
-        pooled = inner_name(o, "pooled");
-        put_node(w, o->op, in, pooled.text, NULL);
-        put_node(w, "Flatten", IN(pooled.text), o->name, NULL);
+        pooled = onnx_inner_name(o, "pooled");
+        onnx_put_node(w, o->op, in, pooled.text, NULL);
+        onnx_put_node(w, "Flatten", IN(pooled.text), o->name, NULL);
     } else {
-        put_node(w, o->op, in, o->name, o);
+        onnx_put_node(w, o->op, in, o->name, o);
     }
     return 0;
 }
@@ -636,13 +505,13 @@ put_standardize(struct onnx *w, const char *in, const char *out,
     put_tensor(w, "input:deviation", ELEMENT_FLOAT, m->shape.n_dims,
                m->shape.dim, deviation, n * sizeof *mean);
     mem_free(mean);
-    put_node(w, "Sub", IN(in, "input:mean"), "input:centred", NULL);
-    put_node(w, "Div", IN("input:centred", "input:deviation"), "input:standard",
-             NULL);
-    put_scalar(w, "input:zero", 0);
-    put_node(w, "IsNaN", IN(in), "input:empty", NULL);
-    put_node(w, "Where", IN("input:empty", "input:zero", "input:standard"), out,
-             NULL);
+    onnx_put_node(w, "Sub", IN(in, "input:mean"), "input:centred", NULL);
+    onnx_put_node(w, "Div", IN("input:centred", "input:deviation"),
+                  "input:standard", NULL);
+    onnx_put_scalar(w, "input:zero", 0);
+    onnx_put_node(w, "IsNaN", IN(in), "input:empty", NULL);
+    onnx_put_node(w, "Where", IN("input:empty", "input:zero", "input:standard"),
+                  out, NULL);
     return 0;
 }
 
@@ -662,14 +531,14 @@ put_scale(struct onnx *w, const struct augment_config *augment, const char *in,
         return -1;
     }
     if (map.identity) {
-        put_node(w, "Identity", IN(in), input_name, NULL);
+        onnx_put_node(w, "Identity", IN(in), input_name, NULL);
     } else {
         shape.dim[0] = map.channels;
         put_channels(w, "input:scale", &shape, map.scale);
         put_channels(w, "input:offset", &shape, map.offset);
-        put_node(w, "Mul", IN(in, "input:scale"), "input:scaled", NULL);
-        put_node(w, "Add", IN("input:scaled", "input:offset"), input_name,
-                 NULL);
+        onnx_put_node(w, "Mul", IN(in, "input:scale"), "input:scaled", NULL);
+        onnx_put_node(w, "Add", IN("input:scaled", "input:offset"), input_name,
+                      NULL);
     }
     pixel_map_release(&map);
     return 0;
@@ -684,14 +553,14 @@ put_input(struct onnx *w, const struct augment_config *augment, struct err *err)
 
     if (w->m->takes_tokens) {
         put_value(w, GRAPH_INPUT, from, ELEMENT_INT64, &w->m->shape);
-        put_node(w, "Identity", IN(from), input_name, NULL);
+        onnx_put_node(w, "Identity", IN(from), input_name, NULL);
         return 0;
     }
     put_value(w, GRAPH_INPUT, from, are_bytes ? ELEMENT_UINT8 : ELEMENT_FLOAT,
               &w->m->shape);
     if (are_bytes) {
         outline_integer(&cast, "to", ELEMENT_FLOAT);
-        put_node(w, "Cast", IN(from), "input:real", &cast);
+        onnx_put_node(w, "Cast", IN(from), "input:real", &cast);
         from = "input:real";
     }
     if (w->m->takes_rows || w->m->scale.n > 0) {
@@ -713,16 +582,16 @@ put_outputs(struct onnx *w, const char *last)
     const char *name = m->are_logits ? "logits" : "values";
 
     if (m->are_logits) {
-        put_node(w, m->takes_tokens ? "Identity" : "Flatten", IN(last), name,
-                 NULL);
-        put_node(w, "Softmax", IN(name), "probabilities", NULL);
+        onnx_put_node(w, m->takes_tokens ? "Identity" : "Flatten", IN(last),
+                      name, NULL);
+        onnx_put_node(w, "Softmax", IN(name), "probabilities", NULL);
     } else {
-        put_scalar(w, "values:mean", m->mean);
-        put_scalar(w, "values:deviation", m->deviation);
-        put_node(w, "Flatten", IN(last), "values:plain", NULL);
-        put_node(w, "Mul", IN("values:plain", "values:deviation"),
-                 "values:scaled", NULL);
-        put_node(w, "Add", IN("values:scaled", "values:mean"), name, NULL);
+        onnx_put_scalar(w, "values:mean", m->mean);
+        onnx_put_scalar(w, "values:deviation", m->deviation);
+        onnx_put_node(w, "Flatten", IN(last), "values:plain", NULL);
+        onnx_put_node(w, "Mul", IN("values:plain", "values:deviation"),
+                      "values:scaled", NULL);
+        onnx_put_node(w, "Add", IN("values:scaled", "values:mean"), name, NULL);
     }
     put_value(w, GRAPH_OUTPUT, name, ELEMENT_FLOAT, &shape);
     if (m->are_logits)
