@@ -21,7 +21,7 @@ copy_printable(char to[VERDICT_CAP_REASON], const char *from)
 {
     size_t n = 0;
 
-    for (; from[n] && n < VERDICT_CAP_REASON - 1; n++)
+    for (; n < VERDICT_CAP_REASON - 1 && from[n]; n++)
         to[n] = (char)(from[n] >= ' ' && from[n] <= '~' ? from[n] : '?');
     to[n] = '\0';
 }
