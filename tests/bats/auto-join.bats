@@ -17,7 +17,7 @@ alone() {
 equals_alone() {
     rm -rf run passed-*
     expect 0 run -r run -n 2 -p balance --max-batch 1:2 \
-        --on-worker-loss abort -- "$@"
+        --mini-batches cut --on-worker-loss abort -- "$@"
     have_passed 2
 }
 
