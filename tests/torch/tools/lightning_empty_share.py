@@ -9,13 +9,14 @@ class Net(lightning.LightningModule):
     def __init__(self):
         super().__init__()
         self.line = torch.nn.Linear(4, 1)
+        self.figures = []
 
     def training_step(self, batch, _):
         x, has_label = batch
         strategy = self.trainer.strategy
-        figures.extend([self.all_gather(x)[-1, 0], strategy.reduce(x.mean()),
-                        strategy.reduce_boolean_decision(
-                            bool((x[:, 0] > 1).any()), all=False)])
+        self.figures += [self.all_gather(x)[-1, 0], strategy.reduce(x.mean()),
+                         strategy.reduce_boolean_decision(
+                             bool((x[:, 0] > 1).any()), all=False)]
         if not has_label.any():
             return None
         return (self.line(x)[:, 0].square() * has_label).mean()
@@ -25,10 +26,10 @@ class Net(lightning.LightningModule):
 
 
 torch.manual_seed(0)
-model, figures = Net(), []
+model = Net()
 before = tiny.values(model)
 rows = [(torch.randn(4), i % 8 == 0 or i % 16 == 7) for i in range(32)]
 trainer = lightning.Trainer(max_epochs=2, accelerator="cpu", barebones=True)
 trainer.fit(model, torch.utils.data.DataLoader(rows, 8))
-tiny.result("figures", figures)
+tiny.result("figures", model.figures)
 tiny.result("movement", tiny.values(model) - before)
