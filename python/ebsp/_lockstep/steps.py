@@ -192,10 +192,9 @@ class Steps:
         only member sends nothing but its times."""
         if self._local.is_on:
             return self._local.keep_gradients(scale)
-        factor = self._passes.get_own_factor(scale) * self._find_sum_factor(
-            self._passes.new, [self._group.rank])
-        self.exchange(bytes(self._group.client.start.n_tensors), scale)
-        return factor
+        factor = self._passes.get_own_factor(scale)
+        nothing = bytes(self._group.client.start.n_tensors)
+        return factor * self.exchange(nothing, scale).factor
 
     def count_step(self, optimizer: int) -> None:
         if self._membership.is_live:
