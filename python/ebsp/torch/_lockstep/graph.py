@@ -144,7 +144,10 @@ class Watch:
     def _pass_on(self, node: Node, inputs: _Gradients, output: Tensor) -> None:
         divisor = self._divisors.get(node, 1.0)
         if output.numel() == 1 and _name(node) == "Div" and inputs[0].any():
-            divisor *= abs(float(output) / float(inputs[0].flatten()[0]))
+            own = abs(float(output) / float(inputs[0].flatten()[0]))
+            # Any factor may stand before a division by the samples.
+            is_mean = math.isnan(divisor) and _is_whole_number(own / self._n)
+            divisor = own if is_mean else divisor * own
         elif _name(node) in ("Mul", "Div"):
             divisor = math.nan
         self._divisors.update(dict.fromkeys(_list_inputs(node), divisor))
