@@ -159,7 +159,7 @@ class Gathers:
         name = f"the gradient of gather {len(self._tracked) + 1}"
         self._tracked.append(self._track(
             own, whole, place, lambda gradient, rows: self._add_up(
-                name, gradient, rows, fraction)))
+                name, gradient, rows, fraction, ranks)))
         self._watch_passes()
         return self._tracked[-1]
 
@@ -189,13 +189,13 @@ class Gathers:
         return rows
 
     def _add_up(self, what: str, gradient: Tensor, rows: slice,
-                fraction: float) -> Tensor:
+                fraction: float, ranks: list[int]) -> Tensor:
+        """`ranks` are those whose rows were gathered."""
         factor = self._gradients.get_pass_factor()
         weight = fraction if factor is None else factor
-        n_members = self._group.size
         found = self.collectives.exchange(
             what, [weight, gradient if weight else None])
-        if len(found) < n_members:
+        if not found.keys() >= set(ranks):
             self._note_gap()
         total = torch.zeros_like(gradient[rows], dtype=torch.promote_types(
             gradient.dtype, torch.float32))
