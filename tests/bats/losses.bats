@@ -161,8 +161,8 @@ np.savez("a.npz", x=x, y=y, g=g, short=g[1:], test_x=x, test_y=(y + g) % 3, test
 }
 
 @test "a step of RP-DRO is that of the paper's formula in NumPy" {
-    requires python3 -c 'import numpy'
-    python3 -c 'import numpy
+    requires /usr/bin/python3 -c 'import numpy'
+    /usr/bin/python3 -c 'import numpy
 x = numpy.random.default_rng(1).normal(size=(12, 8)).astype("f4")
 y = numpy.arange(12) % 3
 numpy.savez("d.npz", x_train=x, y_train=y, x_test=x, y_test=y)'
@@ -172,7 +172,7 @@ numpy.savez("d.npz", x_train=x, y_train=y, x_test=x, y_test=y)'
         .robust = {type: "adversary", temperature: 0.3, rate: 2}'
     expect 0 train r.json -q -r one
     expect 0 train r.json -q -r two --epochs 2
-    python3 - {one,two}/checkpoint-*/model.safetensors <<'EOF'
+    /usr/bin/python3 - {one,two}/checkpoint-*/model.safetensors <<'EOF'
 import json, sys
 import numpy as np
 
