@@ -25,7 +25,8 @@ struct rules {
 static uint32_t
 get_word(const uint8_t *p)
 {
-    return p[0] | p[1] << 8 | p[2] << 16 | (uint32_t)p[3] << 24;
+    return p[0] | (uint32_t)p[1] << 8 | (uint32_t)p[2] << 16 |
+           (uint32_t)p[3] << 24;
 }
 
 /* A place outside the trie has a unit that matches no byte. */
