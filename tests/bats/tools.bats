@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
 # bats file_tags=slow,plain
-# Each row of TESTED TOOLS in ebsp-python(7) gives the model and the logged
+# Each row of TESTED TOOLS in ebsp-tools(7) gives the model and the logged
 # figures of its script alone, or the run says why not.
 load ebsp
 load python

@@ -38,9 +38,9 @@ def test_the_error_has_all_missing_names_and_the_versions(monkeypatch):
 
 
 def test_the_manual_has_the_tested_versions():
-    page = Path(__file__).parents[2] / "man" / "ebsp-python.7.pod"
+    page = Path(__file__).parents[2] / "man" / "ebsp-step.7.pod"
     for name, versions in names.TESTED.values():
-        assert f"=item {name} {versions}\n" in page.read_text()
+        assert f"=head2 {name} {versions}\n" in page.read_text()
 
 
 @pytest.mark.parametrize("lockstep", ["", "1"])

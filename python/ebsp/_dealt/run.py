@@ -95,4 +95,4 @@ class DealtRun:
                 and isinstance(error, (ZeroDivisionError, NameError))):
             print("ebsp: a worker gets only some mini-batches of an epoch, "
                   "and none of one that is done; see THE LOOP in "
-                  "ebsp-python(7)", file=sys.stderr)
+                  "ebsp-dealt(7)", file=sys.stderr)

@@ -18,6 +18,6 @@ it uses. The rest of the package uses only their public interfaces.
 
 The module of a library begins with `list_names`, the table of the names that
 it uses. They are checked when a script joins, because some are first needed
-hours later, when a worker is replaced. ebsp-python(7) tells users what is
+hours later, when a worker is replaced. ebsp-step(7) tells users what is
 replaced.
 """

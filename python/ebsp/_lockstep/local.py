@@ -156,7 +156,7 @@ class LocalSteps:
             self._group.warn(
                 f"the workers wait for each other at every step, for {what}, "
                 "so the overlap has no effect and each step costs a round "
-                'trip: see "Slow links" in ebsp-python(7)')
+                'trip: see "Rules for local steps" in ebsp-python(7)')
         return True
 
     def _begin_overlap(self) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The rows of the table in TESTED TOOLS of ebsp-python(7); table.py runs them.
+"""The rows of the table in TESTED TOOLS of ebsp-tools(7); table.py runs them.
 
 A row has a small script in this folder, which runs alone and under ebsp:
 

@@ -22,7 +22,7 @@ from rows import ROWS
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
-RESULTS, MANUAL = HERE / "results.json", ROOT / "man" / "ebsp-python.7.pod"
+RESULTS, MANUAL = HERE / "results.json", ROOT / "man" / "ebsp-tools.7.pod"
 TOLERANCE = 1e-3
 NOISE = 1e-4  # a smaller figure, such as the loss of GRPO, stands for 0
 MARKS = r"(?s)(=for comment table.py writes from here\n\n).*?(=for comment to)"

@@ -94,7 +94,7 @@ class Planner:
 def check_policy(what: str) -> None:
     if not _process.is_lockstep():
         raise Error(f"{what} needs `ebsp run -p balance`; for other policies "
-                    "see TRAINERS in ebsp-python(7)")
+                    "see TRAINERS in ebsp-dealt(7)")
 
 
 def join(model: Any, optimizers: Any, loader: Any, record: Record,
