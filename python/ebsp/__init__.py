@@ -34,7 +34,14 @@ _Batch = TypeVar("_Batch")
 
 
 class Batches(Sized, Iterable[Any], Protocol):
-    """An iteration is an epoch, and yields arrays of sample numbers."""
+    """The type of what `join` returns for a number of samples.
+
+    Each iteration is an epoch, and yields arrays of sample numbers. `len`
+    counts the mini-batches of a whole epoch.
+
+    Example:
+        batches: ebsp.Batches = ebsp.join({"w": w}, len(x), batch=64)
+    """
 
 
 @overload
@@ -61,12 +68,31 @@ def join(model: Arrays, samples: int | Iterable[Any] | None = None,
          batch: int | None = None, epochs: int | None = None, *,
          keep: Iterable[object] = (), reduction: str = "mean",
          unit: int = 1) -> Iterable[Any] | None:
-    """Joins the run, gives the arrays its values, and returns the mini-batches
-    to loop over.
+    """Joins the run, gives the arrays the run's values, and returns the
+    mini-batches to loop over.
 
-    `samples` is the size of a data set, which all workers share in shuffled
-    mini-batches of `batch`; or it yields the mini-batches itself. The other
-    arguments are as in ebsp.torch.join, and need `-p balance`.
+    `model` is a dictionary of writable arrays of floats. The loop updates them
+    in place, and calls `step` after each update. `samples` is the size of the
+    data set, and each iteration over the result is an epoch of shuffled sample
+    numbers, in mini-batches of `batch`.
+
+    In place of these two numbers, `samples` may be an iterable of
+    mini-batches. Under balance and auto it must be the same in all workers,
+    and under the other policies each worker needs its own. The other arguments
+    are as in ebsp.torch.join.
+
+    Caller: all workers, once, as the last thing before the loop.
+    Policies: all. `keep`, `reduction`, `unit` and a call without `samples` are
+        for balance and auto.
+    Without `ebsp run`: returns all mini-batches, and leaves the arrays as they
+        are.
+
+    Example:
+        batches = ebsp.join({"w": w}, len(x), batch=64, epochs=5)
+        for epoch in range(5):
+            for i in batches:
+                w -= 0.1 * gradient(w, x[i])
+                ebsp.step()
     """
     if not isinstance(model, Mapping):
         raise Error("expected a dictionary of NumPy arrays; for PyTorch, "
@@ -84,12 +110,39 @@ def join(model: Arrays, samples: int | Iterable[Any] | None = None,
 
 def combine(gradients: Arrays) -> None:
     """Replaces the gradients of this worker's share by those of the whole
-    mini-batch, in place. It needs `-p balance`."""
+    mini-batch, in place.
+
+    The keys are those of the joined model. Any optimizer but plain SGD needs
+    this call to give the model of the script alone.
+
+    Caller: all workers, before each update; with `windows`, once after each
+        window.
+    Policies: balance and auto. Under the others it raises Error.
+    Without `ebsp run`: does nothing.
+
+    Example:
+        g = gradient(w, x[i])
+        ebsp.combine({"w": g})
+        w -= adam(g)
+        ebsp.step()
+    """
     from . import _arrays
     _arrays.combine(gradients)
 
 
 def load(model: Arrays, run: str | os.PathLike[str]) -> None:
-    """Fills the arrays from a run directory, checkpoint or model file."""
+    """Fills the arrays, in place, with the values that a run has stored.
+
+    `run` is a run directory, whose newest checkpoint is used, or a checkpoint,
+    or a model file. Arrays are matched by name.
+
+    Caller: any process that can read the files; it needs no `join`.
+    Policies: all.
+    Without `ebsp run`: works as in a run.
+
+    Example:
+        w = np.zeros((32, 10))
+        ebsp.load({"w": w}, "runs/train")
+    """
     from . import _arrays
     _arrays.load(model, run)

@@ -17,13 +17,34 @@ PACKAGE = __name__.partition(".")[0]
 
 
 class Error(RuntimeError):
-    """ebsp cannot do what the program asks for."""
+    """ebsp cannot do what the script asks for. The message says why.
+
+    In a training loop, let it end the script: the run shows the message, and
+    this worker cannot go on by itself.
+
+    Example:
+        try:
+            ebsp.load(model, "runs/train")
+        except ebsp.Error as error:
+            sys.exit(f"no trained model: {error}")
+    """
 
     __module__ = "ebsp"
 
 
 class Lost(Error):
-    """The run is gone or goes on without this program, which should end."""
+    """The run is gone, or goes on without this worker.
+
+    Any call that talks to the run may raise it, also `backward()` and a loop
+    over the loader. The script may clean up, and should then end.
+
+    Example:
+        try:
+            train()
+        except ebsp.Lost:
+            tracker.close()
+            raise
+    """
 
     __module__ = "ebsp"
 

@@ -110,103 +110,315 @@ def _leave(run: Run, pid: int) -> None:
 
 
 def rank() -> int:
-    """The number of this worker, from 0."""
+    """Returns the number of this worker, from 0.
+
+    To choose the worker that saves, use `evaluates` instead, because worker 0
+    may be lost or slow. Once a script has asked for its rank, a slow worker 0
+    no longer hands evaluating and saving over to a faster one.
+
+    Caller: any worker, also before `join`.
+    Policies: all.
+    Without `ebsp run`: returns 0.
+
+    Example:
+        log = open(f"worker-{ebsp.rank()}.log", "w")
+    """
     global _has_told_rank
     _has_told_rank = True
     return get_rank()
 
 
 def workers() -> int:
-    """The number of workers that the run has begun with."""
+    """Returns the number of workers that the run has begun with.
+
+    The number stays the same when workers are lost or added. Under balance and
+    auto, do not divide the data or the batch size by it: ebsp does that.
+
+    Caller: any worker, also before `join`.
+    Policies: all.
+    Without `ebsp run`: returns 1.
+
+    Example:
+        own_files = files[ebsp.rank()::ebsp.workers()]  # under bsp
+    """
     return 1 if is_alone() else int(os.environ["EBSP_WORKERS"])
 
 
 def over() -> bool:
-    """Whether the run has ended. Alone it never does."""
+    """Returns whether the run has ended, so that a loop without an end of its
+    own can stop.
+
+    Caller: any worker, also before `join`.
+    Policies: all.
+    Without `ebsp run`: returns False, so the loop needs another end there.
+
+    Example:
+        while not ebsp.over():
+            train_one_step()
+    """
     return _run is not None and _run.over()
 
 
 def evaluates() -> bool:
-    """Whether this process should evaluate and save now: it has the lowest
-    rank, and the model has changed or the last epoch has ended."""
+    """Returns whether this worker should evaluate and save now.
+
+    It is true in one worker only. So put everything that writes a file under
+    it, but no call that all workers must make, such as `sum` or `mean`.
+
+    Caller: any worker, also before `join`.
+    Policies: all. Under balance and auto it is true in the lead, which is
+        worker 0 until that is lost or too slow. Under the others it is true in
+        the worker with the lowest rank, if the model has changed or the last
+        epoch has ended.
+    Without `ebsp run`: returns True.
+
+    Example:
+        if ebsp.evaluates():
+            torch.save(model.state_dict(), "model.pt")
+    """
     return get_rank() == 0 if _run is None else _run.evaluates()
 
 
 def tell(**numbers: SupportsFloat) -> None:
-    """Records test_accuracy (0 to 1), test_loss, train_loss or any other."""
+    """Reports numbers to the run, for its summary, its events and TensorBoard.
+
+    The run knows the names test_accuracy (from 0 to 1), test_loss and
+    train_loss. It records a number with any other name, too.
+
+    Caller: any worker, after `join`; for a test result, the one that
+        evaluates.
+    Policies: all.
+    Without `ebsp run`: does nothing.
+
+    Example:
+        if ebsp.evaluates():
+            ebsp.tell(test_accuracy=accuracy(model))
+    """
     if run := _joined("tell"):
         run.tell({name: float(x) for name, x in numbers.items()})
 
 
 def step() -> None:
-    """Pushes what the parameters have moved by, and takes those of the run."""
+    """Ends a step of a script that has joined without an optimizer.
+
+    Call it after each update of the model. With NumPy it averages how far the
+    workers have moved their arrays, unless `combine` has given them one
+    gradient. If `join` was given an optimizer, leave this call out.
+
+    Caller: all workers, after each of their updates.
+    Policies: all. Under those other than balance and auto it averages the
+        movements for PyTorch, too.
+    Without `ebsp run`: does nothing.
+
+    Example:
+        for i in batches:
+            w -= 0.1 * gradient(w, x[i])
+            ebsp.step()
+    """
     if run := _joined("step"):
         run.step()
 
 
 def epoch() -> int:
-    """The epoch that the run is in, from 0. Alone it is always 0."""
+    """Returns the epoch that the run is in, from 0.
+
+    A worker that is replaced, added or resumed runs the script from its
+    beginning, and finds the epochs that are done empty. If the script calls
+    this before its first loop over the loader, the loader begins with the
+    returned epoch instead.
+
+    Caller: any worker, after `join`.
+    Policies: all.
+    Without `ebsp run`: returns 0.
+
+    Example:
+        for epoch in range(ebsp.epoch(), 10):
+            train_one_epoch()
+    """
     return run.epoch() if (run := _joined("epoch")) else 0
 
 
 def steps() -> int:
-    """The steps that the run has taken. Alone it is always 0."""
+    """Returns the number of steps that the run has taken.
+
+    Begin a count of steps with it, so that a worker that is replaced, added or
+    resumed counts like the others.
+
+    Caller: any worker, after `join`.
+    Policies: all. Under those other than balance and auto it counts the steps
+        of a worker of average speed.
+    Without `ebsp run`: returns 0.
+
+    Example:
+        for step in range(ebsp.steps(), 1000):
+            train_one_step()
+    """
     return run.steps() if (run := _joined("steps")) else 0
 
 
 def position() -> int:
-    """The number at which a count of this epoch's mini-batches goes on. Alone
-    it is always 0."""
+    """Returns how many mini-batches of this epoch are done.
+
+    Begin a count of mini-batches with it, so that a worker that enters in the
+    middle of an epoch counts like the others.
+
+    Caller: any worker, after `join`.
+    Policies: balance and auto. Under the others it returns 0.
+    Without `ebsp run`: returns 0.
+
+    Example:
+        for i, (x, y) in enumerate(loader, ebsp.position()):
+            train_on(x, y)
+    """
     return run.position() if (run := _joined("position")) else 0
 
 
 def weigh(n: SupportsFloat) -> None:
     """Says that the loss of the next backward pass is a mean over `n` things,
-    such as tokens, and not over its samples."""
+    such as tokens, and not over its samples.
+
+    `n` counts them in this worker's own samples. The workers' gradients are
+    then weighed by these numbers. Under balance and auto, PyTorch's
+    cross_entropy does not need this call.
+
+    Caller: all workers, before each backward pass.
+    Policies: all.
+    Without `ebsp run`: does nothing.
+
+    Example:
+        ebsp.weigh(mask.sum())
+        ((losses * mask).sum() / mask.sum()).backward()
+    """
     if run := _joined("weigh"):
         run.weigh(float(n))
 
 
 def sum(x: _T) -> _T:
-    """The sum of `x` over the workers."""
+    """Returns the sum of `x` over the workers.
+
+    A worker sees only its share of each mini-batch, so use this for the totals
+    of an epoch. `x` is a number, a tensor or an array, or a list or dictionary
+    of these. Inside the loop over a window (see `windows`) it returns `x`, so
+    call it after that loop.
+
+    Caller: all workers, at the same place of the script. So never call it
+        under `if ebsp.evaluates():`.
+    Policies: balance and auto. Under the others it raises Error.
+    Without `ebsp run`: returns `x`.
+
+    Example:
+        accuracy = ebsp.sum(n_correct) / len(loader.dataset)
+    """
     return run.sum(x) if (run := _joined("sum")) else x
 
 
 def mean(x: _T) -> _T:
-    """The mean of `x` over the workers, each weighed by its samples since the
-    last call."""
+    """Returns the mean of `x` over the workers, each weighed by its samples
+    since the last call.
+
+    Use it for a loss that you log, or that decides about a step or a learning
+    rate. `x` is a number, a tensor or an array, or a list or dictionary of
+    these. Under balance and auto it returns `x` inside the loop over a window
+    (see `windows`), so call it after that loop.
+
+    Caller: all workers, at the same place of the script. So never call it
+        under `if ebsp.evaluates():`.
+    Policies: all. It is exact under balance, auto and bsp. Under the others it
+        takes each worker's latest value of this epoch.
+    Without `ebsp run`: returns `x`.
+
+    Example:
+        plateau.step(ebsp.mean(total_loss / n_batches))
+    """
     return run.mean(x) if (run := _joined("mean")) else x
 
 
 def gather(x: _T) -> _T:
-    """The rows that `x` has for the whole mini-batch, in its order. A loss on
-    them gives the gradient of the script alone."""
+    """Returns the rows of `x` from all workers, in the order of the whole
+    mini-batch.
+
+    Gradients flow through it, so a loss that compares samples with each other
+    gives the gradient of the script alone. `x` is a tensor or an array, or a
+    list or dictionary of these. Only the first dimension may differ between
+    the workers. Outside of the training loop, and where this worker has a
+    whole mini-batch, it returns `x`.
+
+    Caller: all workers, at the same place of the script.
+    Policies: balance and auto. Under the others, and with local steps, it
+        returns `x`.
+    Without `ebsp run`: returns `x`.
+
+    Example:
+        a, b = ebsp.gather((image_net(image), text_net(text)))
+        loss = F.cross_entropy(a @ b.T, torch.arange(len(a)))
+    """
     return run.gather(x) if (run := _joined("gather")) else x
 
 
 def share(rows: _T) -> _T:
-    """This worker's part of a count, a tensor or a list."""
+    """Returns this worker's part of a mini-batch that the script draws itself,
+    without a DataLoader.
+
+    `rows` is a count, a tensor, an array or a list. All workers get parts of
+    the rows that the lead has passed, so their own random numbers do not
+    matter. Under torch.no_grad() it returns `rows`, for an evaluation.
+
+    Caller: all workers, at the same place of the script.
+    Policies: balance and auto. Under the others it raises Error.
+    Without `ebsp run`: returns `rows`.
+
+    Example:
+        ix = ebsp.share(torch.randint(len(x), (64,)))
+        F.cross_entropy(model(x[ix]), y[ix]).backward()
+    """
     return run.share(rows) if (run := _joined("share")) else rows
 
 
 def no_sync() -> ContextManager[None]:
-    """A context in which backward passes only accumulate their gradients."""
+    """Returns a context in which backward passes only accumulate their
+    gradients, and do not exchange them.
+
+    The last pass before a step must be outside of it. On GPUs `windows` is
+    usually faster.
+
+    Caller: all workers, around the same passes.
+    Policies: balance and auto. The others exchange only in a step anyway, so
+        there it does nothing.
+    Without `ebsp run`: does nothing.
+
+    Example:
+        with ebsp.no_sync():
+            loss(first_batch).backward()
+        loss(second_batch).backward()
+        opt.step()
+    """
     run = _joined("no_sync")
     return run.no_sync() if run else contextlib.nullcontext()
 
 
 def windows(loader: Iterable[Any], size: int) -> Grouped:
-    """Groups the mini-batches of the joined loader, `size` for each step.
+    """Groups the mini-batches of the joined loader into accumulation windows,
+    `size` for each step.
 
+    Each worker gets whole mini-batches of a window, and a fast worker gets
+    more than a slow one. When the inner loop ends, every worker has the
+    gradient of the whole window, for any loss. `len(window)` counts the
+    mini-batches of all workers.
+
+    Pass the loader itself, and put tqdm or enumerate around the result. Read
+    each window once and to its end, and step after that.
+
+    Caller: all workers, with the same `size`.
+    Policies: balance and auto. Under the others a window is a list of this
+        worker's own mini-batches.
+    Without `ebsp run`: a window is a list of mini-batches.
+
+    Example:
         for window in ebsp.windows(loader, 14):
             opt.zero_grad()
             for x, y in window:
                 (loss(model(x), y) / len(window)).backward()
             opt.step()
-
-    In lockstep each worker gets whole mini-batches of a window, the faster
-    ones more. The gradient is that of all when the inner loop has ended.
-    `len(window)` counts those of all workers.
     """
     size, run = positive("size", size), _joined("windows")
     return run.windows(loader, size) if run else Grouped(loader, size)

@@ -4,7 +4,8 @@
     import ebsp.lightning
     trainer = Trainer(strategy=ebsp.lightning.Strategy())
 
-The functions are those of ebsp.torch. The manual is ebsp-python(7).
+The functions are those of ebsp.torch. The manual is ebsp-python(7), and
+ebsp-tools(7) has notes on Lightning.
 """
 from .torch import *  # noqa: F401, F403
 from .torch._lockstep.lightning import Strategy as Strategy  # noqa: F401

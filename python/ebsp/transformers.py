@@ -4,7 +4,8 @@
     import ebsp.transformers as ebsp
     ebsp.join(trainer)
 
-The other functions are those of ebsp.torch. The manual is ebsp-python(7).
+The other functions are those of ebsp.torch. The manual is ebsp-python(7), and
+ebsp-tools(7) has notes on the Trainer.
 """
 from __future__ import annotations
 
@@ -22,7 +23,19 @@ __all__ = ["Error", "Lost", "epoch", "evaluates", "gather", "join", "load",
 
 
 def join(trainer: Any) -> None:
-    """Has `trainer.train()` join the run. Outside of `ebsp run` it changes
-    nothing."""
+    """Makes `trainer.train()` join the run.
+
+    The Trainer's batch size is then that of the whole run, and only one worker
+    writes logs and checkpoints. A script that does not import ebsp needs no
+    such line, because its first training joins by itself.
+
+    Caller: all workers, once, before `train`.
+    Policies: balance and auto. Under the others it raises Error.
+    Without `ebsp run`: does nothing.
+
+    Example:
+        ebsp.join(trainer)
+        trainer.train()
+    """
     if not _process.is_alone():
         hugging_face.join(trainer)

@@ -5,8 +5,8 @@
     loader = ebsp.join(model, opt, loader)
 
 Under `ebsp run -p balance` the loader then yields this worker's share of each
-mini-batch, and `backward()` gives the gradient of the whole one. The manual,
-also for the other policies, is ebsp-python(7).
+mini-batch, and `backward()` gives the gradient of the whole one. The manual is
+ebsp-python(7), and for the other policies ebsp-dealt(7).
 """
 from __future__ import annotations
 
@@ -43,18 +43,40 @@ def join(model: Module | Sequence[Module],
          loader: _Loader = cast(Any, None), epochs: int | None = None,
          schedule: Schedule | None = None, *, keep: Iterable[object] = (),
          reduction: str = "mean", unit: int = 1) -> _Loader:
-    """Joins the run, gives the model its values, and returns the loader to
-    loop over. Outside of `ebsp run` it returns `loader` and changes nothing.
+    """Joins the run, gives the model the run's parameters, and returns the
+    loader to loop over.
 
-    Under `-p balance` the script means what it means alone. It may have lists
-    of models and optimizers, and no loader. `keep` names further objects that
-    newcomers and checkpoints get, and `reduction` is "sum" for a summed loss.
-    A share is a multiple of `unit` samples, so that such groups stay whole.
+    Under `ebsp run -p balance` that loader yields this worker's share of each
+    mini-batch, and `backward()` gives the gradient of the whole one. The loop,
+    the batch size and the learning rate stay as they are.
 
-    Under other policies `opt` is SGD, Adam or AdamW. With None the program
-    updates the model itself and calls `step()` after that. `schedule` is a
-    scheduler that the loop steps after each step; it then follows the steps of
-    all workers.
+    `model`: a module that is on its device already, or a list of modules.
+    `opt`: an optimizer or a list of them. With None the script updates the
+        model in its own way, and calls `step` after that.
+    `loader`: a DataLoader or any iterable. Without one, see `share`.
+    `epochs`: the number of epochs, for the progress line.
+    `keep`: further objects that new workers and checkpoints get, such as a
+        dictionary with the best loss so far. They are changed in place.
+    `reduction`: "sum" if the loss is a sum over the samples.
+    `unit`: every share is a multiple of so many samples, so that groups of
+        this size stay whole.
+
+    The policies other than balance and auto give each worker whole
+    mini-batches, and the loop has to follow the rules of ebsp-dealt(7). They
+    need one model and a loader, and `opt` is SGD, Adam, AdamW or None. There
+    `epochs` ends the run, and `schedule` names a scheduler that the loop steps
+    after each step, so that it follows the steps of all workers.
+
+    Caller: all workers, once, as the last thing before the loop.
+    Policies: all.
+    Without `ebsp run`: returns `loader`, and changes nothing.
+
+    Example:
+        loader = ebsp.join(model, opt, loader)
+        for x, y in loader:
+            opt.zero_grad()
+            F.cross_entropy(model(x), y).backward()
+            opt.step()
     """
     _process.check_reduction(reduction)
     grain = Grain(_process.positive("unit", unit))
@@ -73,8 +95,20 @@ def join(model: Module | Sequence[Module],
 
 def load(model: Module | Sequence[Module],
          run: str | os.PathLike[str]) -> None:
-    """Fills a module from a run directory, checkpoint or model file. Frozen
-    parameters and integers are not stored, and stay as they are."""
+    """Fills a module with the tensors that a run has stored.
+
+    `run` is a run directory, whose newest checkpoint is used, or a checkpoint,
+    or a model file. Tensors are matched by name. Frozen parameters and
+    integers are not stored, and stay as they are.
+
+    Caller: any process that can read the files; it needs no `join`.
+    Policies: all.
+    Without `ebsp run`: works as in a run.
+
+    Example:
+        model = Net()
+        ebsp.load(model, "runs/train")
+    """
     whole = model if isinstance(model, Module) else torch.nn.ModuleList(model)
     tensors = {plain_name(name): as_real(tensor)
                for name, tensor in whole.state_dict().items()

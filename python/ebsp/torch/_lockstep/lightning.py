@@ -50,8 +50,20 @@ def _derive(kind: type, base: type) -> Any:
 
 
 class Strategy(_Base):  # type: ignore[misc]
-    """Trains on the first of the Trainer's devices: alone, or as a worker of
-    `ebsp run -p balance`."""
+    """Makes `fit` of Lightning's Trainer join the run.
+
+    The loader's batch size is then that of the whole run, and only one worker
+    writes logs and checkpoints. A script that does not import ebsp needs no
+    such line, because its first `fit` joins by itself.
+
+    Caller: all workers, for one call of `fit`.
+    Policies: balance and auto. Under the others it raises Error.
+    Without `ebsp run`: trains alone, on the first of the Trainer's devices.
+
+    Example:
+        trainer = Trainer(strategy=ebsp.lightning.Strategy())
+        trainer.fit(module, loader)
+    """
 
     global_rank: int
     _loop: Loop  # of the run
