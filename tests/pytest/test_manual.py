@@ -11,9 +11,10 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 LIBRARIES = [ast.parse(path.read_text())
-             for path in (ROOT / "python" / "ebsp" / "_libraries").glob("*.py")]
+             for path in ROOT.glob("python/ebsp/_libraries/*.py")]
 
-# Each of these has the name that it replaces behind the owner of that name.
+# The functions that replace a name, and the place of that name among their
+# arguments.
 PATCHERS = {"wrap": 1, "wrapped": 1, "precede": 1, "watch": 1, "setattr": 1,
             "_replace_call": 2, "_replace_rank": 2, "_replace_workers": 2}
 # An attribute that gets the result of one of these is code, and not data.
@@ -65,7 +66,7 @@ def test_the_page_has_every_function(public):
 
 # ---- what ebsp replaces ----
 
-def list_texts(node, *scopes):
+def list_texts(node, scope=None, outer=None):
     """The strings that an expression stands for, where the source shows them:
     literals, constants of the module, and the variable of a loop over these.
     """
@@ -73,17 +74,18 @@ def list_texts(node, *scopes):
         yield node.value
     elif isinstance(node, ast.Tuple):
         yield from (x.value for x in node.elts if isinstance(x, ast.Constant))
-    elif isinstance(node, ast.Name):
-        for x in ast.walk(scopes[0]):
+    elif isinstance(node, ast.Name) and scope:
+        for x in ast.walk(scope):
             if isinstance(x, ast.For) and ast.unparse(x.target) == node.id:
-                yield from list_texts(x.iter, *scopes[1:])
+                yield from list_texts(x.iter, outer)
             elif isinstance(x, ast.Assign) and (
                     ast.unparse(x.targets[0]) == node.id):
                 yield from list_texts(x.value)
 
 
 def list_replaced(module):
-    """The names that the functions of a module give new code."""
+    """The names to which the functions of a module give new code. It misses a
+    name that is computed when the program runs."""
     functions = [x for x in ast.walk(module) if isinstance(x, ast.FunctionDef)]
 
     def is_code(value):
@@ -100,7 +102,8 @@ def list_replaced(module):
                             and ast.unparse(x.value) != "self")
             elif isinstance(node, ast.Call) and (at := PATCHERS.get(
                     ast.unparse(node.func).removeprefix("names."))):
-                if not isinstance(node.args[-1], ast.Constant):
+                if node.args[at:] and not isinstance(node.args[-1],
+                                                     ast.Constant):
                     yield from list_texts(node.args[at], function, module)
 
 
