@@ -61,7 +61,7 @@ def test_help_has_an_example_whose_calls_fit_the_functions(public):
 def test_the_page_has_every_function(public):
     page = read_section("ebsp-python.7", "FUNCTIONS")
     assert [name for name, x in public.items() if inspect.isfunction(x)
-            and f"<{name}>" not in page] == []
+            and f"B<{name}>(" not in page] == []
 
 
 # ---- what ebsp replaces ----
@@ -102,8 +102,9 @@ def list_replaced(module):
                             and ast.unparse(x.value) != "self")
             elif isinstance(node, ast.Call) and (at := PATCHERS.get(
                     ast.unparse(node.func).removeprefix("names."))):
-                if node.args[at:] and not isinstance(node.args[-1],
-                                                     ast.Constant):
+                sets_data = any(isinstance(x, ast.Constant)
+                                for x in node.args[at + 1:])
+                if node.args[at:] and not sets_data:
                     yield from list_texts(node.args[at], function, module)
 
 
@@ -113,7 +114,8 @@ def list_last_names(text):
 
 def test_the_page_names_all_that_the_package_replaces():
     replaced = {name for x in LIBRARIES for name in list_replaced(x)}
-    assert replaced > {"save", "clip_grad_norm_", "_run_epoch", "no_sync"}
+    assert replaced > {"save", "clip_grad_norm_", "_run_epoch", "no_sync",
+                       "global_rank"}
     page = read_section("ebsp-step.7", "WHAT EBSP REPLACES")
     assert replaced - list_last_names(page) == set()
 
