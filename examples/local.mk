@@ -10,11 +10,30 @@ dist_example_DATA = \
 	examples/lora.py \
 	examples/plain.py \
 	examples/softmax.py \
+	examples/torchrun.py \
+	examples/trainer.py \
 	examples/transformer.py \
 	examples/with_hf_trainer.py \
 	examples/with_jax.py \
 	examples/with_keras.py \
 	examples/with_lightning.py
+
+# One feature of the Python package each.
+featureexampledir = $(exampledir)/features
+dist_featureexample_DATA = \
+	examples/features/combine.py \
+	examples/features/early_stop.py \
+	examples/features/gather.py \
+	examples/features/groups.py \
+	examples/features/load.py \
+	examples/features/no_loader.py \
+	examples/features/no_sync.py \
+	examples/features/own_data.py \
+	examples/features/summed_loss.py \
+	examples/features/totals.py \
+	examples/features/two_optimizers.py \
+	examples/features/weigh.py \
+	examples/features/windows.py
 
 # A batch script; tests/bats/slurm.bats runs it.
 dist_example_SCRIPTS = examples/slurm.sh

@@ -28,3 +28,4 @@ for epoch in range(3):
         F.cross_entropy(model(x), y).backward()
         opt.step()
     print(f"epoch {epoch}: loss {F.cross_entropy(model(points), inside):.3f}")
+torch.save(model.state_dict(), "model.pt")

@@ -50,6 +50,7 @@ MAN_PODS += man/ebsp-client.3.pod man/ebsp-python.7.pod man/ebsp-dealt.7.pod \
 
 # to learn from
 MAN_PODS += man/ebsp-glossary.7.pod man/ebsp-tutorial.7.pod \
+	man/ebsp-tutorial-policies.7.pod man/ebsp-troubleshooting.7.pod \
 	man/ebsp-models.7.pod \
 	man/ebsp-servers.7.pod man/ebsp-ways-to-run.7.pod
 
