@@ -144,51 +144,69 @@ sets_to_fetch() {
     done
 }
 
-# --- ebsp-tutorial(7) ------------------------------------------------------
+# --- the tutorials ---------------------------------------------------------
 
 tutorial=$EBSP_SRCDIR/man/ebsp-tutorial.7.pod
+on_policies=$EBSP_SRCDIR/man/ebsp-tutorial-policies.7.pod
 
-# The section that needs PyTorch, as an address of sed.
-script_section='/^=head1 TRAIN YOUR OWN SCRIPT/,/^=head1/'
+# interrupt COMMAND OUTPUT: presses Ctrl-C during the training.
+interrupt() {
+    local pid folder=${1#* -r }
+    bg "$2" env --default-signal=INT bash -c "exec $1"
+    pid=$!
+    wait_for "${folder%% *}/events.jsonl" '"event":"push"' 60
+    kill -INT "$pid"
+    finish "$pid"
+    [ "$status" -eq 130 ]
+}
 
-# tutorial_runs ADDRESS LEAST: the commands in these lines, at least so many.
+# tutorial_runs PAGE LEAST: its commands, at least so many, one after the other.
+# The output of each goes into said-N.  One whose output shows ^C is interrupted.
 tutorial_runs() {
     local command n=0
-    sed -n "$1"'s/^    \$ //p' "$tutorial" >commands
+    perl -0777 -ne 'print index($2, "^C") < 0 ? "" : "^C", "$1\n"
+        while /^    \$ (.*)\n((?:    [^\$].*\n)*)/mg' "$1" >commands
     while IFS= read -r command; do
         n=$((n + 1))
-        run --separate-stderr bash -euo pipefail -c "$command" </dev/null
-        [ "$status" -eq 0 ] || { echo "$command: $stderr" && return 1; }
+        if [[ $command == ^C* ]]; then
+            interrupt "${command#^C}" "said-$n"
+        else
+            bash -euo pipefail -c "$command" >"said-$n" 2>&1
+        fi </dev/null || { echo "$command" && cat "said-$n" && return 1; }
     done <commands
     [ "$n" -ge "$2" ]
 }
 
-@test "the commands of ebsp-tutorial(7) run, one after the other" {
-    tutorial_runs "$script_section!" 20
-}
-
-@test "the PyTorch script of ebsp-tutorial(7) runs" {
-    script_to_run
+@test "the commands of ebsp-tutorial(7) run, and train what the script trains alone" {
+    # Debian's PyTorch starts four times as fast as the newest.
+    EBSP_TORCH_PYTHON=/usr/bin/python3 script_to_run
     requires python3 -c 'import importlib.util as u; assert u.find_spec("torch")'
-    tutorial_runs "$script_section" 1
-    # The run prints the losses of the script alone.
-    python3 examples/plain.py >alone
-    diff alone <(grep '^epoch' <<<"$output")
-    [ "$(wc -l <alone)" -eq 3 ]
+    cp examples/plain.py train.py
+    tutorial_runs "$tutorial" 5
+    [ "$(wc -l <said-1)" -eq 3 ]
+    diff said-1 <(grep '^epoch' said-2)
+    grep -x 'result: as the script alone' said-2
+    grep 'as fast as worker . alone' said-3
+    grep -F 'ebsp run --resume long' said-4
+    grep -xF "$(tail -n 1 said-1)" said-5
 }
 
 @test "the loop that ebsp-tutorial(7) shows is that of the example" {
-    sed -n "$script_section"'{/^    import/,/^$/s/^  *//p}' "$tutorial" |
+    sed -n '/^    import/,/^$/s/^  *//p' "$tutorial" | sed 's/ *# new$//' |
         grep -vxF ... >shown
     [ "$(grep -c ebsp shown)" -eq 2 ]
     run grep -vxFf <(sed 's/^ *//' "$EBSP_SRCDIR/examples/plain.py") shown
     [ -z "$output" ]
 }
 
-@test "the policy that ebsp-tutorial(7) explains is the one that is written" {
+@test "the commands of ebsp-tutorial-policies(7) run, one after the other" {
+    tutorial_runs "$on_policies" 20
+}
+
+@test "the policy that ebsp-tutorial-policies(7) explains is the one that is written" {
     ebsp policy new my-policy
     # The page has functions of it, with comments of its own.
-    sed -n '/^    static int32_t$/,/^    }$/s/^    //p' "$tutorial" |
+    sed -n '/^    static int32_t$/,/^    }$/s/^    //p' "$on_policies" |
         sed 's| */\*.*\*/||' >explained
     sed 's| */\*.*\*/||' my-policy.c >written
     [ "$(wc -l <explained)" -ge 30 ]

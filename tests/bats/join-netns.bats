@@ -121,15 +121,20 @@ END
     completes
 }
 
-@test "the commands of ebsp-tutorial(7) for two computers at home run" {
+@test "the commands of ebsp-tutorial(7) for an invitation run" {
     local page=$EBSP_SRCDIR/man/ebsp-tutorial.7.pod desktop laptop
     mapfile -t desktop < <(sed -n 's/^    desktop\$ //p' "$page")
     mapfile -t laptop < <(sed -n 's/^    laptop\$ //p' "$page")
     [ "${#desktop[@]}" -eq 2 ]
     [ "${#laptop[@]}" -eq 1 ]
+    python_in_path
+    requires python3 -c 'import numpy'
     PATH=$EBSP_BUILDDIR:$PATH
+    export PYTHONPATH=$EBSP_SRCDIR/python PYTHONDONTWRITEBYTECODE=1 \
+        EBSP_LIBRARY=$EBSP_BUILDDIR/libebsp.so.1
+    cp "$EBSP_SRCDIR/examples/softmax.py" train.py # which needs no PyTorch
     bg log nsenter --net="/proc/$(netns_pid $home)/ns/net" -- bash -c \
-        "${desktop[0]} -r run --epochs 1 --tune off --set data.limit_train=512 --set data.limit_test=128"
+        "${desktop[0]/ -- / -r run -- }"
     run=$!
     wait_for log 'join at 192.168.7.2:' 60
     bash -c "${desktop[1]}" | in_netns $router bash -c "${laptop[0]}"

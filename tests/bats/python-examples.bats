@@ -17,6 +17,18 @@ learns() {
     json_true run/summary.json ".$2 | numbers | . $3"
 }
 
+# as_alone EXAMPLE: with unequal shares it prints what it prints alone, and
+# draws no warning.
+as_alone() {
+    "$python" "$examples/$1" >alone
+    [ -s alone ]
+    expect 0 run -q -r run -n 2 -p balance --max-batch 1:10 \
+        --on-worker-loss abort -- "$python" "$examples/$1"
+    diff alone <(echo "$output")
+    json_true run/summary.json '.verdict.result != "different"'
+    [ -z "$stderr" ]
+}
+
 # fits_line EXAMPLE COMPILER...
 fits_line() {
     "${@:2}" ${EBSP_SANITIZE:+"$EBSP_SANITIZE"} -Wall -Werror \
@@ -25,6 +37,107 @@ fits_line() {
     [ "$(./linear)" = 'y = 3.00 x -1.00' ]
     expect 0 run -r run -n 2 -- ./linear
     stdout_has 'y = 3.00 x -1.00'
+}
+
+# bats test_tags=slow
+@test "the example of sum and mean" {
+    needs torch
+    as_alone features/totals.py
+}
+
+# bats test_tags=slow
+@test "the example of windows, and that of load" {
+    needs torch
+    as_alone features/windows.py
+    [ "$("$python" "$examples/features/load.py" run)" = "$(sed -n '$s/.*: //p' alone)" ]
+}
+
+# bats test_tags=slow
+@test "the example of no_sync" {
+    needs torch
+    as_alone features/no_sync.py
+}
+
+# bats test_tags=slow
+@test "the example of keep" {
+    needs torch
+    as_alone features/early_stop.py
+}
+
+# bats test_tags=slow
+@test "the example of two optimizers" {
+    needs torch
+    as_alone features/two_optimizers.py
+}
+
+# bats test_tags=slow
+@test "the example of share" {
+    needs torch
+    as_alone features/no_loader.py
+}
+
+# bats test_tags=slow
+@test "the example of a summed loss" {
+    needs torch
+    as_alone features/summed_loss.py
+}
+
+# bats test_tags=slow
+@test "the example of weigh" {
+    needs torch
+    as_alone features/weigh.py
+}
+
+# bats test_tags=slow
+@test "the example of gather" {
+    needs torch
+    as_alone features/gather.py
+}
+
+# bats test_tags=slow
+@test "the example of unit" {
+    needs torch
+    as_alone features/groups.py
+}
+
+@test "the example of combine" {
+    as_alone features/combine.py
+}
+
+@test "the example of rank and workers" {
+    expect 0 run -n 2 -p bsp -- "$python" "$examples/features/own_data.py"
+    stdout_has 'weights [1. 2. 3.]'
+}
+
+@test "each function of the package has an example, and each feature a test here" {
+    local name
+    for name in $(sed -n '/^__all__/,/]/p' "$EBSP_SRCDIR"/python/ebsp/{.,torch}/__init__.py |
+        grep -oP '"\K[a-z_]+(?=")' | sort -u); do
+        grep -rqF --include='*.py' "ebsp.$name(" "$examples" ||
+            { echo "no example calls $name" && return 1; }
+    done
+    for name in "$examples"/features/*.py; do
+        grep -qF "features/${name##*/}" "$BATS_TEST_FILENAME"
+    done
+}
+
+# bats test_tags=slow
+@test "the Trainer without a line" {
+    need_newest_python
+    "$python" "$examples/trainer.py" >alone
+    rm -r counter
+    expect 0 run -r run -n 2 -p balance -- "$python" "$examples/trainer.py"
+    diff <(grep -o "'loss': [^,]*" alone) <(grep -o "'loss': [^,]*" <<<"$output")
+    stdout_has "'loss': "
+    [ -s counter/model.safetensors ]
+}
+
+# bats test_tags=slow
+@test "the script for torchrun" {
+    needs torch
+    expect 0 run --ddp -n 2 -p balance -- "$python" "$examples/torchrun.py"
+    sed -n 's/^loss //p' <<<"$output" >last
+    json_true last '. < 0.5' # guessing: 1.39
 }
 
 @test "the image classifier" {

@@ -196,7 +196,7 @@ END
 }
 
 # bats test_tags=slow
-@test "the rented GPU of ebsp-tutorial(7) trains in lockstep" {
+@test "the commands of ebsp-tutorial(7) for a machine with ssh run" {
     local command
     use_python
     requires "$python" -c 'import torch'
@@ -207,15 +207,16 @@ END
         "$sshd_dir/ssh_config" >bin/ssh
     chmod +x bin/ssh
     ln -s "$EBSP" "$python" bin
-    cp -r "$EBSP_SRCDIR/examples" .
+    mkdir project
+    cp "$EBSP_SRCDIR/examples/plain.py" project/train.py
     printf 'Host gpu\n    HostName %s\n' "$(netns_address 0)" >>"$sshd_dir/ssh_config"
     sshd_client_config gpu >>"$sshd_dir/ssh_config"
     sed -n 's/^    home\$ //p' "$EBSP_SRCDIR/man/ebsp-tutorial.7.pod" >commands
     [ "$(wc -l <commands)" -le 4 ]
     while IFS= read -r command; do
         env -u PYTHONPATH -u EBSP_LIBRARY PATH="$PWD/bin:$PATH" "${at_home[@]}" \
-            bash -euc "$command" </dev/null
+            bash -euc "cd project; $command" </dev/null
     done <commands
-    [ -s classifier.pt ]
-    json_true rented/summary.json '.policy | startswith("balance")'
+    [ -s project/model.pt ]
+    json_true project/second/summary.json '.per_worker | length == 2'
 }
