@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """unit=K: a loss that compares the samples within groups of K.
 
-    ebsp run -n 3 -p balance -- python3 groups.py
+    ebsp run -n 2 -p balance -- python3 groups.py
 
-Here a model learns to choose the best of 4 candidates that follow each other.
+Here a model learns how much better each of 4 candidates is than their mean.
 Every share is a multiple of 4 samples, so no group is torn apart.
 """
 import torch
@@ -17,15 +17,16 @@ GROUP = 4
 
 
 def compute_loss(x: Tensor) -> Tensor:
-    best = x.sum(1).view(-1, GROUP).argmax(1)
-    return F.cross_entropy(model(x).view(-1, GROUP), best)
+    rewards = x.sum(1).view(-1, GROUP)
+    advantages = rewards - rewards.mean(1, keepdim=True)
+    return F.mse_loss(model(x), advantages.view(-1, 1))
 
 
 torch.manual_seed(0)
 candidates = torch.randn(512, 3)
 loader = DataLoader(candidates, 8 * GROUP)
 model = torch.nn.Linear(3, 1)
-opt = torch.optim.SGD(model.parameters(), lr=0.1)
+opt = torch.optim.SGD(model.parameters(), lr=0.02)
 
 loader = ebsp.join(model, opt, loader, unit=GROUP)
 for epoch in range(3):

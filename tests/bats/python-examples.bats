@@ -18,7 +18,7 @@ learns() {
 }
 
 # as_alone EXAMPLE: with unequal shares it prints what it prints alone, and
-# draws no warning.
+# the package gives no warning.
 as_alone() {
     "$python" "$examples/$1" >alone
     [ -s alone ]
@@ -26,7 +26,8 @@ as_alone() {
         --on-worker-loss abort -- "$python" "$examples/$1"
     diff alone <(echo "$output")
     json_true run/summary.json '.verdict.result != "different"'
-    [ -z "$stderr" ]
+    run grep 'warning program:' run/log
+    [ -z "$output" ]
 }
 
 # fits_line EXAMPLE COMPILER...
