@@ -138,6 +138,7 @@ END
     run=$!
     wait_for log 'join at 192.168.7.2:' 60
     bash -c "${desktop[1]}" | in_netns $router bash -c "${laptop[0]}"
-    completes
+    ends_with 0
+    expect 0 chaos --check run
     json_true run/summary.json '.per_worker | length == 2'
 }

@@ -198,15 +198,18 @@ END
 # bats test_tags=slow
 @test "the commands of ebsp-tutorial(7) for a machine with ssh run" {
     local command
-    use_python
+    use_python /usr/bin/python3 # as on the other machine
     requires "$python" -c 'import torch'
     make_nat 1
     rm "$sshd_dir/bin/ebsp"
     mkdir bin
     printf '#!/bin/sh\nexec %s -F %s "$@"\n' "$(type -P ssh)" \
         "$sshd_dir/ssh_config" >bin/ssh
-    chmod +x bin/ssh
-    ln -s "$EBSP" "$python" bin
+    # Only the Python of this machine has the package, as after pip install.
+    printf '#!/bin/sh\nPYTHONPATH=%s EBSP_LIBRARY=%s exec %s -B "$@"\n' \
+        "$EBSP_SRCDIR/python" "$EBSP_BUILDDIR/libebsp.so.1" "$python" >bin/python3
+    chmod +x bin/ssh bin/python3
+    ln -s "$EBSP" bin
     mkdir project
     cp "$EBSP_SRCDIR/examples/plain.py" project/train.py
     printf 'Host gpu\n    HostName %s\n' "$(netns_address 0)" >>"$sshd_dir/ssh_config"
@@ -218,5 +221,6 @@ END
             bash -euc "cd project; $command" </dev/null
     done <commands
     [ -s project/model.pt ]
+    [ -s project/second/files/gpu/model.pt ]
     json_true project/second/summary.json '.per_worker | length == 2'
 }
