@@ -214,7 +214,8 @@ END
     cp "$EBSP_SRCDIR/examples/plain.py" project/train.py
     printf 'Host gpu\n    HostName %s\n' "$(netns_address 0)" >>"$sshd_dir/ssh_config"
     sshd_client_config gpu >>"$sshd_dir/ssh_config"
-    sed -n 's/^    home\$ //p' "$EBSP_SRCDIR/man/ebsp-tutorial.7.pod" >commands
+    perl -ne 's/\\\n/<>/e; print if s/^    home\$ //' \
+        "$EBSP_SRCDIR/man/ebsp-tutorial.7.pod" >commands
     [ "$(wc -l <commands)" -le 4 ]
     while IFS= read -r command; do
         env -u PYTHONPATH -u EBSP_LIBRARY PATH="$PWD/bin:$PATH" "${at_home[@]}" \

@@ -2,7 +2,8 @@
 """ebsp-troubleshooting(7) explains every message of the package, and no other.
 
 A message is a warning, or a reason in the line "result:" of a run. An item of
-the page quotes some consecutive words of one, with I<NAME> for a value.
+the page quotes some consecutive words of one in B<...>, with I<NAME> for a
+value. It may begin with "... ".
 """
 import ast
 import functools
@@ -103,7 +104,7 @@ class Package:
 
 def list_items(page):
     return [re.sub(r"I<\w+>", VALUE, " ".join(item.split()))
-            for item in re.findall(r"^=item (?!\*)(.*?)\n\n", page,
+            for item in re.findall(r"^=item B<(?:\.\.\. )?(.*?)>\n\n", page,
                                    re.MULTILINE | re.DOTALL)]
 
 
