@@ -20,7 +20,7 @@ def compute_loss(x: Tensor, is_token: Tensor) -> Tensor:
 
 torch.manual_seed(0)
 sequences = torch.randn(512, 10, 4)
-masks = torch.arange(10) < torch.randint(1, 11, (512, 1))  # the rest is padding
+masks = torch.arange(10) < torch.randint(1, 11, (512, 1))  # False is padding
 loader = DataLoader(TensorDataset(sequences, masks), 32, shuffle=True)
 model = torch.nn.Linear(4, 1)
 opt = torch.optim.SGD(model.parameters(), lr=0.01)

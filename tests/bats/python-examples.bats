@@ -112,11 +112,13 @@ fits_line() {
 
 @test "each function of the package has an example, and each feature a test here" {
     local name
-    for name in $(sed -n '/^__all__/,/]/p' "$EBSP_SRCDIR"/python/ebsp/{.,torch}/__init__.py |
-        grep -oP '"\K[a-z_]+(?=")' | sort -u); do
+    sed -n '/^__all__/,/]/p' "$EBSP_SRCDIR"/python/ebsp/{.,torch}/__init__.py |
+        grep -oP '"\K[a-z_]+(?=")' | sort -u >functions
+    grep -x join functions
+    while IFS= read -r name; do
         grep -rqF --include='*.py' "ebsp.$name(" "$examples" ||
             { echo "no example calls $name" && return 1; }
-    done
+    done <functions
     for name in "$examples"/features/*.py; do
         grep -qF "features/${name##*/}" "$BATS_TEST_FILENAME"
     done

@@ -54,7 +54,8 @@ class Package:
     def _list_calls(self, module):
         """Leaves out the calls that only pass a message on, the verdict "as
         the script alone", and the findings of `ebsp check`."""
-        relays = {node for function in find(module, ast.FunctionDef, ast.Lambda)
+        relays = {node
+                  for function in find(module, ast.FunctionDef, ast.Lambda)
                   if getattr(function, "name", "warn") in SPEAKERS
                   for node in find(function, ast.Name)
                   if node.id in [x.arg for x in function.args.args]}
@@ -71,8 +72,8 @@ class Package:
         if isinstance(node, ast.Constant):
             return [node.value] if isinstance(node.value, str) else []
         if isinstance(node, ast.JoinedStr):
-            return list(map("".join, itertools.product(*(
-                self._trace(part, module) or [VALUE] for part in node.values))))
+            parts = [self._trace(x, module) or [VALUE] for x in node.values]
+            return list(map("".join, itertools.product(*parts)))
         return [text for source, home in self._list_sources(node, module)
                 for text in self._trace(source, home)]
 
@@ -97,8 +98,8 @@ class Package:
         if isinstance(node, (ast.Name, ast.Attribute)):
             return [(x.value, module)
                     for x in find(module, ast.Assign, ast.NamedExpr)
-                    if ast.unparse(node) in map(
-                        ast.unparse, getattr(x, "targets", None) or [x.target])]
+                    for target in getattr(x, "targets", None) or [x.target]
+                    if ast.unparse(target) == ast.unparse(node)]
         return []
 
 
