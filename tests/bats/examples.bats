@@ -250,6 +250,18 @@ readme=$EBSP_SRCDIR/README.md
     [ "$(wc -l <"$readme")" -le 150 ]
 }
 
+@test "the figures of the README are those of the recorded race" {
+    local race=$EBSP_SRCDIR/bench/results/race.json scene row range
+    for scene in lora trainer-1; do
+        mapfile -t row < <(jq --arg scene "$scene" '.scenes[] | select(.scene == $scene) |
+            .bound, (INDEX(.rows[]; .contender) | .ddp, ."by-hand", .ebsp | .of_alone)' "$race")
+        grep -F "$(printf '| %.1f | %.2f | %.2f | %.2f |' "${row[@]}")" "$readme"
+    done
+    mapfile -t range < <(jq '[.scenes[].rows[] | select(.contender == "ebsp" and
+        .of_ddp and (.of_alone | not)) | .of_ddp] | min, max' "$race")
+    grep -F "$(printf 'is %.2f to %.2f times as fast as under DDP' "${range[@]}")" "$readme"
+}
+
 @test "the picture of the README is what make timeline draws" {
     grep -F '](docs/figures/timeline.svg)' "$readme"
     EBSP_POLICY_PATH=$EBSP_BUILDDIR/plugins "$EBSP_BUILDDIR/experiments/timeline" >drawn
