@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client-1.5.h"
+#include "packet-1.5.h"
 
 #include "layout.h"
 

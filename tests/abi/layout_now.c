@@ -17,6 +17,9 @@
 #define ADDED_1_3 added_1_3_now
 #include "added_1_3.inc"
 
+#define ADDED_1_4 added_1_4_now
+#include "added_1_4.inc"
+
 #define CLIENT_LAYOUT client_layout_now
 #include "client_layout.inc"
 
@@ -34,3 +37,6 @@
 
 #define CLIENT_ADDED_1_5 client_added_1_5_now
 #include "client_added_1_5.inc"
+
+#define CLIENT_ADDED_1_6 client_added_1_6_now
+#include "client_added_1_6.inc"
