@@ -521,12 +521,16 @@ check-asan-heavy:
 	+EBSP_BATS_TAGS='heavy,!plain' $(ASAN_SYSTEM)
 check-tsan:
 	+$(VARIANT) tsan check-unit $(SANITIZED)=thread
-# Under valgrind no tuning of convolutions ends within its limit of time.
+# Under valgrind no tuning of convolutions ends within its limit of time, and
+# /proc/self/exe, by which ebsp starts and knows its processes, is valgrind.
+# Long runs of vector instructions exhaust its memory unless it translates them
+# in short blocks.
+NOT_FOR_VALGRIND = %/test_tuning %/test_launch %/test_chaos
 check-valgrind:
-	$(MAKE) check TESTS='$(filter-out %/test_tuning,$(UNIT_TESTS))' \
+	$(MAKE) check TESTS='$(filter-out $(NOT_FOR_VALGRIND),$(UNIT_TESTS))' \
 		TEST_SUITE_LOG=check-valgrind.log \
 		LOG_FLAGS='valgrind -q --error-exitcode=99 --leak-check=full \
-		--errors-for-leak-kinds=definite \
+		--errors-for-leak-kinds=definite --vex-guest-max-insns=25 \
 		--suppressions=$(SUPPRESSIONS)/valgrind' \
 		EBSP_TEST_LIMIT=1800
 # Every fuzz target looks for new inputs for FUZZ_SECONDS, in a build with

@@ -188,10 +188,11 @@ world_on_tick(uv_timer_t *tick)
     (void)tick;
 }
 
-/* Runs the loop until the condition holds; 10 s are for ever. */
+/* Runs the loop until the condition holds.  The limit leaves valgrind time to
+ * encrypt many megabytes. */
 #define WAIT(w, cond)                                                          \
     do {                                                                       \
-        int64_t limit_ = clock_now_ns() + 10 * NS_PER_S;                       \
+        int64_t limit_ = clock_now_ns() + 100 * NS_PER_S;                      \
                                                                                \
         while (!(cond) && clock_now_ns() < limit_)                             \
             uv_run(&(w)->loop, UV_RUN_ONCE);                                   \
