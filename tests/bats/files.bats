@@ -197,3 +197,32 @@ save(Files(Mock()), "second", False, True)
 END
     [ "$("$python" -u save.py | xargs)" = 'lost lost replacement replacement' ]
 }
+
+# bats test_tags=slow
+@test "a resumed script without keep= does not lose its best model" {
+    needs torch
+    cat >best.py <<'END'
+import os, torch, ebsp.torch as ebsp
+model = torch.nn.Linear(1, 1)
+opt = torch.optim.SGD(model.parameters(), 0.1)
+loader = ebsp.join(model, opt, torch.utils.data.DataLoader(torch.ones(8, 1), 4))
+is_resumed = ebsp.epoch() > 0
+for epoch in range(ebsp.epoch(), ebsp.epoch() + 2 if is_resumed else 10**9):
+    for x in loader:
+        opt.zero_grad()
+        model(x).mean().backward()
+        opt.step()
+    torch.save("worse" if is_resumed else "best", "model.pt")
+    if ebsp.over():
+        break
+    if epoch == 1 and not is_resumed and ebsp.evaluates():
+        os.system(f"{os.environ['EBSP']} ctl run stop >/dev/null &")
+END
+    export EBSP
+    expect 0 run -r run -n 2 -p balance -- "$python" best.py
+    [ ! -e model.pt.earlier ]
+    expect 0 run --resume run
+    stderr_has 'which is kept as'
+    grep -q best model.pt.earlier
+    grep -q worse model.pt
+}

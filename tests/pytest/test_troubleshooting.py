@@ -67,15 +67,19 @@ class Package:
                                      ast.unparse(call))):
                 yield call, call.args[place]
 
-    def _trace(self, node, module):
-        """The texts that an expression can be."""
+    def _trace(self, node, module, way=()):
+        """The texts that an expression can be. `way` has led to it."""
+        if node in way:
+            return []
+        way = *way, node
         if isinstance(node, ast.Constant):
             return [node.value] if isinstance(node.value, str) else []
         if isinstance(node, ast.JoinedStr):
-            parts = [self._trace(x, module) or [VALUE] for x in node.values]
+            parts = [self._trace(x, module, way) or [VALUE]
+                     for x in node.values]
             return list(map("".join, itertools.product(*parts)))
         return [text for source, home in self._list_sources(node, module)
-                for text in self._trace(source, home)]
+                for text in self._trace(source, home, way)]
 
     def _list_sources(self, node, module):
         """The expressions that give `node` its value, with their modules."""

@@ -22,6 +22,7 @@ from .group import Group
 _CHANGES = {"open": 0, "os.link": 1, "os.rename": 0}
 _CACHES = ("/.cache/", "/.triton/", "/torchinductor_",
            "/__pycache__/")  # made to be shared
+_EARLIER = ".earlier"
 
 
 def _find_watched_path(name: str | bytes | int) -> str | None:
@@ -47,6 +48,7 @@ class Files:
         self._since_ns = 0
         self._has_led = False
         self._has_evaluated = False
+        self._keeps_earlier = False
         self._touched: set[str] = set()  # by this worker
         self._written_ns: dict[str, int | None] = {}  # by `write_whole`
         self._claims = Claims()
@@ -62,6 +64,12 @@ class Files:
         has seen, such as its best model so far. No successor could go on with
         that, so the first such file keeps the lead here."""
         self._has_evaluated = True
+
+    def keep_earlier(self) -> None:
+        """The script has begun anew in a run that is under way, and has
+        forgotten how good its best model was. So `write_whole` keeps the files
+        from before under another name."""
+        self._keeps_earlier = True
 
     def note_save(self) -> None:
         """A trainer may load what it has saved, such as its best model."""
@@ -109,9 +117,23 @@ class Files:
                 with contextlib.suppress(FileNotFoundError):
                     shutil.copymode(path, new)
                 self._written_ns[path] = _find_change_ns(new)
+                if self._keeps_earlier:
+                    self._link_earlier(path, new + _EARLIER)
                 shutil.move(new, path)
         finally:
             self._is_writing = False
+
+    def _link_earlier(self, path: str, link: str) -> None:
+        """It asks the link for its age, because another worker may replace
+        the file at any moment."""
+        with contextlib.suppress(OSError):
+            os.link(path, link)
+            if os.stat(link).st_mtime_ns < self._since_ns:
+                os.replace(link, path + _EARLIER)
+                self._group.warn(
+                    "the script replaces a file from before it was resumed, "
+                    f'which is kept as "{path}{_EARLIER}": if it saves its '
+                    "best model, name its best result so far in keep=")
 
     def _on_event(self, event: str, args: tuple[Any, ...]) -> None:
         if event not in _CHANGES or self._is_writing or self._group.is_over:

@@ -34,7 +34,7 @@ class Membership:
         self.state: dict[str, Any] | None = None  # to be taken when it is live
         self._values = ctypes.create_string_buffer(0)  # and these with it
         self.has_gone_live = False  # since it last got a state
-        self._is_founder = False  # it has been a member since the run began
+        self.is_founder = False  # it has been a member since the run began
         self._has_diverged = False  # its generators, from those of the lead
         self._n_astray = 0
         self._is_resumed = False  # its last state came from a checkpoint
@@ -52,7 +52,7 @@ class Membership:
         """The script of a newcomer saves in the epochs that it skips, and does
         not know the best model so far."""
         return self._group.is_member and (
-            self._is_founder or self._group.leads and self.has_arrived())
+            self.is_founder or self._group.leads and self.has_arrived())
 
     def has_current_model(self) -> bool:
         """Also true for a worker that has only got the final state."""
@@ -146,7 +146,7 @@ class Membership:
         """The first members take the lead's model, as it may be unseeded."""
         if self._epochs.next > 0 or any(self._replica.steps):
             self._start_again()
-        self._is_founder = True
+        self.is_founder = True
         self._epochs.follow(Progress(drawn=0,
                                      began_trained=self._replica.is_trained))
         self._group.cutter.announce(0, result.shares)
@@ -174,7 +174,7 @@ class Membership:
     def _take_state(self, result: Result) -> None:
         group, replica = self._group, self._replica
         state = self.state = _tree.unpack(result.state)
-        self.has_gone_live = self._is_founder = False
+        self.has_gone_live = self.is_founder = False
         run, has_members = Progress(**state["progress"]), bool(result.notes)
         self._epochs.follow(run)
         if not has_members and self._epochs.next > run.iteration:
