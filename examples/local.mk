@@ -22,7 +22,7 @@ dist_example_DATA = \
 featureexampledir = $(exampledir)/features
 dist_featureexample_DATA = \
 	examples/features/combine.py \
-	examples/features/early_stop.py \
+	examples/features/best_model.py examples/features/early_stop.py \
 	examples/features/gather.py \
 	examples/features/groups.py \
 	examples/features/load.py \

@@ -60,6 +60,13 @@ fits_line() {
 }
 
 # bats test_tags=slow
+@test "the example of a best model" {
+    needs torch
+    as_alone features/best_model.py
+    [ -s best.pt ]
+}
+
+# bats test_tags=slow
 @test "the example of keep" {
     needs torch
     as_alone features/early_stop.py

@@ -80,9 +80,8 @@ gain_describe(const struct gain *g)
         t.line[0], GAIN_CAP_LINE,
         "%s%.2f times as fast as worker %u alone (estimated)%s",
         g->is_bound ? "at most " : "", g->times, g->rank,
-        g->is_bound
-            ? "; its shares have not shown what the fixed cost of a pass is"
-            : "");
+        g->is_bound ? "; the run has seen too little of it for a closer figure"
+                    : "");
     for (int k = 0; k < GAIN_LOSSES; k++) {
         size_t n = strlen(lost);
 
