@@ -258,6 +258,20 @@ write_program_state(struct manifest *m, const char *dir,
                : 0;
 }
 
+/* Without it a resumed run only says that it is not checked, so a lack of
+ * memory does not fail the checkpoint. */
+static void
+add_verdict(struct buf *b, const struct verdict *v)
+{
+    json_t *object = v->kind == VERDICT_NONE ? NULL : verdict_to_json(v);
+    char text[2 * VERDICT_CAP_LINE];
+    size_t n = object ? json_dumpb(object, text, sizeof text, 0) : 0;
+
+    if (n > 0 && n <= sizeof text)
+        buf_addf(b, " \"verdict\": %.*s,\n", (int)n, text);
+    json_decref(object);
+}
+
 static void
 add_sums(struct buf *b, const struct checkpoint_state *st)
 {
@@ -274,6 +288,7 @@ add_sums(struct buf *b, const struct checkpoint_state *st)
         score_write(&st->patience.best, b);
         buf_addf(b, ", \"evaluations\": %" PRIu32 "},\n", st->patience.n);
     }
+    add_verdict(b, &st->verdict);
     buf_adds(b, " \"staleness_histogram\": [");
     for (int i = 0; i < POLICY_HOST_HISTOGRAM; i++)
         buf_addf(b, "%s%" PRIu64, i ? ", " : "", st->histogram[i]);

@@ -8,6 +8,7 @@
 
 #include "core/job/job.h"
 #include "core/policy/host.h"
+#include "core/rundir/verdict.h"
 #include "core/store/store.h"
 
 struct assign;
@@ -29,6 +30,7 @@ struct checkpoint_state {
     double best_accuracy;     /* NaN: none yet */
     struct patience patience; /* best.samples 0: no evaluation yet */
     uint64_t histogram[POLICY_HOST_HISTOGRAM];
+    struct verdict verdict; /* of a program, about the steps so far */
     /* The parameters have changed without an update, so a checkpoint of the
      * same version is replaced.  This is not saved. */
     bool is_revised;

@@ -42,6 +42,14 @@ verdict_add(struct verdict *v, enum verdict_kind kind, const char *reason)
     v->n_reasons++;
 }
 
+void
+verdict_merge(struct verdict *v, const struct verdict *other)
+{
+    verdict_add(v, other->kind, "");
+    for (unsigned i = 0; i < other->n_reasons; i++)
+        verdict_add(v, other->kind, other->reason[i]);
+}
+
 json_t *
 verdict_to_json(const struct verdict *v)
 {
@@ -56,8 +64,8 @@ verdict_to_json(const struct verdict *v)
                      reasons, "untrained_samples", (json_int_t)v->untrained);
 }
 
-static struct verdict
-read_verdict(const json_t *object)
+struct verdict
+verdict_from_json(const json_t *object)
 {
     const char *result = json_string_value(json_object_get(object, "result"));
     const json_t *reasons = json_object_get(object, "reasons");
@@ -78,7 +86,7 @@ read_verdict(const json_t *object)
 struct verdict_text
 verdict_describe(const json_t *summary)
 {
-    struct verdict v = read_verdict(json_object_get(summary, "verdict"));
+    struct verdict v = verdict_from_json(json_object_get(summary, "verdict"));
     struct verdict_text t = {0};
     char *line = t.line[0];
 

@@ -33,9 +33,13 @@ struct verdict {
 /* Takes a finding, unless a worse one is known.  The reason may be empty, and
  * may come from a peer. */
 void verdict_add(struct verdict *v, enum verdict_kind kind, const char *reason);
+/* Takes the findings of another, but not its count of samples. */
+void verdict_merge(struct verdict *v, const struct verdict *other);
 
 /* Returns a new object.  The kind must not be VERDICT_NONE. */
 json_t *verdict_to_json(const struct verdict *v);
+/* NULL, or a value that is no verdict, gives VERDICT_NONE. */
+struct verdict verdict_from_json(const json_t *object);
 
 #define VERDICT_CAP_LINE (VERDICT_REASONS * (VERDICT_CAP_REASON + 16) + 64)
 struct verdict_text {

@@ -73,6 +73,19 @@ coordinator_get_sums(const struct coordinator *co, struct checkpoint_state *st)
     }
 }
 
+struct verdict
+coordinator_get_verdict(const struct coordinator *co)
+{
+    const struct verdict *before = &co->model->before.verdict;
+    struct verdict v = co->verdict;
+
+    verdict_merge(&v, before);
+    if (co->c.resume && v.kind != VERDICT_NONE && before->kind == VERDICT_NONE)
+        verdict_add(&v, VERDICT_UNCHECKED,
+                    "the run was resumed, and knows only its steps since then");
+    return v;
+}
+
 void
 trained_model_get_sums(const struct trained_model *m,
                        struct checkpoint_state *st)
@@ -84,6 +97,7 @@ trained_model_get_sums(const struct trained_model *m,
     st->failed_checkpoints = m->before.failed_checkpoints + m->saved.n_failed;
     st->best_accuracy = m->eval.best_accuracy;
     st->patience = m->kept.patience;
+    st->verdict = coordinator_get_verdict(m->coordinator);
     st->samples = m->ledger.samples;
     st->steps = m->ledger.steps;
 }

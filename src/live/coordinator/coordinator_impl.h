@@ -251,7 +251,7 @@ struct coordinator {
     struct run_program program;
     struct run_lockstep lockstep;
     struct gain gain;       /* the engine's latest estimate */
-    struct verdict verdict; /* what the engine has found so far */
+    struct verdict verdict; /* what the engine has found in this session */
     struct param_servers *servers;
     struct run_peering peering;
     struct run_stages *stages;
@@ -495,6 +495,8 @@ void coordinator_save_timed(struct coordinator *co);
  * is left to trained_model_get_sums. */
 void coordinator_get_sums(const struct coordinator *co,
                           struct checkpoint_state *st);
+/* The findings of all sessions. */
+struct verdict coordinator_get_verdict(const struct coordinator *co);
 /* The seconds for which earlier sessions have trained. */
 double coordinator_get_earlier_seconds(const struct coordinator *co);
 

@@ -43,13 +43,10 @@ lockstep_judge_step(struct coordinator *co)
                     "what the workers exchange is compressed");
 }
 
-/* A checkpoint does not keep the findings. */
 void
 lockstep_conclude(struct coordinator *co)
 {
-    if (co->c.resume)
-        verdict_add(&co->verdict, VERDICT_UNCHECKED,
-                    "the run was resumed, and knows only its steps since then");
+    co->verdict = coordinator_get_verdict(co);
     if (co->verdict.kind == VERDICT_NONE)
         verdict_add(&co->verdict, VERDICT_UNCHECKED,
                     "no program has examined its loss");
