@@ -5,9 +5,11 @@ hookdir = $(pkgdatadir)
 nobase_dist_hook_DATA = \
 	python/ebsp/__init__.py \
 	python/ebsp/_abi.py \
+	python/ebsp/_advice.py \
 	python/ebsp/_arrays.py \
 	python/ebsp/_auto/__init__.py \
 	python/ebsp/_auto/accelerate.py \
+	python/ebsp/_auto/check.py \
 	python/ebsp/_auto/claim.py \
 	python/ebsp/_auto/fabric.py \
 	python/ebsp/_auto/hugging_face.py \
@@ -24,6 +26,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_ddp/samplers.py \
 	python/ebsp/_ddp/shares.py \
 	python/ebsp/_ddp/store.py \
+	python/ebsp/_ddp/verdict.py \
 	python/ebsp/_dealt/__init__.py \
 	python/ebsp/_dealt/arrays.py \
 	python/ebsp/_dealt/loop.py \
@@ -147,6 +150,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/source.py \
 	python/ebsp/torch/_lockstep/streams.py \
 	python/ebsp/torch/_lockstep/tensors.py \
+	python/ebsp/torch/_lockstep/traces.py \
 	python/ebsp/torch/_lockstep/trainers.py \
 	python/ebsp/torch/_memory.py \
 	python/ebsp/torch/_proof.py \

@@ -10,6 +10,15 @@ from typing import Any, Iterator
 from ._digest import derive_seed
 
 
+def are_equal(a: Any, b: Any) -> bool:
+    """Compares two results of Generators.save."""
+    if isinstance(a, dict):
+        return all(are_equal(a[key], b[key]) for key in a if key in b)
+    if isinstance(a, (list, tuple)):
+        return all(map(are_equal, a, b))
+    return bool((a == b).all() if hasattr(a, "shape") else a == b)
+
+
 class Generators:
     """Those of Python and NumPy. ebsp.torch adds its own."""
 

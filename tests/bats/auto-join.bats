@@ -4,6 +4,10 @@
 # shellcheck disable=SC2154 # variables of the loaded files
 load ebsp
 load python
+load join
+load ../tools/sshd
+
+teardown() { sshd_teardown; }
 
 # alone CASE...: the reference.  From here on Python has no package ebsp.
 alone() {
@@ -43,6 +47,33 @@ print(sitecustomize.mark, os.environ["EBSP_HOOK"],
     done
 }
 
+# write_library: a Trainer that trains nothing, and that ebsp cannot join.
+write_library() {
+    mkdir -p own/transformers
+    touch own/transformers/__init__.py
+    printf '%s\n' 'class Trainer:' '    def train(self): pass' \
+        >own/transformers/trainer.py
+}
+
+# bats test_tags=slow
+@test "a process that has imported ebsp joins nothing by itself" {
+    needs torch
+    write_library
+    local script='from transformers.trainer import Trainer'
+    export PYTHONPATH=$PWD/own:$PYTHONPATH
+    local order
+    for order in "import ebsp; $script" "$script; import ebsp"; do
+        rm -rf run
+        expect 3 run -r run -n 1 -p balance -- \
+            "$python" -c "$order; Trainer().train(); print('trained', 'alone')"
+        stdout_has 'trained alone'
+    done
+    rm -rf run
+    run ! ebsp run -r run -n 1 -p balance --max-restarts 0 -- \
+        "$python" -c "$script; Trainer().train()"
+    stdout_has 'ebsp needs Trainer.'
+}
+
 # bats test_tags=slow
 @test "a subclass of the Trainer joins behind python3 -m" {
     alone hugging_face
@@ -60,9 +91,14 @@ print(sitecustomize.mark, os.environ["EBSP_HOOK"],
 }
 
 # bats test_tags=slow
-@test "Fabric joins, and only the lead saves" {
+@test "Fabric joins by itself or by a line, and only the lead saves" {
     alone fabric
     equals_alone "$python" -m unchanged fabric
+    [ "$(echo saved-[01])" = saved-0 ]
+    rm saved-0
+    WITH_LINE=1 PYTHONPATH=$programs:$EBSP_SRCDIR/python \
+        EBSP_LIBRARY=$EBSP_BUILDDIR/libebsp.so.1 \
+        equals_alone "$python" -m unchanged fabric
     [ "$(echo saved-[01])" = saved-0 ]
 }
 
@@ -71,4 +107,47 @@ print(sitecustomize.mark, os.environ["EBSP_HOOK"],
     alone accelerate
     equals_alone "$python" -m accelerate.commands.launch --num_processes 1 \
         "$programs/unchanged.py" accelerate
+}
+
+# bats test_tags=slow
+@test "a loss may take the number of processes from a copy" {
+    alone counts
+    equals_alone "$python" -m unchanged counts
+    [[ $stderr != *differs* ]]
+}
+
+# leaves_to_one POLICY CASE...
+leaves_to_one() {
+    export COUPLED=1
+    alone "${@:2}"
+    expect 0 run -r run -n 2 -p "$1" --on-worker-loss abort -- \
+        "$python" -m unchanged "${@:2}"
+    have_passed 2
+    stderr_has 'one worker computes each mini-batch'
+    stdout_has 'result: as the script alone'
+}
+
+# bats test_tags=slow
+@test "the Trainer leaves a loss that a cut would change to one worker" {
+    leaves_to_one balance hugging_face
+}
+
+# bats test_tags=slow
+@test "Lightning does so, too, also if that worker changes" {
+    leaves_to_one "$EBSP_BUILDDIR/tests/tools/restless.so" lightning lightning
+}
+
+# bats test_tags=slow
+@test "accelerate joins on a host over ssh, and in a joiner" {
+    need_sshd
+    alone accelerate
+    start_sshd 127.0.0.1 127.0.0.2
+    local command=("$python" "$programs/unchanged.py" accelerate)
+    invite run -n 2 -p balance --on-worker-loss abort --ssh "$sshd_client" \
+        --hosts 127.0.0.2 -- "${command[@]}"
+    joiner a invitation -- "${command[@]}"
+    finish "$run"
+    [ "$status" -eq 0 ] || ! cat log
+    joiner_ends a 0
+    have_passed 2
 }

@@ -65,6 +65,21 @@ is_as_expected() {
 }
 
 # bats test_tags=slow
+@test "the loss is examined, and one that needs equal shares keeps them" {
+    prepare
+    local command=(-- "$python" "$programs/ranks.py")
+    expect 0 run --ddp -n 2 -p "$restless" "${command[@]}" labels
+    stdout_has 'shares: unequal'
+    stdout_has 'result: as the script alone'
+    expect 0 run --ddp -n 2 -p "$restless" "${command[@]}" coupled
+    stdout_has 'shares: equal'
+    stdout_has 'result: as the script alone'
+    stderr_has 'all ranks keep equal shares: the loss compares the samples'
+    expect 0 run --ddp -n 2 -p balance --max-batch 1:3 "${command[@]}" coupled
+    stdout_has 'result: different from the script alone, because the loss comp'
+}
+
+# bats test_tags=slow
 @test "a rank without memory gets a limit, which holds from the first step" {
     prepare
     run_torchrun subclass

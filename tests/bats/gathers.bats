@@ -14,14 +14,14 @@ restless=$EBSP_BUILDDIR/tests/tools/restless.so
 
 @test "losses on gathered rows, SyncBatchNorm and shares that abstain" {
     needs torch
-    passes 2 "gathers.py abstain contrast negatives norm abstain_on_rows" \
+    passes 2 "gathers.py abstain contrast negatives norm abstain_on_rows tokens" \
         -p balance --max-batch 1:2
 }
 
 # bats test_tags=slow
 @test "gathers with changing shares, stand-ins, groups and a summed loss" {
     needs torch
-    passes 3 "gathers.py groups contrast negatives norm abstain" -p "$restless"
+    passes 3 "gathers.py groups contrast negatives norm abstain tokens" -p "$restless"
     passes 2 "gathers.py total" -p balance --max-batch 1:3
 }
 

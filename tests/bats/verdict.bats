@@ -18,9 +18,10 @@ write_program() {
 import sys, numpy, ebsp
 model = {"w": numpy.zeros(3)}
 batches = ebsp.join(model, 64, batch=8)
-for rows in ebsp.windows(batches, 2) if sys.argv[1:] else batches:
-    model["w"] += sum(1 for _ in rows)
-    ebsp.step()
+for _ in range(ebsp.epoch(), 1 + ("again" in sys.argv)):
+    for rows in ebsp.windows(batches, 2) if sys.argv[1:] else batches:
+        model["w"] += sum(1 for _ in rows)
+        ebsp.step()
 EOF
 }
 
@@ -50,9 +51,20 @@ EOF
     [[ $stderr != *multiplies* ]]
 }
 
+@test "a resumed run keeps the verdict of its earlier steps" {
+    write_program
+    local program=(-- "$python" train.py windows)
+    judges different 'local steps' -p balance:steps=2 "${program[@]}"
+    expect 0 run --resume run -p balance "${program[@]}" again
+    stdout_has 'different from the script alone, because the workers take local'
+    judges same 'as the script alone' -p balance "${program[@]}"
+    expect 0 run --resume run "${program[@]}" again
+    stdout_has 'result: as the script alone'
+}
+
 # examines ADVICE ARG...: a plain mean passes, and a contrastive loss does not.
 examines() {
-    local script=(-p balance -- "$python" "$programs/verdict.py")
+    local script=(-p balance --mini-batches cut -- "$python" "$programs/verdict.py")
     judges same 'alone, apart from the random numbers of dropout' \
         "${script[@]}" plain "${@:2}"
     [[ $stderr != *differs* ]]
@@ -67,6 +79,17 @@ examines() {
     examines 'ebsp.windows(loader, N)'
     judges same 'as the script alone' -p balance -- \
         "$python" "$programs/verdict.py" weights
+}
+
+# bats test_tags=slow
+@test "a loss on gathered rows is examined, and noise is named" {
+    needs torch
+    local script=(-p balance -- "$python" "$programs/verdict.py")
+    judges same 'apart from the random numbers that its steps draw' \
+        "${script[@]}" gathered
+    judges different 'divides the sum of a share by a count of all workers' \
+        "${script[@]}" count
+    stderr_has 'read inside the loop'
 }
 
 # bats test_tags=slow

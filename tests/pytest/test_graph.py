@@ -56,11 +56,11 @@ WRONG = {
               lambda h: (h[:, None] - h[None]).square().mean())}
 
 
-def find_signs(compute):
+def find_signs(compute, **options):
     torch.manual_seed(0)
     layer, signs = nn.Linear(N, N), set()
     loss = compute(layer(torch.randn(N, N)), layer.weight)
-    Watch([loss], N, 3 * N, signs.add)
+    Watch([loss], N, 3 * N, signs.add, **options)
     loss.backward()
     return signs
 
@@ -74,3 +74,19 @@ def test_a_mean_over_independent_samples_raises_no_alarm(name):
 def test_each_cause_is_told_from_the_others(name):
     sign, compute = WRONG[name]
     assert find_signs(lambda h, w: compute(h)) == {sign}
+
+
+def test_a_mean_may_be_over_groups():
+    def compute(h, w):
+        return F.cross_entropy(h[:, 0].reshape(-1, 3), LABELS[:2])
+
+    assert find_signs(compute) == {Sign.DIVISOR}
+    assert find_signs(compute, unit=3) == set()
+
+
+def test_only_a_sum_is_wrong_to_divide_by_a_count_of_all_workers():
+    for compute, signs in (
+            (lambda h, w: h.square().sum() * 1 / 24, {Sign.COUNT}),
+            (lambda h, w: h.square().sum() / 24 / N, {Sign.FACTOR}),
+            (lambda h, w: h.square().mean() / 24, set())):
+        assert find_signs(compute, counts=[24]) == signs

@@ -99,3 +99,19 @@ def test_cutting_is_not_tried_if_it_is_wrong_or_cannot_gain():
 
 def test_a_collective_call_in_a_pass_ends_the_whole_mini_batches():
     assert choose(14, 8, 250, insists=True) == [True] + [False] * 39
+
+
+def test_after_a_failed_test_no_member_or_newcomer_cuts_again():
+    shares, plan = ((0, 1, 0), (1, 1, 0)), Plan(1, is_whole=False)
+
+    def is_whole(cutter, key, plan=plan._replace(may_stop_cutting=True)):
+        return cutter.cut_window(key, make_batches(1), plan)[0].is_whole
+
+    cutter, newcomer, resumed = (make_cutter(shares) for _ in range(3))
+    cutter.stop_cutting(2)
+    newcomer.load(cutter.save(), 0, True)
+    resumed.load(cutter.save(), 0, False)
+    resumed.announce(0, shares)
+    for x in cutter, newcomer:
+        assert [is_whole(x, key) for key in (1, 2)] == [False, True]
+    assert is_whole(resumed, 1) and not is_whole(resumed, 2, plan)

@@ -4,6 +4,7 @@ gradient of the script alone at every step. With the file "die", worker 1 ends
 at the place that the file names, and gradients are not compared."""
 import copy
 import os
+import pickle
 import sys
 from pathlib import Path
 
@@ -59,6 +60,19 @@ def abstain_on_rows(net, x, i, gather):
     y, rows, labeled = net["line"](x), gather(net["line"](x)), i % 8 == 0
     return ((y @ rows.T).logsumexp(1) * labeled).mean() if labeled.any() else (
         None)
+
+
+def tokens(net, x, i, gather):
+    """Sums of the share, by a count of all that has various forms. The last
+    two terms are those of the whole mini-batch without any factor."""
+    y, mask = net["line"](x).square(), i % 3 == 0
+    own, n = (y[:, 0] * mask).sum(), gather(mask.sum()).sum()
+    assert type(pickle.loads(pickle.dumps(n.item()))) is int
+    assert type(pickle.loads(pickle.dumps(n))) is torch.Tensor
+    loss = own * 1 / n + 2 * own / (n / 1).float().clamp(min=1).item()
+    last = own.clone()
+    last /= max(n.item(), 1)
+    return loss + last + gather(y).sum() / n + y.mean() * 8 / n
 
 
 def total(net, x, i, gather):

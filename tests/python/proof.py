@@ -19,7 +19,9 @@ opt = torch.optim.Adam(model.parameters(), 0.1)
 
 def compute(x, y):
     scores = model(x).view(-1, 3, 5)
-    if habit != "tokens":
+    if habit == "tokens":
+        return scores.square().sum(1)[y >= 0].mean()
+    if habit != "labels":
         ebsp.weigh((y >= 0).sum())
     if habit == "noise":
         scores = scores + torch.randn(3, len(x), 5).transpose(0, 1)

@@ -17,7 +17,9 @@ from torch.nn import functional as F
 from torch.utils.data import DataLoader
 
 RANK = os.environ.get("EBSP_RANK")
+IS_COUPLED = "COUPLED" in os.environ  # the loss, so that a cut changes it
 sizes = []  # of the mini-batches that this process has trained on
+passes = []  # one for each call of the model, whatever its mode
 
 
 class Network(torch.nn.Linear):
@@ -27,7 +29,9 @@ class Network(torch.nn.Linear):
     def forward(self, x, labels):
         if self.training and torch.is_grad_enabled():
             sizes.append(len(x))
-        return {"loss": F.mse_loss(super().forward(x), labels)}
+        passes.append(None)
+        y = super().forward(x)
+        return {"loss": F.mse_loss(y - y.mean() / 2 * IS_COUPLED, labels)}
 
 
 def samples():
@@ -43,8 +47,9 @@ def hugging_face():
 
     trainer = Subclass(Network(), transformers.TrainingArguments(
         f"out-{RANK}", per_device_train_batch_size=8, num_train_epochs=2,
-        gradient_accumulation_steps=2, optim="sgd", learning_rate=0.1,
-        logging_steps=2, eval_strategy="epoch", eval_on_start=True,
+        gradient_accumulation_steps=1 if IS_COUPLED else 2, optim="sgd",
+        learning_rate=0.1, logging_steps=2,
+        eval_strategy="epoch", eval_on_start=True,
         use_cpu=True, report_to=[]),
         train_dataset=samples(), eval_dataset=samples())
     trainer.evaluate()
@@ -71,14 +76,16 @@ def lightning(name):
         def configure_optimizers(self):
             return torch.optim.SGD(self.parameters(), 0.1)
 
-    strategy = "auto"
+    strategy, devices = ("ddp", 2) if "WITH_DDP" in os.environ else ("auto", 1)
     if "WITH_LINE" in os.environ:
         strategy = importlib.import_module("ebsp.lightning").Strategy()
     module, held_out = Module(), DataLoader(samples(), 8)
-    trainer = package.Trainer(strategy=strategy, accelerator="cpu",
-                              max_epochs=2, default_root_dir=f"out-{RANK}")
+    trainer = package.Trainer(strategy=strategy, devices=devices,
+                              accelerator="cpu", max_epochs=2,
+                              default_root_dir=f"out-{RANK}")
     trainer.validate(module, held_out)
     trainer.fit(module, DataLoader(samples(), 8, shuffle=True), held_out)
+    assert len(passes) <= 5 + 2 + 2 * (5 + 5)  # with its validations
     return [*module.parameters(), trainer.callback_metrics["val_loss"]]
 
 
@@ -109,13 +116,46 @@ def accelerate():
     return loop(accelerator.prepare, accelerator.backward)
 
 
+def counts():
+    """Each sum is divided by a count of all processes, and multiplied by
+    their number: by a copy, and by the number itself at either place."""
+    from accelerate import Accelerator
+
+    own, model = Accelerator(cpu=True), torch.nn.Linear(4, 1)
+    copied = own.num_processes
+    model, opt, loader = own.prepare(
+        model, torch.optim.SGD(model.parameters(), 0.1),
+        DataLoader(samples(), 8))
+    for step, batch in enumerate(loader):
+        has_label = batch["labels"] > -1
+        loss = ((model(batch["x"]) - 1).square() * has_label).sum()
+        n = [own.gather(has_label.sum()).sum().item(),
+             own.reduce(has_label.sum(), "sum")][step % 2]
+        if step < 3:
+            loss = loss * copied / n
+        elif step == 3:
+            loss = loss * own.num_processes / n
+        else:
+            loss = loss / n * own.num_processes
+        whole = own.gather(model(batch["x"])).sin().mean()  # needs no factor
+        own.backward(loss + whole * own.num_processes)
+        opt.step()
+        opt.zero_grad()
+    return list(model.parameters())
+
+
 def fabric():
     from lightning import Fabric
 
     own = Fabric(accelerator="cpu")
-    found = loop(lambda model, opt, *loaders: (
-        *own.setup(model, opt), *own.setup_dataloaders(*loaders)),
-        own.backward)
+
+    def prepare(model, opt, held_out, loader):
+        if "WITH_LINE" in os.environ:
+            loader = importlib.import_module("ebsp.torch").join(model, opt,
+                                                                loader)
+        return *own.setup(model, opt), *own.setup_dataloaders(held_out, loader)
+
+    found = loop(prepare, own.backward)
     own.save(f"saved-{RANK}", {"found": found})
     return found
 
@@ -127,5 +167,5 @@ if __name__ == "__main__":
         torch.save(found, "alone")
     else:
         torch.testing.assert_close(found, torch.load("alone"))
-        assert sum(sizes) < 80, sizes
+        assert sum(sizes) < 80 or IS_COUPLED, sizes
         Path(f"passed-{RANK}").touch()

@@ -11,13 +11,18 @@ import ebsp.torch as ebsp
 habit = sys.argv[1]
 torch.manual_seed(0)
 data = [{"x": torch.randn(4), "y": i % 3} for i in range(32)]
-model = nn.Sequential(nn.Linear(4, 5), nn.Dropout(), nn.LayerNorm(5),
-                      nn.Linear(5, 3))
+model = nn.Sequential(nn.Linear(4, 5), nn.Dropout(0.5 * (habit == "plain")),
+                      nn.LayerNorm(5), nn.Linear(5, 3))
 
 
 def compute(batch):
     scores = model(batch["x"])
-    if habit == "contrastive":
+    if habit == "count":  # int() hides where it comes from
+        n = int(ebsp.gather(torch.tensor(2 * len(scores))).sum())
+        return scores.square().sum() * 1 / n
+    if habit == "gathered":
+        scores = ebsp.gather(scores + torch.randn_like(scores))
+    if habit in ("contrastive", "gathered"):
         return F.cross_entropy(scores @ scores.T, torch.arange(len(scores)))
     weights = torch.tensor([1.0, 2, 3]) if habit == "weights" else None
     return F.cross_entropy(scores, batch["y"], weights)

@@ -17,7 +17,7 @@ def install(package: Any) -> None:
 
     def replace(loader: Any, trains: bool) -> Any:
         if parts.has_loader(loader) and (trains or parts.trains(loader)):
-            joined[id(loader)] = parts.join(loader)[1]
+            joined[id(loader)] = parts.join(loader)
             accelerate.share_attributes(loader, joined[id(loader)])
         return joined.get(id(loader), loader)
 

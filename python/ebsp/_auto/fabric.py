@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from .._libraries import fabric
+from .._libraries import fabric, lightning, names
+from .._proof import finding
 from . import claim
 from .loops import Parts
 
@@ -12,15 +13,15 @@ from .loops import Parts
 def install(package: Any) -> None:
     if not claim.is_open():
         return
+    if finding.is_for_ddp():
+        names.replace_options(package.Fabric, lightning.ONE_DEVICE)
     parts = Parts()
 
     def replace(loader: Any) -> Any:
         if not (parts.has_loader(loader) and parts.trains(loader)):
             return loader
         fabric.check(package)
-        run, joined = parts.join(loader)
-        fabric.adapt(package, run)
-        return joined
+        return parts.join(loader)
 
     fabric.watch_setups(package, parts.add_model, parts.add_optimizer,
                         parts.add_loader)

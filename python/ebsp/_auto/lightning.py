@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from .._libraries import lightning
+from .._libraries import lightning, names
+from .._proof import finding
 from . import claim
 
 
@@ -17,3 +18,5 @@ def _join(trainer: Any) -> None:
 def install(package: Any) -> None:
     if claim.is_open():
         lightning.watch_trainings(package, _join)
+        if finding.is_for_ddp():
+            names.replace_options(package.Trainer, lightning.ONE_DEVICE)

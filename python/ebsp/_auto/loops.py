@@ -13,7 +13,7 @@ import torch
 from torch.utils.data import SequentialSampler
 
 from .._error import Error
-from .._process import Run
+from .._proof import finding
 from . import claim
 
 
@@ -74,13 +74,16 @@ class Parts:
             return _shuffles(loader) or loader is self._loaders.get()[0]
         return _shuffles(loader) and not self._sets_modes
 
-    def join(self, loader: Any) -> tuple[Run, Any]:
-        """Returns the run, and the loader to loop over."""
+    def join(self, loader: Any) -> Any:
+        """Returns the loader to loop over."""
         claim.take()
-        from ..torch._lockstep import start
+        from ..torch import _lockstep, _proof
         self._joined, models = loader, self._list_trained()
-        return start(models[0] if len(models) == 1 else models,
-                     self._optimizers.get(), loader, None, (), "mean")
+        parts = (models[0] if len(models) == 1 else models,
+                 self._optimizers.get(), loader)
+        if finding.is_asked():
+            return _proof.join(*parts, "mean")
+        return _lockstep.start(*parts, None, (), "mean")[1]
 
     def refuse_pass(self) -> None:
         """Every worker would train alone, and the run would fail only when

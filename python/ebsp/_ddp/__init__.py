@@ -5,6 +5,7 @@
     store.py     serves the store of the process groups
     gathers.py   gathers of rows, when the shares are unequal
     rank.py      weighs backward passes, and reports steps
+    verdict.py   whether unequal shares give the gradient of torchrun
     divisors.py  cross entropies with class weights or ignored labels
     reading.py   the mini-batches of a loader, cut anew
     shares.py    divides the samples of a step, within the limits

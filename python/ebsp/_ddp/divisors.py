@@ -16,12 +16,11 @@ import torch
 from torch import Tensor
 
 from .. import _cross_entropy
+from .._advice import EQUAL_SHARES
 from .._cross_entropy import Labels, Need
 from .._libraries import losses
 from .._lockstep.group import Group
 from .reading import Batch
-
-_ADVICE = "use -p bsp"
 
 
 @dataclass
@@ -35,7 +34,7 @@ class Divisors:
     def __init__(self, group: Group, begin_pass: Callable[[], None]) -> None:
         """`begin_pass` calls `settle`, unless this pass has done so."""
         self._group, self._begin_pass = group, begin_pass
-        self._need = Need(group, _ADVICE)
+        self._need = Need(group, EQUAL_SHARES)
         self._losses: deque[_Loss] = deque(maxlen=_cross_entropy.MOST_LOSSES)
 
     def observe(self, compute: Any, scores: Tensor, labels: Labels) -> Tensor:
@@ -83,7 +82,7 @@ class Divisors:
                       parts: list[Any]) -> list[float] | None:
         if any(x and x[1] is None for x in parts):
             self._group.differ("the labels of a cross entropy are not equally "
-                               "many for each sample", _ADVICE)
+                               "many for each sample", EQUAL_SHARES)
             return None
         weights = [w for x, n in zip(parts, counts)
                    for w in (x[1] if x else [0] * n)]

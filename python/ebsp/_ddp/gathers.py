@@ -7,13 +7,14 @@ rows by its rank, so its mini-batches are not cut.
 """
 from __future__ import annotations
 
-from typing import Any, Callable
+from typing import TYPE_CHECKING, Any, Callable
 
 import torch
 import torch.distributed as dist
 from torch import Tensor
 
-from .rank import Rank
+if TYPE_CHECKING:
+    from .rank import Rank
 
 _OBSTACLE = "the script gathers rows of equal size with torch.distributed"
 
@@ -25,6 +26,7 @@ class Gathers:
 
     def pad(self, gather: Callable[[Tensor], Tensor], x: Tensor) -> Tensor:
         """Takes the place of accelerate's gather of one tensor."""
+        self._rank.verdict.note_gather()
         self._is_inside = True
         try:
             if not (self._rank.has_cut and x.dim()):

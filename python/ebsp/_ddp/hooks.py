@@ -6,7 +6,7 @@ from __future__ import annotations
 import functools
 import weakref
 from time import monotonic_ns
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import torch
 from torch.utils.hooks import unserializable_hook
@@ -16,8 +16,10 @@ from .._cross_entropy import Labels
 from .._libraries import ddp, losses, transformers
 from . import store
 from .gathers import Gathers
-from .rank import Rank
 from .reading import Divide, Reading
+
+if TYPE_CHECKING:
+    from .rank import Rank
 
 _rank: Rank | None = None
 _models: weakref.WeakSet[Any] = weakref.WeakSet()  # that DDP has wrapped
@@ -79,18 +81,23 @@ def _train(trainer: Any, method: Any, model: Any, inputs: Any,
     the count of all ranks' tokens. That is right both for a loss that divides
     by the count and for a plain mean. The Trainer logs the mean of the ranks'
     losses, so these are weighed like the gradients."""
-    batch = _rank.find_in_hand() if _rank else None
+    assert _rank
+    counts = n_tokens is not None and transformers.counts_all_ranks(trainer)
+    if counts:
+        _rank.verdict.note_tokens()
+    batch = _rank.find_in_hand()
     if not batch or batch.weight == 1:
         return method(model, inputs, n_tokens)
-    if n_tokens is not None and transformers.counts_all_ranks(trainer):
+    if counts:
         n_tokens = n_tokens * batch.weight
     return method(model, inputs, n_tokens) * batch.weight
 
 
 def _observe(compute: Any, scores: torch.Tensor, labels: Labels) -> Any:
-    if (_rank and _rank.has_cut and scores.requires_grad
-            and torch.is_grad_enabled()):
-        return _rank.divisors.observe(compute, scores, labels)
+    if _rank and scores.requires_grad and torch.is_grad_enabled():
+        _rank.verdict.note_labels(labels)
+        if _rank.has_cut:
+            return _rank.divisors.observe(compute, scores, labels)
     return compute(scores)
 
 
@@ -141,7 +148,10 @@ def _weigh(gradient: torch.Tensor) -> torch.Tensor | None:
 
 
 def _join() -> Rank:
-    rank = Rank()
+    """Only a process that trains pays for importing the rank's parts."""
+    from .rank import Rank
+    rank = Rank(_models)
+    ddp.watch_backward(rank.examine)
     gathers = Gathers(rank)
     transformers.wrap_windows(_read_window)
     losses.watch_means(_observe)

@@ -8,7 +8,7 @@ import os
 import sys
 from collections import Counter
 from time import monotonic_ns
-from typing import Any
+from typing import Any, Iterable
 
 import torch
 
@@ -20,6 +20,7 @@ from .._lockstep.group import Group, Place, Result
 from .divisors import Divisors
 from .reading import Batch, Reading
 from .shares import LEAST, Divider
+from .verdict import Verdict
 
 _UNTIMED_STEPS = 2  # of a new size, which compile code or choose kernels
 
@@ -32,7 +33,7 @@ def _wait_for_device() -> None:
 
 
 class Rank:
-    def __init__(self) -> None:
+    def __init__(self, models: Iterable[torch.nn.Module]) -> None:
         # A run needs a tensor, though none travels here.
         client = Client([Entry("unused", (1,))], lockstep=1, least=LEAST)
         self._n_steps = 0
@@ -41,6 +42,7 @@ class Rank:
                                self.group.call(_abi.COLLECT_ENTER, "").shares)
         self.is_uneven = False  # with Join a rank may run out of samples
         self.divisors = Divisors(self.group, self._begin_pass)
+        self.verdict = Verdict(self.group, self.divider, models)
         self.has_cut = False  # the loop has got an unequal share
         self._last: Batch | None = None  # that a pass has computed
         self._is_syncing = False  # DDP reduces the gradients of the next pass
@@ -107,6 +109,14 @@ class Rank:
     def begin_forward(self, is_syncing: bool, lengths: set[int]) -> None:
         self._is_syncing, self._lengths = is_syncing, lengths
         self._is_in_pass = False  # also if an exception has ended the last one
+        self.verdict.begin_forward()
+
+    def examine(self, losses: Any) -> None:
+        """Comes before a backward pass. The inputs of the model confirm which
+        mini-batch that is about."""
+        batch = None if self._is_in_pass else self.find_in_hand()
+        if batch and len(batch.rows) in self._lengths:
+            self.verdict.examine(losses, batch)
 
     def _begin_pass(self) -> None:
         """DDP waits for the other ranks in a callback that it queues later."""
@@ -123,6 +133,8 @@ class Rank:
         new = self._reading.compute(self._lengths) if self._reading else []
         if new:
             self._last, self._weight = new[-1], new[-1].weight
+            if self._last.is_cut:
+                self.verdict.note_cut()
         self.divisors.settle(self._last)
         if len(new) > 1 or sum(not x.is_exhausted for x in live) > 1:
             self._is_regular = False
@@ -131,6 +143,7 @@ class Rank:
     def _end_pass(self) -> None:
         self._is_in_pass = False
         self.divisors.end_pass()
+        self.verdict.end_pass()
         if self._is_syncing and (self._new or self.is_uneven
                                  or not self._reading):
             self._is_syncing = False

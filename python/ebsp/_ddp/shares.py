@@ -27,7 +27,7 @@ class Divider:
         self.obstacle: str | None = None  # why no loader may be cut
         self.trained: Any = None  # the loader that is known to train
         self._has_cut_early = False
-        group.judge(_abi.REPORT_SAME)  # as under torchrun, until it cuts
+        group.judge(_abi.REPORT_SAME)  # as under torchrun; see verdict.py
 
     @property
     def _has_limits(self) -> bool:
@@ -43,8 +43,6 @@ class Divider:
             counts[counts.index(min(counts))] += 1
         if max(counts) > size:
             self._group.warn(_ASSUMPTION)
-            self._group.judge(_abi.REPORT_UNCHECKED, "--ddp has cut unequal "
-                              "shares, and does not examine the loss")
         first = sum(counts[:rank])
         return Batch(rows[first:first + counts[rank]], size,
                      zlib.crc32(repr((rows, counts)).encode()),
@@ -65,6 +63,11 @@ class Divider:
                       and samplers.is_plain(loader.batch_sampler)
                       and len({share for _, share, _ in self.shares}) > 1)
         return functools.partial(self.cut, self.shares) if is_due else None
+
+    def prefer_equal(self, why: str) -> None:
+        """Limits come first, because the run could not go on without them."""
+        if not self._has_limits:
+            self.obstacle = self.obstacle or why
 
     def keep_equal(self, why: str) -> None:
         self.trained = None

@@ -19,6 +19,13 @@ _Function = Callable[..., Any]
 # What these call inside themselves is about their processes, not about rows.
 _LIBRARIES = {PACKAGE, "accelerate", "lightning", "lightning_fabric",
               "pytorch_lightning", "transformers"}
+# A module, a class in it or none, and their collectives.
+_CALLS = [("accelerate", "Accelerator", "gather reduce"),
+          ("lightning.fabric", "Fabric", "all_gather all_reduce"),
+          ("lightning_fabric", "Fabric", "all_gather all_reduce"),
+          ("lightning.pytorch", "LightningModule", "all_gather"),
+          ("pytorch_lightning", "LightningModule", "all_gather"),
+          ("torch.distributed", "", "all_gather all_gather_into_tensor")]
 
 
 def _is_library(module: str) -> bool:
@@ -48,8 +55,8 @@ def _replace_rank(gathers: Gathers, kind: Any, name: str) -> None:
 
 def _replace_workers(gathers: Gathers, kind: Any, name: str) -> None:
     def make(n: int) -> int:
-        fraction = gathers.collectives.get_gathered_fraction()
-        return Workers(n, 1 / fraction) if fraction else n
+        has_gathered = gathers.collectives.has_gathered()
+        return Workers(n, gathers.count_like_shares) if has_gathered else n
 
     _replace_number(kind, name, make)
 
@@ -60,10 +67,24 @@ def _replace_call(gathers: Gathers, owner: Any, name: str,
     def call(own: _Function, *args: Any, **options: Any) -> Any:
         if gathers.collectives.spans:
             return function(*args[isinstance(owner, type):], **options)
-        gathers.collectives.count_call()
-        return own(*args, **options)
+        return gathers.collectives.answer_alone(own(*args, **options))
 
     wrap(owner, name, uncompiled(call))
+
+
+def watch_calls(listener: Callable[[], None]) -> None:
+    """Without a run: tells of each call of those libraries that are imported.
+    """
+    def call(own: _Function, *args: Any, **options: Any) -> Any:
+        listener()
+        return own(*args, **options)
+
+    for module, kind, methods in _CALLS:
+        owner = sys.modules.get(module)
+        owner = getattr(owner, kind, None) if kind else owner
+        for name in methods.split():
+            if hasattr(owner, name):
+                wrap(owner, name, call)
 
 
 # ---- accelerate ----

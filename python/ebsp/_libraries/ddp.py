@@ -109,6 +109,32 @@ def wrap_models(init: _Function, forward: _Function) -> None:
     wrap(DistributedDataParallel, "forward", forward)
 
 
+def watch_models(listener: Callable[[Any], None]) -> None:
+    """The listener gets each model that DDP wraps."""
+    names.watch(DistributedDataParallel, "__init__",
+                lambda self, _: listener(self.module))
+
+
+def replace_loaders(replace: Callable[[Any], Any]) -> None:
+    """`replace` gives the loader to read when an iteration begins."""
+    def iterate(own: _Function, loader: Any) -> Any:
+        other = replace(loader)
+        return own(loader) if other is loader else iter(other)
+
+    wrap(dataloader.DataLoader, "__iter__", iterate)
+
+
+def watch_backward(listener: Callable[[Any], None]) -> None:
+    """The listener gets the losses before each backward pass."""
+    def backward(own: _Function, tensors: Any, *args: Any,
+                 **options: Any) -> Any:
+        listen(tensors)
+        return own(tensors, *args, **options)
+
+    listen = untraced(lambda x: listener(x))  # which cannot take a method
+    wrap(torch.autograd, "backward", backward)
+
+
 def is_under_join(model: Any) -> bool:
     return bool(model._join_config.enable)
 

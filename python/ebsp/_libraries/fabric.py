@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import sys
 from typing import Any, Callable
 
 from .._process import Run
@@ -11,6 +12,8 @@ from . import names
 from .names import Names, later, present, watch, wrap
 
 _Note = Callable[[Any], None]
+
+_PACKAGES = "lightning.fabric", "lightning_fabric"
 
 
 def list_names(package: Any) -> list[Names]:
@@ -48,9 +51,9 @@ def watch_loops(package: Any, replace: Callable[[Any], Any],
     names.precede(package.Fabric, "backward", lambda _: before_pass())
 
 
-def adapt(package: Any, run: Run) -> None:
+def adapt(run: Run) -> None:
     """To Fabric each worker is the only process, so all of them would write.
-    """
+    Does nothing unless the script has imported it."""
     def no_backward_sync(self: Any, module: Any, enabled: bool = True) -> Any:
         return run.no_sync() if enabled else contextlib.nullcontext()
 
@@ -58,8 +61,9 @@ def adapt(package: Any, run: Run) -> None:
         if run.evaluates():
             own(*args, **options)
 
-    kind = package.Fabric
-    kind.no_backward_sync = no_backward_sync
-    kind.is_global_zero = property(lambda self: run.evaluates())
-    for name in "save", "log_dict":
-        wrap(kind, name, in_lead)
+    for package in map(sys.modules.get, _PACKAGES):
+        if kind := getattr(package, "Fabric", None):
+            kind.no_backward_sync = no_backward_sync
+            kind.is_global_zero = property(lambda self: run.evaluates())
+            for name in "save", "log_dict":
+                wrap(kind, name, in_lead)

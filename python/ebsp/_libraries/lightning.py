@@ -23,6 +23,8 @@ _PACKAGES = "lightning.pytorch", "pytorch_lightning"  # with the same code
 _RESULT = "trainer.connectors.logger_connector.result"
 # Attributes of a module that mean nothing in another process.
 OF_THE_PROCESS = ("_metric_attributes",)
+# With these options a Trainer or Fabric waits for no other process.
+ONE_DEVICE = {"strategy": "auto", "devices": 1, "num_nodes": 1}
 
 
 def list_names(trainer: Any) -> list[Names]:
@@ -49,7 +51,8 @@ def list_names(trainer: Any) -> list[Names]:
                 "_results _has_run _logged_outputs "
                 "_seen_batches_per_dataloader"),
         optional("_metric_attributes _val_check_time_interval"),
-        present(package, "loggers.utilities._log_hyperparams"),
+        present(package, "loggers.utilities._log_hyperparams "
+                "utilities.data.sized_len"),
         later(package, " ".join(
             f"{_RESULT}._ResultMetric.{name}" for name in (
                 "value", "meta", "is_tensor", "has_reset",
@@ -92,6 +95,12 @@ def change_class(strategy: Any, kind: type) -> None:
 
 
 # ---- the loops ----
+
+def count_batches(trainer: Any, loader: Any) -> int | None:
+    """None if the loader has no length."""
+    n: int | None = find_package(trainer).utilities.data.sized_len(loader)
+    return n
+
 
 def wrap_prepare_data(trainer: Any, wrapper: _Function) -> None:
     connector = trainer._data_connector

@@ -121,6 +121,14 @@ def watch(kind: type, name: str, after: Callable[[Any, Any], None]) -> None:
     wrap(kind, name, call)
 
 
+def replace_options(kind: type, new: dict[str, Any]) -> None:
+    """Each new object of the class gets these options for the given ones."""
+    def init(own: Any, *args: Any, **options: Any) -> None:
+        own(*args, **{**options, **new})
+
+    wrap(kind, "__init__", init)
+
+
 @contextlib.contextmanager
 def wrapped(owner: Any, name: str,
             wrapper: Callable[..., Any]) -> Iterator[None]:

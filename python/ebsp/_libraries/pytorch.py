@@ -210,6 +210,12 @@ def get_reduction(node: Any) -> str | None:
     return {1: "mean", 2: "sum"}.get(getattr(node, "_saved_reduction", 0))
 
 
+def is_sink(node: Any) -> bool:
+    """Whether it is the node that DDP may put behind the outputs of a model,
+    and that passes their gradients on."""
+    return type(node).__name__.endswith("DDPSinkBackward")
+
+
 def wrap_save(wrapper: _Function) -> None:
     wrap(torch, "save", wrapper)
     torch.serialization.save = torch.save
@@ -393,18 +399,27 @@ def stop_steps(opt: Optimizer) -> None:
     _wrap_step(opt, step)
 
 
-def stop_dropout(whole: Module) -> None:
+def _find_dropout_rates(module: Module) -> dict[str, float]:
     """Attention and stochastic depth have rates of their own."""
+    kind = type(module).__name__
+    is_layer = "Drop" in kind or "Stochastic" in kind
+    return {name: value for name, value in vars(module).items()
+            if ("drop" in name or is_layer and name == "p")
+            and type(value) is float}
+
+
+def has_dropout(whole: Module) -> bool:
+    return any(x.training and any(_find_dropout_rates(x).values())
+               for x in whole.modules())
+
+
+def stop_dropout(whole: Module) -> None:
     for name in dir(functional):
         if "dropout" in name:
             setattr(functional, name, lambda input, *args, **options: input)
     for module in whole.modules():
-        kind = type(module).__name__
-        drops = "Drop" in kind or "Stochastic" in kind
-        for name, value in vars(module).items():
-            is_rate = "drop" in name or drops and name == "p"
-            if is_rate and type(value) is float:
-                setattr(module, name, 0.0)
+        for name in _find_dropout_rates(module):
+            setattr(module, name, 0.0)
 
 
 def watch_draws(on_noise: Callable[[Tensor], None]) -> None:

@@ -21,7 +21,7 @@ _COMPARES = re.compile(r"MultipleNegatives|GISTEmbed|CoSENT|Batch\w+Triplet|"
                        "MegaBatch|OnlineContrastive|GlobalOrthogonal|Flops")
 
 
-def _find_losses(trainer: Any) -> Iterator[Any]:
+def find_losses(trainer: Any) -> Iterator[Any]:
     """Also those inside another, such as MatryoshkaLoss. The embeddings of a
     multi-vector encoder have no common length, so its losses are left out."""
     given = vars(trainer).get("loss")
@@ -52,7 +52,7 @@ def gather_in_losses(trainer: Any, gathers: Gathers) -> None:
         return compute(own, *args, **options)
 
     modules = set()
-    for loss in set(_find_losses(trainer)):
+    for loss in set(find_losses(trainer)):
         if hasattr(loss, "compute_loss_from_embeddings"):
             wrap(loss, "compute_loss_from_embeddings", compute)
         elif hasattr(loss, "calculate_loss"):

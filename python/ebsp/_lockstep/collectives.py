@@ -60,9 +60,8 @@ class Collectives:
         self._has_loader = has_loader
         self._conditions: list[Callable[[], bool]] = []
         self._extensions: list[Callable[[], bool]] = []
-        self._n_alone = 0  # contexts that are open
+        self._answer: Callable[[Any], Any] | None = None  # see alone
         self._gathered_at: list[int] = []  # the steps, before a pass
-        self.n_calls = 0  # also of those that have returned their argument
         self.n_uses = 0  # see count_use
 
     # ---- where the script is ----
@@ -84,7 +83,7 @@ class Collectives:
                                              for x in shares))
 
     def _find_in_hand(self) -> Cut | None:
-        if self._n_alone or self._local.is_on or not self._membership.is_live:
+        if self._answer or self._local.is_on or not self._membership.is_live:
             return None
         cut = self._passes.find_in_hand()
         if (not cut or cut.is_whole or not self._is_in_loop()
@@ -107,13 +106,9 @@ class Collectives:
         return self._replica.is_evaluating() and (
             self._has_computed(cut) or not self._replica.wants_gradients())
 
-    def get_gathered_fraction(self) -> float:
-        """This worker's part of the mini-batch, if the loss of this step may
-        have used a call; else 0."""
-        cut = self._gathered_at == self._replica.steps and self.find_cut()
-        if cut:
-            self.count_use()
-        return cut.fraction if cut else 0.0
+    def has_gathered(self) -> bool:
+        """Whether the loss of this step may have used a call."""
+        return self._gathered_at == self._replica.steps and self.spans
 
     def require(self, condition: Callable[[], bool]) -> None:
         """From now on calls span the members only while this holds. A trainer
@@ -125,19 +120,27 @@ class Collectives:
         mini-batch of a loader that has ended."""
         self._extensions.append(condition)
 
+    @property
+    def is_alone(self) -> bool:
+        return self._answer is not None
+
     @contextlib.contextmanager
-    def alone(self) -> Iterator[None]:
-        """In this context calls return their argument."""
-        self._n_alone += 1
+    def alone(self,
+              answer: Callable[[Any], Any] = lambda x: x) -> Iterator[None]:
+        """In this context calls return their argument, or what `answer` makes
+        of it. The outermost context decides."""
+        before = self._answer
+        self._answer = before or answer
         try:
             yield
         finally:
-            self._n_alone -= 1
+            self._answer = before
 
     # ---- calls ----
 
-    def count_call(self) -> None:
-        self.n_calls += 1
+    def answer_alone(self, x: Any) -> Any:
+        """The result of a call that spans no other member."""
+        return self._answer(x) if self._answer else x
 
     def count_use(self) -> None:
         """The loss allows for the other shares: it has their rows with a
@@ -148,7 +151,6 @@ class Collectives:
         """The values of the members that have samples, in the order of these.
         If there is none but this worker's, the list has only that. `what`
         names the call in messages, in at most 47 bytes."""
-        self.count_call()
         own = [Share(self._group.rank, 1, value)]
         if not (cut := self.find_cut()):
             return own

@@ -62,6 +62,7 @@ class Plan(NamedTuple):
     is_whole: bool = True  # until `way` decides otherwise
     may_cut: bool = True  # if no member can hold a whole one
     way: Chooser | None = None
+    may_stop_cutting: bool = False  # see Cutter.stop_cutting
     # With this, a window begins with the tokens of all its mini-batches known.
     count_tokens: Callable[[Any], int | None] | None = None
 
@@ -121,6 +122,7 @@ class Cutter:
         self._rank, self._least, self._divide = rank, least, divide
         self._changes: list[tuple[int, Shares]] = []  # by their first key
         self._ways: list[tuple[int, bool]] = []  # whole from this key on
+        self._cuts_until: int | None = None  # see stop_cutting
         # Samples that were left behind, each with the first key that may
         # adopt it.
         self._orphans: deque[tuple[int, Any]] = deque()
@@ -158,6 +160,16 @@ class Cutter:
         if not self._ways or self._ways[-1][1] != is_whole:
             self._ways.append((first, is_whole))
 
+    def stop_cutting(self, first: int) -> None:
+        """A cut changes the loss. From the mini-batch `first` on, a plan that
+        allows it gets whole ones."""
+        if self._cuts_until is None:
+            self._cuts_until = first
+
+    @property
+    def has_stopped_cutting(self) -> bool:
+        return self._cuts_until is not None
+
     def hold_steady(self) -> None:
         """From now on shares change only between epochs, or with the members.
         """
@@ -165,6 +177,10 @@ class Cutter:
 
     def keep_together(self, grain: Grain) -> None:
         self._grain = grain
+
+    @property
+    def unit(self) -> int:
+        return self._grain.unit
 
     def allow_larger(self) -> None:
         """Alone, this worker can compute more than the script's mini-batch."""
@@ -238,6 +254,8 @@ class Cutter:
         cuts = [_leave_whole(k, shares, x) for k, x in enumerate(batches, key)]
         size = max(cut.size for cut in cuts)
         ways = [x for first, x in self._ways if first <= key and plan.way]
+        if plan.may_stop_cutting and self._cuts_until is not None:
+            ways.append(self._cuts_until <= key)
         if not [plan.is_whole, *ways][-1] or (
                 plan.may_cut and not any(_list_able(shares, size))):
             return [self.cut(k, x) for k, x in enumerate(batches, key)]
@@ -320,7 +338,8 @@ class Cutter:
         """The state before the open mini-batches were cut."""
         return {"changes": self._changes, "orphans": list(self._unadopted()),
                 "steady": self._is_steady, "dropped": self.n_dropped,
-                "ways": self._ways, "roomy": sorted(self._roomy)}
+                "ways": self._ways, "roomy": sorted(self._roomy),
+                "cuts until": self._cuts_until}
 
     def load(self, state: dict[str, Any], uncut: int,
              has_members: bool) -> None:
@@ -331,6 +350,8 @@ class Cutter:
         ways = state.get("ways", [])
         self._ways = (list(ways) if has_members
                       else [(0, is_whole) for _, is_whole in ways[-1:]])
+        until = state.get("cuts until")
+        self._cuts_until = until if has_members else until and 0
         self._orphans = deque((first if has_members else 0, row)
                               for first, row in state["orphans"])
         self._open.clear()

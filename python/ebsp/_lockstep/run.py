@@ -128,7 +128,7 @@ class LockstepRun:
 
     def tell(self, numbers: dict[str, float]) -> None:
         if (self.membership.state and not self.evaluates()
-                or not self.group.is_member):
+                or not self.group.is_member or self.collectives.is_alone):
             return
         if "train_loss" in numbers and self.membership.is_live:
             self._exchange.add_loss(numbers.pop("train_loss"))
@@ -178,11 +178,15 @@ class LockstepRun:
     def sum(self, x: Any) -> Any:
         self.evaluation.call_in_all("calls ebsp.sum")
         is_in_loop = self.epochs.is_inside or not self.loop
-        return x if self._is_on_its_own() else self.totals.sum(x, is_in_loop)
+        if self._is_on_its_own():
+            return self.collectives.answer_alone(x)
+        return self.totals.sum(x, is_in_loop)
 
     def mean(self, x: Any) -> Any:
         self.evaluation.call_in_all("calls ebsp.mean")
-        return x if self._is_on_its_own() else self.totals.mean(x)
+        if self._is_on_its_own():
+            return self.collectives.answer_alone(x)
+        return self.totals.mean(x)
 
     def gather(self, x: Any) -> Any:
         """For arrays and lists; the adapter of a framework has its own."""
@@ -202,6 +206,8 @@ class LockstepRun:
 
     def _is_on_its_own(self) -> bool:
         """Whether the others are elsewhere, so that no call can be made."""
+        if self.collectives.is_alone:
+            return True
         if self.windowing and self.windowing.is_in_whole_pass:
             self.windowing.note_call()
             return True

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import math
 from collections import deque
+from dataclasses import replace
 from typing import Any, Callable, Collection, Iterator, NamedTuple
 
 from .cuts import Cut, Plan
@@ -69,6 +70,7 @@ class Window:
         self._ahead: Window | None = None
         self._is_local = False
         self.is_due = False  # the exchange
+        self._n_taken = 0  # passes
         self.index = 0  # of the mini-batch of the pass under way
         self.weight = 0.0  # of that pass; 1 for a whole mini-batch
 
@@ -161,7 +163,7 @@ class Window:
     def take(self) -> Any:
         """The rows of this worker's next pass."""
         own = self._own.popleft()
-        self.index = own.batch
+        self.index, self._n_taken = own.batch, self._n_taken + 1
         self.weight = own.cut.count / max(own.cut.n_rows, 1)
         self._passes.begin_piece(own.cut, is_last=not self._own)
         self._context.totals.count(own.cut.count)
@@ -171,6 +173,35 @@ class Window:
         """The pass under way has another part in its mini-batch than its rows
         have."""
         self.weight = weight
+
+    def load_part(self, rows: range) -> Any:
+        """Loads some of the rows of the pass under way once more."""
+        cut = self._passes.current
+        assert cut
+        return self._context.feed.defer(
+            replace(cut, own=cut.own[rows.start:rows.stop]))()
+
+    def may_become_whole(self) -> bool:
+        """Whether the first pass on the only mini-batch is under way, which is
+        cut and would fit one member. All members answer alike."""
+        return (len(self._cuts) == self._n_taken == 1 and not self.is_whole
+                and self._is_redone() and self._group.size > 1
+                and self._group.cutter.can_hold(self.largest))
+
+    def make_whole(self) -> tuple[Any] | None:
+        """Leaves that mini-batch to one member, which gets its rows. The pass
+        of each other one goes on as a stand-in."""
+        cutter, (cut,) = self._group.cutter, self._cuts
+        whole, = cutter.assign([cut], cutter.latest)
+        self._context.totals.count(whole.count - cut.count)
+        cut.parts, cut.count, cut.is_whole = whole.parts, whole.count, True
+        cut.own = whole.own or cut.own
+        self.is_whole, self.weight = True, float(cut.count > 0)
+        self._pieces = _list_pieces(0, cut)
+        self._own.clear()
+        self._passes.begin_piece(cut, is_last=True)
+        self._announce_weights()
+        return (self._context.feed.defer(cut)(),) if cut.count else None
 
     def _load(self, own: _Pass) -> Any:
         began_ns = self._group.read_clock()

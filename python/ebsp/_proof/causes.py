@@ -7,7 +7,8 @@ import math
 from dataclasses import dataclass, field
 from typing import Any, Dict, Sequence
 
-from .finding import Finding
+from .. import _advice
+from .finding import Finding, is_for_ddp
 
 Gradient = Dict[str, Any]  # arrays or tensors, by their parameter's name
 
@@ -17,23 +18,17 @@ _NOISE_LEFT = 0.25
 _ADVICE = {
     "summed_loss": (
         "the loss is a sum over the samples",
-        'write ebsp.join(..., reduction="sum"); with a trainer, make the loss '
-        "a mean"),
+        _advice.SUM),
     "mean_loss": (
         "the loss is a mean over the samples, and not a sum",
         'remove reduction="sum" from ebsp.join'),
     "token_mean": (
         "the loss is a mean over something else than samples, such as tokens",
-        "call ebsp.weigh(n) before each backward pass, with the number of "
-        "things that its loss is the mean of; if a library computes the loss, "
-        "accumulate whole mini-batches in a trainer or with ebsp.windows"),
+        f"{_advice.WEIGH}; if a library computes the loss, {_advice.WINDOWS}"),
     "coupled_samples": (
         "the loss couples the samples of a mini-batch, as a contrastive loss "
         "or a statistic of the mini-batch does",
-        "give the workers whole mini-batches, several for each step: set "
-        "gradient_accumulation_steps of the Trainer or "
-        "accumulate_grad_batches of Lightning, or loop over "
-        "ebsp.windows(loader, N); a loop of your own can also use -p bsp"),
+        f"{_advice.WINDOWS}; a loop with ebsp.join can also use -p bsp"),
     "carried_state": (
         "the script carries state from one mini-batch to the next",
         "if it belongs to the samples, as a hidden state does, reset it for "
@@ -98,6 +93,27 @@ def _explain(cause: str, what: str, rest: Gradient,
                    f'{what} differs by {difference:.2g} of its norm, most in '
                    f'"{name}"; the likely cause is that {reason}', advice,
                    difference)
+
+
+def adapt(finding: Finding, is_trainer: bool, has_gathered: bool) -> Finding:
+    """Gives an error the advice that works for the script's tool. One process
+    cannot show what a collective does, which may be just what is missing."""
+    if finding.verdict != "error":
+        return finding
+    if is_for_ddp():
+        advice = _advice.EQUAL_SHARES
+    elif not is_trainer:
+        advice = _advice.for_loop(finding.advice)
+    elif finding.cause == "carried_state":
+        advice = "if it belongs to the samples, reset it for each mini-batch"
+    else:
+        advice = _advice.ACCUMULATE
+    if has_gathered and finding.cause != "carried_state":
+        finding = finding._replace(
+            verdict="warning", text=f"{finding.text}; but the script gathers "
+            "from all workers, which may make up for that, and the verdict of "
+            "a short run says more")
+    return finding._replace(advice=advice)
 
 
 def compare_repeat(whole: Pass, again: Pass) -> Finding | None:

@@ -26,6 +26,11 @@ def is_asked() -> bool:
     return bool(os.environ.get(_FILE))
 
 
+def is_for_ddp() -> bool:
+    """Whether the script would run under `ebsp run --ddp`."""
+    return is_asked() and bool(os.environ.get("EBSP_PROOF_DDP"))
+
+
 def conclude(finding: Finding) -> NoReturn:
     """No handler of the script runs, so none can save a model."""
     with open(os.environ[_FILE], "w", encoding="utf-8") as file:

@@ -10,7 +10,7 @@ import itertools
 from collections import defaultdict
 from typing import Any, Callable, ContextManager, Iterable, Iterator, NoReturn
 
-from .._generators import Generators
+from .._generators import Generators, are_equal
 from .._lockstep.cuts import Cut
 from .._lockstep.feeds import count_rows, take_rows
 from . import causes
@@ -38,23 +38,14 @@ def _copy(x: Any) -> Any:
     return x.detach().clone() if hasattr(x, "detach") else copy.copy(x)
 
 
-def _is_same(a: Any, b: Any) -> bool:
-    """Compares states of generators."""
-    if isinstance(a, dict):
-        return all(_is_same(a[key], b[key]) for key in a)
-    if isinstance(a, (list, tuple)):
-        return all(map(_is_same, a, b))
-    return bool((a == b).all() if hasattr(a, "shape") else a == b)
-
-
 class Trials:
     """See _process.Run. Trials are numbered from 0."""
 
     def __init__(self, generators: Generators, reduction: str,
-                 has_loader: bool) -> None:
+                 has_loader: bool, is_trainer: bool = False) -> None:
         self._generators, self._is_sum = generators, reduction == "sum"
-        self._has_loader = has_loader
-        self._has_shared = False
+        self._has_loader, self._is_trainer = has_loader, is_trainer
+        self._has_shared = self._has_gathered = False
         self._given = -1  # the last trial that the script was given
         self._lag: int | None = None  # trials that its loop takes ahead
         self._computed: int | None = None  # by a forward pass under way
@@ -163,6 +154,17 @@ class Trials:
             self._lag = max(self._given, 0)
         self._computed, self._is_used = self._locate(), True
 
+    def note_gather(self) -> None:
+        """The script calls a collective of a library."""
+        self._has_gathered |= self._computed is not None
+
+    def describe_pass(self) -> tuple[float, bool, int]:
+        """The samples of the pass that begins, whether they are a whole
+        mini-batch, and how many passes they have had."""
+        trial = self._locate() if self._computed is None else self._computed
+        return (self._sizes.get(trial, 0), trial % len(_KINDS) < _FIRST,
+                len(self._passes[trial]))
+
     def note_pass(self, gradient: Gradient, tolerance: float) -> None:
         if self._computed is None:
             self.note_forward()
@@ -173,7 +175,7 @@ class Trials:
             give_up("the script draws the samples of a share itself",
                     "pass their numbers to ebsp.share, and not their count")
         weight, self._weight = self._weight, None
-        is_noisy = not _is_same(self._seeds, self._generators.save())
+        is_noisy = not are_equal(self._seeds, self._generators.save())
         self._passes[trial].append(Pass(
             gradient, self._sizes.get(trial, 0) if weight is None else weight,
             tolerance, is_noisy))
@@ -196,7 +198,10 @@ class Trials:
                                                    x.difference))
         if worst.verdict == "ok" and self.caveat:
             worst = worst._replace(text=f"{worst.text}; {self.caveat}")
-        conclude(worst)
+        self._hand_in(worst)
+
+    def _hand_in(self, finding: Finding) -> NoReturn:
+        conclude(causes.adapt(finding, self._is_trainer, self._has_gathered))
 
     def _judge_batch(self) -> None:
         first = self._n_judged * len(_KINDS)
@@ -222,7 +227,7 @@ class Trials:
                 give_up("one step trains other parameters than the next")
             if whole.is_finite and again.is_finite and (
                     finding := causes.compare_repeat(whole, again)):
-                conclude(finding)
+                self._hand_in(finding)
 
     def leave(self, error: BaseException | None) -> None:
         """Carried state often has a shape that does not fit a share."""

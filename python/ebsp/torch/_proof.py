@@ -11,7 +11,7 @@ from torch.nn import Module
 from torch.utils.data import DataLoader
 
 from .. import _process
-from .._libraries import accelerate, pytorch
+from .._libraries import accelerate, collectives, fabric, losses, pytorch
 from .._libraries.pytorch import uncompiled
 from .._lockstep.feeds import Samples
 from .._proof import finding
@@ -19,6 +19,7 @@ from .._proof.trials import Trials
 from ._generators import TorchGenerators
 from ._loaders import clone, stand_in
 from ._lockstep import loader as _loader
+from ._lockstep.divisors import Rehearsal
 from ._lockstep.tensors import Tensors, as_list
 from ._table import as_real
 
@@ -28,15 +29,18 @@ _HALVES = torch.float16, torch.bfloat16
 
 
 class TorchTrials(Trials):
-    def __init__(self, tensors: Tensors, reduction: str,
-                 has_loader: bool) -> None:
+    def __init__(self, tensors: Tensors, reduction: str, has_loader: bool,
+                 is_trainer: bool) -> None:
         super().__init__(TorchGenerators([], tensors.device), reduction,
-                         has_loader)
+                         has_loader, is_trainer)
         self._tensors = tensors
         self._start: list[Tensor] = []  # parameters at the first pass
         self._tolerance = (_TOLERANCE if tensors.device.type == "cpu"
                            else _GPU_TOLERANCE)
         self._is_in_pass = False
+        self._means = Rehearsal(lambda: reduction == "mean"
+                                and self._weight is None)
+        losses.watch_means(self._means.observe)
         pytorch.wrap_backward(self._backward)
         for module in tensors.whole.modules():
             if not next(module.children(), None):
@@ -93,6 +97,7 @@ class TorchTrials(Trials):
                                       for x in self._tensors.trained]
         for x in self._tensors.trained:
             x.grad = None
+        self._means.settle(*self.describe_pass())
         self._is_in_pass = True
         try:
             own(*args, **options)
@@ -109,7 +114,8 @@ def _copy(gradient: Tensor) -> Tensor:
     return as_real(dense).to("cpu", torch.float32, copy=True)
 
 
-def join(model: Any, opt: Any, loader: Any, reduction: str) -> Any:
+def join(model: Any, opt: Any, loader: Any, reduction: str,
+         is_trainer: bool = False) -> Any:
     pytorch.check()
     optimizers = list(map(accelerate.unwrap, as_list(opt)))
     given, loader = loader, accelerate.unwrap(loader)
@@ -118,11 +124,13 @@ def join(model: Any, opt: Any, loader: Any, reduction: str) -> Any:
     if (_process.get_mini_batches() == "whole"
             and accelerate.accumulates(given)):
         finding.conclude(finding.WHOLE)
-    trials = TorchTrials(tensors, reduction, loader is not None)
+    trials = TorchTrials(tensors, reduction, loader is not None, is_trainer)
     _process.enter(trials)
     for optimizer in optimizers:
         pytorch.stop_steps(optimizer)
     accelerate.adapt(trials, as_list(opt), given)
+    fabric.adapt(trials)
+    collectives.watch_calls(trials.note_gather)
     pytorch.stop_dropout(tensors.whole)
     pytorch.watch_draws(trials.hold_noise)
     pytorch.stop_statistics(tensors.whole, trials.note_batch_norm)

@@ -43,7 +43,8 @@ ROWS = [
     Row("best_model", "Trainer, best model", "transformers",
         "trainers.py best_model"),
     Row("transformers_4", "Trainer", "transformers", "trainer.py",
-        pins="transformers<5 huggingface_hub<1 tokenizers<0.23"),
+        pins="transformers<5 huggingface_hub<1 tokenizers<0.23 "
+             "datasets<4.1"),
 
     # TRL
     Row("sft_packing", "SFT, packing", "trl", "sft_variants.py packing"),
@@ -53,6 +54,7 @@ ROWS = [
     Row("sft", "SFT", "trl", "sft.py"),
     Row("dpo", "DPO", "trl", "dpo.py"),
     Row("grpo", "GRPO", "trl", "grpo.py"),
+    Row("rloo", "RLOO", "trl", "grpo.py RLOO"),
 
     # sentence-transformers
     Row("cosine", "cosine loss, evaluator", "sentence-transformers",

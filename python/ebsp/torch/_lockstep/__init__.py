@@ -23,6 +23,7 @@
     verdict.py     says whether the run trains what the script trains alone
     graph.py       finds in a backward pass what a cut changes
     exact.py       tests whether a cut leaves a trainer's gradient as it is
+    traces.py      takes back what that test changes in the script's objects
     trainers.py    is shared by hugging_face.py and lightning.py, whose steps
                    are in hugging_face_windows.py and lightning_windows.py
     changes.py     is shared by hugging_face_evaluation.py and
@@ -42,7 +43,7 @@ from torch.optim import Optimizer
 
 from ... import _keep, _nested, _process
 from ..._client import Client
-from ..._libraries import accelerate, collectives, pytorch
+from ..._libraries import accelerate, collectives, fabric, pytorch
 from ..._lockstep.cuts import Grain, Plan, round_up
 from ..._lockstep.run import LockstepRun
 from ..._lockstep.window import Window
@@ -82,13 +83,12 @@ class TorchRun(LockstepRun):
         others.watch()
         strangers = StrangerWatch(self.group, tensors.trained)
         self.divisors = Divisors(self.group, self.collectives, self.stepping)
-        self.verdict = Verdict(self, tensors.whole, self.divisors)
         gradients = Gradients(self.group, self.stepping, tensors, memory,
                               replica.scalers, self.divisors,
                               [self._forward.end, strangers.search_once,
                                others.check_pass,
                                replica.note_pass, replica.scalers.begin_pass],
-                              self.verdict.examine)
+                              self._examine)
         replica.scalers.watch()
         self.divisors.watch()
         gradients.watch()
@@ -96,6 +96,8 @@ class TorchRun(LockstepRun):
             self.windowing.combine_with(gradients.combine)
         self.gathers = Gathers(self.group, self.collectives, self.stepping,
                                gradients)
+        self.verdict = Verdict(self, tensors.whole, generators, self.divisors,
+                               self.gathers)
         Optimizers(self.group, self.passes, self.stepping, replica, tensors,
                    gradients, self.gathers.abstain,
                    others.explain_pass).watch()
@@ -104,6 +106,9 @@ class TorchRun(LockstepRun):
         collectives.replace_in_lightning(self.gathers)
         # A decorator would import the compiler together with this package.
         self._gather = pytorch.uncompiled(self._gather_any)
+
+    def _examine(self, losses: Any) -> None:
+        self.verdict.examine(losses)
 
     def gather(self, x: Any) -> Any:
         return self._gather(x)
@@ -139,6 +144,7 @@ def start(model: Module | Sequence[Module],
     run.group.cutter.keep_together(grain)
     _process.enter(run)
     accelerate.adapt(run, as_list(opt), given)
+    fabric.adapt(run)
     run.begin()
     if warning := tensors.explain_offloading():
         run.group.warn(warning)

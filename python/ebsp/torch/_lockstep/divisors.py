@@ -8,10 +8,11 @@ takes the value of the whole mini-batch, for the script's logs.
 """
 from __future__ import annotations
 
+import contextlib
 import functools
 import math
 from collections import deque
-from typing import Any, Iterable, NamedTuple
+from typing import Any, Callable, Iterable, Iterator, NamedTuple
 
 import torch
 from torch import Tensor
@@ -34,6 +35,42 @@ class _Loss(NamedTuple):
     copy: Tensor  # that the script has got
 
 
+class Rehearsal:
+    """Does in one process what the members do together, for a test of the cut:
+    it gets a pass on a whole mini-batch, and then passes on its parts."""
+
+    def __init__(self, is_wanted: Callable[[], bool]) -> None:
+        self._is_wanted = is_wanted
+        self._losses: list[tuple[Labels, Tensor]] = []  # of the next pass
+        self._wholes: dict[int, tuple[float, list[Labels]]] = {}
+        self.has_corrected = False
+
+    def observe(self, compute: Any, scores: Tensor, labels: Labels) -> Tensor:
+        return self.note(compute(scores), labels)
+
+    def note(self, value: Tensor, labels: Labels) -> Tensor:
+        if not value.requires_grad:
+            return value
+        self._losses.append((labels, losses.zero_if_empty(value, labels)))
+        return self._losses[-1][1].clone()
+
+    def settle(self, weight: float, is_whole: bool, number: int = 0) -> None:
+        """Comes before a backward pass, which has this weight. `number` tells
+        several passes on the same rows apart."""
+        own, self._losses = self._losses, []
+        if is_whole:
+            self._wholes[number] = weight, [labels for labels, _ in own]
+            return
+        total, wholes = self._wholes.get(number, (0, []))
+        if not (weight and len(own) == len(wholes) and self._is_wanted()):
+            return
+        for (labels, value), whole in zip(own, wholes):
+            if whole.is_special() and (divisor := float(whole.weigh().sum())):
+                factor = float(labels.weigh().sum()) / divisor * total / weight
+                self.has_corrected |= abs(factor - 1) > _ROUNDING
+                _scale(value, factor)
+
+
 class Divisors:
     def __init__(self, group: Group, collectives: Collectives,
                  steps: Steps) -> None:
@@ -43,17 +80,30 @@ class Divisors:
         self._losses: deque[_Loss] = deque(maxlen=_cross_entropy.MOST_LOSSES)
         self._is_settled = False  # for the next backward pass
         self.has_corrected = False  # a loss of some pass
+        self._rehearsal: Rehearsal | None = None
 
     def watch(self) -> None:
         losses.watch_means(self._observe)
 
-    def _is_wanted(self) -> bool:
+    @contextlib.contextmanager
+    def rehearsing(self) -> Iterator[Rehearsal]:
+        self._rehearsal = Rehearsal(self._is_left_to_ebsp)
+        try:
+            yield self._rehearsal
+        finally:
+            self._rehearsal = None
+
+    def _is_left_to_ebsp(self) -> bool:
         """A script that sums or weighs looks after its divisors itself."""
-        return (not (self._steps.is_sum or self._steps.has_weighed)
-                and self._collectives.spans)
+        return not (self._steps.is_sum or self._steps.has_weighed)
+
+    def _is_wanted(self) -> bool:
+        return self._is_left_to_ebsp() and self._collectives.spans
 
     def _observe(self, compute: Any, scores: Tensor, labels: Labels) -> Tensor:
         """The script may change the copy in place, as in `loss += other`."""
+        if self._rehearsal:
+            return self._rehearsal.observe(compute, scores, labels)
         value: Tensor = compute(scores)
         if value.is_inference() or not (self._is_wanted()
                                         and self._need.wants(labels)):
@@ -107,9 +157,13 @@ class Divisors:
         for loss, value, factor in merged:
             if get_version(loss.copy) == 0:
                 loss.copy.data.fill_(value)
-            tracked: Any = loss.value
-            if tracked.requires_grad:
-                tracked.register_hook(functools.partial(torch.mul, factor))
+            _scale(loss.value, factor)
+
+
+def _scale(loss: Any, factor: float) -> None:
+    """Multiplies the gradient that comes through it."""
+    if loss.requires_grad:
+        loss.register_hook(functools.partial(torch.mul, factor))
 
 
 def _are_equal(parts: list[Any]) -> bool:

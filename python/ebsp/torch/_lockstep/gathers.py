@@ -8,6 +8,7 @@ the weighted sum of what all have found for them, divided by their own weight.
 from __future__ import annotations
 
 import math
+from collections import deque
 from typing import Any, Callable
 
 import torch
@@ -20,13 +21,15 @@ from ..._libraries import pytorch
 from ..._lockstep.collectives import Collectives, Share
 from ..._lockstep.group import Group
 from ..._lockstep.steps import Steps
+from . import graph
 from .gradients import Gradients
-from .per_share import PerShare
+from .per_share import PerShare, Total
 
 _ROUNDING = 1e-3  # between two workers that compute the same loss
+_MOST_COUNTED = 8  # of the last results without a gradient are kept
 
 
-class _Rows(torch.autograd.Function):  # type: ignore[misc]
+class Gathered(torch.autograd.Function):  # type: ignore[misc]
     @staticmethod
     def forward(context: Any, *args: Any, **options: Any) -> Any:
         own, whole, context.find_own = args
@@ -43,9 +46,14 @@ class Gathers:
                  gradients: Gradients) -> None:
         self._group, self.collectives = group, collectives
         self._steps, self._gradients = steps, gradients
-        self._key = -1  # of the mini-batch that the next two are about
+        self._key = -1  # of the mini-batch that the next four are about
         self._tracked: list[Tensor] = []  # results that await a backward pass
         self._starts: dict[int, int] = {}  # of the own rows, by their number
+        self._has_gradients = False  # some rows that were gathered
+        self._counted: deque[Tensor] = deque(maxlen=_MOST_COUNTED)
+        # A mini-batch, and the kind of value that has its factor.
+        self._factor: tuple[int, type] = -1, int
+        self._on_unlike: Callable[[], None] | None = None
         self._is_watching = False
 
     # ---- what scripts and libraries call ----
@@ -60,7 +68,7 @@ class Gathers:
                 and self.collectives.lacks_rows(shares)):
             self._note_gap()
         if self._is_alone(shares):
-            return x
+            return self.collectives.answer_alone(x)
         wholes = {id(t): self._join(t, [s._replace(value=s.value[i])
                                         for s in shares], what, is_common)
                   for i, t in enumerate(own)}
@@ -72,7 +80,7 @@ class Gathers:
         nor an array arrives as None."""
         shares = self.collectives.gather(what, list(items))
         if self._is_alone(shares):
-            return items
+            return self.collectives.answer_alone(items)
         return _nested.convert([x for s in shares for x in s.value],
                                lambda x: None if x is _tree.LEFT_OUT else x)
 
@@ -84,12 +92,14 @@ class Gathers:
                 return own
             shares = self.collectives.gather(what, own.detach()[None])
             if self._is_alone(shares):
-                return own
+                return self.collectives.answer_alone(own)
             rows = self._concatenate(own[None], shares, what)
             name = _name_operation(operation, what)
             if name == "mean":
                 return PerShare.of(rows, [s.samples for s in shares]).average()
-            return getattr(rows, name if name == "sum" else f"a{name}")(0)
+            if name == "sum":
+                return Total.of(rows.sum(0), self._find_factor)
+            return getattr(rows, f"a{name}")(0)
 
         return _nested.convert(x, reduce_one, keeps_mappings=True)
 
@@ -120,6 +130,44 @@ class Gathers:
         return [s.rank for s in shares] == [self._group.rank] and (
             not self.collectives.spans)
 
+    # ---- a sum of the own share, divided by a count of all ----
+
+    def count_like_shares(self, operand: Any, kind: type = int) -> float:
+        """The shares like this worker's that the mini-batch has. The run
+        weighs such a loss by its share once more, which this factor undoes.
+        Only one kind of value may bring it, so the later one gets 1."""
+        cut = self.collectives.find_cut()
+        if (not (cut and cut.count) or self._steps.is_sum
+                or self._is_of_whole(operand)):
+            return 1.0
+        if self._factor[0] != cut.key:
+            self._factor = cut.key, kind
+        if self._factor[1] is not kind:
+            return 1.0
+        self.collectives.count_use()
+        return 1 / cut.fraction
+
+    def _is_of_whole(self, x: Any) -> bool:
+        """Whether it is a loss on gathered rows only, which needs no factor.
+        """
+        return (self._has_gradients and isinstance(x, Tensor)
+                and x.requires_grad and not graph.has_own_samples(x))
+
+    def _find_factor(self, dividend: Any) -> float:
+        is_sum = (isinstance(dividend, Tensor) and dividend.numel() == 1
+                  and graph.is_sum(dividend))
+        return self.count_like_shares(dividend, Total) if is_sum else 1.0
+
+    def list_counts(self) -> set[float]:
+        """What the script may have counted in the results for this mini-batch,
+        unless its loss has the factor for that."""
+        cut = self.collectives.find_cut()
+        if not cut or cut.key != self._key or cut.key == self._factor[0]:
+            return set()
+        counts = {float(n) for x in self._counted if not x.is_complex()
+                  for n in (x.sum(), (x >= 0).sum(), x.count_nonzero())}
+        return counts | set(map(len, self._counted))
+
     # ---- the forward pass ----
 
     def _join(self, own: Tensor, shares: list[Share], what: str,
@@ -130,7 +178,12 @@ class Gathers:
         if _is_whole_in_each(shares):
             return own
         rows = self._concatenate(own, shares, what, is_common)
-        if is_common or not _is_one_for_each(shares):
+        if is_common:
+            return rows
+        if all(s.value.numel() == 1 for s in shares):
+            return PerShare.of(rows, [s.samples for s in shares],
+                               self._find_factor)
+        if not _is_one_for_each(shares):
             return rows
         return PerShare.of(rows, [s.samples for s in shares
                                   for _ in range(len(s.value))])
@@ -150,7 +203,9 @@ class Gathers:
             place = slice(start, start + len(own))
         self._note_place(len(own), place.start if place else 0)
         if not (own.requires_grad and torch.is_grad_enabled()):
+            self._counted.append(whole)
             return whole
+        self._has_gradients = True
         samples = {s.rank: s.samples for s in shares}
         fraction = samples.get(self._group.rank, 0) / sum(samples.values())
         if is_common:
@@ -167,6 +222,8 @@ class Gathers:
         cut = self.collectives.find_cut()
         if cut and cut.key != self._key:
             self._key, self._tracked, self._starts = cut.key, [], {}
+            self._has_gradients = False
+            self._counted.clear()
         self._starts[n_rows] = start
 
     def _note_gap(self) -> None:
@@ -185,7 +242,7 @@ class Gathers:
             found = find(gradient, place or slice(0))
             return found if place else gradient.new_zeros(shape)
 
-        rows: Tensor = _Rows.apply(own, whole, find_own)
+        rows: Tensor = Gathered.apply(own, whole, find_own)
         return rows
 
     def _add_up(self, what: str, gradient: Tensor, rows: slice,
@@ -197,6 +254,7 @@ class Gathers:
             what, [weight, gradient if weight else None])
         if not found.keys() >= set(ranks):
             self._note_gap()
+        self._compare(gradient, [x for _, x in found.values()])
         total = torch.zeros_like(gradient[rows], dtype=torch.promote_types(
             gradient.dtype, torch.float32))
         if fraction and not weight:
@@ -207,6 +265,20 @@ class Gathers:
             if weight and other:
                 total += theirs[rows].to(total) * (other / weight)
         return total.to(gradient.dtype)
+
+    def _compare(self, own: Tensor, gradients: list[Any]) -> None:
+        """Members that have the same loss find the same gradient for the rows.
+        """
+        if not self._on_unlike:
+            return
+        limit = _ROUNDING * float(own.float().square().sum().sqrt())
+        if any(float(torch.dist(own.float(), x.to(own).float())) > limit
+               for x in gradients if x is not None):
+            self._on_unlike()
+
+    def expect_common_loss(self, on_unlike: Callable[[], None] | None) -> None:
+        """Holds for the next backward passes. None ends it."""
+        self._on_unlike = on_unlike
 
     def _watch_passes(self) -> None:
         if not self._is_watching:

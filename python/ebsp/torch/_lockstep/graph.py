@@ -14,11 +14,13 @@ from __future__ import annotations
 import enum
 import math
 import re
-from typing import Any, Callable, Iterable, Sequence
+from typing import Any, Callable, Collection, Iterable, Sequence
 
 from torch import Tensor
 
 from ..._libraries import pytorch
+
+EXAMINED_PASSES = 3  # because one share may hide a cause by chance
 
 Node = Any
 _Gradients = Sequence[Any]  # tensors, or None where there is no gradient
@@ -32,12 +34,14 @@ _LAYERS = {"Addmm", "Mm", "Bmm", "Convolution", "Linear"}
 _LOOKUPS = {"Embedding", "EmbeddingBag"}
 _PRODUCTS = {"Mm", "Cdist", "EuclideanDist"}
 _OPAQUE = {"CompiledFunction", "CheckpointFunction"}
+_GATHERED = "Gathered"  # see gathers.py
 _CLOSE = 1e-2  # which allows for numbers of 16 bits
 
 
 class Sign(enum.Enum):
     DIVISOR = "the loss is a mean over something else than samples"
     SUM = "the loss is a sum over the samples"
+    COUNT = "the loss divides the sum of a share by a count of all workers"
     STATISTIC = "the loss depends on a statistic of the mini-batch"
     PRODUCT = "the loss compares the samples of a mini-batch with each other"
     FACTOR = "the loss has a factor that ebsp cannot interpret"
@@ -67,19 +71,22 @@ def _sort(roots: Iterable[Node]) -> list[Node]:
 
 
 def _find_activations(order: list[Node]) -> set[Node]:
-    """The nodes that depend on samples, and not on parameters only."""
+    """The nodes that depend on the samples of the share, and not only on
+    parameters and on the gathered rows of all shares."""
     found: set[Node] = set()
     for node in order:
         name, inputs = _name(node), _list_inputs(node)
         # The first input of a layer is data. Only Addmm has its bias there.
         has_data = name in _LAYERS and inputs[name == "Addmm"] is None
-        if (has_data or name in _LOOKUPS or name in _OPAQUE
-                or not found.isdisjoint(inputs)):
+        if name != _GATHERED and (has_data or name in _LOOKUPS | _OPAQUE
+                                  or not found.isdisjoint(inputs)):
             found.add(node)
     return found
 
 
 def _is_linear(node: Node) -> bool:
+    if node is None:
+        return False
     name, inputs = _name(node), _list_inputs(node)
     if name == "Div":
         return all(x is None for x in inputs[1:])
@@ -88,12 +95,40 @@ def _is_linear(node: Node) -> bool:
     return name in _LINEAR or name in ("Sum", "Mean")
 
 
+def has_own_samples(x: Tensor) -> bool:
+    return x.grad_fn in _find_activations(_sort([x.grad_fn]))
+
+
+def is_sum(x: Tensor) -> bool:
+    """Whether it adds up sums, perhaps with factors, and no mean."""
+    nodes, seen = [x.grad_fn], set()
+    while nodes:
+        node = nodes.pop()
+        name = _name(node)
+        if node in seen or "sum" in (name.lower(),
+                                     pytorch.get_reduction(node)):
+            continue
+        if name in ("Div", "Mean") or not _is_linear(node):
+            return False
+        seen.add(node)
+        nodes += filter(None, _list_inputs(node))
+    return True
+
+
 class Watch:
     """Watches one backward pass, which has yet to run."""
 
     def __init__(self, losses: Iterable[Tensor], n_samples: int,
-                 n_whole: int, report: Callable[[Sign], None]) -> None:
-        """The share has `n_samples`, and its mini-batch `n_whole`."""
+                 n_whole: int, report: Callable[[Sign], None],
+                 counts: Collection[float] = (), unit: int = 1) -> None:
+        """The share has `n_samples`, and its mini-batch `n_whole`. `counts`
+        are those of all workers that the script may know. A mean may be over
+        groups of `unit` samples."""
+        self._n_groups = max(n_samples // unit, 1)
+        self._counts = [x for x in counts if x not in (1, n_samples)]
+        # The nodes that the loss divides by one of these, and by the samples.
+        self._counted: set[Node] = set()
+        self._averaged: set[Node] = set()
         self._n, self._n_whole, self._report = n_samples, n_whole, report
         roots = [x.grad_fn for x in losses]
         order = _sort(roots)
@@ -103,6 +138,9 @@ class Watch:
         self._divisors: dict[Node, float] = dict.fromkeys(roots, 1.0)
         bent: set[Node] = set()  # nodes with a nonlinear way to the loss
         for node in reversed(order):
+            if pytorch.is_sink(node):  # each output has a way of its own
+                self._hook(node, self._pass_on)
+                continue
             if node in bent or not _is_linear(node):
                 bent.update(_list_inputs(node))
             if _name(node) in _OPAQUE:
@@ -137,7 +175,10 @@ class Watch:
         handle = node.register_hook(hook)
 
     def _has_samples(self, x: Tensor) -> bool:
-        return x.numel() % self._n == 0
+        return x.numel() % self._n_groups == 0
+
+    def _is_multiple(self, divisor: float) -> bool:
+        return _is_whole_number(divisor / self._n_groups)
 
     # ---- the tail ----
 
@@ -146,10 +187,16 @@ class Watch:
         if output.numel() == 1 and _name(node) == "Div" and inputs[0].any():
             own = abs(float(output) / float(inputs[0].flatten()[0]))
             # Any factor may stand before a division by the samples.
-            is_mean = math.isnan(divisor) and _is_whole_number(own / self._n)
+            is_mean = math.isnan(divisor) and self._is_multiple(own)
             divisor = own if is_mean else divisor * own
+            if any(math.isclose(own, x, rel_tol=1e-5) for x in self._counts):
+                self._counted.add(node)
+            elif self._is_multiple(own):
+                self._averaged.add(node)
         elif _name(node) in ("Mul", "Div"):
             divisor = math.nan
+        for nodes in self._counted, self._averaged:
+            nodes.update(_list_inputs(node) if node in nodes else ())
         self._divisors.update(dict.fromkeys(_list_inputs(node), divisor))
 
     def _look_at_total(self, node: Node, inputs: _Gradients,
@@ -165,13 +212,15 @@ class Watch:
                                                 divisor * terms.numel()))
             if not self._is_plain_mean(node, terms):
                 # A loop over the samples takes a mean within each of them.
-                is_unclear = _is_whole_number(divisor / self._n)
+                is_unclear = self._is_multiple(divisor)
                 self._report(Sign.FACTOR if is_unclear else Sign.DIVISOR)
+        elif node in self._counted:
+            self._report(Sign.FACTOR if node in self._averaged else Sign.COUNT)
         elif math.isnan(divisor):
             self._report(Sign.FACTOR)
         elif divisor == 1:
             self._report(Sign.SUM)
-        elif not _is_whole_number(divisor / self._n):
+        elif not self._is_multiple(divisor):
             self._report(Sign.DIVISOR)
         elif abs(divisor - self._n_whole) < _CLOSE:
             self._report(Sign.FACTOR)  # wrong, unless the script accumulates

@@ -70,8 +70,16 @@ class _Methods:
                 trainer.args.gradient_accumulation_steps,
                 transformers.keeps_state_between_passes(trainer)):
             finding.conclude(finding.WHOLE)
+        if transformers.generates_groups(trainer):
+            finding.give_up("the Trainer generates groups of samples, which a "
+                            "run keeps whole")
+        if not finding.is_for_ddp() and list(
+                sentence_transformers.find_losses(trainer)):
+            finding.give_up("a run gives the loss the embeddings of all "
+                            "workers")
         trainer.current_gradient_accumulation_steps = 1
-        for inputs in _proof.join(model, trainer.optimizer, loader, "mean"):
+        for inputs in _proof.join(model, trainer.optimizer, loader, "mean",
+                                  is_trainer=True):
             n_tokens = transformers.count_tokens(trainer, inputs,
                                                  trainer.args.device)
             if n_tokens is not None:

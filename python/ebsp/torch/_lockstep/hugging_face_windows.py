@@ -14,7 +14,7 @@ from torch import Tensor
 
 from ..._libraries import transformers, trl
 from ..._lockstep.window import Window
-from . import TorchRun, trainers
+from . import TorchRun, exact, trainers
 
 _IDLE: dict[str, Any] = {}  # the inputs of a turn without a pass
 
@@ -76,9 +76,9 @@ class Turns:
         and the window's count is scaled by the same. So the gradient is right
         both for a loss that divides by the count and for a plain mean."""
         trainer, window = self._trainer, self._window
-        self._planner.test_cut(model, lambda rows: self._compute(model, rows),
-                               inputs, trainer.args.fp16 or trainer.args.bf16,
-                               [trainer])
+        inputs = self._planner.test_cut(window, exact.Pass(
+            model, lambda rows: self._compute(model, rows), inputs,
+            trainer.args.fp16 or trainer.args.bf16, [trainer]))
         n_tokens = None
         if window.weight and window.tokens.get(window.index):
             window.reweigh((self._count_tokens(inputs) or 0)

@@ -30,13 +30,6 @@ else:
     _Base = object
 
 
-def sized_len(loader: Any) -> int | None:
-    try:
-        return len(loader)
-    except (TypeError, NotImplementedError):
-        return None
-
-
 _derived: dict[tuple[type, type], type] = {}
 
 
@@ -164,6 +157,10 @@ class Strategy(_Base):  # type: ignore[misc]
 
         return Joined()
 
+    def _count_batches(self) -> int | None:
+        return lightning.count_batches(self.lightning_module.trainer,
+                                       self._loader)
+
     def _read(self) -> Iterator[Any]:
         """Lightning begins a loader without a length before its loop. A
         newcomer begins it again when it has entered."""
@@ -171,7 +168,7 @@ class Strategy(_Base):  # type: ignore[misc]
         run = self._run
         if self._has_begun or not run or _is_first_member(run):
             yield from (self._turns and self._turns.iterate(
-                sized_len(self._loader))) or self._joined
+                self._count_batches())) or self._joined
 
     def _join(self) -> None:
         if self._joined is not None:
@@ -185,9 +182,9 @@ class Strategy(_Base):  # type: ignore[misc]
         if finding.is_asked():
             module = self.lightning_module
             if (trainers.begins_whole(module.trainer.accumulate_grad_batches)
-                    and has_windows(module, sized_len(self._loader))):
+                    and has_windows(module, self._count_batches())):
                 finding.conclude(finding.WHOLE)
-            self._joined = _proof.join(*parts, "mean")
+            self._joined = _proof.join(*parts, "mean", is_trainer=True)
             return
         self._run, self._loop, self._joined = trainers.join(*parts,
                                                             self._record)
@@ -198,7 +195,7 @@ class Strategy(_Base):  # type: ignore[misc]
         if _is_first_member(self._run):
             _agree_on_folders(self.lightning_module.trainer, self._run.group)
         # Without a length Lightning reads ahead, to know the last mini-batch.
-        self._run.passes.fix_lag(int(sized_len(self._loader) is None))
+        self._run.passes.fix_lag(int(self._count_batches() is None))
 
     def on_train_start(self) -> None:
         if self._loader is None:

@@ -19,7 +19,7 @@ from torch.optim import LBFGS
 from ... import _nested
 from ..._libraries import lightning
 from ..._lockstep.window import Window
-from . import TorchRun, trainers
+from . import TorchRun, exact, trainers
 
 _Function = Callable[..., Any]
 _Numbers = Sequence[float]
@@ -128,8 +128,10 @@ class Turns:
                 return (_get_loss(self._step(rows, *number)),
                         self._run.stepping.take_weight())
 
-        self._planner.test_cut(self._module, compute_loss, batch,
-                               "16" in str(self._module.trainer.precision))
+        trainer = self._module.trainer
+        batch = self._planner.test_cut(window, exact.Pass(
+            self._module, compute_loss, batch, "16" in str(trainer.precision),
+            prepare=lambda rows: lightning.transfer(trainer, rows)))
         n_calls: Counter[str] = Counter()
         logged = []
 

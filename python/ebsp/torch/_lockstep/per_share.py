@@ -2,13 +2,13 @@
 """Lets code for equal shares compute the right thing on unequal ones.
 
 Such code takes the plain mean of the workers' losses, finds its own rows at
-`rank * len(x)`, and multiplies by the number of workers to undo the mean of
-the gradients. The values here answer these three in terms of the shares, and
-are an ordinary tensor or integer for everything else.
+`rank * len(x)`, and divides its own sum by the count of all, times the number
+of workers to undo the mean of the gradients. The values here answer these in
+terms of the shares, and are an ordinary tensor or number for everything else.
 """
 from __future__ import annotations
 
-from typing import Any, Mapping, Sequence
+from typing import Any, Callable, Mapping, Sequence
 
 from torch import Tensor
 
@@ -16,6 +16,10 @@ from ... import _nested
 
 _MEANS = "mean", "nanmean", "item", "__float__"
 _CONVERSIONS = "clone", "cpu", "detach", "double", "float", "to"
+_BOUNDS = "clamp", "clamp_min", "clip"
+
+# Gets the other operand of a product or a quotient, and returns the factor.
+FindFactor = Callable[[Any], float]
 
 
 class PerShare(Tensor):
@@ -23,11 +27,13 @@ class PerShare(Tensor):
 
     rows: Tensor
     samples: Sequence[int]
+    find_factor: FindFactor | None  # if their sum is a Total
 
     @staticmethod
-    def of(rows: Tensor, samples: Sequence[int]) -> Any:
+    def of(rows: Tensor, samples: Sequence[int],
+           find_factor: FindFactor | None = None) -> Any:
         new: Any = rows.as_subclass(PerShare)
-        new.rows, new.samples = rows, samples
+        new.rows, new.samples, new.find_factor = rows, samples, find_factor
         return new
 
     def average(self, skips_nan: bool = False) -> Tensor:
@@ -51,8 +57,79 @@ class PerShare(Tensor):
             lambda x: x.rows if isinstance(x, cls) else x)
         result = function(*args, **options)
         if isinstance(own, cls) and name in _CONVERSIONS:
-            return cls.of(result, own.samples)
+            return cls.of(result, own.samples, own.find_factor)
+        if isinstance(own, cls) and name == "sum" and own.find_factor:
+            return Total.of(result, own.find_factor)
         return result
+
+
+class Total:
+    """A sum over the shares, as a tensor or a number. A loss that divides by
+    it is right even if its factor for the workers is a plain 1, as a copy of
+    their number from before the loop is."""
+
+    value: Any
+    find_factor: FindFactor
+
+    @staticmethod
+    def of(value: Any, find_factor: FindFactor) -> Any:
+        if not isinstance(value, Tensor):
+            kind = _WholeTotal if isinstance(value, int) else _RealTotal
+            new: Any = kind(value)
+        elif value.numel() == 1 and not value.requires_grad:
+            new = value.as_subclass(_TensorTotal)
+        else:
+            return value
+        new.value, new.find_factor = value, find_factor
+        return new
+
+    def __reduce_ex__(self, protocol: Any) -> Any:
+        """A file or a copy gets the plain value."""
+        if isinstance(self.value, (int, float)):
+            return type(self.value), (self.value,)
+        return self.value.__reduce_ex__(protocol)
+
+    @classmethod
+    def __torch_function__(cls, function: Any, types: Any, args: Any = (),
+                           options: Any = None) -> Any:
+        name, given = function.__name__.strip("_"), args
+        args, options = _nested.convert(
+            (args, options or {}),
+            lambda x: x.value if isinstance(x, Total) else x)
+        if _divides(name) and len(args) == 2 and isinstance(given[1], Total):
+            factor = given[1].find_factor(args[0])
+            if factor != 1:
+                args = args[0], args[1] / factor
+        result = function(*args, **options)
+        if given and isinstance(given[0], Total) and _keeps_total(name, given):
+            return Total.of(result, given[0].find_factor)
+        return result
+
+
+class _TensorTotal(Total, Tensor):
+    pass
+
+
+class _WholeTotal(Total, int):
+    pass
+
+
+class _RealTotal(Total, float):
+    pass
+
+
+def _divides(name: str) -> bool:
+    return name in ("div", "divide", "idiv", "itruediv", "true_divide",
+                    "truediv")
+
+
+def _keeps_total(name: str, args: Sequence[Any]) -> bool:
+    """A script may convert a count, keep it from 0, multiply it by the passes
+    of a step, or divide it by its copy of the number of workers."""
+    if name in (*_CONVERSIONS, *_BOUNDS, "item", "sum"):
+        return True
+    return len(args) == 2 and type(args[1]) in (int, float) and (
+        name in ("add", "mul", "rmul") or _divides(name) and args[1] == 1)
 
 
 class Rank(int):
@@ -85,32 +162,37 @@ class Workers(int):
     """It is 1, but in a product or a quotient it is the number of shares like
     this worker's that a mini-batch has."""
 
-    ratio: float
+    find_ratio: FindFactor
 
-    def __new__(cls, value: int, ratio: float = 1.0) -> Workers:
+    def __new__(cls, value: int,
+                find_ratio: FindFactor = lambda _: 1.0) -> Workers:
         workers = super().__new__(cls, value)
-        workers.ratio = ratio
+        workers.find_ratio = find_ratio
         return workers
 
+    def __reduce_ex__(self, protocol: Any) -> Any:
+        return int, (int(self),)
+
     def __mul__(self, x: Any) -> Any:
-        product = x * self.ratio
+        product = x * self.find_ratio(x)
         is_count = type(x) is int and abs(product - round(product)) < 1e-9
         return round(product) if is_count else product
 
     __rmul__ = __mul__
 
     def __rtruediv__(self, x: Any) -> Any:
-        return x / self.ratio
+        return x / self.find_ratio(x)
 
     @classmethod
     def __torch_function__(cls, function: Any, types: Any, args: Any = (),
                            options: Any = None) -> Any:
         scales = "mul" in function.__name__ or "div" in function.__name__
+        other = next((x for x in args if isinstance(x, Tensor)), None)
 
         def convert(x: Any) -> Any:
             if not isinstance(x, cls):
                 return x
-            return x.ratio if scales else int(x)
+            return x.find_ratio(other) if scales else int(x)
 
         args, options = _nested.convert((args, options or {}), convert)
         return function(*args, **options)

@@ -6,9 +6,7 @@ epochs, but takes the lead's counts with the state and begins where they are.
 """
 from __future__ import annotations
 
-from typing import Any, Callable, Iterable, Iterator
-
-from torch.nn import Module
+from typing import Any, Callable, Iterator
 
 from ... import _process
 from ..._error import Error
@@ -17,6 +15,8 @@ from ..._lockstep.loop import Loop
 from ..._lockstep.way import Way
 from ..._lockstep.window import Window
 from . import TorchRun, exact, start
+from .exact import Outcome
+from .graph import EXAMINED_PASSES
 
 
 class Record:
@@ -46,13 +46,16 @@ def begins_whole(size: int, needs_cut: bool = False) -> bool:
 
 class Planner:
     """Has a trainer's mini-batches cut or assigned whole, as the option of the
-    run says, or else as way.py finds best."""
+    run says, or else as way.py finds best. Without an accumulation they are
+    cut, unless that changes the loss."""
 
     def __init__(self, run: TorchRun) -> None:
         self._run = run
         self._ways: dict[int, Way] = {}  # by the size of a window
-        self._way: Way | None = None
+        self._plan = Plan(1)
         self._needs_cut = False
+        # Of the passes since the members have changed; see Group.n_changes.
+        self._n_agreed, self._n_changes = 0, -1
 
     def iterate(self, size: int, end: int, skip: int = 0,
                 needs_cut: bool = False,
@@ -61,34 +64,58 @@ class Planner:
         """Begins an epoch; see Plan and Windows.iterate."""
         run, option = self._run, _process.get_mini_batches()
         is_whole, self._needs_cut = begins_whole(size, needs_cut), needs_cut
-        self._way = (self._ways.setdefault(size, Way(run.group, size))
-                     if is_whole and option == "auto" else None)
+        way = (self._ways.setdefault(size, Way(run.group, size))
+               if is_whole and option == "auto" else None)
+        self._plan = Plan(
+            size, end, is_whole, way=way, count_tokens=count_tokens,
+            may_stop_cutting=size == 1 and not needs_cut and option != "cut")
         assert run.windowing
-        return run.windowing.iterate(
-            Plan(size, end, is_whole, way=self._way,
-                 count_tokens=count_tokens), skip)
+        return run.windowing.iterate(self._plan, skip)
 
-    def test_cut(self, model: Module, compute: exact.Compute, batch: Any,
-                 is_half: bool, owners: Iterable[object] = ()) -> None:
-        """Comes before each pass; see exact.measure_cut."""
-        run = self._run
+    def test_cut(self, window: Window, own: exact.Pass) -> Any:
+        """Comes before each pass, and returns its rows."""
+        run, verdict = self._run, self._run.verdict
 
-        def measure() -> float | None:
-            with run.collectives.alone():
-                return exact.measure_cut(model, compute, batch, is_half,
-                                         run.generators, owners)
+        def test() -> Outcome:
+            cut = run.passes.current
+            assert cut
+            return exact.CutTest(own, len(cut.own), window.load_part,
+                                 run.generators, run.collectives,
+                                 run.divisors).run()
 
-        def is_exact() -> bool:
-            found = None if exact.find_batch_norm(model) else measure()
-            return found is not None and found <= 1
-
-        if self._way:
-            self._way.test(is_exact)
-        run.verdict.leave_to_trainer()
+        if self._plan.way:
+            self._plan.way.test(lambda: not exact.find_batch_norm(own.model)
+                                and test() is Outcome.EXACT)
+        verdict.leave_to_trainer()
         if self._needs_cut:  # so a further pass would disturb it
-            run.verdict.give_up("the trainer keeps state between its passes")
-        else:
-            run.verdict.prove(measure)
+            verdict.give_up("the trainer keeps state between its passes")
+            return own.batch
+        outcome = test() if verdict.is_due() else None
+        if self._stops_cutting(window, outcome):
+            verdict.explain_stop()
+            rows = window.make_whole()
+            return own.prepare(*rows) if rows else own.batch
+        if outcome:
+            verdict.take_outcome(outcome)
+        return own.batch
+
+    def _stops_cutting(self, window: Window, outcome: Outcome | None) -> bool:
+        """In their first passes the members hear whether any test has failed.
+        """
+        group = self._run.group
+        if not (self._plan.may_stop_cutting and window.may_become_whole()):
+            return False
+        if self._n_changes != group.n_changes:
+            self._n_agreed, self._n_changes = 0, group.n_changes
+        if (self._n_agreed < EXAMINED_PASSES
+                and not group.cutter.has_stopped_cutting):
+            self._n_agreed += 1
+            failures, uncut = zip(*group.gather("the test of the cut", [
+                outcome is Outcome.CHANGED, group.cutter.uncut]).values())
+            if any(failures):
+                group.cutter.stop_cutting(max(uncut))
+        return (group.cutter.has_stopped_cutting
+                and group.cutter.can_hold(window.largest))
 
 
 def check_policy(what: str) -> None:
