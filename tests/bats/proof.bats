@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
 # ebsp check -p balance compares whole and cut mini-batches of a script.
+# shellcheck disable=SC2154,SC2030,SC2031 # variables of the loaded files
 load ebsp
 load python
 
@@ -53,6 +54,55 @@ finds() {
     stdout_has 'this leaves out batch normalization'
     finds 3 token_mean proof.py tokens
     stdout_has ebsp.weigh
+}
+
+# bats test_tags=slow
+@test "PyTorch: ignored labels pass, because a run corrects their divisor" {
+    needs torch
+    finds 0 null proof.py labels
+}
+
+# bats test_tags=slow
+@test "a script for torchrun is tested and ended, also behind a command" {
+    needs torch
+    unset PYTHONPATH EBSP_LIBRARY
+    local check=(check -n 1 -p balance --json --ddp --)
+    expect 0 "${check[@]}" "$python" "$programs/ranks.py" labels
+    jq_true '.proof.verdict == "ok"' <<<"$output"
+    printf '#!%s\nimport runpy\nrunpy.run_path("%s")\n' \
+        "$(command -v "$python")" "$programs/ranks.py" >tool
+    chmod +x tool
+    expect 3 "${check[@]}" ./tool coupled
+    jq_true '.proof.advice | test("^use -p bsp")' <<<"$output"
+    [ ! -e saved ]
+}
+
+# bats test_tags=slow
+@test "a script without a line that no trainer joins is ended at its first pass" {
+    needs torch
+    programs=$PWD
+    echo 'import torch; torch.ones(1, requires_grad=True).backward()
+open("saved", "w")' >loop.py
+    finds 0 not_compared loop.py
+    stdout_has 'ebsp.join(model, opt, loader)'
+}
+
+# bats test_tags=slow
+@test "tools without a line are tested, and get advice that works for them" {
+    need_newest_python
+    unset PYTHONPATH EBSP_LIBRARY
+    finds 0 null unchanged.py fabric
+    finds 0 token_mean unchanged.py counts
+    stdout_has 'which may make up for that'
+    export COUPLED=1
+    finds 3 coupled_samples unchanged.py accelerate
+    stdout_has 'import ebsp.torch as ebsp'
+    finds 3 coupled_samples unchanged.py hugging_face
+    stdout_has gradient_accumulation_steps
+    [[ $output != *bsp\"* ]]
+    WITH_DDP=1 expect 3 check -n 1 -p balance --ddp -- \
+        "$python" "$programs/unchanged.py" lightning lightning
+    stdout_has 'use -p bsp'
 }
 
 @test "PyTorch: a loop may read ahead without a loader, and noise is only a warning" {

@@ -30,6 +30,7 @@ _HOOKS = {
              "lightning.fabric": "_auto.fabric",
              "lightning_fabric": "_auto.fabric",
              "accelerate": "_auto.accelerate"}}
+_HOOKS["check"] = {**_HOOKS["auto"], "torch": "_auto.check"}
 
 
 class _Finder:

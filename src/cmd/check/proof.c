@@ -28,19 +28,33 @@ enum ending { ENDED, FAILED, TOO_LATE };
 
 /* ---- running ------------------------------------------------------------- */
 
+/* Whether the hook of the Python package sees a script that has no line. */
 static bool
-mentions_ebsp(const char *dir, const char *name)
+has_hook(const struct program *p)
 {
-    struct buf text = BUF_INIT(MAX_SCRIPT);
-    char *joined = fs_join(dir, name), *path = joined ? fs_home(joined) : NULL;
-    bool does = path && fs_read_regular(path, &text, NULL) == 0 &&
-                text.len > 0 && strstr(text.data, "ebsp") &&
-                strstr(text.data, "import");
+    return (p->is_ddp || p->joins_trainers) && program_env_has_hook();
+}
 
+/* Whether it mentions ebsp, or a library in which the hook can end it. */
+static bool
+is_known_script(const struct program *p, const char *name)
+{
+    static const char *const words[] = {
+        "ebsp", "torch", "trl", "transformers", "accelerate", "lightning"};
+    struct buf text = BUF_INIT(MAX_SCRIPT);
+    char *joined = fs_join(p->dir, name);
+    char *path = joined ? fs_home(joined) : NULL;
+    size_t n = has_hook(p) ? ARRAY_LEN(words) : 1;
+    bool is = false;
+
+    if (path && fs_read_regular(path, &text, NULL) == 0 && text.len > 0 &&
+        strstr(text.data, "import"))
+        for (size_t i = 0; i < n && !is; i++)
+            is = strstr(text.data, words[i]);
     buf_release(&text);
     mem_free(path);
     mem_free(joined);
-    return does;
+    return is;
 }
 
 /* Only the Python package ends a program early.  Any other would train to its
@@ -48,23 +62,47 @@ mentions_ebsp(const char *dir, const char *name)
 static bool
 can_be_ended(const struct program *p)
 {
+    if (p->is_ddp && !has_hook(p))
+        return false;
     for (size_t i = 0; p->argv[i]; i++) {
         const char *dot = strrchr(p->argv[i], '.');
 
         if (dot && strcmp(dot, ".py") == 0)
-            return mentions_ebsp(p->dir, p->argv[i]);
+            return is_known_script(p, p->argv[i]);
         if (i > 0 && strcmp(p->argv[i], "-m") == 0 &&
             strstr(p->argv[0], "python"))
             return true;
     }
-    return false;
+    return has_hook(p) && program_env_is_python_command(p);
 }
 
-/* The script sees itself as the only worker of a run in lockstep. */
+struct variable {
+    const char *name, *value;
+};
+
+static int
+set_variables(const struct variable *v, size_t n, struct err *err)
+{
+    for (size_t i = 0; i < n; i++)
+        if (setenv(v[i].name, v[i].value, true) != 0)
+            return err_nomem(err);
+    return 0;
+}
+
+/* The script sees itself as the only worker of a run in lockstep.  With --ddp
+ * it is also the only rank, whose store takes any free port. */
 static int
 set_environment(const struct check *c, const char *path, struct err *err)
 {
-    const char *const variables[][2] = {
+    static const struct variable of_rank[] = {{"EBSP_PROOF_DDP", "1"},
+                                              {"EBSP_MINI_BATCHES", "cut"},
+                                              {"RANK", "0"},
+                                              {"WORLD_SIZE", "1"},
+                                              {"LOCAL_RANK", "0"},
+                                              {"LOCAL_WORLD_SIZE", "1"},
+                                              {"MASTER_ADDR", "127.0.0.1"},
+                                              {"MASTER_PORT", "0"}};
+    const struct variable of_worker[] = {
         {"EBSP_PROOF", path},
         {"EBSP_WORKER", SUBJECT},
         {"EBSP_LOCKSTEP", "1"},
@@ -75,12 +113,11 @@ set_environment(const struct check *c, const char *path, struct err *err)
     struct program own = c->job.program; /* this machine has no python= */
 
     if (program_env_enter(&own, c->program_env.data, PROGRAM_AT_HOME, NULL,
-                          err) != 0)
+                          err) != 0 ||
+        set_variables(of_worker, ARRAY_LEN(of_worker), err) != 0 ||
+        (own.is_ddp && set_variables(of_rank, ARRAY_LEN(of_rank), err) != 0))
         return -1;
-    for (size_t i = 0; i < ARRAY_LEN(variables); i++)
-        if (setenv(variables[i][0], variables[i][1], true) != 0)
-            return err_nomem(err);
-    return 0;
+    return has_hook(&own) ? program_env_add_hook(PROGRAM_HOOK_CHECK, err) : 0;
 }
 
 /* This needs a process of its own, because it changes the folder and because a
@@ -156,9 +193,11 @@ explain_silence(const struct check *c, enum ending how)
                            "the script has not made its first steps in time",
                            "--join-limit gives it more time");
     if (how == ENDED)
-        return make_result(verdict, "failed",
-                           "the script has ended without calling ebsp.join",
-                           "see ebsp-python(7)");
+        return make_result(
+            verdict, "failed",
+            "the script has ended without calling ebsp.join, and "
+            "without a trainer that joins by itself",
+            "see ebsp-python(7)");
     return make_result(verdict, "failed", "the script has failed",
                        "its own message is above; if it works alone, it may "
                        "rely on the size of a mini-batch, which a share lacks");
@@ -209,19 +248,11 @@ check_prove(struct check *c, struct err *err)
         (c->job.program.is_ddp && strcmp(c->job.policy, "bsp") == 0) ||
         check_worst(&c->node[0].findings) == CHECK_ERROR)
         return 0;
-    if (c->job.program.is_ddp)
-        c->proof = make_result(
-            CHECK_WARNING, "not_compared",
-            "the script was not run, because with --ddp it has no call of ebsp "
-            "at which it could be ended before it saves a model",
-            "unequal shares are right if the loss is a mean over independent "
-            "samples; to see that, compare the losses of short runs under -p "
-            "bsp and -p balance");
-    else if (!can_be_ended(&c->job.program))
+    if (!can_be_ended(&c->job.program))
         c->proof = make_result(
             CHECK_WARNING, "not_compared",
             "the program was not run, because the command names no Python "
-            "script on this machine that imports ebsp",
+            "script on this machine that imports ebsp or PyTorch",
             "");
     else if (find_result(c, err) != 0)
         return -1;

@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/os/installed.h"
 #include "base/rng.h"
 #include "base/str.h"
 #include "core/job/program.h"
@@ -12,12 +13,14 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define BUNDLE   "EBSP_BUNDLE" /* names the folder of an ebsp that was sent */
+#define HOOK     "ebsp/_site"
 #define MAX_FILE ((size_t)16 << 20) /* larger ones are data, not compared */
 
 int64_t
@@ -320,6 +323,71 @@ program_env_name_python(const struct program *p, struct buf *to)
         return false;
     buf_adds(to, path);
     return !to->bad;
+}
+
+bool
+program_env_is_python_command(const struct program *p)
+{
+    char path[PATH_MAX], line[PATH_MAX];
+    FILE *f = find_executable(p->argv[0], path) ? fopen(path, "re") : NULL;
+    bool is = f && fgets(line, sizeof line, f) && strncmp(line, "#!", 2) == 0 &&
+              strstr(line, "python");
+
+    if (f)
+        (void)fclose(f);
+    return is;
+}
+
+static int
+find_hook(char **folder, struct err *err)
+{
+    return installed_find_folder(INSTALLED_PYTHON, HOOK "/sitecustomize",
+                                 folder, err);
+}
+
+bool
+program_env_has_hook(void)
+{
+    struct err ignored = ERR_INIT;
+    char *folder = NULL;
+    bool has = find_hook(&folder, &ignored) == 0 && folder;
+
+    mem_free(folder);
+    return has;
+}
+
+/* Where no library comes with this program, the hook loads the system's.  A
+ * script that imports ebsp keeps the library of its own package, and needs no
+ * hook. */
+int
+program_env_add_hook(enum program_hook hook, struct err *err)
+{
+    static const char *const names[] = {[PROGRAM_HOOK_DDP] = "ddp",
+                                        [PROGRAM_HOOK_AUTO] = "auto",
+                                        [PROGRAM_HOOK_CHECK] = "check"};
+    bool is_ddp = hook == PROGRAM_HOOK_DDP;
+    const char *variable = is_ddp ? "EBSP_LIBRARY" : "EBSP_HOOK_LIBRARY";
+    const char *old = getenv("PYTHONPATH");
+    char *folder = NULL, *library = NULL, *path = NULL;
+    int r = find_hook(&folder, err);
+
+    if (r == 0 && !folder && is_ddp)
+        r = err_set(err, ERR_CONFIG,
+                    "--ddp: " HOOK " is not installed with ebsp on this host");
+    if (r == 0)
+        r = installed_find(INSTALLED_LIBRARIES, "libebsp", &library, err);
+    if (r == 0 && folder) {
+        path = old && *old ? mem_printf("%s/" HOOK ":%s", folder, old)
+                           : fs_join(folder, HOOK);
+        if (!path || setenv("PYTHONPATH", path, true) != 0 ||
+            setenv("EBSP_HOOK", names[hook], true) != 0 ||
+            (library && setenv(variable, library, false) != 0))
+            r = err_nomem(err);
+    }
+    mem_free(folder);
+    mem_free(library);
+    mem_free(path);
+    return r;
 }
 
 int

@@ -49,6 +49,18 @@ bool program_env_shares_folder(const char *text);
 /* After that: appends the path of the program's interpreter, if it is Python.
  */
 bool program_env_name_python(const struct program *p, struct buf *to);
+/* After that: whether its executable is a script for Python, as the commands
+ * that pip installs are. */
+bool program_env_is_python_command(const struct program *p);
+
+/* What the start-up hook of the Python package does: it runs a script for
+ * torchrun, joins trainers that have no line, or does so for `ebsp check`. */
+enum program_hook { PROGRAM_HOOK_DDP, PROGRAM_HOOK_AUTO, PROGRAM_HOOK_CHECK };
+/* Whether the package is installed with this program. */
+bool program_env_has_hook(void);
+/* After that: has Python run the hook before the script.  Only
+ * PROGRAM_HOOK_DDP fails where the package is not installed. */
+int program_env_add_hook(enum program_hook hook, struct err *err);
 /* Fails unless execvp would find an executable of this name. */
 int program_env_find_executable(const char *name, struct err *err);
 

@@ -2,10 +2,8 @@
 /* The environment of a program: the user's, and this worker's share of its
  * host. */
 #include "base/err.h"
-#include "base/fs.h"
 #include "base/mem.h"
 #include "base/os/gpus.h"
-#include "base/os/installed.h"
 #include "base/os/machine.h"
 #include "base/str.h"
 #include "core/job/program_env.h"
@@ -18,7 +16,6 @@
 #include <unistd.h>
 
 #define THREADS "OMP_NUM_THREADS"
-#define HOOK    "ebsp/_site"
 
 static int
 set_count(const char *name, size_t value, bool replace)
@@ -54,37 +51,6 @@ choose_gpu(const struct join *j)
     return j->hides_gpus ? gpus_hide(&g) : gpus_take(&g, j->local_rank);
 }
 
-/* Python runs the hook's sitecustomize.py before the script.  Where no library
- * comes with this program, the hook loads the system's.  A script that imports
- * ebsp keeps the library of its own package, and needs no hook. */
-static int
-add_hook(bool is_ddp, struct err *err)
-{
-    const char *variable = is_ddp ? "EBSP_LIBRARY" : "EBSP_HOOK_LIBRARY";
-    const char *old = getenv("PYTHONPATH");
-    char *folder = NULL, *library = NULL, *path = NULL;
-    int r = installed_find_folder(INSTALLED_PYTHON, HOOK "/sitecustomize",
-                                  &folder, err);
-
-    if (r == 0 && !folder && is_ddp)
-        r = err_set(err, ERR_CONFIG,
-                    "--ddp: " HOOK " is not installed with ebsp on this host");
-    if (r == 0)
-        r = installed_find(INSTALLED_LIBRARIES, "libebsp", &library, err);
-    if (r == 0 && folder) {
-        path = old && *old ? mem_printf("%s/" HOOK ":%s", folder, old)
-                           : fs_join(folder, HOOK);
-        if (!path || setenv("PYTHONPATH", path, true) != 0 ||
-            setenv("EBSP_HOOK", is_ddp ? "ddp" : "auto", true) != 0 ||
-            (library && setenv(variable, library, false) != 0))
-            r = err_nomem(err);
-    }
-    mem_free(folder);
-    mem_free(library);
-    mem_free(path);
-    return r;
-}
-
 /* As under torchrun, an error of NCCL ends the rank instead of blocking it,
  * unless the environment says otherwise. */
 static int
@@ -92,7 +58,7 @@ prepare_rank(struct err *err)
 {
     if (set_count("TORCH_NCCL_ASYNC_ERROR_HANDLING", 1, false) != 0)
         return err_nomem(err);
-    return add_hook(true, err);
+    return program_env_add_hook(PROGRAM_HOOK_DDP, err);
 }
 
 static int
@@ -141,7 +107,7 @@ agent_set_environment(struct job *job, const struct join *j, struct err *err)
     if (job->program.is_ddp) /* the script chooses its GPU by LOCAL_RANK */
         return prepare_rank(err);
     if (job->program.is_lockstep && job->program.joins_trainers &&
-        add_hook(false, err) != 0)
+        program_env_add_hook(PROGRAM_HOOK_AUTO, err) != 0)
         return -1;
     return choose_gpu(j) == 0 ? 0 : err_nomem(err);
 }

@@ -1,0 +1,51 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Under `ebsp check`, a script without a line must not train to its end.
+
+With --ddp the script runs as the only rank, and its model in DDP is tested on
+the first loader that it trains on. Trainers join as they do without --ddp.
+"""
+from __future__ import annotations
+
+from typing import Any
+
+import torch
+from torch.utils.data import DataLoader
+
+from .._libraries import ddp
+from .._proof import finding
+from . import claim
+
+
+def _end_training(losses: Any) -> None:
+    if not claim.is_open():
+        return
+    if finding.is_for_ddp():
+        finding.give_up("the script does not train a model in DDP on a "
+                        "DataLoader")
+    finding.give_up("the script trains without a trainer that joins by itself",
+                    "add `import ebsp.torch as ebsp` and "
+                    "`loader = ebsp.join(model, opt, loader)`")
+
+
+def _watch_ddp() -> None:
+    models: list[Any] = []
+    joined: list[Any] = []  # the script's loader, and what replaces it
+
+    def replace(loader: Any) -> Any:
+        if (claim.is_open() and torch.is_grad_enabled()
+                and any(x.training for x in models) and claim.take()):
+            from ..torch import _loaders, _proof
+            plain = _loaders.clone(loader, DataLoader)
+            joined.extend([loader, _proof.join(models, None, plain, "mean")])
+        return joined[1] if joined and joined[0] is loader else loader
+
+    ddp.do_without_libuv()
+    ddp.watch_models(models.append)
+    ddp.replace_loaders(replace)
+
+
+def install(package: Any) -> None:
+    if claim.is_open():
+        ddp.watch_backward(_end_training)
+        if finding.is_for_ddp():
+            _watch_ddp()
