@@ -5,13 +5,15 @@
 #include <stdlib.h>
 #include <time.h>
 
+/* It counts whole microseconds.  Finer digits are noise, which would double
+ * the packed events of a long run. */
 int64_t
 clock_now_ns(void)
 {
     struct timespec t;
 
     clock_gettime(CLOCK_MONOTONIC, &t);
-    return (int64_t)t.tv_sec * NS_PER_S + t.tv_nsec;
+    return (int64_t)t.tv_sec * NS_PER_S + t.tv_nsec / 1000 * 1000;
 }
 
 int64_t

@@ -53,3 +53,14 @@ is_packed_beyond() { grep -s '"packed"' run/events.jsonl | grep -qvxF "$1"; }
     echo '{"offset": 5}' >run/stats.json
     ebsp top --once run | diff shown -
 }
+
+# bats test_tags=slow
+@test "after 10000 updates a push has rounded measures, and a policy that weighs them replays" {
+    blobs_job j.json '.epochs = 43 | .batch = 1 | .eval_every = 0 | .optimizer.lr = 0.001'
+    EBSP_TEST_PACK=4000000 expect 0 train j.json -r run -p kasync:k=2,norm=0.8
+    replays_exactly run
+    ebsp trace --events run | grep '"event":"push"' >pushes
+    head -n 20 pushes | grep -qE '"norm":[0-9.]{12}'
+    run ! grep -E '"base":1[0-9]{4},.*("(loss|norm)":[0.]*[1-9][0-9.]{5}|"compute":[0-9.]*[1-9][0-9]{0,2},)' pushes
+    grep -q '"base":10100,' pushes
+}

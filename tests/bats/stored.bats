@@ -81,6 +81,15 @@ recorded() {
     [ "$status" -ne 0 ]
 }
 
+@test "events that were packed in the first format are read, also behind later ones" {
+    tar -xf "$BATS_TEST_DIRNAME/../stored/pack-1.tar.xz"
+    ebsp trace --events pack-1/run | cmp - pack-1/events
+    EBSP_TEST_PACK=2000 expect 0 train --resume pack-1/run --epochs 12 --pace 2
+    ebsp trace --events pack-1/run >all
+    cmp -n "$(stat -c %s pack-1/events)" all pack-1/events
+    expect 0 chaos --check pack-1/run
+}
+
 @test "runs are resumed, whichever way they ended" {
     local run before
     for run in runs/*; do

@@ -1,38 +1,39 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A block of events.pack.  The input is taken as a text, which has to come
- * back.  With changed columns its block may be refused. */
+ * back.  With a changed code its block may be refused, and so may the input as
+ * the columns of the first format. */
 #include "base/buf.h"
 #include "base/mem.h"
+#include "base/rd.h"
 #include "core/rundir/events_block.h"
+#include "core/rundir/pack/columns.h"
+#include "core/rundir/pack/lines.h"
 
 #include <stdlib.h>
 #include <string.h>
-#include <zlib.h>
 
 int LLVMFuzzerTestOneInput(const unsigned char *data, size_t n);
 
-/* Lets the input change the columns of its own block, in pairs of a distance
- * from their end and a byte.  Random columns would hardly get past their sizes.
- */
+/* Lets the input change its own code, in pairs of a place and a byte.  Random
+ * code would hardly get past its first line. */
 static void
-decode_changed(struct events_block_sizes sizes, const void *stored,
-               const unsigned char *data, size_t n)
+decode_changed(const unsigned char *data, size_t n)
 {
-    uLongf size = sizes.columns, room = compressBound(size);
-    Bytef *columns = mem_alloc(size, 1), *changed = mem_alloc(room, 1);
-    struct buf text = BUF_INIT(EVENTS_BLOCK_MAX);
+    struct buf shapes = BUF_INIT(EVENTS_BLOCK_MAX), code = shapes;
+    char *text = mem_alloc(n, 1);
+    struct pack_text to = {text, text + n};
+    struct rd r;
 
-    if (uncompress(columns, &size, stored, sizes.stored) != Z_OK)
+    if (pack_encode_lines((const char *)data, n, &shapes, &code, NULL) != 0)
         abort();
     for (size_t i = 0; i + 1 < n && i < 8; i += 2)
-        columns[size - 1 - data[i]] = data[i + 1];
-    if (compress2(changed, &room, columns, size, 0) != Z_OK)
-        abort();
-    sizes.stored = (uint32_t)room;
-    (void)events_block_decode(&sizes, changed, &text, NULL);
-    buf_release(&text);
-    mem_free(columns);
-    mem_free(changed);
+        code.data[data[i] % code.len] = (char)data[i + 1];
+    rd_init(&r, code.data, code.len);
+    (void)pack_decode_lines(shapes.data, shapes.len, &r, to, NULL);
+    (void)pack_decode_columns(data, n, to, NULL);
+    buf_release(&shapes);
+    buf_release(&code);
+    mem_free(text);
 }
 
 int
@@ -49,7 +50,7 @@ LLVMFuzzerTestOneInput(const unsigned char *data, size_t n)
                             NULL) != 0 ||
         text.len != n || memcmp(text.data, data, n) != 0)
         abort();
-    decode_changed(sizes, block.data + EVENTS_BLOCK_HEAD, data, n);
+    decode_changed(data, n);
     buf_release(&block);
     buf_release(&text);
     return 0;

@@ -10,6 +10,7 @@
 #include "core/rundir/events_read.h"
 #include "tap.h"
 
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -49,30 +50,102 @@ any_text_comes_back(void)
     ok(round_trip(text, sizeof text), "and so do random ones");
 }
 
-/* The times and losses are random in all their digits. */
 static void
-a_step_takes_less_than_100_bytes(void)
+many_shapes_come_back(void)
+{
+    struct buf b = BUF_INIT(EVENTS_BLOCK_TEXT);
+
+    for (unsigned i = 0; i < 6000; i++) {
+        unsigned k = (unsigned)(rng_hash(4, i, 0) % 2000);
+
+        buf_addf(&b, "{\"%c%c%c\":%u,\"rank\":%u}\n", 'a' + k % 20,
+                 'a' + k / 20 % 20, 'a' + k / 400, k, i);
+    }
+    ok(round_trip(b.data, b.len), "more keys and ranks than have a place");
+    buf_release(&b);
+}
+
+static void
+a_changed_byte_is_noticed(void)
+{
+    static const char text[] = "{\"t\":1.25,\"loss\":0.12345678901234567}\n";
+    struct buf block = BUF_INIT(EVENTS_BLOCK_MAX), back = block;
+    struct events_block_sizes sizes;
+    size_t misread = 0;
+
+    events_block_encode(text, strlen(text), &block, NULL);
+    events_block_read_head((uint8_t *)block.data, &sizes, NULL);
+    for (size_t i = EVENTS_BLOCK_HEAD; i < block.len; i++) {
+        block.data[i] ^= 1;
+        buf_clear(&back);
+        misread += events_block_decode(&sizes, block.data + EVENTS_BLOCK_HEAD,
+                                       &back, NULL) == 0 &&
+                   memcmp(back.data, text, strlen(text)) != 0;
+        block.data[i] ^= 1;
+    }
+    ok(misread == 0, "a damaged block never gives another text");
+    buf_release(&block);
+    buf_release(&back);
+}
+
+#define WORKERS 8
+
+/* Seconds in whole microseconds, from `least` to `least` + `spread`. */
+static double
+draw(struct rng *rng, double least, double spread)
+{
+    return round(1e6 * (least + spread * rng_unit(rng))) / 1e6;
+}
+
+/* Adds a step in lockstep over a network: the workers push in any order, after
+ * 50 ms and up to 1 ms more each.  Returns the time at its end. */
+static double
+add_step(struct buf *b, struct rng *rng, unsigned step, double began)
+{
+    unsigned first = (unsigned)(rng_unit(rng) * WORKERS);
+    double t = began + 0.05, pushed[WORKERS];
+
+    for (unsigned i = 0; i < WORKERS; i++) {
+        unsigned rank = (first + i) % WORKERS;
+        double push = draw(rng, 0.004, 0.002), pull = draw(rng, 0.002, 0.001);
+
+        pushed[rank] = t += draw(rng, 0, 0.001);
+        buf_addf(b,
+                 "{\"t\":%.9f,\"event\":\"push\",\"rank\":%u,\"iteration\":%u,"
+                 "\"samples\":%u,\"loss\":%.5g,\"data\":%.9f,\"compute\":%.9f,"
+                 "\"push\":%.9f,\"pull\":%.9f,\"transfer\":%.9f}\n",
+                 t, rank, step, 3 + rank, rng_unit(rng),
+                 draw(rng, 0.001, 0.0005), draw(rng, 0.04, 0.002), push, pull,
+                 push + pull);
+    }
+    for (unsigned rank = 0; rank < WORKERS; rank++)
+        buf_addf(b,
+                 "{\"t\":%.9f,\"event\":\"add\",\"rank\":%u,\"iteration\":%u,"
+                 "\"weight\":%.17g}\n",
+                 t, rank, step, (3 + rank) / 52.0);
+    for (unsigned rank = 0; rank < WORKERS; rank++)
+        buf_addf(b,
+                 "{\"t\":%.9f,\"event\":\"release\",\"rank\":%u,"
+                 "\"iteration\":%u,\"held\":%.9f}\n",
+                 t, rank, step + 1, t - pushed[rank]);
+    return t;
+}
+
+/* The noise that is drawn for a step amounts to 68 bytes. */
+static void
+a_step_takes_little_more_than_its_noise(void)
 {
     struct buf b = BUF_INIT(EVENTS_BLOCK_TEXT);
     const unsigned steps = 1000;
-    uint64_t k = 0;
+    struct rng rng;
     double t = 0;
     size_t size;
 
-    for (unsigned i = 0; i < 2 * steps; i++) {
-        t += (double)(rng_hash(1, k++, 0) % 100000000) / 1e9;
-        buf_addf(&b,
-                 "{\"t\":%.9f,\"event\":\"push\",\"rank\":%u,\"iteration\":%u,"
-                 "\"loss\":%.17g,\"norm\":%.17g",
-                 t, i % 2, i / 2, (double)rng_hash(2, i, 0) / 2e19,
-                 (double)rng_hash(3, i, 0) / 2e19);
-        for (int part = 0; part < 6; part++)
-            buf_addf(&b, ",\"time\":0.%09u",
-                     (unsigned)(rng_hash(1, k++, 0) % 10000000));
-        buf_adds(&b, "}\n");
-    }
+    rng_init(&rng, 1);
+    for (unsigned i = 0; i < steps; i++)
+        t = add_step(&b, &rng, i, t);
     size = round_trip(b.data, b.len);
-    ok(size > 0 && size < 100 * steps, "a step of two workers: %zu bytes",
+    ok(size > 0 && size < 80 * steps, "a step of eight workers: %zu bytes",
        size / steps);
     buf_release(&b);
 }
@@ -188,7 +261,9 @@ main(void)
     pack = fs_join(run, "events.pack");
     setenv("EBSP_TEST_PACK", "2000", 1);
     any_text_comes_back();
-    a_step_takes_less_than_100_bytes();
+    many_shapes_come_back();
+    a_changed_byte_is_noticed();
+    a_step_takes_little_more_than_its_noise();
     a_long_stream_is_packed(path, pack);
     a_failed_packing_loses_nothing(path, pack);
     (void)fs_remove(run, NULL);

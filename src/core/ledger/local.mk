@@ -12,6 +12,7 @@ libebsp_a_SOURCES += \
 	src/core/ledger/suspicion.c src/core/ledger/suspicion.h \
 	src/core/ledger/ledger_peers.c \
 	src/core/ledger/stages.c src/core/ledger/stages.h \
+	src/core/ledger/measures.c src/core/ledger/measures.h \
 	src/core/ledger/models.c src/core/ledger/models.h \
 	src/core/ledger/order.c \
 	src/core/ledger/ranking.c src/core/ledger/ranking.h \

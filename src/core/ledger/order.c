@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "core/ledger/ledger.h"
+#include "core/ledger/measures.h"
 
 #include <ebsp/policy.h>
 
@@ -123,6 +124,7 @@ order_take_push(struct order *s, const struct segtab *t,
                 const struct msg_push *m)
 {
     bool stays = s->contribution == EBSP_PUSH_LOCAL;
+    double norm = measures_round(m->norm, s->version);
 
     s->missing = m->missing;
     return (struct policy_host_push){
@@ -130,10 +132,10 @@ order_take_push(struct order *s, const struct segtab *t,
             m->samples + (stays ? 0 : batch_list_get_samples(&s->carried)),
         .steps = m->n_steps,
         .compute_ns = m->times.compute_ns,
-        .loss = m->loss,
+        .loss = measures_round(m->loss, s->version),
         .begin = m->missing ? (double)m->missing / (double)t->n_floats : 0,
-        .gradient_norm = m->norm,
-        .distance = s->contribution == EBSP_PUSH_DELTA ? m->norm : m->distance};
+        .gradient_norm = norm,
+        .distance = s->contribution == EBSP_PUSH_DELTA ? norm : m->distance};
 }
 
 void

@@ -2,12 +2,12 @@
 /* Compresses a piece of the event stream without loss.
  *
  * Deflate alone does badly on the digits of times, between which the same keys
- * come again and again.  So the numbers are taken out of the text first.  Those
- * that follow the same beginning of a line form a column, which holds the
- * difference of each to the one before. */
+ * come again and again.  So the numbers are taken out of the text, and each is
+ * coded against a prediction (pack/model.h). */
 #ifndef EBSP_CORE_RUNDIR_EVENTS_BLOCK_H
 #define EBSP_CORE_RUNDIR_EVENTS_BLOCK_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -15,14 +15,16 @@ struct buf;
 struct err;
 
 /* Most bytes of text in a block. */
-#define EVENTS_BLOCK_TEXT ((size_t)2 << 20)
-/* Most bytes of its columns, and of the whole block. */
+#define EVENTS_BLOCK_TEXT ((size_t)8 << 20)
+/* Most bytes of what it has deflated, and of the whole block. */
 #define EVENTS_BLOCK_MAX  (4 * EVENTS_BLOCK_TEXT)
 #define EVENTS_BLOCK_HEAD 12
 
 struct events_block_sizes {
-    uint32_t text, columns;
-    uint32_t stored; /* behind the head */
+    uint32_t text;
+    uint32_t inflated; /* what its stream of zlib holds */
+    uint32_t stored;   /* behind the head */
+    bool is_coded;     /* else it has the first format */
 };
 
 /* Appends the block for 1 to EVENTS_BLOCK_TEXT bytes, which may be any. */

@@ -12,5 +12,10 @@ libebsp_a_SOURCES += \
 	src/core/rundir/verdict.c src/core/rundir/verdict.h \
 	src/core/rundir/mix_effect.c src/core/rundir/mix_effect.h \
 	src/core/rundir/outputs.c src/core/rundir/outputs.h \
+	src/core/rundir/pack/coder.c src/core/rundir/pack/coder.h \
+	src/core/rundir/pack/columns.c src/core/rundir/pack/columns.h \
+	src/core/rundir/pack/lines.c src/core/rundir/pack/lines.h \
+	src/core/rundir/pack/model.c src/core/rundir/pack/model.h \
+	src/core/rundir/pack/number.c src/core/rundir/pack/number.h \
 	src/core/rundir/run_address.c src/core/rundir/run_address.h \
 	src/core/rundir/rundir.c src/core/rundir/rundir.h

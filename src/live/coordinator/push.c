@@ -3,12 +3,15 @@
  * with ADD, COMMIT and RELEASE, which actions.c carries out. */
 #include "base/clock.h"
 #include "base/str.h"
+#include "core/ledger/measures.h"
 #include "core/rundir/event.h"
 #include "live/coordinator/coordinator_impl.h"
 
 #include <ebsp/policy.h>
 
 #include <math.h>
+
+#define MEASURE_CAP 32 /* holds a double with all its digits */
 
 /* ---- 1. The message has arrived ------------------------------------------ */
 
@@ -104,6 +107,14 @@ push_prove(struct worker_slot *w)
 
 /* ---- 4. The policy gets it ----------------------------------------------- */
 
+/* Returns JSON. */
+static const char *
+show_measure(char to[MEASURE_CAP], double value, uint64_t version)
+{
+    str_printf(to, MEASURE_CAP, "%.*g", measures_count_digits(version), value);
+    return isfinite(value) ? to : "null";
+}
+
 /* What the events "push" and "passed" have in common. */
 static void
 describe_answer(const struct worker_slot *w,
@@ -111,7 +122,7 @@ describe_answer(const struct worker_slot *w,
 {
     struct events *e = w->model->c.events;
     const struct msg_push *m = &w->push_msg;
-    char factor[24];
+    char factor[24], text[MEASURE_CAP];
 
     events_uint(e, "rank", w->rank);
     events_uint(e, "iteration", m->iteration);
@@ -120,9 +131,9 @@ describe_answer(const struct worker_slot *w,
     events_uint(e, "version", store_get_version(w->model->ledger.store));
     events_uint(e, "samples", m->samples);
     if (!w->lacks_loss)
-        events_num(e, "loss", m->loss);
+        events_json(e, "loss", show_measure(text, m->loss, w->order.version));
     if (!isnan(m->norm)) /* else it was not measured */
-        events_num(e, "norm", m->norm);
+        events_json(e, "norm", show_measure(text, m->norm, w->order.version));
     events_seconds(e, "data", m->times.data_ns);
     events_seconds(e, "compute", m->times.compute_ns);
     events_seconds(e, "push", m->times.push_ns);
@@ -176,14 +187,29 @@ count_loss(struct trained_model *m, double loss)
     m->loss_weight = EVENT_LOSS_FADE * m->loss_weight + (1 - EVENT_LOSS_FADE);
 }
 
+/* Times that a program or the emulation has computed are finer than the clock's
+ * microseconds, and their last digits would only take room in the events. */
+static void
+round_times(struct worker_slot *w)
+{
+    struct work_times *t = &w->push_msg.times;
+    int64_t *all[] = {&t->data_ns, &t->compute_ns,     &t->push_ns,
+                      &t->pull_ns, &t->push_hidden_ns, &t->pull_hidden_ns,
+                      &w->away_ns};
+
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++)
+        *all[i] -= *all[i] % 1000;
+}
+
 void
 push_accept(struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
-    struct policy_host_push push =
-        order_take_push(&w->order, w->model->t, &w->push_msg);
+    struct policy_host_push push;
     struct err err = ERR_INIT;
 
+    round_times(w);
+    push = order_take_push(&w->order, w->model->t, &w->push_msg);
     push.away_ns = w->away_ns;
     link_meter_amend_push(w, &push);
     CALL_OPTIONAL(co->engine->amend_push, w, &push);
@@ -195,7 +221,7 @@ push_accept(struct worker_slot *w)
     (w->order.contribution == EBSP_PUSH_PASS ? passed_event
                                              : push_event)(co, w, &push);
     if (!w->lacks_loss)
-        count_loss(w->model, w->push_msg.loss);
+        count_loss(w->model, push.loss);
     if (co->engine->accept(w, &err) != 0 ||
         policy_host_push(co->host, co->clock.now_ns, w->rank, &push, &err) != 0)
         coordinator_fail(co, &err);

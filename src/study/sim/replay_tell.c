@@ -2,6 +2,7 @@
 /* Delivers the recorded events to the policy. */
 #include "base/err.h"
 #include "base/str.h"
+#include "core/ledger/measures.h"
 #include "study/sim/replay_impl.h"
 
 #include <inttypes.h>
@@ -86,11 +87,13 @@ replay_on_start(struct replay *p, struct err *err)
                : -1;
 }
 
-/* Values that are not finite are recorded as null. */
+/* Values that are not finite are recorded as null.  Older runs have recorded
+ * all digits in every update. */
 static bool
-is_same(double recorded, double computed)
+is_same(double recorded, double computed, uint64_t version)
 {
-    return recorded == computed || (isnan(recorded) && !isfinite(computed));
+    return measures_round(recorded, version) == computed ||
+           (isnan(recorded) && !isfinite(computed));
 }
 
 /* All of it is the recording's. */
@@ -140,6 +143,7 @@ replay_on_push(struct replay *p, struct err *err)
 {
     const struct policy_host_push *mine;
     struct policy_host_push push;
+    uint64_t version;
     uint32_t rank;
 
     if (take_rank(p, POLICY_HOST_RUNNING, &rank, err) != 0)
@@ -148,6 +152,7 @@ replay_on_push(struct replay *p, struct err *err)
         return push_of_program(p, rank, err);
     if (finish_order(p, rank, err) != 0)
         return -1;
+    version = learner_get_order(p->l, rank)->version;
     learner_deliver(p->l, rank);
     mine = learner_get_push(p->l, rank);
     push = *mine;
@@ -161,8 +166,8 @@ replay_on_push(struct replay *p, struct err *err)
     push.bytes = (uint64_t)p->e.push.bytes;
     push.transfer_ns = llround(p->e.push.transfer_s * 1e9);
     if (p->result->strange_line == 0 &&
-        (!is_same(push.loss, mine->loss) ||
-         !is_same(push.gradient_norm, mine->gradient_norm)))
+        (!is_same(push.loss, mine->loss, version) ||
+         !is_same(push.gradient_norm, mine->gradient_norm, version)))
         p->result->strange_line = p->trace.number;
     /* the coordinator withheld such pushes from the policy */
     if (!p->host || !isfinite(push.loss) || !isfinite(push.gradient_norm))
