@@ -46,6 +46,14 @@ test_lines(void)
         {"ebsp\xe2\x80\x91invitation&nbsp;1 exam=\r\nple.org:1 2=20\r\n" SECRET
          "=20",
          "example.org"},
+        {"Ebsp-invitation 1 h:1 2 " SECRET, "h"},
+        {"ebsp-invitation 1 http://h:1/ 2 " SECRET, "h"},
+        {"ebsp-invitation 1 <http://h:1|h:1> 2 " SECRET, "h"},
+        {"ebsp-invitation 1 h:1<https://safe.example/?u=\nh%3A1> 2 " SECRET,
+         "h"},
+        {"ebsp-invitation 1 [[::1]:1](http://[::1]:1/) 2 " SECRET, "::1"},
+        {"ebsp-invitation 1 httpd.example:1 2 " SECRET " <http://",
+         "httpd.example"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {

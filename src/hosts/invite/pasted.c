@@ -14,6 +14,37 @@
 #define BREAK      '\n'
 #define MAX_BREAKS 8 /* in front of the secret */
 
+/* ---- links --------------------------------------------------------------- */
+
+/* The address of a run looks like that of a web page, so it may have become a
+ * link: ADDRESS<URL> in mail, <URL|ADDRESS> in Slack, [ADDRESS](URL) in
+ * Markdown, or just a URL.  This leaves the address, with blanks for the rest.
+ */
+static void
+remove_links(char *text)
+{
+    for (char *p = text; (p = strstr(p, "http")); p++) {
+        char *from = p, *end = p + strlen("http");
+        char *open;
+
+        end += *end == 's';
+        if (strncmp(end, "://", 3) != 0)
+            continue;
+        end += 3;
+        if (p > text && p[-1] == '<') {
+            end += strcspn(end, "|> ");
+        } else if (p - text >= 2 && !strncmp(p - 2, "](", 2)) {
+            from = p - 2;
+            end += strcspn(end, ") ");
+            for (open = from; open > text && !isspace((unsigned char)open[-1]);)
+                open--;
+            if (*open == '[')
+                *open = ' ';
+        }
+        memset(from, ' ', (size_t)(end - from));
+    }
+}
+
 /* ---- gaps ---------------------------------------------------------------- */
 
 static bool
@@ -71,7 +102,7 @@ skip_magic(const char *text)
         bool has_break = *text == BREAK;
 
         text += has_break;
-        if (*text == *m)
+        if (tolower((unsigned char)*text) == *m)
             text++;
         else if (!has_break || *m != '-') /* a hyphen of Unicode is a break */
             return NULL;
@@ -183,6 +214,7 @@ invitation_parse(struct invitation *to, const char *bytes, size_t n,
     for (size_t i = 0; i < n && i < INVITATION_MAX_TEXT; i++)
         if (bytes[i]) /* without zeros, UTF-16 is ASCII */
             text[len++] = bytes[i];
+    remove_links(text);
     simplify(text);
     for (const char *p = text; *p && !is_found; p++) {
         const char *rest = skip_magic(p);
