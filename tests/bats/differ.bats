@@ -52,6 +52,7 @@ from_far() {
         grep -q 'worker 1 (joiner1.*its samples differ from those of worker 0' log
         grep -q 'has .--rate 2. where the run has .--rate private.' log
         grep -q "a module in the script's folder, differs from that of worker 0" log
+        grep -q '^result: different.* a worker has had other samples' log
     done
 }
 
@@ -83,6 +84,7 @@ from_far() {
     expect 0 run -r run -n 1 -p balance -- "$python" line.py
     stderr_has "line.py has changed since the run began"
     [[ $stderr != *"a module"* ]]
+    json_true run/summary.json '.verdict.reasons == ["a worker has run another script or module"]'
     sed -i 's/BATCH, 1)/BATCH, 2)/' line.py
     expect 0 run --resume run
     stderr_has "differs from that of the checkpoint"

@@ -37,13 +37,14 @@ show_words(char to[WORDS_SHOWN], const struct buf *words)
 }
 
 static void
-compare_arguments(const struct worker_slot *w, const struct command *c)
+compare_arguments(struct worker_slot *w, const struct command *c)
 {
     const struct coordinator *co = w->coordinator;
     struct buf own = BUF_INIT(JSON_MAX_BYTES), other = BUF_INIT(JSON_MAX_BYTES);
     char here[WORDS_SHOWN], there[WORDS_SHOWN];
 
     if (command_has_other_arguments(c, &co->program.command, &own, &other)) {
+        w->program.has_other_command = true;
         show_words(here, &own);
         show_words(there, &other);
         log_warn(co->c.log, "run",
@@ -66,6 +67,7 @@ compare_files(struct worker_slot *w, const struct command *c, const char *how)
 
     while ((file = command_find_other_file(c, &co->program.command, &i))) {
         w->program.has_other_script |= file->is_script;
+        w->program.has_other_command |= !file->is_script;
         log_warn(co->c.log, "run", "worker %u (%s): %s %s", w->rank, w->host,
                  str_show(shown, file->text), how);
     }
@@ -120,7 +122,7 @@ program_on_script(struct worker_slot *w, const struct frame_head *h,
 /* ---- models -------------------------------------------------------------- */
 
 int
-program_compare_model(const struct worker_slot *w, const struct jcur *root,
+program_compare_model(struct worker_slot *w, const struct jcur *root,
                       struct err *err)
 {
     const struct coordinator *co = w->coordinator;
@@ -135,20 +137,39 @@ program_compare_model(const struct worker_slot *w, const struct jcur *root,
         m.epochs = known->epochs;
     if (r == 0)
         r = program_model_compare(&m, known, owner, err);
-    if (r == 0 && program_model_has_other_samples(&m, known))
+    if (r == 0 && program_model_has_other_samples(&m, known)) {
+        w->program.has_other_samples = true;
         log_warn(co->c.log, "run",
                  "worker %u (%s): its samples differ from those of %s: does "
                  "the program split its data without a seed (random_split), or "
                  "do its files or their order differ?",
                  w->rank, w->host, owner);
+    }
     if (r == 0 && !w->program.has_other_script &&
-        program_model_has_other_code(&m, known))
+        program_model_has_other_code(&m, known)) {
+        w->program.has_other_script = true;
         log_warn(co->c.log, "run",
                  "worker %u (%s): its script, or a module in the script's "
                  "folder, differs from that of %s",
                  w->rank, w->host, owner);
+    }
     program_model_release(&m);
     return r;
+}
+
+void
+program_judge_differences(const struct worker_slot *w)
+{
+    struct verdict *v = &w->coordinator->verdict;
+
+    if (w->program.has_other_samples)
+        verdict_add(v, VERDICT_DIFFERENT, "a worker has had other samples");
+    if (w->program.has_other_script)
+        verdict_add(v, VERDICT_UNCHECKED,
+                    "a worker has run another script or module");
+    if (w->program.has_other_command)
+        verdict_add(v, VERDICT_UNCHECKED,
+                    "a worker has had other arguments or files");
 }
 
 /* The first model is the standard for all others, so it comes from one of the

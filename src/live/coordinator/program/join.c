@@ -218,6 +218,7 @@ program_forget(struct worker_slot *w)
     struct prefetch_queue *q;
 
     w->program.has_sent_script = w->program.has_other_script = false;
+    w->program.has_other_command = w->program.has_other_samples = false;
     if (!w->coordinator->program.dealer.queue)
         return;
     if (w->coordinator->program.giver == w)

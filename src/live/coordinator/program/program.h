@@ -51,7 +51,8 @@ struct slot_program {
     uint32_t epochs_begun; /* 1 + the epoch of its last push; 0: none */
     struct totals *totals; /* its last numbers for totals.c, or NULL */
     bool has_sent_script;
-    bool has_other_script; /* a warning has said so */
+    /* Warnings have said in what it differs from the run. */
+    bool has_other_script, has_other_command, has_other_samples;
     struct waiting_model waiting;
 };
 
@@ -116,8 +117,11 @@ int program_note_command(struct coordinator *co, struct err *err);
 int program_on_script(struct worker_slot *w, const struct frame_head *h,
                       const void *body, struct err *err);
 /* ERR_CONFIG if the model does not fit.  Warns about other samples or code. */
-int program_compare_model(const struct worker_slot *w, const struct jcur *root,
+int program_compare_model(struct worker_slot *w, const struct jcur *root,
                           struct err *err);
+/* Enters what these comparisons have found into the verdict.  That waits until
+ * the worker is ready, because one that is sent away changes nothing. */
+void program_judge_differences(const struct worker_slot *w);
 /* Returns true if the model has to wait for the one that it is compared with.
  * program_retry_model passes it to `handle` once that has come. */
 bool program_put_off_model(struct worker_slot *w, const struct frame_head *h,
