@@ -115,6 +115,7 @@ counts() {
     RATE=0.5 GAMMA=0.1 expect 0 run --resume run -n 2
     stderr_has "checkpoint hold: lr=0.01 in place of 0.5"
     stderr_has "gamma=0.7 in place of 0.1"
+    stderr_has 'param_groups[0]["lr"] = x'
     json_true run/summary.json '.samples == 360'
     counts 360 0
     equals_alone

@@ -63,7 +63,9 @@ def compare(pairs: list[tuple[Settings, Settings]]) -> str | None:
         text for own, run in pairs for text in _list_differences(own, run)))
     if not found:
         return None
+    key = found[0].partition("=")[0]
+    place = (f"scheduler.{key}" if key in _OF_A_SCHEDULER
+             else f'opt.param_groups[0]["{key}"]')
     return ("the script's new settings are not used, and those of the "
             f"checkpoint hold: {', '.join(found[:_MOST_NAMED])}; to change "
-            "one, set it inside the training loop, as in "
-            '`opt.param_groups[0]["lr"] = x`')
+            f"one, set it inside the training loop, as in `{place} = x`")
