@@ -49,6 +49,8 @@ class Client:
         self._check(self._lib.ebsp_open(self._run, self.start, self.memory))
         self._shared = {self.memory.push}
         self.n_answers = 0  # that the run has given
+        # It stays true if a handler of a signal ends the script meanwhile.
+        self.is_waiting = False
         self.can_sum_early = hasattr(self._lib, "ebsp_sum_early")
         # The part of a vector that each tensor takes, and its shape.
         self.layout = [(slice(at, at + prod(entry.shape)), entry.shape)
@@ -146,9 +148,10 @@ class Client:
 
     def _call_until_answered(self, name: str, answer: object) -> int:
         function = getattr(self._lib, name)
-        result = _abi.AGAIN
+        result, self.is_waiting = _abi.AGAIN, True
         while result == _abi.AGAIN:
             result = function(self._run, answer, TIMEOUT_MS)
+        self.is_waiting = False
         self.n_answers += 1
         return self._check(result)
 

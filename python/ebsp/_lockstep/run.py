@@ -218,6 +218,8 @@ class LockstepRun:
             if error is not None:
                 self._ending.explain(error)
                 return
+            if self.group.client.is_waiting:  # no further call is possible
+                return
             if self.loop:
                 self.loop.end_iteration()
             self.totals.check()
