@@ -249,6 +249,42 @@ have_pushed() {
     done
 }
 
+@test "the commands for a stall of the only worker replace it, as they are printed" {
+    for policy in "$(restless)" bsp; do
+        EBSP_TEST_SECOND=50 starts hang=15 -n 1 -p "$policy" --checkpoint-every 1
+        are_held 0
+        says "to replace it: "
+        PATH=${EBSP%/*}:$PATH sh -c "$(sed -n 's/^to replace it: //p' log | tail -n 1)"
+        within 30 test -e model || touch go
+        ends_with 0
+        [ ! -e go ]
+        rm model
+    done
+}
+
+# bats test_tags=slow
+@test "a script that hangs after the training is named, with the host as the user has written it" {
+    make_ssh
+    for policy in "$(restless)" bsp; do
+        EBSP_TEST_SECOND=110 starts linger=1 -p "$policy" --ssh "$PWD/ssh" --hosts 127.0.0.1:2
+        says "worker 1 (127.0.0.1) .* outside of its training loop, at common.py:[0-9]"
+        touch go
+        ends_with 0
+    done
+    says "still runs .* after the training"
+    says "ebsp ctl run stop$"
+}
+
+@test "a script whose handler of SIGTERM exits leaves no traceback" {
+    for policy in "$(restless)" bsp; do
+        starts 'exits=1 nap=0.3' -p "$policy"
+        within 30 grep -qs '"event":"commit"' run/events.jsonl
+        kill "$pid"
+        ends_with 143
+        run ! grep Traceback run/log
+    done
+}
+
 @test "an error that recurs at the same place ends the run, and is named" {
     for policy in "$(restless)" bsp; do
         starts bad=77 -p "$policy" --max-restarts 50

@@ -8,10 +8,13 @@ hang   the step from which the first process of the last rank waits for it
 hanger the rank that hangs in place of the last one
 fail   the step at which the first process of each rank fails
 away   with any value, the lead waits for "go" in its evaluation
+linger with any value, the last rank waits for "go" after the training
+exits  with any value, a handler of SIGTERM calls sys.exit
 bad    the sample that cannot be read
 give   the seconds that it takes to give the state, or -1 if that fails
 """
 import os
+import signal
 import sys
 import time
 from pathlib import Path
@@ -54,6 +57,8 @@ def misbehave(rows):
 
 
 def main():
+    if "exits" in OPTIONS:
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     x = np.random.default_rng(0).normal(size=(200, 4))
     y, w = x @ [1, 2, 3, 4], np.zeros(4, "f")
     moment = {"v": np.zeros(4, "f")}
@@ -73,6 +78,8 @@ def main():
             hold()
     if ebsp.evaluates():
         np.savetxt("model", w)
+    if "linger" in OPTIONS and ebsp.rank() == ebsp.workers() - 1:
+        hold()
 
 
 if __name__ == "__main__":

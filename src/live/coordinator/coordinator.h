@@ -40,6 +40,9 @@ struct coordinator_starter {
                  const int shared[JOIN_FDS], struct err *err);
     /* Can the process of this rank share memory with the coordinator? */
     bool (*is_here)(void *ctx, uint32_t rank);
+    /* The name by which the user knows the rank's host, such as an alias of
+     * ssh.  The machine's own name may be random, or the same on all hosts. */
+    const char *(*get_host)(void *ctx, uint32_t rank);
     /* Has the last attempt to reach the rank's host failed in the network? */
     bool (*is_unreachable)(void *ctx, uint32_t rank);
     /* What becomes of the files that the rank's program writes. */

@@ -19,7 +19,8 @@ seconds(int64_t ns)
     return (double)ns / (double)NS_PER_S;
 }
 
-/* Logs the workers that the policy waits for. */
+/* Logs the workers that the policy waits for.  Once stalls.c has named one,
+ * that file repeats the warning, less and less often. */
 static void
 log_running(struct coordinator *co, int64_t now)
 {
@@ -30,7 +31,9 @@ log_running(struct coordinator *co, int64_t now)
             (policy_host_get_state(co->host, i) != POLICY_HOST_RUNNING &&
              !ASK_OPTIONAL(co->placement->is_mixing, w)))
             continue;
-        log_line(co->c.log, co->engine->long_step_level, "run",
+        log_line(co->c.log,
+                 w->stall.named_ns > 0 ? LOG_INFO : co->engine->long_step_level,
+                 "run",
                  "update %llu: waiting %.1f s for worker %u (%s), last push "
                  "%llu, heartbeat %.1f s ago",
                  (unsigned long long)coordinator_count_updates(co),

@@ -66,17 +66,25 @@ takes_part(const struct worker_slot *w)
     return w->conn && (w->state == SLOT_READY || w->state == SLOT_IDLE);
 }
 
-/* Finds for how long the worker's answer has been due.  A worker whose vectors
- * are on their way is not late, however slow its link is. */
+/* A worker whose vectors are on their way is not late, however slow its link
+ * is. */
 static void
-measure_delay(struct worker_slot *w, int64_t now)
+note_transfer(struct worker_slot *w, int64_t now)
 {
     uint64_t n_bytes = conn_get_received(w->conn) + conn_get_sent(w->conn);
-    int64_t since_ns, delay_ns = 0;
 
     if (n_bytes - w->stall.n_bytes > MOVING_BYTES)
         w->stall.moved_ns = now;
     w->stall.n_bytes = n_bytes;
+}
+
+/* Finds for how long the worker's answer has been due. */
+static void
+measure_delay(struct worker_slot *w, int64_t now)
+{
+    int64_t since_ns, delay_ns = 0;
+
+    note_transfer(w, now);
     since_ns =
         later(later(w->ordered_ns, w->waited_until_ns), w->stall.moved_ns);
     if (slot_owes_answer(w) && since_ns < now)
@@ -100,10 +108,20 @@ is_later_than(const struct worker_slot *w, int64_t limit_ns)
 
 /* ---- naming -------------------------------------------------------------- */
 
+static const char *
+name_host(const struct worker_slot *w)
+{
+    const struct coordinator_config *c = &w->coordinator->c;
+
+    return w->seat || c->starter->is_here(c->starter_ctx, w->rank)
+               ? w->host
+               : c->starter->get_host(c->starter_ctx, w->rank);
+}
+
 static void
 add_ctl(const struct coordinator *co, const char *before, struct buf *to)
 {
-    buf_addf(to, "%s: ebsp ctl ", before);
+    buf_addf(to, "%sebsp ctl ", before);
     shell_add_word(to, co->c.run);
 }
 
@@ -114,14 +132,18 @@ add_remedy(const struct worker_slot *w, struct buf *to)
     const struct coordinator *co = w->coordinator;
 
     if (coordinator_count_remaining(co) > coordinator_faults(co)->min_workers) {
-        add_ctl(co, "to go on without it", to);
+        add_ctl(co, "to go on without it: ", to);
         buf_addf(to, " remove-worker %u", w->rank);
     } else if (co->placement->save) {
-        add_ctl(co, "to replace it", to);
-        add_ctl(co, " add-worker; then", to);
+        add_ctl(co, "to replace it: ", to);
+        buf_adds(to, " add-worker ");
+        shell_add_word(
+            to, w->seat ? "local"
+                        : co->c.starter->get_host(co->c.starter_ctx, w->rank));
+        add_ctl(co, " && ", to);
         buf_addf(to, " remove-worker %u", w->rank);
     } else {
-        add_ctl(co, "to end the run", to);
+        add_ctl(co, "to end the run: ", to);
         buf_adds(to, " stop");
     }
 }
@@ -142,9 +164,36 @@ name_if_stalled(struct worker_slot *w)
     w->stall.named_ns = w->stall.delay_ns;
     add_remedy(w, &remedy);
     log_warn(w->coordinator->c.log, "run",
-             "worker %u (%s) has made no step for %s: %s\n%s", w->rank, w->host,
-             show_time(time, w->stall.delay_ns),
+             "worker %u (%s) has made no step for %s: %s\n%s", w->rank,
+             name_host(w), show_time(time, w->stall.delay_ns),
              describe_doing(w, doing, sizeof doing),
+             remedy.bad ? "" : remedy.data);
+    buf_release(&remedy);
+}
+
+void
+stalls_check_finishing(struct worker_slot *w, int64_t now)
+{
+    struct coordinator *co = w->coordinator;
+    struct buf remedy = BUF_INIT(1 << 16);
+    int64_t delay_ns;
+    char time[32];
+
+    if (!w->stall.is_finishing) {
+        w->stall.is_finishing = true;
+        w->stall.moved_ns = now;
+        w->stall.named_ns = 0;
+    }
+    note_transfer(w, now);
+    delay_ns = deadline_get_elapsed(co, w->stall.moved_ns, now);
+    if (delay_ns <= later(STALL_NS, 2 * w->stall.named_ns))
+        return;
+    w->stall.named_ns = delay_ns;
+    add_ctl(co, "to end the run without it: ", &remedy);
+    log_warn(co->c.log, "run",
+             "worker %u (%s) still runs %s after the training: %s\n%s stop",
+             w->rank, name_host(w), show_time(time, delay_ns),
+             has_reported(w) ? w->stall.doing : "its program has not ended",
              remedy.bad ? "" : remedy.data);
     buf_release(&remedy);
 }
@@ -175,7 +224,7 @@ name_for_stop(struct worker_slot *w)
         co->c.log, "checkpoint",
         "the last checkpoint waits for worker %u (%s): %s\n%s are not "
         "saved yet",
-        w->rank, w->host, describe_doing(w, doing, sizeof doing),
+        w->rank, name_host(w), describe_doing(w, doing, sizeof doing),
         trained_model_describe_unsaved(co->model, unsaved, sizeof unsaved));
 }
 

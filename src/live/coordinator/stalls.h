@@ -22,12 +22,16 @@ struct slot_stall {
     int64_t moved_ns;          /* when a check last saw a transfer */
     int64_t delay_ns;          /* at the last check */
     int64_t named_ns;          /* the delay that the log has named; 0: none */
+    bool is_finishing;         /* the training has ended, but not its program */
     int64_t usual_away_ns;     /* the longest delay outside of that loop */
 };
 
 /* Names workers whose answers are overdue, and removes those that keep an end
  * from getting its checkpoint. */
 void stalls_check(struct coordinator *co, int64_t now);
+/* Names the worker if its program keeps the run from ending after the
+ * training. */
+void stalls_check_finishing(struct worker_slot *w, int64_t now);
 /* Keeps what the worker's program says that it is doing. */
 void stalls_note_doing(struct worker_slot *w, const char *text, bool is_away);
 /* Has the program left its training loop since its last answer? */

@@ -355,6 +355,12 @@ kill_worker(void *ctx, uint32_t rank)
     launcher_kill_rank(w->launcher, rank, SIGKILL);
 }
 
+static const char *
+get_host(void *ctx, uint32_t rank)
+{
+    return workers_describe_host(*(struct workers **)ctx, rank);
+}
+
 static void
 describe_worker(void *ctx, uint32_t rank, char *to, size_t cap)
 {
@@ -368,6 +374,7 @@ const struct coordinator_starter workers_starter = {
     .start = start_worker,
     .serve = start_server,
     .is_here = is_here,
+    .get_host = get_host,
     .is_unreachable = is_unreachable,
     .get_files_way = get_files_way,
     .place = place_worker,

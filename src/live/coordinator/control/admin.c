@@ -49,7 +49,7 @@ coordinator_remove_worker(struct coordinator *co, uint32_t rank,
         return err_set(err, ERR_USAGE,
                        "worker %u is needed: the run wants at least %u", rank,
                        min);
-    coordinator_worker_dismiss(co, w, "removed on demand");
+    coordinator_worker_dismiss(co, w, "ebsp ctl has asked for it");
     coordinator_settle(co);
     return 0;
 }

@@ -86,7 +86,8 @@ writes_as_well(const struct worker_slot *w, const struct worker_slot *lead)
         (way == FILES_ARE_FETCHED && !co->lockstep.has_lead_saved))
         return true;
     return !co->c.starter->is_here(co->c.starter_ctx, lead->rank) &&
-           !strcmp(w->host, lead->host);
+           !strcmp(co->c.starter->get_host(co->c.starter_ctx, w->rank),
+                   co->c.starter->get_host(co->c.starter_ctx, lead->rank));
 }
 
 /* A newcomer takes over only from a lead that has come late itself, or from a

@@ -132,9 +132,11 @@ program_check_finishing(struct worker_slot *w, int64_t now)
                  "after the stop",
                  w->rank, w->host, FINISH_S);
         slot_stop(w);
-    } else if (w->conn && !deadline_is_silent(co, w, now) &&
-               w->program.is_working) {
-        (void)deadline_is_stuck(co, w, now);
+    } else if (w->conn && !deadline_is_silent(co, w, now)) {
+        if (!asked)
+            stalls_check_finishing(w, now);
+        if (w->program.is_working)
+            (void)deadline_is_stuck(co, w, now);
     }
 }
 
