@@ -180,6 +180,20 @@ have_pushed() {
     stdout_has "800 were drawn, 800 applied and 0 dropped"
 }
 
+# bats test_tags=slow
+@test "a newcomer that loses the run in its first epoch raises only Lost" {
+    # shellcheck disable=SC2016 # for sh
+    bg log ebsp run -r run -n 2 -p "$(restless)" -- \
+        sh -c 'trap "" TERM; exec "$0" "$@" 2>>errors' \
+        "$python" "$programs/lost_work.py" nap=0.5 fail=2 failer=1
+    pid=${pids[-1]}
+    wait_for run/log 'ready rank=1 life=1' 30
+    kill -KILL "$(agent_of 1)"
+    wait_for errors '^ebsp.Lost'
+    expect 0 ctl run stop --wait
+    run ! grep 'Exception ignored' errors
+}
+
 @test "a signal to all processes does not prevent the last checkpoint" {
     for signal in TERM HUP; do
         EBSP_TEST_SECOND=300 starts hold=15 --supervise

@@ -7,6 +7,7 @@ hold   the step at which all workers wait for the file "go"
 hang   the step from which the first process of the last rank waits for it
 hanger the rank that hangs in place of the last one
 fail   the step at which the first process of each rank fails
+failer the only rank that fails
 away   with any value, the lead waits for "go" in its evaluation
 linger with any value, the last rank waits for "go" after the training
 exits  with any value, a handler of SIGTERM calls sys.exit
@@ -50,7 +51,8 @@ def misbehave(rows):
     if (step >= OPTIONS.get("hang", 1e9) and is_first
             and ebsp.rank() == OPTIONS.get("hanger", ebsp.workers() - 1)):
         hold()
-    if step == OPTIONS.get("fail") and is_first:
+    if (step == OPTIONS.get("fail") and is_first
+            and ebsp.rank() == OPTIONS.get("failer", ebsp.rank())):
         raise OSError("a passing fault")
     if OPTIONS.get("bad") in rows:
         raise ValueError("a bad sample")

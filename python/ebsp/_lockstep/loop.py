@@ -3,12 +3,13 @@
 steps."""
 from __future__ import annotations
 
+import contextlib
 import threading
 import time
 from typing import Any, Iterable, Iterator, Protocol
 
 from .. import _abi
-from .._error import Error
+from .._error import Error, Lost
 from .epochs import Epochs
 from .feeds import Feed
 from .group import Group
@@ -180,8 +181,11 @@ class Loop:
                     return
                 self._return()
         finally:
-            if self._turn is turn:
-                self.end_iteration()
+            # Python closes this generator when Lost ends the script's loop,
+            # and could only print a second exception.
+            with contextlib.suppress(Lost):
+                if self._turn is turn:
+                    self.end_iteration()
 
     def _has_enough(self) -> bool:
         """A script that has entered an epoch in its middle counts from 0, and
