@@ -39,7 +39,7 @@ hosts/invite     base wire io/auth.h
 hosts/launch     base wire io invite/invitation.h
 hosts/join       base wire io job invite launch
 hosts/cluster    base job launch wire/frame.h
-hosts/check      base wire io nn sets policy job launch cluster
+hosts/check      base wire io invite nn sets policy job launch cluster
 study/sim        base nn codec sets policy job step ledger checkpoint rundir speed store ebsp wire
 study/experiment base nn sets policy job rundir speed launch check sim io/link.h ebsp plugins
 study/chaos      base io sets job rundir launch

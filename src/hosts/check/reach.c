@@ -11,8 +11,10 @@
 #include "hosts/check/check.h"
 #include "hosts/check/door.h"
 #include "hosts/cluster/cluster.h"
+#include "hosts/invite/roster.h"
 #include "net/io/conn.h"
 #include "net/io/loop.h"
+#include "net/wire/msg_joiner.h"
 
 #include <signal.h>
 #include <string.h>
@@ -275,6 +277,35 @@ on_exit_of(void *ctx, uint32_t rank, uint32_t life, enum err_code code,
     advance(r);
 }
 
+/* The joiners of a resumed run call at this port meanwhile.  Without their keys
+ * they would take it for that of another run. */
+static bool
+find_key(void *ctx, uint32_t rank, uint32_t life, uint8_t key[IO_KEY_BYTES])
+{
+    const struct roster *roster = ((struct reach_run *)ctx)->c->roster;
+    const uint8_t *found;
+    bool is_barred;
+
+    if (!roster)
+        return false;
+    found = roster_find_key(roster, rank, life, clock_real_ns() / NS_PER_S,
+                            &is_barred);
+    if (!found || is_barred)
+        return false;
+    memcpy(key, found, IO_KEY_BYTES);
+    return true;
+}
+
+/* ERR_SYS makes the joiner try again, but a listener does not pass it on. */
+static int
+put_off_joiner(struct conn *c, struct err *err)
+{
+    err_set(err, ERR_SYS, "the run is being resumed");
+    conn_send_error(c, err);
+    conn_close(c, true);
+    return -1;
+}
+
 /* Records the address that a host connects from: the others connect to it
  * there. */
 static int
@@ -284,6 +315,8 @@ on_peer(void *ctx, struct conn *c, const struct msg_hello *hello,
     struct reach_run *r = ctx;
     unsigned port;
 
+    if (hello->rank >= WIRE_INVITED_RANK)
+        return put_off_joiner(c, err);
     if (hello->rank < r->c->hosts.n)
         (void)route_parse(conn_get_peer(c), r->prober[hello->rank].address,
                           &port, NULL);
@@ -412,7 +445,8 @@ try_all(struct reach_run *r, struct err *err)
 {
     static const struct launch_handlers launch = {.on_line = on_line,
                                                   .on_exit = on_exit_of};
-    static const struct listener_handlers peers = {.on_peer = on_peer};
+    static const struct listener_handlers peers = {.on_peer = on_peer,
+                                                   .find_key = find_key};
     const struct cluster *c = r->c;
     int x;
 

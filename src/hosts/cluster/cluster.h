@@ -17,6 +17,7 @@
 #include <stdio.h>
 
 struct buf;
+struct roster;
 struct srun;
 struct ssh;
 
@@ -54,8 +55,9 @@ struct cluster {
     char remote[ROUTE_CAP]; /* address of this machine to listen on for workers
                                on other machines; "": there are none */
     uint16_t remote_port;   /* 0: any */
-    struct err no_address;  /* with is_dry: why a run would have no `remote` */
-    struct err no_gpus;     /* why the GPUs of the allocation are not known */
+    const struct roster *roster; /* of joiners that may call there; or NULL */
+    struct err no_address; /* with is_dry: why a run would have no `remote` */
+    struct err no_gpus;    /* why the GPUs of the allocation are not known */
 };
 
 /* Reads the job's hosts; sets the number of workers to the hosts' slots unless

@@ -6,6 +6,7 @@
 #include "base/rng.h"
 #include "base/str.h"
 #include "net/io/auth.h"
+#include "net/wire/msg_joiner.h"
 
 #include <string.h>
 
@@ -94,6 +95,19 @@ add_joiner(struct roster *r, struct err *err)
     r->joiner = all;
     r->n_joiners++;
     return &all[n];
+}
+
+const uint8_t *
+roster_find_key(const struct roster *r, uint32_t rank, uint32_t life,
+                int64_t now, bool *is_barred)
+{
+    const struct roster_invitation *v =
+        rank == WIRE_INVITED_RANK ? roster_find_invitation(r, life) : NULL;
+    const struct roster_joiner *j =
+        rank == WIRE_JOINER_RANK ? roster_find_joiner(r, life) : NULL;
+
+    *is_barred = v ? roster_get_obstacle(v, now) != NULL : j && j->is_revoked;
+    return v ? v->secret : j ? j->key : NULL;
 }
 
 struct roster_joiner *

@@ -54,6 +54,10 @@ struct roster_joiner *roster_find_joiner(const struct roster *r,
 /* Returns why the invitation admits nobody: "revoked", "expired" or "used up";
  * NULL if it is valid. */
 const char *roster_get_obstacle(const struct roster_invitation *v, int64_t now);
+/* Returns the key of the invitation or joiner that a handshake names, or NULL.
+ * *is_barred: it admits nobody any more. */
+const uint8_t *roster_find_key(const struct roster *r, uint32_t rank,
+                               uint32_t life, int64_t now, bool *is_barred);
 /* Returns the joiner that has come with this invitation and key, and adds it if
  * it is new.  NULL with ERR_PROTO if the invitation admits nobody. */
 struct roster_joiner *roster_enrol(struct roster *r, uint32_t invitation,

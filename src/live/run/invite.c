@@ -99,6 +99,7 @@ invite_prepare(struct train *t, struct err *err)
         choose_address(t, &given, err) != 0)
         return -1;
     choose_advertised(&t->roster, &given);
+    t->cluster.roster = &t->roster;
     return 0;
 }
 

@@ -18,20 +18,13 @@ bool
 joiners_find_key(struct joiners *all, uint32_t rank, uint32_t life,
                  uint8_t key[IO_KEY_BYTES])
 {
-    const struct roster_invitation *v =
-        rank == WIRE_INVITED_RANK ? roster_find_invitation(all->roster, life)
-                                  : NULL;
-    const struct roster_joiner *j =
-        rank == WIRE_JOINER_RANK ? roster_find_joiner(all->roster, life) : NULL;
     bool is_barred;
+    const uint8_t *found = roster_find_key(all->roster, rank, life,
+                                           joiners_get_time(), &is_barred);
 
-    if (!v && !j)
+    if (!found || (is_barred && ++all->n_barred > MAX_BARRED))
         return false;
-    is_barred =
-        v ? roster_get_obstacle(v, joiners_get_time()) != NULL : j->is_revoked;
-    if (is_barred && ++all->n_barred > MAX_BARRED)
-        return false;
-    memcpy(key, v ? v->secret : j->key, IO_KEY_BYTES);
+    memcpy(key, found, IO_KEY_BYTES);
     return true;
 }
 
