@@ -48,6 +48,17 @@ is_as_expected() {
     expect 0 report run
 }
 
+# The fast rank enters first, and so pushes before the policy knows the other.
+# bats test_tags=slow
+@test "under bsp the ranks go on after a restart, whichever pushes first" {
+    prepare
+    run_torchrun
+    expect 0 run --ddp -r run -n 2 -p bsp --pace 20 --slow 1:4 -- \
+        "${script[@]}" got same=expected kill=1
+    is_as_expected equal
+    stderr_has 'starting it again (1 of 3)'
+}
+
 # bats test_tags=slow
 @test "a launcher and its child open groups, and class weights are torchrun's" {
     prepare
