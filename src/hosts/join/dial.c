@@ -10,9 +10,11 @@
 
 #define CONNECT_LIMIT_MS 10000
 #define FIRST_PAUSE_MS   250 /* it doubles with each try */
-#define LAST_PAUSE_MS    16000
+#define LAST_PAUSE_MS    4000
 #define SILENCE_NS       clock_limit(10 * NS_PER_S)
 #define LATE_NS          (2 * NS_PER_S) /* between beats: it did not run */
+/* Once the pauses grow no more, the user hears of a try only so often. */
+#define TELL_NS (30 * NS_PER_S)
 
 /* ---- connecting ---------------------------------------------------------- */
 
@@ -76,7 +78,8 @@ dial_start(struct own_joiner *j)
                               .rank = is_known ? WIRE_JOINER_RANK
                                                : WIRE_INVITED_RANK,
                               .life = is_known ? j->admitted.joiner : v->number,
-                              .timeout_ms = CONNECT_LIMIT_MS};
+                              .timeout_ms = CONNECT_LIMIT_MS,
+                              .answer_ms = is_known ? CONN_ANSWER_AGAIN_MS : 0};
     struct err err = ERR_INIT;
 
     j->is_dialling = true;
@@ -125,18 +128,23 @@ static void
 tell_of_retry(struct own_joiner *j, const struct err *why, int64_t ms)
 {
     bool is_refused = why->code == ERR_PROTO;
+    int64_t now = clock_now_ns();
     char at[ENDPOINT_CAP], patience[32];
 
+    if (is_refused ? j->was_refused
+                   : j->pause_ms == LAST_PAUSE_MS && now - j->told_ns < TELL_NS)
+        return;
     if (!is_refused)
         own_joiner_note(j, "%s; next try in %.1f s", why->text,
                         (double)ms / 1e3);
-    else if (!j->was_refused)
+    else
         own_joiner_note(j,
                         "%s does not accept the invitation: is it for another "
                         "run? Each run writes a new one. In case that port is "
                         "only busy, this tries on for %s (--patience)",
                         endpoint_format(at, &j->c->invitation->at),
                         str_duration(patience, j->c->patience_s));
+    j->told_ns = now;
     j->was_refused = is_refused;
 }
 

@@ -42,6 +42,7 @@ struct own_joiner {
     char *bulk;       /* of the START that is arriving */
     int64_t lost_ns;  /* since when it is not admitted */
     int64_t pause_ms; /* before the next try; 0: none has failed yet */
+    int64_t told_ns;  /* when the user was last told of a try */
     int64_t beat_ns, excused_ns; /* as in struct uplink */
 
     int64_t ending_ns; /* when it began to end; 0: it goes on */

@@ -148,6 +148,10 @@ void listener_close(struct listener *l);
 
 /* ---- the worker's side: connect and authenticate ------------------------- */
 
+/* TCP asks a silent address ever more seldom.  With this `answer_ms`, a caller
+ * that tries on notices soon when the network is back. */
+#define CONN_ANSWER_AGAIN_MS 5000
+
 struct conn_request {
     const char *host; /* address or name of the coordinator */
     uint16_t port;
@@ -156,6 +160,8 @@ struct conn_request {
     bool is_own_key;    /* it is good for this rank and life only; needs TLS */
     uint32_t rank, life;
     int64_t timeout_ms; /* for everything until on_ready */
+    int64_t
+        answer_ms; /* of that, the most for the answer of an address; or 0 */
     /* Once connected: for the rest, however much of timeout_ms is left.  0: it
      * is what is left. */
     int64_t welcome_ms;

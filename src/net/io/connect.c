@@ -24,6 +24,7 @@ struct connector {
     struct sockaddr_storage addr[RESOLVE_MAX];
     size_t n_addrs, n_tried;
     int64_t limit_ms, deadline_ns;
+    int64_t answer_ms;  /* limit for each address; 0: none */
     int64_t welcome_ms; /* new limit once connected; 0: none */
     struct io_security how;
     struct tls_ctx *tls; /* NULL: frames are plain */
@@ -230,7 +231,7 @@ static int
 try_addr(struct connector *k, struct err *err)
 {
     const struct sockaddr_storage *a = &k->addr[k->n_tried++];
-    int64_t left = get_time_left(k), n = (int64_t)(k->n_addrs - k->n_tried) + 1;
+    int64_t ms = get_time_left(k) / (int64_t)(k->n_addrs - k->n_tried + 1);
     char peer[ADDR_CAP];
     struct conn *c;
     int rc;
@@ -254,7 +255,9 @@ try_addr(struct connector *k, struct err *err)
     k->c = c;
     conn_set_handlers(c, &greeting, k);
     conn_set_peer(c, a);
-    conn_set_deadline(c, left / n, left / n, "no answer");
+    if (k->answer_ms && ms > k->answer_ms)
+        ms = k->answer_ms;
+    conn_set_deadline(c, ms, ms, "no answer");
     return 0;
 }
 
@@ -296,6 +299,7 @@ conn_connect(uv_loop_t *loop, const struct conn_request *to,
     if (!k)
         return err_nomem(err);
     k->loop = loop;
+    k->answer_ms = to->answer_ms;
     k->welcome_ms = to->welcome_ms;
     set_limit(k, to->timeout_ms);
     k->how = to->how;

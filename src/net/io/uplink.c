@@ -11,7 +11,7 @@
 #define LATE_NS          (2 * NS_PER_S) /* between beats: it did not run */
 #define CONNECT_LIMIT_MS 20000
 #define RETRY_MS         250 /* after a lost connection; doubles */
-#define MAX_RETRY_MS     2000
+#define MAX_RETRY_MS     1000
 #define ABSENCE_NS       (JOIN_ABSENCE_S * NS_PER_S) /* no more retries */
 #define ORPHANED         ERR_SYS /* exit status when stdin ends */
 
@@ -135,6 +135,8 @@ try_to_connect(struct uplink *u)
      * coordinator that is stopped. */
     if (!u->joined)
         to.welcome_ms = JOIN_ABSENCE_S * 1000;
+    else
+        to.answer_ms = CONN_ANSWER_AGAIN_MS;
     if (conn_connect(&u->loop, &to, on_connected, u, &err) != 0)
         on_connected(u, NULL, &err); /* no route at the moment */
 }
