@@ -260,6 +260,7 @@ session_begin(struct session_options *o, struct err *err)
     if (r == 0 && *o->supervised.run) { /* restarted by supervise */
         o->run.resume = o->supervised.run;
         o->run.run_dir = NULL;
+        o->run.is_restarted = true;
     }
     o->run.cluster.takes_joiners =
         o->run.invite || (o->run.resume && roster_exists(o->run.resume));

@@ -84,3 +84,158 @@ put_back() {
     expect 8 train j.json -r never --ssh ./ssh --hosts 127.0.0.1,127.0.0.2 \
         --max-restarts 1
 }
+
+# ---- a worker that is alive behind a silent host ----
+
+quickly=(--set faults.min_silence=1.5 --set faults.max_silence=1.5)
+
+# fall_silent TRIES: worker 0 and its host, until that was tried so often.
+fall_silent() {
+    agent=$(agent_of 0)
+    touch down
+    kill -STOP "$agent"
+    within 40 was_tried "$1"
+}
+
+# comes_back: that worker trains again as the same process.
+comes_back() {
+    kill -CONT "$agent"
+    wait_for log 'worker 0 .* is back after' 40
+    rm down tries
+    within 40 status_has '.workers[0] | .life == 0 and
+        (.state == "running" or .state == "held")'
+}
+
+@test "a worker is left alone while its host is silent, and holds nobody up" {
+    start train j.json --hosts 127.0.0.1,local "${quickly[@]}" \
+        --set 'assignment={"type":"iid"}'
+    fall_silent 2
+    grep -q 'going on with 1 worker; it may come back' log
+    comes_back
+    fall_silent 1
+    expect 0 ctl run pace 0
+    expect 0 ctl run stop --wait
+    ends_with 0
+    grep -q 'it has not come back by the end' log
+    json_true run/summary.json '.per_worker[0] | .rejoins == 1 and .restarts == 0'
+    expect 0 replay run
+}
+
+# bats test_tags=slow
+@test "a silent worker is replaced when its host answers" {
+    start train j.json --hosts 127.0.0.1 "${quickly[@]}"
+    fall_silent 1
+    wait_for log 'the run waits up to 1h'
+    put_back
+    status_has '.workers[0].life == 1'
+    expect 0 ctl run stop --wait
+    ends_with 0
+    json_true run/summary.json '.workers_lost == 1'
+}
+
+# bats test_tags=slow
+@test "with faults.rejoin a silent worker has that time, and no more" {
+    start train j.json --hosts 127.0.0.1 "${quickly[@]}" --set faults.rejoin=0.5
+    fall_silent 1
+    within 20 is_dead "$agent"
+    expect 0 ctl run stop --wait
+    ends_with 0
+}
+
+@test "the only state of a run in lockstep outlasts the silence of its host" {
+    start run --hosts 127.0.0.1 "${quickly[@]}" -p balance -- \
+        "$EBSP_BUILDDIR/tests/tools/shares"
+    fall_silent 2
+    comes_back
+    ebsp ctl run pace 0 || true # the run may be over
+    ends_with 0
+    grep -q 'goes on with its state: nothing is lost' log
+}
+
+@test "the mini-batches that a silent program has read ahead go to the others" {
+    start run --hosts 127.0.0.1,local "${quickly[@]}" -p asp -- ./client
+    touch down
+    kill -STOP "$(agent_of 0)"
+    completes
+    grep -q 'it may come back' log
+}
+
+# ---- ranks that start together, and a coordinator that starts again ----
+
+count_starts() { grep -c "\"event\":\"spawn\",\"rank\":$1," run/events.jsonl; }
+have_greeted() { [ "$(grep -c '"event":"hello"' run/events.jsonl)" -eq "$1" ]; }
+
+@test "the other ranks of --ddp start again only when the host is back" {
+    EBSP_TEST_SECOND=200 bg log ebsp run -r run --ssh ./ssh --ddp \
+        --hosts 127.0.0.1,local -- tail -f /dev/null
+    within 20 have_greeted 2
+    pull_cable 4
+    # The first restart comes before the outage is known.
+    [ "$(count_starts 1)" -eq 2 ]
+    rm down
+    wait_for log 'worker 0 .* is back after' 40
+    within 20 status_has 'all(.workers[]; .state == "reading") and
+        .workers[0].life == .workers[1].life and .workers[1].restarts == 2'
+    expect 0 ctl run stop --wait
+}
+
+# crash: kills the coordinator, and waits until the next one has begun.
+crash() {
+    kill -KILL "$(json run/coordinator.json .pid)"
+    wait_for run/events.jsonl '"event":"run".*"resumed":1' 40
+}
+
+@test "a supervised run goes on although a host is away, or has lost its ebsp" {
+    mkdir sent
+    for hosts in 127.0.0.1 127.0.0.1,local; do
+        rm -rf run
+        start run --supervise --hosts "$hosts" --send sent --chdir sent \
+            -p asp -- "$PWD/client"
+        if [ "$hosts" = 127.0.0.1 ]; then
+            touch down
+            crash
+            wait_for log 'the run waits up to 1h'
+            put_back
+        else
+            rm home/bin/ebsp
+            crash
+            wait_for log 'going on with 1 worker'
+        fi
+        within 20 status_has '.phase == "training"'
+        completes
+    done
+}
+
+# bats test_tags=slow
+@test "a supervised run goes on although its joiner is gone" {
+    EBSP_TEST_SECOND=100 invite train j.json --supervise -n 2 --hosts local --pace 20
+    joiner a invitation
+    works joiner1
+    kill "${joiner_pid[a]}"
+    joiner_ends a 143
+    crash
+    wait_for log 'no joiner has come for worker 1'
+    joiner b invitation
+    works joiner2
+    expect 0 ctl run stop --wait
+    ends_with 0
+}
+
+@test "a joiner is not turned away while a resumed run sends its folder" {
+    mkdir sent
+    local options=(--ssh ./ssh --send sent)
+    invite run "${options[@]}" --chdir sent --hosts 127.0.0.1 -p asp --pace 20 \
+        -- "$PWD/client"
+    wait_for run/events.jsonl '"event":"push"'
+    kill "${pids[-1]}"
+    finish "${pids[-1]}"
+    sed -i "3i until [ -e '$PWD/go' ]; do sleep 0.05; done" ssh
+    bg log ebsp run --resume run "${options[@]}"
+    run=$!
+    joiner a invitation -- "$PWD/client"
+    wait_for a.log 'the run is being resumed'
+    touch go
+    wait_for a.log 'has admitted'
+    completes
+    run ! grep 'accept the invitation' a.log
+}

@@ -316,3 +316,23 @@ on_login_node() {
     kill -KILL "$(json run/coordinator.json .pid)"
     within 30 no_leftovers
 }
+
+# bats test_tags=slow
+@test "a worker outlasts the silence of its node, and is replaced if that answers" {
+    EBSP_TEST_SECOND=200 bg log salloc --quiet -N2 -n2 "$EBSP" train job.json \
+        -r run --pace 20 --set epochs=100000 --set eval_every=0 \
+        --set faults.min_silence=1.5 --set faults.max_silence=1.5
+    wait_for run/events.jsonl '"push"' 40
+    worker=$(agent_of 1)
+    # shellcheck disable=SC2154 # slurm.bash sets it
+    slurmd=$(<"$slurm_dir/n2.pid")
+    kill -STOP "$worker" "$slurmd"
+    run wait_for run/log 'rank=1 .* does not answer' 40
+    kill -CONT "$worker" "$slurmd" # in any case, for the cases that follow
+    [ "$status" -eq 0 ]
+    wait_for log 'worker 1 .* is back after' 40
+    [ "$(agent_of 1)" = "$worker" ]
+    kill -STOP "$worker"
+    wait_for run/events.jsonl '"event":"ready".*"life":1' 60
+    expect 0 ctl run stop --wait
+}

@@ -53,6 +53,12 @@ def check_repeats(world, marks):
         assert all(samples >= saved for samples in places[n_earlier:]), marks
 
 
+def check_messages(world):
+    """No fault here may draw one of these, which would mislead."""
+    said = read("desktop.log") + read("laptop.log") + read(world.log)
+    assert not re.findall("Exception ignored.*|.*accept the invitation", said)
+
+
 def find_model(world, saver):
     """The user's file, where the last lines of the run say that it is."""
     said = read("desktop.log").rpartition("$ ebsp")[2]
@@ -96,12 +102,14 @@ def main():
     way, saver = rng.choice(["windows", "cut"]), rng.choice(["lead", "all"])
     world = World(options, [way, saver], is_supervised=rng.random() < 0.5)
     print(f"EBSP_TEST_SEED={options.seed}: {way}, saved by {saver}"
-          + ", supervised" * world.is_supervised)
+          + ", supervised" * world.is_supervised
+          + ", with faults.rejoin" * world.sets_rejoin)
     try:
         world.start()
         marks = strike(world, draw_faults(rng, options.kinds))
         finish(world)
         check_repeats(world, marks)
+        check_messages(world)
         print(world.ask("chaos", "--check", "disk/run"))
     except BaseException:
         print(read("desktop.log"), read("laptop.log"), read(world.log),

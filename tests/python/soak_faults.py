@@ -18,6 +18,15 @@ def until_lost(world, machines):
                                          for x in machines))
 
 
+def until_overdue(world, machines):
+    """The workers have not come back in time, and their machines are silent.
+    """
+    if world.sets_rejoin:
+        return until_lost(world, machines)
+    return until_written("desktop.log", *(
+        f"worker {x.rank} .*\n.*it may come back" for x in machines))
+
+
 # ---- kills ----
 
 def kill_programs(world, machines):
@@ -65,7 +74,7 @@ def stop_workers(world, machines):
 def suspend(world, machines):
     stop(machines[0].list_processes(),
          until_written("laptop.log", "no sign of life")
-         if world.desktop in machines else until_lost(world, machines))
+         if world.desktop in machines else until_overdue(world, machines))
 
 
 # ---- outages ----
@@ -84,7 +93,11 @@ def unplug_briefly(world, machines):
 
 
 def unplug(world, machines):
-    pull_cables(machines, until_lost(world, machines))
+    programs = [x.program for x in machines]
+    pull_cables(machines, until_overdue(world, machines))
+    if not world.sets_rejoin:
+        world.await_steps(machines, 2)
+        assert [x.program for x in machines] == programs, "a new process"
 
 
 def unplug_and_kill(world, machines):

@@ -99,6 +99,8 @@ class World:
         self.laptop = Machine("laptop", options.laptop)
         self.machines = [self.desktop, self.host, self.laptop]
         self.address, self.is_supervised = options.address, is_supervised
+        # Without this key, a worker outlasts an outage of its machine.
+        self.sets_rejoin = options.seed % 4 == 0
         self.disk = Path(f"/proc/{options.disk}/root{Path.cwd()}/disk")
         self.folder = self.disk / "run"
         self.log, self.events = (self.folder / "log",
@@ -118,7 +120,8 @@ class World:
             "-r", "../disk/run", "-n", "3", "--hosts", "../hosts",
             "--invite", "../invitation", "--listen", self._options.listen,
             "-p", "balance:leave_out=0", "--checkpoint-minutes", "0.03",
-            "--max-restarts", "20", "--set", "faults.rejoin=3",
+            "--max-restarts", "20",
+            *["--set", "faults.rejoin=3"] * self.sets_rejoin,
             "--set", "faults.min_silence=3", "--set", "faults.max_silence=3",
             "--env", "EBSP_LIBRARY", "--env", "PYTHONDONTWRITEBYTECODE",
             *self._command)

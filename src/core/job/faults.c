@@ -78,7 +78,7 @@ faults_parse(struct faults *f, const struct jcur *faults, struct err *err)
         .max_bad_pushes = 3,
         .outlier_norm = 100,
         .tolerance = 0.05,
-        .rejoin_ns = 15 * NS_PER_S,
+        .rejoin_ns = clock_limit(15 * NS_PER_S),
         .outage_ns = 3600 * NS_PER_S,
         .silence = {.least_ns = 5 * NS_PER_S, .most_ns = 30 * NS_PER_S},
         .iteration = {.least_ns = 60 * NS_PER_S, .most_ns = 3600 * NS_PER_S},
@@ -107,9 +107,17 @@ faults_parse(struct faults *f, const struct jcur *faults, struct err *err)
                      err) != 0))
         return -1;
     f->on_loss = (enum on_worker_loss)on_loss;
+    f->has_rejoin = faults->v && jcur_has(faults, "rejoin");
     f->has_outage = faults->v && jcur_has(faults, "max_outage");
     f->silence.k = f->iteration.k = k;
     return 0;
+}
+
+bool
+faults_outlast_outages(const struct faults *f)
+{
+    return f->on_loss == ON_LOSS_REPLACE && f->max_restarts > 0 &&
+           f->outage_ns > 0;
 }
 
 uint32_t

@@ -26,6 +26,7 @@ struct faults {
     double verify;           /* probability that an order is computed again */
     double tolerance;        /* times the norm of that result: a false push */
     int64_t rejoin_ns;       /* time for a disconnected worker to reconnect */
+    bool has_rejoin;         /* the job sets that time */
     int64_t outage_ns;       /* time for which a run waits for workers */
     bool has_outage;         /* the job sets that time */
     struct adaptive_timeout_bounds silence;   /* between messages of a worker */
@@ -34,6 +35,8 @@ struct faults {
 
 /* An absent object gives the defaults. */
 int faults_parse(struct faults *f, const struct jcur *faults, struct err *err);
+/* Is a host that cannot be reached waited for, and tried without end? */
+bool faults_outlast_outages(const struct faults *f);
 /* max_workers, or by default enough for a run of n workers to grow. */
 uint32_t faults_max_workers(const struct faults *f, uint32_t n);
 

@@ -153,7 +153,10 @@ report(struct process *p, enum err_code code, const char *how)
 
     list_remove(l, p);
     set_state(p, QUEUED);
-    l->h.on_exit(l->ctx, p->join.rank, p->join.life, code, how);
+    if (p->is_ping)
+        l->h.on_ping(l->ctx, p->join.rank, p->has_answer);
+    else
+        l->h.on_exit(l->ctx, p->join.rank, p->join.life, code, how);
     close_shared(p);
     explicit_bzero(&p->join, sizeof p->join);
     mem_free(p);
@@ -239,6 +242,16 @@ take_result(struct process *p, int status)
     return true;
 }
 
+/* A ping leaves no mark on its host, because no further one would remove that
+ * when the worker has come back by itself. */
+static void
+note_answer(struct process *p, bool has_answer)
+{
+    p->has_answer = has_answer;
+    if (p->remote && !p->is_ping)
+        p->remote->is_unreachable = !has_answer;
+}
+
 static void
 on_exit_of(void *ctx, int64_t status, int signal)
 {
@@ -249,7 +262,7 @@ on_exit_of(void *ctx, int64_t status, int signal)
     if (p->step != REMOTE_WORK)
         p->remote->is_busy = false;
     if (p->remote && !is_step(p) && p->state != JOINED && signal == 0)
-        p->remote->is_unreachable = ssh_was_unreachable(p->child, (int)status);
+        note_answer(p, !ssh_was_unreachable(p->child, (int)status));
     if (signal == 0 && take_result(p, (int)status)) {
         set_state(p, QUEUED);
         p->child = NULL; /* frees itself afterwards */
@@ -332,8 +345,11 @@ on_greeting(struct process *p, uint32_t protocol, const char *version)
     struct err why = ERR_INIT;
 
     child_set_alarm(p->child, 0);
-    if (p->remote)
-        p->remote->is_unreachable = false;
+    note_answer(p, true);
+    if (p->is_ping) {
+        kill_child(p, SIGKILL);
+        return;
+    }
     if (protocol != WIRE_VERSION) {
         err_set(&why, ERR_PROTO,
                 "%s runs ebsp %s (protocol %u), this is %s (protocol %d): "
@@ -440,7 +456,7 @@ on_line(void *ctx, enum child_stream from, const char *line)
     if (from == CHILD_OUT && p->remote && !strcmp(line, JOIN_SHARED_FOLDER))
         p->remote->shares_folder = true;
     if (*line && (from != CHILD_OUT || !take_signal(p, line)) &&
-        !runs_program(p))
+        !runs_program(p) && !p->is_ping)
         p->launcher->h.on_line(p->launcher->ctx, p->join.rank, line);
 }
 
@@ -476,8 +492,7 @@ on_alarm(void *ctx)
     else
         err_set(&why, ERR_SYS, "no word of \"ebsp worker\" within %d s",
                 LOCAL_LIMIT_MS / 1000);
-    if (p->remote && !is_step(p))
-        p->remote->is_unreachable = true;
+    note_answer(p, false);
     refuse(p, &why);
 }
 
@@ -605,19 +620,17 @@ kill_process(struct process *p, int signal)
     cancel(p);
 }
 
-int
-launch_start(struct launcher *l, const char *host, const struct join *j,
-             const int shared[JOIN_FDS], struct err *err)
+static int
+add_process(struct launcher *l, const char *host, const struct join *j,
+            const int shared[JOIN_FDS], bool is_ping, struct err *err)
 {
     size_t n = strlen(host) + 1;
     struct process *p = mem_alloc(1, sizeof *p + n);
 
     if (!p)
         return err_nomem(err);
-    for (struct process *old = l->first; old; old = old->next)
-        if (old->join.rank == j->rank)
-            kill_process(old, SIGKILL);
     p->launcher = l;
+    p->is_ping = is_ping;
     memcpy(p->host, host, n);
     p->join = *j;
     if (copy_shared(p, shared, err) != 0 ||
@@ -631,11 +644,28 @@ launch_start(struct launcher *l, const char *host, const struct join *j,
     return 0;
 }
 
+int
+launch_start(struct launcher *l, const char *host, const struct join *j,
+             const int shared[JOIN_FDS], struct err *err)
+{
+    for (struct process *old = l->first; old; old = old->next)
+        if (old->join.rank == j->rank)
+            kill_process(old, SIGKILL);
+    return add_process(l, host, j, shared, false, err);
+}
+
+int
+launch_ping(struct launcher *l, const char *host, uint32_t rank,
+            struct err *err)
+{
+    return add_process(l, host, &(struct join){.rank = rank}, NULL, true, err);
+}
+
 static struct process *
 newest(const struct launcher *l, uint32_t rank)
 {
     for (struct process *p = l->last; p; p = p->prev)
-        if (p->join.rank == rank)
+        if (p->join.rank == rank && !p->is_ping)
             return p;
     return NULL;
 }
@@ -721,12 +751,20 @@ launcher_get_running(const struct launcher *l)
     return l->n;
 }
 
+/* ssh would wait for a silent host until its own time limit. */
+static bool
+is_trying_host(const struct process *p)
+{
+    return p->state == STARTING &&
+           (p->is_ping || (p->remote && p->remote->is_unreachable));
+}
+
 void
 launcher_close_stdin(struct launcher *l)
 {
     for (struct process *p = l->first; p; p = p->next) {
         cancel(p);
-        if (p->state == SUPPLYING)
+        if (p->state == SUPPLYING || is_trying_host(p))
             kill_child(p, SIGKILL);
         else if (p->state == STARTING || p->state == JOINED)
             child_close_stdin(p->child);

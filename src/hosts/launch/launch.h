@@ -58,6 +58,8 @@ struct launch_handlers {
      * it. */
     void (*on_exit)(void *ctx, uint32_t rank, uint32_t life, enum err_code code,
                     const char *how);
+    /* Instead of all these for launch_ping; may be NULL without that. */
+    void (*on_ping)(void *ctx, uint32_t rank, bool has_answered);
 };
 
 /* Copies handlers and options, borrows *options->ssh. */
@@ -75,6 +77,10 @@ void launcher_set_tunnel_end(struct launcher *l, uint16_t port, bool tls);
  * and following; they are copied. */
 int launch_start(struct launcher *l, const char *host, const struct join *j,
                  const int shared[JOIN_FDS], struct err *err);
+/* Finds out whether a host answers, in the way in which a worker is started
+ * there.  The processes of the rank are left alone. */
+int launch_ping(struct launcher *l, const char *host, uint32_t rank,
+                struct err *err);
 /* Returns whether the newest process of a rank has sent its greeting and was
  * sent its join. */
 bool launcher_has_joined(const struct launcher *l, uint32_t rank);

@@ -26,6 +26,8 @@ struct process {
     struct join
         join; /* strings borrowed; the key is wiped once it is not needed */
     enum state state;
+    bool is_ping;         /* it gets no join, and only has to greet */
+    bool has_answer;      /* from its host, so far */
     bool cancelled;       /* it starts no further session */
     int shared[JOIN_FDS]; /* descriptors, until it is started; or -1 */
     struct child *child;  /* NULL while QUEUED */

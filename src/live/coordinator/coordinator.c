@@ -64,6 +64,7 @@ on_peer(void *ctx, struct conn *c, const struct msg_hello *hello,
 {
     struct coordinator *co = ctx;
     struct worker_slot *w;
+    int64_t away_since_ns;
 
     if (co->joiners && hello->rank >= WIRE_INVITED_RANK)
         return joiners_on_peer(co->joiners, c, hello, err);
@@ -88,8 +89,11 @@ on_peer(void *ctx, struct conn *c, const struct msg_hello *hello,
     if (!is_awaited(w, hello->life))
         return err_set(err, ERR_FAIL, "worker %u was replaced or removed",
                        w->rank);
+    away_since_ns = outage_end(w);
     w->rejoins += w->state == SLOT_CUT;
     slot_attach(w, c, hello);
+    if (away_since_ns)
+        outage_tell_return(w, away_since_ns);
     events_begin(co->c.events, clock_now_ns(), "hello");
     events_uint(co->c.events, "rank", w->rank);
     events_uint(co->c.events, "life", w->life);

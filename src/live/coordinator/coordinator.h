@@ -45,6 +45,9 @@ struct coordinator_starter {
     const char *(*get_host)(void *ctx, uint32_t rank);
     /* Has the last attempt to reach the rank's host failed in the network? */
     bool (*is_unreachable)(void *ctx, uint32_t rank);
+    /* Finds out whether that host answers, and leaves the rank's process alone.
+     * Unless it returns -1, coordinator_host_pinged follows. */
+    int (*ping)(void *ctx, uint32_t rank);
     /* What becomes of the files that the rank's program writes. */
     enum files_way (*get_files_way)(void *ctx, uint32_t rank);
     /* Starts parameter server k, whose rank is WIRE_SERVER_RANK + k. */
@@ -90,12 +93,13 @@ struct coordinator_config {
     const struct augment_config *augment;
     const struct coordinator_model *models; /* of a job with "models" */
     const struct policy_lib *policy;
-    const char *run;         /* run directory */
-    const char *resume;      /* checkpoint folder, or NULL */
-    const char *host;        /* loopback address for workers on this machine */
-    const uint8_t *key;      /* IO_KEY_BYTES */
-    uint32_t script_seed;    /* see struct join */
-    bool tls_always;         /* on the loopback address, too */
+    const char *run;      /* run directory */
+    const char *resume;   /* checkpoint folder, or NULL */
+    bool is_restarted;    /* by --supervise: it has reached its hosts before */
+    const char *host;     /* loopback address for workers on this machine */
+    const uint8_t *key;   /* IO_KEY_BYTES */
+    uint32_t script_seed; /* see struct join */
+    bool tls_always;      /* on the loopback address, too */
     const char *remote_host; /* address for workers on other machines; NULL:
                                 there are none */
     uint16_t remote_port;    /* 0: any */
@@ -125,6 +129,9 @@ coordinator_get_remote_port(const struct coordinator *co); /* 0: none */
 /* Starts the job's workers; one that cannot be started counts as lost. */
 void coordinator_start_workers(struct coordinator *co);
 
+/* Reports the result of the starter's `ping`. */
+void coordinator_host_pinged(struct coordinator *co, uint32_t rank,
+                             bool has_answered);
 /* Reports that a worker process has ended.  `how` describes it for the log
  * ("exit status 3", "killed by signal 9 (Killed)"), `code` is the exit status
  * of a run that ends because of it.  Expected after the worker got STOP.  From

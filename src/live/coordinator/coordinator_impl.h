@@ -2,6 +2,7 @@
 /* What the files of the coordinator share.  These files serve every run:
  *   coordinator.c    its life, and the listeners
  *   membership.c     workers that join, are lost or are replaced
+ *   silence.h        workers that may be alive behind a broken network
  *   outage.h         hosts that cannot be reached for a while
  *   worker_slot.c    the connection of one worker, and its frames
  *   link_meter.c     the rate and latency of its link
@@ -54,6 +55,7 @@
 #include "live/coordinator/recurrence.h"
 #include "live/coordinator/servers/servers.h"
 #include "live/coordinator/shared/shared.h"
+#include "live/coordinator/silence.h"
 #include "live/coordinator/stalls.h"
 #include "live/coordinator/trained_model.h"
 #include "net/wire/pieces.h"
@@ -65,6 +67,7 @@ enum slot_state {
     SLOT_READY,    /* takes part: the policy holds it or it runs */
     SLOT_IDLE,     /* no mini-batch is left for it */
     SLOT_CUT,      /* its connection is lost; it may come back */
+    SLOT_AWAY,     /* likewise, but the run does not count on it: silence.h */
     SLOT_STOPPING  /* it got STOP */
 };
 
@@ -141,6 +144,7 @@ struct worker_slot {
     struct slot_stall stall;
     struct slot_error error;
     struct slot_liars liars;
+    struct slot_silence silence;
     struct slot_outage outage;
     uint32_t restarts, rejoins;
     uint32_t tries;     /* restarts that count towards the limit: see GOOD_NS in

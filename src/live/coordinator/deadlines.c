@@ -200,7 +200,8 @@ check_expected(struct coordinator *co, struct worker_slot *w, int64_t now)
 {
     if (!w->start_at_ns)
         deadline_check_ready(w, false, now);
-    else if (now >= w->start_at_ns && !w->deferred.what && !w->is_vacant)
+    else if (now >= w->start_at_ns && !w->deferred.what && !w->is_vacant &&
+             !ASK_OPTIONAL(co->engine->delays_replacement, w))
         coordinator_worker_start(co, w);
 }
 
@@ -214,7 +215,8 @@ check_cut(struct coordinator *co, struct worker_slot *w, int64_t now)
         limit = clamp_ns(limit, EXIT_GRACE_NS);
     else if (co->engine->get_rejoin_limit)
         limit = co->engine->get_rejoin_limit(w, limit);
-    if (deadline_get_elapsed(co, w->since_ns, now) > limit)
+    if (deadline_get_elapsed(co, w->since_ns, now) > limit &&
+        !silence_keep(w, now))
         coordinator_worker_lost(co, w, ERR_WORKERS, w->why);
 }
 
@@ -262,7 +264,11 @@ check_worker(struct coordinator *co, struct worker_slot *w, int64_t now)
             (void)deadline_is_stuck(co, w, now);
         break;
     case SLOT_CUT:
-        check_cut(co, w, now);
+    case SLOT_AWAY:
+        if (w->silence.is_kept)
+            silence_check(w, now);
+        else
+            check_cut(co, w, now);
         break;
     case SLOT_STOPPING:
         if (w->may_finish)

@@ -78,10 +78,15 @@ struct engine_ops {
     /* Optional.  How long such a worker is waited for; the job says usual_ns.
      */
     int64_t (*get_rejoin_limit)(const struct worker_slot *w, int64_t usual_ns);
+    /* Optional.  True: it is not waited for beyond that time, or no longer,
+     * although its machine is silent, too (silence.h). */
+    bool (*gives_up_silent)(const struct worker_slot *w);
     /* Optional.  The worker's process will not come back. */
     void (*forget)(struct worker_slot *w);
     /* Optional.  The worker was lost, and another process will get its rank. */
     void (*on_replace)(struct worker_slot *w);
+    /* Optional.  True: that process is due, but is not to be started yet. */
+    bool (*delays_replacement)(const struct worker_slot *w);
     /* Optional.  The process has ended, as in coordinator_worker_exited. */
     void (*on_exit)(struct worker_slot *w, enum err_code code, const char *how);
 

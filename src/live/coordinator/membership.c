@@ -182,6 +182,7 @@ coordinator_worker_cut(struct coordinator *co, struct worker_slot *w,
         coordinator_worker_lost(co, w, ERR_WORKERS, text);
         return;
     }
+    w->silence.was_closed = !w->conn;
     if (!take_out(co, w, why))
         return;
     w->state = SLOT_CUT;
@@ -191,11 +192,15 @@ coordinator_worker_cut(struct coordinator *co, struct worker_slot *w,
              why);
 }
 
-/* Would the error occur in another process, too? */
+/* Would the error occur in another process, too?  After a restart of the
+ * coordinator, which has trained with this job, the fault is that of a host. */
 static bool
 is_hopeless(const struct coordinator *co, const struct worker_slot *w,
             enum err_code code)
 {
+    if (co->c.is_restarted &&
+        !co->c.starter->is_here(co->c.starter_ctx, w->rank))
+        return false;
     return !co->engine->is_proven(co) && w->life == 0 && code != ERR_WORKERS &&
            code != ERR_SYS;
 }
@@ -333,8 +338,10 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
     const struct faults *f = coordinator_faults(co);
     struct err err = ERR_INIT;
     char text[sizeof err.text];
-    bool is_outage = outage_explains(w, code), again;
+    bool is_outage, again;
 
+    silence_end(w);
+    is_outage = outage_explains(w, code);
     if (w->is_too_far && !w->seat) {
         coordinator_worker_restart(co, w, "the run has gone back");
         return;
@@ -398,6 +405,7 @@ void
 coordinator_worker_restart(struct coordinator *co, struct worker_slot *w,
                            const char *why)
 {
+    silence_end(w);
     CALL_OPTIONAL(co->engine->forget, w);
     if (!take_out(co, w, why))
         return;
@@ -426,6 +434,7 @@ coordinator_worker_dismiss(struct coordinator *co, struct worker_slot *w,
     log_warn(co->c.log, "run", "worker %u (%s) is removed: %s", w->rank,
              w->host, why);
     lost_event(co, w, why, "remove");
+    silence_end(w);
     w->outage = (struct slot_outage){0};
     CALL_OPTIONAL(co->engine->forget, w);
     coordinator_leave_policy(co, w, why);

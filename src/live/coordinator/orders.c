@@ -174,6 +174,7 @@ slot_stop(struct worker_slot *w)
     bool reads = w->state == SLOT_JOINED;
 
     if (!w->conn) {
+        silence_end(w);
         if (w->state == SLOT_CUT &&
             w->coordinator->state.phase == COORDINATOR_ENDING)
             coordinator_worker_missed(w->coordinator, w);

@@ -3,8 +3,12 @@
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
 
-#define FIRST_PAUSE_NS clock_limit(NS_PER_S)
-#define LAST_PAUSE_NS  clock_limit(30 * NS_PER_S)
+#define FIRST_PAUSE_NS    clock_limit(NS_PER_S)
+#define SHORT_PAUSE_NS    clock_limit(4 * NS_PER_S)
+#define LAST_PAUSE_NS     clock_limit(30 * NS_PER_S)
+#define PAUSES_PER_OUTAGE 30 /* a longer pause is this part of the outage */
+/* A restarted coordinator waits so long for joiners that it can do without. */
+#define JOINERS_NS clock_limit(30 * NS_PER_S)
 
 static const char *
 describe_duration(char to[32], int64_t ns)
@@ -17,7 +21,7 @@ describe_duration(char to[32], int64_t ns)
 static bool
 has_connected(const struct worker_slot *w)
 {
-    return *w->host != '\0';
+    return *w->host != '\0' || w->coordinator->c.is_restarted;
 }
 
 /* ---- one worker ---------------------------------------------------------- */
@@ -46,8 +50,7 @@ outage_explains(const struct worker_slot *w, enum err_code code)
     const struct faults *f = coordinator_faults(w->coordinator);
 
     if (w->seat || c->starter->is_here(c->starter_ctx, w->rank) ||
-        f->on_loss != ON_LOSS_REPLACE || f->max_restarts == 0 ||
-        f->outage_ns == 0)
+        !faults_outlast_outages(f))
         return false;
     if (!c->starter->is_unreachable(c->starter_ctx, w->rank))
         return has_fallen_silent(w);
@@ -55,50 +58,73 @@ outage_explains(const struct worker_slot *w, enum err_code code)
                                 w->tries >= f->max_restarts);
 }
 
+const char *
+outage_describe_rest(const struct worker_slot *w, char to[64])
+{
+    uint32_t left = coordinator_count_remaining(w->coordinator) - 1;
+
+    *to = '\0';
+    if (outage_can_spare(w))
+        (void)str_printf(to, 64, "going on with %u worker%s; ", left,
+                         left == 1 ? "" : "s");
+    return to;
+}
+
+int64_t
+outage_get_pause(int64_t last_ns, int64_t silent_ns)
+{
+    int64_t most = clamp_ns(silent_ns / PAUSES_PER_OUTAGE, LAST_PAUSE_NS);
+
+    if (last_ns == 0)
+        return FIRST_PAUSE_NS;
+    return clamp_ns(2 * last_ns, most > SHORT_PAUSE_NS ? most : SHORT_PAUSE_NS);
+}
+
 void
 outage_note_loss(struct worker_slot *w, const char *text)
 {
     struct coordinator *co = w->coordinator;
     struct slot_outage *o = &w->outage;
-    uint32_t left = coordinator_count_remaining(co) - 1;
-    char rest[64] = "";
+    int64_t now = clock_now_ns();
+    char rest[64];
 
     if (outage_is_away(o)) {
-        o->pause_ns =
-            2 * o->pause_ns < LAST_PAUSE_NS ? 2 * o->pause_ns : LAST_PAUSE_NS;
+        o->pause_ns = outage_get_pause(o->pause_ns, now - o->since_ns);
         log_info(co->c.log, "run", "%s\nnext try in %s", text,
                  describe_duration(rest, o->pause_ns));
         return;
     }
-    o->since_ns = clock_now_ns();
+    o->since_ns = w->state == SLOT_CUT ? w->since_ns : now;
     o->pause_ns = FIRST_PAUSE_NS;
     /* The outage may have begun with the end of an ssh, which has counted. */
     if (w->state == SLOT_EXPECTED && has_connected(w) && w->tries > 0) {
         w->tries--;
         co->n_lost--;
     }
-    if (outage_can_spare(w))
-        (void)str_printf(rest, sizeof rest, "going on with %u worker%s; ", left,
-                         left == 1 ? "" : "s");
     log_warn(co->c.log, "run",
              "%s\n%sits host is tried again until it answers, which counts as "
              "no restart",
-             text, rest);
+             text, outage_describe_rest(w, rest));
 }
 
-static void
-check_worker(struct worker_slot *w, int64_t now)
+int64_t
+outage_end(struct worker_slot *w)
+{
+    int64_t since_ns = w->silence.is_kept ? w->since_ns : w->outage.since_ns;
+
+    silence_end(w);
+    w->outage.since_ns = w->outage.pause_ns = 0;
+    return since_ns;
+}
+
+void
+outage_tell_return(const struct worker_slot *w, int64_t since_ns)
 {
     char away[32];
 
-    if (w->state == SLOT_ABSENT && now >= w->start_at_ns) {
-        w->state = SLOT_EXPECTED;
-    } else if (w->conn) {
-        log_warn(w->coordinator->c.log, "run",
-                 "worker %u (%s) is back after %s", w->rank, w->host,
-                 describe_duration(away, now - w->outage.since_ns));
-        w->outage.since_ns = w->outage.pause_ns = 0;
-    }
+    log_warn(w->coordinator->c.log, "run", "worker %u (%s) is back after %s",
+             w->rank, w->host,
+             describe_duration(away, clock_now_ns() - since_ns));
 }
 
 /* ---- the run ------------------------------------------------------------- */
@@ -106,12 +132,44 @@ check_worker(struct worker_slot *w, int64_t now)
 void
 outage_expect_needed(struct coordinator *co)
 {
-    for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++)
-        if (w->state == SLOT_ABSENT && outage_is_away(&w->outage) &&
-            has_connected(w) &&
-            coordinator_count_remaining(co) <
-                coordinator_faults(co)->min_workers)
+    uint32_t min = coordinator_faults(co)->min_workers;
+
+    for (struct worker_slot *w = co->slot;
+         w < co->slot + co->n_slots && coordinator_count_remaining(co) < min;
+         w++)
+        if (w->state == SLOT_AWAY)
+            w->state = SLOT_CUT;
+        else if (w->state == SLOT_ABSENT && outage_is_away(&w->outage) &&
+                 has_connected(w))
             w->state = SLOT_EXPECTED;
+}
+
+/* Nobody watches a restart, and a joiner may have gone for good. */
+static void
+begin_without_joiners(struct coordinator *co, int64_t now)
+{
+    if (!co->c.is_restarted || co->state.phase != COORDINATOR_STARTING ||
+        deadline_get_elapsed(co, co->clock.made_ns, now) <= JOINERS_NS)
+        return;
+    for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
+        if (w->state != SLOT_EXPECTED || !w->is_vacant || !outage_can_spare(w))
+            continue;
+        log_warn(co->c.log, "run",
+                 "no joiner has come for worker %u: the run begins without it",
+                 w->rank);
+        w->state = SLOT_ABSENT;
+        coordinator_begin_if_complete(co);
+    }
+}
+
+static bool
+is_out_of_reach(const struct worker_slot *w)
+{
+    if (w->state != SLOT_EXPECTED)
+        return w->state == SLOT_CUT && w->silence.is_kept;
+    return outage_is_away(&w->outage) ||
+           (w->is_vacant &&
+            w->coordinator->state.phase == COORDINATOR_TRAINING);
 }
 
 /* Returns a rank that the run cannot do without, and that waits for its host or
@@ -124,9 +182,7 @@ find_awaited(const struct coordinator *co)
 
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++) {
-        if (w->state != SLOT_EXPECTED ||
-            !(outage_is_away(&w->outage) ||
-              (w->is_vacant && co->state.phase == COORDINATOR_TRAINING)))
+        if (!is_out_of_reach(w))
             continue;
         n++;
         if (!awaited || awaited->is_vacant)
@@ -142,8 +198,14 @@ find_awaited(const struct coordinator *co)
 static bool
 has_limit(const struct worker_slot *awaited)
 {
-    return !awaited->is_vacant ||
+    return !(awaited->is_vacant || awaited->seat) ||
            coordinator_faults(awaited->coordinator)->has_outage;
+}
+
+static const char *
+name_awaited(const struct worker_slot *w)
+{
+    return w->is_vacant ? "a joiner" : *w->host ? w->host : "its hosts";
 }
 
 static void
@@ -158,8 +220,7 @@ begin_wait(const struct worker_slot *awaited, int64_t now)
              "too few workers are left: the run waits %s%s for %s "
              "(faults.max_outage)",
              has_limit(awaited) ? "up to " : "without a limit",
-             has_limit(awaited) ? limit : "",
-             awaited->is_vacant ? "a joiner" : awaited->host);
+             has_limit(awaited) ? limit : "", name_awaited(awaited));
     coordinator_save_checkpoints(co);
 }
 
@@ -174,8 +235,8 @@ give_up(const struct worker_slot *awaited)
             "the run has waited %s for %s (faults.max_outage); the first "
             "worker was lost because: %s",
             describe_duration(limit, coordinator_faults(co)->outage_ns),
-            awaited->is_vacant ? "a joiner" : awaited->host,
-            co->first_loss.text);
+            name_awaited(awaited),
+            co->first_loss.code ? co->first_loss.text : awaited->why);
     coordinator_give_up(co, &err);
 }
 
@@ -187,8 +248,10 @@ outage_check(struct coordinator *co, int64_t now)
     if (co->state.phase >= COORDINATOR_ENDING)
         return;
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++)
-        if (outage_is_away(&w->outage))
-            check_worker(w, now);
+        if (w->state == SLOT_ABSENT && outage_is_away(&w->outage) &&
+            now >= w->start_at_ns)
+            w->state = SLOT_EXPECTED;
+    begin_without_joiners(co, now);
     awaited = find_awaited(co);
     if (!awaited)
         co->outage.since_ns = 0;

@@ -203,6 +203,14 @@ on_exit_of(void *ctx, uint32_t rank, uint32_t life, enum err_code code,
         uv_stop(&r->loop);
 }
 
+static void
+on_ping(void *ctx, uint32_t rank, bool has_answered)
+{
+    struct running *r = ctx;
+
+    coordinator_host_pinged(r->coordinator, rank, has_answered);
+}
+
 /* The job of a program has its tensors by now, which a resume needs. */
 static void
 save_model(struct running *r)
@@ -442,7 +450,8 @@ make_workers(struct running *r, struct err *err)
                                                     .on_output = on_output,
                                                     .on_signal = on_signal_of,
                                                     .on_gpu = on_gpu,
-                                                    .on_exit = on_exit_of};
+                                                    .on_exit = on_exit_of,
+                                                    .on_ping = on_ping};
     struct workers_config c = {
         .job = &r->t->job,
         .cluster = &r->t->cluster,
@@ -666,6 +675,7 @@ run_all(struct running *r, struct err *err)
         .policy = &r->t->policy,
         .run = r->run,
         .resume = r->checkpoint,
+        .is_restarted = r->t->options->is_restarted,
         .host = loopback,
         .key = r->key,
         .script_seed = r->script_seed,

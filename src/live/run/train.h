@@ -38,6 +38,7 @@ struct run_options {
     bool owns_stdout;      /* programs print on stderr instead */
     const char *run_dir;   /* of a new run; NULL: job and time name it */
     const char *resume;    /* run directory to resume, or NULL */
+    bool is_restarted;     /* --supervise resumes it */
     const char *invite;    /* file for an invitation, or NULL */
     const char *advertise; /* the address in invitations, or NULL */
     struct cluster_options cluster;

@@ -35,6 +35,20 @@ stay_on_loopback(struct cluster *c)
         c->is_remote[i] = false;
 }
 
+/* A run that has begun does not depend on any one host.  It tries that host
+ * again itself, and reports the failure then. */
+static int
+visit_hosts(const struct train *t, struct err *err)
+{
+    const struct run_options *o = t->options;
+    struct err why = ERR_INIT;
+
+    if (reach_visit(&t->cluster, &t->job, &why) == 0 || o->is_restarted ||
+        (o->resume && why.code == ERR_SYS))
+        return 0;
+    return err_set(err, why.code, "%s", why.text);
+}
+
 int
 tunnels_prepare(struct train *t, struct err *err)
 {
@@ -45,7 +59,7 @@ tunnels_prepare(struct train *t, struct err *err)
     bool is_unsure = links_for && *c->remote && all->tunnel == TUNNEL_AUTO;
 
     if (!c->options->is_dry && (is_unsure || remotes_have_supplies(all)) &&
-        reach_visit(c, &t->job, err) != 0)
+        visit_hosts(t, err) != 0)
         return -1;
     all->has_told = false;
     all->links_for = t->has_peers || is_spread ? links_for : NULL;

@@ -335,6 +335,15 @@ is_unreachable(void *ctx, uint32_t rank)
     return r && r->is_unreachable;
 }
 
+static int
+ping_host(void *ctx, uint32_t rank)
+{
+    struct workers *w = *(struct workers **)ctx;
+    struct err err = ERR_INIT;
+
+    return launch_ping(w->launcher, w->place[rank].host, rank, &err);
+}
+
 static enum files_way
 get_files_way(void *ctx, uint32_t rank)
 {
@@ -376,6 +385,7 @@ const struct coordinator_starter workers_starter = {
     .is_here = is_here,
     .get_host = get_host,
     .is_unreachable = is_unreachable,
+    .ping = ping_host,
     .get_files_way = get_files_way,
     .place = place_worker,
     .kill = kill_worker,

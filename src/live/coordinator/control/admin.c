@@ -45,7 +45,7 @@ coordinator_remove_worker(struct coordinator *co, uint32_t rank,
     }
     if (!w || w->state == SLOT_ABSENT || w->state == SLOT_STOPPING)
         return err_set(err, ERR_USAGE, "there is no worker %u", rank);
-    if (coordinator_count_remaining(co) <= min)
+    if (w->state != SLOT_AWAY && coordinator_count_remaining(co) <= min)
         return err_set(err, ERR_USAGE,
                        "worker %u is needed: the run wants at least %u", rank,
                        min);
@@ -149,10 +149,10 @@ coordinator_get_worker(const struct coordinator *co, uint32_t rank,
                        struct coordinator_worker *to)
 {
     static const char *const names[] = {
-        [SLOT_ABSENT] = "absent",    [SLOT_EXPECTED] = "starting",
-        [SLOT_JOINED] = "reading",   [SLOT_READY] = "held",
-        [SLOT_IDLE] = "idle",        [SLOT_CUT] = "cut",
-        [SLOT_STOPPING] = "leaving",
+        [SLOT_ABSENT] = "absent",  [SLOT_EXPECTED] = "starting",
+        [SLOT_JOINED] = "reading", [SLOT_READY] = "held",
+        [SLOT_IDLE] = "idle",      [SLOT_CUT] = "cut",
+        [SLOT_AWAY] = "cut",       [SLOT_STOPPING] = "leaving",
     };
     const struct worker_slot *w = &co->slot[rank];
     const struct faults *f = coordinator_faults(co);

@@ -16,18 +16,43 @@ open_engine(struct coordinator *co, struct err *err)
 }
 
 /* A process group cannot take a new rank, so all ranks start again.  They count
- * their restarts together. */
+ * their restarts together, and find each other by their common life. */
 static void
 restart_others(struct worker_slot *lost)
 {
     struct coordinator *co = lost->coordinator;
 
     for (struct worker_slot *w = co->slot; w < co->slot + co->c.job->workers;
-         w++)
-        if (w != lost) {
-            w->tries = lost->tries;
+         w++) {
+        w->tries = lost->tries;
+        if (w->start_at_ns) /* it has yet to be started */
+            w->life = lost->life;
+        else
             coordinator_worker_restart(co, w, "all ranks start again");
-        }
+    }
+}
+
+/* The other ranks wait for it inside PyTorch, where they would soon count as
+ * stuck. */
+static bool
+gives_up_silent(const struct worker_slot *w)
+{
+    (void)w;
+    return true;
+}
+
+/* While a host is tried, the other ranks could only wait for it. */
+static bool
+awaits_other_host(const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+
+    if (outage_is_away(&w->outage))
+        return false;
+    for (uint32_t i = 0; i < co->c.job->workers; i++)
+        if (outage_is_away(&co->slot[i].outage))
+            return true;
+    return false;
 }
 
 /* Each rank ends when its script does, and the run ends with the last one. */
@@ -66,9 +91,14 @@ on_start(struct coordinator *co)
 }
 
 const struct engine_ops ddp_engine = {
-    LOCKSTEP_COMMON_OPS,  .open = open_engine,
-    .on_start = on_start, .on_ending = lockstep_conclude,
-    .frames = frames,     .on_replace = restart_others,
+    LOCKSTEP_COMMON_OPS,
+    .open = open_engine,
+    .on_start = on_start,
+    .on_ending = lockstep_conclude,
+    .frames = frames,
+    .on_replace = restart_others,
+    .gives_up_silent = gives_up_silent,
+    .delays_replacement = awaits_other_host,
 };
 
 /* ---- the placement ------------------------------------------------------- */

@@ -32,6 +32,8 @@ int joiners_on_peer(struct joiners *all, struct conn *c,
 
 /* Has the joiner start the worker that was given this seat. */
 int seat_start(struct seat *s, struct err *err);
+/* Has its joiner given a sign of life after that time? */
+bool seat_was_heard(const struct seat *s, int64_t since_ns);
 /* Ends the process; its end is reported later, even if the joiner is silent. */
 void seat_kill(struct seat *s);
 /* The worker is lost.  The seat gets another one, unless the workers of its

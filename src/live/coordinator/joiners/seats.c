@@ -139,7 +139,8 @@ seats_fill(struct joiner *j, int64_t now)
             j->verdict.code != ERR_OK || co->state.phase >= COORDINATOR_ENDING)
             continue;
         w = coordinator_find_free_rank(co);
-        if (!w && co->state.phase == COORDINATOR_TRAINING)
+        if (!w && co->state.phase == COORDINATOR_TRAINING &&
+            !silence_make_room(co))
             tell_of_full_run(j);
         if (!w || (co->state.phase == COORDINATOR_STARTING && !w->is_vacant))
             return;
@@ -158,6 +159,12 @@ seats_fill(struct joiner *j, int64_t now)
 }
 
 /* ---- the end ------------------------------------------------------------- */
+
+bool
+seat_was_heard(const struct seat *s, int64_t since_ns)
+{
+    return s->joiner->conn && conn_get_last_heard(s->joiner->conn) > since_ns;
+}
 
 void
 seat_send_kill(const struct seat *s, uint64_t process)

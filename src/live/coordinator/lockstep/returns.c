@@ -83,7 +83,7 @@ lockstep_awaits_return(const struct coordinator *co)
     if (lockstep_count_members(co) > 0)
         return false;
     EACH_SLOT (w, co)
-        if (is_of_use(w))
+        if (is_of_use(w) && !w->silence.is_kept)
             return true;
     return false;
 }
@@ -118,9 +118,9 @@ find_furthest(const struct coordinator *co)
     return best;
 }
 
-/* A worker that has come further is waited for until it is lost.  One that may
- * be at the same place is waited for briefly, so that it need not enter anew.
- */
+/* A worker that has come further is waited for until its time is over.  After
+ * that, or if it may be at the same place, it is waited for briefly, so that it
+ * need not enter anew. */
 static bool
 waits_for_more(const struct worker_slot *best)
 {
@@ -130,9 +130,10 @@ waits_for_more(const struct worker_slot *best)
 
     EACH_SLOT (w, co) {
         const struct slot_state_held *h = &w->lockstep.held;
+        bool is_further = h->known.samples > best->lockstep.held.known.samples;
 
         if (h->may_return && !has_returned(w) &&
-            (h->known.samples > best->lockstep.held.known.samples ||
+            ((is_further && !w->silence.is_kept) ||
              (h->sent.n_calls >= n_calls && (is_early || w->conn))))
             return true;
     }
@@ -192,7 +193,8 @@ tell_of_wait(struct coordinator *co)
 
     EACH_SLOT (w, co) {
         if (co->lockstep.has_told_wait || w->state != SLOT_CUT ||
-            !is_of_use(w) || clock_now_ns() - w->since_ns < usual_ns / 2)
+            w->silence.is_kept || !is_of_use(w) ||
+            clock_now_ns() - w->since_ns < usual_ns / 2)
             continue;
         co->lockstep.has_told_wait = true;
         str_duration(time,

@@ -121,6 +121,18 @@ program_describe_joined(const struct coordinator *co, char *to, size_t cap)
     str_printf(to, cap, "`%.200s` has not joined yet", co->c.job->program.text);
 }
 
+/* The mini-batches that a program has read ahead go to the others only when it
+ * is lost.  These need them when they have nothing else to do. */
+static bool
+lack_its_batches(const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+
+    return w->state == SLOT_AWAY &&
+           coordinator_count(co, SLOT_READY, SLOT_READY) == 0 &&
+           coordinator_count(co, SLOT_CUT, SLOT_CUT) == 0;
+}
+
 const struct engine_ops program_engine = {
     .load = program_load,
     .open = program_reserve_params,
@@ -141,6 +153,7 @@ const struct engine_ops program_engine = {
     .describe_joined = program_describe_joined,
     .check_finishing = program_check_finishing,
     .on_cut = program_on_cut,
+    .gives_up_silent = lack_its_batches,
     .forget = program_forget,
     .on_exit = program_on_exit,
 
