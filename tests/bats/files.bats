@@ -50,6 +50,7 @@ send() {
     project 'echo 1 >model; exit 1'
     send 1
     [ -s run/files/127.0.0.1/model ]
+    stderr_has 'outside of ~/copy, that is still on 127.0.0.1'
     project 'echo 1 >../model'
     rm -r "$there"
     send 0

@@ -175,20 +175,27 @@ has_led(const struct run_files *f, const struct remote *r)
     return s != NULL;
 }
 
-/* A lead that has left nothing in its folder may have saved elsewhere. */
+/* A lead may have saved its model outside of the folder that is fetched. */
 static void
-tell_if_empty(const struct run_files *f, const struct remote *r)
+tell_of_outside(const struct run_files *f, const struct remote *r)
 {
     const struct remotes *all = f->t->cluster.remotes;
+    const char *folder = remotes_get_folder(all, r);
     char here[PATH_MAX];
 
-    if (has_led(f, r) &&
-        str_printf(here, sizeof here, "%s/files/%s", all->run, r->name) &&
+    if (!has_led(f, r))
+        return;
+    if (str_printf(here, sizeof here, "%s/files/%s", all->run, r->name) &&
         !fs_exists(here))
         remotes_note(all, false,
                      "no file has come from %s on %s; what the program has "
                      "saved outside that folder is on that host",
-                     remotes_get_folder(all, r), r->name);
+                     folder, r->name);
+    else
+        remotes_note(all, false,
+                     "if the program has saved anything outside of %s, that is "
+                     "still on %s",
+                     folder, r->name);
 }
 
 static void
@@ -199,7 +206,7 @@ on_fetched(void *ctx, uint32_t rank, uint32_t life, enum err_code code,
 
     (void)life;
     if (code == ERR_OK)
-        tell_if_empty(f, f->host[rank]);
+        tell_of_outside(f, f->host[rank]);
     else
         tell_host(f, f->host[rank], how);
 }
