@@ -108,6 +108,13 @@ resumes() {
 }
 
 # bats test_tags=slow
+@test "a round of local steps that outlasts the interval of checkpoints is named" {
+    EBSP_TEST_SECOND=100 bg log ebsp train lenet5-digits -r run -n 1 --pace 500 \
+        -p local:steps=10000 --checkpoint-minutes 0.001
+    within 90 grep 'overdue, because a round of local steps has not ended' log
+}
+
+# bats test_tags=slow
 @test "a state that cannot be given does not end the training" {
     starts 'nap=0.02 give=-1' -n 1 --checkpoint-minutes 0.001
     ends_with 0

@@ -9,7 +9,8 @@
 
 #include <math.h>
 
-#define LATE_S 300 /* the log names a checkpoint that is so long overdue */
+/* The log names a checkpoint that is so long overdue. */
+#define LATE_NS clock_limit(300 * NS_PER_S)
 
 /* ---- the sums that a checkpoint holds ------------------------------------ */
 
@@ -343,19 +344,42 @@ tell_of_cost(struct trained_model *m)
                  str_duration(wanted, t->wanted));
 }
 
+/* A worker keeps its local steps to itself until its round ends. */
+static bool
+has_long_round(const struct trained_model *m)
+{
+    const struct coordinator *co = m->coordinator;
+
+    for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
+         w++)
+        if (w->conn && w->model == m && slot_owes_answer(w) &&
+            w->order.contribution != EBSP_PUSH_GRADIENT && w->order.n > 1 &&
+            clock_now_ns() - w->ordered_ns > LATE_NS)
+            return true;
+    return false;
+}
+
 static void
 tell_if_late(struct trained_model *m, double now)
 {
+    double late = (double)LATE_NS / (double)NS_PER_S;
     char unsaved[WIRE_TEXT_CAP];
 
-    if (m->saved.is_late || m->saved.pending == SAVE_NOT_ASKED ||
-        !checkpoint_timer_is_due(&m->saved.clock, now - LATE_S))
+    if (m->saved.is_late ||
+        !checkpoint_timer_is_due(&m->saved.clock, now - late))
         return;
     m->saved.is_late = true;
-    log_warn(m->c.log, "checkpoint",
-             "a checkpoint is overdue, because the workers have not come to "
-             "the end of a step: %s are not saved",
-             trained_model_describe_unsaved(m, unsaved, sizeof unsaved));
+    if (m->saved.pending != SAVE_NOT_ASKED)
+        log_warn(m->c.log, "checkpoint",
+                 "a checkpoint is overdue, because the workers have not come "
+                 "to the end of a step: %s are not saved",
+                 trained_model_describe_unsaved(m, unsaved, sizeof unsaved));
+    else if (has_long_round(m))
+        log_warn(m->c.log, "checkpoint",
+                 "a checkpoint is overdue, because a round of local steps has "
+                 "not ended: with fewer steps in a round a failure loses less");
+    else
+        m->saved.is_late = false;
 }
 
 /* After a failure the writer asks for the next checkpoint itself. */
