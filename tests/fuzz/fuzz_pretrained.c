@@ -21,7 +21,8 @@ static const char *const names[] = {"config.json",
                                     "special_tokens_map.json",
                                     "added_tokens.json",
                                     "generation_config.json",
-                                    "tokenizer.json"};
+                                    "tokenizer.json",
+                                    "vocab.txt"};
 
 /* A safetensors file with the tensor "a" of one number. */
 static const char shard[] =

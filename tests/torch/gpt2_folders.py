@@ -17,7 +17,7 @@ import torch
 import transformers as tf
 
 WORDS = "the a red small boat bird hill café sings waits near under".split()
-PROMPT = "The cafe\u0301 <mask> red"
+PROMPT = "The cafe\u0301 <mask> 今天 red"
 END = "<|endoftext|>"
 CHATS = {"plain": "{{ messages[0].content }}\n",
          "eos": {"default": "{{ messages }}", "tool_use": "{{ tools }}"}}
@@ -47,10 +47,26 @@ def train_stock(kind):
     return tk.Tokenizer.from_str(t.to_str())
 
 
+def save_words(name, settings):
+    """Writes the files of a BertTokenizer.  As in the vocabulary of the
+    Chinese models, two lines end with a separator of lines."""
+    words = ["[PAD]", "[UNK]", "[CLS]", "[SEP]", "[MASK]", "\u2028",
+             "##\u2028", "The", "cafe", "<", *WORDS, *"今天气", "##天", "##s",
+             "##\u0301"]
+    os.mkdir(name)
+    with open(f"{name}/vocab.txt", "w", encoding="utf-8") as f:
+        f.write("\n".join(words) + "\n")
+    with open(f"{name}/tokenizer_config.json", "w") as f:
+        json.dump(settings, f)
+    return len(words)
+
+
 def make(name, end=END, pad=0, shard="1GB", dtype=torch.float32, tokens=None,
-         older=None, word=None, stock=None, **config):
+         older=None, word=None, stock=None, bert=None, **config):
     t = train_stock(stock) if stock else make_tokenizer(end, **tokens or {})
-    if older is not None:  # the settings beside vocab.json and merges.txt
+    if bert is not None:  # the settings beside vocab.txt
+        n_tokens = save_words(name, bert)
+    elif older is not None:  # the settings beside vocab.json and merges.txt
         os.mkdir(name)
         t.model.save(name)
         if older:
@@ -63,14 +79,16 @@ def make(name, end=END, pad=0, shard="1GB", dtype=torch.float32, tokens=None,
         tf.PreTrainedTokenizerFast(
             tokenizer_object=t, eos_token=end,
             chat_template=CHATS.get(name)).save_pretrained(name)
+    if bert is None:
+        n_tokens = t.get_vocab_size()
     torch.manual_seed(1)
     model = tf.GPT2LMHeadModel(tf.GPT2Config(
-        vocab_size=t.get_vocab_size() + pad, n_positions=48, n_embd=32,
+        vocab_size=n_tokens + pad, n_positions=48, n_embd=32,
         n_layer=2, n_head=2, bos_token_id=0, eos_token_id=0,
         initializer_range=0.3, **config))
     with torch.no_grad():
         table = model.transformer.wte.weight
-        table[t.get_vocab_size():] = 0
+        table[n_tokens:] = 0
         if name in ("relu6", "gelu_10"):  # some values reach the limit
             model.transformer.h[0].mlp.c_fc.weight.mul_(5)
         if name == "eos":  # its best token is always the end
@@ -89,6 +107,11 @@ KINDS = {
     "older-bos": {"older": {"add_bos_token": True}},
     "older-both": {"older": {"add_bos_token": True, "bos_token": "<s>",
                              "add_eos_token": True}},
+    "bert": {"bert": {"tokenizer_class": "BertTokenizer"}},
+    "bert-cased": {"tokenizer_class": "BertTokenizerFast", "bert": {
+        "do_lower_case": False, "tokenize_chinese_chars": False}},
+    "bert-accents": {"tokenizer_class": "BertTokenizer", "bert": {
+        "strip_accents": False, "unk_token": "<", "sep_token": "hill"}},
     "single-word": {"word": {"single_word": True, "rstrip": True}},
     "float16": {"dtype": torch.float16},
     "by-block": {"scale_attn_by_inverse_layer_idx": True,

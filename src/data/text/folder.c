@@ -7,16 +7,17 @@
 #include "base/json/python.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "base/text.h"
 #include "data/text/chat_template.h"
 #include "data/text/gpt2_class.h"
+#include "data/text/keys.h"
 #include "data/text/kind.h"
+#include "data/text/older_forms.h"
 #include "data/text/pipeline/vocabulary.h"
 
 #include <string.h>
 
-#define END_OF_TEXT "<|endoftext|>"
-#define GPT2_END    50256 /* its number in GPT-2 */
+#define CLASS    "tokenizer_class"
+#define GPT2_END 50256 /* the number of "<|endoftext|>" in GPT-2 */
 
 enum { GENERATION, MODEL, TOKENIZER, SPECIALS, ADDED, N_SETTINGS };
 
@@ -36,6 +37,7 @@ static const char *const roles[] = {"bos_token", "eos_token", "unk_token",
 struct folder {
     const char *dir;
     struct json_doc settings[N_SETTINGS]; /* an absent file has no root */
+    json_t *options; /* the keys of the tokenizer's two files of settings */
     struct json_doc file; /* the tokenizer.json, as these complete it */
     json_t *vocab;        /* text -> token, for the tokens of its model */
     json_t *added;        /* text -> token, for the added tokens of `file` */
@@ -55,107 +57,23 @@ load(const char *dir, const char *name, struct json_doc *doc, struct err *err)
 static json_t *
 get_setting(const struct folder *f, const char *key)
 {
-    json_t *v = json_object_get(f->settings[TOKENIZER].root, key);
-
-    return v ? v : json_object_get(f->settings[SPECIALS].root, key);
+    return json_object_get(f->options, key);
 }
 
-/* ---- the older form: vocab.json and merges.txt ---- */
-
-/* The tokenizer's reader checks the merges, too, but knows no lines. */
-static int
-add_merge(json_t *model, char *line, struct err *err)
+/* Returns the name of the tokenizer's class in `transformers`, or "". */
+static const char *
+get_class(const struct folder *f)
 {
-    const json_t *vocab = json_object_get(model, "vocab");
-    char *rest;
-    const char *left = strtok_r(line, " \t\r", &rest);
-    const char *right = strtok_r(NULL, " \t\r", &rest);
-    const bool has_more = strspn(rest, " \t\r") < strlen(rest);
-
-    if (!left || !strncmp(left, "#version", strlen("#version")))
-        return 0;
-    if (!right || has_more || !json_object_get(vocab, left) ||
-        !json_object_get(vocab, right))
-        return err_set(err, ERR_CONFIG, "expected two tokens of vocab.json");
-    return json_array_append_new(json_object_get(model, "merges"),
-                                 json_sprintf("%s %s", left, right)) == 0
-               ? 0
-               : err_nomem(err);
-}
-
-static int
-read_merges(const char *dir, json_t *model, struct err *err)
-{
-    struct buf text = BUF_INIT(JSON_MAX_BYTES);
-    char *path = fs_join(dir, "merges.txt");
-    int r = path ? text_read(path, &text, err) : err_nomem(err);
-
-    if (r == 0 && text.len == 0)
-        r = err_set(err, ERR_CONFIG, "%s: is empty", path);
-    if (r == 0)
-        r = text_check_utf8(text.data, text.len, path, err);
-    for (size_t at = 0, n, number = 1; r == 0 && at < text.len;
-         at += n + 1, number++) {
-        char *line = text.data + at;
-
-        n = strcspn(line, "\r\n");
-        n += line[n] == '\r' && line[n + 1] == '\n';
-        line[n] = '\0';
-        if (add_merge(model, line, err) != 0)
-            r = err_wrap(err, "%s:%zu", path, number);
-    }
-    buf_release(&text);
-    mem_free(path);
-    return r;
-}
-
-/* Makes the tokenizer.json that GPT2Tokenizer makes of these files. */
-static int
-load_older_form(struct folder *f, struct err *err)
-{
-    json_t *settings, *defaults, *root;
-    int r;
-
-    if (load(f->dir, "vocab.json", &f->file, err) != 0)
-        return -1;
-    root = json_pack("{s:s, s:[], s:{s:s, s:b, s:b, s:b}, s:{s:s, s:O, s:[]}}",
-                     "version", "1.0", "added_tokens", "pre_tokenizer", "type",
-                     "ByteLevel", "add_prefix_space", false, "trim_offsets",
-                     true, "use_regex", true, "model", "type", "BPE", "vocab",
-                     f->file.root, "merges");
-    json_decref(f->file.root);
-    f->file.root = root;
-    if (!f->settings[SPECIALS].root)
-        f->settings[SPECIALS].root = json_object();
-    settings = f->settings[SPECIALS].root;
-    defaults = json_pack(
-        "{s:s, s:s, s:s*}", "tokenizer_class", "GPT2Tokenizer", "eos_token",
-        END_OF_TEXT, "bos_token",
-        json_is_true(get_setting(f, "add_bos_token")) ? END_OF_TEXT : NULL);
-    r = json_object_update_missing(settings, defaults) |
-        json_object_set(root, "decoder",
-                        json_object_get(root, "pre_tokenizer"));
-    json_decref(defaults);
-    if (r != 0)
-        return err_nomem(err);
-    return read_merges(f->dir, json_object_get(root, "model"), err);
+    return json_get_text(f->options, CLASS);
 }
 
 /* ---- what the settings change in the file ---- */
-
-/* A token is given as its text, or as an object with options. */
-static const char *
-get_content(const json_t *token)
-{
-    return json_string_value(
-        json_is_object(token) ? json_object_get(token, "content") : token);
-}
 
 /* Makes it an added token, unless it is one.  -1: out of memory. */
 static int
 add_token(struct folder *f, json_t *token, bool is_special)
 {
-    const char *text = get_content(token);
+    const char *text = keys_get_content(token);
     const json_t *known = text ? json_object_get(f->vocab, text) : NULL;
     json_t *entry;
 
@@ -189,7 +107,8 @@ add_numbered(struct folder *f)
     (void)json_object_update(numbered, get_setting(f, "added_tokens_decoder"));
     json_object_foreach(numbered, key, token)
     {
-        if (get_content(token) && json_object_get(f->vocab, get_content(token)))
+        if (keys_get_content(token) &&
+            json_object_get(f->vocab, keys_get_content(token)))
             r |= add_token(f, token, false);
     }
     for (json_int_t next = f->count; r == 0 && next == f->count; next++) {
@@ -235,12 +154,12 @@ add_tokens(struct folder *f)
         const json_t *token = json_array_get(list, i);
         json_t *id = json_object_get(token, "id");
 
-        if (!get_content(token) || !id)
+        if (!keys_get_content(token) || !id)
             continue; /* the reader of the file refuses it */
-        if (!json_object_get(f->vocab, get_content(token)) ||
+        if (!json_object_get(f->vocab, keys_get_content(token)) ||
             json_integer_value(id) == f->count)
             f->count++;
-        r = json_object_set(f->added, get_content(token), id);
+        r = json_object_set(f->added, keys_get_content(token), id);
     }
     if (r != 0 || !json_is_array(list))
         return r;
@@ -254,7 +173,7 @@ keep_roles(struct folder *f)
     int r = named ? 0 : -1;
 
     for (size_t i = 0; r == 0 && i < ARRAY_LEN(roles); i++) {
-        const char *text = get_content(get_setting(f, roles[i]));
+        const char *text = keys_get_content(get_setting(f, roles[i]));
 
         if (text && json_object_get(f->added, text))
             r = json_object_set_new(named, roles[i], json_string(text));
@@ -270,10 +189,8 @@ static bool
 has_gpt2_class(const struct folder *f)
 {
     const json_t *model = f->settings[MODEL].root;
-    const char *class = json_string_value(get_setting(f, "tokenizer_class"));
+    const char *class = get_class(f);
 
-    if (!class)
-        class = json_get_text(model, "tokenizer_class");
     return *class ? strstr(class, "GPT2Tokenizer") != NULL
                   : !strcmp(json_get_text(model, "model_type"), "gpt2");
 }
@@ -297,50 +214,6 @@ follow_gpt2_class(struct folder *f)
         json_boolean(json_is_true(get_setting(f, "add_prefix_space"))));
 }
 
-/* Appends the token of the setting `key` to the template of a post-processor,
- * if the setting `wish` asks for that. */
-static int
-add_to_template(struct folder *f, json_t *post, const char *wish,
-                const char *key)
-{
-    const char *text = get_content(get_setting(f, key));
-    json_t *id = text ? json_object_get(f->added, text) : NULL;
-
-    if (!id || !json_is_true(get_setting(f, wish)))
-        return 0;
-    return json_array_append_new(json_object_get(post, "single"),
-                                 json_pack("{s:{s:s, s:i}}", "SpecialToken",
-                                           "id", text, "type_id", 0)) |
-           json_object_set_new(json_object_get(post, "special_tokens"), text,
-                               json_pack("{s:s, s:[O], s:[s]}", "id", text,
-                                         "ids", id, "tokens", text));
-}
-
-static json_t *
-make_sequence(const char *id, int type)
-{
-    return json_pack("{s:{s:s, s:i}}", "Sequence", "id", id, "type_id", type);
-}
-
-/* The settings may put tokens around each text.  `transformers` follows them
- * only where there is no tokenizer.json. */
-static int
-set_template(struct folder *f)
-{
-    json_t *post = json_pack(
-        "{s:s, s:[], s:[o, o], s:{}}", "type", "TemplateProcessing", "single",
-        "pair", make_sequence("A", 0), make_sequence("B", 1), "special_tokens");
-    json_t *single = json_object_get(post, "single");
-    int r = add_to_template(f, post, "add_bos_token", "bos_token");
-
-    r |= json_array_append_new(single, make_sequence("A", 0));
-    r |= add_to_template(f, post, "add_eos_token", "eos_token");
-    if (json_array_size(single) > 1)
-        r |= json_object_set(f->file.root, "post_processor", post);
-    json_decref(post);
-    return r;
-}
-
 /* ---- the beginning and the end of a document ---- */
 
 /* Returns the text of an added token, or NULL.  Any other token must not be
@@ -353,7 +226,7 @@ find_added(const json_t *file, uint32_t token)
     for (size_t i = 0; i < json_array_size(list); i++)
         if (json_integer_value(
                 json_object_get(json_array_get(list, i), "id")) == token)
-            return get_content(json_array_get(list, i));
+            return keys_get_content(json_array_get(list, i));
     return NULL;
 }
 
@@ -386,8 +259,8 @@ static bool
 is_overruled(const struct folder *f, const struct tokenizer *t,
              const struct token_list *l, const char *named)
 {
-    const bool has_end =
-        t->usual_end != TOKEN_NONE || get_content(get_setting(f, "eos_token"));
+    const bool has_end = t->usual_end != TOKEN_NONE ||
+                         keys_get_content(get_setting(f, "eos_token"));
 
     return !has_added(f, l) &&
            ((named && json_object_get(f->added, named)) ||
@@ -398,7 +271,7 @@ static struct token_list
 find_tokens(const struct folder *f, const struct tokenizer *t,
             const char *number_key, const char *text_key)
 {
-    const char *text = get_content(get_setting(f, text_key));
+    const char *text = keys_get_content(get_setting(f, text_key));
     struct token_list found = {.n = 0};
 
     for (int i = GENERATION; found.n == 0 && i <= MODEL; i++) {
@@ -427,32 +300,66 @@ mark_documents(const struct folder *f, struct tokenizer *t)
 bool
 tokenizer_is_in_folder(const char *dir)
 {
-    return fs_has(dir, "tokenizer.json") ||
-           (fs_has(dir, "vocab.json") && fs_has(dir, "merges.txt"));
+    return fs_has(dir, "tokenizer.json") || older_form_find(dir, "");
+}
+
+/* The class may also be named in config.json.  -1: out of memory. */
+static int
+set_class(struct folder *f)
+{
+    json_t *class = json_object_get(f->settings[MODEL].root, CLASS);
+
+    if (*get_class(f))
+        return 0;
+    (void)json_object_del(f->options, CLASS);
+    return json_is_string(class) ? json_object_set(f->options, CLASS, class)
+                                 : 0;
+}
+
+static int
+load_settings(struct folder *f, struct err *err)
+{
+    for (int i = 0; i < N_SETTINGS; i++)
+        if (fs_has(f->dir, settings_names[i]) &&
+            load(f->dir, settings_names[i], &f->settings[i], err) != 0)
+            return -1;
+    f->options = json_object();
+    for (int i = TOKENIZER; i <= SPECIALS; i++)
+        if (json_is_object(f->settings[i].root) &&
+            json_object_update_missing(f->options, f->settings[i].root) != 0)
+            return err_nomem(err);
+    return set_class(f) == 0 ? 0 : err_nomem(err);
+}
+
+static int
+follow_class(struct folder *f)
+{
+    if (older_form_is_bert(get_class(f)))
+        return older_form_configure_bert(f->options, f->file.root);
+    return has_gpt2_class(f) ? follow_gpt2_class(f) : 0;
 }
 
 static int
 load_all(struct folder *f, struct err *err)
 {
-    const bool is_older = !fs_has(f->dir, "tokenizer.json");
+    const struct older_form *older = NULL;
 
-    if (!tokenizer_is_in_folder(f->dir))
+    if (load_settings(f, err) != 0)
+        return -1;
+    if (!fs_has(f->dir, "tokenizer.json") &&
+        !(older = older_form_find(f->dir, get_class(f))))
         return err_set(err, ERR_CONFIG,
-                       "%s has neither a tokenizer.json nor vocab.json and "
-                       "merges.txt",
+                       "%s has neither a tokenizer.json, nor vocab.json and "
+                       "merges.txt, nor a vocab.txt",
                        f->dir);
-    for (int i = 0; i < N_SETTINGS; i++)
-        if (fs_has(f->dir, settings_names[i]) &&
-            load(f->dir, settings_names[i], &f->settings[i], err) != 0)
-            return -1;
-    if ((is_older ? load_older_form(f, err)
-                  : load(f->dir, "tokenizer.json", &f->file, err)) != 0 ||
+    if ((older ? older->load(f->dir, f->options, &f->file, err)
+               : load(f->dir, "tokenizer.json", &f->file, err)) != 0 ||
         chat_template_keep(f->dir, get_setting(f, TOKENIZER_CHAT), f->file.root,
                            err) != 0)
         return -1;
-    return add_tokens(f) == 0 && keep_roles(f) == 0 &&
-                   (!has_gpt2_class(f) || follow_gpt2_class(f) == 0) &&
-                   (!is_older || set_template(f) == 0)
+    return add_tokens(f) == 0 && keep_roles(f) == 0 && follow_class(f) == 0 &&
+                   (!older ||
+                    older->surround(f->options, f->added, f->file.root) == 0)
                ? 0
                : err_nomem(err);
 }
@@ -469,6 +376,7 @@ tokenizer_open_folder(const char *dir, struct err *err)
     for (int i = 0; i < N_SETTINGS; i++)
         json_doc_release(&f.settings[i]);
     json_doc_release(&f.file);
+    json_decref(f.options);
     json_decref(f.vocab);
     json_decref(f.added);
     return t;

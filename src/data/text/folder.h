@@ -7,7 +7,7 @@
 
 #include "data/text/tokenizer.h"
 
-/* Does the folder have a tokenizer.json, or vocab.json and merges.txt? */
+/* Does the folder have a tokenizer.json, or the files of an older form? */
 bool tokenizer_is_in_folder(const char *dir);
 struct tokenizer *tokenizer_open_folder(const char *dir, struct err *err);
 /* Opens a folder or a file.  A file that is called tokenizer.json gets the

@@ -14,4 +14,13 @@ keys_refuse_type(const struct jcur *c, const char *expected, struct err *err)
                      *type ? type : "none", expected);
 }
 
+/* The settings of a folder give a token as its text, or as an object with
+ * options.  Returns the text, or NULL. */
+static inline const char *
+keys_get_content(const json_t *token)
+{
+    return json_string_value(
+        json_is_object(token) ? json_object_get(token, "content") : token);
+}
+
 #endif

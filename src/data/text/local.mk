@@ -7,6 +7,7 @@ libebsp_a_SOURCES += \
 	src/data/text/gpt2_class.c src/data/text/gpt2_class.h \
 	src/data/text/keys.h \
 	src/data/text/kind.h \
+	src/data/text/older_forms.c src/data/text/older_forms.h \
 	src/data/text/pipeline/added.c src/data/text/pipeline/added.h \
 	src/data/text/pipeline/bpe.c \
 	src/data/text/pipeline/decoder.h \

@@ -28,7 +28,8 @@ static const char *const descriptions[] = {"config.json",
                                            "added_tokens.json",
                                            "chat_template.jinja",
                                            "vocab.json",
-                                           "merges.txt"};
+                                           "merges.txt",
+                                           "vocab.txt"};
 
 /* ---- the list of files ---- */
 
