@@ -189,6 +189,19 @@ draw_model() {
     stderr_has 'merges.txt:3: expected two tokens of vocab.json'
 }
 
+@test "the dropout of a BPE is ignored with a note, and exported" {
+    jq '.model.dropout = 0.5' bpe.json >drops.json
+    tiny
+    expect 0 train tiny.json -r plain "${quick[@]}" --set data.tokenizer=bpe.json
+    expect 0 train tiny.json -r run "${quick[@]:1}" --set data.tokenizer=drops.json
+    stderr_has '"dropout" is ignored'
+    [ "$(loss_of run)" = "$(loss_of plain)" ]
+    expect 0 export run --hf hf
+    json_true hf/tokenizer.json '.model.dropout == 0.5'
+    expect 0 generate hf a --tokens 1
+    stderr_has '"dropout" is ignored'
+}
+
 @test "what a model lacks is named" {
     expect 3 train gpt2 --data text.txt
     stderr_has '--init-from'

@@ -208,7 +208,6 @@ test_bpe_refusals(const json_t *reference)
 {
     static const char *const cases[][2] = {
         {"{'model': {'type': 'Words'}}", "\"Words\" is not supported"},
-        {"{'model': {'dropout': 0.1}}", "model.dropout: this feature"},
         {"{'model': {'vocab': {'a': 0}}}", "two tokens have the number 0"},
         {"{'model': {'merges': ['a qq']}}", "merges[0]: a part or the result"},
         {"{'normalizer': {'type': 'Other'}}", "normalizer: \"Other\" is not"},

@@ -406,13 +406,18 @@ void
 tokenizer_describe_difference(const json_t *stored, struct buf *to)
 {
     const char *part = json_get_text(stored, TOKENIZER_REPLACED);
+    const json_t *model = json_object_get(stored, "model");
+    const bool drops = json_number_value(json_object_get(model, "dropout")) > 0;
 
+    if (drops)
+        buf_adds(to, "the tokenizer's \"dropout\" is ignored, so a text always "
+                     "gets the same tokens");
     if (*part)
         buf_addf(to,
-                 "ebsp follows the \"%.20s\" of tokenizer.json, which "
+                 "%sebsp follows the \"%.20s\" of tokenizer.json, which "
                  "transformers 5 ignores unless tokenizer_config.json has "
                  "\"tokenizer_class\": \"PreTrainedTokenizerFast\"",
-                 part);
+                 drops ? "; " : "", part);
 }
 
 /* ---- writing ---- */

@@ -11,7 +11,7 @@ struct tokenizer;
 
 /* `name` is "characters", "bytes", or the path of a tokenizer.json.  A feature
  * of the file that would not give exactly the tokens of Hugging Face's
- * `tokenizers` is ERR_CONFIG. */
+ * `tokenizers` is ERR_CONFIG, but the dropout of a BPE is ignored. */
 struct tokenizer *tokenizer_open(const char *name, struct err *err);
 /* Is this name a path? */
 bool tokenizer_is_file(const char *name);

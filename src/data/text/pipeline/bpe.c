@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* BPE: each character of a word becomes a token, and these are merged. */
+/* BPE: each character of a word becomes a token, and these are merged.
+ * "dropout", which would skip merges at random, is ignored. */
 #include "base/err.h"
 #include "base/text.h"
 #include "data/text/pipeline/merge.h"
@@ -86,7 +87,6 @@ static int
 read_model(struct token_model *m, const struct jcur *at, struct err *err)
 {
     const struct jcur merges = jcur_key(at, "merges");
-    const struct jcur dropout = jcur_key(at, "dropout");
     struct bpe *b = m->state;
     size_t n_marks;
 
@@ -95,10 +95,6 @@ read_model(struct token_model *m, const struct jcur *at, struct err *err)
     n_marks = strlen(b->prefix) + strlen(b->suffix);
     if (n_marks > MAX_AFFIX)
         return jcur_fail(at, err, "the prefix or the suffix is too long");
-    if (json_number_value(dropout.v) != 0)
-        return jcur_fail(&dropout, err,
-                         "this feature is not supported, because it makes the "
-                         "tokens random");
     if (json_is_true(jcur_key(at, "byte_fallback").v))
         m->tokens_per_byte = 1 + n_marks;
     b->fuses_unknown = json_is_true(jcur_key(at, "fuse_unk").v);
