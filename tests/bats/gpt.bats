@@ -189,6 +189,28 @@ draw_model() {
     stderr_has 'merges.txt:3: expected two tokens of vocab.json'
 }
 
+@test "a vocab.txt is read as BertTokenizer reads it" {
+    mkdir own
+    printf '%s\r\n' '[PAD]' '[UNK]' '[CLS]' '[SEP]' '[MASK]' a cafe café 'by ' th '##e' 海 >own/vocab.txt
+    tiny '.data.tokenizer = "own"'
+    expect 0 train tiny.json -r run "${quick[@]}"
+    expect 0 export run --hf hf
+    json_true hf/tokenizer.json '.model.vocab.by == 8 and .normalizer.lowercase and
+        [.post_processor.special_tokens[].ids[]] == [2, 3]'
+    json_true hf/tokenizer_config.json '.mask_token == "[MASK]"'
+    rm hf/tokenizer*.json
+    cp own/vocab.txt hf
+    [ "$(said_by hf 'The Café海')" = "$(said_by run 'The Café海')" ]
+    # The settings of this class also count in place of those of a tokenizer.json.
+    expect 0 export hf --hf cased
+    echo '{"tokenizer_class": "BertTokenizerFast", "do_lower_case": false}' >cased/tokenizer_config.json
+    expect 0 export cased --hf out
+    json_true out/tokenizer.json '.normalizer.lowercase == false'
+    echo '{"tokenizer_class": "BertJapaneseTokenizer"}' >hf/tokenizer_config.json
+    expect 3 generate hf a
+    stderr_has '"BertJapaneseTokenizer", but a vocab.txt is supported only for BertTokenizer'
+}
+
 @test "the dropout of a BPE is ignored with a note, and exported" {
     jq '.model.dropout = 0.5' bpe.json >drops.json
     tiny
