@@ -113,12 +113,14 @@ def changed(text):
     steps += [{"pre_tokenizer": p.Split(tk.Regex("[ ,.e]"), behavior, invert)}
               for behavior in BEHAVIORS for invert in (False, True)]
     steps += [{"pre_tokenizer": x} for x in (
-        p.CharDelimiterSplit("e"), p.FixedLength(3),
+        p.CharDelimiterSplit("e"), p.FixedLength(3), p.UnicodeScripts(),
+        p.Sequence([p.UnicodeScripts(), p.Metaspace(prepend_scheme="first")]),
         p.Sequence([p.Metaspace(), p.Punctuation("contiguous")]))]
     steps += [{"pre_tokenizer": p.Sequence([p.ByteLevel(), p.Digits()]),
                "decoder": d.ByteLevel()}]
     steps += [{"decoder": x} for x in (
         d.ByteLevel(), d.BPEDecoder("e"), d.Metaspace("e"),
+        d.CTC("a", "e"), d.Sequence([d.CTC("e", cleanup=False), d.WordPiece()]),
         d.Sequence([d.Fuse(), d.Replace(tk.Regex("e +"), "-")]))]
     for parts in steps:
         t = tk.Tokenizer.from_str(file)

@@ -214,14 +214,14 @@ test_bpe_refusals(const json_t *reference)
         {PRECOMPILED("BAAA?AAAAAAA"), "is damaged"},
         {PRECOMPILED("CAAAAAAAAAA="), "is damaged"}, /* the trie is cut */
         {PRECOMPILED("BAAAAAAAAAD/"), "is damaged"}, /* no UTF-8 */
-        {"{'pre_tokenizer': {'type': 'UnicodeScripts'}}",
-         "\"UnicodeScripts\" is not"},
+        {"{'pre_tokenizer': {'type': 'Other'}}", "\"Other\" is not"},
         {"{'pre_tokenizer': {'type': 'Metaspace', 'replacement': 'ab'}}",
          "expected one character"},
         {"{'pre_tokenizer': {'type': 'Punctuation', 'behavior': 'Doubled'}}",
          "behavior: "},
-        {"{'pre_tokenizer': null, 'decoder': {'type': 'CTC'}}",
-         "decoder: \"CTC\" is not"},
+        {"{'pre_tokenizer': null, 'decoder': {'type': 'Other'}}",
+         "decoder: \"Other\" is not"},
+        {"{'decoder': {'type': 'CTC', 'pad_token': ''}}", "expected a string"},
         {"{'post_processor': {'type': 'BertProcessing'}}", "expected a token"},
         {"{'added_tokens': [{'content': '<a>', 'id': 9999}]}", "[0].id: "},
         {SPLIT("a|(?<=b)c"), "not supported from \"(?<=b)c\" on"},
@@ -338,6 +338,7 @@ test_models(void)
         {"wordlevel", "1 0 3", "a- ? b"},
         {"suffix", "0 3 1", "aab a"},
         {"fallback", "0 1 0 1 2 3", "a aé"},
+        {"scripts", "1 2 3 4 5", "ab λ漢かーカ 1"},
         {"precompiled", "1 1 3 2 4 5 1 3 5 0 0 0", "a a   b é e a   e ? ? ?"},
     };
     const char *top = getenv("EBSP_SRCDIR");

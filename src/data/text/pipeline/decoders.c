@@ -193,10 +193,8 @@ read_suffix(void *d, const struct jcur *at, struct err *err)
 {
     struct decoder_step s = {take_suffix, end_suffix, .text = "</w>"};
 
-    if (jcur_str_or(at, "suffix", &s.text, err) != 0)
-        return -1;
-    return *s.text ? add(d, s, at, err)
-                   : jcur_fail(at, err, "an empty suffix is not supported");
+    return jcur_str_or(at, "suffix", &s.text, err) == 0 ? add(d, s, at, err)
+                                                        : -1;
 }
 
 /* ---- Metaspace turns its mark into a space ---- */
@@ -328,12 +326,53 @@ read_word_piece(void *d, const struct jcur *at, struct err *err)
     return add(d, s, at, err);
 }
 
+/* ---- CTC drops repeated tokens and the padding, as speech recognition needs
+ * it ---- */
+
+static void
+take_new(struct decoder_flow *f, struct token_text t)
+{
+    if (f->has_begun && t.n == f->held.len &&
+        !memcmp(t.text, view(&f->held).text, t.n))
+        return;
+    f->held.len = 0;
+    buf_add(&f->held, t.text, t.n);
+    decoder_give(f, t);
+}
+
+static void
+take_unpadded(struct decoder_flow *f, struct token_text t)
+{
+    put_replaced(t, f->step->text, "", &f->out);
+    if (f->step->option)
+        clean_up(f);
+    if (f->out.len > 0)
+        decoder_give_out(f);
+}
+
+/* The cleanup also turns the delimiter of words into a space. */
+static int
+read_ctc(void *d, const struct jcur *at, struct err *err)
+{
+    struct decoder_step pad = {take_unpadded, .text = "<pad>", .option = true};
+    struct decoder_step space = {take_metaspace, .text = "|"};
+
+    if (jcur_str_or(at, "pad_token", &pad.text, err) != 0 ||
+        jcur_str_or(at, "word_delimiter_token", &space.text, err) != 0 ||
+        jcur_bool_or(at, "cleanup", &pad.option, err) != 0 ||
+        add(d, (struct decoder_step){.take = take_new}, at, err) != 0 ||
+        add(d, pad, at, err) != 0)
+        return -1;
+    return pad.option ? add(d, space, at, err) : 0;
+}
+
 /* ---- all ---- */
 
 static const struct step_reader decoders[] = {
     {"BPEDecoder", read_suffix},
     {"ByteFallback", read_byte_fallback},
     {"ByteLevel", read_byte_level},
+    {"CTC", read_ctc},
     {"Fuse", read_fuse},
     {"Metaspace", read_metaspace},
     {"Replace", read_replace},

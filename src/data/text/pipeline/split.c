@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The stage that cuts a text at the matches of a pattern; see steps.h. */
+/* The stages that cut a text; see steps.h. */
 #include "data/text/pipeline/steps.h"
+#include "data/text/utf8.h"
+
+#include <string.h>
+#include <unictype.h>
+
+/* ---- at the matches of a pattern ---- */
 
 static bool
 joins(unsigned options, bool first_is_match, bool second_is_match)
@@ -53,4 +59,48 @@ split_at_matches(struct flow *f, struct piece p, size_t *used)
         *used += m.end;
     }
     return p.is_last ? flow_cut(f) : 0;
+}
+
+/* ---- between scripts ---- */
+
+#define LONG_VOWEL 0x30fc /* of both kinds of kana */
+#define IDEOGRAPH  0x4e00
+
+/* As in SentencePiece, Japanese is one script.  NULL: the character goes with
+ * any script. */
+static const uc_script_t *
+find_script(uint32_t c)
+{
+    const uc_script_t *script = c == ' ' ? NULL : uc_script(c);
+
+    return script && (c == LONG_VOWEL || !strcmp(script->name, "Hiragana") ||
+                      !strcmp(script->name, "Katakana"))
+               ? uc_script(IDEOGRAPH)
+               : script;
+}
+
+/* As in `tokenizers`, what comes before the first script is left out. */
+int
+split_at_scripts(struct flow *f, struct piece p, size_t *used)
+{
+    const char *start = p.text, *end = p.text + p.n;
+
+    for (const char *at = start, *next = at; at < end; at = next) {
+        const uc_script_t *script = find_script(utf8_next(&next));
+
+        if (!script && !f->memory.script) {
+            flow_leave_out(f);
+            start = next;
+        } else if (script && script != f->memory.script) {
+            const struct piece word = {start, (size_t)(at - start), true};
+
+            if (flow_give(f, word) != 0)
+                return -1;
+            f->memory.script = script;
+            start = at;
+        }
+    }
+    *used = p.n;
+    return flow_give(f,
+                     (struct piece){start, (size_t)(end - start), p.is_last});
 }

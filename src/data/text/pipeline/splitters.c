@@ -142,6 +142,12 @@ read_bert(void *all, const struct jcur *at, struct err *err)
                : -1;
 }
 
+static int
+read_scripts(void *all, const struct jcur *at, struct err *err)
+{
+    return stages_add(all, (struct stage){.take = split_at_scripts}, at, err);
+}
+
 /* ---- steps that also change characters ---- */
 
 /* Puts a character before each part that does not begin with it.  A part may be
@@ -209,6 +215,7 @@ static const struct step_reader splitters[] = {
     {"Metaspace", read_metaspace},
     {"Punctuation", read_punctuation},
     {"Split", read_split},
+    {"UnicodeScripts", read_scripts},
     {"Whitespace", read_whitespace},
     {"WhitespaceSplit", read_whitespace_split},
     {NULL, NULL},

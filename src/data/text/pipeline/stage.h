@@ -87,6 +87,7 @@ struct flow {
         bool follows_match; /* the text before was a match */
         bool is_in_gap;     /* the text before was between matches */
         bool follows_word;  /* it ended with a character of a word */
+        const void *script; /* the uc_script_t of the text before, or NULL */
         size_t n_passed;    /* bytes of the piece in which no match begins */
     } memory;
 };

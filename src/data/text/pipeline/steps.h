@@ -37,8 +37,10 @@ int rewrite_add_bytes(struct stages *all, const struct jcur *at,
 /* Appends the stage of the normalizer "Precompiled" to a struct stages. */
 int precompiled_read(void *all, const struct jcur *at, struct err *err);
 
-/* ---- split.c: the stage that cuts the text ---- */
+/* ---- split.c: the stages that cut the text ---- */
 
+/* Cuts where the script changes, as from Latin to Greek or to digits. */
+int split_at_scripts(struct flow *f, struct piece p, size_t *used);
 /* Cuts before and behind the matches of stage->pattern. */
 int split_at_matches(struct flow *f, struct piece p, size_t *used);
 /* A gap is the text between matches.  Without an option, each match and each
