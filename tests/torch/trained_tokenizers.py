@@ -22,6 +22,10 @@ SPECIAL = [UNKNOWN, "<|endoftext|>", "[CLS]", "[SEP]"]
 BYTES = [f"<0x{byte:02X}>" for byte in range(256)]
 BEHAVIORS = ("isolated", "removed", "merged_with_previous", "merged_with_next",
              "contiguous")
+# Constructs that PCRE2 reads in another way.  The first is BLOOM's.
+EXPRESSIONS = (r" ?[^(\s|[.,!?…。，、।۔،])]+", r"\w+|[^\w\s]+", r"\W",
+               r"\p{Han}+|[\p{Greek}\P{Latin}]{1,2}+", r"\S\s*$|.\n\z",
+               r"[\u3040-\u30ff\x61-\x{65}\v]+|(?>t+)h")
 
 
 def train(text, model, trainer, options=None, added=(), **parts):
@@ -112,6 +116,8 @@ def changed(text):
                         n.Lowercase()]))]
     steps += [{"pre_tokenizer": p.Split(tk.Regex("[ ,.e]"), behavior, invert)}
               for behavior in BEHAVIORS for invert in (False, True)]
+    steps += [{"pre_tokenizer": p.Split(tk.Regex(regex), "isolated")}
+              for regex in EXPRESSIONS]
     steps += [{"pre_tokenizer": x} for x in (
         p.CharDelimiterSplit("e"), p.FixedLength(3), p.UnicodeScripts(),
         p.Sequence([p.UnicodeScripts(), p.Metaspace(prepend_scheme="first")]),

@@ -11,10 +11,17 @@
 #include <pcre2.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unictype.h>
 
 #define MAX_BYTES ((size_t)1 << 20)
 /* Oniguruma's \s.  That of PCRE2 has U+180E besides. */
 #define SPACES "\\t-\\r\\x{85}\\p{Z}"
+/* Oniguruma's \w.  That of PCRE2 lacks marks, and has all kinds of numbers. */
+#define WORD                                                                   \
+    "\\p{L}\\p{M}\\p{Nd}\\p{Nl}\\p{Pc}\u24b6-\u24e9\U0001f130-\U0001f149"      \
+    "\U0001f150-\U0001f169\U0001f170-\U0001f189"
+/* Outside of a class it also has the numbers of Latin-1. */
+#define WORD_NUMBERS "\u00b2\u00b3\u00b9\u00bc-\u00be"
 
 struct pattern {
     pcre2_code *code;
@@ -87,7 +94,10 @@ measure_group(const char *p)
 {
     /* Oniguruma folds case further ("ß" is "ss"), so only the contractions of
      * English may ignore it. */
-    static const char *const known[] = {"(?:", "(?=", "(?!",
+    static const char *const known[] = {"(?:",
+                                        "(?=",
+                                        "(?!",
+                                        "(?>",
                                         "(?i:'s|'t|'re|'ve|'m|'ll|'d)",
                                         "(?i:[sdmt]|ll|ve|re)"};
 
@@ -122,32 +132,144 @@ measure(const char *p, bool is_in_class)
     return *p == '{' ? measure_count(p) : *p != '^' && *p != '$';
 }
 
+/* Can the members of this class within a class simply join those around it? */
+static bool
+is_plain_class(const char *p)
+{
+    size_t n = 1;
+
+    if (p[-1] == '-' || strchr("^:]-", p[1]))
+        return false;
+    while (p[n] && p[n] != '[' && p[n] != ']')
+        n += p[n] == '\\' && p[n + 1] ? 2 : 1;
+    return p[n] == ']' && p[n - 1] != '-' && p[n + 1] != '-';
+}
+
+/* ---- constructs that PCRE2 spells in another way ----
+ *
+ * Each function appends the construct at p and returns its length, or 0. */
+
+static size_t
+put_synonym(const char *p, bool is_in_class, struct buf *to)
+{
+    static const struct {
+        const char *theirs, *outside, *inside; /* of a class; NULL: none */
+    } synonyms[] = {
+        {"\\s", "[" SPACES "]", SPACES},
+        {"\\S", "[^" SPACES "]", NULL},
+        {"\\w", "[" WORD_NUMBERS WORD "]", WORD},
+        {"\\W", "[^" WORD_NUMBERS WORD "]", NULL},
+        {"\\v", "\\x{b}", "\\x{b}"},
+        {"\\z", "\\z", NULL},
+        {"$", "(?=\\n|\\z)", NULL},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(synonyms); i++) {
+        const size_t n = strlen(synonyms[i].theirs);
+        const char *ours =
+            is_in_class ? synonyms[i].inside : synonyms[i].outside;
+
+        if (ours && !strncmp(p, synonyms[i].theirs, n)) {
+            buf_adds(to, ours);
+            return n;
+        }
+    }
+    return 0;
+}
+
+/* "\u4e00", "\x{4e00}", and "\x7f".  Oniguruma takes "\x80" for a byte. */
+static size_t
+put_code(const char *p, struct buf *to)
+{
+    const char *digits;
+    size_t n;
+
+    if (p[0] != '\\' || (p[1] != 'u' && p[1] != 'x'))
+        return 0;
+    digits = p + (p[2] == '{' ? 3 : 2);
+    n = strspn(digits, "0123456789abcdefABCDEF");
+    if (p[1] == 'u' && p[2] != '{' && n >= 4)
+        n = 4;
+    else if (p[1] == 'x' && p[2] != '{' && n >= 2 && *digits < '8')
+        n = 2;
+    else if (p[1] == 'u' || p[2] != '{' || digits[n] != '}')
+        return 0;
+    buf_addf(to, "\\x{%.*s}", (int)n, digits);
+    return (size_t)(digits - p) + n + (p[2] == '{');
+}
+
+/* "\p{Han}".  Without "sc:", PCRE2 adds the characters that a script shares
+ * with others, such as its punctuation. */
+static size_t
+put_script(const char *p, struct buf *to)
+{
+    char name[32];
+    size_t n;
+
+    if (strncmp(p, "\\p{", 3) != 0 && strncmp(p, "\\P{", 3) != 0)
+        return 0;
+    n = strcspn(p + 3, "}");
+    if (!p[3 + n] || !str_printf(name, sizeof name, "%.*s", (int)n, p + 3) ||
+        !uc_script_byname(name))
+        return 0;
+    buf_addf(to, "%.3ssc:%s}", p, name);
+    return n + 4;
+}
+
+/* "{1,3}+" is no possessive repetition to Oniguruma, but a repeated one. */
+static size_t
+put_repeated_count(const char *p, struct buf *to)
+{
+    size_t n = strlen("{1,");
+
+    if (strncmp(p, "{1,", n) != 0 || p[n] == '0')
+        return 0;
+    n += strspn(p + n, "0123456789");
+    if (strncmp(p + n, "}+", 2) != 0 || (p[n + 2] && strchr("+?*{", p[n + 2])))
+        return 0;
+    buf_adds(to, "+");
+    return n + 2;
+}
+
+static size_t
+put_construct(const char *p, bool is_in_class, struct buf *to)
+{
+    size_t n = put_synonym(p, is_in_class, to);
+
+    if (n == 0)
+        n = put_code(p, to);
+    if (n == 0)
+        n = put_script(p, to);
+    if (n == 0 && !is_in_class)
+        n = put_repeated_count(p, to);
+    if (n == 0)
+        buf_add(to, p, n = measure(p, is_in_class));
+    return n;
+}
+
 struct pattern *
 pattern_new(const char *regex, struct err *err)
 {
     struct buf to = BUF_INIT(MAX_BYTES);
-    bool is_in_class = false;
+    unsigned depth = 0; /* of classes */
     char shown[64];
+    size_t n;
 
     buf_adds(&to, "(*LF)");
-    for (const char *p = regex; *p;) {
-        size_t n = 2;
+    for (const char *p = regex; *p; p += n) {
+        const bool is_inner = (depth == 1 && *p == '[' && is_plain_class(p)) ||
+                              (depth == 2 && *p == ']');
 
-        if (!strncmp(p, "\\s", 2)) {
-            buf_adds(&to, is_in_class ? SPACES : "[" SPACES "]");
-        } else if (!strncmp(p, "\\S", 2) && !is_in_class) {
-            buf_adds(&to, "[^" SPACES "]");
-        } else if ((n = measure(p, is_in_class)) > 0) {
-            buf_add(&to, p, n);
-            is_in_class = is_in_class ? *p != ']' : *p == '[';
-        } else {
+        n = is_inner ? 1 : put_construct(p, depth > 0, &to);
+        if (n == 0) {
             err_set(err, ERR_CONFIG,
                     "the regular expression is not supported from \"%s\" on",
                     str_escape(shown, sizeof shown, p, strnlen(p, 12)));
             buf_release(&to);
             return NULL;
         }
-        p += n;
+        depth += *p == '[';
+        depth -= *p == ']' && depth > 0;
     }
     return compile(&to, err);
 }

@@ -13,10 +13,8 @@
     "'s|'t|'re|'ve|'m|'ll|'d| ?\\p{L}+| ?\\p{N}+| ?[^\\s\\p{L}\\p{N}]+|"       \
     "\\s+(?!\\S)|\\s+"
 
-/* Unicode's \w (UTS #18), which has the letters in circles and squares. */
-#define WORD                                                                   \
-    "[\\p{L}\\p{M}\\p{Nd}\\p{Nl}\\p{Pc}\u200c\u200d\u24b6-\u24e9"              \
-    "\U0001f130-\U0001f149\U0001f150-\U0001f169\U0001f170-\U0001f189]+"
+/* Unicode's \w (UTS #18) has the two joiners, which Oniguruma's lacks. */
+#define WORD "[\\w\u200c\u200d]+"
 /* The symbols of ASCII count as punctuation, too. */
 #define PUNCTUATION "[\\p{P}$+<=>^`|~]"
 
