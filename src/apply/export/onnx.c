@@ -119,80 +119,6 @@ onnx_inner_name(const struct outline *o, const char *what)
     return n;
 }
 
-/* Each group is normalized as if it were a channel. */
-static int
-put_groupnorm(struct onnx *w, const struct outline *o, const char *x,
-              struct err *err)
-{
-    int64_t groups = o->attribute[1].integer[0];
-    const int64_t grouped[3] = {0, groups, -1}, n_dims = 1 + o->out.n_dims;
-    int64_t back[4] = {0, o->out.dim[0], 1, 1}, three = 3;
-    const struct segment *s = w->segments->seg + o->segment;
-    struct outline epsilon = {.attribute = {o->attribute[0]},
-                              .n_attributes = 1};
-    struct name shape = onnx_inner_name(o, "groups"),
-                flat = onnx_inner_name(o, "flat");
-    struct name ones = onnx_inner_name(o, "ones"),
-                zeros = onnx_inner_name(o, "zeros");
-    struct name normal = onnx_inner_name(o, "normal"),
-                old = onnx_inner_name(o, "shape");
-    struct name whole = onnx_inner_name(o, "whole"),
-                scaled = onnx_inner_name(o, "scaled");
-    struct name gain = onnx_inner_name(o, "gain"),
-                shift = onnx_inner_name(o, "shift");
-    struct name column = onnx_inner_name(o, "column");
-    const int64_t n_sample_dims = o->out.n_dims;
-    float *v = mem_alloc((size_t)groups, sizeof *v);
-
-    if (!v)
-        return err_nomem(err);
-    for (int i = 1; i < o->out.n_dims; i++)
-        back[i + 1] = o->out.dim[i];
-    put_tensor(w, shape.text, ELEMENT_INT64, 1, &three, grouped,
-               sizeof grouped);
-    put_tensor(w, old.text, ELEMENT_INT64, 1, &n_dims, back,
-               (size_t)n_dims * sizeof *back);
-    put_tensor(w, zeros.text, ELEMENT_FLOAT, 1, &groups, v,
-               (size_t)groups * sizeof *v);
-    for (int64_t i = 0; i < groups; i++)
-        v[i] = 1;
-    put_tensor(w, ones.text, ELEMENT_FLOAT, 1, &groups, v,
-               (size_t)groups * sizeof *v);
-    mem_free(v);
-    put_tensor(w, column.text, ELEMENT_INT64, 1, &n_sample_dims,
-               (int64_t[]){-1, 1, 1}, (size_t)n_sample_dims * sizeof(int64_t));
-    put_segment(w, &s[0]);
-    put_segment(w, &s[1]);
-    onnx_put_node(w, "Reshape", IN(s[0].name, column.text), gain.text, NULL);
-    onnx_put_node(w, "Reshape", IN(s[1].name, column.text), shift.text, NULL);
-    onnx_put_node(w, "Reshape", IN(x, shape.text), flat.text, NULL);
-    onnx_put_node(w, "InstanceNormalization",
-                  IN(flat.text, ones.text, zeros.text), normal.text, &epsilon);
-    onnx_put_node(w, "Reshape", IN(normal.text, old.text), whole.text, NULL);
-    onnx_put_node(w, "Mul", IN(whole.text, gain.text), scaled.text, NULL);
-    onnx_put_node(w, "Add", IN(scaled.text, shift.text), o->name, NULL);
-    return 0;
-}
-
-/* ONNX Runtime refuses an alpha or beta of 0. With either, the layer only
- * multiplies by bias^-beta. */
-static void
-put_lrn(struct onnx *w, const struct outline *o, const char *x)
-{
-    float alpha = (float)o->attribute[1].real,
-          beta = (float)o->attribute[2].real;
-    struct name factor = onnx_inner_name(o, "factor");
-
-    if (alpha > 0 && beta > 0) {
-        onnx_put_node(w, o->op, IN(x), o->name, o);
-        return;
-    }
-    onnx_put_scalar(w, factor.text, pow(o->attribute[3].real, -(double)beta));
-    onnx_put_node(w, "Mul", IN(x, factor.text), o->name, NULL);
-}
-
-/* ---- sequences ----------------------------------------------------------- */
-
 struct name
 onnx_put_step(struct onnx *w, const struct outline *o, const char *what,
               const char *op, const char *const *in, const struct outline *with)
@@ -214,6 +140,67 @@ put_integers(struct onnx *w, const struct outline *o, const char *what,
                (size_t)(n > 0 ? n : 1) * sizeof *v);
     return name;
 }
+
+/* A list of n times the same number. */
+static struct name
+put_repeated(struct onnx *w, const struct outline *o, const char *what,
+             int64_t n, float v)
+{
+    struct name name = onnx_inner_name(o, what);
+    struct buf list = BUF_INIT(MAX_BYTES);
+
+    for (int64_t i = 0; i < n; i++)
+        buf_add(&list, &v, sizeof v);
+    put_tensor(w, name.text, ELEMENT_FLOAT, 1, &n, list.data, list.len);
+    w->to.bad |= list.bad;
+    buf_release(&list);
+    return name;
+}
+
+/* Each group is normalized as if it were a channel. */
+static void
+put_groupnorm(struct onnx *w, const struct outline *o, const char **in)
+{
+    const struct outline epsilon = {.attribute = {o->attribute[0]},
+                                    .n_attributes = 1};
+    const int64_t groups = o->attribute[1].integer[0], *dim = o->out.dim;
+    struct name grouped =
+        put_integers(w, o, "groups", 3, (int64_t[]){0, groups, -1});
+    struct name shape = put_integers(w, o, "shape", 1 + o->out.n_dims,
+                                     (int64_t[]){0, dim[0], dim[1], dim[2]});
+    struct name column =
+        put_integers(w, o, "column", o->out.n_dims, (int64_t[]){-1, 1, 1});
+    struct name ones = put_repeated(w, o, "ones", groups, 1);
+    struct name zeros = put_repeated(w, o, "zeros", groups, 0), x, by;
+
+    x = onnx_put_step(w, o, "flat", "Reshape", IN(in[0], grouped.text), NULL);
+    x = onnx_put_step(w, o, "normal", "InstanceNormalization",
+                      IN(x.text, ones.text, zeros.text), &epsilon);
+    x = onnx_put_step(w, o, "whole", "Reshape", IN(x.text, shape.text), NULL);
+    by = onnx_put_step(w, o, "gain", "Reshape", IN(in[1], column.text), NULL);
+    x = onnx_put_step(w, o, "scaled", "Mul", IN(x.text, by.text), NULL);
+    by = onnx_put_step(w, o, "shift", "Reshape", IN(in[2], column.text), NULL);
+    onnx_put_node(w, "Add", IN(x.text, by.text), o->name, NULL);
+}
+
+/* ONNX Runtime refuses an alpha or beta of 0. With either, the layer only
+ * multiplies by bias^-beta. */
+static void
+put_lrn(struct onnx *w, const struct outline *o, const char *x)
+{
+    float alpha = (float)o->attribute[1].real,
+          beta = (float)o->attribute[2].real;
+    struct name factor = onnx_inner_name(o, "factor");
+
+    if (alpha > 0 && beta > 0) {
+        onnx_put_node(w, o->op, IN(x), o->name, o);
+        return;
+    }
+    onnx_put_scalar(w, factor.text, pow(o->attribute[3].real, -(double)beta));
+    onnx_put_node(w, "Mul", IN(x, factor.text), o->name, NULL);
+}
+
+/* ---- sequences ----------------------------------------------------------- */
 
 /* It also makes "input:future" for attention: is the key behind the query? */
 static void
@@ -335,7 +322,7 @@ static const struct {
 } composed_ops[] = {
     {"Embedding", put_embedding},     {"Linear", put_linear},
     {"Unembedding", put_unembedding}, {"LayerNormalization", put_layernorm},
-    {"Attention", put_attention},
+    {"Attention", put_attention},     {"GroupNormalization", put_groupnorm},
 };
 
 static const char input_name[] = "input:numbers";
@@ -395,8 +382,8 @@ put_dense(struct onnx *w, struct outline *o, const char **in)
     onnx_put_node(w, "Gemm", in, o->name, o);
 }
 
-static int
-put_layer(struct onnx *w, struct outline *o, struct err *err)
+static void
+put_layer(struct onnx *w, struct outline *o)
 {
     const struct segment *s = w->segments->seg + o->segment;
     const char *in[MAX_IN + 1] = {NULL};
@@ -407,8 +394,6 @@ put_layer(struct onnx *w, struct outline *o, struct err *err)
         in[n] = w->value[o->in[n]].text;
         n++;
     }
-    if (!strcmp(o->op, "GroupNormalization"))
-        return put_groupnorm(w, o, in[0], err);
     for (size_t i = 0; i < o->n_segments; i++) {
         put_segment(w, &s[i]);
         in[n++] = s[i].name;
@@ -416,10 +401,10 @@ put_layer(struct onnx *w, struct outline *o, struct err *err)
     for (size_t i = 0; i < ARRAY_LEN(composed_ops); i++)
         if (!strcmp(o->op, composed_ops[i].op)) {
             composed_ops[i].put(w, o, in);
-            return 0;
+            return;
         }
     if (onnx_put_activation(w, o, in))
-        return 0;
+        return;
     if (!strcmp(o->op, "LRN")) {
         put_lrn(w, o, in[0]);
     } else if (!strcmp(o->op, "Gemm")) {
@@ -431,7 +416,6 @@ put_layer(struct onnx *w, struct outline *o, struct err *err)
     } else {
         onnx_put_node(w, o->op, in, o->name, o);
     }
-    return 0;
 }
 
 /* ---- inputs and outputs -------------------------------------------------- */
@@ -612,8 +596,7 @@ put_graph(struct onnx *w, const struct job *job, struct err *err)
         struct outline o = graph_outline(w->graph, i);
 
         o.name = w->value[i + 1].text;
-        if (put_layer(w, &o, err) != 0)
-            return -1;
+        put_layer(w, &o);
     }
     put_outputs(w, w->value[graph_outline(w->graph, last).in[0]].text);
     return 0;

@@ -2,45 +2,52 @@
 /* The activations that our version of ONNX lacks, made of those that it has. */
 #include "apply/export/onnx_impl.h"
 #include "base/mem.h"
+#include "base/str.h"
 
 #include <math.h>
 #include <string.h>
+
+/* Adds a step whose second input is a constant. */
+static struct name
+put_with(struct onnx *w, const struct outline *o, const char *what,
+         const char *op, const char *x, double constant)
+{
+    struct name c;
+
+    (void)str_printf(c.text, sizeof c.text, "%s:%s:by", o->name, what);
+    onnx_put_scalar(w, c.text, constant);
+    return onnx_put_step(w, o, what, op, IN(x, c.text), NULL);
+}
+
+/* x + 0.044715 x^3 */
+static struct name
+put_bent(struct onnx *w, const struct outline *o, const char *x)
+{
+    struct name v = onnx_put_step(w, o, "square", "Mul", IN(x, x), NULL);
+
+    v = put_with(w, o, "small", "Mul", v.text, 0.044715);
+    v = onnx_put_step(w, o, "cube", "Mul", IN(v.text, x), NULL);
+    return onnx_put_step(w, o, "bent", "Add", IN(x, v.text), NULL);
+}
 
 /* x / 2 * (1 + erf(x / sqrt 2)), or by tanh as in PyTorch. */
 static void
 put_gelu_as(struct onnx *w, const struct outline *o, const char *x,
             const char *y)
 {
-    bool by_tanh = o->n_attributes > 0 && o->attribute[0].integer[0];
-    struct name half = onnx_inner_name(o, "half"),
-                one = onnx_inner_name(o, "one");
-    struct name scale = onnx_inner_name(o, "scale"),
-                in = onnx_inner_name(o, "in");
-    struct name curve = onnx_inner_name(o, "curve"),
-                sum = onnx_inner_name(o, "sum");
-    struct name part = onnx_inner_name(o, "part"),
-                cube = onnx_inner_name(o, "cube");
-    struct name factor = onnx_inner_name(o, "factor");
-    struct name square = onnx_inner_name(o, "square"),
-                bent = onnx_inner_name(o, "bent");
+    const bool by_tanh = o->n_attributes > 0 && o->attribute[0].integer[0];
+    struct name half = put_with(w, o, "halved", "Mul", x, 0.5), v;
 
-    onnx_put_scalar(w, half.text, 0.5);
-    onnx_put_scalar(w, one.text, 1.0);
-    onnx_put_scalar(w, scale.text, by_tanh ? sqrt(2 / M_PI) : sqrt(0.5));
     if (by_tanh) {
-        onnx_put_scalar(w, factor.text, 0.044715);
-        onnx_put_node(w, "Mul", IN(x, x), square.text, NULL);
-        onnx_put_node(w, "Mul", IN(square.text, factor.text), cube.text, NULL);
-        onnx_put_node(w, "Mul", IN(cube.text, x), part.text, NULL);
-        onnx_put_node(w, "Add", IN(x, part.text), bent.text, NULL);
+        v = put_bent(w, o, x);
+        v = put_with(w, o, "scaled", "Mul", v.text, sqrt(2 / M_PI));
+    } else {
+        v = put_with(w, o, "scaled", "Mul", x, sqrt(0.5));
     }
-    onnx_put_node(w, "Mul", IN(by_tanh ? bent.text : x, scale.text), in.text,
-                  NULL);
-    onnx_put_node(w, by_tanh ? "Tanh" : "Erf", IN(in.text), curve.text, NULL);
-    onnx_put_node(w, "Add", IN(curve.text, one.text), sum.text, NULL);
-    part = onnx_inner_name(o, "halved");
-    onnx_put_node(w, "Mul", IN(x, half.text), part.text, NULL);
-    onnx_put_node(w, "Mul", IN(part.text, sum.text), y, NULL);
+    v = onnx_put_step(w, o, "curve", by_tanh ? "Tanh" : "Erf", IN(v.text),
+                      NULL);
+    v = put_with(w, o, "sum", "Add", v.text, 1);
+    onnx_put_node(w, "Mul", IN(half.text, v.text), y, NULL);
 }
 
 static void
@@ -52,10 +59,9 @@ put_gelu(struct onnx *w, const struct outline *o, const char **in)
 static void
 put_swish(struct onnx *w, const struct outline *o, const char **in)
 {
-    struct name alpha = onnx_inner_name(o, "alpha"), x;
+    struct name x =
+        put_with(w, o, "scaled", "Mul", in[0], o->attribute[0].real);
 
-    onnx_put_scalar(w, alpha.text, o->attribute[0].real);
-    x = onnx_put_step(w, o, "scaled", "Mul", IN(in[0], alpha.text), NULL);
     x = onnx_put_step(w, o, "gate", "Sigmoid", IN(x.text), NULL);
     onnx_put_node(w, "Mul", IN(in[0], x.text), o->name, NULL);
 }
@@ -117,15 +123,11 @@ put_hardswish(struct onnx *w, const struct outline *o, const char **in)
 static void
 put_laplace(struct onnx *w, const struct outline *o, const char **in)
 {
-    struct name mean = onnx_inner_name(o, "mean"),
-                width = onnx_inner_name(o, "width");
-    struct name half = onnx_inner_name(o, "half"), x;
+    struct name x = put_with(w, o, "centered", "Sub", in[0], 0.707107);
+    struct name half = onnx_inner_name(o, "half");
 
-    onnx_put_scalar(w, mean.text, 0.707107);
-    onnx_put_scalar(w, width.text, 0.282095 * M_SQRT2);
     onnx_put_scalar(w, half.text, 0.5);
-    x = onnx_put_step(w, o, "centered", "Sub", IN(in[0], mean.text), NULL);
-    x = onnx_put_step(w, o, "scaled", "Div", IN(x.text, width.text), NULL);
+    x = put_with(w, o, "scaled", "Div", x.text, 0.282095 * M_SQRT2);
     x = onnx_put_step(w, o, "curve", "Erf", IN(x.text), NULL);
     x = onnx_put_step(w, o, "halved", "Mul", IN(x.text, half.text), NULL);
     onnx_put_node(w, "Add", IN(x.text, half.text), o->name, NULL);
