@@ -35,6 +35,8 @@ const struct layer_type *const layer_types[] = {
     &layer_hardswish,
     &layer_laplace,
     &layer_sqrtsoftplus,
+    &layer_prelu,
+    &layer_xielu,
     &layer_dropout,
     &layer_flatten,
     &layer_add,

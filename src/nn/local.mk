@@ -28,6 +28,7 @@ libebsp_a_SOURCES += \
 	src/nn/layers/formula.c src/nn/layers/formula.h \
 	src/nn/layers/groupnorm.c \
 	src/nn/layers/layernorm.c \
+	src/nn/layers/learned.c \
 	src/nn/layers/loss.c \
 	src/nn/layers/loss_sequence.c \
 	src/nn/layers/lrn.c \

@@ -3,15 +3,19 @@
  * write a network in another program's format.  Operators are those of ONNX,
  * but for Gelu, Mish and GroupNormalization, which mean what PyTorch's do,
  * whatever the version, for Swish, which is x sigmoid(alpha x), for Gelu10,
- * Relu2, Relu6, Laplace and SqrtSoftplus, which are the layers of these names,
- * and for those of sequences (ebsp-layers(5)): Embedding, Linear, Attention and
- * Unembedding, whose table is the network's first segment. */
+ * Relu2, Relu6, Laplace, SqrtSoftplus and Xielu, which are the layers of these
+ * names, and for those of sequences (ebsp-layers(5)): Embedding, Linear,
+ * Attention and Unembedding, whose table is the network's first segment. */
 #ifndef EBSP_NN_OUTLINE_H
 #define EBSP_NN_OUTLINE_H
 
 #include "nn/graph.h"
 
 #define OUTLINE_ATTRIBUTES 6
+
+/* The constants of Xielu, with the names that `transformers` gives them. */
+#define XIELU_BETA 0.5
+#define XIELU_EPS  (-1e-6)
 
 struct outline {
     const char *op; /* "Conv" */

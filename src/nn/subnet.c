@@ -39,6 +39,13 @@ get_units_key(const struct layer *l)
     return strcmp(l->type->name, "conv2d") ? NULL : "filters";
 }
 
+/* Has it parameters for its units?  Those of an activation are for all. */
+static bool
+has_weights(const struct layer *l)
+{
+    return l->n_seg > 0 && l->type != &layer_prelu && l->type != &layer_xielu;
+}
+
 /* In a language model only the hidden units of a perceptron are free: those of
  * a dense layer that only an activation and then another dense layer read. */
 static bool
@@ -48,7 +55,7 @@ is_perceptron(const struct graph *g, size_t i)
 
     return i + 2 < g->n && get_units_key(l) && get_units_key(l + 2) &&
            l[0].n_readers == 1 && l[1].n_readers == 1 && l[1].in[0] == i + 1 &&
-           l[2].in[0] == i + 2 && l[1].n_in == 1 && l[1].n_seg == 0 &&
+           l[2].in[0] == i + 2 && l[1].n_in == 1 && !has_weights(l + 1) &&
            l[1].out.dim[1] == l[0].out.dim[1] &&
            l[1].type != &layer_unembedding;
 }
@@ -267,7 +274,9 @@ place_segment(uint32_t *place, const struct segment *whole,
 {
     size_t row = whole->count / out->of;
 
-    if (whole->n_dims == 1)
+    if (whole->count == 1) /* such as the slope of an activation */
+        *place = (uint32_t)whole->offset;
+    else if (whole->n_dims == 1)
         place_row(place, whole->offset, whole->count, out);
     else
         for (size_t i = 0; i < out->n; i++)
@@ -304,8 +313,10 @@ place_perceptrons(struct chooser *c, uint32_t *place, struct err *err)
         const struct layer *l = &g->layer[i];
         struct units out = all;
 
-        if (l->n_seg == 0)
+        if (!has_weights(l)) {
+            place_layer(place, c->s->graph, g, l, &all, &all);
             continue;
+        }
         if (is_perceptron(g, i))
             out = choose_units(c, l, 1);
         if (out.v)

@@ -44,6 +44,8 @@ all_layers() {
    {"type": "batchnorm"},
    {"type": "silu", "beta": 1.702},
    {"type": "mish"},
+   {"type": "prelu"},
+   {"type": "xielu"},
    {"type": "hardswish"},
    {"type": "relu2"},
    {"type": "gelu10"},

@@ -39,7 +39,7 @@ draw_model() {
     pick null 1 && change+=" | ${block}[2] += ({scale: $picked} | del(.[] | nulls))"
     pick 8 24 && change+=" | ${block}[6].units = $picked"
     pick 'gelu"' 'gelu", approximate: "tanh"' 'relu"' 'tanh"' 'mish"' 'silu"' \
-        'silu", beta: 1.702' 'leaky_relu"'
+        'silu", beta: 1.702' 'leaky_relu"' 'prelu"' 'xielu"'
     change+=" | ${block}[7] = {name: \"mlp.act\", type: \"$picked}"
     pick 1e-5 0.01 && change+=" | (${block}[0, 5], .layers[2]).epsilon = $picked"
     pick true false && change+=" | ${block}[1, 6].bias = $picked"
@@ -242,9 +242,9 @@ draw_model() {
     echo '{"pad_token": "[PAD]"}' >hf/tokenizer_config.json
     expect 3 generate hf 'a [PAD]'
     stderr_has 'the prompt has the token "[PAD]"'
-    sed -i 's/"gelu_new"/"prelu"/' hf/config.json
+    sed -i 's/"gelu_new"/"other"/' hf/config.json
     expect 3 generate hf a
-    stderr_has '"prelu" is not supported'
+    stderr_has '"other" is not supported'
     echo '{"architecture": "resnet18"}' >hf/config.json
     expect 3 train gpt2 --data text.txt --init-from hf
     stderr_has 'a network of timm for photos'

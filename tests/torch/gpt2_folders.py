@@ -91,6 +91,8 @@ def make(name, end=END, pad=0, shard="1GB", dtype=torch.float32, tokens=None,
         table[n_tokens:] = 0
         if name in ("relu6", "gelu_10"):  # some values reach the limit
             model.transformer.h[0].mlp.c_fc.weight.mul_(5)
+        for learned in model.transformer.h[0].mlp.act.parameters():
+            learned.add_(0.5)
         if name == "eos":  # its best token is always the end
             model.transformer.ln_f.weight.zero_()
             model.transformer.ln_f.bias.copy_(table[0].mul_(5))
@@ -122,7 +124,7 @@ KINDS = {
     **{name: {"activation_function": name} for name in (
         "gelu_fast", "gelu_pytorch_tanh", "quick_gelu", "silu", "swish",
         "mish", "leaky_relu", "tanh", "sigmoid", "relu2", "relu6", "linear",
-        "gelu_10", "hardswish", "laplace", "sqrtsoftplus")},
+        "gelu_10", "hardswish", "laplace", "sqrtsoftplus", "prelu", "xielu")},
     **{kind.__name__: {"stock": kind} for kind in (
         tk.CharBPETokenizer, tk.SentencePieceBPETokenizer,
         tk.SentencePieceUnigramTokenizer, tk.BertWordPieceTokenizer)},

@@ -166,6 +166,7 @@ def make_layer(layer, shape):
         "laplace": lambda: Lambda(
             torch.distributions.Normal(0.707107, 0.282095).cdf),
         "sqrtsoftplus": lambda: Lambda(lambda x: nn.Softplus()(x).sqrt()),
+        "prelu": nn.PReLU,
         "tanh": nn.Tanh,
         "sigmoid": nn.Sigmoid,
         "flatten": nn.Flatten,

@@ -265,8 +265,9 @@ activate(const struct ref_layer *l, double x, double *d)
     }
     *d = x > 0                            ? 1
          : !strcmp(l->type, "leaky_relu") ? number(l, "slope", 0.01)
+         : l->weight                      ? *l->weight
                                           : 0;
-    return x * *d; /* relu, leaky_relu */
+    return x * *d; /* relu, leaky_relu, prelu */
 }
 
 void
@@ -279,6 +280,8 @@ ref_activation(const struct ref_layer *l, bool back)
             l->in[0]->d[i] += l->out->d[i] * d;
         else
             l->out->v[i] = y;
+        if (back && l->d_weight)
+            *l->d_weight += l->out->d[i] * fmin(l->in[0]->v[i], 0);
     }
 }
 

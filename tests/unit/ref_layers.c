@@ -320,7 +320,7 @@ ref_layer_margin(const struct ref_layer *l)
     struct window w;
     struct place p;
 
-    if (is(l, "relu") || is(l, "leaky_relu"))
+    if (is(l, "relu") || is(l, "leaky_relu") || is(l, "prelu"))
         for (int64_t i = 0; i < l->n * count(l->out); i++)
             margin = fmin(margin, fabs(l->in[0]->v[i]));
     if (!is(l, "maxpool"))
@@ -396,7 +396,7 @@ run(const struct ref_layer *l, bool back)
                is(l, "silu") || is(l, "mish") || is(l, "tanh") ||
                is(l, "sigmoid") || is(l, "gelu10") || is(l, "relu2") ||
                is(l, "relu6") || is(l, "hardswish") || is(l, "laplace") ||
-               is(l, "sqrtsoftplus")) {
+               is(l, "sqrtsoftplus") || is(l, "prelu")) {
         ref_activation(l, back);
     } else {
         printf("Bail out! the reference has no \"%s\"\n", l->type);

@@ -113,6 +113,22 @@ relu(const struct call *c, size_t t, size_t j)
 }
 
 static double
+prelu(const struct call *c, size_t t, size_t j)
+{
+    return relu(c, t, j) + *c->w * fmin(c->x[t * c->units + j], 0);
+}
+
+static double
+xielu(const struct call *c, size_t t, size_t j)
+{
+    const double x = c->x[t * c->units + j];
+
+    if (x > 0)
+        return x / 2 + log1p(exp(*c->w)) * x * x;
+    return x / 2 + (0.5 + log1p(exp(*c->b))) * (expm1(fmin(x, -1e-6)) - x);
+}
+
+static double
 sum(const struct call *c, size_t t, size_t j)
 {
     return c->x[t * c->units + j] + c->other[t * c->units + j];
@@ -127,7 +143,8 @@ compute(const struct call *c)
     } ops[] = {{"Embedding", embedding}, {"Unembedding", unembedding},
                {"Linear", linear},       {"LayerNormalization", layernorm},
                {"Attention", attention}, {"Gelu", gelu},
-               {"Relu", relu},           {"Sum", sum}};
+               {"Relu", relu},           {"Sum", sum},
+               {"PRelu", prelu},         {"Xielu", xielu}};
 
     for (size_t i = 0; i < ARRAY_LEN(ops); i++)
         for (size_t k = 0;

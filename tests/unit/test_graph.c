@@ -40,7 +40,7 @@ refused(const char *text, const char *want)
     " (layers: conv2d, dense, embedding, unembedding, attention, maxpool, "    \
     "avgpool, global_avgpool, batchnorm, groupnorm, layernorm, lrn, relu, "    \
     "leaky_relu, gelu, silu, mish, tanh, sigmoid, gelu10, relu2, relu6, "      \
-    "hardswish, laplace, sqrtsoftplus, dropout, flatten, add, "                \
+    "hardswish, laplace, sqrtsoftplus, prelu, xielu, dropout, flatten, add, "  \
     "softmax_cross_entropy, mse)"
 
 static void

@@ -179,6 +179,7 @@ PLAIN(relu6)
 PLAIN(hardswish)
 PLAIN(laplace)
 PLAIN(sqrtsoftplus)
+PLAIN(prelu)
 PLAIN(flatten)
 PLAIN(global_avgpool)
 
@@ -249,6 +250,7 @@ static const struct {
     {"hardswish", add_hardswish, true, true},
     {"laplace", add_laplace, true, true},
     {"sqrtsoftplus", add_sqrtsoftplus, true, true},
+    {"prelu", add_prelu, true, true},
     {"dropout", add_dropout, true, true},
     {"flatten", add_flatten, true, true},
     {"add", add_add, true, true},

@@ -195,6 +195,45 @@ test_subnets(void)
     json_doc_release(&doc);
 }
 
+/* Takes 4 of the 8 units before an xielu. */
+static void
+check_shared(const char *first_layers, const char *what)
+{
+    char *text = mem_printf(
+        "{\"input\": [2], \"layers\": [%s{\"type\": \"dense\", \"units\": 8},"
+        "{\"type\": \"xielu\"}, {\"type\": \"dense\", \"units\": 3},"
+        "{\"type\": \"softmax_cross_entropy\"}]}",
+        first_layers);
+    const struct segtab *whole, *part;
+    uint32_t place[256];
+    struct subnet s = {0};
+    struct json_doc doc = {0};
+    struct jcur root;
+    struct graph *g;
+    size_t k;
+
+    if (!text || json_doc_parse(&doc, "job", text, strlen(text), NULL) != 0)
+        abort();
+    root = jcur_root(&doc);
+    g = graph_new(&root, NULL);
+    if (!g || subnet_set(&s, g, &doc, 0.5, NULL) != 0 ||
+        subnet_place(&s, g, &(struct subnet_choice){0.5, 7, NULL}, place,
+                     NULL) != 0)
+        abort();
+    whole = graph_get_segments(g);
+    part = graph_get_segments(s.graph);
+    k = whole->n - 3; /* alpha_n, before the weights of the output */
+    ok(place[part->seg[k].offset] == whole->seg[k].offset &&
+           part->seg[k + 1].count == 12 &&
+           place[part->seg[k + 1].offset + 4] ==
+               place[part->seg[k + 1].offset] + 8,
+       "a subnet of %s has the parameters of its activation", what);
+    subnet_release(&s);
+    graph_free(g);
+    json_doc_release(&doc);
+    mem_free(text);
+}
+
 static int32_t
 never_collect(struct script *s, const struct ebsp_event *e)
 {
@@ -287,6 +326,9 @@ main(void)
     test_cover();
     test_debias();
     test_subnets();
+    check_shared("", "a perceptron");
+    check_shared("{\"type\": \"embedding\", \"tokens\": 3, \"units\": 2},",
+                 "a language model");
     test_wrong_edges();
     check_refused(never_collect, 0, "without EBSP_CAN_STAY");
     check_refused(never_collect, EBSP_CAN_STAY, "is never collected");

@@ -47,6 +47,10 @@ static const struct network {
      "'dense', 'units': 3, 'bias': false}, {'type': 'gelu'}, {'type': 'dense', "
      "'units': 7, 'transposed': true}," LOSS,
      3, 0},
+    {"learned activations, several blocks of their sums", "[9]",
+     EMBED(5, 3) DENSE(31) "{'type': 'xielu'}," DENSE(
+         5) "{'type': 'prelu'}," DENSE(5) LOSS,
+     9, 0},
     {"an unembedding before the end", "[4]", EMBED(5, 5) TIED TIED LOSS, 2, 0},
     {"label smoothing", "[4]",
      EMBED(21, 3) TIED

@@ -19,6 +19,8 @@
 #define SHARD_INDEX "model.safetensors.index.json"
 #define SHARD       "model-+([0-9])-of-+([0-9]).safetensors"
 
+#define LAYER_TENSORS 4 /* the most that a layer is written as */
+
 enum { CONFIG, GENERATION, WEIGHTS, TOKENIZER, TOKENIZER_CONFIG };
 const char *const hf_files[] = {[CONFIG] = "config.json",
                                 [GENERATION] = "generation_config.json",
@@ -166,6 +168,17 @@ copy(struct gpt *w, size_t i, const char *name, const char *suffix,
         to[k % columns * rows + k / columns] = from[k];
 }
 
+/* Appends a tensor without dimensions. */
+static void
+add_scalar(struct gpt *w, const char *name, const char *suffix, double v)
+{
+    float *to = add_tensor(w, name, suffix, 1, 0);
+
+    w->tensors.seg[w->tensors.n - 1].n_dims = 0;
+    if (to)
+        *to = (float)v;
+}
+
 /* ---- the parts of GPT-2 ---- */
 
 static int
@@ -220,6 +233,12 @@ take_activation(struct gpt *w)
     if (take(w, name ? next.op : "none",
              "an activation that transformers has") != 0)
         return -1;
+    for (size_t i = 0; i < w->o.n_segments; i++)
+        copy(w, i, "mlp.act", strrchr(get_segment(w, i)->name, '.') + 1, false);
+    if (!strcmp(w->o.op, "Xielu")) {
+        add_scalar(w, "mlp.act", "beta", XIELU_BETA);
+        add_scalar(w, "mlp.act", "eps", XIELU_EPS);
+    }
     return configure(w, "activation_function", json_string(name));
 }
 
@@ -412,7 +431,8 @@ hf_write(const char *dir, const struct graph *g, const float *params,
                     .err = err};
     int r;
 
-    w.tensors.seg = mem_alloc(2 * graph_get_layers(g), sizeof *w.tensors.seg);
+    w.tensors.seg =
+        mem_alloc(LAYER_TENSORS * graph_get_layers(g), sizeof *w.tensors.seg);
     w.config = json_pack("{s:s, s:[s], s:f, s:f, s:f}", "model_type", "gpt2",
                          "architectures", "GPT2LMHeadModel", "embd_pdrop", 0.0,
                          "attn_pdrop", 0.0, "resid_pdrop", 0.0);

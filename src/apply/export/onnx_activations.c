@@ -141,6 +141,34 @@ put_sqrtsoftplus(struct onnx *w, const struct outline *o, const char **in)
     onnx_put_node(w, "Sqrt", IN(x.text), o->name, NULL);
 }
 
+/* Returns the factor of the negative side, times exp(x) - 1 - x. */
+static struct name
+put_xielu_below(struct onnx *w, const struct outline *o, const char **in)
+{
+    struct name x = put_with(w, o, "negative", "Min", in[0], 0), v, factor;
+
+    v = put_with(w, o, "safe", "Min", in[0], XIELU_EPS);
+    v = onnx_put_step(w, o, "elu", "Elu", IN(v.text), NULL);
+    v = onnx_put_step(w, o, "bend", "Sub", IN(v.text, x.text), NULL);
+    factor = onnx_put_step(w, o, "soft", "Softplus", IN(in[2]), NULL);
+    factor = put_with(w, o, "alpha_n", "Add", factor.text, XIELU_BETA);
+    return onnx_put_step(w, o, "below", "Mul", IN(v.text, factor.text), NULL);
+}
+
+/* Each side is 0 on the other one, but for XIELU_EPS. */
+static void
+put_xielu(struct onnx *w, const struct outline *o, const char **in)
+{
+    struct name below = put_xielu_below(w, o, in), v, by;
+
+    v = onnx_put_step(w, o, "positive", "Relu", IN(in[0]), NULL);
+    v = onnx_put_step(w, o, "square", "Mul", IN(v.text, v.text), NULL);
+    by = onnx_put_step(w, o, "alpha_p", "Softplus", IN(in[1]), NULL);
+    v = onnx_put_step(w, o, "above", "Mul", IN(v.text, by.text), NULL);
+    by = put_with(w, o, "line", "Mul", in[0], XIELU_BETA);
+    onnx_put_node(w, "Sum", IN(below.text, v.text, by.text), o->name, NULL);
+}
+
 bool
 onnx_put_activation(struct onnx *w, const struct outline *o, const char **in)
 {
@@ -157,6 +185,7 @@ onnx_put_activation(struct onnx *w, const struct outline *o, const char **in)
         {"HardSwish", put_hardswish},
         {"Laplace", put_laplace},
         {"SqrtSoftplus", put_sqrtsoftplus},
+        {"Xielu", put_xielu},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(activations); i++)

@@ -253,6 +253,25 @@ put_sqrtsoftplus(const struct line *l)
     buf_addf(l->to, "F.softplus(%s).sqrt()", l->x);
 }
 
+static void
+put_prelu(const struct line *l)
+{
+    buf_addf(l->to, "F.prelu(%s", l->x);
+    put_weights(l, 0);
+    buf_adds(l->to, ")");
+}
+
+static void
+put_xielu(const struct line *l)
+{
+    buf_addf(l->to, "%g * %s + torch.where(%s > 0, ", XIELU_BETA, l->x, l->x);
+    buf_addf(l->to, "F.softplus(t[\"%s\"]) * %s.square(), ", l->s[0].name,
+             l->x);
+    buf_addf(l->to,
+             "(%g + F.softplus(t[\"%s\"])) * (%s.clamp(max=%g).expm1() - %s))",
+             XIELU_BETA, l->s[1].name, l->x, XIELU_EPS, l->x);
+}
+
 static const struct {
     const char *op;
     void (*put)(const struct line *l);
@@ -283,6 +302,8 @@ static const struct {
     {"HardSwish", NULL, "F.hardswish("},
     {"Laplace", put_laplace, NULL},
     {"SqrtSoftplus", put_sqrtsoftplus, NULL},
+    {"PRelu", put_prelu, NULL},
+    {"Xielu", put_xielu, NULL},
     {"Tanh", NULL, "torch.tanh("},
     {"Sigmoid", NULL, "torch.sigmoid("},
     {"Flatten", NULL, "torch.flatten(start_dim=1, input="},

@@ -146,12 +146,14 @@ take_layer(struct start *b, size_t first, size_t end, size_t len)
 }
 
 /* Some tensors have no use here: in one PyTorch counts the mini-batches of
- * batch normalization, and GPT-2 stores the mask of its attention. */
+ * batch normalization, and GPT-2 stores the mask of its attention and the
+ * constants of xielu. */
 static bool
 is_bookkeeping(const char *name)
 {
     static const char *const endings[] = {"num_batches_tracked", ".attn.bias",
-                                          ".attn.masked_bias"};
+                                          ".attn.masked_bias", ".act.beta",
+                                          ".act.eps"};
     const size_t len = strlen(name);
 
     for (size_t i = 0; i < ARRAY_LEN(endings); i++)

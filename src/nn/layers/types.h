@@ -31,6 +31,8 @@ extern const struct layer_type layer_laplace;        /* activation.c */
 extern const struct layer_type layer_sqrtsoftplus;   /* activation.c */
 extern const struct layer_type layer_tanh;           /* activation.c */
 extern const struct layer_type layer_sigmoid;        /* activation.c */
+extern const struct layer_type layer_prelu;          /* learned.c */
+extern const struct layer_type layer_xielu;          /* learned.c */
 extern const struct layer_type layer_dropout;        /* dropout.c */
 extern const struct layer_type layer_flatten;        /* flatten.c */
 extern const struct layer_type layer_add;            /* add.c */

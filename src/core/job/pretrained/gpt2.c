@@ -38,6 +38,8 @@ static const struct activation {
     {"sqrtsoftplus", "sqrtsoftplus", 0},
     {"leaky_relu", "leaky_relu", 0.01},
     {"linear", "leaky_relu", 1},
+    {"prelu", "prelu", 0},
+    {"xielu", "xielu", 0},
     {"tanh", "tanh", 0},
     {"sigmoid", "sigmoid", 0},
 };
