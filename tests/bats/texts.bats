@@ -64,6 +64,13 @@ END
     tokens long.txt --set data.tokenizer=tokenizer.json
 }
 
+@test "a tokenizer may replace a string by nothing" {
+    jq '.file | .normalizer = {type: "Replace", pattern: {String: "~"}, content: ""} |
+        .decoder = .normalizer' "$EBSP_SRCDIR/tests/torch/tokens.json" >bpe.json
+    printf 'a ~boat. %.0s' {1..200} >text.txt
+    expect 0 train gpt-small --data text.txt --set data.tokenizer=bpe.json --dry-run
+}
+
 @test "a tokenizer may split at a string" {
     local name
     for name in 'String: "a"' 'Regex: "a"' 'String: "."' 'Regex: "\\."'; do

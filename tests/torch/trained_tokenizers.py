@@ -97,6 +97,9 @@ def assembled(text):
         text, {"continuing_subword_prefix": "##", "end_of_word_suffix": "@"},
         pre_tokenizer=p.Whitespace(),
         decoder=d.Sequence([d.BPEDecoder("@"), d.WordPiece()]))
+    yield "no prefix", word_piece(
+        text, options={"continuing_subword_prefix": ""},
+        pre_tokenizer=p.Whitespace(), decoder=d.WordPiece(""))
     for model in (bpe, unigram):
         yield f"{model.__name__} with bytes", falling_back(model(
             text, normalizer=n.Sequence([n.Prepend("▁"), n.Replace(" ", "▁")]),
@@ -112,6 +115,7 @@ def changed(text):
         prepend_scheme="first", split=False)} for x in (
             n.BertNormalizer(), n.BertNormalizer(False, False, True, False),
             n.Strip(), n.Strip(left=False), n.Nmt(), n.ByteLevel(),
+            n.Replace(" ", ""), n.Prepend(""),
             n.Sequence([n.Replace(tk.Regex(r"\s+"), " "), n.NFKC(), n.Strip(),
                         n.Lowercase()]))]
     steps += [{"pre_tokenizer": p.Split(tk.Regex("[ ,.e]"), behavior, invert)}
@@ -126,7 +130,8 @@ def changed(text):
                "decoder": d.ByteLevel()}]
     steps += [{"decoder": x} for x in (
         d.ByteLevel(), d.BPEDecoder("e"), d.Metaspace("e"),
-        d.CTC("a", "e"), d.Sequence([d.CTC("e", cleanup=False), d.WordPiece()]),
+        d.Replace("e", ""), d.CTC("a", "e"),
+        d.Sequence([d.CTC("e", cleanup=False), d.WordPiece()]),
         d.Sequence([d.Fuse(), d.Replace(tk.Regex("e +"), "-")]))]
     for parts in steps:
         t = tk.Tokenizer.from_str(file)

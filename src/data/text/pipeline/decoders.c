@@ -235,7 +235,7 @@ read_replace(void *to, const struct jcur *at, struct err *err)
     struct decoder_step s = {.take = take_replace};
     struct decoder *d = to;
 
-    if (jcur_str(at, "content", &s.text, err) != 0 ||
+    if (reader_read_text(at, "content", &s.text, err) != 0 ||
         !(s.pattern = reader_read_pattern(at, err)))
         return -1;
     d->growth *= *s.text ? strlen(s.text) : 1;
@@ -320,7 +320,7 @@ read_word_piece(void *d, const struct jcur *at, struct err *err)
 {
     struct decoder_step s = {take_word_piece, .text = "##", .option = true};
 
-    if (jcur_str_or(at, "prefix", &s.text, err) != 0 ||
+    if (reader_read_text(at, "prefix", &s.text, err) != 0 ||
         jcur_bool_or(at, "cleanup", &s.option, err) != 0)
         return -1;
     return add(d, s, at, err);

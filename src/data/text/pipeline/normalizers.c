@@ -217,7 +217,7 @@ read_prepend(void *all, const struct jcur *at, struct err *err)
 {
     struct stage s = {.take = rewrite_start};
 
-    if (jcur_str(at, "prepend", &s.text, err) != 0)
+    if (reader_read_text(at, "prepend", &s.text, err) != 0)
         return -1;
     stages_grow(all, 1 + strlen(s.text));
     return stages_add(all, s, at, err);
@@ -228,7 +228,7 @@ read_replace(void *all, const struct jcur *at, struct err *err)
 {
     struct stage s = {.take = rewrite_matches};
 
-    if (jcur_str(at, "content", &s.text, err) != 0 ||
+    if (reader_read_text(at, "content", &s.text, err) != 0 ||
         !(s.pattern = reader_read_pattern(at, err)))
         return -1;
     stages_grow(all, strlen(s.text));

@@ -89,11 +89,20 @@ reader_read_pattern(const struct jcur *step, struct err *err)
 
     if (jcur_str(&at, is_literal ? "String" : "Regex", &text, err) != 0)
         return NULL;
-    if (*text)
-        return is_literal ? reader_compile_literals(&text, 1, &at, err)
-                          : reader_compile(text, &at, err);
-    jcur_fail(&at, err, "an empty string is not supported");
-    return NULL;
+    return is_literal ? reader_compile_literals(&text, 1, &at, err)
+                      : reader_compile(text, &at, err);
+}
+
+int
+reader_read_text(const struct jcur *step, const char *key, const char **text,
+                 struct err *err)
+{
+    const json_t *v = jcur_key(step, key).v;
+
+    if (!json_is_string(v))
+        return (*text ? jcur_str_or : jcur_str)(step, key, text, err);
+    *text = json_string_value(v);
+    return 0;
 }
 
 int

@@ -27,6 +27,10 @@ struct pattern *reader_compile(const char *regex, const struct jcur *at,
 struct pattern *reader_compile_literals(const char *const *literal, size_t n,
                                         const struct jcur *at, struct err *err);
 
+/* Reads a string that may be empty.  *text is the default, or NULL if the key
+ * must be there. */
+int reader_read_text(const struct jcur *step, const char *key,
+                     const char **text, struct err *err);
 /* Reads a string of one character. */
 int reader_read_character(const struct jcur *step, const char *key,
                           const char **text, struct err *err);

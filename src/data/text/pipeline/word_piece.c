@@ -3,6 +3,7 @@
  * begins with, then the longest for the rest, and so on.  If that fails, the
  * whole word is unknown. */
 #include "data/text/pipeline/model.h"
+#include "data/text/pipeline/reader.h"
 #include "data/text/utf8.h"
 
 struct word_piece {
@@ -17,7 +18,7 @@ read_model(struct token_model *m, const struct jcur *at, struct err *err)
     const char *mark = "##";
 
     p->max_characters = 100;
-    if (jcur_str_or(at, "continuing_subword_prefix", &mark, err) != 0 ||
+    if (reader_read_text(at, "continuing_subword_prefix", &mark, err) != 0 ||
         jcur_int_or(at, "max_input_chars_per_word", 0, INT64_MAX,
                     &p->max_characters, err) != 0 ||
         vocabulary_sort(&m->vocabulary, err) != 0)
