@@ -268,19 +268,25 @@ place_row(uint32_t *place, size_t at, size_t count, const struct units *u)
     return place;
 }
 
+/* The rows of a matrix belong to the units of `out` in equal stretches, and the
+ * floats of each row to those of `in`. */
 static void
 place_segment(uint32_t *place, const struct segment *whole,
               const struct units *in, const struct units *out)
 {
-    size_t row = whole->count / out->of;
+    const size_t row = whole->count / (size_t)whole->dim[0];
+    const size_t stretch = (size_t)whole->dim[0] / out->of;
 
     if (whole->count == 1) /* such as the slope of an activation */
         *place = (uint32_t)whole->offset;
     else if (whole->n_dims == 1)
         place_row(place, whole->offset, whole->count, out);
     else
-        for (size_t i = 0; i < out->n; i++)
-            place = place_row(place, whole->offset + out->v[i] * row, row, in);
+        for (size_t i = 0; i < out->n * stretch; i++) {
+            const size_t k = out->v[i / stretch] * stretch + i % stretch;
+
+            place = place_row(place, whole->offset + k * row, row, in);
+        }
 }
 
 /* The tensors of a layer of a language model.  Only those of dense layers can

@@ -195,43 +195,97 @@ test_subnets(void)
     json_doc_release(&doc);
 }
 
-/* Takes 4 of the 8 units before an xielu. */
-static void
-check_shared(const char *first_layers, const char *what)
-{
-    char *text = mem_printf(
-        "{\"input\": [2], \"layers\": [%s{\"type\": \"dense\", \"units\": 8},"
-        "{\"type\": \"xielu\"}, {\"type\": \"dense\", \"units\": 3},"
-        "{\"type\": \"softmax_cross_entropy\"}]}",
-        first_layers);
-    const struct segtab *whole, *part;
+#define EMBEDDING "{\"type\": \"embedding\", \"tokens\": 3, \"units\": 3},"
+#define XIELU                                                                  \
+    "{\"type\": \"dense\", \"units\": 8}, {\"type\": \"xielu\"},"              \
+    "{\"type\": \"dense\", \"units\": 3},"
+
+/* A subnet with half of the hidden units of a small network. */
+struct half {
+    struct graph *whole;
+    struct subnet s;
     uint32_t place[256];
-    struct subnet s = {0};
-    struct json_doc doc = {0};
+};
+
+static void
+half_init(struct half *h, const char *layers)
+{
+    char *text = mem_printf("{\"input\": [2], \"layers\": [%s"
+                            "{\"type\": \"softmax_cross_entropy\"}]}",
+                            layers);
+    struct json_doc doc;
     struct jcur root;
-    struct graph *g;
-    size_t k;
 
     if (!text || json_doc_parse(&doc, "job", text, strlen(text), NULL) != 0)
         abort();
     root = jcur_root(&doc);
-    g = graph_new(&root, NULL);
-    if (!g || subnet_set(&s, g, &doc, 0.5, NULL) != 0 ||
-        subnet_place(&s, g, &(struct subnet_choice){0.5, 7, NULL}, place,
-                     NULL) != 0)
+    *h = (struct half){.whole = graph_new(&root, NULL)};
+    if (!h->whole || subnet_set(&h->s, h->whole, &doc, 0.5, NULL) != 0 ||
+        subnet_place(&h->s, h->whole, &(struct subnet_choice){0.5, 7, NULL},
+                     h->place, NULL) != 0)
         abort();
-    whole = graph_get_segments(g);
-    part = graph_get_segments(s.graph);
-    k = whole->n - 3; /* alpha_n, before the weights of the output */
-    ok(place[part->seg[k].offset] == whole->seg[k].offset &&
-           part->seg[k + 1].count == 12 &&
-           place[part->seg[k + 1].offset + 4] ==
-               place[part->seg[k + 1].offset] + 8,
-       "a subnet of %s has the parameters of its activation", what);
-    subnet_release(&s);
-    graph_free(g);
     json_doc_release(&doc);
     mem_free(text);
+}
+
+static void
+half_release(struct half *h)
+{
+    subnet_release(&h->s);
+    graph_free(h->whole);
+}
+
+/* Returns where the whole network has element i of a segment of the subnet. */
+static size_t
+half_find(const struct half *h, size_t segment, size_t i)
+{
+    return h->place[graph_get_segments(h->s.graph)->seg[segment].offset + i] -
+           graph_get_segments(h->whole)->seg[segment].offset;
+}
+
+/* `alpha` is the first segment of the activation. */
+static void
+check_shared(const char *layers, size_t alpha, const char *what)
+{
+    struct half h;
+
+    half_init(&h, layers);
+    ok(half_find(&h, alpha, 0) == 0 && half_find(&h, alpha + 1, 0) == 0 &&
+           graph_get_segments(h.s.graph)->seg[alpha - 1].count == 4 &&
+           half_find(&h, alpha + 2, 3) == half_find(&h, alpha - 1, 3),
+       "a subnet of %s has the parameters of its activation", what);
+    half_release(&h);
+}
+
+/* The hidden units of a language model are a row of one matrix and a column of
+ * the other, whichever way these are stored. */
+static void
+check_perceptron(bool is_transposed)
+{
+    enum { OUTER = 3, HIDDEN = 8, KEPT = 4, FIRST = 2 /* its first segment */ };
+    const char *how = is_transposed ? "true" : "false";
+    char *layers = mem_printf(
+        EMBEDDING "{\"type\": \"dense\", \"units\": 8, \"transposed\": %s},"
+                  "{\"type\": \"relu\"}, {\"type\": \"dense\", \"units\": 3, "
+                  "\"transposed\": %s},",
+        how, how);
+    unsigned wrong = 0;
+    struct half h;
+
+    half_init(&h, layers);
+    for (size_t k = 0; k < KEPT; k++) {
+        const size_t unit = half_find(&h, FIRST + 1, k); /* by its bias */
+
+        for (size_t i = 0; i < OUTER; i++) {
+            wrong += half_find(&h, is_transposed ? FIRST + 2 : FIRST,
+                               k * OUTER + i) != unit * OUTER + i;
+            wrong += half_find(&h, is_transposed ? FIRST : FIRST + 2,
+                               i * KEPT + k) != i * HIDDEN + unit;
+        }
+    }
+    ok(wrong == 0, "a hidden unit keeps its weights; transposed: %s", how);
+    half_release(&h);
+    mem_free(layers);
 }
 
 static int32_t
@@ -326,9 +380,10 @@ main(void)
     test_cover();
     test_debias();
     test_subnets();
-    check_shared("", "a perceptron");
-    check_shared("{\"type\": \"embedding\", \"tokens\": 3, \"units\": 2},",
-                 "a language model");
+    check_perceptron(false);
+    check_perceptron(true);
+    check_shared(XIELU, 2, "a perceptron");
+    check_shared(EMBEDDING XIELU, 4, "a language model");
     test_wrong_edges();
     check_refused(never_collect, 0, "without EBSP_CAN_STAY");
     check_refused(never_collect, EBSP_CAN_STAY, "is never collected");
