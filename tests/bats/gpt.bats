@@ -206,6 +206,12 @@ draw_model() {
     echo '{"tokenizer_class": "BertTokenizerFast", "do_lower_case": false}' >cased/tokenizer_config.json
     expect 0 export cased --hf out
     json_true out/tokenizer.json '.normalizer.lowercase == false'
+    # The default of transformers is an ordinary word here.
+    seq 50300 >>own/vocab.txt
+    echo '{"eos_token_id": 50256}' >own/config.json
+    expect 0 train tiny.json -r large "${quick[@]}"
+    expect 0 export large --hf out
+    json_true out/config.json '.eos_token_id == null'
     echo '{"tokenizer_class": "BertJapaneseTokenizer"}' >hf/tokenizer_config.json
     expect 3 generate hf a
     stderr_has '"BertJapaneseTokenizer", but a vocab.txt is supported only for BertTokenizer'

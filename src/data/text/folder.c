@@ -259,7 +259,7 @@ static bool
 is_overruled(const struct folder *f, const struct tokenizer *t,
              const struct token_list *l, const char *named)
 {
-    const bool has_end = t->usual_end != TOKEN_NONE ||
+    const bool has_end = t->usual_end != TOKEN_NONE || t->behind.n > 0 ||
                          keys_get_content(get_setting(f, "eos_token"));
 
     return !has_added(f, l) &&
