@@ -341,6 +341,8 @@ test_models(void)
         {"wordlevel", "1 0 3", "a- ? b"},
         {"suffix", "0 3 1", "aab a"},
         {"fallback", "0 1 0 1 2 3", "a aé"},
+        {"expressions", "2 3 4 5 6 8 7 9 0 5 1 5 10",
+         "漢字 。 1234   ,x ! é² \v ?   ab   z "},
         {"scripts", "1 2 3 4 5", "ab λ漢かーカ 1"},
         {"precompiled", "1 1 3 2 4 5 1 3 5 0 0 0", "a a   b é e a   e ? ? ?"},
     };
