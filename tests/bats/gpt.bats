@@ -43,6 +43,8 @@ draw_model() {
     change+=" | ${block}[7] = {name: \"mlp.act\", type: \"$picked}"
     pick 1e-5 0.01 && change+=" | (${block}[0, 5], .layers[2]).epsilon = $picked"
     pick true false && change+=" | ${block}[1, 6].bias = $picked"
+    # Some of these biases have hardly a gradient.  From 0, even a rate of 1e-30 moves them.
+    [ "$picked" = false ] || change+=" | ${block}[1, 6].bias_init = {type: \"constant\", value: 0.1}"
     pick true false && change+=" | ${block}[3].transposed = $picked"
     pick characters bytes bpe.json && change+=" | .data.tokenizer = \"$picked\""
     pick '"classes"' 448 && change+=" | .layers[0].tokens = $picked"
