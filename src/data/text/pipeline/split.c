@@ -11,7 +11,7 @@
 static bool
 joins(unsigned options, bool first_is_match, bool second_is_match)
 {
-    return options & SPLIT_JOINS_GAP_GAP
+    return options & (unsigned)SPLIT_JOINS_GAP_GAP
                          << (2 * first_is_match + second_is_match);
 }
 
