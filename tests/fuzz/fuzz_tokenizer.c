@@ -34,7 +34,7 @@ try_text(const struct tokenizer *t, const char *text, size_t n)
                              &pieces, NULL);
     if (r == 0 && n > 0) {
         expect(at == n && pieces.len == whole.len &&
-               !memcmp(pieces.data, whole.data, whole.len));
+               (whole.len == 0 || !memcmp(pieces.data, whole.data, whole.len)));
         for (size_t i = 0; i < whole.len / sizeof(uint32_t); i++)
             expect(((uint32_t *)whole.data)[i] < tokenizer_get_count(t));
     }
