@@ -84,3 +84,32 @@ def test_join_refuses_an_optimizer_that_it_cannot_drive(monkeypatch, members):
     monkeypatch.setenv("EBSP_LOCKSTEP", "1")
     with pytest.raises(Error, match=r"cannot drive Adam .* None .*ebsp.step"):
         join(model, type("Adam", (), members)(), [])
+
+
+@pytest.mark.parametrize("shapes, has_mask, tokens, expected", [
+    ([(6, 9), (2, 4)], False, "all", (72, 72)),
+    ([(1, 4), (1, 9)], True, "all", (18, 18)),
+    ([(6, 9), (2, 4)], True, "non_padding", (72, 62)),
+    ([(1, 54), (1, 8)], False, "all", (62, 62))])  # samples without padding
+def test_the_trainer_counts_the_padding_of_the_whole_mini_batch(
+        shapes, has_mask, tokens, expected):
+    torch = need("torch")
+    transformers = importlib.import_module("ebsp._libraries.transformers")
+
+    class Counting(SimpleNamespace):
+        def floating_point_ops(self, batch):
+            return batch["input_ids"].numel()
+
+        def _track_num_input_tokens(self, batch):
+            self.state.num_input_tokens_seen += batch["input_ids"].numel()
+
+    trainer = Counting(
+        model=None, current_flos=0,
+        state=SimpleNamespace(num_input_tokens_seen=0),
+        args=SimpleNamespace(include_num_input_tokens_seen=tokens))
+    keys = ["input_ids", *["attention_mask"] * has_mask]
+    transformers.add_work(trainer, [
+        transformers.count_work(trainer, dict.fromkeys(keys, torch.ones(x)))
+        for x in shapes])
+    assert (trainer.current_flos,
+            trainer.state.num_input_tokens_seen) == expected

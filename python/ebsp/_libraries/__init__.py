@@ -6,7 +6,7 @@ it uses. The rest of the package uses only their public interfaces.
     losses.py        the functions below cross_entropy and nll_loss
     ddp.py           DistributedDataParallel and loaders, for `ebsp run --ddp`
     transformers.py  the Hugging Face Trainer
-    transformers4.py its loop in release 4
+    transformers4.py its loop in the releases up to 5.2
     lightning.py     Lightning's Trainer
     fabric.py        what Fabric has set up
     accelerate.py    what an Accelerator has prepared

@@ -6,8 +6,9 @@ from __future__ import annotations
 import copy
 import functools
 import sys
-from typing import Any, Callable
+from typing import Any, Callable, Mapping, NamedTuple
 
+from torch import Tensor
 from torch.nn import Module
 
 from .. import _keep
@@ -15,16 +16,16 @@ from . import names
 from .names import Names, later, optional, present, wrap
 
 _REPLACED = ("_init_training_state", "_prepare_for_training", "_run_epoch",
-             "_load_rng_state", "get_resumed_dataloader", "_finalize_training",
-             "get_batch_samples", "training_step", "floating_point_ops",
+             "_load_rng_state", "_finalize_training", "get_batch_samples",
+             "training_step", "floating_point_ops",
              "_track_num_input_tokens", "log", "_save_checkpoint",
              "_maybe_log_save_evaluate", "is_world_process_zero",
              "is_local_process_zero")
 # These attributes go into the record for newcomers.
 _OF_STATE = ("epoch", "global_step", "num_input_tokens_seen", "total_flos",
              "log_history", "best_metric", "best_global_step")
-_OF_TRAINER = ("_total_loss_scalar", "_globalstep_last_logged",
-               "_initial_global_step", "current_flos")
+_OF_TRAINER = ("_total_loss_scalar", "_globalstep_last_logged", "current_flos")
+_OF_NEWER_TRAINERS = ("_initial_global_step",)
 
 
 def list_names(trainer: Any) -> list[Names]:
@@ -56,6 +57,18 @@ def replace_methods(trainer: Any, methods: object) -> None:
     an underscore, and gives it its own first."""
     for name in _REPLACED:
         wrap(trainer, name, getattr(methods, name.lstrip("_")))
+
+
+def keep_loader_on_resume(trainer: Any) -> None:
+    """The Trainer no longer makes a loader that skips what is done. Older
+    releases have no method for that."""
+    def keep(own: Any, loader: Any, n: int) -> Any:
+        return loader
+
+    if hasattr(trainer, "get_resumed_dataloader"):
+        wrap(trainer, "get_resumed_dataloader", keep)
+    else:
+        wrap(sys.modules["transformers.trainer"], "skip_first_batches", keep)
 
 
 def replace_should_save(trainer: Any, saves: Callable[[], bool]) -> None:
@@ -117,19 +130,45 @@ def compute_loss(trainer: Any, model: Module, batch: Any,
                                     num_items_in_batch=n_tokens)
 
 
-def count_work(trainer: Any, batch: Any) -> tuple[float, int]:
-    """The operations and input tokens that the Trainer counts for a pass."""
+class Work(NamedTuple):
+    """What the Trainer counts for a pass."""
+
+    operations: float
+    n_tokens: int  # of the input
+    length: int  # to which its samples are padded; 0 if they are not
+
+
+def _measure_padding(trainer: Any, batch: Any) -> int:
+    """A single row without a mask may be all samples, one behind the other."""
+    name = getattr(trainer.model, "main_input_name", "input_ids")
+    rows = batch.get(name) if isinstance(batch, Mapping) else None
+    if not (isinstance(rows, Tensor) and rows.dim() > 1 and len(rows)):
+        return 0
+    is_padded = len(rows) > 1 or batch.get("attention_mask") is not None
+    return rows[0].numel() if is_padded else 0
+
+
+def count_work(trainer: Any, batch: Any) -> Work:
     state, kind = trainer.state, type(trainer)
     before = state.num_input_tokens_seen
     kind._track_num_input_tokens(trainer, batch)
     n_tokens, state.num_input_tokens_seen = (
         state.num_input_tokens_seen - before, before)
-    return float(kind.floating_point_ops(trainer, batch)), n_tokens
+    return Work(float(kind.floating_point_ops(trainer, batch)), n_tokens,
+                _measure_padding(trainer, batch))
 
 
-def add_work(trainer: Any, operations: float, n_tokens: int) -> None:
-    trainer.current_flos += operations
-    trainer.state.num_input_tokens_seen += n_tokens
+def add_work(trainer: Any, shares: list[Work]) -> None:
+    """Counts one mini-batch. The Trainer's counts include the padding, and
+    alone it pads all samples to the length of the longest share."""
+    longest = max(x.length for x in shares)
+    counts_padding = (trainer.args.include_num_input_tokens_seen
+                      != "non_padding")
+    for x in shares:
+        factor = longest / x.length if x.length else 1
+        trainer.current_flos += x.operations * factor
+        trainer.state.num_input_tokens_seen += (
+            round(x.n_tokens * factor) if counts_padding else x.n_tokens)
 
 
 def add_loss(trainer: Any, loss: float) -> None:
@@ -208,7 +247,9 @@ def _describe_callback(callback: Any, model: Module) -> Any:
 def describe(trainer: Any) -> dict[str, Any]:
     state = trainer.state
     return {"state": {x: copy.copy(getattr(state, x)) for x in _OF_STATE},
-            "trainer": {x: getattr(trainer, x) for x in _OF_TRAINER},
+            "trainer": {x: getattr(trainer, x)
+                        for x in _OF_TRAINER + _OF_NEWER_TRAINERS
+                        if hasattr(trainer, x)},
             "loss": float(trainer._tr_loss),
             "stops early": (trainer.control.should_training_stop
                             and state.global_step < state.max_steps),

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Gives the Trainer of transformers 4 the methods that ebsp replaces in 5.
+"""Gives the Trainer of transformers 4, and of 5 up to 5.2, the methods that
+ebsp replaces in later releases.
 
-In release 4 one method prepares, trains and finishes, and keeps its counts in
+In these one method prepares, trains and finishes, and keeps its counts in
 local variables, where a newcomer could not set them. So that method is told
 that there are no epochs, and they run here, when it calls `on_train_begin`.
 """
@@ -24,15 +25,17 @@ def list_names(trainer: Any) -> list[Names]:
                     "set_initial_training_values _evaluate _load_rng_state "
                     "_maybe_log_save_evaluate "
                     "accelerator.gradient_state._set_sync_gradients"),
-            later(trainer, "_past _total_loss_scalar _globalstep_last_logged"),
+            later(trainer, "_total_loss_scalar _globalstep_last_logged"),
+            optional("_past"),
             optional("_init_training_state _prepare_for_training _run_epoch "
-                     "_finalize_training _track_num_input_tokens _tr_loss "
-                     "_initial_global_step")]  # which are added here
+                     "_finalize_training _track_num_input_tokens "
+                     "_tr_loss")]  # which are added here
 
 
 def is_needed(trainer: Any) -> bool:
     version = getattr(sys.modules.get("transformers"), "__version__", "")
-    return version.startswith("4.") and hasattr(trainer, "accelerator")
+    return (version.startswith(("4.", "5.0.", "5.1.", "5.2."))
+            and hasattr(trainer, "accelerator"))
 
 
 def adapt(trainer: Any) -> None:
@@ -40,10 +43,10 @@ def adapt(trainer: Any) -> None:
     kind = sys.modules["transformers.trainer"].Trainer
     kind._init_training_state = _find_start
     kind._prepare_for_training = lambda self, model, loader: (model, loader)
-    kind.get_resumed_dataloader = kind._finalize_training = lambda *_: None
+    kind._finalize_training = lambda self: None
     kind._track_num_input_tokens = _count_input_tokens
     kind._run_epoch = _train_epoch
-    trainer._tr_loss = trainer._initial_global_step = None
+    trainer._tr_loss = None
     wrap(trainer, "_inner_training_loop",
          lambda own, *args, **options: _train(trainer, own, args, options))
 
@@ -90,7 +93,6 @@ def _train_epochs(trainer: Any, begin: Any, sizes: list[Any],
     model, loader = trainer._prepare_for_training(
         trainer.model_wrapped, trainer.callback_handler.train_dataloader)
     trainer._tr_loss = torch.tensor(0.0, device=args.device)
-    trainer._initial_global_step = trainer.state.global_step
     trainer.control = begin(args, trainer.state, trainer.control)
     if args.eval_on_start:
         trainer._evaluate(trial, ignored, skip_scheduler=True)
@@ -125,7 +127,7 @@ def _train_epoch(trainer: Any, *, model: Any, epoch: int, loader: Any,
     norm = rate = None
     if hasattr(loader, "set_epoch"):
         loader.set_epoch(epoch)
-    if args.past_index >= 0:
+    if getattr(args, "past_index", -1) >= 0:
         trainer._past = None
     if n_done == 0:
         trainer._load_rng_state(resume_from_checkpoint)

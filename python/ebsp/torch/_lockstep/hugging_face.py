@@ -155,10 +155,6 @@ class _Methods:
             self._run.membership.take_generators(None)
         self._loads_generators = False
 
-    def get_resumed_dataloader(self, own: Any, loader: Any, n: int) -> Any:
-        """The mini-batches are skipped in get_batch_samples."""
-        return loader
-
     def finalize_training(self, own: Any, *args: Any, **options: Any) -> Any:
         """Only the worker that leads now loads the best checkpoint."""
         self._record.freeze()
@@ -242,4 +238,5 @@ def join(trainer: Any) -> None:
         raise Error(f"the Trainer would use {trainer.args.n_gpu} GPUs: start "
                     "one worker for each, and let it see only that one")
     transformers.replace_methods(trainer, _Methods(trainer))
+    transformers.keep_loader_on_resume(trainer)  # get_batch_samples skips
     transformers.replace_should_save(trainer, _process.evaluates)

@@ -7,6 +7,7 @@ worker's passes take the first ones, and the last turn ends with the exchange.
 from __future__ import annotations
 
 import math
+from collections import defaultdict
 from typing import Any, Callable, Iterator
 
 import torch
@@ -95,7 +96,7 @@ class Turns:
         if cut and cut.count:  # a stand-in's loss may be NaN
             self._run.figures.add(
                 [loss * window.weight if window.weight else 0, figures,
-                 *work])
+                 cut.key, *work])
 
     def _step(self, step: Any, *args: Any) -> tuple[Tensor, dict[str, Any]]:
         """Returns the loss, and the figures of TRL unless it has gathered
@@ -124,7 +125,10 @@ class Turns:
         """Counts the work of the passes that have become known, and returns
         the sum of their losses."""
         entries = self._run.figures.take()
-        for _, figures, *work in entries:
+        batches = defaultdict(list)
+        for _, figures, key, *work in entries:
             trl.add_figures(self._trainer, figures)
-            transformers.add_work(self._trainer, *work)
+            batches[key].append(transformers.Work(*work))
+        for shares in batches.values():
+            transformers.add_work(self._trainer, shares)
         return float(sum(loss for loss, *_ in entries))
