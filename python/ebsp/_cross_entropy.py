@@ -11,7 +11,7 @@ from __future__ import annotations
 import sys
 from collections import defaultdict, deque
 from types import FrameType
-from typing import Any, Iterable, NamedTuple
+from typing import Any, Iterable, NamedTuple, Protocol
 
 from ._lockstep.group import Group
 
@@ -20,22 +20,28 @@ _USUAL_IGNORED = -100
 MOST_LOSSES = 4096  # between two backward passes
 
 
+class Divisor(Protocol):
+    def weigh(self) -> Any:
+        """What each label adds to the divisor, or the sum of that."""
+
+    def is_special(self) -> bool:
+        """Whether the divisor may be another than the number of labels."""
+
+
 class Labels(NamedTuple):
-    """The arguments of a loss that decide about its divisor."""
+    """The arguments of a loss that decide about its Divisor."""
 
     target: Any
     weight: Any
     ignored: int
 
     def weigh(self) -> Any:
-        """What each label adds to the divisor."""
         counts = self.target != self.ignored
         if self.weight is None:
             return counts
         return self.weight.float()[self.target.long() * counts] * counts
 
     def is_special(self) -> bool:
-        """Whether the divisor may be another than the number of labels."""
         return (self.weight is not None or self.ignored != _USUAL_IGNORED
                 or bool((self.target == self.ignored).any()))
 
@@ -89,11 +95,14 @@ class Need:
         self._n_changes: int | None = None
         self._missed: deque[Labels] = deque(maxlen=MOST_LOSSES)
 
+    def is_coming(self) -> bool:
+        """Whether the coming pass compares divisors."""
+        return (self.is_known or self._n_left > 0
+                or self._n_changes != self._group.n_changes)
+
     def wants(self, labels: Labels) -> bool:
-        """Whether the coming pass compares divisors. If not, the labels wait
-        for `check_missed`."""
-        if (self.is_known or self._n_left > 0
-                or self._n_changes != self._group.n_changes):
+        """As `is_coming`. If not, the labels wait for `check_missed`."""
+        if self.is_coming():
             return True
         self._missed.append(labels)
         return False

@@ -20,3 +20,8 @@ train() {
 @test "ebsp adds nothing where the script weighs its passes" {
     train weighs
 }
+
+# bats test_tags=slow
+@test "a checkpoint computes a cross entropy again as it did the first time" {
+    train checkpoint
+}

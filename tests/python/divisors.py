@@ -7,6 +7,7 @@ import sys
 
 import torch
 from torch.nn.functional import cross_entropy, nll_loss
+from torch.utils.checkpoint import checkpoint
 
 import ebsp.torch as ebsp
 
@@ -19,8 +20,26 @@ model = torch.nn.Linear(4, 3)
 alone = copy.deepcopy(model)
 
 
+def divide(scores, rows):
+    """Means that the script computes itself, and a sum of each sample."""
+    labels, mask = padded[rows], rows % 3 > 0
+    terms = torch.cat([cross_entropy(a, b, reduction="none")
+                       for a, b in zip(scores.split(4), labels.split(4))])
+    masked = cross_entropy(scores, y[rows], reduction="none") * mask
+    total = 0
+    total += cross_entropy(scores, y[rows], weights, reduction="sum")
+    total /= weights[y[rows]].sum()
+    # Only in the first share are its labels as many as its samples.
+    most = y[rows].masked_fill(rows % 8 == 7, -100)
+    each = cross_entropy(scores, most, reduction="sum") / len(rows)
+    loss = terms.sum() / (labels != -100).sum().clamp(min=1)
+    return loss + masked.sum() / (mask.sum() + 1e-9) + total + each
+
+
 def compute(net, rows):
     scores = net(x[rows])
+    if "checkpoint" in sys.argv:
+        return checkpoint(cross_entropy, scores, y[rows], use_reentrant=False)
     if "weighs" in sys.argv:
         if net is model:
             ebsp.weigh(weights[y[rows]].sum())
@@ -32,6 +51,7 @@ def compute(net, rows):
     loss += cross_entropy(scores, padded[rows], label_smoothing=0.1)
     each = sum(cross_entropy(scores[i:i + 1], y[row:row + 1], weights)
                for i, row in enumerate(rows))
+    loss += divide(scores, rows)
     return loss + each / len(rows) + cross_entropy(scores, y[rows])
 
 

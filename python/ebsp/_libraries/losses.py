@@ -9,12 +9,14 @@ from typing import Any, Callable
 import torch
 from torch import Tensor
 
-from .._cross_entropy import Labels
+from .._cross_entropy import Divisor, Labels
 from . import names
 from .names import Names, optional, present, wrap
 
 # Gets what computes the loss from scores, the scores, and the labels.
 Observer = Callable[[Callable[[Tensor], Tensor], Tensor, Labels], Tensor]
+# Gets the loss of each label or their sum, and the labels.
+Follower = Callable[[Tensor, Labels], Tensor]
 
 _MEAN = 1  # the number of that reduction
 _is_compiling = getattr(getattr(torch, "compiler", None), "is_compiling", bool)
@@ -32,17 +34,21 @@ def _is_plain(x: Any) -> bool:
     return type(x) is Tensor and not (is_wrapped and is_wrapped(x))
 
 
-def watch_means(observe: Observer) -> None:
-    """The observer computes each mean over labels that are classes."""
+def watch_means(observe: Observer,
+                follow: Follower = lambda terms, _: terms) -> None:
+    """The observer computes each mean over labels that are classes. A loss
+    with another reduction passes through `follow`."""
     def compute(own: Callable[..., Tensor], *args: Any,
                 **options: Any) -> Any:
-        if (_is_compiling() or len(args) < 5 or args[3] != _MEAN
+        if (_is_compiling() or len(args) < 5
                 or not (_is_plain(args[0]) and _is_plain(args[1]))
                 or args[1].is_floating_point()):
             return own(*args, **options)
-        scores, target, weight, _, ignored = args[:5]
-        return observe(lambda x: own(x, *args[1:], **options), scores,
-                       Labels(target, weight, ignored))
+        scores, target, weight, reduction, ignored = args[:5]
+        labels = Labels(target, weight, ignored)
+        if reduction != _MEAN:
+            return follow(own(*args, **options), labels)
+        return observe(lambda x: own(x, *args[1:], **options), scores, labels)
 
     names.check("torch", list_names())
     script = sys.modules.get("torch.jit._builtins")
@@ -52,6 +58,9 @@ def watch_means(observe: Observer) -> None:
             register(getattr(torch._C._nn, name), f"aten::{name}")
 
 
-def zero_if_empty(mean: Tensor, labels: Labels) -> Tensor:
+def zero_if_empty(mean: Tensor, labels: Divisor) -> Tensor:
     """The mean of a share whose labels are all ignored would be NaN."""
-    return torch.where(labels.weigh().any(), mean, torch.zeros_like(mean))
+    # A checkpoint fails if the pass that repeats the loss saves other tensors
+    # than the first, so the one that is saved here is hidden from it.
+    with torch.autograd.graph.saved_tensors_hooks(lambda x: x, lambda x: x):
+        return torch.where(labels.weigh().any(), mean, torch.zeros_like(mean))

@@ -40,7 +40,7 @@ class TorchTrials(Trials):
         self._is_in_pass = False
         self._means = Rehearsal(lambda: reduction == "mean"
                                 and self._weight is None)
-        losses.watch_means(self._means.observe)
+        losses.watch_means(self._means.observe, self._means.follow)
         pytorch.wrap_backward(self._backward)
         for module in tensors.whole.modules():
             if not next(module.children(), None):

@@ -9,6 +9,7 @@
     per_share.py   the means, ranks and counts that code for many GPUs uses
     batch_norm.py  SyncBatchNorm
     divisors.py    cross entropies with class weights or ignored labels
+    quotients.py   finds those that the script divides itself
     buckets.py     begins that exchange during the pass
     mapped.py      copies tensors to the push and from a sum
     streams.py     does that for CUDA

@@ -18,19 +18,20 @@ import torch
 from torch import Tensor
 
 from ... import _cross_entropy
-from ..._cross_entropy import Labels, Need
+from ..._cross_entropy import Divisor, Labels, Need
 from ..._libraries import losses
 from ..._libraries.pytorch import get_version
 from ..._lockstep.collectives import Collectives
 from ..._lockstep.group import Group
 from ..._lockstep.steps import Steps
+from . import quotients
 
 _ROUNDING = 1e-6  # between the devices of two workers
 
 
 class _Loss(NamedTuple):
     site: str
-    labels: Labels
+    labels: Divisor
     value: Tensor
     copy: Tensor  # that the script has got
 
@@ -41,14 +42,17 @@ class Rehearsal:
 
     def __init__(self, is_wanted: Callable[[], bool]) -> None:
         self._is_wanted = is_wanted
-        self._losses: list[tuple[Labels, Tensor]] = []  # of the next pass
-        self._wholes: dict[int, tuple[float, list[Labels]]] = {}
+        self._losses: list[tuple[Divisor, Tensor]] = []  # of the next pass
+        self._wholes: dict[int, tuple[float, list[Divisor]]] = {}
         self.has_corrected = False
 
     def observe(self, compute: Any, scores: Tensor, labels: Labels) -> Tensor:
         return self.note(compute(scores), labels)
 
-    def note(self, value: Tensor, labels: Labels) -> Tensor:
+    def follow(self, terms: Tensor, labels: Labels) -> Tensor:
+        return quotients.follow(self.note, terms, labels)
+
+    def note(self, value: Tensor, labels: Divisor) -> Tensor:
         if not value.requires_grad:
             return value
         self._losses.append((labels, losses.zero_if_empty(value, labels)))
@@ -67,8 +71,9 @@ class Rehearsal:
         for (labels, value), whole in zip(own, wholes):
             if whole.is_special() and (divisor := float(whole.weigh().sum())):
                 factor = float(labels.weigh().sum()) / divisor * total / weight
-                self.has_corrected |= abs(factor - 1) > _ROUNDING
-                _scale(value, factor)
+                if abs(factor - 1) > _ROUNDING:  # and it is not NaN
+                    self.has_corrected = True
+                    _scale(value, factor)
 
 
 class Divisors:
@@ -79,11 +84,17 @@ class Divisors:
                           "call ebsp.weigh(n) with its divisor")
         self._losses: deque[_Loss] = deque(maxlen=_cross_entropy.MOST_LOSSES)
         self._is_settled = False  # for the next backward pass
+        self._follows_terms = True
         self.has_corrected = False  # a loss of some pass
         self._rehearsal: Rehearsal | None = None
 
     def watch(self) -> None:
-        losses.watch_means(self._observe)
+        losses.watch_means(self._observe, self._follow)
+
+    def leave_quotients(self) -> None:
+        """The trainer weighs its passes by their labels, so a loss that it
+        divides by their count is right already."""
+        self._follows_terms = False
 
     @contextlib.contextmanager
     def rehearsing(self) -> Iterator[Rehearsal]:
@@ -101,13 +112,25 @@ class Divisors:
         return self._is_left_to_ebsp() and self._collectives.spans
 
     def _observe(self, compute: Any, scores: Tensor, labels: Labels) -> Tensor:
-        """The script may change the copy in place, as in `loss += other`."""
         if self._rehearsal:
             return self._rehearsal.observe(compute, scores, labels)
         value: Tensor = compute(scores)
         if value.is_inference() or not (self._is_wanted()
                                         and self._need.wants(labels)):
             return value
+        return self._note(value, labels)
+
+    def _follow(self, terms: Tensor, labels: Labels) -> Tensor:
+        if not self._follows_terms:
+            return terms
+        if self._rehearsal:
+            return self._rehearsal.follow(terms, labels)
+        if self._is_wanted() and self._need.is_coming():
+            return quotients.follow(self._note, terms, labels)
+        return terms
+
+    def _note(self, value: Tensor, labels: Divisor) -> Tensor:
+        """The script may change the copy in place, as in `loss += other`."""
         value = losses.zero_if_empty(value, labels)
         loss = _Loss(_cross_entropy.find_site(), labels, value, value.clone())
         self._losses.append(loss)
@@ -174,11 +197,12 @@ def _are_equal(parts: list[Any]) -> bool:
 
 def _merge(parts: list[Any]) -> tuple[float, float] | None:
     """The divisor and the value of the whole mini-batch, unless the loss is a
-    plain mean. A loss on gathered rows is the same in all members, and is
-    whole already."""
+    plain mean, or in some share no mean at all. A loss on gathered rows is the
+    same in all members, and is whole already."""
     present = [x for x in parts if x]
     divisor = math.fsum(n for _, n, _ in present)
-    if (not divisor or not any(is_special for is_special, _, _ in present)
+    if (not divisor or math.isnan(divisor)
+            or not any(is_special for is_special, _, _ in present)
             or _are_equal(parts)):
         return None
     return divisor, math.fsum(n * x for _, n, x in present) / divisor

@@ -77,6 +77,8 @@ class Turns:
         and the window's count is scaled by the same. So the gradient is right
         both for a loss that divides by the count and for a plain mean."""
         trainer, window = self._trainer, self._window
+        if window.tokens:
+            self._run.divisors.leave_quotients()
         inputs = self._planner.test_cut(window, exact.Pass(
             model, lambda rows: self._compute(model, rows), inputs,
             trainer.args.fp16 or trainer.args.bf16, [trainer]))
