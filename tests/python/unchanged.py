@@ -147,15 +147,26 @@ def counts():
 def fabric():
     from lightning import Fabric
 
-    own = Fabric(accelerator="cpu")
+    own, models, means = Fabric(accelerator="cpu"), [], []
 
     def prepare(model, opt, held_out, loader):
+        models.append(model)
         if "WITH_LINE" in os.environ:
             loader = importlib.import_module("ebsp.torch").join(model, opt,
                                                                 loader)
         return *own.setup(model, opt), *own.setup_dataloaders(held_out, loader)
 
-    found = loop(prepare, own.backward)
+    def backward(loss):
+        """Rank 0 leaves its model in another mode than the rest."""
+        own.backward(loss)
+        models[0].train(own.global_rank != 0)
+        own.barrier()
+        means.append(own.all_reduce(loss))
+        models[0].train()
+
+    found = loop(prepare, backward) + means
+    assert (own.global_rank == 0) == (RANK != "1")
+    assert own.broadcast(RANK) != "1"
     own.save(f"saved-{RANK}", {"found": found})
     return found
 

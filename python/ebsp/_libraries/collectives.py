@@ -9,8 +9,9 @@ from typing import Any, Callable
 import torch
 
 from .._error import PACKAGE
+from .._lockstep.run import LockstepRun
 from ..torch._lockstep.gathers import Gathers
-from ..torch._lockstep.per_share import Rank, Workers
+from ..torch._lockstep.per_share import Rank, RankOfRole, Workers
 from .names import wrap
 from .pytorch import uncompiled
 
@@ -152,7 +153,7 @@ def _replace_everywhere(gathers: Gathers, home: Any,
 
 # ---- Fabric and Lightning ----
 
-def replace_in_lightning(gathers: Gathers) -> None:
+def replace_in_lightning(gathers: Gathers, run: LockstepRun) -> None:
     """Does so in each of their packages that the script has imported. The
     `reduce` of Lightning is a method of ebsp's strategy, because `self.log`
     fails if that changes between two calls."""
@@ -167,6 +168,7 @@ def replace_in_lightning(gathers: Gathers) -> None:
             _replace_call(gathers, kind, "all_reduce", all_reduce)
             _replace_rank(gathers, fabric.Fabric, "global_rank")
             _replace_workers(gathers, fabric.Fabric, "world_size")
+            _follow_lead(run, fabric.Fabric)
     for name in "lightning.pytorch", "pytorch_lightning":
         if package := sys.modules.get(name):
             _replace_in_strategy(gathers,
@@ -174,6 +176,25 @@ def replace_in_lightning(gathers: Gathers) -> None:
             _replace_rank(gathers, package.LightningModule, "global_rank")
             _replace_rank(gathers, package.Trainer, "global_rank")
             _replace_workers(gathers, package.Trainer, "world_size")
+
+
+def _follow_lead(run: LockstepRun, kind: Any) -> None:
+    """What a script of Fabric leaves to rank 0 is left to the lead."""
+    def barrier(own: _Function, *args: Any, **options: Any) -> None:
+        if not _is_called_by_library():
+            run.barrier()
+        own(*args, **options)
+
+    def broadcast(own: _Function, fabric: Any, obj: Any, src: int = 0) -> Any:
+        if _is_called_by_library():
+            return own(fabric, obj, src)
+        found = run.broadcast(obj)
+        return found.to(obj) if torch.is_tensor(obj) else found
+
+    _replace_number(kind, "global_rank",
+                    lambda rank: RankOfRole.of(rank, run.evaluates))
+    wrap(kind, "barrier", barrier)
+    wrap(kind, "broadcast", broadcast)
 
 
 def _replace_in_strategy(gathers: Gathers, kind: Any) -> None:

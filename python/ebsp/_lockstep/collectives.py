@@ -62,6 +62,7 @@ class Collectives:
         self._extensions: list[Callable[[], bool]] = []
         self._answer: Callable[[Any], Any] | None = None  # see alone
         self._gathered_at: list[int] = []  # the steps, before a pass
+        self._trains_at = -1  # the passes, when `meet` has overruled the mode
         self.n_uses = 0  # see count_use
 
     # ---- where the script is ----
@@ -103,6 +104,8 @@ class Collectives:
 
     def _is_evaluating(self, cut: Cut) -> bool:
         """A script may also go on training in the mode of its evaluation."""
+        if self._trains_at == self._passes.n_begun:
+            return False
         return self._replica.is_evaluating() and (
             self._has_computed(cut) or not self._replica.wants_gradients())
 
@@ -165,6 +168,15 @@ class Collectives:
         """The sum over the shares. A stand-in adds nothing, but gets it too.
         """
         return math.fsum(x.value for x in self.gather(what, value))
+
+    def meet(self, what: str) -> None:
+        """Waits for all members. A part that only the lead has run may have
+        left its model in evaluation mode, but the calls up to the next pass
+        must span the members in all of them or in none."""
+        modes = self._group.gather(what, self._replica.is_evaluating(),
+                                   _abi.COLLECT_BY_USER)
+        differ = len(set(modes.values())) > 1
+        self._trains_at = self._passes.n_begun if differ else -1
 
     def exchange(self, what: str, value: Any) -> dict[int, Any]:
         """The values of all members by rank, wherever the script is. Large

@@ -6,7 +6,7 @@ import contextlib
 import functools
 from typing import Any, Callable, ContextManager, Iterable, Iterator
 
-from .. import _abi, _whereabouts
+from .. import _abi, _tree, _whereabouts
 from .._client import Client
 from .._error import Error, Lost
 from .._grouped import Grouped
@@ -203,6 +203,20 @@ class LockstepRun:
             return take_flag()
         return any(self.group.gather("check_trigger()", take_flag(),
                                      _abi.COLLECT_BY_USER).values())
+
+    def barrier(self) -> None:
+        if self.membership.is_live and not self._is_on_its_own():
+            self.collectives.meet("barrier()")
+
+    def broadcast(self, x: Any) -> Any:
+        """The lead's value. Objects that cannot travel stay this worker's."""
+        if self._is_on_its_own() or not self.membership.is_live:
+            return x
+        found = self.group.from_lead("broadcast()", lambda: [x],
+                                     _abi.COLLECT_BY_USER)
+        if self.group.leads or not found:
+            return x
+        return _tree.fill_in(found[0], x)
 
     def _is_on_its_own(self) -> bool:
         """Whether the others are elsewhere, so that no call can be made."""

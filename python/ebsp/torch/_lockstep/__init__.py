@@ -104,7 +104,7 @@ class TorchRun(LockstepRun):
                    others.explain_pass).watch()
         pytorch.replace_sync_batch_norm(
             functools.partial(batch_norm.normalize, self.gathers))
-        collectives.replace_in_lightning(self.gathers)
+        collectives.replace_in_lightning(self.gathers, self)
         # A decorator would import the compiler together with this package.
         self._gather = pytorch.uncompiled(self._gather_any)
 

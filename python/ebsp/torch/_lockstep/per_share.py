@@ -158,6 +158,37 @@ class Rank(int):
     __radd__, __rmul__ = __add__, __mul__
 
 
+class RankOfRole(Rank):
+    """Compared with 0, it says whether this worker leads. So only the lead
+    saves under `if rank == 0:`."""
+
+    leads: Callable[[], bool]
+
+    @staticmethod
+    def of(rank: int, leads: Callable[[], bool]) -> RankOfRole:
+        new = RankOfRole(rank, getattr(rank, "starts", None))
+        new.leads = leads
+        return new
+
+    def __bool__(self) -> bool:
+        return not self.leads()
+
+    def __eq__(self, n: Any) -> Any:
+        return self.leads() if type(n) is int and n == 0 else int(self) == n
+
+    def __ne__(self, n: Any) -> Any:
+        return bool(self) if type(n) is int and n == 0 else int(self) != n
+
+    def __gt__(self, n: Any) -> Any:
+        return bool(self) if type(n) is int and n == 0 else int(self) > n
+
+    def __reduce__(self) -> Any:
+        """A copy is a plain number."""
+        return int, (int(self),)
+
+    __hash__ = Rank.__hash__
+
+
 class Workers(int):
     """It is 1, but in a product or a quotient it is the number of shares like
     this worker's that a mini-batch has."""
