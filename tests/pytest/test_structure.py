@@ -64,7 +64,7 @@ def list_patches(module):
                     or node.attr in ("step", "__class__"))):
             yield ast.unparse(node)
         elif isinstance(node, ast.Call) and re.match(
-                r"setattr\((?!dataloader, name)|wrap\(\w+, ",
+                r"setattr\((?!(data)?loader, name)|wrap\(\w+, ",
                 ast.unparse(node)):
             yield ast.unparse(node)
 

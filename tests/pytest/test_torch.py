@@ -55,6 +55,15 @@ def test_a_stand_in_is_the_loader_itself_without_gradients():
     assert calls == [(__file__, False, True), (__file__, True, False)]
 
 
+def test_a_stand_in_passes_a_setting_on_to_an_iterable():
+    class Prefetcher(list):
+        has_mixup = True
+
+    loader = Prefetcher()
+    stand_in(loader, lambda caller: iter(loader)).has_mixup = False
+    assert not loader.has_mixup
+
+
 def test_seeded_generators_go_on_as_before():
     own = torch.Generator()
     generators, draws = TorchGenerators([own]), []

@@ -67,6 +67,9 @@ def stand_in(loader: Any, train: Callable[[FrameType], Iterator[Any]],
         def __getattr__(self, name: str) -> Any:
             return getattr(loader, name)
 
+        def __setattr__(self, name: str, value: Any) -> None:
+            setattr(loader, name, value)
+
     if not isinstance(loader, DataLoader):
         return Joined()
     kind = type(loader)
