@@ -12,6 +12,10 @@ A row has a small script in this folder, which runs alone and under ebsp:
   `tiny.result(NAME, numbers)` for each figure that the tool logs. For a
   Trainer of transformers `tiny.train(trainer)` does both.
 * It has no more lines for ebsp than a user needs; the import is not counted.
+
+If a row has a command, that trains in place of the script. The script is then
+run with the argument `before` in the folder above the working ones, to make
+the command's files, and with `after` in each working folder, for the results.
 """
 from typing import NamedTuple
 
@@ -27,11 +31,14 @@ class Row(NamedTuple):
     # What stands before the script in both runs: `python`, or a command of
     # the environment such as `accelerate launch`.
     launcher: str = "python"
+    command: str = ""  # of the environment, which trains in the script's place
     # If the result may differ, a message of the run has to match this pattern.
     says: str = ""
     # Requirements that replace packages of the environment for this row.
     pins: str = ""
 
+
+_SFT = "--config ../sft.yaml --per_device_train_batch_size"
 
 ROWS = [
     # transformers
@@ -45,6 +52,10 @@ ROWS = [
     Row("transformers_4", "Trainer", "transformers", "trainer.py",
         pins="transformers<5 huggingface_hub<1 tokenizers<0.23 "
              "datasets<4.1"),
+    Row("transformers_5_2", "Trainer", "transformers", "trainer.py",
+        pins="transformers==5.2.* huggingface_hub<2 tokenizers<0.23"),
+    Row("transformers_5_8", "Trainer", "transformers", "trainer.py",
+        pins="transformers==5.8.* huggingface_hub<2 tokenizers<0.23"),
 
     # TRL
     Row("sft_packing", "SFT, packing", "trl", "sft_variants.py packing"),
@@ -52,6 +63,8 @@ ROWS = [
     Row("sft_mixtral", "SFT, Mixtral", "trl", "sft_variants.py mixtral",
         says="differs"),
     Row("sft", "SFT", "trl", "sft.py"),
+    Row("trl_sft", "trl sft --config", "trl", "sft_command.py",
+        command=f"trl sft {_SFT} 8"),
     Row("dpo", "DPO", "trl", "dpo.py"),
     Row("grpo", "GRPO", "trl", "grpo.py"),
     Row("rloo", "RLOO", "trl", "grpo.py RLOO"),
@@ -64,6 +77,8 @@ ROWS = [
 
     # accelerate
     Row("clm", "language model, own loop", "accelerate", "clm.py"),
+    Row("accelerate_launch", "accelerate launch", "accelerate", "clm.py",
+        launcher="accelerate launch --num_processes 1"),
     Row("skip_first_batches", "skip_first_batches", "accelerate", "clm.py 2"),
     Row("accelerate_trigger", "set_trigger", "accelerate",
         "accelerate_trigger.py"),
@@ -81,8 +96,14 @@ ROWS = [
     Row("ddp_classifier", "BERT classifier", "transformers",
         "ddp_classifier.py", options="--ddp"),
     Row("ddp_dpo", "DPO", "trl", "ddp_preferences.py", options="--ddp"),
+    Row("ddp_trl_sft", "trl sft --config", "trl", "sft_command.py",
+        options="--ddp", command=f"trl sft {_SFT} 4"),
+    Row("ddp_trl_module", "-m trl.scripts.sft", "trl", "sft_command.py",
+        options="--ddp", command=f"python -m trl.scripts.sft {_SFT} 4"),
 
     # loops of one's own, and other frameworks
+    Row("small_worker_first", "both workers fail", "torch",
+        "small_worker_first.py", lines=1, options="--max-restarts 1 -r run"),
     Row("fcos", "FCOS", "torchvision", "detection.py FCOS", lines=1,
         says="differs"),
     Row("retinanet", "RetinaNet", "torchvision", "detection.py RetinaNet",

@@ -28,16 +28,22 @@ NOISE = 1e-4  # a smaller figure, such as the loss of GRPO, stands for 0
 MARKS = r"(?s)(=for comment table.py writes from here\n\n).*?(=for comment to)"
 # These only say that the machine is slow.
 OF_THE_MACHINE = re.compile("not joined yet")
+FOLDERS = re.compile(r"(?<![\w.])/\S+/")  # of an absolute path
 
 
-def execute(command, variables):
-    """Returns the status, the results by their names, and the output."""
-    with tempfile.TemporaryDirectory() as folder:
+def execute(commands, folder, variables):
+    """Runs the commands until one fails. Returns the status, the results by
+    their names, and the output."""
+    folder.mkdir(exist_ok=True)
+    lines = []
+    for command in commands:
         done = subprocess.run(
             ["timeout", "900", *command], cwd=folder, env=variables, text=True,
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT)
-    lines = done.stdout.splitlines()
+        lines += done.stdout.splitlines()
+        if done.returncode:
+            break
     found = (x.split()[1:] for x in lines if x.startswith("result "))
     return (done.returncode,
             {name: list(map(float, numbers)) for name, *numbers in found},
@@ -62,7 +68,7 @@ def compare(row, alone, status, found, lines):
     said = [re.sub(r"^ebsp[ \w]*: (warning: )?(worker \d+[^:]*: )?", "", x)
             for x in lines if re.match(r"ebsp[ \w]*: ", x)
             and not OF_THE_MACHINE.search(x)]
-    said = list(dict.fromkeys(x.replace(f"{HERE}/", "") for x in said))
+    said = list(dict.fromkeys(FOLDERS.sub("", x) for x in said))
     unequal = sorted(x for x in differences if differences[x] > TOLERANCE)
     is_equal = status == 0 and model <= TOLERANCE and not unequal
     return {"status": status,
@@ -72,24 +78,33 @@ def compare(row, alone, status, found, lines):
                 re.search(row.says, x) for x in said)}
 
 
-def measure(row, ebsp):
+def measure(row, ebsp, folder):
     python, variables = environment.prepare(row.pins.split())
-    script, *arguments = shlex.split(row.script)
-    program, *words = shlex.split(row.launcher)
-    command = [*environment.find_command(program, python), *words,
-               str(HERE / script), *arguments]
+    name, *arguments = shlex.split(row.script)
+    script = [str(HERE / name), *arguments]
+    program, *words = shlex.split(row.command or row.launcher)
+    command = [*environment.find_command(program, python), *words]
+    before, after = [], []
+    if row.command:
+        before, after = ([[python, *script, x]] for x in ("before", "after"))
+    else:
+        command += script
     options = shlex.split(row.options)
     torchrun = [python, "-m", "torch.distributed.run", "--nproc-per-node=2",
                 "--master-addr=127.0.0.1",
                 f"--master-port={environment.find_port()}", "--no-python"]
+    for step in before:
+        subprocess.run(step, cwd=folder, env=variables, check=True)
     status, alone, lines = execute(
-        [*torchrun * ("--ddp" in options), *command], variables)
+        [[*torchrun * ("--ddp" in options), *command], *after],
+        folder / "alone", variables)
     if status or not any(alone.get("movement", ())):
         print(*lines[-20:], f"{row.name}: does not train alone", sep="\n")
         return None
     status, found, lines = execute(
-        [ebsp, "run", "-n", "2", "-p", "balance:leave_out=0", "--max-batch",
-         "1:2", "--max-restarts", "0", *options, "--", *command],
+        [[ebsp, "run", "-n", "2", "-p", "balance:leave_out=0", "--max-batch",
+          "1:2", "--max-restarts", "0", *options, "--", *command], *after],
+        folder / "ebsp",
         {**variables, "EBSP_LIBRARY": str(Path(ebsp).parent / "libebsp.so.1")})
     result = compare(row, alone, status, found, lines)
     if not result["holds"]:
@@ -144,7 +159,9 @@ def main():
         write({})
     failed = []
     for name in (options.names or rows) if options.ebsp else ():
-        if result := measure(rows[name], options.ebsp):
+        with tempfile.TemporaryDirectory() as folder:
+            result = measure(rows[name], options.ebsp, Path(folder))
+        if result:
             print(format_row(rows[name], result), end="", flush=True)
             if options.write:
                 write({name: result})

@@ -75,22 +75,27 @@ def values(model):
 
 
 def result(name, numbers):
-    if os.getenv("RANK", os.getenv("EBSP_RANK", "0")) == "0":
+    """torchrun shows the output of all ranks, and ebsp that of the lead."""
+    if os.getenv("RANK", "0") == "0":
         line = " ".join(f"{float(x):.8g}" for x in numbers)
         sys.stdout.write(f"\nresult {name} {line}\n")
         sys.stdout.flush()
 
 
-def train(trainer):
-    """Runs a Trainer of transformers, and gives the movement and all logged
-    figures but times as results."""
-    before = values(trainer.model)
-    trainer.train()
-    result("movement", values(trainer.model) - before)
-    logs = trainer.state.log_history
+def give_logs(logs):
+    """All figures in the history of a Trainer but times become results."""
     for name in sorted({name for log in logs for name in log}):
         if not name.endswith(_TIMES):
             result(name, [log[name] for log in logs if name in log])
+
+
+def train(trainer):
+    """Runs a Trainer of transformers, and gives its movement and its logs as
+    results."""
+    before = values(trainer.model)
+    trainer.train()
+    result("movement", values(trainer.model) - before)
+    give_logs(trainer.state.log_history)
 
 
 def fit(join, model, loader, compute_loss, epochs=1):
