@@ -39,3 +39,12 @@ def test_the_manual_has_the_stored_results(table):
     results = json.loads(table.RESULTS.read_text())
     assert table.enter_table(page, results) == page
     assert table.enter_table(page, {}) != page
+
+
+def test_the_table_fits_a_terminal(table):
+    """man indents it by 7 of its 80 columns."""
+    result = {"version": "1.0", "status": 0, "model": 1e-6, "logged": 1,
+              "unequal": ["loss"], "said": [WARNING * 2]}
+    for row in table.ROWS:
+        text = table.format_row(row, result)
+        assert max(map(len, text.splitlines())) <= 72, row.name

@@ -22,7 +22,7 @@ from typing import NamedTuple
 
 class Row(NamedTuple):
     name: str  # for the command line of table.py
-    title: str  # for the manual, behind the tool and its version
+    title: str  # for the manual, with ", --ddp" at most 24 characters
     package: str  # the tool, by its name in the package index
     script: str  # with its arguments
     lines: int = 0  # that a user has to change
@@ -45,7 +45,7 @@ ROWS = [
     Row("class_weights", "Trainer, class weights", "transformers",
         "class_weights.py"),
     Row("glue", "BERT classifier, AdamW", "transformers", "trainers.py glue"),
-    Row("seq2seq", "Seq2SeqTrainer, generation", "transformers",
+    Row("seq2seq", "Seq2SeqTrainer, generate", "transformers",
         "trainers.py seq2seq"),
     Row("best_model", "Trainer, best model", "transformers",
         "trainers.py best_model"),
@@ -98,7 +98,7 @@ ROWS = [
     Row("ddp_dpo", "DPO", "trl", "ddp_preferences.py", options="--ddp"),
     Row("ddp_trl_sft", "trl sft --config", "trl", "sft_command.py",
         options="--ddp", command=f"trl sft {_SFT} 4"),
-    Row("ddp_trl_module", "-m trl.scripts.sft", "trl", "sft_command.py",
+    Row("ddp_trl_module", "trl.scripts.sft", "trl", "sft_command.py",
         options="--ddp", command=f"python -m trl.scripts.sft {_SFT} 4"),
 
     # loops of one's own, and other frameworks

@@ -123,14 +123,14 @@ def format_row(row, result):
     notes = [f"logs that differ: {', '.join(result['unequal'])}"] * (
         logs == "differ") + [f'"{x}"' for x in result["said"]]
     return "\n".join([
-        f" {tool:25} {title:30} {row.lines:5}  {model:6} {logs}",
-        *(textwrap.fill(x, 76, initial_indent=" " * 5,
+        f" {tool:25} {title:24} {row.lines:5}  {model:6} {logs}",
+        *(textwrap.fill(x, 72, initial_indent=" " * 5,
                         subsequent_indent=" " * 5) for x in notes)]) + "\n"
 
 
 def enter_table(page, results):
     """The text of the manual with the table of these results."""
-    table = f" {'tool':25} {'training':30} lines  model  logs\n" + "".join(
+    table = f" {'tool':25} {'training':24} lines  model  logs\n" + "".join(
         format_row(row, results[row.name]) for row in ROWS
         if row.name in results)
     return re.sub(MARKS, lambda found: f"{found[1]}{table}\n{found[2]}", page)
