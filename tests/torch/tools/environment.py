@@ -3,6 +3,7 @@
 packages below in a second environment. EBSP_TOOLS_PYTHON names another."""
 import functools
 import os
+import shlex
 import socket
 import subprocess
 import sys
@@ -61,8 +62,9 @@ def prepare(pins):
         "CUDA_VISIBLE_DEVICES": ""}
 
 
-def find_command(program, python):
-    return [python] if program == "python" else [python, "-c", ENTRY, program]
+def find_command(line, python):
+    program, *words = shlex.split(line)
+    return [python, *["-c", ENTRY, program] * (program != "python"), *words]
 
 
 def find_version(package, python, variables):

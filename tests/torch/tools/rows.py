@@ -32,6 +32,7 @@ class Row(NamedTuple):
     # the environment such as `accelerate launch`.
     launcher: str = "python"
     command: str = ""  # of the environment, which trains in the script's place
+    reference: str = ""  # another command for the run without ebsp
     # If the result may differ, a message of the run has to match this pattern.
     says: str = ""
     # Requirements that replace packages of the environment for this row.
@@ -96,8 +97,11 @@ ROWS = [
     Row("ddp_classifier", "BERT classifier", "transformers",
         "ddp_classifier.py", options="--ddp"),
     Row("ddp_dpo", "DPO", "trl", "ddp_preferences.py", options="--ddp"),
+    # `trl` and its child each open a process group, and under torchrun the
+    # second one can hang.
     Row("ddp_trl_sft", "trl sft --config", "trl", "sft_command.py",
-        options="--ddp", command=f"trl sft {_SFT} 4"),
+        options="--ddp", command=f"trl sft {_SFT} 4",
+        reference=f"python -m trl.scripts.sft {_SFT} 4"),
     Row("ddp_trl_module", "trl.scripts.sft", "trl", "sft_command.py",
         options="--ddp", command=f"python -m trl.scripts.sft {_SFT} 4"),
 

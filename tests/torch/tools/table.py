@@ -82,13 +82,14 @@ def measure(row, ebsp, folder):
     python, variables = environment.prepare(row.pins.split())
     name, *arguments = shlex.split(row.script)
     script = [str(HERE / name), *arguments]
-    program, *words = shlex.split(row.command or row.launcher)
-    command = [*environment.find_command(program, python), *words]
+    command = environment.find_command(row.command or row.launcher, python)
     before, after = [], []
     if row.command:
         before, after = ([[python, *script, x]] for x in ("before", "after"))
     else:
         command += script
+    reference = (environment.find_command(row.reference, python)
+                 if row.reference else command)
     options = shlex.split(row.options)
     torchrun = [python, "-m", "torch.distributed.run", "--nproc-per-node=2",
                 "--master-addr=127.0.0.1",
@@ -96,7 +97,7 @@ def measure(row, ebsp, folder):
     for step in before:
         subprocess.run(step, cwd=folder, env=variables, check=True)
     status, alone, lines = execute(
-        [[*torchrun * ("--ddp" in options), *command], *after],
+        [[*torchrun * ("--ddp" in options), *reference], *after],
         folder / "alone", variables)
     if status or not any(alone.get("movement", ())):
         print(*lines[-20:], f"{row.name}: does not train alone", sep="\n")
