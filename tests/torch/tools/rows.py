@@ -39,6 +39,7 @@ class Row(NamedTuple):
     pins: str = ""
 
 
+_FOR_EARLY_5 = "huggingface_hub<2 tokenizers<0.23 kernels<0.13"
 _SFT = "--config ../sft.yaml --per_device_train_batch_size"
 
 ROWS = [
@@ -54,9 +55,9 @@ ROWS = [
         pins="transformers<5 huggingface_hub<1 tokenizers<0.23 "
              "datasets<4.1"),
     Row("transformers_5_2", "Trainer", "transformers", "trainer.py",
-        pins="transformers==5.2.* huggingface_hub<2 tokenizers<0.23"),
+        pins=f"transformers==5.2.* {_FOR_EARLY_5}"),
     Row("transformers_5_8", "Trainer", "transformers", "trainer.py",
-        pins="transformers==5.8.* huggingface_hub<2 tokenizers<0.23"),
+        pins=f"transformers==5.8.* {_FOR_EARLY_5}"),
 
     # TRL
     Row("sft_packing", "SFT, packing", "trl", "sft_variants.py packing"),

@@ -28,6 +28,8 @@ NOISE = 1e-4  # a smaller figure, such as the loss of GRPO, stands for 0
 MARKS = r"(?s)(=for comment table.py writes from here\n\n).*?(=for comment to)"
 # These only say that the machine is slow.
 OF_THE_MACHINE = re.compile("not joined yet")
+# PyTorch's libraries list at the end what tiny.py has kept from being freed.
+LEAKS = re.compile("nanobind| - leaked | skipped remainder")
 FOLDERS = re.compile(r"(?<![\w.])/\S+/")  # of an absolute path
 
 
@@ -47,7 +49,8 @@ def execute(commands, folder, variables):
     found = (x.split()[1:] for x in lines if x.startswith("result "))
     return (done.returncode,
             {name: list(map(float, numbers)) for name, *numbers in found},
-            [x for x in lines if not x.startswith("result ")])
+            [x for x in lines
+             if not (x.startswith("result ") or LEAKS.search(x))])
 
 
 def measure_difference(expected, got):

@@ -21,7 +21,10 @@ def classify(**settings):
 
 
 def glue():
-    return classify(optim="adamw_torch", learning_rate=0.01, max_grad_norm=1)
+    """The bias of attention's keys has the gradient 0 but for rounding, which
+    Adam would enlarge to a step if its epsilon were as small as that."""
+    return classify(optim="adamw_torch", learning_rate=0.01, max_grad_norm=1,
+                    adam_epsilon=1e-6)
 
 
 def best_model():
@@ -32,7 +35,7 @@ def best_model():
 def seq2seq():
     model = tiny.transformer(
         "T5ForConditionalGeneration", d_kv=8, d_ff=16, dropout_rate=0.0,
-        decoder_start_token_id=0)
+        num_layers=1, num_decoder_layers=1, decoder_start_token_id=0)
     rows = [tokenizer(tiny.text(), text_target=tiny.text()) for _ in range(72)]
     return transformers.Seq2SeqTrainer(
         model, transformers.Seq2SeqTrainingArguments(**tiny.arguments(
