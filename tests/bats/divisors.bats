@@ -8,12 +8,14 @@ load python
 
 train() {
     needs torch
-    expect 0 run -n 2 -p balance:leave_out=0 --max-batch 1:2 --max-restarts 0 \
-        -- "$python" "$programs/divisors.py" "$@"
+    expect 0 run -n 2 -p balance:leave_out=0 --max-batch "1:${most:-2}" \
+        --max-restarts 0 -- "$python" "$programs/divisors.py" "$@"
 }
 
 @test "each cross entropy gets the divisor of the whole mini-batch" {
     train
+    [[ $output != *'result: different'* ]]
+    most=1 train
 }
 
 # bats test_tags=slow

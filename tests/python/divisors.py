@@ -3,6 +3,7 @@
 
 Each worker also trains a copy alone, and fails unless the two agree."""
 import copy
+import gc
 import sys
 
 import torch
@@ -55,10 +56,16 @@ def compute(net, rows):
     return loss + each / len(rows) + cross_entropy(scores, y[rows])
 
 
+def collect(gradient):
+    """ebsp's own hooks must outlive a collection at the start of the pass."""
+    gc.collect(1)
+
+
 def train(net, opt, loader):
     for rows in loader:
         opt.zero_grad()
         loss = compute(net, rows)
+        loss.register_hook(collect)
         loss.backward()
         opt.step()
         yield ebsp.mean(loss.item()) if net is model else loss.item()

@@ -43,6 +43,7 @@ class Rehearsal:
     def __init__(self, is_wanted: Callable[[], bool]) -> None:
         self._is_wanted = is_wanted
         self._losses: list[tuple[Divisor, Tensor]] = []  # of the next pass
+        self._settled = self._losses  # see _scale
         self._wholes: dict[int, tuple[float, list[Divisor]]] = {}
         self.has_corrected = False
 
@@ -61,7 +62,8 @@ class Rehearsal:
     def settle(self, weight: float, is_whole: bool, number: int = 0) -> None:
         """Comes before a backward pass, which has this weight. `number` tells
         several passes on the same rows apart."""
-        own, self._losses = self._losses, []
+        own = self._settled = self._losses
+        self._losses = []
         if is_whole:
             self._wholes[number] = weight, [labels for labels, _ in own]
             return
@@ -84,8 +86,10 @@ class Divisors:
                           "call ebsp.weigh(n) with its divisor")
         self._losses: deque[_Loss] = deque(maxlen=_cross_entropy.MOST_LOSSES)
         self._is_settled = False  # for the next backward pass
+        self._settled: list[_Loss] = []  # see _scale
         self._follows_terms = True
         self.has_corrected = False  # a loss of some pass
+        self.has_one_label = False  # a loss of the last pass
         self._rehearsal: Rehearsal | None = None
 
     def watch(self) -> None:
@@ -126,8 +130,14 @@ class Divisors:
         if self._rehearsal:
             return self._rehearsal.follow(terms, labels)
         if self._is_wanted() and self._need.is_coming():
-            return quotients.follow(self._note, terms, labels)
+            return quotients.follow(self._note_quotient, terms, labels)
         return terms
+
+    def _note_quotient(self, value: Tensor,
+                       quotient: quotients.Quotient) -> Tensor:
+        cut = self._collectives.find_cut()
+        return self._note(value, quotient._replace(
+            has_one_sample=bool(cut and cut.count == 1)))
 
     def _note(self, value: Tensor, labels: Divisor) -> Tensor:
         """The script may change the copy in place, as in `loss += other`."""
@@ -143,7 +153,7 @@ class Divisors:
 
     def end_pass(self) -> None:
         """A checkpoint may have computed losses again."""
-        self._is_settled = False
+        self._is_settled, self._settled = False, []
         self._losses.clear()
 
     def check_missed(self) -> None:
@@ -153,7 +163,8 @@ class Divisors:
         """All members call this between the forward and the backward pass, in
         which this one has the given weight. Those `results` that are computed
         from the losses take the values of the whole mini-batch."""
-        own, self._is_settled = list(self._losses), True
+        own = self._settled = list(self._losses)
+        self._is_settled = True
         self._losses.clear()
         if not (self._is_wanted() and self._need.is_due()):
             return
@@ -163,6 +174,7 @@ class Divisors:
             [x.site, x.labels.is_special(), float(x.labels.weigh().sum()),
              float(x.value.detach())] for x in own]
         self.has_corrected |= any(x[1] for x in described)
+        self.has_one_label = any(x[1] and x[2] == 1 for x in described)
         is_needed = self._need.is_known or any(x[1] for x in described)
         told = self._group.gather("a backward pass (its divisors)", [
             is_needed, weight, cut.count, described]).values()
@@ -184,7 +196,9 @@ class Divisors:
 
 
 def _scale(loss: Any, factor: float) -> None:
-    """Multiplies the gradient that comes through it."""
+    """Multiplies the gradient that comes through it. The caller keeps the loss
+    until the pass has run, because the garbage collector may otherwise remove
+    the hook together with the tensor."""
     if loss.requires_grad:
         loss.register_hook(functools.partial(torch.mul, factor))
 

@@ -36,13 +36,15 @@ class Quotient(NamedTuple):
     divisor: Tensor | float
     sources: list[Labels]
     is_masked: bool
+    has_one_sample: bool = False
 
     def weigh(self) -> Tensor:
         """NaN if the script divides by something else. Without labels it may
-        divide by 1."""
+        divide by 1, unless that can be the number of its samples."""
         n = self.n_labels
         divisor = torch.as_tensor(self.divisor).to(n).sum()
-        is_mean = torch.where(n == 0, divisor <= 1,
+        may_be_samples = self.has_one_sample and type(self.divisor) is int
+        is_mean = torch.where(n == 0, divisor <= int(not may_be_samples),
                               (divisor - n).abs() <= _CLOSE * n)
         return n.masked_fill(~is_mean, torch.nan)
 

@@ -128,6 +128,8 @@ class Verdict:
             return
         if sign is Sign.DIVISOR and self._divisors.has_corrected:
             return
+        if sign is Sign.SUM and self._divisors.has_one_label:
+            return  # the graph does not show a division by 1
         if sign in (Sign.FACTOR, Sign.OPAQUE):
             self.give_up(sign.value)
         elif sign is Sign.COUNT:
