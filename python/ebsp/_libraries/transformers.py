@@ -123,6 +123,17 @@ def keeps_state_between_passes(trainer: Any) -> bool:
         for name in ("_prepare_inputs", "get_batch_samples"))
 
 
+def balances_experts(trainer: Any) -> bool:
+    """Whether the loss has the term with which a mixture of experts evens out
+    their load. That is a product of two means over the mini-batch. TRL asks
+    for it whatever the model's configuration says."""
+    config = getattr(trainer.model, "config", None)
+    config = getattr(config, "text_config", None) or config
+    return bool(getattr(trainer, "aux_loss_enabled", False)
+                or getattr(config, "output_router_logits", False)
+                and getattr(config, "router_aux_loss_coef", 0))
+
+
 def compute_loss(trainer: Any, model: Module, batch: Any,
                  n_tokens: Any) -> Any:
     with trainer.compute_loss_context_manager():

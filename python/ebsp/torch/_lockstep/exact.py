@@ -52,6 +52,9 @@ class Pass(NamedTuple):
     owners: Sequence[object] = ()  # whose attributes `compute` may change
     # Does with rows from the loader what the trainer has done with `batch`.
     prepare: Callable[[Any], Any] = lambda rows: rows
+    # Its loss is known to depend on the whole mini-batch, if only by too
+    # little for the test.
+    is_coupled: bool = False
 
 
 class _Unused(Exception):
@@ -94,6 +97,8 @@ class CutTest:
             self._limit = _ROUNDING if is_cpu else _GPU_ROUNDING
 
     def run(self) -> Outcome:
+        if self._pass.is_coupled:
+            return Outcome.CHANGED
         model = self._pass.model
         with self._generators.swapped(dict(self._seeds)), (
                 traces.leaving_none([*model.modules(), *self._pass.owners])):

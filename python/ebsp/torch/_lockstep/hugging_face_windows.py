@@ -81,7 +81,8 @@ class Turns:
             self._run.divisors.leave_quotients()
         inputs = self._planner.test_cut(window, exact.Pass(
             model, lambda rows: self._compute(model, rows), inputs,
-            trainer.args.fp16 or trainer.args.bf16, [trainer]))
+            trainer.args.fp16 or trainer.args.bf16, [trainer],
+            is_coupled=transformers.balances_experts(trainer)))
         n_tokens = None
         if window.weight and window.tokens.get(window.index):
             window.reweigh((self._count_tokens(inputs) or 0)
