@@ -39,7 +39,9 @@ class Row(NamedTuple):
     pins: str = ""
 
 
-_FOR_EARLY_5 = "huggingface_hub<2 tokenizers<0.23 kernels<0.13"
+_FOR_EARLY_5 = "huggingface_hub<2 tokenizers<0.23 kernels<0.13 datasets<4.1"
+# These rows accumulate, and their first windows would go to worker 0 whole.
+_CUT = "--mini-batches cut"
 _SFT = "--config ../sft.yaml --per_device_train_batch_size"
 
 ROWS = [
@@ -48,7 +50,7 @@ ROWS = [
         "class_weights.py"),
     Row("glue", "BERT classifier, AdamW", "transformers", "trainers.py glue"),
     Row("seq2seq", "Seq2SeqTrainer, generate", "transformers",
-        "trainers.py seq2seq"),
+        "trainers.py seq2seq", options=_CUT),
     Row("best_model", "Trainer, best model", "transformers",
         "trainers.py best_model"),
     Row("transformers_4", "Trainer", "transformers", "trainer.py",
@@ -61,9 +63,9 @@ ROWS = [
 
     # TRL
     Row("sft_packing", "SFT, packing", "trl", "sft_variants.py packing"),
-    Row("sft_lora", "SFT, completions, LoRA", "trl", "sft_variants.py lora"),
-    Row("sft_mixtral", "SFT, Mixtral", "trl", "sft_variants.py mixtral",
-        says="differs"),
+    Row("sft_lora", "SFT, completions, LoRA", "trl", "sft_variants.py lora",
+        options=_CUT),
+    Row("sft_mixtral", "SFT, Mixtral", "trl", "sft_variants.py mixtral"),
     Row("sft", "SFT", "trl", "sft.py"),
     Row("trl_sft", "trl sft --config", "trl", "sft_command.py",
         command=f"trl sft {_SFT} 8"),

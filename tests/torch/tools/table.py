@@ -26,8 +26,9 @@ RESULTS, MANUAL = HERE / "results.json", ROOT / "man" / "ebsp-tools.7.pod"
 TOLERANCE = 1e-3
 NOISE = 1e-4  # a smaller figure, such as the loss of GRPO, stands for 0
 MARKS = r"(?s)(=for comment table.py writes from here\n\n).*?(=for comment to)"
-# These only say that the machine is slow.
-OF_THE_MACHINE = re.compile("not joined yet")
+# The first says that the machine is slow, and the others come with any --ddp.
+OF_ANY_TOOL = re.compile("not joined yet|with --ddp ebsp can take no checkp|"
+                         "--ddp gives the ranks unequal shares")
 # PyTorch's libraries list at the end what tiny.py has kept from being freed.
 LEAKS = re.compile("nanobind| - leaked | skipped remainder")
 FOLDERS = re.compile(r"(?<![\w.])/\S+/")  # of an absolute path
@@ -70,7 +71,7 @@ def compare(row, alone, status, found, lines):
     model = differences.pop("movement", math.inf)
     said = [re.sub(r"^ebsp[ \w]*: (warning: )?(worker \d+[^:]*: )?", "", x)
             for x in lines if re.match(r"ebsp[ \w]*: ", x)
-            and not OF_THE_MACHINE.search(x)]
+            and not OF_ANY_TOOL.search(x)]
     said = list(dict.fromkeys(FOLDERS.sub("", x) for x in said))
     unequal = sorted(x for x in differences if differences[x] > TOLERANCE)
     is_equal = status == 0 and model <= TOLERANCE and not unequal
