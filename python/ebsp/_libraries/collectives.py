@@ -189,7 +189,7 @@ def _follow_lead(run: LockstepRun, kind: Any) -> None:
         if _is_called_by_library():
             return own(fabric, obj, src)
         found = run.broadcast(obj)
-        return found.to(obj) if torch.is_tensor(obj) else found
+        return found.to(obj) if isinstance(obj, torch.Tensor) else found
 
     _replace_number(kind, "global_rank",
                     lambda rank: RankOfRole.of(rank, run.evaluates))

@@ -95,7 +95,7 @@ class Terms(Tensor):
                     counts=_call(function, given, lambda x: x.tally.counts)))
         elif options or len(others) != 1 or _needs_gradient(others[0]):
             pass
-        elif name in _PRODUCTS and getattr(others[0], "ndim", 0):
+        elif name in _PRODUCTS and _is_mask(others[0]):
             return cls.of(result, tally._replace(
                 counts=tally.counts * others[0], is_masked=True))
         elif (name in _DIVISIONS and isinstance(args[0], cls)
@@ -125,6 +125,10 @@ def _has_only_terms(operands: Any) -> bool:
     return all(isinstance(x, Terms) or isinstance(x, (int, float)) and x == 0
                for x in _nested.find(operands,
                                      lambda x: not _nested.is_container(x)))
+
+
+def _is_mask(x: Any) -> bool:
+    return isinstance(x, Tensor) and x.dim() > 0
 
 
 def _needs_gradient(x: Any) -> bool:
