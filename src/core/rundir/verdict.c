@@ -19,10 +19,10 @@ static const struct {
 static void
 copy_printable(char to[VERDICT_CAP_REASON], const char *from)
 {
-    size_t n = 0;
+    size_t n = strnlen(from, VERDICT_CAP_REASON - 1);
 
-    for (; n < VERDICT_CAP_REASON - 1 && from[n]; n++)
-        to[n] = (char)(from[n] >= ' ' && from[n] <= '~' ? from[n] : '?');
+    for (size_t i = 0; i < n; i++)
+        to[i] = (char)(from[i] >= ' ' && from[i] <= '~' ? from[i] : '?');
     to[n] = '\0';
 }
 
