@@ -10,8 +10,8 @@
 
 #include <string.h>
 
-#define NEW_SHAPE 255 /* in place of an index: the next of the stored shapes   \
-                       */
+/* In place of an index: the next of the stored shapes. */
+#define NEW_SHAPE 255
 
 struct shape {
     size_t at, n; /* among the stored shapes; n = 0: there is none */
