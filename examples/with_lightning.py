@@ -4,6 +4,9 @@
     python3 with_lightning.py
     ebsp run -n 2 -- python3 with_lightning.py
 
+This is only for policies other than balance and auto. Under those two a script
+with this Trainer stays as it is.
+
 The Trainer finds the end of an epoch by counting mini-batches, but a worker
 gets only some of them. So it is given all epochs as one.
 """

@@ -15,7 +15,7 @@ import ebsp.torch as ebsp
 
 def contrast(a: Tensor, b: Tensor) -> Tensor:
     """Row i of `a` should be nearer to row i of `b` than to any other."""
-    return F.cross_entropy(a @ b.T, torch.arange(len(a)))
+    return F.cross_entropy(a @ b.T, torch.arange(len(a), device=a.device))
 
 
 torch.manual_seed(0)

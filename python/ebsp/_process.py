@@ -350,7 +350,7 @@ def gather(x: _T) -> _T:
 
     Example:
         a, b = ebsp.gather((image_net(image), text_net(text)))
-        loss = F.cross_entropy(a @ b.T, torch.arange(len(a)))
+        loss = F.cross_entropy(a @ b.T, torch.arange(len(a), device=a.device))
     """
     return run.gather(x) if (run := _joined("gather")) else x
 
