@@ -142,8 +142,8 @@ print(*map(os.getenv, """RANK WORLD_SIZE LOCAL_RANK MASTER_ADDR MASTER_PORT
     CUDA_VISIBLE_DEVICES""".split()))'
     [[ $output$stderr == *'own hook'*'0 1 0 127.0.0.1 7 0,1'* ]]
     stderr_has 'does it use DistributedDataParallel?'
-    expect 0 check --ddp -n 1 -p balance -- "${script[@]}" got
-    stdout_has 'the script was not run, because with --ddp'
+    expect 0 check --ddp -n 1 -p balance --json -- "${script[@]}" got
+    jq_true '.proof.verdict == "ok"' <<<"$output"
     expect 2 run --ddp -p asp -- true
     stderr_has 'only bsp and balance apply'
 }

@@ -40,6 +40,7 @@ def _watch_ddp() -> None:
         return joined[1] if joined and joined[0] is loader else loader
 
     ddp.do_without_libuv()
+    ddp.ignore_communication_hooks()
     ddp.watch_models(models.append)
     ddp.replace_loaders(replace)
 

@@ -115,6 +115,12 @@ def watch_models(listener: Callable[[Any], None]) -> None:
                 lambda self, _: listener(self.module))
 
 
+def ignore_communication_hooks() -> None:
+    """Such a hook may round or scale the gradient, and only in the passes that
+    exchange it."""
+    wrap(DistributedDataParallel, "register_comm_hook", lambda *_, **__: None)
+
+
 def replace_loaders(replace: Callable[[Any], Any]) -> None:
     """`replace` gives the loader to read when an iteration begins."""
     def iterate(own: _Function, loader: Any) -> Any:
