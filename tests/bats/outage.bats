@@ -64,7 +64,7 @@ put_back() {
 }
 
 @test "programs wait for their only host, in lockstep and with dealt mini-batches" {
-    for way in "balance -- $EBSP_BUILDDIR/tests/tools/shares" "asp -- ./client"; do
+    for way in "balance -- $EBSP_BUILDDIR/tests/tools/shares" "asp -- ./client samples=2000"; do
         rm -rf run
         # shellcheck disable=SC2086 # policy and command
         start run --hosts 127.0.0.1 -p $way
@@ -78,7 +78,7 @@ put_back() {
 }
 
 @test "the run ends without a host that is away, or that was never reached" {
-    start run --hosts 127.0.0.1,local -p asp -- ./client
+    start run --hosts 127.0.0.1,local -p asp -- ./client samples=4000
     pull_cable 1
     completes
     expect 8 train j.json -r never --ssh ./ssh --hosts 127.0.0.1,127.0.0.2 \
