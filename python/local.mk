@@ -61,6 +61,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/collectives.py \
 	python/ebsp/_lockstep/cuts.py \
 	python/ebsp/_lockstep/drift.py \
+	python/ebsp/_lockstep/earlier.py \
 	python/ebsp/_lockstep/ending.py \
 	python/ebsp/_lockstep/epochs.py \
 	python/ebsp/_lockstep/evaluation.py \
@@ -69,6 +70,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/figures.py \
 	python/ebsp/_lockstep/files.py \
 	python/ebsp/_lockstep/group.py \
+	python/ebsp/_lockstep/kept.py \
 	python/ebsp/_lockstep/local.py \
 	python/ebsp/_lockstep/loop.py \
 	python/ebsp/_lockstep/means.py \

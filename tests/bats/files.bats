@@ -199,6 +199,34 @@ END
     [ "$("$python" -u save.py | xargs)" = 'lost lost replacement replacement' ]
 }
 
+@test "the successor of a lost lead knows the best result, or keeps the best model" {
+    cat >best.py <<'END'
+import math, os, pickle, sys, numpy as np, ebsp
+best, w = {"loss": math.inf}, np.zeros(1)
+batches = ebsp.join({"w": w}, 8, batch=4, keep=[best] if sys.argv[1] == "keep" else [])
+for epoch, loss in enumerate([3, 1, 4, 2]):
+    for i in batches:
+        w += 1
+        ebsp.step()
+    if ebsp.evaluates():
+        if epoch == 2 and os.environ["EBSP_RANK"] == "0":
+            os._exit(1)
+        if loss < best["loss"]:
+            best["loss"] = loss
+            with open("model", "wb") as file:
+                pickle.dump(f"loss {loss}", file, 2)
+END
+    local run=(run -n 2 -p balance:leave_out=0 --on-worker-loss drop -- "$python" best.py)
+    expect 0 "${run[@]}" keep
+    grep -q 'loss 1' model
+    run -1 compgen -G 'model.earlier*'
+    rm model
+    expect 0 "${run[@]}" forget
+    stderr_has 'which is kept as'
+    grep -q 'loss 2' model
+    grep -q 'loss 1' model.earlier-*
+}
+
 # bats test_tags=slow
 @test "a resumed script without keep= does not lose its best model" {
     needs torch
@@ -221,9 +249,9 @@ for epoch in range(ebsp.epoch(), ebsp.epoch() + 2 if is_resumed else 10**9):
 END
     export EBSP
     expect 0 run -r run -n 2 -p balance -- "$python" best.py
-    [ ! -e model.pt.earlier ]
+    run -1 compgen -G 'model.pt.earlier*'
     expect 0 run --resume run
     stderr_has 'which is kept as'
-    grep -q best model.pt.earlier
+    grep -q best model.pt.earlier-*
     grep -q worse model.pt
 }

@@ -22,6 +22,7 @@ part itself writes its attributes.
     exchange.py    the call that adds up the members' pushes
     membership.py  entering, and giving and taking the state
     notes.py       what the lead tells with a push: rates and progress
+    kept.py        the numbers of keep= that only the lead changes
     drift.py       finds and repairs models that differ
     replica.py     what the run needs of a model, and how the lead gives it
     figures.py     what a trainer logs, on its way to all members
@@ -29,6 +30,7 @@ part itself writes its attributes.
     stored.py      mini-batches that the script computes again
     files.py       files that several workers write
     claims.py      which files the living workers of this machine write
+    earlier.py     copies of the models that a script saved before a restart
     feeds.py       the same mini-batches in all workers
     epochs.py      where the run is, and which epochs a newcomer skips
     passes.py      which mini-batch a backward pass computes, and its weight

@@ -30,7 +30,7 @@ class _Replica:
 
     def __init__(self, client: Client, model: Arrays,
                  keep: Iterable[object]) -> None:
-        self._client, self._model, self._keep = client, model, list(keep)
+        self._client, self._model, self.keep = client, model, list(keep)
         self.names = [name for name, array in model.items() if array.size]
         self.generators = Generators()
         self.machine = f"{platform.machine()} {np.__version__}"
@@ -82,14 +82,14 @@ class _Replica:
         """All arrays travel."""
 
     def save(self, with_gradients: bool = False) -> Any:
-        return {"steps": self.steps, "keep": _keep.save(self._keep),
+        return {"steps": self.steps, "keep": _keep.save(self.keep),
                 "precise": {name: x for name, x in self._model.items()
                             if x.itemsize > 4}}
 
     def load(self, state: Any, may_keep_rates: bool,
              is_early: bool = False) -> None:
         self.steps = list(state["steps"])
-        _keep.load(self._keep, state["keep"])
+        _keep.load(self.keep, state["keep"])
         for name, array in state["precise"].items():
             self._model[name][...] = array
         self.mark()

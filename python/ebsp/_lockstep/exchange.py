@@ -30,11 +30,11 @@ class Cargo(Protocol):
 
 class Exchange:
     def __init__(self, group: Group, replica: Replica, epochs: Epochs,
-                 passes: Passes, has_loader: bool) -> None:
+                 passes: Passes, notes: Notes, has_loader: bool) -> None:
         self._group, self._replica = group, replica
         self._epochs, self._passes = epochs, passes
         self._has_loader = has_loader
-        self._notes = Notes(group, replica, epochs)
+        self._notes = notes
         self._cargo: Cargo | None = None
         self._losses: list[float] = []
         self._idle_transfer_ns = self._last_transfer_ns = 0

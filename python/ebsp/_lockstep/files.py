@@ -10,11 +10,12 @@ import tempfile
 import time
 import traceback
 from threading import get_ident
-from typing import Any, Callable
+from typing import Any, Callable, Iterator
 
 from .._libraries import python
 from .._whereabouts import name_place
 from .claims import Claims
+from .earlier import copy_earlier_model
 from .group import Group
 
 # The events of sys.audit that two workers cannot have for one file, with the
@@ -22,7 +23,7 @@ from .group import Group
 _CHANGES = {"open": 0, "os.link": 1, "os.rename": 0}
 _CACHES = ("/.cache/", "/.triton/", "/torchinductor_",
            "/__pycache__/")  # made to be shared
-_EARLIER = ".earlier"
+_TICK_NS = 20_000_000  # by this the time of a file may lag behind the clock
 
 
 def _find_watched_path(name: str | bytes | int) -> str | None:
@@ -48,7 +49,7 @@ class Files:
         self._since_ns = 0
         self._has_led = False
         self._has_evaluated = False
-        self._keeps_earlier = False
+        self._earlier_ns = range(0)  # see copy_earlier_model
         self._touched: set[str] = set()  # by this worker
         self._written_ns: dict[str, int | None] = {}  # by `write_whole`
         self._claims = Claims()
@@ -65,11 +66,16 @@ class Files:
         that, so the first such file keeps the lead here."""
         self._has_evaluated = True
 
-    def keep_earlier(self) -> None:
-        """The script has begun anew in a run that is under way, and has
-        forgotten how good its best model was. So `write_whole` keeps the files
-        from before under another name."""
-        self._keeps_earlier = True
+    def keep_earlier(self, is_founder: bool) -> None:
+        """The script names nothing in keep=. So the models that others have
+        saved before it has entered, or has become the lead, are copied before
+        it replaces them."""
+        def extend() -> None:
+            self._earlier_ns = range(first_ns, time.time_ns())
+
+        first_ns = time.time_ns() - _TICK_NS if is_founder else 0
+        extend()
+        self._group.call_on_taking_lead(extend)
 
     def note_save(self) -> None:
         """A trainer may load what it has saved, such as its best model."""
@@ -104,9 +110,9 @@ class Files:
             return
         self._claims.claim(path)
         self._note_write()
+        self._copy_if_earlier(path)
         self._touched.add(path)
-        self._is_writing = True
-        try:
+        with self._unwatched():
             if (os.path.exists(path) and not (changed_ns and os.access(
                     path, os.W_OK)) or not os.access(folder, os.W_OK)):
                 write(os.fspath(name))  # a device, or it fails as alone
@@ -117,23 +123,27 @@ class Files:
                 with contextlib.suppress(FileNotFoundError):
                     shutil.copymode(path, new)
                 self._written_ns[path] = _find_change_ns(new)
-                if self._keeps_earlier:
-                    self._link_earlier(path, new + _EARLIER)
                 shutil.move(new, path)
-        finally:
-            self._is_writing = False
 
-    def _link_earlier(self, path: str, link: str) -> None:
-        """It asks the link for its age, because another worker may replace
-        the file at any moment."""
-        with contextlib.suppress(OSError):
-            os.link(path, link)
-            if os.stat(link).st_mtime_ns < self._since_ns:
-                os.replace(link, path + _EARLIER)
-                self._group.warn(
-                    "the script replaces a file from before it was resumed, "
-                    f'which is kept as "{path}{_EARLIER}": if it saves its '
-                    "best model, name its best result so far in keep=")
+    @contextlib.contextmanager
+    def _unwatched(self) -> Iterator[None]:
+        was_writing, self._is_writing = self._is_writing, True
+        try:
+            yield
+        finally:
+            self._is_writing = was_writing
+
+    def _copy_if_earlier(self, path: str) -> None:
+        """Comes before the script replaces that file."""
+        if not self._earlier_ns or path in self._touched:
+            return
+        with self._unwatched():
+            copy = copy_earlier_model(path, self._earlier_ns)
+        if copy:
+            self._group.warn(
+                "the script replaces a model from before a restart or a "
+                f'change of the lead, which is kept as "{copy}": if it saves '
+                "its best model, name its best result so far in keep=")
 
     def _on_event(self, event: str, args: tuple[Any, ...]) -> None:
         if event not in _CHANGES or self._is_writing or self._group.is_over:
@@ -148,6 +158,11 @@ class Files:
         if self._group.leads and not self._has_led:  # it takes over the files
             self._has_led, self._since_ns = True, time.time_ns()
         path = _find_watched_path(args[_CHANGES[event]])
+        if event == "os.rename" and (target := _find_watched_path(args[1])):
+            self._copy_if_earlier(target)
+            self._touched.add(target)
+        elif event == "open" and path and args[2] & os.O_TRUNC:
+            self._copy_if_earlier(path)
         if path and is_own:
             self._touched.add(path)
         elif path:

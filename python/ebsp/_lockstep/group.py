@@ -65,6 +65,7 @@ class Group:
         self._result = _abi.Result(ctypes.sizeof(_abi.Result))
         self._pending: tuple[int, Callable[[Result], None]] | None = None
         self._take_early: Callable[[int], bool] | None = None
+        self._on_taking_lead: list[Callable[[], None]] = []
         self._warned: set[str] = set()
         self._findings: set[tuple[int, str]] = set()  # that were reported
         self._waited_ns = 0  # for results
@@ -103,6 +104,9 @@ class Group:
         made its call at another place than the others."""
         was_astray, self._was_astray = self._was_astray, False
         return was_astray
+
+    def call_on_taking_lead(self, callback: Callable[[], None]) -> None:
+        self._on_taking_lead.append(callback)
 
     def allow_handover(self) -> None:
         """The script will come to its last lines even if this worker rests:
@@ -187,7 +191,10 @@ class Group:
                 raise
             self.fail(str(error))
         self._waited_ns += monotonic_ns() - began_ns
-        result = self._read_result()
+        has_led, result = self.leads, self._read_result()
+        if self.leads and not has_led:
+            for callback in self._on_taking_lead:
+                callback()
         if result.shares and kind != _abi.COLLECT_ENTER:
             self.cutter.announce(result.first, result.shares)
         return result

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What travels with each push. The lead tells its learning rates to the
-members, and the progress to workers that want to enter. At the end of a window
-every member adds figures of its own, and one that scales its loss tells by how
-much."""
+"""What travels with each push. The lead tells its learning rates and the
+numbers that it keeps to the members, and the progress to workers that want to
+enter. At the end of a window every member adds figures of its own, and one
+that scales its loss tells by how much."""
 from __future__ import annotations
 
 import json
@@ -11,6 +11,7 @@ from typing import Any
 from .. import _tree
 from .epochs import Epochs, Progress
 from .group import Group, Result
+from .kept import KeptNumbers
 from .replica import Replica
 
 
@@ -24,8 +25,10 @@ def read_figures(result: Result) -> dict[int, Any]:
 
 
 class Notes:
-    def __init__(self, group: Group, replica: Replica, epochs: Epochs) -> None:
+    def __init__(self, group: Group, replica: Replica, epochs: Epochs,
+                 kept: KeptNumbers) -> None:
         self._group, self._replica, self._epochs = group, replica, epochs
+        self._kept = kept
 
     def write(self, figures: Any) -> list[_tree.Part]:
         """Any member may be the lead by the time that its note is read."""
@@ -34,19 +37,19 @@ class Notes:
             return []
         progress = self._epochs.describe(max(self._replica.steps))
         note = [self._replica.get_rates() if leads else None, vars(progress),
-                figures, scale]
+                figures, scale, self._kept.write() if leads else None]
         return [_tree.Part.of(json.dumps(note, default=float).encode())]
 
     def read(self, result: Result) -> None:
         self._replica.take_scales([json.loads(bytes(note))[3] if note else None
                                    for note in result.notes.values()])
-        if rates := self._get_lead_rates(result):
+        if rates := self._read_lead_note(result):
             self._take_rates(rates)
 
     def read_late(self, result: Result, then: list[Any]) -> None:
         """The call was made at the rates `then`, and a schedule may have gone
         on since. So the rates change by the factor that they differed by."""
-        rates = self._get_lead_rates(result)
+        rates = self._read_lead_note(result)
         if rates and rates != then:
             self._take_rates(
                 [now * lead / own if own else lead for now, lead, own
@@ -60,6 +63,12 @@ class Notes:
                 and (warning := replica.explain_other_rates())):
             self._group.warn(warning)
 
-    def _get_lead_rates(self, result: Result) -> Any:
+    def _read_lead_note(self, result: Result) -> Any:
+        """Returns the rates, or None in the lead itself."""
         note = not self._group.leads and result.notes[self._group.lead]
-        return json.loads(bytes(note))[0] if note else None
+        if not note:
+            return None
+        rates, *_, numbers = json.loads(bytes(note))
+        if numbers:
+            self._kept.read(numbers)
+        return rates

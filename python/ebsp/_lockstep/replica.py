@@ -17,6 +17,7 @@ class Replica(Protocol):
     vector, and their state is everything else."""
 
     generators: Generators
+    keep: list[object]  # the further objects that the script has named
     machine: str  # differs where rounding may
     is_in_main_memory: bool
     steps: list[int]  # of each optimizer

@@ -19,9 +19,11 @@ from .feeds import Feed
 from .figures import Figures
 from .files import Files
 from .group import Group, Place
+from .kept import KeptNumbers
 from .local import LocalSteps
 from .loop import Loop
 from .membership import Membership
+from .notes import Notes
 from .passes import Passes
 from .replica import Replica
 from .rows import Rows
@@ -57,7 +59,11 @@ class LockstepRun:
             group.cutter.allow_larger()
         self.membership = membership = Membership(group, replica, epochs,
                                                   passes, feed)
-        self._exchange = Exchange(group, replica, epochs, passes, bool(feed))
+        self._kept = kept = KeptNumbers(replica.keep)
+        group.call_on_taking_lead(kept.take_over)
+        self._exchange = Exchange(group, replica, epochs, passes,
+                                  Notes(group, replica, epochs, kept),
+                                  bool(feed))
         self.local = local = LocalSteps(group, replica, passes, membership,
                                         self._exchange, bool(feed))
         self.loop = (Loop(group, replica, epochs, passes, feed, membership,
@@ -83,6 +89,8 @@ class LockstepRun:
         that the others do not wait while it gets ready."""
         self.membership.enter(_abi.COLLECT_IF_FIRST if self.loop else 0)
         self.files.watch()
+        if not self._replica.keep:
+            self.files.keep_earlier(self.membership.is_founder)
         _whereabouts.watch(self.group.client, lambda: self.passes.is_away)
 
     def offer_windows(self, joined: Any, read: ReadWindows) -> None:
@@ -120,6 +128,7 @@ class LockstepRun:
         if not (self.group.leads and self.membership.has_arrived()):
             return False
         self.passes.go_away()
+        self._kept.note_evaluation()
         if not (self.loop and self.loop.has_trainer):  # which follows the lead
             self.files.note_evaluation()
             if self.passes.n_begun == 0:  # what it sets up, no other has

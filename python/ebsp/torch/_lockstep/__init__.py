@@ -149,8 +149,6 @@ def start(model: Module | Sequence[Module],
     run.begin()
     if warning := tensors.explain_offloading():
         run.group.warn(warning)
-    if not (kept or run.membership.is_founder):
-        run.files.keep_earlier()
     guard_saves(run.files, run.membership, run.local)
     joined = _join_loader(run, given)
     if "accelerate" in sys.modules:

@@ -88,7 +88,7 @@ class Replica:
                  optimizers: list[Optimizer], generators: Generators,
                  keep: Sequence[object]) -> None:
         self._tensors, self._memory = tensors, memory
-        self.optimizers, self._keep = optimizers, keep
+        self.optimizers, self.keep = optimizers, keep
         self.generators = generators
         # When this script joined, and when the first one of the run did.
         self._own_settings = self._run_settings = settings.read(optimizers)
@@ -194,7 +194,7 @@ class Replica:
             "optimizers": [opt.state_dict() for opt in self.optimizers],
             "later": self._later, "settings": self._run_settings,
             "helpers": self._describe_helpers(_SEARCH_SECONDS),
-            "keep": _keep.save(self._keep)}
+            "keep": _keep.save(self.keep)}
 
     def load(self, state: Any, may_keep_rates: bool,
              is_early: bool = False) -> None:
@@ -202,7 +202,7 @@ class Replica:
         self.steps = list(state["steps"])
         self._run_settings = _get_settings(state)
         self._load_tensors(state)
-        _keep.load(self._keep, state["keep"])
+        _keep.load(self.keep, state["keep"])
         later = state.get("later", {})
         if is_early and (later or self._later):
             return

@@ -1,0 +1,43 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Copies of the models that another process of the script has saved.
+
+A script that was started again, or follows a lost lead, does not know how good
+the best model is. It takes its first evaluation for the best, and replaces the
+file.
+"""
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import tempfile
+import time
+
+# The first bytes of what torch.save, pickle and NumPy write.
+_SIGNATURES = (b"PK\x03\x04", b"\x80", b"\x93NUM")
+
+
+def copy_earlier_model(path: str, times_ns: range) -> str | None:
+    """Returns the name of the copy, or None if the file is no model that was
+    saved at one of these times. The name has the time of the file, so all
+    workers choose the same one, and no later copy replaces it."""
+    if not os.path.isfile(path):
+        return None
+    # Another worker may replace the file at any moment, but not the open one.
+    with contextlib.suppress(OSError), open(path, "rb") as old:
+        status = os.fstat(old.fileno())
+        if not (status.st_mtime_ns in times_ns
+                and old.read(4).startswith(_SIGNATURES)):
+            return None
+        name = path + time.strftime(".earlier-%Y%m%d-%H%M%S",
+                                    time.localtime(status.st_mtime))
+        if not os.path.exists(name):
+            with tempfile.TemporaryDirectory(
+                    "", ".ebsp-", os.path.dirname(path)) as hidden:
+                with open(os.path.join(hidden, "copy"), "wb") as copy:
+                    os.fchmod(copy.fileno(), status.st_mode & 0o777)
+                    old.seek(0)
+                    shutil.copyfileobj(old, copy)
+                os.replace(copy.name, name)
+        return name
+    return None

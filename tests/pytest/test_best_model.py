@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A script that is started again, or follows a lost lead, loses no best model.
+"""
+import math
+import os
+import pickle
+import shutil
+from pathlib import Path
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import numpy as np
+import pytest
+
+from ebsp._lockstep.files import Files
+from ebsp._lockstep.kept import KeptNumbers
+
+
+def test_a_successor_takes_only_the_numbers_that_it_has_not_changed():
+    lead = KeptNumbers([{"best": np.float32(0.5), "total": 7, "name": "a"},
+                        SimpleNamespace(score=2, waited=1)])
+    figures = {"best": math.inf, "total": 3, "name": "b"}
+    stopping = SimpleNamespace(score=None, waited=0)
+    member = KeptNumbers([figures, stopping])
+    assert lead.write() is None
+    lead.note_evaluation()
+    member.read(lead.write())
+    assert lead.write() is None
+    assert figures["best"] == math.inf
+    figures["total"] += 1
+    member.take_over()
+    assert figures == {"best": 0.5, "total": 4, "name": "b"}
+    assert vars(stopping) == {"score": 2, "waited": 1}
+
+
+def dump(text, name):
+    with open(name, "wb") as file:
+        pickle.dump(text, file, 2)
+
+
+def save_whole(files, text):
+    files.write_whole("best", True, True, lambda name: dump(text, name))
+
+
+def save_open(files, text):
+    dump(text, "best")
+
+
+def save_renamed(files, text):
+    dump(text, "new")
+    os.replace("new", "best")
+
+
+def save_copied(files, text):
+    dump(text, "new")
+    shutil.copyfile("new", "best")
+    os.remove("new")
+
+
+@pytest.fixture
+def start(tmp_path, monkeypatch):
+    """Returns the files of a new process of the script, and its group. The
+    process before it ends."""
+    def start(is_founder):
+        end()
+        groups.append(Mock(is_over=False))
+        files = Files(groups[-1])
+        files.watch()
+        files.keep_earlier(is_founder)
+        return files, groups[-1]
+
+    def end():
+        for group in groups:
+            group.is_over = True
+
+    groups = []
+    monkeypatch.chdir(tmp_path)
+    yield start
+    end()
+
+
+def read_copies():
+    return [pickle.loads(path.read_bytes())
+            for path in sorted(Path().glob("*.earlier-*"))]
+
+
+@pytest.mark.parametrize("save",
+                         [save_whole, save_open, save_renamed, save_copied])
+def test_each_restart_keeps_the_model_from_before(start, save):
+    dump("first", "best")
+    for seconds, text in enumerate(["second", "third"]):
+        os.utime("best", (seconds, seconds))
+        files, group = start(is_founder=False)
+        save(files, "soon replaced")
+        save(files, text)
+        assert "is kept as" in group.warn.call_args_list[0].args[0]
+    assert read_copies() == ["first", "second"]
+    assert pickle.loads(Path("best").read_bytes()) == "third"
+
+
+def test_neither_a_log_nor_the_model_of_another_run_is_copied(start):
+    dump("of another run", "best")
+    os.utime("best", (0, 0))
+    files, group = start(is_founder=True)
+    group.call_on_taking_lead.call_args.args[0]()
+    save_whole(files, "first")
+    Path("log").write_text("epoch 0")
+    os.utime("log", (0, 0))
+    start(is_founder=False)
+    Path("log").write_text("epoch 1")
+    assert sorted(os.listdir()) == ["best", "log"]
