@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import platform
 from functools import partial
-from typing import Any, Callable, Iterable, Mapping
+from typing import Any, Callable, Iterable, Mapping, Sequence
 
 import numpy as np
 from numpy.typing import NDArray
@@ -30,7 +30,8 @@ class _Replica:
 
     def __init__(self, client: Client, model: Arrays,
                  keep: Iterable[object]) -> None:
-        self._client, self._model, self.keep = client, model, list(keep)
+        self._client, self._model = client, model
+        self.keep: Sequence[object] = list(keep)
         self.names = [name for name, array in model.items() if array.size]
         self.generators = Generators()
         self.machine = f"{platform.machine()} {np.__version__}"

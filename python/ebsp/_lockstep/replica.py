@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import contextlib
 from time import monotonic_ns
-from typing import Any, Callable, Iterator, Protocol
+from typing import Any, Callable, Iterator, Protocol, Sequence
 
 from .. import _abi, _tree
 from .._generators import Generators
@@ -17,7 +17,7 @@ class Replica(Protocol):
     vector, and their state is everything else."""
 
     generators: Generators
-    keep: list[object]  # the further objects that the script has named
+    keep: Sequence[object]  # the further objects that the script has named
     machine: str  # differs where rounding may
     is_in_main_memory: bool
     steps: list[int]  # of each optimizer
