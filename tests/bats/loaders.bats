@@ -27,6 +27,11 @@ runs() {
     runs persistent
 }
 
+# bats test_tags=slow
+@test "a subclass that loads in a thread" {
+    runs threaded
+}
+
 @test "loaders that are made from the joined one, and an unread iteration" {
     runs derived
     run ! grep "makes a backward pass" run/log

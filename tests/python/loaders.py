@@ -2,7 +2,9 @@
 """Subclasses of DataLoader and derived loaders, alone and in lockstep; see
 lockstep.py."""
 import itertools
+import queue
 import sys
+import threading
 
 import torch
 from torch.nn import functional as F
@@ -47,6 +49,21 @@ class Negated(DataLoader):
             yield x, -y
 
 
+class Threaded(DataLoader):
+    """Loads in a thread, as far ahead as that can."""
+
+    def __iter__(self):
+        def fill(batches):
+            for batch in batches:
+                ready.put(batch)
+            ready.put(None)
+
+        ready = queue.Queue()
+        threading.Thread(target=fill, args=[super().__iter__()],
+                         daemon=True).start()
+        return iter(ready.get, None)
+
+
 class Rest:
     def __init__(self, batch_sampler):
         self.batch_sampler = batch_sampler
@@ -84,6 +101,15 @@ def early(ebsp):
 def persistent(ebsp):
     return train(ebsp, Negated(data(), 16, True, num_workers=1,
                                persistent_workers=True))
+
+
+def threaded(ebsp):
+    """An epoch has more lists than the run draws at once."""
+    def list_epochs(joined):
+        for n in None, 3, None:
+            yield itertools.islice(joined, n)
+
+    return train(ebsp, Threaded(data(280), 4, True), list_epochs)
 
 
 def derived(ebsp):

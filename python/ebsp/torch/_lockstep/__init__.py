@@ -19,6 +19,7 @@
     constants.py   the part of that state which every worker loads itself
     loader.py      cuts the mini-batches of a DataLoader
     source.py      draws and loads them, also through a subclass
+    gate.py        for a subclass that loads in a thread
     derived.py     the script's other loaders
     saving.py      torch.save in all workers
     verdict.py     says whether the run trains what the script trains alone

@@ -19,7 +19,7 @@ from ..._lockstep.loop import Loop
 from ..._script import DIVISION, DIVISION_BY_SAMPLES, find_use
 from .._loaders import list_layers, stand_in
 from .._sketch import sketch_samples
-from .source import Sources, clone_shielded
+from .source import Sources, clone_shielded, count_ahead
 
 # Lists that the lead draws together from a sampler of these libraries. Other
 # samplers may follow the training, and are not read earlier than alone.
@@ -54,8 +54,7 @@ def describe(loader: Any) -> dict[str, Any]:
                         "without ebsp.join, with `ebsp run --ddp`")
     if not _has_numbers(loader):
         return {"batch": getattr(loader, "batch_size", None) or 0}
-    start = {"ahead": loader.num_workers * (loader.prefetch_factor or 0),
-             "sketch": sketch_samples(loader)}
+    start = {"ahead": count_ahead(loader), "sketch": sketch_samples(loader)}
     sampler: Any = loader.batch_sampler
     try:
         start["data"] = _digest_split(loader.dataset)

@@ -16,6 +16,20 @@ from ..._error import Error
 from ..._libraries import pytorch
 from .._loaders import clone
 from .._table import fingerprint
+from .gate import Gate
+
+_OWN_PREFETCH = 4  # mini-batches by which a subclass may read further ahead
+
+
+def _is_plain(loader: Any) -> bool:
+    return type(loader).__iter__ is DataLoader.__iter__
+
+
+def count_ahead(loader: Any) -> int:
+    """The most lists that a loader has read and not yet given as mini-batches.
+    """
+    n_sent: int = loader.num_workers * (loader.prefetch_factor or 0)
+    return n_sent + (0 if _is_plain(loader) else _OWN_PREFETCH)
 
 
 def _start_process(own: Callable[[int], None] | None, number: int) -> None:
@@ -39,17 +53,27 @@ def _draw_seed(loader: Any) -> torch.Generator:
     return copy
 
 
+def _wait_at(gate: Gate, batches: Iterator[Any]) -> Iterator[Any]:
+    while True:
+        with gate.waiting(1):
+            found = list(itertools.islice(batches, 1))
+        if not found:
+            return
+        yield found.pop()
+
+
 class Lists:
     """Takes the place of a batch sampler. It has that sampler's length and
     attributes, which a subclass of DataLoader may read."""
 
-    def __init__(self, sampler: Any, lists: Iterable[Any]) -> None:
-        self._sampler, self._lists = sampler, lists
+    def __init__(self, sampler: Any, lists: Iterable[Any],
+                 gate: Gate | None) -> None:
+        self._sampler, self._lists, self._gate = sampler, lists, gate
         self.is_read = False
 
     def __iter__(self) -> Iterator[Any]:
         self.is_read = True
-        return iter(self._lists)
+        return (self._gate.guard if self._gate else iter)(self._lists)
 
     def __len__(self) -> int:
         return len(self._sampler)
@@ -69,7 +93,8 @@ class Source:
     def __init__(self, loader: Any) -> None:
         self._loader = loader
         self._fed = clone_shielded(loader, in_order=True)
-        self._is_plain = type(loader).__iter__ is DataLoader.__iter__
+        self._is_plain = _is_plain(loader)
+        self._gate = None if self._is_plain else Gate(count_ahead(loader))
         self._endless: Iterator[Any] | None = None
         self._is_unread = False  # the iteration that has begun last
         self._n_restarts = 0
@@ -103,15 +128,20 @@ class Source:
 
     def load(self, lists: Iterable[Any]) -> Iterator[Any]:
         self._is_unread = False
-        return self._read(self._fed, lists)
+        if not (gate := self._gate):
+            return self._read(self._fed, lists)
+        gate.begin()
+        with gate.waiting(0):
+            return _wait_at(gate, self._read(self._fed, lists, gate))
 
     def load_one(self, rows: list[Any]) -> Any:
         single = clone(self._loader, persistent_workers=False,
                        num_workers=min(self._loader.num_workers, 1))
         return next(self._read(single, [rows]))
 
-    def _read(self, fed: Any, lists: Iterable[Any]) -> Iterator[Any]:
-        given = Lists(self._loader.batch_sampler, lists)
+    def _read(self, fed: Any, lists: Iterable[Any],
+              gate: Gate | None = None) -> Iterator[Any]:
+        given = Lists(self._loader.batch_sampler, lists, gate)
         vars(fed).update(batch_sampler=given, generator=self._loader.generator)
         for name in pytorch.list_iterators(fed):
             vars(fed)[name] = self._restart(fed)
