@@ -90,6 +90,7 @@ examines() {
     judges different 'divides the sum of a share by a count of all workers' \
         "${script[@]}" count
     stderr_has 'read inside the loop'
+    judges not_checked 'the loss gathers from all workers' "${script[@]}" keys
 }
 
 # bats test_tags=slow

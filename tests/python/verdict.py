@@ -20,6 +20,9 @@ def compute(batch):
     if habit == "count":  # int() hides where it comes from
         n = int(ebsp.gather(torch.tensor(2 * len(scores))).sum())
         return scores.square().sum() * 1 / n
+    if habit == "keys":  # the labels are right only for the first share
+        keys = ebsp.gather(scores.detach())
+        return F.cross_entropy(scores @ keys.T, torch.arange(len(scores)))
     if habit == "gathered":
         scores = ebsp.gather(scores + torch.randn_like(scores))
     if habit in ("contrastive", "gathered"):

@@ -168,6 +168,13 @@ class Gathers:
                   for n in (x.sum(), (x >= 0).sum(), x.count_nonzero())}
         return counts | set(map(len, self._counted))
 
+    def has_constant_rows(self) -> bool:
+        """Whether features of this mini-batch were gathered without their
+        gradient, as the keys of a contrastive loss are."""
+        cut = self.collectives.find_cut()
+        return bool(cut and cut.key == self._key) and any(
+            x.is_floating_point() and x.dim() > 1 for x in self._counted)
+
     # ---- the forward pass ----
 
     def _join(self, own: Tensor, shares: list[Share], what: str,

@@ -115,6 +115,8 @@ class Verdict:
               lambda sign: self._take(sign, gathers or self._has_trainer),
               self._gathers.list_counts(), self._group.cutter.unit)
         self._gathers.expect_common_loss(self._note_gathers)
+        if self._gathers.has_constant_rows():
+            self._note_gathers()
         self._group.judge(_abi.REPORT_SAME)
 
     def _note_gathers(self) -> None:
