@@ -79,6 +79,34 @@ def test_the_last_parameters_may_be_unused():
     assert find_outcome(contrastive, model=model) is Outcome.CHANGED
 
 
+def test_a_corrected_loss_hides_no_term_of_the_earlier_layers():
+    model = torch.nn.Sequential(torch.nn.Linear(4, 4), torch.nn.Linear(4, 3))
+    hidden = []
+    model[0].register_forward_hook(lambda *args: hidden.append(args[2]))
+
+    def loss(scores, y, gather):
+        return weighted(scores, y, gather) + contrastive(hidden[-1], y, gather)
+
+    assert find_outcome(loss, model=model) is Outcome.CHANGED
+
+
+@pytest.mark.parametrize("in_training, outcome", [
+    (lambda x: x - x.mean(0), Outcome.CHANGED),
+    (lambda x: F.dropout(x), Outcome.EXACT)])
+def test_the_layers_of_the_script_go_on_training(in_training, outcome):
+    class Model(torch.nn.Linear):
+        def forward(self, x):
+            if self.training:
+                self.n_calls.data += 1
+                x = in_training(x)
+            return super().forward(x)
+
+    model = Model(4, 3)
+    model.n_calls = torch.nn.Parameter(torch.zeros(()), requires_grad=False)
+    assert find_outcome(plain, model=model) is outcome
+    assert model.n_calls == 0
+
+
 def test_parts_are_loaded_anew_if_a_sample_has_several_rows():
     def pairs(rows, noise=0):
         x = torch.cat([X[rows], X[rows].flip(1)])

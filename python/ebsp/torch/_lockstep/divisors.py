@@ -59,9 +59,11 @@ class Rehearsal:
         self._losses.append((labels, losses.zero_if_empty(value, labels)))
         return self._losses[-1][1].clone()
 
-    def settle(self, weight: float, is_whole: bool, number: int = 0) -> None:
+    def settle(self, weight: float, is_whole: bool, number: int = 0,
+               results: Iterable[Any] = ()) -> None:
         """Comes before a backward pass, which has this weight. `number` tells
-        several passes on the same rows apart."""
+        several passes on the same rows apart. The values of `results` are
+        corrected as their gradients are."""
         own = self._settled = self._losses
         self._losses = []
         if is_whole:
@@ -70,12 +72,17 @@ class Rehearsal:
         total, wholes = self._wholes.get(number, (0, []))
         if not (weight and len(own) == len(wholes) and self._is_wanted()):
             return
+        factors = []
         for (labels, value), whole in zip(own, wholes):
             if whole.is_special() and (divisor := float(whole.weigh().sum())):
                 factor = float(labels.weigh().sum()) / divisor * total / weight
                 if abs(factor - 1) > _ROUNDING:  # and it is not NaN
-                    self.has_corrected = True
-                    _scale(value, factor)
+                    factors.append((value, factor))
+        _shift(results, [(value, float(value.detach()) * (factor - 1))
+                         for value, factor in factors])
+        for value, factor in factors:
+            self.has_corrected = True
+            _scale(value, factor)
 
 
 class Divisors:

@@ -17,7 +17,7 @@ from torch import Tensor
 from torch.nn import Module, SyncBatchNorm
 
 from ... import _nested
-from ..._generators import Generators
+from ..._generators import Generators, are_equal
 from ..._libraries import pytorch
 from ..._lockstep.collectives import Collectives
 from ..._lockstep.cuts import Cut
@@ -99,20 +99,36 @@ class CutTest:
     def run(self) -> Outcome:
         if self._pass.is_coupled:
             return Outcome.CHANGED
+        return self._try(keeps_modes=True) or self._try(keeps_modes=False) or (
+            Outcome.UNTESTABLE)
+
+    def _try(self, keeps_modes: bool) -> Outcome | None:
+        """With `keeps_modes` the script's own modules go on training, because
+        they may add a term only then. None if that makes them fail, or draw
+        random numbers."""
         model = self._pass.model
-        with self._generators.swapped(dict(self._seeds)), (
-                traces.leaving_none([*model.modules(), *self._pass.owners])):
+        own = [x for x in model.modules()
+               if keeps_modes and x.training and traces.has_own_code(x)]
+        if keeps_modes and not own:
+            return None
+        with self._generators.swapped(dict(self._seeds)), traces.leaving_none(
+                [*model.modules(), *self._pass.owners]):
             model.eval()
+            for x in own:
+                x.training = True
             for n in _N_PARAMETERS:
                 self._last = self._trained[-n:]
                 try:
                     with _freezing(self._trained[:-n]):
-                        return self._compare()
+                        outcome = self._compare()
                 except _Unused:
                     continue
                 except Exception:  # it may rely on the size of its input
-                    break
-        return Outcome.UNTESTABLE
+                    return None
+                has_drawn = not are_equal(self._seeds, self._generators.save())
+                is_clear = outcome in (Outcome.EXACT, Outcome.CORRECTED)
+                return None if own and has_drawn and not is_clear else outcome
+        return None
 
     def _compare(self) -> Outcome:
         border = self._size * 3 // 4
@@ -123,8 +139,8 @@ class CutTest:
         m, n = one.weight, other.weight
         loss, gradient = ((m * a + n * b) / (m + n)
                           for a, b in zip(one[:2], other[:2]))
-        found = self._measure(whole.gradient, gradient) + (
-            0 if means.has_corrected else self._measure(whole.loss, loss))
+        found = (self._measure(whole.gradient, gradient)
+                 + self._measure(whole.loss, loss))
         if not math.isfinite(found):
             return Outcome.UNTESTABLE
         if found > 1:
@@ -179,7 +195,7 @@ class CutTest:
         if not loss.requires_grad:
             raise _Unused
         weight = len(rows) if given is None else given
-        means.settle(weight, is_whole=len(rows) == self._size)
+        means.settle(weight, is_whole=len(rows) == self._size, results=[loss])
         parts = torch.autograd.grad(loss, self._last, allow_unused=True)
         gradient = torch.cat([x.flatten() for x in parts if x is not None]
                              or [loss.detach().new_zeros(1)]).float()

@@ -21,6 +21,7 @@ from typing import Any, Callable, Iterable, Iterator, Sequence
 
 import torch
 from torch import Tensor
+from torch.nn import Module
 from torch.utils.data import Dataset
 
 from ..._error import PACKAGE
@@ -41,6 +42,13 @@ def _is_of_script(module: str) -> bool:
     return (bool(path) and module.partition(".")[0] not in ("ebsp", PACKAGE)
             and "-packages/" not in path
             and not path.startswith(sysconfig.get_path("stdlib")))
+
+
+def has_own_code(layer: Module) -> bool:
+    """Whether the script has written its class, and `leaving_none` can take
+    back what that does in training, such as an update of a codebook."""
+    return _is_of_script(type(layer).__module__) and all(
+        x.numel() <= _MOST_NUMBERS for x in layer.buffers(recurse=False))
 
 
 def _has_other_thread() -> bool:
@@ -147,7 +155,10 @@ def leaving_none(owners: Sequence[object]) -> Iterator[None]:
     """In this context the script also prints nothing to standard output. What
     a module of the script does when it is imported happens only once, and so
     must stay."""
-    near = _walk(list(map(vars, owners)), enters_script=False)
+    parameters = [x.data for layer in owners  # which its code may set
+                  if isinstance(layer, Module) and has_own_code(layer)
+                  for x in layer.parameters(recurse=False)]
+    near = _walk([*map(vars, owners), *parameters], enters_script=False)
     far = {} if _has_other_thread() else _walk(
         [*owners, sys.modules["__main__"]], enters_script=True)
     restorers = _remember_all(near.values())
