@@ -2,6 +2,7 @@
 #include "base/fs.h"
 
 #include "base/buf.h"
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
 
@@ -282,6 +283,18 @@ fs_is_dir(const char *path)
     struct stat st;
 
     return stat(path, &st) == 0 && S_ISDIR(st.st_mode);
+}
+
+int64_t
+fs_get_birth_ns(const char *dir, const char *name)
+{
+    char *path = fs_join(dir, name);
+    struct statx st;
+    bool is_known = path && statx(AT_FDCWD, path, 0, STATX_BTIME, &st) == 0 &&
+                    (st.stx_mask & STATX_BTIME);
+
+    mem_free(path);
+    return is_known ? st.stx_btime.tv_sec * NS_PER_S + st.stx_btime.tv_nsec : 0;
 }
 
 int

@@ -46,6 +46,9 @@ bool fs_exists(const char *path);
 /* Does the folder have a file or folder of this name? */
 bool fs_has(const char *dir, const char *name);
 bool fs_is_dir(const char *path);
+/* When a file of the folder was made, by clock_real_ns; 0: the file system does
+ * not know. */
+int64_t fs_get_birth_ns(const char *dir, const char *name);
 int fs_size(const char *path, uint64_t *n_bytes, struct err *err);
 /* Bytes that an ordinary user can still write to this file system. */
 int fs_space(const char *path, uint64_t *n_bytes, struct err *err);

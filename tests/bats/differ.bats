@@ -22,8 +22,8 @@ while os.path.exists("wait"):
     time.sleep(0.02)
 for i in ebsp.join({"w": w}, len(x), BATCH, 1):
     if os.path.exists("edit") and ebsp.steps() == 2:
+        print("# edited", file=open(open("edit").read().strip(), "a"), flush=True)
         os.remove("edit")
-        print("# edited", file=open("line.py", "a"), flush=True)
         os.kill(os.getpid(), 9)
     w -= 0.1 * x[i].T @ (x[i] @ w - y[i]) / len(i)
     ebsp.step()
@@ -80,14 +80,25 @@ from_far() {
 
 @test "a script that is edited draws a warning when a replacement reads it, and when the run is resumed" {
     scripts
-    touch edit
+    echo line.py >edit
     expect 0 run -r run -n 1 -p balance -- "$python" line.py
     stderr_has "line.py has changed since the run began"
     [[ $stderr != *"a module"* ]]
     json_true run/summary.json '.verdict.reasons == ["a worker has run another script or module"]'
     sed -i 's/BATCH, 1)/BATCH, 2)/' line.py
     expect 0 run --resume run
-    stderr_has "differs from that of the checkpoint"
+    stderr_has "differs from that of the checkpoint; edited here since the run began: line.py"
+}
+
+@test "a module that is edited is named" {
+    scripts
+    mkdir -p code/parts
+    mv line.py sizes.py code
+    touch code/parts/{__init__,inner}.py
+    echo 'import parts.inner' >>code/sizes.py
+    echo code/parts/inner.py >edit
+    expect 0 run -r run -n 1 -p balance -- "$python" code/line.py
+    grep -q 'edited here since the run began: code/parts/inner.py$' run/log
 }
 
 @test "a joiner may start the run's script through a wrapper of its own" {

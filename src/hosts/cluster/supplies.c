@@ -14,11 +14,9 @@
 #include "net/wire/frame.h"
 
 #include <ctype.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define SENT_CACHE "~/.cache/ebsp/sent"
@@ -127,25 +125,13 @@ cluster_list_supplies(struct cluster *c, const struct job *j, struct err *err)
 
 /* A file system that does not know when the first session has made its log gets
  * all files that were changed on a host. */
-static int64_t
-find_first_start(const char *run)
-{
-    char *log = fs_join(run, "log");
-    struct statx st;
-    bool is_known = log && statx(AT_FDCWD, log, 0, STATX_BTIME, &st) == 0 &&
-                    (st.stx_mask & STATX_BTIME);
-
-    mem_free(log);
-    return is_known ? st.stx_btime.tv_sec * NS_PER_S : 0;
-}
-
 int
 cluster_set_run(const struct cluster *c, const char *run, bool is_resumed,
                 struct err *err)
 {
     struct remotes *all = c->remotes;
 
-    all->begun_ns = is_resumed ? find_first_start(run) : clock_real_ns();
+    all->begun_ns = is_resumed ? fs_get_birth_ns(run, "log") : clock_real_ns();
     all->run = mem_strdup(run);
     for (struct remote *r = all->first; r; r = r->next) {
         mem_free(r->program_env);

@@ -51,4 +51,10 @@ bool command_has_other_arguments(const struct command *c,
                                  const struct command *known, struct buf *own,
                                  struct buf *other);
 
+/* Appends "a.py, b/c.py": the first few modules in the folder of the script
+ * that were written after a time of clock_real_ns.  The command runs in `dir`.
+ * (edited.c) */
+void command_list_edited(const struct command *c, const char *dir,
+                         int64_t since_ns, struct buf *to);
+
 #endif

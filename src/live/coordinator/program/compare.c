@@ -14,13 +14,20 @@
 
 /* ---- commands ------------------------------------------------------------ */
 
+/* The job's folder may exist on the hosts only. */
+static const char *
+get_folder(const struct coordinator *co)
+{
+    const char *dir = co->c.job->program.dir;
+
+    return fs_is_dir(dir) ? dir : ".";
+}
+
 int
 program_note_command(struct coordinator *co, struct err *err)
 {
-    const struct program *p = &co->c.job->program;
-
-    return command_init(&co->program.command, p->argv,
-                        fs_is_dir(p->dir) ? p->dir : "", err);
+    return command_init(&co->program.command, co->c.job->program.argv,
+                        get_folder(co), err);
 }
 
 static void
@@ -121,6 +128,25 @@ program_on_script(struct worker_slot *w, const struct frame_head *h,
 
 /* ---- models -------------------------------------------------------------- */
 
+static void
+warn_of_code(const struct worker_slot *w, const char *owner)
+{
+    const struct coordinator *co = w->coordinator;
+    int64_t begun_ns = fs_get_birth_ns(co->c.run, "log");
+    struct buf edited = BUF_INIT(JSON_MAX_BYTES);
+
+    if (begun_ns != 0)
+        command_list_edited(&co->program.command, get_folder(co), begun_ns,
+                            &edited);
+    log_warn(co->c.log, "run",
+             "worker %u (%s): its script, or a module in the script's folder, "
+             "differs from that of %s%s%s",
+             w->rank, w->host, owner,
+             edited.len > 0 ? "; edited here since the run began: " : "",
+             edited.len > 0 ? edited.data : "");
+    buf_release(&edited);
+}
+
 int
 program_compare_model(struct worker_slot *w, const struct jcur *root,
                       struct err *err)
@@ -148,10 +174,7 @@ program_compare_model(struct worker_slot *w, const struct jcur *root,
     if (r == 0 && !w->program.has_other_script &&
         program_model_has_other_code(&m, known)) {
         w->program.has_other_script = true;
-        log_warn(co->c.log, "run",
-                 "worker %u (%s): its script, or a module in the script's "
-                 "folder, differs from that of %s",
-                 w->rank, w->host, owner);
+        warn_of_code(w, owner);
     }
     program_model_release(&m);
     return r;
