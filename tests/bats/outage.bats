@@ -23,6 +23,7 @@ start() {
 }
 
 has_restarted_twice() { [ "$(grep -c 'starting it again (1 of 1)' log)" -eq 2 ]; }
+has_waited_twice() { [ "$(grep -c 'the run waits up to 1h' log)" -eq 2 ]; }
 was_tried() { [ -e tries ] && [ "$(wc -l <tries)" -ge "$1" ]; }
 
 # pull_cable TRIES: until the host was tried so often.
@@ -202,6 +203,63 @@ crash() {
         fi
         completes
     done
+}
+
+# own_network: from here on ebsp has a network of its own, with the addresses of
+# the file "addresses", in which only the file "names" resolves names.
+own_network() {
+    requires unshare --mount --net ip link set lo up
+    echo 'hosts: files' >nsswitch.conf
+    echo 192.0.2.1 >addresses
+    echo '192.0.2.1 gpu' >names
+    cat >isolated <<END
+#!/bin/sh
+exec unshare --mount --net sh -ec 'ip link set lo up
+    xargs -r -I {} ip address add {} dev lo <addresses
+    mount --bind nsswitch.conf /etc/nsswitch.conf
+    mount --bind names /etc/hosts
+    exec "\$@"' - '$EBSP' "\$@"
+END
+    chmod +x isolated
+    EBSP=$PWD/isolated
+    # This ssh knows no alias.
+    sed -i '/" -G "/d' ssh
+    # shellcheck disable=SC2016 # that script expands it
+    sed -i '2i case " $* " in *" -G "*) shift $(($# - 1)) && echo "hostname $1" && exit ;; esac' ssh
+}
+
+lose_names() {
+    : >names
+    echo 'ssh: Could not resolve hostname gpu: Temporary failure in name resolution' >down
+}
+
+@test "a host whose name does not resolve is waited for, unless that has never worked" {
+    own_network
+    start train j.json --supervise --hosts gpu --tunnel never --max-restarts 1
+    lose_names
+    pull_cable 2
+    crash
+    within 40 has_waited_twice
+    put_back
+    expect 0 ctl run stop --wait
+    ends_with 0
+
+    lose_names
+    cp -r run copy
+    expect 3 train --resume copy --ssh ./ssh --hosts typo:1
+    stderr_has 'the name "typo" does not resolve'
+    expect 3 train --resume copy --ssh ./ssh --hosts typo:1 --tunnel always
+    stderr_has 'no such host'
+    : >addresses
+    expect 5 train --resume run --ssh ./ssh --tunnel never
+    rm tries
+    EBSP_TEST_SECOND=200 bg log ebsp train --resume run --ssh ./ssh
+    run=$!
+    within 40 was_tried 3
+    put_back
+    grep -q 'the traffic of such hosts goes through ssh' log
+    expect 0 ctl run stop --wait
+    ends_with 0
 }
 
 # bats test_tags=slow

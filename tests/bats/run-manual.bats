@@ -4,6 +4,7 @@
 # shellcheck disable=SC2016 # jq has variables of its own
 load ebsp
 load jobs
+load ../tools/stand-in-ssh
 
 setup() {
     ebsp_setup
@@ -125,11 +126,12 @@ told() {
 @test "a run directory has the files on the page" {
     blobs_job j.json '.optimizer = {"type": "adam", "lr": 0.01} |
         .data.validation = 0.1'
+    make_ssh
     expect 0 train j.json -q -r first --epochs 1
     expect 0 train j.json -q -r run --tensorboard --init-from first \
         --set distill.teacher=first \
-        -n 1 --hosts local --invite invitation --listen 127.0.0.1
-    expect 0 train --resume run -q --epochs 5
+        -n 1 --hosts 127.0.0.1 --ssh ./ssh --invite invitation --listen 127.0.0.1
+    expect 0 train --resume run -q --epochs 5 --ssh ./ssh
     touch run/{events.pack,stats.json} # of a long run, as in packed.bats
     diff <(cd run && printf '%s\n' * |
         sed 's/-[0-9]\{12\}$/-VERSION/; s/-[0-9a-f]\{16\}[.]/-CHECKSUM./' | uniq) \

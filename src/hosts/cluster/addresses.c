@@ -44,9 +44,12 @@ give_tunnel(const struct cluster *c, const char *host, struct err *err)
 
 /* A missing host file looks like the name of a host. */
 static bool
-is_absent_file(const struct cluster_options *o, const char *host)
+is_absent_file(const struct cluster *c, const char *host)
 {
-    return o->hosts && strcmp(o->hosts, host) == 0 && !fs_exists(host);
+    const struct cluster_options *o = c->options;
+
+    return o->hosts && strcmp(o->hosts, host) == 0 && !fs_exists(host) &&
+           !cluster_is_known(c, host);
 }
 
 /* Fails, except in a dry run, which only keeps the reason. */
@@ -54,7 +57,7 @@ static int
 ask_for_listen(struct cluster *c, const char *host, const struct err *why,
                struct err *err)
 {
-    bool is_file = is_absent_file(c->options, host);
+    bool is_file = is_absent_file(c, host);
     bool fails = is_file || !c->options->is_dry;
 
     err_set(fails ? err : &c->no_address, why->code,
@@ -107,10 +110,17 @@ find_address(struct cluster *c, size_t i, const char **first, struct err *err)
     struct err why = ERR_INIT;
 
     if (find_source(c, host, source, &why) != 0) {
-        if (!may_tunnel || !resolve_alias(c, host, name))
-            return ask_for_listen(c, host, &why, err);
-        if (!*name || find_source(c, name, source, NULL) != 0)
-            return give_tunnel(c, host, err);
+        bool is_alias = may_tunnel && resolve_alias(c, host, name);
+        bool is_found =
+            is_alias && *name && find_source(c, name, source, NULL) == 0;
+        bool is_known = cluster_is_known(c, host);
+
+        if (is_known) /* it is an outage, so --supervise tries again */
+            why.code = ERR_SYS;
+        if (!is_found && !cluster_recall_source(c, host, source))
+            return is_alias || (may_tunnel && is_known)
+                       ? give_tunnel(c, host, err)
+                       : ask_for_listen(c, host, &why, err);
     }
     if (!*source)
         return 0;

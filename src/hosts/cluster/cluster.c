@@ -190,7 +190,7 @@ cluster_init(struct cluster *c, const struct cluster_options *o, struct job *j,
     }
     if (make_remotes(c, err) != 0 || cluster_list_supplies(c, j, err) != 0 ||
         (o->listen && route_parse(o->listen, c->remote, &port, err) != 0) ||
-        cluster_find_addresses(c, err) != 0)
+        cluster_read_known(c, err) != 0 || cluster_find_addresses(c, err) != 0)
         goto fail;
     c->remote_port = (uint16_t)port;
     return 0;
@@ -205,6 +205,7 @@ cluster_release(struct cluster *c)
     if (c->remotes)
         remotes_release(c->remotes);
     mem_free(c->remotes);
+    json_decref(c->known);
     hosts_release(&c->hosts);
     mem_free(c->is_remote);
     mem_free(c->serving);

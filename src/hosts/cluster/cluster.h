@@ -23,7 +23,8 @@ struct ssh;
 
 struct cluster_options {
     const char *hosts, *ssh, *remote_path, *listen, *remote_data_dir;
-    const char *send; /* the folder that hosts get, or NULL */
+    const char *send;    /* the folder that hosts get, or NULL */
+    const char *resumed; /* the directory of the run that goes on, or NULL */
     uint32_t fanout;
     enum remote_tunnel tunnel;
     bool insecure, tls_always, push_data, send_ebsp;
@@ -51,6 +52,7 @@ struct cluster {
     struct slurm slurm;      /* the allocation whose nodes are the hosts */
     struct srun *srun;       /* starts processes in it; NULL: no allocation */
     struct remotes *remotes; /* tunnels, and what the hosts are sent */
+    json_t *known;           /* what hosts.json of the run has; or NULL */
     struct launch_options launch;
     char remote[ROUTE_CAP]; /* address of this machine to listen on for workers
                                on other machines; "": there are none */
@@ -110,6 +112,19 @@ int cluster_find(const struct cluster *c, const char *host, bool *is_remote,
 const char *cluster_name_links(const struct job *j, bool has_peers);
 #define CLUSTER_SERVERS "parameter servers" /* the name for their links */
 bool cluster_has_several_hosts(const struct cluster *c, const struct job *j);
+
+/* ---- hosts of earlier sessions (known.c) --------------------------------- */
+
+/* Reads the hosts with which a resumed run has trained. */
+int cluster_read_known(struct cluster *c, struct err *err);
+bool cluster_is_known(const struct cluster *c, const char *host);
+/* The address of this machine that such a host has connected to, "" for the
+ * loopback.  False: it had a tunnel, or this machine has lost that address. */
+bool cluster_recall_source(const struct cluster *c, const char *host,
+                           char source[ROUTE_CAP]);
+/* Stores these hosts and its own, when the training begins. */
+int cluster_write_known(const struct cluster *c, const char *run,
+                        struct err *err);
 
 /* ---- what hosts are sent (supplies.c) ------------------------------------ */
 

@@ -3,4 +3,5 @@ libebsp_a_SOURCES += \
 	src/hosts/cluster/addresses.c \
 	src/hosts/cluster/allocation.c \
 	src/hosts/cluster/cluster.c src/hosts/cluster/cluster.h \
+	src/hosts/cluster/known.c \
 	src/hosts/cluster/supplies.c

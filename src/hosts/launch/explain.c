@@ -58,14 +58,20 @@ explain(const struct process *p, int status, struct buf *to)
         [REMOTE_FETCH] = "the transfer has failed"};
     const struct launch_options *o = &p->launcher->options;
     bool greeted = p->state == JOINED;
+    enum err_code code;
 
     if (p->state == SUPPLYING) {
         buf_adds(to, failures[p->step]);
         return status == ERR_CONFIG ? ERR_CONFIG : ERR_SYS;
     }
-    return is_step(p)
-               ? srun_explain(o->srun, status, greeted, p->child, to)
-               : ssh_explain(o->ssh, p->host, status, greeted, p->child, to);
+    if (is_step(p))
+        return srun_explain(o->srun, status, greeted, p->child, to);
+    code = ssh_explain(o->ssh, p->host, status, greeted, p->child, to);
+    /* A name that has worked is not wrong: the network is down. */
+    return code == ERR_CONFIG && p->remote && p->remote->is_known &&
+                   ssh_was_unreachable(p->child, status)
+               ? ERR_SYS
+               : code;
 }
 
 enum err_code

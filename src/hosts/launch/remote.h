@@ -24,6 +24,7 @@ struct remote {
     bool is_busy;          /* another step than REMOTE_WORK is running */
     bool is_tunneled;
     bool is_unreachable; /* the last ssh that has ended did not get there */
+    bool is_known;       /* an earlier session has trained with this name */
     bool has_worked;     /* a program was started there */
     bool shares_folder;  /* that program runs in the user's own folder */
     bool has_bundle;     /* its ebsp is the one that was sent */

@@ -263,8 +263,8 @@ static const struct meaning {
      "\"%c -oBatchMode=yes %s true\" must work without a password: put your "
      "public key into ~/.ssh/authorized_keys there, or load it into ssh-agent"},
     {"Could not resolve hostname", ERR_CONFIG,
-     "no such host: is the name right, an alias missing in ~/.ssh/config, or "
-     "is it a host file that is not there"},
+     "no such host: is the network down, the name wrong, an alias missing in "
+     "~/.ssh/config, or is it a host file that is not there"},
     {"Connection refused", ERR_SYS,
      "no sshd answers there: does it run, on this port"},
     {"timed out", ERR_SYS,

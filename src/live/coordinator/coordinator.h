@@ -43,6 +43,8 @@ struct coordinator_starter {
     /* The name by which the user knows the rank's host, such as an alias of
      * ssh.  The machine's own name may be random, or the same on all hosts. */
     const char *(*get_host)(void *ctx, uint32_t rank);
+    /* Has an earlier session of the run trained with that host? */
+    bool (*is_known)(void *ctx, uint32_t rank);
     /* Has the last attempt to reach the rank's host failed in the network? */
     bool (*is_unreachable)(void *ctx, uint32_t rank);
     /* Finds out whether that host answers, and leaves the rank's process alone.

@@ -21,7 +21,10 @@ describe_duration(char to[32], int64_t ns)
 static bool
 has_connected(const struct worker_slot *w)
 {
-    return *w->host != '\0' || w->coordinator->c.is_restarted;
+    const struct coordinator_config *c = &w->coordinator->c;
+
+    return *w->host != '\0' || c->is_restarted ||
+           c->starter->is_known(c->starter_ctx, w->rank);
 }
 
 /* ---- one worker ---------------------------------------------------------- */

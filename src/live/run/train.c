@@ -238,7 +238,10 @@ on_news(void *ctx)
     }
     if (st.phase == COORDINATOR_TRAINING && !r->reported) {
         const struct run_options *o = r->t->options;
+        struct err why = ERR_INIT;
 
+        if (cluster_write_known(&r->t->cluster, r->run, &why) != 0)
+            log_warn(&r->log, "run", "%s", why.text);
         if (o->handlers->on_begin)
             o->handlers->on_begin(o->ctx, r->run);
         r->reported = true;

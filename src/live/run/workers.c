@@ -326,6 +326,14 @@ is_here(void *ctx, uint32_t rank)
 }
 
 static bool
+is_known(void *ctx, uint32_t rank)
+{
+    struct workers *w = *(struct workers **)ctx;
+
+    return cluster_is_known(w->c.cluster, w->place[rank].host);
+}
+
+static bool
 is_unreachable(void *ctx, uint32_t rank)
 {
     struct workers *w = *(struct workers **)ctx;
@@ -384,6 +392,7 @@ const struct coordinator_starter workers_starter = {
     .serve = start_server,
     .is_here = is_here,
     .get_host = get_host,
+    .is_known = is_known,
     .is_unreachable = is_unreachable,
     .ping = ping_host,
     .get_files_way = get_files_way,
