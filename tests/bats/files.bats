@@ -130,6 +130,13 @@ send() {
     stderr_has "under $PWD/mine/python3"
 }
 
+@test "a failure on this machine names its Python, too" {
+    python_in_path
+    expect 1 run -n 1 -- python3 -c 'import absent_module'
+    stderr_has "exit status 1 under $python"
+    [[ $stderr != *python=* ]]
+}
+
 @test "a slow lead hands over to a host only if its files reach the user" {
     project true
     cp "$programs"/{resting,common}.py project

@@ -149,19 +149,20 @@ change_speed(struct worker *w, struct err *err)
 
 /* ---- the program's process ----------------------------------------------- */
 
-/* On another machine, python3 may be another one than the user thinks. */
+/* python3 may be another one than the user thinks, so the error has its path
+ * unless the command has. */
 static int
 explain_status(const struct agent *a, int status, struct err *err)
 {
     struct buf python = BUF_INIT(PATH_MAX);
     const struct join *j = &a->w->join;
-    bool is_named =
-        j->is_elsewhere && program_env_name_python(&a->job.program, &python);
+    const struct program *p = &a->job.program;
+    bool is_named = program_env_name_python(p, &python) &&
+                    (j->is_elsewhere || *p->argv[0] != '/');
 
-    err_set(err, ERR_FAIL, "`%.200s` ended with exit status %d%s%s%s",
-            a->job.program.text, status, is_named ? " under " : "",
-            is_named ? python.data : "",
-            is_named && !a->has_joined && !j->is_joiner
+    err_set(err, ERR_FAIL, "`%.200s` ended with exit status %d%s%s%s", p->text,
+            status, is_named ? " under " : "", is_named ? python.data : "",
+            is_named && !a->has_joined && j->is_elsewhere && !j->is_joiner
                 ? " (python= behind the host names another interpreter)"
                 : "");
     buf_release(&python);
