@@ -132,7 +132,19 @@ run_giver(const char *const *arg, int *status, struct err *err)
 static int
 run_installer(const char *const *arg, int *status, struct err *err)
 {
-    return bundle_run_installer(arg[0], arg[1], arg + 2, status, err);
+    return bundle_run_installer(arg[0], arg[1], arg[2], arg + 3, status, err);
+}
+
+static int
+greet_with_client(const char *const *arg, int *status, struct err *err)
+{
+    (void)arg;
+    *status = 0;
+    if (!bundle_has_client())
+        return err_set(err, ERR_CONFIG,
+                       "libebsp.so.1 or the Python package is not installed");
+    greet();
+    return 0;
 }
 
 static const struct role {
@@ -143,7 +155,7 @@ static const struct role {
     {"--tunnel-to", 2, run_near_end}, {"--tunnel", 0, run_far_end},
     {"--send", 3, run_sender},        {"--receive", 0, run_receiver},
     {"--fetch", 4, run_fetcher},      {"--give", 0, run_giver},
-    {"--install", 3, run_installer},
+    {"--install", 4, run_installer},  {"--has-client", 0, greet_with_client},
 };
 
 /* Ends as its child has, so that the launcher can tell what has happened. */

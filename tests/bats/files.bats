@@ -5,6 +5,7 @@
 # it is.
 # shellcheck disable=SC2016,SC2034,SC2154 # scripts; variables of the helpers
 load ebsp
+load jobs
 load program
 load join
 load python
@@ -135,6 +136,30 @@ send() {
     expect 1 run -n 1 -- python3 -c 'import absent_module'
     stderr_has "exit status 1 under $python"
     [[ $stderr != *python=* ]]
+}
+
+# send_softmax: with --send-ebsp, for a Python that knows nothing of ebsp.
+send_softmax() {
+    cp "$EBSP_SRCDIR/examples/softmax.py" project
+    unset PYTHONPATH EBSP_LIBRARY LD_LIBRARY_PATH
+    expect 0 run "${hosts[@]}" --send project --send-ebsp -- "$python" softmax.py
+}
+
+@test "with --send-ebsp a script imports the package of the ebsp that its host has" {
+    project true
+    send_softmax
+    [[ $stderr != *'sending ebsp'* ]]
+}
+
+# bats test_tags=slow
+@test "a host with the bare command gets ebsp for a script, but not for a job" {
+    project true
+    cp --remove-destination "$EBSP" home/bin/ebsp
+    blobs_job j.json 'del(.workers)'
+    expect 0 train j.json "${hosts[@]}" --send-ebsp
+    [[ $stderr != *'sending ebsp'* ]]
+    send_softmax
+    stderr_has 'sending ebsp ('
 }
 
 @test "a slow lead hands over to a host only if its files reach the user" {

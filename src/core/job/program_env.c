@@ -256,6 +256,25 @@ offer_bundle(const char *bundle, struct err *err)
     return unsetenv(BUNDLE);
 }
 
+/* A host keeps an ebsp that has both, but its Python need not know of them. */
+static int
+offer_installed(struct err *err)
+{
+    char *folder = NULL, *library = NULL;
+    int r =
+        installed_find_folder(INSTALLED_PYTHON, "ebsp/__init__", &folder, err);
+
+    if (r == 0)
+        r = installed_find(INSTALLED_LIBRARIES, "libebsp", &library, err);
+    if (r == 0 && folder && library)
+        r = setenv("EBSP_LIBRARY", library, false) == 0
+                ? add_to_list("PYTHONPATH", folder, "", true, err)
+                : err_nomem(err);
+    mem_free(folder);
+    mem_free(library);
+    return r;
+}
+
 static bool
 is_python(const struct program *p)
 {
@@ -472,6 +491,8 @@ program_env_enter(struct program *p, const char *text, enum program_site site,
     }
     if (r == 0 && bundle)
         r = offer_bundle(bundle, err);
+    else if (r == 0 && host.gets_ebsp)
+        r = offer_installed(err);
     if (r == 0 && host.python)
         r = use_python(p, host.python, err);
     json_object_foreach(json_object_get(doc.root, "files"), name, v)

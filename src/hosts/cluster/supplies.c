@@ -109,6 +109,7 @@ cluster_list_supplies(struct cluster *c, const struct job *j, struct err *err)
         return err_wrap(err, "--send %s", o->send);
     if (o->send_ebsp && name_bundle(c->remotes, err) != 0)
         return err_wrap(err, "--send-ebsp");
+    c->remotes->needs_client = job_is_program(j);
     for (size_t i = 0; i < c->hosts.n; i++) {
         const struct host *host = &c->hosts.v[i];
         struct remote *r;

@@ -41,6 +41,7 @@ describe_session(const struct process *p, struct texts *t)
         t->parent[0] = "--install";
         t->parent[1] = all->bundle;
         t->parent[2] = ebsp;
+        t->parent[3] = all->needs_client ? "--has-client" : "--receive";
         return (struct ssh_session){t->parent, "sh", none, true};
     }
     if (p->step == REMOTE_SEND) {

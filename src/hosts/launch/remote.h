@@ -40,6 +40,7 @@ struct remotes {
      * get a tunnel: "--ddp"; or NULL. */
     const char *links_for;
     char bundle[BUNDLE_CAP_NAME]; /* name of the one to send; "": none */
+    bool needs_client; /* an ebsp without libebsp.so and package will not do */
     char *folder, *there; /* the folder to send, here and on a host; or NULL */
     struct buf manifest;  /* of that folder, as a block */
     struct send_names left_out; /* of it, and a program may miss them */

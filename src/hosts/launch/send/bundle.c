@@ -153,6 +153,21 @@ add_client(struct bundle *b, struct err *err)
     return r;
 }
 
+bool
+bundle_has_client(void)
+{
+    char *library = NULL, *package = NULL;
+    bool has =
+        installed_find(INSTALLED_LIBRARIES, "libebsp", &library, NULL) == 0 &&
+        installed_find(INSTALLED_PYTHON, "ebsp/__init__", &package, NULL) ==
+            0 &&
+        library && package;
+
+    mem_free(library);
+    mem_free(package);
+    return has;
+}
+
 /* ---- the whole ----------------------------------------------------------- */
 
 /* Sizes and times tell a change: to read all files would delay every run. */

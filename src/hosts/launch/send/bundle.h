@@ -13,6 +13,7 @@
 #ifndef EBSP_HOSTS_LAUNCH_SEND_BUNDLE_H
 #define EBSP_HOSTS_LAUNCH_SEND_BUNDLE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -41,13 +42,16 @@ struct bundle {
 /* Finds the files.  Release it also after a failure. */
 int bundle_init(struct bundle *b, struct err *err);
 void bundle_release(struct bundle *b);
+/* Has this ebsp what a program needs: libebsp.so.1 and the Python package? */
+bool bundle_has_client(void);
 
 /* ---- install.c ----------------------------------------------------------- */
 
-/* `ssh` runs sh on the host, and `own` is where the host may have ebsp.  Prints
- * a greeting (wire/join.h) when the host has answered.  *status is that of
- * waitpid for ssh. */
-int bundle_run_installer(const char *name, const char *own,
+/* `ssh` runs sh on the host, and `own` is where the host may have ebsp.  That
+ * one is kept if "ebsp worker" with the option `trial` greets as this version.
+ * Prints a greeting (wire/join.h) when the host has answered.  *status is that
+ * of waitpid for ssh. */
+int bundle_run_installer(const char *name, const char *own, const char *trial,
                          const char *const *ssh, int *status, struct err *err);
 
 #endif

@@ -20,14 +20,18 @@
 
 /* The shell reads all of this block before it runs any of it, and the tar file
  * is sent only after WANTED.  So the shell takes none of the file for commands.
- * A bundle gets its name when it is complete and has proved to run. */
+ * A bundle gets its name when it is complete and has proved to run.  A host of
+ * another architecture keeps its own ebsp, also if that lacks a part. */
 static const char script[] =
     "echo; echo \"$greeting\"\n"
-    "\"$own\" worker --receive </dev/null 2>/dev/null |\n"
-    "    grep -qxF \"$greeting\" && exit $not_needed\n"
+    "greets() {\n"
+    "    \"$own\" worker $1 </dev/null 2>/dev/null | grep -qxF \"$greeting\"\n"
+    "}\n"
+    "greets $trial && exit $not_needed\n"
     "to=$HOME/" BUNDLE_CACHE "/$name\n"
     "[ ! -x \"$to/ebsp\" ] || exit 0\n"
     "if [ \"$(uname -sm)\" != \"$system\" ]; then\n"
+    "    greets --receive && exit $not_needed\n"
     "    echo \"the host is $(uname -sm), but this ebsp is for $system\" >&2\n"
     "    exit 3\n"
     "fi\n"
@@ -118,21 +122,21 @@ write_bundle(int fd, struct err *lost, struct err *err)
 
 /* `own` has no character that is special to a shell, but for a leading ~/. */
 static void
-write_script(int fd, const char *name, const char *own)
+write_script(int fd, const char *name, const char *own, const char *trial)
 {
     struct utsname u = {0};
 
     (void)uname(&u);
     dprintf(fd,
-            "{\nname=%s own=%s not_needed=%d system='%s %s'\n"
+            "{\nname=%s own=%s trial=%s not_needed=%d system='%s %s'\n"
             "greeting='" JOIN_GREETING "%d %s'\n%s}\n",
-            name, own, BUNDLE_NOT_NEEDED, u.sysname, u.machine, WIRE_VERSION,
-            join_version(), script);
+            name, own, trial, BUNDLE_NOT_NEEDED, u.sysname, u.machine,
+            WIRE_VERSION, join_version(), script);
 }
 
 int
-bundle_run_installer(const char *name, const char *own, const char *const *ssh,
-                     int *status, struct err *err)
+bundle_run_installer(const char *name, const char *own, const char *trial,
+                     const char *const *ssh, int *status, struct err *err)
 {
     struct err lost = ERR_INIT;
     struct piped shell;
@@ -140,7 +144,7 @@ bundle_run_installer(const char *name, const char *own, const char *const *ssh,
 
     if (piped_start(&shell, ssh, false, err) != 0)
         return -1;
-    write_script(shell.to, name, own);
+    write_script(shell.to, name, own, trial);
     if (piped_pass_lines(&shell, WANTED))
         r = write_bundle(shell.to, &lost, err);
     *status = piped_wait(&shell);
