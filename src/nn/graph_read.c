@@ -253,27 +253,36 @@ type_of(const json_t *layer)
 }
 
 int
-graph_name_layers(json_t *layers, struct err *err)
+graph_name_further_layers(json_t *layers, size_t first, json_t *counts,
+                          struct err *err)
 {
-    char name[LAYER_NAME];
-
-    for (size_t i = 0; i < json_array_size(layers); i++) {
+    for (size_t i = first; i < json_array_size(layers); i++) {
         json_t *layer = json_array_get(layers, i);
         const struct layer_type *t = type_of(layer);
-        size_t number = 1;
+        json_int_t number;
 
-        if (!t || json_object_get(layer, "name"))
+        if (!t)
             continue;
-        for (size_t k = 0; k < i; k++) {
-            const struct layer_type *other = type_of(json_array_get(layers, k));
-
-            number += other && !strcmp(other->prefix, t->prefix);
-        }
-        str_printf(name, sizeof name, "%s%zu", t->prefix, number);
-        if (json_object_set_new(layer, "name", json_string(name)) != 0)
+        number = json_integer_value(json_object_get(counts, t->prefix)) + 1;
+        if (json_object_set_new(counts, t->prefix, json_integer(number)) != 0 ||
+            (!json_object_get(layer, "name") &&
+             json_object_set_new(layer, "name",
+                                 json_sprintf("%s%" JSON_INTEGER_FORMAT,
+                                              t->prefix, number)) != 0))
             return err_nomem(err);
     }
     return 0;
+}
+
+int
+graph_name_layers(json_t *layers, struct err *err)
+{
+    json_t *counts = json_object();
+    int r = counts ? graph_name_further_layers(layers, 0, counts, err)
+                   : err_nomem(err);
+
+    json_decref(counts);
+    return r;
 }
 
 static int

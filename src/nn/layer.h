@@ -94,6 +94,11 @@ struct graph {
 extern const struct layer_type *const layer_types[];
 const struct layer_type *layer_type_find(const char *name);
 
+/* graph_name_layers for a list that grows.  The object `counts` has the number
+ * of layers before `first` for each prefix, and is brought up to date. */
+int graph_name_further_layers(json_t *layers, size_t first, json_t *counts,
+                              struct err *err);
+
 /* Reads "freeze" of a job, when all layers are read. */
 int graph_freeze(struct graph *g, const struct jcur *job, struct err *err);
 

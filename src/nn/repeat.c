@@ -11,6 +11,8 @@
 struct unroller {
     json_t *layers;  /* the result so far */
     json_t *sources; /* for json_doc.sources */
+    size_t n_named;  /* the first layers, which have their names */
+    json_t *counts;  /* of these, for graph_name_further_layers */
     /* The name of what the next layer reads by default, or NULL if that is the
      * last of `layers`.  It is set behind a layer that was left out. */
     const char *before;
@@ -82,14 +84,18 @@ resolve_inputs(const struct scope *s, json_t *layer)
 
 /* The name of what the next layer reads by default; NULL: out of memory. */
 static const char *
-find_before(const struct unroller *u)
+find_before(struct unroller *u)
 {
     json_t *last = json_array_get(u->layers, json_array_size(u->layers) - 1);
 
     if (u->before)
         return u->before;
-    if (!get_name(last) && graph_name_layers(u->layers, u->err) != 0)
+    if (get_name(last))
+        return get_name(last);
+    if (graph_name_further_layers(u->layers, u->n_named, u->counts, u->err) !=
+        0)
         return NULL;
+    u->n_named = json_array_size(u->layers);
     /* A malformed layer has no name; graph_new will refuse it. */
     return get_name(last) ? get_name(last) : "input";
 }
@@ -288,10 +294,13 @@ repeat_unroll(struct json_doc *job, struct err *err)
         return 0;
     u.layers = json_array();
     u.sources = json_object();
-    r = u.layers && u.sources ? add_list(&u, &top, &list) : err_nomem(err);
+    u.counts = json_object();
+    r = u.layers && u.sources && u.counts ? add_list(&u, &top, &list)
+                                          : err_nomem(err);
     if (r == 0 && json_object_set(job->root, "layers", u.layers) != 0)
         r = err_nomem(err);
     json_decref(u.layers);
+    json_decref(u.counts);
     job->sources = u.sources;
     return r;
 }
