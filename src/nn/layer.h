@@ -14,6 +14,7 @@
 #define LAYER_NAME   64
 #define LAYER_KEYS   "type", "name", "input" /* valid for every layer */
 
+struct curve;
 struct layer;
 struct layer_reader;
 struct outline;
@@ -31,6 +32,9 @@ struct layer_type {
      * keys and inputs are checked; it may be this one.  NULL: the input must
      * not be a sequence. */
     const struct layer_type *for_sequences;
+    /* The curve of an activation that has parameters, which all units share.
+     * Other types have NULL. */
+    const struct curve *curve;
 
     /* Reads and checks the options against the shapes of the inputs; fills
      * l->opt, l->out and l->flop and adds segments. */

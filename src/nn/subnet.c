@@ -43,7 +43,7 @@ get_units_key(const struct layer *l)
 static bool
 has_weights(const struct layer *l)
 {
-    return l->n_seg > 0 && l->type != &layer_prelu && l->type != &layer_xielu;
+    return l->n_seg > 0 && !l->type->curve;
 }
 
 /* In a language model only the hidden units of a perceptron are free: those of

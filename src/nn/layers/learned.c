@@ -51,20 +51,14 @@ xielu_at(float x, const float *factor)
                           {0, e - x}};
 }
 
-static const struct curve *
-get_curve(const struct layer *l)
-{
-    static const struct curve prelu = {1, {"weight"}, {0.25}, false, prelu_at};
-    static const struct curve xielu = {
-        2, {"alpha_p", "alpha_n"}, {0.8, 0.8 - XIELU_BETA}, true, xielu_at};
-
-    return l->type == &layer_prelu ? &prelu : &xielu;
-}
+static const struct curve prelu = {1, {"weight"}, {0.25}, false, prelu_at};
+static const struct curve xielu = {
+    2, {"alpha_p", "alpha_n"}, {0.8, 0.8 - XIELU_BETA}, true, xielu_at};
 
 static int
 read_learned(const struct layer_reader *r, struct layer *l, struct err *err)
 {
-    const struct curve *c = get_curve(l);
+    const struct curve *c = l->type->curve;
 
     layer_same_shape(r, l, 1.0);
     for (size_t k = 0; k < c->n_params; k++) {
@@ -209,7 +203,7 @@ append(struct plan *p, const struct layer *l, const struct tensor *result,
     if (!o)
         return -1;
     *(struct job *)o->ctx =
-        (struct job){.curve = get_curve(l), .n = count_elements(x)};
+        (struct job){.curve = l->type->curve, .n = count_elements(x)};
     return 0;
 }
 
@@ -249,6 +243,7 @@ static const char *const keys[] = {LAYER_KEYS, NULL};
         .min_inputs = 1,                                                       \
         .max_inputs = 1,                                                       \
         .for_sequences = &layer_##type,                                        \
+        .curve = &(type),                                                      \
         .read = read_learned,                                                  \
         .forward = forward_learned,                                            \
         .backward = backward_learned,                                          \
