@@ -363,23 +363,22 @@ static void
 tell_if_late(struct trained_model *m, double now)
 {
     double late = (double)LATE_NS / (double)NS_PER_S;
+    bool is_asked = m->saved.pending != SAVE_NOT_ASKED;
     char unsaved[WIRE_TEXT_CAP];
 
     if (m->saved.is_late ||
         !checkpoint_timer_is_due(&m->saved.clock, now - late))
         return;
-    m->saved.is_late = true;
-    if (m->saved.pending != SAVE_NOT_ASKED)
+    m->saved.is_late = is_asked || has_long_round(m);
+    if (is_asked)
         log_warn(m->c.log, "checkpoint",
                  "a checkpoint is overdue, because the workers have not come "
                  "to the end of a step: %s are not saved",
                  trained_model_describe_unsaved(m, unsaved, sizeof unsaved));
-    else if (has_long_round(m))
+    else if (m->saved.is_late)
         log_warn(m->c.log, "checkpoint",
                  "a checkpoint is overdue, because a round of local steps has "
                  "not ended: with fewer steps in a round a failure loses less");
-    else
-        m->saved.is_late = false;
 }
 
 /* After a failure the writer asks for the next checkpoint itself. */

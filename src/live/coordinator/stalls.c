@@ -108,6 +108,8 @@ is_later_than(const struct worker_slot *w, int64_t limit_ns)
 
 /* ---- naming -------------------------------------------------------------- */
 
+/* These warnings send the user to the host, so they have the name that ssh and
+ * add-worker take.  w->host is what the machine calls itself. */
 static const char *
 name_host(const struct worker_slot *w)
 {
