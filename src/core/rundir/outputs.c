@@ -84,7 +84,8 @@ static const char *const of_run[] = {
     IN_RUN("checkpoint-+([0-9])/" CHECKPOINT_FILES),
     IN_RUN("tensorboard"),
     IN_RUN("tensorboard/events.out.*"),
-    "@(events.@(jsonl|jsonl.new|pack)|stats.json|log|ctl|models|files)",
+    "@(events.@(jsonl|jsonl.new|pack)|@(stats|hosts).json)",
+    "@(log|ctl|models|files)",
     "models/*",
     NULL};
 static const char *const of_checkpoint[] = {CHECKPOINT_FILES, NULL};
