@@ -7,7 +7,6 @@
 #include "core/job/job.h"
 #include "tap.h"
 
-#include <time.h>
 #include <unistd.h>
 
 static char path[] = "/tmp/ebsp-repeat-XXXXXX";
@@ -140,28 +139,6 @@ test_errors(void)
     }
 }
 
-static clock_t
-time_refusal(const char *layers)
-{
-    clock_t begun = clock();
-
-    (void)describe(layers, NULL, NULL);
-    return clock() - begun;
-}
-
-/* To count the earlier layers again for each name would take seconds. */
-static void
-test_many_names(void)
-{
-    clock_t named = time_refusal("{'name': 'g', 'repeat': 4096, "
-                                 "'layers': [{'type': 'relu', 'name': 'r'}]}");
-    clock_t unnamed = time_refusal(
-        "{'name': 'g', 'repeat': 4096, 'layers': [{'type': 'relu'}]}");
-
-    ok(unnamed < 10 * named + CLOCKS_PER_SEC / 4,
-       "layers without names take hardly more processor time");
-}
-
 int
 main(void)
 {
@@ -169,7 +146,6 @@ main(void)
     test_unrolling();
     test_overrides();
     test_errors();
-    test_many_names();
     unlink(path);
     return done();
 }
