@@ -28,9 +28,10 @@ setup() {
 @test "balance: an overlap is that of local, and loses no sample" {
     close balance:steps=4,overlap=2 local:steps=4,overlap=2
     printf '%s\n' 'worker:0 computing 3 kill' >schedule
-    expect 0 chaos j.json -r run --schedule schedule --pace 1 --slow 1:200 \
-        --slow 2:2 -p balance:steps=4,overlap=2
-    json_true run/summary.json '.samples == 1920'
+    # The first order is not slowed down: on a busy machine it would take minutes.
+    disturb 'slow all:1' j.json --epochs 50 --pace 2 -p balance:steps=4,overlap=2 \
+        --slow "1:steps(1,1,1,1$(printf ',200%.0s' {1..200}))" --slow 2:2
+    json_true run/summary.json '.samples == 50 * 480'
     replays
 }
 

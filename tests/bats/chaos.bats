@@ -79,10 +79,11 @@ END
     rm -rf run
     cat >schedule <<'END'
 worker:3 idle kill
-worker:4 idle stop 2s
+worker:4 idle stop 60s
 worker:4 stopping kill
 END
-    chaos --schedule schedule j.json -- --epochs 1 --pace 10 --slow 0:30
+    chaos --schedule schedule j.json -- --epochs 1 --pace 100 \
+        --slow '0:steps(1,1,1,1,1,1,1,1,1,20)'
     [ "$status" -eq 0 ]
     checked end faults samples processes
     hit >>states
@@ -196,11 +197,14 @@ END
     ended "$sleeper"
 }
 
+stop_after_recovery() { wait_for log ': recovered' 60 && ebsp ctl run stop; }
+
 @test "a fault that was never injected is reported" {
-    blobs '.epochs = 2'
+    blobs '.epochs = 1000000'
     printf '%s\n' 'worker computing 2 kill' '' \
         'worker computing 1000000 kill' >schedule
-    chaos --schedule schedule j.json
+    bg stop.log stop_after_recovery
+    chaos --schedule schedule j.json -- --pace 20
     [ "$status" -eq 1 ]
     json_true report '.ok == false and .checks.end.verdict == "ok"'
     json_true report '.checks.faults.text | test("line 3 of the schedule")'

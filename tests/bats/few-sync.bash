@@ -16,9 +16,8 @@ live() {
 
 # survives SPEC: two workers are killed, and each sample is used once.
 survives() {
-    rm -rf run
     printf '%s\n' 'worker:0 computing 3 kill' 'worker:1 computing 6 kill' >schedule
-    expect 0 chaos j.json -r run --schedule schedule --pace 2 -p "$1"
+    disturb 'pace 0' j.json --epochs 50 --pace 50 -p "$1"
     stdout_has "ok      samples"
     json_true run/summary.json '.status == "done"'
     replays

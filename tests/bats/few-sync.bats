@@ -83,7 +83,7 @@ load ../tools/rogue
     live "$policy,via=worker,version=1.0"
     events_of add 'map(.weight) == [1, 1, 1, 1]'
     # Worker 0 does most of its shard alone: only the end of that counts less.
-    live local:steps=1,quorum=0.75,weight=equal --set assignment.type=iid --pace 1 --slow 0:100
+    live local:steps=1,quorum=0.75,weight=equal --set assignment.type=iid --pace 5 --slow 0:20
     events_of commit 'map(select(.pushes == 1).weight) | first == 1 and last == 1 / 3'
 }
 
@@ -299,12 +299,12 @@ stall_mix() {
 
 # bats test_tags=heavy
 @test "the work that a killed worker carries is done again" {
-    job '.epochs = 20'
+    job
     survives local:steps=16,cycle=0.5
     survives fedbuff:k=2,steps=3
     survives blend:refresh=0.5
     survives subnet:steps=4
     survives salf
-    job '.epochs = 20 | .assignment = {type: "iid", repeat: true}'
-    survives local:limit=7
+    job '.assignment = {type: "iid", repeat: true}'
+    survives local:limit=175
 }

@@ -77,6 +77,37 @@ hurry() {
     ebsp ctl run pace 1 || true
 }
 
+# disturb REQUEST ARG...: a run in run/ goes through the faults of the file
+# "schedule", and passes the checks of ebsp chaos, whose words are in $output.
+# Give it a pace and a length that outlast the faults by far.  After the recovery,
+# this request of ebsp ctl brings it to its end, such as "pace 0" or "stop".
+# shellcheck disable=SC2034,SC2154 # stdout_has reads output, finish sets status
+disturb() {
+    local pid
+    # what a sanitizer keeps of freed memory is no growth
+    export ASAN_OPTIONS=${ASAN_OPTIONS:+$ASAN_OPTIONS:}quarantine_size_mb=1
+    rm -rf run log
+    bg log ebsp chaos --schedule schedule -r run "${@:2}"
+    pid=$!
+    within 60 are_faults_over "$pid" || { cat log && return 1; }
+    # shellcheck disable=SC2086 # the words of the request
+    ebsp ctl run $1 || true # the run may be over
+    finish "$pid"
+    cat log
+    output=$(<log)
+    [ "$status" -eq 0 ]
+}
+
+# are_faults_over PID: ebsp chaos has ended, or each process of the schedule has
+# recovered.  A count would not tell, because a fault that is late is repeated.
+are_faults_over() {
+    local role
+    ! is_gone "$1" || return 0
+    while read -r role _; do
+        grep -qs "${role/:/ }: recovered" log || return
+    done <schedule
+}
+
 # own_data NAME: sets `data`, the option that gives a job for data of one's own
 # some: three classes.
 # shellcheck disable=SC2034 # data is the caller's

@@ -100,10 +100,10 @@ load few-sync
 
 # bats test_tags=slow
 @test "each sample is used once when workers are killed" {
-    job '.epochs = 20'
+    job
     survives subnet:steps=4,fit=1,every=8
     survives subnet:steps=4,keep=0.7,rank=change
     survives salf:divide=expected
-    job '.epochs = 20 | .workers = 7'
+    job '.workers = 7'
     survives local:steps=2,threshold=0.01,subset=1
 }

@@ -52,22 +52,9 @@ fails() {
     stderr_has "the parameters differ"
 }
 
-# is_recovered: from all faults of the schedule.
-is_recovered() { [ "$(grep -c ': recovered' log)" -ge "$(wc -l <schedule)" ]; }
-
 # survives ARG...: a run goes through the schedule, and passes the checks.
 survives() {
-    local pid
-    # what a sanitizer keeps of freed memory is no growth
-    export ASAN_OPTIONS=${ASAN_OPTIONS:+$ASAN_OPTIONS:}quarantine_size_mb=1
-    rm -rf run log
-    bg log ebsp chaos --schedule schedule --replay -r run j.json --pace 20 "$@"
-    pid=$!
-    within 60 is_recovered
-    expect 0 ctl run stop --wait
-    finish "$pid" 60
-    cat log
-    [ "$status" -eq 0 ]
+    disturb 'stop --wait' --replay j.json --pace 20 "$@"
     [ "$(grep -cE '^ok +(faults|samples|replay) ' log)" -eq 3 ]
 }
 

@@ -4,6 +4,7 @@
 # The other subcommands with a run of programs; programs on other hosts.
 # shellcheck disable=SC2016,SC2154 # scripts; variables of sshd.bash
 load ebsp
+load jobs
 load program
 load ../tools/sshd
 
@@ -101,9 +102,8 @@ END
 
 @test "chaos disturbs agents and finds all in order" {
     printf '%s\n' 'worker:1 computing 5 kill' 'worker:0 computing 20 cut' \
-        'worker:2 computing 30 stop 100ms' >faults
-    expect 0 chaos --schedule faults -r run -n 3 --pace 20 -- \
-        ./client epochs=12 ahead=2 orphan=1
+        'worker:2 computing 30 stop 100ms' >schedule
+    disturb 'pace 0' -n 3 --pace 20 -- ./client epochs=100 ahead=2 orphan=1
     stdout_has "exactly once"
     stdout_has "none is left"
 }

@@ -4,6 +4,7 @@
 # Programs in lockstep whose sums parameter servers compute.
 # shellcheck disable=SC2154 # variables of the loaded files
 load ebsp
+load jobs
 load python
 
 shares=$EBSP_BUILDDIR/tests/tools/shares
@@ -40,9 +41,8 @@ near() {
 }
 
 @test "the share of a member that is killed or cut off counts whole or not at all" {
-    printf '%s\n' 'worker:1 pushing 4 kill' 'worker:2 computing 9 cut' >faults
-    expect 0 chaos --schedule faults -r run -n 3 -p "$restless" --servers 2 \
-        --pace 10 -- "$shares" 60 300000
+    printf '%s\n' 'worker:1 pushing 4 kill' 'worker:2 computing 9 cut' >schedule
+    disturb 'pace 0' -n 3 -p "$restless" --servers 2 --pace 200 -- "$shares" 60 300000
     near 1e-5 60
 }
 

@@ -128,8 +128,8 @@ same_bits() {
 
 @test "compressed parameters replay after a worker is killed or cut off" {
     blobs_job job.json '.workers = 3 | .compress_back = "int4"'
-    printf '%s\n' 'worker:0 computing 3 kill' 'worker:1 computing 6 cut' >faults
-    expect 0 chaos job.json -r run --schedule faults --pace 2 -p asp --servers 2
+    printf '%s\n' 'worker:0 computing 3 kill' 'worker:1 computing 6 cut' >schedule
+    disturb 'pace 0' job.json --epochs 20 --pace 100 -p asp --servers 2
     replays_exactly run
 }
 

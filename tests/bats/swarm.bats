@@ -118,10 +118,10 @@ gpt() {
 @test "workers and the coordinator are killed, and the model stays that of bsp" {
     printf '%s\n' 'worker:0 computing 3 kill' 'worker:1 computing 9 cut' \
         'worker:2 computing 14 kill' 'coordinator committing 8 kill' >schedule
-    expect 0 chaos --schedule schedule --replay -r run j.json -n 3 --pace 20 \
+    disturb 'pace 0' --replay j.json -n 3 --epochs 4 --pace 100 \
         --set checkpoint_every=0.5
     [ "$(grep -cE '^ok +(faults|samples|replay) ' <<<"$output")" -eq 3 ]
-    near "$(loss_of run)" "$(loss_of_bsp)"
+    near "$(loss_of run)" "$(loss_of_bsp --epochs 4)"
 }
 
 # bats test_tags=heavy
