@@ -87,9 +87,10 @@ good() {
 
 @test "kill -9 after a request to stop" {
     # worker 1 has nothing left, and is stopped, when the other one ends
-    start -n 2 -p asp --pace 100 --slow 0:20 --set epochs=1 --set batch=240
+    start -n 2 -p asp --pace 100 --slow 0:1000 --set epochs=1 --set batch=240
     within 10 has_events 1 '"event":"idle","rank":1'
     kill -STOP "$(pid_of 1)"
+    expect 0 ctl run slow 0:1
     wait_for run/events.jsonl '"event":"end"'
     kill -KILL "$(pid_of 1)"
     finish "$train" 8

@@ -65,7 +65,8 @@ put_back() {
 }
 
 @test "programs wait for their only host, in lockstep and with dealt mini-batches" {
-    for way in "balance -- $EBSP_BUILDDIR/tests/tools/shares" "asp -- ./client samples=2000"; do
+    for way in "balance -- $EBSP_BUILDDIR/tests/tools/shares 1500" \
+        "asp -- ./client samples=2000"; do
         rm -rf run
         # shellcheck disable=SC2086 # policy and command
         start run --hosts 127.0.0.1 -p $way
@@ -154,7 +155,7 @@ comes_back() {
 }
 
 @test "the mini-batches that a silent program has read ahead go to the others" {
-    start run --hosts 127.0.0.1,local "${quickly[@]}" -p asp -- ./client
+    start run --hosts 127.0.0.1,local "${quickly[@]}" -p asp -- ./client samples=4000
     touch down
     kill -STOP "$(agent_of 0)"
     completes
@@ -190,7 +191,7 @@ crash() {
     for hosts in 127.0.0.1 127.0.0.1,local; do
         rm -rf run
         start run --supervise --hosts "$hosts" --send sent --chdir sent \
-            -p asp -- "$PWD/client"
+            -p asp -- "$PWD/client" samples=4000
         if [ "$hosts" = 127.0.0.1 ]; then
             touch down
             crash
@@ -281,14 +282,14 @@ lose_names() {
     mkdir sent
     local options=(--ssh ./ssh --send sent)
     invite run "${options[@]}" --chdir sent --hosts 127.0.0.1 -p asp --pace 20 \
-        -- "$PWD/client"
+        -- "$PWD/client" samples=2000
     wait_for run/events.jsonl '"event":"push"'
     kill "${pids[-1]}"
     finish "${pids[-1]}"
     sed -i "3i until [ -e '$PWD/go' ]; do sleep 0.05; done" ssh
     bg log ebsp run --resume run "${options[@]}"
     run=$!
-    joiner a invitation -- "$PWD/client"
+    joiner a invitation -- "$PWD/client" samples=2000
     wait_for a.log 'the run is being resumed'
     touch go
     wait_for a.log 'has admitted'

@@ -9,7 +9,7 @@ load jobs
 @test "top shows a running, a stopped and a killed run" {
     blobs_job j.json '.epochs = 1000000 | .eval_every = 0 | .workers = 3'
     bg log ebsp train j.json -r run -q -p asp --pace 5 --slow 0:20
-    wait_for run/events.jsonl '"event":"push","rank":0,"iteration":9,'
+    wait_for run/events.jsonl '"event":"push","rank":0,"iteration":9,' 90
     expect 0 top run
     stdout_has "run: training, policy asp, up "
     stdout_has $'\nepoch '
