@@ -256,10 +256,10 @@ emulate(double fixed, uint32_t flags, uint64_t samples)
 {
     struct msg_collect m = {
         .flags = flags, .batches = 14, .total = 4, .samples = samples};
-    struct job j = {.workers = 2, .emulation.fixed = fixed ? fixed : 0.1};
+    struct job j = {.workers = 2, .emulation.fixed = fixed > 0 ? fixed : 0.1};
     double size;
 
-    if (fixed)
+    if (fixed > 0)
         j.doc.root = json_pack("{s:{s:f}}", "emulate", "fixed", fixed);
     size = call_times_get_size(&m, &j);
     json_decref(j.doc.root);
