@@ -409,6 +409,21 @@ coordinator_save_timed(struct coordinator *co)
     }
 }
 
+void
+coordinator_tell_of_unsaved(const struct coordinator *co)
+{
+    char unsaved[WIRE_TEXT_CAP];
+
+    if (!co->placement->save)
+        return;
+    for (const struct trained_model *m = co->model;
+         m < co->model + co->n_models; m++)
+        if (trained_model_count_unsaved(m) > 0)
+            log_warn(
+                m->c.log, "checkpoint", "the run ends at once: %s are lost",
+                trained_model_describe_unsaved(m, unsaved, sizeof unsaved));
+}
+
 const char *
 coordinator_get_checkpoint(const struct coordinator *co)
 {

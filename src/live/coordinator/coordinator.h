@@ -272,6 +272,8 @@ int coordinator_summary(const struct coordinator *co, struct buf *to,
 /* Path of the last checkpoint written, or NULL.  With "models" it is the folder
  * of all of them, once each has a checkpoint. */
 const char *coordinator_get_checkpoint(const struct coordinator *co);
+/* Says how much work is lost if this process ends now. */
+void coordinator_tell_of_unsaved(const struct coordinator *co);
 /* Has a checkpoint with at least so many updates been written? */
 bool coordinator_has_saved(const struct coordinator *co, uint64_t version);
 

@@ -8,7 +8,8 @@
 #include <stdint.h>
 
 /* Does this signal force the end?  It has come after_ns after the first.
- * is_scheduled: the run is in an allocation of Slurm. */
+ * is_scheduled: the run is in an allocation of Slurm, or the first signal was
+ * a scheduler's warning. */
 bool second_signal_forces(int signum, int64_t after_ns, bool is_scheduled);
 
 #endif

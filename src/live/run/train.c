@@ -40,6 +40,10 @@
 #define MAX_NOTES      4
 #define EXIT_LIMIT_NS  (5 * NS_PER_S) /* until processes are killed */
 
+/* These stop a run.  A scheduler sends the last two before it ends a job. */
+static const int stopping[] = {SIGINT,  SIGTERM, SIGHUP,
+                               SIGQUIT, SIGUSR1, SIGUSR2};
+
 struct running {
     struct train *t;
     char *run;        /* run directory */
@@ -51,9 +55,9 @@ struct running {
     uv_prepare_t flush; /* flushes events before the loop sleeps */
     uv_timer_t later;   /* wakes the loop for a flush that came too early */
     uint64_t flushed_ms;
-    uv_signal_t signal[5];
+    uv_signal_t signal[ARRAY_LEN(stopping)];
     int64_t signalled_ns; /* when the first of them came */
-    bool scheduled;       /* runs in an allocation of Slurm */
+    bool scheduled;       /* under Slurm, or a scheduler has sent a signal */
     struct coordinator *coordinator;
     struct workers *workers;
     struct launcher *launcher; /* starts and ends the processes */
@@ -305,6 +309,7 @@ interrupt(struct running *r, int signum, const char *by)
         return;
     progress_clear(&r->progress);
     r->t->signal = signum;
+    r->scheduled |= signum == SIGUSR1 || signum == SIGUSR2;
     r->signalled_ns = clock_now_ns();
     launcher_ask_to_stay(r->launcher);
     fprintf(stderr, "%s: %s%s: saving a checkpoint%s\n", r->t->options->command,
@@ -321,6 +326,7 @@ on_signal(uv_signal_t *h, int signum)
     if (r->t->signal &&
         second_signal_forces(signum, clock_now_ns() - r->signalled_ns,
                              r->scheduled)) {
+        coordinator_tell_of_unsaved(r->coordinator);
         progress_clear(&r->progress);
         launcher_kill(r->launcher, SIGKILL);
         signal(signum, SIG_DFL);
@@ -342,12 +348,8 @@ on_signal_of(void *ctx, uint32_t rank, int signum)
 static void
 watch_signals(struct running *r)
 {
-    /* the last two are for Slurm jobs: sbatch --signal=B:USR1@60 */
-    static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGUSR1, SIGUSR2};
-    size_t n = r->scheduled ? ARRAY_LEN(signals) : 3;
-
-    for (size_t i = 0; i < n; i++)
-        loop_watch_signal(&r->signal[i], on_signal, signals[i]);
+    for (size_t i = 0; i < ARRAY_LEN(stopping); i++)
+        loop_watch_signal(&r->signal[i], on_signal, stopping[i]);
 }
 
 /* Writes the address of the run, for commands on other machines and for this

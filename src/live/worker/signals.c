@@ -62,7 +62,8 @@ on_alarm(int signum)
 int
 worker_delay_signals(struct err *err)
 {
-    static const int signals[] = {SIGTERM, SIGINT, SIGHUP};
+    static const int signals[] = {SIGTERM, SIGINT,  SIGHUP,
+                                  SIGQUIT, SIGUSR1, SIGUSR2};
 
     if (catch_signal(JOIN_STAY, on_stay, err) != 0 ||
         catch_signal(SIGALRM, on_alarm, err) != 0)

@@ -7,7 +7,7 @@
 
 struct err;
 
-/* SIGTERM, SIGINT and SIGHUP end this process after JOIN_LINGER_MS
+/* The signals that stop a run end this process after JOIN_LINGER_MS
  * (wire/join.h), unless the coordinator asks it to stay. */
 int worker_delay_signals(struct err *err);
 
