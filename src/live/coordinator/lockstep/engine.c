@@ -117,6 +117,7 @@ lockstep_forget(struct worker_slot *w)
 {
     lockstep_on_cut(w);
     w->lockstep.held = (struct slot_state_held){0};
+    w->lockstep.has_rested = false;
     program_forget(w);
 }
 

@@ -102,6 +102,7 @@ struct slot_lockstep {
     bool is_member;
     uint64_t entry;   /* members that entered earlier have a lower one */
     bool is_newcomer; /* it has entered a run that was under way */
+    bool has_rested;  /* it has left to rest, and has not entered again */
 
     bool has_called; /* it waits for the result of `call` */
     struct msg_collect call;

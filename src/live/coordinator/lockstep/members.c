@@ -97,6 +97,7 @@ begin_rest(struct worker_slot *w)
     log_line(w->coordinator->c.log, last_ns == 0 ? LOG_WARN : LOG_INFO, "run",
              "worker %u (%s) %s: it rests, and is tried again now and then",
              w->rank, w->host, explain_rest(w));
+    w->lockstep.has_rested = true;
     w->lockstep.rests = false; /* the policy decides anew when it returns */
     lockstep_dismiss(w, "it rests");
 }
@@ -146,6 +147,7 @@ lockstep_admit(struct worker_slot *w)
     s->entry = co->lockstep.n_entries++;
     s->is_newcomer = w->state != SLOT_READY;
     s->is_member = true;
+    s->has_rested = false;
     s->waited_ns = s->rank.rest_end_ns = 0;
     lockstep_choose_lead(co);
     if (w->state != SLOT_READY)

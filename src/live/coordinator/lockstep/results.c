@@ -275,6 +275,7 @@ lockstep_clear_slot(struct worker_slot *w)
     *s = (struct slot_lockstep){.is_member = s->is_member,
                                 .entry = s->entry,
                                 .is_newcomer = s->is_newcomer,
+                                .has_rested = s->has_rested,
                                 .held = s->held,
                                 .present = s->present,
                                 .early = s->early,

@@ -4,6 +4,7 @@
  * trains.
  */
 #include "base/mem.h"
+#include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
 
 #include <string.h>
@@ -133,21 +134,36 @@ lockstep_go_back(struct coordinator *co, uint64_t samples)
     return lost;
 }
 
+static bool
+has_resting_worker(const struct coordinator *co)
+{
+    EACH_SLOT (w, co)
+        if (w->lockstep.has_rested && w->conn)
+            return true;
+    return false;
+}
+
 static void
 go_back_to_checkpoint(struct coordinator *co, const char *path,
                       uint64_t samples)
 {
     uint64_t lost = lockstep_go_back(co, samples);
+    char cause[128] = "all workers were lost", time[32];
 
+    if (has_resting_worker(co))
+        str_printf(
+            cause, sizeof cause,
+            "the lead was lost while the other workers rested, and "
+            "with it %s of training",
+            str_duration(time, trained_model_get_unsaved_seconds(co->model)));
     trained_model_note_rollback(co->model);
     if (lost > 0)
-        log_warn(
-            co->c.log, "run",
-            "all workers were lost: the run goes back by %llu samples, to %s",
-            (unsigned long long)lost,
-            path ? path
-                 : "its start; --checkpoint-minutes or --checkpoint-every "
-                   "saves more often");
+        log_warn(co->c.log, "run",
+                 "%s: the run goes back by %llu samples, to %s", cause,
+                 (unsigned long long)lost,
+                 path ? path
+                      : "its start; --checkpoint-minutes or --checkpoint-every "
+                        "saves more often");
 }
 
 int
