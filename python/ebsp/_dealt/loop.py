@@ -2,6 +2,7 @@
 """The loop rules: what an iteration gets, and when an epoch ends."""
 from __future__ import annotations
 
+import os
 import sys
 from time import monotonic_ns
 from typing import Any, Iterator
@@ -96,6 +97,8 @@ class Loop:
         loop has. A script that stops early leaves any number untrained."""
         if self.worker.is_over or not self._skipped:
             return
+        if os.environ.get("EBSP_RESTARTS", "0") != "0" and self._has_arrived():
+            return  # its predecessor was lost after the last step
         untrained = self._epochs - self.epoch
         text = (f"the script ends in epoch {self.epoch}, and the first "
                 f"{self._skipped} were empty because the run had done them. "
@@ -113,14 +116,24 @@ class Loop:
         client = self.worker.client
         # Where the number of epochs is unknown, any may be the last one.
         is_final = self.worker.is_over and self.epoch >= self._epochs
-        is_due = (is_final or self._is_evaluating
+        has_arrived = self._has_arrived()
+        is_due = (is_final or has_arrived or self._is_evaluating
                   or client.order.version != self._evaluated)
         if not (is_due and client.evaluates()):
             return False
+        if has_arrived and not self._is_evaluating:
+            client.tell({"evaluated_epochs": self.epoch})
         if self.is_between_epochs():
             self._evaluated = client.order.version
             self._is_evaluating = True
         return True
+
+    def _has_arrived(self) -> bool:
+        """Whether a worker that came late has just passed the epochs that were
+        done, in a run that does not know if they were all."""
+        return (not (self._epochs or self._has_yielded) and self.epoch > 0
+                and self.worker.is_late
+                and self._source.find_epoch() == self.epoch)
 
     def _check_epoch(self) -> None:
         if self.epoch < self._epochs or not self.worker.is_over:

@@ -14,7 +14,7 @@ _ANY_EPOCH = 2 ** 32 - 1
 
 class Source(Protocol):
     def find_epoch(self) -> int:
-        """Before the first `read`: the first epoch that is not done."""
+        """Before the first mini-batch: the first epoch that is not done."""
 
     def read(self, epoch: int) -> Iterator[tuple[Any, int]]:
         """Yields the mini-batches that are left, each with its size."""
@@ -64,6 +64,8 @@ class DealtSource:
         return min(self._plans, default=self._client.start.epochs)
 
     def read(self, epoch: int) -> Iterator[tuple[Any, int]]:
+        if epoch < min(self._plans, default=0):  # find_epoch has looked ahead
+            return
         if epoch not in self._plans:
             self._plans.clear()
         # After `fetch` has seen the end, a lost worker may leave us more.

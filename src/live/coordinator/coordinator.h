@@ -272,6 +272,9 @@ int coordinator_summary(const struct coordinator *co, struct buf *to,
 /* Path of the last checkpoint written, or NULL.  With "models" it is the folder
  * of all of them, once each has a checkpoint. */
 const char *coordinator_get_checkpoint(const struct coordinator *co);
+/* True if the training has ended with a checkpoint, but the program that was to
+ * evaluate and save that model has failed. */
+bool coordinator_lacks_saver(const struct coordinator *co);
 /* Says how much work is lost if this process ends now. */
 void coordinator_tell_of_unsaved(const struct coordinator *co);
 /* Has a checkpoint with at least so many updates been written? */

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The command that continues a run. */
+/* The command that continues a run, or that lets its script save. */
 #include "base/buf.h"
+#include "base/log.h"
 #include "base/os/shell.h"
+#include "live/coordinator/coordinator.h"
 #include "live/run/train.h"
 
 #include <inttypes.h>
@@ -42,4 +44,32 @@ train_add_command(const struct train *t, const char *run, const json_t *summary,
     if (summary)
         add_more(&t->job, summary, to);
     cluster_add_options(&t->options->cluster, to);
+}
+
+void
+train_add_old_files(const struct train *t, const char *run,
+                    const struct coordinator *co, struct buf *to)
+{
+    buf_addf(to,
+             "the worker that evaluates and saves has failed after the "
+             "training, so the script's files may be old or missing\n"
+             "the final model is in %s, which ebsp.load reads\n"
+             "to run the script on it: ",
+             coordinator_get_checkpoint(co));
+    train_add_command(t, run, NULL, to);
+}
+
+void
+train_warn_of_old_files(const struct train *t, const char *run,
+                        const struct coordinator *co, struct log *log)
+{
+    struct buf text = BUF_INIT(1 << 16);
+
+    if (!coordinator_lacks_saver(co))
+        return;
+    train_add_old_files(t, run, co, &text);
+    fflush(stdout); /* these lines are to be the last */
+    if (!text.bad)
+        log_warn(log, "run", "%s", text.data);
+    buf_release(&text);
 }

@@ -528,10 +528,12 @@ describe_next_steps(const struct running *r, const struct err *failure,
         strstr(r->t->last_lines.data, strerror(ENOENT)))
         buf_addf(to, "\n--send has left out %s", left_out->text);
     buf_addf(to, "\nsee %s/log", r->run);
-    if (will_recur(r, failure))
-        return;
-    if ((r->reported && coordinator_get_checkpoint(r->coordinator)) ||
-        r->checkpoint) {
+    if (coordinator_lacks_saver(r->coordinator)) {
+        buf_adds(to, "\n");
+        train_add_old_files(r->t, r->run, r->coordinator, to);
+    } else if (!will_recur(r, failure) &&
+               ((r->reported && coordinator_get_checkpoint(r->coordinator)) ||
+                r->checkpoint)) {
         buf_adds(to, "; to go on: ");
         train_add_command(r->t, r->run, NULL, to);
     }
@@ -568,6 +570,7 @@ finish(struct running *r, struct err *err)
         err_set(err, lost.code, "%s", lost.text);
     } else if (x == 0) {
         report_result(r, &text, &st);
+        train_warn_of_old_files(r->t, r->run, r->coordinator, &r->log);
         if (!r->t->signal &&
             (train_check_target(&r->t->job,
                                 coordinator_get_model(r->coordinator, 0),

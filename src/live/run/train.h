@@ -13,6 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct coordinator;
 struct coordinator_model;
 struct err;
 struct trained_model;
@@ -93,6 +94,12 @@ struct train_session {
  * the command extends the run. */
 void train_add_command(const struct train *t, const char *run,
                        const json_t *summary, struct buf *to);
+/* Appends the lines for a run for which coordinator_lacks_saver is true. */
+void train_add_old_files(const struct train *t, const char *run,
+                         const struct coordinator *co, struct buf *to);
+/* Shows those lines if they apply. */
+void train_warn_of_old_files(const struct train *t, const char *run,
+                             const struct coordinator *co, struct log *log);
 /* A number of summary.json; NAN when it has none. */
 double train_get_number(const json_t *summary, const char *key);
 

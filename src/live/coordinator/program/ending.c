@@ -93,6 +93,26 @@ program_dismiss_ended(const struct worker_slot *lead)
     }
 }
 
+/* Without a known end, the run cannot tell that the lead was in its last
+ * evaluation.  Its successor will save if it takes a step, gets the final
+ * parameters, or says that it evaluates. */
+void
+program_on_lost(struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+
+    if (w->rank == co->lead && w->program.has_trained && !w->program.has_ended)
+        co->program.lacks_saver = true;
+    program_forget(w);
+}
+
+bool
+coordinator_lacks_saver(const struct coordinator *co)
+{
+    return co->program.lacks_saver && co->state.concluded && !co->state.hasty &&
+           co->model->saved.path && trained_model_count_unsaved(co->model) == 0;
+}
+
 /* The policy may still collect the work of a finished program.  Among peers the
  * end then waits for a snapshot. */
 bool
@@ -149,6 +169,7 @@ program_on_exit(struct worker_slot *w, enum err_code code, const char *how)
 
     if (!w->may_finish || w->has_bye)
         return;
+    co->program.lacks_saver |= w->rank == co->lead;
     slot_describe(w, how, err.text, sizeof err.text);
     if (code == ERR_FAIL || w->rank == co->lead)
         coordinator_remember_failure(co, &err);

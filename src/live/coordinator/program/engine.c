@@ -154,7 +154,7 @@ const struct engine_ops program_engine = {
     .check_finishing = program_check_finishing,
     .on_cut = program_on_cut,
     .gives_up_silent = lack_its_batches,
-    .forget = program_forget,
+    .forget = program_on_lost,
     .on_exit = program_on_exit,
 
     .has_work = program_has_work,

@@ -64,6 +64,8 @@ program_on_tell(struct worker_slot *w, const struct frame_head *h,
 
         if (msg_get_number(&m, &r, err) != 0)
             return -1;
+        if (!strcmp(m.name, "evaluated_epochs"))
+            co->program.lacks_saver = false;
         if (is_accuracy(co, &m))
             score = &result.eval.accuracy;
         else if (!strcmp(m.name, "test_loss"))

@@ -333,6 +333,8 @@ program_let_finish(struct coordinator *co)
             continue;
         w->state = SLOT_STOPPING;
         w->may_finish = true;
+        if (w->rank == co->lead && !w->program.has_ended)
+            co->program.lacks_saver = false;
         w->deferred.what = 0; /* a MIX that waits is never completed now */
         w->program.is_working |= w->pushed; /* its numbers are still coming */
         if (!w->program.is_working)

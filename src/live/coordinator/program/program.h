@@ -70,6 +70,7 @@ struct run_program {
     bool was_warned;      /* about an accuracy outside of 0 to 1 */
     bool has_local_work;  /* an order has left its work with a worker */
     bool lead_has_ended;  /* no successor may overwrite what it has saved */
+    bool lacks_saver;     /* the lead was lost, and no other has taken over */
     uint64_t warning[32]; /* hashes of those that programs have reported */
     unsigned n_warnings;
     struct epoch_order {
@@ -209,6 +210,8 @@ int program_on_bye(struct worker_slot *w, const struct frame_head *h,
 void program_on_ended(struct worker_slot *w);
 /* To be called before each push of the lead. */
 void program_dismiss_ended(const struct worker_slot *lead);
+/* program_forget for a worker that is lost or removed. */
+void program_on_lost(struct worker_slot *w);
 bool program_end_if_done(struct coordinator *co);
 void program_check_finishing(struct worker_slot *w, int64_t now);
 void program_on_exit(struct worker_slot *w, enum err_code code,

@@ -101,8 +101,10 @@ on_pushed(struct worker_slot *w, struct msg_used *m, struct err *err)
         return err_set(err, ERR_PROTO, "USED does not fit its model");
     memcpy(w->order.absent, m->absent, m->n_tensors);
     w->program.has_used = true;
-    if (w->rank == w->coordinator->lead)
+    if (w->rank == w->coordinator->lead) {
+        w->coordinator->program.lacks_saver = false;
         program_dismiss_ended(w);
+    }
     return take_settings(w, m, err);
 }
 
