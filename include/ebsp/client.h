@@ -322,7 +322,8 @@ struct ebsp_collective {
     const char *what; /* "a backward pass": at most 47 bytes, or NULL */
     uint64_t steps;   /* of the optimizer so far */
     uint64_t mark;    /* anything else that tells where the program is */
-    uint64_t epoch;   /* that the program is in */
+    uint64_t epoch;   /* that it is in; END: the next one, or 0 if it has
+                         left the last one early */
     /* Its first mini-batch that is not cut yet, as any number that grows. */
     uint64_t uncut;
     uint64_t samples; /* STEP: in its shares of these mini-batches */

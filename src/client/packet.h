@@ -220,11 +220,12 @@ struct packet_parts {
     double factor, weight;
 };
 
-/* The program has put off this signal.  The agent sends it again, unless the
- * run is being stopped. */
+/* The program has put off the signal `number`.  The agent sends it again,
+ * unless the run is being stopped.  `handled` is that signal if the program has
+ * a handler for it.  With a `number` of 0 that handler runs already. */
 struct packet_signal {
     struct packet_head head;
-    uint32_t number, reserved;
+    uint32_t number, handled;
 };
 
 struct packet_report {

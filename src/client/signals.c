@@ -27,18 +27,28 @@ static struct {
     int fd;       /* to the agent; -1 in a helper */
 } shield;
 
-/* False: the signal has to take effect now.  A helper drops it. */
 static bool
-put_off(int number, pid_t sender)
+tell_agent(const struct caught *c, bool is_put_off)
 {
-    const struct packet_signal p = {.head = {PACKET_SIGNAL, sizeof p},
-                                    .number = (uint32_t)number};
+    const struct packet_signal p = {
+        .head = {PACKET_SIGNAL, sizeof p},
+        .number = is_put_off ? (uint32_t)c->number : 0,
+        .handled = c->own.sa_handler != SIG_DFL ? (uint32_t)c->number : 0};
 
-    if (getpid() != shield.pid || sender == shield.pid ||
-        sender == shield.master || sender == shield.guard)
-        return false;
     return shield.fd < 0 ||
            send(shield.fd, &p, sizeof p, MSG_NOSIGNAL | MSG_DONTWAIT) > 0;
+}
+
+/* False: the signal has to take effect now.  A helper drops it. */
+static bool
+put_off(const struct caught *c, pid_t sender)
+{
+    bool is_own = sender == shield.pid;
+
+    if (getpid() != shield.pid || sender == shield.master ||
+        sender == shield.guard)
+        return false;
+    return tell_agent(c, !is_own) && !is_own;
 }
 
 /* The program's handler may in turn call the one that it has replaced. */
@@ -64,7 +74,7 @@ on_signal(int number, siginfo_t *info, void *context)
     int before = errno;
 
     EACH_CAUGHT(c)
-    if (c->number == number && !put_off(number, info->si_pid))
+    if (c->number == number && !put_off(c, info->si_pid))
         pass_on(c, info, context);
     errno = before;
 }

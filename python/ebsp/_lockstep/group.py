@@ -135,9 +135,13 @@ class Group:
         steps, (first, last, _) = self._locate().steps, self.streak
         self.streak = Streak(first if 0 <= steps - last <= 1 else steps, steps,
                              what)
-        self._send(kind, what, note, 0, fields)
         is_early = fields.get("flags", 0) & _abi.COLLECT_EARLY
-        return self._receive(kind, self._take_early if is_early else None)
+        try:
+            self._send(kind, what, note, 0, fields)
+            return self._receive(kind, self._take_early if is_early else None)
+        except SystemExit:  # a handler of a signal has left the call half made
+            self.client.is_waiting = True
+            raise
 
     def call_ahead(self, n_batches: int, take: Callable[[Result], None],
                    kind: int, what: str, note: Sequence[_tree.Part],

@@ -243,13 +243,14 @@ class Membership:
 
     def end(self) -> bool:
         """Gives the final state. False if the others go on."""
+        next_epoch = self._epochs.next if self._passes.is_exhausted else 0
         if self._feed:
             self._epochs.end_run()
             self._feed.reset()
             self._passes.begin_iteration()
             self._group.cutter.abandon()
         give(self._group, self._replica, _abi.COLLECT_END, "its end",
-             lambda: {**self._save(), "final": True})
+             lambda: {**self._save(), "final": True}, epoch=next_epoch)
         return self._group.is_over
 
     def _save(self) -> dict[str, Any]:

@@ -75,7 +75,7 @@ class Replica(Protocol):
 
 def give(group: Group, replica: Replica, kind: int, what: str,
          save: Callable[[], Any] | None = None, flags: int = 0,
-         write: Callable[[], None] | None = None) -> Result:
+         write: Callable[[], None] | None = None, **fields: Any) -> Result:
     """The lead gives its values, or those that `write` puts into the push, and
     what `save` returns. If it is lost first, the run asks again, and its
     successor does."""
@@ -93,7 +93,7 @@ def give(group: Group, replica: Replica, kind: int, what: str,
                 present = b"\1" * group.client.start.n_tensors
         result = group.call(kind, what, note, flags=flags, present=present,
                             factor=1, weight=1,
-                            exchange_ns=monotonic_ns() - began_ns)
+                            exchange_ns=monotonic_ns() - began_ns, **fields)
         if (result.flags & _abi.RESULT_STATE or not result.counts
                 or not result.flags & _abi.RESULT_WANTS_STATE):
             return result

@@ -221,8 +221,8 @@ trained_model_note_rollback(struct trained_model *m)
     m->saved.clock.last = m->saved.whole.seconds;
 }
 
-static void
-save_timed(struct trained_model *m)
+void
+trained_model_save_timed(struct trained_model *m)
 {
     if (m->saved.pending != SAVE_NOT_ASKED)
         return;
@@ -310,7 +310,7 @@ on_due(void *ctx)
     if (m->state->phase != COORDINATOR_TRAINING)
         return;
     if (m->saved.taken.is_timed)
-        save_timed(m);
+        trained_model_save_timed(m);
     else
         trained_model_save_checkpoint(m, false);
 }
@@ -405,7 +405,7 @@ coordinator_save_timed(struct coordinator *co)
         tell_of_cost(m);
         tell_if_late(m, now);
         if (is_timed_due(m, now))
-            save_timed(m);
+            trained_model_save_timed(m);
     }
 }
 

@@ -63,6 +63,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/lockstep/results.c \
 	src/live/coordinator/lockstep/returns.c \
 	src/live/coordinator/lockstep/shares.c \
+	src/live/coordinator/lockstep/signals.c \
 	src/live/coordinator/lockstep/state.c \
 	src/live/coordinator/lockstep/sum.c \
 	src/live/coordinator/models/engine.c \

@@ -96,8 +96,12 @@ struct msg_early {
     struct rd parts;
 };
 
+/* A report of the agent itself: the program's handler is about to get a signal
+ * that usually ends a process.  `samples` is the number of that signal. */
+#define MSG_REPORT_SIGNAL 0x10000u
+
 struct msg_report {
-    uint32_t kind; /* EBSP_REPORT_* */
+    uint32_t kind; /* EBSP_REPORT_*, MSG_REPORT_SIGNAL */
     uint64_t samples;
     char text[WIRE_TEXT_CAP];
 };

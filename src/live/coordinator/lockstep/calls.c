@@ -96,10 +96,38 @@ settle_difference(struct worker_slot *w, struct worker_slot *lead)
     }
 }
 
+static bool
+may_follow_loop(const struct msg_collect *m)
+{
+    return m->kind == EBSP_COLLECT_END || m->kind == EBSP_COLLECT_PLAIN ||
+           (m->flags & EBSP_COLLECT_LAST);
+}
+
+/* After a signal a script leaves its loop, and makes the calls that follow it,
+ * wherever the others are. */
+static bool
+is_leaving(const struct worker_slot *w)
+{
+    const struct msg_collect *m = &w->lockstep.call;
+
+    if (!may_follow_loop(m) || !lockstep_is_signalled(w))
+        return false;
+    EACH_MEMBER (other, w->coordinator)
+        if (!is_same_kind(m, &other->lockstep.call) ||
+            !may_follow_loop(&other->lockstep.call))
+            return true;
+    return false;
+}
+
 /* Returns whether the call is still complete afterwards. */
 static bool
 settle_differences(struct coordinator *co)
 {
+    EACH_SLOT (w, co)
+        if (is_leaving(w) && is_complete(co)) {
+            lockstep_tell_of_signal(w);
+            send_out(w, 0, "its program ends after a signal");
+        }
     EACH_SLOT (w, co)
         if (is_complete(co) && w->lockstep.is_member &&
             !agrees(&w->lockstep.call, &get_lead(co)->lockstep.call))
@@ -247,6 +275,24 @@ complete_save(struct coordinator *co, struct result *r,
     answer_members(co, r, NULL);
 }
 
+/* All members have come to their end.  A signal before it makes that a stop.
+ * Returns true if they have left an epoch for it: a run that went on from this
+ * state would skip the rest, so the checkpoint before the signal stands. */
+static bool
+stop_for_signal(struct coordinator *co)
+{
+    EACH_SLOT (w, co) {
+        if (!lockstep_is_signalled(w))
+            continue;
+        lockstep_blame_signal(w);
+        if (get_lead(co)->lockstep.call.epoch > co->lockstep.last_step.epoch)
+            return false;
+        lockstep_end_run(co);
+        return true;
+    }
+    return false;
+}
+
 static void
 complete_state(struct coordinator *co)
 {
@@ -293,6 +339,8 @@ complete(struct coordinator *co)
     co->model->ledger.steps = lead->steps;
     co->lockstep.n_calls++;
     lockstep_count_gain(co);
+    if (lead->kind == EBSP_COLLECT_END && stop_for_signal(co))
+        return;
     if (lead->kind >= EBSP_COLLECT_STATE)
         complete_state(co);
     else

@@ -20,6 +20,7 @@ lockstep_on_model(struct worker_slot *w, const struct frame_head *h,
         return 0;
     if (program_read_model(w, h, body, err) != 0)
         return -1;
+    w->lockstep.signal.number = 0; /* this is a new process */
     if (lockstep_open_sum(co, err) != 0) {
         coordinator_fail(co, err);
         return -1;
@@ -131,19 +132,23 @@ lockstep_on_report(struct worker_slot *w, const struct frame_head *h,
         return -1;
     if (m.kind == EBSP_REPORT_NO_MEMORY)
         lockstep_limit_share(w, m.samples);
+    if (m.kind == MSG_REPORT_SIGNAL)
+        lockstep_note_signal(w, m.samples);
     lockstep_judge_report(w->coordinator, &m);
     w->is_too_far |= m.kind == EBSP_REPORT_TOO_FAR && w->lockstep.is_member;
     return program_on_report(w, h, body, err);
 }
 
-/* A member's program may end without END; if it is the lead's, the run ends. */
+/* A member's program may end without END.  If it is the lead's, the run ends,
+ * unless a signal was the cause and other members go on. */
 static int
 on_bye(struct worker_slot *w, const struct frame_head *h, const void *body,
        struct err *err)
 {
     struct coordinator *co = w->coordinator;
-    bool ends_run = w->lockstep.is_member && w->rank == co->lead &&
-                    co->state.phase == COORDINATOR_TRAINING;
+    bool is_training = co->state.phase == COORDINATOR_TRAINING;
+    bool is_signalled = is_training && lockstep_is_signalled(w);
+    bool has_led = is_training && w->lockstep.is_member && w->rank == co->lead;
 
     if (slot_read_bye(w, h, body, err) != 0)
         return -1;
@@ -151,7 +156,12 @@ on_bye(struct worker_slot *w, const struct frame_head *h, const void *body,
     w->lockstep.held.may_return = false;
     coordinator_leave_policy(co, w, "its program has ended");
     coordinator_worker_left(co, w);
-    if (ends_run) {
+    if (is_signalled && lockstep_count_members(co) > 0) {
+        lockstep_tell_of_signal(w);
+    } else if (is_signalled) {
+        lockstep_blame_signal(w);
+        lockstep_end_run(co);
+    } else if (has_led) {
         log_warn(co->c.log, "checkpoint",
                  "the program of worker %u has ended abruptly, as with "
                  "os._exit(), and has not given its state",

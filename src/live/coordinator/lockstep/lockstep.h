@@ -24,6 +24,7 @@
  *   calls.c      completes a call, or deals with calls that differ
  *   members.c    workers that enter, rest or are lost
  *   returns.c    members that come back with their state, when no other has it
+ *   signals.c    members that end after a signal
  *   lead.c       which member leads, and how it hands over
  *   shares.c     steps as pushes for the policy; shares and their limits
  *   verdict.c    whether the run trains what its script trains alone
@@ -126,6 +127,11 @@ struct slot_lockstep {
     uint64_t n_received, n_sent; /* by its connection, up to its last STEP */
     uint64_t n_pushed;           /* bytes of that STEP */
     uint64_t n_moved;            /* and of the STEP before, with its result */
+
+    struct {
+        int number;     /* 0: none */
+        uint64_t epoch; /* of the last step before it */
+    } signal;           /* the last one that the program's handler has got */
 
     struct slot_state_held held;
     struct slot_early early;
@@ -280,6 +286,16 @@ void lockstep_answer_returns(struct coordinator *co);
 /* See engine_ops.get_rejoin_limit. */
 int64_t lockstep_get_rejoin_limit(const struct worker_slot *w,
                                   int64_t usual_ns);
+
+/* signals.c */
+/* Handles MSG_REPORT_SIGNAL, and asks for a checkpoint. */
+void lockstep_note_signal(struct worker_slot *w, uint64_t number);
+/* True for a member whose end would be due to a signal. */
+bool lockstep_is_signalled(const struct worker_slot *w);
+/* Says that the worker leaves because of its signal. */
+void lockstep_tell_of_signal(const struct worker_slot *w);
+/* Makes the worker's signal the reason why the run stops. */
+void lockstep_blame_signal(const struct worker_slot *w);
 
 /* lead.c */
 /* Is called whenever the members have changed. */

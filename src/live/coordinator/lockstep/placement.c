@@ -26,14 +26,21 @@ lockstep_end_run(struct coordinator *co)
 void
 lockstep_on_ending(struct coordinator *co)
 {
+    const struct trained_model *m = co->model;
     char unsaved[WIRE_TEXT_CAP];
 
     lockstep_conclude(co);
-    if (!co->model->has_params && trained_model_count_unsaved(co->model) > 0)
+    if (m->has_params || trained_model_count_unsaved(m) == 0)
+        return;
+    if (!checkpoint_writer_is_busy(m->writer))
+        log_warn(co->c.log, "checkpoint",
+                 "the run ends without a new checkpoint: %s are lost",
+                 trained_model_describe_unsaved(m, unsaved, sizeof unsaved));
+    else if (m->ledger.samples > m->saved.taken.samples)
         log_warn(
             co->c.log, "checkpoint",
-            "the run ends without a new checkpoint: %s are lost",
-            trained_model_describe_unsaved(co->model, unsaved, sizeof unsaved));
+            "%llu samples since the checkpoint that is being written are lost",
+            (unsigned long long)(m->ledger.samples - m->saved.taken.samples));
 }
 
 static bool

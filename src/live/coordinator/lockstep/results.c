@@ -276,6 +276,7 @@ lockstep_clear_slot(struct worker_slot *w)
                                 .entry = s->entry,
                                 .is_newcomer = s->is_newcomer,
                                 .has_rested = s->has_rested,
+                                .signal = s->signal,
                                 .held = s->held,
                                 .present = s->present,
                                 .early = s->early,

@@ -37,6 +37,16 @@ agent_send_ask(const struct agent *a, const struct msg_ask *m)
 }
 
 void
+agent_send_report(const struct agent *a, const struct msg_report *m)
+{
+    struct buf body = BUF_INIT(2 * WIRE_TEXT_CAP);
+
+    msg_put_report(&body, m);
+    agent_send(a, MSG_REPORT, &body);
+    buf_release(&body);
+}
+
+void
 agent_send_told(struct agent *a)
 {
     if (a->told.len > 0)

@@ -6,6 +6,7 @@
  *   agent.c   the engine's table, the program's process, the coordinator
  *   env.c     the program's environment
  *   socket.c  the program's connection: joining, memory, packets
+ *   signal.c  signals that the program has put off
  * What follows the joining depends on the way in which the program runs:
  *   step.c      it is dealt mini-batches: from an order to its push
  *               (total.c: its sums over the workers; ahead.c: its steps
@@ -23,6 +24,7 @@
 #include "live/worker/agent/packet_in.h"
 #include "live/worker/emulator.h"
 #include "net/io/loop.h"
+#include "net/wire/msg_lockstep.h"
 #include "net/wire/msg_program.h"
 
 struct join;
@@ -53,6 +55,8 @@ struct agent_way {
     /* Optional.  The program has ended with success.  True: the worker stays in
      * the run without it. */
     bool (*outlives)(struct agent *a);
+    /* Optional.  True if the program would soon give its state when asked. */
+    bool (*gives_state)(const struct agent *a);
     /* Continues to hold a result back, at the speed that is emulated now. */
     uv_timer_cb emulate;
     void (*release)(struct agent *a); /* optional */
@@ -90,7 +94,11 @@ struct agent {
     uv_poll_t guard_poll, listen_poll, poll;
     uv_timer_t timer; /* of the emulation */
     uv_timer_t linger;
-    int signal; /* that the program has put off until `linger` is due */
+    struct {
+        int number;
+        bool is_handled; /* the program has a handler for it */
+        bool awaits_checkpoint;
+    } signal; /* that the program has put off until `linger` is due */
     struct model_in model;
     struct buf script_text; /* the body of SCRIPT */
     struct buf model_text;
@@ -117,6 +125,7 @@ struct agent {
 /* Sends a frame if there is a connection. */
 void agent_send(const struct agent *a, uint16_t type, const struct buf *body);
 void agent_send_ask(const struct agent *a, const struct msg_ask *m);
+void agent_send_report(const struct agent *a, const struct msg_report *m);
 void agent_send_told(struct agent *a);
 /* Returns false and starts a->timer while a slower machine would still compute
  * a->timing.  Else *factor is the emulated slowness. */
@@ -139,6 +148,12 @@ int agent_give_memory(struct agent *a, bool is_shared, struct err *err);
 /* Returns a vector that the program can read, for parameters that were not
  * pulled as they are. */
 float *agent_get_spare(const struct agent *a);
+
+/* signal.c */
+/* Handles the packet SIGNAL of n bytes. */
+void agent_on_signal(struct agent *a, size_t n);
+/* Sends the program the signal that it has put off. */
+void agent_pass_signal(struct agent *a);
 
 /* step.c: entries of struct engine and of struct worker_frame. */
 void agent_order(struct worker *w, const struct msg_order *o, size_t have);

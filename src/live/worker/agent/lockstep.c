@@ -291,6 +291,8 @@ take_result(struct lockstep *l, const void *body, size_t n, struct err *err)
         return buf_ok(&l->held, err);
     }
     a->has_joined = true;
+    if (l->call.kind >= EBSP_COLLECT_STATE && a->signal.awaits_checkpoint)
+        agent_pass_signal(a);
     if (m.flags & (MSG_RESULT_NOT_FINITE | EBSP_RESULT_OUT))
         range_codec_forget(&l->pushed);
     if (m.n_members > 0 && range_codec_choose(&l->pushed, m.way.bits, err) != 0)
@@ -714,6 +716,16 @@ on_lost(struct agent *a)
         send_call(l);
 }
 
+static bool
+gives_state(const struct agent *a)
+{
+    const struct lockstep *l = a->lockstep;
+
+    return l->is_in_run && !a->job.program.is_ddp &&
+           l->call.kind != EBSP_COLLECT_ENTER &&
+           l->call.kind != EBSP_COLLECT_END;
+}
+
 static void
 release(struct agent *a)
 {
@@ -739,6 +751,7 @@ const struct agent_way agent_lockstep_way = {
     .on_waiting = on_waiting,
     .on_ready = on_ready,
     .on_lost = on_lost,
+    .gives_state = gives_state,
     .emulate = emulate,
     .release = release,
 };

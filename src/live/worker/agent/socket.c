@@ -6,13 +6,11 @@
 #include "base/str.h"
 #include "hosts/launch/proc.h"
 #include "live/worker/agent/agent.h"
-#include "live/worker/signals.h"
 #include "live/worker/worker_impl.h"
 #include "net/wire/msg_lockstep.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -151,38 +149,13 @@ agent_fail_unexpected(uint32_t type, struct err *err)
 static void
 on_report(const struct agent *a, size_t n)
 {
-    struct buf body = BUF_INIT(2 * WIRE_TEXT_CAP);
     struct packet_report p;
     struct msg_report m;
 
     (void)packet_read(&p, sizeof p, a->packet, n);
     m = (struct msg_report){.kind = p.kind, .samples = p.samples};
     memcpy(m.text, p.text, sizeof m.text - 1);
-    msg_put_report(&body, &m);
-    agent_send(a, MSG_REPORT, &body);
-    buf_release(&body);
-}
-
-static void
-on_lingered(uv_timer_t *t)
-{
-    const struct agent *a = t->data;
-
-    /* The number may belong to another process by now. */
-    if (!worker_must_stay() && proc_descends(a->peer, getpid()))
-        (void)kill(a->peer, a->signal);
-}
-
-static void
-on_signal(struct agent *a, size_t n)
-{
-    struct packet_signal p;
-
-    (void)packet_read(&p, sizeof p, a->packet, n);
-    if (p.number >= NSIG || uv_is_active((uv_handle_t *)&a->linger))
-        return;
-    a->signal = (int)p.number;
-    uv_timer_start(&a->linger, on_lingered, JOIN_LINGER_MS, 0);
+    agent_send_report(a, &m);
 }
 
 static int
@@ -203,7 +176,7 @@ on_packet(struct agent *a, size_t n, struct err *err)
         return 0;
     }
     if (type == PACKET_SIGNAL) {
-        on_signal(a, n);
+        agent_on_signal(a, n);
         return 0;
     }
     if (type != PACKET_TELL)
