@@ -31,6 +31,7 @@ are_held() { for rank; do within 30 test -e "held-$rank"; done; }
 agent_of() { ebsp ctl run status --json | jq ".workers[$1].pid"; }
 count_events() { grep -c "\"event\":\"$1\"" run/events.jsonl; }
 saved_samples() { jq -s 'map(.samples) | max' run/checkpoint-*/state.json; }
+is_near() { paste "$1" "$2" | awk '($1 - $2) ^ 2 > 1e-11 { exit 1 }'; }
 have_state() { ebsp ctl run status --json | jq_true "all(.workers[]; .state == \"$1\")"; }
 
 family() {
@@ -142,7 +143,7 @@ silence() {
     json_true run/summary.json '.workers_lost == 0'
     mv model returned
     undisturbed
-    paste expected returned | awk '($1 - $2) ^ 2 > 1e-11 { exit 1 }'
+    is_near expected returned
 }
 
 have_pushed() {
@@ -304,6 +305,101 @@ have_pushed() {
         ends_with 143
         run ! grep Traceback run/log
     done
+}
+
+# signal_scripts RANK...: the run knows of the signals before the next step.
+signal_scripts() {
+    local rank
+    are_held "$@"
+    for rank; do kill "$(family "$(agent_of "$rank")" | tail -n 1)"; done
+    for rank; do wait_for run/log "rank=$rank gets signal 15" 30; done
+    touch go
+}
+
+@test "a lead whose handler of SIGTERM ends it leaves, and the others go on" {
+    for how in exits breaks; do
+        starts "$how=1 hold=15"
+        signal_scripts 0
+        ends_with 0
+        says "worker 0 .* leaves: its program ends after signal 15"
+        expect 0 chaos --check run
+        stdout_has "800 were drawn, 800 applied and 0 dropped"
+    done
+}
+
+# bats test_tags=slow
+@test "a run stops with a checkpoint when handlers of SIGTERM end all scripts" {
+    undisturbed
+    for how in exits breaks; do
+        starts "$how=1 hold=15"
+        signal_scripts 0 1
+        ends_with 0
+        says "^stopped: the program has ended after signal 15"
+        says "^to go on: ebsp run --resume run"
+        [ "$(saved_samples)" -ge 300 ]
+        resumes
+        is_near expected model
+    done
+}
+
+@test "a resume skips nothing after a script has sent SIGTERM to itself" {
+    starts 'breaks=1 raises=15' --checkpoint-every 1
+    ends_with 0
+    says "^stopped: the program has ended after signal 15"
+    resumes
+}
+
+@test "a replacement saves for a dealt lead that has failed after its last step" {
+    starts 'vague=1 saver=1' -p bsp -n 1
+    ends_with 0
+    run ! grep -e UserWarning -e 'may be old' log
+    "$python" -c 'import ebsp, numpy as n
+w = n.zeros(4, "f")
+ebsp.load({"w": w}, "run")
+n.savetxt("expected", w)'
+    cmp expected model
+}
+
+@test "a run whose lead has not saved says so, and its command saves" {
+    starts saver=1 -p bsp
+    ends_with 1
+    says "files may be old or missing"
+    says "the final model is in run/checkpoint-"
+    [ ! -e model ]
+    PATH=${EBSP%/*}:$PATH sh -c "$(sed -n 's/^ *to run the script on it: //p' log)"
+    [ -e model ]
+}
+
+@test "the loss of a lead whose partner rests is not that of all workers" {
+    starts 'fail=15 failer=0' -p "$(restless :rest=4,who=1)"
+    ends_with 0
+    says "the lead was lost while the other workers rested, .* goes back by 300 samples"
+}
+
+@test "a scheduler's warning and SIGQUIT stop a run with a checkpoint" {
+    ulimit -c 0
+    for signal in USR1 USR2 QUIT; do
+        rm -rf run
+        # A shell makes its background commands ignore SIGQUIT.
+        bg log env --default-signal "$EBSP" train lenet5-digits -r run -n 1 --pace 100
+        pid=${pids[-1]}
+        within 30 grep -qs '"event":"commit"' run/events.jsonl
+        signal_all "$signal"
+        ends_with $((128 + $(kill -l "$signal")))
+        json_true run/summary.json '.checkpoint != null and .workers_lost == 0'
+    done
+}
+
+@test "a second signal says how much work is lost" {
+    bg log env --default-signal "$EBSP" run -r run -n 1 -p balance -- \
+        "$python" "$programs/lost_work.py" hang=15
+    pid=${pids[-1]}
+    are_held 0
+    kill "$pid"
+    says "saving a checkpoint"
+    kill -INT "$pid"
+    ends_with 130
+    says "the run ends at once: 300 samples .* since the start .* are lost"
 }
 
 @test "an error that recurs at the same place ends the run, and is named" {

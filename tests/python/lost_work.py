@@ -11,6 +11,10 @@ failer the only rank that fails
 away   with any value, the lead waits for "go" in its evaluation
 linger with any value, the last rank waits for "go" after the training
 exits  with any value, a handler of SIGTERM calls sys.exit
+breaks with any value, a handler of SIGTERM makes the script leave its loops
+raises the step at which a script sends itself SIGTERM, unless there is "go"
+vague  with any value, ebsp.join is not given the number of epochs
+saver  with any value, the first attempt to save fails
 bad    the sample that cannot be read
 give   the seconds that it takes to give the state, or -1 if that fails
 """
@@ -54,18 +58,31 @@ def misbehave(rows):
     if (step == OPTIONS.get("fail") and is_first
             and ebsp.rank() == OPTIONS.get("failer", ebsp.rank())):
         raise OSError("a passing fault")
+    if step == OPTIONS.get("raises") and not Path("go").exists():
+        signal.raise_signal(signal.SIGTERM)
     if OPTIONS.get("bad") in rows:
         raise ValueError("a bad sample")
+
+
+def save(w):
+    if "saver" in OPTIONS and not Path("failed").exists():
+        Path("failed").touch()
+        raise OSError("a passing fault")
+    np.savetxt("model", w)
 
 
 def main():
     if "exits" in OPTIONS:
         signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+    caught = []
+    if "breaks" in OPTIONS:
+        signal.signal(signal.SIGTERM, lambda number, _: caught.append(number))
     x = np.random.default_rng(0).normal(size=(200, 4))
     y, w = x @ [1, 2, 3, 4], np.zeros(4, "f")
     moment = {"v": np.zeros(4, "f")}
     is_lockstep = "EBSP_LOCKSTEP" in os.environ
-    batches = ebsp.join({"w": w}, len(x), batch=20, epochs=EPOCHS,
+    batches = ebsp.join({"w": w}, len(x), batch=20,
+                        epochs=None if "vague" in OPTIONS else EPOCHS,
                         **({"keep": [moment, Slow()]} if is_lockstep else {}))
     for _ in range(EPOCHS):
         for i in batches:
@@ -76,10 +93,14 @@ def main():
             moment["v"] = 0.5 * moment["v"] + gradient
             w -= 0.01 * moment["v"]
             ebsp.step()
+            if caught:
+                break
+        if caught:
+            break
         if ebsp.evaluates() and "away" in OPTIONS:
             hold()
     if ebsp.evaluates():
-        np.savetxt("model", w)
+        save(w)
     if "linger" in OPTIONS and ebsp.rank() == ebsp.workers() - 1:
         hold()
 
