@@ -378,10 +378,12 @@ n.savetxt("expected", w)'
 
 @test "a scheduler's warning and SIGQUIT stop a run with a checkpoint" {
     ulimit -c 0
-    for signal in USR1 USR2 QUIT; do
+    for how in USR1 'USR2 --supervise' QUIT; do
+        read -r signal option <<<"$how"
         rm -rf run
         # A shell makes its background commands ignore SIGQUIT.
-        bg log env --default-signal "$EBSP" train lenet5-digits -r run -n 1 --pace 100
+        bg log env --default-signal "$EBSP" train lenet5-digits -r run -n 1 --pace 100 \
+            ${option:+"$option"}
         pid=${pids[-1]}
         within 30 grep -qs '"event":"commit"' run/events.jsonl
         signal_all "$signal"

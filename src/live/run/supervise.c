@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/os/shell.h"
+#include "net/wire/join.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,8 +20,7 @@
 
 #define LAST_BACKOFF_S 60
 
-/* Signals that request the end of the run. */
-static const int ending[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT};
+static const int ending[] = {JOIN_STOPPING};
 
 struct parent {
     sigset_t waited, before; /* signals: those taken here, the original mask */

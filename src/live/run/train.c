@@ -25,6 +25,7 @@
 #include "live/run/progress.h"
 #include "live/run/second_signal.h"
 #include "live/run/workers.h"
+#include "net/wire/join.h"
 #include "net/wire/msg_servers.h"
 
 #include <errno.h>
@@ -40,9 +41,7 @@
 #define MAX_NOTES      4
 #define EXIT_LIMIT_NS  (5 * NS_PER_S) /* until processes are killed */
 
-/* These stop a run.  A scheduler sends the last two before it ends a job. */
-static const int stopping[] = {SIGINT,  SIGTERM, SIGHUP,
-                               SIGQUIT, SIGUSR1, SIGUSR2};
+static const int stopping[] = {JOIN_STOPPING};
 
 struct running {
     struct train *t;

@@ -62,8 +62,7 @@ on_alarm(int signum)
 int
 worker_delay_signals(struct err *err)
 {
-    static const int signals[] = {SIGTERM, SIGINT,  SIGHUP,
-                                  SIGQUIT, SIGUSR1, SIGUSR2};
+    static const int signals[] = {JOIN_STOPPING};
 
     if (catch_signal(JOIN_STAY, on_stay, err) != 0 ||
         catch_signal(SIGALRM, on_alarm, err) != 0)

@@ -53,10 +53,12 @@ enum join_task {
 /* And of one that says how many GPUs the host has and which one the program
  * gets: "ebsp-gpu 4 2". */
 #define JOIN_GPU "ebsp-gpu "
+/* These stop a run.  A scheduler sends the last two before it ends a job. */
+#define JOIN_STOPPING SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2
 /* A shutdown signals all processes, but the last checkpoint may need the
- * workers and their programs.  So these take SIGTERM, SIGINT and SIGHUP only
- * after this many milliseconds, and not at all if the coordinator has sent the
- * signal JOIN_STAY by then.  Other programs, such as ssh, ignore that one. */
+ * workers and their programs.  So these take such a signal only after this many
+ * milliseconds, and not at all if the coordinator has sent the signal JOIN_STAY
+ * by then.  Other programs, such as ssh, ignore that one. */
 #define JOIN_LINGER_MS 500
 #define JOIN_STAY      SIGURG
 /* The line that says that the program's folder on a host is the very folder
