@@ -175,8 +175,11 @@ bool
 jcur_position(const struct jcur *c, bool of_key, int *line, int *column)
 {
     const char *text = c->doc->text, *at;
-    struct scan s = {text, text + c->doc->len};
+    struct scan s;
 
+    if (!text) /* the document was not read from a text */
+        return false;
+    s = (struct scan){text, text + c->doc->len};
     if (!follow(&s, c, &at))
         return false;
     text_position(text, (size_t)((of_key ? at : s.p) - text), line, column);
