@@ -137,6 +137,22 @@ leaves_to_one() {
     leaves_to_one "$EBSP_BUILDDIR/tests/tools/restless.so" lightning lightning
 }
 
+# Worker 0 dies when the next mini-batch has been cut already.
+# bats test_tags=slow
+@test "if that worker is lost, another one takes over or the run says why not" {
+    export COUPLED=1
+    alone hugging_face
+    touch crash-0-1
+    local command=(-p balance:leave_out=0 --on-worker-loss drop -- \
+        "$python" -m unchanged hugging_face)
+    expect 0 run -r run -n 2 "${command[@]}"
+    have_passed 1
+    stdout_has 'result: as the script alone'
+    json_true run/summary.json '.workers_lost == 1 and .samples == 80'
+    run ! ebsp run -r small -n 2 --max-batch 1:1 "${command[@]}"
+    stdout_has 'differs from the script alone, because the loss of a mini-batch'
+}
+
 # bats test_tags=slow
 @test "accelerate joins on a host over ssh, and in a joiner" {
     need_sshd

@@ -4,10 +4,12 @@
     unchanged.py CASE [ARGUMENT]
 
 Alone a case saves what it gives. In a run it compares with that, and makes
-sure that it has computed only a share of the mini-batches.
+sure that it has computed only a share of the mini-batches. With a file
+"crash-RANK-N" that worker dies in pass N of its training.
 """
 import importlib
 import os
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -29,6 +31,8 @@ class Network(torch.nn.Linear):
     def forward(self, x, labels):
         if self.training and torch.is_grad_enabled():
             sizes.append(len(x))
+            if Path(f"crash-{RANK}-{len(sizes)}").exists():
+                os.kill(os.getpid(), signal.SIGKILL)
         passes.append(None)
         y = super().forward(x)
         return {"loss": F.mse_loss(y - y.mean() / 2 * IS_COUPLED, labels)}
@@ -65,9 +69,11 @@ def lightning(name):
     class Module(package.LightningModule):
         def __init__(self):
             super().__init__()
-            self.net = Network()
+            self.net, self.gathered = Network(), []
 
         def training_step(self, batch):
+            if self.training and not IS_COUPLED:  # so the shares are 6 and 2
+                self.gathered.append(self.all_gather(batch["x"]))
             return self.net(**batch)["loss"]
 
         def validation_step(self, batch):
@@ -86,7 +92,8 @@ def lightning(name):
     trainer.validate(module, held_out)
     trainer.fit(module, DataLoader(samples(), 8, shuffle=True), held_out)
     assert len(passes) <= 5 + 2 + 2 * (5 + 5)  # with its validations
-    return [*module.parameters(), trainer.callback_metrics["val_loss"]]
+    return [*module.parameters(), trainer.callback_metrics["val_loss"],
+            *module.gathered]
 
 
 def loop(prepare, backward):

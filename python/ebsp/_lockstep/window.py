@@ -183,9 +183,11 @@ class Window:
 
     def may_become_whole(self) -> bool:
         """Whether the first pass on the only mini-batch is under way, which is
-        cut and would fit one member. All members answer alike."""
+        cut and would fit one member. All members answer alike. One that is
+        left alone still has the shares of the lost ones as further passes."""
         return (len(self._cuts) == self._n_taken == 1 and not self.is_whole
-                and self._is_redone() and self._group.size > 1
+                and self._is_redone()
+                and (self._group.size > 1 or self.n_left > 0)
                 and self._group.cutter.can_hold(self.largest))
 
     def make_whole(self) -> tuple[Any] | None:
@@ -198,6 +200,7 @@ class Window:
         cut.own = whole.own or cut.own
         self.is_whole, self.weight = True, float(cut.count > 0)
         self._pieces = _list_pieces(0, cut)
+        self._passes.add_samples(-sum(own.cut.count for own in self._own))
         self._own.clear()
         self._passes.begin_piece(cut, is_last=True)
         self._announce_weights()

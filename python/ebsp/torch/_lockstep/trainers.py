@@ -95,6 +95,8 @@ class Planner:
             verdict.explain_stop()
             rows = window.make_whole()
             return own.prepare(*rows) if rows else own.batch
+        if run.group.cutter.has_stopped_cutting and not run.is_whole():
+            outcome = Outcome.CHANGED  # and no member has room for all rows
         if outcome:
             verdict.take_outcome(outcome)
         return own.batch
