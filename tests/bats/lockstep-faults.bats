@@ -155,6 +155,8 @@ counts() {
     trains 0 -n 2 --on-worker-loss drop
     local n
     n=$(jq 'select(.name == "dropped_samples") | .value' run/events.jsonl)
+    grep -Ex "$n samples? (was|were) never trained on" <<<"$output"
+    json_true run/summary.json ".verdict.untrained_samples == $n"
     counts $((360 - n)) "$n"
 }
 

@@ -6,16 +6,19 @@ load ebsp
 load python
 
 # judges RESULT WORDS OPTION... -- SCRIPT...: in its last lines and its summary.
+# To find that out, the run starts the script no more than once for each worker.
 judges() {
-    rm -rf run
+    rm -rf run starts
     expect 0 run -r run -n 2 "${@:3}"
     stdout_has "$2"
     json_true run/summary.json ".verdict.result == \"$1\""
+    [ "$(wc -l <starts)" -eq 2 ]
 }
 
 write_program() {
     cat >train.py <<'EOF'
 import sys, numpy, ebsp
+print(file=open("starts", "a"), flush=True)
 model = {"w": numpy.zeros(3)}
 batches = ebsp.join(model, 64, batch=8)
 for _ in range(ebsp.epoch(), 1 + ("again" in sys.argv)):

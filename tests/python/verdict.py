@@ -8,6 +8,8 @@ from torch.nn import functional as F
 
 import ebsp.torch as ebsp
 
+with open("starts", "a") as file:
+    print(file=file)
 habit = sys.argv[1]
 torch.manual_seed(0)
 data = [{"x": torch.randn(4), "y": i % 3} for i in range(32)]
