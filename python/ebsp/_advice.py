@@ -12,6 +12,9 @@ ACCUMULATE = ("give the workers whole mini-batches, several for each step: "
 WINDOWS = ("give the workers whole mini-batches, several for each step, with "
            "`for window in ebsp.windows(loader, N):`; a loop under "
            "accelerator.accumulate needs only `--mini-batches whole`")
+UNCOUPLE = ("this trainer cannot take whole mini-batches, so set "
+            "router_aux_loss_coef and entropy_coef to 0, and choose another "
+            "loss_type than bnpo")
 WEIGH = ("call `ebsp.weigh(n)` before backward(), with the number that the "
          "loss divides by")
 SUM = 'write `ebsp.join(..., reduction="sum")`'

@@ -10,6 +10,7 @@ pytest.importorskip("torch", reason="needs: torch")
 
 from ebsp._ddp.reading import Reading  # noqa: E402
 from ebsp._ddp.shares import LEAST, Divider  # noqa: E402
+from ebsp._ddp.verdict import Verdict  # noqa: E402
 
 
 def cut(rank, shares, rows):
@@ -74,3 +75,13 @@ def test_a_pass_before_the_first_mini_batch_of_an_epoch_computes_none():
     next(batches)
     reading.deliver()
     assert [batch.rows for batch in reading.compute({2})] == [[0, 1]]
+
+
+@pytest.mark.parametrize("lengths, warns", [([9, 9], False), ([9, 7], True)])
+def test_padding_that_varies_is_named_with_the_counts_that_have_it(lengths,
+                                                                   warns):
+    group = Group()
+    verdict = Verdict(group, None, [])
+    for length in lengths:
+        verdict.note_padding(length)
+    assert any("total_flos" in x for x in group.warnings) == warns

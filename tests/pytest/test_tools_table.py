@@ -34,6 +34,17 @@ def test_a_row_is_equal_or_the_run_says_why(table, status, changes, says,
     assert result["said"] == ["the result differs, because of X"]
 
 
+@pytest.mark.parametrize("changed, holds", [
+    ("total_flos", True), ("train_loss", False), ("movement", False)])
+def test_a_logged_figure_may_differ_if_the_run_names_it(table, changed, holds):
+    alone = {**ALONE, "total_flos": [5.0], "train_loss": [2.0]}
+    lines = ["ebsp: warning: total_flos differs", "result: not checked, as X"]
+    result = table.compare(table.ROWS[0], alone, 0, {**alone, changed: [1.0]},
+                           lines)
+    assert result["holds"] == holds
+    assert result["said"] == ["total_flos differs", lines[1]]
+
+
 def test_the_manual_has_the_stored_results(table):
     page = table.MANUAL.read_text()
     results = json.loads(table.RESULTS.read_text())

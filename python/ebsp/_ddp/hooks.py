@@ -86,6 +86,9 @@ def _train(trainer: Any, method: Any, model: Any, inputs: Any,
     if counts:
         _rank.verdict.note_tokens()
     batch = _rank.find_in_hand()
+    if batch and batch.is_cut:
+        _rank.verdict.note_padding(
+            transformers.measure_padding(trainer, inputs))
     if not batch or batch.weight == 1:
         return method(model, inputs, n_tokens)
     if counts:

@@ -22,6 +22,9 @@ from ..torch._lockstep.graph import EXAMINED_PASSES, Sign, Watch
 from .reading import Batch
 from .shares import Divider
 
+_PADDING = ("the Trainer's total_flos and num_input_tokens_seen count the "
+            "padding of the shares, which is not that under torchrun")
+
 
 class Verdict:
     def __init__(self, group: Group, divider: Divider,
@@ -33,6 +36,7 @@ class Verdict:
         # Of the cross entropies of a pass, whose divisors are corrected.
         self._labels: deque[Labels] = deque(maxlen=MOST_LOSSES)
         self._counts_tokens = False  # of all ranks, which hooks.py weighs
+        self._padded_to: int | None = None  # a Trainer's last unequal share
 
     # ---- the forward pass ----
 
@@ -47,6 +51,14 @@ class Verdict:
 
     def note_tokens(self) -> None:
         self._counts_tokens = True
+
+    def note_padding(self, length: int) -> None:
+        """A Trainer has padded an unequal share to this length. If that
+        varies, it is not the length of torchrun's mini-batch, which no rank
+        loads."""
+        if self._padded_to not in (None, length):
+            self._group.warn(_PADDING)
+        self._padded_to = length
 
     # ---- the backward pass ----
 

@@ -149,7 +149,7 @@ class Work(NamedTuple):
     length: int  # to which its samples are padded; 0 if they are not
 
 
-def _measure_padding(trainer: Any, batch: Any) -> int:
+def measure_padding(trainer: Any, batch: Any) -> int:
     """A single row without a mask may be all samples, one behind the other."""
     name = getattr(trainer.model, "main_input_name", "input_ids")
     rows = batch.get(name) if isinstance(batch, Mapping) else None
@@ -166,7 +166,7 @@ def count_work(trainer: Any, batch: Any) -> Work:
     n_tokens, state.num_input_tokens_seen = (
         state.num_input_tokens_seen - before, before)
     return Work(float(kind.floating_point_ops(trainer, batch)), n_tokens,
-                _measure_padding(trainer, batch))
+                measure_padding(trainer, batch))
 
 
 def add_work(trainer: Any, shares: list[Work]) -> None:

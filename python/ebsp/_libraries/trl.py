@@ -30,6 +30,12 @@ def find_grain(trainer: Any) -> Grain:
                  n_passes * getattr(args, "num_iterations", 1))
 
 
+def averages_completions(trainer: Any) -> bool:
+    """Whether GRPO divides by the tokens that this process has generated."""
+    return (getattr(trainer.args, "loss_type", None) == "bnpo"
+            or bool(getattr(trainer.args, "entropy_coef", 0)))
+
+
 def _has_figures(trainer: Any) -> bool:
     metrics = vars(trainer).get("_metrics")
     return isinstance(metrics, dict) and isinstance(metrics.get("train"),

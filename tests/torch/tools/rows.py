@@ -70,7 +70,9 @@ ROWS = [
     Row("trl_sft", "trl sft --config", "trl", "sft_command.py",
         command=f"trl sft {_SFT} 8"),
     Row("dpo", "DPO", "trl", "dpo.py"),
-    Row("grpo", "GRPO", "trl", "grpo.py"),
+    Row("grpo", "GRPO", "trl", "grpo.py GRPO"),
+    Row("grpo_bnpo", "GRPO, loss_type bnpo", "trl", "grpo.py GRPO bnpo",
+        says="differs.*bnpo"),
     Row("rloo", "RLOO", "trl", "grpo.py RLOO"),
 
     # sentence-transformers

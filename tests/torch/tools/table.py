@@ -29,6 +29,7 @@ MARKS = r"(?s)(=for comment table.py writes from here\n\n).*?(=for comment to)"
 # The first says that the machine is slow, and the others come with any --ddp.
 OF_ANY_TOOL = re.compile("not joined yet|with --ddp ebsp can take no checkp|"
                          "--ddp gives the ranks unequal shares")
+VERDICT = re.compile(r" *(result: .*,.*)")  # if it has a reason or exception
 # PyTorch's libraries list at the end what tiny.py has kept from being freed.
 LEAKS = re.compile("nanobind| - leaked | skipped remainder")
 FOLDERS = re.compile(r"(?<![\w.])/\S+/")  # of an absolute path
@@ -72,9 +73,11 @@ def compare(row, alone, status, found, lines):
     said = [re.sub(r"^ebsp[ \w]*: (warning: )?(worker \d+[^:]*: )?", "", x)
             for x in lines if re.match(r"ebsp[ \w]*: ", x)
             and not OF_ANY_TOOL.search(x)]
+    said += [x[1] for x in map(VERDICT.match, lines) if x]
     said = list(dict.fromkeys(FOLDERS.sub("", x) for x in said))
     unequal = sorted(x for x in differences if differences[x] > TOLERANCE)
-    is_equal = status == 0 and model <= TOLERANCE and not unequal
+    named = set(re.findall(r"\w+_\w+", " ".join(said)))  # of logged figures
+    is_equal = status == 0 and model <= TOLERANCE and set(unequal) <= named
     return {"status": status,
             "model": float(f"{model:.1g}") if model < math.inf else None,
             "logged": len(differences), "unequal": unequal, "said": said,

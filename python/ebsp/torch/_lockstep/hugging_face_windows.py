@@ -26,6 +26,8 @@ class Turns:
     def __init__(self, trainer: Any, run: TorchRun) -> None:
         self._trainer, self._run = trainer, run
         self._planner = trainers.Planner(run)
+        self._is_coupled = (transformers.balances_experts(trainer)
+                            or trl.averages_completions(trainer))
         self._n_left = 0  # turns of the window
         self._is_local = False  # the last window had no exchange
         self._is_in_step = False  # of the Trainer, on a mini-batch
@@ -82,7 +84,7 @@ class Turns:
         inputs = self._planner.test_cut(window, exact.Pass(
             model, lambda rows: self._compute(model, rows), inputs,
             trainer.args.fp16 or trainer.args.bf16, [trainer],
-            is_coupled=transformers.balances_experts(trainer)))
+            is_coupled=self._is_coupled))
         n_tokens = None
         if window.weight and window.tokens.get(window.index):
             window.reweigh((self._count_tokens(inputs) or 0)

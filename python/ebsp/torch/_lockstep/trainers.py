@@ -87,8 +87,8 @@ class Planner:
             self._plan.way.test(lambda: not exact.find_batch_norm(own.model)
                                 and test() is Outcome.EXACT)
         verdict.leave_to_trainer()
-        if self._needs_cut:  # so a further pass would disturb it
-            verdict.give_up("the trainer keeps state between its passes")
+        if self._needs_cut:
+            verdict.leave_untested(own.is_coupled)
             return own.batch
         outcome = test() if verdict.is_due() else None
         if self._stops_cutting(window, outcome):

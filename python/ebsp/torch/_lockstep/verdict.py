@@ -166,6 +166,15 @@ class Verdict:
         else:
             self.give_up("the loss cannot be computed on a part of a share")
 
+    def leave_untested(self, is_coupled: bool) -> None:
+        """The trainer keeps state between its passes, so it cannot take whole
+        mini-batches either. See exact.Pass for `is_coupled`."""
+        if is_coupled and not self._run.is_whole():
+            self._group.differ(_NOT_A_MEAN, _advice.UNCOUPLE)
+        else:
+            self.give_up("the trainer keeps state between its passes, which a "
+                         "test of the cut would disturb")
+
     def explain_stop(self) -> None:
         """A test has failed, and the mini-batch in hand stays whole."""
         self._group.warn(
