@@ -58,6 +58,7 @@ equals_alone() {
     local restless=$EBSP_BUILDDIR/tests/tools/restless.so
     passes 3 "lockstep_arrays.py momentum" -p "$restless"
     passes 2 "lockstep_arrays.py moved" -p "$restless"
+    passes 2 "lockstep_arrays.py peeked" -p "$restless"
     passes 2 "lockstep_arrays.py unshared" -p balance
 }
 

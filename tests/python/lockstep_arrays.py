@@ -26,6 +26,16 @@ def momentum(x, y, w):
     return np.append(w, losses)
 
 
+def peeked(x, y, w):
+    """Like Keras, it looks at a mini-batch first, and logs an epoch's mean."""
+    batches, seen = ebsp.join({"w": w}, 64, batch=16), []
+    next(iter(batches))
+    for i in batches:
+        seen += list(y[i])
+        ebsp.step()
+    return np.array(ebsp.mean(np.mean(seen)))
+
+
 def moved(x, y, w):
     """No loader, and the movements of plain SGD in place of gradients."""
     ebsp.join({"w": w})

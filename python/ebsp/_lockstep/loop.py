@@ -61,6 +61,7 @@ class Loop:
         self._group, self._replica = group, replica
         self._epochs, self._passes, self._feed = epochs, passes, feed
         self._membership, self._local = membership, local
+        self._totals = totals
         self._singles = Singles(group, passes, feed, totals)
         self._reader: Reader = self._singles
         self._thread = threading.get_ident()
@@ -109,6 +110,7 @@ class Loop:
         epochs.move_run(self._feed.read_epoch())
         if not is_entry:
             self._feed.reset()
+            self._totals.forget(sum(cut.count for cut in passes.pending))
             passes.begin_iteration()
             passes.forget_lag()
             self._group.cutter.abandon()

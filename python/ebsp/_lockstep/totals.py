@@ -40,6 +40,11 @@ class Totals:
             not self._has_averaged)
         self._has_summed = self._has_averaged = False
 
+    def forget(self, samples: int) -> None:
+        """The script has only looked at so many, so no later mean has them."""
+        if not self._has_averaged:
+            self._since_mean = max(self._since_mean - samples, 0)
+
     def sum(self, x: Any, is_in_loop: bool) -> Any:
         """Inside the loop, a worker that has had only stand-ins since the last
         sum adds nothing."""
