@@ -124,6 +124,8 @@ ROWS = [
         lines=1),
     Row("keras", "fit, shuffled", "keras", "example.py with_keras.py",
         lines=5),
+    Row("keras_optimizer", "fit, optimizer joined", "keras",
+        "keras_optimizer.py", lines=1, says="cannot drive"),
     Row("fastai", "Learner", "fastai", "learner.py", lines=4),
     Row("jax", "optax", "jax", "example.py with_jax.py", lines=8),
     Row("jupyter", "jupyter execute", "nbclient", "notebook.py", lines=1),

@@ -70,8 +70,8 @@ def compare(row, alone, status, found, lines):
     differences = {name: measure_difference(numbers, found.get(name))
                    for name, numbers in alone.items()}
     model = differences.pop("movement", math.inf)
-    said = [re.sub(r"^ebsp[ \w]*: (warning: )?(worker \d+[^:]*: )?", "", x)
-            for x in lines if re.match(r"ebsp[ \w]*: ", x)
+    said = [re.sub(r"^ebsp[ \w.]*: (warning: )?(worker \d+[^:]*: )?", "", x)
+            for x in lines if re.match(r"ebsp[ \w.]*: ", x)
             and not OF_ANY_TOOL.search(x)]
     said += [x[1] for x in map(VERDICT.match, lines) if x]
     said = list(dict.fromkeys(FOLDERS.sub("", x) for x in said))
