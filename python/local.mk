@@ -129,6 +129,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/per_share.py \
 	python/ebsp/torch/_lockstep/changes.py \
 	python/ebsp/torch/_lockstep/constants.py \
+	python/ebsp/torch/_lockstep/coupling.py \
 	python/ebsp/torch/_lockstep/derived.py \
 	python/ebsp/torch/_lockstep/divisors.py \
 	python/ebsp/torch/_lockstep/exact.py \
@@ -144,6 +145,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/lightning_windows.py \
 	python/ebsp/torch/_lockstep/loader.py \
 	python/ebsp/torch/_lockstep/mapped.py \
+	python/ebsp/torch/_lockstep/nodes.py \
 	python/ebsp/torch/_lockstep/optimizers.py \
 	python/ebsp/torch/_lockstep/queue.py \
 	python/ebsp/torch/_lockstep/quotients.py \

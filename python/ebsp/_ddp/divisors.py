@@ -15,11 +15,12 @@ from typing import Any, Callable
 import torch
 from torch import Tensor
 
-from .. import _cross_entropy
+from .. import _abi, _cross_entropy
 from .._advice import EQUAL_SHARES
 from .._cross_entropy import Labels, Need
 from .._libraries import losses
 from .._lockstep.group import Group
+from ..torch._lockstep.graph import mark_corrected
 from .reading import Batch
 
 
@@ -37,10 +38,16 @@ class Divisors:
         self._need = Need(group, EQUAL_SHARES)
         self._losses: deque[_Loss] = deque(maxlen=_cross_entropy.MOST_LOSSES)
 
-    def observe(self, compute: Any, scores: Tensor, labels: Labels) -> Tensor:
-        if not self._need.wants(labels):
-            mean: Tensor = compute(scores)
-            return mean
+    def observe(self, compute: Any, scores: Tensor, labels: Labels,
+                has_cut: bool) -> Tensor:
+        """Equal shares need no correction, but later ones will get it."""
+        mean: Tensor = (self._note(compute, scores, labels)
+                        if has_cut and self._need.wants(labels)
+                        else compute(scores))
+        mark_corrected(mean, labels.is_special)
+        return mean
+
+    def _note(self, compute: Any, scores: Tensor, labels: Labels) -> Tensor:
         loss = _Loss(_cross_entropy.find_site(), labels)
 
         def scale(gradient: Tensor) -> Tensor | None:
@@ -77,6 +84,9 @@ class Divisors:
             parts = found.get(key, [])
             if any(x and x[0] for x in parts):
                 loss.factors = self._find_factors(batch, counts, parts)
+            elif not parts and loss.labels.is_special():
+                self._group.judge(_abi.REPORT_UNCHECKED, "a cross entropy is "
+                                  "computed unequally often in the shares")
 
     def _find_factors(self, batch: Batch, counts: list[int],
                       parts: list[Any]) -> list[float] | None:

@@ -97,11 +97,9 @@ def _train(trainer: Any, method: Any, model: Any, inputs: Any,
 
 
 def _observe(compute: Any, scores: torch.Tensor, labels: Labels) -> Any:
-    if _rank and scores.requires_grad and torch.is_grad_enabled():
-        _rank.verdict.note_labels(labels)
-        if _rank.has_cut:
-            return _rank.divisors.observe(compute, scores, labels)
-    return compute(scores)
+    if not (_rank and scores.requires_grad and torch.is_grad_enabled()):
+        return compute(scores)
+    return _rank.divisors.observe(compute, scores, labels, _rank.has_cut)
 
 
 def _note_forward(model: Any, inputs: Any) -> None:

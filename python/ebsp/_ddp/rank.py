@@ -143,7 +143,6 @@ class Rank:
     def _end_pass(self) -> None:
         self._is_in_pass = False
         self.divisors.end_pass()
-        self.verdict.end_pass()
         if self._is_syncing and (self._new or self.is_uneven
                                  or not self._reading):
             self._is_syncing = False

@@ -2,23 +2,20 @@
 """Finds out whether unequal shares give the gradient of torchrun.
 
 The first backward passes are watched while the shares are still equal, so a
-loss that needs equal ones keeps them. The first passes on unequal shares are
-watched, too, because only they show a divisor that is a constant.
+loss that needs equal ones keeps them. graph.Schedule chooses further passes.
 """
 from __future__ import annotations
 
-from collections import Counter, deque
 from typing import Any, Iterable
 
 from torch import Tensor
 from torch.nn import Module
 
 from .. import _abi, _advice, _nested
-from .._cross_entropy import MOST_LOSSES, Labels
 from .._libraries import pytorch
 from .._lockstep.group import Group
 from ..torch._lockstep.exact import find_batch_norm
-from ..torch._lockstep.graph import EXAMINED_PASSES, Sign, Watch
+from ..torch._lockstep.graph import DOUBTS, Schedule, Sign, Watch
 from .reading import Batch
 from .shares import Divider
 
@@ -30,11 +27,9 @@ class Verdict:
     def __init__(self, group: Group, divider: Divider,
                  models: Iterable[Module]) -> None:
         self._group, self._divider, self._models = group, divider, models
-        self._n_examined: Counter[bool] = Counter()  # by Batch.is_cut
-        self._has_cut = False
+        self._schedule = Schedule()
+        self._has_cut = self._has_examined_cut = False
         self._has_gathered = False  # since the last forward pass began
-        # Of the cross entropies of a pass, whose divisors are corrected.
-        self._labels: deque[Labels] = deque(maxlen=MOST_LOSSES)
         self._counts_tokens = False  # of all ranks, which hooks.py weighs
         self._padded_to: int | None = None  # a Trainer's last unequal share
 
@@ -45,9 +40,6 @@ class Verdict:
 
     def note_gather(self) -> None:
         self._has_gathered = True
-
-    def note_labels(self, labels: Labels) -> None:
-        self._labels.append(labels)
 
     def note_tokens(self) -> None:
         self._counts_tokens = True
@@ -65,9 +57,9 @@ class Verdict:
     def examine(self, losses: Any, batch: Batch) -> None:
         """Comes before a pass on these samples."""
         n = len(batch.rows)
-        if n < 2 or self._n_examined[batch.is_cut] >= EXAMINED_PASSES:
+        if n < 2 or not self._schedule.takes(n, batch.is_cut):
             return
-        self._n_examined[batch.is_cut] += 1
+        self._has_examined_cut |= batch.is_cut
         if batch.is_cut and self._has_gathered:
             self.give_up("the loss gathers from all workers")
         Watch(_nested.find(losses, lambda x: isinstance(x, Tensor)), n,
@@ -79,7 +71,7 @@ class Verdict:
         if self._has_cut:
             return
         self._has_cut = True
-        if not self._n_examined[True]:
+        if not self._has_examined_cut:
             self.give_up("ebsp cannot find the samples of a share in the "
                          "inputs of the model")
         if any(map(find_batch_norm, self._models)):
@@ -89,18 +81,13 @@ class Verdict:
             self._group.judge(_abi.REPORT_SAME,
                               "the random numbers of dropout")
 
-    def end_pass(self) -> None:
-        self._labels.clear()
-
     def give_up(self, reason: str) -> None:
         self._group.judge(_abi.REPORT_UNCHECKED, reason)
 
     def _take(self, sign: Sign, is_cut: bool) -> None:
         if self._counts_tokens and sign in (Sign.DIVISOR, Sign.FACTOR):
             return
-        if sign is Sign.DIVISOR and any(x.is_special() for x in self._labels):
-            return
-        if sign in (Sign.FACTOR, Sign.OPAQUE):
+        if sign in DOUBTS:
             if is_cut:
                 self.give_up(sign.value)
             return

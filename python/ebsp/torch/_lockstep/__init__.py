@@ -24,6 +24,8 @@
     saving.py      torch.save in all workers
     verdict.py     says whether the run trains what the script trains alone
     graph.py       finds in a backward pass what a cut changes
+    coupling.py    follows a term of the loss back to its samples
+    nodes.py       the nodes of that pass, for both
     exact.py       tests whether a cut leaves a trainer's gradient as it is
     traces.py      takes back what that test changes in the script's objects
     trainers.py    is shared by hugging_face.py and lightning.py, whose steps
@@ -98,8 +100,7 @@ class TorchRun(LockstepRun):
             self.windowing.combine_with(gradients.combine)
         self.gathers = Gathers(self.group, self.collectives, self.stepping,
                                gradients)
-        self.verdict = Verdict(self, tensors.whole, generators, self.divisors,
-                               self.gathers)
+        self.verdict = Verdict(self, tensors.whole, generators, self.gathers)
         Optimizers(self.group, self.passes, self.stepping, replica, tensors,
                    gradients, self.gathers.abstain,
                    others.explain_pass).watch()

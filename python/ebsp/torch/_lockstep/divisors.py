@@ -24,7 +24,7 @@ from ..._libraries.pytorch import get_version
 from ..._lockstep.collectives import Collectives
 from ..._lockstep.group import Group
 from ..._lockstep.steps import Steps
-from . import quotients
+from . import graph, quotients
 
 _ROUNDING = 1e-6  # between the devices of two workers
 
@@ -95,8 +95,6 @@ class Divisors:
         self._is_settled = False  # for the next backward pass
         self._settled: list[_Loss] = []  # see _scale
         self._follows_terms = True
-        self.has_corrected = False  # a loss of some pass
-        self.has_one_label = False  # a loss of the last pass
         self._rehearsal: Rehearsal | None = None
 
     def watch(self) -> None:
@@ -180,8 +178,6 @@ class Divisors:
         described: list[Any] = [
             [x.site, x.labels.is_special(), float(x.labels.weigh().sum()),
              float(x.value.detach())] for x in own]
-        self.has_corrected |= any(x[1] for x in described)
-        self.has_one_label = any(x[1] and x[2] == 1 for x in described)
         is_needed = self._need.is_known or any(x[1] for x in described)
         told = self._group.gather("a backward pass (its divisors)", [
             is_needed, weight, cut.count, described]).values()
@@ -191,7 +187,10 @@ class Divisors:
         changes, merged = [], []
         for loss, (_, _, divisor, value), key in zip(
                 own, described, _cross_entropy.number(x.site for x in own)):
-            if weight and (whole := _merge(found.get(key, []))):
+            parts = found.get(key, [])
+            if _has_special_divisor(parts):
+                graph.mark_corrected(loss.value)
+            if weight and (whole := _merge(parts)):
                 changes.append((loss.value, whole[1] - value))
                 merged.append(
                     (loss, whole[1], divisor / whole[0] * total / weight))
@@ -216,15 +215,20 @@ def _are_equal(parts: list[Any]) -> bool:
         for x in parts for a, b in zip(x[1:], parts[0][1:]))
 
 
+def _has_special_divisor(parts: list[Any]) -> bool:
+    """Whether it is a mean in all shares, and in some not a plain one."""
+    present = [x for x in parts if x]
+    return (any(is_special for is_special, _, _ in present)
+            and not any(math.isnan(n) for _, n, _ in present))
+
+
 def _merge(parts: list[Any]) -> tuple[float, float] | None:
     """The divisor and the value of the whole mini-batch, unless the loss is a
     plain mean, or in some share no mean at all. A loss on gathered rows is the
     same in all members, and is whole already."""
     present = [x for x in parts if x]
     divisor = math.fsum(n for _, n, _ in present)
-    if (not divisor or math.isnan(divisor)
-            or not any(is_special for is_special, _, _ in present)
-            or _are_equal(parts)):
+    if not (divisor and _has_special_divisor(parts)) or _are_equal(parts):
         return None
     return divisor, math.fsum(n * x for _, n, x in present) / divisor
 

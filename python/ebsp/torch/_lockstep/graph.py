@@ -3,38 +3,34 @@
 from that of its mini-batch.
 
 Hooks on a few nodes see the shapes of their gradients while the script's own
-pass runs. So nothing is computed twice, and the forward pass is not touched.
+pass runs. So the forward pass is neither touched nor computed twice.
 
 The *tail* of a graph consists of the linear operations that lead to the loss.
 A right loss reduces over its samples there and nowhere else, and divides by a
-multiple of their number.
+multiple of their number. Each term that it adds up there depends on one
+sample, which coupling.py tests.
 """
 from __future__ import annotations
 
 import enum
+import functools
 import math
-import re
-from typing import Any, Callable, Collection, Iterable, Sequence
+from collections import Counter
+from typing import Any, Callable, Collection, Iterable
 
 from torch import Tensor
 
 from ..._libraries import pytorch
+from . import nodes
+from .coupling import Probe, Reach
+from .nodes import Gradients, Node, get_name, list_inputs
 
 EXAMINED_PASSES = 3  # because one share may hide a cause by chance
+_FIRST_LATE_PASS = 8
 
-Node = Any
-_Gradients = Sequence[Any]  # tensors, or None where there is no gradient
-
-# These are nodes by their names without "Backward".
-_LINEAR = {"Add", "Sub", "Rsub", "Neg", "Clone", "ToCopy", "View", "Alias",
-           "ReshapeAlias", "Squeeze", "Unsqueeze", "Stack", "Cat", "Select",
-           "Where"}
 _REDUCTIONS = {"Sum", "Mean", "Var", "Std", "VarMean", "StdMean", "Logsumexp"}
-_LAYERS = {"Addmm", "Mm", "Bmm", "Convolution", "Linear"}
-_LOOKUPS = {"Embedding", "EmbeddingBag"}
 _PRODUCTS = {"Mm", "Cdist", "EuclideanDist"}
-_OPAQUE = {"CompiledFunction", "CheckpointFunction"}
-_GATHERED = "Gathered"  # see gathers.py
+_CORRECTED = "ebsp corrects the divisor"  # a key in the metadata of a node
 _CLOSE = 1e-2  # which allows for numbers of 16 bits
 
 
@@ -46,72 +42,65 @@ class Sign(enum.Enum):
     PRODUCT = "the loss compares the samples of a mini-batch with each other"
     FACTOR = "the loss has a factor that ebsp cannot interpret"
     OPAQUE = "torch.compile or a checkpoint hides a part of the graph"
+    UNCLEAR = "ebsp cannot follow a term of the loss back to its sample"
 
 
-def _name(node: Node) -> str:
-    return re.sub(r"Backward\d*$", "", type(node).__name__)
+DOUBTS = Sign.FACTOR, Sign.OPAQUE, Sign.UNCLEAR  # the loss may be right
 
 
-def _list_inputs(node: Node) -> list[Node]:
-    """Has None for a tensor without a gradient, such as data or a constant."""
-    return [x for x, _ in node.next_functions]
+class Schedule:
+    """Chooses the passes to watch. A constant divisor shows only if it is no
+    multiple of the share, so shares of a new size are watched, too. Further
+    passes follow at a falling rate, since a term may begin after a warm-up."""
+
+    def __init__(self) -> None:
+        self._n_passes, self._next = 0, _FIRST_LATE_PASS
+        # The passes on equal and on unequal shares, by the size of the own.
+        self._counts: tuple[Counter[int], ...] = Counter(), Counter()
+
+    def takes(self, n_samples: int, is_unequal: bool) -> bool:
+        """Comes once for each pass that could be watched."""
+        self._n_passes += 1
+        counts = self._counts[is_unequal]
+        if (counts[n_samples] < EXAMINED_PASSES
+                and sum(counts.values()) < 2 * EXAMINED_PASSES):
+            counts[n_samples] += 1
+            return True
+        if self._n_passes < self._next:
+            return False
+        self._next = self._n_passes * 3 // 2
+        return True
 
 
-def _sort(roots: Iterable[Node]) -> list[Node]:
-    """Each node comes behind its inputs. A graph is too deep for recursion."""
-    order, seen, stack = [], set(), [(x, False) for x in roots]
-    while stack:
-        node, is_ready = stack.pop()
-        if is_ready:
-            order.append(node)
-        elif node is not None and node not in seen:
-            seen.add(node)
-            stack += [(node, True), *((x, False) for x in _list_inputs(node))]
-    return order
-
-
-def _find_activations(order: list[Node]) -> set[Node]:
-    """The nodes that depend on the samples of the share, and not only on
-    parameters and on the gathered rows of all shares."""
-    found: set[Node] = set()
-    for node in order:
-        name, inputs = _name(node), _list_inputs(node)
-        # The first input of a layer is data. Only Addmm has its bias there.
-        has_data = name in _LAYERS and inputs[name == "Addmm"] is None
-        if name != _GATHERED and (has_data or name in _LOOKUPS | _OPAQUE
-                                  or not found.isdisjoint(inputs)):
-            found.add(node)
-    return found
-
-
-def _is_linear(node: Node) -> bool:
-    if node is None:
-        return False
-    name, inputs = _name(node), _list_inputs(node)
-    if name == "Div":
-        return all(x is None for x in inputs[1:])
-    if name == "Mul":
-        return sum(x is not None for x in inputs) == 1
-    return name in _LINEAR or name in ("Sum", "Mean")
+def mark_corrected(loss: Tensor, is_so: Callable[[], bool] = lambda: True
+                   ) -> None:
+    """This loss gets the divisor of the whole mini-batch, so its own is no
+    fault. Only a pass that is watched asks `is_so`."""
+    if loss.grad_fn:
+        node: Node = loss.grad_fn
+        node.metadata[_CORRECTED] = is_so
 
 
 def has_own_samples(x: Tensor) -> bool:
-    return x.grad_fn in _find_activations(_sort([x.grad_fn]))
+    return x.grad_fn in nodes.find_activations(nodes.sort([x.grad_fn]))
 
 
 def is_sum(x: Tensor) -> bool:
     """Whether it adds up sums, perhaps with factors, and no mean."""
-    nodes, seen = [x.grad_fn], set()
-    while nodes:
-        node = nodes.pop()
-        name = _name(node)
+    stack, seen = [x.grad_fn], set()
+    while stack:
+        node = stack.pop()
+        name = get_name(node)
         if node in seen or "sum" in (name.lower(),
                                      pytorch.get_reduction(node)):
             continue
-        if name in ("Div", "Mean") or not _is_linear(node):
+        if node is None or name in ("Div", "Mean"):
+            return False
+        inputs = [x for x in list_inputs(node) if x is not None]
+        if not nodes.is_linear(node, inputs):
             return False
         seen.add(node)
-        nodes += filter(None, _list_inputs(node))
+        stack += inputs
     return True
 
 
@@ -131,48 +120,72 @@ class Watch:
         self._averaged: set[Node] = set()
         self._n, self._n_whole, self._report = n_samples, n_whole, report
         roots = [x.grad_fn for x in losses]
-        order = _sort(roots)
-        self._activations = _find_activations(order)
+        nodes.forget_hooks()
+        order = nodes.sort(roots)
+        self._activations = nodes.find_activations(order)
         # For each node of the tail, what the loss divides it by. The hooks
         # fill that in, and NaN stands for a factor.
         self._divisors: dict[Node, float] = dict.fromkeys(roots, 1.0)
-        bent: set[Node] = set()  # nodes with a nonlinear way to the loss
-        for node in reversed(order):
-            if pytorch.is_sink(node):  # each output has a way of its own
-                self._hook(node, self._pass_on)
-                continue
-            if node in bent or not _is_linear(node):
-                bent.update(_list_inputs(node))
-            if _name(node) in _OPAQUE:
+        self._tail: set[Node] = set()
+        self._corrected: set[Node] = set()  # parts of such a loss
+        self._has_statistic = False
+        # The judgements of totals, by the mean that gives them their terms.
+        self._waiting: dict[Node, Callable[[], None]] = {}
+        self._probe = Probe(order, self._activations, n_samples,
+                            self._n_groups, self._take_reach)
+        self._probe.follow(self._find_terms(roots, order))
+        for node in order:
+            if get_name(node) in nodes.OPAQUE:
                 report(Sign.OPAQUE)
-            elif node in self._activations and (
-                    look := self._choose(node, node not in bent)):
+            elif node in self._activations and (look := self._choose(node)):
                 self._hook(node, look)
 
-    def _choose(self, node: Node, is_in_tail: bool) -> Any:
-        name, inputs = _name(node), _list_inputs(node)
+    def _find_terms(self, roots: list[Node], order: list[Node]) -> list[Node]:
+        """Finds the tail, and returns the nodes that it begins with."""
+        terms, added = [], set(roots)
+        bent: set[Node] = set()  # nodes with a nonlinear way to the loss
+        for node in reversed(order):
+            inputs = list_inputs(node)
+            if node not in bent:
+                self._tail.add(node)
+                if (node in self._corrected
+                        or node.metadata.get(_CORRECTED, bool)()):
+                    self._corrected.update([node, *inputs])
+            # Each output of a sink has a way of its own.
+            if pytorch.is_sink(node) or (
+                    node not in bent
+                    and nodes.is_linear(node, self._activations)):
+                added.update(inputs)
+                continue
+            bent.update(inputs)
+            if node in added:
+                terms.append(node)
+        return terms
+
+    def _choose(self, node: Node) -> Any:
+        name, inputs = get_name(node), list_inputs(node)
+        is_in_tail = node in self._tail
+        if pytorch.is_sink(node):
+            return self._pass_on
         if name in _REDUCTIONS or pytorch.get_reduction(node):
             is_linear = name in ("Sum", "Mean") or name not in _REDUCTIONS
-            return (self._look_at_total if is_in_tail and is_linear
-                    else self._look_at_statistic)
-        if is_in_tail and _is_linear(node):
+            if not (is_in_tail and is_linear):
+                return self._look_at_statistic
+            return None if node in self._corrected else self._look_at_total
+        if is_in_tail and nodes.is_linear(node, self._activations):
             return self._pass_on
-        if len(inputs) == 2 and self._activations.issuperset(inputs):
-            if name in _PRODUCTS:
-                return self._look_at_product
-            if name in ("Mul", "Sub"):
-                return self._look_at_pairs
+        if (name in _PRODUCTS and self._activations.issuperset(inputs)
+                and not self._probe.passes(node)):
+            return self._look_at_product
         return None
 
     def _hook(self, node: Node, look: Any) -> None:
-        """The hook removes itself, because it refers to its own node."""
-        def hook(inputs: _Gradients, outputs: _Gradients) -> None:
-            handle.remove()
+        def hook(node: Node, inputs: Gradients, outputs: Gradients) -> None:
             if outputs[0] is not None and any(x is not None for x in inputs):
                 look(node, [x.detach() for x in inputs if x is not None],
                      outputs[0].detach())
 
-        handle = node.register_hook(hook)
+        nodes.call_after(node, hook)
 
     def _has_samples(self, x: Tensor) -> bool:
         return x.numel() % self._n_groups == 0
@@ -182,9 +195,10 @@ class Watch:
 
     # ---- the tail ----
 
-    def _pass_on(self, node: Node, inputs: _Gradients, output: Tensor) -> None:
+    def _pass_on(self, node: Node, inputs: Gradients, output: Tensor) -> None:
         divisor = self._divisors.get(node, 1.0)
-        if output.numel() == 1 and _name(node) == "Div" and inputs[0].any():
+        if (output.numel() == 1 and get_name(node) == "Div"
+                and len(inputs) == 1 and inputs[0].any()):
             own = abs(float(output) / float(inputs[0].flatten()[0]))
             # Any factor may stand before a division by the samples.
             is_mean = math.isnan(divisor) and self._is_multiple(own)
@@ -193,26 +207,41 @@ class Watch:
                 self._counted.add(node)
             elif self._is_multiple(own):
                 self._averaged.add(node)
-        elif _name(node) in ("Mul", "Div"):
+        elif get_name(node) in ("Mul", "Div", "Dot"):
             divisor = math.nan
-        for nodes in self._counted, self._averaged:
-            nodes.update(_list_inputs(node) if node in nodes else ())
-        self._divisors.update(dict.fromkeys(_list_inputs(node), divisor))
+        for found in self._counted, self._averaged:
+            found.update(list_inputs(node) if node in found else ())
+        self._divisors.update(dict.fromkeys(list_inputs(node), divisor))
 
-    def _look_at_total(self, node: Node, inputs: _Gradients,
+    def _look_at_total(self, node: Node, inputs: Gradients,
                        output: Tensor) -> None:
-        terms, divisor = inputs[0], self._divisors.get(node, 1.0)
-        is_mean = "mean" in (_name(node).lower(), pytorch.get_reduction(node))
-        if output.numel() > 1 or terms.numel() == 1:
+        terms, below = inputs[0], list_inputs(node)[0]
+        # As in `x.mean(0).sum()`, which is a mean over the samples.
+        is_over_samples = (terms.shape[:1] == (self._n,) and
+                           terms.squeeze().shape[1:] == output.squeeze().shape)
+        if (judge := self._waiting.pop(node, None)) and not is_over_samples:
+            judge()
+        if (output.numel() > 1 or terms.numel() == 1
+                or self._adds_losses(node, terms)):
             self._pass_on(node, inputs, output)
         elif not output.isfinite().all() or not output.any():
             return
-        elif is_mean:
-            self._divisors.update(dict.fromkeys(_list_inputs(node),
+        elif get_name(below) == "Mean" and below in self._tail:
+            self._waiting[below] = functools.partial(self._judge, node, terms)
+        else:
+            self._judge(node, terms)
+
+    def _judge(self, node: Node, terms: Tensor) -> None:
+        """The node reduces them to one number."""
+        divisor = self._divisors.get(node, 1.0)
+        if "mean" in (get_name(node).lower(), pytorch.get_reduction(node)):
+            self._divisors.update(dict.fromkeys(list_inputs(node),
                                                 divisor * terms.numel()))
             if not self._is_plain_mean(node, terms):
                 # A loop over the samples takes a mean within each of them.
-                is_unclear = self._is_multiple(divisor)
+                # The rows of another loader are whole in every worker.
+                is_unclear = (self._is_multiple(divisor)
+                              or len(terms) == self._n_whole)
                 self._report(Sign.FACTOR if is_unclear else Sign.DIVISOR)
         elif node in self._counted:
             self._report(Sign.FACTOR if node in self._averaged else Sign.COUNT)
@@ -225,9 +254,17 @@ class Watch:
         elif abs(divisor - self._n_whole) < _CLOSE:
             self._report(Sign.FACTOR)  # wrong, unless the script accumulates
 
+    def _adds_losses(self, node: Node, terms: Tensor) -> bool:
+        """As in `torch.stack([a, b]).sum()`, where each has its own divisor.
+        A loop over the samples would make all of them alike."""
+        stack = list_inputs(node)[0]
+        return (get_name(stack) == "Stack"
+                and terms.numel() == len(list_inputs(stack))
+                and not self._probe.are_alike(list_inputs(stack)))
+
     def _is_plain_mean(self, node: Node, terms: Tensor) -> bool:
         """A cross entropy gives each label that counts its class's weight."""
-        if not _name(node).startswith("NllLoss"):
+        if not get_name(node).startswith("NllLoss"):
             return self._has_samples(terms)
         weights = terms[terms != 0]
         return (self._has_samples(weights)
@@ -235,22 +272,23 @@ class Watch:
 
     # ---- the rest of the graph ----
 
-    def _look_at_statistic(self, node: Node, inputs: _Gradients,
+    def _take_reach(self, reach: Reach) -> None:
+        if not self._has_statistic:  # which is the cause, and is reported
+            self._report({Reach.STATISTIC: Sign.STATISTIC,
+                          Reach.SAMPLES: Sign.PRODUCT,
+                          Reach.UNCLEAR: Sign.UNCLEAR}[reach])
+
+    def _look_at_statistic(self, node: Node, inputs: Gradients,
                            output: Tensor) -> None:
         if inputs[0].shape[:1] == (self._n,) and not self._has_samples(output):
+            self._has_statistic = True
             self._report(Sign.STATISTIC)
 
-    def _look_at_product(self, node: Node, inputs: _Gradients,
+    def _look_at_product(self, node: Node, inputs: Gradients,
                          output: Tensor) -> None:
-        """Attention multiplies within each sample, and so has a third axis."""
+        """Is for the inside of the model, where the probe does not go.
+        Attention multiplies within each sample, and so has a third axis."""
         if output.dim() == 2 and all(x % self._n == 0 for x in output.shape):
-            self._report(Sign.PRODUCT)
-
-    def _look_at_pairs(self, node: Node, inputs: _Gradients,
-                       output: Tensor) -> None:
-        """Broadcasting pairs each sample with each: x[:, None] - y[None]."""
-        if ({x.shape[:2] for x in inputs} == {(self._n, 1), (1, self._n)}
-                and all(x.dim() == output.dim() for x in inputs)):
             self._report(Sign.PRODUCT)
 
 

@@ -2,8 +2,8 @@
 """Finds out whether the run trains what the script trains alone, and says so.
 
 A whole mini-batch is right for any loss. Of those that are cut, each worker
-examines its first ones: a trainer computes its share again in two parts, and
-in a loop of the script's own the backward pass is watched. Later passes cost
+examines a few: a trainer computes its share again in two parts, and in a loop
+of the script's own the backward pass is watched. The other passes cost
 nothing.
 """
 from __future__ import annotations
@@ -19,10 +19,9 @@ from ..._libraries import pytorch
 from ..._lockstep.cuts import Cut
 from ..._lockstep.run import LockstepRun
 from . import exact
-from .divisors import Divisors
 from .exact import Outcome
 from .gathers import Gathers
-from .graph import EXAMINED_PASSES, Sign, Watch
+from .graph import DOUBTS, EXAMINED_PASSES, Schedule, Sign, Watch
 from .tensors import as_list
 
 _LINES = {Sign.DIVISOR: _advice.WEIGH, Sign.SUM: _advice.SUM}
@@ -34,10 +33,11 @@ _NOT_A_MEAN = ("the loss of a mini-batch is not the mean of the losses of its "
 
 class Verdict:
     def __init__(self, run: LockstepRun, model: Module, generators: Generators,
-                 divisors: Divisors, gathers: Gathers) -> None:
+                 gathers: Gathers) -> None:
         self._run, self._group, self._model = run, run.group, model
         self._generators = generators
-        self._divisors, self._gathers = divisors, gathers
+        self._gathers = gathers
+        self._schedule = Schedule()
         self._has_trainer = False  # which tests the cut before its passes
         self._needs_watch = False  # that test has left the next pass open
         self._has_cut = False
@@ -46,11 +46,19 @@ class Verdict:
         self._seeds: tuple[int, Any] | None = None  # iteration and generators
 
     def is_due(self) -> bool:
-        """Whether to examine the pass under way."""
+        """Whether a trainer has to test the pass under way."""
+        return self._n_examined < EXAMINED_PASSES and self._can_examine()
+
+    def _can_examine(self) -> bool:
         cut = self._run.passes.current
-        return (self._n_examined < EXAMINED_PASSES and cut is not None
-                and cut.count > self._group.cutter.unit
+        return (cut is not None and cut.count > self._group.cutter.unit
                 and not self._run.is_whole())
+
+    def _is_watched(self, cut: Cut) -> bool:
+        if self._has_trainer:
+            return self._needs_watch
+        return self._can_examine() and self._schedule.takes(
+            cut.count, cut.count * len(cut.parts) != cut.n_rows)
 
     def _advise(self, line: str = _advice.WINDOWS) -> str:
         loop = self._run.loop
@@ -75,7 +83,7 @@ class Verdict:
         n_uses, self._n_uses = self._n_uses, self._run.collectives.n_uses
         self._gathers.expect_common_loss(None)
         cut = self._run.passes.current
-        if cut and (self._needs_watch if self._has_trainer else self.is_due()):
+        if cut and self._is_watched(cut):
             self._watch(losses, cut, gathers=n_uses < self._n_uses)
         elif self._run.is_whole() and not self._has_cut:
             self._group.judge(_abi.REPORT_SAME)
@@ -128,11 +136,7 @@ class Verdict:
         if sign in (Sign.DIVISOR, Sign.COUNT, Sign.SUM, Sign.FACTOR) and (
                 steps.has_weighed or steps.is_sum):
             return
-        if sign is Sign.DIVISOR and self._divisors.has_corrected:
-            return
-        if sign is Sign.SUM and self._divisors.has_one_label:
-            return  # the graph does not show a division by 1
-        if sign in (Sign.FACTOR, Sign.OPAQUE):
+        if sign in DOUBTS:
             self.give_up(sign.value)
         elif sign is Sign.COUNT:
             self._group.differ(sign.value, f"{_MULTIPLY}; or else "

@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The nodes of the graph of a backward pass."""
+from __future__ import annotations
+
+import re
+from typing import Any, Callable, Container, Iterable, Sequence
+
+Node = Any
+Gradients = Sequence[Any]  # tensors, or None where there is no gradient
+
+# These are nodes by their names without "Backward".
+_LINEAR = {"Add", "Sub", "Rsub", "Neg", "Clone", "ToCopy", "View", "Alias",
+           "UnsafeView", "ReshapeAlias", "Squeeze", "Unsqueeze", "Stack",
+           "Cat", "Select", "Slice", "CopySlices", "T", "Transpose", "Permute",
+           "Unbind", "Index", "Where", "MaskedFill", "NanToNum", "Sum",
+           "Mean"}
+_LAYERS = {"Addmm", "Mm", "Bmm", "Convolution", "Linear"}
+_LOOKUPS = {"Embedding", "EmbeddingBag"}
+OPAQUE = {"CompiledFunction", "CheckpointFunction"}
+_GATHERED = "Gathered"  # see gathers.py
+
+# Hooks that have yet to run. Unless something else refers to them and their
+# nodes, the garbage collector of an old PyTorch removes all hooks of these.
+_pending: set[object] = set()
+
+
+def get_name(node: Node) -> str:
+    return re.sub(r"Backward\d*$", "", type(node).__name__)
+
+
+def list_inputs(node: Node) -> list[Node]:
+    """Has None for a tensor without a gradient, such as data or a constant."""
+    return [x for x, _ in node.next_functions]
+
+
+def sort(roots: Iterable[Node]) -> list[Node]:
+    """Each node comes behind its inputs. A graph is too deep for recursion."""
+    order, seen, stack = [], set(), [(x, False) for x in roots]
+    while stack:
+        node, is_ready = stack.pop()
+        if is_ready:
+            order.append(node)
+        elif node is not None and node not in seen:
+            seen.add(node)
+            stack += [(node, True), *((x, False) for x in list_inputs(node))]
+    return order
+
+
+def find_activations(order: list[Node]) -> set[Node]:
+    """The nodes that depend on the samples of the share, and not only on
+    parameters and on the gathered rows of all shares."""
+    found: set[Node] = set()
+    for node in order:
+        name, inputs = get_name(node), list_inputs(node)
+        # The first input of a layer is data. Only Addmm has its bias there.
+        has_data = name in _LAYERS and inputs[name == "Addmm"] is None
+        if name != _GATHERED and (has_data or name in _LOOKUPS | OPAQUE
+                                  or not found.isdisjoint(inputs)):
+            found.add(node)
+    return found
+
+
+def is_linear(node: Node, variables: Container[Node]) -> bool:
+    """Whether it is linear in those of its inputs that are `variables`."""
+    name = get_name(node)
+    if name in ("Mul", "Dot"):
+        return sum(x in variables for x in list_inputs(node)) < 2
+    if name == "Div":
+        return not any(x in variables for x in list_inputs(node)[1:])
+    return name in _LINEAR
+
+
+def call_after(node: Node,
+               look: Callable[[Node, Gradients, Gradients], None]) -> None:
+    """When the pass has run the node, `look` gets it and the gradients of its
+    inputs and outputs. The hook removes itself, because it refers to its node.
+    """
+    def hook(inputs: Gradients, outputs: Gradients) -> None:
+        handle.remove()
+        _pending.discard(hook)
+        look(node, inputs, outputs)
+
+    handle = node.register_hook(hook)
+    _pending.add(hook)
+
+
+def forget_hooks() -> None:
+    """Earlier passes may have left out some nodes."""
+    _pending.clear()
