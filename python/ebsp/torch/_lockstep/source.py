@@ -73,7 +73,8 @@ class Lists:
 
     def __iter__(self) -> Iterator[Any]:
         self.is_read = True
-        return (self._gate.guard if self._gate else iter)(self._lists)
+        lists = self._lists
+        return self._gate.guard(lists) if self._gate else iter(lists)
 
     def __len__(self) -> int:
         return len(self._sampler)
