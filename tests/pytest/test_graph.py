@@ -208,6 +208,11 @@ RIGHT_MODELS = {
     "stacked losses": lambda x: torch.stack(
         [classify(embed(x)), encode(x).abs().mean()]).sum(),
     "mean, then sum": lambda x: encode(x[:, 0]).square().mean(0).sum(),
+    "factor inside": lambda x: 0.5 * encode(x).square().sum() / len(x),
+    "frozen head": lambda x: classify(F.linear(
+        Square.apply(embed(x)).exp(), torch.randn(7, D))),
+    "16 bits": lambda x: encode(x).bfloat16().square().sum() / (31 * len(x)),
+    "nothing selected": lambda x: classify(embed(x)) + encode(x)[:0].sum(),
     "focal": focal, "vae": vae, "graphs": pool_nodes, "views": compare_views,
     "learned weights": weigh_tasks}
 
@@ -219,6 +224,13 @@ WRONG_MODELS = {
     "first tokens": (Sign.PRODUCT, lambda x: (
         lambda h: classify(h @ h.T / 9))(encode(x)[:, 0])),
     "simclr": (Sign.PRODUCT, simclr), "mined": (Sign.PRODUCT, mine_triplets),
+    "input with a gradient": (Sign.PRODUCT,
+                              lambda x: simclr(x.requires_grad_())),
+    "positions": (Sign.PRODUCT,
+                  lambda x: simclr(x + nn.Parameter(torch.ones(T, D)))),
+    "recurrent": (Sign.SUM, lambda x: nn.LSTM(D, D, batch_first=True)(x)[0]
+                  .square().sum()),
+    "normalized": (Sign.SUM, lambda x: nn.LayerNorm(D)(x).square().sum()),
     "cox": (Sign.PRODUCT, cox), "mixup": (Sign.PRODUCT, mix_up),
     "flat dice": (Sign.STATISTIC, lambda x: dice(convolve(x).view(-1))),
     "flat root": (Sign.STATISTIC, lambda x: F.mse_loss(
@@ -246,6 +258,8 @@ def call_for_each(x):
 
 UNCLEAR_MODELS = {
     "function": lambda x: Square.apply(encode(x)).mean(),
+    "frozen tower": lambda x: classify(embed(x) @ x[:, 0].T),
+    "no layer": lambda x: (x * nn.Parameter(torch.ones(D))).square().sum(),
     "shared classes": lambda x: classify(embed(x)
                                          @ encode(torch.ones(7, D)).T),
     "a call for each sample": call_for_each}
@@ -276,6 +290,11 @@ def test_a_wrong_loss_is_found_whatever_its_operations(name, n):
 @pytest.mark.parametrize("name", UNCLEAR_MODELS)
 def test_a_doubt_is_no_alarm(name, n):
     assert watch_model(UNCLEAR_MODELS[name], n) == {Sign.UNCLEAR}
+
+
+def test_a_watch_that_fails_leaves_the_pass_alone(monkeypatch):
+    monkeypatch.setattr("ebsp.torch._lockstep.coupling._project", None)
+    assert watch_model(simclr, 3) == {Sign.UNCLEAR}
 
 
 def test_the_rows_of_another_loader_may_be_whole():

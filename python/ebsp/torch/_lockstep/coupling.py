@@ -3,7 +3,7 @@
 
 The *terms* are the numbers that the tail of a graph adds up (see graph.py).
 The gradient of a single term is sent back as far as the last layers that have
-parameters. If it reaches the rows of several samples there, the loss couples
+weights. If it reaches the rows of several samples there, the loss couples
 them, whatever its operations are.
 
 That gradient goes along with the script's own pass: after the pass has run a
@@ -69,7 +69,8 @@ class Probe:
             node = stack.pop()
             if node in self._activations and node not in self._arrived:
                 self._arrived[node] = {}
-                nodes.call_after(node, self._visit)
+                nodes.call_after(node, self._visit,
+                                 lambda: self._report(Reach.UNCLEAR))
                 if node not in self._layers:
                     stack += list_inputs(node)
 
@@ -88,7 +89,8 @@ class Probe:
         others = [x for x in inputs if x is not None and x not in own]
         if node not in self._activations:
             parts = [self._forms[x] for x in inputs] or [id(node)]
-        elif not own or others and name not in _ARITHMETIC:
+        elif not own or others and name not in _ARITHMETIC or (
+                name in ("Mm", "Addmm") and inputs[-1] is None):  # frozen
             self._layers.add(node)
             parts = [self._forms[x] for x in others]
         else:

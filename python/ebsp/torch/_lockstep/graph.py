@@ -18,7 +18,7 @@ import math
 from collections import Counter
 from typing import Any, Callable, Collection, Iterable
 
-from torch import Tensor
+from torch import Tensor, finfo
 
 from ..._libraries import pytorch
 from . import nodes
@@ -123,6 +123,8 @@ class Watch:
         nodes.forget_hooks()
         order = nodes.sort(roots)
         self._activations = nodes.find_activations(order)
+        if not (self._activations or nodes.has_gathered_rows(order)):
+            report(Sign.UNCLEAR)
         # For each node of the tail, what the loss divides it by. The hooks
         # fill that in, and NaN stands for a factor.
         self._divisors: dict[Node, float] = dict.fromkeys(roots, 1.0)
@@ -177,6 +179,9 @@ class Watch:
         if (name in _PRODUCTS and self._activations.issuperset(inputs)
                 and not self._probe.passes(node)):
             return self._look_at_product
+        if name == "Mm" and None in inputs and (
+                not self._activations.isdisjoint(inputs)):
+            return self._look_at_constant
         return None
 
     def _hook(self, node: Node, look: Any) -> None:
@@ -185,7 +190,7 @@ class Watch:
                 look(node, [x.detach() for x in inputs if x is not None],
                      outputs[0].detach())
 
-        nodes.call_after(node, hook)
+        nodes.call_after(node, hook, lambda: self._report(Sign.UNCLEAR))
 
     def _has_samples(self, x: Tensor) -> bool:
         return x.numel() % self._n_groups == 0
@@ -199,7 +204,7 @@ class Watch:
         divisor = self._divisors.get(node, 1.0)
         if (output.numel() == 1 and get_name(node) == "Div"
                 and len(inputs) == 1 and inputs[0].any()):
-            own = abs(float(output) / float(inputs[0].flatten()[0]))
+            own = self._measure_divisor(inputs[0].flatten()[0], output)
             # Any factor may stand before a division by the samples.
             is_mean = math.isnan(divisor) and self._is_multiple(own)
             divisor = own if is_mean else divisor * own
@@ -207,11 +212,21 @@ class Watch:
                 self._counted.add(node)
             elif self._is_multiple(own):
                 self._averaged.add(node)
-        elif get_name(node) in ("Mul", "Div", "Dot"):
+        elif get_name(node) in ("Mul", "Div", "Dot") and not (
+                node in self._averaged and output.numel() == 1):
             divisor = math.nan
         for found in self._counted, self._averaged:
             found.update(list_inputs(node) if node in found else ())
         self._divisors.update(dict.fromkeys(list_inputs(node), divisor))
+
+    def _measure_divisor(self, divided: Tensor, gradient: Tensor) -> float:
+        """With 16 bits, a multiple of the samples comes out rounded."""
+        found = abs(float(gradient) / float(divided))
+        if divided.element_size() > 2 or not math.isfinite(found):
+            return found
+        near = round(found / self._n_groups) * self._n_groups
+        is_near = math.isclose(found, near, rel_tol=finfo(divided.dtype).eps)
+        return near if is_near else found
 
     def _look_at_total(self, node: Node, inputs: Gradients,
                        output: Tensor) -> None:
@@ -224,7 +239,7 @@ class Watch:
         if (output.numel() > 1 or terms.numel() == 1
                 or self._adds_losses(node, terms)):
             self._pass_on(node, inputs, output)
-        elif not output.isfinite().all() or not output.any():
+        elif not (terms.numel() and output.isfinite().all() and output.any()):
             return
         elif get_name(below) == "Mean" and below in self._tail:
             self._waiting[below] = functools.partial(self._judge, node, terms)
@@ -290,6 +305,13 @@ class Watch:
         Attention multiplies within each sample, and so has a third axis."""
         if output.dim() == 2 and all(x % self._n == 0 for x in output.shape):
             self._report(Sign.PRODUCT)
+
+    def _look_at_constant(self, node: Node, inputs: Gradients,
+                          output: Tensor) -> None:
+        """The factor without a gradient may have the features of the other
+        samples from a frozen model, or just as many classes."""
+        if output.shape == (self._n, self._n):
+            self._report(Sign.UNCLEAR)
 
 
 def _is_whole_number(x: float) -> bool:

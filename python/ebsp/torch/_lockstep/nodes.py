@@ -5,6 +5,11 @@ from __future__ import annotations
 import re
 from typing import Any, Callable, Container, Iterable, Sequence
 
+from torch import Tensor
+from torch.nn import Parameter
+
+from ..._error import Error
+
 Node = Any
 Gradients = Sequence[Any]  # tensors, or None where there is no gradient
 
@@ -13,8 +18,10 @@ _LINEAR = {"Add", "Sub", "Rsub", "Neg", "Clone", "ToCopy", "View", "Alias",
            "UnsafeView", "ReshapeAlias", "Squeeze", "Unsqueeze", "Stack",
            "Cat", "Select", "Slice", "CopySlices", "T", "Transpose", "Permute",
            "Unbind", "Index", "Where", "MaskedFill", "NanToNum", "Sum",
-           "Mean"}
-_LAYERS = {"Addmm", "Mm", "Bmm", "Convolution", "Linear"}
+           "Mean", "ViewAsReal"}
+_LAYER = re.compile("Addmm|Mm|Mv|Bmm|Convolution|Linear|.*Rnn.*"
+                    "|.*(Layer|Batch|Group|Rms)Norm")
+_JOINS, _INDEXES = {"Add", "Cat"}, {"Index", "IndexSelect"}
 _LOOKUPS = {"Embedding", "EmbeddingBag"}
 OPAQUE = {"CompiledFunction", "CheckpointFunction"}
 _GATHERED = "Gathered"  # see gathers.py
@@ -46,16 +53,38 @@ def sort(roots: Iterable[Node]) -> list[Node]:
     return order
 
 
+def has_gathered_rows(order: list[Node]) -> bool:
+    return any(get_name(node) == _GATHERED for node in order)
+
+
+def _is_input(node: Node) -> bool:
+    """Data may ask for a gradient, as they do under PEFT's checkpoints."""
+    leaf = getattr(node, "variable", None)
+    return (isinstance(leaf, Tensor) and not isinstance(leaf, Parameter)
+            and leaf.dim() > 1)
+
+
 def find_activations(order: list[Node]) -> set[Node]:
     """The nodes that depend on the samples of the share, and not only on
     parameters and on the gathered rows of all shares."""
     found: set[Node] = set()
+    gathered: set[Node] = set()
+    # What has no gradient may be data, and so may a parameter together with
+    # it, as in `x + positions`. That shows when a layer takes it.
+    maybe: set[Node] = {None}
     for node in order:
         name, inputs = get_name(node), list_inputs(node)
+        if name == _GATHERED or not gathered.isdisjoint(inputs):
+            gathered.add(node)
+        elif name in _INDEXES or any(
+                x in maybe and (x is not None or name in _JOINS)
+                for x in inputs):
+            maybe.add(node)
         # The first input of a layer is data. Only Addmm has its bias there.
-        has_data = name in _LAYERS and inputs[name == "Addmm"] is None
+        has_data = _LAYER.fullmatch(name) and inputs[name == "Addmm"] in maybe
         if name != _GATHERED and (has_data or name in _LOOKUPS | OPAQUE
-                                  or not found.isdisjoint(inputs)):
+                                  or not found.isdisjoint(inputs)
+                                  or _is_input(node)):
             found.add(node)
     return found
 
@@ -71,14 +100,20 @@ def is_linear(node: Node, variables: Container[Node]) -> bool:
 
 
 def call_after(node: Node,
-               look: Callable[[Node, Gradients, Gradients], None]) -> None:
+               look: Callable[[Node, Gradients, Gradients], None],
+               give_up: Callable[[], None]) -> None:
     """When the pass has run the node, `look` gets it and the gradients of its
-    inputs and outputs. The hook removes itself, because it refers to its node.
-    """
+    inputs and outputs. If it fails, as on a nested tensor, the pass goes on.
+    The hook removes itself, because it refers to its node."""
     def hook(inputs: Gradients, outputs: Gradients) -> None:
         handle.remove()
         _pending.discard(hook)
-        look(node, inputs, outputs)
+        try:
+            look(node, inputs, outputs)
+        except Error:
+            raise
+        except Exception:
+            give_up()
 
     handle = node.register_hook(hook)
     _pending.add(hook)
