@@ -162,7 +162,7 @@ eval_thread_fn trained_model_on_evaluated; /* ctx: the model */
 /* Takes a checkpoint now; it is written while the training continues. final:
  * the end waits for it, and a failure to write it fails the run. */
 void trained_model_save_checkpoint(struct trained_model *m, bool final);
-/* The same for a checkpoint that evicts only others of its kind. */
+/* Takes a checkpoint by time, which evicts only others of its kind. */
 void trained_model_save_timed(struct trained_model *m);
 /* The placement cannot take the checkpoint that it has put off. */
 void trained_model_skip_checkpoint(struct trained_model *m, const char *why);
