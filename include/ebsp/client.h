@@ -476,11 +476,11 @@ enum {
 int32_t ebsp_report(struct ebsp_run *run, uint32_t kind, const char *text,
                     uint64_t samples);
 
-/* Since 1.5.  Between ebsp_open and ebsp_close, SIGTERM, SIGINT and SIGHUP take
- * effect half a second late, and not at all while the run gets its last
- * checkpoint.  A child process that the program needs for that, such as a
- * loader of data, calls this function.  It then ignores these signals unless
- * they come from its parent or from ebsp. */
+/* Since 1.5.  Between ebsp_open and ebsp_close, SIGTERM, SIGINT, SIGHUP,
+ * SIGQUIT, SIGUSR1 and SIGUSR2 take effect half a second late, and not at all
+ * while the run gets its last checkpoint.  A child process that the program
+ * needs for that, such as a loader of data, calls this function.  It then
+ * ignores these signals unless they come from its parent or from ebsp. */
 void ebsp_shield_helper(void);
 
 #ifdef __cplusplus

@@ -14,7 +14,8 @@ static struct caught {
     int number;
     struct sigaction own;             /* what the program had set */
     volatile sig_atomic_t is_passing; /* that handler runs */
-} caught[] = {{.number = SIGTERM}, {.number = SIGINT}, {.number = SIGHUP}};
+} caught[] = {{.number = SIGTERM}, {.number = SIGINT},  {.number = SIGHUP},
+              {.number = SIGQUIT}, {.number = SIGUSR1}, {.number = SIGUSR2}};
 
 #define EACH_CAUGHT(c)                                                         \
     for (struct caught * (c) = caught;                                         \
