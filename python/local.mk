@@ -29,6 +29,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_ddp/verdict.py \
 	python/ebsp/_dealt/__init__.py \
 	python/ebsp/_dealt/arrays.py \
+	python/ebsp/_dealt/files.py \
 	python/ebsp/_dealt/loop.py \
 	python/ebsp/_dealt/means.py \
 	python/ebsp/_dealt/run.py \
@@ -37,6 +38,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_dealt/worker.py \
 	python/ebsp/_cross_entropy.py \
 	python/ebsp/_digest.py \
+	python/ebsp/_earlier.py \
 	python/ebsp/_error.py \
 	python/ebsp/_generators.py \
 	python/ebsp/_grouped.py \
@@ -61,7 +63,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/collectives.py \
 	python/ebsp/_lockstep/cuts.py \
 	python/ebsp/_lockstep/drift.py \
-	python/ebsp/_lockstep/earlier.py \
 	python/ebsp/_lockstep/ending.py \
 	python/ebsp/_lockstep/epochs.py \
 	python/ebsp/_lockstep/evaluation.py \

@@ -287,3 +287,44 @@ END
     grep -q best model.pt.earlier-*
     grep -q worse model.pt
 }
+
+# Ends best.py, which has `batches` and `save`, with a loop, and runs it twice.
+dealt_resume_keeps_best() {
+    cat >>best.py <<'END'
+for epoch in range(ebsp.epoch(), int(sys.argv[1])):
+    for batch in batches:
+        ebsp.step()
+    if ebsp.evaluates():
+        save("worse" if epoch > 1 else "best")
+END
+    expect 0 run -r run -n 1 -p bsp -- "$python" best.py 2
+    run -1 compgen -G 'model.earlier*'
+    expect 0 run --resume run -- "$python" best.py 4
+    stderr_has 'which is kept as'
+    grep -q best model.earlier-*
+    grep -q worse model
+}
+
+@test "a resumed script that is dealt mini-batches does not lose its best model" {
+    cat >best.py <<'END'
+import pickle, sys, numpy as np, ebsp
+batches = ebsp.join({"w": np.zeros(1, "f")}, 8, batch=4)
+def save(text):
+    with open("model", "wb") as file:
+        pickle.dump(text, file, 2)
+END
+    dealt_resume_keeps_best
+}
+
+# bats test_tags=slow
+@test "a resumed script that is dealt mini-batches keeps the best model of torch.save" {
+    needs torch
+    cat >best.py <<'END'
+import sys, torch, ebsp.torch as ebsp
+loader = torch.utils.data.DataLoader(range(8), batch_size=4)
+batches = ebsp.join(torch.nn.Linear(1, 1), None, loader)
+def save(text):
+    torch.save(text, "model")
+END
+    dealt_resume_keeps_best
+}

@@ -9,6 +9,7 @@ from typing import Any, ContextManager, Iterable, NoReturn, TypeVar, cast
 from .. import _abi, _whereabouts
 from .._error import Error, Lost
 from .._grouped import Grouped
+from .files import Files
 from .loop import Loop
 from .means import Means
 
@@ -27,13 +28,16 @@ class DealtRun:
         self._loop = loop
         self._worker = loop.worker
         self._means = Means(loop)
+        self.files = Files(loop.worker.is_late)
         _whereabouts.watch(loop.worker.client, loop.is_between_epochs)
 
     def over(self) -> bool:
         return self._worker.is_over
 
     def evaluates(self) -> bool:
-        return self._loop.evaluates()
+        if evaluates := self._loop.evaluates():
+            self.files.note_evaluation()
+        return evaluates
 
     def tell(self, numbers: dict[str, float]) -> None:
         self._worker.tell(numbers)

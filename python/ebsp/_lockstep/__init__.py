@@ -30,7 +30,6 @@ part itself writes its attributes.
     stored.py      mini-batches that the script computes again
     files.py       files that several workers write
     claims.py      which files the living workers of this machine write
-    earlier.py     copies of the models that a script saved before a restart
     feeds.py       the same mini-batches in all workers
     epochs.py      where the run is, and which epochs a newcomer skips
     passes.py      which mini-batch a backward pass computes, and its weight

@@ -12,26 +12,16 @@ import traceback
 from threading import get_ident
 from typing import Any, Callable, Iterator
 
+from .._earlier import (TICK_NS, copy_earlier_model, find_replaced_path,
+                        find_watched_path)
 from .._libraries import python
 from .._whereabouts import name_place
 from .claims import Claims
-from .earlier import copy_earlier_model
 from .group import Group
 
 # The events of sys.audit that two workers cannot have for one file, with the
 # place of its name among their arguments.
 _CHANGES = {"open": 0, "os.link": 1, "os.rename": 0}
-_CACHES = ("/.cache/", "/.triton/", "/torchinductor_",
-           "/__pycache__/")  # made to be shared
-_TICK_NS = 20_000_000  # by this the time of a file may lag behind the clock
-
-
-def _find_watched_path(name: str | bytes | int) -> str | None:
-    """None for a descriptor, and for a file in a cache."""
-    if isinstance(name, int):
-        return None
-    path = os.path.realpath(os.fsdecode(name))
-    return None if any(part in path for part in _CACHES) else path
 
 
 def _find_change_ns(path: str) -> int | None:
@@ -73,7 +63,7 @@ class Files:
         def extend() -> None:
             self._earlier_ns = range(first_ns, time.time_ns())
 
-        first_ns = time.time_ns() - _TICK_NS if is_founder else 0
+        first_ns = time.time_ns() - TICK_NS if is_founder else 0
         extend()
         self._group.call_on_taking_lead(extend)
 
@@ -157,12 +147,11 @@ class Files:
             return
         if self._group.leads and not self._has_led:  # it takes over the files
             self._has_led, self._since_ns = True, time.time_ns()
-        path = _find_watched_path(args[_CHANGES[event]])
-        if event == "os.rename" and (target := _find_watched_path(args[1])):
-            self._copy_if_earlier(target)
-            self._touched.add(target)
-        elif event == "open" and path and args[2] & os.O_TRUNC:
-            self._copy_if_earlier(path)
+        path = find_watched_path(args[_CHANGES[event]])
+        if replaced := find_replaced_path(event, args):
+            self._copy_if_earlier(replaced)
+            if event == "os.rename":
+                self._touched.add(replaced)
         if path and is_own:
             self._touched.add(path)
         elif path:

@@ -14,6 +14,7 @@ ebsp._dealt.
 """
 from __future__ import annotations
 
+import os
 from typing import Any, Iterable, Iterator, Sequence
 
 import torch
@@ -21,6 +22,7 @@ from torch.nn import Module
 from torch.optim import Optimizer
 
 from ... import _process
+from ..._dealt.files import Files
 from ..._dealt.loop import Loop
 from ..._dealt.run import DealtRun, needs_balance
 from ..._dealt.worker import Worker
@@ -71,9 +73,21 @@ def join(model: Module | Sequence[Module],
     if rank() > 0:  # or a seeded program drops the same units on all workers
         torch.manual_seed(derive_seed(torch.initial_seed(), rank()))
     loop = Loop(worker, _loader.make_source(loader, sampling, client))
-    _process.enter(DealtRun(loop))
+    run = DealtRun(loop)
+    _watch_saves(run.files)
+    _process.enter(run)
     return _loader.join(
         loader, loop, _Iterations(loop, table, opt, rates, watch).iterate)
+
+
+def _watch_saves(files: Files) -> None:
+    """PyTorch opens the file of a path without an event of sys.audit."""
+    def save(own: Any, obj: Any, f: Any, *args: Any, **options: Any) -> None:
+        if isinstance(f, (str, os.PathLike)):
+            files.note_replacement(os.path.realpath(f))
+        own(obj, f, *args, **options)
+
+    pytorch.wrap_save(save)
 
 
 class _Iterations:

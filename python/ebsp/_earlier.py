@@ -12,9 +12,31 @@ import os
 import shutil
 import tempfile
 import time
+from typing import Any
 
 # The first bytes of what torch.save, pickle and NumPy write.
 _SIGNATURES = (b"PK\x03\x04", b"\x80", b"\x93NUM")
+_CACHES = ("/.cache/", "/.triton/", "/torchinductor_",
+           "/__pycache__/")  # made to be shared
+TICK_NS = 20_000_000  # by this the time of a file may lag behind the clock
+
+
+def find_watched_path(name: str | bytes | int) -> str | None:
+    """None for a descriptor, and for a file in a cache."""
+    if isinstance(name, int):
+        return None
+    path = os.path.realpath(os.fsdecode(name))
+    return None if any(part in path for part in _CACHES) else path
+
+
+def find_replaced_path(event: str, args: tuple[Any, ...]) -> str | None:
+    """The file that is about to lose its content at this event of sys.audit.
+    """
+    if event == "os.rename":
+        return find_watched_path(args[1])
+    if event == "open" and args[2] & os.O_TRUNC:
+        return find_watched_path(args[0])
+    return None
 
 
 def copy_earlier_model(path: str, times_ns: range) -> str | None:
