@@ -119,15 +119,21 @@ is_leaving(const struct worker_slot *w)
     return false;
 }
 
-/* Returns whether the call is still complete afterwards. */
-static bool
-settle_differences(struct coordinator *co)
+static void
+send_out_leavers(struct coordinator *co)
 {
     EACH_SLOT (w, co)
         if (is_leaving(w) && is_complete(co)) {
             lockstep_tell_of_signal(w);
             send_out(w, 0, "its program ends after a signal");
         }
+}
+
+/* Returns whether the call is still complete afterwards. */
+static bool
+settle_differences(struct coordinator *co)
+{
+    send_out_leavers(co);
     EACH_SLOT (w, co)
         if (is_complete(co) && w->lockstep.is_member &&
             !agrees(&w->lockstep.call, &get_lead(co)->lockstep.call))
@@ -375,6 +381,16 @@ lockstep_advance(struct coordinator *co)
     l->is_advancing = false;
 }
 
+/* The last push ends the policy's round, which must not count the samples of a
+ * member that leaves: the others compute those again. */
+static void
+take_step(struct worker_slot *w)
+{
+    send_out_leavers(w->coordinator);
+    if (w->lockstep.is_member)
+        lockstep_push(w);
+}
+
 void
 lockstep_take_call(struct worker_slot *w)
 {
@@ -393,5 +409,5 @@ lockstep_take_call(struct worker_slot *w)
     else if (!s->is_member && !s->held.may_return)
         lockstep_answer(w, EBSP_RESULT_OUT);
     else if (s->is_member && s->call.kind == EBSP_COLLECT_STEP)
-        lockstep_push(w);
+        take_step(w);
 }
