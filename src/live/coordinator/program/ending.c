@@ -14,6 +14,14 @@ has_known_end(const struct coordinator *co)
     return !program_has_own_data(co) && co->c.job->epochs != PROGRAM_ENDLESS;
 }
 
+/* A handler of the program gets a signal.  That explains an end of the program
+ * until it has trained for a whole epoch since. */
+void
+program_note_signal(struct worker_slot *w)
+{
+    w->program.signal_until = w->program.epochs_begun + 2;
+}
+
 /* The program has ended without an error while the run trains.  If it is the
  * lead, it has stopped early, and the run has to end, too. */
 static void
@@ -21,6 +29,9 @@ note_early_end(const struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
 
+    if (!w->program.has_ended)
+        co->program.ends_by_signal =
+            w->program.epochs_begun < w->program.signal_until;
     if (w->rank != co->lead || !has_known_end(co))
         return;
     if (co->program.has_local_work && !co->program.lead_has_ended)
@@ -113,6 +124,16 @@ coordinator_lacks_saver(const struct coordinator *co)
            co->model->saved.path && trained_model_count_unsaved(co->model) == 0;
 }
 
+/* NULL: the training is complete. */
+static const char *
+explain_end(const struct coordinator *co)
+{
+    if (co->c.job->epochs != PROGRAM_ENDLESS)
+        return "the programs have ended before their last epoch";
+    return co->program.ends_by_signal ? "the programs have ended after a signal"
+                                      : NULL;
+}
+
 /* The policy may still collect the work of a finished program.  Among peers the
  * end then waits for a snapshot. */
 bool
@@ -127,10 +148,7 @@ program_end_if_done(struct coordinator *co)
     }
     if (co->model->ledger.has_peers && !policy_host_is_drained(co->host))
         return false;
-    coordinator_begin_ending(
-        co, co->c.job->epochs == PROGRAM_ENDLESS
-                ? NULL
-                : "the programs have ended before their last epoch");
+    coordinator_begin_ending(co, explain_end(co));
     return co->state.phase != COORDINATOR_TRAINING;
 }
 

@@ -116,6 +116,8 @@ program_on_report(struct worker_slot *w, const struct frame_head *h,
         stalls_note_doing(w, m.text, m.kind == EBSP_REPORT_AWAY);
     else if (m.kind == EBSP_REPORT_ERROR)
         str_escape(w->error.text, sizeof w->error.text, m.text, strlen(m.text));
+    else if (m.kind == MSG_REPORT_SIGNAL)
+        program_note_signal(w);
     w->error.ahead = w->program.ahead;
     w->error.is_out_of_memory |= m.kind == EBSP_REPORT_NO_MEMORY;
     w->is_hopeless |= m.kind == EBSP_REPORT_HOPELESS;

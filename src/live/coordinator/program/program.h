@@ -49,6 +49,7 @@ struct slot_program {
     bool has_used;    /* USED has come, its PUSH not yet */
     struct msg_used used;  /* without the arrays */
     uint32_t epochs_begun; /* 1 + the epoch of its last push; 0: none */
+    uint32_t signal_until; /* see program_note_signal */
     struct totals *totals; /* its last numbers for totals.c, or NULL */
     bool has_sent_script;
     /* Warnings have said in what it differs from the run. */
@@ -71,6 +72,7 @@ struct run_program {
     bool has_local_work;  /* an order has left its work with a worker */
     bool lead_has_ended;  /* no successor may overwrite what it has saved */
     bool lacks_saver;     /* the lead was lost, and no other has taken over */
+    bool ends_by_signal;  /* the last program that has ended had got one */
     uint64_t warning[32]; /* hashes of those that programs have reported */
     unsigned n_warnings;
     struct epoch_order {
@@ -206,6 +208,8 @@ int program_on_tell(struct worker_slot *w, const struct frame_head *h,
 /* ending.c */
 int program_on_bye(struct worker_slot *w, const struct frame_head *h,
                    const void *body, struct err *err);
+/* Handles MSG_REPORT_SIGNAL. */
+void program_note_signal(struct worker_slot *w);
 /* The program has ended with success, and its agent has answered the order. */
 void program_on_ended(struct worker_slot *w);
 /* To be called before each push of the lead. */
