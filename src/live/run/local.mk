@@ -13,6 +13,7 @@ libebsp_a_SOURCES += \
 	src/live/run/requeue.c src/live/run/requeue.h \
 	src/live/run/second_signal.c src/live/run/second_signal.h \
 	src/live/run/servers.c src/live/run/servers.h \
+	src/live/run/stored_job.c src/live/run/stored_job.h \
 	src/live/run/supervise.c src/live/run/supervise.h \
 	src/live/run/traceback.c src/live/run/traceback.h \
 	src/live/run/train.c src/live/run/train.h \

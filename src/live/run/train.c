@@ -24,6 +24,7 @@
 #include "live/run/output.h"
 #include "live/run/progress.h"
 #include "live/run/second_signal.h"
+#include "live/run/stored_job.h"
 #include "live/run/workers.h"
 #include "net/wire/join.h"
 #include "net/wire/msg_servers.h"
@@ -49,6 +50,7 @@ struct running {
     char *checkpoint; /* checkpoint to resume from, or NULL */
     bool reported;    /* on_begin was called */
     bool is_model_saved;
+    struct buf earlier_job; /* see stored_job_replace */
     uv_loop_t loop;
     uv_timer_t tick;
     uv_prepare_t flush; /* flushes events before the loop sleeps */
@@ -218,13 +220,10 @@ on_ping(void *ctx, uint32_t rank, bool has_answered)
 static void
 save_model(struct running *r)
 {
-    struct buf text = BUF_INIT(JSON_MAX_BYTES);
     struct err err = ERR_INIT;
 
-    if (job_dump(&r->t->job, &text, &err) != 0 ||
-        rundir_write(r->run, "job.json", &text, &err) != 0)
+    if (stored_job_write(r->run, &r->t->job, &err) != 0)
         coordinator_fail(r->coordinator, &err);
-    buf_release(&text);
 }
 
 static void
@@ -413,7 +412,7 @@ find_checkpoint(struct running *r, struct err *err)
 static int
 begin_run(struct running *r, bool resumed, struct err *err)
 {
-    struct buf text = BUF_INIT(JSON_MAX_BYTES), build = BUF_INIT(512);
+    struct buf build = BUF_INIT(512);
     int x = train_keep_start(&r->t->job, r->run,
                              coordinator_get_model(r->coordinator, 0), resumed,
                              err);
@@ -421,17 +420,14 @@ begin_run(struct running *r, bool resumed, struct err *err)
 
     if (x == 0)
         x = run_models_begin(r->t, r->coordinator, &r->log, err);
-    if (x == 0)
-        x = job_dump(&r->t->job, &text, err);
     if (resumed) {
         rundir_reopen(r->run, &r->log);
         write_place(r);
     }
-    if (x == 0 && resumed)
-        x = rundir_put_job_aside(r->run, text.data, text.len, &number, err);
     if (x == 0)
-        x = rundir_write(r->run, "job.json", &text, err);
-    buf_release(&text);
+        x = resumed ? stored_job_replace(r->run, &r->t->job, &r->earlier_job,
+                                         &number, err)
+                    : stored_job_write(r->run, &r->t->job, err);
     events_begin(r->events, r->log.start_ns, "run");
     events_str(r->events, "name", r->t->job.name);
     events_uint(r->events, "seed", r->t->job.seed);
@@ -562,6 +558,9 @@ finish(struct running *r, struct err *err)
     if (!strstr(failure->text, r->told))
         buf_clear(&r->t->last_lines);
     if (failure->code != ERR_OK) {
+        if (!r->reported && stored_job_restore(r->run, &r->earlier_job))
+            buf_adds(&way, "\nthe run keeps the settings that it had before "
+                           "this command");
         describe_next_steps(r, failure, &way);
         x = err_set(err, failure->code, "%s%s", failure->text,
                     way.bad ? "" : way.data);
@@ -740,6 +739,7 @@ train_run(struct train *t, struct err *err)
     if (!r)
         return err_nomem(err);
     r->t = t;
+    r->earlier_job = (struct buf)BUF_INIT(JSON_MAX_BYTES);
     r->scheduled = slurm_is_here(getenv);
     r->log = (struct log){.file_level = LOG_DEBUG,
                           .role = "coordinator",
@@ -791,6 +791,7 @@ train_run(struct train *t, struct err *err)
         fclose(r->log_file);
     (void)events_close(r->events, NULL); /* last: this unlocks the directory */
     explicit_bzero(r->key, sizeof r->key);
+    buf_release(&r->earlier_job);
     mem_free(r->checkpoint);
     mem_free(r->run);
     mem_free(r);
