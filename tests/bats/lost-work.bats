@@ -342,6 +342,39 @@ signal_scripts() {
     done
 }
 
+@test "a scheduler's warning to all processes loses no samples to a script's handler" {
+    EBSP_TEST_SECOND=300 starts "breaks=1 signal=$(kill -l USR1) hold=15"
+    are_held 0 1
+    signal_all USR1
+    says "the last checkpoint waits for worker"
+    touch go
+    ends_with $((128 + $(kill -l USR1)))
+    resumes
+}
+
+@test "the local steps of a worker that leaves after a signal do not count twice" {
+    starts 'breaks=1 hold=15' -p "$(restless :steps=4)"
+    signal_scripts 1
+    ends_with 0
+    expect 0 chaos --check run
+}
+
+@test "a dealt run without a stated end is not complete when a signal ends its scripts" {
+    starts 'vague=1 breaks=1 raises=5' -p bsp
+    ends_with 0
+    says "^stopped: the programs have ended after a signal"
+    says "^to go on: ebsp run --resume run"
+}
+
+@test "a resume that cannot start leaves the run its settings" {
+    starts '' -n 1
+    ends_with 0
+    expect 1 run --resume run -n 2 -- "$python" mistyped.py
+    stderr_has "the run keeps the settings that it had before this command"
+    expect 0 run --resume run
+    json_true run/job.json '.workers == 1'
+}
+
 @test "a resume skips nothing after a script has sent SIGTERM to itself" {
     starts 'breaks=1 raises=15' --checkpoint-every 1
     ends_with 0

@@ -12,6 +12,7 @@ away   with any value, the lead waits for "go" in its evaluation
 linger with any value, the last rank waits for "go" after the training
 exits  with any value, a handler of SIGTERM calls sys.exit
 breaks with any value, a handler of SIGTERM makes the script leave its loops
+signal the number of the signal that these two handle in place of SIGTERM
 raises the step at which a script sends itself SIGTERM, unless there is "go"
 vague  with any value, ebsp.join is not given the number of epochs
 saver  with any value, the first attempt to save fails
@@ -72,11 +73,12 @@ def save(w):
 
 
 def main():
+    handled = int(OPTIONS.get("signal", signal.SIGTERM))
     if "exits" in OPTIONS:
-        signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+        signal.signal(handled, lambda *_: sys.exit())
     caught = []
     if "breaks" in OPTIONS:
-        signal.signal(signal.SIGTERM, lambda number, _: caught.append(number))
+        signal.signal(handled, lambda number, _: caught.append(number))
     x = np.random.default_rng(0).normal(size=(200, 4))
     y, w = x @ [1, 2, 3, 4], np.zeros(4, "f")
     moment = {"v": np.zeros(4, "f")}
