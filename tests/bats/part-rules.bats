@@ -27,7 +27,10 @@ load few-sync
 @test "fit: a live run reuses pushes, and the audit knows which ones it may" {
     job "$images"
     live subnet:steps=2,fit=1,every=8 --pace 1 --slow 0:4 --transport tcp
-    events_of reuse 'length > 20'
+    # Each push is averaged with the last ones of all other workers so far.
+    events_true '[.[] | select(.event == "push").rank] as $pushers |
+        (map(select(.event == "reuse")) | length) ==
+        ([range($pushers | length) | $pushers[:. + 1] | unique | length - 1] | add)'
     expect 0 chaos --check run
     sed -i '/"event":"retain"/d' run/events.jsonl
     run ! ebsp chaos --check run
