@@ -15,8 +15,9 @@ starts() {
     local options
     read -ra options <<<"$1"
     rm -rf run go held-*
-    bg log ebsp run -r run -n 2 -p "$(restless)" "${@:2}" -- \
-        "$python" "$programs/lost_work.py" "${options[@]}"
+    # Under nohup the run would ignore SIGHUP.
+    bg log env --default-signal=HUP "$EBSP" run -r run -n 2 -p "$(restless)" \
+        "${@:2}" -- "$python" "$programs/lost_work.py" "${options[@]}"
     pid=${pids[-1]}
 }
 
