@@ -66,6 +66,8 @@ window_of(const struct ref_layer *l)
 
         w.kernel[i] = side(l, "kernel", i, 0);
         w.stride[i] = side(l, "stride", i, conv ? 1 : w.kernel[i]);
+        if (w.stride[i] < 1)
+            abort();
         w.dilation[i] = side(l, "dilation", i, 1);
         w.pad[i] = w.pad_end[i] = same ? 0 : side(l, "padding", i, 0);
         if (!same)

@@ -164,7 +164,8 @@ test_memory(struct rng *rng)
     }
     mem_fail_after(-1);
     is_int(failed, 3, "without memory nothing changes");
-    ok(transmit(s, &a, r.codec, 3, r.v) && is_same(b.known->v, b.copy, COUNT),
+    ok(transmit(s, &a, r.codec, 3, r.v) && b.known &&
+           is_same(b.known->v, b.copy, COUNT),
        "one that goes on leaves the other's copy alone");
     before = a.known;
     ok(transmit(s, &a, r.codec, 4, r.v) && a.known == before,

@@ -288,10 +288,11 @@ test_damaged(void)
         for (size_t n = 0; n < b.n + b.n; n++) {
             struct err err = ERR_INIT;
             struct image m;
-            char kept = b.data[n % b.n];
+            size_t at = n < b.n ? n : n - b.n;
+            char kept = b.data[at];
 
             if (n >= b.n)
-                b.data[n - b.n] = (char)(kept ^ 1 << n % 8);
+                b.data[at] = (char)(kept ^ 1 << n % 8);
             if (image_decode(&m, b.data, n < b.n ? n : b.n, 8, &style, &err) ==
                 0)
                 image_release(&m);
@@ -299,7 +300,7 @@ test_damaged(void)
                 cut += n < b.n;
             else
                 odd++;
-            b.data[n % b.n] = kept;
+            b.data[at] = kept;
         }
         is_int(odd, 0, "damage is damage");
         ok(cut > (int)b.n - 20, "%d of %zu cuts are noticed", cut, b.n);

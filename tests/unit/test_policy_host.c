@@ -565,8 +565,8 @@ misuse_by_the_driver(void)
 
     script_init(&s, 2, async);
     s.config.lacks = EBSP_CAN_ELASTIC;
-    script_start(&s, 1);
-    ok(!(s.lent->can & EBSP_CAN_ELASTIC), "the policy sees what is lacking");
+    ok(script_start(&s, 1) == 0 && s.lent && !(s.lent->can & EBSP_CAN_ELASTIC),
+       "the policy sees what is lacking");
     ok(policy_host_join(s.host, 1, 1, &s.err) != 0 && s.err.code == ERR_BUG,
        "a driver that is not elastic lets no worker join later");
     script_close(&s);

@@ -75,6 +75,7 @@ put_tensor(struct onnx *w, const char *name, enum element type, int n_dims,
            const int64_t *dim, const void *v, size_t bytes)
 {
     for (int i = 0; i < n_dims; i++)
+        /* NOLINTNEXTLINE(*CallAndMessage): dim has n_dims entries. */
         proto_integer(&w->inner, TENSOR_DIM, dim[i]);
     proto_integer(&w->inner, TENSOR_TYPE, type);
     proto_text(&w->inner, TENSOR_NAME, name);

@@ -174,7 +174,7 @@ follow(struct scan *s, const struct jcur *c, const char **at)
 bool
 jcur_position(const struct jcur *c, bool of_key, int *line, int *column)
 {
-    const char *text = c->doc->text, *at;
+    const char *text = c->doc->text, *at = text;
     struct scan s;
 
     if (!text) /* the document was not read from a text */

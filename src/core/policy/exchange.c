@@ -35,6 +35,7 @@ by_rank(const void *x, const void *y)
 struct exchange_member *
 exchange_find(const struct exchange *x, uint32_t worker)
 {
+    /* NOLINTNEXTLINE(*NonNullParam*): an exchange has members. */
     return bsearch(&(struct exchange_member){.worker = worker}, x->member, x->n,
                    sizeof *x->member, by_rank);
 }
