@@ -92,7 +92,8 @@ open("saved", "w")' >loop.py
     need_newest_python
     unset PYTHONPATH EBSP_LIBRARY
     finds 0 null unchanged.py fabric
-    finds 0 token_mean unchanged.py counts
+    # This loss adds two means with different divisors, so no weights fit.
+    finds 0 coupled_samples unchanged.py counts
     stdout_has 'which may make up for that'
     export COUPLED=1
     finds 3 coupled_samples unchanged.py accelerate
