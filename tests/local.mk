@@ -467,7 +467,7 @@ LONG_TESTS = tests/bats/faults.bats tests/bats/chaos.bats tests/bats/peers.bats 
 	tests/bats/links.bats tests/bats/slurm.bats tests/bats/ctl.bats \
 	tests/bats/strangers.bats tests/bats/rogue-silence.bats \
 	tests/bats/netns.bats tests/bats/peers-chaos.bats
-LONG_TESTS += $(PYTHON_TESTS)
+LONG_TESTS += tests/bats/tools.bats $(PYTHON_TESTS)
 BATS_IN_ORDER = $(LONG_TESTS) $(filter-out $(LONG_TESTS),$(BATS_TESTS))
 
 # End-to-end tests need neither the unit tests nor the fuzz targets to be built.
@@ -484,7 +484,7 @@ check-together:
 check-alone:
 	+tags=alone && $(CHECK_TAGGED) -j1
 check-slow:
-	+tags=slow && $(CHECK_TAGGED)
+	+export EBSP_TEST_LIMIT=$${EBSP_TEST_LIMIT:-900} && tags=slow && $(CHECK_TAGGED)
 check-debian-torch:
 	+export EBSP_TORCH_PYTHON=/usr/bin/python3 && tags=core && \
 	also=tests/pytest/run.sh && $(CHECK_TAGGED)

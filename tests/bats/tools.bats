@@ -6,6 +6,9 @@
 load ebsp
 load python
 
+# The table takes most of an hour, and table.py limits each of its commands.
+unset BATS_TEST_TIMEOUT
+
 @test "every row of the table of tools" {
     need_newest_python
     /usr/bin/python3 "$EBSP_SRCDIR/tests/torch/tools/table.py" --ebsp "$EBSP"
