@@ -17,10 +17,10 @@ alone() {
     "$python" -m unchanged "$@"
 }
 
-# equals_alone COMMAND...
+# equals_alone COMMAND...: both workers compute every step, however slow one is.
 equals_alone() {
     rm -rf run passed-*
-    expect 0 run -r run -n 2 -p balance --max-batch 1:2 \
+    expect 0 run -r run -n 2 -p balance:leave_out=0 --max-batch 1:2 \
         --mini-batches cut --on-worker-loss abort -- "$@"
     have_passed 2
 }
