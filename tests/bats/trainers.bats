@@ -170,7 +170,8 @@ survives() {
     need_newest_python
     for trainer in hugging_face lightning; do
         rm -f passed-* evaluated
-        expect 0 run -r "run-$trainer" -n 3 -p balance --on-worker-loss drop \
+        expect 0 run -r "run-$trainer" -n 3 -p balance:leave_out=0 \
+            --on-worker-loss drop \
             --max-batch 0:1 --max-batch 1:8 --max-batch 2:8 -- \
             "$python" "$programs/evaluations.py" "$trainer"
         stderr_has "evaluates for all because it is the fastest"

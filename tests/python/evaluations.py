@@ -49,7 +49,8 @@ def hugging_face(folder):
         def compute_loss(self, model, inputs, return_outputs=False, **_):
             output = model(inputs["x"])
             if not model.training:
-                if not self.gathered["eval"]["size"]:
+                # The test of the cut comes here, too, but with gradients.
+                if not (output.requires_grad or self.gathered["eval"]["size"]):
                     begin_evaluation(round(self.state.epoch) - 1)
                 self.gathered["eval"]["size"].append(output.norm().item())
             loss = F.mse_loss(output, inputs["labels"])
