@@ -81,3 +81,12 @@ no_second_ssh() { ! second_ssh >/dev/null; }
     kill -KILL "$!"
     within 5 no_second_ssh
 }
+
+@test "the ssh to a jump host does not start once the coordinator has ended" {
+    local ended
+    ended=$(sh -c 'echo $$')
+    # shellcheck disable=SC2016 # for the inner shell
+    EBSP_JUMP_SSH=true run ! bash -c 'exec -a "$0" "$1" -W host:22' \
+        "/proc/$ended/exe" "$EBSP_BUILDDIR/ebsp"
+    [[ $output == *"the run that has started ssh has ended"* ]]
+}

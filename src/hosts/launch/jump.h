@@ -18,7 +18,8 @@ int jump_exec_first(char **argv, struct err *err);
 
 /* Returns whether ssh has started this process for a jump host. */
 bool jump_is_second(int argc, char **argv);
-/* Replaces the process by the second ssh. */
+/* Replaces the process by the second ssh.  Fails if the first one or the
+ * coordinator has ended meanwhile. */
 int jump_exec_second(int argc, char **argv, struct err *err);
 
 #endif

@@ -88,8 +88,8 @@ read_stat(pid_t pid, struct stat_line *to)
     return good;
 }
 
-static bool
-runs_ebsp(pid_t pid)
+bool
+proc_runs_ebsp(pid_t pid)
 {
     char path[64];
     struct stat a, b;
@@ -129,7 +129,7 @@ add_child(void *ctx, pid_t pid)
     struct stat_line s;
 
     if (f->n < f->cap && read_stat(pid, &s) && s.parent == (long)f->parent &&
-        runs_ebsp(pid))
+        proc_runs_ebsp(pid))
         f->pid[f->n++] = pid;
 }
 
@@ -190,7 +190,7 @@ proc_open(pid_t pid)
 
     /* Checked with the descriptor open: from here on the number cannot pass to
      * another process unnoticed. */
-    if (fd >= 0 && !runs_ebsp(pid)) {
+    if (fd >= 0 && !proc_runs_ebsp(pid)) {
         close(fd);
         fd = -1;
     }

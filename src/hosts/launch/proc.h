@@ -10,6 +10,8 @@
 
 struct err;
 
+/* Does it run this same executable? */
+bool proc_runs_ebsp(pid_t pid);
 /* Lists the children of a process that run this same executable and have not
  * ended, oldest first; at most cap. */
 size_t proc_children(pid_t parent, pid_t *to, size_t cap);
