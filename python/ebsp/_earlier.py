@@ -18,7 +18,7 @@ from typing import Any
 _SIGNATURES = (b"PK\x03\x04", b"\x80", b"\x93NUM")
 _CACHES = ("/.cache/", "/.triton/", "/torchinductor_",
            "/__pycache__/")  # made to be shared
-TICK_NS = 20_000_000  # by this the time of a file may lag behind the clock
+_TICK_NS = 20_000_000  # by this the time of a file may lag behind the clock
 
 
 def find_watched_path(name: str | bytes | int) -> str | None:
@@ -39,10 +39,28 @@ def find_replaced_path(event: str, args: tuple[Any, ...]) -> str | None:
     return None
 
 
-def copy_earlier_model(path: str, times_ns: range) -> str | None:
-    """Returns the name of the copy, or None if the file is no model that was
-    saved at one of these times. The name has the time of the file, so all
-    workers choose the same one, and no later copy replaces it."""
+class EarlierModels:
+    """The models that other processes have saved before this worker led."""
+
+    def __init__(self, is_late: bool) -> None:
+        """Unless this worker has come late, what was there before it is not
+        from this run."""
+        self._first_ns = 0 if is_late else time.time_ns() - _TICK_NS
+        self._end_ns = time.time_ns()
+
+    def extend(self) -> None:
+        """Another worker may have been the lead until now."""
+        self._end_ns = time.time_ns()
+
+    def copy(self, path: str) -> str | None:
+        """Returns the name of the copy, or None if the file is none of these
+        models."""
+        return _copy_model(path, range(self._first_ns, self._end_ns))
+
+
+def _copy_model(path: str, times_ns: range) -> str | None:
+    """The name of the copy has the time of the file, so all workers choose the
+    same one, and no later copy replaces it."""
     if not os.path.isfile(path):
         return None
     # Another worker may replace the file at any moment, but not the open one.

@@ -4,10 +4,9 @@ replaces them. See _earlier.py."""
 from __future__ import annotations
 
 import os
-import time
 from typing import Any
 
-from .._earlier import TICK_NS, copy_earlier_model, find_replaced_path
+from .._earlier import EarlierModels, find_replaced_path
 from .._error import warn
 from .._libraries import python
 
@@ -15,21 +14,19 @@ from .._libraries import python
 class Files:
     def __init__(self, is_late: bool) -> None:
         self._pid = os.getpid()
-        self._first_ns = 0 if is_late else time.time_ns() - TICK_NS
-        self._earlier_ns = range(self._first_ns, time.time_ns())
+        self._earlier = EarlierModels(is_late)
         self._replaced: set[str] = set()  # by this worker
         python.watch_events(self._on_event)
 
     def note_evaluation(self) -> None:
-        """Another worker may have been the lead until now."""
-        self._earlier_ns = range(self._first_ns, time.time_ns())
+        self._earlier.extend()
 
     def note_replacement(self, path: str) -> None:
         """Comes before the script replaces that file."""
         if path in self._replaced or os.getpid() != self._pid:
             return
         self._replaced.add(path)
-        if copy := copy_earlier_model(path, self._earlier_ns):
+        if copy := self._earlier.copy(path):
             warn("the script replaces a model from before a restart or a "
                  f'change of the lead, which is kept as "{copy}": if it saves '
                  "its best model, let it save and load its best result, too")

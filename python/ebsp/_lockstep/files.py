@@ -12,8 +12,7 @@ import traceback
 from threading import get_ident
 from typing import Any, Callable, Iterator
 
-from .._earlier import (TICK_NS, copy_earlier_model, find_replaced_path,
-                        find_watched_path)
+from .._earlier import EarlierModels, find_replaced_path, find_watched_path
 from .._libraries import python
 from .._whereabouts import name_place
 from .claims import Claims
@@ -39,7 +38,7 @@ class Files:
         self._since_ns = 0
         self._has_led = False
         self._has_evaluated = False
-        self._earlier_ns = range(0)  # see copy_earlier_model
+        self._earlier: EarlierModels | None = None
         self._touched: set[str] = set()  # by this worker
         self._written_ns: dict[str, int | None] = {}  # by `write_whole`
         self._claims = Claims()
@@ -60,12 +59,8 @@ class Files:
         """The script names nothing in keep=. So the models that others have
         saved before it has entered, or has become the lead, are copied before
         it replaces them."""
-        def extend() -> None:
-            self._earlier_ns = range(first_ns, time.time_ns())
-
-        first_ns = time.time_ns() - TICK_NS if is_founder else 0
-        extend()
-        self._group.call_on_taking_lead(extend)
+        self._earlier = EarlierModels(is_late=not is_founder)
+        self._group.call_on_taking_lead(self._earlier.extend)
 
     def note_save(self) -> None:
         """A trainer may load what it has saved, such as its best model."""
@@ -125,10 +120,10 @@ class Files:
 
     def _copy_if_earlier(self, path: str) -> None:
         """Comes before the script replaces that file."""
-        if not self._earlier_ns or path in self._touched:
+        if not self._earlier or path in self._touched:
             return
         with self._unwatched():
-            copy = copy_earlier_model(path, self._earlier_ns)
+            copy = self._earlier.copy(path)
         if copy:
             self._group.warn(
                 "the script replaces a model from before a restart or a "

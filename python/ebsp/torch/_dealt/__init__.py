@@ -27,6 +27,7 @@ from ..._dealt.loop import Loop
 from ..._dealt.run import DealtRun, needs_balance
 from ..._dealt.worker import Worker
 from ..._digest import derive_seed
+from ..._earlier import find_watched_path
 from ..._libraries import pytorch
 from ..._process import rank, workers
 from . import loader as _loader
@@ -83,8 +84,9 @@ def join(model: Module | Sequence[Module],
 def _watch_saves(files: Files) -> None:
     """PyTorch opens the file of a path without an event of sys.audit."""
     def save(own: Any, obj: Any, f: Any, *args: Any, **options: Any) -> None:
-        if isinstance(f, (str, os.PathLike)):
-            files.note_replacement(os.path.realpath(f))
+        if isinstance(f, (str, os.PathLike)) and (
+                path := find_watched_path(os.fspath(f))):
+            files.note_replacement(path)
         own(obj, f, *args, **options)
 
     pytorch.wrap_save(save)
