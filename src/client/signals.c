@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+/* The signals of JOIN_STOPPING, whose header this library does not use. */
 static struct caught {
     int number;
     struct sigaction own;             /* what the program had set */
