@@ -59,6 +59,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_libraries/transformers4.py \
 	python/ebsp/_lockstep/__init__.py \
 	python/ebsp/_lockstep/arrays.py \
+	python/ebsp/_lockstep/broadcasts.py \
 	python/ebsp/_lockstep/claims.py \
 	python/ebsp/_lockstep/collectives.py \
 	python/ebsp/_lockstep/cuts.py \

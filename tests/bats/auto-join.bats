@@ -103,6 +103,15 @@ write_library() {
 }
 
 # bats test_tags=slow
+@test "a worker that rests at the end gets what Fabric broadcasts after the loop" {
+    alone resting
+    expect 0 run -r run -n 2 --on-worker-loss abort \
+        -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=4,who=1" -- \
+        "$python" -m unchanged resting
+    have_passed 2
+}
+
+# bats test_tags=slow
 @test "accelerate joins behind its launcher" {
     alone accelerate
     equals_alone "$python" -m accelerate.commands.launch --num_processes 1 \

@@ -178,6 +178,25 @@ def fabric():
     return found
 
 
+def resting():
+    """Worker 1 runs the lines after the loop only when the lead has ended."""
+    from lightning import Fabric
+
+    own = Fabric(accelerator="cpu")
+
+    def prepare(model, opt, held_out, loader):
+        return *own.setup(model, opt), *own.setup_dataloaders(held_out, loader)
+
+    found = loop(prepare, own.backward)[:2]  # the parameters
+    is_lead = RANK != "1"
+    for n in range(2):
+        given = torch.tensor([n if is_lead else -1])
+        found.append(own.broadcast(given).clone())
+        given += 10
+    assert own.broadcast({"is_lead": is_lead}) == {"is_lead": True}
+    return found
+
+
 if __name__ == "__main__":
     torch.manual_seed(3)
     found = [x.detach() for x in globals()[sys.argv[1]](*sys.argv[2:])]

@@ -10,6 +10,7 @@ part itself writes its attributes.
     ending.py      the end of the process
     evaluation.py  a trainer's evaluation, which the fastest member makes
     steps.py       backward passes and steps, as a framework reports them
+    broadcasts.py  values that the lead gives to all workers
     collectives.py calls over the shares of one mini-batch
     windows.py     a loop that takes its mini-batches in accumulation windows
     window.py      the passes and the exchange of one window

@@ -7,6 +7,7 @@ from typing import NoReturn
 
 from .. import _abi
 from .._error import exit_now, is_out_of_memory
+from .broadcasts import Broadcasts
 from .epochs import Epochs
 from .group import Group
 from .local import LocalSteps
@@ -20,11 +21,12 @@ _SKIPPED = ("this worker has come late and has skipped the epochs that were "
 
 class Ending:
     def __init__(self, group: Group, replica: Replica, epochs: Epochs,
-                 passes: Passes, membership: Membership,
-                 local: LocalSteps) -> None:
+                 passes: Passes, membership: Membership, local: LocalSteps,
+                 broadcasts: Broadcasts) -> None:
         self._group, self._replica = group, replica
         self._epochs, self._passes = epochs, passes
         self._membership, self._local = membership, local
+        self._broadcasts = broadcasts
 
     def finish(self) -> None:
         """The script has come to its end."""
@@ -39,7 +41,8 @@ class Ending:
             self._tell_samples()
         if group.is_active and self._membership.state:
             self._local.go_live()
-        has_ended = group.is_active and self._membership.end()
+        has_ended = group.is_active and self._membership.end(
+            self._broadcasts.save())
         if not (has_ended or group.is_over) and self._epochs.n_skipped > 0:
             _exit_early()
 

@@ -241,8 +241,9 @@ class Membership:
         if self.is_live and not group.leads and group.cutter.is_idle():
             self.enter(flags)
 
-    def end(self) -> bool:
-        """Gives the final state. False if the others go on."""
+    def end(self, entries: dict[str, Any]) -> bool:
+        """Gives the final state, with these further entries. False if the
+        others go on."""
         next_epoch = self._epochs.next if self._passes.is_exhausted else 0
         if self._feed:
             self._epochs.end_run()
@@ -250,7 +251,8 @@ class Membership:
             self._passes.begin_iteration()
             self._group.cutter.abandon()
         give(self._group, self._replica, _abi.COLLECT_END, "its end",
-             lambda: {**self._save(), "final": True}, epoch=next_epoch)
+             lambda: {**self._save(), **entries, "final": True},
+             epoch=next_epoch)
         return self._group.is_over
 
     def _save(self) -> dict[str, Any]:

@@ -6,10 +6,11 @@ import contextlib
 import functools
 from typing import Any, Callable, ContextManager, Iterable, Iterator
 
-from .. import _abi, _tree, _whereabouts
+from .. import _abi, _whereabouts
 from .._client import Client
 from .._error import Error, Lost
 from .._grouped import Grouped
+from .broadcasts import Broadcasts
 from .collectives import Collectives, join_rows
 from .ending import Ending
 from .epochs import Epochs
@@ -81,8 +82,9 @@ class LockstepRun:
                               self._exchange, local, self._batches,
                               is_sum=reduction == "sum")
         self.evaluation = Evaluation(group, replica, passes, membership, local)
+        self._broadcasts = Broadcasts(group, replica, membership)
         self._ending = Ending(group, replica, epochs, passes, membership,
-                              local)
+                              local, self._broadcasts)
 
     def begin(self) -> None:
         """A newcomer with a loader enters only when its loop needs it to, so
@@ -220,12 +222,8 @@ class LockstepRun:
     def broadcast(self, x: Any) -> Any:
         """The lead's value. Objects that cannot travel stay this worker's."""
         if self._is_on_its_own() or not self.membership.is_live:
-            return x
-        found = self.group.from_lead("broadcast()", lambda: [x],
-                                     _abi.COLLECT_BY_USER)
-        if self.group.leads or not found:
-            return x
-        return _tree.fill_in(found[0], x)
+            return self._broadcasts.recall(x)
+        return self._broadcasts.exchange(x)
 
     def _is_on_its_own(self) -> bool:
         """Whether the others are elsewhere, so that no call can be made."""
