@@ -15,7 +15,7 @@ from ._digest import digest
 from ._error import PACKAGE
 
 # These ask for a length only to draw a bar, or to pass it on.
-_LIBRARIES = ("ebsp", PACKAGE, "rich", "torch", "tqdm")
+LIBRARIES = ("ebsp", PACKAGE, "rich", "torch", "tqdm")
 
 LENGTH = re.compile(r"\blen\([\w.]+\)")
 DIVISION = re.compile(r"/=? *len\([\w.]+\)")
@@ -29,7 +29,7 @@ def get_module(frame: FrameType) -> str:
 def is_library(frame: FrameType) -> bool:
     """Whether the code only works for its caller. That of a trainer does not,
     because it has the loop."""
-    return get_module(frame).partition(".")[0] in _LIBRARIES
+    return get_module(frame).partition(".")[0] in LIBRARIES
 
 
 def is_users(frame: FrameType) -> bool:
@@ -64,7 +64,7 @@ def _list_files() -> Iterator[str]:
     roots = {os.getcwd(), os.path.dirname(os.path.realpath(script))}
     for name, file in sorted(files.items()):
         stem = name.replace(".", os.sep)
-        if file and name.partition(".")[0] not in _LIBRARIES and any(
+        if file and name.partition(".")[0] not in LIBRARIES and any(
                 file == os.path.join(root, stem + end) for root in roots
                 for end in (".py", os.sep + "__init__.py")):
             yield file

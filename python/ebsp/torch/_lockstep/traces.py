@@ -24,7 +24,7 @@ from torch import Tensor
 from torch.nn import Module
 from torch.utils.data import Dataset
 
-from ..._error import PACKAGE
+from ..._script import LIBRARIES
 
 # Larger ones hold data or weights, and are no counter or log.
 _MOST_ITEMS, _MOST_NUMBERS = 1 << 14, 1 << 20
@@ -39,7 +39,7 @@ def _is_of_script(module: str) -> bool:
         return True
     path = str(getattr(sys.modules.get(module), "__dict__", {}).get("__file__")
                or "")
-    return (bool(path) and module.partition(".")[0] not in ("ebsp", PACKAGE)
+    return (bool(path) and module.partition(".")[0] not in LIBRARIES
             and "-packages/" not in path
             and not path.startswith(sysconfig.get_path("stdlib")))
 
