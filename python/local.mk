@@ -161,6 +161,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/traces.py \
 	python/ebsp/torch/_lockstep/trainers.py \
 	python/ebsp/torch/_memory.py \
+	python/ebsp/torch/_noise.py \
 	python/ebsp/torch/_proof.py \
 	python/ebsp/torch/_seed.py \
 	python/ebsp/torch/_sketch.py \

@@ -85,3 +85,16 @@ def test_padding_that_varies_is_named_with_the_counts_that_have_it(lengths,
     for length in lengths:
         verdict.note_padding(length)
     assert any("total_flos" in x for x in group.warnings) == warns
+
+
+@pytest.mark.parametrize("first, text, warns", [
+    (3, "Batch size should be even when using this", True),
+    (3, "Connection closed by peer", False),
+    (1, "Batch size should be even when using this", False)])
+def test_an_error_about_sizes_is_blamed_on_unequal_shares(first, text, warns):
+    group, shares = Group(), ((0, first, 0), (1, 1, 0))
+    group.client = SimpleNamespace(cut=divide)
+    divider = Divider(group, shares)
+    divider.cut(shares, list(range(12)))
+    divider.explain(AssertionError(text))
+    assert any("may have failed" in x for x in group.warnings) == warns

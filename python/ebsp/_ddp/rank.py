@@ -64,9 +64,13 @@ class Rank:
         """After a lack of memory all ranks start again, this one with a limit.
         """
         error = getattr(sys, "last_value", None)
-        if os.getpid() == pid and error and is_out_of_memory(error):
+        if os.getpid() != pid or not error:
+            return
+        if is_out_of_memory(error):
             self.group.client.report(_abi.REPORT_NO_MEMORY,
                                      samples=self._n_in_hand)
+        else:
+            self.divider.explain(error)
 
     # ---- the loop ----
 
@@ -131,10 +135,9 @@ class Rank:
         if live:
             self._reading = live[-1]
         new = self._reading.compute(self._lengths) if self._reading else []
-        if new:
+        if self._reading and new:
             self._last, self._weight = new[-1], new[-1].weight
-            if self._last.is_cut:
-                self.verdict.note_cut()
+            self.verdict.note_pass(self._reading, self._last)
         self.divisors.settle(self._last)
         if len(new) > 1 or sum(not x.is_exhausted for x in live) > 1:
             self._is_regular = False

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import functools
+import re
 import zlib
 from typing import Any, NoReturn
 
-from .. import _abi
+from .. import _abi, _advice
 from .._lockstep.cuts import Shares
 from .._lockstep.group import Group
 from . import samplers
@@ -18,6 +19,7 @@ _ASSUMPTION = ("--ddp gives the ranks unequal shares of each step's samples, "
                "and assumes that the loss is a mean over samples")
 _UNSEEN = ("the loop has begun its loader before the model was wrapped in DDP "
            "and in training mode")
+_ABOUT_SIZES = re.compile(r"\b(size|shape)", re.IGNORECASE)  # of an exception
 
 
 class Divider:
@@ -26,7 +28,7 @@ class Divider:
         self.shares = shares  # the latest
         self.obstacle: str | None = None  # why no loader may be cut
         self.trained: Any = None  # the loader that is known to train
-        self._has_cut_early = False
+        self._has_cut = self._has_cut_early = False
         group.judge(_abi.REPORT_SAME)  # as under torchrun; see verdict.py
 
     @property
@@ -42,6 +44,7 @@ class Divider:
             counts[counts.index(max(counts))] -= 1
             counts[counts.index(min(counts))] += 1
         if max(counts) > size:
+            self._has_cut = True
             self._group.warn(_ASSUMPTION)
         first = sum(counts[:rank])
         return Batch(rows[first:first + counts[rank]], size,
@@ -63,6 +66,14 @@ class Divider:
                       and samplers.is_plain(loader.batch_sampler)
                       and len({share for _, share, _ in self.shares}) > 1)
         return functools.partial(self.cut, self.shares) if is_due else None
+
+    def explain(self, error: BaseException) -> None:
+        """The script has failed. It may need the batch size that it has set,
+        or an even one, as mixup does."""
+        if self._has_cut and _ABOUT_SIZES.search(str(error)):
+            self._group.warn("the script may have failed because its share "
+                             "differs from the batch size that it has set: "
+                             f"{_advice.EQUAL_SHARES}")
 
     def prefer_equal(self, why: str) -> None:
         """Limits come first, because the run could not go on without them."""

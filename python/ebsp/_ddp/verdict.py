@@ -12,11 +12,12 @@ from torch import Tensor
 from torch.nn import Module
 
 from .. import _abi, _advice, _nested
-from .._libraries import pytorch
 from .._lockstep.group import Group
+from ..torch._generators import TorchGenerators
 from ..torch._lockstep.exact import find_batch_norm
 from ..torch._lockstep.graph import DOUBTS, Schedule, Sign, Watch
-from .reading import Batch
+from ..torch._noise import Noise
+from .reading import Batch, Reading
 from .shares import Divider
 
 _PADDING = ("the Trainer's total_flos and num_input_tokens_seen count the "
@@ -28,6 +29,7 @@ class Verdict:
                  models: Iterable[Module]) -> None:
         self._group, self._divider, self._models = group, divider, models
         self._schedule = Schedule()
+        self._noise = Noise(TorchGenerators())
         self._has_cut = self._has_examined_cut = False
         self._has_gathered = False  # since the last forward pass began
         self._counts_tokens = False  # of all ranks, which hooks.py weighs
@@ -66,10 +68,15 @@ class Verdict:
               batch.size * self._group.size,
               lambda sign: self._take(sign, batch.is_cut))
 
-    def note_cut(self) -> None:
-        """A pass on unequal shares has begun."""
-        if self._has_cut:
-            return
+    def note_pass(self, reading: Reading, batch: Batch) -> None:
+        """A pass on these samples has begun."""
+        self._noise.look(self._models, reading.loader, reading)
+        if batch.is_cut and not self._has_cut:
+            self._note_first_cut()
+        for source in self._noise.sources if self._has_cut else ():
+            self._group.judge(_abi.REPORT_SAME, source)
+
+    def _note_first_cut(self) -> None:
         self._has_cut = True
         if not self._has_examined_cut:
             self.give_up("ebsp cannot find the samples of a share in the "
@@ -77,9 +84,6 @@ class Verdict:
         if any(map(find_batch_norm, self._models)):
             self._group.differ("BatchNorm normalizes each share by itself",
                                _advice.EQUAL_SHARES)
-        if any(map(pytorch.has_dropout, self._models)):
-            self._group.judge(_abi.REPORT_SAME,
-                              "the random numbers of dropout")
 
     def give_up(self, reason: str) -> None:
         self._group.judge(_abi.REPORT_UNCHECKED, reason)

@@ -100,7 +100,8 @@ class TorchRun(LockstepRun):
             self.windowing.combine_with(gradients.combine)
         self.gathers = Gathers(self.group, self.collectives, self.stepping,
                                gradients)
-        self.verdict = Verdict(self, tensors.whole, generators, self.gathers)
+        self.verdict = Verdict(self, tensors.whole, loader, generators,
+                               self.gathers)
         Optimizers(self.group, self.passes, self.stepping, replica, tensors,
                    gradients, self.gathers.abstain,
                    others.explain_pass).watch()

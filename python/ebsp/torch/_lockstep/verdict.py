@@ -14,10 +14,10 @@ from torch import Tensor
 from torch.nn import Module
 
 from ... import _abi, _advice
-from ..._generators import Generators, are_equal
-from ..._libraries import pytorch
+from ..._generators import Generators
 from ..._lockstep.cuts import Cut
 from ..._lockstep.run import LockstepRun
+from .._noise import Noise
 from . import exact
 from .exact import Outcome
 from .gathers import Gathers
@@ -32,10 +32,10 @@ _NOT_A_MEAN = ("the loss of a mini-batch is not the mean of the losses of its "
 
 
 class Verdict:
-    def __init__(self, run: LockstepRun, model: Module, generators: Generators,
-                 gathers: Gathers) -> None:
+    def __init__(self, run: LockstepRun, model: Module, loader: Any,
+                 generators: Generators, gathers: Gathers) -> None:
         self._run, self._group, self._model = run, run.group, model
-        self._generators = generators
+        self._loader, self._noise = loader, Noise(generators)
         self._gathers = gathers
         self._schedule = Schedule()
         self._has_trainer = False  # which tests the cut before its passes
@@ -43,7 +43,6 @@ class Verdict:
         self._has_cut = False
         self._n_passes = self._n_examined = 0
         self._n_uses = 0  # of collectives, up to the last backward pass
-        self._seeds: tuple[int, Any] | None = None  # iteration and generators
 
     def is_due(self) -> bool:
         """Whether a trainer has to test the pass under way."""
@@ -89,20 +88,13 @@ class Verdict:
             self._group.judge(_abi.REPORT_SAME)
 
     def _name_exceptions(self) -> None:
-        """What is as with another seed draws no warning. Without dropout, a
-        change of the generators between two passes shows other noise."""
+        """What is as with another seed draws no warning."""
         if exact.find_batch_norm(self._model):
             self._group.judge(_abi.REPORT_SAME,
                               "the running statistics of BatchNorm")
-        if pytorch.has_dropout(self._model):
-            self._group.judge(_abi.REPORT_SAME,
-                              "the random numbers of dropout")
-            return
-        before = self._seeds
-        self._seeds = now = self._run.epochs.current, self._generators.save()
-        if before and before[0] == now[0] and not are_equal(before[1], now[1]):
-            self._group.judge(_abi.REPORT_SAME,
-                              "the random numbers that its steps draw")
+        self._noise.look([self._model], self._loader, self._run.epochs.current)
+        for source in self._noise.sources:
+            self._group.judge(_abi.REPORT_SAME, source)
 
     def _examine_layers(self) -> None:
         """No worker can examine a share of one sample, or of one group."""
