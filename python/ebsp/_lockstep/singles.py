@@ -97,4 +97,6 @@ class Singles:
                 "pass on its share of every mini-batch: to give them whole "
                 "ones, write `for window in ebsp.windows(loader, N):` with "
                 "`for batch in window:` inside; a loop under "
-                "accelerator.accumulate needs only `--mini-batches whole`")
+                "accelerator.accumulate needs only `--mini-batches whole`; in "
+                "a tool that you cannot edit, choose larger mini-batches and "
+                "accumulate fewer")

@@ -107,7 +107,8 @@ program_ask_about_join(const struct program *p)
         return "does it call `ebsp.join`?";
     return "does it call `ebsp.join`? Without that it must train with the "
            "Hugging Face Trainer, Lightning, Fabric or accelerate, keep "
-           "PYTHONPATH, and not import ebsp.";
+           "PYTHONPATH, and not import ebsp. A script for torchrun needs "
+           "--ddp.";
 }
 
 /* ---- reading ------------------------------------------------------------- */
