@@ -16,6 +16,7 @@ from typing import Any, Callable, NoReturn
 import torch.distributed as dist
 
 from .._error import Error
+from .._libraries import ddp
 
 _IS_SERVED = "TORCHELASTIC_USE_AGENT_STORE"
 _PORT = os.environ.get("MASTER_PORT")  # a script may choose another later
@@ -65,7 +66,8 @@ def _run_server(port: int, lock: int, writer: int) -> NoReturn:
     del os.environ[_IS_SERVED]  # or PyTorch would overlook a port in use
     with open(writer, "wb") as pipe:
         try:
-            server = _listen(port)
+            server = ddp.open_store(dist.TCPStore, "127.0.0.1", port,
+                                    is_master=True, wait_for_workers=False)
         except RuntimeError as error:
             pipe.write(str(error).partition("\n")[0].encode())
             raise
@@ -73,17 +75,6 @@ def _run_server(port: int, lock: int, writer: int) -> NoReturn:
     while True:
         signal.pause()
         assert server
-
-
-def _listen(port: int) -> Any:
-    make: Any = dist.TCPStore
-    try:
-        return make("127.0.0.1", port, is_master=True, wait_for_workers=False)
-    except RuntimeError as error:
-        if "without libuv" not in str(error):
-            raise
-    return make("127.0.0.1", port, is_master=True, wait_for_workers=False,
-                use_libuv=False)
 
 
 def connect(own: Callable[..., Any], host: str, port: int, rank: int,

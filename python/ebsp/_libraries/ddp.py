@@ -3,7 +3,6 @@
 uses. Each wrapper gets the old method before its arguments."""
 from __future__ import annotations
 
-import inspect
 import sys
 from typing import Any, Callable, Iterator
 
@@ -33,22 +32,22 @@ def check() -> None:
     names.check("torch", list_names())
 
 
-def do_without_libuv() -> None:
-    """PyTorch asks for libuv to serve the store of a process group, even where
-    it was built without, as in Debian 13. Its older server then takes over."""
-    def create_store(own: _Function, *args: Any, **options: Any) -> Any:
-        try:
-            return own(*args, **options)
-        except RuntimeError as error:
-            if "without libuv" not in str(error):
-                raise
-        given = inspect.signature(own).bind(*args, **options).arguments
-        return own(**{**given, "use_libuv": False})
+def open_store(make: _Function, *args: Any, **options: Any) -> Any:
+    """`make` is TCPStore. Servers and clients ask for libuv even where PyTorch
+    was built without it, as in Debian 13. Its older code then takes over."""
+    try:
+        return make(*args, **options)
+    except RuntimeError as error:
+        if "without libuv" not in str(error):
+            raise
+    return make(*args, **{**options, "use_libuv": False})
 
+
+def do_without_libuv() -> None:
     # In torch.distributed a function hides the module of the same name.
     module = sys.modules.get("torch.distributed.rendezvous")
-    if hasattr(module, "_create_c10d_store"):
-        wrap(module, "_create_c10d_store", create_store)
+    if hasattr(module, "TCPStore"):
+        wrap(module, "TCPStore", open_store)
 
 
 def wrap_stores(wrapper: _Function) -> None:
