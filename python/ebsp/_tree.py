@@ -11,7 +11,7 @@ import json
 import math
 import sys
 from collections import Counter, OrderedDict, defaultdict, deque
-from typing import Any, Callable, Mapping, NamedTuple, Sequence
+from typing import Any, Callable, Iterable, Mapping, NamedTuple, Sequence
 
 from ._error import Error
 
@@ -129,6 +129,11 @@ def pack(tree: Any) -> list[Part]:
                         separators=(",", ":")).encode()
     header += b" " * (-len(header) % 8)
     return [Part.of(len(header).to_bytes(8, "little") + header), *writer.parts]
+
+
+def join(parts: Iterable[Part]) -> bytes:
+    """A copy of the parts in one piece."""
+    return b"".join(part.read() for part in parts)
 
 
 def unpack(file: memoryview) -> Any:

@@ -6,8 +6,10 @@ loss that needs equal ones keeps them. graph.Schedule chooses further passes.
 """
 from __future__ import annotations
 
+import functools
 from typing import Any, Iterable
 
+import torch
 from torch import Tensor
 from torch.nn import Module
 
@@ -29,11 +31,17 @@ class Verdict:
                  models: Iterable[Module]) -> None:
         self._group, self._divider, self._models = group, divider, models
         self._schedule = Schedule()
-        self._noise = Noise(TorchGenerators())
-        self._has_cut = self._has_examined_cut = False
+        self._has_computed_cut = self._has_examined_cut = False
         self._has_gathered = False  # since the last forward pass began
         self._counts_tokens = False  # of all ranks, which hooks.py weighs
         self._padded_to: int | None = None  # a Trainer's last unequal share
+
+    @functools.cached_property
+    def _noise(self) -> Noise:
+        """Is made at the first pass, when the models are on their device."""
+        devices = (x.device for model in self._models
+                   for x in model.parameters())
+        return Noise(TorchGenerators((), next(devices, torch.device("cpu"))))
 
     # ---- the forward pass ----
 
@@ -70,14 +78,20 @@ class Verdict:
 
     def note_pass(self, reading: Reading, batch: Batch) -> None:
         """A pass on these samples has begun."""
-        self._noise.look(self._models, reading.loader, reading)
-        if batch.is_cut and not self._has_cut:
+        if self._noise.is_looking:
+            self._noise.look(self._models, reading.loader, reading)
+            if self._has_computed_cut:
+                self._name_noise()
+        if batch.is_cut and not self._has_computed_cut:
             self._note_first_cut()
-        for source in self._noise.sources if self._has_cut else ():
+
+    def _name_noise(self) -> None:
+        for source in self._noise.sources:
             self._group.judge(_abi.REPORT_SAME, source)
 
     def _note_first_cut(self) -> None:
-        self._has_cut = True
+        self._has_computed_cut = True
+        self._name_noise()
         if not self._has_examined_cut:
             self.give_up("ebsp cannot find the samples of a share in the "
                          "inputs of the model")

@@ -60,9 +60,8 @@ class Broadcasts:
         parts = _tree.pack(x)
         self._n_bytes += sum(part.size for part in parts)
         if self._n_bytes <= _MOST_BYTES:
-            data = b"".join(part.read() for part in parts)
             self._kept.setdefault(_name_line(), []).append(
-                _tree.unpack(memoryview(data)))
+                _tree.unpack(memoryview(_tree.join(parts))))
 
     def _forget_older(self) -> None:
         if self._kept_at != self._replica.steps:

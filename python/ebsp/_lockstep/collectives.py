@@ -182,7 +182,7 @@ class Collectives:
         """The values of all members by rank, wherever the script is. Large
         ones take several calls."""
         group = self._group
-        data = b"".join(part.read() for part in _tree.pack(value))
+        data = _tree.join(_tree.pack(value))
         found: dict[int, bytearray] = {}
         first, goes_on = 0, True
         while goes_on and group.is_active and group.size > 1:

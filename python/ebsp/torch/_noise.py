@@ -21,14 +21,17 @@ class Noise:
         self._seeds: tuple[object, Any] | None = None  # epoch and generators
         self.sources: list[str] = []  # as the verdict names them
 
+    @property
+    def is_looking(self) -> bool:
+        """Only the first backward passes are examined."""
+        return self._n_looks < _LOOKS
+
     def look(self, models: Iterable[Module], loader: Any,
              epoch: object) -> None:
-        """Comes with each backward pass, and examines the first ones. Without
-        dropout, a change of the generators within an epoch shows other noise.
-        What other processes draw cannot be seen from here."""
+        """Comes with a backward pass. Without dropout, a change of the
+        generators within an epoch shows other noise. What other processes draw
+        cannot be seen from here."""
         self._n_looks += 1
-        if self._n_looks > _LOOKS:
-            return
         self.sources = []
         if any(map(pytorch.has_dropout, models)):
             self.sources.append("the random numbers of dropout")

@@ -41,7 +41,7 @@ class Verdict:
         self._has_trainer = False  # which tests the cut before its passes
         self._needs_watch = False  # that test has left the next pass open
         self._has_cut = False
-        self._n_passes = self._n_examined = 0
+        self._n_examined = 0
         self._n_uses = 0  # of collectives, up to the last backward pass
 
     def is_due(self) -> bool:
@@ -73,8 +73,7 @@ class Verdict:
 
     def examine(self, losses: Any) -> None:
         """Comes before the pass."""
-        self._n_passes += 1
-        if self._n_passes <= 2 and self._group.client.memory.workers > 1:
+        if self._noise.is_looking and self._group.client.memory.workers > 1:
             self._name_exceptions()
         if not (self._has_cut or self._run.is_whole()):
             self._has_cut = True
