@@ -270,6 +270,7 @@ static void
 test_emulation(void)
 {
     ok(emulate(0, 0, 42) == 21, "the pace is in proportion by default");
+    ok(emulate(0, 0, 0) == 7, "a worker without samples computes one in each");
     ok(emulate(1, 0, 0) == 14, "each cut mini-batch has the fixed cost");
     ok(emulate(0.5, 0, 42) == 17.5, "and the rest is in proportion");
     ok(emulate(1, EBSP_COLLECT_WHOLE, 16) == 4, "only own whole ones have it");

@@ -69,7 +69,8 @@ call_times_begin_step(struct call_times *t, struct msg_collect *m)
 }
 
 /* A pass in lockstep has no fixed cost unless the job names one.  A worker
- * without a whole mini-batch computes one all the same. */
+ * without samples computes a whole mini-batch, or the least share of each cut
+ * one, all the same. */
 double
 call_times_get_size(const struct msg_collect *m, const struct job *j)
 {
@@ -83,6 +84,8 @@ call_times_get_size(const struct msg_collect *m, const struct job *j)
     if (m->flags & EBSP_COLLECT_WHOLE) {
         samples = m->samples > 0 ? samples : total;
         passes = ceil(samples / total);
+    } else if (m->samples == 0) {
+        samples = passes * fmax(j->program.model.least, 1);
     }
     return (fixed * passes + (1 - fixed) * samples * j->workers / total) /
            m->batches;
