@@ -94,6 +94,7 @@ write_library() {
 @test "Fabric joins by itself or by a line, and only the lead saves" {
     alone fabric
     equals_alone "$python" -m unchanged fabric
+    [[ $stderr != *"without gathering them"* ]]
     [ "$(echo saved-[01])" = saved-0 ]
     rm saved-0
     WITH_LINE=1 PYTHONPATH=$programs:$EBSP_SRCDIR/python \
@@ -109,6 +110,7 @@ write_library() {
         -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=4,who=1" -- \
         "$python" -m unchanged resting
     have_passed 2
+    stderr_has "the script logs figures without gathering them"
 }
 
 # bats test_tags=slow

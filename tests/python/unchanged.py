@@ -169,6 +169,7 @@ def fabric():
         models[0].train(own.global_rank != 0)
         own.barrier()
         means.append(own.all_reduce(loss))
+        own.log("loss", means[-1])
         models[0].train()
 
     found = loop(prepare, backward) + means
@@ -187,7 +188,11 @@ def resting():
     def prepare(model, opt, held_out, loader):
         return *own.setup(model, opt), *own.setup_dataloaders(held_out, loader)
 
-    found = loop(prepare, own.backward)[:2]  # the parameters
+    def backward(loss):
+        own.backward(loss)
+        own.log("loss", loss)
+
+    found = loop(prepare, backward)[:2]  # the parameters
     is_lead = RANK != "1"
     for n in range(2):
         given = torch.tensor([n if is_lead else -1])

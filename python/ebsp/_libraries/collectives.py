@@ -12,7 +12,7 @@ from .._error import PACKAGE
 from .._lockstep.run import LockstepRun
 from ..torch._lockstep.gathers import Gathers
 from ..torch._lockstep.per_share import Rank, RankOfRole, Workers
-from .names import wrap
+from .names import precede, wrap
 from .pytorch import uncompiled
 
 _Function = Callable[..., Any]
@@ -27,6 +27,9 @@ _CALLS = [("accelerate", "Accelerator", "gather reduce"),
           ("lightning.pytorch", "LightningModule", "all_gather"),
           ("pytorch_lightning", "LightningModule", "all_gather"),
           ("torch.distributed", "", "all_gather all_gather_into_tensor")]
+_OWN_FIGURES = ("the script logs figures without gathering them, so its own "
+                "counts and sums, such as of tokens, cover only the lead's "
+                "shares; the model is not affected")
 
 
 def _is_library(module: str) -> bool:
@@ -67,10 +70,21 @@ def _replace_call(gathers: Gathers, owner: Any, name: str,
     """The library's own function stays for all but a cut mini-batch."""
     def call(own: _Function, *args: Any, **options: Any) -> Any:
         if gathers.collectives.spans:
+            gathers.collectives.has_served_library = True
             return function(*args[isinstance(owner, type):], **options)
         return gathers.collectives.answer_alone(own(*args, **options))
 
     wrap(owner, name, uncompiled(call))
+
+
+def _watch_log(run: LockstepRun, kind: type, name: str) -> None:
+    """A script that has imported ebsp may use ebsp.sum for its figures."""
+    def check(_: Any) -> None:
+        if run.collectives.spans and not run.collectives.has_served_library:
+            run.group.warn(_OWN_FIGURES)
+
+    if PACKAGE != "ebsp":
+        precede(kind, name, check)
 
 
 def watch_calls(listener: Callable[[], None]) -> None:
@@ -90,10 +104,9 @@ def watch_calls(listener: Callable[[], None]) -> None:
 
 # ---- accelerate ----
 
-def replace_in_accelerate(gathers: Gathers, loader: Any,
-                          is_any: Callable[[Callable[[], bool]], bool]
-                          ) -> None:
-    """`loader` is the joined one. `is_any` is LockstepRun.is_any."""
+def replace_in_accelerate(gathers: Gathers, run: LockstepRun,
+                          loader: Any) -> None:
+    """`loader` is the joined one."""
     accelerate = sys.modules["accelerate"]
     kind = accelerate.Accelerator
 
@@ -119,7 +132,7 @@ def replace_in_accelerate(gathers: Gathers, loader: Any,
 
     def check_trigger(own: _Function, accelerator: Any) -> bool:
         with gathers.collectives.alone():
-            return is_any(lambda: bool(own(accelerator)))
+            return run.is_any(lambda: bool(own(accelerator)))
 
     methods: list[_Function] = [gather, gather_for_metrics, reduce,
                                 pad_across_processes]
@@ -131,6 +144,7 @@ def replace_in_accelerate(gathers: Gathers, loader: Any,
         "reduce": lambda tensor, reduction="mean", scale=1: reduce(
             tensor, reduction)})
     wrap(kind, "check_trigger", check_trigger)
+    _watch_log(run, kind, "log")
     _replace_rank(gathers, kind, "process_index")
     _replace_workers(gathers, kind, "num_processes")
     state = accelerate.state.GradientState()
@@ -169,6 +183,7 @@ def replace_in_lightning(gathers: Gathers, run: LockstepRun) -> None:
             _replace_rank(gathers, fabric.Fabric, "global_rank")
             _replace_workers(gathers, fabric.Fabric, "world_size")
             _follow_lead(run, fabric.Fabric)
+            _watch_log(run, fabric.Fabric, "log_dict")
     for name in "lightning.pytorch", "pytorch_lightning":
         if package := sys.modules.get(name):
             _replace_in_strategy(gathers,

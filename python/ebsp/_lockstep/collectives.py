@@ -64,6 +64,7 @@ class Collectives:
         self._gathered_at: list[int] = []  # the steps, before a pass
         self._trains_at = -1  # the passes, when `meet` has overruled the mode
         self.n_uses = 0  # see count_use
+        self.has_served_library = False  # a call of one has spanned the shares
 
     # ---- where the script is ----
 

@@ -155,7 +155,7 @@ def start(model: Module | Sequence[Module],
     guard_saves(run.files, run.membership, run.local)
     joined = _join_loader(run, given)
     if "accelerate" in sys.modules:
-        collectives.replace_in_accelerate(run.gathers, joined, run.is_any)
+        collectives.replace_in_accelerate(run.gathers, run, joined)
     return run, joined
 
 
