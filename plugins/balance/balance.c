@@ -11,7 +11,7 @@
 /* For programs before 1.4 see legacy.c.  Before 1.3 a worker in lockstep rests
  * however little time it has wasted, and before 1.2 any worker rests after
  * every try; for 1.0 see common/split.h. */
-#define BALANCE_VERSION "1.4"
+#define BALANCE_VERSION "1.5"
 
 static void
 balance_destroy(void *self)
@@ -34,6 +34,7 @@ configure(struct balance *b, const struct ebsp_host *host)
     b->tries_again = !b->is_version_1_0 && !version_is(host, "1.1");
     b->rests_early = !b->tries_again || version_is(host, "1.2");
     b->is_eager = !b->rests_early && !version_is(host, "1.3");
+    b->corrects_late = b->is_eager && !version_is(host, "1.4");
     if (b->bits != 0 && !(host->can & EBSP_CAN_BITS))
         return "bits does not go with --ddp, where PyTorch carries the "
                "gradients";
@@ -94,7 +95,7 @@ static const struct ebsp_option options[] = {
         .words = "0|4|8|16|32",
         .type = EBSP_OPTION_WORD,
     },
-    VERSION_OPTION(BALANCE_VERSION, "1.0|1.1|1.2|1.3|1.4"),
+    VERSION_OPTION(BALANCE_VERSION, "1.0|1.1|1.2|1.3|1.4|1.5"),
 };
 
 static const struct ebsp_policy balance = {

@@ -19,6 +19,10 @@
  * an epoch doubles them.  Further splits need so many times the gain. */
 #define FEW_SPLITS   4
 #define FURTHER_GAIN 3
+/* If no new size has cost COMPILE_NS, nothing is compiled.  Then it is enough
+ * that the shares have steadily lost the time of so many steps. */
+#define COMPILE_NS    1e9
+#define FURTHER_STEPS 2
 
 static struct member *
 get_member(const struct balance *b, const struct part *p)
@@ -164,12 +168,16 @@ static int
 has_earned_new_split(struct balance *b, double before_ns, double after_ns)
 {
     struct lockstep *l = &b->lockstep;
+    double price_ns = l->new_size_ns;
 
     if (l->n_splits >= FEW_SPLITS &&
-        before_ns <= (1 + FURTHER_GAIN * b->gain) * after_ns)
-        return 0;
+        before_ns <= (1 + FURTHER_GAIN * b->gain) * after_ns) {
+        if (!b->corrects_late || l->new_size_ns >= COMPILE_NS)
+            return 0;
+        price_ns += FURTHER_STEPS * after_ns * (double)l->times;
+    }
     l->missed_ns += (before_ns - after_ns) * (double)l->times;
-    return l->missed_ns >= l->new_size_ns;
+    return l->missed_ns >= price_ns;
 }
 
 /* The parts have a faster split.  Returns whether it, or one that is about as

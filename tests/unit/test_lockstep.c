@@ -338,6 +338,35 @@ a_new_size_has_to_pay(void)
     end(&s);
 }
 
+/* Returns the first worker's share after five changes of speed.  The last one
+ * makes the shares cost a tenth. */
+static uint64_t
+follow_five_changes(const char *spec, double compiling)
+{
+    static const double each[] = {3, 6, 12, 0.5, 0.68};
+    struct world s = {.device = {{.each = 1}, {.each = 1}},
+                      .compiling = compiling};
+
+    begin(&s, spec);
+    for (size_t i = 0; i < sizeof each / sizeof *each; i++) {
+        s.device[1].each = each[i];
+        play(&s, 1000);
+    }
+    end(&s);
+    return s.seat[0].share;
+}
+
+static void
+late_corrections(void)
+{
+    is_int(follow_five_changes("balance:leave_out=0", 0), 52,
+           "a steady loss is corrected after many splits, too");
+    ok(follow_five_changes("balance:leave_out=0", 1500) < 45,
+       "but not if sizes are compiled");
+    ok(follow_five_changes("balance:leave_out=0,version=1.4", 0) < 45,
+       "nor by version 1.4");
+}
+
 static void
 whole_mini_batches(void)
 {
@@ -549,6 +578,7 @@ main(void)
     shares_settle_at_once();
     sizes_are_few();
     a_new_size_has_to_pay();
+    late_corrections();
     whole_mini_batches();
     one_fast_window();
     short_epochs();
