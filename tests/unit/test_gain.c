@@ -150,6 +150,18 @@ test_cut(void)
        "one size gives only a bound");
     make_steps(&r, 950, RESTS, 128);
     expect(&r, 1, 1000 * 0.178, 1e-6, "while a worker rests");
+
+    r = cut(0, 0.001);
+    r.jitter = 0.15;
+    rng_init(&r.rng, 1);
+    r.machine[1].sample_s *= 1.5;
+    make_steps(&r, 3, 64, 64);
+    r.machine[1].sample_s /= 1.5;
+    make_steps(&r, 97, 37, 91);
+    g = gain_meter_estimate(&r.meter);
+    ok(g.is_bound && g.times >= 0.98 * 100 * 0.128 / r.seconds,
+       "slow first steps leave the bound true");
+    gain_meter_release(&r.meter);
 }
 
 static void

@@ -206,10 +206,8 @@ alone_estimate(const struct alone *a, double usual_fixed)
 
     if (error_s <= MOST_ERROR * t.seconds)
         return t;
-    if (usual_error_s <= MOST_ERROR * most.seconds)
-        return most;
-    t.is_bound = true; /* and lies two errors above the estimate */
-    t.fixed_s = fmax(t.fixed_s - 2 * share_error * t.own_s, 0);
-    t.seconds = fmin(t.seconds + 2 * error_s, most.seconds);
-    return t;
+    /* A few slow steps can look like any fixed cost, so only the estimate
+     * without one is a bound. */
+    most.is_bound = usual_error_s > MOST_ERROR * most.seconds;
+    return most;
 }
