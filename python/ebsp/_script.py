@@ -32,12 +32,19 @@ def is_library(frame: FrameType) -> bool:
     return get_module(frame).partition(".")[0] in LIBRARIES
 
 
+def is_installed(frame: FrameType) -> bool:
+    """Whether the code belongs to another installed package, such as a tool.
+    """
+    return "-packages" in frame.f_code.co_filename and not is_library(frame)
+
+
 def is_users(frame: FrameType) -> bool:
     """Whether the user can edit the code: it is neither of these libraries nor
-    installed with Python."""
+    installed with Python, as the command of a tool is."""
     file = frame.f_code.co_filename
-    return not (is_library(frame) or "-packages" in file
-                or file.startswith(("<", os.path.dirname(os.__file__))))
+    return not (is_library(frame) or is_installed(frame)
+                or file.startswith(("<", os.path.dirname(os.__file__)))
+                or os.path.dirname(file) == os.path.dirname(sys.executable))
 
 
 def find_use(caller: FrameType, use: re.Pattern[str]) -> str | None:

@@ -16,7 +16,7 @@ from typing import Callable, Iterable, Tuple
 from . import _abi
 from ._client import Client
 from ._error import Error
-from ._script import get_module, is_users
+from ._script import get_module, is_installed, is_users
 
 _LOOK_SECONDS = 1.5
 _LOADER = "torch.utils.data"
@@ -33,9 +33,11 @@ def watch(client: Client, is_away: Callable[[], bool]) -> None:
 
 
 def name_place(stack: Iterable[Place]) -> str:
-    """The innermost line of the user's code. The stack begins inside."""
+    """The innermost line of the user's code, or else of an installed tool. The
+    stack begins inside."""
     places = list(stack)
-    frame, line = next((x for x in places if is_users(x[0])), places[0])
+    frame, line = next((x for fits in (is_users, is_installed) for x in places
+                        if fits(x[0])), places[0])
     return f"{os.path.basename(frame.f_code.co_filename)}:{line}"
 
 

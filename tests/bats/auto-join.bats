@@ -78,6 +78,7 @@ write_library() {
 @test "a subclass of the Trainer joins behind python3 -m" {
     alone hugging_face
     equals_alone "$python" -m unchanged hugging_face
+    stderr_has "keeps figures of its own in state.n_passes"
 }
 
 # bats test_tags=slow

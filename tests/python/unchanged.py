@@ -49,6 +49,10 @@ def hugging_face():
         def train(self):
             return super().train()
 
+        def compute_loss(self, *args, **options):
+            self.state.n_passes = len(passes)  # which ebsp cannot merge
+            return super().compute_loss(*args, **options)
+
     trainer = Subclass(Network(), transformers.TrainingArguments(
         f"out-{RANK}", per_device_train_batch_size=8, num_train_epochs=2,
         gradient_accumulation_steps=1 if IS_COUPLED else 2, optim="sgd",

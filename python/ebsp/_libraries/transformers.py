@@ -4,6 +4,7 @@ it uses."""
 from __future__ import annotations
 
 import copy
+import dataclasses
 import functools
 import sys
 from typing import Any, Callable, Mapping, NamedTuple
@@ -180,6 +181,13 @@ def add_work(trainer: Any, shares: list[Work]) -> None:
         trainer.current_flos += x.operations * factor
         trainer.state.num_input_tokens_seen += (
             round(x.n_tokens * factor) if counts_padding else x.n_tokens)
+
+
+def describe_added_state(trainer: Any) -> dict[str, str]:
+    """The attributes that a subclass has added to the Trainer's state."""
+    known = {x.name for x in dataclasses.fields(trainer.state)}
+    return {name: repr(value) for name, value in vars(trainer.state).items()
+            if name not in known}
 
 
 def add_loss(trainer: Any, loss: float) -> None:

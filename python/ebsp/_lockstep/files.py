@@ -14,6 +14,7 @@ from typing import Any, Callable, Iterator
 
 from .._earlier import EarlierModels, find_replaced_path, find_watched_path
 from .._libraries import python
+from .._script import is_users
 from .._whereabouts import name_place
 from .claims import Claims
 from .group import Group
@@ -154,12 +155,18 @@ class Files:
 
     def _check_write(self, path: str, is_moved: bool) -> None:
         self._note_write()
-        if self._is_shared(path, is_moved):
-            place = name_place(traceback.walk_stack(sys._getframe()))
+        if not self._is_shared(path, is_moved):
+            return
+        stack = list(traceback.walk_stack(sys._getframe()))
+        if any(is_users(frame) for frame, _ in stack):
             self._group.warn(
-                f"{place}: several workers write the same file, which "
-                "may damage it or fail: put this line under "
+                f"{name_place(stack)}: several workers write the same file, "
+                "which may damage it or fail: put this line under "
                 "`if ebsp.evaluates():`")
+        else:
+            self._group.warn(
+                "an installed tool writes the same file in several workers: "
+                "that is harmless for the final model, but may damage a log")
 
     def _is_shared(self, path: str, is_moved: bool) -> bool:
         """Whether another process has written the file first, or has moved it

@@ -6,6 +6,7 @@ worker's passes take the first ones, and the last turn ends with the exchange.
 """
 from __future__ import annotations
 
+import contextlib
 import math
 from collections import defaultdict
 from typing import Any, Callable, Iterator
@@ -31,6 +32,7 @@ class Turns:
         self._n_left = 0  # turns of the window
         self._is_local = False  # the last window had no exchange
         self._is_in_step = False  # of the Trainer, on a mini-batch
+        self._has_watched = False  # a pass for figures of a subclass
         run.collectives.require(lambda: self._is_in_step)
 
     def iterate(self, end: int, skip: int) -> Iterator[Window]:
@@ -95,13 +97,30 @@ class Turns:
             n_tokens = torch.full((), n * (window.weight or 1),
                                   device=trainer.args.device)
         work = transformers.count_work(trainer, inputs)
-        with transformers.wrapped_backward(trainer, self._backward):
+        with self._watching_state(), transformers.wrapped_backward(
+                trainer, self._backward):
             loss, figures = self._step(step, model, inputs, n_tokens)
         cut = self._run.passes.current
         if cut and cut.count:  # a stand-in's loss may be NaN
             self._run.figures.add(
                 [loss * window.weight if window.weight else 0, figures,
                  cut.key, *work])
+
+    @contextlib.contextmanager
+    def _watching_state(self) -> Iterator[None]:
+        """ebsp cannot merge what a subclass counts in its passes. One pass is
+        enough to see that, and each look may have to wait for a GPU."""
+        if self._has_watched or self._run.group.size == 1:
+            yield
+            return
+        self._has_watched = True
+        before = transformers.describe_added_state(self._trainer)
+        yield
+        after = transformers.describe_added_state(self._trainer)
+        for name, _ in sorted(after.items() - before.items()):
+            self._run.group.warn(
+                f"the trainer keeps figures of its own in state.{name}, which "
+                "cover only the lead's shares; the model is not affected")
 
     def _step(self, step: Any, *args: Any) -> tuple[Tensor, dict[str, Any]]:
         """Returns the loss, and the figures of TRL unless it has gathered
