@@ -219,12 +219,7 @@ figure() {
     blobs_job j.json '.epochs = 1'
     expect 0 train j.json -r run -q -n 3
     expect 0 train --resume run -q -n 2 --epochs 3 --slow 1:3 --pace 2
-    # As after a kill at the last release. Only top counts a wait that no
-    # release has ended, and the length of that depends on the machine.
-    rm run/summary.json
-    local last
-    last=$(grep -n '"event":"release"' run/events.jsonl | tail -n 1)
-    sed -i "${last%%:*}q" run/events.jsonl
+    rm run/summary.json # as after a kill
     expect 0 top --once run
     [[ $output =~ ([0-9]+)\ workers.*waiting\ ([0-9.]+)% ]]
     local seen=("${BASH_REMATCH[@]}")

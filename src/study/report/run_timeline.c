@@ -17,7 +17,8 @@
 
 /* State of a rank. */
 struct state {
-    bool busy; /* has an order that it has not answered */
+    bool busy;    /* has an order that it has not answered */
+    bool is_held; /* has pushed, and the policy has not released it since */
     double since_s;
     int64_t iteration;
     uint64_t push; /* id of its last push; 0: none */
@@ -101,6 +102,7 @@ end_work(struct run_timeline *s, uint32_t rank, double at_s, struct err *err)
 
     state->carried.id = 0;
     state->mixing_s = 0;
+    state->is_held = false;
     if (!state->busy)
         return 0;
     state->busy = false;
@@ -188,25 +190,49 @@ on_snapshot(struct run_timeline *s, const struct event *e, struct err *err)
     return report_mark(s, e, err);
 }
 
+/* The policy lets a worker go, after `held_s` besides its time in mixes. */
+static int
+end_wait(struct run_timeline *s, uint32_t rank, double held_s, struct err *err)
+{
+    struct state *state = &s->state[rank];
+    struct timeline_wait w = {.rank = rank,
+                              .begin_s = s->now_s - held_s - state->mixing_s,
+                              .end_s = s->now_s - state->mixing_s,
+                              .mixing_s = state->mixing_s};
+
+    state->mixing_s = 0;
+    state->is_held = false;
+    return held_s + w.mixing_s > 0 ? CALL(s, on_wait, &w, err) : 0;
+}
+
 static int
 on_release(struct run_timeline *s, const struct event *e, struct err *err)
 {
     struct state *state = get_state(s, e->rank, err);
-    struct timeline_wait w = {.rank = e->rank,
-                              .begin_s = s->now_s - e->release.held_s,
-                              .end_s = s->now_s};
 
     if (!state)
         return -1;
     state->iteration = e->release.iteration;
     state->busy = true;
-    w.mixing_s = state->mixing_s;
-    w.begin_s -= w.mixing_s;
-    w.end_s -= w.mixing_s;
-    state->mixing_s = 0;
     state->mixed = 0;
     state->since_s = s->now_s;
-    return e->release.held_s + w.mixing_s > 0 ? CALL(s, on_wait, &w, err) : 0;
+    return end_wait(s, e->rank, e->release.held_s, err);
+}
+
+/* No mini-batch is left.  The event does not say how long the worker was held.
+ */
+static int
+on_idle(struct run_timeline *s, const struct event *e, struct err *err)
+{
+    const struct state *state = get_state(s, e->rank, err);
+    double held_s;
+
+    if (!state)
+        return -1;
+    held_s = fmax(0, s->now_s - state->pushed_s - state->mixing_s);
+    if (state->is_held && end_wait(s, e->rank, held_s, err) != 0)
+        return -1;
+    return report_mark(s, e, err);
 }
 
 /* The time that the parts leave counts as push: it passes in queues on the
@@ -245,6 +271,7 @@ on_push(struct run_timeline *s, const struct event *e, struct err *err)
     w.push_s = fmax(0, w.end_s - w.begin_s - known_s);
     w.id = ++s->n_pushes;
     state->busy = false;
+    state->is_held = true;
     state->push = w.id;
     state->pushed_s = s->now_s;
     state->base = v->base;
@@ -421,6 +448,7 @@ static handle_fn *const handlers[EVENT_KINDS] = {
     [EVENT_RUN] = on_run,         [EVENT_POLICY] = on_policy,
     [EVENT_MIX] = on_mix,         [EVENT_OWN_EVAL] = on_eval,
     [EVENT_MODEL_EVAL] = on_eval, [EVENT_MODEL_START] = on_model_start,
+    [EVENT_IDLE] = on_idle,
 };
 
 static int
