@@ -20,7 +20,8 @@
 
 /* In lockstep version 1.0 never overlaps, and counts the exchange as a part of
  * the computing.  Up to 1.1 a plan has no least time to stay, and no exchange
- * is too short to be avoided; see also balance/legacy.c. */
+ * is too short to be avoided; see also balance/legacy.c.  Version 1.2 has the
+ * shares of balance 1.4. */
 #define AUTO_VERSION "1.3"
 
 #define YOUNG_ROUNDS   5   /* after a worker has joined */

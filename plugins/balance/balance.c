@@ -8,9 +8,10 @@
 
 #include <stdlib.h>
 
-/* For programs before 1.4 see legacy.c.  Before 1.3 a worker in lockstep rests
- * however little time it has wasted, and before 1.2 any worker rests after
- * every try; for 1.0 see common/split.h. */
+/* Before 1.5 a small steady loss stays after many splits.  For programs before
+ * 1.4 see legacy.c.  Before 1.3 a worker in lockstep rests however little time
+ * it has wasted, and before 1.2 any worker rests after every try; for 1.0 see
+ * common/split.h. */
 #define BALANCE_VERSION "1.5"
 
 static void
