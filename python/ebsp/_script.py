@@ -42,6 +42,8 @@ def is_users(frame: FrameType) -> bool:
     """Whether the user can edit the code: it is neither of these libraries nor
     installed with Python, as the command of a tool is."""
     file = frame.f_code.co_filename
+    if file == "<string>" and sys.argv[0] == "-c":
+        return get_module(frame) == "__main__"
     return not (is_library(frame) or is_installed(frame)
                 or file.startswith(("<", os.path.dirname(os.__file__)))
                 or os.path.dirname(file) == os.path.dirname(sys.executable))

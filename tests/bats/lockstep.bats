@@ -116,6 +116,16 @@ all_equal_alone() {
         "py:39: several workers write the same file" ]
 }
 
+@test "a file that an installed tool writes in all workers gets a warning" {
+    needs torch
+    mkdir site-packages
+    cp "$programs/lockstep_habits.py" site-packages/tool.py
+    PYTHONPATH=$PWD/site-packages:$programs:$PYTHONPATH \
+        expect 0 run -r run -n 2 -p balance -- "$python" -m tool
+    stderr_has "an installed tool writes the same file in several workers"
+    [[ $stderr != *"put this line under"* ]]
+}
+
 # bats test_tags=slow
 @test "torch.compile of the newest PyTorch" {
     need_newest_python

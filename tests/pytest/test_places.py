@@ -24,3 +24,10 @@ def test_the_users_line_comes_first():
 
 def test_without_one_a_tools_line_comes_before_its_command_and_ebsp():
     assert name_place([OWN, TOOL, COMMAND]) == "save.py:2"
+
+
+def test_a_script_on_the_command_line_is_the_users(monkeypatch):
+    stack = [OWN, TOOL, place("__main__", "<string>", 5)]
+    assert name_place(stack) == "save.py:2"
+    monkeypatch.setattr(sys, "argv", ["-c"])
+    assert name_place(stack) == "<string>:5"
