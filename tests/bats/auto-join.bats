@@ -122,6 +122,15 @@ write_library() {
 }
 
 # bats test_tags=slow
+@test "accelerate gets whole mini-batches without a line, and its log a warning" {
+    alone accumulating
+    expect 0 run -r run -n 2 -p balance:leave_out=0 --mini-batches whole \
+        --on-worker-loss abort -- "$python" -m unchanged accumulating
+    have_passed 2
+    stderr_has "the script logs figures of whole mini-batches"
+}
+
+# bats test_tags=slow
 @test "a loss may take the number of processes from a copy" {
     alone counts
     equals_alone "$python" -m unchanged counts

@@ -7,6 +7,7 @@ Alone a case saves what it gives. In a run it compares with that, and makes
 sure that it has computed only a share of the mini-batches. With a file
 "crash-RANK-N" that worker dies in pass N of its training.
 """
+import contextlib
 import importlib
 import os
 import signal
@@ -100,7 +101,7 @@ def lightning(name):
             *module.gathered]
 
 
-def loop(prepare, backward):
+def loop(prepare, backward, around=contextlib.nullcontext):
     """The loader that is read first only evaluates."""
     model = Network()
     model, opt, held_out, loader = prepare(
@@ -112,9 +113,10 @@ def loop(prepare, backward):
         losses += [model(**batch)["loss"] for batch in held_out]
         model.train()
         for batch in loader:
-            backward(model(**batch)["loss"])
-            opt.step()
-            opt.zero_grad()
+            with around(model):
+                backward(model(**batch)["loss"])
+                opt.step()
+                opt.zero_grad()
     child = "import os, sys; sys.exit('EBSP_HOOK' in os.environ)"
     subprocess.run([sys.executable, "-c", child], check=True)
     return [*model.parameters(), *losses]
@@ -125,6 +127,19 @@ def accelerate():
 
     accelerator = Accelerator(cpu=True)
     return loop(accelerator.prepare, accelerator.backward)
+
+
+def accumulating():
+    """It logs as the scripts of diffusers do."""
+    from accelerate import Accelerator
+
+    accelerator = Accelerator(cpu=True, gradient_accumulation_steps=2)
+
+    def backward(loss):
+        accelerator.backward(loss)
+        accelerator.log({"loss": accelerator.gather(loss).mean().item()})
+
+    return loop(accelerator.prepare, backward, accelerator.accumulate)
 
 
 def counts():

@@ -30,6 +30,9 @@ _CALLS = [("accelerate", "Accelerator", "gather reduce"),
 _OWN_FIGURES = ("the script logs figures without gathering them, so its own "
                 "counts and sums, such as of tokens, cover only the lead's "
                 "shares; the model is not affected")
+_OWN_BATCHES = ("the script logs figures of whole mini-batches, so its own "
+                "counts and sums, such as of the loss, cover only those of "
+                "the lead; the model is not affected")
 
 
 def _is_library(module: str) -> bool:
@@ -80,7 +83,9 @@ def _replace_call(gathers: Gathers, owner: Any, name: str,
 def _watch_log(run: LockstepRun, kind: type, name: str) -> None:
     """A script that has imported ebsp may use ebsp.sum for its figures."""
     def check(_: Any) -> None:
-        if run.collectives.spans and not run.collectives.has_served_library:
+        if run.collectives.has_own_batch:
+            run.group.warn(_OWN_BATCHES)
+        elif run.collectives.spans and not run.collectives.has_served_library:
             run.group.warn(_OWN_FIGURES)
 
     if PACKAGE != "ebsp":

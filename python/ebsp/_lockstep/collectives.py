@@ -78,6 +78,13 @@ class Collectives:
         because the members' models differ and their link is slow."""
         return self._find_in_hand() if self._group.size > 1 else None
 
+    @property
+    def has_own_batch(self) -> bool:
+        """Whether the loop is at a whole mini-batch, of which the other
+        members see nothing."""
+        cut = self._passes.find_in_hand()
+        return bool(cut and cut.is_whole and self._group.size > 1)
+
     def lacks_rows(self, shares: list[Share]) -> bool:
         """Whether these are only a part of a mini-batch that was cut."""
         cut = self._find_in_hand()
