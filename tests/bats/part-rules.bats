@@ -29,7 +29,7 @@ load few-sync
     live subnet:steps=2,fit=1,every=8 --pace 1 --slow 0:4 --transport tcp
     # Each push is averaged with the last ones of all other workers so far.
     events_true '[.[] | select(.event == "push").rank] as $pushers |
-        (map(select(.event == "reuse")) | length) ==
+        (map(select(.event == "reuse")) | length) as $n | $n > 0 and $n ==
         ([range($pushers | length) | $pushers[:. + 1] | unique | length - 1] | add)'
     expect 0 chaos --check run
     sed -i '/"event":"retain"/d' run/events.jsonl
