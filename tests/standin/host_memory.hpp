@@ -9,6 +9,7 @@
 
 #include <map>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 namespace standin
@@ -38,7 +39,8 @@ is_pinned(Bytes host)
 }
 
 /* The page in the middle of a registered range is locked as its witness: it
- * loses the lock when it is unmapped, even if the address is mapped again. */
+ * loses the lock when it is unmapped, even if the address is mapped again.  It
+ * is locked by system call, because the sanitizers make mlock() do nothing. */
 inline void *
 witness_of(Bytes range)
 {
@@ -76,7 +78,7 @@ register_range(Bytes range)
     Lock lock(mutex);
     if (count_common(allocated, range) || count_common(registered, range))
         return ALREADY_REGISTERED;
-    if (mlock(witness_of(range), 1) != 0)
+    if (syscall(SYS_mlock, witness_of(range), 1) != 0)
         return MEMORY_ALLOCATION;
     registered[range.data()] = range;
     return SUCCESS;
@@ -94,7 +96,7 @@ unregister_range(const void *begin)
     if (std::ranges::none_of(registered, [&](const auto &other) {
             return witness_of(other.second) == witness;
         }))
-        munlock(witness, 1);
+        syscall(SYS_munlock, witness, 1);
     return SUCCESS;
 }
 
