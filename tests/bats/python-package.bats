@@ -87,7 +87,7 @@ installs() {
     # A host without ebsp gets that of the wheel, and a joiner has the wheel.
     need_sshd
     start_sshd 127.0.0.1
-    rm "$sshd_dir/bin/ebsp"
+    rm -r run "$sshd_dir/bin/ebsp"
     mkdir project
     cp "$EBSP_SRCDIR/examples/softmax.py" project
     invite run -n 2 --ssh "$sshd_client" --hosts 127.0.0.1 --send-ebsp \
