@@ -22,7 +22,7 @@ import ebsp.torch as ebsp  # noqa: E402
 from common import passed  # noqa: E402
 from ebsp._abi import COLLECT_EARLY  # noqa: E402
 from ebsp._client import Client  # noqa: E402
-from ebsp.torch._lockstep import buckets  # noqa: E402
+from ebsp.torch._lockstep import buckets, graph  # noqa: E402
 
 WIDTH, state = 128, standin.state
 device = "cuda" if torch.cuda.is_available() else "cpu"
@@ -132,12 +132,15 @@ CASES = [(plain, 12, None), (plain, 1, None), (aliased, 12, None),
          (twice, 12, torch.ones_like), (twice, 12, None)]
 alone = [run(*case, is_alone=True) for case in CASES]
 without_third = run(plain, 8, is_alone=True)[0]
+takes = graph.Schedule.takes
 ebsp.join(model, None)
 if options.kill:
     lose_a_member()
 for (case, n, begin), (expected, least) in zip(CASES, alone):
     if options.kill:
         break
+    # A pass that ebsp examines downloads more than its gradients.
+    graph.Schedule.takes = (lambda *_: False) if case is halves else takes
     down, up = state.bytes_down, state.bytes_up
     gradients, growth = run(case, n, begin)
     torch.testing.assert_close(
