@@ -183,7 +183,8 @@ send_softmax() {
 }
 
 @test "the run says when a joiner becomes the lead, and where its files are" {
-    invite run -n 2 --hosts local -p balance:leave_out=0 --pace 20 \
+    # The lead is slow, so that it is usually lost in its first step.
+    invite run -n 2 --hosts local -p balance:leave_out=0 --pace 20 --slow 0:10 \
         --on-worker-loss drop -- "$shares" 100000
     joiner a invitation -- "$shares" 100000
     works joiner1

@@ -88,14 +88,29 @@ describe_site(const struct site *s)
     return !s->is_joiner && host_is_local(s->name) ? "this machine" : s->name;
 }
 
+/* The first lead counts from the start of the training, so that a move is
+ * announced even if that worker is lost in its first step. */
+static bool
+counts_as_lead(const struct run_files *f, const struct coordinator_worker *lead)
+{
+    struct coordinator_status st;
+
+    if (!strcmp(lead->state, "starting") || !strcmp(lead->state, "vacant") ||
+        !strcmp(lead->state, "absent"))
+        return false;
+    if (lead->iterations > 0)
+        return true;
+    coordinator_get_status(f->coordinator, &st);
+    return !f->site && st.phase == COORDINATOR_TRAINING;
+}
+
 static void
 note_lead(struct run_files *f, const struct coordinator_worker *lead)
 {
     struct site *old = f->site, *s;
     const char *name;
 
-    if (lead->iterations == 0 || !strcmp(lead->state, "starting") ||
-        !strcmp(lead->state, "vacant") || !strcmp(lead->state, "absent"))
+    if (!counts_as_lead(f, lead))
         return;
     name = lead->is_joiner ? lead->host
                            : workers_describe_host(f->workers, lead->rank);
