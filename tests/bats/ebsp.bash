@@ -154,12 +154,11 @@ sanitizer_runtime() {
 }
 
 # Each test gets a home folder of its own.
-users_home=$HOME
-users_cache=${XDG_CACHE_HOME:-}
+users_cache=${XDG_CACHE_HOME:-$HOME/.cache}
 
 # newest_python: prints the Python with the newest PyTorch; fails without one.
 newest_python() {
-    HOME=$users_home XDG_CACHE_HOME=$users_cache "$EBSP_SRCDIR/tests/newest-python" --installed
+    XDG_CACHE_HOME=$users_cache "$EBSP_SRCDIR/tests/newest-python" --installed
 }
 
 # use_python [PYTHON]: from here on $python is this interpreter, started so that it

@@ -13,6 +13,6 @@ unset BATS_TEST_TIMEOUT
 @test "every row of the table of tools" {
     need_newest_python
     # In the test's own home, PyTorch and the tools would be installed each time.
-    XDG_CACHE_HOME=${users_cache:-$users_home/.cache} \
+    XDG_CACHE_HOME=$users_cache \
         /usr/bin/python3 "$EBSP_SRCDIR/tests/torch/tools/table.py" --ebsp "$EBSP"
 }

@@ -4,6 +4,8 @@ alone. Each case has parameters of its own in one model, and is one step."""
 import argparse
 import os
 import signal
+from contextlib import nullcontext
+from unittest import mock
 
 parser = argparse.ArgumentParser()
 parser.add_argument("--cpu", default="", help="the ranks that have no device")
@@ -132,17 +134,17 @@ CASES = [(plain, 12, None), (plain, 1, None), (aliased, 12, None),
          (twice, 12, torch.ones_like), (twice, 12, None)]
 alone = [run(*case, is_alone=True) for case in CASES]
 without_third = run(plain, 8, is_alone=True)[0]
-takes = graph.Schedule.takes
+# A pass that ebsp examines downloads more than its gradients.
+unexamined = mock.patch.object(graph.Schedule, "takes", return_value=False)
 ebsp.join(model, None)
 if options.kill:
     lose_a_member()
 for (case, n, begin), (expected, least) in zip(CASES, alone):
     if options.kill:
         break
-    # A pass that ebsp examines downloads more than its gradients.
-    graph.Schedule.takes = (lambda *_: False) if case is halves else takes
     down, up = state.bytes_down, state.bytes_up
-    gradients, growth = run(case, n, begin)
+    with unexamined if case is halves else nullcontext():
+        gradients, growth = run(case, n, begin)
     torch.testing.assert_close(
         gradients, expected, **({"rtol": 0.05, "atol": 1e-3} if case is halves
                                 else CLOSE),
