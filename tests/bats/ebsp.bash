@@ -153,7 +153,7 @@ sanitizer_runtime() {
     [[ ${EBSP_SANITIZE:-} != *address* ]] || ${CC:-cc} -print-file-name=libasan.so
 }
 
-# Each test gets a home folder of its own.
+# This keeps the user's cache, because each test gets a home folder of its own.
 users_cache=${XDG_CACHE_HOME:-$HOME/.cache}
 
 # newest_python: prints the Python with the newest PyTorch; fails without one.

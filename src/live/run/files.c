@@ -98,10 +98,10 @@ counts_as_lead(const struct run_files *f, const struct coordinator_worker *lead)
     if (!strcmp(lead->state, "starting") || !strcmp(lead->state, "vacant") ||
         !strcmp(lead->state, "absent"))
         return false;
-    if (lead->iterations > 0)
-        return true;
+    if (lead->iterations > 0 || f->site)
+        return lead->iterations > 0;
     coordinator_get_status(f->coordinator, &st);
-    return !f->site && st.phase == COORDINATOR_TRAINING;
+    return st.phase == COORDINATOR_TRAINING;
 }
 
 static void
