@@ -28,7 +28,7 @@ extern "C" {
 #endif
 
 #define EBSP_CLIENT_ABI_MAJOR 1
-#define EBSP_CLIENT_ABI_MINOR 6
+#define EBSP_CLIENT_ABI_MINOR 7
 
 /* Results.  After a negative one ebsp_client_error has the reason. */
 enum {
@@ -379,6 +379,9 @@ struct ebsp_member {
 #define EBSP_RESULT_TAKES_LEAD 256u
 /* Since 1.5.  With WANTS_STATE: only a checkpoint needs the state. */
 #define EBSP_RESULT_ONLY_SAVES 512u
+/* Since 1.7.  Small parts for ebsp_sum_early would cost the next step more than
+ * they hide, because its exchange is short or compressed. */
+#define EBSP_RESULT_FEW_PARTS 1024u
 
 /* Its pointers are valid until the next ebsp_collect. */
 struct ebsp_result {

@@ -126,6 +126,19 @@ most_bytes() {
     done
 }
 
+@test "one worker with a slow link makes all hide the exchange in buckets" {
+    needs torch
+    passes 2 "lockstep_buckets.py hidden" -p balance:leave_out=0 \
+        --net 1:delay=50
+}
+
+@test "an exchange that is compressed, or short beside a step, gets no buckets" {
+    needs torch
+    passes 2 "lockstep_buckets.py plain" -p balance:leave_out=0,bits=8 \
+        --net 1:delay=50
+    passes 2 "lockstep_buckets.py plain" -p balance:leave_out=0 --pace 200
+}
+
 @test "auto gives a script fewer bits on a slow link, and replays" {
     needs torch
     passes 2 "local_steps.py with_loader 0" -p auto:leave_out=0,most_steps=2 \

@@ -30,6 +30,7 @@ WIDTH, state = 128, standin.state
 device = "cuda" if torch.cuda.is_available() else "cpu"
 # Buckets of half a layer, however fast the steps are.
 buckets._FIRST_FLOATS = buckets._LEAST_FLOATS = buckets._MOST_FLOATS = 8192
+buckets._MANY_FLOATS = 8192
 
 
 class Slow(torch.autograd.Function):

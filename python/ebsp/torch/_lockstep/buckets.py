@@ -32,6 +32,8 @@ from .tensors import Tensors
 # each so many seconds that they have taken lately.
 _SECONDS_EACH = 0.004
 _FIRST_FLOATS, _LEAST_FLOATS, _MOST_FLOATS = 1 << 18, 1 << 14, 1 << 22
+# Where the run wants few buckets, one in main memory has at least so many.
+_MANY_FLOATS = 1 << 20
 _POLL_MS = 1  # while both a bucket and a sum are awaited
 _N_HELD = 2  # buckets that stay on the device when their memory is needed
 
@@ -59,7 +61,8 @@ class Buckets:
         self._n_trained = sum(part.stop - part.start for part, _
                               in self._client.layout[:len(tensors.trained)])
         self._has_complex = any(x.is_complex() for x in tensors.trained)
-        self._size = _FIRST_FLOATS  # of a bucket
+        self._size = _FIRST_FLOATS  # of a bucket in the next pass
+        self._fitting_size = _FIRST_FLOATS  # for the time that passes take
         self._hooks: dict[int, Callable[[], None]] = {}  # what removes each
         self._has_repeats = False  # a pass adds to a gradient more than once
         self._began = monotonic()
@@ -371,14 +374,18 @@ class Buckets:
                                           if i in targets})
             targets = {i: x for i, x in targets.items() if i not in self._read}
         memory.read(result.sum, self._as_plain(targets))
-        self._choose_size()
+        self._choose_size(result)
         self._forget()
 
-    def _choose_size(self) -> None:
+    def _choose_size(self, result: Result) -> None:
+        """A GPU always has its bus to hide, which the run does not see."""
         n_buckets = max((monotonic() - self._began) / _SECONDS_EACH, 0.5)
         wanted = min(max(self._n_trained / n_buckets, _LEAST_FLOATS),
                      _MOST_FLOATS)
-        self._size = int((self._size * wanted) ** 0.5)
+        self._fitting_size = int((self._fitting_size * wanted) ** 0.5)
+        wants_few = (result.flags & _abi.RESULT_FEW_PARTS
+                     and not self._memory.is_asynchronous)
+        self._size = max(self._fitting_size, _MANY_FLOATS if wants_few else 0)
 
     def _as_plain(self,
                   tensors: Mapping[int, Tensor]) -> Mapping[int, Tensor]:

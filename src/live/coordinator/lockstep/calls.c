@@ -195,6 +195,7 @@ complete_sum(struct coordinator *co)
         l->last_step.note = notes_ref(lead->note);
         l->last_step.epoch = lead->call.epoch;
         lockstep_check_step(co);
+        lockstep_plan_hiding(co);
     }
     if (co->state.phase == COORDINATOR_TRAINING)
         co->placement->sum(co, &r);

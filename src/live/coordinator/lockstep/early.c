@@ -70,6 +70,21 @@ lockstep_end_early(struct coordinator *co)
     prefixes_clear(&co->lockstep.sum.done);
 }
 
+/* ---- whether they are worth their cost ----------------------------------- */
+
+void
+lockstep_plan_hiding(struct coordinator *co)
+{
+    struct hiding *h = &co->lockstep.hiding;
+    bool is_any_long = false;
+
+    EACH_MEMBER (w, co)
+        is_any_long |= hiding_count_member(h, &w->lockstep.hiding,
+                                           w->push_msg.times.compute_ns,
+                                           lockstep_get_transfer(w));
+    hiding_count_step(h, is_any_long);
+}
+
 /* ---- adding up ----------------------------------------------------------- */
 
 /* A sum that is compressed is compressed as a whole. */

@@ -31,6 +31,7 @@
  *   gain.c       what the run gains over its fastest worker alone
  *   sum.c        the weighted sum of the pushes
  *   early.c      the parts of that sum that are made ahead of the calls
+ *   hiding.c     whether such parts are worth their cost
  *   results.c    sends results
  *   state.c      the lead's state, into and out of checkpoints */
 #ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_LOCKSTEP_H
@@ -42,6 +43,7 @@
 #include "core/sum/sum.h"
 #include "live/coordinator/engine.h"
 #include "live/coordinator/gain/meter.h"
+#include "live/coordinator/lockstep/hiding.h"
 #include "live/coordinator/placement.h"
 #include "net/wire/msg_lockstep.h"
 
@@ -135,6 +137,7 @@ struct slot_lockstep {
 
     struct slot_state_held held;
     struct slot_early early;
+    struct hiding_member hiding;
     struct range_in coming; /* receives pushes */
     struct ranges *ranges;  /* sends sums; NULL: none so far */
     struct buf result; /* the body of RESULT, while it waits for `ranges` */
@@ -154,6 +157,7 @@ struct run_lockstep {
     struct shm shared; /* two vectors for `sum`; base NULL: no model is known */
     struct sum sum;
     uint32_t n_counted; /* members in the early sums; 0: there are none */
+    struct hiding hiding;
     struct range_codec pushed; /* decodes pushes */
     bool has_told_moves;       /* the run has said that steps are local */
     bool has_told_indivisible; /* and that a step cannot be divided */
@@ -313,6 +317,8 @@ struct worker_slot *lockstep_hand_over(struct coordinator *co);
 /* shares.c */
 /* Each call tells the times of the calls since the last STEP. */
 void lockstep_count_times(struct worker_slot *w);
+/* The time of the transfers that the worker's STEP tells of. */
+int64_t lockstep_get_transfer(const struct worker_slot *w);
 /* Tells the policy of the worker's STEP. */
 void lockstep_push(struct worker_slot *w);
 /* All members have made a STEP.  Fails the run if it cannot go on so. */
@@ -367,6 +373,8 @@ void lockstep_sum_early(struct coordinator *co);
 /* All members have called.  Points the sum to the vector that it goes into, and
  * leaves as done only what still stands. */
 void lockstep_choose_vector(struct coordinator *co);
+/* All members have made a STEP.  Decides about EBSP_RESULT_FEW_PARTS. */
+void lockstep_plan_hiding(struct coordinator *co);
 /* These forget the early sums, and what a worker has announced. */
 void lockstep_end_early(struct coordinator *co);
 void lockstep_forget_early(struct worker_slot *w);

@@ -128,7 +128,8 @@ put_body(struct worker_slot *w, const struct result *r)
         .flags =
             r->flags | (lockstep_shares_sum(w) ? MSG_RESULT_SHARED : 0) |
             (r->has_sum && locate_sum(&co->lockstep) > 0 ? MSG_RESULT_SECOND
-                                                         : 0),
+                                                         : 0) |
+            (co->lockstep.hiding.wants_few_parts ? EBSP_RESULT_FEW_PARTS : 0),
         .from = co->lockstep.from,
         .held_ns = clock_now_ns() - w->lockstep.called_ns,
         .n_notes = r->notes ? r->notes->n : 0,

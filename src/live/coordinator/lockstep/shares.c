@@ -51,14 +51,20 @@ lockstep_count_times(struct worker_slot *w)
 
 /* Calls that have only notes are no part of the transfer: a script that makes
  * one at every step pays for it however seldom it exchanges. */
-void
-lockstep_amend_push(const struct worker_slot *w, struct policy_host_push *push)
+int64_t
+lockstep_get_transfer(const struct worker_slot *w)
 {
     int64_t ns = w->lockstep.link_ns - w->lockstep.notes_ns;
 
+    return ns > 0 ? ns : 0;
+}
+
+void
+lockstep_amend_push(const struct worker_slot *w, struct policy_host_push *push)
+{
     push->gradient_norm = 0;
     push->bytes = w->lockstep.n_moved;
-    push->transfer_ns = push->bytes > 0 && ns > 0 ? ns : 0;
+    push->transfer_ns = push->bytes > 0 ? lockstep_get_transfer(w) : 0;
     push->share = (struct policy_host_share){
         .total = w->lockstep.call.total,
         .least = w->coordinator->c.job->program.model.least,

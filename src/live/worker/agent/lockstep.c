@@ -99,7 +99,10 @@ send_result(struct lockstep *l, struct packet_result *p,
     struct agent *a = l->agent;
 
     p->head = (struct packet_head){PACKET_RESULT, sizeof *p};
-    p->flags |= is_remote(l) && !get_codec(l) ? EBSP_RESULT_REMOTE : 0;
+    if (get_codec(l))
+        p->flags |= EBSP_RESULT_FEW_PARTS;
+    else if (is_remote(l))
+        p->flags |= EBSP_RESULT_REMOTE;
     /* Fails only if it has ended. */
     (void)packet_send(a->fd, &p->head, arrays->data, arrays->len, &l->in.shm.fd,
                       p->n_notes > PACKET_MAX_INLINE);

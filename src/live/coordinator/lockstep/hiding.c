@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A hidden exchange does not show how long it would take by itself, so now and
+ * then one step has few parts as a trial.  A busy machine delays many
+ * exchanges, but shortens none.  So a single short one shows that a member's
+ * link is fast, and only several long ones in a row show that it is slow. */
+#include "live/coordinator/lockstep/hiding.h"
+
+/* Small parts cost about half of this share of the time that a step computes.
+ */
+#define LONG_SHARE 0.08
+#define PATIENCE   8 /* exchanges */
+
+/* The pause between two trials doubles from the first to the longest. */
+#define FIRST_PAUSE   8
+#define LONGEST_PAUSE 1024
+
+static bool
+is_trial(uint64_t step)
+{
+    bool is_power_of_two = (step & (step - 1)) == 0;
+
+    return step >= FIRST_PAUSE &&
+           (is_power_of_two || step % LONGEST_PAUSE == 0);
+}
+
+bool
+hiding_count_member(const struct hiding *h, struct hiding_member *m,
+                    int64_t compute_ns, int64_t transfer_ns)
+{
+    if (!h->had_few_parts)
+        return m->patience == 0;
+    if ((double)transfer_ns <= LONG_SHARE * (double)compute_ns)
+        m->patience = PATIENCE;
+    else if (m->patience > 0)
+        m->patience--;
+    return m->patience == 0;
+}
+
+void
+hiding_count_step(struct hiding *h, bool is_any_long)
+{
+    h->n_hidden = is_any_long ? h->n_hidden + 1 : 0;
+    h->had_few_parts = h->wants_few_parts;
+    h->wants_few_parts = !is_any_long || is_trial(h->n_hidden);
+}

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* When a run in lockstep hides its exchange in small parts. */
+#include "live/coordinator/lockstep/hiding.h"
+#include "tap.h"
+
+#define COMPUTE_NS 40000000
+#define SHORT_NS   1000000
+#define LONG_NS    13000000
+
+struct run {
+    struct hiding hiding;
+    struct hiding_member member[2];
+    int64_t last_ns[2]; /* the transfers that the next step tells of */
+};
+
+/* Makes n steps in which the exchanges of the two members take these times,
+ * unless small parts hide them.  Returns how many steps have few parts. */
+static int
+make_steps(struct run *r, int n, int64_t first_ns, int64_t second_ns)
+{
+    int n_few = 0;
+
+    for (int step = 0; step < n; step++) {
+        bool has_few = r->hiding.wants_few_parts, is_any_long = false;
+
+        for (int i = 0; i < 2; i++)
+            is_any_long |= hiding_count_member(&r->hiding, &r->member[i],
+                                               COMPUTE_NS, r->last_ns[i]);
+        hiding_count_step(&r->hiding, is_any_long);
+        r->last_ns[0] = has_few ? first_ns : 0;
+        r->last_ns[1] = has_few ? second_ns : 0;
+        n_few += has_few;
+    }
+    return n_few;
+}
+
+static void
+test_one_slow_link(void)
+{
+    struct run r = {0};
+
+    is_int(make_steps(&r, 8, SHORT_NS, LONG_NS), 0,
+           "a run begins with small parts");
+    is_int(make_steps(&r, 1017, SHORT_NS, LONG_NS), 8,
+           "one long exchange keeps them, but for trials that become rarer");
+    is_int(make_steps(&r, 10 * 1024, SHORT_NS, LONG_NS), 10,
+           "later one of 1024 steps is a trial");
+    (void)make_steps(&r, 1025, SHORT_NS, SHORT_NS);
+    is_int(make_steps(&r, 100, SHORT_NS, SHORT_NS), 100,
+           "the next trial finds that the exchange has become short");
+}
+
+static void
+test_fast_links(void)
+{
+    struct run r = {0};
+    int n_few = 0;
+
+    (void)make_steps(&r, 10, SHORT_NS, SHORT_NS);
+    is_int(make_steps(&r, 100, SHORT_NS, SHORT_NS), 100,
+           "short exchanges have few parts after the first trial");
+    for (int i = 0; i < 10; i++) {
+        n_few += make_steps(&r, 7, SHORT_NS, LONG_NS);
+        n_few += make_steps(&r, 7, LONG_NS, SHORT_NS);
+    }
+    is_int(n_few, 140, "delays that hit the members in turn change nothing");
+    is_int(make_steps(&r, 15, SHORT_NS, LONG_NS), 9,
+           "small parts return when a member has told of 8 long exchanges");
+}
+
+int
+main(void)
+{
+    test_one_slow_link();
+    test_fast_links();
+    return done();
+}
