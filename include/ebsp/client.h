@@ -380,7 +380,7 @@ struct ebsp_member {
 /* Since 1.5.  With WANTS_STATE: only a checkpoint needs the state. */
 #define EBSP_RESULT_ONLY_SAVES 512u
 /* Since 1.7.  Small parts for ebsp_sum_early would cost the next step more than
- * they hide, because its exchange is short or compressed. */
+ * they hide, because the exchange is short or the push is compressed. */
 #define EBSP_RESULT_FEW_PARTS 1024u
 
 /* Its pointers are valid until the next ebsp_collect. */

@@ -129,14 +129,14 @@ most_bytes() {
 @test "one worker with a slow link makes all hide the exchange in buckets" {
     needs torch
     passes 2 "lockstep_buckets.py hidden" -p balance:leave_out=0 \
-        --net 1:delay=50
+        --net 1:delay=20 --pace 50
 }
 
 @test "an exchange that is compressed, or short beside a step, gets no buckets" {
     needs torch
     passes 2 "lockstep_buckets.py plain" -p balance:leave_out=0,bits=8 \
-        --net 1:delay=50
-    passes 2 "lockstep_buckets.py plain" -p balance:leave_out=0 --pace 200
+        --net 1:delay=20
+    passes 2 "lockstep_buckets.py plain" -p balance:leave_out=0 --pace 100
 }
 
 @test "auto gives a script fewer bits on a slow link, and replays" {

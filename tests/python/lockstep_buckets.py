@@ -13,7 +13,7 @@ from ebsp._client import Client
 from ebsp.torch._lockstep import buckets
 
 # The first trial without buckets is over after so many steps.
-FIRST_STEPS, MOST_STEPS, IN_A_ROW = 12, 300, 4
+FIRST_STEPS, MOST_STEPS, IN_A_ROW = 20, 300, 4
 
 # Buckets of a layer, however fast the steps are.
 buckets._FIRST_FLOATS = buckets._LEAST_FLOATS = buckets._MOST_FLOATS = 1024

@@ -39,9 +39,9 @@ test_one_slow_link(void)
 {
     struct run r = {0};
 
-    is_int(make_steps(&r, 8, SHORT_NS, LONG_NS), 0,
+    is_int(make_steps(&r, 16, SHORT_NS, LONG_NS), 0,
            "a run begins with small parts");
-    is_int(make_steps(&r, 1017, SHORT_NS, LONG_NS), 8,
+    is_int(make_steps(&r, 1009, SHORT_NS, LONG_NS), 7,
            "one long exchange keeps them, but for trials that become rarer");
     is_int(make_steps(&r, 10 * 1024, SHORT_NS, LONG_NS), 10,
            "later one of 1024 steps is a trial");
@@ -56,7 +56,7 @@ test_fast_links(void)
     struct run r = {0};
     int n_few = 0;
 
-    (void)make_steps(&r, 10, SHORT_NS, SHORT_NS);
+    (void)make_steps(&r, 18, SHORT_NS, SHORT_NS);
     is_int(make_steps(&r, 100, SHORT_NS, SHORT_NS), 100,
            "short exchanges have few parts after the first trial");
     for (int i = 0; i < 10; i++) {
@@ -68,10 +68,23 @@ test_fast_links(void)
            "small parts return when a member has told of 8 long exchanges");
 }
 
+static void
+test_newcomer(void)
+{
+    struct run r = {0};
+
+    (void)make_steps(&r, 100, SHORT_NS, SHORT_NS);
+    r.member[1] = (struct hiding_member){0};
+    r.last_ns[1] = 0;
+    is_int(make_steps(&r, 10, SHORT_NS, LONG_NS), 1,
+           "a newcomer with a slow link gets small parts after its first step");
+}
+
 int
 main(void)
 {
     test_one_slow_link();
     test_fast_links();
+    test_newcomer();
     return done();
 }

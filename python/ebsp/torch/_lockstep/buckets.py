@@ -32,7 +32,7 @@ from .tensors import Tensors
 # each so many seconds that they have taken lately.
 _SECONDS_EACH = 0.004
 _FIRST_FLOATS, _LEAST_FLOATS, _MOST_FLOATS = 1 << 18, 1 << 14, 1 << 22
-# Where the run wants few buckets, one in main memory has at least so many.
+# The least size of a bucket where the run wants few.
 _MANY_FLOATS = 1 << 20
 _POLL_MS = 1  # while both a bucket and a sum are awaited
 _N_HELD = 2  # buckets that stay on the device when their memory is needed
@@ -378,11 +378,11 @@ class Buckets:
         self._forget()
 
     def _choose_size(self, result: Result) -> None:
-        """A GPU always has its bus to hide, which the run does not see."""
         n_buckets = max((monotonic() - self._began) / _SECONDS_EACH, 0.5)
         wanted = min(max(self._n_trained / n_buckets, _LEAST_FLOATS),
                      _MOST_FLOATS)
         self._fitting_size = int((self._fitting_size * wanted) ** 0.5)
+        # Streams also hide the bus, whose time the run does not see.
         wants_few = (result.flags & _abi.RESULT_FEW_PARTS
                      and not self._memory.is_asynchronous)
         self._size = max(self._fitting_size, _MANY_FLOATS if wants_few else 0)

@@ -10,8 +10,9 @@
 #define LONG_SHARE 0.08
 #define PATIENCE   8 /* exchanges */
 
-/* The pause between two trials doubles from the first to the longest. */
-#define FIRST_PAUSE   8
+/* The pause between two trials doubles from the first to the longest.  The
+ * first trial comes after the steps of which balance trusts each single one. */
+#define FIRST_PAUSE   16
 #define LONGEST_PAUSE 1024
 
 static bool
@@ -27,11 +28,12 @@ bool
 hiding_count_member(const struct hiding *h, struct hiding_member *m,
                     int64_t compute_ns, int64_t transfer_ns)
 {
-    if (!h->had_few_parts)
-        return m->patience == 0;
-    if ((double)transfer_ns <= LONG_SHARE * (double)compute_ns)
+    bool is_short = (double)transfer_ns < LONG_SHARE * (double)m->compute_ns;
+
+    m->compute_ns = compute_ns;
+    if (h->had_few_parts && is_short)
         m->patience = PATIENCE;
-    else if (m->patience > 0)
+    else if (h->had_few_parts && m->patience > 0)
         m->patience--;
     return m->patience == 0;
 }

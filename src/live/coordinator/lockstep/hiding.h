@@ -17,11 +17,13 @@ struct hiding {
 };
 
 struct hiding_member {
-    uint32_t patience; /* it counts as long after so many long exchanges */
+    int64_t compute_ns; /* of its last step */
+    uint32_t patience;  /* exchanges that may still be long in a row */
 };
 
 /* A member's STEP tells how long it has computed, and how long its transfers
- * took in the step before.  Returns whether its exchange counts as long. */
+ * took in the step before.  Returns whether its exchanges count as long, as
+ * those of a newcomer do. */
 bool hiding_count_member(const struct hiding *h, struct hiding_member *m,
                          int64_t compute_ns, int64_t transfer_ns);
 /* Call it when all members are counted. */

@@ -148,6 +148,7 @@ lockstep_admit(struct worker_slot *w)
     s->is_newcomer = w->state != SLOT_READY;
     s->is_member = true;
     s->has_rested = false;
+    s->hiding = (struct hiding_member){0};
     s->waited_ns = s->rank.rest_end_ns = 0;
     lockstep_choose_lead(co);
     if (w->state != SLOT_READY)
