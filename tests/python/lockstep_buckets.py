@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Trains until all workers have made several passes in a row that are "hidden",
-which send buckets, or "plain", which send none. The argument says which."""
+"""Trains until several passes in a row are of one kind in all workers. The
+argument names it: a "hidden" pass sends buckets, and a "plain" one none."""
 import sys
 from unittest import mock
 
