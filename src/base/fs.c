@@ -214,6 +214,22 @@ fs_lock(int fd, const char *path, enum fs_lock *result, struct err *err)
     return 0;
 }
 
+/* Another process may remove the folder right after mkdir has found it.  The
+ * tries are limited, because a link to nothing looks the same. */
+static bool
+make_folder(const char *path)
+{
+    for (int tries = 0; tries < 3; tries++) {
+        if (mkdir(path, 0777) == 0)
+            return true;
+        if (errno != EEXIST)
+            return false;
+        if (fs_is_dir(path))
+            return true;
+    }
+    return false;
+}
+
 int
 fs_mkdir(const char *path, bool parents, struct err *err)
 {
@@ -231,9 +247,7 @@ fs_mkdir(const char *path, bool parents, struct err *err)
             return err_errno(err, "%s", part);
         part[i] = '/';
     }
-    if (mkdir(path, 0777) != 0 && !(errno == EEXIST && fs_is_dir(path)))
-        return err_errno(err, "%s", path);
-    return 0;
+    return make_folder(path) ? 0 : err_errno(err, "%s", path);
 }
 
 /* A file that another process has removed meanwhile is no error. */
