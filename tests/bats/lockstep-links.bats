@@ -136,7 +136,13 @@ most_bytes() {
     needs torch
     passes 2 "lockstep_buckets.py plain" -p balance:leave_out=0,bits=8 \
         --net 1:delay=20
-    passes 2 "lockstep_buckets.py plain" -p balance:leave_out=0 --pace 100
+    passes 2 "lockstep_buckets.py plain" -p balance:leave_out=0 --pace 100 \
+        --transport tcp
+}
+
+@test "an exchange in shared memory gets no small buckets, even for short steps" {
+    needs torch
+    passes 2 "lockstep_buckets.py plain" -p balance:leave_out=0
 }
 
 @test "auto gives a script fewer bits on a slow link, and replays" {

@@ -30,7 +30,8 @@ WIDTH, state = 128, standin.state
 device = "cuda" if torch.cuda.is_available() else "cpu"
 # Buckets of half a layer, however fast the steps are.
 buckets._FIRST_FLOATS = buckets._LEAST_FLOATS = buckets._MOST_FLOATS = 8192
-buckets._MANY_FLOATS = 8192
+if device == "cpu":  # a card has to ignore that the run wants few buckets
+    buckets._MANY_FLOATS = 8192
 
 
 class Slow(torch.autograd.Function):

@@ -72,6 +72,8 @@ lockstep_end_early(struct coordinator *co)
 
 /* ---- whether they are worth their cost ----------------------------------- */
 
+/* In shared memory the exchange consists of adding and of waking processes.
+ * Large parts hide the one, and no parts hide the other. */
 void
 lockstep_plan_hiding(struct coordinator *co)
 {
@@ -79,9 +81,10 @@ lockstep_plan_hiding(struct coordinator *co)
     bool is_any_long = false;
 
     EACH_MEMBER (w, co)
-        is_any_long |= hiding_count_member(h, &w->lockstep.hiding,
-                                           w->push_msg.times.compute_ns,
-                                           lockstep_get_transfer(w));
+        if (!lockstep_shares_sum(w))
+            is_any_long |= hiding_count_member(h, &w->lockstep.hiding,
+                                               w->push_msg.times.compute_ns,
+                                               lockstep_get_transfer(w));
     hiding_count_step(h, is_any_long);
 }
 
