@@ -68,7 +68,7 @@ EOF
             {seen: ((.[1].t - .[0].t) / $due),
              reported: ((.[1].data + .[1].compute) / $due)}) |
         length > 0 and all(.seen >= 0.99) and
-        (map(.reported) | sort | .[length / 2]) >= 0.99' first/events.jsonl
+        (map(.reported) | sort | .[length / 2 | floor]) >= 0.99' first/events.jsonl
 }
 
 # bats test_tags=heavy
