@@ -15,6 +15,15 @@ def find_objects(is_wanted: Callable[[type], bool]) -> list[Any]:
     return [x for x in objects if type(x) in kinds]
 
 
+def find_instances(base: type) -> list[Any]:
+    """Takes half the time of `find_objects`, but is only for classes that are
+    written in Python, whose instances refer to them."""
+    kinds = [base]
+    for kind in kinds:
+        kinds += type.__subclasses__(kind)
+    return [x for x in gc.get_referrers(*kinds) if type(x) in kinds]
+
+
 def watch_events(listener: Callable[[str, tuple[Any, ...]], None]) -> None:
     """The listener gets each event of sys.audit until the process ends, such
     as the opening of a file."""

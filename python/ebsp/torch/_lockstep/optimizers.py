@@ -12,7 +12,7 @@ from torch.utils.hooks import unserializable_hook
 
 from ..._libraries import pytorch
 from ..._libraries.accelerate import unwrap
-from ..._libraries.python import find_objects
+from ..._libraries.python import find_instances
 from ..._lockstep.group import Group
 from ..._lockstep.passes import Passes
 from ..._lockstep.steps import Steps
@@ -171,7 +171,7 @@ class StrangerWatch:
                 "from worker to worker", "pass a list of all optimizers")
 
         known = set(self._joined)
-        for opt in find_objects(lambda kind: issubclass(kind, Optimizer)):
+        for opt in find_instances(Optimizer):
             for param_group in vars(opt).get("param_groups", ()):
                 for tensor in param_group["params"]:
                     if tensor.requires_grad and tensor not in known:
