@@ -42,8 +42,10 @@ class Labels(NamedTuple):
         return self.weight.float()[self.target.long() * counts] * counts
 
     def is_special(self) -> bool:
+        """Most steps ask this, and a minimum takes only one operation. A loss
+        refuses negative labels other than the ignored one."""
         return (self.weight is not None or self.ignored != _USUAL_IGNORED
-                or bool((self.target == self.ignored).any()))
+                or self.target.numel() > 0 and int(self.target.min()) < 0)
 
 
 def find_site() -> str:

@@ -258,7 +258,7 @@ def _hook_steps(opt: Any, before_update: Callable[[], None],
                 after_step: Callable[[], None]) -> None:
     """A hook of the script may change the model, so ebsp's has to be the last.
     The hooks of all optimizers run after an optimizer's own, in their order of
-    registration. So each step registers such a one anew."""
+    registration. So a step registers such a one anew unless it is the last."""
     handles: list[Any] = []
 
     def after(stepped: Optimizer, *_: Any) -> None:
@@ -266,9 +266,12 @@ def _hook_steps(opt: Any, before_update: Callable[[], None],
             after_step()
 
     def before(_: Optimizer, args: Any, options: Any) -> tuple[Any, Any]:
-        if handles:
-            handles.pop().remove()
-        handles.append(_OPTIMIZERS.register_optimizer_step_post_hook(after))
+        hooks = _OPTIMIZERS._global_optimizer_post_hooks
+        if next(reversed(hooks.values()), None) is not after:
+            if handles:
+                handles.pop().remove()
+            handles.append(
+                _OPTIMIZERS.register_optimizer_step_post_hook(after))
         rest, options = _call_before_update(before_update, args[1:], options)
         return (*args[:1], *rest), options
 

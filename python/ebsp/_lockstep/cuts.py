@@ -13,6 +13,7 @@ from __future__ import annotations
 import sys
 from collections import deque
 from dataclasses import dataclass, field, replace
+from functools import lru_cache
 from typing import (Any, Callable, Collection, NamedTuple, Protocol, Sequence,
                     Tuple)
 
@@ -120,6 +121,8 @@ class Cutter:
                                   list[int]]) -> None:
         """`divide` is Client.cut."""
         self._rank, self._least, self._divide = rank, least, divide
+        # Shares and sizes seldom change from one step to the next.
+        self._count = lru_cache(maxsize=16)(self._count_anew)
         self._changes: list[tuple[int, Shares]] = []  # by their first key
         self._ways: list[tuple[int, bool]] = []  # whole from this key on
         self._cuts_until: int | None = None  # see stop_cutting
@@ -177,6 +180,7 @@ class Cutter:
 
     def keep_together(self, grain: Grain) -> None:
         self._grain = grain
+        self._count.cache_clear()
 
     @property
     def unit(self) -> int:
@@ -225,7 +229,7 @@ class Cutter:
         return Cut(key, shares, size, parts,
                    own or range(min(self._least, size)), len(own))
 
-    def _count(self, shares: Shares, size: int) -> list[int]:
+    def _count_anew(self, shares: Shares, size: int) -> Sequence[int]:
         """The samples of each member. Only the last group may be short."""
         unit = self._grain.unit
         limits = [(share, most // unit) for share, (_, _, most)
@@ -251,20 +255,31 @@ class Cutter:
         """As `cut`, for the mini-batches from `key` on. This worker has rows
         in at least one of them, if only as a stand-in."""
         shares = self._find_shares(key)
-        cuts = [_leave_whole(k, shares, x) for k, x in enumerate(batches, key)]
-        size = max(cut.size for cut in cuts)
-        ways = [x for first, x in self._ways if first <= key and plan.way]
+        if self._wants_whole(key, plan):
+            cuts = [_leave_whole(k, shares, x)
+                    for k, x in enumerate(batches, key)]
+            size = max(cut.size for cut in cuts)
+            if not plan.may_cut or any(_list_able(shares, size)):
+                return self._open_whole(cuts, size)
+        return [self.cut(k, x) for k, x in enumerate(batches, key)]
+
+    def _wants_whole(self, key: int, plan: Plan) -> bool:
         if plan.may_stop_cutting and self._cuts_until is not None:
-            ways.append(self._cuts_until <= key)
-        if not [plan.is_whole, *ways][-1] or (
-                plan.may_cut and not any(_list_able(shares, size))):
-            return [self.cut(k, x) for k, x in enumerate(batches, key)]
+            return self._cuts_until <= key
+        for first, is_whole in reversed(self._ways if plan.way else ()):
+            if first <= key:
+                return is_whole
+        return plan.is_whole
+
+    def _open_whole(self, cuts: list[Cut], size: int) -> list[Cut]:
+        """The largest of these mini-batches has `size` samples."""
+        key, shares = cuts[0].key, cuts[0].shares
+        self.uncut = key + len(cuts)
         cuts = self.assign(cuts + self._adopt_whole(key, cuts, size), shares)
         if not any(cut.own for cut in cuts):
             most = sum(x for rank, _, x in shares if rank == self._rank)
             cuts[0].own = range(min(most or size, cuts[0].size))
         self._open.extend(cuts)
-        self.uncut = key + len(batches)
         return cuts
 
     def assign(self, cuts: list[Cut], shares: Shares) -> list[Cut]:

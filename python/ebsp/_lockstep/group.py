@@ -5,8 +5,10 @@ from __future__ import annotations
 import contextlib
 import ctypes
 import math
+from functools import lru_cache
 from time import monotonic_ns
-from typing import Any, Callable, Iterator, NamedTuple, NoReturn, Sequence
+from typing import (Any, Callable, Iterator, Mapping, NamedTuple, NoReturn,
+                    Sequence)
 
 from .. import _abi, _process, _tree
 from .._client import TIMEOUT_MS, Client
@@ -37,7 +39,7 @@ class Result(NamedTuple):
     flags: int
     first: int  # the first mini-batch that its shares apply to
     shares: Shares
-    notes: dict[int, memoryview]  # of the members that have made the call
+    notes: Mapping[int, memoryview]  # of the members that have made the call
     state: memoryview
     sum: int  # the address of the vector
     present: bytes
@@ -54,6 +56,29 @@ def _view(data: _abi.Bytes) -> memoryview:
     if not data.n:
         return memoryview(b"")
     return memoryview((ctypes.c_uint8 * data.n).from_address(data.at))
+
+
+class _Members(NamedTuple):
+    shares: Shares
+    notes: Mapping[int, memoryview]  # of those that have made the call
+    ranks: frozenset[int]
+    lead: int  # -1 for none
+    ahead: int
+
+
+@lru_cache(maxsize=4)
+def _read_members(table: bytes, stride: int) -> _Members:
+    """Most results repeat the table of an earlier one, including the addresses
+    of its notes."""
+    members = [_abi.Member.from_buffer_copy(table, first)
+               for first in range(0, len(table), stride or 1)]
+    return _Members(
+        tuple((m.rank, m.share, m.most) for m in members),
+        {m.rank: _view(m.note) for m in members
+         if m.flags & _abi.MEMBER_CALLED},
+        frozenset(m.rank for m in members),
+        next((m.rank for m in members if m.flags & _abi.MEMBER_LEADS), -1),
+        max((m.ahead for m in members), default=0))
 
 
 class Group:
@@ -257,32 +282,26 @@ class Group:
 
     def _read_result(self) -> Result:
         r = self._result
-        members = [_abi.Member.from_address(r.member + i * r.member_stride)
-                   for i in range(r.n_members)]
-        self.is_over = bool(r.flags & _abi.RESULT_OVER)
-        self.is_remote = bool(r.flags & _abi.RESULT_REMOTE)
-        self._was_astray = bool(r.flags & _abi.RESULT_ASTRAY)
-        if r.flags & _abi.RESULT_OUT:
+        flags, stride = r.flags, r.member_stride
+        members = _read_members(
+            ctypes.string_at(r.member, r.n_members * stride), stride)
+        self.is_over = bool(flags & _abi.RESULT_OVER)
+        self.is_remote = bool(flags & _abi.RESULT_REMOTE)
+        self._was_astray = bool(flags & _abi.RESULT_ASTRAY)
+        if flags & _abi.RESULT_OUT:
             self.is_member = False
-        if members:
-            self.is_member = any(m.rank == self.rank for m in members)
-            self.wants_checkpoint = bool(r.flags & _abi.RESULT_ONLY_SAVES)
-            self.wants_state = (bool(r.flags & _abi.RESULT_WANTS_STATE)
+        if members.ranks:
+            self.is_member = self.rank in members.ranks
+            self.wants_checkpoint = bool(flags & _abi.RESULT_ONLY_SAVES)
+            self.wants_state = (bool(flags & _abi.RESULT_WANTS_STATE)
                                 and not self.wants_checkpoint)
             self.wants_state_later = bool(
-                r.flags & _abi.RESULT_WANTS_STATE_LATER)
-            self.lead = next((m.rank for m in members
-                              if m.flags & _abi.MEMBER_LEADS), -1)
-            self.n_changes += not all(m.flags & _abi.MEMBER_CALLED
-                                      for m in members)
-            self.size, self.steps = len(members), max(r.steps, 1)
+                flags & _abi.RESULT_WANTS_STATE_LATER)
+            self.lead, self.ahead = members.lead, members.ahead
+            self.size, self.steps = len(members.ranks), max(r.steps, 1)
+            self.n_changes += len(members.notes) < self.size
             self.overlap = min(r.overlap, self.steps - 1)
-            self.ahead = max(m.ahead for m in members)
         return Result(
-            r.flags, r.from_,
-            tuple((m.rank, m.share, m.most) for m in members),
-            {m.rank: _view(m.note) for m in members
-             if m.flags & _abi.MEMBER_CALLED},
-            _view(r.state), r.sum,
-            ctypes.string_at(r.present, self.client.start.n_tensors),
+            flags, r.from_, members.shares, members.notes, _view(r.state),
+            r.sum, ctypes.string_at(r.present, self.client.start.n_tensors),
             r.transfer_ns)

@@ -14,14 +14,19 @@ from .group import Group, Result
 from .kept import KeptNumbers
 from .replica import Replica
 
+_encode = json.JSONEncoder(default=float).encode
+
+
+def _parse(note: memoryview) -> Any:
+    return json.loads(str(note, "utf-8")) if note else None
+
 
 def read_progress(note: memoryview) -> Progress:
-    return Progress(**json.loads(bytes(note))[1])
+    return Progress(**_parse(note)[1])
 
 
 def read_figures(result: Result) -> dict[int, Any]:
-    return {rank: json.loads(bytes(note))[2]
-            for rank, note in result.notes.items()}
+    return {rank: _parse(note)[2] for rank, note in result.notes.items()}
 
 
 class Notes:
@@ -38,37 +43,44 @@ class Notes:
         progress = self._epochs.describe(max(self._replica.steps))
         note = [self._replica.get_rates() if leads else None, vars(progress),
                 figures, scale, self._kept.write() if leads else None]
-        return [_tree.Part.of(json.dumps(note, default=float).encode())]
+        return [_tree.Part.of(_encode(note).encode())]
 
     def read(self, result: Result) -> None:
-        self._replica.take_scales([json.loads(bytes(note))[3] if note else None
-                                   for note in result.notes.values()])
-        if rates := self._read_lead_note(result):
+        notes = self._parse_others(result)
+        self._replica.take_scales([self._replica.get_scale(),
+                                   *(x and x[3] for x in notes.values())])
+        if rates := self._read_lead_note(notes):
             self._take_rates(rates)
 
     def read_late(self, result: Result, then: list[Any]) -> None:
         """The call was made at the rates `then`, and a schedule may have gone
         on since. So the rates change by the factor that they differed by."""
-        rates = self._read_lead_note(result)
+        rates = self._read_lead_note(self._parse_others(result))
         if rates and rates != then:
             self._take_rates(
                 [now * lead / own if own else lead for now, lead, own
                  in zip(self._replica.get_rates(), rates, then)])
 
+    def _parse_others(self, result: Result) -> dict[int, Any]:
+        return {rank: _parse(note) for rank, note in result.notes.items()
+                if rank != self._group.rank}
+
     def _take_rates(self, rates: list[Any]) -> None:
         replica = self._replica
         own = replica.get_rates()
+        if own == rates:
+            return
         replica.set_rates(rates)
         if (own != replica.get_rates() and self._epochs.n_skipped == 0
                 and (warning := replica.explain_other_rates())):
             self._group.warn(warning)
 
-    def _read_lead_note(self, result: Result) -> Any:
+    def _read_lead_note(self, notes: dict[int, Any]) -> Any:
         """Returns the rates, or None in the lead itself."""
-        note = not self._group.leads and result.notes[self._group.lead]
+        note = not self._group.leads and notes[self._group.lead]
         if not note:
             return None
-        rates, *_, numbers = json.loads(bytes(note))
+        rates, *_, numbers = note
         if numbers:
             self._kept.read(numbers)
         return rates

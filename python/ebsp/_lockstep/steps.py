@@ -169,7 +169,7 @@ class Steps:
         """See Exchange.sum_gradients."""
         cuts = list(self._passes.new)
         result = self._exchange.sum_gradients(present, scale, flags)
-        if not result.counts:
+        if not (self.is_sum and result.counts):
             return result
         return result._replace(
             factor=result.factor * self._find_sum_factor(cuts, result.notes))
@@ -179,7 +179,7 @@ class Steps:
         """An exchange scales what these ranks have computed up to the whole
         mini-batch. This factor undoes that for a loss that is a sum, where the
         samples of lost members count in a later step."""
-        if not (self.is_sum and cuts) or self._passes.is_in_window:
+        if not cuts or self._passes.is_in_window:
             return 1.0
         return 1 - sum(cut.measure_left(ranks) for cut in cuts) / len(cuts)
 

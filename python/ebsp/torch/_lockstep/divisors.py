@@ -171,7 +171,8 @@ class Divisors:
         own = self._settled = list(self._losses)
         self._is_settled = True
         self._losses.clear()
-        if not (self._is_wanted() and self._need.is_due()):
+        if not (self._need.is_coming() and self._is_wanted()
+                and self._need.is_due()):
             return
         cut = self._collectives.find_cut()
         assert cut
