@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import lru_cache
 from typing import Any, Callable, Container, Iterable, Sequence
 
 from torch import Tensor
@@ -31,8 +32,13 @@ _GATHERED = "Gathered"  # see gathers.py
 _pending: set[object] = set()
 
 
+@lru_cache(maxsize=None)
+def _shorten(name: str) -> str:
+    return re.sub(r"Backward\d*$", "", name)
+
+
 def get_name(node: Node) -> str:
-    return re.sub(r"Backward\d*$", "", type(node).__name__)
+    return _shorten(type(node).__name__)
 
 
 def list_inputs(node: Node) -> list[Node]:
