@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Trains until several passes in a row are of one kind in all workers. The
-argument names it: a "hidden" pass sends buckets, and a "plain" one none."""
+argument names it: a "hidden" pass sends buckets, and a "plain" one none. With
+"at-once", all passes but the first have to be plain."""
 import sys
 from unittest import mock
 
@@ -28,6 +29,7 @@ for step in range(MOST_STEPS):
                            side_effect=Client.sum_early) as sum_early:
         loss.backward()
     agree = ebsp.sum(int(sum_early.called != wants_hidden)) == 0
+    assert agree or step == 0 or sys.argv[1] != "at-once"
     n_in_a_row = n_in_a_row + 1 if agree and step >= FIRST_STEPS else 0
     if n_in_a_row == IN_A_ROW:
         passed()

@@ -138,6 +138,8 @@ alone = [run(*case, is_alone=True) for case in CASES]
 without_third = run(plain, 8, is_alone=True)[0]
 # A pass that ebsp examines downloads more than its gradients.
 unexamined = mock.patch.object(graph.Schedule, "takes", return_value=False)
+sending = mock.patch.object(Client, "sum_early", autospec=True,
+                            side_effect=Client.sum_early)
 ebsp.join(model, None)
 if options.kill:
     lose_a_member()
@@ -145,8 +147,10 @@ for (case, n, begin), (expected, least) in zip(CASES, alone):
     if options.kill:
         break
     down, up = state.bytes_down, state.bytes_up
-    with unexamined if case is halves else nullcontext():
+    with unexamined if case is halves else nullcontext(), sending as sum_early:
         gradients, growth = run(case, n, begin)
+    if case is aliased:  # the run has asked for few buckets by now
+        assert sum_early.called
     torch.testing.assert_close(
         gradients, expected, **({"rtol": 0.05, "atol": 1e-3} if case is halves
                                 else CLOSE),
