@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from ebsp import Error
-from ebsp._libraries import names
+from ebsp._libraries import names, python
 
 
 def need(module):
@@ -113,3 +113,12 @@ def test_the_trainer_counts_the_padding_of_the_whole_mini_batch(
         for x in shapes])
     assert (trainer.current_flos,
             trainer.state.num_input_tokens_seen) == expected
+
+
+@pytest.mark.parametrize("n_others", [0, 100])
+def test_instances_are_found_among_few_and_many_classes(n_others):
+    base = type("Base", (), {})
+    kinds = [base, *(type("Child", (base,), {}) for _ in range(n_others + 2))]
+    made = [base(), type("Grandchild", (kinds[1], kinds[2]), {})()]
+    assert sorted(map(id, python.find_instances(base))) == sorted(
+        map(id, made))

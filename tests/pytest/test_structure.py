@@ -13,7 +13,7 @@ LIBRARIES = {"accelerate", "lightning", "torch", "transformers"}
 # These have an underscore, but Python documents them.
 PUBLIC = {"_asdict", "_current_frames", "_exit", "_fields", "_getframe",
           "_replace"}
-OF_THE_INTERPRETER = {"addaudithook", "get_objects"}
+OF_THE_INTERPRETER = {"addaudithook", "get_objects", "get_referrers"}
 
 
 def find(kinds, modules=MODULES):

@@ -6,6 +6,9 @@ import gc
 import sys
 from typing import Any, Callable
 
+# With more classes, a search for their referrers is slower than a plain one.
+_FEW_CLASSES = 32
+
 
 def find_objects(is_wanted: Callable[[type], bool]) -> list[Any]:
     """Searches the heap for the objects whose class is wanted. A script does
@@ -16,11 +19,13 @@ def find_objects(is_wanted: Callable[[type], bool]) -> list[Any]:
 
 
 def find_instances(base: type) -> list[Any]:
-    """Takes half the time of `find_objects`, but is only for classes that are
-    written in Python, whose instances refer to them."""
+    """Is faster than `find_objects`, but only serves for a class that is
+    written in Python, because the instances of such a class refer to it."""
     kinds = [base]
     for kind in kinds:
         kinds += type.__subclasses__(kind)
+    if len(kinds) > _FEW_CLASSES:
+        return find_objects(lambda kind: issubclass(kind, base))
     return [x for x in gc.get_referrers(*kinds) if type(x) in kinds]
 
 
