@@ -138,6 +138,10 @@ files_are_whole_or_absent(void)
     ok(fs_read(path, &b, &e) == -1, "a file over the limit is refused");
     ok(fs_mkdir(deep, true, NULL) == 0 && fs_is_dir(deep), "mkdir -p");
     ok(fs_mkdir(deep, true, NULL) == 0, "twice");
+    ok(rmdir(deep) == 0 && symlink("nothing", deep) == 0 &&
+           fs_mkdir(deep, true, NULL) == -1 && unlink(deep) == 0 &&
+           fs_mkdir(deep, true, NULL) == 0,
+       "a link to nothing is not taken for a folder that has just vanished");
     ok(fs_list(dir, &names, &n, NULL) == 0 && n == 2 && !strcmp(names[1], "x"),
        "list: no temporary file is left");
     fs_names_free(names, n);
