@@ -59,16 +59,17 @@ EOF
     # other workers have some of the mini-batches; none has two factors
     [ -z "$(cat <(factors first) <(factors run) | sort -u |
         cut -d ' ' -f 1,2 | uniq -d)" ]
-    # No push follows its order sooner than it would on such a machine. The
-    # workers report that time as computing, except for moments between two
-    # readings of their clocks, which a busy machine may prolong.
+    # No push follows its order sooner than the pace times its factor. A worker
+    # reports that as data and computing, unless it was preempted between two
+    # readings of its clock, which is rare.
     jq -s -e 'map(select(.event == "release" or .event == "push")) |
         group_by([.rank, .iteration]) | map(select(length == 2) |
             (0.01 * (.[1].factor // 1)) as $due |
             {seen: ((.[1].t - .[0].t) / $due),
              reported: ((.[1].data + .[1].compute) / $due)}) |
         length > 0 and all(.seen >= 0.99) and
-        (map(.reported) | sort | .[length / 2 | floor]) >= 0.99' first/events.jsonl
+        (map(.reported) | sort | .[length / 10 | floor]) >= 0.99' \
+        first/events.jsonl
 }
 
 # bats test_tags=heavy

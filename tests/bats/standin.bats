@@ -66,14 +66,15 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
 # bats test_tags=slow,live
 @test "sums during the backward pass equal the script alone, in little memory" {
     need_standin
-    STANDIN_PIN=all,writable passes 3 'standin_buckets.py --cpu 2' -p balance
+    STANDIN_PIN=all,writable passes 3 'standin_buckets.py --cpu 2' \
+        -p balance:leave_out=0
     grep -q 'stand-in 1 cannot pin read-only shared memory' run/log
 }
 
 # bats test_tags=slow,live
 @test "sums during the backward pass, with a connection beside shared memory" {
     need_standin
-    passes 3 'standin_buckets.py --cpu 2' -p balance --net 1:delay=1
+    passes 3 'standin_buckets.py --cpu 2' -p balance:leave_out=0 --net 1:delay=1
 }
 
 # bats test_tags=slow,live

@@ -149,7 +149,7 @@ for (case, n, begin), (expected, least) in zip(CASES, alone):
     down, up = state.bytes_down, state.bytes_up
     with unexamined if case is halves else nullcontext(), sending as sum_early:
         gradients, growth = run(case, n, begin)
-    if case is aliased:  # the run has asked for few buckets by now
+    if case is aliased:  # in shared memory the run wants few buckets by now
         assert sum_early.called
     torch.testing.assert_close(
         gradients, expected, **({"rtol": 0.05, "atol": 1e-3} if case is halves
