@@ -42,8 +42,8 @@ class Labels(NamedTuple):
         return self.weight.float()[self.target.long() * counts] * counts
 
     def is_special(self) -> bool:
-        """Most steps ask this, and a minimum takes only one operation. A loss
-        refuses negative labels other than the ignored one."""
+        """The only negative label that a loss accepts is the ignored one, so
+        the minimum shows in a single operation whether there is any."""
         return (self.weight is not None or self.ignored != _USUAL_IGNORED
                 or self.target.numel() > 0 and int(self.target.min()) < 0)
 
@@ -110,8 +110,8 @@ class Need:
         return False
 
     def is_due(self) -> bool:
-        """Comes once in each pass. A newcomer has heard nothing yet, so the
-        first passes begin again with it."""
+        """Comes once in each pass for which `is_coming` holds. A newcomer has
+        heard nothing yet, so the first passes begin again with it."""
         if self._n_changes != self._group.n_changes:
             self._n_changes, self._n_left = (self._group.n_changes,
                                              _FIRST_PASSES)

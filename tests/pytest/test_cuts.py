@@ -144,6 +144,14 @@ def test_groups_stay_whole_also_when_they_are_adopted():
     assert cutter.cut(1, range(12, 24)).rows[12:] == [9, 10, 11]
 
 
+def test_a_new_grain_holds_for_a_size_that_was_cut_before():
+    cutter = Cutter(0, 1, divide)
+    cutter.announce(0, ((0, 1, 0), (1, 1, 0)))
+    assert cutter.cut(0, 12).count == 6
+    cutter.keep_together(Grain(unit=4))
+    assert cutter.cut(1, 12).count % 4 == 0
+
+
 def test_shares_change_only_between_two_periods():
     cutter = Cutter(0, 1, divide)
     cutter.keep_together(Grain(period=4))

@@ -258,7 +258,8 @@ def _hook_steps(opt: Any, before_update: Callable[[], None],
                 after_step: Callable[[], None]) -> None:
     """A hook of the script may change the model, so ebsp's has to be the last.
     The hooks of all optimizers run after an optimizer's own, in their order of
-    registration. So a step registers such a one anew unless it is the last."""
+    registration. So each step moves ebsp's hook to the end of these, unless it
+    is there already."""
     handles: list[Any] = []
 
     def after(stepped: Optimizer, *_: Any) -> None:

@@ -239,7 +239,7 @@ class Cutter:
                               -(-self._least // unit)):
             counts.append(min(n * unit, size))
             size -= counts[-1]
-        return counts
+        return tuple(counts)
 
     # ---- windows ----
 
@@ -272,7 +272,8 @@ class Cutter:
         return plan.is_whole
 
     def _open_whole(self, cuts: list[Cut], size: int) -> list[Cut]:
-        """The largest of these mini-batches has `size` samples."""
+        """Assigns whole mini-batches, of which the largest has `size` samples,
+        and remembers them until they are settled."""
         key, shares = cuts[0].key, cuts[0].shares
         self.uncut = key + len(cuts)
         cuts = self.assign(cuts + self._adopt_whole(key, cuts, size), shares)

@@ -66,10 +66,10 @@ class _Members(NamedTuple):
     ahead: int
 
 
-@lru_cache(maxsize=4)
+@lru_cache(maxsize=16)
 def _read_members(table: bytes, stride: int) -> _Members:
-    """Most results repeat the table of an earlier one, including the addresses
-    of its notes."""
+    """Most results repeat the table of an earlier one. The table has the
+    address and length of each note, so a cached view shows the new bytes."""
     members = [_abi.Member.from_buffer_copy(table, first)
                for first in range(0, len(table), stride or 1)]
     return _Members(

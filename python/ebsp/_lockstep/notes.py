@@ -46,24 +46,23 @@ class Notes:
         return [_tree.Part.of(_encode(note).encode())]
 
     def read(self, result: Result) -> None:
-        notes = self._parse_others(result)
+        notes = {rank: _parse(note) for rank, note in result.notes.items()
+                 if rank != self._group.rank}
         self._replica.take_scales([self._replica.get_scale(),
                                    *(x and x[3] for x in notes.values())])
-        if rates := self._read_lead_note(notes):
+        if rates := self._read_lead_note(notes.get(self._group.lead)):
             self._take_rates(rates)
 
     def read_late(self, result: Result, then: list[Any]) -> None:
         """The call was made at the rates `then`, and a schedule may have gone
         on since. So the rates change by the factor that they differed by."""
-        rates = self._read_lead_note(self._parse_others(result))
+        if self._group.leads:
+            return
+        rates = self._read_lead_note(_parse(result.notes[self._group.lead]))
         if rates and rates != then:
             self._take_rates(
                 [now * lead / own if own else lead for now, lead, own
                  in zip(self._replica.get_rates(), rates, then)])
-
-    def _parse_others(self, result: Result) -> dict[int, Any]:
-        return {rank: _parse(note) for rank, note in result.notes.items()
-                if rank != self._group.rank}
 
     def _take_rates(self, rates: list[Any]) -> None:
         replica = self._replica
@@ -75,9 +74,8 @@ class Notes:
                 and (warning := replica.explain_other_rates())):
             self._group.warn(warning)
 
-    def _read_lead_note(self, notes: dict[int, Any]) -> Any:
-        """Returns the rates, or None in the lead itself."""
-        note = not self._group.leads and notes[self._group.lead]
+    def _read_lead_note(self, note: Any) -> Any:
+        """Takes the kept numbers of a parsed note, and returns its rates."""
         if not note:
             return None
         rates, *_, numbers = note

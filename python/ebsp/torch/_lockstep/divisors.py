@@ -171,6 +171,7 @@ class Divisors:
         own = self._settled = list(self._losses)
         self._is_settled = True
         self._losses.clear()
+        # Most passes end at the first condition, which is the cheapest.
         if not (self._need.is_coming() and self._is_wanted()
                 and self._need.is_due()):
             return

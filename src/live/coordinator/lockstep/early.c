@@ -72,8 +72,8 @@ lockstep_end_early(struct coordinator *co)
 
 /* ---- whether they are worth their cost ----------------------------------- */
 
-/* In shared memory the exchange consists of adding and of waking processes.
- * Large parts hide the one, and no parts hide the other. */
+/* A member that shares memory never needs small parts.  Large ones already hide
+ * the adding, and the time to wake a process cannot be hidden. */
 void
 lockstep_plan_hiding(struct coordinator *co)
 {
