@@ -85,6 +85,16 @@ examines() {
 }
 
 # bats test_tags=slow
+@test "a scaler is named as an exception only after an overflow" {
+    need_newest_python
+    local script=(-p balance -- "$python" "$programs/verdict.py")
+    judges same 'apart from the steps that its GradScaler leaves out' \
+        "${script[@]}" overflow
+    judges same 'as the script alone' "${script[@]}" scaler
+    [[ $output != *GradScaler* ]]
+}
+
+# bats test_tags=slow
 @test "a loss on gathered rows is examined, and noise is named" {
     needs torch
     local script=(-p balance -- "$python" "$programs/verdict.py")

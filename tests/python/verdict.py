@@ -49,7 +49,17 @@ if "trainer" in sys.argv:
     trainer.train()
 else:
     opt = torch.optim.SGD(model.parameters(), 0.1)
-    for batch in ebsp.join(model, opt, torch.utils.data.DataLoader(data, 8)):
-        opt.zero_grad()
-        compute(batch).backward()
-        opt.step()
+    loader = ebsp.join(model, opt, torch.utils.data.DataLoader(data, 8))
+    if habit in ("scaler", "overflow"):
+        scaler = torch.amp.GradScaler("cpu")
+        for step, batch in enumerate(loader):
+            opt.zero_grad()
+            factor = 1e38 if (habit, step) == ("overflow", 1) else 1
+            scaler.scale(compute(batch) * factor).backward()
+            scaler.step(opt)
+            scaler.update()
+    else:
+        for batch in loader:
+            opt.zero_grad()
+            compute(batch).backward()
+            opt.step()

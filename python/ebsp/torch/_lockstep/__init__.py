@@ -101,7 +101,7 @@ class TorchRun(LockstepRun):
         self.gathers = Gathers(self.group, self.collectives, self.stepping,
                                gradients)
         self.verdict = Verdict(self, tensors.whole, loader, generators,
-                               self.gathers)
+                               self.gathers, replica.scalers)
         Optimizers(self.group, self.passes, self.stepping, replica, tensors,
                    gradients, self.gathers.abstain,
                    others.explain_pass).watch()

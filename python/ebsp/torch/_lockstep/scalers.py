@@ -33,6 +33,8 @@ class Scalers:
                                     for x in parameters)
         self._scaler: Any = None  # of the last backward pass
         self._scale: float | None = None  # of that scaler, once it was read
+        self._last_scale = 0.0  # that was read
+        self.has_backed_off = False  # an overflow has lowered the scale
         self.last_divisor = 1.0  # which the next one equals as a rule
         self._others: list[float | None] = []  # of all members
         self._overflowed: set[Tensor] = set()
@@ -59,6 +61,8 @@ class Scalers:
         """None if the last pass had no scaler."""
         if self._scaler and self._scale is None:
             self._scale = float(self._scaler.get_scale())
+            self.has_backed_off |= self._scale < self._last_scale
+            self._last_scale = self._scale
         return self._scale
 
     def get_divisor(self) -> float:

@@ -22,6 +22,7 @@ from . import exact
 from .exact import Outcome
 from .gathers import Gathers
 from .graph import DOUBTS, EXAMINED_PASSES, Schedule, Sign, Watch
+from .scalers import Scalers
 from .tensors import as_list
 
 _LINES = {Sign.DIVISOR: _advice.WEIGH, Sign.SUM: _advice.SUM}
@@ -33,10 +34,11 @@ _NOT_A_MEAN = ("the loss of a mini-batch is not the mean of the losses of its "
 
 class Verdict:
     def __init__(self, run: LockstepRun, model: Module, loader: Any,
-                 generators: Generators, gathers: Gathers) -> None:
+                 generators: Generators, gathers: Gathers,
+                 scalers: Scalers) -> None:
         self._run, self._group, self._model = run, run.group, model
         self._loader, self._noise = loader, Noise(generators)
-        self._gathers = gathers
+        self._gathers, self._scalers = gathers, scalers
         self._schedule = Schedule()
         self._has_trainer = False  # which tests the cut before its passes
         self._needs_watch = False  # that test has left the next pass open
@@ -78,6 +80,10 @@ class Verdict:
         if not (self._has_cut or self._run.is_whole()):
             self._has_cut = True
             self._examine_layers()
+        # The mean of a share has larger gradients, which overflow sooner.
+        if self._scalers.has_backed_off and self._has_cut:
+            self._group.judge(_abi.REPORT_SAME,
+                              "the steps that its GradScaler leaves out")
         n_uses, self._n_uses = self._n_uses, self._run.collectives.n_uses
         self._gathers.expect_common_loss(None)
         cut = self._run.passes.current
