@@ -212,7 +212,7 @@ UNIT_TESTS += tests/unit/test_elasticbsp
 EXTRA_DIST += tests/unit/plugins.h tests/unit/script.h
 
 # coordinator, sim, cmd
-UNIT_TESTS += tests/unit/test_control
+UNIT_TESTS += tests/unit/test_control tests/unit/test_output
 FUZZERS += tests/fuzz/fuzz_control
 BATS_TESTS += tests/bats/ctl.bats tests/bats/ways-to-run.bats
 UNIT_TESTS += tests/unit/test_invite tests/unit/test_own_key

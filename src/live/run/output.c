@@ -30,8 +30,7 @@ struct source {
     bool is_shown;
     char *failure; /* NULL: none was told */
     struct traceback traceback;
-    size_t n_withheld; /* bytes of it that repeat output.known, and are not
-                          shown */
+    size_t n_withheld; /* bytes of it that repeat an earlier one */
 };
 
 struct output {
@@ -177,31 +176,26 @@ take_marked(struct output *o, uint32_t rank, struct buf *line)
     return line->len == 0;
 }
 
-static void
-show_withheld(struct output *o, struct source *s)
-{
-    if (s->n_withheld > 0) {
-        progress_yield(o->progress, false);
-        fprintf(stderr, "%.*s", (int)s->n_withheld, o->known.text.data);
-    }
-    s->n_withheld = 0;
-}
-
-/* Holds a line of stderr back for as long as it repeats a known traceback. */
+/* Holds a line of stderr back for as long as it repeats a known traceback.  The
+ * lines that were held back appear only if a later one differs. */
 static bool
 withhold(struct output *o, struct source *s, const char *line)
 {
     bool is_new = traceback_is_new(&s->traceback, line);
+    size_t n_withheld = is_new ? 0 : s->n_withheld;
 
-    if (is_new)
-        show_withheld(o, s);
     traceback_add(&s->traceback, line);
-    if (s->is_shown && (is_new || s->n_withheld > 0) &&
-        traceback_repeats(&s->traceback, &o->known)) {
+    s->n_withheld = 0;
+    if (!s->is_shown || !(is_new || n_withheld > 0))
+        return false;
+    if (traceback_repeats(&s->traceback, &o->known)) {
         s->n_withheld = s->traceback.text.len;
         return true;
     }
-    show_withheld(o, s);
+    if (n_withheld > 0 && s->traceback.text.len > 0) { /* else it is too long */
+        progress_yield(o->progress, false);
+        fprintf(stderr, "%.*s", (int)n_withheld, s->traceback.text.data);
+    }
     return false;
 }
 
@@ -303,8 +297,6 @@ take_traceback(struct output *o, struct source *s)
     if (s->traceback.text.len == 0 ||
         traceback_repeats(&s->traceback, &o->known))
         return;
-    for (uint32_t i = 0; i < o->n_ranks; i++)
-        show_withheld(o, &o->source[i]);
     traceback_release(&o->known);
     o->known = s->traceback;
     s->traceback = (struct traceback){0};
@@ -330,8 +322,6 @@ output_end(struct output *o, uint32_t rank, struct buf *last)
         output_keep_last_line(last);
     if (src->failure)
         take_traceback(o, src);
-    else
-        show_withheld(o, src);
     mem_free(o->failure);
     o->failure = src->failure;
     src->failure = NULL;
