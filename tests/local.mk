@@ -225,7 +225,8 @@ UNIT_TESTS += tests/unit/test_servers tests/unit/test_param_server
 UNIT_TESTS += tests/unit/test_ranges tests/unit/test_sum tests/unit/test_hiding
 BATS_TESTS += tests/bats/servers.bats tests/bats/servers-program.bats \
 	tests/bats/servers-lockstep.bats tests/bats/servers-traffic.bats
-UNIT_TESTS += tests/unit/test_emulation tests/unit/test_worker
+UNIT_TESTS += tests/unit/test_emulation tests/unit/test_worker \
+	tests/unit/test_spin
 UNIT_TESTS += tests/unit/test_event tests/unit/test_job tests/unit/test_store \
 	tests/unit/test_sim tests/unit/test_checkpoint \
 	tests/unit/test_checkpoint_crash tests/unit/test_checkpoint_writer

@@ -9,6 +9,7 @@
 #define EBSP_CLIENT_CLIENT_IMPL_H
 
 #include "client/packet.h"
+#include "client/spin.h"
 
 #pragma GCC visibility push(default)
 #include <ebsp/client.h>
@@ -50,8 +51,10 @@ struct ebsp_run {
     struct ebsp_member member[PACKET_MAX_MEMBERS];
     void *notes; /* their mapping; NULL: they are in the packet */
     size_t n_notes;
-    int64_t called_ns; /* of ebsp_collect; 0: ebsp_result has followed */
-    int64_t ahead_ns;  /* between these two */
+    int64_t called_ns;   /* of ebsp_collect; 0: ebsp_result has followed */
+    int64_t ahead_ns;    /* between these two */
+    int64_t answered_ns; /* when the last result came */
+    struct spin spin;
     struct ebsp_part part[PACKET_MAX_PARTS]; /* of the last packet PARTS */
     bool has_asked; /* ASK_PARTS is still to be answered */
 

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -250,6 +251,22 @@ read_result(struct ebsp_run *run, size_t n, int fd, struct ebsp_result *r)
     return read_members(run, in.bytes, r);
 }
 
+/* Keeps the processor awake until a packet comes, if that is likely to be soon.
+ * It yields, because the agent and the coordinator may need that processor. */
+static void
+spin_for_packet(struct ebsp_run *run, int64_t timeout_ms)
+{
+    int64_t began_ns = client_now_ns(), ns = 0;
+
+    if (!spin_is_due(&run->spin, began_ns - run->answered_ns, timeout_ms))
+        return;
+    while (ns < SPIN_NS && !client_poll(run->fd, 0)) {
+        sched_yield();
+        ns = client_now_ns() - began_ns;
+    }
+    spin_count(&run->spin, ns);
+}
+
 int32_t
 ebsp_result(struct ebsp_run *run, struct ebsp_result *result,
             int64_t timeout_ms)
@@ -267,9 +284,12 @@ ebsp_result(struct ebsp_run *run, struct ebsp_result *result,
         return client_fail("no result comes before ebsp_collect");
     client_begin_waiting(run);
     run->has_asked = false;
+    spin_for_packet(run, timeout_ms);
     r = client_receive(run->fd, PACKET_RESULT, timeout_ms, run->packet, &n,
                        fds);
     run->awaits_order = r == EBSP_AGAIN;
+    if (r == EBSP_OK)
+        run->answered_ns = client_now_ns();
     if (r == EBSP_OK && read_result(run, n, fds[0], &got))
         client_fill(result, &got, sizeof got);
     else if (r == EBSP_OK)
