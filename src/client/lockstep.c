@@ -251,20 +251,23 @@ read_result(struct ebsp_run *run, size_t n, int fd, struct ebsp_result *r)
     return read_members(run, in.bytes, r);
 }
 
-/* Keeps the processor awake until a packet comes, if that is likely to be soon.
- * It yields, because the agent and the coordinator may need that processor. */
-static void
-spin_for_packet(struct ebsp_run *run, int64_t timeout_ms)
+/* Keeps the processor awake until a packet comes, and returns false if that was
+ * in vain.  It yields, because the agent and the coordinator may need to run.
+ */
+static bool
+spin_for_packet(int fd)
 {
-    int64_t began_ns = client_now_ns(), ns = 0;
+    int64_t began_ns = client_now_ns(), now_ns = began_ns;
 
-    if (!spin_is_due(&run->spin, began_ns - run->answered_ns, timeout_ms))
-        return;
-    while (ns < SPIN_NS && !client_poll(run->fd, 0)) {
+    while (!client_poll(fd, 0)) {
+        int64_t yielded_ns = now_ns;
+
         sched_yield();
-        ns = client_now_ns() - began_ns;
+        now_ns = client_now_ns();
+        if (now_ns - began_ns > SPIN_NS || now_ns - yielded_ns > SPIN_YIELD_NS)
+            return false;
     }
-    spin_count(&run->spin, ns);
+    return true;
 }
 
 int32_t
@@ -284,7 +287,8 @@ ebsp_result(struct ebsp_run *run, struct ebsp_result *result,
         return client_fail("no result comes before ebsp_collect");
     client_begin_waiting(run);
     run->has_asked = false;
-    spin_for_packet(run, timeout_ms);
+    if (spin_is_due(&run->spin, client_now_ns() - run->answered_ns, timeout_ms))
+        spin_count(&run->spin, spin_for_packet(run->fd));
     r = client_receive(run->fd, PACKET_RESULT, timeout_ms, run->packet, &n,
                        fds);
     run->awaits_order = r == EBSP_AGAIN;

@@ -3,15 +3,19 @@
  * comes.  A processor that has gone idle is slow to wake up, and on one host a
  * call wakes four processes in a row.  That costs a step of 2 ms a tenth of its
  * time.  Spinning is of no use if steps are long, and it does harm if other
- * processes need the processor, which shows as spins that take too long. */
+ * processes need the processor. */
 #ifndef EBSP_CLIENT_SPIN_H
 #define EBSP_CLIENT_SPIN_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#define SPIN_MS         2
-#define SPIN_NS         (SPIN_MS * INT64_C(1000000))
+/* A spin is in vain if it takes longer than SPIN_MS, or if one yield takes
+ * longer than an agent and the coordinator need to answer a call. */
+#define SPIN_MS       2
+#define SPIN_NS       (SPIN_MS * INT64_C(1000000))
+#define SPIN_YIELD_NS 700000
+
 #define SPIN_STEP_NS    10000000 /* a longer step gains too little */
 #define SPIN_MOST_PAUSE 255
 
@@ -34,11 +38,10 @@ spin_is_due(struct spin *s, int64_t step_ns, int64_t timeout_ms)
     return false;
 }
 
-/* Counts a spin that has ended after ns.  It is in vain from SPIN_NS on. */
 static inline void
-spin_count(struct spin *s, int64_t ns)
+spin_count(struct spin *s, bool has_helped)
 {
-    if (ns < SPIN_NS)
+    if (has_helped)
         s->pause /= 2;
     else
         s->n_skips = s->pause = (2 * s->pause + 1) & SPIN_MOST_PAUSE;

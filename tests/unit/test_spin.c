@@ -15,7 +15,7 @@ count_spins(struct spin *s, int n, int64_t step_ns, int64_t wait_ns)
 
     for (int i = 0; i < n; i++)
         if (spin_is_due(s, step_ns, NO_LIMIT)) {
-            spin_count(s, wait_ns);
+            spin_count(s, wait_ns < SPIN_NS);
             n_spins++;
         }
     return n_spins;
