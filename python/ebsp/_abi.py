@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """<ebsp/client.h> for ctypes; ebsp-client(3) explains the fields."""
 import os
-from ctypes import (CDLL, POINTER, Structure, c_char_p, c_double, c_int64,
-                    c_uint8, c_uint32, c_uint64, c_void_p)
+from ctypes import (CDLL, POINTER, Structure, c_char, c_char_p, c_double,
+                    c_int64, c_uint8, c_uint32, c_uint64, c_void_p)
 
 from ._error import Error
 
@@ -127,11 +127,11 @@ class Member(Structure):
 class Result(Structure):
     _fields_ = [("struct_size", c_uint32), ("flags", c_uint32),
                 ("member_stride", c_uint32), ("n_members", c_uint32),
-                ("member", c_void_p), ("from_", c_uint64), ("sum", c_void_p),
-                ("present", c_void_p), ("state", Bytes),
-                ("transfer_ns", c_int64), ("steps", c_uint32),
-                ("reserved", c_uint32), ("overlap", c_uint32),
-                ("reserved2", c_uint32)]
+                ("member", POINTER(c_char)), ("from_", c_uint64),
+                ("sum", c_void_p), ("present", POINTER(c_char)),
+                ("state", Bytes), ("transfer_ns", c_int64),
+                ("steps", c_uint32), ("reserved", c_uint32),
+                ("overlap", c_uint32), ("reserved2", c_uint32)]
 
 
 class Part(Structure):

@@ -19,6 +19,7 @@ _SIGNATURES = (b"PK\x03\x04", b"\x80", b"\x93NUM")
 _CACHES = ("/.cache/", "/.triton/", "/torchinductor_",
            "/__pycache__/")  # made to be shared
 _TICK_NS = 20_000_000  # by this the time of a file may lag behind the clock
+REPLACING_EVENTS = {"open", "os.rename"}  # of sys.audit
 
 
 def find_watched_path(name: str | bytes | int) -> str | None:

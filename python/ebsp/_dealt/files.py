@@ -6,7 +6,7 @@ from __future__ import annotations
 import os
 from typing import Any
 
-from .._earlier import EarlierModels, find_replaced_path
+from .._earlier import REPLACING_EVENTS, EarlierModels, find_replaced_path
 from .._error import warn
 from .._libraries import python
 
@@ -16,7 +16,7 @@ class Files:
         self._pid = os.getpid()
         self._earlier = EarlierModels(is_late)
         self._replaced: set[str] = set()  # by this worker
-        python.watch_events(self._on_event)
+        python.watch_events(REPLACING_EVENTS, self._on_event)
 
     def note_evaluation(self) -> None:
         self._earlier.extend()

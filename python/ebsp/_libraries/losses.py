@@ -20,6 +20,8 @@ Follower = Callable[[Tensor, Labels], Tensor]
 
 _MEAN = 1  # the number of that reduction
 _is_compiling = getattr(getattr(torch, "compiler", None), "is_compiling", bool)
+_is_wrapped = getattr(getattr(torch._C, "_functorch", None),
+                      "is_functorch_wrapped_tensor", None)
 
 
 def list_names() -> list[Names]:
@@ -29,9 +31,7 @@ def list_names() -> list[Names]:
 
 def _is_plain(x: Any) -> bool:
     """Not a tensor that is being traced, or transformed as by vmap."""
-    is_wrapped = getattr(getattr(torch._C, "_functorch", None),
-                         "is_functorch_wrapped_tensor", None)
-    return type(x) is Tensor and not (is_wrapped and is_wrapped(x))
+    return type(x) is Tensor and not (_is_wrapped and _is_wrapped(x))
 
 
 def watch_means(observe: Observer,

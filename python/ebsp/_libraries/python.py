@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import gc
 import sys
-from typing import Any, Callable
+from typing import Any, Callable, Container
 
 # With more classes, a search for their referrers is slower than a plain one.
 _FEW_CLASSES = 32
@@ -29,7 +29,14 @@ def find_instances(base: type) -> list[Any]:
     return [x for x in gc.get_referrers(*kinds) if type(x) in kinds]
 
 
-def watch_events(listener: Callable[[str, tuple[Any, ...]], None]) -> None:
-    """The listener gets each event of sys.audit until the process ends, such
+def watch_events(names: Container[str],
+                 listener: Callable[[str, tuple[Any, ...]], None]) -> None:
+    """The listener gets these events of sys.audit until the process ends, such
     as the opening of a file."""
-    sys.addaudithook(listener)
+    # Each hash of a tensor is an event, too, and Python calls a hook that is a
+    # function three times as fast as one that is a method.
+    def hook(event: str, args: tuple[Any, ...]) -> None:
+        if event in names:
+            listener(event, args)
+
+    sys.addaudithook(hook)

@@ -48,7 +48,7 @@ class Files:
     def watch(self) -> None:
         """From now on a file that several workers write gets a warning."""
         self._since_ns, self._has_led = time.time_ns(), self._group.leads
-        python.watch_events(self._on_event)
+        python.watch_events(_CHANGES, self._on_event)
 
     def note_evaluation(self) -> None:
         """What the script writes from now on may depend on what only the lead
@@ -132,7 +132,7 @@ class Files:
                 "its best model, name its best result so far in keep=")
 
     def _on_event(self, event: str, args: tuple[Any, ...]) -> None:
-        if event not in _CHANGES or self._is_writing or self._group.is_over:
+        if self._is_writing or self._group.is_over:
             return
         # Without a mode it is os.open, with which libraries take locks and
         # make temporary files.

@@ -2,13 +2,11 @@
 """The collective calls of the members, and what their results say."""
 from __future__ import annotations
 
-import contextlib
 import ctypes
 import math
 from functools import lru_cache
 from time import monotonic_ns
-from typing import (Any, Callable, Iterator, Mapping, NamedTuple, NoReturn,
-                    Sequence)
+from typing import Any, Callable, Mapping, NamedTuple, NoReturn, Sequence
 
 from .. import _abi, _process, _tree
 from .._client import TIMEOUT_MS, Client
@@ -178,16 +176,11 @@ class Group:
         self._pending = kind, take
         self.cutter.reserve(n_batches, self.catch_up)
 
-    @contextlib.contextmanager
-    def taking_early(self,
-                     take: Callable[[int], bool] | None) -> Iterator[None]:
-        """A call with COLLECT_EARLY then repeats `take`, with a limit in
-        milliseconds, until that returns False because the result is there."""
+    def give_early_sums_to(self, take: Callable[[int], bool]) -> None:
+        """Each call with COLLECT_EARLY repeats `take`, with a limit in
+        milliseconds, until that returns False. Then it waits for the result.
+        """
         self._take_early = take
-        try:
-            yield
-        finally:
-            self._take_early = None
 
     def catch_up(self) -> None:
         """Waits for the result of `call_ahead`, if one is still to come."""
@@ -283,8 +276,7 @@ class Group:
     def _read_result(self) -> Result:
         r = self._result
         flags, stride = r.flags, r.member_stride
-        members = _read_members(
-            ctypes.string_at(r.member, r.n_members * stride), stride)
+        members = _read_members(r.member[:r.n_members * stride], stride)
         self.is_over = bool(flags & _abi.RESULT_OVER)
         self.is_remote = bool(flags & _abi.RESULT_REMOTE)
         self._was_astray = bool(flags & _abi.RESULT_ASTRAY)
@@ -303,5 +295,4 @@ class Group:
             self.overlap = min(r.overlap, self.steps - 1)
         return Result(
             flags, r.from_, members.shares, members.notes, _view(r.state),
-            r.sum, ctypes.string_at(r.present, self.client.start.n_tensors),
-            r.transfer_ns)
+            r.sum, r.present[:self.client.start.n_tensors], r.transfer_ns)

@@ -228,7 +228,8 @@ class Passes:
         is_timed = self.new and not n_further and (
             len(self._sizes) > _MANY_SIZES
             or all(self._sizes[count] >= _UNTIMED_STEPS for count in counts))
-        self._sizes.update(counts)
+        for count in counts:
+            self._sizes[count] += 1
         return {"batches": len(cuts), "samples": sum(counts) + n_further,
                 "total": self._largest, "data_ns": self._data_ns,
                 "away_ns": self._away_ns,

@@ -53,7 +53,7 @@ def _can_split(tensor: Tensor) -> bool:
 
 class Buckets:
     """Each pass calls `forget_pass`, perhaps `begin_pass`, and `end_pass`. An
-    exchange calls `send`, `take` while it waits for the result, and `end`."""
+    exchange calls `send` and `end`, and sums may arrive between these."""
 
     def __init__(self, group: Group, tensors: Tensors, memory: Mapped) -> None:
         self._group, self._client, self._memory = group, group.client, memory
@@ -67,6 +67,7 @@ class Buckets:
         self._has_repeats = False  # a pass adds to a gradient more than once
         self._began = monotonic()
         self._forget()
+        group.give_early_sums_to(self._take_if_expected)
 
     def _forget(self) -> None:
         self._is_on = False  # the hooks fill buckets
@@ -311,15 +312,16 @@ class Buckets:
                 return
             if self._n_unsummed <= 0 and not self._summed:
                 self._leaving[0].written.synchronize()
-            elif not self.take(_POLL_MS):
+            elif not self._take(_POLL_MS):
                 return
 
     # ---- the sums ----
 
-    def expects_sums(self) -> bool:
-        return bool(self._targets) and self._is_worthwhile()
+    def _take_if_expected(self, timeout_ms: int) -> bool:
+        return (bool(self._targets) and self._is_worthwhile()
+                and self._take(timeout_ms))
 
-    def take(self, timeout_ms: int) -> bool:
+    def _take(self, timeout_ms: int) -> bool:
         """Begins to read the sums that arrive within that time. Returns False
         if no more will come before the result."""
         arrived = self._client.take_early_sums(timeout_ms)

@@ -214,22 +214,25 @@ class Gradients:
                 present[i] = True
         flags = buckets.send(dense if self._scale else {}, levels, dense)
         scale = self._scale / self._scalers.get_divisor()
-        take = buckets.take if buckets.expects_sums() else None
         # Until here the device has mostly computed, as it would alone.
-        with self._steps.exchanging(), self._group.taking_early(take):
+        with self._steps.exchanging():
             result = self._steps.exchange(bytes(present), scale, flags)
-        self.n_exchanges += 1
-        with self._steps.exchanging(), torch.no_grad():
-            self._take_result(result, dense)
-            self._memory.finish()
-            if result.counts:
-                self._scalers.rescale(self._group, result.present)
-            if result.factor != 1:
-                for i, gradient in self._find_gradients().items():
-                    gradient.mul_(result.factor if result.present[i] else 1)
-            self._put_back()
+            self.n_exchanges += 1
+            with torch.no_grad():
+                self._finish_gradients(result, dense)
         self._scalers.check_gradients()
         self._divisors.check_missed()
+
+    def _finish_gradients(self, result: Result,
+                          dense: dict[int, Tensor]) -> None:
+        self._take_result(result, dense)
+        self._memory.finish()
+        if result.counts:
+            self._scalers.rescale(self._group, result.present)
+        if result.factor != 1:
+            for i, gradient in self._find_gradients().items():
+                gradient.mul_(result.factor if result.present[i] else 1)
+        self._put_back()
 
     def _take_result(self, result: Result, dense: dict[int, Tensor]) -> None:
         """`dense` has the own new gradients, which the sums overwrite."""
