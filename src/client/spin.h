@@ -19,6 +19,9 @@
 #define SPIN_STEP_NS    10000000 /* a longer step gains too little */
 #define SPIN_MOST_PAUSE 255
 
+/* A spin does not notice a signal, so the wait after it has to end soon. */
+#define SPIN_MOST_TIMEOUT_MS 1000
+
 /* It is born zeroed. */
 struct spin {
     uint32_t pause;   /* waits without a spin, after one that was in vain */
@@ -26,11 +29,12 @@ struct spin {
 };
 
 /* Counts a wait that begins step_ns after the last result, and returns whether
- * it begins with a spin.  A negative timeout has no limit. */
+ * it begins with a spin. */
 static inline bool
 spin_is_due(struct spin *s, int64_t step_ns, int64_t timeout_ms)
 {
-    if (step_ns > SPIN_STEP_NS || (timeout_ms >= 0 && timeout_ms < SPIN_MS))
+    if (step_ns > SPIN_STEP_NS || timeout_ms < SPIN_MS ||
+        timeout_ms > SPIN_MOST_TIMEOUT_MS)
         return false;
     if (s->n_skips == 0)
         return true;
