@@ -17,7 +17,7 @@ from ._lockstep.group import Group
 
 _FIRST_PASSES = 8
 _USUAL_IGNORED = -100
-_FEW_LABELS = 512  # so many are read sooner than an operation has begun
+_FEW_LABELS = 512  # Python searches so many sooner than PyTorch
 MOST_LOSSES = 4096  # between two backward passes
 
 
@@ -44,7 +44,7 @@ class Labels(NamedTuple):
 
     def is_special(self) -> bool:
         """The only negative label that a loss accepts is the ignored one, so
-        the minimum shows in a single operation whether there is any."""
+        the minimum of many shows in one operation whether there is any."""
         if self.weight is not None or self.ignored != _USUAL_IGNORED:
             return True
         if self.target.ndim == 1 and self.target.numel() <= _FEW_LABELS:

@@ -19,7 +19,6 @@ _SIGNATURES = (b"PK\x03\x04", b"\x80", b"\x93NUM")
 _CACHES = ("/.cache/", "/.triton/", "/torchinductor_",
            "/__pycache__/")  # made to be shared
 _TICK_NS = 20_000_000  # by this the time of a file may lag behind the clock
-REPLACING_EVENTS = {"open", "os.rename"}  # of sys.audit
 
 
 def find_watched_path(name: str | bytes | int) -> str | None:
@@ -28,6 +27,10 @@ def find_watched_path(name: str | bytes | int) -> str | None:
         return None
     path = os.path.realpath(os.fsdecode(name))
     return None if any(part in path for part in _CACHES) else path
+
+
+# The events of sys.audit for which `find_replaced_path` may find a file.
+REPLACING_EVENTS = {"open", "os.rename"}
 
 
 def find_replaced_path(event: str, args: tuple[Any, ...]) -> str | None:

@@ -177,7 +177,8 @@ take_marked(struct output *o, uint32_t rank, struct buf *line)
 }
 
 /* Holds a line of stderr back for as long as it repeats a known traceback.  The
- * lines that were held back appear only if a later one differs. */
+ * lines that were held back appear only if a later one differs, unless that one
+ * makes the traceback too long to be kept. */
 static bool
 withhold(struct output *o, struct source *s, const char *line)
 {
@@ -192,7 +193,7 @@ withhold(struct output *o, struct source *s, const char *line)
         s->n_withheld = s->traceback.text.len;
         return true;
     }
-    if (n_withheld > 0 && s->traceback.text.len > 0) { /* else it is too long */
+    if (n_withheld > 0 && s->traceback.text.len > 0) {
         progress_yield(o->progress, false);
         fprintf(stderr, "%.*s", (int)n_withheld, s->traceback.text.data);
     }
