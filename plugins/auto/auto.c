@@ -21,8 +21,8 @@
 /* In lockstep version 1.0 never overlaps, and counts the exchange as a part of
  * the computing.  Up to 1.1 a plan has no least time to stay, and no exchange
  * is too short to be avoided; see also balance/legacy.c.  Version 1.2 has the
- * shares of balance 1.4. */
-#define AUTO_VERSION "1.3"
+ * shares of balance 1.4, and 1.3 has the rests of balance 1.5. */
+#define AUTO_VERSION "1.4"
 
 #define YOUNG_ROUNDS   5   /* after a worker has joined */
 #define MUCH_FASTER    1.5 /* such a plan needs no patience */
@@ -63,7 +63,7 @@ static const struct ebsp_option options[] = {
         .words = "4|8|16|32",
         .type = EBSP_OPTION_WORD,
     },
-    VERSION_OPTION(AUTO_VERSION, "1.0|1.1|1.2|1.3"),
+    VERSION_OPTION(AUTO_VERSION, "1.0|1.1|1.2|1.3|1.4"),
 };
 
 static void
@@ -102,6 +102,7 @@ auto_create(const struct ebsp_host *host)
     c->is_version_1_0 = version_is(host, "1.0");
     c->b.is_eager = !c->is_version_1_0 && !version_is(host, "1.1");
     c->b.corrects_late = c->b.is_eager && !version_is(host, "1.2");
+    c->b.recalls_late = c->b.corrects_late && !version_is(host, "1.3");
     c->b.may_overlap = c->problem.may_overlap =
         !c->is_version_1_0 && (host->can & EBSP_CAN_OVERLAP);
     c->problem.is_quiet_alone = !c->is_version_1_0;

@@ -45,6 +45,7 @@ struct balance {
     int rests_early;      /* in lockstep, however little time it has wasted */
     int is_eager;         /* in lockstep; false: the rules of version 1.3 */
     int corrects_late;    /* in lockstep, also after many different splits */
+    int recalls_late;     /* in lockstep, only when rests have cost time */
     double gain;          /* sizes change to save this fraction of the time */
     uint32_t steps;       /* of each worker in a round */
     uint32_t overlap;     /* as in a RELEASE */

@@ -7,8 +7,8 @@
  * the device computes.  No event tells how much that saves, so its time is only
  * known to lie between two bounds.  If that leaves the choice open, the worker
  * is tried alone, as soon as the time that may have been lost equals the most
- * that the trial can cost.  Whenever a worker turns out to be slower alone, the
- * others are called back. */
+ * that the trial can cost.  When a worker has lost time alone, the others are
+ * called back. */
 #include "balance/balance.h"
 
 #include <math.h>
@@ -366,6 +366,7 @@ take_choice(struct balance *b, const struct choice *c, double together_ns)
     }
     b->lockstep.by_workers = (struct loss){0};
     b->lockstep.together_ns = together_ns;
+    b->lockstep.saved_ns = 0;
 }
 
 static struct worker *
@@ -438,6 +439,21 @@ rest_recall(struct balance *b)
     l->together_ns = 0;
 }
 
+/* Counts the last round of the only worker.  Its first steps alone are slow,
+ * and so are all steps while the machine is busy.  So a loss first uses up what
+ * the rests have saved, of which at most NOISY_NS are kept. */
+static int
+has_lost_alone(struct balance *b, const struct worker *w)
+{
+    struct lockstep *l = &b->lockstep;
+    double saved_ns = l->together_ns - get_time_alone(b, w);
+
+    if (!b->recalls_late)
+        return saved_ns < 0;
+    l->saved_ns = fmin(l->saved_ns + (double)l->times * saved_ns, NOISY_NS);
+    return l->saved_ns <= -STEADY_NS;
+}
+
 /* Takes back rests that no longer hold: the lead has found no successor, or the
  * only worker is slower than all were together. */
 static void
@@ -452,8 +468,7 @@ check_rests(struct balance *b)
     EACH_TAKING_PART (w, b) {
         has_successor |= has_flag(w, EBSP_SHARE_MAY_LEAD);
         if (b->n_present == 1 && l->together_ns > 0 &&
-            cost_is_known(&w->lockstep.alone) &&
-            get_time_alone(b, w) > l->together_ns) {
+            cost_is_known(&w->lockstep.alone) && has_lost_alone(b, w)) {
             l->n_mistakes += l->n_mistakes < MOST_MISTAKES;
             rest_recall(b);
         }

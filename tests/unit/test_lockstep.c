@@ -553,6 +553,38 @@ a_trial_may_fail(void)
     is_int(run("balance", s, 1000).n_rests, 0, "a clear gain needs no trial");
 }
 
+/* Worker 0 takes 3 ms for a step alone, and 3.5 ms together with the other.
+ * After so many steps alone, the next n_slow take 4 ms.  Returns whether the
+ * other is called back for that. */
+static bool
+is_recalled(const char *spec, int n_alone, int n_slow)
+{
+    struct world s = {.device = {{.each = 0.001, .fixed = 2.9},
+                                 {.each = 0.001, .fixed = 3.4}}};
+    bool is_back;
+
+    begin(&s, spec);
+    while (s.n_rests == 0 && s.n_steps < 100000)
+        play(&s, 1);
+    play(&s, n_alone);
+    s.device[0].fixed += 1;
+    play(&s, n_slow);
+    is_back = count_members(&s) == 2;
+    end(&s);
+    return is_back;
+}
+
+static void
+a_rest_outlasts_slow_steps(void)
+{
+    ok(!is_recalled("balance", 0, 20), "the first steps alone may be slow");
+    ok(is_recalled("balance", 0, 700), "but not for a loss of 0.3 s");
+    ok(!is_recalled("balance", 3000, 2000), "saved time makes up for a loss");
+    ok(is_recalled("balance", 3000, 4000), "until it is used up");
+    ok(is_recalled("balance:version=1.5", 0, 20),
+       "version 1.5 calls the other worker back at once");
+}
+
 static void
 only_the_useless_rest(void)
 {
@@ -588,6 +620,7 @@ main(void)
     hidden_costs_are_found();
     the_slower_worker_never_takes_over();
     a_trial_may_fail();
+    a_rest_outlasts_slow_steps();
     only_the_useless_rest();
     return done();
 }
