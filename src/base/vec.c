@@ -21,14 +21,17 @@ vec_add(float *restrict y, const float *restrict x, size_t n)
         y[i] += x[i];
 }
 
-VEC_CLONES void
+/* These two add up gradients, where memory sets the pace.  After AVX-512 some
+ * processors are slower for a while, also for the program that computes there
+ * next. */
+VEC_NARROW_CLONES void
 vec_axpy(float *restrict y, float a, const float *restrict x, size_t n)
 {
     for (size_t i = 0; i < n; i++)
         y[i] += a * x[i];
 }
 
-VEC_CLONES void
+VEC_NARROW_CLONES void
 vec_set_scaled(float *restrict y, float a, const float *restrict x, size_t n)
 {
     for (size_t i = 0; i < n; i++)

@@ -18,8 +18,10 @@
     !defined(EBSP_NO_CLONES)
 #    define VEC_CLONES                                                         \
         __attribute__((target_clones("avx512f", "avx2", "default")))
+#    define VEC_NARROW_CLONES __attribute__((target_clones("avx2", "default")))
 #else
 #    define VEC_CLONES
+#    define VEC_NARROW_CLONES
 #endif
 
 struct err;

@@ -15,8 +15,16 @@
 #define XXH_STATIC_LINKING_ONLY
 #include <xxhash.h>
 #ifdef XXHASH_DISPATCHES
-#    include <xxh_x86dispatch.h> /* the same sums */
+#    define XXH_DISPATCH_DISABLE_REPLACE
+#    include <xxh_x86dispatch.h> /* the same sums, with wider registers */
+#else
+#    define XXH3_64bits_dispatch        XXH3_64bits
+#    define XXH3_64bits_update_dispatch XXH3_64bits_update
 #endif
+
+/* Wide registers pay only from so many bytes on, because AVX-512 makes some
+ * processors slower for a while. */
+#define WIDE_BYTES ((size_t)16 << 10)
 
 enum {
     AT_MAGIC = 0,
@@ -49,7 +57,7 @@ get_le(const uint8_t *from, int n)
 uint64_t
 wire_hash(const void *p, size_t n)
 {
-    return XXH3_64bits(p, n);
+    return n < WIDE_BYTES ? XXH3_64bits(p, n) : XXH3_64bits_dispatch(p, n);
 }
 
 static uint64_t
@@ -161,7 +169,10 @@ wire_sum_clear(struct wire_sum *s)
 void
 wire_sum_add(struct wire_sum *s, const void *p, size_t n)
 {
-    XXH3_64bits_update(&s->state, p, n);
+    if (n < WIDE_BYTES)
+        XXH3_64bits_update(&s->state, p, n);
+    else
+        XXH3_64bits_update_dispatch(&s->state, p, n);
 }
 
 uint64_t
