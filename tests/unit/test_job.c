@@ -202,6 +202,38 @@ events_are_json_lines(void)
     mem_free(path);
 }
 
+static void
+events_have_exact_numbers(void)
+{
+    char dir[] = "/tmp/ebsp-test-XXXXXX", *path;
+    struct buf b = BUF_INIT(10000);
+    struct events *ev;
+
+    if (!mkdtemp(dir)) {
+        skip("no folder in /tmp");
+        return;
+    }
+    path = fs_join(dir, "events.jsonl");
+    ev = events_open(path, false, 0, NULL);
+    events_begin(ev, 12000000034, "x");
+    events_uint(ev, "zero", 0);
+    events_uint(ev, "most", UINT64_MAX);
+    events_int(ev, "least", INT64_MIN);
+    events_seconds(ev, "none", 0);
+    events_seconds(ev, "early", -1500);
+    events_end(ev);
+    (void)events_close(ev, NULL);
+    (void)fs_read(path, &b, NULL);
+    is_str(b.data,
+           "{\"t\":12.000000034,\"event\":\"x\",\"zero\":0,"
+           "\"most\":18446744073709551615,\"least\":-9223372036854775808,"
+           "\"none\":0.000000000,\"early\":-0.000001500}\n",
+           "an event has all digits and signs");
+    buf_release(&b);
+    fs_remove(dir, NULL);
+    mem_free(path);
+}
+
 /* A limit of the file's size is as good as a full disk. */
 static void
 a_full_disk_loses_no_event(void)
@@ -352,6 +384,7 @@ main(void)
     every_cut_is_refused();
     out_of_memory_is_told();
     events_are_json_lines();
+    events_have_exact_numbers();
     a_full_disk_loses_no_event();
     join_round_trip();
     run_directories();

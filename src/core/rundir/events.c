@@ -235,29 +235,74 @@ events_close(struct events *e, struct err *err)
     return r;
 }
 
+/* A step of a run writes some 70 numbers.  With printf these take a fifth of
+ * the coordinator's time if the model is small. */
+static void
+add_digits(struct buf *b, uint64_t v, size_t least)
+{
+    char digits[sizeof "18446744073709551615"];
+    size_t at = sizeof digits;
+
+    for (; v > 0 || sizeof digits - at < least; v /= 10)
+        digits[--at] = (char)('0' + v % 10);
+    buf_add(b, digits + at, sizeof digits - at);
+}
+
+/* Adds the minus of a negative number, and returns its magnitude. */
+static uint64_t
+add_sign(struct buf *b, int64_t v)
+{
+    if (v >= 0)
+        return (uint64_t)v;
+    buf_adds(b, "-");
+    return 0 - (uint64_t)v;
+}
+
+/* A time is written exactly, because a replay passes it to the policy. */
+static void
+add_seconds(struct buf *b, int64_t signed_ns)
+{
+    uint64_t ns = add_sign(b, signed_ns);
+
+    add_digits(b, ns / NS_PER_S, 1);
+    buf_adds(b, ".");
+    add_digits(b, ns % NS_PER_S, 9);
+}
+
+/* Returns the buffer, in which the value has to follow. */
+static struct buf *
+add_key(struct events *e, const char *key)
+{
+    buf_adds(&e->b, ",\"");
+    buf_adds(&e->b, key);
+    buf_adds(&e->b, "\":");
+    return &e->b;
+}
+
 void
 events_begin(struct events *e, int64_t now_ns, const char *kind)
 {
-    int64_t t = e ? now_ns - e->start_ns : 0;
-
-    /* The time is written exactly, because a replay passes it to the policy. */
-    if (e)
-        buf_addf(&e->b, "{\"t\":%" PRId64 ".%09" PRId64 ",\"event\":\"%s\"",
-                 t / NS_PER_S, t % NS_PER_S, kind);
+    if (!e)
+        return;
+    buf_adds(&e->b, "{\"t\":");
+    add_seconds(&e->b, now_ns - e->start_ns);
+    buf_adds(add_key(e, "event"), "\"");
+    buf_adds(&e->b, kind);
+    buf_adds(&e->b, "\"");
 }
 
 void
 events_int(struct events *e, const char *key, int64_t v)
 {
     if (e)
-        buf_addf(&e->b, ",\"%s\":%" PRId64, key, v);
+        add_digits(&e->b, add_sign(add_key(e, key), v), 1);
 }
 
 void
 events_uint(struct events *e, const char *key, uint64_t v)
 {
     if (e)
-        buf_addf(&e->b, ",\"%s\":%" PRIu64, key, v);
+        add_digits(add_key(e, key), v, 1);
 }
 
 void
@@ -266,16 +311,16 @@ events_num(struct events *e, const char *key, double v)
     if (!e)
         return;
     if (isfinite(v))
-        buf_addf(&e->b, ",\"%s\":%.17g", key, v);
+        buf_addf(add_key(e, key), "%.17g", v);
     else
-        buf_addf(&e->b, ",\"%s\":null", key);
+        buf_adds(add_key(e, key), "null");
 }
 
 void
 events_seconds(struct events *e, const char *key, int64_t ns)
 {
     if (e)
-        buf_addf(&e->b, ",\"%s\":%.9f", key, (double)ns / (double)NS_PER_S);
+        add_seconds(add_key(e, key), ns);
 }
 
 void
@@ -285,7 +330,7 @@ events_str(struct events *e, const char *key, const char *v)
 
     if (!e)
         return;
-    buf_addf(&e->b, ",\"%s\":", key);
+    (void)add_key(e, key);
     if (!text || json_dump(text, 0, &e->b, NULL) != 0)
         buf_adds(&e->b, "null");
     json_decref(text);
@@ -295,14 +340,14 @@ void
 events_hex(struct events *e, const char *key, uint64_t v)
 {
     if (e)
-        buf_addf(&e->b, ",\"%s\":\"%016" PRIx64 "\"", key, v);
+        buf_addf(add_key(e, key), "\"%016" PRIx64 "\"", v);
 }
 
 void
 events_json(struct events *e, const char *key, const char *v)
 {
     if (e)
-        buf_addf(&e->b, ",\"%s\":%s", key, v);
+        buf_adds(add_key(e, key), v);
 }
 
 void
