@@ -70,8 +70,9 @@ def _list_files() -> Iterator[str]:
         return
     yield script
     # Under `python -m` the script's folder is the current one.
-    roots = {os.getcwd(), os.path.dirname(os.path.realpath(script))}
-    for name, file in sorted(files.items()):
+    roots = os.getcwd(), os.path.dirname(os.path.realpath(script))
+    for name, file in sorted((name, file) for name, file in files.items()
+                             if str(file).startswith(roots)):
         stem = name.replace(".", os.sep)
         if file and name.partition(".")[0] not in LIBRARIES and any(
                 file == os.path.join(root, stem + end) for root in roots

@@ -64,6 +64,7 @@ class Buckets:
         self._size = _FIRST_FLOATS  # of a bucket in the next pass
         self._fitting_size = _FIRST_FLOATS  # for the time that passes take
         self._hooks: dict[int, Callable[[], None]] = {}  # what removes each
+        self._are_plain = False  # the gradients of the exchange under way
         self._has_repeats = False  # a pass adds to a gradient more than once
         self._began = monotonic()
         self._forget()
@@ -281,8 +282,11 @@ class Buckets:
              levels: Mapping[int, Tensor],
              targets: Mapping[int, Tensor]) -> int:
         """Completes the push, and returns flags for the call. All tensors are
-        dense. Sums may go into `targets` from now on."""
+        dense. Sums may go into `targets` from now on, which has at least the
+        tensors of `gradients`."""
         memory = self._memory
+        self._are_plain = not (self._has_complex
+                               or any(map(_is_watched, targets.values())))
         if self._is_stale or not (self.moved or self._are_unchanged()):
             memory.finish()
             self._forget()
@@ -392,6 +396,6 @@ class Buckets:
     def _as_plain(self,
                   tensors: Mapping[int, Tensor]) -> Mapping[int, Tensor]:
         """Most gradients are real and unwatched as they are."""
-        if self._has_complex or any(map(_is_watched, tensors.values())):
-            return {i: as_real(x) for i, x in tensors.items()}
-        return tensors
+        if self._are_plain:
+            return tensors
+        return {i: as_real(x) for i, x in tensors.items()}
