@@ -67,8 +67,8 @@ installs() {
     ls env/lib/*/*/ebsp/libebsp.so.1
 }
 
-# bats test_tags=slow
-@test "the wheel brings the command, which trains jobs and scripts" {
+# install_wheel: builds it, and installs it into the virtual environment env/.
+install_wheel() {
     local module
     for module in venv pip setuptools wheel; do
         needs "$module"
@@ -78,11 +78,15 @@ installs() {
     "$python" -m venv --system-site-packages --without-pip env
     run -0 env/bin/python -m pip install --no-index ebsp-*-manylinux_*.whl
     [[ $output != *"without the command"* ]]
+}
+
+# bats test_tags=slow
+@test "the wheel brings the command, which trains jobs and scripts" {
+    install_wheel
     EBSP=$PWD/env/bin/ebsp
     expect 0 train lenet5-digits -r job --epochs 1 --set data.train=256
     python=$PWD/env/bin/python passes 2 arrays.py
     ls env/share/man/man1/ebsp.1
-    env/bin/python -m ebsp.selftest --help
 
     # A host without ebsp gets that of the wheel, and a joiner has the wheel.
     need_sshd
@@ -95,6 +99,16 @@ installs() {
     expect 0 join invitation -- env/bin/python project/softmax.py
     completes
     grep -q 'sending ebsp (' log
+}
+
+# The check of the gain depends on speeds, and is left out.
+# bats test_tags=live,slow
+@test "the self-test runs from the wheel, whose command need not be in PATH" {
+    needs torch
+    install_wheel
+    PATH=/usr/bin:/bin CUDA_VISIBLE_DEVICES='' TMPDIR=$PWD \
+        env/bin/python -m ebsp.selftest cut whole resume kill | tee report
+    grep -qx '4 ok' report
 }
 
 @test "a package without a library takes the system's" {
