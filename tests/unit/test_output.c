@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A traceback appears once, in whichever order the programs print and end. */
+/* A traceback appears once, in six orders in which programs print and end. */
 #include "base/buf.h"
 #include "live/run/output.h"
 #include "live/run/progress.h"
