@@ -193,10 +193,41 @@ test_accumulation(void)
     expect(&r, 0, 20 * 1.9, 1e-6, "and a slow optimizer");
 
     r = accumulating(4, true);
+    r.machine[0].step_s = 1;
+    r.jitter = 0.02;
+    rng_init(&r.rng, 1);
+    make_steps(&r, 5, 28, 28);
+    make_steps(&r, 15, 40, 16);
+    expect(&r, 0, 20 * 2.4, 0.03, "which shows through a little noise");
+
+    r = accumulating(4, true);
     make_steps(&r, 8, 40, 16);
     r.step.is_whole = false;
     make_steps(&r, 92, 28, 28);
     expect(&r, 0, 140, 0.01, "whole ones show what cut ones cost");
+}
+
+/* One timed step with three mini-batches is all that tells the fixed cost. */
+static void
+test_short_noisy_runs(void)
+{
+    int n_wrong = 0;
+
+    for (uint64_t seed = 0; seed < 500; seed++) {
+        struct run r = accumulating(1, true);
+        double times;
+
+        r.step.batches = 6;
+        r.jitter = 0.08;
+        rng_init(&r.rng, seed);
+        make_steps(&r, 3, 3, 3);
+        make_steps(&r, 9, 4, 2);
+        times = gain_meter_estimate(&r.meter).times;
+        n_wrong += fabs(times * r.seconds / (12 * 0.6) - 1) > 0.1;
+        gain_meter_release(&r.meter);
+    }
+    ok(n_wrong <= 5, "noise is no slow optimizer: %d of 500 are a tenth off",
+       n_wrong);
 }
 
 static void
@@ -294,6 +325,7 @@ main(void)
 {
     test_cut();
     test_accumulation();
+    test_short_noisy_runs();
     test_other_work();
     test_words();
     test_emulation();

@@ -16,6 +16,8 @@
 #define MOST_JITTER  0.3
 /* An estimate with a larger relative error is given as a bound. */
 #define MOST_ERROR 0.1
+/* A fixed cost above the usual one has to be so many errors away from that. */
+#define SURPRISE 3
 
 /* ---- learning ------------------------------------------------------------ */
 
@@ -200,12 +202,13 @@ alone_estimate(const struct alone *a, double usual_fixed)
     double share_error = weight > 0 ? jitter / sqrt(weight) : INFINITY;
     struct alone_time t = scale(a, fixed), most = scale(a, 0);
     double error_s = share_error * (most.seconds - most.own_s);
+    struct alone_time usual = scale(a, fmin(fixed, usual_fixed));
     double usual_error_s =
         most.seconds -
         (isinf(usual_fixed) ? most.own_s : scale(a, usual_fixed).seconds);
 
     if (error_s <= MOST_ERROR * t.seconds)
-        return t;
+        return usual.seconds - t.seconds > SURPRISE * error_s ? t : usual;
     /* A few slow steps can look like any fixed cost, so only the estimate
      * without one is a bound. */
     most.is_bound = usual_error_s > MOST_ERROR * most.seconds;

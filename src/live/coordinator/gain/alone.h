@@ -68,7 +68,7 @@ struct alone_time {
     bool is_bound;  /* `fixed` is unknown, and `seconds` may be far lower */
 };
 /* `usual_fixed` is the most that `fixed` is likely to be, where the steps do
- * not show it; it may be INFINITY. */
+ * not clearly show more; it may be INFINITY. */
 struct alone_time alone_estimate(const struct alone *a, double usual_fixed);
 
 #endif
