@@ -110,6 +110,20 @@ buf_addf(struct buf *b, const char *fmt, ...)
     va_end(ap);
 }
 
+void
+buf_add_decimal(struct buf *b, uint64_t v, int decimals)
+{
+    char room[32];
+    size_t at = sizeof room;
+
+    for (int i = 0; v > 0 || i <= decimals; i++, v /= 10) {
+        if (i == decimals && i > 0)
+            room[--at] = '.';
+        room[--at] = (char)('0' + v % 10);
+    }
+    buf_add(b, room + at, sizeof room - at);
+}
+
 static void
 add_le(struct buf *b, uint64_t v, size_t n)
 {

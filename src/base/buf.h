@@ -32,6 +32,9 @@ void buf_add(struct buf *b, const void *mem, size_t n);
 void buf_adds(struct buf *b, const char *s);
 void buf_addf(struct buf *b, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
+/* Appends v / 10^decimals, with up to 20 decimals.  It is much faster than
+ * buf_addf. */
+void buf_add_decimal(struct buf *b, uint64_t v, int decimals);
 /* Appends n uninitialized bytes and returns them, or NULL. */
 void *buf_grow(struct buf *b, size_t n);
 

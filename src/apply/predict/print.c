@@ -105,21 +105,6 @@ put_class(struct printer *p, size_t class)
 
 /* ---- numbers ------------------------------------------------------------- */
 
-/* Appends v / 10^decimals. */
-static void
-put_digits(struct buf *to, uint64_t v, int decimals)
-{
-    char room[32];
-    size_t at = sizeof room;
-
-    for (int i = 0; v > 0 || i <= decimals; i++, v /= 10) {
-        if (i == decimals && i > 0)
-            room[--at] = '.';
-        room[--at] = (char)('0' + v % 10);
-    }
-    buf_add(to, room + at, sizeof room - at);
-}
-
 /* As "%.*g" with up to 9 digits: a float times 10^9 is exact as a double. */
 static void
 put_real(struct buf *to, float v, int digits)
@@ -135,7 +120,7 @@ put_real(struct buf *to, float v, int digits)
         scaled *= 10;
     for (whole = (uint64_t)lrint(scaled); whole % 10 == 0; whole /= 10)
         digits--;
-    put_digits(to, whole, digits);
+    buf_add_decimal(to, whole, digits);
 }
 
 /* ---- text ---------------------------------------------------------------- */
@@ -147,7 +132,7 @@ put_percent(struct buf *to, float probability)
     if (isnan(probability))
         buf_adds(to, "nan");
     else
-        put_digits(to, (uint64_t)lrint(1e4 * (double)probability), 2);
+        buf_add_decimal(to, (uint64_t)lrint(1e4 * (double)probability), 2);
     buf_adds(to, "%");
 }
 
@@ -160,7 +145,7 @@ put_text(struct printer *p, const struct sample *s, const float *output)
     put_file(p, s->file);
     if (s->kind != PLACE_NONE) {
         buf_adds(to, s->kind == PLACE_LINE ? ":" : "[");
-        put_digits(to, s->place, 0);
+        buf_add_decimal(to, s->place, 0);
     }
     if (s->kind == PLACE_INDEX)
         buf_adds(to, "]");
@@ -236,7 +221,7 @@ put_json(struct printer *p, const struct sample *s, const float *output)
     put_file(p, s->file);
     if (s->kind != PLACE_NONE) {
         buf_adds(to, s->kind == PLACE_LINE ? ",\"line\":" : ",\"index\":");
-        put_digits(to, s->place, 0);
+        buf_add_decimal(to, s->place, 0);
     }
     buf_adds(to, output ? "," : ",\"error\":");
     if (!output)
@@ -281,7 +266,7 @@ put_csv(struct printer *p, const struct sample *s, const float *output)
     put_file(p, s->file);
     buf_adds(to, ",");
     if (s->kind != PLACE_NONE)
-        put_digits(to, s->place, 0);
+        buf_add_decimal(to, s->place, 0);
     for (size_t i = 0; i < p->top; i++) {
         buf_adds(to, ",");
         if (output && !p->m->are_classes)

@@ -2,7 +2,6 @@
 #include "core/rundir/events.h"
 
 #include "base/buf.h"
-#include "base/clock.h"
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/json.h"
@@ -18,6 +17,7 @@
 #include <unistd.h>
 
 #define FLUSH_BYTES ((size_t)64 << 10)
+#define NS_DECIMALS 9 /* of a second */
 
 struct events {
     int fd;
@@ -235,38 +235,15 @@ events_close(struct events *e, struct err *err)
     return r;
 }
 
-/* A step of a run writes some 70 numbers.  With printf these take a fifth of
- * the coordinator's time if the model is small. */
+/* Adds v / 10^decimals.  A step of a run writes some 70 numbers, on which
+ * printf would spend a fifth of the coordinator's time if the model is small.
+ */
 static void
-add_digits(struct buf *b, uint64_t v, size_t least)
+add_signed(struct buf *b, int64_t v, int decimals)
 {
-    char digits[sizeof "18446744073709551615"];
-    size_t at = sizeof digits;
-
-    for (; v > 0 || sizeof digits - at < least; v /= 10)
-        digits[--at] = (char)('0' + v % 10);
-    buf_add(b, digits + at, sizeof digits - at);
-}
-
-/* Adds the minus of a negative number, and returns its magnitude. */
-static uint64_t
-add_sign(struct buf *b, int64_t v)
-{
-    if (v >= 0)
-        return (uint64_t)v;
-    buf_adds(b, "-");
-    return 0 - (uint64_t)v;
-}
-
-/* A time is written exactly, because a replay passes it to the policy. */
-static void
-add_seconds(struct buf *b, int64_t signed_ns)
-{
-    uint64_t ns = add_sign(b, signed_ns);
-
-    add_digits(b, ns / NS_PER_S, 1);
-    buf_adds(b, ".");
-    add_digits(b, ns % NS_PER_S, 9);
+    if (v < 0)
+        buf_adds(b, "-");
+    buf_add_decimal(b, v < 0 ? 0 - (uint64_t)v : (uint64_t)v, decimals);
 }
 
 /* Returns the buffer, in which the value has to follow. */
@@ -285,7 +262,8 @@ events_begin(struct events *e, int64_t now_ns, const char *kind)
     if (!e)
         return;
     buf_adds(&e->b, "{\"t\":");
-    add_seconds(&e->b, now_ns - e->start_ns);
+    /* The time is written exactly, because a replay passes it to the policy. */
+    add_signed(&e->b, now_ns - e->start_ns, NS_DECIMALS);
     buf_adds(add_key(e, "event"), "\"");
     buf_adds(&e->b, kind);
     buf_adds(&e->b, "\"");
@@ -295,14 +273,14 @@ void
 events_int(struct events *e, const char *key, int64_t v)
 {
     if (e)
-        add_digits(&e->b, add_sign(add_key(e, key), v), 1);
+        add_signed(add_key(e, key), v, 0);
 }
 
 void
 events_uint(struct events *e, const char *key, uint64_t v)
 {
     if (e)
-        add_digits(add_key(e, key), v, 1);
+        buf_add_decimal(add_key(e, key), v, 0);
 }
 
 void
@@ -320,7 +298,7 @@ void
 events_seconds(struct events *e, const char *key, int64_t ns)
 {
     if (e)
-        add_seconds(add_key(e, key), ns);
+        add_signed(add_key(e, key), ns, NS_DECIMALS);
 }
 
 void
