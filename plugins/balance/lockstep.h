@@ -77,7 +77,7 @@ struct lockstep {
     /* rest.c */
     struct loss by_workers, by_lead;
     double together_ns; /* before the last rest; 0: nothing is to be compared */
-    double saved_ns;    /* against that since then; below 0 it is a loss */
+    double saved_ns;    /* by the last rest; below 0 it has cost time */
     uint32_t n_mistakes; /* rests that have turned out to cost time */
     int has_told_of_lead;
 

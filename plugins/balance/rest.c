@@ -7,8 +7,8 @@
  * the device computes.  No event tells how much that saves, so its time is only
  * known to lie between two bounds.  If that leaves the choice open, the worker
  * is tried alone, as soon as the time that may have been lost equals the most
- * that the trial can cost.  When a worker has lost time alone, the others are
- * called back. */
+ * that a short trial can cost.  When a worker has lost time alone, the others
+ * are called back. */
 #include "balance/balance.h"
 
 #include <math.h>
@@ -18,13 +18,14 @@
 
 /* On a busy machine short rounds lose time by chance, and a rest and a return
  * cost more than they have.  So a loss counts when it adds up to NOISY_NS, or
- * to STEADY_NS with only the smallest loss of any of its rounds. */
+ * to STEADY_NS with only the smallest loss of any of its rounds.  The same two
+ * times decide when a rest is taken back; see has_lost_alone. */
 #define NOISY_NS    2e9
 #define STEADY_NS   3e8
 #define FEW_ROUNDS  3 /* of a steady loss that is certain */
 #define MANY_ROUNDS 8 /* of any other */
 
-#define TRIAL_ROUNDS  8 /* from the start of a rest to the return */
+#define TRIAL_ROUNDS  8 /* at least, from the start of a rest to the return */
 #define RETURN_ROUNDS 2 /* are lost while a worker gets the state */
 #define MOST_MISTAKES 10
 
@@ -439,9 +440,10 @@ rest_recall(struct balance *b)
     l->together_ns = 0;
 }
 
-/* Counts the last round of the only worker.  Its first steps alone are slow,
- * and so are all steps while the machine is busy.  So a loss first uses up what
- * the rests have saved, of which at most NOISY_NS are kept. */
+/* Counts a round of the only worker, at its usual time.  Its first steps alone
+ * are slow, and so are all steps while the machine is busy.  So a loss first
+ * uses up what the latest rest has saved, of which at most NOISY_NS are kept.
+ */
 static int
 has_lost_alone(struct balance *b, const struct worker *w)
 {

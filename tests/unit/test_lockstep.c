@@ -583,6 +583,8 @@ a_rest_outlasts_slow_steps(void)
     ok(is_recalled("balance", 3000, 4000), "until it is used up");
     ok(is_recalled("balance:version=1.5", 0, 20),
        "version 1.5 calls the other worker back at once");
+    ok(!is_recalled("auto", 0, 20) && is_recalled("auto:version=1.3", 0, 20),
+       "and so does auto before version 1.4");
 }
 
 static void
