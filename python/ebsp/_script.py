@@ -71,10 +71,12 @@ def _list_files() -> Iterator[str]:
     yield script
     # Under `python -m` the script's folder is the current one.
     roots = os.getcwd(), os.path.dirname(os.path.realpath(script))
-    for name, file in sorted((name, file) for name, file in files.items()
-                             if str(file).startswith(roots)):
+    # Most modules are far from these folders, and need no closer look.
+    near = {name: file for name, file in files.items()
+            if file and str(file).startswith(roots)}
+    for name, file in sorted(near.items()):
         stem = name.replace(".", os.sep)
-        if file and name.partition(".")[0] not in LIBRARIES and any(
+        if name.partition(".")[0] not in LIBRARIES and any(
                 file == os.path.join(root, stem + end) for root in roots
                 for end in (".py", os.sep + "__init__.py")):
             yield file

@@ -21,9 +21,9 @@ vec_add(float *restrict y, const float *restrict x, size_t n)
         y[i] += x[i];
 }
 
-/* These two add up gradients, where memory sets the pace.  After AVX-512 some
- * processors are slower for a while, also for the program that computes there
- * next. */
+/* The coordinator adds up gradients with the next two functions.  They avoid
+ * AVX-512, which makes some processors slower for a while, also for the program
+ * that computes there next. */
 VEC_NARROW_CLONES void
 vec_axpy(float *restrict y, float a, const float *restrict x, size_t n)
 {

@@ -282,8 +282,8 @@ class Buckets:
              levels: Mapping[int, Tensor],
              targets: Mapping[int, Tensor]) -> int:
         """Completes the push, and returns flags for the call. All tensors are
-        dense. Sums may go into `targets` from now on, which has at least the
-        tensors of `gradients`."""
+        dense. `targets` includes `gradients`, and sums may go into it from now
+        on."""
         memory = self._memory
         self._are_plain = not (self._has_complex
                                or any(map(_is_watched, targets.values())))
@@ -362,7 +362,8 @@ class Buckets:
 
     def end(self, result: Result, targets: Mapping[int, Tensor]) -> None:
         """Begins to read what `targets` still lack of the result. If that does
-        not count, the gradients become the own ones again."""
+        not count, the gradients become the own ones again. A target that
+        `send` has not had must not require a gradient."""
         memory = self._memory
         if self._read and (not result.counts or result.sum != self._sum):
             memory.finish()
