@@ -57,7 +57,7 @@ EXTRA_DIST += bench/README.md bench/layers.md bench/jobs bench/results \
 	bench/memory.py bench/own.py bench/own_data.py bench/start.py bench/step.py \
 	bench/race.py bench/race_heat.py bench/race_hosts.bash bench/race_job.py \
 	bench/race_faults.bash bench/race_faults.py \
-	bench/race_links.py bench/race_scenes.py \
+	bench/race_links.py bench/race_scenes.py bench/race_turns.py \
 	bench/cables.bash bench/switch.bash bench/gossip.sh bench/overlap.sh \
 	bench/servers.sh bench/slow-link.sh bench/tunnel.sh bench/wire.sh \
 	bench/pytorch/allreduce.py bench/pytorch/ddp.py bench/pytorch/gpt.py \

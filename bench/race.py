@@ -50,7 +50,7 @@ bench/race_links.py has the scenes of slow links.
   --steps N           in an epoch; default by the scene
   --seconds S         of changing and kills; default 20 and 30
   --apart             one run at a time; by default those that mostly sleep run
-                      side by side
+                      side by side, and the contenders of lora take turns
   --ebsp PROGRAM      default ./ebsp, with libebsp.so.1 beside it
   --json FILE         the same figures, and every single one, as JSON
   --update            keep what FILE has of other scenes and contenders
@@ -60,6 +60,7 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -73,7 +74,7 @@ from script import DEBIAN_PYTHON, find_python, has_torch, positive
 
 Result = dict[str, Any]  # of a scene
 MEDIANS = ["rate", "seconds", "pause", "peak_mb", "launcher_mb", "estimate",
-           "added_ms"]
+           "added_ms", "plain_ms"]
 COLUMNS = [("samples/s", "rate", 1), ("of alone", "of_alone", 2),
            ("estimated", "estimate", 2), ("of bound", "of_bound", 2),
            ("of DDP", "of_ddp", 2), ("pause, s", "pause", 2),
@@ -201,6 +202,8 @@ def show(result: Result) -> None:
 
 def main() -> None:
     o = read_options()
+    # An exit ends the runs, of which some may be stopped.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("race.py: terminated"))
     programs = find_programs(o.ebsp)
     old = json.loads(o.json.read_text()) if o.update else {}
     results = {scene["scene"]: scene for scene in old.get("scenes", [])}

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Starts and times the runs of bench/race.py.
 
-A heat is one run, or several that run side by side because they mostly sleep.
-Their loops begin when all of their processes have started.
+A heat is one run, or several that run side by side because they mostly sleep
+or take turns. Their loops begin when all of their processes have started.
 """
 from __future__ import annotations
 
@@ -14,11 +14,12 @@ import tempfile
 import time
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, Callable, NamedTuple
 
 from own import HERE, TUNED
-from race_job import Job, samples_until
+from race_job import Job, descendants, samples_until
 from race_scenes import CONTENDERS, TRAINER, Scene, make_plan
+from race_turns import Turns, alternating
 
 WARM_UP_SECONDS, WARM_UP_STEPS = 2, 3  # before a part of a loop is timed
 ALONE_SECONDS = 2  # of that are enough for one emulated device
@@ -62,6 +63,9 @@ class Run:
         (folder / "plan.json").write_text(json.dumps(self.plan))
         self.job = Job(self._make_command(programs),
                        self._make_environment(programs, folder), folder)
+        self._busy_loops: list[int] = []
+        # Converts a moment to the seconds that count for this run.
+        self._clock: Callable[[float], float] = float
 
     def _make_command(self, programs: Programs) -> list[str]:
         scene, launcher = self.scene, self.contender.launcher
@@ -100,10 +104,21 @@ class Run:
             self.job.wait_for(lambda: len(self.job.find("ready-*"))
                               == self.workers)
 
-    def begin(self) -> None:
+    def start_busy_loop(self) -> None:
         if self.scene.has_busy_loop and self.workers > 1:
             loop = subprocess.Popen(["sh", "-c", "while :; do :; done"])
             os.sched_setaffinity(loop.pid, self.plan["processors"][-1:])
+            self._busy_loops.append(loop.pid)
+
+    def ask_for_turns(self, n_runs: int) -> Turns:
+        """From now on only the time of its turns counts."""
+        self.job.patience *= n_runs
+        first = self.job.launcher.pid
+        turns = Turns([first, *descendants(first), *self._busy_loops])
+        self._clock = turns.count_seconds
+        return turns
+
+    def begin(self) -> None:
         (self.job.folder / "go").touch()
 
     def time(self, is_alone: bool) -> Figures:
@@ -127,9 +142,10 @@ class Run:
         began = max(json.loads(path.read_text())
                     for path in job.find("began-*"))
         told = json.loads((job.folder / "ended").read_text())
-        seconds = told.pop("time") - began
+        seconds = self._clock(told.pop("time")) - self._clock(began)
         samples = scene.epochs * scene.steps * scene.window * scene.batch
-        times = [began, *(step.time for step in job.steps(fastest))]
+        times = [self._clock(began),
+                 *(self._clock(step.time) for step in job.steps(fastest))]
         return {"rate": samples / seconds, "seconds": seconds, **told,
                 "pause": max(b - a for a, b in zip(times, times[1:]))}
 
@@ -186,6 +202,11 @@ def run_heat(programs: Programs, scenes: dict[str, Scene],
             stack.callback(runs[-1].job.end)
         for run in runs:
             run.wait_until_ready()
+        for run in runs:
+            run.start_busy_loop()
+        if len(runs) > 1 and runs[0].scene.takes_turns:
+            stack.enter_context(
+                alternating([run.ask_for_turns(len(runs)) for run in runs]))
         for run in runs:
             run.begin()
         figures = [run.time(is_alone=len(runs) == 1) for run in runs]

@@ -66,7 +66,7 @@ class Job:
                  folder: Path) -> None:
         # Processes whose parent has died stay descendants.
         ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
-        self.folder = folder
+        self.folder, self.patience = folder, PATIENCE
         self.peak_mb = self.launcher_mb = 0.0  # all, and the launcher's part
         with open(folder / "output", "w") as output:
             self.launcher = subprocess.Popen(
@@ -92,7 +92,7 @@ class Job:
             self.fail(f"ended early, with exit status {status}")
 
     def wait_for(self, condition: Callable[[], object]) -> None:
-        limit = time.monotonic() + PATIENCE
+        limit = time.monotonic() + self.patience
         while True:
             status = self.launcher.poll()
             if condition():
@@ -100,7 +100,7 @@ class Job:
             if status is not None:
                 self.fail(f"ended early, with exit status {status}")
             if time.monotonic() > limit:
-                self.fail(f"no progress in {PATIENCE} s")
+                self.fail(f"no progress in {self.patience} s")
             time.sleep(0.2)
 
     def wait_for_end(self) -> None:

@@ -28,6 +28,7 @@ class Scene(NamedTuple):
     sample_seconds: float = 0
     seconds: float = 0         # that are timed of a loop without an end
     heat: str = ""             # scenes of one heat run side by side
+    takes_turns: bool = False  # only for a heat whose loops have an end
     policy: str = "balance"
     needs_newest: bool = False  # else Debian's PyTorch will do
     has_kills: bool = False
@@ -78,7 +79,8 @@ SCENES = {
     "half": Scene("cnn", [[1, 0.5]], 128, 100, "alone,ddp,by-hand,apart,ebsp",
                   evaluated=2, needs_newest=True, has_busy_loop=True),
     "lora": Scene("lora", [[1, 0.5]], 1, 12, script=WINDOWS, window=6,
-                  evaluated=2, needs_newest=True, has_busy_loop=True),
+                  evaluated=2, heat="lora", takes_turns=True,
+                  needs_newest=True, has_busy_loop=True),
     "cost": _EQUAL._replace(net="small-tensors", batch=8, steps=300,
                             contenders="ebsp", script=COST,
                             policy="balance:leave_out=0"),

@@ -49,14 +49,15 @@ def main() -> None:
     work.begin()
     time_step(work, joined, torch.autograd.backward)
     twin = Work(rank)  # after ebsp has looked for optimizers that it lacks
-    began, added = read_ancestors(), []
+    began, added, alone = read_ancestors(), [], []
     for _ in range(PLAN["steps"] - 1):
-        added.append(time_step(work, joined, torch.autograd.backward)
-                     - time_step(twin, plain, plain_backward))
+        own = time_step(work, joined, torch.autograd.backward)
+        alone.append(time_step(twin, plain, plain_backward))
+        added.append(own - alone[-1])
         work.machine.count(PLAN["batch"])
     seconds = median(added) + (read_ancestors() - began) / len(added)
     if ebsp.evaluates():
-        work.end(added_ms=1000 * seconds)
+        work.end(added_ms=1000 * seconds, plain_ms=1000 * median(alone))
 
 
 if __name__ == "__main__":

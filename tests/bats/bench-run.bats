@@ -49,7 +49,7 @@ memory policies growth zipline codecs codecs_cached own_data" ]
     local script options=0
     for script in "$bench"/run "$bench"/*.sh "$bench"/*.py; do
         # The others import these.
-        [[ $script != */@(script|race_job|race_heat|race_scenes|pages).py ]] || continue
+        [[ $script != */@(script|race_job|race_heat|race_scenes|race_turns|pages).py ]] || continue
         run "$script" --help
         [ "$status" -eq 0 ] || { echo "$script --help: $status" && return 1; }
         # shellcheck disable=SC2154 # set by run
