@@ -87,6 +87,7 @@ install_wheel() {
     expect 0 train lenet5-digits -r job --epochs 1 --set data.train=256
     python=$PWD/env/bin/python passes 2 arrays.py
     ls env/share/man/man1/ebsp.1
+    env/bin/python -m ebsp.selftest --help
 
     # A host without ebsp gets that of the wheel, and a joiner has the wheel.
     need_sshd
