@@ -92,6 +92,14 @@ write_library() {
 }
 
 # bats test_tags=slow
+@test "the steps in which a trainer tests the cut do not count as its speed" {
+    alone lightning lightning
+    equals_alone "$python" -m unchanged lightning lightning
+    jq_true -s 'map(select(.event == "push" and .rank == 0) | .untimed == 1)
+        | .[:4] == [true, true, true, false]' run/events.jsonl
+}
+
+# bats test_tags=slow
 @test "Fabric joins by itself or by a line, and only the lead saves" {
     alone fabric
     equals_alone "$python" -m unchanged fabric

@@ -94,6 +94,18 @@ def test_the_first_two_steps_of_a_size_are_not_timed():
     assert [x == _abi.COLLECT_UNTIMED for x in flags] == [1, 1, 0, 1, 0]
 
 
+def test_a_step_with_other_work_is_not_timed():
+    passes, flags = make_passes(), []
+    for key in range(4):
+        passes.deliver(make_cut(key))
+        if key == 2:
+            passes.spoil_time()
+        passes.begin_pass()
+        flags.append(passes.describe_step()["flags"])
+        passes.end_exchange()
+    assert [x == _abi.COLLECT_UNTIMED for x in flags] == [1, 1, 1, 0]
+
+
 def test_the_time_of_an_evaluation_is_reported_once():
     passes, times = make_passes(iter([100, 130]).__next__), []
     passes.go_away()

@@ -49,6 +49,7 @@ class Passes:
         self._away_since_ns = 0
         self._exchange_ns = self._exchange_since_ns = 0
         self._sizes: Counter[int] = Counter()
+        self._is_regular = True  # the step under way; see spoil_time
         self._largest = 1
 
     def is_between_steps(self) -> bool:
@@ -120,6 +121,11 @@ class Passes:
 
     def count_loading(self, ns: int) -> None:
         self._data_ns += ns
+
+    def spoil_time(self) -> None:
+        """The step under way has work that later ones lack, so its time must
+        not count as the speed of this worker."""
+        self._is_regular = False
 
     def deliver(self, cut: Cut) -> None:
         self.pending.append(cut)
@@ -225,7 +231,8 @@ class Passes:
         is_whole = all(cut.is_whole for cut in cuts)
         counts = [cut.count for cut in self.new if cut.count or not is_whole]
         n_further, self._n_further_samples = self._n_further_samples, 0
-        is_timed = self.new and not n_further and (
+        is_regular, self._is_regular = self._is_regular, True
+        is_timed = self.new and is_regular and not n_further and (
             len(self._sizes) > _MANY_SIZES
             or all(self._sizes[count] >= _UNTIMED_STEPS for count in counts))
         for count in counts:

@@ -79,6 +79,7 @@ class Planner:
         def test() -> Outcome:
             cut = run.passes.current
             assert cut
+            run.passes.spoil_time()
             return exact.CutTest(own, len(cut.own), window.load_part,
                                  run.generators, run.collectives,
                                  run.divisors).run()
