@@ -337,6 +337,13 @@ def test_unequal_shares_and_ever_fewer_later_passes_are_watched():
                 1, 2, 3, 8, 12, 18, 27, 30, 31, 32, 40, 60, 90, 135]
 
 
+def test_the_first_timed_pass_of_each_size_is_not_watched():
+    schedule = Schedule(spared=3)
+    assert [i for i in range(1, 40)
+            if schedule.takes(8 if i < 6 else 12, i >= 6)] == [
+                1, 2, 4, 6, 7, 9, 10, 15, 22, 33]
+
+
 def test_a_mean_may_be_over_groups():
     def compute(h, w):
         return F.cross_entropy(h[:, 0].reshape(-1, 3), LABELS[:2])

@@ -17,12 +17,11 @@ from .._client import Client, Entry
 from .._error import Error, is_out_of_memory
 from .._libraries import ddp
 from .._lockstep.group import Group, Place, Result
+from .._lockstep.passes import UNTIMED_STEPS
 from .divisors import Divisors
 from .reading import Batch, Reading
 from .shares import LEAST, Divider
 from .verdict import Verdict
-
-_UNTIMED_STEPS = 2  # of a new size, which compile code or choose kernels
 
 
 def _wait_for_device() -> None:
@@ -184,7 +183,7 @@ class Rank:
         size = max((batch.size for batch in self._new), default=1)
         self._sizes.update(set(counts))
         is_timed = not self._away_ns and all(
-            self._sizes[count] > _UNTIMED_STEPS for count in counts)
+            self._sizes[count] > UNTIMED_STEPS for count in counts)
         return {"batches": len(counts), "samples": sum(counts),
                 "total": size * self.group.size, "data_ns": self._data_ns,
                 "away_ns": self._away_ns, "exchange_ns": self._exchange_ns,

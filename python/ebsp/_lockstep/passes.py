@@ -15,7 +15,7 @@ from typing import Any, Callable, Iterator
 from .. import _abi
 from .cuts import Cut
 
-_UNTIMED_STEPS = 2  # of a new size, which compile code or choose kernels
+UNTIMED_STEPS = 2  # of a new size, which compile code or choose kernels
 _MANY_SIZES = 32  # with more of them a new size is the rule
 
 
@@ -234,7 +234,7 @@ class Passes:
         is_regular, self._is_regular = self._is_regular, True
         is_timed = self.new and is_regular and not n_further and (
             len(self._sizes) > _MANY_SIZES
-            or all(self._sizes[count] >= _UNTIMED_STEPS for count in counts))
+            or all(self._sizes[count] >= UNTIMED_STEPS for count in counts))
         for count in counts:
             self._sizes[count] += 1
         return {"batches": len(cuts), "samples": sum(counts) + n_further,

@@ -53,14 +53,21 @@ class Schedule:
     multiple of the share, so shares of a new size are watched, too. Further
     passes follow at a falling rate, since a term may begin after a warm-up."""
 
-    def __init__(self) -> None:
+    def __init__(self, spared: int = 0) -> None:
+        """Watching takes time, so it leaves out the pass with the number
+        `spared` among those of each size. The numbers begin with 1."""
         self._n_passes, self._next = 0, _FIRST_LATE_PASS
-        # The passes on equal and on unequal shares, by the size of the own.
+        self._spared = spared
+        self._seen: Counter[int] = Counter()  # passes, by the size of the share
+        # The watched ones on equal and on unequal shares, by that size.
         self._counts: tuple[Counter[int], ...] = Counter(), Counter()
 
     def takes(self, n_samples: int, is_unequal: bool) -> bool:
         """Comes once for each pass that could be watched."""
         self._n_passes += 1
+        self._seen[n_samples] += 1
+        if self._seen[n_samples] == self._spared:
+            return False
         counts = self._counts[is_unequal]
         if (counts[n_samples] < EXAMINED_PASSES
                 and sum(counts.values()) < 2 * EXAMINED_PASSES):

@@ -16,6 +16,7 @@ from torch.nn import Module
 from ... import _abi, _advice
 from ..._generators import Generators
 from ..._lockstep.cuts import Cut
+from ..._lockstep.passes import UNTIMED_STEPS
 from ..._lockstep.run import LockstepRun
 from .._noise import Noise
 from . import exact
@@ -39,7 +40,8 @@ class Verdict:
         self._run, self._group, self._model = run, run.group, model
         self._loader, self._noise = loader, Noise(generators)
         self._gathers, self._scalers = gathers, scalers
-        self._schedule = Schedule()
+        # The run plans the shares and estimates its gain from that pass.
+        self._schedule = Schedule(spared=UNTIMED_STEPS + 1)
         self._has_trainer = False  # which tests the cut before its passes
         self._needs_watch = False  # that test has left the next pass open
         self._has_cut = False
