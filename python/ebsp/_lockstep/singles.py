@@ -28,6 +28,7 @@ class Singles:
         self._n_stored = 0  # steps since the loader has ended
         self._began: float | None = None  # the first pass
         self._n_accumulated = 0  # mini-batches since the last step
+        self._is_tiny = False  # a share was, even if its worker rests by now
         self._gives_advice = True
 
     def expect_trainer(self) -> None:
@@ -86,12 +87,14 @@ class Singles:
         if self._passes.n_unstepped == 0:
             self._n_accumulated = 0
         self._n_accumulated += n_new
-        if (self._n_accumulated < 2 or self._group.size < 2
-                or not self._passes.has_optimizer):
+        if self._n_accumulated < 2 or not self._passes.has_optimizer:
             return
-        is_tiny = (min(map(len, cut.parts.values())) <= _TINY_SHARE
-                   and monotonic() - self._began > _LONG_SECONDS)
-        if is_tiny or not all(x[1] for x in self._group.cutter.latest):
+        has_idle = False
+        if self._group.size > 1:
+            self._is_tiny = min(map(len, cut.parts.values())) <= _TINY_SHARE
+            has_idle = not all(x[1] for x in self._group.cutter.latest)
+        if has_idle or (self._is_tiny
+                        and monotonic() - self._began > _LONG_SECONDS):
             self._group.warn(
                 "the script accumulates gradients, and each worker pays for a "
                 "pass on its share of every mini-batch: to give them whole "

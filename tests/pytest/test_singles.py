@@ -1,0 +1,32 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The advice for a loop that accumulates gradients of cut mini-batches."""
+from types import SimpleNamespace
+
+import pytest
+
+from ebsp._lockstep import singles
+from ebsp._lockstep.cuts import Cut
+from ebsp._lockstep.passes import Passes
+from fakes import Group
+
+
+@pytest.mark.parametrize("was_alone", [False, True])
+def test_the_advice_also_comes_after_the_other_has_left(was_alone,
+                                                        monkeypatch):
+    group, passes = Group(), Passes(lambda: 1, has_optimizer=True)
+    loop = singles.Singles(group, passes, None, None)
+
+    def accumulate(seconds, size):
+        monkeypatch.setattr(singles, "monotonic", lambda: seconds)
+        group.size = size
+        group.cutter = SimpleNamespace(latest=[(i, 1, 0) for i in range(size)])
+        parts = {i: range(i == 0) for i in range(size)}
+        for key in range(2):
+            passes.deliver(Cut(key, (), 1, parts, range(1), 1))
+            passes.end_pass(loop.begin_pass())
+        passes.count_step()
+
+    accumulate(1, 1 if was_alone else 2)
+    assert not group.warnings
+    accumulate(20, 1)
+    assert len(group.warnings) == (not was_alone)
