@@ -82,6 +82,9 @@ examines() {
     examines 'ebsp.windows(loader, N)'
     judges same 'as the script alone' -p balance -- \
         "$python" "$programs/verdict.py" weights
+    # A mini-batch of 1 is never cut.
+    judges same 'as the script alone' -p balance -- \
+        "$python" "$programs/verdict.py" single
 }
 
 # bats test_tags=slow

@@ -49,7 +49,8 @@ if "trainer" in sys.argv:
     trainer.train()
 else:
     opt = torch.optim.SGD(model.parameters(), 0.1)
-    loader = ebsp.join(model, opt, torch.utils.data.DataLoader(data, 8))
+    loader = ebsp.join(model, opt, torch.utils.data.DataLoader(
+        data, 1 if habit == "single" else 8))
     if habit in ("scaler", "overflow"):
         scaler = torch.amp.GradScaler("cpu")
         for step, batch in enumerate(loader):

@@ -79,7 +79,7 @@ class Verdict:
         """Comes before the pass."""
         if self._noise.is_looking and self._group.client.memory.workers > 1:
             self._name_exceptions()
-        if not (self._has_cut or self._run.is_whole()):
+        if not self._has_cut and self._is_divided():
             self._has_cut = True
             self._examine_layers()
         # The mean of a share has larger gradients, which overflow sooner.
@@ -93,6 +93,12 @@ class Verdict:
             self._watch(losses, cut, gathers=n_uses < self._n_uses)
         elif self._run.is_whole() and not self._has_cut:
             self._group.judge(_abi.REPORT_SAME)
+
+    def _is_divided(self) -> bool:
+        """Whether no worker has all rows of the mini-batch under way."""
+        cut = self._run.passes.current
+        return not (self._run.is_whole()
+                    or cut and cut.n_rows in map(len, cut.parts.values()))
 
     def _name_exceptions(self) -> None:
         """What is as with another seed draws no warning."""
