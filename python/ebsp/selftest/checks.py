@@ -163,8 +163,10 @@ class Checks:
         finding = (f"{gain:.2f} times as fast as alone ({1e3 * alone:.0f} ms "
                    "a step); the run's estimate from its start: "
                    f"{claimed[-1] if claimed else 'none'}")
-        # Without a GPU the script alone has the same processors as the run.
-        return _expect(gain >= _LEAST_GAIN or not self._n_gpus, finding)
+        if not self._n_gpus:
+            return (f"{finding}; not judged, because without a GPU the script "
+                    "alone has the same processors")
+        return _expect(gain >= _LEAST_GAIN, finding)
 
 
 CHECKS: dict[str, Callable[[Checks], str]] = {x.__name__: x for x in (
