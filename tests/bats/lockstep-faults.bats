@@ -168,7 +168,7 @@ counts() {
 
 @test "a worker that rests has no empty epoch, and gets the final state" {
     EXPECTS_BATCHES=1 trains 0 -n 2 -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=4"
-    stderr_has "does not make the run faster"
+    stderr_has "does not seem to make the run faster"
     cmp model model-1
     equals_alone
 }

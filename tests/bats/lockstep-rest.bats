@@ -44,7 +44,7 @@ last_pusher() { jq -s 'map(select(.event == "push"))[-1].rank' run/events.jsonl;
 @test "balance goes on without a slow lead, and the only worker has checkpoints" {
     passes 2 "resting.py --slow 0 --steps 40" -p balance
     stderr_has "takes over the lead from worker 0"
-    stderr_has "worker 0 ($(hostname)) does not make the run faster"
+    stderr_has "worker 0 ($(hostname)) does not seem to make the run faster"
     all_equal_alone --steps 40
     expect 0 replay run
     expect 0 chaos --check run

@@ -77,9 +77,9 @@ explain_rest(const struct worker_slot *w)
     if (l->is_whole && most > 0 && most < l->total)
         return "has no room for a whole mini-batch";
     if (l->has_accumulated)
-        return "does not make the run faster";
-    return "does not make the run faster, but might with larger mini-batches "
-           "or with several in a step (ebsp.windows)";
+        return "does not seem to make the run faster";
+    return "does not seem to make the run faster, but might with larger "
+           "mini-batches or with gradient accumulation";
 }
 
 /* Each rest is twice as long as the one before, because a return costs a state
