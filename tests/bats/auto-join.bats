@@ -139,6 +139,27 @@ write_library() {
 }
 
 # bats test_tags=slow
+@test "a resumed loop without a line says that it has missed steps" {
+    need_newest_python
+    cat >train.py <<'EOF'
+import sys, torch, accelerate
+own, model = accelerate.Accelerator(cpu=True), torch.nn.Linear(1, 1)
+model, opt, loader = own.prepare(
+    model, torch.optim.SGD(model.parameters(), 0.1),
+    torch.utils.data.DataLoader(torch.ones(8, 1), 4))
+for _ in range(int(sys.argv[1])):
+    for x in loader:
+        own.backward(model(x).mean())
+        opt.step()
+EOF
+    expect 0 run -r run -n 1 -p balance -- "$python" train.py 1
+    json_true run/summary.json '.verdict.result == "same"'
+    expect 0 run --resume run -- "$python" train.py 2
+    stderr_has "begin that count at"
+    stdout_has "result: not checked, because the lead's script has missed steps"
+}
+
+# bats test_tags=slow
 @test "a loss may take the number of processes from a copy" {
     alone counts
     equals_alone "$python" -m unchanged counts

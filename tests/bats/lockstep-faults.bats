@@ -43,10 +43,11 @@ counts() {
 @test "the others take over a lost worker's samples, and it comes back equal" {
     order die 1 6
     order await 0 12
-    trains 0 -n 2
+    SUMS=1 trains 0 -n 2
     cmp model model-1
     diff <(seq -f '6 %g' 0 59) <(sort -n trained | uniq -c | sed 's/^ *//')
     json_true run/summary.json '.workers_lost == 1 and .samples == 360'
+    stderr_has "the total of an epoch from ebsp.sum is too small"
     counts 360 0
     sed -i '/drawn_samples/s/"value":360/"value":361/' run/events.jsonl
     expect 1 chaos --check run
@@ -112,9 +113,10 @@ counts() {
     [ ! -e model ]
     expect 3 run --resume run -p bsp
     stderr_has "has divided them"
-    RATE=0.5 GAMMA=0.1 expect 0 run --resume run -n 2
+    SUMS=1 RATE=0.5 GAMMA=0.1 expect 0 run --resume run -n 2
     stderr_has "checkpoint hold: lr=0.01 in place of 0.5"
     stderr_has "gamma=0.7 in place of 0.1"
+    stderr_has "the total of an epoch from ebsp.sum is too small"
     stderr_has 'param_groups[0]["lr"] = x'
     json_true run/summary.json '.samples == 360'
     counts 360 0

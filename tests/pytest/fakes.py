@@ -31,7 +31,7 @@ def draw_shares(rng, ranks):
 class Group:
     """Worker 0. `others` has what the other workers give to a gather."""
 
-    rank = 0
+    rank = n_departures = 0
 
     def __init__(self, *others):
         self.others, self.warnings = others, []

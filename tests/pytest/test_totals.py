@@ -52,6 +52,20 @@ def test_a_division_without_a_sum_gets_one_warning(sums):
     assert len(group.warnings) == (not sums)
 
 
+@pytest.mark.parametrize("is_resumed", [False, True])
+@pytest.mark.parametrize("n_lost", [0, 1])
+def test_a_total_that_lacks_a_part_gets_a_warning(is_resumed, n_lost):
+    group = Group()
+    totals = Totals(group)
+    group.n_departures = 5
+    totals.begin_epoch(is_partial=is_resumed)
+    group.n_departures += n_lost
+    totals.sum(1, is_in_loop=True)
+    assert not group.warnings
+    totals.sum(1, is_in_loop=False)
+    assert len(group.warnings) == (is_resumed or n_lost)
+
+
 def test_dealt_workers_send_their_numbers_in_the_order_of_the_keys():
     sent = []
 

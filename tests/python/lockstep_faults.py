@@ -28,6 +28,7 @@ GAMMA = float(os.environ.get("GAMMA", 0.7))
 LOADERS = int(os.environ.get("LOADERS", 0))  # processes
 STOPS_EARLY = "STOPS_EARLY" in os.environ
 EXPECTS_BATCHES = "EXPECTS_BATCHES" in os.environ
+SUMS = "SUMS" in os.environ  # a total after each epoch
 
 
 def is_due(what):
@@ -90,6 +91,8 @@ def main():
             if i + 1 == LEAVE:
                 break
         assert n_batches or not EXPECTS_BATCHES
+        if SUMS:
+            ebsp.sum(n_batches)
         schedule.step()
         if is_due("fill-evaluating"):
             raise RuntimeError("CUDA error: CUBLAS_STATUS_ALLOC_FAILED")

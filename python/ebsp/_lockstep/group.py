@@ -107,6 +107,8 @@ class Group:
         self.lead = -1
         self.size = 0
         self.n_changes = 0  # results in which a member has entered
+        self.n_departures = 0  # results in which one was gone
+        self._ranks: frozenset[int] = frozenset()
         self.ahead = 0  # the most mini-batches that a member prefetches
 
     @property
@@ -292,6 +294,8 @@ class Group:
             self.lead, self.ahead = members.lead, members.ahead
             self.size, self.steps = len(members.ranks), max(r.steps, 1)
             self.n_changes += len(members.notes) < self.size
+            self.n_departures += not self._ranks <= members.ranks
+            self._ranks = members.ranks
             self.overlap = min(r.overlap, self.steps - 1)
         return Result(
             flags, r.from_, members.shares, members.notes, _view(r.state),

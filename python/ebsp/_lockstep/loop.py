@@ -8,8 +8,8 @@ import threading
 import time
 from typing import Any, Iterable, Iterator, Protocol
 
-from .. import _abi
-from .._error import Error, Lost
+from .. import _abi, _advice
+from .._error import PACKAGE, Error, Lost
 from .epochs import Epochs
 from .feeds import Feed
 from .group import Group
@@ -119,7 +119,10 @@ class Loop:
         self._n_earlier_passes = passes.n_begun
         self._n_taken_before = 1
         self._reader = reader or self._singles
+        self._totals.begin_epoch(
+            is_partial=self._is_entered_late and self._membership.is_resumed)
         self._go_live()
+        self._check_own_count()
         # A newcomer may wait for this place, so it serves even if gradients of
         # the last epoch still wait for their step.
         if not is_entry and passes.n_passes == 0:
@@ -159,7 +162,22 @@ class Loop:
             self._group.warn(
                 f"the script has entered an epoch in its middle, and {outcome}"
                 "; write `enumerate(loader, ebsp.position())`")
+        self._check_own_count()
         self._epochs.note_end(0 if passes.is_exhausted else passes.n_computed)
+
+    def _check_own_count(self) -> None:
+        """A loop that has joined by itself cannot ask for the run's steps, and
+        the lead's script decides when the run ends."""
+        if (PACKAGE != "ebsp" and not self._has_trainer and self._group.leads
+                and not self._membership.is_founder
+                and any(self._replica.steps)):
+            line = _advice.for_loop("begin that count at `ebsp.steps()`")
+            self._group.judge(_abi.REPORT_UNCHECKED,
+                              "the lead's script has missed steps of the run")
+            self._group.warn(
+                "the lead's script has missed steps of the run: if it counts "
+                "steps to end the training or to name its checkpoints, it "
+                f"trains too long and replaces older ones; {line}")
 
     # ---- mini-batches ----
 

@@ -37,7 +37,7 @@ class Membership:
         self.is_founder = False  # it has been a member since the run began
         self._has_diverged = False  # its generators, from those of the lead
         self._n_astray = 0
-        self._is_resumed = False  # its last state came from a checkpoint
+        self.is_resumed = False  # its last state came from a checkpoint
 
     @property
     def is_live(self) -> bool:
@@ -187,7 +187,7 @@ class Membership:
         group.cutter.announce(result.first, result.shares)
         if self._feed:
             self._feed.load(state["feed"])
-        self._is_resumed = not has_members
+        self.is_resumed = not has_members
         self._compare_settings(state)
         replica.read_values(result.sum)
         replica.load(_tree.unpack(result.state)["replica"], False,
@@ -198,7 +198,7 @@ class Membership:
 
     def _compare_settings(self, state: dict[str, Any]) -> None:
         """A resumed run may have a new command."""
-        if self._is_resumed and (
+        if self.is_resumed and (
                 warning := self._replica.compare_settings(state["replica"])):
             self._group.warn(warning)
 

@@ -18,6 +18,12 @@ class Totals:
         self._since_sum = self._since_mean = 1
         self._has_summed = self._has_averaged = True
         self._division: str | None = None  # that no ebsp.sum has followed yet
+        self._is_partial = False  # the epoch began before a resume
+        self._n_departures = 0  # of the group, when the epoch began
+
+    def begin_epoch(self, is_partial: bool) -> None:
+        self._is_partial = is_partial
+        self._n_departures = self._group.n_departures
 
     def note_division(self, place: str) -> None:
         """After an epoch the script divides by its length there."""
@@ -50,7 +56,14 @@ class Totals:
         sum adds nothing."""
         self._has_summed, self._division = True, None
         adds = self._since_sum > 0 or not is_in_loop
-        return self._combine("ebsp.sum()", x, int(adds), is_mean=False)
+        total = self._combine("ebsp.sum()", x, int(adds), is_mean=False)
+        if not is_in_loop and (self._is_partial or self._n_departures
+                               < self._group.n_departures):
+            self._group.warn(
+                "the total of an epoch from ebsp.sum is too small, because a "
+                "worker has left with its part or the run was resumed: for a "
+                "mean, count the samples too and divide by their ebsp.sum")
+        return total
 
     def mean(self, x: Any) -> Any:
         self._has_averaged = True
