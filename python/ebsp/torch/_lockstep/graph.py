@@ -58,7 +58,7 @@ class Schedule:
         `spared` among those of each size. The numbers begin with 1."""
         self._n_passes, self._next = 0, _FIRST_LATE_PASS
         self._spared = spared
-        self._seen: Counter[int] = Counter()  # passes, by the size of the share
+        self._seen: Counter[int] = Counter()  # passes, by their own size
         # The watched ones on equal and on unequal shares, by that size.
         self._counts: tuple[Counter[int], ...] = Counter(), Counter()
 
