@@ -107,7 +107,7 @@ class Group:
         self.lead = -1
         self.size = 0
         self.n_changes = 0  # results in which a member has entered
-        self.n_departures = 0  # results in which one was gone
+        self.n_departures = 0  # results in which a member has left
         self._ranks: frozenset[int] = frozenset()
         self.ahead = 0  # the most mini-batches that a member prefetches
 

@@ -28,7 +28,8 @@ class Singles:
         self._n_stored = 0  # steps since the loader has ended
         self._began: float | None = None  # the first pass
         self._n_accumulated = 0  # mini-batches since the last step
-        self._is_tiny = False  # a share was, even if its worker rests by now
+        # The smallest share of the last mini-batch with several members.
+        self._is_tiny = False
         self._gives_advice = True
 
     def expect_trainer(self) -> None:
