@@ -28,7 +28,7 @@ class Singles:
         self._n_stored = 0  # steps since the loader has ended
         self._began: float | None = None  # the first pass
         self._n_accumulated = 0  # mini-batches since the last step
-        # The smallest share of the last mini-batch with several members.
+        # Whether the last mini-batch with several members had a tiny share.
         self._is_tiny = False
         self._gives_advice = True
 
