@@ -196,13 +196,37 @@ load ../tools/rogue
     blobs_job job.json '.optimizer.lr = 0.002 | .assignment.type = "iid"'
     # in the middle of a round, its delta, an order without steps, before a mix
     for spec in 2/local:steps=8,cycle=0.5 8/local:steps=8,cycle=0.5 \
-        2/local:steps=400,cycle=0.5 2/local:threshold=1e6 2/blend:refresh=0.5; do
+        2/local:steps=400,cycle=0.5 2/blend:refresh=0.5; do
         echo "$spec"
         rogue_train "nan-norm,n=${spec%/*}" -q -p "${spec#*/}" --pace 1
         json_true run/summary.json '.samples == 1920 and .workers_lost == 0'
         events_of retry 'length == 1'
         replays
     done
+}
+
+@test "the steps before a rejected report of a distance are done again" {
+    blobs_job job.json '.optimizer.lr = 0.002 | .assignment.type = "iid"'
+    # Worker 0 is held back, because the round ends with its last mini-batch.
+    # shellcheck disable=SC2154 # rogue.bash sets it
+    bg log ebsp train job.json -q -r run -p local:threshold=1e6 --pace 1 --slow 0:100000 \
+        --hosts local,127.0.0.2 --ssh "$rogue_program nan-norm,n=2"
+    pid=$!
+    wait_for run/events.jsonl '"reject","rank":1'
+    ebsp ctl run slow 0:1
+    finish "$pid" 60
+    json_true run/summary.json '.samples == 1920 and .workers_lost == 0'
+    events_of retry 'length == 1'
+    replays
+}
+
+@test "a worker that gives a mix a model that is not finite is lost" {
+    blobs_job job.json '.optimizer.lr = 0.002 | .assignment.type = "iid"'
+    # Its first report ends the round, so its second order asks for the model.
+    rogue_train nan-norm,n=2 -q -p local:threshold=1e-12 --pace 1
+    lost 1 'its model is not finite'
+    json_true run/summary.json '.samples == 1920 and .workers_lost == 1'
+    replays
 }
 
 # Begins a run whose first mix waits for worker 0, which is stopped.
