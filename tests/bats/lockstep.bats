@@ -31,6 +31,25 @@ equals_alone() {
     equals_alone 2 tokens
 }
 
+# bats test_tags=core
+@test "gradients keep the graph that create_graph has given them" {
+    equals_alone 2 curved
+}
+
+@test "a parameter that the script has shrunk is not broadcast into the sum" {
+    needs torch
+    cat >train.py <<'EOF'
+import torch, ebsp.torch as ebsp
+model = torch.nn.ParameterList([torch.ones(3)])
+ebsp.join(model, None)
+model[0].data = torch.ones(1)
+(model[0] * ebsp.share(torch.ones(4, 1))).mean().backward()
+EOF
+    run_ebsp run -r run -n 2 -p balance --on-worker-loss abort -- "$python" train.py
+    [ "$status" -ne 0 ]
+    stderr_has 'a tensor of the shape [3] has become [1]'
+}
+
 @test "a summed loss in a loop that reads ahead" {
     equals_alone 2 ahead
 }

@@ -280,6 +280,19 @@ def stored(ebsp):
     return list(model.parameters())
 
 
+def curved(ebsp):
+    """The gradients keep their graph, as for an optimizer of second order."""
+    model = network(700)
+    opt = torch.optim.SGD(model.parameters(), 0.001)
+    for x, y in ebsp.join(model, opt, DataLoader(data(), 16)):
+        opt.zero_grad(set_to_none=True)
+        F.mse_loss(model(x), y).backward(create_graph=True)
+        torch.autograd.grad(sum(p.grad.sum() for p in model.parameters()),
+                            list(model.parameters()))
+        opt.step()
+    return list(model.parameters())
+
+
 def train(case, ebsp):
     torch.manual_seed(3)
     return [x.detach().clone() for x in globals()[case](ebsp)]

@@ -13,7 +13,6 @@ holds.
 from __future__ import annotations
 
 from collections import deque
-from operator import attrgetter
 from time import monotonic
 from typing import Any, Callable, Container, Mapping, NamedTuple
 
@@ -37,8 +36,6 @@ _MANY_FLOATS = 1 << 20
 _POLL_MS = 1  # while both a bucket and a sum are awaited
 _N_HELD = 2  # buckets that stay on the device when their memory is needed
 
-_is_watched = attrgetter("requires_grad")
-
 
 class _Bucket(NamedTuple):
     parts: list[Part]
@@ -53,7 +50,8 @@ def _can_split(tensor: Tensor) -> bool:
 
 class Buckets:
     """Each pass calls `forget_pass`, perhaps `begin_pass`, and `end_pass`. An
-    exchange calls `send` and `end`, and sums may arrive between these."""
+    exchange calls `send` and `end` under torch.no_grad(), and sums may arrive
+    between these."""
 
     def __init__(self, group: Group, tensors: Tensors, memory: Mapped) -> None:
         self._group, self._client, self._memory = group, group.client, memory
@@ -64,7 +62,6 @@ class Buckets:
         self._size = _FIRST_FLOATS  # of a bucket in the next pass
         self._fitting_size = _FIRST_FLOATS  # for the time that passes take
         self._hooks: dict[int, Callable[[], None]] = {}  # what removes each
-        self._are_plain = False  # the gradients of the exchange under way
         self._has_repeats = False  # a pass adds to a gradient more than once
         self._began = monotonic()
         self._forget()
@@ -285,12 +282,10 @@ class Buckets:
         dense. `targets` includes `gradients`, and sums may go into it from now
         on."""
         memory = self._memory
-        self._are_plain = not (self._has_complex
-                               or any(map(_is_watched, targets.values())))
         if self._is_stale or not (self.moved or self._are_unchanged()):
             memory.finish()
             self._forget()
-            memory.write({**self._as_plain(gradients), **levels})
+            memory.write({**self._as_real(gradients), **levels})
             memory.finish()
             return _abi.COLLECT_RESEND
         self._targets, self._is_pushed = targets, bool(gradients)
@@ -298,7 +293,7 @@ class Buckets:
             self._gates.append((list(self._seen), memory.mark_work()))
             gradients = {i: x for i, x in gradients.items()
                          if i not in self._seen or i in self._filling}
-        memory.write({**self._as_plain(gradients), **levels})
+        memory.write({**self._as_real(gradients), **levels})
         if self._leaving or self._announced:
             self._leave([])
             self._await_buckets()
@@ -362,13 +357,12 @@ class Buckets:
 
     def end(self, result: Result, targets: Mapping[int, Tensor]) -> None:
         """Begins to read what `targets` still lack of the result. If that does
-        not count, the gradients become the own ones again. A target that
-        `send` has not had must not require a gradient."""
+        not count, the gradients become the own ones again."""
         memory = self._memory
         if self._read and (not result.counts or result.sum != self._sum):
             memory.finish()
             if not result.counts and self._is_pushed:
-                memory.read(self._client.memory.push, self._as_plain(
+                memory.read(self._client.memory.push, self._as_real(
                     {i: self._targets[i] for i in self._read}))
             self._read = {}
         if self.moved and not result.counts:
@@ -380,7 +374,7 @@ class Buckets:
             self._read_parts(result.sum, {i: n_floats for i in self._read
                                           if i in targets})
             targets = {i: x for i, x in targets.items() if i not in self._read}
-        memory.read(result.sum, self._as_plain(targets))
+        memory.read(result.sum, self._as_real(targets))
         self._choose_size(result)
         self._forget()
 
@@ -394,9 +388,7 @@ class Buckets:
                      and not self._memory.is_asynchronous)
         self._size = max(self._fitting_size, _MANY_FLOATS if wants_few else 0)
 
-    def _as_plain(self,
-                  tensors: Mapping[int, Tensor]) -> Mapping[int, Tensor]:
-        """Most gradients are real and unwatched as they are."""
-        if self._are_plain:
+    def _as_real(self, tensors: Mapping[int, Tensor]) -> Mapping[int, Tensor]:
+        if not self._has_complex:
             return tensors
         return {i: as_real(x) for i, x in tensors.items()}

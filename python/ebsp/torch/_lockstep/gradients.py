@@ -7,6 +7,7 @@ and afterwards `grad` is what it would be alone.
 """
 from __future__ import annotations
 
+from functools import lru_cache
 from itertools import compress
 from operator import attrgetter
 from typing import Any, Callable, Sequence
@@ -27,7 +28,14 @@ from .queue import Queue
 from .scalers import Scalers
 from .tensors import Tensors
 
-_get_grad = attrgetter("grad")
+_get_grad, _is_sparse = attrgetter("grad"), attrgetter("is_sparse")
+
+
+@lru_cache(maxsize=4)
+def _mark(numbers: tuple[int, ...], n: int) -> bytes:
+    """Of `n` bytes, those with these numbers are true. Most steps have the
+    same gradients as the last."""
+    return bytes(map(set(numbers).__contains__, range(n)))
 
 
 class Gradients:
@@ -200,28 +208,37 @@ class Gradients:
             self._put_back()
 
     def _exchange(self) -> None:
-        buckets, n = self._buckets, len(self._parameters)
-        present = bytearray(len(self._tensors.entries))
-        dense = {i: x for i, x in self._new.items() if not x.is_sparse}
-        levels = {}
-        if self._scale:
-            levels = {i: as_real(level.get())
-                      for i, level in enumerate(self._tensors.buffers, n)
-                      if level.has_changed()}
-            for i in self._new.keys() - dense.keys():
-                self._memory.write_sparse(i, self._new[i])
-            for i in (*self._new, *buckets.moved, *levels):
-                present[i] = True
-        flags = buckets.send(dense if self._scale else {}, levels, dense)
+        dense = self._find_dense()
+        with torch.no_grad():
+            present, flags = self._send(dense)
         scale = self._scale / self._scalers.get_divisor()
         # Until here the device has mostly computed, as it would alone.
         with self._steps.exchanging():
-            result = self._steps.exchange(bytes(present), scale, flags)
+            result = self._steps.exchange(present, scale, flags)
             self.n_exchanges += 1
             with torch.no_grad():
                 self._finish_gradients(result, dense)
         self._scalers.check_gradients()
         self._divisors.check_missed()
+
+    def _find_dense(self) -> dict[int, Tensor]:
+        if any(map(_is_sparse, self._new.values())):
+            return {i: x for i, x in self._new.items() if not x.is_sparse}
+        return self._new.copy()
+
+    def _send(self, dense: dict[int, Tensor]) -> tuple[bytes, int]:
+        """Returns which tensors the push has, and flags for the call."""
+        n_entries = len(self._tensors.entries)
+        if not self._scale:
+            return bytes(n_entries), self._buckets.send({}, {}, dense)
+        levels = {i: as_real(level.get()) for i, level
+                  in enumerate(self._tensors.buffers, len(self._parameters))
+                  if level.has_changed()}
+        if len(dense) < len(self._new):
+            for i in self._new.keys() - dense.keys():
+                self._memory.write_sparse(i, self._new[i])
+        present = _mark((*self._new, *self._buckets.moved, *levels), n_entries)
+        return present, self._buckets.send(dense, levels, dense)
 
     def _finish_gradients(self, result: Result,
                           dense: dict[int, Tensor]) -> None:
@@ -239,6 +256,15 @@ class Gradients:
         if not result.counts:
             self._buckets.end(result, {})
             return
+        targets, n = dense, len(self._parameters)
+        if (len(dense) < len(self._new)
+                or result.present[:n] != _mark(tuple(dense), n)):
+            targets = self._find_targets(result, dense)
+        self._buckets.end(result, {**targets, **self._take_levels(result)})
+
+    def _find_targets(self, result: Result,
+                      dense: dict[int, Tensor]) -> dict[int, Tensor]:
+        """The sum has other gradients than `dense`, or some are sparse."""
         targets = dict(dense)
         summed = set(compress(range(len(self._parameters)), result.present))
         for i in self._new.keys() - summed:
@@ -247,8 +273,7 @@ class Gradients:
         for i in summed - dense.keys():
             if (target := self._take_other(i, result)) is not None:
                 targets[i] = target
-        targets.update(self._take_levels(result))
-        self._buckets.end(result, targets)
+        return targets
 
     def _take_other(self, i: int, result: Result) -> Tensor | None:
         """The parameter has no dense new gradient on the device. Returns a

@@ -4,7 +4,7 @@ vector, so that a small GPU has its memory for its share."""
 from __future__ import annotations
 
 from functools import lru_cache
-from typing import Mapping, Protocol, Sequence
+from typing import Mapping, NamedTuple, Protocol
 
 import torch
 from torch import Tensor
@@ -17,6 +17,15 @@ from .._memory import split, vector_at
 # otherwise than rows of zeros. A sum is -0 only if all its terms are.
 _ABSENT = -0.0
 _ADDED_FLOATS = 1 << 20  # that are on the device at a time
+# So many choices of tensors are remembered, as most steps repeat the last.
+_N_CHOICES = 32
+
+
+class _Choice(NamedTuple):
+    """Some tensors of a vector."""
+
+    views: list[Tensor]
+    sizes: list[int]
 
 
 class Mark(Protocol):
@@ -42,7 +51,8 @@ class _Passed:
 
 class Mapped:
     """Its copies are done when they return, but those of a subclass only after
-    `finish` or a mark. The tensors are real, and do not require gradients."""
+    `finish` or a mark. The tensors are real, and autograd must not record the
+    copies."""
 
     is_asynchronous = False
 
@@ -50,14 +60,13 @@ class Mapped:
         self._client = client
         self._push = client.memory.push
         self._shapes = [tuple(shape) for _, shape in client.layout]
+        self._choose = lru_cache(maxsize=_N_CHOICES)(self._make_choice)
         self.views = lru_cache(maxsize=None)(
             lambda address: split(client, vector_at(client, address)))
 
     def write(self, tensors: Mapping[int, Tensor]) -> None:
         """Copies dense tensors, behind the device's work so far."""
-        self._check(tensors)
-        views = self.views(self._push)
-        copy_all([views[i] for i in tensors], list(tensors.values()))
+        copy_all(self._check(tensors).views, list(tensors.values()))
 
     def write_rows(self, i: int, tensor: Tensor, rows: slice) -> None:
         self._check({i: tensor})
@@ -74,8 +83,8 @@ class Mapped:
         caller must know that the device is done with their tensors."""
 
     def read(self, address: int, tensors: Mapping[int, Tensor]) -> None:
-        views = self.views(address)
-        copy_all(list(tensors.values()), [views[i] for i in tensors])
+        copy_all(list(tensors.values()),
+                 self._choose(address, tuple(tensors)).views)
 
     def read_rows(self, address: int, i: int, tensor: Tensor,
                   rows: slice) -> None:
@@ -110,11 +119,19 @@ class Mapped:
     def finish(self) -> None:
         """Waits for the copies, and for all other work of the device."""
 
-    def check_shapes(self, tensors: Sequence[Tensor]) -> None:
-        self._check(dict(enumerate(tensors)))
+    def _make_choice(self, address: int, numbers: tuple[int, ...]) -> _Choice:
+        views = [self.views(address)[i] for i in numbers]
+        return _Choice(views, list(map(Tensor.numel, views)))
 
-    def _check(self, tensors: Mapping[int, Tensor]) -> None:
-        """A copy would broadcast a tensor whose shape a script has changed."""
+    def _check(self, tensors: Mapping[int, Tensor]) -> _Choice:
+        """Returns their places in the push. A copy would broadcast a tensor
+        that a script has shrunk. Sizes are quicker to compare than shapes."""
+        choice = self._choose(self._push, tuple(tensors))
+        if list(map(Tensor.numel, tensors.values())) != choice.sizes:
+            self.check_shapes(tensors)
+        return choice
+
+    def check_shapes(self, tensors: Mapping[int, Tensor]) -> None:
         for i, tensor in tensors.items():
             if tensor.shape != self._shapes[i]:
                 raise ValueError(

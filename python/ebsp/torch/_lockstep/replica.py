@@ -144,14 +144,14 @@ class Replica:
         return self._memory.views(address)
 
     def write_values(self) -> None:
-        values = self._tensors.values()
+        values = dict(enumerate(self._tensors.values()))
         self._memory.check_shapes(values)
-        self._memory.write(dict(enumerate(values)))
+        self._memory.write(values)
         self._memory.finish()
 
     def read_values(self, address: int) -> None:
         values = dict(enumerate(self._tensors.values()))
-        self._memory.check_shapes(list(values.values()))
+        self._memory.check_shapes(values)
         for i, view in enumerate(self._memory.views(address)):
             if values[i].dtype == torch.float64 and (
                     values[i].cpu().float().equal(view)):
