@@ -230,6 +230,27 @@ test_short_noisy_runs(void)
        n_wrong);
 }
 
+/* Steps that are slow by chance before a change of the shares look like a fixed
+ * cost, which makes their worker seem the fastest. */
+static void
+test_alike_workers(void)
+{
+    struct run r = cut(0, 0.001);
+
+    r.machine[0].sample_s = 0.001;
+    r.machine[0].step_s = 0.003;
+    make_steps(&r, 3, 32, 32);
+    r.machine[0].step_s = 0;
+    make_steps(&r, 97, 64, 64);
+    expect(&r, 0, (3 * 64 + 97 * 128) * 0.001, 0.03, "two that are alike");
+
+    r = cut(0, 0.001);
+    r.machine[0].sample_s = 0.0011;
+    make_steps(&r, 3, 32, 32);
+    make_steps(&r, 97, 64, 64);
+    expect(&r, 1, (3 * 64 + 97 * 128) * 0.001, 1e-6, "one is a tenth slower");
+}
+
 static void
 test_other_work(void)
 {
@@ -326,6 +347,7 @@ main(void)
     test_cut();
     test_accumulation();
     test_short_noisy_runs();
+    test_alike_workers();
     test_other_work();
     test_words();
     test_emulation();

@@ -11,11 +11,14 @@
 #define OPTIMIZER_PASSES 0.5
 /* A member has evaluated if it has done this share of the most that any has. */
 #define EVALUATED 0.25
+/* Workers are alike if their speeds in the run differ by at most this share. */
+#define ALIKE 0.05
 
 struct gain_worker {
     struct alone cut;   /* a size is the samples of a pass */
     struct alone whole; /* a size is the passes of a step */
     double samples;     /* of all members, in its timed steps */
+    double own_samples; /* its part of these */
     double train_s;     /* in passes that have counted */
     double away_s;      /* of the evaluations that it has timed for all */
 
@@ -70,8 +73,10 @@ time_passes(struct gain_worker *w, const struct gain_step *s,
 
     if (p->is_timed || w->samples == 0)
         w->speed = x.size * passes / p->train_s;
-    if (p->is_timed)
+    if (p->is_timed) {
         w->samples += (double)s->samples;
+        w->own_samples += own;
+    }
     if (!s->is_whole) {
         alone_add(&w->cut, &x);
         return;
@@ -155,6 +160,7 @@ struct pace {
     double sample_s; /* for each sample of the run; 0: unknown */
     double once_s;   /* for its warm-up and pauses */
     double fixed_s;  /* of its time in the run */
+    double speed;    /* in the run, as samples in a second */
     bool is_bound;
 };
 
@@ -174,9 +180,30 @@ get_pace(const struct gain_worker *w)
                                    fmax(w->cut.warm_up_s, w->whole.warm_up_s),
                          .fixed_s = w->train_s * (cut.fixed_s + whole.fixed_s) /
                                     (cut.own_s + whole.own_s),
+                         .speed = w->own_samples / (cut.own_s + whole.own_s),
                          .is_bound = cut.seconds > whole.seconds
                                          ? cut.is_bound
                                          : whole.is_bound};
+}
+
+/* Among workers that are alike, the one that seems fastest is the one whose
+ * estimate is too low by chance.  So this returns the mean of their times for a
+ * sample. */
+static double
+average_alike(const struct gain_meter *m, const struct pace *best)
+{
+    double sum = 0, n = 0;
+
+    for (uint32_t i = 0; i < m->n_workers; i++) {
+        struct pace p = get_pace(m->worker[i]);
+
+        if (p.sample_s > 0 && p.is_bound == best->is_bound &&
+            fabs(p.speed - best->speed) <= ALIKE * best->speed) {
+            sum += p.sample_s;
+            n++;
+        }
+    }
+    return n > 0 ? sum / n : best->sample_s;
 }
 
 struct gain
@@ -201,7 +228,7 @@ gain_meter_estimate(const struct gain_meter *m)
     }
     if (best.sample_s == 0 || m->seconds <= 0)
         return g;
-    g.times = (work * best.sample_s + best.once_s) / m->seconds;
+    g.times = (work * average_alike(m, &best) + best.once_s) / m->seconds;
     g.is_bound = best.is_bound;
     for (int k = 0; k < GAIN_LOSSES; k++)
         g.lost[k] = m->lost_s[k] / m->present_s;
