@@ -8,6 +8,11 @@
 #define PLAUSIBLE 1.1 /* times the expected time, for a step of a new size */
 #define SMOOTHING 0.25
 
+/* split() takes workers for equal if their errors explain the difference.  A
+ * worker that has earned a larger share must not lose it to a few unsteady
+ * steps, so its error counts only up to this. */
+#define MOST_ERROR 0.025
+
 /* ---- pushes -------------------------------------------------------------- */
 
 /* With local steps a push stands for several windows. */
@@ -74,7 +79,8 @@ lockstep_forget_times(struct balance *b)
 {
     for (uint32_t i = 0; i < b->n_workers; i++)
         forget_times(&b->workers[i]);
-    b->lockstep.by_workers = b->lockstep.by_lead = (struct loss){0};
+    b->lockstep.by_workers = b->lockstep.possible = (struct loss){0};
+    b->lockstep.by_lead = (struct loss){0};
 }
 
 /* A worker that was of no use for one kind of share may be for the other. */
@@ -113,6 +119,20 @@ is_plausible(struct balance *b, const struct worker *w, uint64_t share,
     return 0;
 }
 
+/* Each whole mini-batch is a pass of its own, so a fixed time that only two
+ * windows show is more likely noise. */
+static void
+observe(const struct balance *b, const struct ebsp_event *e, struct cost *c,
+        uint64_t share, int64_t ns)
+{
+    if (e->flags & EBSP_SHARE_WHOLE)
+        cost_observe(c, share, ns);
+    else if (b->is_robust)
+        cost_observe_robustly(c, share, ns);
+    else
+        cost_observe_eagerly(c, share, ns);
+}
+
 /* The only member exchanges nothing, so its times are kept apart. */
 static void
 time_push(struct balance *b, const struct ebsp_event *e)
@@ -123,10 +143,6 @@ time_push(struct balance *b, const struct ebsp_event *e)
     int is_untimed = (e->flags & EBSP_SHARE_UNTIMED) != 0;
     int64_t ns = balance_get_time(b, e) / work.times;
     int64_t busy_ns = e->compute_ns + e->data_ns;
-    /* Each whole mini-batch is a pass of its own, so a fixed time that only two
-     * windows show is more likely noise. */
-    void (*observe)(struct cost *, uint64_t, int64_t) =
-        e->flags & EBSP_SHARE_WHOLE ? cost_observe : cost_observe_eagerly;
 
     m->last_ns = 0;
     if (work.share == 0 || m->rests)
@@ -141,8 +157,9 @@ time_push(struct balance *b, const struct ebsp_event *e)
     if (busy_ns > 0)
         m->loading += ((double)e->data_ns / (double)busy_ns - m->loading) *
                       (m->busy.n > 0 ? SMOOTHING : 1);
-    observe(&w->cost, work.share, ns);
-    observe(&m->busy, work.share, busy_ns > 0 ? busy_ns / work.times : ns);
+    observe(b, e, &w->cost, work.share, ns);
+    observe(b, e, &m->busy, work.share,
+            busy_ns > 0 ? busy_ns / work.times : ns);
     m->last_ns = (double)ns;
     b->lockstep.times = work.times;
 }
@@ -252,6 +269,8 @@ lockstep_collect(struct balance *b, uint64_t n_timed, struct split_goal *goal)
         p->most = lockstep_get_limit(b, &b->workers[p->worker], n);
         if (p->order == 0) /* equal shares that add up to the total */
             p->order = (uint32_t)((goal->total + n - 1 - i) / n);
+        if (b->is_robust && p->order > (goal->total + n - 1) / n)
+            p->cost.error = fmin(p->cost.error, MOST_ERROR);
     }
     return n;
 }

@@ -76,6 +76,7 @@ struct lockstep {
 
     /* rest.c */
     struct loss by_workers, by_lead;
+    struct loss possible; /* like by_workers, but the most that it may be */
     double together_ns; /* before the last rest; 0: nothing is to be compared */
     double saved_ns;    /* by the last rest; below 0 it has cost time */
     uint32_t n_mistakes; /* rests that have turned out to cost time */

@@ -275,12 +275,12 @@ get_flat_time(const struct worker *w, double together_ns)
                                                : INFINITY;
 }
 
-/* Counts the last round, and returns whether it is time for the choice. */
+/* Counts the last round, and returns whether the loss is steady.  If `is_open`,
+ * the most that the choice may save counts, and has to pay for a trial. */
 static int
-is_due(struct balance *b, const struct choice *c, double together_ns)
+count_round(struct balance *b, struct loss *l, const struct choice *c,
+            double together_ns, int is_open)
 {
-    struct loss *l = &b->lockstep.by_workers;
-    int is_open = c->may_try && !is_faster(c->most_ns, together_ns);
     double hope_ns = is_open ? c->least_ns : c->most_ns;
     double price_ns = TRIAL_ROUNDS * fmax(0, c->most_ns - together_ns) +
                       RETURN_ROUNDS * together_ns;
@@ -295,6 +295,20 @@ is_due(struct balance *b, const struct choice *c, double together_ns)
     else
         add_loss(b, l, 0, 0);
     return is_steady(b, l, is_open ? price_ns * (double)b->lockstep.times : 0);
+}
+
+/* A small saving that is certain takes long to add up.  It must not put off the
+ * trial that a large possible one would have earned, so both are counted. */
+static int
+is_due(struct balance *b, const struct choice *c, double together_ns)
+{
+    struct lockstep *l = &b->lockstep;
+    int is_open = c->may_try && !is_faster(c->most_ns, together_ns);
+    int is_worth_trying = b->is_robust && count_round(b, &l->possible, c,
+                                                      together_ns, c->may_try);
+
+    return count_round(b, &l->by_workers, c, together_ns, is_open) ||
+           is_worth_trying;
 }
 
 /* ---- a lead that cannot go ----------------------------------------------- */
@@ -365,7 +379,7 @@ take_choice(struct balance *b, const struct choice *c, double together_ns)
         else
             w->lockstep.alone = (struct cost){0};
     }
-    b->lockstep.by_workers = (struct loss){0};
+    b->lockstep.by_workers = b->lockstep.possible = (struct loss){0};
     b->lockstep.together_ns = together_ns;
     b->lockstep.saved_ns = 0;
 }

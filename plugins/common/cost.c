@@ -7,7 +7,6 @@
 #define LEAST_CHANGE 0.05 /* smallest change of speed that counts */
 #define NOISE        2    /* standard deviations that mark a change */
 #define MANY         10   /* so many iterations show their spread */
-#define MOST_START   20   /* limit of `start`, in mini-batches */
 
 /* A difference must exceed so many standard errors to say something about
  * `start`. */
@@ -166,7 +165,7 @@ cost_observe(struct cost *c, uint64_t samples, int64_t ns)
 {
     add_point(c, samples, ns, COST_FEW);
     if (c->n_same == COST_FEW && c->before.samples > 0)
-        learn_start(c, MOST_START * (double)samples);
+        learn_start(c, START_MOST * (double)samples);
     if (has_changed(c))
         c->n_alike = COST_FEW;
 }
@@ -179,8 +178,24 @@ cost_observe_eagerly(struct cost *c, uint64_t samples, int64_t ns)
     add_point(c, samples, ns, is_young ? 1 : COST_FEW);
     if (c->before.samples > 0 &&
         (c->n_same == COST_FEW || (is_young && c->n_same < COST_FEW))) {
-        learn_start(c, MOST_START * fmax((double)samples, c->before.samples));
+        learn_start(c, START_MOST * fmax((double)samples, c->before.samples));
         c->has_start &= !is_young; /* the next estimate replaces this one */
+    }
+    if (has_changed(c))
+        c->n_alike = COST_FEW;
+}
+
+void
+cost_observe_robustly(struct cost *c, uint64_t samples, int64_t ns)
+{
+    double start;
+
+    add_point(c, samples, ns, 1);
+    start_observe(&c->changes, (double)samples, get_recent(c, 0)->ns);
+    start = start_estimate(&c->changes);
+    if (start >= 0) {
+        c->start = start;
+        c->has_slope = 1;
     }
     if (has_changed(c))
         c->n_alike = COST_FEW;

@@ -11,6 +11,8 @@
 #ifndef EBSP_COMMON_COST_H
 #define EBSP_COMMON_COST_H
 
+#include "common/start.h"
+
 #include <stdint.h>
 
 #define COST_MEMORY 31
@@ -32,12 +34,15 @@ struct cost {
     int has_slope; /* two sizes were compared; else `each` may be far too high
                     */
     double spread; /* of many iterations at one speed; 0: not known */
+    struct start changes; /* only for cost_observe_robustly */
 };
 
 void cost_observe(struct cost *c, uint64_t samples, int64_t ns);
 /* Like cost_observe, but the first iterations give `start` as soon as two sizes
  * have been timed once. */
 void cost_observe_eagerly(struct cost *c, uint64_t samples, int64_t ns);
+/* Like cost_observe_eagerly, but `start` is the estimate of start.h. */
+void cost_observe_robustly(struct cost *c, uint64_t samples, int64_t ns);
 
 /* From now on each iteration takes ns longer, whatever its size.  At least one
  * must have been observed. */

@@ -367,6 +367,65 @@ late_corrections(void)
        "nor by version 1.4");
 }
 
+/* The first worker is twice as fast, and for a while its steps vary by two
+ * fifths.  Returns the smallest share that this leaves it. */
+static uint64_t
+get_unsteady_share(const char *spec)
+{
+    static const double each[] = {2.8, 2.8, 2.8, 2, 2, 2, 2};
+    struct world s = {.device = {{.each = 2}, {.each = 4}}, .compiling = 1500};
+    uint64_t least = UINT64_MAX;
+
+    begin(&s, spec);
+    play(&s, 30);
+    for (size_t i = 0; i < sizeof each / sizeof *each; i++) {
+        s.device[0].each = each[i];
+        play(&s, 1);
+        least = s.seat[0].share < least ? s.seat[0].share : least;
+    }
+    end(&s);
+    return least;
+}
+
+/* Returns the least speed of many runs of 100 steps, as in get_speed. */
+static double
+get_worst_speed(const char *spec, const struct world *world, double step_ms)
+{
+    double worst = INFINITY;
+
+    for (uint64_t seed = 0; seed < 50; seed++) {
+        struct world s = *world;
+
+        begin(&s, spec);
+        rng_init(&s.rng, seed);
+        play(&s, 100);
+        end(&s);
+        worst = fmin(worst, get_speed(&s, step_ms * (1 + s.noise / 2)));
+    }
+    return worst;
+}
+
+static void
+unsteady_times(void)
+{
+    const struct world s = {
+        .device = {{.each = 2}, {.each = 4}}, .compiling = 90, .noise = 0.1};
+    double worst = get_worst_speed("balance", &s, 256);
+
+    ok(get_unsteady_share("balance") > 70 && get_unsteady_share("auto") > 70,
+       "a few unsteady steps do not bring equal shares back");
+    ok(get_unsteady_share("balance:version=1.6") == 64 &&
+           get_unsteady_share("auto:version=1.4") == 64,
+       "as they do in earlier versions");
+    ok(worst > 0.9 * 1.5,
+       "the slow first step of a size is no fixed cost: the gain is %.2f of "
+       "1.5",
+       worst);
+    worst = get_worst_speed("balance:version=1.6", &s, 256);
+    ok(worst < 0.9 * 1.5, "version 1.6 may take it for one, and gain %.2f",
+       worst);
+}
+
 static void
 whole_mini_batches(void)
 {
@@ -496,6 +555,23 @@ goes_on_alone(struct world s, int steps, const char *name)
     ok(count_members(&s) == 1 && s.lead == 0 && s.n_rests == 1, "%s", name);
 }
 
+/* Alone, a step is certain to be 4 % shorter, and really is a quarter shorter.
+ */
+static void
+a_certain_saving_puts_off_no_trial(void)
+{
+    const struct world s = {
+        .device = {{.each = 2.3, .copying = 80}, {.each = 6.2, .copying = 250}},
+        .sum = 50,
+        .noise = 0.05};
+    double worst = get_worst_speed("balance", &s, 128 * 2.3);
+
+    ok(worst > 0.85,
+       "noise does not put off a rest: the speed is %.2f of that alone", worst);
+    worst = get_worst_speed("balance:version=1.6", &s, 128 * 2.3);
+    ok(worst < 0.8, "in version 1.6 it may, and the speed is %.2f", worst);
+}
+
 static void
 hidden_costs_are_found(void)
 {
@@ -613,6 +689,7 @@ main(void)
     sizes_are_few();
     a_new_size_has_to_pay();
     late_corrections();
+    unsteady_times();
     whole_mini_batches();
     one_fast_window();
     short_epochs();
@@ -620,6 +697,7 @@ main(void)
     a_useless_worker_rests("auto");
     some_workers_never_rest();
     hidden_costs_are_found();
+    a_certain_saving_puts_off_no_trial();
     the_slower_worker_never_takes_over();
     a_trial_may_fail();
     a_rest_outlasts_slow_steps();
