@@ -49,8 +49,8 @@ bench/race_links.py has the scenes of slow links.
   --rounds N          default 3
   --steps N           in an epoch; default by the scene
   --seconds S         of changing and kills; default 20 and 30
-  --apart             one run at a time; by default those that mostly sleep run
-                      side by side, and the contenders of lora take turns
+  --apart             one run at a time; by default those on two emulated
+                      devices run side by side, and those of lora take turns
   --ebsp PROGRAM      default ./ebsp, with libebsp.so.1 beside it
   --json FILE         the same figures, and every single one, as JSON
   --update            keep what FILE has of other scenes and contenders

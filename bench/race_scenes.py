@@ -61,8 +61,7 @@ _USELESS = Scene("tiny", [[1, 1 / 2.7]], 2, 125, "alone,ebsp", epochs=2,
 _CARDS = Scene("", [[1, 1 / 2.7]], 0, 100, "alone,ebsp", needs_newest=True)
 _EQUAL = Scene("", [[1, 1]], 128, 30, "ddp,ebsp", needs_newest=True)
 SCENES = {
-    "unequal": _FOUR._replace(contenders="alone,ddp,by-hand,ebsp,ebsp-ddp",
-                              heat="unequal"),
+    "unequal": _FOUR._replace(contenders="alone,ddp,by-hand,ebsp,ebsp-ddp"),
     "changing": _FOUR._replace(speeds=[*_FOUR.speeds, [1, 0.4, 0.4, 0.4]],
                                epochs=ENDLESS, seconds=20),
     "kills": _FOUR._replace(contenders="alone,by-hand,ebsp", epochs=ENDLESS,
