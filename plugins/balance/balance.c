@@ -8,7 +8,8 @@
 
 #include <stdlib.h>
 
-/* Before 1.7 a few unsteady steps can upset a program's shares and rests.
+/* Before 1.7 a few unsteady steps can upset a program's shares and rests, and
+ * the short last windows of its epochs do not count.
  * Before 1.6 a few slow steps of the only worker call the others back.
  * Before 1.5 a small steady loss stays after many splits.  For programs before
  * 1.4 see legacy.c.  Before 1.3 a worker in lockstep rests however little time

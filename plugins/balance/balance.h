@@ -46,7 +46,7 @@ struct balance {
     int is_eager;         /* in lockstep; false: the rules of version 1.3 */
     int corrects_late;    /* in lockstep, also after many different splits */
     int recalls_late;     /* in lockstep, only when rests have cost time */
-    int is_robust;        /* in lockstep, unsteady times upset no share */
+    int is_robust;        /* in lockstep; false: the rules of version 1.6 */
     double gain;          /* sizes change to save this fraction of the time */
     uint32_t steps;       /* of each worker in a round */
     uint32_t overlap;     /* as in a RELEASE */

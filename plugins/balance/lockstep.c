@@ -164,6 +164,17 @@ time_push(struct balance *b, const struct ebsp_event *e)
     b->lockstep.times = work.times;
 }
 
+/* Each push of the round calls this. */
+static void
+note_short_window(struct lockstep *l, uint32_t length)
+{
+    if (l->last_short.round <= l->n_rounds)
+        l->last_short =
+            (struct short_window){.length = length,
+                                  .round = l->n_rounds + 1,
+                                  .n_usual = l->n_rounds - l->last_short.round};
+}
+
 void
 lockstep_observe(struct balance *b, const struct ebsp_event *e)
 {
@@ -183,6 +194,8 @@ lockstep_observe(struct balance *b, const struct ebsp_event *e)
     }
     if (is_usual(b, e))
         b->lockstep.window = window;
+    else if (b->is_robust && b->steps == 1)
+        note_short_window(&b->lockstep, window);
     if (window > 0)
         at_once = e->samples < e->total ? e->samples : e->total;
     if (at_once > m->proven && at_once <= UINT32_MAX)

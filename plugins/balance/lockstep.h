@@ -64,6 +64,11 @@ struct lockstep {
     uint64_t n_rounds;  /* with pushes */
     uint64_t n_of_kind; /* of these, since the kind of share has changed */
     int has_had_window;
+    struct short_window { /* the last one that has ended an epoch */
+        uint32_t length;  /* 0: there was none */
+        uint64_t round;   /* n_rounds at its end */
+        uint64_t n_usual; /* rounds between the one before and it */
+    } last_short;
     int holds_rests; /* `auto` is about to make the exchange cheaper */
     int recalls;     /* the next release calls the resting workers back */
 

@@ -89,6 +89,31 @@ split_freely(struct balance *b, uint32_t least, uint32_t *n)
     return *n > 0 ? split(b->parts, *n, &goal) : 0;
 }
 
+/* Every worker makes a pass in the short last window of an epoch, if only on a
+ * stand-in.  That can take longer than the fastest needs for the whole window.
+ * Returns this loss, spread over the usual steps of an epoch. */
+static double
+get_short_loss(const struct balance *b)
+{
+    const struct lockstep *l = &b->lockstep;
+    const struct short_window *s = &l->last_short;
+    double n_usual = fmax((double)s->n_usual, (double)(l->n_rounds - s->round));
+    double slowest_ns = 0, alone_ns = INFINITY;
+
+    if (l->window == 0 || s->length == 0)
+        return 0;
+    EACH_TAKING_PART (w, b) {
+        struct cost_line busy;
+
+        if (w->lockstep.busy.n == 0)
+            continue;
+        busy = cost_get(&w->lockstep.busy);
+        slowest_ns = fmax(slowest_ns, cost_time(&busy, 1));
+        alone_ns = fmin(alone_ns, cost_time(&busy, s->length));
+    }
+    return fmax(slowest_ns - alone_ns, 0) / fmax(n_usual, 1);
+}
+
 /* All workers get the best split, unless they have settled on another. */
 static double
 get_time_together(struct balance *b, uint32_t *n)
@@ -99,7 +124,7 @@ get_time_together(struct balance *b, uint32_t *n)
         if (sizes_have_settled(b))
             ns = fmax(ns, cost_time(&p->cost,
                                     b->workers[p->worker].lockstep.planned));
-    return ns;
+    return ns + get_short_loss(b);
 }
 
 /* Marks the workers that the best split gives nothing.  Among them a lead stays
@@ -211,6 +236,7 @@ find_choice(struct balance *b, double together_ns, int is_lead_free)
 
 /* ---- whether a loss is steady -------------------------------------------- */
 
+/* 0: it was not timed. */
 static double
 get_last_round(struct balance *b)
 {
@@ -218,7 +244,7 @@ get_last_round(struct balance *b)
 
     EACH_TAKING_PART (w, b)
         ns = fmax(ns, w->lockstep.last_ns);
-    return ns;
+    return ns > 0 ? ns + get_short_loss(b) : 0;
 }
 
 /* A step usually loses usual_ns, and the last one has lost last_ns. */

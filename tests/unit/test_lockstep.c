@@ -495,6 +495,33 @@ short_epochs(void)
     end(&s);
 }
 
+/* The second worker saves 40 ms in a usual step, and costs 80 ms in the last
+ * one of an epoch.  Returns how many times as fast the run is as the first
+ * alone. */
+static double
+play_epochs(const char *spec, int n_usual)
+{
+    struct world s = {
+        .device = {{.each = 40}, {.each = 120}}, .total = 1, .window = 4};
+
+    begin(&s, spec);
+    for (int epoch = 0; epoch < 100; epoch++) {
+        play(&s, n_usual);
+        step(&s, 1);
+    }
+    end(&s);
+    return get_speed(&s, 40.0 * (4 * n_usual + 1) / (n_usual + 1));
+}
+
+static void
+short_windows_count(void)
+{
+    ok(play_epochs("balance", 1) > 0.95 && play_epochs("auto", 1) > 0.95,
+       "a worker rests that loses more in short windows than it saves");
+    ok(play_epochs("balance", 6) > 1.15, "but not in longer epochs");
+    ok(play_epochs("balance:version=1.6", 1) < 0.85, "nor in version 1.6");
+}
+
 /* ---- rests --------------------------------------------------------------- */
 
 static const struct device fast = {.each = 0.01, .fixed = 100},
@@ -693,6 +720,7 @@ main(void)
     whole_mini_batches();
     one_fast_window();
     short_epochs();
+    short_windows_count();
     a_useless_worker_rests("balance");
     a_useless_worker_rests("auto");
     some_workers_never_rest();
