@@ -230,13 +230,15 @@ class Passes:
         cuts, self._reopened = self.new or self._reopened, []
         is_whole = all(cut.is_whole for cut in cuts)
         counts = [cut.count for cut in self.new if cut.count or not is_whole]
+        # A worker without a whole mini-batch warms up on its stand-in.
+        sizes = counts or [len(cut.own) for cut in self.new if cut.own]
         n_further, self._n_further_samples = self._n_further_samples, 0
         is_regular, self._is_regular = self._is_regular, True
         is_timed = self.new and is_regular and not n_further and (
             len(self._sizes) > _MANY_SIZES
-            or all(self._sizes[count] >= UNTIMED_STEPS for count in counts))
-        for count in counts:
-            self._sizes[count] += 1
+            or all(self._sizes[size] >= UNTIMED_STEPS for size in sizes))
+        for size in sizes:
+            self._sizes[size] += 1
         return {"batches": len(cuts), "samples": sum(counts) + n_further,
                 "total": self._largest, "data_ns": self._data_ns,
                 "away_ns": self._away_ns,
