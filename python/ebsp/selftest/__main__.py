@@ -60,10 +60,11 @@ def _print_machine(machine: dict[str, Any]) -> None:
     print(_PLACES[min(len(machine["gpus"]), 2)], end="\n\n", flush=True)
 
 
-def _make_checks(checks: Checks, names: Sequence[str]) -> bool:
+def _make_checks(runs: Runs, checks: Checks, names: Sequence[str]) -> bool:
     """Returns whether none has failed."""
     counts: Counter[str] = Counter()
     for name in names:
+        runs.purpose = name
         try:
             verdict, finding = "ok", CHECKS[name](checks)
         except Skip as reason:
@@ -84,7 +85,8 @@ def main() -> int:
         runs = Runs(_find_program(), folder)
         machine = runs.describe_machine()
         _print_machine(machine)
-        keeps_logs = not _make_checks(Checks(runs, machine, options.quick),
+        checks = Checks(runs, machine, options.quick)
+        keeps_logs = not _make_checks(runs, checks,
                                       options.checks or list(CHECKS))
     except Failure as reason:
         sys.exit(f"the self-test cannot begin: {hide_names(str(reason))}")

@@ -59,6 +59,7 @@ class Checks:
                  is_quick: bool) -> None:
         self._runs, self._machine = runs, machine
         self._device, self._n_gpus = machine["device"], len(machine["gpus"])
+        self._is_quick = is_quick
         self._large = self._busy = _LARGE_ON_CPU
         if self._n_gpus and not is_quick:
             self._large, self._busy = _LARGE_ON_GPU, _BUSY_ON_GPU
@@ -158,14 +159,17 @@ class Checks:
             self._runs.train_alone(self._busy, self._plain)["ends"])
         gain = alone / _time_step(
             max((x["ends"] for x in outcome.workers), key=len))
-        claimed = re.findall(r"((?:at most )?[\d.]+) times as fast",
-                             outcome.output)
-        finding = (f"{gain:.2f} times as fast as alone ({1e3 * alone:.0f} ms "
-                   "a step); the run's estimate from its start: "
-                   f"{claimed[-1] if claimed else 'none'}")
+        claimed = re.findall(
+            r"(?:at most )?[\d.]+ times as fast as worker \d+", outcome.output)
+        finding = (f"{gain:.2f} times as fast as worker 0 alone "
+                   f"({1e3 * alone:.0f} ms a step); the run's estimate from "
+                   f"its start: {claimed[-1] if claimed else 'none'}")
         if not self._n_gpus:
             return (f"{finding}; not judged, because without a GPU the script "
                     "alone has the same processors")
+        if self._is_quick:
+            return (f"{finding}; not judged, because with --quick the run "
+                    "may end before a worker can rest")
         return _expect(gain >= _LEAST_GAIN, finding)
 
 

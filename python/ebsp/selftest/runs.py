@@ -40,6 +40,7 @@ class Runs:
         """`program` is the command ebsp. Each run gets a part of `folder`."""
         self._program, self._folder = program, folder
         self._alone: dict[tuple[Scene, Worker], dict[str, Any]] = {}
+        self.purpose = "machine"  # begins the names of the next runs' folders
 
     def describe_machine(self) -> dict[str, Any]:
         script, program = (self._call(self._make_folder(), *command)
@@ -89,7 +90,7 @@ class Runs:
             result.unlink()
 
     def _make_folder(self) -> Path:
-        return Path(tempfile.mkdtemp(dir=self._folder, prefix=""))
+        return Path(tempfile.mkdtemp("", f"{self.purpose}-", self._folder))
 
     def _call(self, folder: Path, *command: str) -> str:
         with _running(folder, command):
