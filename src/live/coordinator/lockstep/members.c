@@ -78,6 +78,9 @@ explain_rest(const struct worker_slot *w)
         return "has no room for a whole mini-batch";
     if (l->has_accumulated)
         return "does not seem to make the run faster";
+    if (l->is_whole)
+        return "does not seem to make the run faster, but might with gradient "
+               "accumulation";
     return "does not seem to make the run faster, but might with larger "
            "mini-batches or with gradient accumulation";
 }
