@@ -205,6 +205,8 @@ make_head(struct top_view *v, const struct top_source *s,
         are_rare(t->updates, s->now - t->started) ? NULL : window;
     double rate = get_rate(s, past), mean = NAN;
     char a[32], b[32], c[32], d[32], steps[80] = "";
+    uint32_t n_workers =
+        s->life == TOP_ENDED ? t->workers : run_stats_present(t);
 
     if (t->stale_count > 0)
         mean = (double)t->stale_sum / (double)t->stale_count;
@@ -233,9 +235,9 @@ make_head(struct top_view *v, const struct top_source *s,
                          (unsigned long long)t->supersteps,
                          top_decimal(c, t->superstep_s, 1, 1000, ""));
     (void)str_printf(v->workers, sizeof v->workers,
-                     "%u workers, %llu lost; waiting %s, staleness %s on "
+                     "%u worker%s, %llu lost; waiting %s, staleness %s on "
                      "average, %llu at most%s",
-                     s->life == TOP_ENDED ? t->workers : run_stats_present(t),
+                     n_workers, n_workers == 1 ? "" : "s",
                      (unsigned long long)t->lost,
                      top_decimal(a, run_stats_waiting(t, s->now), 1, 100, "%"),
                      top_decimal(b, mean, 2, 1, ""),
