@@ -168,7 +168,7 @@ class Checks:
             return (f"{finding}; not judged, because without a GPU the script "
                     "alone has the same processors")
         if self._is_quick:
-            return (f"{finding}; not judged, because with --quick the run "
+            return (f"{finding}; not judged, because a quick run "
                     "may end before a worker can rest")
         return _expect(gain >= _LEAST_GAIN, finding)
 
