@@ -59,7 +59,6 @@ class Checks:
                  is_quick: bool) -> None:
         self._runs, self._machine = runs, machine
         self._device, self._n_gpus = machine["device"], len(machine["gpus"])
-        self._is_quick = is_quick
         self._large = self._busy = _LARGE_ON_CPU
         if self._n_gpus and not is_quick:
             self._large, self._busy = _LARGE_ON_GPU, _BUSY_ON_GPU
@@ -167,9 +166,6 @@ class Checks:
         if not self._n_gpus:
             return (f"{finding}; not judged, because without a GPU the script "
                     "alone has the same processors")
-        if self._is_quick:
-            return (f"{finding}; not judged, because a quick run "
-                    "may end before a worker can rest")
         return _expect(gain >= _LEAST_GAIN, finding)
 
 
