@@ -9,13 +9,15 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import shutil
 import tempfile
 import time
 from typing import Any
 
-# The first bytes of what torch.save, pickle and NumPy write.
-_SIGNATURES = (b"PK\x03\x04", b"\x80", b"\x93NUM")
+# The first bytes of what torch.save, pickle, NumPy and safetensors write.
+_SIGNATURE = re.compile(rb"PK\x03\x04|\x80|\x93NUM|.{4}\0{4}\{", re.DOTALL)
+_SIGNATURE_BYTES = 9
 _CACHES = ("/.cache/", "/.triton/", "/torchinductor_",
            "/__pycache__/")  # made to be shared
 _TICK_NS = 20_000_000  # by this the time of a file may lag behind the clock
@@ -71,7 +73,7 @@ def _copy_model(path: str, times_ns: range) -> str | None:
     with contextlib.suppress(OSError), open(path, "rb") as old:
         status = os.fstat(old.fileno())
         if not (status.st_mtime_ns in times_ns
-                and old.read(4).startswith(_SIGNATURES)):
+                and _SIGNATURE.match(old.read(_SIGNATURE_BYTES))):
             return None
         name = path + time.strftime(".earlier-%Y%m%d-%H%M%S",
                                     time.localtime(status.st_mtime))

@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """A script that is started again, or follows a lost lead, loses no best model.
 """
+import contextlib
+import importlib
 import math
 import os
 import pickle
 import shutil
+import sys
 from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import Mock
@@ -12,6 +15,7 @@ from unittest.mock import Mock
 import numpy as np
 import pytest
 
+from ebsp._dealt import files as dealt
 from ebsp._lockstep.files import Files
 from ebsp._lockstep.kept import KeptNumbers
 
@@ -75,6 +79,11 @@ def start(tmp_path, monkeypatch):
 
     groups = []
     monkeypatch.chdir(tmp_path)
+    for name in "safetensors", "safetensors.numpy", "safetensors.torch":
+        with contextlib.suppress(ImportError):  # later tests get it unwrapped
+            module = importlib.import_module(name)
+            monkeypatch.setattr(module, "serialize_file",
+                                module.serialize_file)
     yield start
     end()
 
@@ -96,6 +105,32 @@ def test_each_restart_keeps_the_model_from_before(start, save):
         assert "is kept as" in group.warn.call_args_list[0].args[0]
     assert read_copies() == ["first", "second"]
     assert pickle.loads(Path("best").read_bytes()) == "third"
+
+
+@pytest.mark.parametrize("is_dealt", [False, True])
+@pytest.mark.parametrize("is_imported_late", [False, True])
+def test_a_restart_keeps_a_file_of_safetensors(start, monkeypatch, is_dealt,
+                                               is_imported_late):
+    def import_library():
+        return pytest.importorskip("safetensors.numpy",
+                                   reason="needs: safetensors")
+
+    def save(value):
+        import_library().save_file({"w": np.full(1, value)}, Path("best"))
+
+    save(1)
+    os.utime("best", (0, 0))
+    if is_imported_late:
+        monkeypatch.delitem(sys.modules, "safetensors.numpy")
+    if is_dealt:
+        monkeypatch.setattr(sys, "addaudithook", Mock())  # which would stay
+        dealt.Files(is_late=True)
+    else:
+        start(is_founder=False)
+    save(2)
+    save(3)
+    assert [import_library().load_file(name)["w"].item()
+            for name in sorted(os.listdir())] == [3, 1]
 
 
 def test_neither_a_log_nor_the_model_of_another_run_is_copied(start):

@@ -8,7 +8,7 @@ from typing import Any
 
 from .._earlier import REPLACING_EVENTS, EarlierModels, find_replaced_path
 from .._error import warn
-from .._libraries import python
+from .._libraries import python, safetensors
 
 
 class Files:
@@ -17,6 +17,7 @@ class Files:
         self._earlier = EarlierModels(is_late)
         self._replaced: set[str] = set()  # by this worker
         python.watch_events(REPLACING_EVENTS, self._on_event)
+        safetensors.watch_saves(self.note_replacement)
 
     def note_evaluation(self) -> None:
         self._earlier.extend()

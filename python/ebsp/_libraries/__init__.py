@@ -13,6 +13,7 @@ it uses. The rest of the package uses only their public interfaces.
     collectives.py   the gathers and reductions of these two, and of Fabric
     trl.py           the groups and figures of TRL's trainers
     sentence_transformers.py  the losses that compare samples with each other
+    safetensors.py   the saving of its files
     python.py        the audit hook, and the search of the heap
     names.py         the tested versions, and the check of names
 

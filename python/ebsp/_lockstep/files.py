@@ -13,7 +13,7 @@ from threading import get_ident
 from typing import Any, Callable, Iterator
 
 from .._earlier import EarlierModels, find_replaced_path, find_watched_path
-from .._libraries import python
+from .._libraries import python, safetensors
 from .._script import is_users
 from .._whereabouts import name_place
 from .claims import Claims
@@ -62,6 +62,7 @@ class Files:
         it replaces them."""
         self._earlier = EarlierModels(is_late=not is_founder)
         self._group.call_on_taking_lead(self._earlier.extend)
+        safetensors.watch_saves(self._before_safetensors)
 
     def note_save(self) -> None:
         """A trainer may load what it has saved, such as its best model."""
@@ -130,6 +131,11 @@ class Files:
                 "the script replaces a model from before a restart or a "
                 f'change of the lead, which is kept as "{copy}": if it saves '
                 "its best model, name its best result so far in keep=")
+
+    def _before_safetensors(self, path: str) -> None:
+        if self._caller == (os.getpid(), get_ident()):
+            self._copy_if_earlier(path)
+            self._touched.add(path)
 
     def _on_event(self, event: str, args: tuple[Any, ...]) -> None:
         if self._is_writing or self._group.is_over:
