@@ -33,3 +33,24 @@ def test_a_check_fails_if_any_worker_has_another_model():
             make_checks(last).cut()
     with pytest.raises(Skip):
         make_checks(1.0).scaler()
+
+
+def check_gain(slow_seconds):
+    """A step takes 10 ms alone, and 20 ms in the first seconds of a run."""
+    def make_result(scene, slow_seconds):
+        ends = [0]
+        for _ in range(scene.steps):
+            ends.append(ends[-1] + (0.02 if ends[-1] < slow_seconds else 0.01))
+        return {"ends": ends}
+
+    runs = mock.Mock(
+        train_alone=lambda scene, _: make_result(scene, 0),
+        train=lambda scene, *_, **options: Outcome(
+            [make_result(scene, slow_seconds)], {}, ""))
+    return Checks(runs, {"device": "cuda", "gpus": ["a"]}, True).gain()
+
+
+def test_the_gain_is_judged_after_a_useless_worker_had_time_to_rest():
+    assert check_gain(slow_seconds=6).startswith("1.00 times")
+    with pytest.raises(Failure, match="0.50 times"):
+        check_gain(slow_seconds=1000)

@@ -17,6 +17,9 @@ from .scene import Scene, Worker
 _TOLERANCE = {"float32": 1e-3, "float16": 2e-2, "bfloat16": 2e-1}
 _MOST_MEMORY = 1.1  # times that of the script alone
 _LEAST_GAIN = 0.9  # a run that cannot gain is to cost less than a tenth
+# balance waits for a loss of some seconds before it lets a worker rest. That
+# has to be over in the first half of the run whose gain is measured.
+_GAIN_SECONDS = 20
 
 _SMALL = Scene()
 # These measure time and memory. Those for a GPU need 1 to 1.5 GB of it.
@@ -149,13 +152,16 @@ class Checks:
         return (f"it takes {1e3 * whole:.1f} ms by itself, and adds "
                 f"{1e3 * added:.1f} ms to a pass")
 
+    def _time_alone(self, scene: Scene) -> float:
+        return _time_step(self._runs.train_alone(scene, self._plain)["ends"])
+
     def gain(self) -> str:
         """the run is not slower than the first device alone"""
         other = self._plain if self._n_gpus > 1 else Worker("cpu")
-        outcome = self._runs.train(self._busy, [self._plain, other],
-                                   may_rest=True)
-        alone = _time_step(
-            self._runs.train_alone(self._busy, self._plain)["ends"])
+        steps = math.ceil(_GAIN_SECONDS / self._time_alone(self._busy))
+        scene = self._busy._replace(steps=max(steps, self._busy.steps))
+        outcome = self._runs.train(scene, [self._plain, other], may_rest=True)
+        alone = self._time_alone(scene)
         gain = alone / _time_step(
             max((x["ends"] for x in outcome.workers), key=len))
         claimed = re.findall(
