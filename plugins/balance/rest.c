@@ -410,6 +410,7 @@ take_choice(struct balance *b, const struct choice *c, double together_ns)
     b->lockstep.saved_ns = 0;
 }
 
+/* NULL while the lead is about to hand over, and where no worker can rest. */
 static struct worker *
 find_lead(struct balance *b)
 {
@@ -519,7 +520,6 @@ check_rests(struct balance *b)
         rest_recall(b);
 }
 
-/* NULL while the lead is about to hand over, and where no worker can rest. */
 int
 rest_choose(struct balance *b)
 {
