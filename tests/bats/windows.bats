@@ -26,8 +26,15 @@ all_applied() {
 
 @test "NumPy: one worker, and more workers than mini-batches" {
     passes 1 "windows_arrays.py 5" -p balance
+    expect 0 top run
+    stdout_has $'\n1 worker, 0 lost; '
     passes 4 "windows_arrays.py 2" -p balance
     all_applied 200
+}
+
+@test "NumPy: a rest in windows of 1 advises accumulation, not larger mini-batches" {
+    passes 2 "windows_arrays.py 1" -p "$restless:rest=4"
+    stderr_has "but might with gradient accumulation"
 }
 
 @test "a worker that cannot hold a mini-batch gets none" {
