@@ -38,6 +38,7 @@ What these replace in PyTorch and in the trainers is in ebsp._libraries.
 from __future__ import annotations
 
 import functools
+import gc
 import sys
 from typing import Any, Iterable, Iterator, Sequence
 
@@ -149,6 +150,10 @@ def start(model: Module | Sequence[Module],
     _process.enter(run)
     accelerate.adapt(run, as_list(opt), given)
     fabric.adapt(run)
+    # The imports have left a full collection due. Each worker would make it in
+    # another step, while all the others wait.
+    if client.memory.workers > 1 and gc.isenabled():
+        gc.collect()
     run.begin()
     if warning := tensors.explain_offloading():
         run.group.warn(warning)
