@@ -30,6 +30,9 @@ equals_alone() {
 # bats test_tags=slow
 @test "Lightning with accumulation, clipping, a schedule and validation" {
     equals_alone lightning
+    # The turns in which the lead makes no pass do not count as an evaluation.
+    jq_true -s 'map(select(.event == "push" and .leads and .iteration > 1)) |
+        any(.away == 0)' run/events.jsonl
 }
 
 # takes CASE WAY: the option --mini-batches is obeyed, and changes no result.

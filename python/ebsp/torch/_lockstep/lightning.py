@@ -114,7 +114,9 @@ class Strategy(_Base):  # type: ignore[misc]
     def _follow_lead(self) -> None:
         """The loggers of a worker that takes over begin a new version, or they
         would delete the old lead's logs."""
-        rank = 0 if self.is_global_zero else max(_process.get_rank(), 1)
+        # With is_global_zero the rest of the step would count as evaluation.
+        leads = self._run.group.leads if self._run else self.is_global_zero
+        rank = 0 if leads else max(_process.get_rank(), 1)
         takes_over = rank == 0 and self.global_rank != 0
         self.global_rank = rank
         lightning.set_rank(rank)
