@@ -66,6 +66,11 @@ all_applied() {
     passes 1 "windows_arrays.py 3 roughly dealt" -p bsp
 }
 
+@test "windows without ebsp.combine are not said to equal the script alone" {
+    passes 2 "windows_arrays.py 3 roughly dealt" -p balance
+    stdout_has "result: not checked, because a window without ebsp.combine"
+}
+
 @test "ebsp.combine inside a window is refused" {
     expect 1 run -r run -n 2 -p balance -- \
         "$python" "$programs/windows_arrays.py" 5 inside

@@ -147,6 +147,8 @@ class ArrayRun(LockstepRun):
         one to a newcomer, so the movement is taken back before it."""
         if not self._has_combined:
             if self.passes.is_in_window and self.group.size > 1:
+                self.group.judge(_abi.REPORT_UNCHECKED, "a window without "
+                                 "ebsp.combine is exact only for plain SGD")
                 self.group.warn(
                     "after a window, ebsp.step() adds up how far the workers "
                     "have moved, so a weight decay counts once for each: "
