@@ -20,9 +20,9 @@
 
 /* In lockstep version 1.0 never overlaps, and counts the exchange as a part of
  * the computing.  Up to 1.1 a plan has no least time to stay, and no exchange
- * is too short to be avoided; see also balance/legacy.c.  Versions 1.2 to 1.4
- * have the shares and rests of balance 1.4 to 1.6. */
-#define AUTO_VERSION "1.5"
+ * is too short to be avoided; see also balance/legacy.c.  Versions 1.2 to 1.5
+ * have the shares and rests of balance 1.4 to 1.7. */
+#define AUTO_VERSION "1.6"
 
 #define YOUNG_ROUNDS   5   /* after a worker has joined */
 #define MUCH_FASTER    1.5 /* such a plan needs no patience */
@@ -63,7 +63,7 @@ static const struct ebsp_option options[] = {
         .words = "4|8|16|32",
         .type = EBSP_OPTION_WORD,
     },
-    VERSION_OPTION(AUTO_VERSION, "1.0|1.1|1.2|1.3|1.4|1.5"),
+    VERSION_OPTION(AUTO_VERSION, "1.0|1.1|1.2|1.3|1.4|1.5|1.6"),
 };
 
 static void
@@ -104,6 +104,7 @@ auto_create(const struct ebsp_host *host)
     c->b.corrects_late = c->b.is_eager && !version_is(host, "1.2");
     c->b.recalls_late = c->b.corrects_late && !version_is(host, "1.3");
     c->b.is_robust = c->b.recalls_late && !version_is(host, "1.4");
+    c->b.probes = c->b.is_robust && !version_is(host, "1.5");
     c->b.may_overlap = c->problem.may_overlap =
         !c->is_version_1_0 && (host->can & EBSP_CAN_OVERLAP);
     c->problem.is_quiet_alone = !c->is_version_1_0;

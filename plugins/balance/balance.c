@@ -8,14 +8,15 @@
 
 #include <stdlib.h>
 
-/* Before 1.7 a few unsteady steps can upset a program's shares and rests, and
+/* Before 1.8 a program's shares are never changed only to time them.
+ * Before 1.7 a few unsteady steps can upset a program's shares and rests, and
  * the short last windows of its epochs do not count.
  * Before 1.6 a few slow steps of the only worker call the others back.
  * Before 1.5 a small steady loss stays after many splits.  For programs before
  * 1.4 see legacy.c.  Before 1.3 a worker in lockstep rests however little time
  * it has wasted, and before 1.2 any worker rests after every try; for 1.0 see
  * common/split.h. */
-#define BALANCE_VERSION "1.7"
+#define BALANCE_VERSION "1.8"
 
 static void
 balance_destroy(void *self)
@@ -41,6 +42,7 @@ configure(struct balance *b, const struct ebsp_host *host)
     b->corrects_late = b->is_eager && !version_is(host, "1.4");
     b->recalls_late = b->corrects_late && !version_is(host, "1.5");
     b->is_robust = b->recalls_late && !version_is(host, "1.6");
+    b->probes = b->is_robust && !version_is(host, "1.7");
     if (b->bits != 0 && !(host->can & EBSP_CAN_BITS))
         return "bits does not go with --ddp, where PyTorch carries the "
                "gradients";
@@ -101,7 +103,7 @@ static const struct ebsp_option options[] = {
         .words = "0|4|8|16|32",
         .type = EBSP_OPTION_WORD,
     },
-    VERSION_OPTION(BALANCE_VERSION, "1.0|1.1|1.2|1.3|1.4|1.5|1.6|1.7"),
+    VERSION_OPTION(BALANCE_VERSION, "1.0|1.1|1.2|1.3|1.4|1.5|1.6|1.7|1.8"),
 };
 
 static const struct ebsp_policy balance = {

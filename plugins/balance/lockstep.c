@@ -4,7 +4,6 @@
 
 #include <math.h>
 
-#define GROWTH    1.5 /* of a share beyond the largest one so far */
 #define PLAUSIBLE 1.1 /* times the expected time, for a step of a new size */
 #define SMOOTHING 0.25
 
@@ -81,6 +80,7 @@ lockstep_forget_times(struct balance *b)
         forget_times(&b->workers[i]);
     b->lockstep.by_workers = b->lockstep.possible = (struct loss){0};
     b->lockstep.by_lead = (struct loss){0};
+    b->lockstep.probe = (struct probe){.n = b->lockstep.probe.n};
 }
 
 /* A worker that was of no use for one kind of share may be for the other. */
@@ -152,6 +152,8 @@ time_push(struct balance *b, const struct ebsp_event *e)
             cost_observe(&m->alone, work.share, ns);
         return;
     }
+    if (is_untimed && w->cost.n == 0)
+        b->lockstep.first_ns = fmax(b->lockstep.first_ns, (double)busy_ns);
     if (is_untimed && !is_plausible(b, w, work.share, (double)ns))
         return;
     if (busy_ns > 0)
@@ -161,6 +163,7 @@ time_push(struct balance *b, const struct ebsp_event *e)
     observe(b, e, &m->busy, work.share,
             busy_ns > 0 ? busy_ns / work.times : ns);
     m->last_ns = (double)ns;
+    m->last_share = work.share;
     b->lockstep.times = work.times;
 }
 
@@ -204,6 +207,17 @@ lockstep_observe(struct balance *b, const struct ebsp_event *e)
     m->most = b->most && (!e->most || b->most < e->most) ? b->most : e->most;
     m->window = window;
     m->flags = e->flags;
+}
+
+double
+lockstep_get_last_round(const struct balance *b)
+{
+    double ns = 0;
+
+    for (uint32_t i = 0; i < b->n_workers; i++)
+        if (lockstep_takes_part(&b->workers[i]))
+            ns = fmax(ns, b->workers[i].lockstep.last_ns);
+    return ns;
 }
 
 /* ---- limits -------------------------------------------------------------- */
@@ -295,6 +309,6 @@ lockstep_choose(struct balance *b)
     b->lockstep.n_of_kind++;
     if (!b->is_eager)
         legacy_choose(b);
-    else if (!rest_choose(b) && !lockstep_is_frozen(b))
+    else if (!rest_choose(b) && !probe_choose(b) && !lockstep_is_frozen(b))
         sizes_choose(b);
 }

@@ -11,6 +11,7 @@
  * lockstep.c  times the workers, and knows the limits of their shares
  * sizes.c     chooses the shares
  * rest.c      chooses the workers that rest
+ * probe.c     changes the shares for a moment, to learn how the times follow
  * legacy.c    times and chooses as version 1.3 did, so that its runs replay */
 #ifndef EBSP_BALANCE_LOCKSTEP_H
 #define EBSP_BALANCE_LOCKSTEP_H
@@ -21,6 +22,14 @@
 #include <ebsp/policy.h>
 
 #define KEPT_SPLITS 8
+#define GROWTH      1.5 /* of a share beyond the largest one so far */
+#define COMPILE_NS  1e9 /* a new size that costs less has compiled nothing */
+#define NOISY_NS    2e9 /* a busy machine may lose so much time by chance */
+
+/* Equal workers never show how their time depends on the size.  If one alone
+ * may save this part of a step, finding out may cost that part of the run. */
+#define SLACK     0.1
+#define CURIOSITY 0.01
 
 struct balance;
 struct worker;
@@ -32,6 +41,7 @@ struct member {
     uint32_t window;      /* as in struct lockstep, by its last push */
     uint32_t flags;       /* EBSP_SHARE_* of that push */
     double last_ns;       /* of that push; 0: it was not timed */
+    uint64_t last_share;  /* that took this time */
     struct cost busy;     /* like its `cost`, but without the calls */
     double loading;       /* the part of that in which it waits for data */
     struct cost alone;    /* as the only member */
@@ -55,6 +65,25 @@ struct loss {
     /* Each of the last n_steady rounds has itself lost at least least_ns. */
     uint32_t n_steady;
     double least_ns;
+};
+
+/* The latest probe; see probe.c. */
+struct probe {
+    uint32_t n;          /* that have begun */
+    uint32_t worker;     /* whose share has grown */
+    uint32_t share;      /* that it had before */
+    double usual_ns;     /* the mean time of the rounds before */
+    uint32_t n_workers;  /* that it began with */
+    uint64_t last_round; /* n_rounds at its end */
+    double even_ns;      /* a shorter time promises a faster step alone */
+    uint32_t n_fast;     /* its rounds that had such a time */
+    uint32_t n_unjudged; /* its rounds that may still be timed */
+    int wants_trial;     /* until a worker is sent to rest */
+
+    /* These are about the timed rounds since it has ended. */
+    uint64_t n_counted;
+    double spent_ns;
+    double at_stake_ns; /* the most of that which one worker alone could save */
 };
 
 struct lockstep {
@@ -87,6 +116,10 @@ struct lockstep {
     uint32_t n_mistakes; /* rests that have turned out to cost time */
     int has_told_of_lead;
 
+    /* probe.c */
+    double first_ns; /* the longest step before a worker was timed */
+    struct probe probe;
+
     /* legacy.c */
     uint64_t n_whole_rounds; /* that have had a window */
 };
@@ -107,6 +140,8 @@ struct work lockstep_get_work(const struct balance *b,
  * `total`. */
 void lockstep_observe(struct balance *b, const struct ebsp_event *e);
 void lockstep_choose(struct balance *b);
+/* The time of its slowest share; 0: the round was not timed. */
+double lockstep_get_last_round(const struct balance *b);
 /* The times of all workers no longer hold. */
 void lockstep_forget_times(struct balance *b);
 
@@ -139,8 +174,13 @@ int sizes_have_settled(const struct balance *b);
 int rest_choose(struct balance *b);
 /* True if the shares are frozen, or a trainer may still change their kind. */
 int rest_is_put_off(const struct balance *b);
+/* True if the options, the program and its lead allow a rest now. */
+int rest_is_possible(struct balance *b);
 /* Calls all resting workers back. */
 void rest_recall(struct balance *b);
+
+/* Returns true if it has set the shares, or needs them to stay. */
+int probe_choose(struct balance *b);
 
 void legacy_time_push(struct balance *b, const struct ebsp_event *e);
 void legacy_choose(struct balance *b);

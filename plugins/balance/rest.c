@@ -20,7 +20,6 @@
  * cost more than they have.  So a loss counts when it adds up to NOISY_NS, or
  * to STEADY_NS with only the smallest loss of any of its rounds.  The same two
  * times decide when a rest is taken back; see has_lost_alone. */
-#define NOISY_NS    2e9
 #define STEADY_NS   3e8
 #define FEW_ROUNDS  3 /* of a steady loss that is certain */
 #define MANY_ROUNDS 8 /* of any other */
@@ -28,12 +27,6 @@
 #define TRIAL_ROUNDS  8 /* at least, from the start of a rest to the return */
 #define RETURN_ROUNDS 2 /* are lost while a worker gets the state */
 #define MOST_MISTAKES 10
-
-/* Equal workers never show how their time depends on the size.  If calls take
- * this part of a step, one alone may be faster, and finding out may cost that
- * part of the run. */
-#define SLACK     0.1
-#define CURIOSITY 0.01
 
 /* A pause is so many times as long as the next try will hold the run up. */
 #define PAUSE_PER_TRY 50
@@ -238,12 +231,10 @@ find_choice(struct balance *b, double together_ns, int is_lead_free)
 
 /* 0: it was not timed. */
 static double
-get_last_round(struct balance *b)
+get_last_round(const struct balance *b)
 {
-    double ns = 0;
+    double ns = lockstep_get_last_round(b);
 
-    EACH_TAKING_PART (w, b)
-        ns = fmax(ns, w->lockstep.last_ns);
     return ns > 0 ? ns + get_short_loss(b) : 0;
 }
 
@@ -334,7 +325,7 @@ is_due(struct balance *b, const struct choice *c, double together_ns)
                                                       together_ns, c->may_try);
 
     return count_round(b, &l->by_workers, c, together_ns, is_open) ||
-           is_worth_trying;
+           is_worth_trying || (l->probe.wants_trial && c->may_try);
 }
 
 /* ---- a lead that cannot go ----------------------------------------------- */
@@ -399,6 +390,8 @@ grow_shares(struct balance *b)
 static void
 take_choice(struct balance *b, const struct choice *c, double together_ns)
 {
+    struct probe *probe = &b->lockstep.probe;
+
     EACH_TAKING_PART (w, b) {
         if (w->lockstep.is_needless)
             send_to_rest(b, w, fmax(0, together_ns - c->least_ns));
@@ -406,8 +399,12 @@ take_choice(struct balance *b, const struct choice *c, double together_ns)
             w->lockstep.alone = (struct cost){0};
     }
     b->lockstep.by_workers = b->lockstep.possible = (struct loss){0};
-    b->lockstep.together_ns = together_ns;
+    /* Unlike the workers' costs, the probe's mean includes the waiting for
+     * whichever worker was slow by chance. */
+    b->lockstep.together_ns =
+        probe->wants_trial ? probe->usual_ns : together_ns;
     b->lockstep.saved_ns = 0;
+    probe->wants_trial = 0;
 }
 
 /* NULL while the lead is about to hand over, and where no worker can rest. */
@@ -464,6 +461,13 @@ rest_is_put_off(const struct balance *b)
     return l->n_rounds < WHOLE_ROUNDS &&
            b->total >= 2 * (uint64_t)b->n_present &&
            l->window + SHORT_WINDOW < SHORT_WINDOW * b->n_present;
+}
+
+int
+rest_is_possible(struct balance *b)
+{
+    return b->leaves_out && !rest_is_put_off(b) && !b->lockstep.holds_rests &&
+           find_lead(b);
 }
 
 void
@@ -527,13 +531,14 @@ rest_choose(struct balance *b)
     struct choice c;
     double together_ns;
     uint32_t n;
-    int may_act = !rest_is_put_off(b) && !b->lockstep.holds_rests;
+    int may_act;
 
     if (!b->leaves_out)
         return 0;
     check_rests(b);
     lead = find_lead(b);
-    if (lead && may_act && b->lockstep.window > 0)
+    may_act = rest_is_possible(b);
+    if (may_act && b->lockstep.window > 0)
         send_spare_to_rest(b);
     together_ns = get_time_together(b, &n);
     /* A round that is not timed, like a short last window, proves nothing. */

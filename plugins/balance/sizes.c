@@ -19,9 +19,8 @@
  * an epoch doubles them.  Further splits need so many times the gain. */
 #define FEW_SPLITS   4
 #define FURTHER_GAIN 3
-/* If no new size has cost COMPILE_NS, nothing is compiled.  Then it is enough
- * that the shares have steadily lost the time of so many steps. */
-#define COMPILE_NS    1e9
+/* If nothing is compiled, it is enough that the shares have steadily lost the
+ * time of so many steps. */
 #define FURTHER_STEPS 2
 
 static struct member *

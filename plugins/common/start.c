@@ -91,3 +91,14 @@ start_estimate(const struct start *s)
             median = fmin(median, s->change[i].start);
     return total > 0 ? median : -1;
 }
+
+int
+start_has_change(const struct start *s, double factor)
+{
+    double distance = get_relative_difference(1, factor);
+
+    for (int i = 0; i < START_CHANGES; i++)
+        if (s->change[i].weight >= distance * distance)
+            return 1;
+    return 0;
+}

@@ -37,5 +37,7 @@ struct start {
 void start_observe(struct start *s, double samples, double ns);
 /* Returns a negative number if none of the last changes gives an estimate. */
 double start_estimate(const struct start *s);
+/* True if one of them has made the size larger or smaller by that factor. */
+int start_has_change(const struct start *s, double factor);
 
 #endif

@@ -618,8 +618,72 @@ hidden_costs_are_found(void)
     goes_on_alone((struct world){.device = {{.each = 0.5, .fixed = 40},
                                             {.each = 1, .fixed = 108}}},
                   100, "a loss of 5 %");
-    goes_on_alone((struct world){.device = {fast, fast}, .sum = 20}, 1700,
+    goes_on_alone((struct world){.device = {fast, fast}, .sum = 20}, 300,
                   "equal workers whose time does not depend on the size");
+}
+
+/* Two equal cards wait for their launches, and their copies pass for computing.
+ */
+static void
+a_probe_finds_a_fixed_time(void)
+{
+    const struct device card = {.each = 0.001, .fixed = 25, .copying = 4};
+    struct world s = {.device = {card, card}, .noise = 0.1};
+    int n_alone = 0;
+
+    goes_on_alone(s, 600, "one of two equal cards is faster alone");
+    is_int(run("auto", s, 600).n_rests, 1, "also under auto");
+    ok(run("balance:version=1.7", s, 600).n_rests == 0 &&
+           run("auto:version=1.5", s, 600).n_rests == 0,
+       "which earlier versions do not find out");
+    for (uint64_t seed = 0; seed < 20; seed++) {
+        s = (struct world){.device = {card, card}, .noise = 0.4};
+        begin(&s, "balance");
+        rng_init(&s.rng, seed);
+        play(&s, 800);
+        end(&s);
+        n_alone += count_members(&s) == 1;
+    }
+    is_int(n_alone, 20, "under much noise either of them goes on alone");
+}
+
+static bool
+is_probed(const char *spec, struct world s)
+{
+    s = run(spec, s, 1000);
+    return count_sizes(&s.seat[0]) > 1;
+}
+
+static void
+probes_cost_little(void)
+{
+    struct world s = {.device = {{.each = 1}, {.each = 1}, {.each = 1}},
+                      .total = 90};
+    struct world r = run("balance", s, 4000);
+
+    ok(r.seat[0].n_seen[45] == 10 && count_sizes(&r.seat[0]) == 2,
+       "4000 steps have two probes of the same size");
+    ok(r.seat[0].share == 30 && r.seat[2].share == 30 && r.n_rests == 0,
+       "after which useful workers have their shares again");
+    ok(!is_probed("balance:leave_out=0", s) &&
+           !is_probed("balance:freeze=900", s),
+       "leave_out=0 and freeze prevent them");
+    s.compiling = 2000;
+    ok(!is_probed("balance", s), "compiling puts them off");
+    s.compiling = 0;
+    s.flags = EBSP_SHARE_STAYS;
+    ok(!is_probed("balance", s), "workers that cannot rest have none");
+    s.flags = 0;
+    s.device[0].most = 32;
+    ok(!is_probed("balance", s), "nor has one without room");
+    s = (struct world){.device = {{.each = 0.5}, {.each = 0.5}}};
+    begin(&s, "balance");
+    for (int k = 0; k < 1000; k++) {
+        s.device[0].fixed = k % 50 == 20 ? 3000 : 0;
+        play(&s, 1);
+    }
+    end(&s);
+    is_int(s.n_rests, 0, "the time in which the lead saves earns no trial");
 }
 
 /* Small changes of the shares may reveal the fixed time of one worker only. */
@@ -725,6 +789,8 @@ main(void)
     a_useless_worker_rests("auto");
     some_workers_never_rest();
     hidden_costs_are_found();
+    a_probe_finds_a_fixed_time();
+    probes_cost_little();
     a_certain_saving_puts_off_no_trial();
     the_slower_worker_never_takes_over();
     a_trial_may_fail();
