@@ -23,7 +23,10 @@ model = {"w": numpy.zeros(3)}
 batches = ebsp.join(model, 64, batch=8)
 for _ in range(ebsp.epoch(), 1 + ("again" in sys.argv)):
     for rows in ebsp.windows(batches, 2) if sys.argv[1:] else batches:
-        model["w"] += sum(1 for _ in rows)
+        gradient = numpy.full(3, sum(1.0 for _ in rows))
+        if sys.argv[1:]:
+            ebsp.combine({"w": gradient})
+        model["w"] += gradient
         ebsp.step()
 EOF
 }
