@@ -487,8 +487,8 @@ check-alone:
 check-slow:
 	+export EBSP_TEST_LIMIT=$${EBSP_TEST_LIMIT:-900} && tags=slow && $(CHECK_TAGGED)
 check-debian-torch:
-	+export EBSP_TORCH_PYTHON=/usr/bin/python3 && tags=core && \
-	also=tests/pytest/run.sh && $(CHECK_TAGGED)
+	+export EBSP_TORCH_PYTHON=/usr/bin/python3 PYTEST_ADDOPTS='-m "not newest"' && \
+	tags=core && also=tests/pytest/run.sh && $(CHECK_TAGGED)
 check-system:
 	status=0; \
 	$(MAKE) check-together || status=$$?; \

@@ -50,5 +50,7 @@ class Tap:
 
 
 def pytest_configure(config):
+    config.addinivalue_line(
+        "markers", "newest: needs a library that only tests/newest-python has")
     if config.pluginmanager.is_blocked("terminal"):
         config.pluginmanager.register(Tap())

@@ -107,6 +107,7 @@ def test_each_restart_keeps_the_model_from_before(start, save):
     assert pickle.loads(Path("best").read_bytes()) == "third"
 
 
+@pytest.mark.newest
 @pytest.mark.parametrize("is_dealt", [False, True])
 @pytest.mark.parametrize("is_imported_late", [False, True])
 def test_a_restart_keeps_a_file_of_safetensors(start, monkeypatch, is_dealt,
