@@ -56,8 +56,10 @@ class Buckets:
     def __init__(self, group: Group, tensors: Tensors, memory: Mapped) -> None:
         self._group, self._client, self._memory = group, group.client, memory
         self._parameters = tensors.trained
-        self._n_trained = sum(part.stop - part.start for part, _
-                              in self._client.layout[:len(tensors.trained)])
+        # The floats of each gradient, and of all.
+        self._counts = [part.stop - part.start for part, _
+                        in self._client.layout[:len(tensors.trained)]]
+        self._n_trained = sum(self._counts)
         self._has_complex = any(x.is_complex() for x in tensors.trained)
         self._size = _FIRST_FLOATS  # of a bucket in the next pass
         self._fitting_size = _FIRST_FLOATS  # for the time that passes take
@@ -370,9 +372,9 @@ class Buckets:
         memory.follow_work()
         self._targets = targets
         if self._read:
-            n_floats = self._client.memory.n_floats
-            self._read_parts(result.sum, {i: n_floats for i in self._read
-                                          if i in targets})
+            self._read_parts(result.sum, {
+                i: self._counts[i] for i, count in self._read.items()
+                if count < self._counts[i] and i in targets})
             targets = {i: x for i, x in targets.items() if i not in self._read}
         memory.read(result.sum, self._as_real(targets))
         self._choose_size(result)
