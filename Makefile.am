@@ -63,7 +63,8 @@ EXTRA_DIST += bench/README.md bench/layers.md bench/jobs bench/results \
 	bench/pytorch/allreduce.py bench/pytorch/ddp.py bench/pytorch/gpt.py \
 	bench/pytorch/gpt_generate.py \
 	bench/pytorch/nets.py bench/pytorch/processes.py bench/pytorch/step.py \
-	bench/pytorch/race_cards.py bench/pytorch/race_cost.py \
+	bench/pytorch/race_apart.py bench/pytorch/race_cards.py \
+	bench/pytorch/race_cost.py \
 	bench/pytorch/race_trainer.py bench/pytorch/race_windows.py \
 	bench/pytorch/race_ddp.py bench/pytorch/race_plain.py \
 	bench/pytorch/race_text.py bench/pytorch/race_text_ddp.py \

@@ -10,7 +10,7 @@ PHASE_SECONDS = 10
 FIRST_KILL, KILL_SECONDS = 2, 30
 ENDLESS = 1000  # epochs of a scene that race.py ends
 PLAIN, WINDOWS, DDP = "race_plain.py", "race_windows.py", "race_ddp.py"
-TRAINER, COST = "race_trainer.py", "race_cost.py"
+TRAINER, COST, APART = "race_trainer.py", "race_cost.py", "race_apart.py"
 
 
 class Scene(NamedTuple):
@@ -58,10 +58,12 @@ _TRAINER = Scene("tiny", [[1, 0.4]], 1, 20, script=TRAINER, window=14,
                  epochs=2, evaluated=14, pass_seconds=0.1, heat="slow")
 _USELESS = Scene("tiny", [[1, 1 / 2.7]], 2, 125, "alone,ebsp", epochs=2,
                  evaluated=8, heat="slow", is_indivisible=True)
-_CARDS = Scene("", [[1, 1 / 2.7]], 0, 100, "alone,ebsp", needs_newest=True)
+_CARDS = Scene("", [[1, 1 / 2.7]], 0, 100, "alone,apart,ebsp",
+               needs_newest=True)
 _EQUAL = Scene("", [[1, 1]], 128, 30, "ddp,ebsp", needs_newest=True)
 SCENES = {
-    "unequal": _FOUR._replace(contenders="alone,ddp,by-hand,ebsp,ebsp-ddp"),
+    "unequal": _FOUR._replace(
+        contenders="alone,ddp,by-hand,apart,ebsp,ebsp-ddp"),
     "changing": _FOUR._replace(speeds=[*_FOUR.speeds, [1, 0.4, 0.4, 0.4]],
                                epochs=ENDLESS, seconds=20),
     "kills": _FOUR._replace(contenders="alone,by-hand,ebsp", epochs=ENDLESS,
@@ -71,10 +73,9 @@ SCENES = {
     "useless-1": _USELESS._replace(sample_seconds=0.1),
     "useless-0": _USELESS._replace(speeds=[[1 / 2.7, 1]], pass_seconds=0.2),
     "cards-resnet50": _CARDS._replace(net="cards-resnet50", batch=256,
-                                      sample_seconds=0.256 / 256,
-                                      heat="cards-resnet50"),
+                                      sample_seconds=0.256 / 256),
     "cards-gpt2": _CARDS._replace(net="cards-gpt2", batch=16,
-                                  sample_seconds=0.3 / 16, heat="cards-gpt2"),
+                                  sample_seconds=0.3 / 16),
     "half": Scene("cnn", [[1, 0.5]], 128, 100, "alone,ddp,by-hand,apart,ebsp",
                   evaluated=2, needs_newest=True, has_busy_loop=True),
     "lora": Scene("lora", [[1, 0.5]], 1, 12, script=WINDOWS, window=6,
@@ -112,14 +113,13 @@ class Contender(NamedTuple):
     # Gives each rank its samples of a mini-batch, or its passes of a window.
     divide: Callable[[int, list[float]], list[int]]
     script: str = ""  # default: that of the scene
-    exchanges: bool = True
 
 
 CONTENDERS = {
     "alone": Contender("alone", whole),
     "ddp": Contender("ranks", equal, DDP),
     "by-hand": Contender("ranks", by_speed, DDP),
-    "apart": Contender("ranks", by_speed, DDP, exchanges=False),
+    "apart": Contender("ranks", by_speed, APART),
     "ebsp": Contender("-p {policy}", whole),
     "ebsp-ddp": Contender("--ddp -p balance", equal, DDP),
     "bsp": Contender("-p bsp", equal, PLAIN),
@@ -139,4 +139,4 @@ def make_plan(scene: Scene, contender: Contender) -> dict[str, Any]:
         sizes = contender.divide(scene.batch, lowest)
     return {**scene._asdict(), "speeds": speeds, "sizes": sizes,
             "passes": passes, "fastest": lowest.index(max(lowest)),
-            "exchanges": contender.exchanges, "phase_seconds": PHASE_SECONDS}
+            "phase_seconds": PHASE_SECONDS}

@@ -26,8 +26,7 @@ def main() -> None:
     for epoch in range(PLAN["epochs"]):
         sampler.set_epoch(epoch)
         for i, batch in enumerate(loader, 1):
-            exchanges = PLAN["exchanges"] and i % passes == 0
-            with nullcontext() if exchanges else model.no_sync():
+            with model.no_sync() if i % passes else nullcontext():
                 (weight * model(*batch)).backward()
             if i % passes == 0:
                 work.opt.step()

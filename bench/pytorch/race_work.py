@@ -174,8 +174,11 @@ class Work:
     def begin(self) -> None:
         Path(f"began-{self.machine.rank}").write_text(str(time.monotonic()))
 
-    def end(self, **figures: float) -> None:
+    def wait_for_device(self) -> None:
         if next(self.model.parameters()).is_cuda:
             torch.cuda.synchronize()
+
+    def end(self, **figures: float) -> None:
+        self.wait_for_device()
         Path("ended").write_text(json.dumps({"time": time.monotonic(),
                                              **figures}))
