@@ -165,6 +165,31 @@ test_cut(void)
 }
 
 static void
+test_changes_that_mislead(void)
+{
+    struct run r = cut(0, 0.0015);
+    struct gain g;
+
+    make_steps(&r, 3, 64, 64);
+    r.machine[1].sample_s = 0.001;
+    make_steps(&r, 97, 48, 80);
+    g = gain_meter_estimate(&r.meter);
+    ok(g.is_bound && g.times > 100 * 0.128 / r.seconds,
+       "a machine that gets faster as its share grows shows no fixed cost");
+    gain_meter_release(&r.meter);
+
+    r = cut(0.02, 0);
+    r.machine[0].pass_s = 0.0201;
+    make_steps(&r, 50, 64, 64);
+    make_steps(&r, 50, 96, 32);
+    make_steps(&r, 800, 128, RESTS);
+    g = gain_meter_estimate(&r.meter);
+    ok(fabs(g.lost[GAIN_REPEATED] - 0.1) < 0.01,
+       "a worker that is alone repeats no fixed cost");
+    gain_meter_release(&r.meter);
+}
+
+static void
 test_accumulation(void)
 {
     struct run r = accumulating(1, false);
@@ -345,6 +370,7 @@ int
 main(void)
 {
     test_cut();
+    test_changes_that_mislead();
     test_accumulation();
     test_short_noisy_runs();
     test_alike_workers();

@@ -18,6 +18,9 @@
 #define MOST_ERROR 0.1
 /* A fixed cost above the usual one has to be so many errors away from that. */
 #define SURPRISE 3
+/* If a smaller size takes so many times as long as a larger one, the speed of
+ * the machine has changed between them. */
+#define OTHER_SPEED 1.15
 
 /* ---- learning ------------------------------------------------------------ */
 
@@ -61,6 +64,15 @@ find_fixed(struct alone_level x, struct alone_level y)
     return each > 0 ? fmin(fmax(x.seconds / each - x.size, 0), most) : most;
 }
 
+static bool
+are_comparable(struct alone_level x, struct alone_level y)
+{
+    if (x.size == 0 || x.size == y.size)
+        return false;
+    return x.size < y.size ? x.seconds < OTHER_SPEED * y.seconds
+                           : y.seconds < OTHER_SPEED * x.seconds;
+}
+
 /* Makes room for a change of this weight, unless all others have more. */
 static bool
 make_room(struct alone *a, double weight)
@@ -87,7 +99,7 @@ note_change(struct alone *a)
     struct alone_change c;
     unsigned k;
 
-    if (a->before.size == 0 || a->before.size == now.size)
+    if (!are_comparable(a->before, now))
         return;
     c = (struct alone_change){.fixed = find_fixed(a->before, now),
                               .weight = pow(log(now.size / a->before.size), 2)};

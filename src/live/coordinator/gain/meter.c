@@ -19,7 +19,7 @@ struct gain_worker {
     struct alone whole; /* a size is the passes of a step */
     double samples;     /* of all members, in its timed steps */
     double own_samples; /* its part of these */
-    double train_s;     /* in passes that have counted */
+    double shared_s;    /* in passes that have counted beside those of others */
     double away_s;      /* of the evaluations that it has timed for all */
 
     /* These are about the current step. */
@@ -114,7 +114,7 @@ gain_meter_add(struct gain_meter *m, const struct gain_part *p)
         m->lost_s[GAIN_UNUSED] += p->train_s;
     } else {
         m->train_s += p->train_s;
-        w->train_s += p->train_s;
+        w->shared_s += p->samples < m->step.samples ? p->train_s : 0;
     }
     w->new_away_s = p->away_s * p->slowness;
     if (m->step.samples > 0 && p->train_s > 0)
@@ -159,7 +159,7 @@ gain_meter_undo(struct gain_meter *m, uint64_t samples)
 struct pace {
     double sample_s; /* for each sample of the run; 0: unknown */
     double once_s;   /* for its warm-up and pauses */
-    double fixed_s;  /* of its time in the run */
+    double fixed_s;  /* of its shared_s */
     double speed;    /* in the run, as samples in a second */
     bool is_bound;
 };
@@ -175,15 +175,15 @@ get_pace(const struct gain_worker *w)
     cut = alone_estimate(&w->cut, INFINITY);
     whole = alone_estimate(&w->whole, OPTIMIZER_PASSES);
     seconds = cut.seconds + whole.seconds;
-    return (struct pace){.sample_s = seconds / w->samples,
-                         .once_s = w->cut.pauses_s + w->whole.pauses_s +
-                                   fmax(w->cut.warm_up_s, w->whole.warm_up_s),
-                         .fixed_s = w->train_s * (cut.fixed_s + whole.fixed_s) /
-                                    (cut.own_s + whole.own_s),
-                         .speed = w->own_samples / (cut.own_s + whole.own_s),
-                         .is_bound = cut.seconds > whole.seconds
-                                         ? cut.is_bound
-                                         : whole.is_bound};
+    return (struct pace){
+        .sample_s = seconds / w->samples,
+        .once_s = w->cut.pauses_s + w->whole.pauses_s +
+                  fmax(w->cut.warm_up_s, w->whole.warm_up_s),
+        .fixed_s = w->shared_s * (cut.fixed_s + whole.fixed_s) /
+                   (cut.own_s + whole.own_s),
+        .speed = w->own_samples / (cut.own_s + whole.own_s),
+        .is_bound =
+            cut.seconds > whole.seconds ? cut.is_bound : whole.is_bound};
 }
 
 /* Among workers that are alike, the one that seems fastest is the one whose
