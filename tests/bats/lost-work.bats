@@ -72,6 +72,15 @@ resumes() {
     done
 }
 
+# The 30 steps take more than a twentieth of the interval.
+@test "a checkpoint precedes the larger share of a worker that is left" {
+    starts 'nap=0.06 fail=30 failer=1' -p balance:freeze=1 \
+        --on-worker-loss drop --checkpoint-minutes 0.5
+    ends_with 0
+    jq -s . run/events.jsonl |
+        jq_true 'any(.[]; .event == "snapshot" and .version <= 31)'
+}
+
 @test "--checkpoint-every counts epochs" {
     blobs_job j.json '.epochs = 3'
     expect 0 train j.json -r run --checkpoint-every 2

@@ -39,12 +39,27 @@ a_high_cost_makes_it_longer(void)
 }
 
 static void
+an_early_one_needs_some_unsaved_work(void)
+{
+    struct checkpoint_timer t = {.wanted = 600};
+
+    ok(!checkpoint_timer_allows_early(&t, 29) &&
+           checkpoint_timer_allows_early(&t, 31),
+       "an early one may come after a twentieth of the interval");
+    checkpoint_timer_note(&t, 100, 2);
+    ok(!checkpoint_timer_allows_early(&t, 199) &&
+           checkpoint_timer_allows_early(&t, 201),
+       "but keeps the cost at 2%%, too");
+}
+
+static void
 zero_minutes_mean_never(void)
 {
     struct checkpoint_timer t = {0};
 
     checkpoint_timer_note(&t, 1, 30);
     ok(!checkpoint_timer_is_due(&t, 1e9), "nothing is due");
+    ok(!checkpoint_timer_allows_early(&t, 1e9), "not even ahead of a risk");
     ok(!checkpoint_timer_take_news(&t), "and no cost is news");
 }
 
@@ -53,6 +68,7 @@ main(void)
 {
     the_interval_counts_from_the_last_checkpoint();
     a_high_cost_makes_it_longer();
+    an_early_one_needs_some_unsaved_work();
     zero_minutes_mean_never();
     return done();
 }

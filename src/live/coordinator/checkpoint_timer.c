@@ -4,6 +4,7 @@
 #include <math.h>
 
 #define MOST_SHARE 0.02 /* of the time, for checkpoints */
+#define EARLIEST   0.05 /* of the wanted interval, ahead of a risk */
 
 void
 checkpoint_timer_note(struct checkpoint_timer *t, double now, double cost)
@@ -31,6 +32,15 @@ bool
 checkpoint_timer_is_due(const struct checkpoint_timer *t, double now)
 {
     return t->wanted > 0 && now - t->last >= checkpoint_timer_get_interval(t);
+}
+
+bool
+checkpoint_timer_allows_early(const struct checkpoint_timer *t, double now)
+{
+    struct checkpoint_timer early = *t;
+
+    early.wanted *= EARLIEST;
+    return checkpoint_timer_is_due(&early, now);
 }
 
 bool

@@ -20,6 +20,9 @@ void checkpoint_timer_note(struct checkpoint_timer *t, double now, double cost);
 double checkpoint_timer_get_cost(const struct checkpoint_timer *t);
 double checkpoint_timer_get_interval(const struct checkpoint_timer *t);
 bool checkpoint_timer_is_due(const struct checkpoint_timer *t, double now);
+/* Is enough work unsaved for a checkpoint ahead of a step that may fail? */
+bool checkpoint_timer_allows_early(const struct checkpoint_timer *t,
+                                   double now);
 /* True once when the cost makes the interval longer than wanted, and again
  * whenever the interval has grown by a half. */
 bool checkpoint_timer_take_news(struct checkpoint_timer *t);

@@ -383,12 +383,21 @@ tell_if_late(struct trained_model *m, double now)
 
 /* After a failure the writer asks for the next checkpoint itself. */
 static bool
-is_timed_due(const struct trained_model *m, double now)
+may_save_timed(const struct trained_model *m)
 {
-    return checkpoint_timer_is_due(&m->saved.clock, now) &&
-           trained_model_count_unsaved(m) > 0 &&
+    return trained_model_count_unsaved(m) > 0 &&
            !checkpoint_writer_is_busy(m->writer) &&
            !checkpoint_writer_is_holding_off(m->writer);
+}
+
+void
+trained_model_save_early(struct trained_model *m)
+{
+    double now = training_state_get_seconds(m->state);
+
+    if (checkpoint_timer_allows_early(&m->saved.clock, now) &&
+        may_save_timed(m))
+        trained_model_save_timed(m);
 }
 
 void
@@ -404,7 +413,7 @@ coordinator_save_timed(struct coordinator *co)
             continue;
         tell_of_cost(m);
         tell_if_late(m, now);
-        if (is_timed_due(m, now))
+        if (checkpoint_timer_is_due(&m->saved.clock, now) && may_save_timed(m))
             trained_model_save_timed(m);
     }
 }

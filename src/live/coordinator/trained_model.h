@@ -164,6 +164,8 @@ eval_thread_fn trained_model_on_evaluated; /* ctx: the model */
 void trained_model_save_checkpoint(struct trained_model *m, bool final);
 /* Takes a checkpoint by time, which evicts only others of its kind. */
 void trained_model_save_timed(struct trained_model *m);
+/* Takes such a checkpoint ahead of a step that may fail, if much is unsaved. */
+void trained_model_save_early(struct trained_model *m);
 /* The placement cannot take the checkpoint that it has put off. */
 void trained_model_skip_checkpoint(struct trained_model *m, const char *why);
 /* The run has gone back to its last checkpoint, so no work is unsaved. */

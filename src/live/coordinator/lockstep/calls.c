@@ -196,6 +196,7 @@ complete_sum(struct coordinator *co)
         l->last_step.epoch = lead->call.epoch;
         lockstep_check_step(co);
         lockstep_plan_hiding(co);
+        lockstep_save_before_growth(co);
     }
     if (co->state.phase == COORDINATOR_TRAINING)
         co->placement->sum(co, &r);

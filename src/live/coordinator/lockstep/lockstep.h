@@ -148,6 +148,7 @@ struct slot_lockstep {
     struct {
         uint32_t most;       /* the limit of its share; 0: none */
         uint32_t proven;     /* the largest share that it has computed */
+        double largest_part; /* of a mini-batch that it was given, up to 1 */
         int64_t pause_ns;    /* the length of its last rest; 0: it had none */
         int64_t rest_end_ns; /* it does not enter before */
     } rank;
@@ -404,6 +405,9 @@ void lockstep_clear_slot(struct worker_slot *w);
 /* state.c */
 /* Takes a checkpoint of the lead's state, whose values are in the sum. */
 void lockstep_keep_state(struct coordinator *co, struct notes *state);
+/* All members have made a STEP.  Asks for a checkpoint if a share grows: its
+ * worker may run out of memory, and then so may those that take over. */
+void lockstep_save_before_growth(struct coordinator *co);
 /* Keeps the lead's state for the last checkpoint, which the run's end takes. */
 void lockstep_keep_final_state(struct coordinator *co, struct notes *state);
 int lockstep_save(struct trained_model *m, struct snapshot *snapshot,

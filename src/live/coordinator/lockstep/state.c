@@ -46,6 +46,34 @@ lockstep_keep_state(struct coordinator *co, struct notes *state)
     co->lockstep.state = NULL;
 }
 
+/* Returns whether a member is about to get a larger share than ever. */
+static bool
+note_growth(struct coordinator *co)
+{
+    uint32_t n = lockstep_count_members(co);
+    double sum = 0;
+    bool grows = false;
+
+    EACH_MEMBER (w, co)
+        sum += lockstep_get_share(w, n);
+    EACH_MEMBER (w, co) {
+        double part = lockstep_get_share(w, n) / sum;
+
+        if (part > w->lockstep.rank.largest_part) {
+            grows |= w->lockstep.rank.largest_part > 0;
+            w->lockstep.rank.largest_part = part;
+        }
+    }
+    return grows;
+}
+
+void
+lockstep_save_before_growth(struct coordinator *co)
+{
+    if (!co->lockstep.is_whole && !co->c.job->program.is_ddp && note_growth(co))
+        trained_model_save_early(co->model);
+}
+
 void
 lockstep_keep_final_state(struct coordinator *co, struct notes *state)
 {
