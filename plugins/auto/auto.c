@@ -21,7 +21,8 @@
 /* In lockstep version 1.0 never overlaps, and counts the exchange as a part of
  * the computing.  Up to 1.1 a plan has no least time to stay, and no exchange
  * is too short to be avoided; see also balance/legacy.c.  Versions 1.2 to 1.5
- * have the shares and rests of balance 1.4 to 1.7. */
+ * have the shares and rests of balance 1.4 to 1.7.  Up to 1.5 a script's worker
+ * that is left out always makes its last exchanges with the fewest bits. */
 #define AUTO_VERSION "1.6"
 
 #define YOUNG_ROUNDS   5   /* after a worker has joined */
@@ -105,6 +106,7 @@ auto_create(const struct ebsp_host *host)
     c->b.recalls_late = c->b.corrects_late && !version_is(host, "1.3");
     c->b.is_robust = c->b.recalls_late && !version_is(host, "1.4");
     c->b.probes = c->b.is_robust && !version_is(host, "1.5");
+    c->keeps_bits = c->b.probes;
     c->b.may_overlap = c->problem.may_overlap =
         !c->is_version_1_0 && (host->can & EBSP_CAN_OVERLAP);
     c->problem.is_quiet_alone = !c->is_version_1_0;
@@ -198,8 +200,19 @@ take_plan(struct chooser *c, struct plan plan)
     tell(c);
 }
 
-/* Sets up the next round.  In lockstep a worker that is left out still takes
- * part in some exchanges, which are made as short as they may be. */
+/* In lockstep a worker that is left out still takes part in some exchanges.
+ * These get the fewest bits if that saves more than a step each time. */
+static bool
+needs_fewest_bits(const struct chooser *c, const struct plan_machine *m)
+{
+    const struct plan_problem *p = &c->problem;
+    double saved_ns = plan_get_exchange(p, &m->link, c->plan.bits, 1) -
+                      plan_get_exchange(p, &m->link, p->fewest_bits, 1);
+
+    return p->is_lockstep && (!c->keeps_bits || saved_ns > c->plan.step_ns);
+}
+
+/* Sets up the next round. */
 static void
 follow_plan(struct chooser *c)
 {
@@ -217,7 +230,7 @@ follow_plan(struct chooser *c)
         bool is_out = c->measured[m->worker].is_out;
 
         balance_bar(&c->b, m->worker, is_out);
-        if (is_out && p->is_lockstep)
+        if (is_out && needs_fewest_bits(c, m))
             c->b.bits = c->b.fewest_bits;
         if (!is_out || p->is_lockstep || w->state == TRYING || w->rest == 1)
             c->n_sharing += plan_has_link(&m->link);

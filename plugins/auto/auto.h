@@ -36,6 +36,7 @@ struct chooser {
     uint32_t n_sharing;          /* links in use in this round */
     double batches;              /* in an optimizer step of a program */
     bool is_version_1_0;
+    bool keeps_bits; /* see needs_fewest_bits */
     bool has_had_local_steps;
     bool has_told;
     uint32_t n_young;   /* rounds left in which a change needs no patience */

@@ -26,6 +26,7 @@ struct world {
     double sample_ns[N]; /* 0: 2 ms */
     uint64_t values;     /* 0: VALUES */
     uint64_t burst;      /* bytes of an exchange that take no time */
+    int64_t latency_ns;
     uint64_t codec_bytes;
     bool is_lockstep;
     bool is_lead_remote; /* the first machine has that link, too */
@@ -69,6 +70,7 @@ on_release(void *ctx, uint32_t i, const struct policy_host_release *how,
         .bytes = i > 0 || s->is_lead_remote ? bytes : 0};
     if (p->bytes > 0)
         p->transfer_ns =
+            2 * s->latency_ns +
             llround(fmax(1, n_links * ((double)bytes - (double)s->burst)) /
                     s->rate * 1e9);
     if (s->is_lockstep) {
@@ -128,6 +130,7 @@ begin(struct world *s, const char *spec)
             s->host, 0, i,
             &(struct policy_host_link){
                 .rate = i > 0 || s->is_lead_remote ? (uint64_t)s->rate : 0,
+                .latency_ns = i > 0 ? s->latency_ns : 0,
                 .values = s->values,
                 .bytes = s->codec_bytes},
             &s->err);
@@ -243,6 +246,21 @@ a_script_alone_needs_no_link(void)
 
     ok(r.w[1].how.rest && r.w[0].how.steps == 1 && r.w[0].how.overlap == 0,
        "the only worker of a script takes single steps on any rate");
+}
+
+static void
+a_far_worker_leaves_with_exact_numbers(void)
+{
+    struct world s = {
+        .rate = 1000 * MBIT, .latency_ns = 100000000, .is_lockstep = true};
+    struct policy_host_release how = run("auto:most_steps=1", s).w[1].how;
+
+    ok(how.rest && how.bits == 0, "fewer bits would not shorten its latency");
+    is_int(run("auto:most_steps=1,version=1.5", s).w[1].how.bits, 4,
+           "version 1.5 takes them anyway");
+    s.rate = MBIT;
+    is_int(run("auto:most_steps=1", s).w[1].how.bits, 4,
+           "and a low rate still needs them");
 }
 
 static void
@@ -404,6 +422,7 @@ main(void)
     exactness_goes_step_by_step();
     scripts_compute_during_the_exchange();
     a_script_alone_needs_no_link();
+    a_far_worker_leaves_with_exact_numbers();
     one_machine_begins_alone();
     limits_hold();
     changes_are_followed();

@@ -633,6 +633,7 @@ a_probe_finds_a_fixed_time(void)
 
     goes_on_alone(s, 600, "one of two equal cards is faster alone");
     is_int(run("auto", s, 600).n_rests, 1, "also under auto");
+    is_int(run("balance:steps=2", s, 600).n_rests, 1, "and with local steps");
     ok(run("balance:version=1.7", s, 600).n_rests == 0 &&
            run("auto:version=1.5", s, 600).n_rests == 0,
        "which earlier versions do not find out");
