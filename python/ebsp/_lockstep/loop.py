@@ -29,7 +29,8 @@ _POLL_SECONDS = 0.2
 _OWN_CHECKPOINT = (
     "the script has loaded a checkpoint of its own, and ebsp would skip the "
     "epochs that are done once more: write its loop as "
-    "`for epoch in range(ebsp.epoch(), E)`")
+    "`for epoch in range(ebsp.epoch(), E)`, or start a new run, which goes on "
+    "from that checkpoint")
 
 
 class Left(Exception):

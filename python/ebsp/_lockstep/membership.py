@@ -139,8 +139,8 @@ class Membership:
     def _start_again(self) -> NoReturn:
         """A script cannot go back, so another process takes its place."""
         self._group.client.report(_abi.REPORT_TOO_FAR)
-        exit_now(1, "ebsp: the run goes back to before the place of this "
-                 "script, which therefore starts again")
+        exit_now(1, "ebsp: the run returns to a step that this worker has "
+                 "passed, so its script is started again")
 
     def _begin_run(self, result: Result) -> None:
         """The first members take the lead's model, as it may be unseeded."""
