@@ -4,6 +4,7 @@ from unittest import mock
 
 import pytest
 
+from ebsp.selftest import __main__ as command
 from ebsp.selftest.checks import Checks, Skip
 from ebsp.selftest.privacy import hide_names
 from ebsp.selftest.runs import Failure, Outcome
@@ -54,3 +55,16 @@ def test_the_gain_is_judged_after_a_useless_worker_had_time_to_rest():
     assert check_gain(slow_seconds=6).startswith("1.00 times")
     with pytest.raises(Failure, match="0.50 times"):
         check_gain(slow_seconds=1000)
+
+
+@pytest.mark.parametrize("first, n_folders", [("fine", 0), (Failure("x"), 1)])
+def test_an_interrupt_keeps_the_logs_of_a_failure(monkeypatch, tmp_path, first,
+                                                  n_folders):
+    check = mock.Mock(side_effect=[first, KeyboardInterrupt])
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    monkeypatch.setattr("sys.argv", ["selftest"])
+    monkeypatch.setattr(command, "CHECKS", {"a": check, "b": check})
+    for name in "Runs", "Checks", "_find_program", "_print_machine":
+        monkeypatch.setattr(command, name, mock.Mock())
+    assert command.main() == 130
+    assert len(list(tmp_path.iterdir())) == n_folders

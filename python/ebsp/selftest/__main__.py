@@ -60,9 +60,9 @@ def _print_machine(machine: dict[str, Any]) -> None:
     print(_PLACES[min(len(machine["gpus"]), 2)], end="\n\n", flush=True)
 
 
-def _make_checks(runs: Runs, checks: Checks, names: Sequence[str]) -> bool:
-    """Returns whether none has failed."""
-    counts: Counter[str] = Counter()
+def _make_checks(runs: Runs, checks: Checks, names: Sequence[str],
+                 counts: Counter[str]) -> None:
+    """Adds each verdict to `counts` at once, as the user may interrupt."""
     for name in names:
         runs.purpose = name
         try:
@@ -74,31 +74,29 @@ def _make_checks(runs: Runs, checks: Checks, names: Sequence[str]) -> bool:
         counts[verdict] += 1
         print(f"{verdict:<8} {name:<10} {finding}", flush=True)
     print("\n" + ", ".join(f"{n} {verdict}" for verdict, n in counts.items()))
-    return not counts["FAILED"]
 
 
 def main() -> int:
     options = _read_options()
     folder = Path(tempfile.mkdtemp(prefix="ebsp-selftest-"))
-    keeps_logs = False
+    counts: Counter[str] = Counter()
     try:
         runs = Runs(_find_program(), folder)
         machine = runs.describe_machine()
         _print_machine(machine)
         checks = Checks(runs, machine, options.quick)
-        keeps_logs = not _make_checks(runs, checks,
-                                      options.checks or list(CHECKS))
+        _make_checks(runs, checks, options.checks or list(CHECKS), counts)
     except Failure as reason:
         sys.exit(f"the self-test cannot begin: {hide_names(str(reason))}")
     except KeyboardInterrupt:
         return 130
     finally:
-        if not keeps_logs:
+        if counts["FAILED"]:
+            print(f"the logs are in {folder.name} in the folder for temporary "
+                  "files; they do have names and paths", file=sys.stderr)
+        else:
             shutil.rmtree(folder, ignore_errors=True)
-    if keeps_logs:
-        print(f"the logs are in {folder.name} in the folder for temporary "
-              "files; they do have names and paths", file=sys.stderr)
-    return int(keeps_logs)
+    return int(counts["FAILED"] > 0)
 
 
 if __name__ == "__main__":

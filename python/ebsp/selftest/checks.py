@@ -172,7 +172,9 @@ class Checks:
         if not self._n_gpus:
             return (f"{finding}; not judged, because without a GPU the script "
                     "alone has the same processors")
-        return _expect(gain >= _LEAST_GAIN, finding)
+        taken = " and ".join(str(len(x["ends"])) for x in outcome.workers)
+        return _expect(gain >= _LEAST_GAIN, f"{finding}; the workers took "
+                       f"{taken} steps (least gain {_LEAST_GAIN})")
 
 
 CHECKS: dict[str, Callable[[Checks], str]] = {x.__name__: x for x in (
