@@ -16,8 +16,10 @@
 #define BACK_OFF     4 /* each probe waits so many times as long as the last */
 
 /* The hooks and copies of an exchange count as computing, and may take so long
- * in each round. */
-#define HIDDEN_NS 5e6
+ * in each round.  With many small kernels they take up to this part of it,
+ * which is too rare to probe for, but counts once a probe is made. */
+#define HIDDEN_NS   5e6
+#define HIDDEN_PART 0.33
 /* Beyond so many times the usual a round has a pause in it, for example to save
  * a model, which a worker alone would make as well. */
 #define PAUSE 2
@@ -116,7 +118,9 @@ begin(struct balance *b, uint32_t n, const struct part *largest)
     struct probe *probe = &b->lockstep.probe;
     double moved = b->workers[largest->worker].order - largest->order;
     double missing = fmax((double)b->total - largest->order, moved);
-    double at_stake_ns = probe->at_stake_ns / (double)probe->n_counted;
+    double own_ns = cost_time(&largest->cost, largest->order);
+    double at_stake_ns = probe->at_stake_ns / (double)probe->n_counted +
+                         fdim(HIDDEN_PART * own_ns, HIDDEN_NS);
 
     *probe =
         (struct probe){.n = probe->n + 1,
@@ -126,8 +130,7 @@ begin(struct balance *b, uint32_t n, const struct part *largest)
                        .n_unjudged = PROBE_ROUNDS,
                        .usual_ns = probe->spent_ns / (double)probe->n_counted,
                        .last_round = b->lockstep.n_rounds + PROBE_ROUNDS,
-                       .even_ns = cost_time(&largest->cost, largest->order) +
-                                  at_stake_ns * moved / missing};
+                       .even_ns = own_ns + at_stake_ns * moved / missing};
 }
 
 /* A majority of the probe's rounds decides.  They may come late, because a

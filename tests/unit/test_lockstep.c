@@ -622,6 +622,24 @@ hidden_costs_are_found(void)
                   "equal workers whose time does not depend on the size");
 }
 
+/* Of 20 runs with different noise, so many end with one worker. */
+static int
+count_lone_ends(struct device card, double noise)
+{
+    int n = 0;
+
+    for (uint64_t seed = 0; seed < 20; seed++) {
+        struct world s = {.device = {card, card}, .noise = noise};
+
+        begin(&s, "balance");
+        rng_init(&s.rng, seed);
+        play(&s, 800);
+        end(&s);
+        n += count_members(&s) == 1;
+    }
+    return n;
+}
+
 /* Two equal cards wait for their launches, and their copies pass for computing.
  */
 static void
@@ -629,7 +647,6 @@ a_probe_finds_a_fixed_time(void)
 {
     const struct device card = {.each = 0.001, .fixed = 25, .copying = 4};
     struct world s = {.device = {card, card}, .noise = 0.1};
-    int n_alone = 0;
 
     goes_on_alone(s, 600, "one of two equal cards is faster alone");
     is_int(run("auto", s, 600).n_rests, 1, "also under auto");
@@ -637,15 +654,11 @@ a_probe_finds_a_fixed_time(void)
     ok(run("balance:version=1.7", s, 600).n_rests == 0 &&
            run("auto:version=1.5", s, 600).n_rests == 0,
        "which earlier versions do not find out");
-    for (uint64_t seed = 0; seed < 20; seed++) {
-        s = (struct world){.device = {card, card}, .noise = 0.4};
-        begin(&s, "balance");
-        rng_init(&s.rng, seed);
-        play(&s, 800);
-        end(&s);
-        n_alone += count_members(&s) == 1;
-    }
-    is_int(n_alone, 20, "under much noise either of them goes on alone");
+    is_int(count_lone_ends(card, 0.4), 20,
+           "under much noise either of them goes on alone");
+    is_int(count_lone_ends(
+               (struct device){.each = 0.1, .fixed = 15, .copying = 11}, 0.2),
+           20, "also if the copies take a third of a step");
 }
 
 static bool
