@@ -174,7 +174,8 @@ class Checks:
                     "alone has the same processors")
         taken = " and ".join(str(len(x["ends"])) for x in outcome.workers)
         return _expect(gain >= _LEAST_GAIN, f"{finding}; the workers took "
-                       f"{taken} steps (least gain {_LEAST_GAIN})")
+                       f"{taken} steps "
+                       f"(a gain below {_LEAST_GAIN} fails)")
 
 
 CHECKS: dict[str, Callable[[Checks], str]] = {x.__name__: x for x in (
