@@ -209,7 +209,7 @@ EXTRA_DIST += tests/abi/client_layout.inc tests/abi/client-1.0.h \
 	tests/abi/client_added_1_5.inc tests/abi/client-1.5.h tests/abi/packet-1.5.h \
 	tests/abi/client_added_1_6.inc tests/abi/client-1.6.h
 UNIT_TESTS += tests/unit/test_elasticbsp
-EXTRA_DIST += tests/unit/plugins.h tests/unit/script.h
+EXTRA_DIST += tests/unit/plugins.h tests/unit/script.h tests/unit/lockstep_rig.h
 
 # coordinator, sim, cmd
 UNIT_TESTS += tests/unit/test_control tests/unit/test_output

@@ -1,0 +1,245 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Plays a program in lockstep under a policy, in virtual time. */
+#ifndef EBSP_TEST_LOCKSTEP_RIG_H
+#define EBSP_TEST_LOCKSTEP_RIG_H
+
+#include "base/err.h"
+#include "base/rng.h"
+#include "core/policy/host.h"
+#include "plugins.h"
+#include "tap.h"
+
+#include <ebsp/client.h>
+
+#include <math.h>
+
+#define N             4
+#define MS            1e6
+#define FIRST_REST_NS 30000000000
+#define MOST_SIZE     129
+
+/* Times are in milliseconds. */
+struct device {
+    double each, fixed; /* of a pass: for each sample, and besides */
+    double copying;     /* of gradients, unless it is alone */
+    double loading;     /* of a sample; alone that goes on during the pass */
+    uint32_t most;
+};
+
+struct seat {
+    bool is_member, has_stood_in, has_rested;
+    int64_t back_ns;
+    struct policy_host_release how;
+    uint64_t share; /* that it has computed last */
+    unsigned n_seen[MOST_SIZE];
+};
+
+struct world {
+    /* What a test sets. */
+    struct device device[N]; /* up to the first without `each` */
+    uint32_t total;          /* 0: 128 */
+    uint32_t window;         /* of whole mini-batches; 0: they are cut */
+    double sum;              /* the coordinator's time in a step of several */
+    double compiling;        /* of each new size */
+    double noise;            /* times vary by up to this share */
+    uint32_t flags;          /* of all pushes */
+    bool keeps_lead;
+
+    struct policy_lib lib;
+    struct policy_host *host;
+    struct err err;
+    struct rng rng;
+    struct seat seat[N];
+    uint32_t n, lead, n_steps, n_rests;
+    double largest_growth;
+    int64_t now_ns;
+};
+
+static inline int
+on_release(void *ctx, uint32_t i, const struct policy_host_release *how,
+           bool *finished, struct err *err)
+{
+    struct world *s = ctx;
+
+    (void)finished, (void)err;
+    s->seat[i].how = *how;
+    for (uint32_t k = 0; how->recalls && k < s->n; k++)
+        s->seat[k].back_ns = 0;
+    return 0;
+}
+
+static inline void
+begin(struct world *s, const char *spec)
+{
+    static const struct policy_host_driver driver = {.release = on_release};
+    const struct policy_host_config config = {
+        .lib = &s->lib, .driver = &driver, .ctx = s, .max_workers = N};
+
+    s->total = s->total > 0 ? s->total : 128;
+    rng_init(&s->rng, 1);
+    if (plugin_open(&s->lib, spec, &s->err) != 0 ||
+        !(s->host = policy_host_new(&config, &s->err)))
+        return;
+    for (; s->n < N && s->device[s->n].each > 0; s->n++) {
+        s->seat[s->n].is_member = true;
+        policy_host_join(s->host, 0, s->n, &s->err);
+    }
+    policy_host_start(s->host, 0, &s->err);
+}
+
+static inline uint32_t
+count_members(const struct world *s)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < s->n; i++)
+        n += s->seat[i].is_member;
+    return n;
+}
+
+static inline bool
+may_lead(const struct world *s, uint32_t i)
+{
+    return !s->keeps_lead && i != s->lead && !s->seat[i].has_rested;
+}
+
+/* Does between two steps what the coordinator and the programs do. */
+static inline void
+change_members(struct world *s)
+{
+    for (uint32_t i = 0; i < s->n; i++) {
+        struct seat *w = &s->seat[i];
+
+        if (s->seat[s->lead].how.rest && !w->how.rest && may_lead(s, i))
+            s->lead = i;
+        if (w->is_member && w->how.rest && w->has_stood_in) {
+            w->is_member = false;
+            w->has_rested = true;
+            w->back_ns =
+                s->now_ns + (w->how.pause_ns > FIRST_REST_NS ? w->how.pause_ns
+                                                             : FIRST_REST_NS);
+            s->n_rests++;
+            policy_host_leave(s->host, s->now_ns, i, &s->err);
+        } else if (!w->is_member && s->now_ns >= w->back_ns) {
+            w->is_member = true;
+            policy_host_join(s->host, s->now_ns, i, &s->err);
+        }
+    }
+}
+
+static inline void
+cut(const struct world *s, uint32_t length, uint64_t *count)
+{
+    struct ebsp_member member[N] = {{0}};
+
+    for (uint32_t i = 0; i < s->n; i++) {
+        const struct seat *w = &s->seat[i];
+        uint32_t most = s->device[i].most;
+
+        if (!w->is_member || (w->how.rest && i != s->lead) ||
+            (length > 0 && most > 0 && most < s->total))
+            continue;
+        member[i].share = w->how.batch ? w->how.batch : s->total / s->n + 1;
+        member[i].most = length > 0 ? 0 : most;
+    }
+    (void)ebsp_cut(member, sizeof *member, s->n, 1,
+                   length > 0 ? length : s->total, count);
+}
+
+static inline struct policy_host_push
+compute(struct world *s, uint32_t i, uint32_t length, uint64_t count)
+{
+    const struct device *d = &s->device[i];
+    struct seat *w = &s->seat[i];
+    double passes = length > 0 ? fmax(1, (double)count) : 1;
+    double size = length > 0 ? s->total : fmax(1, (double)count);
+    double ms = passes * (d->fixed + d->each * size);
+    double data_ms = passes * size * d->loading;
+    unsigned n_seen = w->n_seen[(int)size]++;
+
+    if (count_members(s) > 1)
+        ms += d->copying;
+    else
+        ms = fmax(0, ms - data_ms);
+    ms *= 1 + s->noise * rng_unit(&s->rng);
+    ms += n_seen == 0 ? s->compiling : 0;
+    if (w->share > s->total / s->n)
+        s->largest_growth =
+            fmax(s->largest_growth, (double)count / (double)w->share);
+    w->share = count;
+    w->has_stood_in = count == 0;
+    return (struct policy_host_push){
+        .samples = length > 0 ? count * s->total : count,
+        .steps = length > 0 ? length : 1,
+        .compute_ns = llround(ms * MS),
+        .share = {.total = s->total,
+                  .least = 1,
+                  .most = d->most,
+                  .flags = s->flags | (n_seen < 2 ? EBSP_SHARE_UNTIMED : 0) |
+                           (length > 0 ? EBSP_SHARE_WHOLE : 0) |
+                           (i == s->lead ? EBSP_SHARE_LEADS : 0) |
+                           (may_lead(s, i) ? EBSP_SHARE_MAY_LEAD : 0),
+                  .data_ns = llround(data_ms * MS)}};
+}
+
+static inline int64_t
+get_busy(const struct policy_host_push *push)
+{
+    return push->compute_ns + push->share.data_ns;
+}
+
+/* length: the whole mini-batches of the step; 0: it cuts one. */
+static inline void
+step(struct world *s, uint32_t length)
+{
+    struct policy_host_push push[N] = {0};
+    uint64_t count[N];
+    bool is_running[N] = {0};
+    int64_t began_ns;
+
+    change_members(s);
+    cut(s, length, count);
+    began_ns = s->now_ns + (count_members(s) > 1 ? llround(s->sum * MS) : 0);
+    for (uint32_t i = 0; i < s->n; i++)
+        if ((is_running[i] = s->seat[i].is_member))
+            push[i] = compute(s, i, length, count[i]);
+    for (uint32_t left = count_members(s); left > 0; left--) {
+        uint32_t next = 0;
+
+        for (uint32_t i = 1; i < s->n; i++)
+            if (is_running[i] && (!is_running[next] ||
+                                  get_busy(&push[i]) < get_busy(&push[next])))
+                next = i;
+        is_running[next] = false;
+        s->now_ns = began_ns + get_busy(&push[next]);
+        policy_host_push(s->host, s->now_ns, next, &push[next], &s->err);
+    }
+    s->n_steps++;
+}
+
+static inline void
+play(struct world *s, int steps)
+{
+    while (steps-- > 0 && s->err.code == ERR_OK)
+        step(s, s->window);
+}
+
+static inline void
+end(struct world *s)
+{
+    if (s->err.code != ERR_OK)
+        ok(false, "%s", s->err.text);
+    policy_host_free(s->host);
+    policy_lib_close(&s->lib);
+}
+
+static inline struct world
+run(const char *spec, struct world s, int steps)
+{
+    begin(&s, spec);
+    play(&s, steps);
+    end(&s);
+    return s;
+}
+
+#endif
