@@ -373,6 +373,12 @@ tests_tools_nolocks_so_SOURCES = tests/tools/nolocks.c
 tests_tools_nolocks_so_CFLAGS = $(PLUGIN_CFLAGS)
 tests_tools_nolocks_so_LDFLAGS = $(PLUGIN_LDFLAGS)
 tests_tools_nolocks_so_LDADD =
+# a busy disk; to preload
+check_PROGRAMS += tests/tools/slowdisk.so
+tests_tools_slowdisk_so_SOURCES = tests/tools/slowdisk.c
+tests_tools_slowdisk_so_CFLAGS = $(PLUGIN_CFLAGS)
+tests_tools_slowdisk_so_LDFLAGS = $(PLUGIN_LDFLAGS)
+tests_tools_slowdisk_so_LDADD =
 
 # workers that fail or misbehave
 UNIT_TESTS += tests/unit/test_push_limits

@@ -142,6 +142,14 @@ has_asked() {
     [ ! -e run/ctl ]
 }
 
+@test "after stop --wait the run's folder is free, also on a slow disk" {
+    preloading slowdisk begin
+    "$EBSP" ctl run stop --wait
+    flock --nonblock run/events.jsonl true
+    finish "$pid"
+    [ "$status" -eq 0 ]
+}
+
 @test "stop --wait reports how the run ended" {
     begin
     kill -STOP "$pid"

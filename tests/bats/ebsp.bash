@@ -153,6 +153,15 @@ sanitizer_runtime() {
     [[ ${EBSP_SANITIZE:-} != *address* ]] || ${CC:-cc} -print-file-name=libasan.so
 }
 
+# preloading NAME CMD...: runs it with the library tests/tools/NAME.so.
+preloading() {
+    local library=tests/tools/$1.so
+    [ -e "$EBSP_BUILDDIR/$library" ] || skip "needs: make $library"
+    # The programs of the system get it, too, and they do not free their memory.
+    ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0 \
+        LD_PRELOAD="$(sanitizer_runtime) $EBSP_BUILDDIR/$library" "${@:2}"
+}
+
 # This keeps the user's cache, because each test gets a home folder of its own.
 users_cache=${XDG_CACHE_HOME:-$HOME/.cache}
 

@@ -136,15 +136,6 @@ in_group() {
     [ "$(seen in_group 150000)" -eq 2 ]
 }
 
-# without_locks CMD...: on file systems that have none.
-without_locks() {
-    local library=$EBSP_BUILDDIR/tests/tools/nolocks.so
-    [ -e "$library" ] || skip "needs: make tests/tools/nolocks.so"
-    # The programs of the system get it, too, and they do not free their memory.
-    ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0 \
-        LD_PRELOAD="$(sanitizer_runtime) $library" "$@"
-}
-
 @test "--push-data works on a file system without locks, and reports it" {
     blobs_job j.json
     # in the place of ssh: what follows the host runs here
@@ -156,7 +147,7 @@ exec sh -c "$*"
 EOF
     chmod +x here
     expect 0 train j.json -r local -n 3 -q
-    without_locks expect 0 train j.json -r run --push-data --ssh "$PWD/here" \
+    preloading nolocks expect 0 train j.json -r run --push-data --ssh "$PWD/here" \
         --hosts 127.0.0.1:2,127.0.0.2 --remote-path "$EBSP"
     [ "$(grep -c "file system has no locks" <<<"$stderr")" -eq 1 ]
     [ "$(hash_of run)" = "$(hash_of local)" ]
@@ -167,9 +158,9 @@ EOF
 
 @test "a bench works on a file system without locks, and reports it" {
     blobs_job j.json '.epochs = 1'
-    without_locks expect 0 bench j.json --virtual --seeds 1 -p bsp -o out
+    preloading nolocks expect 0 bench j.json --virtual --seeds 1 -p bsp -o out
     stderr_has "the file system has no locks"
-    without_locks expect 0 bench j.json --virtual --seeds 1 -p bsp -o out
+    preloading nolocks expect 0 bench j.json --virtual --seeds 1 -p bsp -o out
     expect 0 bench j.json --virtual --seeds 1 -p bsp -o out
     [[ $stderr != *"no locks"* ]]
 }

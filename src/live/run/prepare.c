@@ -3,10 +3,12 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/log.h"
 #include "base/str.h"
 #include "core/job/batch.h"
 #include "core/ledger/init_from.h"
 #include "core/ledger/teacher_source.h"
+#include "data/sets/serialized.h"
 #include "live/run/preflight.h"
 #include "live/run/servers.h"
 #include "live/run/train.h"
@@ -229,6 +231,20 @@ prepare_run(struct train *t, const struct prepare_options *o, struct err *err)
     }
     tuning_free(tuning);
     return r == 0 ? prepare_servers(t, err) : -1;
+}
+
+bool
+prepare_sharing(struct train *t, struct log *log)
+{
+    struct err err = ERR_INIT;
+
+    if (t->servers > 0 || t->models || t->job.pipeline.n_stages > 0 ||
+        t->options->no_sharing || t->cluster.options->tls_always)
+        return false;
+    if (!t->data || serialized_share(t->data, &err) == 0)
+        return true;
+    log_warn(log, "run", "%s; workers here use connections", err.text);
+    return false;
 }
 
 int

@@ -28,6 +28,9 @@ int prepare_run(struct train *t, const struct prepare_options *o,
  * workers can connect to the parameter servers, and drops those that "auto"
  * has chosen on other hosts. */
 int prepare_servers(struct train *t, struct err *err);
+/* Puts the data set into shared memory, so that workers on this machine need
+ * not read it.  True: they can share memory. */
+bool prepare_sharing(struct train *t, struct log *log);
 
 /* Opens the data and checks the model to start from.  Data that cannot be
  * opened is only a warning, and t->data stays NULL. */

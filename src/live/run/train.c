@@ -15,13 +15,13 @@
 #include "core/rundir/events.h"
 #include "core/rundir/run_address.h"
 #include "core/rundir/rundir.h"
-#include "data/sets/serialized.h"
 #include "live/coordinator/control/control.h"
 #include "live/coordinator/coordinator.h"
 #include "live/run/files.h"
 #include "live/run/invite.h"
 #include "live/run/models.h"
 #include "live/run/output.h"
+#include "live/run/prepare.h"
 #include "live/run/progress.h"
 #include "live/run/second_signal.h"
 #include "live/run/stored_job.h"
@@ -64,6 +64,7 @@ struct running {
     struct launcher *launcher; /* starts and ends the processes */
     struct coordinator_joiners joiners;
     struct control *control; /* NULL: no control socket */
+    struct control_waiters waiters;
     struct events *events;
     struct log log;
     FILE *log_file;
@@ -594,9 +595,9 @@ open_control(struct running *r)
 }
 
 static void
-close_all(struct running *r, int exit_status)
+close_all(struct running *r)
 {
-    control_close(r->control, exit_status);
+    r->waiters = control_close(r->control);
     uv_close((uv_handle_t *)&r->tick, NULL);
     uv_close((uv_handle_t *)&r->flush, NULL);
     uv_close((uv_handle_t *)&r->later, NULL);
@@ -653,22 +654,6 @@ describe_joiners(struct running *r)
     return t->options->cluster.takes_joiners ? &r->joiners : NULL;
 }
 
-/* Puts the data set into shared memory, so that workers on this machine need
- * not read it.  True: they can share memory. */
-static bool
-share_data(struct running *r)
-{
-    struct err err = ERR_INIT;
-
-    if (r->t->servers > 0 || r->t->models || r->t->job.pipeline.n_stages > 0 ||
-        r->t->options->no_sharing || r->t->cluster.options->tls_always)
-        return false;
-    if (!r->t->data || serialized_share(r->t->data, &err) == 0)
-        return true;
-    log_warn(&r->log, "run", "%s; workers here use connections", err.text);
-    return false;
-}
-
 static int
 run_all(struct running *r, struct err *err)
 {
@@ -695,7 +680,7 @@ run_all(struct running *r, struct err *err)
         .emulation = &r->t->job.emulation,
         .events = r->events,
         .log = &r->log,
-        .share = share_data(r),
+        .share = prepare_sharing(r->t, &r->log),
         .servers = r->t->servers,
         .echo = r->t->options->echo,
         .start_timeout_ms = START_LIMIT_MS,
@@ -777,9 +762,7 @@ train_run(struct train *t, struct err *err)
             find_checkpoint(r, err) == 0 &&
             teacher_source_keep(&t->job, r->run, err) == 0)
             x = run_all(r, err);
-        close_all(r, r->t->signal ? 128 + r->t->signal
-                     : x == 0     ? 0
-                                  : (int)err->code);
+        close_all(r);
         uv_loop_close(&r->loop);
     }
     coordinator_free(r->coordinator);
@@ -790,6 +773,9 @@ train_run(struct train *t, struct err *err)
     if (r->log_file)
         fclose(r->log_file);
     (void)events_close(r->events, NULL); /* last: this unlocks the directory */
+    control_report_end(&r->waiters, t->signal ? 128 + t->signal
+                                    : x == 0  ? 0
+                                              : (int)err->code);
     explicit_bzero(r->key, sizeof r->key);
     buf_release(&r->earlier_job);
     mem_free(r->checkpoint);

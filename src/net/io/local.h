@@ -55,6 +55,10 @@ void local_server_close(struct local_server *s);
 void local_answer(struct local_peer *p, const char *text, size_t n);
 /* {"ok": false, "code": err->code, "error": err->text} */
 void local_answer_err(struct local_peer *p, const struct err *why);
+/* In place of an answer: takes the peer off the loop, so that it can be
+ * answered after the loop's end.  Returns its socket, which does not block, or
+ * -1. */
+int local_detach(struct local_peer *p);
 /* User and process id of the peer, as reported by the kernel. */
 uid_t local_get_uid(const struct local_peer *p);
 pid_t local_get_pid(const struct local_peer *p);

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "net/io/loop.h"
 
+#include <fcntl.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -171,6 +172,18 @@ local_answer_err(struct local_peer *p, const struct err *why)
         local_answer(p, b.data, b.len);
     json_decref(v);
     buf_release(&b);
+}
+
+int
+local_detach(struct local_peer *p)
+{
+    uv_os_fd_t fd;
+    int copy = -1;
+
+    if (uv_fileno((uv_handle_t *)&p->pipe, &fd) == 0)
+        copy = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    close_peer(p);
+    return copy;
 }
 
 /* ---- requests ------------------------------------------------------------ */

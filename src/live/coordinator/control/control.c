@@ -16,6 +16,9 @@
 
 #include <stdbool.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #define POLL_MS    50 /* interval of the check for results */
 #define MAX_ANSWER ((size_t)8 << 20)
@@ -339,25 +342,42 @@ on_timer_closed(uv_handle_t *handle)
     mem_free(c);
 }
 
-void
-control_close(struct control *c, int exit_status)
+struct control_waiters
+control_close(struct control *c)
 {
+    struct control_waiters waiters = {0};
+
     if (!c)
-        return;
+        return waiters;
     /* Remove the socket before reporting the end of the run. */
     local_server_hide(c->local);
     for (size_t i = 0; i < ARRAY_LEN(c->wait); i++) {
         struct wait *w = &c->wait[i];
 
         if (w->peer && w->verb == CONTROL_STOP)
-            answer_json(w->peer, json_pack("{s:b, s:i}", "ok", 1, "exit_status",
-                                           exit_status));
+            waiters.fd[waiters.n++] = local_detach(w->peer);
         else if (w->peer)
             answer_if_done(c, w, true);
         w->peer = NULL;
     }
     local_server_close(c->local);
     uv_close((uv_handle_t *)&c->timer, on_timer_closed);
+    return waiters;
+}
+
+void
+control_report_end(const struct control_waiters *waiters, int exit_status)
+{
+    char line[64];
+
+    (void)str_printf(line, sizeof line, "{\"ok\":true,\"exit_status\":%d}\n",
+                     exit_status);
+    for (size_t i = 0; i < waiters->n; i++) {
+        if (waiters->fd[i] < 0)
+            continue;
+        (void)send(waiters->fd[i], line, strlen(line), MSG_NOSIGNAL);
+        close(waiters->fd[i]);
+    }
 }
 
 static char *
@@ -398,6 +418,6 @@ control_new(uv_loop_t *loop, struct coordinator *co, const char *run,
     mem_free(path);
     if (c->local)
         return c;
-    control_close(c, 0);
+    (void)control_close(c);
     return NULL;
 }

@@ -8,6 +8,7 @@
 #define EBSP_LIVE_COORDINATOR_CONTROL_CONTROL_H
 
 #include "base/json.h"
+#include "net/io/local.h"
 #include "net/io/loop.h"
 
 #include <stddef.h>
@@ -53,6 +54,12 @@ struct control_request {
     uint32_t uses;    /* invite: for so many joiners; 0: any number */
 };
 
+/* The sockets of the clients that wait for the end of the run. */
+struct control_waiters {
+    int fd[LOCAL_MAX_PEERS];
+    size_t n;
+};
+
 /* Parses any bytes.  ERR_PROTO with the reason when they are not a request,
  * ERR_USAGE for an impossible host name. */
 int control_read(struct control_request *to, const char *line, size_t n,
@@ -63,10 +70,12 @@ void control_request_release(struct control_request *q);
  * coordinator and the log are borrowed. */
 struct control *control_new(uv_loop_t *loop, struct coordinator *co,
                             const char *run, struct log *log, struct err *err);
-/* Reports the exit status to clients that wait for the end of the run, removes
- * the socket and frees itself on the loop, which must keep running for that.
- * NULL is fine. */
-void control_close(struct control *c, int exit_status);
+/* Removes the socket and frees itself on the loop, which must keep running for
+ * that.  NULL is fine. */
+struct control_waiters control_close(struct control *c);
+/* Answers these clients and closes their sockets.  They may resume the run at
+ * once, so the caller must have released its directory and its ports. */
+void control_report_end(const struct control_waiters *waiters, int exit_status);
 
 /* ---- for control.c ------------------------------------------------------- */
 
