@@ -37,7 +37,8 @@ def test_a_check_fails_if_any_worker_has_another_model():
 
 
 def check_gain(slow_seconds):
-    """A step takes 10 ms alone, and 20 ms in the first seconds of a run."""
+    """A step takes 10 ms alone, and 20 ms in the first seconds of a run. The
+    list has these seconds for each run."""
     def make_result(scene, slow_seconds):
         ends = [0]
         for _ in range(scene.steps):
@@ -47,14 +48,20 @@ def check_gain(slow_seconds):
     runs = mock.Mock(
         train_alone=lambda scene, _: make_result(scene, 0),
         train=lambda scene, *_, **options: Outcome(
-            [make_result(scene, slow_seconds)], {}, ""))
+            [make_result(scene, slow_seconds.pop(0))], {}, ""))
     return Checks(runs, {"device": "cuda", "gpus": ["a"]}, True).gain()
 
 
 def test_the_gain_is_judged_after_a_useless_worker_had_time_to_rest():
-    assert check_gain(slow_seconds=6).startswith("1.00 times")
+    assert check_gain(slow_seconds=[6]).startswith("1.00 times")
     with pytest.raises(Failure, match="0.50 times"):
-        check_gain(slow_seconds=1000)
+        check_gain(slow_seconds=[1000] * 3)
+
+
+def test_a_low_gain_is_judged_by_the_median_of_three_runs():
+    assert "median of 0.50, 1.00, 1.00" in check_gain([1000, 0, 0])
+    with pytest.raises(Failure, match="median of 0.50, 0.50, 1.00"):
+        check_gain([1000, 0, 1000])
 
 
 @pytest.mark.parametrize("first, n_folders", [("fine", 0), (Failure("x"), 1)])

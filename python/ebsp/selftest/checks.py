@@ -155,27 +155,37 @@ class Checks:
     def _time_alone(self, scene: Scene) -> float:
         return _time_step(self._runs.train_alone(scene, self._plain)["ends"])
 
-    def gain(self) -> str:
-        """the run is not slower than the first device alone"""
+    def _measure_gain(self, scene: Scene) -> tuple[float, str]:
         other = self._plain if self._n_gpus > 1 else Worker("cpu")
-        steps = math.ceil(_GAIN_SECONDS / self._time_alone(self._busy))
-        scene = self._busy._replace(steps=max(steps, self._busy.steps))
         outcome = self._runs.train(scene, [self._plain, other], may_rest=True)
         alone = self._time_alone(scene)
         gain = alone / _time_step(
             max((x["ends"] for x in outcome.workers), key=len))
         claimed = re.findall(
             r"(?:at most )?[\d.]+ times as fast as worker \d+", outcome.output)
-        finding = (f"{gain:.2f} times as fast as worker 0 alone "
-                   f"({1e3 * alone:.0f} ms a step); the run's estimate from "
-                   f"its start: {claimed[-1] if claimed else 'none'}")
+        taken = " and ".join(str(len(x["ends"])) for x in outcome.workers)
+        return gain, (
+            f"{gain:.2f} times as fast as worker 0 alone "
+            f"({1e3 * alone:.0f} ms a step); the run's estimate from its "
+            f"start: {claimed[-1] if claimed else 'none'}; the workers took "
+            f"{taken} steps")
+
+    def gain(self) -> str:
+        """the run is not slower than the first device alone"""
+        steps = math.ceil(_GAIN_SECONDS / self._time_alone(self._busy))
+        scene = self._busy._replace(steps=max(steps, self._busy.steps))
+        gain, finding = self._measure_gain(scene)
         if not self._n_gpus:
             return (f"{finding}; not judged, because without a GPU the script "
                     "alone has the same processors")
-        taken = " and ".join(str(len(x["ends"])) for x in outcome.workers)
-        return _expect(gain >= _LEAST_GAIN, f"{finding}; the workers took "
-                       f"{taken} steps "
-                       f"(a gain below {_LEAST_GAIN} fails)")
+        if gain < _LEAST_GAIN:  # the machine may have been busy for a while
+            tries = sorted([(gain, finding), self._measure_gain(scene),
+                            self._measure_gain(scene)])
+            gain, finding = tries[1]
+            finding += "; this is the median of " + ", ".join(
+                f"{x:.2f}" for x, _ in tries)
+        return _expect(gain >= _LEAST_GAIN,
+                       f"{finding} (a gain below {_LEAST_GAIN} fails)")
 
 
 CHECKS: dict[str, Callable[[Checks], str]] = {x.__name__: x for x in (
