@@ -50,7 +50,8 @@ bench/race_links.py has the scenes of slow links.
   --steps N           in an epoch; default by the scene
   --seconds S         of changing and kills; default 20 and 30
   --apart             one run at a time; by default those on two sleeping
-                      devices run side by side, and those of lora take turns
+                      devices run side by side, and those of half and lora take
+                      turns
   --ebsp PROGRAM      default ./ebsp, with libebsp.so.1 beside it
   --json FILE         the same figures, and every single one, as JSON
   --update            keep what FILE has of other scenes and contenders
