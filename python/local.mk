@@ -74,6 +74,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/files.py \
 	python/ebsp/_lockstep/group.py \
 	python/ebsp/_lockstep/kept.py \
+	python/ebsp/_lockstep/link.py \
 	python/ebsp/_lockstep/local.py \
 	python/ebsp/_lockstep/loop.py \
 	python/ebsp/_lockstep/means.py \

@@ -76,3 +76,11 @@ last_pusher() { jq -s 'map(select(.event == "push"))[-1].rank' run/events.jsonl;
     passes 2 "short_window.py" -p balance
     [[ $stderr != *"cannot be divided"* ]]
 }
+
+@test "the only worker says that it waits for its link, and local steps help" {
+    passes 1 "resting.py --steps 60" -p balance:bits=16 --net 0:delay=20
+    stderr_has "the only worker that trains waits for its link"
+    passes 1 "resting.py --steps 60" -p balance:steps=16 --net 0:delay=20
+    [[ $stderr != *"waits for its link"* ]]
+    all_equal_alone --steps 60
+}

@@ -21,6 +21,7 @@ part itself writes its attributes.
     local.py       local steps between two means of the models
     means.py       the vectors from which those means are made
     exchange.py    the call that adds up the members' pushes
+    link.py        warnings about the time that a link costs
     membership.py  entering, and giving and taking the state
     notes.py       what the lead tells with a push: rates and progress
     kept.py        the numbers of keep= that only the lead changes

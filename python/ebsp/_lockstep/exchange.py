@@ -5,18 +5,16 @@ from __future__ import annotations
 
 import contextlib
 import math
-from time import monotonic_ns
 from typing import Any, Callable, Iterator, Protocol
 
 from .. import _abi
 from .cuts import Cut
 from .epochs import Epochs
 from .group import Group, Result
+from .link import LinkWatch
 from .notes import Notes, read_figures
 from .passes import Passes
 from .replica import Replica
-
-_SLOW_LINK = 0.25  # share of the time that exchanges without a step take
 
 
 class Cargo(Protocol):
@@ -37,8 +35,7 @@ class Exchange:
         self._notes = notes
         self._cargo: Cargo | None = None
         self._losses: list[float] = []
-        self._idle_transfer_ns = self._last_transfer_ns = 0
-        self._began_ns = monotonic_ns()
+        self._link = LinkWatch(group, passes)
 
     def add_loss(self, loss: float) -> None:
         """The next step reports the mean of these."""
@@ -67,7 +64,7 @@ class Exchange:
             result = result._replace(
                 factor=self._cargo.read_figures(result, read_figures(result)))
         elif result.counts:
-            self._watch_link(result)
+            self._link.check_accumulation(result)
         passes.end_exchange()
         return result
 
@@ -98,6 +95,7 @@ class Exchange:
         if result.counts:
             self._notes.read(result)
             self._settle(self._passes.new, result)
+            self._link.check_latency(result)
         return result
 
     def _settle(self, cuts: list[Cut], result: Result) -> None:
@@ -143,16 +141,3 @@ class Exchange:
             fields["loss"] = math.fsum(self._losses) / len(self._losses)
             self._losses.clear()
         return fields
-
-    def _watch_link(self, result: Result) -> None:
-        """Notices exchanges that only accumulate and take much of the time."""
-        passes = self._passes
-        if passes.new and passes.n_unstepped > passes.n_passes:
-            self._idle_transfer_ns += self._last_transfer_ns
-        self._last_transfer_ns = result.transfer_ns
-        elapsed_ns = monotonic_ns() - self._began_ns
-        is_slow = self._idle_transfer_ns > max(_SLOW_LINK * elapsed_ns, 1e9)
-        if is_slow and self._group.is_remote and passes.has_optimizer:
-            self._group.warn(
-                "gradients that only accumulate take much time on this link: "
-                "put their backward passes under `with ebsp.no_sync():`")

@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Warns where a link costs time that the user can save."""
+from __future__ import annotations
+
+from statistics import median
+from time import monotonic_ns
+
+from .group import Group, Result
+from .passes import Passes
+
+_IDLE_SHARE = 0.25  # of the time, which exchanges without a step may take
+_LONE_SHARE = 0.1  # of the time, which the only member may wait for the run
+_LONE_CALLS = 50  # are judged together; a policy's trial has fewer
+_LINK_NS = 3e6  # a round trip within one machine is shorter
+
+
+class LinkWatch:
+    def __init__(self, group: Group, passes: Passes) -> None:
+        self._group, self._passes = group, passes
+        self._began_ns = self._first_trip_ns = monotonic_ns()
+        self._idle_transfer_ns = self._last_transfer_ns = 0
+        self._round_trips: list[int] = []  # of the only member, in ns
+
+    def check_accumulation(self, result: Result) -> None:
+        """Notices exchanges that only accumulate and take much of the time."""
+        passes = self._passes
+        if passes.new and passes.n_unstepped > passes.n_passes:
+            self._idle_transfer_ns += self._last_transfer_ns
+        self._last_transfer_ns = result.transfer_ns
+        elapsed_ns = monotonic_ns() - self._began_ns
+        is_slow = self._idle_transfer_ns > max(_IDLE_SHARE * elapsed_ns, 1e9)
+        if is_slow and self._group.is_remote and passes.has_optimizer:
+            self._group.warn(
+                "gradients that only accumulate take much time on this link: "
+                "put their backward passes under `with ebsp.no_sync():`")
+
+    def check_latency(self, result: Result) -> None:
+        """The only member sends nothing but its times, and still waits for
+        each answer. That makes it slower than the script alone."""
+        if self._group.size > 1:
+            self._round_trips.clear()
+            return
+        if not self._round_trips:
+            self._first_trip_ns = monotonic_ns()
+        self._round_trips.append(result.transfer_ns)
+        if len(self._round_trips) <= _LONE_CALLS:
+            return
+        usual_ns = median(self._round_trips)  # which an outage does not move
+        interval_ns = (monotonic_ns() - self._first_trip_ns) / _LONE_CALLS
+        self._round_trips.clear()
+        if usual_ns > max(_LONE_SHARE * interval_ns, _LINK_NS):
+            self._group.warn(
+                "the only worker that trains waits for its link, so it is "
+                "slower than the script alone: start `ebsp run` on that "
+                "worker's machine")

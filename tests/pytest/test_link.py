@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: Apache-2.0
+"""When the only member warns of the latency of its link."""
+from unittest import mock
+
+import pytest
+
+from ebsp._lockstep import link
+
+
+@pytest.mark.parametrize("steps, warns", [
+    pytest.param([(1, 100, 20)] * 60, True, id="far"),
+    pytest.param(([(1, 10, 20)] * 19 + [(1, 900, 20)]) * 3, True, id="pauses"),
+    pytest.param([(1, 300, 20)] * 60, False, id="long steps"),
+    pytest.param([(1, 1, 0.5)] * 60, False, id="one machine"),
+    pytest.param([(1, 100, 5)] * 30 + [(1, 100, 9000)] + [(1, 100, 5)] * 30,
+                 False, id="outage"),
+    pytest.param(([(1, 100, 20)] * 20 + [(2, 100, 20)] * 60) * 3, False,
+                 id="trials")])
+def test_only_a_lasting_loss_by_latency_is_told(monkeypatch, steps, warns):
+    """A step has its members, and milliseconds of computing and of waiting."""
+    group, clock = mock.Mock(), mock.Mock(return_value=0)
+    monkeypatch.setattr(link, "monotonic_ns", clock)
+    watch = link.LinkWatch(group, mock.Mock())
+    for size, computing, waiting in steps:
+        group.size = size
+        clock.return_value += 1e6 * (computing + waiting)
+        watch.check_latency(mock.Mock(transfer_ns=1e6 * waiting))
+    assert group.warn.called == warns
