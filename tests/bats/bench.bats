@@ -192,11 +192,17 @@ bench() {
 
 # bats test_tags=heavy,live
 @test "a failed cell is no measurement" {
-    # well before the end: the test kills from outside and needs time
-    blobs_job j.json '.epochs = 40 | .eval_every = 1 | .faults = {"min_workers": 4}'
-    echo '{"name": "lost", "workers": 4, "pace": 20,
-        "kill": [{"rank": 1, "at": 0.5}]}' >lost.json
-    expect 1 bench j.json -p bsp,asp --seeds 2 -o out --scenario lost.json --target-accuracy 0.5
+    blobs_job j.json '.epochs = 100000 | .eval_every = 1 |
+        .faults = {"on_worker_loss": "drop", "min_workers": 2}'
+    bg log ebsp bench j.json -p bsp,asp --seeds 2 --pace 20 -o out --target-accuracy 0.5
+    # Each run fails when it has an accuracy that could enter the means.
+    for cell in {bsp,asp},{1,2}; do
+        ln -sfn "out/runs/plain,job,$cell" run
+        wait_for run/events.jsonl '"event":"eval"' 60
+        kill -KILL "$(pid_of 1)"
+    done
+    finish $!
+    [ "$status" -eq 1 ]
     json_true out/bench.json '[.cells[] | .status == "failed" and (.curve | length > 0)] | all'
     json_true out/bench.json '[.groups[] | .failed == 2 and .best_accuracy.mean == null and
         .target_seconds.mean == null] | all'
