@@ -21,7 +21,7 @@ vec_add(float *restrict y, const float *restrict x, size_t n)
         y[i] += x[i];
 }
 
-/* The coordinator adds up gradients with the next two functions.  They avoid
+/* The coordinator adds up gradients with the next three functions.  They avoid
  * AVX-512, which makes some processors slower for a while, also for the program
  * that computes there next. */
 VEC_NARROW_CLONES void
@@ -36,6 +36,14 @@ vec_set_scaled(float *restrict y, float a, const float *restrict x, size_t n)
 {
     for (size_t i = 0; i < n; i++)
         y[i] = a * x[i];
+}
+
+VEC_NARROW_CLONES void
+vec_set_weighted(float *restrict y, float a, const float *restrict x, float b,
+                 const float *restrict z, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        y[i] = a * x[i] + b * z[i];
 }
 
 VEC_CLONES void

@@ -44,6 +44,9 @@ void vec_add(float *y, const float *x, size_t n);                 /* y += x */
 void vec_axpy(float *y, float a, const float *x, size_t n);       /* y += a x */
 void vec_set_scaled(float *y, float a, const float *x, size_t n); /* y = a x */
 void vec_sub(float *y, const float *a, const float *b, size_t n); /* y = a-b */
+/* y = a x + b z, with the bits of vec_set_scaled and vec_axpy. */
+void vec_set_weighted(float *y, float a, const float *x, float b,
+                      const float *z, size_t n);
 /* y += w (a - b); y may be one of the two. */
 void vec_add_difference(float *y, float w, const float *a, const float *b,
                         size_t n);

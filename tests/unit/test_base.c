@@ -304,6 +304,24 @@ vectors(void)
     ok(!vec_all_finite(x, 19), "-Inf is found");
 }
 
+static void
+weighted_sum_rounds_each_product(void)
+{
+    float x[19], z[19], y[19], want[19];
+    bool is_same = true;
+
+    for (int i = 0; i < 19; i++) {
+        x[i] = sinf((float)i);
+        z[i] = cosf((float)i);
+    }
+    vec_set_scaled(want, 0.3f, x, 19);
+    vec_axpy(want, 0.7f, z, 19);
+    vec_set_weighted(y, 0.3f, x, 0.7f, z, 19);
+    for (int i = 0; i < 19; i++)
+        is_same &= y[i] == want[i];
+    ok(is_same, "a weighted sum is the same in one pass as in two");
+}
+
 int
 main(void)
 {
@@ -316,5 +334,6 @@ main(void)
     random_streams();
     strings();
     vectors();
+    weighted_sum_rounds_each_product();
     return done();
 }

@@ -10,6 +10,7 @@
 #include "core/job/job.h"
 #include "core/store/store.h"
 #include "net/io/ranges.h"
+#include "net/wire/msg_lockstep.h"
 
 /* Fewer floats are added up sooner than the threads wake. */
 #define MIN_THREADED ((size_t)1 << 18)
@@ -84,25 +85,35 @@ get_divisor(const struct pass *p, size_t tensor)
     return weight;
 }
 
-/* first and end count from the beginning of the sum's range. */
+/* first and end count from the beginning of the sum's range.  The first two
+ * pushes are read side by side, because memory delivers them faster that way.
+ */
 static void
 add_floats(const struct pass *p, size_t tensor, size_t first, size_t end)
 {
     double divisor = get_divisor(p, tensor);
     bool is_level = p->s->t->seg[tensor].is_level;
+    const float *push[WIRE_MAX_MEMBERS];
+    float scale[WIRE_MAX_MEMBERS];
+    size_t n_pushes = 0;
 
+    for (const struct sum_term *x = p->term; x < p->end; x++) {
+        if (!has(x, tensor))
+            continue;
+        scale[n_pushes] = (float)((is_level ? x->weight : x->factor) / divisor);
+        push[n_pushes++] = x->push;
+    }
     for (size_t at = first; at < end; at += VEC_BLOCK) {
-        bool is_first = true;
+        float *to = p->s->v + at;
+        size_t n = vec_block(at, end);
 
-        for (const struct sum_term *x = p->term; x < p->end; x++) {
-            if (!has(x, tensor))
-                continue;
-            (is_first ? vec_set_scaled : vec_axpy)(
-                p->s->v + at,
-                (float)((is_level ? x->weight : x->factor) / divisor),
-                x->push + at, vec_block(at, end));
-            is_first = false;
-        }
+        if (n_pushes == 1)
+            vec_set_scaled(to, scale[0], push[0] + at, n);
+        else if (n_pushes > 1)
+            vec_set_weighted(to, scale[0], push[0] + at, scale[1], push[1] + at,
+                             n);
+        for (size_t k = 2; k < n_pushes; k++)
+            vec_axpy(to, scale[k], push[k] + at, n);
     }
 }
 
