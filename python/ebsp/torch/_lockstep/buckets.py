@@ -31,8 +31,9 @@ from .tensors import Tensors
 # each so many seconds that they have taken lately.
 _SECONDS_EACH = 0.004
 _FIRST_FLOATS, _LEAST_FLOATS, _MOST_FLOATS = 1 << 18, 1 << 14, 1 << 22
-# The least size of a bucket where the run wants few.
-_MANY_FLOATS = 1 << 20
+# The least size of a bucket where the run wants few, and how many a large model
+# then has.
+_MANY_FLOATS, _FEW_BUCKETS = 1 << 20, 32
 _POLL_MS = 1  # while both a bucket and a sum are awaited
 _N_HELD = 2  # buckets that stay on the device when their memory is needed
 
@@ -63,6 +64,8 @@ class Buckets:
         self._has_complex = any(x.is_complex() for x in tensors.trained)
         self._size = _FIRST_FLOATS  # of a bucket in the next pass
         self._fitting_size = _FIRST_FLOATS  # for the time that passes take
+        self._large_size = max(
+            min(self._n_trained // _FEW_BUCKETS, _MOST_FLOATS), _MANY_FLOATS)
         self._hooks: dict[int, Callable[[], None]] = {}  # what removes each
         self._has_repeats = False  # a pass adds to a gradient more than once
         self._began = monotonic()
@@ -388,7 +391,8 @@ class Buckets:
         # Streams also hide the bus, whose time the run does not see.
         wants_few = (result.flags & _abi.RESULT_FEW_PARTS
                      and not self._memory.is_asynchronous)
-        self._size = max(self._fitting_size, _MANY_FLOATS if wants_few else 0)
+        self._size = max(self._fitting_size,
+                         self._large_size if wants_few else 0)
 
     def _as_real(self, tensors: Mapping[int, Tensor]) -> Mapping[int, Tensor]:
         if not self._has_complex:
