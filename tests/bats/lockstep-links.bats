@@ -117,12 +117,14 @@ most_bytes() {
 
 # bats test_tags=slow
 @test "local steps of one worker are those of the script alone" {
-    local case
+    local case overlap
     needs torch
     for case in optimizers gan tokens ahead unloaded stream endless; do
-        passes 1 "lockstep.py $case" -p balance:steps=3
-        # shellcheck disable=SC2154 # set by run --separate-stderr
-        [[ $stderr != *"not that of the script alone"* ]]
+        for overlap in 0 2; do
+            passes 1 "lockstep.py $case" -p "balance:steps=3,overlap=$overlap"
+            # shellcheck disable=SC2154 # set by run --separate-stderr
+            [[ $stderr != *"not that of the script alone"* ]]
+        done
     done
 }
 

@@ -98,6 +98,22 @@ resumes() {
     done
 }
 
+@test "the only worker hides its round trips, and its checkpoints are whole" {
+    undisturbed -n 1 -p balance
+    # It is held in its first epoch, whose end would bring a checkpoint anyway.
+    starts 'nap=0.1 hold=9' -n 1 -p balance:steps=3,overlap=2 \
+        --net 0:delay=5 --checkpoint-minutes 0.001
+    are_held 0
+    wait_for run/events.jsonl '"event":"checkpoint"'
+    kill -KILL "$pid"
+    ends_with 137
+    within 30 no_leftovers
+    [ "$(saved_samples)" -gt 0 ]
+    resumes
+    is_near expected model
+    jq -s . run/events.jsonl | jq_true 'any(.[]; .push_hidden > 0.001)'
+}
+
 # bats test_tags=slow
 @test "a killed run goes on from a timed checkpoint, of which it keeps two" {
     starts 'nap=0.04 hold=35' --checkpoint-minutes 0.001

@@ -140,9 +140,13 @@ class LocalSteps:
     # ---- steps during the exchange ----
 
     def _may_overlap(self) -> bool:
+        """The only member hides its round trip in this way, too. It keeps no
+        mean, so a checkpoint needs its model at the end of a round."""
         group = self._group
-        return (self.is_on and group.overlap > 0 and group.size > 1
-                and not group.wants_state and not self._waits_at_each_step())
+        needs_model = (group.wants_state
+                       or group.wants_checkpoint and group.size == 1)
+        return (self.is_on and group.overlap > 0 and not needs_model
+                and not self._waits_at_each_step())
 
     def _waits_at_each_step(self) -> bool:
         """The next call would then wait for the exchange, so a late mean would
@@ -170,7 +174,8 @@ class LocalSteps:
         self._has_moved = True
 
     def _receive_late(self, result: Result) -> None:
-        self._mean.add_moves(result.sum, result.present)
+        if any(result.present):
+            self._mean.add_moves(result.sum, result.present)
         self._late = result.present
 
     def _end_overlap_if_due(self) -> None:
@@ -208,7 +213,7 @@ class LocalSteps:
         """At the start of an overlap the mean that is on its way has all the
         work so far. So a checkpoint takes that, and the models stay apart."""
         group = self._group
-        if not (group.wants_checkpoint and self._overlap
+        if not (group.wants_checkpoint and group.size > 1 and self._overlap
                 and self._count_steps() == 0):
             return
         group.catch_up()
