@@ -47,7 +47,8 @@ def _find_program() -> str:
     program = shutil.which("ebsp", path=os.pathsep.join(folders))
     if not program:
         raise Failure("the command ebsp is not in PATH: install the wheel, "
-                      "which has both the package and the command")
+                      "which has both the package and the command, or add "
+                      "the command's folder to PATH")
     return os.path.abspath(program)
 
 

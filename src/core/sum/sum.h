@@ -49,7 +49,7 @@ void sum_release(struct sum *s);
  * there are some.  All weights are above 0. */
 bool sum_find_present(struct sum *s, const struct sum_term *term, size_t n);
 /* Adds up what is not done of these tensors, in the order of the terms.  There
- * are at most WIRE_MAX_MEMBERS of them. */
+ * are at most WIRE_MAX_MEMBERS terms. */
 void sum_add_up(struct sum *s, const struct sum_term *term, size_t n);
 /* Adds up what is not done of the first upto[i] floats of each tensor i, to the
  * bits that sum_add_up would give. */
