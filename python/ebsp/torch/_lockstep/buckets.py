@@ -31,8 +31,8 @@ from .tensors import Tensors
 # each so many seconds that they have taken lately.
 _SECONDS_EACH = 0.004
 _FIRST_FLOATS, _LEAST_FLOATS, _MOST_FLOATS = 1 << 18, 1 << 14, 1 << 22
-# The least size of a bucket where the run wants few, and how many a large model
-# then has.
+# The least size of a bucket where the run wants few, and how many a large
+# model then has.
 _MANY_FLOATS, _FEW_BUCKETS = 1 << 20, 32
 _POLL_MS = 1  # while both a bucket and a sum are awaited
 _N_HELD = 2  # buckets that stay on the device when their memory is needed
