@@ -145,7 +145,12 @@ most_bytes() {
 @test "an exchange in shared memory gets no small buckets, even for short steps" {
     needs torch
     passes 2 "lockstep_buckets.py at-once" -p balance:leave_out=0
-    passes 2 lockstep_large_buckets.py -p balance:leave_out=0
+}
+
+@test "workers on processors send buckets only beside a device or a link" {
+    needs torch
+    passes 2 lockstep_no_buckets.py -p balance:leave_out=0
+    passes 2 "lockstep_no_buckets.py device" -p balance:leave_out=0
 }
 
 @test "auto gives a script fewer bits on a slow link, and replays" {

@@ -38,15 +38,17 @@ class Drift:
         """Before the first step any difference is repaired: a script may
         initialize its model after ebsp.join."""
         group, replica = self._group, self._replica
-        found = group.gather(
-            "the next mini-batch",
-            [replica.fingerprint(), replica.machine]).values()
-        if len({fingerprint for fingerprint, _ in found}) == 1:
+        own = [replica.fingerprint(), replica.machine,
+               group.is_remote or not replica.is_in_main_memory]
+        fingerprints, machines, transfers = zip(
+            *group.gather("the next mini-batch", own).values())
+        group.has_transfers = any(transfers)
+        if len(set(fingerprints)) == 1:
             return
         result = give_values_to_all(group, replica, "a repair of the model")
         if not result.counts or group.leads:
             return
-        is_alike = len({machine for _, machine in found}) == 1
+        is_alike = len(set(machines)) == 1
         name = None if is_first else replica.find_difference(
             result.sum, _ROUNDING if is_alike else _FOREIGN_ROUNDING)
         if name:

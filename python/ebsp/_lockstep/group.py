@@ -97,6 +97,9 @@ class Group:
         self.is_member = False
         self.is_over = False
         self.is_remote = False  # tensors go over a connection
+        # Some member has a bus or a connection that can move its gradients
+        # while it computes. Each comparison of the models finds that out anew.
+        self.has_transfers = True
         self.wants_state = False
         self.wants_checkpoint = False  # and nothing else needs the state
         self.wants_state_later = False  # at the start of an iteration

@@ -31,9 +31,8 @@ from .tensors import Tensors
 # each so many seconds that they have taken lately.
 _SECONDS_EACH = 0.004
 _FIRST_FLOATS, _LEAST_FLOATS, _MOST_FLOATS = 1 << 18, 1 << 14, 1 << 22
-# The least size of a bucket where the run wants few, and how many a large
-# model then has.
-_MANY_FLOATS, _FEW_BUCKETS = 1 << 20, 32
+# The least size of a bucket where the run wants few.
+_MANY_FLOATS = 1 << 20
 _POLL_MS = 1  # while both a bucket and a sum are awaited
 _N_HELD = 2  # buckets that stay on the device when their memory is needed
 
@@ -64,8 +63,7 @@ class Buckets:
         self._has_complex = any(x.is_complex() for x in tensors.trained)
         self._size = _FIRST_FLOATS  # of a bucket in the next pass
         self._fitting_size = _FIRST_FLOATS  # for the time that passes take
-        self._large_size = max(
-            min(self._n_trained // _FEW_BUCKETS, _MOST_FLOATS), _MANY_FLOATS)
+        self._wants_few = True  # until the run says otherwise
         self._hooks: dict[int, Callable[[], None]] = {}  # what removes each
         self._has_repeats = False  # a pass adds to a gradient more than once
         self._began = monotonic()
@@ -129,7 +127,10 @@ class Buckets:
                     self._hooks[i] = self._hook(i, parameter)
 
     def _is_worthwhile(self) -> bool:
-        return self._size < self._n_trained and self._client.can_sum_early
+        """Without transfers buckets hide nothing, because the processors that
+        compute the pass also copy and add them."""
+        return (self._size < self._n_trained and self._client.can_sum_early
+                and (self._group.has_transfers or not self._wants_few))
 
     def _hook(self, i: int, parameter: Any) -> Callable[[], None]:
         def on_gradient(*_: object) -> None:
@@ -389,10 +390,10 @@ class Buckets:
                      _MOST_FLOATS)
         self._fitting_size = int((self._fitting_size * wanted) ** 0.5)
         # Streams also hide the bus, whose time the run does not see.
-        wants_few = (result.flags & _abi.RESULT_FEW_PARTS
-                     and not self._memory.is_asynchronous)
+        self._wants_few = (bool(result.flags & _abi.RESULT_FEW_PARTS)
+                           and not self._memory.is_asynchronous)
         self._size = max(self._fitting_size,
-                         self._large_size if wants_few else 0)
+                         _MANY_FLOATS if self._wants_few else 0)
 
     def _as_real(self, tensors: Mapping[int, Tensor]) -> Mapping[int, Tensor]:
         if not self._has_complex:
