@@ -10,6 +10,9 @@ _MOST_STEPS_UNCHECKED = 256
 # The difference from the lead that counts as rounding, as a share of a
 # tensor's norm: between equal machines, and between others.
 _ROUNDING, _FOREIGN_ROUNDING = 1e-3, 3e-2
+# Ends the description of a machine; see Group.has_transfers. It is no item of
+# its own, because a host with an older package expects exactly two.
+_TRANSFERS = " with transfers"
 
 
 class Drift:
@@ -38,17 +41,17 @@ class Drift:
         """Before the first step any difference is repaired: a script may
         initialize its model after ebsp.join."""
         group, replica = self._group, self._replica
-        own = [replica.fingerprint(), replica.machine,
-               group.is_remote or not replica.is_in_main_memory]
-        fingerprints, machines, transfers = zip(
-            *group.gather("the next mini-batch", own).values())
-        group.has_transfers = any(transfers)
+        transfers = group.is_remote or not replica.is_in_main_memory
+        machine = replica.machine + (_TRANSFERS if transfers else "")
+        fingerprints, machines = zip(*group.gather(
+            "the next mini-batch", [replica.fingerprint(), machine]).values())
+        group.has_transfers = any(x.endswith(_TRANSFERS) for x in machines)
         if len(set(fingerprints)) == 1:
             return
         result = give_values_to_all(group, replica, "a repair of the model")
         if not result.counts or group.leads:
             return
-        is_alike = len(set(machines)) == 1
+        is_alike = len({x.replace(_TRANSFERS, "") for x in machines}) == 1
         name = None if is_first else replica.find_difference(
             result.sum, _ROUNDING if is_alike else _FOREIGN_ROUNDING)
         if name:
