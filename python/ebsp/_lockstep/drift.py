@@ -45,7 +45,7 @@ class Drift:
         machine = replica.machine + (_TRANSFERS if transfers else "")
         fingerprints, machines = zip(*group.gather(
             "the next mini-batch", [replica.fingerprint(), machine]).values())
-        group.has_transfers = any(x.endswith(_TRANSFERS) for x in machines)
+        group.note_transfers(any(x.endswith(_TRANSFERS) for x in machines))
         if len(set(fingerprints)) == 1:
             return
         result = give_values_to_all(group, replica, "a repair of the model")

@@ -133,6 +133,9 @@ class Group:
         was_astray, self._was_astray = self._was_astray, False
         return was_astray
 
+    def note_transfers(self, has_any: bool) -> None:
+        self.has_transfers = has_any
+
     def call_on_taking_lead(self, callback: Callable[[], None]) -> None:
         self._on_taking_lead.append(callback)
 
