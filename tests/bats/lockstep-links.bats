@@ -149,8 +149,9 @@ most_bytes() {
 
 @test "workers on processors send buckets only beside a device or a link" {
     needs torch
-    passes 2 lockstep_no_buckets.py -p balance:leave_out=0
-    passes 2 "lockstep_no_buckets.py device" -p balance:leave_out=0
+    passes 2 "lockstep_buckets.py never" -p balance:leave_out=0
+    passes 2 "lockstep_buckets.py always device" -p balance:leave_out=0
+    passes 2 "lockstep_buckets.py always" -p balance:leave_out=0 --net 1:rate=10gbit
 }
 
 @test "auto gives a script fewer bits on a slow link, and replays" {
